@@ -180,6 +180,7 @@ struct vmfs_lock {
     bool held;                  /* exclusively, by us */
     bool pinned;                /* a run record of a running guest: not given away on request */
     uint64_t cached_sequence;   /* what the cached blocks under this lock belong to; 0 = none are cached */
+    _Atomic uint32_t generation;        /* of the last inode that was seen at its place; 0: none yet */
     _Atomic bool may_use_reserve;       /* its inode is known to be a record (inode/record.c) */
     void *priv;                 /* vlock.c's */
 };

@@ -579,6 +579,49 @@ test_old_and_new_file_are_open_at_once(void **state)
     mount_lun_free(ram);
 }
 
+/* The generation is the low half of the lock's sequence, so after many lock changes a new file's is "before" the old one's. */
+static void
+test_a_place_is_reused_after_many_lock_changes(void **state)
+{
+    struct ram_lun *ram = mount_lun(SIZE, false);
+    struct mount_host a, b;
+    struct lock_record record;
+    struct vmfs_inode *inode;
+    struct stat st;
+    (void)state;
+    mount_up(&a, ram, 0);
+    inode = mount_make(a.root, "f", S_IFREG | 0600);
+    uint64_t number = vmfs_inode_number(inode), address = number << VMFS_BLOCK_SHIFT;
+    vmfs_inode_put(inode);
+    mount_down(&a);
+    assert_int_equal(lock_record_decode(ram->image + address, address, &record), 0);
+    record.sequence += 3u << 30;
+    lock_record_encode(&record, ram->image + address);
+
+    mount_up(&a, ram, 0);
+    mount_up(&b, ram, 1);
+    struct vmfs_inode *old = mount_walk(&b, "f");
+    assert_int_equal(vmfs_stat(old, &st), 0);
+    assert_int_equal(vmfs_unlink(a.root, "f"), 0);
+    vmfs_orphans_drain(a.vol);
+    vmfs_inode_put(mount_make(a.root, "g", S_IFREG | 0600));    /* so that it owns the group */
+    assert_int_equal(vmfs_unlink(a.root, "g"), 0);
+    vmfs_orphans_drain(a.vol);
+    assert_int_equal(vmfs_freeq_drain(a.vol, 10000), 0);
+    struct vmfs_inode *new = mount_make_at(&a, number);
+    assert_non_null(new);
+    assert_int_equal(vmfs_stat(old, &st), -ESTALE);
+    assert_int_equal(vmfs_inode_get(b.vol, number, 0, &inode), 0);
+    assert_int_equal(vmfs_stat(inode, &st), 0);
+    assert_int_equal(vmfs_inode_generation(inode), vmfs_inode_generation(new));
+    vmfs_inode_put(inode);
+    vmfs_inode_put(new);
+    vmfs_inode_put(old);
+    mount_down(&b);
+    mount_down(&a);
+    mount_lun_free(ram);
+}
+
 /* Has 'vol' make new files in the group of inode 'number' as well. */
 static void
 own_group_of(struct vmfs_volume *vol, uint64_t number)
@@ -650,6 +693,7 @@ main(void)
         cmocka_unit_test(test_other_host_sees_it_go),
         cmocka_unit_test(test_a_new_file_is_not_taken_for_the_old_one),
         cmocka_unit_test(test_old_and_new_file_are_open_at_once),
+        cmocka_unit_test(test_a_place_is_reused_after_many_lock_changes),
         cmocka_unit_test(test_a_new_file_is_made_beside_one_still_open),
     };
     cmocka_set_test_filter(getenv("VMFS_TEST_FILTER"));

@@ -35,10 +35,13 @@ get_block(struct vmfs_access *access)
     struct vmfs_buf *buf;
     access->tree.vol = inode->vol;
     access->tree.lock = inode->lock;
+    uint32_t seen = inode->lock->generation;
     int err = vmfs_tree_get(&access->tree, inode->number + 1, VMFS_BLOCK_INODE, inode->number, &buf);
     if (err)
         return err;
     uint32_t generation = le32toh(buf->inode->generation), expected = inode->generation;
+    if (buf->inode->mode && seen != generation)         /* a slow reader must not undo what was seen since */
+        atomic_compare_exchange_strong(&inode->lock->generation, &seen, generation);
     if (buf->inode->mode == 0 || (expected && expected != generation)) {
         vmfs_buf_put(inode->vol, buf);
         return -ESTALE;

@@ -152,7 +152,7 @@ vmfs_inode_create(struct vmfs_tx *tx, uint64_t near, const struct vmfs_new *what
         vmfs_inode_put(inode);
         return err;
     }
-    inode->generation = generation_of(inode->lock);
+    inode->lock->generation = inode->generation = generation_of(inode->lock);
     fill_inode(tx, access.tree.inode, what, inode->generation);
     *ret_access = access;
     return 0;

@@ -107,23 +107,21 @@ hash_remove(struct vmfs_inodes *inodes, struct vmfs_inode *inode)
     inode->hashed = false;
 }
 
-/* Whether the file of generation 'a' had its place after that of 'b'. */
-static bool
-is_newer(uint32_t a, uint32_t b)
-{
-    return (int32_t)(a - b) > 0;
-}
-
-/* 'generation' 0: the newest one that is known. */
+/* 'generation' 0: the one that was last seen on the LUN.  Generations wrap around, so they have no order. */
 static struct vmfs_inode *
 hash_find(struct vmfs_inodes *inodes, uint64_t number, uint32_t generation)
 {
-    struct vmfs_inode *inode = inodes->hash[hash_of(number)], *found = NULL;
-    for (; inode; inode = inode->next)
-        if (inode->number == number && (!generation || !inode->generation || inode->generation == generation)
-            && (!found || is_newer(inode->generation, found->generation)))
-            found = inode;
-    return found;
+    struct vmfs_inode *unread = NULL;
+    for (struct vmfs_inode *inode = inodes->hash[hash_of(number)]; inode; inode = inode->next) {
+        if (inode->number != number)
+            continue;
+        uint32_t has = inode->generation, wanted = generation ? generation : inode->lock->generation;
+        if (!wanted || has == wanted)
+            return inode;
+        if (!has)
+            unread = inode;
+    }
+    return unread;
 }
 
 static void
@@ -182,12 +180,14 @@ unhash(struct vmfs_inodes *inodes, struct vmfs_inode *inode)
     return inode;
 }
 
-/* One that nobody uses and that had its place before 'generation'; NULL: none. */
+/* One that nobody uses, and whose place another file has taken; NULL: none. */
 static struct vmfs_inode *
-unhash_older(struct vmfs_inodes *inodes, uint64_t number, uint32_t generation)
+unhash_replaced(struct vmfs_inodes *inodes, uint64_t number)
 {
-    struct vmfs_inode *inode = hash_find(inodes, number, 0);
-    return inode && inode->refs == 0 && is_newer(generation, inode->generation) ? unhash(inodes, inode) : NULL;
+    for (struct vmfs_inode *inode = inodes->hash[hash_of(number)]; inode; inode = inode->next)
+        if (inode->number == number && inode->refs == 0 && inode->generation != inode->lock->generation)
+            return unhash(inodes, inode);
+    return NULL;
 }
 
 static bool
@@ -207,8 +207,8 @@ vmfs_inode_get(struct vmfs_volume *vol, uint64_t number, uint32_t generation, st
     for (;;) {
         pthread_mutex_lock(&inodes->mutex);
         struct vmfs_inode *inode = hash_find(inodes, number, generation);
-        if (!inode)
-            drop = unhash_older(inodes, number, generation);
+        if (!inode && fresh)            /* which keeps the lock */
+            drop = unhash_replaced(inodes, number);
         if (!inode && fresh) {
             inode = fresh;
             fresh = NULL;

@@ -291,6 +291,8 @@ vmfs_orphan_read_on(struct vmfs_orphans *orphans, bool recovers)
     if (!number)
         return 0;
     int err = read_orphan(orphans->vol, number, recovers, &orphan, &next);
+    if (err == -ESTALE)                     /* this host knew only an earlier file at that place */
+        err = read_orphan(orphans->vol, number, recovers, &orphan, &next);
     SCOPED_LOCK(&orphans->mutex);
     if (orphans->rest_turn != turn) {
         free(orphan);

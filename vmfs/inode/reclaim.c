@@ -107,11 +107,14 @@ vmfs_reclaim(struct vmfs_inode *orphan, const atomic_bool *quit)
     int err = vmfs_inode_read(orphan, read_reminder, &number);
     if (err || !number)
         return err;
-    err = vmfs_inode_get(orphan->vol, number, 0, &inode);
-    if (err)
-        return err;
-    err = reap_until(inode, quit);
-    vmfs_inode_put(inode);
+    unsigned tries = 0;
+    do {                                    /* this host may know only an earlier file at that place */
+        err = vmfs_inode_get(orphan->vol, number, 0, &inode);
+        if (err)
+            return err;
+        err = reap_until(inode, quit);
+        vmfs_inode_put(inode);
+    } while (err == -ESTALE && ++tries < 2);
     return err == -ESTALE ? 0 : err;
 }
 
