@@ -15,7 +15,7 @@ if SANITIZED
 # Tests spend little time in this code, and it compiles twice as fast without optimization.
 unoptimized = access api cli daemon history integrations migrate qualify storage templates web lab bench \
 	backup/jobs backup/site backup/worker hypervisor/bin hypervisor/change hypervisor/qemu
-$(unoptimized:=/%.o): CFLAGS += -O0
+override CFLAGS += $(if $(filter $(addsuffix /%.o,$(unoptimized)),$@),-O0)
 endif
 
 BASE_LIBS = base/libbase.a $(QB_LIBS) $(JANSSON_LIBS) $(UUID_LIBS) $(ISAL_LIBS) -lm
