@@ -58,3 +58,12 @@ api_verb_param(const struct api_verb *verb, const char *key)
             return param;
     return NULL;
 }
+
+bool
+api_verb_checks(const struct api_verb *verb, enum api_check_kind kind)
+{
+    for (const struct api_check *check = verb->checks; check->kind; check++)
+        if (check->kind == kind)
+            return true;
+    return false;
+}

@@ -40,6 +40,15 @@ enum api_param_flags {
     API_PRIVATE = 1 << 4,  /* may hold a secret: never logged or stored */
 };
 
+/* The protocol version that every host needs for a verb or a text parameter, because an older one
+ * could not read what it stores, or would not follow it. */
+struct api_since {
+    unsigned version;
+    const char *what;     /* begins the refusal; NULL: "this command" */
+    const char *unless;   /* a value that needs none */
+    const char *like_key; /* instead: what this key of guest.conf needs for the value */
+};
+
 struct api_param {
     const char *key; /* member of the call's arguments; NULL ends the list */
     enum api_type type;
@@ -48,6 +57,7 @@ struct api_param {
     const char *help;
     const char *option; /* option name if it is not 'key' with dashes for underscores */
     int64_t min, max;
+    const struct api_since *since;
 };
 
 /* Each right includes the ones before it. */
@@ -126,6 +136,38 @@ enum api_verb_flags {
     API_NO_ROLE = 1 << 8,        /* for every caller who is authenticated */
     API_NO_LOGIN = 1 << 9,       /* for every caller; "auth" is ignored */
     API_OUTLIVES_BOOT = 1 << 10, /* with API_RESUMES: also resumed after a reboot of the host */
+    API_ADDS_GUESTS = 1 << 11,   /* "count" of them, or one: refused at the cluster's maximum */
+    API_PLACES = 1 << 12,        /* API_ROUTE_GUEST: without "on", load balancing chooses */
+    API_DELETES_GUEST = 1 << 13, /* placement rules that name it are first bound to its UUID */
+};
+
+/* What a result lists.  It decides which items a caller with limited rights sees
+ * (daemon/dispatch/filter.c), and where guests get their present names (names.c). */
+enum api_items {
+    API_ITEMS_OTHER,
+    API_ITEMS_GUESTS,
+    API_ITEMS_STATUS,
+    API_ITEMS_TOP,
+    API_ITEMS_EVENTS,
+    API_ITEMS_TASKS,
+    API_ITEMS_HOSTS,
+    API_ITEMS_ZONES,
+    API_ITEMS_IN_ZONES, /* volumes or networks */
+    API_ITEMS_IMAGES,
+    API_ITEMS_MIGRATIONS,
+    API_ITEMS_ALARMS,
+    API_ITEMS_RECORDS,   /* of the audit log or the history; not filtered */
+    API_ITEMS_FAILOVERS, /* not filtered */
+    API_ITEMS_KINDS,
+};
+
+/* The arguments that get a warning if they look mistyped (daemon/dispatch/typos.c). */
+enum api_warnings {
+    API_WARN_KEYS = 1 << 0, /* networks, hosts and owners in keys of guest.conf */
+    API_WARN_SSH_KEYS = 1 << 1,
+    API_WARN_NETWORK = 1 << 2,
+    API_WARN_BRIDGE = 1 << 3,
+    API_WARN_GROUPS = 1 << 4,
 };
 
 struct api_verb {
@@ -140,6 +182,12 @@ struct api_verb {
     struct api_check checks[API_CHECKS_MAX + 1];
     enum api_route route;
     unsigned flags;
+    const struct api_since *since;
+    unsigned warns;
+    struct {
+        enum api_items kind;
+        const char *key; /* the member of the result that has them; NULL: the result itself */
+    } items;
     struct api_param params[API_PARAMS_MAX + 1];
     const struct api_shape *result; /* see api/shape.h */
     const struct api_shape *prints; /* with --json, if that is not 'result' */
@@ -154,5 +202,12 @@ const struct api_verb *api_verb_by_name(const char *noun, const char *name);
 const struct api_verb *api_verb_by_call(const char *call);
 /* Returns the parameter 'key' of 'verb', or NULL. */
 const struct api_param *api_verb_param(const struct api_verb *verb, const char *key);
+bool api_verb_checks(const struct api_verb *verb, enum api_check_kind kind);
+
+static inline bool
+api_verb_lists_guests(const struct api_verb *verb)
+{
+    return verb->items.kind == API_ITEMS_GUESTS || verb->items.kind == API_ITEMS_STATUS;
+}
 
 #endif

@@ -40,6 +40,8 @@ extern const struct api_verb api_storage_verbs[];
 #define CLIENT_OPTION(key, value, help) { key, API_TEXT, API_OPTION | API_CLIENT, value, help }
 #define CLIENT_SWITCH(key, help) { key, API_BOOL, API_OPTION | API_CLIENT, NULL, help }
 
+#define SINCE(...) (&(const struct api_since){ __VA_ARGS__ })
+
 /* A list has .list and these parameters; see api/page.h. */
 #define LIST(...) (&(const struct api_list){ __VA_ARGS__ })
 #define LOG(key, limit) \

@@ -91,6 +91,7 @@ const struct api_verb api_access_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_MUTATES,
+        .warns = API_WARN_GROUPS,
         .params = {
             GROUP_ARG,
             ARG("role", "ROLE", "viewer, operator, owner or administrator"),
@@ -149,6 +150,7 @@ const struct api_verb api_access_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_MUTATES,
+        .warns = API_WARN_GROUPS,
         .params = {
             ARG("name", "NAME", "name of the token"),
             OPTION("groups", "GROUP,...", "the groups that it belongs to"),
@@ -263,6 +265,7 @@ const struct api_verb api_access_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,
+        .items = { API_ITEMS_RECORDS, "records" },
         .params = {
             OPTION("user", "USER", "only the calls of this user"),
             OPTION("guest", "GUEST", "only calls about the guest of this name"),

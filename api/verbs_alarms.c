@@ -14,6 +14,7 @@ const struct api_verb api_alarms_verbs[] = {
         .summary = "list the cluster's alarms, and the hosts that report them",
         .right = API_RIGHT_VIEW,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_ALARMS, "alarms" },
         .params = { PAGE_OPTIONS },
         .result = OBJECT(
             KEY("alarms", "the active alarms", ARRAY(&shape_alarm)),

@@ -60,7 +60,8 @@ const struct api_verb api_balance_verbs[] = {
         .flags = API_MUTATES,
         .params = {
             ARG("zone", "ZONE", "name of the zone"),
-            ARG("mode", "MODE", "off, advise or automatic"),
+            { "mode", API_TEXT, API_ARG | API_REQUIRED, "MODE", "off, advise or automatic",
+              .since = SINCE(3, "load balancing", .unless = "off") },
             OPTION("window", "TIME", "average the load over this time, 10s to 1h (at first 5min)"),
         },
         .result = OBJECT(

@@ -71,6 +71,7 @@ const struct api_verb api_cluster_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_STATUS, "guests" },
         .params = { { "no_guests", API_BOOL, .help = "leave \"guests\" empty, which is faster" } },
         .result = &shape_status,
         .prints = OBJECT(
@@ -104,6 +105,7 @@ const struct api_verb api_cluster_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_EVENTS, "events" },
         .params = {
             CLIENT_SWITCH("follow", "keep printing new events"),
             { "limit", API_INT, API_OPTION, "N",
@@ -129,6 +131,7 @@ const struct api_verb api_cluster_verbs[] = {
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_HOSTS },
         .params = { PAGE_OPTIONS },
         .result = ARRAY(&shape_host),
         .list = LIST(NULL, { "name" }),
@@ -213,6 +216,7 @@ const struct api_verb api_cluster_verbs[] = {
         .object = API_OBJECT_ZONE,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_ZONES },
         .params = { PAGE_OPTIONS },
         .result = ARRAY(&shape_zone),
         .list = LIST(NULL, { "name" }),

@@ -26,6 +26,7 @@ const struct api_verb api_devices_verbs[] = {
         .help = "With SIZE, creates a thin disk.  Without it, attaches the existing --file.",
         CHANGES(API_RIGHT_OWN, 0),
         .checks = { { API_CHECK_FILE, "file" } },
+        .since = SINCE(2),
         .params = {
             GUEST_ARG,
             OPTIONAL_ARG("size", "SIZE", "size of the new disk, such as 20G"),
@@ -34,7 +35,8 @@ const struct api_verb api_devices_verbs[] = {
             OPTION("file", "NAME", "name of its file (default: diskN.img)"),
             { "number", API_INT, API_OPTION, "N", "its number (default: the lowest free one)",
               .max = 59 },
-            OPTION("serial", "TEXT", "serial number that the guest sees"),
+            { "serial", API_TEXT, API_OPTION, "TEXT", "serial number that the guest sees",
+              .since = SINCE(.like_key = "disk.0.serial") },
             SWITCH("readonly", "the guest cannot write to it"),
             VOLUME_OPTION,
         },
@@ -80,6 +82,7 @@ const struct api_verb api_devices_verbs[] = {
         .summary = "move a disk of a running or stopped guest to another volume",
         .help = "A running guest pauses briefly at the end.  Ctrl-C cancels the move.",
         CHANGES(API_RIGHT_OWN, API_TASK),
+        .since = SINCE(2),
         .params = {
             GUEST_ARG, DISK_ARG, TARGET_ARG, BANDWIDTH_OPTION, DRY_RUN_SWITCH, NO_WAIT_SWITCH,
             VOLUME_OPTION,
@@ -121,6 +124,7 @@ const struct api_verb api_devices_verbs[] = {
         .call = "cdrom.eject",
         .summary = "empty a guest's CD drive",
         CHANGES(API_RIGHT_OWN, 0),
+        .since = SINCE(2),
         .params = { GUEST_ARG, DRIVE_OPTION, FORCE_SWITCH, VOLUME_OPTION },
         .result = &shape_device_change,
     },
@@ -131,6 +135,8 @@ const struct api_verb api_devices_verbs[] = {
         .summary = "add a NIC to a running or stopped guest",
         CHANGES(API_RIGHT_OWN, 0),
         .checks = { { API_CHECK_NICS } },
+        .since = SINCE(2),
+        .warns = API_WARN_NETWORK,
         .params = {
             GUEST_ARG,
             ARG("network", "NETWORK", "the network to connect it to"),
@@ -159,6 +165,7 @@ const struct api_verb api_devices_verbs[] = {
         .summary = "change the link state or the network of a NIC",
         CHANGES(API_RIGHT_OWN, 0),
         .checks = { { API_CHECK_NICS, "network" } },
+        .warns = API_WARN_NETWORK,
         .params = {
             GUEST_ARG,
             NIC_ARG,

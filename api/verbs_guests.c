@@ -23,6 +23,7 @@ const struct api_verb api_guest_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_GUESTS },
         .params = {
             OPTION("volume", "VOLUME", "only the guests on this volume"),
             SWITCH("refresh", "read every guest from its volume first"),
@@ -58,7 +59,8 @@ const struct api_verb api_guest_verbs[] = {
         .checks = { { API_CHECK_CREATES }, { API_CHECK_NEW_NAME, "guest" },
                     { API_CHECK_SETTINGS, "conf" }, { API_CHECK_NEW_DISKS, "disks" } },
         .route = API_ROUTE_VOLUME,
-        .flags = API_MUTATES | API_SHOWS,
+        .flags = API_MUTATES | API_SHOWS | API_ADDS_GUESTS,
+        .warns = API_WARN_KEYS,
         .params = {
             ARG("guest", "GUEST", "name of the new guest"),
             { "conf", API_SETTINGS, API_ARG | API_PRIVATE, "KEY=VALUE", "its definition" },
@@ -124,6 +126,7 @@ const struct api_verb api_guest_verbs[] = {
         .checks = { { API_CHECK_KEY, "key" }, { API_CHECK_SETTINGS, "conf" } },
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES | API_SHOWS,
+        .warns = API_WARN_KEYS,
         .params = {
             GUEST_ARG,
             { "settings", API_SETTINGS, API_ARG | API_REQUIRED | API_CLIENT, "KEY=VALUE",
@@ -146,7 +149,7 @@ const struct api_verb api_guest_verbs[] = {
         .object = API_OBJECT_GUEST,
         .checks = { { API_CHECK_VACATES } },
         .route = API_ROUTE_GUEST,
-        .flags = API_MUTATES,
+        .flags = API_MUTATES | API_DELETES_GUEST,
         .params = {
             GUEST_ARG,
             VOLUME_OPTION,
@@ -177,7 +180,7 @@ const struct api_verb api_guest_verbs[] = {
         .object = API_OBJECT_GUEST,
         .checks = { { API_CHECK_STARTS } },
         .route = API_ROUTE_GUEST,
-        .flags = API_MUTATES | API_TASK,
+        .flags = API_MUTATES | API_TASK | API_PLACES,
         .params = {
             GUEST_ARG,
             OPTION("on", "HOST", "start it on this host instead"),
@@ -261,6 +264,7 @@ const struct api_verb api_guest_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES | API_TASK,
+        .since = SINCE(3, "saving a guest's memory"),
         .params = { GUEST_ARG, VOLUME_OPTION, NO_WAIT_SWITCH },
         .result = OBJECT(
             INCLUDE(shape_guest_state),
@@ -390,6 +394,7 @@ const struct api_verb api_guest_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES | API_TASK,
+        .since = SINCE(3, "saving a guest's memory"),
         .params = {
             GUEST_ARG,
             OPTIONAL_ARG("snapshot", "NAME", "name of the snapshot"),

@@ -33,6 +33,7 @@ const struct api_verb api_history_verbs[] = {
         .checks = { { API_CHECK_GUEST, "guest" } },
         .route = API_ROUTE_ALL,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_RECORDS, "records" },
         .params = RECORD_PARAMS("only this event, or with a final dot this family: guest."),
         .result = OBJECT(
             KEY("records", "the events, oldest first", ARRAY(&shape_cluster_event)),
@@ -48,6 +49,7 @@ const struct api_verb api_history_verbs[] = {
         .checks = { { API_CHECK_GUEST, "guest" } },
         .route = API_ROUTE_ALL,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_RECORDS, "records" },
         .params = RECORD_PARAMS("only this call, or with a final dot this family: guest."),
         .result = OBJECT(
             KEY("records", "the finished tasks, oldest first", ARRAY(&shape_task)),
@@ -61,6 +63,7 @@ const struct api_verb api_history_verbs[] = {
         .summary = "search the stored audit records",
         .right = API_RIGHT_ADMIN,
         .route = API_ROUTE_ALL,
+        .items = { API_ITEMS_RECORDS, "records" },
         .params = RECORD_PARAMS("only this call, or with a final dot this family: guest."),
         .result = OBJECT(
             KEY("records", "the calls, oldest first", ARRAY(&shape_audit_record)),

@@ -23,7 +23,8 @@ const struct api_verb api_import_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
-        .flags = API_MUTATES | API_TASK,
+        .flags = API_MUTATES | API_TASK | API_ADDS_GUESTS,
+        .since = SINCE(2),
         .params = {
             ARG("source", "SOURCE", "a file or a block device on this host"),
             { "conf", API_SETTINGS, API_ARG | API_PRIVATE, "KEY=VALUE", "keys to override" },

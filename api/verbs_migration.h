@@ -10,9 +10,12 @@
 #define PARALLEL_OPTION \
     { "parallel", API_INT, API_OPTION, "N", "migrate N guests at once (default: 2)", \
       .min = 1, .max = API_MIGRATE_PARALLEL_MAX }
+/* An older host would ignore them. */
+#define TIME_LIMIT(key, value, help) \
+    { key, API_TEXT, API_OPTION, value, help, .since = SINCE(3, "a time limit for migrations") }
 #define TIME_LIMIT_OPTIONS \
-    OPTION("timeout", "TIME", "time limit for copying a guest's memory; 0: none"), \
-    OPTION("on_timeout", "ACTION", "cancel (default), or pause the guest and finish")
+    TIME_LIMIT("timeout", "TIME", "time limit for copying a guest's memory; 0: none"), \
+    TIME_LIMIT("on_timeout", "ACTION", "cancel (default), or pause the guest and finish")
 /* clang-format on */
 
 #endif

@@ -46,6 +46,7 @@ const struct api_verb api_monitor_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_TOP },
         .params = {
             OPTION("sort", "KEY", "cpu (default), memory, disk, iops, net or name"),
             OPTION("on", "HOST", "only the guests on this host"),

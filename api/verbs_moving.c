@@ -35,6 +35,7 @@ const struct api_verb api_moving_verbs[] = {
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_MIGRATIONS },
         .params = { PAGE_OPTIONS },
         .result = ARRAY(&shape_active_migration),
         .list = LIST(NULL, { "guest", "id" }),
@@ -92,6 +93,7 @@ const struct api_verb api_moving_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,
+        .items = { API_ITEMS_FAILOVERS },
         .params = { PAGE_OPTIONS },
         .result = ARRAY(&shape_failover),
         .list = LIST(NULL, { "wall_ns", "host" }, .from_end = true),
@@ -131,6 +133,7 @@ const struct api_verb api_moving_verbs[] = {
         .object = API_OBJECT_TASK,
         .route = API_ROUTE_ALL,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_TASKS, "tasks" },
         .params = {
             SWITCH("running", "only tasks that are running"),
             { "limit", API_INT, API_OPTION, "N",

@@ -45,6 +45,7 @@ const struct api_verb api_storage_verbs[] = {
         .object = API_OBJECT_VOLUME,
         .route = API_ROUTE_LOCAL,
         .flags = API_NO_DAEMON | API_FILTERS,
+        .items = { API_ITEMS_IN_ZONES, "volumes" },
         .params = { PAGE_OPTIONS },
         .result = OBJECT(
             KEY("volumes", "the volumes that are mounted here", ARRAY(&shape_mounted_volume)),

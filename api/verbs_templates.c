@@ -18,6 +18,7 @@ const struct api_verb api_templates_verbs[] = {
         .checks = { { API_CHECK_TEXT, "text" } },
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES,
+        .warns = API_WARN_KEYS,
         .params = {
             GUEST_ARG,
             VOLUME_OPTION,
@@ -59,6 +60,7 @@ const struct api_verb api_templates_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES,
+        .since = SINCE(2),
         .params = { GUEST_ARG, VOLUME_OPTION, SWITCH("undo", "turn it back into a guest") },
         .result = OBJECT(
             INCLUDE(shape_of_guest),
@@ -75,6 +77,7 @@ const struct api_verb api_templates_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES,
+        .since = SINCE(3),
         .params = {
             GUEST_ARG, VOLUME_OPTION,
             SWITCH("certificates", "also enroll the Secure Boot certificates of 2023"),
@@ -100,7 +103,9 @@ const struct api_verb api_templates_verbs[] = {
                     { API_CHECK_NEW_NAME, "name" }, { API_CHECK_SETTINGS, "conf" },
                     { API_CHECK_COPIES } },
         .route = API_ROUTE_GUEST,
-        .flags = API_MUTATES | API_TASK,
+        .flags = API_MUTATES | API_TASK | API_ADDS_GUESTS,
+        .since = SINCE(2),
+        .warns = API_WARN_KEYS | API_WARN_SSH_KEYS,
         .params = {
             { "guest", API_TEXT, API_REQUIRED, .help = "name or UUID of the template" },
             { "volume", API_TEXT, .help = "the template's volume" },
@@ -185,6 +190,7 @@ const struct api_verb api_templates_verbs[] = {
         .object = API_OBJECT_VOLUME,
         .route = API_ROUTE_VOLUME,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_IMAGES },
         .params = {
             IMAGE_VOLUME_OPTION,
             PAGE_OPTIONS,

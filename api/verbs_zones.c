@@ -80,6 +80,7 @@ const struct api_verb api_zones_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_IN_ZONES },
         .params = { PAGE_OPTIONS },
         .result = ARRAY(&shape_network),
         .list = LIST(NULL, { "zone", "name" }),
@@ -93,6 +94,7 @@ const struct api_verb api_zones_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .items = { API_ITEMS_IN_ZONES },
         .params = { PAGE_OPTIONS },
         .result = ARRAY(OBJECT(
             KEY("zone", "the guests' zone; empty for volumes without one", STRING),
@@ -113,6 +115,7 @@ const struct api_verb api_zones_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_MUTATES,
+        .warns = API_WARN_BRIDGE,
         .params = {
             NETWORK_ARG,
             ZONE_OPTION,

@@ -45,6 +45,14 @@ struct call {
     json_t *result;
 };
 
+/* What its result lists: see enum api_items. */
+static inline json_t *
+call_items(const struct call *call)
+{
+    const char *key = call->verb->items.key;
+    return key ? json_object_get(call->result, key) : call->result;
+}
+
 /* call.c: returns NULL without memory. */
 struct call *call_new(const struct api_verb *verb, const struct rpc_peer *caller);
 /* Sets call->args and call->refusal; see addresses_screen().  Returns false without memory. */

@@ -30,17 +30,15 @@ visit_text(conf_arg_visitor *visit, void *arg, const json_t *pieces)
 }
 
 void
-conf_args_each(const char *call, const json_t *args, conf_arg_visitor *visit, void *arg)
+conf_args_each(const struct api_verb *verb, const json_t *args, conf_arg_visitor *visit, void *arg)
 {
     const char *key;
     json_t *value;
-    if (!strcmp(call, "guest.create") || !strcmp(call, "guest.set") ||
-        !strcmp(call, "template.deploy") || !strcmp(call, "guest.provision") ||
-        !strcmp(call, "guest.import"))
+    if (api_verb_param(verb, "conf"))
         json_object_foreach(json_object_get(args, "conf"), key, value)
             visit_set(visit, arg, key, json_string_value(value));
-    if (!strcmp(call, "guest.set"))
+    if (api_verb_checks(verb, API_CHECK_KEY))
         visit_set(visit, arg, rpc_args_text(args, "key"), rpc_args_text(args, "value"));
-    if (!strcmp(call, "guest.edit"))
+    if (api_verb_checks(verb, API_CHECK_TEXT))
         visit_text(visit, arg, json_object_get(args, "text"));
 }

@@ -461,8 +461,7 @@ route_or_yield(void *arg)
     struct dispatcher *dispatcher = call->dispatcher;
     uint64_t now = clock_now_ms();
     uint64_t until = MIN_OF(dispatcher->yield_until_ms, call->began_ms + YIELD_MAX_MS);
-    bool is_list = !strcmp(call->verb->call, "guest.list") || !strcmp(call->verb->call, "status");
-    call->yields = is_list && call->viewer.identity && now < until &&
+    call->yields = api_verb_lists_guests(call->verb) && call->viewer.identity && now < until &&
                    !qb_loop_timer_add(dispatcher->agent->loop, QB_LOOP_LOW,
                                       (until - now) * NS_PER_MS, call, route_or_yield,
                                       &call->timer);

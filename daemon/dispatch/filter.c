@@ -182,33 +182,22 @@ filter_events(const struct filter *filter, json_t *result)
 }
 
 static const struct rule {
-    const char *call;
-    void (*apply)(const struct filter *filter, json_t *result);
-    filter_test *test; /* else: for each item of the result, or of its member 'key' */
-    const char *key;
-} rules[] = {
-    { "guest.list", .test = sees_guest },
-    { "status", filter_status },
-    { "guest.top", filter_top },
-    { "events.list", filter_events },
-    { "task.list", .test = sees_task, .key = "tasks" },
-    { "host.list", .test = sees_host },
-    { "zone.list", .test = sees_zone },
-    { "network.list", .test = sees_volume },
-    { "network.choices", .test = sees_volume },
-    { "iso.list", .test = sees_image },
-    { "migrate.list", .test = sees_named_guest },
-    { "alarm.list", .test = sees_alarm, .key = "alarms" },
-    { "volume.list", .test = sees_volume, .key = "volumes" },
+    filter_test *test;                                          /* for each item */
+    void (*apply)(const struct filter *filter, json_t *result); /* instead */
+} rules[API_ITEMS_KINDS] = {
+    [API_ITEMS_GUESTS] = { sees_guest },       [API_ITEMS_STATUS] = { .apply = filter_status },
+    [API_ITEMS_TOP] = { .apply = filter_top }, [API_ITEMS_EVENTS] = { .apply = filter_events },
+    [API_ITEMS_TASKS] = { sees_task },         [API_ITEMS_HOSTS] = { sees_host },
+    [API_ITEMS_ZONES] = { sees_zone },         [API_ITEMS_IN_ZONES] = { sees_volume },
+    [API_ITEMS_IMAGES] = { sees_image },       [API_ITEMS_MIGRATIONS] = { sees_named_guest },
+    [API_ITEMS_ALARMS] = { sees_alarm },
 };
 
 static const struct rule *
 rule_of(const struct api_verb *verb)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(rules); i++)
-        if (strcmp(rules[i].call, verb->call) == 0)
-            return &rules[i];
-    return NULL;
+    const struct rule *rule = &rules[verb->items.kind];
+    return rule->test || rule->apply ? rule : NULL;
 }
 
 /* --- interface -------------------------------------------------------------------------------- */
@@ -230,9 +219,7 @@ static void
 add_roles(const struct filter *filter, json_t *result)
 {
     const struct api_verb *verb = filter->call->verb;
-    json_t *guests = strcmp(verb->call, "guest.list") == 0 ? result
-                     : strcmp(verb->call, "status") == 0   ? json_object_get(result, "guests")
-                                                           : NULL;
+    json_t *guests = api_verb_lists_guests(verb) ? call_items(filter->call) : NULL;
     for (size_t i = 0; i < json_array_size(guests); i++)
         add_role(filter, json_array_get(guests, i));
     if (verb->flags & API_SHOWS)
@@ -255,7 +242,7 @@ filter_result(struct call *call)
         if (rule->apply)
             rule->apply(&filter, result);
         else
-            keep_if(&filter, rule->key ? json_object_get(result, rule->key) : result, rule->test);
+            keep_if(&filter, call_items(call), rule->test);
         json_decref(filter.zones);
     }
     add_roles(&filter, call->result);

@@ -13,12 +13,10 @@
 const char *
 maximums_of_cluster(struct agent *agent, const struct api_verb *verb, const json_t *args)
 {
-    static const char *const calls[] = { "guest.create", "guest.import", "template.deploy" };
-    size_t count = (size_t)MAX_OF(json_number(args, "count"), 1LL);
-    for (size_t i = 0; i < ARRAY_SIZE(calls); i++)
-        if (strcmp(verb->call, calls[i]) == 0)
-            return inventory_table_refusal(inventory_known(agent->inventory), NULL, count);
-    return NULL;
+    if (!(verb->flags & API_ADDS_GUESTS))
+        return NULL;
+    return inventory_table_refusal(inventory_known(agent->inventory), NULL,
+                                   (size_t)MAX_OF(json_number(args, "count"), 1LL));
 }
 
 const char *

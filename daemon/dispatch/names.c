@@ -46,13 +46,7 @@ update_timeline(const struct inventory_table *table, json_t *timeline)
 void
 names_update(struct agent *agent, struct call *call)
 {
-    static const struct {
-        const char *call, *key;
-    } lists[] = {
-        { "events.list", "events" },     { "task.list", "tasks" },
-        { "audit.list", "records" },     { "history.audit", "records" },
-        { "history.events", "records" }, { "history.tasks", "records" },
-    };
+    enum api_items kind = call->verb->items.kind;
     const struct inventory_table *table = inventory_known(agent->inventory);
     json_t *item;
     size_t n;
@@ -60,11 +54,10 @@ names_update(struct agent *agent, struct call *call)
         return;
     if (call->verb->route == API_ROUTE_TASK)
         inventory_update_name(table, call->result);
-    if (strcmp(call->verb->call, "failover.history") == 0)
-        json_array_foreach(call->result, n, item)
+    if (kind == API_ITEMS_FAILOVERS)
+        json_array_foreach(call_items(call), n, item)
             update_timeline(table, item);
-    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
-        if (strcmp(call->verb->call, lists[i].call) == 0)
-            json_array_foreach(json_object_get(call->result, lists[i].key), n, item)
-                inventory_update_name(table, item);
+    if (kind == API_ITEMS_EVENTS || kind == API_ITEMS_TASKS || kind == API_ITEMS_RECORDS)
+        json_array_foreach(call_items(call), n, item)
+            inventory_update_name(table, item);
 }

@@ -21,15 +21,6 @@ struct need {
     char what[128];
 };
 
-/* These write new keys into guest.conf, whatever their arguments are. */
-static const char *const second_calls[] = {
-    "disk.add",       "disk.move",       "nic.add",      "cdrom.eject",
-    "guest.template", "template.deploy", "guest.import",
-};
-
-/* An older host would ignore their time limit. */
-static const char *const migration_calls[] = { "guest.migrate", "migrate.many", "host.evacuate" };
-
 void
 protocol_load(struct agent *agent)
 {
@@ -96,33 +87,27 @@ need_key(void *arg, const char *key, const char *value)
     snprintf(need->what, sizeof need->what, "this value of %.64s", key);
 }
 
+static void
+need_since(struct need *need, const struct api_since *since, const char *value)
+{
+    if (since->like_key)
+        need_key(need, since->like_key, value);
+    if (since->version <= need->version || (since->unless && strcmp(since->unless, value) == 0))
+        return;
+    need->version = since->version;
+    snprintf(need->what, sizeof need->what, "%s", since->what ? since->what : "this command");
+}
+
 static struct need
 need_of(const struct api_verb *verb, json_t *args)
 {
     struct need need = { 1, "" };
-    for (size_t i = 0; i < ARRAY_SIZE(second_calls); i++)
-        if (strcmp(verb->call, second_calls[i]) == 0)
-            need = (struct need){ 2, "this command" };
-    for (size_t i = 0; i < ARRAY_SIZE(migration_calls); i++)
-        if (strcmp(verb->call, migration_calls[i]) == 0 &&
-            (rpc_args_text(args, "timeout") || rpc_args_text(args, "on_timeout")))
-            need = (struct need){ 3, "a time limit for migrations" };
-    if (strcmp(verb->call, "guest.upgrade_hardware") == 0 ||
-        strcmp(verb->call, "site.invite") == 0 || strcmp(verb->call, "site.pair") == 0)
-        need = (struct need){ 3, "this command" };
-    /* An older host would not mount the volume, and would pass its secret on to other zones.  A
-     * registered guest may have any key. */
-    if (strcmp(verb->call, "volume.create") == 0 || strcmp(verb->call, "volume.mount") == 0 ||
-        strcmp(verb->call, "volume.retire") == 0 || strcmp(verb->call, "guest.register") == 0)
-        need = (struct need){ 3, "this command" };
-    if (strcmp(verb->call, "balance.set") == 0 && strcmp(json_text(args, "mode"), "off") != 0)
-        need = (struct need){ 3, "load balancing" };
-    if (strcmp(verb->call, "guest.suspend") == 0 ||
-        strcmp(verb->call, "snapshot.create_memory") == 0)
-        need = (struct need){ 3, "saving a guest's memory" };
-    if (strcmp(verb->call, "disk.add") == 0)
-        need_key(&need, "disk.0.serial", rpc_args_text(args, "serial"));
-    conf_args_each(verb->call, args, need_key, &need);
+    if (verb->since)
+        need_since(&need, verb->since, "");
+    for (const struct api_param *param = verb->params; param->key; param++)
+        if (param->since && rpc_args_text(args, param->key))
+            need_since(&need, param->since, rpc_args_text(args, param->key));
+    conf_args_each(verb, args, need_key, &need);
     return need;
 }
 

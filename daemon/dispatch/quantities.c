@@ -32,7 +32,7 @@ static const struct {
 };
 
 struct walk {
-    const char *call;
+    const struct api_verb *verb;
     void (*visit)(struct walk *walk, enum quantity_kind kind, const char *key, const char *text);
     json_t *found;
 };
@@ -67,10 +67,10 @@ visit_stored(struct walk *walk, const json_t *args)
 {
     const json_t *given = json_object_get(args, "settings");
     for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
-        if (!settings[i].call || strcmp(settings[i].call, walk->call) == 0)
+        if (!settings[i].call || strcmp(settings[i].call, walk->verb->call) == 0)
             visit_tidied(walk, settings[i].kind, settings[i].key,
                          json_string_value(json_object_get(given, settings[i].key)));
-    conf_args_each(walk->call, args, visit_guest_key, walk);
+    conf_args_each(walk->verb, args, visit_guest_key, walk);
 }
 
 static void
@@ -84,7 +84,7 @@ add_warning(struct walk *walk, enum quantity_kind kind, const char *key, const c
 json_t *
 quantities_warnings(const struct api_verb *verb, const json_t *args)
 {
-    struct walk walk = { verb->call, add_warning, json_array() };
+    struct walk walk = { verb, add_warning, json_array() };
     for (const struct api_param *param = verb->params; param->key; param++) {
         const json_t *value = json_object_get(args, param->key);
         /* An item of a list is a size, or an object that has one. */
@@ -113,7 +113,7 @@ note_days(struct walk *walk, enum quantity_kind kind, const char *key, const cha
 json_t *
 quantities_stored_in_days(const struct api_verb *verb, const json_t *args)
 {
-    struct walk walk = { verb->call, note_days, NULL };
+    struct walk walk = { verb, note_days, NULL };
     visit_stored(&walk, args);
     return walk.found;
 }

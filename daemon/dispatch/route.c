@@ -249,7 +249,7 @@ guest_found(struct routing *routing, const struct inventory_table *table, const 
         find_owner(routing, table);
     else if (chosen_host(routing))
         send_to_chosen(routing, table, chosen_host(routing));
-    else if (strcmp(routing->verb->call, "guest.start") == 0)
+    else if (routing->verb->flags & API_PLACES)
         balance_start(routing->agent, routing->route.volume, routing->route.guest, on_placed,
                       routing);
     else if (rpc_args_text(routing->args, "destination") && !routing->hops)

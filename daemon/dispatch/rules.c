@@ -98,7 +98,7 @@ static void
 store_args(struct agent *agent, struct call *call)
 {
     const char *key = rpc_args_text(call->args, "key");
-    bool single = strcmp(call->verb->call, "guest.set") == 0 && guest_rules_is_key(key);
+    bool single = api_verb_checks(call->verb, API_CHECK_KEY) && guest_rules_is_key(key);
     if (!single && !has_rule(json_object_get(call->args, "conf")))
         return;
     json_t *map = rules_map_for_storing(agent, volume_of(agent, call));
@@ -263,8 +263,7 @@ rules_before_call(struct agent *agent, struct worker **worker, struct call *call
                   void (*next)(struct call *call))
 {
     store_args(agent, call);
-    bool binds = strcmp(call->verb->call, "guest.delete") == 0 &&
-                 api_mutates(call->verb, call->args) &&
+    bool binds = call->verb->flags & API_DELETES_GUEST && api_mutates(call->verb, call->args) &&
                  protocol_of_cluster(agent) >= PROTOCOL_UUID_RULES;
     struct binding *binding = binds ? malloc(sizeof *binding) : NULL;
     if (binding) {

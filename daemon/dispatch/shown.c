@@ -34,7 +34,7 @@ add_stored(struct call *call)
 {
     json_t *conf = json_object_get(call->args, "conf"), *value;
     const char *key;
-    if (strcmp(call->verb->call, "guest.set") != 0 || call->route.host[0] || !conf)
+    if (!api_verb_checks(call->verb, API_CHECK_KEY) || call->route.host[0] || !conf)
         return;
     json_t *keys = json_array();
     json_object_foreach(conf, key, value)

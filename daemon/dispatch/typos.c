@@ -83,7 +83,7 @@ check_key(void *arg, const char *key, const char *value)
 static void
 check_settings(const struct review *review, const json_t *args)
 {
-    conf_args_each(review->call->verb->call, args, check_key, (void *)review);
+    conf_args_each(review->call->verb, args, check_key, (void *)review);
 }
 
 static void
@@ -122,26 +122,19 @@ void
 typos_warn(struct agent *agent, struct call *call)
 {
     static const struct {
-        const char *call;
+        enum api_warnings of;
         void (*check)(const struct review *review, const json_t *args);
     } checks[] = {
-        { "guest.create", check_settings },
-        { "guest.set", check_settings },
-        { "template.deploy", check_settings },
-        { "template.deploy", check_ssh_keys },
-        { "guest.edit", check_settings },
-        { "nic.add", check_nic },
-        { "nic.set", check_nic },
-        { "network.add", check_bridge },
-        { "grant.add", check_groups },
-        { "token.create", check_groups },
+        { API_WARN_KEYS, check_settings }, { API_WARN_SSH_KEYS, check_ssh_keys },
+        { API_WARN_NETWORK, check_nic },   { API_WARN_BRIDGE, check_bridge },
+        { API_WARN_GROUPS, check_groups },
     };
     json_auto_t *warnings = json_array(), *of_values = quantities_warnings(call->verb, call->args);
     const struct review review = { agent, call, warnings };
     for (size_t i = 0; i < json_array_size(of_values); i++)
         add(&review, json_incref(json_array_get(of_values, i)));
     for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
-        if (strcmp(checks[i].call, call->verb->call) == 0)
+        if (call->verb->warns & checks[i].of)
             checks[i].check(&review, call->args);
     /* On a copy: a handler may answer with an object that the settings store. */
     json_t *result = json_array_size(warnings) ? json_copy(call->result) : NULL;
