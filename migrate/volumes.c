@@ -4,6 +4,7 @@
 #include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "base/volume_name.h"
 
 #include <dirent.h>
@@ -457,6 +458,29 @@ volumes_find(struct volumes *volumes, const char *name)
         }
     }
     return is_lost ? NULL : labelled;
+}
+
+int
+volumes_copy(struct volumes *volumes, bool only_writable, struct volume_refs *ret_refs)
+{
+    const struct volume *first = volumes ? volumes->first : NULL;
+    size_t room = 1;
+    for (const struct volume *volume = first; volume; volume = volume->next)
+        room++;
+    *ret_refs = (struct volume_refs){ calloc(room, sizeof *ret_refs->items), 0 };
+    if (!ret_refs->items)
+        return -ENOMEM;
+    for (const struct volume *volume = first; volume; volume = volume->next) {
+        if (!volume->known || volume->lost || (only_writable && volume->read_only))
+            continue;
+        struct volume_ref *ref = &ret_refs->items[ret_refs->count++];
+        text_copy(ref->label, volume->label);
+        text_copy(ref->uuid, volume->uuid);
+        text_copy(ref->zone, volume->zone);
+        text_copy(ref->mount_point, volume->mount_point);
+        text_copy(ref->socket, volume->path);
+    }
+    return 0;
 }
 
 int

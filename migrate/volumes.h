@@ -14,6 +14,7 @@
 #define BOTELLA_MIGRATE_VOLUMES_H
 
 #include "base/rpc.h"
+#include "base/volume_ref.h"
 
 #include <sys/types.h>
 
@@ -88,6 +89,8 @@ void volumes_close(struct volumes *volumes);
 struct volume *volumes_first(struct volumes *volumes);
 /* By mount point or uuid, else by label; NULL if there is none that is known. */
 struct volume *volumes_find(struct volumes *volumes, const char *name);
+/* Copies those that are known and not lost; free ret_refs->items.  'volumes' may be NULL. */
+int volumes_copy(struct volumes *volumes, bool only_writable, struct volume_refs *ret_refs) BOT_CHECK_RESULT;
 
 /* Calls 'verb' of the volume's daemon; arguments as of rpc_conn_call(). */
 int volume_call(struct volume *volume, const char *verb, json_t *args, uint64_t timeout_ms,

@@ -22,20 +22,22 @@
 
 #define LIST_MAX 2000 /* an answer has at most 1 MiB */
 
-/* Returns the volumes that the call is about, or NULL with work->why. */
+/* Returns the volumes that the call is about, or NULL with work->op.why. */
 static json_t *
 select_volumes(struct work *work)
 {
-    const char *name = rpc_args_text(work->args, "volume");
+    const char *name = rpc_args_text(work->op.args, "volume");
     if (!name)
         return json_incref(json_object_get(work->survey, "volumes"));
+    if (!work->volume && !work->rights.cluster)
+        return json_array(); /* only a role on the cluster may probe for volumes */
     if (!work->volume) {
-        work_fail(work, -ENODEV, "volume %.200s is not mounted on any reachable host", name);
-        return work->rights.cluster ? NULL : json_array(); /* others may not probe for volumes */
+        op_reword(&work->op, -ENODEV, "volume %.200s is not mounted on any reachable host", name);
+        return NULL;
     }
     const json_t *volume = survey_volume(work->survey, work->volume->mount_point);
     if (!volume)
-        work_fail(work, -ENODEV, "volume %s does not respond", work->volume->label);
+        op_reword(&work->op, -ENODEV, "volume %s does not respond", work->volume->label);
     return volume ? json_pack("[O]", volume) : NULL;
 }
 
@@ -66,9 +68,10 @@ report_unseen(struct work *work)
     char labels[400];
     if (!json_array_size(json_object_get(unseen, "labels")))
         return;
-    work_fail(work, -ENODEV, "not done for volumes that this host lacks: %s; repeat with --volume",
+    op_reword(&work->op, -ENODEV,
+              "not done for volumes that this host lacks: %s; repeat with --volume",
               json_list(unseen, "labels", labels, sizeof labels));
-    api_set_incomplete(work->result, -ENODEV, work->why);
+    api_set_incomplete(work->op.result, -ENODEV, work->op.why);
 }
 
 /* --- finding entries -------------------------------------------------------------------------- */
@@ -81,9 +84,9 @@ is_copy(const struct work *work, const struct bin_entry *entry)
     if (!original)
         return false;
     const char *home = json_text(bin_home(entry), "label");
-    for (unsigned i = 0; i < work->volume_count; i++)
-        if (!strcmp(work->volumes[i].uuid, json_text(original, "volume")))
-            return strcmp(work->volumes[i].label, home) ||
+    for (unsigned i = 0; i < work->op.volumes.count; i++)
+        if (!strcmp(work->op.volumes.items[i].uuid, json_text(original, "volume")))
+            return strcmp(work->op.volumes.items[i].label, home) ||
                    strcmp(json_text(original, "name"), json_text(entry->record, "guest"));
     return true;
 }
@@ -104,13 +107,13 @@ authorize(struct work *work, const struct access_guest *guest, const char *defin
 {
     char why[ACCESS_WHY_SIZE];
     int error = access_decide_item(&work->rights, work->verb, guest, definition, why);
-    return error ? work_fail(work, error, "permission denied: %s", why) : 0;
+    return error ? op_reword(&work->op, error, "permission denied: %s", why) : 0;
 }
 
 static bool
 is_selected(const struct work *work, const struct bin_entry *entry)
 {
-    const char *wanted = rpc_args_text(work->args, "entry");
+    const char *wanted = rpc_args_text(work->op.args, "entry");
     const json_t *record = entry->record;
     const struct access_guest guest = guest_of(work, entry);
     char why[ACCESS_WHY_SIZE];
@@ -159,11 +162,11 @@ find_on(struct work *work, const json_t *volume, json_t *found)
 {
     json_auto_t *ids = json_array();
     json_int_t retention_s = retention_of(volume);
-    int error = bin_ids(volume, ids, work->why);
+    int error = bin_ids(volume, ids, work->op.why);
     for (size_t i = 0, at = 0; !error && i < json_array_size(ids); i++) {
         CLEANUP_BIN_ENTRY struct bin_entry entry = { 0 };
         error = bin_entry_read(&entry, work->survey, volume,
-                               json_string_value(json_array_get(ids, i)), false, work->why);
+                               json_string_value(json_array_get(ids, i)), false, work->op.why);
         if (!error && is_selected(work, &entry)) {
             while (at < json_array_size(found) &&
                    json_number(json_array_get(found, at), "deleted_ns") <=
@@ -181,7 +184,7 @@ static int
 find(struct work *work, json_t *found)
 {
     json_auto_t *volumes = select_volumes(work);
-    const char *wanted = rpc_args_text(work->args, "entry");
+    const char *wanted = rpc_args_text(work->op.args, "entry");
     int error = volumes ? 0 : -ENODEV;
     for (size_t i = 0; !error && i < json_array_size(volumes); i++)
         error = find_on(work, json_array_get(volumes, i), found);
@@ -193,7 +196,7 @@ find(struct work *work, json_t *found)
     if (!wanted)
         return 0;
     bool elsewhere = !work->volume && json_array_size(json_object_get(work->survey, "unseen"));
-    return work_fail(work, -ENOENT, "%.100s is not in the recycle bin%s", wanted,
+    return op_reword(&work->op, -ENOENT, "%.100s is not in the recycle bin%s", wanted,
                      elsewhere ? " of this host's volumes; name another one with --volume"
                                : "; see botella bin ls");
 }
@@ -203,7 +206,7 @@ lock_entry(struct work *work, const json_t *listed, struct bin_entry *entry)
 {
     return bin_entry_read(entry, work->survey,
                           survey_volume(work->survey, json_text(listed, "volume")),
-                          json_text(listed, "id"), true, work->why);
+                          json_text(listed, "id"), true, work->op.why);
 }
 
 static json_t *
@@ -227,18 +230,19 @@ list_volumes(struct work *work)
 static void
 set_list(struct work *work, const char *key, json_t *entries)
 {
-    json_object_set_new(work->result, "total", json_integer((json_int_t)json_array_size(entries)));
+    json_object_set_new(work->op.result, "total",
+                        json_integer((json_int_t)json_array_size(entries)));
     while (json_array_size(entries) > LIST_MAX)
         json_array_remove(entries, 0);
-    json_object_set(work->result, key, entries);
+    json_object_set(work->op.result, key, entries);
 }
 
 int
 bin_call_list(struct work *work)
 {
     json_auto_t *entries = json_array();
-    work->result = json_pack("{s:o, s:o}", "volumes", list_volumes(work), "unseen",
-                             list_unseen(work));
+    work->op.result = json_pack("{s:o, s:o}", "volumes", list_volumes(work), "unseen",
+                                list_unseen(work));
     int error = find(work, entries);
     set_list(work, "entries", entries);
     return error;
@@ -254,7 +258,7 @@ check_namesakes(struct work *work, const char *name, const char *volume)
     size_t i;
     json_array_foreach(json_object_get(work->survey, "guests"), i, guest)
         if (!strcmp(json_text(guest, "name"), name) && strcmp(json_text(guest, "volume"), volume))
-            return work_fail(work, -EEXIST,
+            return op_reword(&work->op, -EEXIST,
                              "the name %s is taken on another volume; choose another with --as",
                              name);
     return 0;
@@ -271,7 +275,8 @@ authorize_definition(struct work *work, const struct bin_entry *entry)
     int error = file_read(bin_path(entry, 0, BIN_GUEST "/" GUEST_CONF_NAME, path), CONF_SIZE_MAX,
                           &text, &size);
     if (error)
-        return error == -ENOENT ? 0 : work_fail_at(work, error, path);
+        return error == -ENOENT ? 0
+                                : op_reword(&work->op, error, "%s: %s", path, bot_strerror(error));
     return authorize(work, &guest, text);
 }
 
@@ -280,9 +285,9 @@ bin_call_undelete(struct work *work)
 {
     CLEANUP_BIN_ENTRY struct bin_entry entry = { 0 };
     json_auto_t *found = json_array();
-    const char *name = rpc_args_text(work->args, "as");
+    const char *name = rpc_args_text(work->op.args, "as");
     if (name && text_check_name(name))
-        return work_fail(work, -EINVAL,
+        return op_reword(&work->op, -EINVAL,
                          "\"%.64s\" cannot be a guest's name: 1 to 63 of A-Z a-z 0-9 . _ -", name);
     int error = find(work, found);
     if (error)
@@ -296,12 +301,12 @@ bin_call_undelete(struct work *work)
     if (!error)
         error = authorize_definition(work, &entry);
     if (!error)
-        error = bin_undelete(&entry, name, work->why);
+        error = bin_undelete(&entry, name, work->op.why);
     if (error)
-        return bin_fail(work->why, error, "cannot undelete %s: %s", json_text(work->args, "entry"),
-                        work->why);
-    work->result = json_pack("{s:s, s:s, s:s, s:s}", "guest", name, "uuid",
-                             json_text(newest, "uuid"), "volume", volume, "id", entry.id);
+        return op_reword(&work->op, error, "cannot undelete %s: %s",
+                         json_text(work->op.args, "entry"), work->op.why);
+    work->op.result = json_pack("{s:s, s:s, s:s, s:s}", "guest", name, "uuid",
+                                json_text(newest, "uuid"), "volume", volume, "id", entry.id);
     return 0;
 }
 
@@ -312,16 +317,18 @@ static int
 check_doubts(struct work *work, const struct bin_entry *entry)
 {
     if (entry->record && !entry->is_home && bin_may_have_home(entry))
-        return work_fail(
-            work, BOT_EREFUSED,
+        return op_reword(
+            &work->op, BOT_EREFUSED,
             "these are only its disks; purge it on the volume that it was deleted from");
     if (entry->parts[0].state == BIN_OPEN)
-        return work_fail(work, -EBUSY, "a delete or undelete has not finished; undelete it first");
-    if (entry->parts[0].state == BIN_HELD && bin_awaits_replacement(entry, !work_has(work, "all")))
-        return work_fail(work, -EBUSY, "its replacement is not complete; wait");
+        return op_reword(&work->op, -EBUSY,
+                         "a delete or undelete has not finished; undelete it first");
+    if (entry->parts[0].state == BIN_HELD &&
+        bin_awaits_replacement(entry, !op_has(&work->op, "all")))
+        return op_reword(&work->op, -EBUSY, "its replacement is not complete; wait");
     for (unsigned n = 0; n < entry->count; n++)
         if (entry->parts[n].state == BIN_UNMOUNTED)
-            return work_fail(work, -ENODEV,
+            return op_reword(&work->op, -ENODEV,
                              "it has disks on volume %s, which is not mounted here; mount it",
                              entry->parts[n].label);
     return 0;
@@ -336,31 +343,31 @@ purge_one(struct work *work, const json_t *listed)
         return error;
     /* The lock of the home does not cover this call, and its holder may be moving these files. */
     if (!entry.is_home && entry.parts[0].state == BIN_OPEN && bin_may_have_home(&entry))
-        return work_fail(work, -EBUSY, "a delete or undelete has not finished");
-    error = work_has(work, "force") ? 0 : check_doubts(work, &entry);
+        return op_reword(&work->op, -EBUSY, "a delete or undelete has not finished");
+    error = op_has(&work->op, "force") ? 0 : check_doubts(work, &entry);
     if (error)
-        return bin_fail(work->why, error, "%s, or use --force", work->why);
-    return work_has(work, "dry_run") ? bin_check_unused(&entry, work->why)
-                                     : bin_purge(&entry, work->why);
+        return op_reword(&work->op, error, "%s, or use --force", work->op.why);
+    return op_has(&work->op, "dry_run") ? bin_check_unused(&entry, work->op.why)
+                                        : bin_purge(&entry, work->op.why);
 }
 
 int
 bin_call_purge(struct work *work)
 {
     json_auto_t *found = json_array(), *purged = json_array();
-    const char *wanted = rpc_args_text(work->args, "entry");
+    const char *wanted = rpc_args_text(work->op.args, "entry");
     json_t *listed;
     size_t i;
     int error = find(work, found);
     if (error)
         return error;
-    if (!wanted == !work_has(work, "all"))
-        return work_fail(work, -EINVAL, "give either an ENTRY or --all");
+    if (!wanted == !op_has(&work->op, "all"))
+        return op_reword(&work->op, -EINVAL, "give either an ENTRY or --all");
     if (wanted && json_array_size(found) > 1)
-        return work_fail(work, BOT_EREFUSED,
+        return op_reword(&work->op, BOT_EREFUSED,
                          "%zu entries match %s; give one's ID from botella bin ls",
                          json_array_size(found), wanted);
-    work->result = json_pack("{s:b}", "dry_run", work_has(work, "dry_run"));
+    work->op.result = json_pack("{s:b}", "dry_run", op_has(&work->op, "dry_run"));
     if (!wanted)
         report_unseen(work);
     json_array_foreach(found, i, listed) {
@@ -368,9 +375,9 @@ bin_call_purge(struct work *work)
         if (!error) {
             json_array_append(purged, listed);
         } else if (wanted || error != -ENOENT) {
-            bin_fail(work->why, error, "cannot purge %s (%s): %s", json_text(listed, "guest"),
-                     json_text(listed, "id"), work->why);
-            api_set_incomplete(work->result, error, work->why);
+            op_reword(&work->op, error, "cannot purge %s (%s): %s", json_text(listed, "guest"),
+                      json_text(listed, "id"), work->op.why);
+            api_set_incomplete(work->op.result, error, work->op.why);
         }
     }
     set_list(work, "purged", purged);
@@ -393,21 +400,21 @@ parse_retention(const char *text, uint64_t *ret_seconds)
 int
 bin_call_retention(struct work *work)
 {
-    const char *text = json_text(work->args, "time");
+    const char *text = json_text(work->op.args, "time");
     uint64_t seconds;
     if (parse_retention(text, &seconds))
-        return work_fail(work, -EINVAL,
+        return op_reword(&work->op, -EINVAL,
                          "\"%.40s\" is not a retention time such as 7d, 12h or 30min, up to 3650d",
                          text);
     json_auto_t *volumes = select_volumes(work);
     int error = volumes ? 0 : -ENODEV;
     if (!error && !json_array_size(volumes))
-        error = work_fail(work, -ENODEV, "this host has no volume; name one with --volume");
+        error = op_reword(&work->op, -ENODEV, "this host has no volume; name one with --volume");
     for (size_t i = 0; !error && i < json_array_size(volumes); i++)
-        error = bin_set_retention(json_array_get(volumes, i), seconds, work->why);
+        error = bin_set_retention(json_array_get(volumes, i), seconds, work->op.why);
     if (error)
         return error;
-    work->result = json_pack("{s:o}", "volumes", list_volumes(work));
+    work->op.result = json_pack("{s:o}", "volumes", list_volumes(work));
     report_unseen(work);
     return 0;
 }

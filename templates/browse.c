@@ -22,36 +22,36 @@ descend(struct work *work, int *fd, const char *name, const char *path)
 {
     struct stat above, st;
     if (strcmp(name, "..") == 0)
-        return work_fail(work, -EINVAL, "a path cannot contain \"..\"");
+        return op_fail(&work->op, -EINVAL, "a path cannot contain \"..\"");
     if (!fstatat(*fd, name, &st, AT_SYMLINK_NOFOLLOW) && S_ISLNK(st.st_mode))
-        return work_fail(work, BOT_EREFUSED, "%.500s is a symbolic link, which is not followed",
-                         path);
+        return op_fail(&work->op, BOT_EREFUSED, "%.500s is a symbolic link, which is not followed",
+                       path);
     int below = openat(*fd, name, FOLDER_FLAGS);
     if (below < 0)
-        return work_fail_at(work, -errno, path);
+        return op_fail_at(&work->op, -errno, path);
     bool is_same = !fstat(*fd, &above) && !fstat(below, &st) && above.st_dev == st.st_dev;
     close(*fd);
     *fd = below;
-    return is_same ? 0 : work_fail(work, BOT_EREFUSED, "%.500s is on another filesystem", path);
+    return is_same ? 0 : op_fail(&work->op, BOT_EREFUSED, "%.500s is on another filesystem", path);
 }
 
 int
 browse_open(struct work *work, char ret_path[PATH_MAX])
 {
-    const char *given = rpc_args_text(work->args, "path");
+    const char *given = rpc_args_text(work->op.args, "path");
     char words[PATH_MAX], *rest = words;
     struct stat top, above;
     size_t used = 0;
     if (!work->volume)
-        return work_fail(work, -ENOENT, "volume %.100s is not mounted on any reachable host",
-                         json_text(work->args, "volume"));
+        return op_fail(&work->op, -ENOENT, "volume %.100s is not mounted on any reachable host",
+                       json_text(work->op.args, "volume"));
     if (snprintf(words, sizeof words, "%s", given ? given : "") >= (int)sizeof words)
-        return work_fail(work, -ENAMETOOLONG, "the path is too long");
+        return op_fail(&work->op, -ENAMETOOLONG, "the path is too long");
     int fd = open(work->volume->mount_point, FOLDER_FLAGS);
     if (fd < 0)
-        return work_fail_at(work, -errno, work->volume->mount_point);
+        return op_fail_at(&work->op, -errno, work->volume->mount_point);
     int error = fstat(fd, &top) || fstatat(fd, "..", &above, 0) || top.st_dev == above.st_dev
-                    ? work_fail(work, -ENODEV, "volume %s is not mounted", work->volume->label)
+                    ? op_fail(&work->op, -ENODEV, "volume %s is not mounted", work->volume->label)
                     : 0;
     ret_path[0] = '\0';
     for (const char *name; !error && (name = strsep(&rest, "/"));) {
@@ -115,7 +115,7 @@ by_name(const struct dirent **one, const struct dirent **other)
 int
 browse_files(struct work *work)
 {
-    const char *from = rpc_args_text(work->args, "from");
+    const char *from = rpc_args_text(work->op.args, "from");
     char path[PATH_MAX];
     struct dirent **names;
     CLEANUP_CLOSE int fd = browse_open(work, path);
@@ -123,23 +123,23 @@ browse_files(struct work *work)
         return fd;
     int count = scandirat(fd, ".", &names, is_listed, by_name), seen = 0;
     if (count < 0)
-        return work_fail_at(work, -errno, path);
+        return op_fail_at(&work->op, -errno, path);
     json_t *entries = json_array();
-    work->result = json_pack("{s:s, s:s, s:s, s:o, s:i}", "volume", work->volume->label,
-                             "mount_point", work->volume->mount_point, "path", path, "entries",
-                             entries, "total", count);
+    work->op.result = json_pack("{s:s, s:s, s:s, s:o, s:i}", "volume", work->volume->label,
+                                "mount_point", work->volume->mount_point, "path", path, "entries",
+                                entries, "total", count);
     for (int i = 0; i < count; i++) {
         const char *name = names[i]->d_name;
-        bool is_wanted = work->result && (!from || strcmp(name, from) >= 0);
+        bool is_wanted = work->op.result && (!from || strcmp(name, from) >= 0);
         if (is_wanted && seen < ENTRIES_MAX && seen % BATCH_ENTRIES == 0)
             read_batch_begin(work->volume->mount_point);
         if (is_wanted && seen < ENTRIES_MAX)
             json_array_append_new(entries, describe(fd, name));
         if (is_wanted && seen++ == ENTRIES_MAX)
-            json_object_set_new(work->result, "next", rpc_json_text(name));
+            json_object_set_new(work->op.result, "next", rpc_json_text(name));
         free(names[i]);
     }
     read_batch_end(work->volume->mount_point);
     free(names);
-    return work->result ? 0 : work_fail(work, -ENOMEM, "out of memory");
+    return work->op.result ? 0 : op_fail(&work->op, -ENOMEM, "out of memory");
 }

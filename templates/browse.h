@@ -10,7 +10,7 @@
 work_operation browse_files, browse_register;
 
 /* Opens the folder "path" of the call, and writes that without empty and "." parts; "" is the top.
- * Returns a descriptor, or a negative error with work->why. */
+ * Returns a descriptor, or a negative error with work->op.why. */
 int browse_open(struct work *work, char ret_path[PATH_MAX]) BOT_CHECK_RESULT;
 
 #endif

@@ -33,14 +33,15 @@ copy_open(struct copy *copy, struct work *work, const char *from, const char *to
     *copy = (struct copy){ .work = work, .from = from, .to = to, .out = -1 };
     copy->in = open(from, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (copy->in < 0 || fstat(copy->in, &st))
-        return work_fail_at(work, -errno, from);
+        return op_fail_at(&work->op, -errno, from);
     if (!S_ISREG(st.st_mode))
-        return work_fail(work, -EINVAL, "%s is not a regular file", from);
+        return op_fail(&work->op, -EINVAL, "%s is not a regular file", from);
     copy->size = st.st_size;
     if (!to)
         return 0;
     copy->out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
-    return copy->out < 0 || ftruncate(copy->out, copy->size) ? work_fail_at(work, -errno, to) : 0;
+    return copy->out < 0 || ftruncate(copy->out, copy->size) ? op_fail_at(&work->op, -errno, to)
+                                                             : 0;
 }
 
 static void
@@ -58,7 +59,7 @@ next_data(struct copy *copy, off_t *start, off_t *ret_end)
     off_t data = lseek(copy->in, *start, SEEK_DATA);
     off_t hole = data < 0 ? -1 : lseek(copy->in, data, SEEK_HOLE);
     if (hole < 0 && errno != ENXIO)
-        return work_fail_at(copy->work, -errno, copy->from);
+        return op_fail_at(&copy->work->op, -errno, copy->from);
     *start = hole < 0 ? copy->size : data;
     *ret_end = hole < 0 ? copy->size : hole;
     return 0;
@@ -81,7 +82,7 @@ write_chunk(struct copy *copy, off_t offset, size_t size)
         while (at < end) {
             ssize_t n = pwrite(copy->out, copy->buffer + at, end - at, offset + (off_t)at);
             if (n <= 0)
-                return work_fail_at(copy->work, n ? -errno : -ENOSPC, copy->to);
+                return op_fail_at(&copy->work->op, n ? -errno : -ENOSPC, copy->to);
             at += (size_t)n;
         }
     }
@@ -93,18 +94,18 @@ copy_range(struct copy *copy, off_t offset, off_t end)
 {
     struct work *work = copy->work;
     if (!copy->buffer && !(copy->buffer = aligned_alloc(4096, CHUNK_BYTES)))
-        return work_fail_at(work, -ENOMEM, copy->from);
+        return op_fail_at(&work->op, -ENOMEM, copy->from);
     while (offset < end) {
-        if (work_check_cancel(work))
+        if (op_check_cancel(&work->op))
             return -ECANCELED;
         ssize_t n = pread(copy->in, copy->buffer, MIN_OF((size_t)(end - offset), CHUNK_BYTES),
                           offset);
         if (n < 0)
-            return work_fail_at(work, -errno, copy->from);
+            return op_fail_at(&work->op, -errno, copy->from);
         if (n == 0)
-            return work_fail(work, -EIO, "%s was truncated while it was read", copy->from);
+            return op_fail(&work->op, -EIO, "%s was truncated while it was read", copy->from);
         if (copy->hash && gnutls_hash(copy->hash, copy->buffer, (size_t)n))
-            return work_fail(work, -EIO, "%s: SHA-256 failed", copy->from);
+            return op_fail(&work->op, -EIO, "%s: SHA-256 failed", copy->from);
         int error = copy->to ? write_chunk(copy, offset, (size_t)n) : 0;
         if (error)
             return error;
@@ -141,9 +142,9 @@ copy_thin(struct work *work, const char *from, const char *to)
     }
     ssize_t marked = error ? -1 : fgetxattr(copy.in, DISK_FORMAT_MARK, mark, sizeof mark);
     if (marked >= 0 && fsetxattr(copy.out, DISK_FORMAT_MARK, mark, (size_t)marked, 0))
-        error = work_fail_at(work, -errno, to);
+        error = op_fail_at(&work->op, -errno, to);
     if (!error && fsync(copy.out))
-        error = work_fail_at(work, -errno, to);
+        error = op_fail_at(&work->op, -errno, to);
     copy_close(&copy);
     return error;
 }
@@ -156,7 +157,7 @@ copy_with_checksum(struct work *work, const char *from, const char *to,
     struct copy copy;
     int error = copy_open(&copy, work, from, to);
     if (!error && gnutls_hash_init(&copy.hash, GNUTLS_DIG_SHA256))
-        error = work_fail(work, -EIO, "%s: SHA-256 is not available", from);
+        error = op_fail(&work->op, -EIO, "%s: SHA-256 is not available", from);
     if (!error) {
         error = copy_range(&copy, 0, copy.size);
         gnutls_hash_deinit(copy.hash, digest);
@@ -172,11 +173,12 @@ int
 copy_read_input(struct work *work, char *head, size_t size)
 {
     for (size_t at = 0; at < size;) {
-        if (work_check_cancel(work))
+        if (op_check_cancel(&work->op))
             return -ECANCELED;
         ssize_t n = read(work->input, head + at, size - at);
         if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR))
-            return work_fail(work, -ECONNABORTED, "the upload was interrupted; nothing was stored");
+            return op_fail(&work->op, -ECONNABORTED,
+                           "the upload was interrupted; nothing was stored");
         if (n < 0) {
             (void)poll(&(struct pollfd){ work->input, POLLIN, 0 }, 1, CANCEL_CHECK_MS);
             continue;
@@ -197,7 +199,7 @@ receive_all(struct copy *copy, size_t filled)
         error = copy_read_input(copy->work, copy->buffer + filled, size - filled);
         filled = 0;
         if (!error && gnutls_hash(copy->hash, copy->buffer, size))
-            error = work_fail(copy->work, -EIO, "%s: SHA-256 failed", copy->to);
+            error = op_fail(&copy->work->op, -EIO, "%s: SHA-256 failed", copy->to);
         if (!error)
             error = write_chunk(copy, offset, size);
     }
@@ -213,10 +215,10 @@ copy_receive(struct work *work, const char *head, size_t head_size, const char *
     int error = 0;
     copy.out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
     if (copy.out < 0 || ftruncate(copy.out, copy.size)) {
-        error = work_fail_at(work, -errno, to);
+        error = op_fail_at(&work->op, -errno, to);
     } else if (!(copy.buffer = aligned_alloc(4096, CHUNK_BYTES)) ||
                gnutls_hash_init(&copy.hash, GNUTLS_DIG_SHA256)) {
-        error = work_fail_at(work, -ENOMEM, to);
+        error = op_fail_at(&work->op, -ENOMEM, to);
     } else {
         memcpy(copy.buffer, head, head_size);
         error = receive_all(&copy, head_size);

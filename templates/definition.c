@@ -38,7 +38,7 @@ struct change {
 static int
 lock_name(struct work *work, const char *name, struct guest_lock **ret_lock)
 {
-    return guest_lock(work->volume->mount_point, name, ret_lock, work->why, sizeof work->why);
+    return guest_lock(work->volume->mount_point, name, ret_lock, work->op.why, sizeof work->op.why);
 }
 
 /* Runs 'step' with the present guest.conf read; if it 'writes', under the guest's lock. */
@@ -47,14 +47,14 @@ with_definition(struct work *work, bool writes, int (*step)(struct change *chang
 {
     CLEANUP_FREE struct change *change = calloc(1, sizeof *change);
     if (!change)
-        return work_fail(work, -ENOMEM, "out of memory");
+        return op_fail(&work->op, -ENOMEM, "out of memory");
     change->work = work;
-    change->name = json_text(work->args, "guest");
+    change->name = json_text(work->op.args, "guest");
     snprintf(change->folder, sizeof change->folder, "%s/vms/%s", work->volume->mount_point,
              change->name);
-    if (!work->result)
-        work->result = json_pack("{s:s, s:s}", "guest", change->name, "volume",
-                                 work->volume->label);
+    if (!work->op.result)
+        work->op.result = json_pack("{s:s, s:s}", "guest", change->name, "volume",
+                                    work->volume->label);
     int error = writes ? lock_name(work, change->name, &change->lock) : 0;
     if (!error)
         error = work_read_conf(work, change->name, change->path, &change->old_text,
@@ -72,12 +72,12 @@ change_key(struct change *change, const char *key, const char *value)
 {
     struct work *work = change->work;
     int error = guest_text_parse(change->old_text, change->old_size, change->path, &change->old,
-                                 work->why, sizeof work->why);
+                                 work->op.why, sizeof work->op.why);
     if (error)
         return error;
     json_t *settings = json_pack("{s:s?}", key, value);
-    error = guest_text_apply(change->old_text, settings, &change->new_text, work->why,
-                             sizeof work->why);
+    error = guest_text_apply(change->old_text, settings, &change->new_text, work->op.why,
+                             sizeof work->op.why);
     json_decref(settings);
     return error;
 }
@@ -104,8 +104,8 @@ static int
 save(struct change *change)
 {
     struct replacement forward = { change->old_text, change->new_text };
-    return guest_conf_update(change->lock, replace, &forward, change->work->why,
-                             sizeof change->work->why);
+    return guest_conf_update(change->lock, replace, &forward, change->work->op.why,
+                             sizeof change->work->op.why);
 }
 
 /* Takes save() back after 'error', which it returns. */
@@ -115,8 +115,8 @@ restore(struct change *change, int error)
     struct replacement back = { change->new_text, change->old_text };
     char unused[1];
     if (guest_conf_update(change->lock, replace, &back, unused, sizeof unused))
-        work_fail(change->work, error, "%s; %s was changed and could not be restored",
-                  change->work->why, change->path);
+        op_reword(&change->work->op, error, "%s; %s was changed and could not be restored",
+                  change->work->op.why, change->path);
     return error;
 }
 
@@ -139,15 +139,15 @@ static int
 mark(struct change *change)
 {
     struct work *work = change->work;
-    bool wanted = !work_has(work, "undo");
+    bool wanted = !op_has(&work->op, "undo");
     char why[512];
     int error = change_key(change, "template", wanted ? "yes" : NULL);
-    json_object_set_new(work->result, "template", json_boolean(wanted));
+    json_object_set_new(work->op.result, "template", json_boolean(wanted));
     if (error || change->old.is_template == wanted)
         return error;
     if (wanted && guest_conf_foreign_disk(&change->old, why, sizeof why))
-        return work_fail(work, BOT_EREFUSED, "guest %s cannot be a template: %s", change->name,
-                         why);
+        return op_fail(&work->op, BOT_EREFUSED, "guest %s cannot be a template: %s", change->name,
+                       why);
     work->event = notice_values("on", wanted);
     return wanted ? save_stopped(change) : save(change);
 }
@@ -182,13 +182,13 @@ check_journals(struct change *change)
 {
     struct work *work = change->work;
     char path[WORK_PATH_SIZE];
-    for (unsigned i = 0; i < work->volume_count; i++) {
-        snprintf(path, sizeof path, "%s/" MOVE_FOLDER "/%s.json", work->volumes[i].mount_point,
-                 change->name);
+    for (unsigned i = 0; i < work->op.volumes.count; i++) {
+        snprintf(path, sizeof path, "%s/" MOVE_FOLDER "/%s.json",
+                 work->op.volumes.items[i].mount_point, change->name);
         if (access(path, F_OK) == 0)
-            return work_fail(work, -EBUSY,
-                             "guest %s has an unfinished move (%s); see botella status",
-                             change->name, path);
+            return op_fail(&work->op, -EBUSY,
+                           "guest %s has an unfinished move (%s); see botella status", change->name,
+                           path);
     }
     return 0;
 }
@@ -197,16 +197,17 @@ static int
 check_move(struct change *change)
 {
     struct work *work = change->work;
-    const char *to = json_text(work->args, "to"), *own;
-    int error = guest_stage_check_name(work->volume->mount_point, to, work->why, sizeof work->why);
+    const char *to = json_text(work->op.args, "to"), *own;
+    int error = guest_stage_check_name(work->volume->mount_point, to, work->op.why,
+                                       sizeof work->op.why);
     if (!error)
         error = check_journals(change);
     if (!error)
         error = change_key(change, "name", to);
     if (!error && (own = absolute_own_file(change)))
-        error = work_fail(work, BOT_EREFUSED,
-                          "guest %s names %s by its absolute path; make that relative first",
-                          change->name, own);
+        error = op_fail(&work->op, BOT_EREFUSED,
+                        "guest %s names %s by its absolute path; make that relative first",
+                        change->name, own);
     return error ? error : work_check_stopped(work, change->name);
 }
 
@@ -215,27 +216,28 @@ static int
 move(struct change *change)
 {
     struct work *work = change->work;
-    const char *to = json_text(work->args, "to");
+    const char *to = json_text(work->op.args, "to");
     CLEANUP_GUEST_UNLOCK struct guest_lock *target = NULL;
     char folder[WORK_PATH_SIZE];
     int error = check_move(change);
     if (!error)
         error = lock_name(work, to, &target);
     if (!error)
-        error = guest_stage_check_name(work->volume->mount_point, to, work->why, sizeof work->why);
+        error = guest_stage_check_name(work->volume->mount_point, to, work->op.why,
+                                       sizeof work->op.why);
     if (!error)
         error = save_stopped(change);
     if (error)
         return error;
     snprintf(folder, sizeof folder, "%s/vms/%s", work->volume->mount_point, to);
     if (renameat2(AT_FDCWD, change->folder, AT_FDCWD, folder, RENAME_NOREPLACE))
-        return restore(change, work_fail(work, -errno, "guest %s cannot be renamed to %s: %s",
-                                         change->name, to, strerror(errno)));
+        return restore(change, op_fail(&work->op, -errno, "guest %s cannot be renamed to %s: %s",
+                                       change->name, to, strerror(errno)));
     error = file_sync_folder_of(folder);
     if (error)
-        return work_fail(work, BOT_EUNKNOWN, "guest %s was renamed, but not durably: %s",
-                         change->name, bot_strerror(error));
-    json_object_set_new(work->result, "name", json_string(to));
+        return op_fail(&work->op, BOT_EUNKNOWN, "guest %s was renamed, but not durably: %s",
+                       change->name, bot_strerror(error));
+    json_object_set_new(work->op.result, "name", json_string(to));
     work->event = notice_values("to", to);
     return 0;
 }
@@ -284,18 +286,19 @@ check_edited(struct change *change)
     bool was_valid = !guest_conf_parse(change->old_text, change->old_size, change->path, NULL,
                                        &change->old);
     if (guest_text_parse(change->new_text, strlen(change->new_text), GUEST_CONF_NAME, &change->new,
-                         work->why, sizeof work->why))
+                         work->op.why, sizeof work->op.why))
         return -EINVAL;
     if (strcmp(change->new.name, change->name))
-        return work_fail(work, -EINVAL, "name must be %s; to change it, use botella rename",
-                         change->name);
+        return op_fail(&work->op, -EINVAL, "name must be %s; to change it, use botella rename",
+                       change->name);
     if (changes_uuid(change))
-        return work_fail(work, -EINVAL, "a guest's uuid cannot be changed");
+        return op_fail(&work->op, -EINVAL, "a guest's uuid cannot be changed");
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &change->new.disks[n];
         bool is_new = !was_valid || strcmp(disk->file, change->old.disks[n].file);
         if (is_new && guest_disk_is_local(disk) &&
-            guest_folder_check_disk(change->folder, &change->new, n, work->why, sizeof work->why))
+            guest_folder_check_disk(change->folder, &change->new, n, work->op.why,
+                                    sizeof work->op.why))
             return -EINVAL;
     }
     return 0;
@@ -318,34 +321,36 @@ static int
 edit(struct change *change)
 {
     struct work *work = change->work;
-    const json_t *pieces = json_object_get(work->args, "text");
-    const char *expected = rpc_args_text(work->args, "checksum");
+    const json_t *pieces = json_object_get(work->op.args, "text");
+    const char *expected = rpc_args_text(work->op.args, "checksum");
     uint8_t digest[32];
     char checksum[2 * sizeof digest + 1];
     if (gnutls_hash_fast(GNUTLS_DIG_SHA256, change->old_text, change->old_size, digest))
-        return work_fail(work, -EIO, "%s: SHA-256 failed", change->path);
+        return op_fail(&work->op, -EIO, "%s: SHA-256 failed", change->path);
     text_hex(digest, sizeof digest, checksum);
-    if (work_has(work, "dry_run") && !json_is_array(pieces)) {
-        json_object_set_new(work->result, "text", rpc_json_text(change->old_text));
-        json_object_set_new(work->result, "checksum", json_string(checksum));
+    if (op_has(&work->op, "dry_run") && !json_is_array(pieces)) {
+        json_object_set_new(work->op.result, "text", rpc_json_text(change->old_text));
+        json_object_set_new(work->op.result, "checksum", json_string(checksum));
         return 0;
     }
     change->new_text = pieces_join(pieces);
     if (!change->new_text)
-        return work_fail(work, -EINVAL, "\"text\" must be a list of texts, at most %zu KiB in all",
-                         PIECES_BYTES_MAX / 1024);
+        return op_fail(&work->op, -EINVAL,
+                       "\"text\" must be a list of texts, at most %zu KiB in all",
+                       PIECES_BYTES_MAX / 1024);
     if (expected && strcmp(expected, checksum))
-        return work_fail(work, BOT_ESTALE, "the guest.conf of %s was changed in the meantime",
-                         change->name);
+        return op_fail(&work->op, BOT_ESTALE, "the guest.conf of %s was changed in the meantime",
+                       change->name);
     int error = check_edited(change);
     if (!error && work->level)
-        error = guest_wwns_add(change->old_text, &change->new_text, work->why, sizeof work->why);
+        error = guest_wwns_add(change->old_text, &change->new_text, work->op.why,
+                               sizeof work->op.why);
     if (!error && strcmp(change->new_text, change->old_text) != 0)
         store_rules(change);
     bool differs = strlen(change->new_text) != change->old_size ||
                    strcmp(change->new_text, change->old_text);
-    json_object_set_new(work->result, "changed", json_boolean(differs));
-    if (error || !differs || work_has(work, "dry_run"))
+    json_object_set_new(work->op.result, "changed", json_boolean(differs));
+    if (error || !differs || op_has(&work->op, "dry_run"))
         return error;
     work->event = notice_values();
     return save(change);
@@ -354,7 +359,7 @@ edit(struct change *change)
 int
 definition_edit(struct work *work)
 {
-    return with_definition(work, !work_has(work, "dry_run"), edit);
+    return with_definition(work, !op_has(&work->op, "dry_run"), edit);
 }
 
 /* --- upgrade-hardware ------------------------------------------------------------------------- */
@@ -363,43 +368,43 @@ static int
 enroll(struct change *change, bool *ret_enrolled)
 {
     struct work *work = change->work;
-    bool dry_run = work_has(work, "dry_run");
+    bool dry_run = op_has(&work->op, "dry_run");
     if (!change->old.secure_boot)
-        return work_fail(work, BOT_EREFUSED, "guest %s does not use Secure Boot", change->name);
+        return op_fail(&work->op, BOT_EREFUSED, "guest %s does not use Secure Boot", change->name);
     int error = work_check_stopped(work, change->name);
     if (error)
         return error;
     if (!dry_run && (error = guest_lock_bar_starts(change->lock)))
-        return work_fail_at(work, error, change->folder);
+        return op_fail_at(&work->op, error, change->folder);
     error = work_check_stopped(work, change->name);
     return error ? error
-                 : guest_nvram_enroll(change->folder, dry_run, ret_enrolled, work->why,
-                                      sizeof work->why);
+                 : guest_nvram_enroll(change->folder, dry_run, ret_enrolled, work->op.why,
+                                      sizeof work->op.why);
 }
 
 static int
 upgrade(struct change *change)
 {
     struct work *work = change->work;
-    bool enrolled = false, dry_run = work_has(work, "dry_run");
+    bool enrolled = false, dry_run = op_has(&work->op, "dry_run");
     int error = guest_text_parse(change->old_text, change->old_size, change->path, &change->old,
-                                 work->why, sizeof work->why);
+                                 work->op.why, sizeof work->op.why);
     if (error)
         return error;
     json_auto_t *settings = guest_level_upgrade(&change->old, work->level);
-    error = guest_text_apply(change->old_text, settings, &change->new_text, work->why,
-                             sizeof work->why);
-    if (!error && work_has(work, "certificates"))
+    error = guest_text_apply(change->old_text, settings, &change->new_text, work->op.why,
+                             sizeof work->op.why);
+    if (!error && op_has(&work->op, "certificates"))
         error = enroll(change, &enrolled);
     if (error)
         return error;
     json_t *changes = guest_text_changes(change->old_text, change->new_text);
     bool differs = json_array_size(changes) > 0;
-    json_object_update_new(work->result, json_pack("{s:o, s:b, s:b, s:b}", "changes", changes,
-                                                   "enrolled", enrolled, "old_certificates",
-                                                   change->old.secure_boot && !enrolled &&
-                                                       guest_nvram_is_outdated(change->folder),
-                                                   "dry_run", dry_run));
+    json_object_update_new(work->op.result, json_pack("{s:o, s:b, s:b, s:b}", "changes", changes,
+                                                      "enrolled", enrolled, "old_certificates",
+                                                      change->old.secure_boot && !enrolled &&
+                                                          guest_nvram_is_outdated(change->folder),
+                                                      "dry_run", dry_run));
     if (!dry_run && (differs || enrolled))
         work->event = notice_values();
     return !dry_run && differs ? save(change) : 0;
@@ -409,6 +414,6 @@ int
 definition_upgrade(struct work *work)
 {
     if (!work->level)
-        return work_fail(work, BOT_EREFUSED, "hardware levels need release 0.3.0 on every host");
-    return with_definition(work, !work_has(work, "dry_run"), upgrade);
+        return op_fail(&work->op, BOT_EREFUSED, "hardware levels need release 0.3.0 on every host");
+    return with_definition(work, !op_has(&work->op, "dry_run"), upgrade);
 }

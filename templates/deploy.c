@@ -65,14 +65,14 @@ list_files(struct deployment *job)
     int error = 0;
     DIR *dir = opendir(job->folder);
     if (!dir)
-        return work_fail_at(job->work, -errno, job->folder);
+        return op_fail_at(&job->work->op, -errno, job->folder);
     while (!error && (errno = 0, entry = readdir(dir)))
         if (entry->d_type == DT_REG && !is_personal(entry->d_name) &&
             json_array_append_new(job->files, json_string(entry->d_name)))
-            error = work_fail(job->work, BOT_EREFUSED, "%s has a file whose name is not UTF-8",
-                              job->folder);
+            error = op_fail(&job->work->op, BOT_EREFUSED, "%s has a file whose name is not UTF-8",
+                            job->folder);
     if (!error && errno)
-        error = work_fail_at(job->work, -errno, job->folder);
+        error = op_fail_at(&job->work->op, -errno, job->folder);
     closedir(dir);
     return error;
 }
@@ -85,21 +85,23 @@ read_template(struct deployment *job)
     size_t size;
     snprintf(job->folder, sizeof job->folder, "%s/vms/%s", work->volume->mount_point,
              job->template);
-    int error = work_has(work, "dry_run") ? 0
-                                          : guest_lock(work->volume->mount_point, job->template,
-                                                       &job->lock, work->why, sizeof work->why);
+    int error = op_has(&work->op, "dry_run")
+                    ? 0
+                    : guest_lock(work->volume->mount_point, job->template, &job->lock, work->op.why,
+                                 sizeof work->op.why);
     if (!error)
-        error = guest_conf_confirm(job->folder, rpc_args_text(work->args, GUEST_CONF_CHECKED),
-                                   false, work->why, sizeof work->why);
+        error = guest_conf_confirm(job->folder, rpc_args_text(work->op.args, GUEST_CONF_CHECKED),
+                                   false, work->op.why, sizeof work->op.why);
     if (!error)
         error = work_read_conf(work, job->template, path, &job->text, &size);
     if (!error)
-        error = guest_text_parse(job->text, size, path, &job->source, work->why, sizeof work->why);
+        error = guest_text_parse(job->text, size, path, &job->source, work->op.why,
+                                 sizeof work->op.why);
     if (!error && !job->source.is_template)
-        error = work_fail(work, BOT_EREFUSED,
-                          "guest %s is not a template; make it one with botella template, or "
-                          "copy it with botella clone",
-                          job->template);
+        error = op_fail(&work->op, BOT_EREFUSED,
+                        "guest %s is not a template; make it one with botella template, or "
+                        "copy it with botella clone",
+                        job->template);
     if (!error)
         error = work_check_stopped(work, job->template);
     return error ? error : list_files(job);
@@ -115,9 +117,9 @@ check_file(struct deployment *job, const char *file)
     json_array_foreach(job->files, i, name)
         if (!strcmp(json_string_value(name), file))
             return 0;
-    return work_fail(job->work, BOT_EREFUSED,
-                     "template %s: %s is missing, or is not a regular file directly in %s",
-                     job->template, file, job->folder);
+    return op_fail(&job->work->op, BOT_EREFUSED,
+                   "template %s: %s is missing, or is not a regular file directly in %s",
+                   job->template, file, job->folder);
 }
 
 /* Whether a guest with 'conf' will have all that it names. */
@@ -126,8 +128,8 @@ check_files(struct deployment *job, const struct guest_conf *conf)
 {
     char why[512];
     if (guest_conf_foreign_disk(conf, why, sizeof why))
-        return work_fail(job->work, BOT_EREFUSED, "template %s cannot be deployed: %s",
-                         job->template, why);
+        return op_fail(&job->work->op, BOT_EREFUSED, "template %s cannot be deployed: %s",
+                       job->template, why);
     int error = check_file(job, conf->boot_kernel);
     if (!error)
         error = check_file(job, conf->boot_initrd);
@@ -152,27 +154,27 @@ first_disk(const struct guest_conf *conf)
 static int
 check_growth(struct deployment *job, const char *disk)
 {
-    const char *wanted = rpc_args_text(job->work->args, "disk");
+    const char *wanted = rpc_args_text(job->work->op.args, "disk");
     char path[WORK_PATH_SIZE], size[32];
     struct stat st;
     if (!wanted)
         return 0;
     if (text_size(wanted, &job->disk_bytes) || job->disk_bytes % 4096 ||
         job->disk_bytes > INT64_MAX)
-        return work_fail(job->work, -EINVAL,
-                         "--disk needs a size, a multiple of 4096 bytes such as 10G");
+        return op_fail(&job->work->op, -EINVAL,
+                       "--disk needs a size, a multiple of 4096 bytes such as 10G");
     if (job->disk_bytes > GUEST_DISK_BYTES_MAX)
-        return work_fail(job->work, -EINVAL, "--disk: " GUEST_DISK_REFUSAL);
+        return op_fail(&job->work->op, -EINVAL, "--disk: " GUEST_DISK_REFUSAL);
     if (!disk)
-        return work_fail(job->work, -EINVAL, "--disk: template %s has no disk", job->template);
+        return op_fail(&job->work->op, -EINVAL, "--disk: template %s has no disk", job->template);
     text_copy(job->disk, disk);
     snprintf(path, sizeof path, "%s/%s", job->folder, disk);
     if (stat(path, &st))
-        return work_fail_at(job->work, -errno, path);
+        return op_fail_at(&job->work->op, -errno, path);
     if (job->disk_bytes >= (uint64_t)st.st_size)
         return 0;
-    return work_fail(job->work, -EINVAL, "--disk: a disk cannot shrink; that of %s has %s",
-                     job->template, text_format_size((uint64_t)st.st_size, size, sizeof size));
+    return op_fail(&job->work->op, -EINVAL, "--disk: a disk cannot shrink; that of %s has %s",
+                   job->template, text_format_size((uint64_t)st.st_size, size, sizeof size));
 }
 
 static int
@@ -180,14 +182,14 @@ check_guest(struct deployment *job, unsigned index)
 {
     struct work *work = job->work;
     struct plan_guest *guest = &job->guest;
-    int error = plan_guest(&job->plan, index, guest, work->why, sizeof work->why);
+    int error = plan_guest(&job->plan, index, guest, work->op.why, sizeof work->op.why);
     if (!error && index == 0)
         error = check_files(job, &guest->conf);
     if (!error && index == 0)
         error = check_growth(job, first_disk(&guest->conf));
     if (!error)
-        error = guest_stage_check_name(work->destination->mount_point, guest->name, work->why,
-                                       sizeof work->why);
+        error = guest_stage_check_name(work->destination->mount_point, guest->name, work->op.why,
+                                       sizeof work->op.why);
     if (!error) {
         const json_t *subnet = json_array_get(json_object_get(guest->network, "subnets"), 0);
         json_array_append_new(job->guests, json_pack("{s:s, s:s*}", "name", guest->name, "address",
@@ -220,15 +222,15 @@ static int
 check(struct deployment *job)
 {
     struct work *work = job->work;
-    const struct work_volume *from = work->volume, *to = work->destination;
+    const struct volume_ref *from = work->volume, *to = work->destination;
     if (strcmp(from->zone, to->zone))
-        return work_fail(work, BOT_EZONE,
-                         "volume %s is not in the zone of %s, which has template %s", to->label,
-                         from->label, job->template);
+        return op_fail(&work->op, BOT_EZONE,
+                       "volume %s is not in the zone of %s, which has template %s", to->label,
+                       from->label, job->template);
     int error = read_template(job);
     if (!error)
-        error = plan_init(&job->plan, work->args, job->text, &job->source, work->why,
-                          sizeof work->why);
+        error = plan_init(&job->plan, work->op.args, job->text, &job->source, work->op.why,
+                          sizeof work->op.why);
     job->plan.level = work->level;
     for (unsigned i = 0; !error && i < job->plan.count; i++)
         error = check_guest(job, i);
@@ -247,13 +249,13 @@ base_path(const struct guest_stage *stage, size_t index, char to[WORK_PATH_SIZE]
 }
 
 static const char *
-inside(const struct work_volume *volume, const char *path)
+inside(const struct volume_ref *volume, const char *path)
 {
     return path + strlen(volume->mount_point) + 1;
 }
 
 static json_t *
-clone_args(const struct work_volume *volume, const char *from, const char *snapshot, const char *to)
+clone_args(const struct volume_ref *volume, const char *from, const char *snapshot, const char *to)
 {
     return json_pack("{s:s, s:s*, s:s}", "path", inside(volume, from), "snapshot", snapshot, "to",
                      inside(volume, to));
@@ -275,8 +277,8 @@ make_base(struct deployment *job)
     for (size_t i = 0; !error && i < count; i++) {
         snprintf(from, sizeof from, "%s/%s", job->folder,
                  json_string_value(json_array_get(job->files, i)));
-        error = work_call(work, work->volume, "snapshot.clone",
-                          clone_args(work->volume, from, NULL, base_path(job->from, i, to)), NULL);
+        error = op_call(&work->op, work->volume, "snapshot.clone",
+                        clone_args(work->volume, from, NULL, base_path(job->from, i, to)), NULL);
     }
     /* Had it been started meanwhile, its files would be from different moments. */
     if (!error)
@@ -286,11 +288,11 @@ make_base(struct deployment *job)
     for (size_t i = 0; !error && job->linked && job->moves && i < count; i++)
         error = copy_thin(work, base_path(job->from, i, from), base_path(job->to, i, to));
     for (size_t i = 0; !error && shares_base(job) && i < count; i++)
-        error = work_call(work, work->destination, "snapshot.create",
-                          json_pack("{s:s, s:s}", "path",
-                                    inside(work->destination, base_path(job->to, i, to)),
-                                    "snapshot", BASE_SNAPSHOT),
-                          NULL);
+        error = op_call(&work->op, work->destination, "snapshot.create",
+                        json_pack("{s:s, s:s}", "path",
+                                  inside(work->destination, base_path(job->to, i, to)), "snapshot",
+                                  BASE_SNAPSHOT),
+                        NULL);
     return error;
 }
 
@@ -308,9 +310,9 @@ give_file(struct deployment *job, size_t index, const char *folder)
     if (!job->linked)
         return copy_thin(work, base, path);
     if (!shares_base(job))
-        return rename(base, path) ? work_fail_at(work, -errno, path) : 0;
+        return rename(base, path) ? op_fail_at(&work->op, -errno, path) : 0;
     json_t *args = clone_args(work->destination, base, BASE_SNAPSHOT, path);
-    return json_array_append_new(job->clones, args) ? work_fail_at(work, -ENOMEM, path) : 0;
+    return json_array_append_new(job->clones, args) ? op_fail_at(&work->op, -ENOMEM, path) : 0;
 }
 
 static int
@@ -320,7 +322,7 @@ give_image(struct work *work, const char *folder, const char *name, const char *
     char path[WORK_PATH_SIZE];
     snprintf(path, sizeof path, "%s/%s", folder, name);
     int error = files ? seed_image_write(path, label, files) : 0;
-    return error ? work_fail_at(work, error, path) : 0;
+    return error ? op_fail_at(&work->op, error, path) : 0;
 }
 
 static int
@@ -329,9 +331,9 @@ build_guest(struct deployment *job, unsigned index)
     struct work *work = job->work;
     struct plan_guest *guest = &job->guest;
     char folder[GUEST_STAGE_PATH_SIZE];
-    int error = plan_guest(&job->plan, index, guest, work->why, sizeof work->why);
+    int error = plan_guest(&job->plan, index, guest, work->op.why, sizeof work->op.why);
     if (!error)
-        error = guest_stage_add(job->to, guest->name, folder, work->why, sizeof work->why);
+        error = guest_stage_add(job->to, guest->name, folder, work->op.why, sizeof work->op.why);
     for (size_t i = 0; !error && i < json_array_size(job->files); i++)
         error = give_file(job, i, folder);
     if (!error)
@@ -339,13 +341,14 @@ build_guest(struct deployment *job, unsigned index)
     if (!error)
         error = give_image(work, folder, PLAN_ANSWER_IMAGE, "UNATTEND", guest->answers);
     if (!error)
-        error = guest_stage_define(job->to, guest->name, guest->text, work->why, sizeof work->why);
+        error = guest_stage_define(job->to, guest->name, guest->text, work->op.why,
+                                   sizeof work->op.why);
     if (!error)
         json_object_set_new(json_array_get(job->guests, index), "uuid",
                             json_string(guest->conf.uuid));
     plan_guest_clear(guest);
     work->done_steps++;
-    return error ? error : work_check_cancel(work);
+    return error ? error : op_check_cancel(&work->op);
 }
 
 static int
@@ -354,7 +357,7 @@ grow_disk(struct deployment *job, unsigned index)
     char path[WORK_PATH_SIZE];
     snprintf(path, sizeof path, "%s/%s/%s", guest_stage_path(job->to),
              json_text(json_array_get(job->guests, index), "name"), job->disk);
-    return truncate(path, (off_t)job->disk_bytes) ? work_fail_at(job->work, -errno, path) : 0;
+    return truncate(path, (off_t)job->disk_bytes) ? op_fail_at(&job->work->op, -errno, path) : 0;
 }
 
 static int
@@ -362,11 +365,11 @@ build(struct deployment *job)
 {
     struct work *work = job->work;
     work->total_steps = job->plan.count * (1 + shares_base(job) * json_array_size(job->files));
-    int error = guest_stage_open(work->volume->mount_point, &job->from, work->why,
-                                 sizeof work->why);
+    int error = guest_stage_open(work->volume->mount_point, &job->from, work->op.why,
+                                 sizeof work->op.why);
     if (!error && job->moves)
-        error = guest_stage_open(work->destination->mount_point, &job->to, work->why,
-                                 sizeof work->why);
+        error = guest_stage_open(work->destination->mount_point, &job->to, work->op.why,
+                                 sizeof work->op.why);
     else
         job->to = job->from;
     if (!error)
@@ -378,9 +381,9 @@ build(struct deployment *job)
     for (unsigned i = 0; !error && job->disk_bytes && i < job->plan.count; i++)
         error = grow_disk(job, i);
     if (!error)
-        error = work_call(work, work->destination, "volume.sync", NULL, NULL);
+        error = op_call(&work->op, work->destination, "volume.sync", NULL, NULL);
     if (error && error != -ECANCELED)
-        work_fail(work, error, "no guest was created: %s", work->why);
+        op_reword(&work->op, error, "no guest was created: %s", work->op.why);
     return error;
 }
 
@@ -393,16 +396,16 @@ publish(struct deployment *job)
     int error = 0;
     for (; !error && count < job->plan.count; count += !error)
         error = guest_stage_move(job->to, json_text(json_array_get(job->guests, count), "name"),
-                                 work->why, sizeof work->why);
+                                 work->op.why, sizeof work->op.why);
     while (json_array_size(job->guests) > count)
         json_array_remove(job->guests, json_array_size(job->guests) - 1);
-    if (work_call(work, work->destination, "volume.sync", NULL, NULL))
-        return work_fail(work, BOT_EUNKNOWN,
+    if (op_call(&work->op, work->destination, "volume.sync", NULL, NULL))
+        return op_reword(&work->op, BOT_EUNKNOWN,
                          "%zu guests were created, but may not survive a crash: %s", count,
-                         work->why);
+                         work->op.why);
     if (error)
-        work_fail(work, error, "%zu of %u guests were created: %s", count, job->plan.count,
-                  work->why);
+        op_reword(&work->op, error, "%zu of %u guests were created: %s", count, job->plan.count,
+                  work->op.why);
     return error;
 }
 
@@ -410,7 +413,7 @@ static int
 deploy(struct deployment *job)
 {
     struct work *work = job->work;
-    bool dry_run = work_has(work, "dry_run");
+    bool dry_run = op_has(&work->op, "dry_run");
     int error = check(job);
     if (!error && !dry_run)
         error = build(job);
@@ -420,13 +423,13 @@ deploy(struct deployment *job)
     size_t count = json_array_size(job->guests);
     if (!count)
         return error;
-    work->result = json_pack("{s:s, s:s, s:b, s:I, s:O}", "template", job->template, "volume",
-                             work->destination->label, "linked", job->linked, "copied_bytes",
-                             (json_int_t)work->total_bytes, "guests", job->guests);
+    work->op.result = json_pack("{s:s, s:s, s:b, s:I, s:O}", "template", job->template, "volume",
+                                work->destination->label, "linked", job->linked, "copied_bytes",
+                                (json_int_t)work->total_bytes, "guests", job->guests);
     if (error)
-        api_set_incomplete(work->result, error, work->why);
+        api_set_incomplete(work->op.result, error, work->op.why);
     if (dry_run)
-        json_object_set_new(work->result, "dry_run", json_true());
+        json_object_set_new(work->op.result, "dry_run", json_true());
     else
         work->event =
             notice_values("first", json_text(json_array_get(job->guests, 0), "name"), "last",
@@ -440,10 +443,10 @@ deploy_run(struct work *work)
 {
     CLEANUP_FREE struct deployment *job = calloc(1, sizeof *job);
     if (!job)
-        return work_fail(work, -ENOMEM, "out of memory");
+        return op_fail(&work->op, -ENOMEM, "out of memory");
     job->work = work;
-    job->template = json_text(work->args, "guest");
-    job->linked = !work_has(work, "full");
+    job->template = json_text(work->op.args, "guest");
+    job->linked = !op_has(&work->op, "full");
     job->moves = work->destination != work->volume;
     job->files = json_array();
     job->guests = json_array();

@@ -42,13 +42,13 @@ is_name(const char *name)
 
 /* Adds the image 'name' of 'volume' to 'images', if there is one. */
 static int
-describe(struct work *work, const struct work_volume *volume, const char *name, json_t *images)
+describe(struct work *work, const struct volume_ref *volume, const char *name, json_t *images)
 {
     char path[WORK_PATH_SIZE], checksum[COPY_SHA256_SIZE] = "";
     struct stat st;
     snprintf(path, sizeof path, "%s/" ISO_FOLDER "/%s", volume->mount_point, name);
     if (lstat(path, &st))
-        return errno == ENOENT ? 0 : work_fail_at(work, -errno, path);
+        return errno == ENOENT ? 0 : op_fail_at(&work->op, -errno, path);
     if (!S_ISREG(st.st_mode))
         return 0;
     bool known = lgetxattr(path, CHECKSUM_ATTRIBUTE, checksum, sizeof checksum - 1) > 0;
@@ -61,7 +61,7 @@ describe(struct work *work, const struct work_volume *volume, const char *name, 
 }
 
 static int
-describe_all(struct work *work, const struct work_volume *volume, const char *only, json_t *images)
+describe_all(struct work *work, const struct volume_ref *volume, const char *only, json_t *images)
 {
     char path[WORK_PATH_SIZE];
     struct dirent **entries;
@@ -69,7 +69,7 @@ describe_all(struct work *work, const struct work_volume *volume, const char *on
     snprintf(path, sizeof path, "%s/" ISO_FOLDER, volume->mount_point);
     int count = scandir(path, &entries, NULL, versionsort);
     if (count < 0)
-        return errno == ENOENT ? 0 : work_fail_at(work, -errno, path);
+        return errno == ENOENT ? 0 : op_fail_at(&work->op, -errno, path);
     for (int i = 0; i < count; i++) {
         const char *name = entries[i]->d_name;
         if (!error && name[0] != '.' && (!only || !strcmp(name, only)))
@@ -84,22 +84,22 @@ describe_all(struct work *work, const struct work_volume *volume, const char *on
 static int
 find(struct work *work, json_t *images)
 {
-    const char *name = rpc_args_text(work->args, "name");
+    const char *name = rpc_args_text(work->op.args, "name");
     int error = 0;
-    for (unsigned i = 0; !error && i < work->volume_count; i++)
-        if (!work->volume || work->volume == &work->volumes[i])
-            error = describe_all(work, &work->volumes[i], name, images);
+    for (unsigned i = 0; !error && i < work->op.volumes.count; i++)
+        if (!work->volume || work->volume == &work->op.volumes.items[i])
+            error = describe_all(work, &work->op.volumes.items[i], name, images);
     if (!error && name && !json_array_size(images))
-        return work_fail(work, -ENOENT, "there is no image %.200s; see botella iso ls", name);
+        return op_fail(&work->op, -ENOENT, "there is no image %.200s; see botella iso ls", name);
     return error;
 }
 
 int
 iso_list(struct work *work)
 {
-    work->result = json_array();
-    int error = find(work, work->result);
-    return error ? error : iso_users_find(work, work->result);
+    work->op.result = json_array();
+    int error = find(work, work->op.result);
+    return error ? error : iso_users_find(work, work->op.result);
 }
 
 /* --- adding ----------------------------------------------------------------------------------- */
@@ -112,14 +112,14 @@ check_descriptor(struct work *work, const char *from, const char *sector, uint64
     char has[32], needs[32];
     uint32_t sectors;
     if (memcmp(sector + 1, "CD001", 5) && memcmp(sector + 1, "BEA01", 5))
-        return work_fail(work, -EINVAL, "%s is not an ISO 9660 or UDF image", from);
+        return op_fail(&work->op, -EINVAL, "%s is not an ISO 9660 or UDF image", from);
     memcpy(&sectors, sector + DESCRIPTOR_SECTORS_AT, sizeof sectors);
     uint64_t declared = sector[0] == 1 ? (uint64_t)le32toh(sectors) * SECTOR_BYTES : 0;
     if (declared <= size + PADDING_BYTES)
         return 0;
-    return work_fail(work, -EINVAL, "%s is truncated: it has %s of %s", from,
-                     text_format_size(size, has, sizeof has),
-                     text_format_size(declared, needs, sizeof needs));
+    return op_fail(&work->op, -EINVAL, "%s is truncated: it has %s of %s", from,
+                   text_format_size(size, has, sizeof has),
+                   text_format_size(declared, needs, sizeof needs));
 }
 
 static int
@@ -129,11 +129,11 @@ check_source(struct work *work, const char *path, uint64_t *ret_size)
     struct stat st;
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &st))
-        return work_fail_at(work, -errno, path);
+        return op_fail_at(&work->op, -errno, path);
     if (!S_ISREG(st.st_mode))
-        return work_fail(work, -EINVAL, "%s is not a regular file", path);
+        return op_fail(&work->op, -EINVAL, "%s is not a regular file", path);
     if (pread(fd, sector, sizeof sector, DESCRIPTOR_OFFSET) < 0)
-        return work_fail_at(work, -errno, path);
+        return op_fail_at(&work->op, -errno, path);
     *ret_size = (uint64_t)st.st_size;
     return check_descriptor(work, path, sector, *ret_size);
 }
@@ -163,14 +163,15 @@ seal(const char *path, const char *checksum)
 static int
 refuse_taken(struct work *work, const char *path)
 {
-    return work_fail(work, -EEXIST, "%s already exists; remove it, or choose another name", path);
+    return op_fail(&work->op, -EEXIST, "%s already exists; remove it, or choose another name",
+                   path);
 }
 
 /* 'from' is a path, or NULL for an upload. */
 static int
 store(struct work *work, struct guest_stage *stage, const char *from, const char *to)
 {
-    const char *expected = rpc_args_text(work->args, "sha256");
+    const char *expected = rpc_args_text(work->op.args, "sha256");
     char path[WORK_PATH_SIZE], folder[WORK_PATH_SIZE], checksum[COPY_SHA256_SIZE];
     snprintf(path, sizeof path, "%s/.image", guest_stage_path(stage));
     int error = from ? copy_with_checksum(work, from, path, checksum)
@@ -178,39 +179,39 @@ store(struct work *work, struct guest_stage *stage, const char *from, const char
     if (error)
         return error;
     if (expected && strcasecmp(expected, checksum))
-        return work_fail(work, BOT_ECHECKSUM, "%s has the SHA-256 %s, not the one given",
-                         from ? from : basename(to), checksum);
+        return op_fail(&work->op, BOT_ECHECKSUM, "%s has the SHA-256 %s, not the one given",
+                       from ? from : basename(to), checksum);
     error = seal(path, checksum);
     if (error)
-        return work_fail_at(work, error, path);
+        return op_fail_at(&work->op, error, path);
     snprintf(folder, sizeof folder, "%s/" ISO_FOLDER, work->volume->mount_point);
     if (mkdir(folder, 0755) ? errno != EEXIST : chmod(folder, 0755))
-        return work_fail_at(work, -errno, folder);
+        return op_fail_at(&work->op, -errno, folder);
     if (renameat2(AT_FDCWD, path, AT_FDCWD, to, RENAME_NOREPLACE))
-        return errno == EEXIST ? refuse_taken(work, to) : work_fail_at(work, -errno, to);
+        return errno == EEXIST ? refuse_taken(work, to) : op_fail_at(&work->op, -errno, to);
     error = file_sync_folder_of(to);
-    return error ? work_fail_at(work, error, to) : 0;
+    return error ? op_fail_at(&work->op, error, to) : 0;
 }
 
 static int
 check_addition(struct work *work, const char *from, const char *name)
 {
-    const char *sum = rpc_args_text(work->args, "sha256");
+    const char *sum = rpc_args_text(work->op.args, "sha256");
     if (from && *from != '/')
-        return work_fail(work, -EINVAL, "\"file\" must be an absolute path");
+        return op_fail(&work->op, -EINVAL, "\"file\" must be an absolute path");
     if (!is_name(name))
-        return work_fail(work, -EINVAL,
-                         "\"%.200s\" cannot be an image's name; give a NAME of 1 to %d of "
-                         "A-Z a-z 0-9 . _ + -",
-                         name, NAME_LENGTH_MAX);
+        return op_fail(&work->op, -EINVAL,
+                       "\"%.200s\" cannot be an image's name; give a NAME of 1 to %d of "
+                       "A-Z a-z 0-9 . _ + -",
+                       name, NAME_LENGTH_MAX);
     if (sum && (strlen(sum) != COPY_SHA256_SIZE - 1 || sum[strspn(sum, "0123456789abcdefABCDEF")]))
-        return work_fail(work, -EINVAL, "--sha256 needs 64 hexadecimal digits");
-    if (!work->volume && work->volume_count != 1)
-        return work_fail(work, -EINVAL, "%s",
-                         work->volume_count ? "several volumes are mounted: choose with --volume"
-                                            : "no volume is mounted on this host");
+        return op_fail(&work->op, -EINVAL, "--sha256 needs 64 hexadecimal digits");
+    if (!work->volume && work->op.volumes.count != 1)
+        return op_fail(&work->op, -EINVAL, "%s",
+                       work->op.volumes.count ? "several volumes are mounted: choose with --volume"
+                                              : "no volume is mounted on this host");
     if (!work->volume)
-        work->volume = &work->volumes[0];
+        work->volume = &work->op.volumes.items[0];
     return 0;
 }
 
@@ -219,7 +220,7 @@ add(struct work *work, const char *from, const char *name)
 {
     struct guest_stage *stage = NULL;
     char to[WORK_PATH_SIZE];
-    uint64_t size = (uint64_t)json_number(work->args, "size");
+    uint64_t size = (uint64_t)json_number(work->op.args, "size");
     int error = check_addition(work, from, name);
     if (error)
         return error;
@@ -231,7 +232,8 @@ add(struct work *work, const char *from, const char *name)
     if (!error)
         error = work_check_space(work, work->volume, size);
     if (!error)
-        error = guest_stage_open(work->volume->mount_point, &stage, work->why, sizeof work->why);
+        error = guest_stage_open(work->volume->mount_point, &stage, work->op.why,
+                                 sizeof work->op.why);
     if (!error)
         error = store(work, stage, from, to);
     guest_stage_close(stage);
@@ -239,7 +241,7 @@ add(struct work *work, const char *from, const char *name)
         return error;
     json_t *images = json_array();
     error = describe(work, work->volume, name, images);
-    work->result = json_incref(json_array_get(images, 0));
+    work->op.result = json_incref(json_array_get(images, 0));
     json_decref(images);
     work->event = notice_values("image", name);
     return error;
@@ -248,14 +250,15 @@ add(struct work *work, const char *from, const char *name)
 int
 iso_add(struct work *work)
 {
-    const char *from = json_text(work->args, "file"), *name = rpc_args_text(work->args, "name");
+    const char *from = json_text(work->op.args, "file"),
+               *name = rpc_args_text(work->op.args, "name");
     return add(work, from, name ? name : basename(from));
 }
 
 int
 iso_upload(struct work *work)
 {
-    return add(work, NULL, json_text(work->args, "name"));
+    return add(work, NULL, json_text(work->op.args, "name"));
 }
 
 /* --- verifying and removing ------------------------------------------------------------------- */
@@ -266,8 +269,8 @@ iso_verify(struct work *work)
     char checksum[COPY_SHA256_SIZE];
     json_t *images = json_array(), *image;
     size_t i, damaged = 0;
-    work->result = json_pack("{s:o}", "images", images);
-    int error = work->result ? find(work, images) : work_fail(work, -ENOMEM, "out of memory");
+    work->op.result = json_pack("{s:o}", "images", images);
+    int error = work->op.result ? find(work, images) : op_fail(&work->op, -ENOMEM, "out of memory");
     if (error)
         return error;
     json_array_foreach(images, i, image)
@@ -285,9 +288,9 @@ iso_verify(struct work *work)
         damaged += bad;
     }
     if (damaged) {
-        work_fail(work, BOT_ECHECKSUM, "%zu of %zu images failed verification; add them again",
+        op_reword(&work->op, BOT_ECHECKSUM, "%zu of %zu images failed verification; add them again",
                   damaged, json_array_size(images));
-        api_set_incomplete(work->result, BOT_ECHECKSUM, work->why);
+        api_set_incomplete(work->op.result, BOT_ECHECKSUM, work->op.why);
     }
     return 0;
 }
@@ -299,31 +302,32 @@ check_removal(struct work *work, json_t *images)
     const char *name = json_text(image, "name");
     char users[400];
     if (json_array_size(images) > 1)
-        return work_fail(work, BOT_EREFUSED, "image %s is on volumes %s and %s: use --volume", name,
-                         json_text(image, "volume"),
-                         json_text(json_array_get(images, 1), "volume"));
+        return op_fail(&work->op, BOT_EREFUSED, "image %s is on volumes %s and %s: use --volume",
+                       name, json_text(image, "volume"),
+                       json_text(json_array_get(images, 1), "volume"));
     int error = iso_users_find(work, images);
     if (error)
-        return work_fail(work, error, "cannot tell whether image %s is in use: %s", name,
-                         work->why);
+        return op_reword(&work->op, error, "cannot tell whether image %s is in use: %s", name,
+                         work->op.why);
     if (json_array_size(json_object_get(image, "used_by")))
-        return work_fail(work, -EBUSY, "image %s is in use; eject it first from: %s", name,
-                         json_list(image, "used_by", users, sizeof users));
-    if (json_array_size(json_object_get(image, "needed_by")) && !work_has(work, "force"))
-        return work_fail(work, -EBUSY,
-                         "image %s is in the drive of %s, which could not start here without it; "
-                         "--force removes it anyway",
-                         name, json_list(image, "needed_by", users, sizeof users));
-    if (work->unseen[0] && !work_has(work, "force"))
-        return work_fail(work, BOT_EREFUSED,
-                         "guests on volume %s may use image %s, but that volume is not mounted "
-                         "here; run this on a host that has it, or use --force",
-                         work->unseen, name);
+        return op_fail(&work->op, -EBUSY, "image %s is in use; eject it first from: %s", name,
+                       json_list(image, "used_by", users, sizeof users));
+    if (json_array_size(json_object_get(image, "needed_by")) && !op_has(&work->op, "force"))
+        return op_fail(&work->op, -EBUSY,
+                       "image %s is in the drive of %s, which could not start here without it; "
+                       "--force removes it anyway",
+                       name, json_list(image, "needed_by", users, sizeof users));
+    if (work->unseen[0] && !op_has(&work->op, "force"))
+        return op_fail(&work->op, BOT_EREFUSED,
+                       "guests on volume %s may use image %s, but that volume is not mounted "
+                       "here; run this on a host that has it, or use --force",
+                       work->unseen, name);
     json_auto_t *paths = json_pack("[O]", json_object_get(image, "path"));
     error = survey_check_paths(work->survey, NULL, "",
-                               work_has(work, "force") ? SURVEY_HERE : SURVEY_ANY, paths,
-                               work->why);
-    return error ? error : file_check_unused(json_text(image, "path"), work->why, sizeof work->why);
+                               op_has(&work->op, "force") ? SURVEY_HERE : SURVEY_ANY, paths,
+                               work->op.why);
+    return error ? error
+                 : file_check_unused(json_text(image, "path"), work->op.why, sizeof work->op.why);
 }
 
 int
@@ -333,13 +337,13 @@ iso_remove(struct work *work)
     int error = find(work, images);
     if (!error)
         error = check_removal(work, images);
-    json_t *image = work->result = json_incref(json_array_get(images, 0));
+    json_t *image = work->op.result = json_incref(json_array_get(images, 0));
     json_decref(images);
     if (error)
         return error;
-    if (work_has(work, "dry_run"))
+    if (op_has(&work->op, "dry_run"))
         return json_object_set_new(image, "dry_run", json_true()) ? -ENOMEM : 0;
     work->event = notice_values("image", json_text(image, "name"));
     error = file_remove(json_text(image, "path"));
-    return error ? work_fail_at(work, error, json_text(image, "path")) : 0;
+    return error ? op_fail_at(&work->op, error, json_text(image, "path")) : 0;
 }

@@ -20,9 +20,9 @@ leads_to(const struct work *work, const char *file, const json_t *image, const c
         return true;
     if (*file != '/' || strcmp(file + before, tail))
         return false;
-    for (unsigned i = 0; i < work->volume_count; i++)
-        if (strlen(work->volumes[i].mount_point) == before &&
-            !strncmp(work->volumes[i].mount_point, file, before))
+    for (unsigned i = 0; i < work->op.volumes.count; i++)
+        if (strlen(work->op.volumes.items[i].mount_point) == before &&
+            !strncmp(work->op.volumes.items[i].mount_point, file, before))
             return false;
     return true;
 }
@@ -40,7 +40,7 @@ has_inserted(const struct work *work, const struct guest_conf *conf, const json_
 
 struct search {
     struct work *work;
-    const struct work_volume *volume;
+    const struct volume_ref *volume;
     json_t *images;
 };
 
@@ -65,7 +65,7 @@ look_at_guest(void *arg, const struct registered *guest)
     json_t *image;
     size_t i;
     if (guest->error || !conf)
-        return work_fail_at(work, conf ? guest->error : -ENOMEM, guest->path);
+        return op_fail_at(&work->op, conf ? guest->error : -ENOMEM, guest->path);
     bool valid = !guest_conf_parse(guest->text, guest->size, guest->path, NULL, conf);
     snprintf(key, sizeof key, "%s/%s", search->volume->uuid, guest->name);
     bool runs = guest->state == SURVEY_HERE && json_object_get(work->running, key);
@@ -77,7 +77,7 @@ look_at_guest(void *arg, const struct registered *guest)
             has_inserted(work, running, image, tail))
             add_user(image, guest);
     }
-    return work_check_cancel(work);
+    return op_check_cancel(&work->op);
 }
 
 int
@@ -88,10 +88,12 @@ iso_users_find(struct work *work, json_t *images)
     int error = 0;
     json_array_foreach(images, i, image)
         json_object_update_new(image, json_pack("{s:[], s:[]}", "used_by", "needed_by"));
-    for (unsigned n = 0; !error && json_array_size(images) && n < work->volume_count; n++) {
-        json_auto_t *volume = json_pack("{s:s}", "mount_point", work->volumes[n].mount_point);
+    for (unsigned n = 0; !error && json_array_size(images) && n < work->op.volumes.count; n++) {
+        json_auto_t *volume = json_pack("{s:s}", "mount_point",
+                                        work->op.volumes.items[n].mount_point);
         error = register_on(volume, SURVEY_ANY, look_at_guest,
-                            &(struct search){ work, &work->volumes[n], images }, work->why);
+                            &(struct search){ work, &work->op.volumes.items[n], images },
+                            work->op.why);
     }
     return error;
 }

@@ -40,14 +40,14 @@ rewrite(const json_t *referrer, json_t *map, char why[WHY_SIZE])
 static int
 refuse(struct work *work, const char *referrer, const char *why)
 {
-    return work_fail(work, BOT_EREFUSED,
-                     "guest %s was not renamed, because the placement rules of guest %s cannot be "
-                     "updated: %s",
-                     json_text(work->args, "guest"), referrer, why);
+    return op_fail(&work->op, BOT_EREFUSED,
+                   "guest %s was not renamed, because the placement rules of guest %s cannot be "
+                   "updated: %s",
+                   json_text(work->op.args, "guest"), referrer, why);
 }
 
 static int
-examine(struct work *work, const struct work_volume *volume, const char *name)
+examine(struct work *work, const struct volume_ref *volume, const char *name)
 {
     char path[WORK_PATH_SIZE], why[WHY_SIZE] = "";
     CLEANUP_FREE char *text = NULL;
@@ -57,8 +57,8 @@ examine(struct work *work, const struct work_volume *volume, const char *name)
     if (error)
         return error == -ENOENT || error == -ENOTDIR ? 0 : refuse(work, name, bot_strerror(error));
     json_t *values = guest_text_values(text);
-    bool refers = guest_rules_have(values, json_text(work->args, "guest"));
-    bool has_new = guest_rules_have(values, json_text(work->args, "to"));
+    bool refers = guest_rules_have(values, json_text(work->op.args, "guest"));
+    bool has_new = guest_rules_have(values, json_text(work->op.args, "to"));
     json_decref(values);
     if (!refers)
         return 0;
@@ -71,14 +71,14 @@ examine(struct work *work, const struct work_volume *volume, const char *name)
 
 /* Reads the files, as the inventory may not know of an edit by hand yet. */
 static int
-search(struct work *work, const struct work_volume *volume)
+search(struct work *work, const struct volume_ref *volume)
 {
     char path[WORK_PATH_SIZE];
     struct dirent **entries;
     snprintf(path, sizeof path, "%s/vms", volume->mount_point);
     int count = scandir(path, &entries, NULL, alphasort), error = 0;
     if (count < 0)
-        return errno == ENOENT ? 0 : work_fail_at(work, -errno, path);
+        return errno == ENOENT ? 0 : op_fail_at(&work->op, -errno, path);
     for (int i = 0; i < count; i++) {
         if (!error && !text_check_name(entries[i]->d_name))
             error = examine(work, volume, entries[i]->d_name);
@@ -92,7 +92,7 @@ search(struct work *work, const struct work_volume *volume)
 static json_t *
 uuids_of_name(const struct work *work, const char *uuid)
 {
-    json_t *list = json_object_get(work->rule_map, json_text(work->args, "guest")), *item;
+    json_t *list = json_object_get(work->rule_map, json_text(work->op.args, "guest")), *item;
     size_t i;
     json_array_foreach(list, i, item)
         if (strcasecmp(json_string_value(item), uuid) == 0)
@@ -103,13 +103,13 @@ uuids_of_name(const struct work *work, const char *uuid)
 int
 referrers_prepare(struct work *work, const char *uuid)
 {
-    const char *from = json_text(work->args, "guest"), *to = json_text(work->args, "to");
+    const char *from = json_text(work->op.args, "guest"), *to = json_text(work->op.args, "to");
     json_t *uuids = uuids_of_name(work, uuid);
     int error = 0;
     work->referrers = json_array();
-    for (unsigned i = 0; !error && i < work->volume_count; i++)
-        if (strcmp(work->volumes[i].zone, work->volume->zone) == 0)
-            error = search(work, &work->volumes[i]);
+    for (unsigned i = 0; !error && i < work->op.volumes.count; i++)
+        if (strcmp(work->op.volumes.items[i].zone, work->volume->zone) == 0)
+            error = search(work, &work->op.volumes.items[i]);
     for (size_t i = 0; !error && i < json_array_size(work->referrers); i++) {
         json_t *referrer = json_array_get(work->referrers, i);
         char why[WHY_SIZE] = "out of memory";
@@ -128,7 +128,7 @@ referrers_prepare(struct work *work, const char *uuid)
 void
 referrers_finish(struct work *work, bool renamed)
 {
-    const char *from = json_text(work->args, "guest"), *to = json_text(work->args, "to");
+    const char *from = json_text(work->op.args, "guest"), *to = json_text(work->op.args, "to");
     const char *spare = renamed ? from : to;
     json_t *referrer;
     size_t i;

@@ -51,10 +51,10 @@ check_place(struct found *found)
         strcmp(path, "vms") == 0 || strcmp(path, "iso") == 0 ||
         (strncmp(path, GUEST_DISKS_FOLDER, strlen(GUEST_DISKS_FOLDER)) == 0 &&
          strchr("/", path[strlen(GUEST_DISKS_FOLDER)])))
-        return work_fail(found->work, BOT_EREFUSED,
-                         "/%.500s belongs to the volume or to another guest; a deleted guest comes "
-                         "back with botella undelete",
-                         path);
+        return op_fail(&found->work->op, BOT_EREFUSED,
+                       "/%.500s belongs to the volume or to another guest; a deleted guest comes "
+                       "back with botella undelete",
+                       path);
     return 0;
 }
 
@@ -64,8 +64,8 @@ check_file(const struct found *found, const char *name)
     struct stat st;
     int error = fstatat(found->fd, name, &st, AT_SYMLINK_NOFOLLOW) ? -errno : 0;
     if (error || !S_ISREG(st.st_mode))
-        return work_fail(found->work, error ? error : BOT_EREFUSED, "%.400s/%.400s: %s",
-                         found->path, name, error ? bot_strerror(error) : "it is not a plain file");
+        return op_fail(&found->work->op, error ? error : BOT_EREFUSED, "%.400s/%.400s: %s",
+                       found->path, name, error ? bot_strerror(error) : "it is not a plain file");
     return 0;
 }
 
@@ -81,9 +81,9 @@ read_definition(struct found *found)
     error = file_read(tree_path(path, "/proc/self/fd/%d/" GUEST_CONF_NAME, found->fd),
                       GUEST_CONF_BYTES_MAX, &found->text, &size);
     tree_path(path, "%s/" GUEST_CONF_NAME, found->path);
-    return error ? work_fail_at(work, error, path)
-                 : guest_text_parse(found->text, size, path, &found->conf, work->why,
-                                    sizeof work->why);
+    return error ? op_fail_at(&work->op, error, path)
+                 : guest_text_parse(found->text, size, path, &found->conf, work->op.why,
+                                    sizeof work->op.why);
 }
 
 static int
@@ -91,27 +91,27 @@ check_definition(struct found *found)
 {
     struct work *work = found->work;
     const struct guest_conf *conf = &found->conf;
-    const char *name = rpc_args_text(work->args, "name");
+    const char *name = rpc_args_text(work->op.args, "name");
     if (found->in_place && name && strcmp(name, found->base) != 0)
-        return work_fail(work, -EINVAL,
-                         "a folder in vms/ keeps its name; use botella rename afterwards");
+        return op_fail(&work->op, -EINVAL,
+                       "a folder in vms/ keeps its name; use botella rename afterwards");
     name = found->in_place ? found->base : name ? name : conf->name;
     if (text_check_name(name))
-        return work_fail(work, -EINVAL, "\"%.64s\" cannot be a guest's name", name);
+        return op_fail(&work->op, -EINVAL, "\"%.64s\" cannot be a guest's name", name);
     text_copy(found->name, name);
     if (conf->zone[0] && strcmp(conf->zone, work->volume->zone) != 0)
-        return work_fail(work, BOT_EZONE, "the guest is of zone %s, but volume %s is not",
-                         conf->zone, work->volume->label);
+        return op_fail(&work->op, BOT_EZONE, "the guest is of zone %s, but volume %s is not",
+                       conf->zone, work->volume->label);
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &conf->disks[n];
         int error = guest_disk_is_local(disk) ? check_file(found, disk->file) : 0;
         if (error)
             return error;
         if (found->renews && disk->present && !guest_disk_is_local(disk) && !disk->shared)
-            return work_fail(work, BOT_EREFUSED,
-                             "disk.%u is outside the folder and belongs to the original; remove it "
-                             "from " GUEST_CONF_NAME " first",
-                             n);
+            return op_fail(&work->op, BOT_EREFUSED,
+                           "disk.%u is outside the folder and belongs to the original; remove it "
+                           "from " GUEST_CONF_NAME " first",
+                           n);
     }
     return 0;
 }
@@ -124,11 +124,11 @@ check_identity(struct found *found, const json_t *home)
     int error = survey_check_uuid(work->survey, home, found->in_place ? found->name : "",
                                   found->conf.uuid, why);
     if (!error && found->in_place && strcmp(found->conf.name, found->name) == 0)
-        return work_fail(work, -EEXIST, "guest %s is registered already", found->name);
+        return op_fail(&work->op, -EEXIST, "guest %s is registered already", found->name);
     if (!error || (error == -EEXIST && found->renews))
         return 0;
-    return work_fail(work, error, "%.900s%s", why,
-                     error == -EEXIST ? "; to keep both, register it with --new-identity" : "");
+    return op_fail(&work->op, error, "%.900s%s", why,
+                   error == -EEXIST ? "; to keep both, register it with --new-identity" : "");
 }
 
 static int
@@ -157,15 +157,16 @@ publish(struct found *found, const struct guest_lock *lock)
     CLEANUP_CLOSE int parent = openat(found->fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if ((found->renews || !found->in_place) && unlinkat(found->fd, RUN_RECORD, 0) &&
         errno != ENOENT)
-        return work_fail_at(work, -errno, RUN_RECORD);
+        return op_fail_at(&work->op, -errno, RUN_RECORD);
     if (!found->in_place && renameat2(parent, found->base, AT_FDCWD, to, RENAME_NOREPLACE))
-        return work_fail_at(work, -errno, to);
-    int error = guest_conf_update(lock, edit, found, work->why, sizeof work->why);
+        return op_fail_at(&work->op, -errno, to);
+    int error = guest_conf_update(lock, edit, found, work->op.why, sizeof work->op.why);
     if (error && !found->in_place && renameat2(AT_FDCWD, to, parent, found->base, RENAME_NOREPLACE))
-        return work_fail(work, error, "%.800s; the folder is now vms/%s", work->why, found->name);
+        return op_reword(&work->op, error, "%.800s; the folder is now vms/%s", work->op.why,
+                         found->name);
     if (!error && (error = file_sync_folder_of(to)))
-        return work_fail(work, BOT_EUNKNOWN, "guest %s was registered, but not durably: %s",
-                         found->name, bot_strerror(error));
+        return op_fail(&work->op, BOT_EUNKNOWN, "guest %s was registered, but not durably: %s",
+                       found->name, bot_strerror(error));
     return error;
 }
 
@@ -178,34 +179,34 @@ under_locks(struct found *found)
     CLEANUP_UUID_UNLOCK struct uuid_lock identity = { 0 };
     CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
     if (!home)
-        return work_fail(work, -EAGAIN, "volume %s does not respond", work->volume->label);
-    int error = uuid_lock(work->survey, home, found->conf.uuid, &identity, work->why);
+        return op_fail(&work->op, -EAGAIN, "volume %s does not respond", work->volume->label);
+    int error = uuid_lock(work->survey, home, found->conf.uuid, &identity, work->op.why);
     if (!error)
-        error = guest_lock(mount, found->name, &lock, work->why, sizeof work->why);
+        error = guest_lock(mount, found->name, &lock, work->op.why, sizeof work->op.why);
     if (!error)
         error = check_identity(found, home);
     if (!error)
         error = found->in_place
                     ? work_check_stopped(work, found->name)
-                    : guest_stage_check_name(mount, found->name, work->why, sizeof work->why);
+                    : guest_stage_check_name(mount, found->name, work->op.why, sizeof work->op.why);
     if (!error)
-        error = file_check_unused(found->folder, work->why, sizeof work->why);
-    return error || work_has(work, "dry_run") ? error : publish(found, lock);
+        error = file_check_unused(found->folder, work->op.why, sizeof work->op.why);
+    return error || op_has(&work->op, "dry_run") ? error : publish(found, lock);
 }
 
 int
 browse_register(struct work *work)
 {
     CLEANUP_FREE struct found *found = calloc(1, sizeof *found);
-    bool dry_run = work_has(work, "dry_run");
+    bool dry_run = op_has(&work->op, "dry_run");
     uuid_t uuid;
     if (!found)
-        return work_fail(work, -ENOMEM, "out of memory");
+        return op_fail(&work->op, -ENOMEM, "out of memory");
     CLEANUP_CLOSE int fd = found->fd = browse_open(work, found->path);
     if (fd < 0)
         return fd;
     found->work = work;
-    found->renews = work_has(work, "new_identity");
+    found->renews = op_has(&work->op, "new_identity");
     tree_path(found->folder, "%s/%s", work->volume->mount_point, found->path);
     int error = check_place(found);
     if (!error)
@@ -221,9 +222,9 @@ browse_register(struct work *work)
     free(found->text);
     if (error)
         return error;
-    work->result = json_pack("{s:s, s:s*, s:s, s:b}", "guest", found->name, "uuid",
-                             dry_run && found->renews ? NULL : found->uuid, "volume",
-                             work->volume->label, "dry_run", dry_run);
+    work->op.result = json_pack("{s:s, s:s*, s:s, s:b}", "guest", found->name, "uuid",
+                                dry_run && found->renews ? NULL : found->uuid, "volume",
+                                work->volume->label, "dry_run", dry_run);
     if (!dry_run)
         work->event = notice_values("guest", found->name, "guest_uuid", found->uuid);
     return 0;

@@ -1,32 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * What the operations in this folder are given, and what they give back.  They block on volumes, so
- * botellad runs each on a thread of its own.  Meanwhile only the atomic members are shared.
- */
+/* What botellad gives to the operations on definitions, templates, images and the recycle bin. */
 #ifndef BOTELLA_TEMPLATES_WORK_H
 #define BOTELLA_TEMPLATES_WORK_H
 
 #include "access/rights.h"
-#include "base/err.h"
-
-#include <jansson.h>
-#include <stdatomic.h>
-#include <stdbool.h>
-#include <stdint.h>
+#include "base/op.h"
 
 #define WORK_PATH_SIZE 2048
 
-struct work_volume {
-    char label[64], uuid[37], zone[64], mount_point[512], socket[512];
-};
-
 struct work {
-    json_t *args;                /* of the call */
-    struct work_volume *volumes; /* all that are mounted on this host */
-    unsigned volume_count;
-    const struct work_volume *volume;      /* that of the guest, or the one named; may be NULL */
-    const struct work_volume *destination; /* of a deployment */
-    json_t *running;                       /* has a member "VOLUME-UUID/NAME" for each such guest */
+    struct op op;
+    const struct volume_ref *volume;      /* that of the guest, or the one named; may be NULL */
+    const struct volume_ref *destination; /* of a deployment */
+    json_t *running;                      /* has a member "VOLUME-UUID/NAME" for each such guest */
     char unseen[64];   /* label of a volume that is not mounted here, but beside one that is */
     int input;         /* of an upload: the socket that its bytes come from */
     json_t *rule_map;  /* edit, rename: how placement rules are stored (guest_rules.h) */
@@ -38,38 +24,22 @@ struct work {
     const struct api_verb *verb; /* likewise */
     json_t *originals;           /* daemon/access/originals.h; likewise */
 
-    atomic_bool cancelled;
     atomic_uint_fast64_t done_bytes, total_bytes;
     atomic_uint done_steps, total_steps; /* progress, if no bytes are copied */
 
-    json_t *result;
     json_t *referrers; /* rename: [{guest, volume, by_name}], whose rules had the old name */
     json_t *event;     /* values of the event about what was changed; NULL: nothing was */
-    char why[1024];
 };
 
-/* Sets work->result and returns 0, or returns a negative error with work->why. */
+/* Sets work->op.result and returns 0, or returns a negative error with work->op.why. */
 typedef int work_operation(struct work *work);
 
-/* Sets work->why and returns 'error'. */
-int work_fail(struct work *work, int error, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-/* The same, with "PATH: text of the error". */
-int work_fail_at(struct work *work, int error, const char *path);
-/* Returns -ECANCELED if the operation is to be given up, else 0. */
-int work_check_cancel(struct work *work) BOT_CHECK_RESULT;
 /* Returns -ENOSPC unless 'volume' has 'bytes' free.  Filling it would pause its guests. */
-int work_check_space(struct work *work, const struct work_volume *volume,
+int work_check_space(struct work *work, const struct volume_ref *volume,
                      uint64_t bytes) BOT_CHECK_RESULT;
-/* Whether the switch 'key' of the call is set. */
-bool work_has(const struct work *work, const char *key);
-
-/* Calls the daemon of 'volume'.  'args' is taken over; 'ret_result' may be NULL. */
-int work_call(struct work *work, const struct work_volume *volume, const char *call, json_t *args,
-              json_t **ret_result) BOT_CHECK_RESULT;
 /* Makes 'call' with each of the 'list' of arguments, several at a time, so that they share their
  * flushes.  Each counts as a step.  Ends at the first error, or when cancelled. */
-int work_call_each(struct work *work, const struct work_volume *volume, const char *call,
+int work_call_each(struct work *work, const struct volume_ref *volume, const char *call,
                    const json_t *list) BOT_CHECK_RESULT;
 /* Asks the run record of guest 'name' on work->volume.  BOT_ERUNNING unless it is stopped. */
 int work_check_stopped(struct work *work, const char *name) BOT_CHECK_RESULT;

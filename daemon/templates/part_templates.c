@@ -6,7 +6,6 @@
 #include "daemon/parts.h"
 
 #include "base/clock.h"
-#include "base/runner.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -72,25 +71,23 @@ struct templates {
 };
 
 struct job {
+    struct work work;
     struct job *next;
     struct templates *part;
     const struct operation *operation;
-    struct rpc_request *request; /* NULL: a sweep */
-    bool working;                /* the runner has it, and frees it if it is stopped */
+    bool working; /* the runner has it, and frees it if it is stopped */
     qb_loop_timer_handle timer;
     int error;
     unsigned published, polls;   /* of work.referrers */
     char stream[STREAM_ID_SIZE]; /* that feeds work.input; "": none */
-    struct work work;
 };
 
 static void
-job_free(void *data)
+clear(struct op *op)
 {
-    struct job *job = data;
+    struct job *job = (struct job *)op;
     if (job->stream[0])
         close(job->work.input);
-    json_decref(job->work.args);
     json_decref(job->work.running);
     json_decref(job->work.survey);
     json_decref(job->work.originals);
@@ -98,10 +95,7 @@ job_free(void *data)
     json_decref(job->work.rule_map);
     json_decref(job->work.level);
     json_decref(job->work.referrers);
-    json_decref(job->work.result);
     json_decref(job->work.event);
-    free(job->work.volumes);
-    free(job);
 }
 
 /* --- the life of a job ------------------------------------------------------------------------ */
@@ -113,12 +107,7 @@ answer(void *data)
     while (*link != job)
         link = &(*link)->next;
     *link = job->next;
-    if (job->request && job->error)
-        rpc_request_error(job->request, job->error, "%s",
-                          job->work.why[0] ? job->work.why : bot_strerror(job->error));
-    else if (job->request)
-        rpc_request_result(job->request, json_incref(job->work.result));
-    job_free(job);
+    op_answer(&job->work.op, job->error);
 }
 
 /* Hosts of protocol 2 learn the rules of a running guest only from its host's failover plan. */
@@ -132,9 +121,10 @@ await_plans(void *data)
     size_t i;
     job->timer = 0;
     json_array_foreach(job->work.referrers, i, referrer)
-        lags = lags || (json_is_true(json_object_get(referrer, "by_name")) &&
-                        rules_lag(agent, json_text(referrer, "volume"),
-                                  json_text(referrer, "guest"), json_text(job->work.args, "to")));
+        lags = lags ||
+               (json_is_true(json_object_get(referrer, "by_name")) &&
+                rules_lag(agent, json_text(referrer, "volume"), json_text(referrer, "guest"),
+                          json_text(job->work.op.args, "to")));
     if (lags && job->polls++ < LAG_POLLS)
         agent_timer(agent, &job->timer, LAG_POLL_MS, await_plans, job);
     else
@@ -157,8 +147,8 @@ publish_referrers(void *data)
 static json_t *
 event_values(const struct work *work)
 {
-    json_t *values = notice_values("guest", rpc_args_text(work->args, "guest"), "volume",
-                                   json_text(work->result, "volume"));
+    json_t *values = notice_values("guest", rpc_args_text(work->op.args, "guest"), "volume",
+                                   json_text(work->op.result, "volume"));
     json_object_update(values, work->event);
     return values;
 }
@@ -168,8 +158,8 @@ tell_purged(struct agent *agent, const struct work *work)
 {
     const json_t *entry;
     size_t i;
-    json_array_foreach(json_object_get(work->result, "purged"), i, entry)
-        if (!work_has(work, "dry_run"))
+    json_array_foreach(json_object_get(work->op.result, "purged"), i, entry)
+        if (!op_has(&work->op, "dry_run"))
             bin_tell(agent, json_text(entry, "volume"), entry, "command");
 }
 
@@ -177,7 +167,7 @@ static void
 publish_undeleted(struct job *job)
 {
     struct agent *agent = job->part->agent;
-    const json_t *result = job->work.result;
+    const json_t *result = job->work.op.result;
     const struct volume *volume = volumes_find(agent->volumes, json_text(result, "volume"));
     const char *const names[] = { json_text(result, "guest"), NULL };
     bin_tell(agent, json_text(result, "volume"), result, "undeleted");
@@ -185,11 +175,14 @@ publish_undeleted(struct job *job)
 }
 
 static void
-finish(struct job *job)
+finish(struct op *op, int error)
 {
+    struct job *job = (struct job *)op;
     struct agent *agent = job->part->agent;
     const struct work *work = &job->work;
-    bool changed = !job->error && work->event;
+    bool changed = !error && work->event;
+    job->working = false;
+    job->error = error;
     if (changed)
         agent_event(agent, job->operation->event, event_values(work));
     if (job->operation->run == bin_call_purge)
@@ -198,8 +191,8 @@ finish(struct job *job)
         publish_undeleted(job);
     else if (changed && job->operation->run == browse_register)
         inventory_publish(agent->inventory, work->volume->uuid,
-                          (const char *const[]){ json_text(work->result, "guest"), NULL }, answer,
-                          job);
+                          (const char *const[]){ json_text(work->op.result, "guest"), NULL },
+                          answer, job);
     else if (changed && job->operation->adds_names)
         inventory_settle(agent->inventory, NULL, publish_referrers, job);
     else
@@ -208,27 +201,16 @@ finish(struct job *job)
 
 /* On the job's thread. */
 static int
-run(void *data)
+run(struct op *op)
 {
-    struct job *job = data;
+    struct job *job = (struct job *)op;
     return job->operation->run(&job->work);
 }
 
-static void
-on_worked(void *data, const struct rpc_answer *outcome)
-{
-    struct job *job = data;
-    job->working = false;
-    job->error = outcome->error;
-    if (outcome->message[0])
-        text_copy(job->work.why, outcome->message);
-    finish(job);
-}
-
 static json_t *
-progress_of(void *data)
+progress_of(struct op *op)
 {
-    struct job *job = data;
+    struct job *job = (struct job *)op;
     const struct work *work = &job->work;
     uint64_t done = work->done_bytes, total = work->total_bytes;
     unsigned made = work->done_steps, steps = work->total_steps;
@@ -245,81 +227,41 @@ progress_of(void *data)
 }
 
 static void
-on_cancel(void *data)
-{
-    struct job *job = data;
-    job->work.cancelled = true;
-}
-
-static void
 start(struct job *job)
 {
     bool is_task = job->operation->doing;
-    const struct run_config config = {
-        .arg = job,
-        .done = on_worked,
-        .request = job->request,
-        .cancellable = true,
-        .idle_ms = is_task ? RUN_TASK_IDLE_MS : 0,
-        .thread = { run, on_cancel, is_task ? progress_of : NULL, job_free },
-    };
     job->working = true;
-    if (run_start(&job->part->runner, &config) && is_task)
-        rpc_request_progress(job->request, json_pack("{s:{s:s*}}", "begun", "stream",
-                                                     job->stream[0] ? job->stream : NULL));
+    if (op_start(&job->work.op, &job->part->runner, OP_CANCELLABLE | (is_task ? OP_WATCHED : 0)) &&
+        is_task)
+        rpc_request_progress(job->work.op.request, json_pack("{s:{s:s*}}", "begun", "stream",
+                                                             job->stream[0] ? job->stream : NULL));
 }
 
 /* --- what a job needs to know ----------------------------------------------------------------- */
 
-static int
-copy_volumes(struct volumes *volumes, struct work *work)
-{
-    const struct volume *first = volumes ? volumes_first(volumes) : NULL;
-    unsigned count = 1;
-    for (const struct volume *volume = first; volume; volume = volume->next)
-        count++;
-    work->volumes = calloc(count, sizeof *work->volumes);
-    if (!work->volumes)
-        return work_fail(work, -ENOMEM, "out of memory");
-    for (const struct volume *volume = first; volume; volume = volume->next) {
-        if (!volume->known || volume->lost)
-            continue;
-        struct work_volume *copy = &work->volumes[work->volume_count++];
-        text_copy(copy->label, volume->label);
-        text_copy(copy->uuid, volume->uuid);
-        text_copy(copy->zone, volume->zone);
-        text_copy(copy->mount_point, volume->mount_point);
-        text_copy(copy->socket, volume->path);
-    }
-    return 0;
-}
-
 /* 'name' is a label, UUID or mount point. */
-static const struct work_volume *
+static const struct volume_ref *
 find_volume(const struct agent *agent, const struct work *work, const char *name)
 {
     const struct volume *volume = name && agent->volumes ? volumes_find(agent->volumes, name)
                                                          : NULL;
-    for (unsigned i = 0; volume && i < work->volume_count; i++)
-        if (!strcmp(work->volumes[i].uuid, volume->uuid))
-            return &work->volumes[i];
-    return NULL;
+    return volume ? op_volume(&work->op, volume->uuid) : NULL;
 }
 
 /* Routing has set "volume" if the guest is known. */
 static int
 prepare_for_guest(const struct agent *agent, struct work *work)
 {
-    const char *guest = json_text(work->args, "guest");
-    const char *destination = rpc_args_text(work->args, "destination");
+    const char *guest = json_text(work->op.args, "guest");
+    const char *destination = rpc_args_text(work->op.args, "destination");
     if (text_check_name(guest))
-        return work_fail(work, -EINVAL, "\"%.64s\" cannot be a guest's name", guest);
+        return op_fail(&work->op, -EINVAL, "\"%.64s\" cannot be a guest's name", guest);
     if (!work->volume)
-        return work_fail(work, -ENOENT, "there is no guest %s", guest);
+        return op_fail(&work->op, -ENOENT, "there is no guest %s", guest);
     work->destination = destination ? find_volume(agent, work, destination) : work->volume;
     if (!work->destination)
-        return work_fail(work, -ENODEV, "volume %.200s is not mounted on host %s", destination,
-                         agent->host.name);
+        return op_fail(&work->op, -ENODEV, "volume %.200s is not mounted on host %s", destination,
+                       agent->host.name);
     return 0;
 }
 
@@ -331,7 +273,7 @@ note_unseen(const struct agent *agent, const struct inventory_host *host, struct
     bool related = false;
     json_t *told;
     json_object_foreach(json_object_get(host->report, "volumes"), uuid, told) {
-        const struct work_volume *volume = find_volume(agent, work, uuid);
+        const struct volume_ref *volume = find_volume(agent, work, uuid);
         related = related || (volume && (!work->volume || volume == work->volume));
         if (!volume)
             unseen = json_text(told, "label");
@@ -344,11 +286,11 @@ static int
 prepare_for_images(const struct agent *agent, struct work *work)
 {
     const struct inventory_table *table = inventory_table(agent->inventory);
-    const char *volume = rpc_args_text(work->args, "volume");
+    const char *volume = rpc_args_text(work->op.args, "volume");
     char key[INVENTORY_KEY_SIZE];
     if (volume && !work->volume)
-        return work_fail(work, -ENODEV, "volume %.200s is not mounted on host %s", volume,
-                         agent->host.name);
+        return op_fail(&work->op, -ENODEV, "volume %.200s is not mounted on host %s", volume,
+                       agent->host.name);
     work->running = json_object();
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
@@ -378,7 +320,7 @@ static int
 prepare_upload(struct job *job)
 {
     int error = streams_open_upload(job->part->agent, job->stream, &job->work.input);
-    return error ? work_fail(&job->work, error, "cannot receive: %s", bot_strerror(error)) : 0;
+    return error ? op_fail(&job->work.op, error, "cannot receive: %s", bot_strerror(error)) : 0;
 }
 
 static int
@@ -386,11 +328,11 @@ prepare_rules(struct job *job)
 {
     struct work *work = &job->work;
     bool renames = job->operation->run == definition_rename;
-    if (renames || json_object_get(work->args, "text"))
+    if (renames || json_object_get(work->op.args, "text"))
         work->rule_map = rules_map_for_storing(job->part->agent, work->volume->uuid);
     return renames ? rules_check_rename(job->part->agent, work->volume->uuid,
-                                        json_text(work->args, "guest"), &work->has_namesake,
-                                        work->why, sizeof work->why)
+                                        json_text(work->op.args, "guest"), &work->has_namesake,
+                                        work->op.why, sizeof work->op.why)
                    : 0;
 }
 
@@ -399,10 +341,9 @@ prepare(struct job *job, const json_t *args)
 {
     const struct agent *agent = job->part->agent;
     struct work *work = &job->work;
-    int error = copy_volumes(agent->volumes, work);
+    int error = volumes_copy(agent->volumes, false, &work->op.volumes);
     if (error || !args)
         return error;
-    work->args = json_deep_copy(args);
     work->volume = find_volume(agent, work, rpc_args_text(args, "volume"));
     if (job->operation->of_guest)
         return prepare_for_guest(agent, work);
@@ -411,7 +352,7 @@ prepare(struct job *job, const json_t *args)
     work->originals = json_deep_copy(originals);
     work->verb = api_verb_by_call(job->operation->call);
     work->survey = bin_survey(agent);
-    work->rights = copy_rights(agent, job->request);
+    work->rights = copy_rights(agent, job->work.op.request);
     return strncmp(job->operation->call, "iso.", 4) ? 0 : prepare_for_images(agent, work);
 }
 
@@ -419,16 +360,14 @@ static void
 begin(struct templates *part, const struct operation *operation, struct rpc_request *request,
       const json_t *args)
 {
-    struct job *job = calloc(1, sizeof *job);
-    if (!job) {
-        if (request)
-            rpc_request_error(request, -ENOMEM, "out of memory");
+    static const struct op_class class = { sizeof(struct job), run, finish, clear,
+                                           .poll = progress_of };
+    struct job *job = op_new(&class, request, args);
+    if (!job)
         return;
-    }
     job->next = part->jobs;
     job->part = part;
     job->operation = operation;
-    job->request = request;
     part->jobs = job;
     int error = prepare(job, args);
     if (!error && operation->of_guest)
@@ -458,8 +397,8 @@ on_call(struct rpc_request *request, json_t *args, void *part)
 static int
 sweep(struct work *work)
 {
-    for (unsigned i = 0; i < work->volume_count; i++)
-        (void)guest_stage_sweep(work->volumes[i].mount_point);
+    for (unsigned i = 0; i < work->op.volumes.count; i++)
+        (void)guest_stage_sweep(work->op.volumes.items[i].mount_point);
     return 0;
 }
 
@@ -485,9 +424,7 @@ close_part(void *self)
         if (job->working)
             continue;
         agent_timer_stop(part->agent, &job->timer);
-        if (job->request)
-            rpc_request_error(job->request, BOT_EUNKNOWN, "botellad is stopping");
-        job_free(job);
+        op_answer(&job->work.op, op_reword(&job->work.op, BOT_EUNKNOWN, "botellad is stopping"));
     }
     runner_stop(&part->runner);
     free(part);

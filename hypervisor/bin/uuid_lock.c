@@ -42,6 +42,7 @@ uuid_lock(const json_t *survey, const json_t *home, const char *uuid, struct uui
         /* A full or damaged volume must not prevent a restore to another one. */
         if (error == -EBUSY || (error && volume == home))
             return error;
+        why[0] = '\0';
     }
     return 0;
 }

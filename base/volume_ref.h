@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* A volume that is mounted on this host, as a copy that any thread may read. */
+#ifndef BOTELLA_BASE_VOLUME_REF_H
+#define BOTELLA_BASE_VOLUME_REF_H
+
+#include <stddef.h>
+
+struct volume_ref {
+    char label[64], uuid[37], zone[64]; /* 'zone' may be empty */
+    char mount_point[512];
+    char socket[512]; /* of its mount.botella */
+};
+
+struct volume_refs {
+    struct volume_ref *items;
+    size_t count;
+};
+
+#endif
