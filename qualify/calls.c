@@ -4,18 +4,7 @@
 #include "base/rpc.h"
 #include "base/table.h"
 
-#include <stdarg.h>
 #include <stdio.h>
-
-int
-qualify_say(struct qualify *q, int outcome, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(q->why, sizeof q->why, format, args);
-    va_end(args);
-    return outcome;
-}
 
 const char *
 qualify_host(const struct qualify *q, size_t n)
@@ -28,7 +17,7 @@ qualify_call(const struct qualify *q, size_t host, const char *step, json_t *arg
 {
     json_t *all = json_pack("{s:s, s:i, s:i}", "step", step, "index", (int)host, "count",
                             (int)json_array_size(q->hosts));
-    json_object_update(all, q->args);
+    json_object_update(all, q->op.args);
     json_object_update_new(all, args);
     return json_pack("{s:s, s:o}", "host", qualify_host(q, host), "args", all);
 }
@@ -37,7 +26,7 @@ int
 qualify_together(struct qualify *q, json_t *calls, json_t **ret_results)
 {
     json_auto_t *results = json_array();
-    int outcome = json_array_size(calls) ? 0 : qualify_say(q, BOT_EUNKNOWN, "out of memory");
+    int outcome = json_array_size(calls) ? 0 : op_reword(&q->op, BOT_EUNKNOWN, "out of memory");
     json_t *call;
     size_t i;
     q->call(q, calls);
@@ -47,10 +36,10 @@ qualify_together(struct qualify *q, json_t *calls, json_t **ret_results)
         int error = (int)json_number(call, "error");
         json_array_append(results, result ? result : json_null());
         if (rpc_args_text(result, "unsafe"))
-            outcome = qualify_say(q, UNSAFE, "%s: %s", who, json_text(result, "unsafe"));
+            outcome = op_reword(&q->op, UNSAFE, "%s: %s", who, json_text(result, "unsafe"));
         else if (!outcome && !result)
-            outcome = qualify_say(q, error < 0 ? error : BOT_EUNKNOWN, "%s: %s", who,
-                                  json_text(call, "message"));
+            outcome = op_reword(&q->op, error < 0 ? error : BOT_EUNKNOWN, "%s: %s", who,
+                                json_text(call, "message"));
     }
     json_decref(calls);
     if (ret_results)

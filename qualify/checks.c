@@ -21,14 +21,14 @@ check_probe(struct qualify *q, size_t host)
 {
     json_auto_t *made = NULL;
     int outcome = qualify_step(q, host, "format", NULL, &made);
-    json_object_set(q->report, "probe", json_object_get(made, "reasons"));
+    json_object_set(q->op.result, "probe", json_object_get(made, "reasons"));
     if (outcome)
         return outcome;
     snprintf(q->uuid, sizeof q->uuid, "%s", json_text(made, "uuid"));
-    return qualify_say(q, 0, "COMPARE AND WRITE, and persistent reservations of type %lld; %s",
-                       json_number(made, "pr_type"),
-                       json_number(made, "xcopy") ? "EXTENDED COPY works"
-                                                  : "EXTENDED COPY is not used");
+    return op_reword(&q->op, 0, "COMPARE AND WRITE, and persistent reservations of type %lld; %s",
+                     json_number(made, "pr_type"),
+                     json_number(made, "xcopy") ? "EXTENDED COPY works"
+                                                : "EXTENDED COPY is not used");
 }
 
 static int
@@ -54,9 +54,9 @@ contend(struct qualify *q, const char *step)
         return outcome;
     for (size_t i = 0; i < json_array_size(results); i++)
         sum += json_number(json_array_get(results, i), "increments");
-    return qualify_say(q, sum && sum == json_number(end, "counter") ? 0 : UNSAFE,
-                       "%zu hosts made %lld increments; the counter is %lld",
-                       json_array_size(results), sum, json_number(end, "counter"));
+    return op_reword(&q->op, sum && sum == json_number(end, "counter") ? 0 : UNSAFE,
+                     "%zu hosts made %lld increments; the counter is %lld",
+                     json_array_size(results), sum, json_number(end, "counter"));
 }
 
 int
@@ -88,16 +88,18 @@ confirm_writes(struct qualify *q, size_t host, const json_t *written, const json
     if (earlier && !json_equal(earlier, seen))
         fault = "a write reached the LUN after the host was fenced";
     if (fault)
-        return qualify_say(q, UNSAFE, "%s", fault);
+        return op_reword(&q->op, UNSAFE, "%s", fault);
     for (size_t i = 0; i < json_array_size(acknowledged); i++)
         sum += json_integer_value(json_array_get(acknowledged, i));
     if (earlier)
-        return qualify_say(q, 0, "fenced by %s after %lld writes: none lost, none late",
-                           qualify_host(q, host + 1), sum);
+        return op_reword(&q->op, 0, "fenced by %s after %lld writes: none lost, none late",
+                         qualify_host(q, host + 1), sum);
     if (json_number(written, "slowest_ms") > LOCK_GUEST_PATIENCE_MS)
-        return qualify_say(q, UNSAFE, "a write took %lld ms", json_number(written, "slowest_ms"));
-    return qualify_say(q, 0, "%lld paths cut in turn: %lld writes, none lost, the slowest %lld ms",
-                       json_number(written, "paths"), sum, json_number(written, "slowest_ms"));
+        return op_reword(&q->op, UNSAFE, "a write took %lld ms",
+                         json_number(written, "slowest_ms"));
+    return op_reword(&q->op, 0,
+                     "%lld paths cut in turn: %lld writes, none lost, the slowest %lld ms",
+                     json_number(written, "paths"), sum, json_number(written, "slowest_ms"));
 }
 
 int
@@ -112,7 +114,7 @@ check_fencing(struct qualify *q, size_t host)
     outcome = qualify_together(q, calls, &results);
     const json_t *written = json_array_get(results, 1);
     if (!outcome && !json_is_true(json_object_get(written, "stopped")))
-        return qualify_say(q, UNSAFE, "it went on writing after it was fenced");
+        return op_reword(&q->op, UNSAFE, "it went on writing after it was fenced");
     if (!outcome)
         outcome = qualify_step(q, host, "write-fenced", NULL, NULL);
     return outcome ? outcome : confirm_writes(q, host, written, json_array_get(results, 0));
@@ -133,7 +135,7 @@ check_paths(struct qualify *q, size_t host)
 static int
 await_volume(struct qualify *q)
 {
-    for (uint64_t until = clock_now_ms() + WAIT_MS; clock_now_ms() < until && !q->cancelled;) {
+    for (uint64_t until = clock_now_ms() + WAIT_MS; clock_now_ms() < until && !q->op.cancelled;) {
         json_auto_t *status = NULL;
         const json_t *volume;
         size_t i;
@@ -146,7 +148,7 @@ await_volume(struct qualify *q)
                 return 0;
         clock_sleep_ms(POLL_MS);
     }
-    return qualify_say(q, -ETIMEDOUT, "not every botellad has noticed the test volume");
+    return op_reword(&q->op, -ETIMEDOUT, "not every botellad has noticed the test volume");
 }
 
 /* Waits until the guest has written on 'host'.  '*ring' is what was seen last, or NULL. */
@@ -156,12 +158,13 @@ await_records(struct qualify *q, size_t host, json_t **ring)
     long long first = -1;
     for (uint64_t until = clock_now_ms() + WAIT_MS; clock_now_ms() < until;) {
         json_auto_t *now = NULL;
-        int error = q->cancelled ? -ECANCELED : qualify_step(q, host, "read-guest", NULL, &now);
+        int error = q->op.cancelled ? -ECANCELED : qualify_step(q, host, "read-guest", NULL, &now);
         if (error)
             return error;
         first = first < 0 ? json_number(now, "last") : first;
         if (*ring && json_number(now, "run") != json_number(*ring, "run"))
-            return qualify_say(q, UNSAFE, "the guest was restarted on %s", qualify_host(q, host));
+            return op_reword(&q->op, UNSAFE, "the guest was restarted on %s",
+                             qualify_host(q, host));
         if (json_number(now, "last") >= first + GUEST_RECORDS) {
             json_decref(*ring);
             *ring = json_incref(now);
@@ -169,8 +172,8 @@ await_records(struct qualify *q, size_t host, json_t **ring)
         }
         clock_sleep_ms(POLL_MS);
     }
-    return qualify_say(q, *ring ? UNSAFE : -ETIMEDOUT, "the guest does not write on %s",
-                       qualify_host(q, host));
+    return op_reword(&q->op, *ring ? UNSAFE : -ETIMEDOUT, "the guest does not write on %s",
+                     qualify_host(q, host));
 }
 
 static int
@@ -217,14 +220,15 @@ check_migration(struct qualify *q, size_t host)
         return outcome;
     if (!json_is_true(json_object_get(end, "whole")) ||
         json_number(end, "last") < json_number(ring, "last"))
-        return qualify_say(q, UNSAFE, "a write of the guest is lost");
-    return qualify_say(q, 0, "%zu migrations: %lld records without a gap, downtime up to %.0f ms",
-                       count, json_number(end, "last"), longest_ms);
+        return op_reword(&q->op, UNSAFE, "a write of the guest is lost");
+    return op_reword(&q->op, 0,
+                     "%zu migrations: %lld records without a gap, downtime up to %.0f ms", count,
+                     json_number(end, "last"), longest_ms);
 }
 
 int
 check_filesystem(struct qualify *q, size_t host)
 {
     int outcome = qualify_step(q, host, "fsck", NULL, NULL);
-    return outcome ? outcome : qualify_say(q, 0, "fsck.botella finds no damage");
+    return outcome ? outcome : op_reword(&q->op, 0, "fsck.botella finds no damage");
 }

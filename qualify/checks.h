@@ -10,8 +10,6 @@
 #define UNSAFE 1
 
 /* calls.c.  Hosts are counted in a circle. */
-int qualify_say(struct qualify *q, int outcome, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
 const char *qualify_host(const struct qualify *q, size_t n);
 /* Returns a call for qualify_together().  'args' may be NULL. */
 json_t *qualify_call(const struct qualify *q, size_t host, const char *step, json_t *args);

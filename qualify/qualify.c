@@ -28,9 +28,8 @@ static const struct check {
 static void
 announce(const struct qualify *q, const char *what, const char *host)
 {
-    json_auto_t *progress = json_pack("{s:s++}", "text", what, host ? " of " : "",
-                                      host ? host : "");
-    q->progress(progress);
+    json_t *progress = json_pack("{s:s++}", "text", what, host ? " of " : "", host ? host : "");
+    op_progress(&q->op, progress);
 }
 
 /* Changes nothing. */
@@ -44,17 +43,17 @@ inspect(struct qualify *q)
     size_t i;
     json_array_foreach(error ? NULL : seen, i, one) {
         if (!json_equal(lun, json_object_get(one, "lun")))
-            return qualify_say(q, BOT_EREFUSED,
-                               "this is not the same LUN on %s and %s; name a device by its WWID",
-                               qualify_host(q, 0), qualify_host(q, i));
+            return op_reword(&q->op, BOT_EREFUSED,
+                             "this is not the same LUN on %s and %s; name a device by its WWID",
+                             qualify_host(q, 0), qualify_host(q, i));
         if (rpc_args_text(one, "refused"))
-            return qualify_say(q, BOT_EREFUSED, "%s: %s", qualify_host(q, i),
-                               json_text(one, "refused"));
-        json_array_append(json_object_get(q->report, "hosts"), json_object_get(one, "host"));
+            return op_reword(&q->op, BOT_EREFUSED, "%s: %s", qualify_host(q, i),
+                             json_text(one, "refused"));
+        json_array_append(json_object_get(q->op.result, "hosts"), json_object_get(one, "host"));
         if (rpc_args_text(one, "uuid"))
             snprintf(q->uuid, sizeof q->uuid, "%s", json_text(one, "uuid"));
     }
-    json_object_set(q->report, "lun", lun);
+    json_object_set(q->op.result, "lun", lun);
     return error;
 }
 
@@ -89,18 +88,18 @@ run_checks(struct qualify *q)
     for (const struct check *check = checks; check < checks + ARRAY_SIZE(checks); check++) {
         for (size_t n = 0; n < (check->per_host ? json_array_size(q->hosts) : 1); n++) {
             const char *host = check->per_host ? qualify_host(q, n) : NULL;
-            if (q->cancelled)
+            if (q->op.cancelled)
                 return;
             if (!obstacle)
                 announce(q, check->name, host);
-            int outcome = obstacle ? qualify_say(q, -ECANCELED, "%s", obstacle) : unmount(q);
+            int outcome = obstacle ? op_reword(&q->op, -ECANCELED, "%s", obstacle) : unmount(q);
             if (!outcome)
                 outcome = check->run(q, n);
             const char *word = !outcome ? "passed" : outcome == UNSAFE ? "failed" : "untested";
-            json_array_append_new(json_object_get(q->report, "checks"),
+            json_array_append_new(json_object_get(q->op.result, "checks"),
                                   json_pack("{s:s, s:s*, s:s, s:o}", "check", check->name, "host",
                                             host, "outcome", word, "detail",
-                                            rpc_json_text(q->why)));
+                                            rpc_json_text(q->op.why)));
             if (outcome == UNSAFE || !q->uuid[0])
                 obstacle = "an earlier check did not pass";
         }
@@ -137,9 +136,9 @@ clean_up(struct qualify *q)
 int
 qualify_run(struct qualify *q)
 {
-    q->report = json_pack("{s:s, s:I, s:[], s:[]}", "source", json_text(q->args, "source"),
-                          "time_ms", (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS), "hosts",
-                          "checks");
+    q->op.result = json_pack("{s:s, s:I, s:[], s:[]}", "source", json_text(q->op.args, "source"),
+                             "time_ms", (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS), "hosts",
+                             "checks");
     int error = inspect(q);
     if (error)
         return error;
@@ -148,19 +147,19 @@ qualify_run(struct qualify *q)
         (void)qualify_everywhere(q, "release", NULL, NULL);
     if (error)
         return error;
-    if (json_is_true(json_object_get(q->args, "clean"))) {
+    if (json_is_true(json_object_get(q->op.args, "clean"))) {
         q->shared = q->uuid[0];
         return clean_up(q);
     }
     run_checks(q);
-    bool cancelled = q->cancelled;
+    bool cancelled = q->op.cancelled;
     error = clean_up(q);
     if (cancelled)
-        return qualify_say(q, -ECANCELED, "cancelled%s",
-                           error ? "; remove the test volume with botella qualify --clean" : "");
+        return op_reword(&q->op, -ECANCELED, "cancelled%s",
+                         error ? "; remove the test volume with botella qualify --clean" : "");
     if (error)
-        json_object_set_new(q->report, "left_behind", rpc_json_text(q->why));
-    json_object_set_new(q->report, "verdict",
-                        json_string(judge_verdict(json_object_get(q->report, "checks"))));
+        json_object_set_new(q->op.result, "left_behind", rpc_json_text(q->op.why));
+    json_object_set_new(q->op.result, "verdict",
+                        json_string(judge_verdict(json_object_get(q->op.result, "checks"))));
     return 0;
 }

@@ -9,24 +9,18 @@
 #ifndef BOTELLA_QUALIFY_QUALIFY_H
 #define BOTELLA_QUALIFY_QUALIFY_H
 
-#include <jansson.h>
-#include <stdatomic.h>
-#include <stdbool.h>
+#include "base/op.h"
 
 #define QUALIFY_NAME "botella-qualify" /* of the test volume and the test guest */
 #define QUALIFY_GUEST_DISK "8M"
 
 struct qualify {
-    json_t *args;  /* of the verb */
+    struct op op;  /* its result is the report; its reason also says what a check has shown */
     json_t *hosts; /* their names */
     /* Makes all 'calls' at once, and waits.  Each is { host, args } for a step, or { verb, args },
      * and gets "result", or "error" and "message". */
     void (*call)(struct qualify *qualify, json_t *calls);
-    void (*progress)(const json_t *progress);
-    atomic_bool cancelled;
 
-    json_t *report;
-    char why[900]; /* of the last failure, or what a check has shown */
     char uuid[40]; /* of the test volume; "": none was made */
     bool shared;   /* botellad has seen that volume */
 };

@@ -4,43 +4,11 @@
 #include <errno.h>
 #include <stdlib.h>
 
-static int
-work(void *arg)
-{
-    const struct fanout_task *task = arg;
-    return task->work(task->job);
-}
-
-static void
-cancel(void *arg)
-{
-    *((struct fanout_task *)arg)->cancelled = true;
-}
-
-static void
-drop(void *arg)
-{
-    const struct fanout_task *task = arg;
-    task->drop(task->job);
-}
-
-static void
-on_done(void *arg, const struct rpc_answer *outcome)
-{
-    const struct fanout_task *task = arg;
-    const char *why = *outcome->message ? outcome->message : task->why;
-    fanout_answer(task->request, &(struct rpc_answer){ outcome->error, why, *task->result });
-    drop(arg);
-}
-
 void
-fanout_part_start(struct fanout_part *part, struct fanout_task *task)
+fanout_part_start(struct fanout_part *part, struct op *op)
 {
-    const struct run_config config = {
-        task, on_done, task->request, .cancellable = true, .thread = { work, cancel, .drop = drop },
-    };
-    if (run_start(&part->tasks, &config))
-        rpc_request_progress(config.request, json_pack("{s:{}}", "begun"));
+    if (op_start(op, &part->tasks, OP_CANCELLABLE))
+        rpc_request_progress(op->request, json_pack("{s:{}}", "begun"));
 }
 
 void

@@ -3,10 +3,8 @@
 #ifndef BOTELLA_DAEMON_STORAGE_FANOUT_PART_H
 #define BOTELLA_DAEMON_STORAGE_FANOUT_PART_H
 
-#include "base/runner.h"
+#include "base/op.h"
 #include "daemon/storage/fanout.h"
-
-#include <stdatomic.h>
 
 struct fanout_part {
     struct agent *agent;
@@ -20,23 +18,12 @@ struct fanout_verb {
     bool for_peers;
 };
 
-/* A member of 'job', into which its pointers lead. */
-struct fanout_task {
-    void *job;
-    int (*work)(void *job);
-    void (*drop)(void *job);
-    struct rpc_request *request;
-    atomic_bool *cancelled;
-    const char *why; /* of an error of 'work' */
-    json_t *const *result;
-};
-
 /* The hooks of an agent_part.  The part is a copy of 'model'; 'verbs' ends with an empty entry. */
 int fanout_part_open(const struct fanout_part *model, const struct fanout_verb *verbs,
                      void **ret_self) BOT_CHECK_RESULT;
 void fanout_part_close(void *self);
 
-/* Runs the task, answers its request, and drops its job. */
-void fanout_part_start(struct fanout_part *part, struct fanout_task *task);
+/* Runs the operation as a task. */
+void fanout_part_start(struct fanout_part *part, struct op *op);
 
 #endif

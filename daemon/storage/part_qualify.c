@@ -19,7 +19,6 @@
 struct job {
     struct qualify qualify;
     struct fanout fanout;
-    struct fanout_task run;
 };
 
 /* --- a step on this host ---------------------------------------------------------------------- */
@@ -53,20 +52,18 @@ call_from_thread(struct qualify *qualify, json_t *calls)
 }
 
 static int
-work(void *qualify)
+run(struct op *op)
 {
-    return qualify_run(qualify);
+    return qualify_run((struct qualify *)op);
 }
 
 static void
-drop(void *arg)
+clear(struct op *op)
 {
-    struct job *job = arg;
-    json_decref(job->qualify.args);
-    json_decref(job->qualify.hosts);
-    json_decref(job->qualify.report);
-    free(job);
+    json_decref(((struct qualify *)op)->hosts);
 }
+
+static const struct op_class class = { sizeof(struct job), run, .clear = clear };
 
 static bool
 shares_a_zone(const struct roster_host *host, const struct roster_host *self)
@@ -118,18 +115,13 @@ on_qualify(struct rpc_request *request, json_t *args, void *data)
         return;
     }
     json_auto_t *hosts = choose_hosts(part->agent, request, json_object_get(args, "hosts"));
-    struct job *job = hosts ? malloc(sizeof *job) : NULL;
-    if (hosts && !job)
-        rpc_request_error(request, -ENOMEM, "out of memory");
+    struct job *job = hosts ? op_new(&class, request, args) : NULL;
     if (!job)
         return;
-    *job = (struct job){
-        { json_deep_copy(args), json_deep_copy(hosts), call_from_thread, run_progress },
-        { part->agent, request, STEP_CALL, STEP_MS + 4 * GRACE_MS },
-        { job, work, drop, request, &job->qualify.cancelled, job->qualify.why,
-          &job->qualify.report },
-    };
-    fanout_part_start(part, &job->run);
+    job->qualify.hosts = json_deep_copy(hosts);
+    job->qualify.call = call_from_thread;
+    job->fanout = (struct fanout){ part->agent, request, STEP_CALL, STEP_MS + 4 * GRACE_MS };
+    fanout_part_start(part, &job->qualify.op);
 }
 
 static int

@@ -27,12 +27,6 @@ static const struct task_kind {
     { "volume.retire", volume_retire },
 };
 
-struct task {
-    struct volume_job job;
-    const struct task_kind *kind;
-    struct fanout_task run;
-};
-
 /* --- arguments -------------------------------------------------------------------------------- */
 
 /* Returns what is wrong, or NULL.  The initiator and the watchdog become mount options. */
@@ -88,22 +82,22 @@ on_list(struct rpc_request *request, json_t *args, void *data)
 /* --- tasks ------------------------------------------------------------------------------------ */
 
 static int
-work(void *arg)
+run(struct op *op)
 {
-    struct task *task = arg;
-    return task->kind->work(&task->job);
+    struct volume_job *job = (struct volume_job *)op;
+    op->result = json_object();
+    job->common = json_object();
+    return job->run(job);
 }
 
 static void
-drop(void *arg)
+clear(struct op *op)
 {
-    struct task *task = arg;
-    json_decref(task->job.args);
-    json_decref(task->job.common);
-    json_decref(task->job.view);
-    json_decref(task->job.result);
-    free(task);
+    json_decref(((struct volume_job *)op)->common);
+    json_decref(((struct volume_job *)op)->view);
 }
+
+static const struct op_class class = { sizeof(struct volume_job), run, .clear = clear };
 
 static void
 on_task(struct rpc_request *request, json_t *args, void *data)
@@ -121,20 +115,15 @@ on_task(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, BOT_EZONE, "%s", why);
         return;
     }
-    struct task *task = part->agent->settings ? malloc(sizeof *task) : NULL;
-    if (!task) {
-        rpc_request_error(request, -ENOMEM, "out of memory");
+    struct volume_job *job = op_new(&class, request, args);
+    if (!job)
         return;
-    }
-    *task = (struct task){
-        { { part->agent, request, VOLUME_STEP_CALL, ANSWER_MS },
-          json_deep_copy(args),
-          json_object(),
-          .result = json_object() },
-        kind,
-        { task, work, drop, request, &task->job.cancelled, task->job.why, &task->job.result },
-    };
-    fanout_part_start(part, &task->run);
+    job->run = kind->work;
+    job->fanout = (struct fanout){ part->agent, request, VOLUME_STEP_CALL, ANSWER_MS };
+    if (part->agent->settings)
+        fanout_part_start(part, &job->op);
+    else
+        op_answer(&job->op, -ENOMEM);
 }
 
 /* --- the part --------------------------------------------------------------------------------- */

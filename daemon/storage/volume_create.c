@@ -54,15 +54,15 @@ static int
 choose_zone(struct volume_job *job)
 {
     json_auto_t *zones = json_object();
-    const char *zone = rpc_args_text(job->args, "zone");
+    const char *zone = rpc_args_text(job->op.args, "zone");
     json_t *host;
     size_t i;
     json_array_foreach(json_object_get(job->view, "hosts"), i, host)
         json_object_update(zones, json_object_get(host, "zones"));
     if (!zone && json_object_size(zones) != 1)
-        return volume_job_fail(job, -EINVAL, "there are several zones: choose one with --zone");
+        return op_fail(&job->op, -EINVAL, "there are several zones: choose one with --zone");
     if (zone && !json_object_get(zones, zone))
-        return volume_job_fail(job, -ENOENT, "no host is in zone %.64s", zone);
+        return op_fail(&job->op, -ENOENT, "no host is in zone %.64s", zone);
     json_object_set_new(job->common, "zone",
                         json_string(zone ? zone : json_object_iter_key(json_object_iter(zones))));
     return 0;
@@ -73,14 +73,14 @@ static int
 choose_host(struct volume_job *job, const char *zone)
 {
     json_auto_t *hosts = volume_job_hosts(job, zone, true);
-    const char *host = rpc_args_text(job->args, "host"), *self = json_text(job->view, "self");
+    const char *host = rpc_args_text(job->op.args, "host"), *self = json_text(job->view, "self");
     if (host && !has_text(hosts, host))
-        return volume_job_fail(job, BOT_EREFUSED, "%.64s is not a reachable host%s%s", host,
-                               *zone ? " of zone " : "", zone);
+        return op_fail(&job->op, BOT_EREFUSED, "%.64s is not a reachable host%s%s", host,
+                       *zone ? " of zone " : "", zone);
     if (!host)
         host = has_text(hosts, self) ? self : json_string_value(json_array_get(hosts, 0));
     if (!host)
-        return volume_job_fail(job, -EHOSTUNREACH, "no host of zone %s is reachable", zone);
+        return op_fail(&job->op, -EHOSTUNREACH, "no host of zone %s is reachable", zone);
     json_object_set_new(job->common, "by", json_string(host));
     return 0;
 }
@@ -91,14 +91,13 @@ check_label(struct volume_job *job)
     const char *label = common(job, "label"), *uuid;
     json_t *volume;
     if (text_check_name(label))
-        return volume_job_fail(job, -EINVAL,
-                               "\"%.64s\" cannot be a label: use 1 to 63 of A-Z a-z 0-9 . _ -",
-                               label);
+        return op_fail(&job->op, -EINVAL,
+                       "\"%.64s\" cannot be a label: use 1 to 63 of A-Z a-z 0-9 . _ -", label);
     json_object_foreach(json_object_get(job->view, "volumes"), uuid, volume)
         if (strcmp(json_text(volume, "label"), label) == 0 &&
             strcmp(uuid, common(job, "uuid")) != 0)
-            return volume_job_fail(job, -EEXIST, "the cluster already has a volume %s (%s)", label,
-                                   uuid);
+            return op_fail(&job->op, -EEXIST, "the cluster already has a volume %s (%s)", label,
+                           uuid);
     return 0;
 }
 
@@ -113,7 +112,7 @@ identify(struct volume_job *job)
     if (!error)
         error = volume_job_step(job, common(job, "by"), "describe", NULL, &told);
     json_t *lun = json_object_get(told, "lun");
-    json_object_set(job->result, "lun", lun);
+    json_object_set(job->op.result, "lun", lun);
     copy_members(job->common, lun, (const char *const[]){ "id", "size_bytes", "source", NULL });
     return error;
 }
@@ -135,7 +134,7 @@ check_hosts(struct volume_job *job, bool empty)
                                         rpc_args_text(json_object_get(item, "result"), "source")));
     json_array_foreach(down, i, item)
         json_array_append_new(hosts, json_pack("{s:O, s:s}", "host", item, "state", "down"));
-    json_object_set_new(job->result, "hosts", hosts);
+    json_object_set_new(job->op.result, "hosts", hosts);
     return error;
 }
 
@@ -191,13 +190,14 @@ read_all(struct volume_job *job)
         json_auto_t *progress = json_pack("{s:s, s:I, s:I}", "text", "looking for data on the LUN",
                                           "done_bytes", offset, "total_bytes", size);
         run_progress(progress);
-        int error = job->cancelled ? volume_job_announce(job, "cancelling")
-                                   : volume_job_step(job, common(job, "by"), "read",
-                                                     json_pack("{s:I}", "offset", offset), &told);
+        int error = job->op.cancelled
+                        ? volume_job_announce(job, "cancelling")
+                        : volume_job_step(job, common(job, "by"), "read",
+                                          json_pack("{s:I}", "offset", offset), &told);
         if (error)
             return error;
         if (json_number(told, "offset") <= offset)
-            return volume_job_fail(job, BOT_EPROTO, "reading the LUN makes no progress");
+            return op_fail(&job->op, BOT_EPROTO, "reading the LUN makes no progress");
         offset = json_number(told, "offset");
     }
     return 0;
@@ -230,7 +230,7 @@ choose_features(struct run *run, void *arg)
 static int
 format(struct volume_job *job)
 {
-    size_t hosts = json_array_size(json_object_get(job->result, "hosts"));
+    size_t hosts = json_array_size(json_object_get(job->op.result, "hosts"));
     size_t slots = MAX_OF(2 * hosts, (size_t)SLOTS_MIN);
     json_auto_t *told = NULL;
     int error = volume_job_announce(job, "probing and formatting the LUN");
@@ -240,14 +240,14 @@ format(struct volume_job *job)
         error = volume_job_step(job, common(job, "by"), "format",
                                 json_pack("{s:i, s:s*}", "slots",
                                           (int)MIN_OF(slots, (size_t)SLOTS_MAX), "profile",
-                                          rpc_args_text(job->args, "profile")),
+                                          rpc_args_text(job->op.args, "profile")),
                                 &told);
     if (error)
         return error;
     const json_t *volume = json_object_get(told, "volume");
     copy_members(job->common, volume, (const char *const[]){ "uuid", NULL });
-    copy_members(job->result, volume, (const char *const[]){ "lockop", "fence", NULL });
-    copy_members(job->result, told, (const char *const[]){ "probe", NULL });
+    copy_members(job->op.result, volume, (const char *const[]){ "lockop", "fence", NULL });
+    copy_members(job->op.result, told, (const char *const[]){ "probe", NULL });
     return run_on_loop(tell_created, job);
 }
 
@@ -292,15 +292,15 @@ record(struct volume_job *job)
     if (!error && strcmp(json_text(now, "uuid"), common(job, "uuid")) != 0)
         error = -EEXIST;
     if (error == -EEXIST)
-        return volume_job_fail(job, error,
-                               "the LUN holds volume %s, but another volume has its label: change "
-                               "that with botella volume resign --label, and use botella volume "
-                               "mount",
-                               common(job, "uuid"));
-    return error ? volume_job_fail(job, error,
-                                   "the LUN holds the volume, but it is not mounted: %s; continue "
-                                   "with botella volume mount",
-                                   settings_strerror(error))
+        return op_reword(&job->op, error,
+                         "the LUN holds volume %s, but another volume has its label: change "
+                         "that with botella volume resign --label, and use botella volume "
+                         "mount",
+                         common(job, "uuid"));
+    return error ? op_reword(&job->op, error,
+                             "the LUN holds the volume, but it is not mounted: %s; continue "
+                             "with botella volume mount",
+                             settings_strerror(error))
                  : 0;
 }
 
@@ -308,7 +308,7 @@ record(struct volume_job *job)
 static void
 mount_everywhere(struct volume_job *job)
 {
-    json_t *hosts = json_object_get(job->result, "hosts"), *host;
+    json_t *hosts = json_object_get(job->op.result, "hosts"), *host;
     size_t i;
     (void)volume_job_announce(job, "mounting the volume");
     json_array_foreach(hosts, i, host) {
@@ -318,20 +318,20 @@ mount_everywhere(struct volume_job *job)
         json_object_set_new(host, "state", json_string(error ? "failed" : "mounted"));
         if (!error)
             continue;
-        json_object_set_new(host, "error", rpc_json_text(job->why));
-        volume_job_fail(job, error, "volume %s is not mounted on all hosts, which keep trying: %s",
-                        common(job, "label"), job->why);
-        api_set_incomplete(job->result, error, job->why);
+        json_object_set_new(host, "error", rpc_json_text(job->op.why));
+        op_reword(&job->op, error, "volume %s is not mounted on all hosts, which keep trying: %s",
+                  common(job, "label"), job->op.why);
+        api_set_incomplete(job->op.result, error, job->op.why);
     }
 }
 
 static int
 finish(struct volume_job *job)
 {
-    bool dry_run = volume_job_has(job, "dry_run");
-    json_object_set(job->result, "volume", json_object_get(job->common, "label"));
-    json_object_set_new(job->result, "dry_run", json_boolean(dry_run));
-    copy_members(job->result, job->common, (const char *const[]){ "uuid", "zone", NULL });
+    bool dry_run = op_has(&job->op, "dry_run");
+    json_object_set(job->op.result, "volume", json_object_get(job->common, "label"));
+    json_object_set_new(job->op.result, "dry_run", json_boolean(dry_run));
+    copy_members(job->op.result, job->common, (const char *const[]){ "uuid", "zone", NULL });
     int error = dry_run ? 0 : record(job);
     if (!error && !dry_run)
         mount_everywhere(job);
@@ -343,8 +343,8 @@ static const char *const lun_keys[] = { "source", "id", "initiator", "chap", "wa
 int
 volume_create(struct volume_job *job)
 {
-    copy_members(job->common, job->args, lun_keys);
-    copy_members(job->common, job->args,
+    copy_members(job->common, job->op.args, lun_keys);
+    copy_members(job->common, job->op.args,
                  (const char *const[]){ "label", "no_probe", "no_xcopy", NULL });
     int error = volume_job_look(job);
     if (!error)
@@ -357,9 +357,9 @@ volume_create(struct volume_job *job)
         error = identify(job);
     if (!error)
         error = check_unused(job);
-    if (error || volume_job_has(job, "dry_run"))
+    if (error || op_has(&job->op, "dry_run"))
         return error ? error : finish(job);
-    if (!volume_job_has(job, "quick") && !(error = read_all(job)))
+    if (!op_has(&job->op, "quick") && !(error = read_all(job)))
         error = check_unused(job);
     if (!error)
         error = format(job);
@@ -370,16 +370,16 @@ volume_create(struct volume_job *job)
 static int
 take_source(struct volume_job *job, const char **ret_zone)
 {
-    const char *source = json_text(job->args, "source"), *label;
+    const char *source = json_text(job->op.args, "source"), *label;
     json_t *known = NULL, *entry;
     json_object_foreach(json_object_get(job->view, "mounts"), label, entry)
         if (volume_name_fit(source, json_text(entry, "uuid"), label, NULL))
             known = entry;
     if (!known && !strchr(source, '/'))
-        return volume_job_fail(job, -ENOENT, "no LUN is recorded for a volume %.64s: name its LUN",
-                               source);
+        return op_fail(&job->op, -ENOENT, "no LUN is recorded for a volume %.64s: name its LUN",
+                       source);
     copy_members(job->common, known, lun_keys);
-    copy_members(job->common, job->args, lun_keys + (known != NULL));
+    copy_members(job->common, job->op.args, lun_keys + (known != NULL));
     *ret_zone = known ? json_text(known, "zone") : "";
     return 0;
 }
@@ -397,23 +397,23 @@ volume_mount(struct volume_job *job)
         error = identify(job);
     if (error)
         return error;
-    const json_t *lun = json_object_get(job->result, "lun");
+    const json_t *lun = json_object_get(job->op.result, "lun");
     const json_t *volume = json_object_get(lun, "volume");
     if (strcmp(json_text(lun, "content"), "botella") != 0)
-        return volume_job_fail(job, BOT_EREFUSED, "the LUN has no volume that can be mounted: %s",
-                               json_string_length(json_object_get(lun, "detail"))
-                                   ? json_text(lun, "detail")
-                                   : "it is empty; see botella volume create");
+        return op_fail(&job->op, BOT_EREFUSED, "the LUN has no volume that can be mounted: %s",
+                       json_string_length(json_object_get(lun, "detail"))
+                           ? json_text(lun, "detail")
+                           : "it is empty; see botella volume create");
     if (!json_string_length(json_object_get(volume, "zone")) ||
         !json_string_length(json_object_get(volume, "label")))
-        return volume_job_fail(job, BOT_EREFUSED,
-                               "the volume lacks a label or a zone: mount it through /etc/fstab");
+        return op_fail(&job->op, BOT_EREFUSED,
+                       "the volume lacks a label or a zone: mount it through /etc/fstab");
     copy_members(job->common, volume, (const char *const[]){ "label", "uuid", "zone", NULL });
     json_auto_t *hosts = volume_job_hosts(job, common(job, "zone"), true);
     if (!json_array_size(hosts))
-        return volume_job_fail(job, BOT_EZONE,
-                               "the volume belongs to zone %s, which has no reachable host",
-                               common(job, "zone"));
+        return op_fail(&job->op, BOT_EZONE,
+                       "the volume belongs to zone %s, which has no reachable host",
+                       common(job, "zone"));
     error = check_label(job);
     if (!error)
         error = check_hosts(job, false);

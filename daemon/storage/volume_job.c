@@ -2,40 +2,18 @@
 #include "daemon/storage/volume_job.h"
 
 #include "base/table.h"
-#include "base/text.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/settings/settings.h"
 #include "daemon/storage/zone_mounts.h"
 
 #include <errno.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
-
-int
-volume_job_fail(struct volume_job *job, int error, const char *format, ...)
-{
-    char text[sizeof job->why]; /* which may be among the arguments */
-    va_list args;
-    va_start(args, format);
-    vsnprintf(text, sizeof text, format, args);
-    va_end(args);
-    text_copy(job->why, text);
-    return error;
-}
-
-bool
-volume_job_has(const struct volume_job *job, const char *key)
-{
-    return json_is_true(json_object_get(job->args, key));
-}
 
 int
 volume_job_announce(struct volume_job *job, const char *text)
 {
-    json_auto_t *progress = json_pack("{s:s}", "text", text);
-    run_progress(progress);
-    return job->cancelled ? volume_job_fail(job, -ECANCELED, "cancelled; nothing was changed") : 0;
+    op_progress(&job->op, json_pack("{s:s}", "text", text));
+    return op_check_cancel(&job->op);
 }
 
 /* --- the cluster ------------------------------------------------------------------------------ */
@@ -105,7 +83,7 @@ int
 volume_job_look(struct volume_job *job)
 {
     int error = run_on_loop(look, job);
-    return error ? volume_job_fail(job, error, "%s", bot_strerror(error)) : 0;
+    return error ? op_fail(&job->op, error, "%s", bot_strerror(error)) : 0;
 }
 
 json_t *
@@ -129,17 +107,18 @@ volume_job_check_readable(struct volume_job *job, const char *zone)
         const char *other = json_string_value(json_object_get(volume, "zone"));
         if (!json_array_size(json_object_get(volume, "hosts")) &&
             (!*zone || !*other || strcmp(zone, other) == 0))
-            return volume_job_fail(job, BOT_EREFUSED,
-                                   "cannot tell what the guests on volume %s use, as no host can "
-                                   "read it: mount it, or if it is gone for good: botella volume "
-                                   "forget %s",
-                                   json_text(volume, "label"), json_text(volume, "label"));
+            return op_fail(&job->op, BOT_EREFUSED,
+                           "cannot tell what the guests on volume %s use, as no host can "
+                           "read it: mount it, or if it is gone for good: botella volume "
+                           "forget %s",
+                           json_text(volume, "label"), json_text(volume, "label"));
     }
     return 0;
 }
 
 /* --- calls ------------------------------------------------------------------------------------ */
 
+/* Callers retry, or go on to other hosts, so the reason is that of the last call. */
 static int
 outcome_of(struct volume_job *job, const json_t *call)
 {
@@ -147,11 +126,11 @@ outcome_of(struct volume_job *job, const json_t *call)
     const char *host = rpc_args_text(call, "host"), *refused = rpc_args_text(result, "refused");
     int error = (int)json_number(call, "error");
     if (host && refused)
-        return volume_job_fail(job, BOT_EREFUSED, "host %s: %s", host, refused);
+        return op_reword(&job->op, BOT_EREFUSED, "host %s: %s", host, refused);
     if (result)
         return 0;
-    return volume_job_fail(job, error < 0 ? error : BOT_EUNKNOWN, "%s%s%s%s", host ? "host " : "",
-                           host ? host : "", host ? ": " : "", json_text(call, "message"));
+    return op_reword(&job->op, error < 0 ? error : BOT_EUNKNOWN, "%s%s%s%s", host ? "host " : "",
+                     host ? host : "", host ? ": " : "", json_text(call, "message"));
 }
 
 int
@@ -166,7 +145,7 @@ volume_job_steps(struct volume_job *job, const json_t *hosts, const char *step, 
     json_array_foreach(hosts, i, item)
         json_array_append_new(calls, json_pack("{s:O, s:O}", "host", item, "args", args));
     if (json_array_size(calls) != json_array_size(hosts))
-        return volume_job_fail(job, -ENOMEM, "out of memory");
+        return op_fail(&job->op, -ENOMEM, "out of memory");
     fanout_call(&job->fanout, calls);
     if (ret_calls)
         *ret_calls = json_incref(calls);
@@ -185,7 +164,7 @@ volume_job_step(struct volume_job *job, const char *host, const char *step, json
     json_auto_t *hosts = json_pack("[s]", host), *calls = NULL;
     int error = volume_job_steps(job, hosts, step, more, &calls);
     if (!error && !json_array_size(calls))
-        return volume_job_fail(job, -ENOMEM, "out of memory");
+        return op_fail(&job->op, -ENOMEM, "out of memory");
     if (!error && ret_result)
         *ret_result = json_incref(json_object_get(json_array_get(calls, 0), "result"));
     return error;

@@ -2,29 +2,26 @@
 /*
  * The tasks volume.create, volume.mount and volume.retire.  Each runs on a thread of a manager, and
  * gives the steps of storage/lun/step.h to the hosts.  Functions that return an int return 0, or a
- * negative error with job->why.
+ * negative error with job->op.why.
  */
 #ifndef BOTELLA_DAEMON_STORAGE_VOLUME_JOB_H
 #define BOTELLA_DAEMON_STORAGE_VOLUME_JOB_H
 
+#include "base/op.h"
 #include "daemon/storage/fanout.h"
-
-#include <stdatomic.h>
 
 #define VOLUME_STEP_CALL "lun.step"
 
 struct volume_job {
+    struct op op;
+    int (*run)(struct volume_job *job);
     struct fanout fanout;
-    json_t *args;   /* of the verb */
     json_t *common; /* what each step gets */
     /* From volume_job_look():
      *      { self, hosts: [{ name, zones, up }], mounts: zone_mounts.h,
      *        volumes: { UUID: { label, zone, hosts: [those that are up and can read it],
      *                           others: [those that have it, but not so] } } } */
     json_t *view;
-    json_t *result;
-    atomic_bool cancelled;
-    char why[1200];
 };
 
 int volume_create(struct volume_job *job);
@@ -33,9 +30,6 @@ int volume_retire(struct volume_job *job);
 
 /* --- for these --- */
 
-int volume_job_fail(struct volume_job *job, int error, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-bool volume_job_has(const struct volume_job *job, const char *key);
 /* Reports progress.  Returns -ECANCELED if the task is cancelled. */
 int volume_job_announce(struct volume_job *job, const char *text);
 int volume_job_look(struct volume_job *job) BOT_CHECK_RESULT;

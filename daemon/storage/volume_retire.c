@@ -29,19 +29,19 @@ the_volume(const struct volume_job *job)
 static int
 find_volume(struct volume_job *job)
 {
-    const char *name = json_text(job->args, "name"), *uuid;
+    const char *name = json_text(job->op.args, "name"), *uuid;
     json_t *volume;
     json_object_foreach(json_object_get(job->view, "volumes"), uuid, volume) {
         if (!volume_name_fit_json(name, uuid, volume))
             continue;
         if (the_volume(job))
-            return volume_job_fail(job, BOT_EREFUSED, "it is ambiguous: use its UUID, %s or %s",
-                                   uuid, json_text(job->common, "uuid"));
+            return op_fail(&job->op, BOT_EREFUSED, "it is ambiguous: use its UUID, %s or %s", uuid,
+                           json_text(job->common, "uuid"));
         json_object_update_new(job->common, json_pack("{s:s, s:s, s:b}", "uuid", uuid, "label",
                                                       json_text(volume, "label"), "keep_files",
-                                                      volume_job_has(job, "keep_files")));
+                                                      op_has(&job->op, "keep_files")));
     }
-    return the_volume(job) ? 0 : volume_job_fail(job, -ENOENT, "the cluster knows no such volume");
+    return the_volume(job) ? 0 : op_fail(&job->op, -ENOENT, "the cluster knows no such volume");
 }
 
 /* --- proofs ----------------------------------------------------------------------------------- */
@@ -54,12 +54,12 @@ check_hosts(struct volume_job *job)
     json_auto_t *down = volume_job_hosts(job, zone, false);
     const json_t *failing = json_array_get(json_object_get(the_volume(job), "others"), 0);
     if (json_array_size(down))
-        return volume_job_fail(job, BOT_EREFUSED,
-                               "host %s does not respond: start it, or remove it from the cluster",
-                               json_string_value(json_array_get(down, 0)));
+        return op_fail(&job->op, BOT_EREFUSED,
+                       "host %s does not respond: start it, or remove it from the cluster",
+                       json_string_value(json_array_get(down, 0)));
     if (failing)
-        return volume_job_fail(job, BOT_EREFUSED, "host %s cannot read it; see botella status",
-                               json_string_value(failing));
+        return op_fail(&job->op, BOT_EREFUSED, "host %s cannot read it; see botella status",
+                       json_string_value(failing));
     return volume_job_check_readable(job, zone);
 }
 
@@ -85,10 +85,10 @@ check_slots(struct volume_job *job)
                                 &shown);
     json_array_foreach(json_object_get(shown, "slots"), i, slot)
         if (strcmp(json_text(slot, "state"), "free") != 0 && !is_ours(job, json_text(slot, "host")))
-            return volume_job_fail(job, BOT_EREFUSED,
-                                   "host %s has slot %lld on it, but the cluster cannot unmount it "
-                                   "there; see botella volume show",
-                                   json_text(slot, "host"), json_number(slot, "slot"));
+            return op_fail(&job->op, BOT_EREFUSED,
+                           "host %s has slot %lld on it, but the cluster cannot unmount it "
+                           "there; see botella volume show",
+                           json_text(slot, "host"), json_number(slot, "slot"));
     return error;
 }
 
@@ -129,8 +129,8 @@ check_settings(struct volume_job *job, const json_t *calls, const char *kind, co
             json_object_foreach(json_object_get(item, "settings"), key, value)
                 if (json_is_string(value) &&
                     names_volume(job, calls, key, json_string_value(value)))
-                    return volume_job_fail(job, BOT_EREFUSED, "%s %s uses it (%s = %s)", kind,
-                                           json_text(item, kind), key, json_string_value(value));
+                    return op_fail(&job->op, BOT_EREFUSED, "%s %s uses it (%s = %s)", kind,
+                                   json_text(item, kind), key, json_string_value(value));
         const json_t *items = json_object_get(page, list);
         json_decref(cursor);
         cursor = json_incref(
@@ -162,15 +162,15 @@ static int
 undo(struct volume_job *job, int error, size_t count)
 {
     const json_t *hosts = json_object_get(the_volume(job), "hosts");
-    json_auto_t *why = rpc_json_text(job->why), *left = json_pack("{s:[]}", "hosts");
+    json_auto_t *why = rpc_json_text(job->op.why), *left = json_pack("{s:[]}", "hosts");
     char names[600];
     for (size_t i = 0; i < count; i++)
         if (volume_job_step(job, json_string_value(json_array_get(hosts, i)), "mount", NULL, NULL))
             json_array_append(json_object_get(left, "hosts"), json_array_get(hosts, i));
     if (!json_array_size(json_object_get(left, "hosts")))
-        return volume_job_fail(job, error, "%s", json_string_value(why));
-    return volume_job_fail(job, error, "%s; repeat the command, or mount it again on %s",
-                           json_string_value(why), json_list(left, "hosts", names, sizeof names));
+        return op_reword(&job->op, error, "%s", json_string_value(why));
+    return op_reword(&job->op, error, "%s; repeat the command, or mount it again on %s",
+                     json_string_value(why), json_list(left, "hosts", names, sizeof names));
 }
 
 static int
@@ -206,7 +206,7 @@ unlist(struct volume_job *job, const json_t *calls)
         if (error)
             return error;
         if (json_is_true(json_object_get(told, "changed")))
-            json_array_append(json_object_get(job->result, "fstab"), host);
+            json_array_append(json_object_get(job->op.result, "fstab"), host);
     }
     return 0;
 }
@@ -226,7 +226,7 @@ forget(struct volume_job *job)
 int
 volume_retire(struct volume_job *job)
 {
-    bool dry_run = volume_job_has(job, "dry_run");
+    bool dry_run = op_has(&job->op, "dry_run");
     json_auto_t *calls = NULL;
     int error = volume_job_look(job);
     if (!error)
@@ -236,19 +236,19 @@ volume_retire(struct volume_job *job)
     if (!error && !dry_run)
         error = unmount(job);
     if (error)
-        return volume_job_fail(job, error, "volume %.64s is not retired: %s",
-                               json_text(job->args, "name"), job->why);
+        return op_reword(&job->op, error, "volume %.64s is not retired: %s",
+                         json_text(job->op.args, "name"), job->op.why);
     json_object_update_new(
-        job->result,
+        job->op.result,
         json_pack("{s:s, s:s, s:O, s:O, s:[], s:b}", "volume", json_text(job->common, "label"),
                   "uuid", json_text(job->common, "uuid"), "hosts",
                   json_object_get(the_volume(job), "hosts"), "files",
                   json_object_get(json_object_get(json_array_get(calls, 0), "result"), "files"),
                   "fstab", "dry_run", dry_run));
     if (!dry_run && ((error = unlist(job, calls)) || (error = forget(job))))
-        return volume_job_fail(job, error,
-                               "the volume is unmounted, but: %s; remove it from /etc/fstab, and "
-                               "finish with botella volume forget",
-                               job->why);
+        return op_reword(&job->op, error,
+                         "the volume is unmounted, but: %s; remove it from /etc/fstab, and "
+                         "finish with botella volume forget",
+                         job->op.why);
     return 0;
 }

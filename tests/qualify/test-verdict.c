@@ -64,20 +64,14 @@ answer(struct qualify *qualify, json_t *calls)
 }
 
 static void
-ignore(const json_t *progress)
-{
-    (void)progress;
-}
-
-static void
 assert_verdict(struct fault given)
 {
     json_auto_t *args = json_object(), *hosts = parse("['a', 'b']");
-    struct qualify qualify = { args, hosts, answer, ignore };
+    struct qualify qualify = { { .args = args }, hosts, answer };
     fault = given;
     assert_int_equal(qualify_run(&qualify), 0);
-    assert_string_equal(json_text(qualify.report, "verdict"), fault.verdict);
-    json_decref(qualify.report);
+    assert_string_equal(json_text(qualify.op.result, "verdict"), fault.verdict);
+    json_decref(qualify.op.result);
 }
 
 static void
