@@ -16,4 +16,8 @@ struct volume_refs {
     size_t count;
 };
 
+#define volume_refs_foreach(refs, ref)                \
+    for (const struct volume_ref *ref = (refs).items; \
+         (size_t)((ref) - (refs).items) < (refs).count; (ref)++)
+
 #endif

@@ -16,8 +16,9 @@
 #define CALL_MS 30000
 
 static json_t *
-hosts_of(const json_t *cluster_volumes, const char *uuid)
+hosts_of(void *agent, const char *uuid)
 {
+    json_auto_t *cluster_volumes = inventory_volumes(((struct agent *)agent)->inventory);
     const json_t *volume;
     size_t i;
     json_array_foreach(cluster_volumes, i, volume)
@@ -26,19 +27,10 @@ hosts_of(const json_t *cluster_volumes, const char *uuid)
     return NULL;
 }
 
-static json_t *
-list_volumes(void *context)
+static int
+copy_volumes(void *agent, struct volume_refs *ret_volumes)
 {
-    struct agent *agent = context;
-    json_t *list = json_array(), *cluster_volumes = inventory_volumes(agent->inventory);
-    for (const struct volume *v = volumes_first(agent->volumes); v; v = v->next)
-        if (v->known && !v->lost && !v->read_only)
-            json_array_append_new(list,
-                                  json_pack("{s:s, s:s, s:s, s:s, s:o*}", "label", v->label, "uuid",
-                                            v->uuid, "mount_point", v->mount_point, "zone", v->zone,
-                                            "hosts", hosts_of(cluster_volumes, v->uuid)));
-    json_decref(cluster_volumes);
-    return list;
+    return volumes_copy(((struct agent *)agent)->volumes, true, ret_volumes);
 }
 
 static int
@@ -81,7 +73,7 @@ protocol(void *context)
     return protocol_of_cluster(context);
 }
 
-static const struct changes_ops ops = { list_volumes, call, publish, tell, protocol };
+static const struct changes_ops ops = { copy_volumes, hosts_of, call, publish, tell, protocol };
 
 int
 snapshot_call(struct agent *agent, const struct volume *volume, const char *verb, json_t *args,

@@ -6,7 +6,6 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "base/volume_name.h"
 #include "hypervisor/change/move.h"
 
 #include <errno.h>
@@ -55,21 +54,10 @@ change_call(struct change *change, change_step *step, void *arg)
 /* --- outcome ---------------------------------------------------------------------------------- */
 
 int
-change_fail(struct change *change, int error, const char *format, ...)
-{
-    va_list list;
-    va_start(list, format);
-    if (!change->why[0])
-        vsnprintf(change->why, sizeof change->why, format, list);
-    va_end(list);
-    return error;
-}
-
-int
 change_fail_errno(struct change *change, const char *path)
 {
     int error = errno ? -errno : -EIO;
-    return change_fail(change, error, "%s: %s", path, bot_strerror(error));
+    return op_fail_at(&change->op, error, path);
 }
 
 void
@@ -80,14 +68,14 @@ change_say(struct change *change, const char *key, const char *format, ...)
     va_start(list, format);
     vsnprintf(text, sizeof text, format, list);
     va_end(list);
-    json_object_set_new(change->result, key, rpc_json_text(text));
+    json_object_set_new(change->op.result, key, rpc_json_text(text));
 }
 
 void
 change_set_result(struct change *change, json_t *result)
 {
-    json_decref(change->result);
-    change->result = result;
+    json_decref(change->op.result);
+    change->op.result = result;
 }
 
 static int
@@ -113,93 +101,65 @@ change_applied(struct change *change, const char *reason)
         change_say(change, "reason", "%s", reason);
 }
 
-void
-change_progress(struct change *change, json_t *progress)
-{
-    if (change->request)
-        run_progress(progress);
-    json_decref(progress);
-}
-
 /* --- arguments -------------------------------------------------------------------------------- */
-
-bool
-change_is_dry_run(const struct change *change)
-{
-    return json_is_true(json_object_get(change->args, "dry_run"));
-}
 
 int
 change_number(struct change *change, const char *key, const char *group, unsigned limit,
               unsigned *ret_number)
 {
-    const char *given = json_text(change->args, key), *text = given;
+    const char *given = json_text(change->op.args, key), *text = given;
     uint64_t number;
     if (strncmp(text, group, strlen(group)) == 0)
         text += strlen(group) + (text[strlen(group)] == '.');
     if (text_u64(text, &number) || number >= limit)
-        return change_fail(change, -EINVAL, "\"%.40s\" is not a number from 0 to %u, such as %s.0",
-                           given, limit - 1, group);
+        return op_fail(&change->op, -EINVAL, "\"%.40s\" is not a number from 0 to %u, such as %s.0",
+                       given, limit - 1, group);
     *ret_number = (unsigned)number;
     return 0;
 }
 
-const json_t *
-change_volume(const struct change *change, const char *name)
+const struct volume_ref *
+change_home(const struct change *change)
 {
-    return volume_name_find(name, change->volumes);
+    return op_volume(&change->op, change->volume);
 }
 
-static void
-warn_of_hosts(struct change *change, const json_t *home, const json_t *volume)
+static int
+warn_of_hosts_step(struct change *change, void *arg)
 {
-    const json_t *host, *other;
-    size_t i, j;
-    json_array_foreach(json_object_get(home, "hosts"), i, host) {
-        bool has = false;
-        json_array_foreach(json_object_get(volume, "hosts"), j, other)
-            has = has || json_equal(host, other);
-        if (!has)
+    const struct volume_ref *volume = arg;
+    const struct changes *changes = change->changes;
+    CLEANUP_JSON json_t *homes = changes->ops->hosts(changes->context, change_home(change)->uuid);
+    CLEANUP_JSON json_t *others = changes->ops->hosts(changes->context, volume->uuid);
+    const json_t *host;
+    size_t i;
+    json_array_foreach(homes, i, host)
+        if (!json_array_has(others, host))
             change_say(change, "warning",
                        "volume %s is not mounted on host %s: the guest cannot migrate or fail "
                        "over to it",
-                       json_text(volume, "label"), json_string_value(host));
-    }
+                       volume->label, json_string_value(host));
+    return 0;
 }
 
 int
-change_target_volume(struct change *change, const char *name, const json_t **ret_volume)
+change_target_volume(struct change *change, const char *name, const struct volume_ref **ret_volume)
 {
-    const json_t *volume = change_volume(change, name);
-    const json_t *home = change_volume(change, change->volume);
+    const struct volume_ref *volume = op_volume(&change->op, name);
+    const struct volume_ref *home = change_home(change);
     if (!volume || !home)
-        return change_fail(change, -ENODEV,
-                           "volume %.100s is not mounted for writing on the guest's host",
-                           volume ? change->volume : name);
-    if (!json_equal(json_object_get(volume, "zone"), json_object_get(home, "zone")))
-        return change_fail(change, BOT_EZONE, "volume %s is not in the zone of its volume %s",
-                           json_text(volume, "label"), json_text(home, "label"));
-    warn_of_hosts(change, home, volume);
+        return op_fail(&change->op, -ENODEV,
+                       "volume %.100s is not mounted for writing on the guest's host",
+                       volume ? change->volume : name);
+    if (strcmp(volume->zone, home->zone) != 0)
+        return op_fail(&change->op, BOT_EZONE, "volume %s is not in the zone of its volume %s",
+                       volume->label, home->label);
+    (void)change_call(change, warn_of_hosts_step, (void *)volume);
     *ret_volume = volume;
     return change_check_reach(change, volume);
 }
 
 /* --- beginning and end ------------------------------------------------------------------------ */
-
-static void
-change_clear(struct change *change)
-{
-    json_decref(change->args);
-    json_decref(change->result);
-    json_decref(change->volumes);
-}
-
-static void
-change_free(void *change)
-{
-    change_clear(change);
-    free(change);
-}
 
 static void
 unlink_change(struct change *change)
@@ -211,93 +171,72 @@ unlink_change(struct change *change)
 }
 
 void
-change_delist(struct change *change)
+change_free(struct change *change)
 {
     if (!change->abandoned)
         unlink_change(change);
-    change_clear(change);
+    op_free(&change->op);
 }
 
 static void
-answer(void *arg, const struct rpc_answer *outcome)
+answer(struct op *op, int error)
 {
-    struct change *change = arg;
+    struct change *change = (struct change *)op;
     struct changes *changes = change->changes;
-    const char *why = outcome->message[0] ? outcome->message
-                      : change->why[0]    ? change->why
-                                          : bot_strerror(outcome->error);
     unlink_change(change);
-    if (!outcome->error && json_object_get(change->result, "applied"))
+    if (!error && json_object_get(op->result, "applied"))
         changes->ops->tell(changes->context,
-                           json_object_get(change->result, "to") ? "guest.moved" : "guest.changed",
-                           change->result);
-    if (change->kind->is_snapshot && outcome->error)
-        rpc_request_error(change->request, outcome->error, "%s", why);
-    else if (change->request && outcome->error)
-        rpc_request_error(change->request, outcome->error, "guest %s: %s", change->name, why);
-    else if (change->request)
-        rpc_request_result(change->request, json_deep_copy(change->result));
-    else if (outcome->error)
-        log_info("guest %s: an interrupted change is not settled yet: %s", change->name, why);
-    change_free(change);
+                           json_object_get(op->result, "to") ? "guest.moved" : "guest.changed",
+                           op->result);
+    if (error && !op->request)
+        log_info("guest %s: an interrupted change is not settled yet: %s", change->name,
+                 op_why(op, error));
+    else if (error && !change->kind->is_snapshot)
+        op_reword(op, error, "guest %s: %s", change->name, op_why(op, error));
+    change_set_result(change, json_deep_copy(op->result));
+    op_answer(op, error);
 }
 
 static int
-work(void *arg)
+run_kind(struct op *op)
 {
-    struct change *change = arg;
+    struct change *change = (struct change *)op;
     int error = change->kind->run(change);
     change_release(change);
     return error;
 }
 
-static void
-cancel(void *arg)
+void *
+change_new(const struct op_class *class, struct changes *changes, const struct change_kind *kind,
+           struct rpc_request *request, const json_t *args)
 {
-    struct change *change = arg;
-    change->cancelled = true;
-}
-
-int
-change_enlist(struct change *change, struct changes *changes, const struct change_kind *kind,
-              struct rpc_request *request, const json_t *args)
-{
+    struct change *change = op_new(class, NULL, args);
+    if (!change)
+        return NULL;
     change->changes = changes;
     change->host = changes->host;
     change->kind = kind;
-    change->request = request;
     snprintf(change->name, sizeof change->name, "%s", json_text(args, "guest"));
-    change->args = json_deep_copy(args);
-    change->result = json_pack("{s:s}", "guest", change->name);
-    change->volumes = changes->ops->volumes(changes->context);
-    if (!change->args || !change->result || !change->volumes) {
-        change_clear(change);
-        return -ENOMEM;
+    change->op.request = request;
+    change->op.result = json_pack("{s:s}", "guest", change->name);
+    if (!change->op.result || changes->ops->volumes(changes->context, &change->op.volumes)) {
+        op_free(&change->op);
+        return NULL;
     }
     change->next = changes->first;
     changes->first = change;
-    return 0;
+    return change;
 }
 
 int
 change_begin(struct changes *changes, const struct change_kind *kind, struct rpc_request *request,
              const json_t *args)
 {
-    struct change *change = calloc(1, sizeof *change);
-    if (!change || change_enlist(change, changes, kind, request, args)) {
-        free(change);
-        return -ENOMEM;
-    }
-    const struct run_config config = {
-        .arg = change,
-        .done = answer,
-        .request = request,
-        .cancellable = kind->is_move,
-        .idle_ms = kind->is_move ? RUN_TASK_IDLE_MS : 0,
-        .thread = { work, cancel, .drop = change_free },
-    };
-    run_start(&changes->runner, &config);
-    return 0;
+    static const struct op_class class = { sizeof(struct change), run_kind, answer };
+    struct change *change = change_new(&class, changes, kind, request, args);
+    if (change)
+        op_start(&change->op, &changes->runner, kind->is_move ? OP_CANCELLABLE | OP_WATCHED : 0);
+    return change ? 0 : -ENOMEM;
 }
 
 static void

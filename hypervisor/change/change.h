@@ -12,13 +12,16 @@
 #define BOTELLA_HYPERVISOR_CHANGE_CHANGE_H
 
 #include "base/rpc.h"
+#include "base/volume_ref.h"
 #include "hypervisor/guest.h"
 
 struct changes;
 
 struct changes_ops {
-    /* Returns the writable volumes of this host: [{label, uuid, mount_point, zone, hosts}]. */
-    json_t *(*volumes)(void *context);
+    /* Copies the writable volumes of this host. */
+    int (*volumes)(void *context, struct volume_refs *ret_volumes);
+    /* Returns the names of the hosts that have mounted the volume. */
+    json_t *(*hosts)(void *context, const char *uuid);
     /* Calls the mount.botella of 'volume', as rpc_conn_call(). */
     int (*call)(void *context, const char *volume, const char *verb, json_t *args,
                 const struct rpc_callback *callback);

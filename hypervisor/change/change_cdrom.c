@@ -19,7 +19,7 @@
 static unsigned
 choose_drive(const struct change *change)
 {
-    const json_t *given = json_object_get(change->args, "drive");
+    const json_t *given = json_object_get(change->op.args, "drive");
     if (given)
         return (unsigned)json_integer_value(given) % GUEST_CDROMS_MAX;
     for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
@@ -42,7 +42,7 @@ query_drive(struct change *change, const char *id, bool *ret_open, char node[CHA
 static int
 open_tray(struct change *change, const char *id)
 {
-    bool force = json_is_true(json_object_get(change->args, "force")), is_open = false;
+    bool force = op_has(&change->op, "force"), is_open = false;
     char node[CHANGE_ID_SIZE];
     uint64_t until_ms = clock_now_ms() + TRAY_MS;
     for (;;) {
@@ -52,8 +52,8 @@ open_tray(struct change *change, const char *id)
         if (error || is_open)
             return error;
         if (clock_now_ms() > until_ms)
-            return change_fail(change, -EBUSY,
-                               "it has locked the drive: unmount the CD there, or use --force");
+            return op_fail(&change->op, -EBUSY,
+                           "it has locked the drive: unmount the CD there, or use --force");
         clock_sleep_ms(CHANGE_POLL_MS);
     }
 }
@@ -108,16 +108,13 @@ apply(struct change *change, unsigned n, const json_t *settings, const char *pat
 static const char *
 find_image(const struct change *change, const char *file, char to[GUEST_FOLDER_PATH_SIZE])
 {
-    const json_t *volume;
-    size_t i;
     if (strchr(file, '/') || !guest_folder_lacks(change->folder, file))
         return file;
     snprintf(to, GUEST_FOLDER_PATH_SIZE, "%s/iso/%s", change->volume, file);
-    const json_t *zone = json_object_get(change_volume(change, change->volume), "zone");
-    json_array_foreach(change->volumes, i, volume)
-        if (access(to, F_OK) && json_equal(zone, json_object_get(volume, "zone")))
-            snprintf(to, GUEST_FOLDER_PATH_SIZE, "%s/iso/%s", json_text(volume, "mount_point"),
-                     file);
+    const struct volume_ref *home = change_home(change);
+    volume_refs_foreach(change->op.volumes, volume)
+        if (access(to, F_OK) && home && strcmp(home->zone, volume->zone) == 0)
+            snprintf(to, GUEST_FOLDER_PATH_SIZE, "%s/iso/%s", volume->mount_point, file);
     return access(to, F_OK) ? file : to;
 }
 
@@ -131,7 +128,7 @@ change_cdrom_insert(struct change *change)
     if (error)
         return error;
     unsigned n = choose_drive(change);
-    const char *file = find_image(change, json_text(change->args, "file"), found);
+    const char *file = find_image(change, json_text(change->op.args, "file"), found);
     change_setting(settings, "cdrom", n, "file", file);
     change_setting(settings, "cdrom", n, "media", NULL);
     error = change_plan(change, settings, NULL);
@@ -142,7 +139,7 @@ change_cdrom_insert(struct change *change)
     if (stat(guest_folder_path(change->folder, file, path), &st))
         return change_fail_errno(change, path);
     if (!S_ISREG(st.st_mode))
-        return change_fail(change, -EINVAL, "%s is not a regular file", path);
+        return op_fail(&change->op, -EINVAL, "%s is not a regular file", path);
     if (change->live && *file != '/')
         error = change_let_qemu(change, path, false);
     change_say(change, "path", "%s", path);
@@ -161,7 +158,7 @@ change_cdrom_eject(struct change *change)
     if (change->conf.cdroms[n].present)
         change_setting(settings, "cdrom", n, "media", "ejected");
     else if (!change->live || !change->running.conf.cdroms[n].present)
-        return change_fail(change, -ENOENT, "it has no cdrom.%u", n);
+        return op_fail(&change->op, -ENOENT, "it has no cdrom.%u", n);
     change_say(change, "summary", "ejected cdrom.%u", n);
     return apply(change, n, settings, NULL);
 }

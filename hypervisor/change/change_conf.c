@@ -25,10 +25,10 @@ parse(struct change *change, const char *text, size_t size, int code)
     const struct guest_conf_report report = { guest_conf_collect, &collected };
     int error = guest_conf_parse(text, size, GUEST_CONF_NAME, &report, &change->conf);
     if (error)
-        return change_fail(change, code ? code : error, "%.*s", (int)strcspn(why, "\n"), why);
+        return op_fail(&change->op, code ? code : error, "%.*s", (int)strcspn(why, "\n"), why);
     if (strcmp(change->conf.name, change->name) != 0)
-        return change_fail(change, BOT_ECONFIG, GUEST_CONF_NAME " has name = %s",
-                           change->conf.name);
+        return op_fail(&change->op, BOT_ECONFIG, GUEST_CONF_NAME " has name = %s",
+                       change->conf.name);
     return 0;
 }
 
@@ -45,7 +45,7 @@ edit(void *arg, const char *text, size_t size, char **ret_text, char *why, size_
     if (error || !planning->settings)
         return error;
     error = guest_text_apply(text, planning->settings, ret_text, why, why_size);
-    return error ? change_fail(planning->change, error, "%s", why)
+    return error ? op_fail(&planning->change->op, error, "%s", why)
                  : parse(planning->change, *ret_text, strlen(*ret_text), -EINVAL);
 }
 
@@ -57,7 +57,7 @@ change_lock(struct change *change)
         return 0;
     int error = guest_lock(change->volume, change->name, &change->lock, why, sizeof why);
     /* A full volume must not prevent a move away from it; no definition can be written there. */
-    return error && error != -ENOSPC ? change_fail(change, error, "%s", why) : 0;
+    return error && error != -ENOSPC ? op_fail(&change->op, error, "%s", why) : 0;
 }
 
 void
@@ -77,7 +77,7 @@ change_plan(struct change *change, const json_t *settings, char **ret_text)
     snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, change->folder);
     int error = file_read(path, GUEST_CONF_BYTES_MAX, &text, &size);
     if (error)
-        return change_fail(change, error, "%s: %s", path, bot_strerror(error));
+        return op_fail_at(&change->op, error, path);
     error = edit(&(struct planning){ change, settings }, text, size, &edited, why, sizeof why);
     if (!error && ret_text) {
         *ret_text = edited;
@@ -101,7 +101,7 @@ change_write(struct change *change, const json_t *settings)
         return error ? error : -ENOSPC;
     error = guest_conf_update(change->lock, edit, &(struct planning){ change, settings }, why,
                               sizeof why);
-    return error ? change_fail(change, error, "%s", why) : 0;
+    return error ? op_fail(&change->op, error, "%s", why) : 0;
 }
 
 const char *

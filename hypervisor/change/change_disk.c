@@ -55,11 +55,11 @@ change_disk_check(struct change *change, unsigned n)
     const struct guest_disk *disk = &change->conf.disks[n];
     int used_as = change->live ? find_file(&change->running.conf, disk) : -1;
     if (runs_with(change, n) ? used_as != (int)n : used_as >= 0)
-        return change_fail(change, BOT_EREFUSED,
-                           "disk.%u in guest.conf is not the one that it runs with: shut it down "
-                           "and start it first",
-                           n);
-    return disk->present ? 0 : change_fail(change, -ENOENT, "it has no disk.%u", n);
+        return op_fail(&change->op, BOT_EREFUSED,
+                       "disk.%u in guest.conf is not the one that it runs with: shut it down "
+                       "and start it first",
+                       n);
+    return disk->present ? 0 : op_fail(&change->op, -ENOENT, "it has no disk.%u", n);
 }
 
 static int
@@ -67,10 +67,10 @@ read_size(struct change *change, const char *text, uint64_t *ret_bytes)
 {
     if (text_size(text, ret_bytes) || !*ret_bytes || *ret_bytes % SIZE_UNIT ||
         *ret_bytes > INT64_MAX / 2)
-        return change_fail(change, -EINVAL,
-                           "\"%.40s\" is not a size: give a multiple of 4096 bytes, such as 10G",
-                           text);
-    return *ret_bytes > GUEST_DISK_BYTES_MAX ? change_fail(change, -EINVAL, GUEST_DISK_REFUSAL) : 0;
+        return op_fail(&change->op, -EINVAL,
+                       "\"%.40s\" is not a size: give a multiple of 4096 bytes, such as 10G", text);
+    return *ret_bytes > GUEST_DISK_BYTES_MAX ? op_fail(&change->op, -EINVAL, GUEST_DISK_REFUSAL)
+                                             : 0;
 }
 
 static void
@@ -98,7 +98,7 @@ is_left_file(json_t *left, const char *file)
 static int
 choose_number(struct change *change, const json_t *left, unsigned *ret_number)
 {
-    const json_t *given = json_object_get(change->args, "number");
+    const json_t *given = json_object_get(change->op.args, "number");
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         char number[12];
         snprintf(number, sizeof number, "%u", n);
@@ -106,13 +106,13 @@ choose_number(struct change *change, const json_t *left, unsigned *ret_number)
             runs_with(change, n) || (!given && json_object_get(left, number)))
             continue;
         if (json_object_get(left, number))
-            return change_fail(change, -EEXIST, "disk.%u has stayed at the other site", n);
+            return op_fail(&change->op, -EEXIST, "disk.%u has stayed at the other site", n);
         *ret_number = n;
         return 0;
     }
     if (given)
-        return change_fail(change, -EEXIST, "disk.%lld is in use", json_integer_value(given));
-    return change_fail(change, BOT_EREFUSED, "it has %d disks, the limit", GUEST_DISKS_MAX);
+        return op_fail(&change->op, -EEXIST, "disk.%lld is in use", json_integer_value(given));
+    return op_fail(&change->op, BOT_EREFUSED, "it has %d disks, the limit", GUEST_DISKS_MAX);
 }
 
 /* Uses the unused entry 'n' of the definition to form the path.  'volume' "": its own folder. */
@@ -137,15 +137,14 @@ choose_file(struct change *change, json_t *left, unsigned n, const char *volume,
             char to[CHANGE_ID_SIZE])
 {
     struct guest_disk *disk = &change->conf.disks[n];
-    const json_t *mounted;
     size_t i;
     snprintf(to, CHANGE_ID_SIZE, "disk%u.img", n);
     for (unsigned turn = 2; turn < NAME_TRIES; turn++) {
         bool used = has_file_on(change, n, "", to) || is_left_file(left, to);
         for (i = 0; i < GUEST_DISKS_MAX; i++)
             used = used || (i != n && strcmp(change->conf.disks[i].file, to) == 0);
-        json_array_foreach(change->volumes, i, mounted)
-            used = used || has_file_on(change, n, json_text(mounted, "label"), to);
+        volume_refs_foreach(change->op.volumes, mounted)
+            used = used || has_file_on(change, n, mounted->label, to);
         if (!used)
             break;
         snprintf(to, CHANGE_ID_SIZE, "disk%u-%u.img", n, turn);
@@ -189,26 +188,27 @@ wwn_step(struct change *change, void *settings)
 static int
 describe_new(struct change *change, json_t *left, unsigned n, json_t *settings)
 {
-    const char *file = rpc_args_text(change->args, "file"), *on = rpc_args_text(change->args, "on");
-    const char *bus = rpc_args_text(change->args, "bus");
-    const json_t *volume = NULL;
+    const char *file = rpc_args_text(change->op.args, "file"),
+               *on = rpc_args_text(change->op.args, "on");
+    const char *bus = rpc_args_text(change->op.args, "bus");
+    const struct volume_ref *volume = NULL;
     char name[CHANGE_ID_SIZE], first_bus[GUEST_TEXT_SIZE];
     int error = on ? change_target_volume(change, on, &volume) : 0;
     if (error)
         return error;
-    on = on && volume != change_volume(change, change->volume) ? json_text(volume, "label") : NULL;
+    on = on && volume != change_home(change) ? volume->label : NULL;
     if (!file)
         choose_file(change, left, n, on, name);
     else if (is_left_file(left, file))
-        return change_fail(change, -EEXIST,
-                           "a disk that has stayed at the other site is called %s too", file);
+        return op_fail(&change->op, -EEXIST,
+                       "a disk that has stayed at the other site is called %s too", file);
     change_setting(settings, "disk", n, "file", file ? file : name);
     change_setting(settings, "disk", n, "volume", on);
     change_setting(settings, "disk", n, "bus", bus ? bus : default_bus(&change->conf, first_bus));
-    change_setting(settings, "disk", n, "serial", rpc_args_text(change->args, "serial"));
+    change_setting(settings, "disk", n, "serial", rpc_args_text(change->op.args, "serial"));
     change_setting(settings, "disk", n, "hotplug", "yes");
     change_setting(settings, "disk", n, "backend", uses_auto(&change->conf) ? "auto" : NULL);
-    if (json_is_true(json_object_get(change->args, "readonly")))
+    if (op_has(&change->op, "readonly"))
         change_setting(settings, "disk", n, "readonly", "yes");
     error = change_call(change, wwn_step, settings);
     return error ? error : change_plan(change, settings, NULL);
@@ -222,7 +222,7 @@ create_file(struct change *change, const char *path, uint64_t bytes)
         return error;
     CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
     if (fd < 0 && errno == EEXIST)
-        return change_fail(change, -EEXIST, "%s exists; to attach it, give no size", path);
+        return op_fail(&change->op, -EEXIST, "%s exists; to attach it, give no size", path);
     if (fd < 0)
         return change_fail_errno(change, path);
     if (ftruncate(fd, (off_t)bytes) || fsync(fd) || file_sync_folder_of(path)) {
@@ -240,9 +240,9 @@ check_existing(struct change *change, unsigned n, const char *path, uint64_t *re
     if (lstat(path, &st))
         return change_fail_errno(change, path);
     if (!S_ISREG(st.st_mode))
-        return change_fail(change, -EINVAL, "%s is not a regular file", path);
+        return op_fail(&change->op, -EINVAL, "%s is not a regular file", path);
     if (guest_folder_check_disk(change->folder, &change->conf, n, why, sizeof why))
-        return change_fail(change, -EINVAL, "%s", why);
+        return op_fail(&change->op, -EINVAL, "%s", why);
     *ret_bytes = (uint64_t)st.st_size;
     return 0;
 }
@@ -303,13 +303,13 @@ undo_add(struct change *change, unsigned n, const char *created)
 int
 change_disk_add(struct change *change)
 {
-    const char *size = rpc_args_text(change->args, "size");
+    const char *size = rpc_args_text(change->op.args, "size");
     char path[CHANGE_PATH_SIZE], text[32];
     CLEANUP_JSON json_t *settings = json_object();
     uint64_t bytes = 0;
     unsigned n = 0;
-    if (!size && !rpc_args_text(change->args, "file"))
-        return change_fail(change, -EINVAL, "give a SIZE for a new disk, or an existing --file");
+    if (!size && !rpc_args_text(change->op.args, "file"))
+        return op_fail(&change->op, -EINVAL, "give a SIZE for a new disk, or an existing --file");
     int error = size ? read_size(change, size, &bytes) : 0;
     if (!error)
         error = change_open(change);
@@ -336,7 +336,7 @@ change_disk_add(struct change *change)
     change_say(change, "path", "%s", path);
     change_say(change, "summary", "added disk.%u, %s", n,
                text_format_size(bytes, text, sizeof text));
-    json_object_set_new(change->result, "size_bytes", json_integer((json_int_t)bytes));
+    json_object_set_new(change->op.result, "size_bytes", json_integer((json_int_t)bytes));
     return 0;
 }
 
@@ -363,9 +363,9 @@ grow_running(struct change *change, unsigned n, int fd, uint64_t bytes, const ch
     const struct guest_disk *disk = &change->running.conf.disks[n];
     char node[CHANGE_ID_SIZE];
     if (disk->readonly || disk->backend == GUEST_BACKEND_KERNEL)
-        return change_fail(change, BOT_EREFUSED,
-                           "disk.%u can grow only while the guest is stopped, as it %s", n,
-                           disk->readonly ? "is read-only" : "has backend = kernel");
+        return op_fail(&change->op, BOT_EREFUSED,
+                       "disk.%u can grow only while the guest is stopped, as it %s", n,
+                       disk->readonly ? "is read-only" : "has backend = kernel");
     if (change_is_exported(change, n))
         return grow_export(change, n, fd, bytes, ret_reason);
     if (disk->bus == GUEST_BUS_SATA || disk->bus == GUEST_BUS_IDE)
@@ -386,10 +386,10 @@ grow(struct change *change, unsigned n, const char *path, bool relative, uint64_
     if (relative)
         *bytes += (uint64_t)st.st_size;
     if (*bytes > GUEST_DISK_BYTES_MAX)
-        return change_fail(change, -EINVAL, GUEST_DISK_REFUSAL);
+        return op_fail(&change->op, -EINVAL, GUEST_DISK_REFUSAL);
     if (*bytes < (uint64_t)st.st_size)
-        return change_fail(change, BOT_EREFUSED, "disk.%u has %s and cannot shrink", n,
-                           text_format_size((uint64_t)st.st_size, text, sizeof text));
+        return op_fail(&change->op, BOT_EREFUSED, "disk.%u has %s and cannot shrink", n,
+                       text_format_size((uint64_t)st.st_size, text, sizeof text));
     /* The mark vouches for a size, so it must follow. */
     bool is_raw = runs_with(change, n) || !disk_format_detect(path);
     int error = runs_with(change, n)           ? grow_running(change, n, fd, *bytes, ret_reason)
@@ -405,7 +405,7 @@ grow(struct change *change, unsigned n, const char *path, bool relative, uint64_
 int
 change_disk_grow(struct change *change)
 {
-    const char *size = json_text(change->args, "size"), *reason = NULL;
+    const char *size = json_text(change->op.args, "size"), *reason = NULL;
     char path[CHANGE_PATH_SIZE], text[32];
     uint64_t bytes = 0;
     unsigned n = 0;
@@ -426,7 +426,7 @@ change_disk_grow(struct change *change)
     change_say(change, "device", "disk.%u", n);
     change_say(change, "summary", "disk.%u has grown to %s", n,
                text_format_size(bytes, text, sizeof text));
-    json_object_set_new(change->result, "size_bytes", json_integer((json_int_t)bytes));
+    json_object_set_new(change->op.result, "size_bytes", json_integer((json_int_t)bytes));
     return 0;
 }
 
@@ -461,8 +461,8 @@ check_deletion(struct change *change, unsigned n, bool is_foreign, const char *p
     int error = change_check_others(change, "", paths, is_foreign, why);
     if (!error && !runs_with(change, n))
         error = file_check_unused(path, why, sizeof why);
-    return error ? change_fail(change, error, "disk.%u can be removed only without --delete: %s", n,
-                               why)
+    return error ? op_fail(&change->op, error, "disk.%u can be removed only without --delete: %s",
+                           n, why)
                  : 0;
 }
 
@@ -471,7 +471,7 @@ delete_detached(struct change *change, unsigned n, const char *path)
 {
     char why[BIN_WHY_SIZE];
     int error = file_check_unused(path, why, sizeof why);
-    return error ? change_fail(change, error, "disk.%u was removed, but not deleted: %s", n, why)
+    return error ? op_fail(&change->op, error, "disk.%u was removed, but not deleted: %s", n, why)
                  : change_remove_file(change, path);
 }
 
@@ -492,17 +492,17 @@ plan_remove(struct change *change, unsigned n, bool deletes, char path[CHANGE_PA
         return 0;
     }
     error = change_disk_path(change, conf, n, path);
-    const json_t *volume = change_volume(change, conf->disks[n].volume[0] ? conf->disks[n].volume
-                                                                          : change->volume);
+    const struct volume_ref *volume =
+        op_volume(&change->op, conf->disks[n].volume[0] ? conf->disks[n].volume : change->volume);
     if (!error && volume && access(path, F_OK) == 0)
-        error = change_refuse_snapshots(change, json_text(volume, "mount_point"), path);
+        error = change_refuse_snapshots(change, volume->mount_point, path);
     return error ? error : check_deletion(change, n, conf->disks[n].volume[0], path);
 }
 
 int
 change_disk_remove(struct change *change)
 {
-    bool deletes = json_is_true(json_object_get(change->args, "delete"));
+    bool deletes = op_has(&change->op, "delete");
     char path[CHANGE_PATH_SIZE] = "";
     CLEANUP_JSON json_t *settings = json_object();
     const char *reason = NULL;
@@ -516,7 +516,7 @@ change_disk_remove(struct change *change)
         return error;
     change_say(change, "device", "disk.%u", n);
     change_say(change, "path", "%s", path);
-    if (change_is_dry_run(change)) {
+    if (op_has(&change->op, "dry_run")) {
         change_say(change, "summary", "would remove disk.%u%s%s", n, deletes ? " and delete " : "",
                    deletes ? path : "");
         return 0;
@@ -534,6 +534,6 @@ change_disk_remove(struct change *change)
                : *path ? " and kept "
                        : "",
                path);
-    json_object_set_new(change->result, "deleted", json_boolean(deletes));
+    json_object_set_new(change->op.result, "deleted", json_boolean(deletes));
     return error;
 }

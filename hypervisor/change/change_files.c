@@ -37,7 +37,7 @@ change_make_folders(struct change *change, const char *path, mode_t mode)
     snprintf(above, sizeof above, "%s", dirname(folder));
     snprintf(mount, sizeof mount, "%s", dirname(above));
     if (room_check(dirname(mount), 0, why, sizeof why))
-        return change_fail(change, -ENOSPC, "%s", why);
+        return op_fail(&change->op, -ENOSPC, "%s", why);
     int error = make_folder(change, above, 0755);
     return error ? error : make_folder(change, folder, mode);
 }
@@ -76,8 +76,8 @@ change_let_qemu(struct change *change, const char *path, bool writes)
     if (result > 0 && change->live)
         (void)change_call(change, publish_step, NULL);
     return result >= 0 ? 0
-                       : change_fail(change, result, "%s cannot be opened to the user of QEMU: %s",
-                                     path, bot_strerror(result));
+                       : op_fail(&change->op, result, "%s cannot be opened to the user of QEMU: %s",
+                                 path, bot_strerror(result));
 }
 
 static int
@@ -86,7 +86,7 @@ policy_step(struct change *change, void *conf)
     const struct guest *guest = change_guest(change);
     char why[GUEST_WHY_SIZE] = "";
     int error = guest ? guest_confine_check(guest, conf, why, sizeof why) : 0;
-    return error ? change_fail(change, error, "%s", why) : 0;
+    return error ? op_fail(&change->op, error, "%s", why) : 0;
 }
 
 int
@@ -96,21 +96,22 @@ change_check_policy(struct change *change, struct guest_conf *conf)
 }
 
 static int
-reach_step(struct change *change, void *volume)
+reach_step(struct change *change, void *arg)
 {
+    const struct volume_ref *volume = arg;
     const struct guest *guest = change_guest(change);
-    if (!guest || guest_confine_reaches(guest, json_text(volume, "mount_point")))
+    if (!guest || guest_confine_reaches(guest, volume->mount_point))
         return 0;
-    return change_fail(change, BOT_EREFUSED,
-                       "volume %s was mounted after its QEMU was confined; migrate the guest, or "
-                       "stop it first",
-                       json_text(volume, "label"));
+    return op_fail(&change->op, BOT_EREFUSED,
+                   "volume %s was mounted after its QEMU was confined; migrate the guest, or "
+                   "stop it first",
+                   volume->label);
 }
 
 int
-change_check_reach(struct change *change, const json_t *volume)
+change_check_reach(struct change *change, const struct volume_ref *volume)
 {
-    return change->live ? change_call(change, reach_step, (json_t *)volume) : 0;
+    return change->live ? change_call(change, reach_step, (void *)volume) : 0;
 }
 
 int
@@ -119,10 +120,10 @@ change_disk_path(struct change *change, const struct guest_conf *conf, unsigned 
 {
     int error = guest_disk_path(change->folder, conf, n, to, CHANGE_PATH_SIZE);
     if (error == -ENOTBLK)
-        return change_fail(change, BOT_EREFUSED, "disk.%u is a raw LUN, not a file", n);
+        return op_fail(&change->op, BOT_EREFUSED, "disk.%u is a raw LUN, not a file", n);
     if (error == -ENODEV)
-        return change_fail(change, error, "disk.%u: volume %s is not mounted here", n,
-                           conf->disks[n].volume);
+        return op_fail(&change->op, error, "disk.%u: volume %s is not mounted here", n,
+                       conf->disks[n].volume);
     return error;
 }
 
@@ -168,8 +169,8 @@ on_answer(void *arg, const struct rpc_answer *answer)
 {
     struct volume_call *call = arg;
     if (answer->error)
-        change_fail(call->change, answer->error, "%s%s%s", call->path ? call->path : "",
-                    call->path ? ": " : "", answer->message);
+        op_fail(&call->change->op, answer->error, "%s%s%s", call->path ? call->path : "",
+                call->path ? ": " : "", answer->message);
     else if (call->ret_result)
         *call->ret_result = json_deep_copy(answer->result);
     change_reply(call->change, answer->error);
@@ -182,8 +183,8 @@ call_step(struct change *change, void *arg)
     const struct rpc_callback callback = { .done = on_answer, .data = arg };
     int error = change->changes->ops->call(change->changes->context, call->volume, call->verb,
                                            json_deep_copy(call->args), &callback);
-    return error ? change_fail(change, error, "the volume at %s does not respond: %s", call->volume,
-                               bot_strerror(error))
+    return error ? op_fail(&change->op, error, "the volume at %s does not respond: %s",
+                           call->volume, bot_strerror(error))
                  : CHANGE_LATER;
 }
 
@@ -216,10 +217,10 @@ list_bases(struct change *change, const char *volume, const char *path, json_t *
                                  ret_snapshots);
     json_array_foreach(*ret_snapshots, i, snapshot)
         if (!guest_snapshot_is_backup_base(json_text(snapshot, "snapshot")))
-            return change_fail(change, BOT_EREFUSED,
-                               "%s has snapshots, such as %s, which would be lost; delete them "
-                               "first (botella snapshot ls %s)",
-                               path, json_text(snapshot, "snapshot"), change->name);
+            return op_fail(&change->op, BOT_EREFUSED,
+                           "%s has snapshots, such as %s, which would be lost; delete them "
+                           "first (botella snapshot ls %s)",
+                           path, json_text(snapshot, "snapshot"), change->name);
     return error;
 }
 
@@ -241,10 +242,8 @@ static const char *
 volume_of(const struct change *change, const char *path)
 {
     const char *found = "";
-    const json_t *volume;
-    size_t i;
-    json_array_foreach(change->volumes, i, volume) {
-        const char *mount = json_text(volume, "mount_point");
+    volume_refs_foreach(change->op.volumes, volume) {
+        const char *mount = volume->mount_point;
         size_t length = strlen(mount);
         if (length > strlen(found) && strncmp(path, mount, length) == 0 && path[length] == '/')
             found = mount;
@@ -279,5 +278,5 @@ change_remove_file(struct change *change, const char *path)
     }
     if (!error || error == -ENOENT)
         return 0;
-    return change_fail(change, error, "%s cannot be deleted: %s", path, bot_strerror(error));
+    return op_fail(&change->op, error, "%s cannot be deleted: %s", path, bot_strerror(error));
 }

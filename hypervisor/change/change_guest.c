@@ -41,19 +41,20 @@ acquire_running(struct change *change, struct guest *guest)
 {
     enum guest_state state = guest->machine.state;
     if (state == GUEST_MIGRATING || state == GUEST_INCOMING)
-        return change_fail(change, -EBUSY, "it is being migrated; try again afterwards");
+        return op_fail(&change->op, -EBUSY, "it is being migrated; try again afterwards");
     if ((state != GUEST_RUNNING && state != GUEST_PAUSED) || !guest_qmp(guest))
-        return change_fail(change, -EAGAIN, "it is %s; try again", guest_state_name(state));
+        return op_fail(&change->op, -EAGAIN, "it is %s; try again", guest_state_name(state));
     if (!guest->resolved)
-        return change_fail(change, BOT_EREFUSED, "its configuration is unknown: stop and start it");
-    if (change->request && !change->kind->is_snapshot && guest->machine.asleep)
-        return change_fail(change, BOT_EREFUSED,
-                           "it has been paused since it was migrated here or saved: resume it "
-                           "first");
-    if (change->request && strcmp(guest->change, GUEST_RESTORE_CHANGE) == 0)
-        return change_fail(change, BOT_EREFUSED, GUEST_RESTORE_UNFINISHED);
-    if (change->request && guest->change[0] && !change->pid)
-        return change_fail(change, -EAGAIN, "an interrupted %s is being settled", guest->change);
+        return op_fail(&change->op, BOT_EREFUSED,
+                       "its configuration is unknown: stop and start it");
+    if (change->op.request && !change->kind->is_snapshot && guest->machine.asleep)
+        return op_fail(&change->op, BOT_EREFUSED,
+                       "it has been paused since it was migrated here or saved: resume it "
+                       "first");
+    if (change->op.request && strcmp(guest->change, GUEST_RESTORE_CHANGE) == 0)
+        return op_fail(&change->op, BOT_EREFUSED, GUEST_RESTORE_UNFINISHED);
+    if (change->op.request && guest->change[0] && !change->pid)
+        return op_fail(&change->op, -EAGAIN, "an interrupted %s is being settled", guest->change);
     note_place(change, guest);
     change->live = true;
     change->pid = guest_pid(guest);
@@ -61,9 +62,9 @@ acquire_running(struct change *change, struct guest *guest)
     guest->devices_changed = false;
     if (change->kind->is_check || guest->change[0])
         return 0;
-    guest->changing = change->request && !change->kind->is_move;
+    guest->changing = change->op.request && !change->kind->is_move;
     text_copy(guest->change, change->kind->call ? change->kind->call : "recovery");
-    return guest_save(guest) ? change_fail(change, -EIO, "its state cannot be saved") : 0;
+    return guest_save(guest) ? op_fail(&change->op, -EIO, "its state cannot be saved") : 0;
 }
 
 static void
@@ -73,16 +74,16 @@ on_taken(void *arg, int error, const struct run_record_state *state, const char 
     change->taken = !error;
     change->has_record = !error && state->ours;
     if (error == BOT_ELOCKED && state->owner[0])
-        change_fail(change, error, "it is held by host %s", state->owner);
+        op_fail(&change->op, error, "it is held by host %s", state->owner);
     else if (error)
-        change_fail(change, error, "its run record cannot be taken: %s", why);
+        op_fail(&change->op, error, "its run record cannot be taken: %s", why);
     change_reply(change, error);
 }
 
 static int
 refuse(struct change *change, int error, const char *why)
 {
-    return change_fail(change, error, "%s", *why ? why : bot_strerror(error));
+    return op_fail(&change->op, error, "%s", *why ? why : bot_strerror(error));
 }
 
 static int
@@ -126,17 +127,17 @@ acquire_step(struct change *change, void *arg)
     for (const struct change *other = change->changes->first; other; other = other->next)
         if (other != change && other->exclusive && strcmp(other->name, change->name) == 0)
             return other->kind->is_move
-                       ? change_fail(change, -EBUSY, "a move is in progress; see botella tasks")
-                       : change_fail(change, -EAGAIN, "another change is in progress");
+                       ? op_fail(&change->op, -EBUSY, "a move is in progress; see botella tasks")
+                       : op_fail(&change->op, -EAGAIN, "another change is in progress");
     change->exclusive = true;
     change->live = false;
     struct guest *guest = guest_find(host, change->name);
     /* A recovery meets the guest on either volume of its move. */
-    bool is_meant = guest && (!change->request || !change->volume[0] ||
+    bool is_meant = guest && (!change->op.request || !change->volume[0] ||
                               strcmp(guest->volume, change->volume) == 0);
     if (is_meant && !guest_is_down(guest))
         return acquire_running(change, guest);
-    if (!change->request && !change->volume[0])
+    if (!change->op.request && !change->volume[0])
         return BOT_ENOTRUNNING;
     int error = guest_host_look(host, change->volume[0] ? change->volume : NULL, names, 1,
                                 on_looked, change);
@@ -154,16 +155,16 @@ step_aside(struct change *change, void *arg)
 int
 change_acquire(struct change *change)
 {
-    const char *name = rpc_args_text(change->args, "volume");
-    const json_t *volume = name ? change_volume(change, name) : NULL;
+    const char *name = rpc_args_text(change->op.args, "volume");
+    const struct volume_ref *volume = name ? op_volume(&change->op, name) : NULL;
     if (change->taken)
         return 0;
     if (name && !volume)
-        return change_fail(change, -ENODEV, "volume %.100s is not mounted for writing here", name);
+        return op_fail(&change->op, -ENODEV, "volume %.100s is not mounted for writing here", name);
     if (volume && !change->volume[0])
-        snprintf(change->volume, sizeof change->volume, "%s", json_text(volume, "mount_point"));
+        snprintf(change->volume, sizeof change->volume, "%s", volume->mount_point);
     uint64_t until_ms = array_time_ms() + PATIENCE_MS;
-    bool locks = change->request && !change->pid && !change->kind->is_snapshot;
+    bool locks = change->op.request && !change->pid && !change->kind->is_snapshot;
     for (;;) {
         /* Before the run record, so that changes from several hosts wait for each other. */
         int error = locks && change->volume[0] ? change_lock(change) : 0;
@@ -175,7 +176,7 @@ change_acquire(struct change *change)
             return error == -EAGAIN ? -EBUSY : error;
         if (locks)
             change_unlock(change); /* a recovery that we wait for may need it */
-        change->why[0] = '\0';
+        op_forget(&change->op);
         (void)change_call(change, step_aside, NULL);
         clock_sleep_ms(CHANGE_POLL_MS);
     }
@@ -245,7 +246,7 @@ change_unless_stopped(struct change *change, int error)
     if (state)
         return error;
     change->live = change->unfinished = false;
-    change->why[0] = '\0';
+    op_forget(&change->op);
     change_applied(change, NULL);
     return 0;
 }
@@ -255,7 +256,7 @@ on_kept(void *arg, int error, const struct run_record_state *state, const char *
 {
     (void)state;
     if (error)
-        change_fail(arg, error, "its resolved configuration cannot be written: %s", why);
+        op_fail(arg, error, "its resolved configuration cannot be written: %s", why);
     change_reply(arg, error);
 }
 
@@ -265,11 +266,11 @@ keep_step(struct change *change, void *text)
     char path[GUEST_PATH_SIZE];
     struct guest *guest = change_guest(change);
     if (!guest)
-        return change_fail(change, BOT_ENOTRUNNING, "it has stopped meanwhile");
+        return op_fail(&change->op, BOT_ENOTRUNNING, "it has stopped meanwhile");
     guest_run_path(guest, "resolved.json", path, sizeof path);
     int error = file_replace(path, text, strlen(text), 0600);
     if (error)
-        return change_fail(change, error, "%s: %s", path, bot_strerror(error));
+        return op_fail_at(&change->op, error, path);
     *guest->resolved = change->running;
     guest->conf = change->running.conf;
     const struct guest_host_config *config = &guest->host->config;

@@ -51,7 +51,7 @@ static void
 on_passed(void *arg, int error, json_t *result, const char *why)
 {
     (void)result;
-    change_reply(arg, error ? change_fail(arg, error, "QEMU: getfd: %s", why) : 0);
+    change_reply(arg, error ? op_fail(arg, error, "QEMU: getfd: %s", why) : 0);
 }
 
 static int
@@ -76,7 +76,7 @@ open_tap_step(struct change *change, void *arg)
         return BOT_ENOTRUNNING;
     int error = guest_nic_open(guest, &change->running.conf.nics[wiring->n], &tap, why, sizeof why);
     if (error)
-        return change_fail(change, error, "network %s: %s", wiring->network, why);
+        return op_fail(&change->op, error, "network %s: %s", wiring->network, why);
     for (unsigned q = 0; q <= tap.more_count; q++)
         wiring->taps[q] = tap_queue_fd(&tap, q);
     guest_open_vhost_net(guest, &change->running.conf.nics[wiring->n], wiring->vhosts);
@@ -114,7 +114,7 @@ rewire_step(struct change *change, void *arg)
     int error = guest_nic_move(guest, guest->taps[wiring->n],
                                change->running.conf.nics[wiring->n].network, wiring->network, why,
                                sizeof why);
-    return error ? change_fail(change, error, "network %s: %s", wiring->network, why) : 0;
+    return error ? op_fail(&change->op, error, "network %s: %s", wiring->network, why) : 0;
 }
 
 /* What a start checks: the network lease, and that no other guest has the MAC address. */
@@ -127,7 +127,7 @@ allowed_step(struct change *change, void *arg)
     int error = guest ? guest_may_start(guest, &change->conf, why, sizeof why) : 0;
     if (!error && guest)
         error = guest_check_unique(guest, &change->conf, why, sizeof why);
-    return error ? change_fail(change, error, "%s", why) : 0;
+    return error ? op_fail(&change->op, error, "%s", why) : 0;
 }
 
 /* --- on the thread ---------------------------------------------------------------------------- */
@@ -197,7 +197,7 @@ plug(struct change *change, unsigned n)
     for (uint64_t until_ms = clock_now_ms() + GATE_MS; !error && !wiring.gated;) {
         clock_sleep_ms(CHANGE_POLL_MS / 10);
         if (clock_now_ms() > until_ms)
-            error = change_fail(change, -ETIMEDOUT, "the network lease does not respond");
+            error = op_fail(&change->op, -ETIMEDOUT, "the network lease does not respond");
     }
     if (error) {
         (void)change_call(change, forget_tap_step, &n); /* so on_gated() is not called later */
@@ -211,7 +211,7 @@ plug(struct change *change, unsigned n)
 static int
 choose_number(struct change *change, unsigned *ret_number)
 {
-    const json_t *given = json_object_get(change->args, "number");
+    const json_t *given = json_object_get(change->op.args, "number");
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
         if ((given && json_integer_value(given) != n) || change->conf.nics[n].present ||
             runs_with(change, n))
@@ -220,8 +220,8 @@ choose_number(struct change *change, unsigned *ret_number)
         return 0;
     }
     if (given)
-        return change_fail(change, -EEXIST, "nic.%lld is in use", json_integer_value(given));
-    return change_fail(change, BOT_EREFUSED, "it has %d NICs, the limit", GUEST_NICS_MAX);
+        return op_fail(&change->op, -EEXIST, "nic.%lld is in use", json_integer_value(given));
+    return op_fail(&change->op, BOT_EREFUSED, "it has %d NICs, the limit", GUEST_NICS_MAX);
 }
 
 static int
@@ -253,9 +253,9 @@ change_nic_add(struct change *change)
         error = choose_number(change, &n);
     if (error)
         return error;
-    change_setting(settings, "nic", n, "network", json_text(change->args, "network"));
-    change_setting(settings, "nic", n, "model", rpc_args_text(change->args, "model"));
-    change_setting(settings, "nic", n, "mac", rpc_args_text(change->args, "mac"));
+    change_setting(settings, "nic", n, "network", json_text(change->op.args, "network"));
+    change_setting(settings, "nic", n, "model", rpc_args_text(change->op.args, "model"));
+    change_setting(settings, "nic", n, "mac", rpc_args_text(change->op.args, "mac"));
     change_setting(settings, "nic", n, "hotplug", "yes");
     error = change_plan(change, settings, NULL);
     if (!error)
@@ -283,7 +283,7 @@ open_nic(struct change *change, unsigned *ret_number)
     if (!error)
         error = change_open(change);
     if (!error && !change->conf.nics[*ret_number].present && !runs_with(change, *ret_number))
-        error = change_fail(change, -ENOENT, "it has no nic.%u", *ret_number);
+        error = op_fail(&change->op, -ENOENT, "it has no nic.%u", *ret_number);
     change_say(change, "device", "nic.%u", *ret_number);
     return error;
 }
@@ -306,7 +306,7 @@ change_nic_remove(struct change *change)
         reason = "the NIC is not in a hot-plug slot";
     else if (runs_with(change, n))
         error = change_unplug(change, id);
-    if (error == -ETIMEDOUT && !change->why[0]) {
+    if (error == -ETIMEDOUT && !change->op.why[0]) {
         reason = "the guest has not released the NIC yet";
         error = 0;
     }
@@ -349,12 +349,12 @@ set_running(struct change *change, unsigned n, bool has_network, bool has_link)
 int
 change_nic_set(struct change *change)
 {
-    const char *network = rpc_args_text(change->args, "network");
-    const char *link = rpc_args_text(change->args, "link");
+    const char *network = rpc_args_text(change->op.args, "network");
+    const char *link = rpc_args_text(change->op.args, "link");
     CLEANUP_JSON json_t *settings = json_object();
     unsigned n = 0;
     if (!network && !link)
-        return change_fail(change, -EINVAL, "give --link, --network or both");
+        return op_fail(&change->op, -EINVAL, "give --link, --network or both");
     int error = open_nic(change, &n);
     if (network)
         change_setting(settings, "nic", n, "network", network);

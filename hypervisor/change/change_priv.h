@@ -9,15 +9,13 @@
 #ifndef BOTELLA_HYPERVISOR_CHANGE_CHANGE_PRIV_H
 #define BOTELLA_HYPERVISOR_CHANGE_CHANGE_PRIV_H
 
-#include "base/runner.h"
+#include "base/op.h"
 #include "hypervisor/bin/survey.h"
 #include "hypervisor/change/change.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_update.h"
 #include "hypervisor/guest_priv.h"
 #include "hypervisor/host/file_rights.h"
-
-#include <stdatomic.h>
 
 #define CHANGE_PATH_SIZE GUEST_DISK_PATH_SIZE
 #define CHANGE_ID_SIZE 32        /* of a device, node or key */
@@ -54,16 +52,12 @@ struct changes {
 };
 
 struct change {
+    struct op op; /* its volumes are the writable ones */
     struct change *next;
     struct changes *changes;
     struct guest_host *host; /* only to be passed to steps on the loop */
     const struct change_kind *kind;
-    struct rpc_request *request; /* NULL: nobody has asked */
-    json_t *args, *result;
-    json_t *volumes; /* changes_ops.volumes() at its beginning */
     char name[GUEST_NAME_SIZE];
-    char why[2 * GUEST_WHY_SIZE];
-    atomic_bool cancelled;
 
     /* Set by change_acquire(). */
     bool exclusive;               /* no other change of this guest runs */
@@ -91,20 +85,15 @@ struct change {
  */
 int change_begin(struct changes *changes, const struct change_kind *kind,
                  struct rpc_request *request, const json_t *args) BOT_CHECK_RESULT;
-/* The same for a zeroed 'change' whose caller has a runner's thread already; and its end. */
-int change_enlist(struct change *change, struct changes *changes, const struct change_kind *kind,
-                  struct rpc_request *request, const json_t *args) BOT_CHECK_RESULT;
-void change_delist(struct change *change);
+/* The same for a caller that has a runner's thread already; NULL without memory.  And its end. */
+void *change_new(const struct op_class *class, struct changes *changes,
+                 const struct change_kind *kind, struct rpc_request *request, const json_t *args);
+void change_free(struct change *change);
 /* Runs 'step' on the loop and returns its result; -ESHUTDOWN once botellad is stopping. */
 int change_call(struct change *change, change_step *step, void *arg);
 void change_reply(struct change *change, int result);
-/* Keeps the first reason, and returns 'error'. */
-int change_fail(struct change *change, int error, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
 /* Fails with errno, about 'path'. */
 int change_fail_errno(struct change *change, const char *path);
-/* Reports progress; 'progress' is taken over. */
-void change_progress(struct change *change, json_t *progress);
 /* Sets a text in the result. */
 void change_say(struct change *change, const char *key, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -115,15 +104,14 @@ unsigned change_protocol(struct change *change);
 /* Sets "applied" in the result.  'reason' is why a running guest gets the change only at its next
  * start, or NULL. */
 void change_applied(struct change *change, const char *reason);
-bool change_is_dry_run(const struct change *change);
 /* Reads the argument 'key' ("1", "disk.1") as the number of one of 'limit' devices of 'group'. */
 int change_number(struct change *change, const char *key, const char *group, unsigned limit,
                   unsigned *ret_number) BOT_CHECK_RESULT;
-/* Returns the entry in change->volumes with this label, UUID or mount point, or NULL. */
-const json_t *change_volume(const struct change *change, const char *name);
-/* The same for a volume that shall hold files of the guest; checks its zone. */
+/* Returns the guest's volume, or NULL if it is not mounted for writing. */
+const struct volume_ref *change_home(const struct change *change);
+/* Finds a volume that shall hold files of the guest; checks its zone. */
 int change_target_volume(struct change *change, const char *name,
-                         const json_t **ret_volume) BOT_CHECK_RESULT;
+                         const struct volume_ref **ret_volume) BOT_CHECK_RESULT;
 
 /* --- change_guest.c --------------------------------------------------------------------------- */
 
@@ -214,7 +202,7 @@ int change_let_qemu(struct change *change, const char *path, bool writes) BOT_CH
 /* Whether this host's policy allows the running guest to have 'conf'. */
 int change_check_policy(struct change *change, struct guest_conf *conf) BOT_CHECK_RESULT;
 /* Whether the running guest's QEMU can open files on 'volume'. */
-int change_check_reach(struct change *change, const json_t *volume) BOT_CHECK_RESULT;
+int change_check_reach(struct change *change, const struct volume_ref *volume) BOT_CHECK_RESULT;
 /* Returns what hypervisor/bin/survey.h describes, or NULL. */
 json_t *change_survey(struct change *change);
 /* Calls the mount.botella of the volume mounted at 'volume'.  'args' are taken over; 'ret_result'

@@ -62,12 +62,12 @@ change_qmp(struct change *change, struct qmp_command command, json_t **ret_resul
     struct command call = { .change = change, .what = command };
     int error = run(&call, ret_result);
     if (error == BOT_ENOTRUNNING)
-        return change_fail(change, error, "it has stopped meanwhile");
+        return op_fail(&change->op, error, "it has stopped meanwhile");
     if (error == BOT_EUNKNOWN && qmp_is_query(&command))
         error = BOT_EQEMU; /* whether or not it was carried out, it has changed nothing */
     if (error)
-        change_fail(change, error, "QEMU: %s: %s", command.name,
-                    call.why[0] ? call.why : bot_strerror(error));
+        op_fail(&change->op, error, "QEMU: %s: %s", command.name,
+                call.why[0] ? call.why : bot_strerror(error));
     return error;
 }
 
@@ -121,7 +121,7 @@ change_root_node(struct change *change, unsigned n, char to[CHANGE_ID_SIZE])
     snprintf(id, sizeof id, QEMU_ID_DISK, n);
     const char *node = qmp_drive(blocks, id).node;
     if (!node)
-        return change_fail(change, BOT_EQEMU, "QEMU has no disk.%u", n);
+        return op_fail(&change->op, BOT_EQEMU, "QEMU has no disk.%u", n);
     snprintf(to, CHANGE_ID_SIZE, "%s", node);
     return 0;
 }

@@ -19,7 +19,7 @@ on_record(void *arg, int error, const struct run_record_state *state, const char
     if (call->state && !error)
         *call->state = *state;
     if (error && call->op != CHANGE_RECORD_RELEASE)
-        change_fail(call->change, error, "its run record on %s: %s", call->volume, why);
+        op_fail(&call->change->op, error, "its run record on %s: %s", call->volume, why);
     change_reply(call->change, error);
 }
 

@@ -46,8 +46,8 @@ limits_step(struct change *change, void *arg)
     struct guest *guest = change_guest(change);
     (void)arg;
     int error = guest ? guest_apply_limits(guest) : BOT_ENOTRUNNING;
-    return error ? change_fail(change, error, "its memory limit cannot be raised: %s",
-                               bot_strerror(error))
+    return error ? op_fail(&change->op, error, "its memory limit cannot be raised: %s",
+                           bot_strerror(error))
                  : 0;
 }
 
@@ -105,12 +105,12 @@ resize_running(struct change *change, bool memory, bool cpus, char *reason, size
 int
 change_resize(struct change *change)
 {
-    const char *memory = rpc_args_text(change->args, "memory");
-    const json_t *cpus = json_object_get(change->args, "cpus");
+    const char *memory = rpc_args_text(change->op.args, "memory");
+    const json_t *cpus = json_object_get(change->op.args, "cpus");
     char reason[GUEST_WHY_SIZE] = "", text[32];
     CLEANUP_JSON json_t *settings = json_object();
     if (!memory && !cpus)
-        return change_fail(change, -EINVAL, "give --memory, --cpus or both");
+        return op_fail(&change->op, -EINVAL, "give --memory, --cpus or both");
     if (memory)
         json_object_set_new(settings, "memory", json_string(memory));
     if (cpus)
@@ -127,8 +127,8 @@ change_resize(struct change *change)
     change_say(change, "summary", "resized to %s of memory and %" PRIu64 " vCPU%s",
                text_format_size(conf->memory_bytes, text, sizeof text), conf->cpu_count,
                conf->cpu_count == 1 ? "" : "s");
-    json_object_set_new(change->result, "memory_bytes",
+    json_object_set_new(change->op.result, "memory_bytes",
                         json_integer((json_int_t)conf->memory_bytes));
-    json_object_set_new(change->result, "cpus", json_integer((json_int_t)conf->cpu_count));
+    json_object_set_new(change->op.result, "cpus", json_integer((json_int_t)conf->cpu_count));
     return 0;
 }

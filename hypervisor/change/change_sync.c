@@ -150,8 +150,9 @@ change_open(struct change *change)
 {
     int error = change_acquire(change);
     if (!error)
-        error = guest_conf_confirm(change->folder, rpc_args_text(change->args, GUEST_CONF_CHECKED),
-                                   false, change->why, sizeof change->why);
+        error = guest_conf_confirm(change->folder,
+                                   rpc_args_text(change->op.args, GUEST_CONF_CHECKED), false,
+                                   change->op.why, sizeof change->op.why);
     if (!error)
         error = move_refuse_unfinished(change, change->volume);
     if (!error)
@@ -159,24 +160,24 @@ change_open(struct change *change)
     if (!error)
         error = change_read(change);
     if (!error && guest_restore_disks(change->folder, &change->conf))
-        error = change_fail(change, BOT_EREFUSED, GUEST_RESTORE_UNFINISHED);
+        error = op_fail(&change->op, BOT_EREFUSED, GUEST_RESTORE_UNFINISHED);
     if (!error && !change->live && !change->kind->is_move &&
         guest_memory_is_suspended(change->folder) > 0)
-        error = change_fail(change, BOT_EREFUSED,
-                            "it is suspended: resume it first, or discard its memory with botella "
-                            "stop");
+        error = op_fail(&change->op, BOT_EREFUSED,
+                        "it is suspended: resume it first, or discard its memory with botella "
+                        "stop");
     return error;
 }
 
 int
 change_unplug(struct change *change, const char *id)
 {
-    const json_t *timeout = json_object_get(change->args, "timeout");
+    const json_t *timeout = json_object_get(change->op.args, "timeout");
     uint64_t seconds = timeout ? (uint64_t)json_integer_value(timeout) : UNPLUG_SECONDS;
     uint64_t until_ms = clock_now_ms() + seconds * 1000;
     int error = change_qmp(change, qmp_device_del(id), NULL);
-    if (error == BOT_EQEMU && qmp_is_unplugging(change->why)) {
-        change->why[0] = '\0';
+    if (error == BOT_EQEMU && qmp_is_unplugging(change->op.why)) {
+        op_forget(&change->op);
         error = 0;
     }
     while (!error) {

@@ -54,9 +54,10 @@ check(struct change *change)
 static bool
 is_of(struct change *change, const struct move *move)
 {
-    const char *label = json_text(change_volume(change, change->volume), "label");
-    return strcasecmp(change->running.conf.uuid, move->uuid) == 0 &&
-           (strcmp(label, move->home) == 0 || (move->whole && strcmp(label, move->to) == 0));
+    const struct volume_ref *home = change_home(change);
+    return home && strcasecmp(change->running.conf.uuid, move->uuid) == 0 &&
+           (strcmp(home->label, move->home) == 0 ||
+            (move->whole && strcmp(home->label, move->to) == 0));
 }
 
 static int
@@ -64,7 +65,7 @@ settle(struct change *change, struct move *move)
 {
     uint64_t resumed_ms;
     int error = move_settle(change, move, &resumed_ms);
-    if (!error && !json_object_get(change->result, "kept"))
+    if (!error && !json_object_get(change->op.result, "kept"))
         log_note("guest %s: its interrupted move to volume %s was %s", change->name, move->to,
                  move->phase == MOVE_DONE ? "completed" : "undone");
     return error;
@@ -82,7 +83,8 @@ read_journal(struct change *change, const char *volume, struct move *move)
 static int
 abandon(struct change *change, const struct move *move)
 {
-    snprintf(change->why, sizeof change->why, "it was renamed, replaced or deleted meanwhile");
+    snprintf(change->op.why, sizeof change->op.why,
+             "it was renamed, replaced or deleted meanwhile");
     return move_keep_both(change, move);
 }
 
@@ -91,16 +93,14 @@ static int
 recover_running(struct change *change)
 {
     CLEANUP_FREE struct move *move = malloc(sizeof *move);
-    const json_t *volume;
-    size_t i;
     int error = move ? change_acquire(change) : -ENOMEM;
     if (error)
         return error;
     change->unfinished = true;
     if ((error = spread_recover(change, change->volume, NULL)) != -ENOENT)
         return error;
-    json_array_foreach(change->volumes, i, volume) {
-        const char *mount = json_text(volume, "mount_point");
+    volume_refs_foreach(change->op.volumes, volume) {
+        const char *mount = volume->mount_point;
         error = read_journal(change, mount, move);
         if (!error && is_of(change, move))
             return settle(change, move);
@@ -113,7 +113,7 @@ recover_running(struct change *change)
     CLEANUP_JSON json_t *jobs = NULL;
     error = change_qmp(change, qmp_query_block_jobs(), &jobs);
     if (!error && qmp_count(jobs))
-        return change_fail(change, -ENODEV, "the journal of its move is on no mounted volume");
+        return op_fail(&change->op, -ENODEV, "the journal of its move is on no mounted volume");
     return error ? error : change_sync(change);
 }
 
@@ -121,7 +121,7 @@ recover_running(struct change *change)
 static int
 recover_stopped(struct change *change)
 {
-    const char *home = json_text(change->args, "volume");
+    const char *home = json_text(change->op.args, "volume");
     CLEANUP_FREE struct move *move = malloc(sizeof *move);
     struct run_record_state state;
     int error = move ? change_record_read(change, home, &state) : -ENOMEM;
@@ -133,7 +133,7 @@ recover_stopped(struct change *change)
     bool is_gone = error == -ENOENT;
     if ((error && !is_gone) || change->live)
         return error;
-    change->why[0] = '\0';
+    op_forget(&change->op);
     error = read_journal(change, home, move);
     if (error)
         return error == -ENOENT ? 0 : error;
@@ -141,7 +141,7 @@ recover_stopped(struct change *change)
         return move_journal_remove(change, home); /* only this step was left */
     if (is_gone || (!change_read(change) && strcasecmp(change->conf.uuid, move->uuid) != 0))
         return abandon(change, move);
-    change->why[0] = '\0';
+    op_forget(&change->op);
     return settle(change, move);
 }
 
@@ -156,22 +156,23 @@ note_outcome_step(struct change *change, void *arg)
         return error;
     json_int_t tries = error ? json_number(journal, "tries") + 1 : 0;
     json_int_t pause = MIN_OF(tries - 1, (json_int_t)STUCK_PAUSE_SCANS_MAX) * SCAN_TICKS;
-    json_object_set(journal, "volume_uuid",
-                    json_object_get(change_volume(change, json_text(journal, "volume")), "uuid"));
-    json_object_update_new(
-        journal,
-        json_pack("{s:I, s:I, s:o, s:O?, s:O?}", "tries", tries, "next_tick", watch->ticks + pause,
-                  "why", rpc_json_text(change->why[0] ? change->why : bot_strerror(error)),
-                  "guest_uuid", json_object_get(change->result, "guest_uuid"), "snapshot",
-                  json_object_get(change->result, "snapshot")));
+    const struct volume_ref *volume = op_volume(&change->op, rpc_args_text(journal, "volume"));
+    if (volume)
+        json_object_set_new(journal, "volume_uuid", json_string(volume->uuid));
+    json_object_update_new(journal,
+                           json_pack("{s:I, s:I, s:o, s:O?, s:O?}", "tries", tries, "next_tick",
+                                     watch->ticks + pause, "why",
+                                     rpc_json_text(op_why(&change->op, error)), "guest_uuid",
+                                     json_object_get(change->op.result, "guest_uuid"), "snapshot",
+                                     json_object_get(change->op.result, "snapshot")));
     return error;
 }
 
 static int
 recover(struct change *change)
 {
-    int error = json_object_get(change->args, "volume") ? recover_stopped(change)
-                                                        : recover_running(change);
+    int error = json_object_get(change->op.args, "volume") ? recover_stopped(change)
+                                                           : recover_running(change);
     return change_call(change, note_outcome_step, &error);
 }
 
@@ -193,7 +194,7 @@ static void
 begin(struct changes *changes, const struct change_kind *kind, const char *name, const char *volume)
 {
     for (const struct change *other = changes->first; other; other = other->next)
-        if (strcmp(other->name, name) == 0 && (other->exclusive || !other->request))
+        if (strcmp(other->name, name) == 0 && (other->exclusive || !other->op.request))
             return;
     CLEANUP_JSON json_t *args = json_pack("{s:s, s:s*}", "guest", name, "volume", volume);
     int error = change_begin(changes, kind, NULL, args);
@@ -346,13 +347,13 @@ static void
 tick(void *arg)
 {
     struct changes *changes = arg;
-    const json_t *volume;
-    size_t i;
+    struct volume_refs volumes;
     guest_host_each(changes->host, watch_guest, changes);
-    if (++changes->watch->ticks % SCAN_TICKS == 0) {
-        CLEANUP_JSON json_t *volumes = changes->ops->volumes(changes->context);
-        json_array_foreach(volumes, i, volume)
-            scan_volume(changes, json_text(volume, "mount_point"));
+    if (++changes->watch->ticks % SCAN_TICKS == 0 &&
+        !changes->ops->volumes(changes->context, &volumes)) {
+        volume_refs_foreach(volumes, volume)
+            scan_volume(changes, volume->mount_point);
+        free(volumes.items);
     }
     if (arm(changes))
         log_err("interrupted changes are no longer settled: no timer");

@@ -119,8 +119,8 @@ pump_join(struct pump *pump)
 static int
 fail_file(struct memory_save *save, int error)
 {
-    return change_fail(&save->change, error, "its memory cannot be written to the volume: %s",
-                       bot_strerror(error));
+    return op_fail(&save->change.op, error, "its memory cannot be written to the volume: %s",
+                   bot_strerror(error));
 }
 
 static int
@@ -169,13 +169,13 @@ check_space(struct change *change, uint64_t needed)
                     ? -errno
                     : recycle_available_bytes(change->volume, &available);
     if (error)
-        return change_fail(change, error, "%s: %s", change->volume, bot_strerror(error));
+        return op_fail_at(&change->op, error, change->volume);
     needed += MIN_OF(volume.f_blocks * volume.f_frsize / 100, SPARE_BYTES_MAX);
     if (available >= needed)
         return 0;
-    return change_fail(change, BOT_EREFUSED, "its volume has %s free, but its memory needs %s",
-                       text_format_size(available, has, sizeof has),
-                       text_format_size(needed, needs, sizeof needs));
+    return op_fail(&change->op, BOT_EREFUSED, "its volume has %s free, but its memory needs %s",
+                   text_format_size(available, has, sizeof has),
+                   text_format_size(needed, needs, sizeof needs));
 }
 
 /* --- steps on the loop ------------------------------------------------------------------------ */
@@ -183,7 +183,7 @@ check_space(struct change *change, uint64_t needed)
 static int
 gone(struct change *change)
 {
-    return change_fail(change, BOT_ENOTRUNNING, "it has stopped meanwhile");
+    return op_fail(&change->op, BOT_ENOTRUNNING, "it has stopped meanwhile");
 }
 
 /* QEMU aborts if it saves a pvscsi controller with a failed request. */
@@ -198,17 +198,17 @@ check_step(struct change *change, void *resident)
         *(uint64_t *)resident = guest_transfer_resident_bytes(guest);
     if (reasons & (GUEST_PAUSED_SPACE | GUEST_PAUSED_ERROR | GUEST_PAUSED_STORAGE) ||
         (resident && reasons & GUEST_PAUSED_OTHER))
-        return change_fail(change, BOT_EREFUSED, "it is paused by an error; see botella show %s",
-                           change->name);
+        return op_fail(&change->op, BOT_EREFUSED, "it is paused by an error; see botella show %s",
+                       change->name);
     if (guest_thaw_is_overdue(guest))
-        return change_fail(change, BOT_EREFUSED, "its file systems may be frozen");
+        return op_fail(&change->op, BOT_EREFUSED, "its file systems may be frozen");
     return 0;
 }
 
 static void
 on_done(void *arg, int error, const char *why)
 {
-    change_reply(arg, error ? change_fail(arg, BOT_EQEMU, "QEMU: %s", why) : 0);
+    change_reply(arg, error ? op_fail(arg, BOT_EQEMU, "QEMU: %s", why) : 0);
 }
 
 static int
@@ -260,7 +260,7 @@ measure_step(struct change *change, void *pause_us)
 static void
 on_stopped(void *arg, int error, const char *why)
 {
-    change_reply(arg, error ? change_fail(arg, error, "%s", why) : 0);
+    change_reply(arg, error ? op_fail(arg, error, "%s", why) : 0);
 }
 
 static int
@@ -271,9 +271,9 @@ stop_step(struct change *change, void *arg)
     if (!guest || guest_is_down(guest))
         return 0;
     if (!change_guest(change) && guest->machine.wanted == GUEST_WANT_RUNNING)
-        return change_fail(change, BOT_ERUNNING, "its QEMU has crashed, and was restarted");
+        return op_fail(&change->op, BOT_ERUNNING, "its QEMU has crashed, and was restarted");
     int error = guest_wish_by(guest, GUEST_EV_STOP, "botella suspend", on_stopped, change,
-                              change->why, sizeof change->why);
+                              change->op.why, sizeof change->op.why);
     return error ? error : CHANGE_LATER;
 }
 
@@ -297,7 +297,7 @@ await_end(struct change *change, enum transfer_phase *ret_phase, json_t **ret_st
         }
         clock_sleep_ms(1);
     }
-    return change_fail(change, -ETIMEDOUT, "QEMU does not complete the transfer of its memory");
+    return op_fail(&change->op, -ETIMEDOUT, "QEMU does not complete the transfer of its memory");
 }
 
 static int
@@ -373,11 +373,11 @@ steer(struct memory_save *save, const struct transfer_status *status)
 {
     struct change *change = &save->change;
     uint64_t patience = 2 * change->running.conf.memory_bytes + 64 * MIB;
-    if (change->cancelled)
-        return change_fail(change, -ECANCELED, "cancelled");
-    change_progress(change, json_pack("{s:s, s:I, s:I}", "text", "saving its memory", "done_bytes",
-                                      (json_int_t)(status->total_bytes - status->remaining_bytes),
-                                      "total_bytes", (json_int_t)status->total_bytes));
+    if (change->op.cancelled)
+        return op_fail(&change->op, -ECANCELED, "cancelled");
+    op_progress(&change->op, json_pack("{s:s, s:I, s:I}", "text", "saving its memory", "done_bytes",
+                                       (json_int_t)(status->total_bytes - status->remaining_bytes),
+                                       "total_bytes", (json_int_t)status->total_bytes));
     int error = check_space(change, 0);
     if (error || save->was_forced || (uint64_t)status->transferred_bytes < patience)
         return error;
@@ -402,8 +402,8 @@ memory_save_copy(struct memory_save *save)
         if (save->pump.error)
             error = fail_file(save, save->pump.error);
         else if (status.phase != TRANSFER_ACTIVE)
-            error = change_fail(change, BOT_EQEMU, "QEMU cannot save its memory: %s",
-                                status.failure ? status.failure : "the transfer was cancelled");
+            error = op_fail(&change->op, BOT_EQEMU, "QEMU cannot save its memory: %s",
+                            status.failure ? status.failure : "the transfer was cancelled");
         else if (is_tick)
             error = steer(save, &status);
     }
@@ -426,7 +426,7 @@ check_snapshot(struct change *change, const char *snapshot)
         if (error)
             return error;
         if (conf->disks[n].present && access(guest_memory_then(path, snapshot, then), F_OK))
-            return change_fail(change, BOT_EREFUSED, "disk.%u is not part of the snapshot", n);
+            return op_fail(&change->op, BOT_EREFUSED, "disk.%u is not part of the snapshot", n);
     }
     return 0;
 }
@@ -442,7 +442,7 @@ memory_save_finish(struct memory_save *save, const char *snapshot, json_t *resul
         error = fail_file(save, save->pump.error);
     /* `cont` and a reset leave this state for good, so it proves that the disks match. */
     if (!error && (phase != TRANSFER_COMPLETED || !qmp_migration_is_sent(status)))
-        error = change_fail(change, BOT_EQEMU, "it did not stay paused for the snapshot");
+        error = op_fail(&change->op, BOT_EQEMU, "it did not stay paused for the snapshot");
     if (!error && !save->stops) {
         error = end_pause(change, status);
         save->is_settled = !error;
@@ -474,13 +474,13 @@ memory_save_acquire(struct memory_save *save, struct guest_lock **ret_lock)
     if (error)
         return error;
     if (!change->live)
-        return change_fail(change, BOT_ENOTRUNNING, "it is not running");
+        return op_fail(&change->op, BOT_ENOTRUNNING, "it is not running");
     *ret_lock = change->lock;
     *adapted = change->running;
-    error = guest_memory_check(adapted, change->why, sizeof change->why);
+    error = guest_memory_check(adapted, change->op.why, sizeof change->op.why);
     if (!error && guest_memory_adapt(adapted, &change->conf, why, sizeof why))
-        error = change_fail(change, BOT_EREFUSED, "%s: undo that change, or stop and start it",
-                            why);
+        error = op_fail(&change->op, BOT_EREFUSED, "%s: undo that change, or stop and start it",
+                        why);
     if (!error)
         error = change_call(change, check_step, &resident);
     return error ? error : check_space(change, resident);
@@ -528,24 +528,23 @@ memory_save_release(struct memory_save *save)
 const char *
 memory_save_why(const struct memory_save *save)
 {
-    return save->change.why;
+    return save->change.op.why;
 }
 
 void
 memory_save_cancel(struct memory_save *save)
 {
-    save->change.cancelled = true;
+    save->change.op.cancelled = true;
 }
 
 struct memory_save *
 memory_save_new(struct changes *changes, struct rpc_request *request, const json_t *args,
                 bool stops)
 {
-    struct memory_save *save = calloc(1, sizeof *save);
-    if (!save || change_enlist(&save->change, changes, &saving, request, args)) {
-        free(save);
+    static const struct op_class class = { sizeof(struct memory_save) };
+    struct memory_save *save = change_new(&class, changes, &saving, request, args);
+    if (!save)
         return NULL;
-    }
     save->stops = stops;
     save->events = save->pump.socket = save->pump.file = -1;
     text_copy(save->run_directory, changes->host->run_directory);
@@ -556,6 +555,5 @@ void
 memory_save_free(struct memory_save *save)
 {
     if (save)
-        change_delist(&save->change);
-    free(save);
+        change_free(&save->change);
 }

@@ -33,18 +33,17 @@ move_reached(struct change *change, const char *place)
 int
 move_tell(struct change *change, const struct move *move, struct move_meter *meter, uint64_t more)
 {
-    if (change->cancelled)
-        return change_fail(change, -ECANCELED, "the move was cancelled; nothing has changed");
+    if (change->op.cancelled)
+        return op_fail(&change->op, -ECANCELED, "the move was cancelled; nothing has changed");
     if (meter->told_ms > clock_now_ms() - TELL_MS)
         return 0;
     meter->told_ms = clock_now_ms();
     uint64_t done = MIN_OF(meter->done + more, meter->total);
-    change_progress(change,
-                    json_pack("{s:o, s:f, s:I, s:I}", "text",
-                              json_sprintf("copying to volume %s", move->to), "percent",
-                              meter->total ? 100.0 * (double)done / (double)meter->total : 0.0,
-                              "done_bytes", (json_int_t)done, "total_bytes",
-                              (json_int_t)meter->total));
+    op_progress(&change->op,
+                json_pack("{s:o, s:f, s:I, s:I}", "text",
+                          json_sprintf("copying to volume %s", move->to), "percent",
+                          meter->total ? 100.0 * (double)done / (double)meter->total : 0.0,
+                          "done_bytes", (json_int_t)done, "total_bytes", (json_int_t)meter->total));
     return 0;
 }
 
@@ -184,13 +183,13 @@ lock_destination(struct change *change, const struct move *move, struct guest_lo
     if (!to)
         return -ENODEV;
     int error = guest_lock(to, change->name, ret_lock, why, sizeof why);
-    return error ? change_fail(change, error, "%s", why) : 0;
+    return error ? op_fail(&change->op, error, "%s", why) : 0;
 }
 
 static int
 carry_out(struct change *change, struct move *move, struct move_meter *meter)
 {
-    char why[sizeof change->why];
+    char why[sizeof change->op.why];
     CLEANUP_GUEST_UNLOCK struct guest_lock *destination = NULL;
     uint64_t paused_ms = 0, resumed_ms = 0;
     int error = move_need_record(change);
@@ -200,7 +199,7 @@ carry_out(struct change *change, struct move *move, struct move_meter *meter)
         error = move_journal_write(change, move);
     if (error)
         return error;
-    change_progress(change, json_pack("{s:{s:s}}", "begun", "guest", change->name));
+    op_progress(&change->op, json_pack("{s:{s:s}}", "begun", "guest", change->name));
     mark_disks(change);
     change_unlock(change);
     error = copy_all(change, move, meter);
@@ -208,26 +207,26 @@ carry_out(struct change *change, struct move *move, struct move_meter *meter)
         error = lock_destination(change, move, &destination);
     if (!error)
         error = switch_over(change, move, meter, &paused_ms);
-    text_copy(why, change->why);
-    change->why[0] = '\0';
+    text_copy(why, change->op.why);
+    op_forget(&change->op);
     int unsettled = move_settle(change, move, &resumed_ms);
     if (unsettled)
-        log_warn("guest %s: its move is not settled yet: %s", change->name, change->why);
+        log_warn("guest %s: its move is not settled yet: %s", change->name, change->op.why);
     if (move->phase == MOVE_DONE && unsettled)
-        change_say(change, "warning", "the originals are not deleted yet: %s", change->why);
+        change_say(change, "warning", "the originals are not deleted yet: %s", change->op.why);
     if (move->phase == MOVE_DONE && move->resume && change->live)
-        json_object_set_new(change->result, "downtime_ms",
+        json_object_set_new(change->op.result, "downtime_ms",
                             json_integer((json_int_t)(resumed_ms - paused_ms)));
     if (move->phase == MOVE_DONE)
         return 0;
-    if (error && *why && (unsettled || json_object_get(change->result, "kept")))
+    if (error && *why && (unsettled || json_object_get(change->op.result, "kept")))
         snprintf(why + strlen(why), sizeof why - strlen(why), "; files are left on volume %s",
                  move->to);
     if (error)
-        text_copy(change->why, why);
+        text_copy(change->op.why, why);
     if (move->phase == MOVE_SWITCHING)
         return BOT_EUNKNOWN;
-    return error && error != BOT_EUNKNOWN ? error : change_fail(change, BOT_EQEMU, "it restarted");
+    return error && error != BOT_EUNKNOWN ? error : op_fail(&change->op, BOT_EQEMU, "it restarted");
 }
 
 static bool
@@ -245,19 +244,19 @@ drops_backup_base(struct change *change, const struct move *move)
 static int
 run_move(struct change *change, int disk)
 {
-    const char *bandwidth = rpc_args_text(change->args, "bandwidth");
+    const char *bandwidth = rpc_args_text(change->op.args, "bandwidth");
     char what[CHANGE_ID_SIZE] = "the guest", size[32];
     struct move_meter meter = { 0 };
     if (bandwidth && (text_size(bandwidth, &meter.bandwidth) || meter.bandwidth < BANDWIDTH_MIN ||
                       meter.bandwidth > INT64_MAX))
-        return change_fail(change, -EINVAL, "--bandwidth is in bytes per second, at least 64K");
+        return op_fail(&change->op, -EINVAL, "--bandwidth is in bytes per second, at least 64K");
     CLEANUP_FREE struct move *move = calloc(1, sizeof *move);
     int error = move ? change_open(change) : -ENOMEM;
     if (!error)
         error = move_plan(change, disk, move, &meter.total);
     if (error)
         return error;
-    bool dry_run = change_is_dry_run(change);
+    bool dry_run = op_has(&change->op, "dry_run");
     if (disk >= 0) {
         snprintf(what, sizeof what, "disk.%d", disk);
         change_say(change, "device", "%s", what);
@@ -269,7 +268,7 @@ run_move(struct change *change, int disk)
                    ? ", without its backup snapshot: the next backup reads all data"
                : move_has_history(move) ? ", with its snapshots"
                                         : "");
-    json_object_set_new(change->result, "bytes", json_integer((json_int_t)meter.total));
+    json_object_set_new(change->op.result, "bytes", json_integer((json_int_t)meter.total));
     if (dry_run)
         return 0;
     change_applied(change, NULL);

@@ -178,7 +178,7 @@ int move_settle(struct change *change, struct move *move,
 
 /* move_clean.c: deletes the set of files that is not in force, then the journal. */
 int move_clean(struct change *change, const struct move *move) BOT_CHECK_RESULT;
-/* Ends the move without deleting a file: reports change->why, and removes the journal. */
+/* Ends the move without deleting a file: reports change->op.why, and removes the journal. */
 int move_keep_both(struct change *change, const struct move *move) BOT_CHECK_RESULT;
 
 #endif

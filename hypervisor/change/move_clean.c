@@ -18,18 +18,18 @@ tell_step(struct change *change, void *event)
     return 0;
 }
 
-/* Reports change->why as the reason that files stay. */
+/* Reports change->op.why as the reason that files stay. */
 static void
 tell_kept(struct change *change, const struct move *move)
 {
     change_say(change, "warning", "files of its move to volume %s are kept on both sides: %s",
-               move->to, change->why);
-    json_object_set_new(change->result, "kept", json_true());
+               move->to, change->op.why);
+    json_object_set_new(change->op.result, "kept", json_true());
     CLEANUP_JSON json_t *event = json_pack("{s:s, s:s, s:s, s:s, s:O*}", "guest", change->name,
                                            "guest_uuid", move->uuid, "volume", move->home, "to",
                                            move->to, "summary",
-                                           json_object_get(change->result, "warning"));
-    change->why[0] = '\0';
+                                           json_object_get(change->op.result, "warning"));
+    op_forget(&change->op);
     (void)change_call(change, tell_step, event);
 }
 
@@ -98,7 +98,7 @@ remove_folder(struct change *change, const struct move *move, const char *label,
     if (!mount || !move_folder_path(change, label, GUEST_CONF_NAME, path))
         return -ENODEV;
     if (access(path, F_OK) == 0)
-        return change_fail(change, BOT_ESTALE, "there is a %s", path);
+        return op_fail(&change->op, BOT_ESTALE, "there is a %s", path);
     if (errno != ENOENT)
         return change_fail_errno(change, path);
     int error = remove_items(change, move, move->phase == MOVE_UNDONE);
@@ -107,7 +107,7 @@ remove_folder(struct change *change, const struct move *move, const char *label,
     else if (!change_record(change, mount, CHANGE_RECORD_TAKE))
         (void)change_record(change, mount, CHANGE_RECORD_RELEASE);
     else if (!error)
-        change->why[0] = '\0'; /* there is no record, or the removal of its file tells */
+        op_forget(&change->op); /* there is no record, or the removal of its file tells */
     if (!error)
         move_records_remove(move_folder_path(change, label, "", path));
     if (!error)
@@ -117,7 +117,7 @@ remove_folder(struct change *change, const struct move *move, const char *label,
     for (size_t i = 0; !error && i < sizeof files / sizeof files[0]; i++)
         error = change_remove_file(change, move_folder_path(change, label, files[i], path));
     if (!error && rmdir(move_folder_path(change, label, "", path)) && errno != ENOENT)
-        error = change_fail(change, BOT_ESTALE, "%s cannot be removed: %m", path);
+        error = op_fail(&change->op, BOT_ESTALE, "%s cannot be removed: %m", path);
     return error;
 }
 
@@ -134,7 +134,7 @@ move_clean(struct change *change, const struct move *move)
         error = remove_items(change, move, !done);
     if (error == BOT_ESTALE)
         return move_keep_both(change, move);
-    if (!error && done && change->request) /* a recovery lacks the lock */
+    if (!error && done && change->op.request) /* a recovery lacks the lock */
         move_records_forget_volumes(change, move);
     return error ? error : move_journal_remove(change, home);
 }

@@ -188,8 +188,8 @@ measure_range(struct change *change, int fd, const json_t *range, uint64_t clust
     uint64_t at = (uint64_t)json_integer_value(json_array_get(range, 0));
     uint64_t end = at + (uint64_t)json_integer_value(json_array_get(range, 1));
     while (at < end) {
-        if (change->cancelled)
-            return change_fail(change, -ECANCELED, "the move was cancelled; nothing has changed");
+        if (change->op.cancelled)
+            return op_fail(&change->op, -ECANCELED, "the move was cancelled; nothing has changed");
         off_t from = lseek(fd, (off_t)at, SEEK_DATA);
         if (from < 0 || (uint64_t)from >= end)
             return from >= 0 || errno == ENXIO ? 0 : -errno;
@@ -210,7 +210,7 @@ move_measure_ranges(struct change *change, const char *path, const json_t *range
     int error = fd < 0 ? -errno : 0;
     for (size_t n = 0; !error && n < json_array_size(ranges); n++)
         error = measure_range(change, fd, json_array_get(ranges, n), cluster, bytes);
-    return error ? change_fail(change, error, "%s: %s", path, bot_strerror(error)) : 0;
+    return error ? op_fail_at(&change->op, error, path) : 0;
 }
 
 int

@@ -53,7 +53,7 @@ copy_changes(struct change *change, const struct move *move, unsigned i, bool bl
         const json_t *ranges = json_object_get(answer, "ranges");
         if (!error && meter->told_ms == UINT64_MAX &&
             json_is_true(json_object_get(answer, "begun")))
-            return change_fail(change, -EAGAIN, "mount.botella was restarted; try again");
+            return op_fail(&change->op, -EAGAIN, "mount.botella was restarted; try again");
         if (!error)
             error = move_copy_ranges(change, move, i, NULL, ranges, blank, meter);
         if (error || !json_is_true(json_object_get(answer, "more")))
@@ -111,9 +111,9 @@ move_exports_copy(struct change *change, struct move *move, struct move_meter *m
         if (error || took_ms <= (slow < SLOW_PASSES ? PAUSE_MS : PAUSE_MS_MAX))
             break;
         if (slow >= SLOW_PASSES)
-            error = change_fail(change, -ETIMEDOUT,
-                                "the guest writes faster than its disk can be copied; move it "
-                                "when it is less busy, or paused");
+            error = op_fail(&change->op, -ETIMEDOUT,
+                            "the guest writes faster than its disk can be copied; move it "
+                            "when it is less busy, or paused");
     }
     return error;
 }
@@ -170,7 +170,7 @@ await_qemu(struct change *change, unsigned n)
         if (error || json_is_true(json_object_get(json_array_get(exports, 0), "connected")))
             return error;
         if (array_time_ms() > until_ms)
-            return change_fail(change, -ETIMEDOUT, "QEMU does not connect to disk.%u", n);
+            return op_fail(&change->op, -ETIMEDOUT, "QEMU does not connect to disk.%u", n);
     }
 }
 

@@ -12,16 +12,16 @@
 const char *
 move_mount(struct change *change, const char *label)
 {
-    const json_t *volume = change_find(change->volumes, "label", label);
-    const json_t *home = change_volume(change, change->volume);
+    const struct volume_ref *volume = op_volume_labelled(&change->op, label);
+    const struct volume_ref *home = change_home(change);
     /* The label may come from a journal, which any host of the guest's volume can write. */
-    if (volume && home && strcmp(json_text(volume, "zone"), json_text(home, "zone")) != 0) {
-        change_fail(change, BOT_EZONE, "volume %s belongs to another zone", label);
+    if (volume && home && strcmp(volume->zone, home->zone) != 0) {
+        op_fail(&change->op, BOT_EZONE, "volume %s belongs to another zone", label);
         return NULL;
     }
     if (!volume)
-        change_fail(change, -ENODEV, "volume %s is not mounted for writing on its host", label);
-    return rpc_args_text(volume, "mount_point");
+        op_fail(&change->op, -ENODEV, "volume %s is not mounted for writing on its host", label);
+    return volume ? volume->mount_point : NULL;
 }
 
 const char *
@@ -89,15 +89,15 @@ move_journal_read(struct change *change, const char *volume, struct move *ret_mo
     if (!error)
         error = move_journal_parse(text, size, ret_move);
     if (error && error != -ENOENT)
-        return change_fail(change, error, "%s: %s", path, bot_strerror(error));
+        return op_fail_at(&change->op, error, path);
     if (error)
         return error;
     /* The journal on an array's copy of a volume is about the original's files. */
-    const json_t *found = change_volume(change, volume);
-    if (strcmp(json_text(found, "label"), ret_move->home) != 0 ||
-        (ret_move->home_uuid[0] && strcasecmp(json_text(found, "uuid"), ret_move->home_uuid) != 0))
-        return change_fail(change, -EXDEV, "%s was written for another volume, labelled %s", path,
-                           ret_move->home);
+    const struct volume_ref *found = op_volume(&change->op, volume);
+    if (!found || strcmp(found->label, ret_move->home) != 0 ||
+        (ret_move->home_uuid[0] && strcasecmp(found->uuid, ret_move->home_uuid) != 0))
+        return op_fail(&change->op, -EXDEV, "%s was written for another volume, labelled %s", path,
+                       ret_move->home);
     return 0;
 }
 
@@ -111,7 +111,7 @@ move_journal_write(struct change *change, const struct move *move)
         return text ? -ENODEV : -ENOMEM;
     int error = journal_file_write(volume, change->name, text);
     journal_path(change, volume, path);
-    return error ? change_fail(change, error, "%s: %s", path, bot_strerror(error)) : 0;
+    return error ? op_fail_at(&change->op, error, path) : 0;
 }
 
 int
@@ -130,7 +130,6 @@ move_refuse_unfinished(struct change *change, const char *volume)
     char path[CHANGE_PATH_SIZE];
     if (access(journal_path(change, volume, path), F_OK))
         return 0;
-    return change_fail(change, -EBUSY,
-                       "an interrupted move is not cleaned up yet (%s); botella status says why",
-                       path);
+    return op_fail(&change->op, -EBUSY,
+                   "an interrupted move is not cleaned up yet (%s); botella status says why", path);
 }

@@ -109,7 +109,7 @@ walk(const struct step *step)
                          &answer);
         const json_t *diff = json_array_get(answer, 0), *next = json_object_get(diff, "next");
         if (!error && !json_is_null(next) && json_integer_value(next) <= offset)
-            error = change_fail(step->original.change, BOT_EPROTO, "there is no list of changes");
+            error = op_fail(&step->original.change->op, BOT_EPROTO, "there is no list of changes");
         if (!error)
             error = step->visit(step, json_object_get(diff, "ranges"));
         if (error || json_is_null(next))
@@ -157,8 +157,8 @@ move_history_plan(struct change *change, struct move *move, unsigned i, uint64_t
                                : NULL;
     json_array_foreach(snapshots, n, snapshot)
         if (obstacle && !guest_snapshot_is_backup_base(name_of(snapshot)))
-            return change_fail(change, BOT_EREFUSED, "%s has snapshots, such as %s, and %s",
-                               move->items[i].file, name_of(snapshot), obstacle);
+            return op_fail(&change->op, BOT_EREFUSED, "%s has snapshots, such as %s, and %s",
+                           move->items[i].file, name_of(snapshot), obstacle);
     move->items[i].history = !obstacle;
     for (n = 0; !obstacle && !error && n <= json_array_size(snapshots); n++) {
         step.from = step.to;
@@ -197,8 +197,8 @@ take_on_copy(struct side original, const json_t *snapshot)
     move_reached(copy.change, "move.snapshot");
     if (error || has(snapshots, snapshot))
         return error;
-    change_fail(copy.change, BOT_EREFUSED, "the mount.botella of volume %s " RESTART_ADVICE,
-                copy.move->to);
+    op_fail(&copy.change->op, BOT_EREFUSED, "the mount.botella of volume %s " RESTART_ADVICE,
+            copy.move->to);
     error = delete_snapshot(copy, name_of(snapshot));
     return error ? error : BOT_EREFUSED;
 }
@@ -214,9 +214,9 @@ replay(struct change *change, struct move *move, unsigned i, struct move_meter *
     size_t n;
     int error = list(original, &snapshots);
     if (!error && epoch_of(change_find(snapshots, "snapshot", item->base)) != item->base_epoch)
-        return change_fail(change, BOT_ESTALE,
-                           "snapshot %s of %s was deleted during the move; move it again",
-                           item->base, item->file);
+        return op_fail(&change->op, BOT_ESTALE,
+                       "snapshot %s of %s was deleted during the move; move it again", item->base,
+                       item->file);
     json_array_foreach(snapshots, n, snapshot) {
         if (error || epoch_of(snapshot) <= item->base_epoch)
             continue;
@@ -317,9 +317,9 @@ finish_item(struct change *change, struct move *move, unsigned i, struct move_me
         json_array_foreach(turn ? copies : originals, n, snapshot)
             if (!guest_snapshot_is_backup_base(name_of(snapshot)) &&
                 !has(turn ? originals : copies, snapshot))
-                return change_fail(change, BOT_ESTALE,
-                                   "snapshot %s of %s was changed during the move",
-                                   name_of(snapshot), move->items[i].file);
+                return op_fail(&change->op, BOT_ESTALE,
+                               "snapshot %s of %s was changed during the move", name_of(snapshot),
+                               move->items[i].file);
     keep_identities(copy, copies);
     return move_flush(change, move, i);
 }
@@ -349,9 +349,9 @@ move_history_prove(struct change *change, const struct move *move, unsigned i, b
         error = list((struct side){ change, move, i, !copy }, &kept);
     json_array_foreach(spare, n, snapshot)
         if (!error && !guest_snapshot_is_backup_base(name_of(snapshot)) && !has(kept, snapshot))
-            return change_fail(change, BOT_EREFUSED,
-                               "only the %s of %s has snapshot %s, which would be lost",
-                               copy ? "copy" : "original", move->items[i].file, name_of(snapshot));
+            return op_fail(&change->op, BOT_EREFUSED,
+                           "only the %s of %s has snapshot %s, which would be lost",
+                           copy ? "copy" : "original", move->items[i].file, name_of(snapshot));
     return error;
 }
 
@@ -370,6 +370,6 @@ move_history_delete(struct change *change, const struct move *move, unsigned i, 
         move_reached(change, "move.dropped");
     }
     if (error == -ENOENT)
-        change->why[0] = '\0';
+        op_forget(&change->op);
     return error == -ENOENT ? 0 : error;
 }

@@ -78,9 +78,9 @@ count_behind(struct change *change, const struct move *move, bool exactly, doubl
             continue;
         const struct qmp_job job = qmp_job(jobs, job_id(i, id));
         if (!job.exists || job.concluded)
-            return change_fail(change, BOT_EQEMU, "copying %s to volume %s failed: %s",
-                               move->items[i].file, move->to,
-                               job.error ? job.error : "the job was cancelled");
+            return op_fail(&change->op, BOT_EQEMU, "copying %s to volume %s failed: %s",
+                           move->items[i].file, move->to,
+                           job.error ? job.error : "the job was cancelled");
         done += job.done_bytes;
         all += job.total_bytes;
         behind += !job.ready || (exactly && job.done_bytes != job.total_bytes);
@@ -104,7 +104,7 @@ move_mirror_wait(struct change *change, const struct move *move, struct move_met
         if (error)
             return error;
         if (exactly && array_time_ms() > until_ms)
-            return change_fail(change, -ETIMEDOUT, "volume %s does not keep up", move->to);
+            return op_fail(&change->op, -ETIMEDOUT, "volume %s does not keep up", move->to);
         clock_sleep_ms(exactly ? SETTLE_POLL_MS : CHANGE_POLL_MS);
     }
 }
@@ -132,7 +132,7 @@ conclude(struct change *change, const struct move *move, bool pivot, json_t **re
             return error;
         }
         if (array_time_ms() > until_ms)
-            return change_fail(change, -ETIMEDOUT, "QEMU does not finish its mirror jobs");
+            return op_fail(&change->op, -ETIMEDOUT, "QEMU does not finish its mirror jobs");
         clock_sleep_ms(SETTLE_POLL_MS);
     }
 }
@@ -178,9 +178,9 @@ move_mirror_end(struct change *change, const struct move *move, bool pivot)
         if (pivot && job.error) {
             /* The copies are in force and complete, but this QEMU would write to an original. */
             (void)change_call(change, kill_step, NULL);
-            return change_fail(change, BOT_EQEMU,
-                               "QEMU could not switch to the copy of %s (%s), and is restarted",
-                               move->items[i].file, job.error);
+            return op_fail(&change->op, BOT_EQEMU,
+                           "QEMU could not switch to the copy of %s (%s), and is restarted",
+                           move->items[i].file, job.error);
         }
         if (pivot)
             adopt_copy(change, move, i, nodes);

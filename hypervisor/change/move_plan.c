@@ -23,14 +23,14 @@ add_item(struct change *change, struct move *move, const char *file, const char 
             continue;
         if (disk < 0 && !*volume && !move->items[i].volume[0])
             return 0; /* a disk, listed already */
-        return change_fail(change, -EEXIST, "two of its files on different volumes are named %s",
-                           file);
+        return op_fail(&change->op, -EEXIST, "two of its files on different volumes are named %s",
+                       file);
     }
     CLEANUP_JSON json_t *as_text = json_string(file);
     if (!as_text)
-        return change_fail(change, -EINVAL, "the name of a file in its folder is not UTF-8");
+        return op_fail(&change->op, -EINVAL, "the name of a file in its folder is not UTF-8");
     if (move->count == MOVE_ITEMS_MAX)
-        return change_fail(change, -E2BIG, "it has more than %d files", MOVE_ITEMS_MAX);
+        return op_fail(&change->op, -E2BIG, "it has more than %d files", MOVE_ITEMS_MAX);
     struct move_item *item = &move->items[move->count++];
     *item = (struct move_item){ .disk = disk };
     text_copy(item->file, file);
@@ -46,18 +46,18 @@ add_disk(struct change *change, struct move *move, unsigned n)
     char path[CHANGE_PATH_SIZE];
     int error = change_disk_check(change, n);
     if (!error && move->whole && change->live && running->present && running->reservations)
-        error = change_fail(change, BOT_EREFUSED,
-                            "the reservations of disk.%u are stored on this volume: stop all "
-                            "guests that share its LUN, and move them all",
-                            n);
+        error = op_fail(&change->op, BOT_EREFUSED,
+                        "the reservations of disk.%u are stored on this volume: stop all "
+                        "guests that share its LUN, and move them all",
+                        n);
     if (error || (move->whole && disk->lun[0]))
         return error;
     error = change_disk_path(change, &change->conf, n, path);
     if (!error && change->live && running->present && running->backend == GUEST_BACKEND_KERNEL)
-        error = change_fail(change, BOT_EREFUSED,
-                            "disk.%u has backend = kernel, so it can move only while "
-                            "the guest is stopped",
-                            n);
+        error = op_fail(&change->op, BOT_EREFUSED,
+                        "disk.%u has backend = kernel, so it can move only while "
+                        "the guest is stopped",
+                        n);
     return error ? error : add_item(change, move, disk->file, disk->volume, (int)n);
 }
 
@@ -101,9 +101,9 @@ check_absolute(struct change *change, const struct guest_conf *conf)
         paths[n + 2] = conf->cdroms[n].file;
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
         if (strncmp(paths[i], change->folder, length) == 0 && paths[i][length] == '/')
-            return change_fail(change, BOT_EREFUSED,
-                               "%s would no longer exist: name it in guest.conf as %s", paths[i],
-                               paths[i] + length + 1);
+            return op_fail(&change->op, BOT_EREFUSED,
+                           "%s would no longer exist: name it in guest.conf as %s", paths[i],
+                           paths[i] + length + 1);
     return 0;
 }
 
@@ -138,15 +138,15 @@ list_whole(struct change *change, struct move *move)
 {
     char path[CHANGE_PATH_SIZE];
     if (strcmp(move->home, move->to) == 0)
-        return change_fail(change, BOT_EREFUSED, "it is on volume %s already", move->to);
+        return op_fail(&change->op, BOT_EREFUSED, "it is on volume %s already", move->to);
     if (change->live && change->running.conf.tpm)
-        return change_fail(change, BOT_EREFUSED,
-                           "the state of its TPM can move only while it is stopped; botella "
-                           "disk move works while it runs");
+        return op_fail(&change->op, BOT_EREFUSED,
+                       "the state of its TPM can move only while it is stopped; botella "
+                       "disk move works while it runs");
     if (!move_folder_path(change, move->to, "", path))
         return -ENODEV;
     if (access(path, F_OK) == 0)
-        return change_fail(change, -EEXIST, "%s exists: remove or rename it", path);
+        return op_fail(&change->op, -EEXIST, "%s exists: remove or rename it", path);
     int error = check_absolute(change, &change->conf);
     if (!error && change->live)
         error = check_absolute(change, &change->running.conf);
@@ -173,10 +173,10 @@ find_node(struct change *change, const json_t *nodes, const char *path, struct m
     }
     bool must_be_open = item->disk >= 0 && change->running.conf.disks[item->disk].present;
     if (users > 1 || ((users || must_be_open) && !item->node[0]))
-        return change_fail(change, BOT_EREFUSED,
-                           "QEMU cannot mirror %s, so it can move only while the guest is "
-                           "stopped",
-                           path);
+        return op_fail(&change->op, BOT_EREFUSED,
+                       "QEMU cannot mirror %s, so it can move only while the guest is "
+                       "stopped",
+                       path);
     return 0;
 }
 
@@ -193,9 +193,9 @@ check_item(struct change *change, struct move *move, unsigned i, const json_t *n
     if (lstat(path, &st))
         return change_fail_errno(change, path);
     if (!S_ISREG(st.st_mode))
-        return change_fail(change, BOT_EREFUSED, "%s is not a regular file: move it away", path);
+        return op_fail(&change->op, BOT_EREFUSED, "%s is not a regular file: move it away", path);
     if (lstat(copy, &st) == 0)
-        return change_fail(change, -EEXIST, "%s exists: remove or rename it", copy);
+        return op_fail(&change->op, -EEXIST, "%s exists: remove or rename it", copy);
     item->exported = item->disk >= 0 && change_is_exported(change, (unsigned)item->disk);
     int error = nodes && !item->exported ? find_node(change, nodes, path, item) : 0;
     struct statvfs target;
@@ -215,25 +215,23 @@ check_space(struct change *change, const struct move *move, uint64_t bytes)
     const char *mount = move_mount(change, move->to);
     int error = mount ? recycle_available_bytes(mount, &free_bytes) : -ENODEV;
     if (error)
-        return change_fail(change, error, "%s: %s", move->to, bot_strerror(error));
+        return op_fail_at(&change->op, error, move->to);
     if (bytes <= free_bytes)
-        return room_check(mount, 0, why, sizeof why) ? change_fail(change, BOT_EREFUSED, "%s", why)
+        return room_check(mount, 0, why, sizeof why) ? op_fail(&change->op, BOT_EREFUSED, "%s", why)
                                                      : 0;
-    return change_fail(change, BOT_EREFUSED, "volume %s has %s free, but %s are needed", move->to,
-                       text_format_size(free_bytes, left, sizeof left),
-                       text_format_size(bytes, needed, sizeof needed));
+    return op_fail(&change->op, BOT_EREFUSED, "volume %s has %s free, but %s are needed", move->to,
+                   text_format_size(free_bytes, left, sizeof left),
+                   text_format_size(bytes, needed, sizeof needed));
 }
 
 /* The cleanup of an earlier move must not meet the files of this one. */
 static int
 check_journals(struct change *change)
 {
-    const json_t *volume;
-    size_t i;
     int error = 0;
-    json_array_foreach(change->volumes, i, volume)
+    volume_refs_foreach(change->op.volumes, volume)
         if (!error)
-            error = move_refuse_unfinished(change, json_text(volume, "mount_point"));
+            error = move_refuse_unfinished(change, volume->mount_point);
     return error;
 }
 
@@ -241,16 +239,16 @@ int
 move_plan(struct change *change, int disk, struct move *move, uint64_t *ret_bytes)
 {
     CLEANUP_JSON json_t *nodes = NULL;
-    const json_t *target;
-    int error = change_target_volume(change, json_text(change->args, "to"), &target);
+    const struct volume_ref *target;
+    int error = change_target_volume(change, json_text(change->op.args, "to"), &target);
     if (error)
         return error;
     text_copy(move->uuid, change->conf.uuid);
     text_lower(move->uuid);
-    text_copy(move->home, json_text(change_volume(change, change->volume), "label"));
-    text_copy(move->to, json_text(target, "label"));
-    text_copy(move->home_uuid, json_text(change_volume(change, change->volume), "uuid"));
-    text_copy(move->to_uuid, json_text(target, "uuid"));
+    text_copy(move->home, change_home(change)->label);
+    text_copy(move->to, target->label);
+    text_copy(move->home_uuid, change_home(change)->uuid);
+    text_copy(move->to_uuid, target->uuid);
     move->whole = disk < 0;
     error = move_check_volumes(change, move);
     if (!error)
@@ -258,8 +256,8 @@ move_plan(struct change *change, int disk, struct move *move, uint64_t *ret_byte
     if (!error)
         error = move->whole ? list_whole(change, move) : add_disk(change, move, (unsigned)disk);
     if (!error && !move->whole && strcmp(move->items[0].volume, move_copy_volume(move)) == 0)
-        error = change_fail(change, BOT_EREFUSED, "disk.%d is on volume %s already", disk,
-                            move->to);
+        error = op_fail(&change->op, BOT_EREFUSED, "disk.%d is on volume %s already", disk,
+                        move->to);
     if (!error && change->live)
         error = change_qmp(change, qmp_query_nodes(), &nodes);
     *ret_bytes = 0;
@@ -277,8 +275,8 @@ check_listed(struct change *change, void *arg, const char *file)
     for (unsigned i = 0; i < move->count; i++)
         if (!move->items[i].volume[0] && strcmp(move->items[i].file, file) == 0)
             return 0;
-    return change_fail(change, BOT_ESTALE, "%s/%s was created during the move; move it again",
-                       change->folder, file);
+    return op_fail(&change->op, BOT_ESTALE, "%s/%s was created during the move; move it again",
+                   change->folder, file);
 }
 
 int
@@ -288,15 +286,15 @@ move_check_plan(struct change *change, const struct move *move)
     if (error)
         return error;
     if (strcasecmp(change->conf.uuid, move->uuid) != 0)
-        return change_fail(change, BOT_ESTALE, "its UUID was changed during the move");
+        return op_fail(&change->op, BOT_ESTALE, "its UUID was changed during the move");
     for (unsigned i = 0; i < move->count; i++) {
         const struct move_item *item = &move->items[i];
         const struct guest_disk *disk = item->disk >= 0 ? &change->conf.disks[item->disk] : NULL;
         if (disk && (!disk->present || strcmp(disk->file, item->file) != 0 ||
                      strcmp(disk->volume, item->volume) != 0))
-            return change_fail(change, BOT_ESTALE,
-                               "disk.%d was changed in guest.conf meanwhile; move it again",
-                               item->disk);
+            return op_fail(&change->op, BOT_ESTALE,
+                           "disk.%d was changed in guest.conf meanwhile; move it again",
+                           item->disk);
     }
     if (!move->whole)
         return 0;

@@ -30,7 +30,7 @@ examine(struct change *change, const struct move *move, unsigned i, bool copy, s
               &st))
         return errno == ENOENT ? 0 : change_fail_errno(change, file->path);
     if (!S_ISREG(st.stx_mode))
-        return change_fail(change, BOT_ESTALE, "%s is no longer a regular file", file->path);
+        return op_fail(&change->op, BOT_ESTALE, "%s is no longer a regular file", file->path);
     uint64_t mtime_ns = (uint64_t)st.stx_mtime.tv_sec * 1000000000 + st.stx_mtime.tv_nsec;
     file->now = (struct move_stamp){ (int64_t)st.stx_ino, (int64_t)st.stx_size, (int64_t)mtime_ns };
     return 0;
@@ -39,7 +39,7 @@ examine(struct change *change, const struct move *move, unsigned i, bool copy, s
 static int
 doubt(struct change *change, const struct file *file, const char *what)
 {
-    return change_fail(change, BOT_ESTALE, "%s %s", file->path, what);
+    return op_fail(&change->op, BOT_ESTALE, "%s %s", file->path, what);
 }
 
 int
@@ -76,14 +76,14 @@ check_volume(struct change *change, const char *label, const char *uuid)
     const char *mount = move_mount(change, label);
     if (!mount)
         return -ENODEV;
-    if (*uuid && strcasecmp(json_text(change_volume(change, mount), "uuid"), uuid) != 0)
-        return change_fail(change, -ENODEV, "volume %s is not the one of the move, %s", label,
-                           uuid);
+    if (*uuid && strcasecmp(op_volume(&change->op, mount)->uuid, uuid) != 0)
+        return op_fail(&change->op, -ENODEV, "volume %s is not the one of the move, %s", label,
+                       uuid);
     snprintf(above, sizeof above, "%s/..", mount);
     if (stat(mount, &root) || stat(above, &parent))
         return change_fail_errno(change, mount);
     if (root.st_dev == parent.st_dev)
-        return change_fail(change, -ENODEV, "volume %s is no longer mounted", label);
+        return op_fail(&change->op, -ENODEV, "volume %s is no longer mounted", label);
     return 0;
 }
 
@@ -102,9 +102,9 @@ move_check_volumes(struct change *change, const struct move *move)
 static int
 check_no_writer(struct change *change, const char *path)
 {
-    char why[sizeof change->why];
+    char why[sizeof change->op.why];
     int error = file_check_unused(path, why, sizeof why);
-    return error ? change_fail(change, error, "%s", why) : 0;
+    return error ? op_fail(&change->op, error, "%s", why) : 0;
 }
 
 int
@@ -127,7 +127,7 @@ move_check_unused(struct change *change, const struct move *move)
     if (error)
         return error;
     error = change_check_others(change, change->name, paths, is_foreign, why);
-    return error ? change_fail(change, error, "another guest may need its files: %s", why) : 0;
+    return error ? op_fail(&change->op, error, "another guest may need its files: %s", why) : 0;
 }
 
 int
@@ -169,10 +169,10 @@ read_survivor(struct change *change, const struct move *move, struct survivor *g
         return -ENODEV;
     int error = guest_conf_read(path, NULL, &guest->conf);
     if (error)
-        return change_fail(change, error == -ENOENT ? BOT_ESTALE : error, "%s: %s", path,
-                           bot_strerror(error));
+        return op_fail(&change->op, error == -ENOENT ? BOT_ESTALE : error, "%s: %s", path,
+                       bot_strerror(error));
     if (strcasecmp(guest->conf.uuid, move->uuid) != 0)
-        return change_fail(change, BOT_ESTALE, "%s defines another guest", path);
+        return op_fail(&change->op, BOT_ESTALE, "%s defines another guest", path);
     return 0;
 }
 
@@ -215,7 +215,7 @@ compare(struct change *change, const struct move *move, unsigned i)
         return check_own_copy(change, move, &spare);
     /* The guest may write to the copies by now, but not to those that a recovery finds idle. */
     struct move_stamp only_inode = { .inode = kept.then->inode };
-    if (change->request || change->live)
+    if (change->op.request || change->live)
         kept.then = &only_inode;
     error = check_unchanged(change, &kept, true);
     return error ? error : check_unchanged(change, &spare, !move_is_in_use(&move->items[i]));

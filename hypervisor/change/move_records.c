@@ -102,7 +102,7 @@ copy_record(void *arg, int folder, const struct dirent *entry)
         error = move_folder_path(change, copying->move->to, entry->d_name, path)
                     ? store(path, text, size, st.st_mode & 0666)
                     : -ENODEV;
-    return error ? change_fail(change, error, "%s: %s", path, bot_strerror(error)) : 0;
+    return error ? op_fail_at(&change->op, error, path) : 0;
 }
 
 /* Parts that come from several volumes differ in their times; with an index they are listed as one
@@ -126,8 +126,8 @@ move_records_note(struct change *change, const struct move *move)
     if (!move_folder_path(change, move->whole ? move->to : move->home, "", folder))
         return -ENODEV;
     int error = snapshot_index_add(folder, labels, 0);
-    return error ? change_fail(change, error, "%s/" SNAPSHOT_INDEX_NAME ": %s", folder,
-                               bot_strerror(error))
+    return error ? op_fail(&change->op, error, "%s/" SNAPSHOT_INDEX_NAME ": %s", folder,
+                           bot_strerror(error))
                  : 0;
 }
 

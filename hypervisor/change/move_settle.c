@@ -19,7 +19,7 @@ static void
 on_wished(void *arg, int error, const char *why)
 {
     if (error)
-        change_fail(arg, error, "%s", why);
+        op_fail(arg, error, "%s", why);
     change_reply(arg, error);
 }
 
@@ -51,7 +51,7 @@ pause_step(struct change *change, void *arg)
         return 0;
     if (!error)
         error = guest_wish(guest, GUEST_EV_PAUSE, on_wished, change, why, sizeof why);
-    return error ? change_fail(change, error, "%s", why) : CHANGE_LATER;
+    return error ? op_fail(&change->op, error, "%s", why) : CHANGE_LATER;
 }
 
 static void
@@ -77,7 +77,7 @@ resume_step(struct change *change, void *resume)
     if (!error)
         return CHANGE_LATER;
     guest->switching = true; /* a storage outage: it is tried again */
-    return change_fail(change, error, "%s", why);
+    return op_fail(&change->op, error, "%s", why);
 }
 
 /* From now on the running guest belongs to the run record on the volume mounted at 'volume'. */
@@ -86,7 +86,7 @@ rehome_step(struct change *change, void *volume)
 {
     struct guest *guest = change_guest(change);
     if (!guest || guest->call || guest->wanted_call)
-        return change_fail(change, BOT_ENOTRUNNING, "it is stopping");
+        return op_fail(&change->op, BOT_ENOTRUNNING, "it is stopping");
     snprintf(guest->volume, sizeof guest->volume, "%s", (const char *)volume);
     snprintf(guest->directory, sizeof guest->directory, "%s/vms/%s", guest->volume, guest->name);
     text_copy(change->volume, guest->volume);
@@ -183,7 +183,7 @@ commit_disk(struct change *change, const struct move *move)
     CLEANUP_JSON json_t *settings = settings_for(move, true);
     int error = change_read(change);
     if (!error && move_side_of(move, &change->conf) != MOVE_AT_ORIGINAL)
-        error = change_fail(change, BOT_ESTALE, "the disk was changed in guest.conf meanwhile");
+        error = op_fail(&change->op, BOT_ESTALE, "the disk was changed in guest.conf meanwhile");
     if (!error)
         error = change_record(change, change->volume, CHANGE_RECORD_CLEAR);
     move_reached(change, "move.cleared");
@@ -237,8 +237,8 @@ move_commit(struct change *change, const struct move *move)
 static bool
 is_at(struct change *change, const char *label)
 {
-    const json_t *volume = change_find(change->volumes, "label", label);
-    return volume && strcmp(json_text(volume, "mount_point"), change->volume) == 0;
+    const struct volume_ref *volume = op_volume_labelled(&change->op, label);
+    return volume && strcmp(volume->mount_point, change->volume) == 0;
 }
 
 static int
@@ -288,7 +288,7 @@ settle_whole(struct change *change, const struct move *move, bool copies)
     if (!error && change->live)
         error = keep_running(change, move, copies);
     /* After a crash in the commit, failover starts it. */
-    if (!error && (change->live || (move->restart && !change->request)))
+    if (!error && (change->live || (move->restart && !change->op.request)))
         error = change_record(change, winner, CHANGE_RECORD_WANT);
     if (is_other)
         (void)change_record(change, winner, CHANGE_RECORD_RELEASE);
@@ -348,18 +348,18 @@ move_settle(struct change *change, struct move *move, uint64_t *ret_resumed_ms)
     *ret_resumed_ms = clock_now_ms();
     change->unfinished = false;
     if (verdict == MOVE_KEEP_BOTH) {
-        change_fail(change, BOT_ESTALE, "guest.conf no longer names %s", move->items[0].file);
+        op_fail(&change->op, BOT_ESTALE, "guest.conf no longer names %s", move->items[0].file);
         return move_keep_both(change, move);
     }
     move->phase = verdict == MOVE_COMPLETE ? MOVE_DONE : MOVE_UNDONE;
     if (move->phase == MOVE_DONE && stamp_released(change, move))
-        change->why[0] = '\0'; /* move_prove() meets the same error */
+        op_forget(&change->op); /* move_prove() meets the same error */
     error = move_journal_write(change, move);
     move_reached(change, "move.clean");
     if (!error)
         error = move_clean(change, move);
     move_publish(change, move->to);
-    if (!change->request)
+    if (!change->op.request)
         move_publish(change, move->home);
     return error;
 }

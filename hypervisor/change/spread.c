@@ -21,7 +21,7 @@ spread_pass(struct change *change)
     static const char *const keys[] = { "guest", "snapshot", "to", "file", "offset", "space" };
     json_t *args = json_object(), *result = NULL;
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
-        json_object_set(args, keys[i], json_object_get(change->args, keys[i]));
+        json_object_set(args, keys[i], json_object_get(change->op.args, keys[i]));
     int error = change_volume_call(change, change->volume, change->kind->call, args, &result);
     if (!error)
         change_set_result(change, result);
@@ -37,7 +37,7 @@ spread_report(struct change *change, const json_t *parts)
     json_array_foreach(parts, i, part)
         json_array_append_new(names,
                               guest_snapshot_file(spread_volume_of(part), json_text(part, "file")));
-    json_object_set_new(change->result, "files", names);
+    json_object_set_new(change->op.result, "files", names);
 }
 
 static int
@@ -49,9 +49,10 @@ call_list(struct change *change)
         error = spread.index ? spread_scan(&spread) : spread_pass(change);
     if (!error && spread.index)
         change_set_result(change, json_incref(spread.list));
-    for (size_t i = json_array_size(change->result); i-- > 0;)
-        if (guest_snapshot_is_temporary(json_text(json_array_get(change->result, i), "snapshot")))
-            json_array_remove(change->result, i);
+    for (size_t i = json_array_size(change->op.result); i-- > 0;)
+        if (guest_snapshot_is_temporary(
+                json_text(json_array_get(change->op.result, i), "snapshot")))
+            json_array_remove(change->op.result, i);
     return error;
 }
 
@@ -60,7 +61,7 @@ call_list(struct change *change)
 json_t *
 spread_disks(const struct spread *spread)
 {
-    bool for_backup = json_is_true(json_object_get(spread->change->args, "for_backup"));
+    bool for_backup = op_has(&spread->change->op, "for_backup");
     json_t *disks = json_array();
     for (unsigned n = 0; spread->defined && n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &spread->change->conf.disks[n];
@@ -82,10 +83,10 @@ spread_check_disks(const struct spread *spread, const json_t *disks, const char 
         const struct guest_disk *disk = &change->conf.disks[n];
         if (disk->present && disk->volume[0] && change_find(disks, "volume", disk->volume) &&
             !spread_mount(change, disk->volume))
-            return change_fail(change, BOT_EREFUSED,
-                               "disk.%u is on volume %s, which is not mounted for writing on this "
-                               "host, or is in another zone%s",
-                               n, disk->volume, advice);
+            return op_fail(&change->op, BOT_EREFUSED,
+                           "disk.%u is on volume %s, which is not mounted for writing on this "
+                           "host, or is in another zone%s",
+                           n, disk->volume, advice);
     }
     return 0;
 }
@@ -99,9 +100,8 @@ check_names(struct change *change, const json_t *disks)
     json_array_foreach(disks, i, disk) {
         const char *file = json_text(disk, "file");
         if (change_find(disks, "file", file) != disk || !guest_folder_lacks(change->folder, file))
-            return change_fail(change, BOT_EREFUSED,
-                               "two of its files on different volumes are named %s: rename one",
-                               file);
+            return op_fail(&change->op, BOT_EREFUSED,
+                           "two of its files on different volumes are named %s: rename one", file);
     }
     return 0;
 }
@@ -122,7 +122,7 @@ take_own(struct change *change, const json_t *journal, json_t *taken)
             return -ENOMEM;
     if (error != -ENOENT)
         return error;
-    change->why[0] = '\0'; /* its folder has no files */
+    op_forget(&change->op); /* its folder has no files */
     return 0;
 }
 
@@ -153,7 +153,7 @@ still_paused_step(struct change *change, void *arg)
     (void)arg;
     if (guest && guest->machine.state == GUEST_PAUSED)
         return 0;
-    return change_fail(change, -EAGAIN, "it was stopped or restarted meanwhile; try again");
+    return op_fail(&change->op, -EAGAIN, "it was stopped or restarted meanwhile; try again");
 }
 
 static int
@@ -191,7 +191,7 @@ spread_take(struct spread *spread, const json_t *disks, json_t *taken)
         error = take_all(spread, disks, taken);
     int paused = move_resume(change, resume);
     change->unfinished = paused != 0;
-    json_object_set_new(change->result, "held_ns",
+    json_object_set_new(change->op.result, "held_ns",
                         json_integer(resume ? (json_int_t)(clock_now_ns() - began_ns) : 0));
     move_reached(change, "snapshot.resumed");
     return error ? error : paused;
@@ -210,18 +210,18 @@ check_unused_name(struct spread *spread, const char *name, const json_t *disks)
     if (error || !part)
         return error;
     CLEANUP_JSON json_t *path = spread_path(change, part);
-    return change_fail(change, -EEXIST, "its file %s has a snapshot %s already",
-                       json_string_value(path), name);
+    return op_fail(&change->op, -EEXIST, "its file %s has a snapshot %s already",
+                   json_string_value(path), name);
 }
 
 static int
 save_record(struct change *change, const char *name)
 {
     const struct guest_snapshot snapshot = spread_snapshot(change, name);
-    int error = guest_snapshot_save(&snapshot, json_object_get(change->result, "files"));
+    int error = guest_snapshot_save(&snapshot, json_object_get(change->op.result, "files"));
     move_reached(change, "snapshot.recorded");
-    return error ? change_fail(change, error, "the list of its files cannot be saved: %s",
-                               bot_strerror(error))
+    return error ? op_fail(&change->op, error, "the list of its files cannot be saved: %s",
+                           bot_strerror(error))
                  : 0;
 }
 
@@ -229,13 +229,13 @@ static int
 call_create(struct change *change)
 {
     SPREAD(spread, change);
-    const char *name = json_text(change->args, "snapshot");
+    const char *name = json_text(change->op.args, "snapshot");
     if (guest_snapshot_is_temporary(name))
-        return change_fail(change, -EINVAL, "the snapshot name %s is reserved", name);
+        return op_fail(&change->op, -EINVAL, "the snapshot name %s is reserved", name);
     int error = spread_prepare(&spread);
     if (error)
         return error;
-    if (json_is_true(json_object_get(change->args, "partial")))
+    if (op_has(&change->op, "partial"))
         return spread_pass(change);
     read_batch_begin(change->volume);
     read_batch_guest(change->volume, change->name);
@@ -246,7 +246,7 @@ call_create(struct change *change)
         return disks ? spread_pass(change) : -ENOMEM;
     char why[GUEST_WHY_SIZE]; /* before the guest is paused */
     if (!guest_snapshot_is_backup_base(name) && room_check(change->volume, 0, why, sizeof why))
-        return change_fail(change, -ENOSPC, "%s", why);
+        return op_fail(&change->op, -ENOSPC, "%s", why);
     error = spread_check_disks(&spread, disks, "; --partial leaves out other volumes");
     if (!error)
         error = spread_begin(&spread, "create", name, disks);
@@ -271,7 +271,7 @@ static int
 call_delete(struct change *change)
 {
     SPREAD(spread, change);
-    const char *name = json_text(change->args, "snapshot");
+    const char *name = json_text(change->op.args, "snapshot");
     const json_t *snapshot = NULL;
     int error = spread_prepare(&spread);
     if (error || !spread.index)
@@ -292,7 +292,7 @@ call_delete(struct change *change)
     error = spread_write_journal(&spread);
     if (error && error != -ENOSPC) /* a full volume must not prevent it */
         return error;
-    change->why[0] = '\0';
+    op_forget(&change->op);
     error = spread_delete(&spread, name);
     return error ? error : spread_remove_journal(&spread);
 }
@@ -315,8 +315,8 @@ static int
 call_diff(struct change *change)
 {
     SPREAD(spread, change);
-    const char *name = json_text(change->args, "snapshot");
-    const char *only = rpc_args_text(change->args, "file");
+    const char *name = json_text(change->op.args, "snapshot");
+    const char *only = rpc_args_text(change->op.args, "file");
     const json_t *file;
     size_t i, room = RANGES_MAX;
     int error = spread_open(&spread);
@@ -332,13 +332,13 @@ call_diff(struct change *change)
             continue;
         error = spread_call_part(change, file, "snapshot.diff",
                                  json_pack("{s:s, s:s*, s:I}", "snapshot", name, "to",
-                                           rpc_args_text(change->args, "to"), "offset",
-                                           (json_int_t)json_number(change->args, "offset")),
+                                           rpc_args_text(change->op.args, "to"), "offset",
+                                           (json_int_t)json_number(change->op.args, "offset")),
                                  &diffs);
         if (error)
             return error;
         fit(json_array_get(diffs, 0), &room);
-        if (json_array_extend(change->result, diffs))
+        if (json_array_extend(change->op.result, diffs))
             return -ENOMEM;
     }
     return 0;

@@ -32,10 +32,10 @@ check_covered(const struct cloning *cloning, const json_t *files)
         const struct guest_disk *disk = &cloning->conf.disks[n];
         const json_t *file = change_find(files, "file", disk->file);
         if (disk->present && disk->volume[0] && strcmp(spread_volume_of(file), disk->volume) != 0)
-            return change_fail(cloning->spread->change, BOT_EREFUSED,
-                               "it cannot be cloned: disk.%u is on another volume (%s), and is "
-                               "not in the snapshot",
-                               n, disk->volume);
+            return op_fail(&cloning->spread->change->op, BOT_EREFUSED,
+                           "it cannot be cloned: disk.%u is on another volume (%s), and is "
+                           "not in the snapshot",
+                           n, disk->volume);
     }
     return 0;
 }
@@ -73,7 +73,7 @@ open_stage(struct cloning *cloning)
         error = guest_stage_add(cloning->stage, cloning->name, cloning->folder, cloning->why,
                                 sizeof cloning->why);
     if (error)
-        return change_fail(change, error, "%s", cloning->why);
+        return op_fail(&change->op, error, "%s", cloning->why);
     json_t *clone = json_pack("{s:s, s:s, s:s}", "name", cloning->name, "uuid", cloning->conf.uuid,
                               "stage", strrchr(guest_stage_path(cloning->stage), '/') + 1);
     return json_object_set_new(cloning->spread->journal, "clone", clone) ? -ENOMEM : 0;
@@ -96,7 +96,7 @@ build(struct cloning *cloning, const json_t *files, bool now)
     error = guest_stage_publish(cloning->stage, cloning->name, cloning->text, cloning->why,
                                 sizeof cloning->why);
     move_reached(spread->change, "clone.published");
-    return error ? change_fail(spread->change, error, "%s", cloning->why) : 0;
+    return error ? op_fail(&spread->change->op, error, "%s", cloning->why) : 0;
 }
 
 static int
@@ -114,7 +114,7 @@ clone_spread(struct cloning *cloning, const char *snapshot, const json_t *files)
         guest_stage_keep(cloning->stage, error && access(cloning->folder, F_OK) == 0);
     }
     guest_stage_close(cloning->stage);
-    json_object_set_new(spread->change->result, "defined", json_true());
+    json_object_set_new(spread->change->op.result, "defined", json_true());
     return error;
 }
 
@@ -122,16 +122,16 @@ int
 spread_call_clone(struct change *change)
 {
     SPREAD(spread, change);
-    const char *name = rpc_args_text(change->args, "snapshot");
+    const char *name = rpc_args_text(change->op.args, "snapshot");
     const json_t *snapshot = NULL;
     CLEANUP_FREE struct cloning *cloning = calloc(1, sizeof *cloning);
     if (!cloning)
         return -ENOMEM;
     cloning->spread = &spread;
-    cloning->name = json_text(change->args, "to");
-    cloning->text = json_text(change->args, "definition");
+    cloning->name = json_text(change->op.args, "to");
+    cloning->text = json_text(change->op.args, "definition");
     int error = guest_text_parse(cloning->text, strlen(cloning->text), GUEST_CONF_NAME,
-                                 &cloning->conf, change->why, sizeof change->why);
+                                 &cloning->conf, change->op.why, sizeof change->op.why);
     if (!error)
         error = spread_prepare(&spread);
     if (!error && name && spread.index)
@@ -168,11 +168,11 @@ spread_undo_clone(struct spread *spread)
         if (!error)
             error = file_sync_folder_of(path);
         if (error && error != -ENOENT)
-            return change_fail(change, error, "%s: %s", path, bot_strerror(error));
+            return op_fail_at(&change->op, error, path);
     }
     int error = tree_remove(AT_FDCWD, staged);
     if (error)
-        return change_fail(change, error, "%s: %s", staged, bot_strerror(error));
+        return op_fail_at(&change->op, error, staged);
     (void)guest_stage_sweep(change->volume);
     return 0;
 }

@@ -20,13 +20,13 @@
 static int
 check_unused(struct change *change, const json_t *files)
 {
-    char path[PATH_MAX], why[sizeof change->why];
+    char path[PATH_MAX], why[sizeof change->op.why];
     const json_t *file;
     size_t i;
     json_array_foreach(files, i, file) {
         int error = file_check_unused(spread_full_path(change, file, path), why, sizeof why);
         if (error)
-            return change_fail(change, error, "%s", why);
+            return op_fail(&change->op, error, "%s", why);
     }
     return 0;
 }
@@ -42,10 +42,10 @@ check_names(struct change *change, const json_t *files)
         CLEANUP_JSON json_t *named = json_deep_copy(file);
         if (!json_object_del(named, "aside") &&
             !access(spread_full_path(change, named, path), F_OK))
-            return change_fail(change, BOT_EREFUSED,
-                               "%s is not the file of that name that the snapshot has: rename it, "
-                               "or use botella clone --snapshot",
-                               path);
+            return op_fail(&change->op, BOT_EREFUSED,
+                           "%s is not the file of that name that the snapshot has: rename it, "
+                           "or use botella clone --snapshot",
+                           path);
     }
     return 0;
 }
@@ -75,7 +75,7 @@ check_room(struct change *change, const char *snapshot, const json_t *files, boo
                           : -ENODEV;
         if (error == -ENOSPC || !mount)
             return error;
-        change->why[0] = '\0';
+        op_forget(&change->op);
     }
     return 0;
 }
@@ -84,7 +84,7 @@ int
 spread_call_room(struct change *change)
 {
     SPREAD(spread, change);
-    const char *name = json_text(change->args, "snapshot");
+    const char *name = json_text(change->op.args, "snapshot");
     int error = spread_open(&spread);
     if (!error && spread.index)
         error = spread_scan(&spread);
@@ -102,8 +102,8 @@ bring_back(struct change *change, const json_t *file)
         return 0;
     *strrchr(spread_full_path(change, file, folder), '/') = '\0';
     int error = guest_aside_restore(folder, json_text(file, "aside"));
-    return error ? change_fail(change, error, "%s/%s: %s", folder, json_text(file, "file"),
-                               bot_strerror(error))
+    return error ? op_fail(&change->op, error, "%s/%s: %s", folder, json_text(file, "file"),
+                           bot_strerror(error))
                  : 0;
 }
 
@@ -126,14 +126,14 @@ roll_back(struct change *change, const char *snapshot, const json_t *files, size
 static int
 refuse_running(struct change *change)
 {
-    return change->live ? change_fail(change, BOT_ERUNNING, "it runs") : 0;
+    return change->live ? op_fail(&change->op, BOT_ERUNNING, "it runs") : 0;
 }
 
 int
 spread_call_rollback(struct change *change)
 {
     SPREAD(spread, change);
-    const char *name = json_text(change->args, "snapshot");
+    const char *name = json_text(change->op.args, "snapshot");
     const json_t *snapshot = NULL;
     size_t count;
     int error = spread_prepare(&spread);
@@ -154,7 +154,7 @@ spread_call_rollback(struct change *change)
         error = check_names(change, files);
     if (!error)
         error = check_room(change, name, files, false);
-    json_object_set(spread.journal, "conf", json_object_get(change->args, "point_conf"));
+    json_object_set(spread.journal, "conf", json_object_get(change->op.args, "point_conf"));
     if (!error && !repeats)
         error = spread_write_journal(&spread);
     if (error)
@@ -168,13 +168,10 @@ spread_call_rollback(struct change *change)
         return spread_remove_journal(&spread) ? BOT_EUNKNOWN : error;
     if (!error)
         return 0;
-    char why[sizeof change->why];
-    text_copy(why, change->why);
-    change->why[0] = '\0';
-    return change_fail(change, BOT_EUNKNOWN,
-                       "its rollback is not complete: %s; botellad keeps trying, and the guest "
-                       "cannot start until then",
-                       why);
+    return op_reword(&change->op, BOT_EUNKNOWN,
+                     "its rollback is not complete: %s; botellad keeps trying, and the guest "
+                     "cannot start until then",
+                     change->op.why);
 }
 
 /* What the command does after the disks, as with --disks-only. */
@@ -218,5 +215,5 @@ spread_complete_rollback(struct spread *spread)
         error = follow_disks(spread, name);
     if (!error)
         error = guest_snapshot_restore(change->lock, text, why, sizeof why);
-    return error ? change_fail(change, error, "%s", why) : 0;
+    return error ? op_fail(&change->op, error, "%s", why) : 0;
 }

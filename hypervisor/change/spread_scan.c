@@ -45,13 +45,13 @@ spread_snapshot(const struct change *change, const char *name)
 const char *
 spread_mount(const struct change *change, const char *label)
 {
-    const json_t *volume = change_find(change->volumes, "label", label);
-    const json_t *home = change_volume(change, change->volume);
+    const struct volume_ref *volume = op_volume_labelled(&change->op, label);
+    const struct volume_ref *home = change_home(change);
     if (!*label)
         return change->volume;
-    if (!volume || !home || strcmp(json_text(volume, "zone"), json_text(home, "zone")) != 0)
+    if (!volume || !home || strcmp(volume->zone, home->zone) != 0)
         return NULL;
-    return json_text(volume, "mount_point");
+    return volume->mount_point;
 }
 
 const char *
@@ -59,10 +59,10 @@ spread_need_mount(struct change *change, const char *label)
 {
     const char *mount = spread_mount(change, label);
     if (!mount)
-        change_fail(change, -ENODEV,
-                    "it needs volume %s, which is not mounted for writing on this host, or is in "
-                    "another zone",
-                    label);
+        op_fail(&change->op, -ENODEV,
+                "it needs volume %s, which is not mounted for writing on this host, or is in "
+                "another zone",
+                label);
     return mount;
 }
 
@@ -123,7 +123,7 @@ int
 spread_open(struct spread *spread)
 {
     struct change *change = spread->change;
-    snprintf(change->volume, sizeof change->volume, "%s", json_text(change->args, "volume"));
+    snprintf(change->volume, sizeof change->volume, "%s", json_text(change->op.args, "volume"));
     snprintf(change->folder, sizeof change->folder, "%s/vms/%s", change->volume, change->name);
     read_batch_begin(change->volume);
     read_batch_guest(change->volume, change->name);
@@ -131,8 +131,8 @@ spread_open(struct spread *spread)
     read_batch_end(change->volume);
     if (!error || error == -ENOENT || error == -ENOTDIR)
         return 0;
-    return change_fail(change, error, "%s/" SNAPSHOT_INDEX_NAME ": %s", change->folder,
-                       bot_strerror(error));
+    return op_fail(&change->op, error, "%s/" SNAPSHOT_INDEX_NAME ": %s", change->folder,
+                   bot_strerror(error));
 }
 
 void
@@ -169,7 +169,7 @@ static json_t *
 list_args(const struct change *change, const char *guest)
 {
     return json_pack("{s:s*, s:O*}", "guest", guest, "space",
-                     json_object_get(change->args, "space"));
+                     json_object_get(change->op.args, "space"));
 }
 
 struct place {
@@ -193,7 +193,7 @@ scan_file(void *arg, int folder, const struct dirent *entry)
                                  &snapshots);
     if (error != -ENOENT && error != -ESTALE)
         return error ? error : add_parts(place->spread, snapshots, place->label);
-    change->why[0] = '\0';
+    op_forget(&change->op);
     return 0;
 }
 
@@ -204,7 +204,7 @@ lacks_folder(struct change *change, const char *mount, const char *folder)
     CLEANUP_JSON json_t *result = NULL;
     int error = change_volume_call(change, mount, "snapshot.list",
                                    json_pack("{s:s}", "path", folder), &result);
-    change->why[0] = '\0';
+    op_forget(&change->op);
     return error == -ENOENT;
 }
 
@@ -227,7 +227,7 @@ scan_volume(struct spread *spread, const char *label)
     if (!error && json_array_size(spread->parts) == before && access(path, F_OK) &&
         !lacks_folder(change, mount, path + strlen(mount) + 1))
         text_copy(spread->unread, label);
-    return error ? change_fail(change, error, "%s: %s", path, bot_strerror(error)) : 0;
+    return error ? op_fail_at(&change->op, error, path) : 0;
 }
 
 static int
@@ -259,8 +259,8 @@ note_unfinished(struct change *change, json_t *names)
         return json_array_append(names, json_object_get(journal, "snapshot")) ? -ENOMEM : 0;
     if (!error || error == -ENOENT || error == -ESTALE)
         return 0;
-    return change_fail(change, error, "%s/" MOVE_FOLDER "/%s.json: %s", change->volume,
-                       change->name, bot_strerror(error));
+    return op_fail(&change->op, error, "%s/" MOVE_FOLDER "/%s.json: %s", change->volume,
+                   change->name, bot_strerror(error));
 }
 
 int
@@ -310,13 +310,13 @@ spread_find(const struct spread *spread, const char *name, const json_t **ret_sn
 {
     const json_t *snapshot = change_find(spread->list, "snapshot", name);
     if (!snapshot)
-        return change_fail(spread->change, -ENOENT, "it has no snapshot %s", name);
+        return op_fail(&spread->change->op, -ENOENT, "it has no snapshot %s", name);
     if (spread->unread[0] &&
         (json_object_get(snapshot, "missing") || !json_object_get(spread->records, name)))
-        return change_fail(spread->change, -ENODEV,
-                           "a part of snapshot %s may be on volume %s, which is not available on "
-                           "this host; mount it, or if it is lost, use botella volume forget",
-                           name, spread->unread);
+        return op_fail(&spread->change->op, -ENODEV,
+                       "a part of snapshot %s may be on volume %s, which is not available on "
+                       "this host; mount it, or if it is lost, use botella volume forget",
+                       name, spread->unread);
     *ret_snapshot = snapshot;
     return 0;
 }

@@ -17,8 +17,8 @@
 static int
 fail_at_journal(struct change *change, int error)
 {
-    return error ? change_fail(change, error, "%s/" MOVE_FOLDER "/%s.json: %s", change->volume,
-                               change->name, bot_strerror(error))
+    return error ? op_fail(&change->op, error, "%s/" MOVE_FOLDER "/%s.json: %s", change->volume,
+                           change->name, bot_strerror(error))
                  : 0;
 }
 
@@ -45,7 +45,7 @@ spread_remove_journal(struct spread *spread)
 static const char *
 home_uuid(const struct change *change)
 {
-    return json_text(change_volume(change, change->volume), "uuid");
+    return change_home(change) ? change_home(change)->uuid : "-"; /* which no journal has */
 }
 
 /* A copy of the guest's folder has the same UUID, and so the same files on other volumes. */
@@ -55,13 +55,13 @@ check_alone(struct change *change)
     CLEANUP_JSON json_t *none = json_array();
     char why[BIN_WHY_SIZE];
     int error = change_check_others(change, change->name, none, true, why);
-    return error ? change_fail(change, error, "another guest may need its files: %s", why) : 0;
+    return error ? op_fail(&change->op, error, "another guest may need its files: %s", why) : 0;
 }
 
 static bool
 is_held(const struct change *change)
 {
-    return json_is_true(json_object_get(change->args, "is_held"));
+    return op_has(&change->op, "is_held");
 }
 
 static int
@@ -79,9 +79,9 @@ spread_begin(struct spread *spread, const char *action, const char *snapshot, co
     struct change *change = spread->change;
     CLEANUP_JSON json_t *labels = spread_volumes(parts);
     if (change_protocol(change) < CHANGE_SPREAD_PROTOCOL)
-        return change_fail(change, BOT_EREFUSED,
-                           "it has files on several volumes, which needs release 0.3.0 on every "
-                           "host: upgrade them first");
+        return op_fail(&change->op, BOT_EREFUSED,
+                       "it has files on several volumes, which needs release 0.3.0 on every "
+                       "host: upgrade them first");
     for (size_t i = 0; i < json_array_size(labels); i++)
         if (!spread_need_mount(change, json_string_value(json_array_get(labels, i))))
             return -ENODEV;
@@ -101,7 +101,7 @@ static int
 unless_gone(struct change *change, int error)
 {
     if (error == -ENOENT)
-        change->why[0] = '\0';
+        op_forget(&change->op);
     return error == -ENOENT ? 0 : error;
 }
 
@@ -157,7 +157,7 @@ delete_abandoned(struct spread *spread)
             !delete_part(spread->change, part))
             json_array_remove(spread->parts, i);
     }
-    spread->change->why[0] = '\0';
+    op_forget(&spread->change->op);
 }
 
 /* --- settling --------------------------------------------------------------------------------- */
@@ -209,7 +209,7 @@ spread_settle(struct spread *spread)
         return spread_remove_journal(spread);
     spread_read_definition(spread);
     if (!spread->defined && !guest_folder_lacks(change->folder, GUEST_CONF_NAME))
-        return change_fail(change, BOT_ECONFIG, "its " GUEST_CONF_NAME " cannot be read");
+        return op_fail(&change->op, BOT_ECONFIG, "its " GUEST_CONF_NAME " cannot be read");
     int error = check_volumes(change, spread->journal);
     if (!error && snapshot_journal_is(spread->journal, "clone"))
         error = spread_undo_clone(spread);
@@ -222,15 +222,15 @@ int
 spread_end(struct spread *spread, int error)
 {
     struct change *change = spread->change;
-    char why[sizeof change->why];
+    char why[sizeof change->op.why];
     if (change->unfinished) /* the journal says that the guest is to be resumed */
         return error;
-    text_copy(why, change->why);
-    change->why[0] = '\0';
+    text_copy(why, change->op.why);
+    op_forget(&change->op);
     if (spread_settle(spread))
         log_warn("guest %s: snapshot %s is not cleaned up yet: %s", change->name,
-                 json_text(spread->journal, "snapshot"), change->why);
-    text_copy(change->why, why);
+                 json_text(spread->journal, "snapshot"), change->op.why);
+    text_copy(change->op.why, why);
     return error;
 }
 
@@ -253,12 +253,12 @@ spread_prepare(struct spread *spread)
         return error;
     if (snapshot_journal_is(spread->journal, "rollback")) {
         const char *snapshot = json_text(spread->journal, "snapshot");
-        bool is_meant = strcmp(json_text(change->args, "snapshot"), snapshot) == 0;
+        bool is_meant = strcmp(json_text(change->op.args, "snapshot"), snapshot) == 0;
         if (strcmp(change->kind->call, is_meant ? "snapshot.rollback" : "snapshot.delete") != 0)
-            return change_fail(change, BOT_EREFUSED,
-                               "its rollback to snapshot %s is not complete yet; try again in a "
-                               "moment, or see botella status",
-                               snapshot);
+            return op_fail(&change->op, BOT_EREFUSED,
+                           "its rollback to snapshot %s is not complete yet; try again in a "
+                           "moment, or see botella status",
+                           snapshot);
     } else if (spread->journal) {
         error = is_held(change) ? 0 : change_acquire(change); /* waits until it is resumed */
         if (!error)
@@ -281,7 +281,7 @@ acquire_stopped(struct change *change)
 {
     int error = change_acquire(change);
     if (error == -ENOENT)
-        change->why[0] = '\0';
+        op_forget(&change->op);
     return error == -ENOENT ? 0 : error;
 }
 
@@ -289,10 +289,10 @@ static int
 settle_locked(struct spread *spread)
 {
     struct change *change = spread->change;
-    char why[sizeof change->why];
+    char why[sizeof change->op.why];
     int error = guest_try_lock(change->volume, change->name, &change->lock, why, sizeof why);
     if (error) /* a command has it, and settles the journal itself */
-        return error == -EBUSY ? BOT_ELOCKED : change_fail(change, error, "%s", why);
+        return error == -EBUSY ? BOT_ELOCKED : op_fail(&change->op, error, "%s", why);
     if ((error = read_journal(spread)) || !spread->journal)
         return error;
     const char *action = json_text(spread->journal, "action");
@@ -306,9 +306,8 @@ settle_locked(struct spread *spread)
         move_publish(change, change->volume);
         return 0;
     }
-    text_copy(why, change->why[0] ? change->why : bot_strerror(error));
-    change->why[0] = '\0';
-    return change_fail(change, error == -ENOENT ? BOT_EREFUSED : error, "%s: %s", action, why);
+    return op_reword(&change->op, error == -ENOENT ? BOT_EREFUSED : error, "%s: %s", action,
+                     op_why(&change->op, error));
 }
 
 int
