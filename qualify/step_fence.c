@@ -65,9 +65,9 @@ ignore_progress(void *data, json_t *body)
 static bool
 fence(struct step *step, const char *victim)
 {
-    struct storage_op op = { step->folder, step->folder, -1, ignore_progress };
+    struct storage_op op = { .run_dir = step->folder, step->folder, -1, ignore_progress };
     json_auto_t *args = json_pack("{s:s, s:b}", "host", victim, "force", true), *result = NULL;
-    bool fenced = !storage_host_fence(&op, args, &result) || step_error(step, "%s", op.message);
+    bool fenced = !storage_host_fence(&op, args, &result) || step_error(step, "%s", op.op.why);
     storage_op_clear(&op);
     return fenced;
 }

@@ -54,7 +54,7 @@ storage_run(struct storage_op *op, const char *call, const json_t *args, json_t 
     if (op->warnings)
         json_object_set(result, "warnings", op->warnings);
     if (op->error)
-        api_set_incomplete(result, op->error, op->message);
+        api_set_incomplete(result, op->error, op->op.why);
     *ret_result = result;
     return 0;
 }

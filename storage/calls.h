@@ -16,7 +16,7 @@ typedef int storage_fn(struct storage_op *op, const json_t *args, json_t **ret_r
 const char *storage_call_at(size_t index);
 
 /* Runs a call.  Returns 0 and an object that may have "warnings" and "incomplete" (api/args.h), or
- * an error that op->message explains. */
+ * an error that op->op.why explains. */
 int storage_run(struct storage_op *op, const char *call, const json_t *args,
                 json_t **ret_result) BOT_CHECK_RESULT;
 

@@ -65,17 +65,15 @@ storage_fail(struct storage_op *op, int error, const char *format, ...)
     }
     /* To a caller ENOSYS means that nothing was tried, and that it may try another way. */
     op->error = error == -ENOSYS ? -EOPNOTSUPP : error;
-    snprintf(op->message, sizeof op->message, "%s", text);
-    return error;
+    return op_fail(&op->op, error, "%s", text);
 }
 
 int
 storage_sleep(struct storage_op *op, unsigned ms)
 {
     struct pollfd cancel = { .fd = op->cancel_fd, .events = POLLIN };
-    if (!op->cancelled && poll(&cancel, 1, (int)ms) > 0)
-        op->cancelled = true;
-    return op->cancelled ? -ECANCELED : 0;
+    (void)poll(&cancel, 1, (int)ms);
+    return op->op.cancelled ? -ECANCELED : 0;
 }
 
 static void
@@ -92,7 +90,6 @@ static void
 on_cancel(void *data)
 {
     struct exchange *exchange = data;
-    exchange->op->cancelled = true;
     rpc_client_abort(exchange->client);
 }
 
@@ -109,7 +106,7 @@ call(struct storage_op *op, struct rpc_client *client, const char *verb, json_t 
     };
     timeout_ms = time_limit_volume_call_ms(verb, args, timeout_ms);
     int error = rpc_client_call(client, verb, args, timeout_ms, &hooks, ret_result);
-    return error && op->cancelled ? -ECANCELED : error;
+    return error && op->op.cancelled ? -ECANCELED : error;
 }
 
 int

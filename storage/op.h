@@ -6,26 +6,26 @@
 #ifndef BOTELLA_STORAGE_OP_H
 #define BOTELLA_STORAGE_OP_H
 
-#include "base/rpc.h"
+#include "base/op.h"
 
 #define STORAGE_MESSAGE_SIZE 1024
 
 struct storage_op {
+    struct op op;
+
     /* Set by the caller. */
     const char *run_dir, *state_dir;
-    int cancel_fd; /* the operation gives up once this is readable; -1: never */
+    int cancel_fd; /* becomes readable after op.cancelled is set; -1: none */
     /* Receives {"text", "percent"?}, {"warning"} and {"begun"}; 'body' is borrowed. */
     void (*progress)(void *data, json_t *body);
     void *data;
 
     /* Set by the operation. */
-    int error; /* the first failure, explained in 'message' */
-    char message[STORAGE_MESSAGE_SIZE];
+    int error;                        /* the first failure, explained in op.why */
     char reply[STORAGE_MESSAGE_SIZE]; /* why the last storage_ask() failed */
     json_t *warnings;                 /* NULL: none */
     bool unresponsive;                /* a volume that matters did not respond */
-    bool cancelled;
-    json_t *begun; /* reported when mount.botella first reports progress */
+    json_t *begun;                    /* reported when mount.botella first reports progress */
 };
 
 /* Frees what 'op' owns. */

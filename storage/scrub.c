@@ -25,7 +25,7 @@ ask(struct storage_op *op, const json_t *volume, const json_t *args, json_t **re
     }
 }
 
-static void
+static int
 scrub(struct storage_op *op, const json_t *volume, const json_t *args, json_t *results)
 {
     const char *label = json_text(volume, "label");
@@ -33,7 +33,7 @@ scrub(struct storage_op *op, const json_t *volume, const json_t *args, json_t *r
     int error = ask(op, volume, args, &result);
     if (error == -EBUSY) {
         storage_fail(op, error, "volume %s is being scrubbed already", label);
-    } else if (op->cancelled) {
+    } else if (error == -ECANCELED) {
         storage_fail(op, -ECANCELED, "the scrub of volume %s was cancelled", label);
     } else if (error) {
         storage_fail(op, error, "the scrub of volume %s did not finish: %s", label,
@@ -42,6 +42,7 @@ scrub(struct storage_op *op, const json_t *volume, const json_t *args, json_t *r
         json_object_set_new(result, "label", json_string(label));
         json_array_append_new(results, result);
     }
+    return error;
 }
 
 /* Records a failure for each volume on which blocks were counted under 'key'. */
@@ -66,8 +67,8 @@ storage_volume_scrub(struct storage_op *op, const json_t *args, json_t **ret_res
     storage_fail_unresponsive(op);
     op->begun = json_pack("{s:b}", "running", true);
     json_array_foreach(volumes, i, volume)
-        if (!op->cancelled)
-            scrub(op, volume, args, results);
+        if (op->error == -ECANCELED || scrub(op, volume, args, results) == -ECANCELED)
+            break;
     json_decref(volumes);
     judge(op, results, "damaged", BOT_ECORRUPT, "damaged");
     judge(op, results, "undecided", BOT_EUNKNOWN, "unverified");

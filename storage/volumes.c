@@ -19,7 +19,7 @@ add_status(struct storage_op *op, const char *socket, json_t *volumes)
     if (!error) {
         json_object_set_new(status, "socket", rpc_json_text(socket));
         json_array_append_new(volumes, status);
-    } else if (op->cancelled) {
+    } else if (error == -ECANCELED) {
         if (!op->error)
             storage_fail(op, error, "cancelled");
     } else if (error != -ENOENT && error != -ECONNREFUSED) {
@@ -92,7 +92,7 @@ json_t *
 storage_volume(struct storage_op *op, const json_t *args)
 {
     json_t *volumes = storage_volumes(op);
-    json_t *volume = op->cancelled ? NULL : pick(op, volumes, json_text(args, "volume"));
+    json_t *volume = op->error == -ECANCELED ? NULL : pick(op, volumes, json_text(args, "volume"));
     json_decref(volumes);
     op->unresponsive = false; /* the others do not matter */
     return volume;

@@ -100,7 +100,7 @@ call_directly(struct storage_session *session, const char *call, const json_t *a
     int error = storage_run(&op, call, args, ret_result);
     storage_op_clear(&op);
     command_end_progress(session->command);
-    return error ? command_fail(session->command, error, "%s", op.message)
+    return error ? command_fail(session->command, error, "%s", op.op.why)
                  : run_cut_page(session->command, ret_result);
 }
 

@@ -3,7 +3,7 @@
 #include "daemon/parts.h"
 
 #include "api/args.h"
-#include "base/runner.h"
+#include "base/scope.h"
 #include "base/table.h"
 #include "storage/calls.h"
 
@@ -23,45 +23,24 @@ struct storage {
     struct runner queries, changes;
 };
 
-/* While the thread runs, 'op', 'args' and 'result' are its alone. */
 struct job {
-    struct rpc_request *request;
+    struct storage_op storage;
     const char *call;
     char run_dir[HOST_PATH_SIZE], state_dir[HOST_PATH_SIZE];
     char relayed_to[ROSTER_NAME_SIZE]; /* this host, if the caller is on another one */
-    struct storage_op op;
-    json_t *args, *result;
 };
 
 static void
-job_free(void *data)
+clear(struct op *op)
 {
-    struct job *job = data;
-    if (job->op.cancel_fd >= 0)
-        close(job->op.cancel_fd);
-    storage_op_clear(&job->op);
-    json_decref(job->args);
-    json_decref(job->result);
-    free(job);
+    scope_close(&((struct storage_op *)op)->cancel_fd);
+    storage_op_clear((struct storage_op *)op);
 }
 
 static void
-job_cancel(void *data)
+wake(struct op *op)
 {
-    const struct job *job = data;
-    (void)eventfd_write(job->op.cancel_fd, 1);
-}
-
-static void
-on_done(void *data, const struct rpc_answer *outcome)
-{
-    struct job *job = data;
-    if (outcome->error)
-        rpc_request_error(job->request, outcome->error, "%s",
-                          outcome->message[0] ? outcome->message : job->op.message);
-    else
-        rpc_request_result(job->request, json_incref(job->result));
-    job_free(job);
+    (void)eventfd_write(((struct storage_op *)op)->cancel_fd, 1);
 }
 
 static void
@@ -72,15 +51,15 @@ post_progress(void *data, json_t *body)
 }
 
 static int
-job_work(void *data)
+run(struct op *op)
 {
-    struct job *job = data;
+    struct job *job = (struct job *)op;
     if (job->relayed_to[0])
-        storage_warn(&job->op, "the volume is not mounted here; \"this host\" below is %s",
+        storage_warn(&job->storage, "the volume is not mounted here; \"this host\" below is %s",
                      job->relayed_to);
-    int error = storage_run(&job->op, job->call, job->args, &job->result);
+    int error = storage_run(&job->storage, job->call, op->args, &op->result);
     if (!error && job->relayed_to[0])
-        json_object_set_new(job->result, "answered_by", json_string(job->relayed_to));
+        json_object_set_new(op->result, "answered_by", json_string(job->relayed_to));
     return error;
 }
 
@@ -94,52 +73,34 @@ add_host_uuid(const struct host *host, json_t *args)
         json_object_set_new(args, "host_uuid", json_string(known->uuid));
 }
 
-static struct job *
-job_new(struct storage *storage, struct rpc_request *request, const struct api_verb *verb,
-        const json_t *args)
+static void
+on_call(struct rpc_request *request, json_t *args, void *data)
 {
-    const struct host *host = &storage->agent->host;
+    static const struct op_class class = { sizeof(struct job), run, .clear = clear, .wake = wake };
+    struct storage *part = data;
+    const struct host *host = &part->agent->host;
+    const struct api_verb *verb = api_verb_by_call(rpc_request_verb(request));
     const char *from = rpc_request_peer(request)->host;
-    struct job *job = malloc(sizeof *job);
+    struct job *job = op_new(&class, request, args);
     if (!job)
-        return NULL;
-    *job = (struct job){
-        .request = request,
-        .call = verb->call,
-        .op = { job->run_dir, job->state_dir, eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), post_progress,
-                job },
-        .args = json_deep_copy(args),
-    };
-    if (!job->args || job->op.cancel_fd < 0) {
-        job_free(job);
-        return NULL;
-    }
-    add_host_uuid(host, job->args);
+        return;
+    struct op *op = &job->storage.op;
+    job->call = verb->call;
+    job->storage.run_dir = job->run_dir;
+    job->storage.state_dir = job->state_dir;
+    job->storage.progress = post_progress;
+    job->storage.cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    add_host_uuid(host, op->args);
     snprintf(job->run_dir, sizeof job->run_dir, "%s", host->run_dir);
     snprintf(job->state_dir, sizeof job->state_dir, "%s", host->state_dir);
     if (from[0] && strcmp(from, host->name))
         snprintf(job->relayed_to, sizeof job->relayed_to, "%s", host->name);
-    return job;
-}
-
-static void
-on_call(struct rpc_request *request, json_t *args, void *data)
-{
-    struct storage *storage = data;
-    const struct api_verb *verb = api_verb_by_call(rpc_request_verb(request));
-    bool mutates = api_mutates(verb, args);
-    struct job *job = job_new(storage, request, verb, args);
-    const struct run_config config = {
-        .arg = job,
-        .done = on_done,
-        .request = request,
-        .cancellable = !mutates, /* the audit log needs the outcome of a change */
-        .thread = { job_work, job_cancel, .drop = job_free },
-    };
-    if (job)
-        run_start(mutates ? &storage->changes : &storage->queries, &config);
+    if (job->storage.cancel_fd < 0)
+        op_answer(op, op_fail(op, -ENOMEM, "out of memory or file descriptors"));
+    else if (api_mutates(verb, args)) /* not cancellable: the audit log needs its outcome */
+        op_start(op, &part->changes, 0);
     else
-        rpc_request_error(request, -ENOMEM, "out of memory or file descriptors");
+        op_start(op, &part->queries, OP_CANCELLABLE);
 }
 
 static void
