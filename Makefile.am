@@ -14,7 +14,7 @@ AM_LDFLAGS = $(SAN_CFLAGS)
 if SANITIZED
 # Tests spend little time in this code, and it compiles twice as fast without optimization.
 unoptimized = access api cli daemon history integrations migrate qualify storage templates web lab bench \
-	backup/jobs backup/site backup/worker hypervisor/bin hypervisor/change hypervisor/qemu
+	backup/jobs backup/site backup/worker hypervisor/bin hypervisor/change hypervisor/qemu hypervisor/snapshot
 override CFLAGS += $(if $(filter $(addsuffix /%.o,$(unoptimized)),$@),-O0)
 endif
 
@@ -64,6 +64,7 @@ include daemon/plan/local.mk
 include daemon/balance/local.mk
 # These also add to the lists of the programs above.
 include hypervisor/change/local.mk
+include hypervisor/snapshot/local.mk
 include hypervisor/agent/local.mk
 include templates/local.mk
 include hypervisor/bin/local.mk

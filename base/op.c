@@ -3,7 +3,6 @@
 
 #include "base/text.h"
 #include "base/time_limit.h"
-#include "base/volume_name.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -170,18 +169,7 @@ op_has(const struct op *op, const char *key)
 const struct volume_ref *
 op_volume(const struct op *op, const char *name)
 {
-    enum volume_fit best = VOLUME_FIT_NONE;
-    const struct volume_ref *found = NULL;
-    for (size_t i = 0; i < op->volumes.count; i++) {
-        const struct volume_ref *volume = &op->volumes.items[i];
-        enum volume_fit fit = volume_name_fit(name, volume->uuid, volume->label,
-                                              volume->mount_point);
-        if (fit > best) {
-            best = fit;
-            found = volume;
-        }
-    }
-    return found;
+    return volume_refs_find(&op->volumes, name);
 }
 
 const struct volume_ref *

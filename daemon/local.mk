@@ -23,7 +23,7 @@ daemon_botellad_SOURCES = \
 	daemon/storage/mounts.c daemon/storage/mounts.h \
 	daemon/guests/net_lease.c daemon/guests/net_lease.h \
 	daemon/backup/part_backup.c \
-	daemon/guests/part_devices.c daemon/guests/snapshot_call.h \
+	daemon/guests/part_devices.c \
 	daemon/import/part_import.c \
 	daemon/jobs/part_jobs.c \
 	daemon/operations/part_operations.c \
@@ -48,16 +48,11 @@ daemon_botellad_SOURCES = \
 	daemon/storage/part_multipath.c \
 	daemon/storage/part_outage.c \
 	daemon/hosts/part_roster.c \
-	daemon/guests/part_snapshots.c \
-	daemon/guests/snapshot_args.c daemon/guests/snapshot_args.h \
-	daemon/guests/snapshot_point.c daemon/guests/snapshot_point.h \
-	daemon/snapshots/calls.c \
 	daemon/snapshots/foresee.c \
-	daemon/snapshots/memory.c \
-	daemon/snapshots/private.h \
+	daemon/snapshots/hooks.c daemon/snapshots/hooks.h \
+	daemon/snapshots/part_snapshots.c \
 	daemon/snapshots/snapshots.h \
 	daemon/snapshots/watch.c \
-	daemon/snapshots/work.c \
 	daemon/storage/part_space.c \
 	daemon/storage/part_storage.c \
 	daemon/parts.c daemon/parts.h \

@@ -15,7 +15,7 @@ my %stranger = (cluster => { map { $_ => 1 } qw(lun lock vmfs) }, cli => { daemo
 my %rooms = (
     lun => [qw(. block|emulated|filter|iscsi|probe)],
     vmfs => [qw(. format meta space tree inode data flock snapshot guest volume vhost fsck mount)],
-    hypervisor => [qw(conf bin host net qemu agent . change)],
+    hypervisor => [qw(conf bin host net qemu agent . change snapshot)],
 );
 my %room_rank;
 for my $folder (keys %rooms) {

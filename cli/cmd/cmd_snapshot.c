@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Snapshots and clones of guests, for which daemon/guests/part_snapshots.c answers, and of files. */
+/* Snapshots and clones of guests, for which hypervisor/snapshot/ answers, and of files. */
 #include "cli/cmd/cmd.h"
 #include "cli/interrupt.h"
 #include "cli/run.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Whether a call would exceed docs/reference/maximums.md.  Both return the refusal, or NULL. */
+/* Whether a call would exceed docs/reference/maximums.md.  Returns the refusal, or NULL. */
 #ifndef BOTELLA_DAEMON_DISPATCH_MAXIMUMS_H
 #define BOTELLA_DAEMON_DISPATCH_MAXIMUMS_H
 
@@ -8,8 +8,5 @@
 
 const char *maximums_of_cluster(struct agent *agent, const struct api_verb *verb,
                                 const json_t *args);
-/* For a call about 'snapshot' of a guest that has 'count' of them, on the volume with that UUID. */
-const char *maximums_of_snapshots(struct agent *agent, const char *call, const char *volume,
-                                  const char *snapshot, size_t count);
 
 #endif

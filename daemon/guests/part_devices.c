@@ -6,7 +6,6 @@
 #include "base/time_limit.h"
 #include "daemon/dispatch/protocol.h"
 #include "daemon/guests/guests_private.h"
-#include "daemon/guests/snapshot_call.h"
 #include "daemon/inventory/inventory.h"
 #include "hypervisor/change/change.h"
 
@@ -74,17 +73,6 @@ protocol(void *context)
 }
 
 static const struct changes_ops ops = { copy_volumes, hosts_of, call, publish, tell, protocol };
-
-int
-snapshot_call(struct agent *agent, const struct volume *volume, const char *verb, json_t *args,
-              const struct rpc_callback *callback)
-{
-    json_auto_t *taken = args;
-    if (json_object_set_new(taken, "volume", json_string(volume->mount_point)))
-        return -ENOMEM;
-    struct changes *changes = agent_part_self(agent, &part_devices);
-    return changes ? changes_snapshot(changes, verb, taken, callback) : -ESHUTDOWN;
-}
 
 static int
 open_part(struct agent *agent, void **ret_self)

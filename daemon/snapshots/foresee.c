@@ -3,7 +3,7 @@
  * The checks of the start that follows a rollback with memory, made before any disk is changed.
  * That start checks two machines: the one in guest.conf, and the one in the saved memory.
  */
-#include "daemon/snapshots/private.h"
+#include "daemon/snapshots/hooks.h"
 
 #include "base/clock.h"
 #include "base/scope.h"
@@ -22,7 +22,7 @@
 #define PROGRESS_MS 500
 
 struct foresight {
-    struct snapshot_work *work;
+    struct snapshot_op *s;
     struct guest_conf conf; /* after the rollback */
     struct guest_memory memory;
     const struct qemu_config *saved; /* the machine to be checked; NULL: 'conf' */
@@ -46,9 +46,9 @@ static int
 ask_step(struct run *run, void *arg)
 {
     struct foresight *it = arg;
-    struct agent *agent = it->work->part->agent;
+    struct agent *agent = it->s->context;
     struct guests *guests = agent->volumes ? agent_part_self(agent, &part_guests) : NULL;
-    struct volume *volume = guests ? volumes_find(agent->volumes, it->work->loan.volume) : NULL;
+    struct volume *volume = guests ? volumes_find(agent->volumes, it->s->home->uuid) : NULL;
     const struct guest_conf *conf = it->saved ? &it->saved->conf : &it->conf;
     if (!volume)
         return -ENODEV;
@@ -84,11 +84,10 @@ tell_progress(void *arg, const char *data, size_t size, uint64_t end)
 static int
 read_machines(struct foresight *it)
 {
-    const struct snapshot_work *work = it->work;
-    const struct guest_snapshot snapshot = { work->loan.mount_point, work->guest, work->snapshot };
-    const char *text = work->loan.definition;
-    int error = guest_memory_read(work->folder, work->snapshot, &it->memory, it->why,
-                                  sizeof it->why);
+    const struct snapshot_op *s = it->s;
+    const struct guest_snapshot snapshot = { s->change.volume, s->change.name, s->name };
+    const char *text = s->definition;
+    int error = guest_memory_read(s->change.folder, s->name, &it->memory, it->why, sizeof it->why);
     if (!error && text)
         error = guest_text_parse(text, strlen(text), GUEST_CONF_NAME, &it->conf, it->why,
                                  sizeof it->why);
@@ -104,19 +103,19 @@ refuse(const struct foresight *it, int error, const char *advice)
 {
     if (error == -ESHUTDOWN)
         return error;
-    return snapwork_fail(it->work, BOT_EREFUSED,
-                         "it could not continue from snapshot %s, so nothing was changed: %s. %s "
-                         "--disks-only for the disks alone",
-                         it->work->snapshot, it->why[0] ? it->why : bot_strerror(error), advice);
+    return snapshot_refuse(it->s, BOT_EREFUSED,
+                           "it could not continue from snapshot %s, so nothing was changed: %s. %s "
+                           "--disks-only for the disks alone",
+                           it->s->name, it->why[0] ? it->why : bot_strerror(error), advice);
 }
 
 int
-snapwork_foresee(struct snapshot_work *work)
+snapshots_foresee(struct snapshot_op *s)
 {
     CLEANUP_FREE struct foresight *it = calloc(1, sizeof *it);
     if (!it)
         return -ENOMEM;
-    it->work = work;
+    it->s = s;
     int error = read_machines(it);
     if (error)
         return refuse(it, error, "Add");
@@ -125,7 +124,7 @@ snapwork_foresee(struct snapshot_work *work)
     if (error || (error = run_on_loop(ask_step, it)))
         return refuse(it, error, "Correct that, choose another host with --on, or add");
     it->told_ms = clock_now_ms();
-    error = guest_memory_stream(work->folder, work->snapshot, &it->memory, tell_progress, it,
-                                it->why, sizeof it->why);
+    error = guest_memory_stream(s->change.folder, s->name, &it->memory, tell_progress, it, it->why,
+                                sizeof it->why);
     return error ? refuse(it, error, "Add") : 0;
 }

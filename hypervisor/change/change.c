@@ -161,21 +161,15 @@ change_target_volume(struct change *change, const char *name, const struct volum
 
 /* --- beginning and end ------------------------------------------------------------------------ */
 
-static void
-unlink_change(struct change *change)
+void
+change_answer(struct change *change, int error)
 {
     struct change **link = &change->changes->first;
     while (*link != change)
         link = &(*link)->next;
     *link = change->next;
-}
-
-void
-change_free(struct change *change)
-{
-    if (!change->abandoned)
-        unlink_change(change);
-    op_free(&change->op);
+    change_set_result(change, json_deep_copy(change->op.result));
+    op_answer(&change->op, error);
 }
 
 static void
@@ -183,7 +177,6 @@ answer(struct op *op, int error)
 {
     struct change *change = (struct change *)op;
     struct changes *changes = change->changes;
-    unlink_change(change);
     if (!error && json_object_get(op->result, "applied"))
         changes->ops->tell(changes->context,
                            json_object_get(op->result, "to") ? "guest.moved" : "guest.changed",
@@ -191,10 +184,9 @@ answer(struct op *op, int error)
     if (error && !op->request)
         log_info("guest %s: an interrupted change is not settled yet: %s", change->name,
                  op_why(op, error));
-    else if (error && !change->kind->is_snapshot)
+    else if (error)
         op_reword(op, error, "guest %s: %s", change->name, op_why(op, error));
-    change_set_result(change, json_deep_copy(op->result));
-    op_answer(op, error);
+    change_answer(change, error);
 }
 
 static int

@@ -38,19 +38,6 @@ struct changes_ops {
  * that were interrupted. */
 int changes_open(struct guest_host *host, struct rpc_verbs *verbs, const struct changes_ops *ops,
                  void *context, struct changes **ret_changes) BOT_CHECK_RESULT;
-/*
- * Makes one of mount.botella's snapshot.* calls about a guest, on all of its volumes (spread.h).
- * 'args' (borrowed) have "guest", and the mount point in "volume".  Also:
- *
- *      create  "partial": only its folder; "for_backup": not the disks with backup = no;
- *              "is_held": the caller is a change of the guest, and keeps its CPUs stopped
- *      clone   "definition": the new guest.conf.  The result has "defined" if it was written
- *
- * The caller holds the guest's lock, except for list and diff, and after a rollback calls
- * guest_snapshot_restore().  Returns as rpc_conn_call().
- */
-int changes_snapshot(struct changes *changes, const char *verb, const json_t *args,
-                     const struct rpc_callback *callback) BOT_CHECK_RESULT;
 /* Returns the interrupted moves that cannot be settled: [{guest, guest_uuid, volume_uuid, why}].
  * One with "snapshot" is the journal of a snapshot instead. */
 json_t *changes_stuck(struct changes *changes);

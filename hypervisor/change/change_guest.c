@@ -221,6 +221,17 @@ change_release(struct change *change)
     change->pid = 0;
 }
 
+void
+change_let_go(struct change *change)
+{
+    if (!change->exclusive)
+        return;
+    (void)change_call(change, release_step, NULL);
+    change->taken = change->live = change->unfinished = false;
+    change->pid = 0;
+    (void)change_call(change, step_aside, NULL);
+}
+
 /* Returns 0 if the guest was stopped, and -EAGAIN while its QEMU is ending for that reason. */
 static int
 stopped_step(struct change *change, void *arg)

@@ -39,7 +39,7 @@ struct change_kind {
     int (*run)(struct change *change);
     bool is_move;     /* it takes long and can be cancelled; other changes do not wait for it */
     bool is_check;    /* it only follows QEMU, and does not bar migration */
-    bool is_snapshot; /* of changes_snapshot(): its caller has the lock, and names the guest */
+    bool is_snapshot; /* it takes the lock itself, and acquires the guest only for moments */
 };
 
 struct changes {
@@ -85,10 +85,11 @@ struct change {
  */
 int change_begin(struct changes *changes, const struct change_kind *kind,
                  struct rpc_request *request, const json_t *args) BOT_CHECK_RESULT;
-/* The same for a caller that has a runner's thread already; NULL without memory.  And its end. */
+/* For a larger struct that begins with a change, which the caller starts on changes->runner.
+ * Returns NULL without memory.  Its class ends it with change_answer(). */
 void *change_new(const struct op_class *class, struct changes *changes,
                  const struct change_kind *kind, struct rpc_request *request, const json_t *args);
-void change_free(struct change *change);
+void change_answer(struct change *change, int error);
 /* Runs 'step' on the loop and returns its result; -ESHUTDOWN once botellad is stopping. */
 int change_call(struct change *change, change_step *step, void *arg);
 void change_reply(struct change *change, int result);
@@ -119,6 +120,8 @@ int change_target_volume(struct change *change, const char *name,
  * cannot start.  May be called again, to follow a guest that has stopped or restarted. */
 int change_acquire(struct change *change) BOT_CHECK_RESULT;
 void change_release(struct change *change);
+/* The same, but it keeps the lock, and other changes may acquire the guest. */
+void change_let_go(struct change *change);
 /* From the loop: the guest, if it still has the QEMU that it was acquired with; else NULL. */
 struct guest *change_guest(struct change *change);
 /* For a change that is in guest.conf and has met 'error' in QEMU.  If the guest was stopped

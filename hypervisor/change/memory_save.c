@@ -53,15 +53,13 @@ struct pump {
 };
 
 struct memory_save {
-    struct change change;
+    struct change *change;
     bool stops, has_begun, is_settled, was_forced;
     int events; /* an eventfd: the transfer has changed its phase */
     struct pump pump;
     int64_t pause_us;
     char run_directory[RUN_DIRECTORY_SIZE];
 };
-
-static const struct change_kind saving = { .call = GUEST_MEMORY_CHANGE };
 
 /* --- the file --------------------------------------------------------------------------------- */
 
@@ -119,7 +117,7 @@ pump_join(struct pump *pump)
 static int
 fail_file(struct memory_save *save, int error)
 {
-    return op_fail(&save->change.op, error, "its memory cannot be written to the volume: %s",
+    return op_fail(&save->change->op, error, "its memory cannot be written to the volume: %s",
                    bot_strerror(error));
 }
 
@@ -128,12 +126,12 @@ open_file(struct memory_save *save)
 {
     struct pump *pump = &save->pump;
     char path[GUEST_FOLDER_PATH_SIZE];
-    int error = guest_memory_remove(save->change.folder, GUEST_MEMORY_UNNAMED);
+    int error = guest_memory_remove(save->change->folder, GUEST_MEMORY_UNNAMED);
     if (error)
         return error;
-    pump->limit = 4 * save->change.running.conf.memory_bytes + 512 * MIB;
+    pump->limit = 4 * save->change->running.conf.memory_bytes + 512 * MIB;
     pump->buffer = aligned_alloc(GUEST_MEMORY_ALIGN, BUFFER_BYTES);
-    pump->file = open(guest_memory_path(save->change.folder, GUEST_MEMORY_UNNAMED, path),
+    pump->file = open(guest_memory_path(save->change->folder, GUEST_MEMORY_UNNAMED, path),
                       O_WRONLY | O_CREAT | O_EXCL | O_DIRECT | O_CLOEXEC, 0600);
     return pump->file < 0 ? -errno : pump->buffer ? 0 : -ENOMEM;
 }
@@ -147,7 +145,7 @@ complete_file(struct memory_save *save)
     int error = pump->error ? pump->error : memory ? pump_write(pump, pump->used) : -ENOMEM;
     if (error)
         return error;
-    *memory = (struct guest_memory){ pump->written, pump->crc, save->change.running };
+    *memory = (struct guest_memory){ pump->written, pump->crc, save->change->running };
     CLEANUP_FREE char *header = guest_memory_format(memory);
     size_t length = header ? strlen(header) : 0, size = ROUND_UP(length + 1, GUEST_MEMORY_ALIGN);
     if (!header || size > GUEST_MEMORY_OFFSET)
@@ -343,7 +341,7 @@ change_recover_memory(struct change *change)
 static int
 begin_copy(struct memory_save *save)
 {
-    struct change *change = &save->change;
+    struct change *change = save->change;
     int ends[2], error = open_file(save);
     if (error)
         return fail_file(save, error);
@@ -371,7 +369,7 @@ begin_copy(struct memory_save *save)
 static int
 steer(struct memory_save *save, const struct transfer_status *status)
 {
-    struct change *change = &save->change;
+    struct change *change = save->change;
     uint64_t patience = 2 * change->running.conf.memory_bytes + 64 * MIB;
     if (change->op.cancelled)
         return op_fail(&change->op, -ECANCELED, "cancelled");
@@ -388,7 +386,7 @@ steer(struct memory_save *save, const struct transfer_status *status)
 int
 memory_save_copy(struct memory_save *save)
 {
-    struct change *change = &save->change;
+    struct change *change = save->change;
     int error = begin_copy(save);
     while (!error) {
         json_auto_t *reply = NULL;
@@ -434,7 +432,7 @@ check_snapshot(struct change *change, const char *snapshot)
 int
 memory_save_finish(struct memory_save *save, const char *snapshot, json_t *result)
 {
-    struct change *change = &save->change;
+    struct change *change = save->change;
     json_auto_t *status = NULL;
     enum transfer_phase phase = TRANSFER_NONE;
     int error = await_end(change, &phase, &status);
@@ -464,9 +462,9 @@ memory_save_finish(struct memory_save *save, const char *snapshot, json_t *resul
 /* --- beginning and end ------------------------------------------------------------------------ */
 
 int
-memory_save_acquire(struct memory_save *save, struct guest_lock **ret_lock)
+memory_save_acquire(struct memory_save *save)
 {
-    struct change *change = &save->change;
+    struct change *change = save->change;
     CLEANUP_FREE struct qemu_config *adapted = malloc(sizeof *adapted);
     char why[GUEST_WHY_SIZE];
     uint64_t resident = 0;
@@ -475,7 +473,6 @@ memory_save_acquire(struct memory_save *save, struct guest_lock **ret_lock)
         return error;
     if (!change->live)
         return op_fail(&change->op, BOT_ENOTRUNNING, "it is not running");
-    *ret_lock = change->lock;
     *adapted = change->running;
     error = guest_memory_check(adapted, change->op.why, sizeof change->op.why);
     if (!error && guest_memory_adapt(adapted, &change->conf, why, sizeof why))
@@ -490,9 +487,9 @@ int
 memory_save_stop(struct memory_save *save)
 {
     debug_stop_here(save->run_directory, "memory.suspended");
-    int error = change_call(&save->change, stop_step, NULL);
-    if (error == BOT_ERUNNING && guest_memory_remove(save->change.folder, GUEST_SUSPENDED))
-        log_warn("guest %s: its outdated memory stays on the volume", save->change.name);
+    int error = change_call(save->change, stop_step, NULL);
+    if (error == BOT_ERUNNING && guest_memory_remove(save->change->folder, GUEST_SUSPENDED))
+        log_warn("guest %s: its outdated memory stays on the volume", save->change->name);
     save->is_settled = !error;
     return error;
 }
@@ -500,7 +497,7 @@ memory_save_stop(struct memory_save *save)
 void
 memory_save_abort(struct memory_save *save)
 {
-    struct change *change = &save->change;
+    struct change *change = save->change;
     if (!save->has_begun || save->is_settled)
         return;
     int error = settle(change);
@@ -512,7 +509,7 @@ memory_save_abort(struct memory_save *save)
 void
 memory_save_release(struct memory_save *save)
 {
-    struct change *change = &save->change;
+    struct change *change = save->change;
     struct pump *pump = &save->pump;
     memory_save_abort(save);
     pump_join(pump);
@@ -522,38 +519,15 @@ memory_save_release(struct memory_save *save)
     if (pump->file >= 0 &&
         (close(pump->file) || guest_memory_remove(change->folder, GUEST_MEMORY_UNNAMED)))
         log_warn("guest %s: an unfinished file of its memory may be left", change->name);
-    change_release(change);
-}
-
-const char *
-memory_save_why(const struct memory_save *save)
-{
-    return save->change.op.why;
-}
-
-void
-memory_save_cancel(struct memory_save *save)
-{
-    save->change.op.cancelled = true;
 }
 
 struct memory_save *
-memory_save_new(struct changes *changes, struct rpc_request *request, const json_t *args,
-                bool stops)
+memory_save_new(struct change *change, bool stops)
 {
-    static const struct op_class class = { sizeof(struct memory_save) };
-    struct memory_save *save = change_new(&class, changes, &saving, request, args);
+    struct memory_save *save = malloc(sizeof *save);
     if (!save)
         return NULL;
-    save->stops = stops;
-    save->events = save->pump.socket = save->pump.file = -1;
-    text_copy(save->run_directory, changes->host->run_directory);
+    *save = (struct memory_save){ change, stops, .events = -1, .pump = { -1, -1 } };
+    text_copy(save->run_directory, change->host->run_directory);
     return save;
-}
-
-void
-memory_save_free(struct memory_save *save)
-{
-    if (save)
-        change_free(&save->change);
 }

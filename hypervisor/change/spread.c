@@ -16,20 +16,47 @@
 #define RANGES_MAX 8192 /* in one answer */
 
 int
-spread_pass(struct change *change)
+spread_run(struct change *change, const struct spread_call *call, json_t **ret_result)
 {
-    static const char *const keys[] = { "guest", "snapshot", "to", "file", "offset", "space" };
-    json_t *args = json_object(), *result = NULL;
-    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
-        json_object_set(args, keys[i], json_object_get(change->op.args, keys[i]));
-    int error = change_volume_call(change, change->volume, change->kind->call, args, &result);
+    SPREAD(spread, change);
+    spread.call = *call;
+    spread.result = json_object();
+    op_forget(&change->op);
+    int error = call->run(&spread);
+    if (!call->is_held)
+        change_let_go(change);
+    if (error)
+        return error;
+    op_forget(&change->op);
+    if (ret_result)
+        *ret_result = json_incref(spread.result);
+    return 0;
+}
+
+static void
+set_result(struct spread *spread, json_t *result)
+{
+    json_decref(spread->result);
+    spread->result = result;
+}
+
+int
+spread_pass(struct spread *spread)
+{
+    const struct spread_call *call = &spread->call;
+    struct change *change = spread->change;
+    json_t *args = json_pack("{s:s, s:s*, s:s*, s:s*, s:O*, s:o*}", "guest", change->name,
+                             "snapshot", call->snapshot, "to", call->to, "file", call->file,
+                             "offset", call->offset, "space", call->measures ? json_true() : NULL);
+    json_t *result = NULL;
+    int error = change_volume_call(change, change->volume, call->verb, args, &result);
     if (!error)
-        change_set_result(change, result);
+        set_result(spread, result);
     return error;
 }
 
 void
-spread_report(struct change *change, const json_t *parts)
+spread_report(struct spread *spread, const json_t *parts)
 {
     json_t *names = json_array();
     const json_t *part;
@@ -37,22 +64,20 @@ spread_report(struct change *change, const json_t *parts)
     json_array_foreach(parts, i, part)
         json_array_append_new(names,
                               guest_snapshot_file(spread_volume_of(part), json_text(part, "file")));
-    json_object_set_new(change->op.result, "files", names);
+    json_object_set_new(spread->result, "files", names);
 }
 
-static int
-call_list(struct change *change)
+int
+spread_call_list(struct spread *spread)
 {
-    SPREAD(spread, change);
-    int error = spread_open(&spread);
+    int error = spread_open(spread);
     if (!error)
-        error = spread.index ? spread_scan(&spread) : spread_pass(change);
-    if (!error && spread.index)
-        change_set_result(change, json_incref(spread.list));
-    for (size_t i = json_array_size(change->op.result); i-- > 0;)
-        if (guest_snapshot_is_temporary(
-                json_text(json_array_get(change->op.result, i), "snapshot")))
-            json_array_remove(change->op.result, i);
+        error = spread->index ? spread_scan(spread) : spread_pass(spread);
+    if (!error && spread->index)
+        set_result(spread, json_incref(spread->list));
+    for (size_t i = json_array_size(spread->result); i-- > 0;)
+        if (guest_snapshot_is_temporary(json_text(json_array_get(spread->result, i), "snapshot")))
+            json_array_remove(spread->result, i);
     return error;
 }
 
@@ -61,7 +86,7 @@ call_list(struct change *change)
 json_t *
 spread_disks(const struct spread *spread)
 {
-    bool for_backup = op_has(&spread->change->op, "for_backup");
+    bool for_backup = spread->call.for_backup;
     json_t *disks = json_array();
     for (unsigned n = 0; spread->defined && n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &spread->change->conf.disks[n];
@@ -162,7 +187,8 @@ take_all(struct spread *spread, const json_t *disks, json_t *taken)
     struct change *change = spread->change;
     const json_t *label;
     size_t i;
-    int error = change->live ? move_pause(change) : 0;
+    bool pauses = change->live && !spread->call.is_held;
+    int error = pauses ? move_pause(change) : 0;
     move_reached(change, "snapshot.paused");
     if (!error)
         error = take_own(change, spread->journal, taken);
@@ -172,7 +198,7 @@ take_all(struct spread *spread, const json_t *disks, json_t *taken)
             error = take_on(change, spread->journal, json_string_value(label), disks, taken);
     }
     move_reached(change, "snapshot.taken");
-    return error || !change->live ? error : change_call(change, still_paused_step, NULL);
+    return error || !pauses ? error : change_call(change, still_paused_step, NULL);
 }
 
 int
@@ -180,7 +206,7 @@ spread_take(struct spread *spread, const json_t *disks, json_t *taken)
 {
     struct change *change = spread->change;
     bool ran = false, resume = false;
-    int error = move_hold(change, &ran, &resume);
+    int error = spread->call.is_held ? 0 : move_hold(change, &ran, &resume);
     if (error)
         return error;
     json_object_set_new(spread->journal, "resume", json_boolean(resume));
@@ -189,9 +215,9 @@ spread_take(struct spread *spread, const json_t *disks, json_t *taken)
     uint64_t began_ns = clock_now_ns();
     if (!error)
         error = take_all(spread, disks, taken);
-    int paused = move_resume(change, resume);
+    int paused = spread->call.is_held ? 0 : move_resume(change, resume);
     change->unfinished = paused != 0;
-    json_object_set_new(change->op.result, "held_ns",
+    json_object_set_new(spread->result, "held_ns",
                         json_integer(resume ? (json_int_t)(clock_now_ns() - began_ns) : 0));
     move_reached(change, "snapshot.resumed");
     return error ? error : paused;
@@ -215,86 +241,87 @@ check_unused_name(struct spread *spread, const char *name, const json_t *disks)
 }
 
 static int
-save_record(struct change *change, const char *name)
+save_record(struct spread *spread, const char *name)
 {
+    struct change *change = spread->change;
     const struct guest_snapshot snapshot = spread_snapshot(change, name);
-    int error = guest_snapshot_save(&snapshot, json_object_get(change->op.result, "files"));
+    int error = guest_snapshot_save(&snapshot, json_object_get(spread->result, "files"));
     move_reached(change, "snapshot.recorded");
     return error ? op_fail(&change->op, error, "the list of its files cannot be saved: %s",
                            bot_strerror(error))
                  : 0;
 }
 
-static int
-call_create(struct change *change)
+int
+spread_call_create(struct spread *spread)
 {
-    SPREAD(spread, change);
-    const char *name = json_text(change->op.args, "snapshot");
+    struct change *change = spread->change;
+    const char *name = spread->call.snapshot;
     if (guest_snapshot_is_temporary(name))
         return op_fail(&change->op, -EINVAL, "the snapshot name %s is reserved", name);
-    int error = spread_prepare(&spread);
+    int error = spread_prepare(spread);
     if (error)
         return error;
-    if (op_has(&change->op, "partial"))
-        return spread_pass(change);
+    if (spread->call.partial)
+        return spread_pass(spread);
     read_batch_begin(change->volume);
     read_batch_guest(change->volume, change->name);
-    spread_read_definition(&spread);
+    spread_read_definition(spread);
     read_batch_end(change->volume);
-    CLEANUP_JSON json_t *disks = spread_disks(&spread), *taken = json_array();
+    CLEANUP_JSON json_t *disks = spread_disks(spread), *taken = json_array();
     if (!json_array_size(disks))
-        return disks ? spread_pass(change) : -ENOMEM;
+        return disks ? spread_pass(spread) : -ENOMEM;
     char why[GUEST_WHY_SIZE]; /* before the guest is paused */
     if (!guest_snapshot_is_backup_base(name) && room_check(change->volume, 0, why, sizeof why))
         return op_fail(&change->op, -ENOSPC, "%s", why);
-    error = spread_check_disks(&spread, disks, "; --partial leaves out other volumes");
+    error = spread_check_disks(spread, disks, "; --partial leaves out other volumes");
     if (!error)
-        error = spread_begin(&spread, "create", name, disks);
+        error = spread_begin(spread, "create", name, disks);
     if (!error)
         error = check_names(change, disks);
     if (!error)
-        error = check_unused_name(&spread, name, disks);
+        error = check_unused_name(spread, name, disks);
     if (error)
         return error;
-    error = spread_take(&spread, disks, taken);
-    spread_report(change, taken);
+    error = spread_take(spread, disks, taken);
+    spread_report(spread, taken);
     if (!error)
-        error = save_record(change, name);
+        error = save_record(spread, name);
     if (!error)
-        error = spread_remove_journal(&spread);
-    return error ? spread_end(&spread, error) : 0;
+        error = spread_remove_journal(spread);
+    return error ? spread_end(spread, error) : 0;
 }
 
 /* --- delete ----------------------------------------------------------------------------------- */
 
-static int
-call_delete(struct change *change)
+int
+spread_call_delete(struct spread *spread)
 {
-    SPREAD(spread, change);
-    const char *name = json_text(change->op.args, "snapshot");
+    struct change *change = spread->change;
+    const char *name = spread->call.snapshot;
     const json_t *snapshot = NULL;
-    int error = spread_prepare(&spread);
-    if (error || !spread.index)
-        return error ? error : spread_pass(change);
+    int error = spread_prepare(spread);
+    if (error || !spread->index)
+        return error ? error : spread_pass(spread);
     /* The next backup deletes what is left of one, so it needs no journal. */
-    if (guest_snapshot_is_backup_base(name) && change_find(spread.parts, "snapshot", name))
-        return spread_delete(&spread, name);
-    if ((error = spread_find(&spread, name, &snapshot)))
+    if (guest_snapshot_is_backup_base(name) && change_find(spread->parts, "snapshot", name))
+        return spread_delete(spread, name);
+    if ((error = spread_find(spread, name, &snapshot)))
         return error;
     CLEANUP_JSON json_t *files = json_incref(json_object_get(snapshot, "files"));
     if (spread_is_plain(files) && json_array_size(files))
-        return spread_pass(change);
-    spread_report(change, files);
-    if (spread.journal) /* of a rollback, which may need the space */
-        return spread_delete(&spread, name);
-    if ((error = spread_begin(&spread, "delete", name, files)))
+        return spread_pass(spread);
+    spread_report(spread, files);
+    if (spread->journal) /* of a rollback, which may need the space */
+        return spread_delete(spread, name);
+    if ((error = spread_begin(spread, "delete", name, files)))
         return error;
-    error = spread_write_journal(&spread);
+    error = spread_write_journal(spread);
     if (error && error != -ENOSPC) /* a full volume must not prevent it */
         return error;
     op_forget(&change->op);
-    error = spread_delete(&spread, name);
-    return error ? error : spread_remove_journal(&spread);
+    error = spread_delete(spread, name);
+    return error ? error : spread_remove_journal(spread);
 }
 
 /* --- diff ------------------------------------------------------------------------------------- */
@@ -311,87 +338,35 @@ fit(json_t *diff, size_t *room)
     *room -= MIN_OF(json_array_size(ranges), *room - 1);
 }
 
-static int
-call_diff(struct change *change)
+int
+spread_call_diff(struct spread *spread)
 {
-    SPREAD(spread, change);
-    const char *name = json_text(change->op.args, "snapshot");
-    const char *only = rpc_args_text(change->op.args, "file");
+    struct change *change = spread->change;
+    const char *name = spread->call.snapshot;
+    const char *only = spread->call.file;
     const json_t *file;
     size_t i, room = RANGES_MAX;
-    int error = spread_open(&spread);
-    if (!error && spread.index)
-        error = spread_scan(&spread);
-    const json_t *files = json_object_get(change_find(spread.list, "snapshot", name), "files");
+    int error = spread_open(spread);
+    if (!error && spread->index)
+        error = spread_scan(spread);
+    const json_t *files = json_object_get(change_find(spread->list, "snapshot", name), "files");
     if (error || !files)
-        return error ? error : spread_pass(change);
-    change_set_result(change, json_array());
+        return error ? error : spread_pass(spread);
+    set_result(spread, json_array());
     json_array_foreach(files, i, file) {
         CLEANUP_JSON json_t *diffs = NULL;
         if (only && strcmp(only, json_text(file, "file")) != 0)
             continue;
         error = spread_call_part(change, file, "snapshot.diff",
                                  json_pack("{s:s, s:s*, s:I}", "snapshot", name, "to",
-                                           rpc_args_text(change->op.args, "to"), "offset",
-                                           (json_int_t)json_number(change->op.args, "offset")),
+                                           spread->call.to, "offset",
+                                           json_integer_value(spread->call.offset)),
                                  &diffs);
         if (error)
             return error;
         fit(json_array_get(diffs, 0), &room);
-        if (json_array_extend(change->op.result, diffs))
+        if (json_array_extend(spread->result, diffs))
             return -ENOMEM;
     }
     return 0;
-}
-
-/* --- on the loop ------------------------------------------------------------------------------ */
-
-/* The caller's callback must not run before changes_snapshot() has returned. */
-struct relay {
-    struct rpc_callback callback;
-    int *ret_error; /* not NULL until then */
-};
-
-static void
-on_done(void *data, const struct rpc_answer *answer)
-{
-    struct relay relay = *(struct relay *)data;
-    free(data);
-    if (relay.ret_error)
-        *relay.ret_error = answer->error;
-    else
-        relay.callback.done(relay.callback.data, answer);
-}
-
-int
-changes_snapshot(struct changes *changes, const char *verb, const json_t *args,
-                 const struct rpc_callback *callback)
-{
-    static const struct change_kind kinds[] = {
-        { .call = "snapshot.list", .run = call_list, .is_snapshot = true },
-        { .call = "snapshot.create", .run = call_create, .is_snapshot = true },
-        { .call = "snapshot.delete", .run = call_delete, .is_snapshot = true },
-        { .call = "snapshot.diff", .run = call_diff, .is_snapshot = true },
-        { .call = "snapshot.clone", .run = spread_call_clone, .is_snapshot = true },
-        { .call = "snapshot.room", .run = spread_call_room, .is_snapshot = true },
-        { .call = "snapshot.rollback", .run = spread_call_rollback, .is_snapshot = true },
-    };
-    size_t n = 0;
-    while (n < ARRAY_SIZE(kinds) && strcmp(kinds[n].call, verb) != 0)
-        n++;
-    if (n == ARRAY_SIZE(kinds))
-        return -EINVAL;
-    struct relay *relay = malloc(sizeof *relay);
-    int error = 0;
-    if (!relay)
-        return -ENOMEM;
-    *relay = (struct relay){ *callback, &error };
-    struct rpc_request *request =
-        rpc_request_new(verb, json_object(), &(struct rpc_peer){ RPC_PEER_LOCAL },
-                        &(struct rpc_callback){ .done = on_done, .data = relay });
-    if (request && change_begin(changes, &kinds[n], request, args))
-        rpc_request_error(request, -ENOMEM, "out of memory");
-    if (!error)
-        relay->ret_error = NULL;
-    return error;
 }

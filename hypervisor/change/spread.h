@@ -20,9 +20,29 @@
 #include "hypervisor/guest_snapshot.h"
 #include "hypervisor/snapshot_journal.h"
 
+struct spread;
+
+/* One of mount.botella's snapshot.* calls about a guest, made on all of its volumes. */
+struct spread_call {
+    const char *verb;
+    int (*run)(struct spread *spread); /* the spread_call_*() of that verb */
+    const char *snapshot;              /* NULL in a list, or a clone of the present state */
+    bool is_held;    /* the caller has acquired the guest, and stops its CPUs for a create */
+    bool measures;   /* list: with the space that each one uses */
+    bool partial;    /* create: only the guest's folder */
+    bool for_backup; /* create: not the disks with backup = no */
+    const char *to;  /* clone: its name; diff: the newer snapshot, or NULL */
+    const char
+        *definition;  /* clone: its guest.conf; rollback: that of a replica's point, or NULL */
+    const char *file; /* diff: only this one, unless it is NULL */
+    json_t *offset;   /* diff; may be NULL */
+};
+
 /* What is known of the guest.  change->conf is its definition if 'defined'. */
 struct spread {
     struct change *change;
+    struct spread_call call; /* empty for the watch */
+    json_t *result;
     bool defined;
     json_t *index;                  /* NULL: it has none */
     json_t *journal;                /* NULL: there is none */
@@ -33,14 +53,22 @@ void spread_clear(struct spread *spread);
 #define SPREAD(name, of) \
     __attribute__((cleanup(spread_clear))) struct spread name = { .change = (of) }
 
-/* spread_clone.c, spread_rollback.c: calls of changes_snapshot() */
-int spread_call_clone(struct change *change);
-int spread_call_room(struct change *change) BOT_CHECK_RESULT;
-int spread_call_rollback(struct change *change);
+/* Makes the call for the guest in change->folder.  The caller holds its lock, except for list and
+ * diff, and after a rollback calls guest_snapshot_restore().  The result of a clone has "defined"
+ * if its guest.conf was written.  'ret_result' may be NULL. */
+int spread_run(struct change *change, const struct spread_call *call,
+               json_t **ret_result) BOT_CHECK_RESULT;
+int spread_call_list(struct spread *spread);
+int spread_call_create(struct spread *spread);
+int spread_call_delete(struct spread *spread);
+int spread_call_diff(struct spread *spread);
+int spread_call_clone(struct spread *spread);
+int spread_call_room(struct spread *spread);
+int spread_call_rollback(struct spread *spread);
 
 /* spread_scan.c */
 struct guest_snapshot spread_snapshot(const struct change *change, const char *name);
-/* Sets the guest's place from the arguments, and reads its index. */
+/* Reads the guest's index. */
 int spread_open(struct spread *spread) BOT_CHECK_RESULT;
 void spread_read_definition(struct spread *spread);
 /* Reads everything else, or again. */
@@ -89,7 +117,7 @@ int spread_recover(struct change *change, const char *home,
 
 /* spread.c */
 /* Hands the call to the guest's own volume. */
-int spread_pass(struct change *change) BOT_CHECK_RESULT;
+int spread_pass(struct spread *spread) BOT_CHECK_RESULT;
 /* Returns the guest's disks on other volumes, as parts. */
 json_t *spread_disks(const struct spread *spread);
 /* Refuses those 'disks' if the volume of one is not mounted here; the message ends in 'advice'. */
@@ -99,7 +127,7 @@ int spread_check_disks(const struct spread *spread, const json_t *disks,
  * instant.  Appends the parts to 'taken'. */
 int spread_take(struct spread *spread, const json_t *disks, json_t *taken) BOT_CHECK_RESULT;
 /* Makes the names of 'parts' the result's "files". */
-void spread_report(struct change *change, const json_t *parts);
+void spread_report(struct spread *spread, const json_t *parts);
 
 /* spread_rollback.c, spread_clone.c: their part of spread_settle() */
 int spread_complete_rollback(struct spread *spread) BOT_CHECK_RESULT;

@@ -114,38 +114,38 @@ clone_spread(struct cloning *cloning, const char *snapshot, const json_t *files)
         guest_stage_keep(cloning->stage, error && access(cloning->folder, F_OK) == 0);
     }
     guest_stage_close(cloning->stage);
-    json_object_set_new(spread->change->op.result, "defined", json_true());
+    json_object_set_new(spread->result, "defined", json_true());
     return error;
 }
 
 int
-spread_call_clone(struct change *change)
+spread_call_clone(struct spread *spread)
 {
-    SPREAD(spread, change);
-    const char *name = rpc_args_text(change->op.args, "snapshot");
+    struct change *change = spread->change;
+    const char *name = spread->call.snapshot;
     const json_t *snapshot = NULL;
     CLEANUP_FREE struct cloning *cloning = calloc(1, sizeof *cloning);
     if (!cloning)
         return -ENOMEM;
-    cloning->spread = &spread;
-    cloning->name = json_text(change->op.args, "to");
-    cloning->text = json_text(change->op.args, "definition");
+    cloning->spread = spread;
+    cloning->name = spread->call.to;
+    cloning->text = spread->call.definition;
     int error = guest_text_parse(cloning->text, strlen(cloning->text), GUEST_CONF_NAME,
                                  &cloning->conf, change->op.why, sizeof change->op.why);
     if (!error)
-        error = spread_prepare(&spread);
-    if (!error && name && spread.index)
-        error = spread_find(&spread, name, &snapshot);
+        error = spread_prepare(spread);
+    if (!error && name && spread->index)
+        error = spread_find(spread, name, &snapshot);
     if (error)
         return error;
     if (!name)
-        spread_read_definition(&spread);
+        spread_read_definition(spread);
     CLEANUP_JSON json_t *files = name ? json_incref(json_object_get(snapshot, "files"))
-                                      : spread_disks(&spread);
-    error = name ? 0 : spread_check_disks(&spread, files, "");
+                                      : spread_disks(spread);
+    error = name ? 0 : spread_check_disks(spread, files, "");
     if (error || (error = check_covered(cloning, files)))
         return error;
-    return spread_is_plain(files) ? spread_pass(change) : clone_spread(cloning, name, files);
+    return spread_is_plain(files) ? spread_pass(spread) : clone_spread(cloning, name, files);
 }
 
 int

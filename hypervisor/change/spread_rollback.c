@@ -81,17 +81,17 @@ check_room(struct change *change, const char *snapshot, const json_t *files, boo
 }
 
 int
-spread_call_room(struct change *change)
+spread_call_room(struct spread *spread)
 {
-    SPREAD(spread, change);
-    const char *name = json_text(change->op.args, "snapshot");
-    int error = spread_open(&spread);
-    if (!error && spread.index)
-        error = spread_scan(&spread);
-    const json_t *files = json_object_get(change_find(spread.list, "snapshot", name), "files");
+    struct change *change = spread->change;
+    const char *name = spread->call.snapshot;
+    int error = spread_open(spread);
+    if (!error && spread->index)
+        error = spread_scan(spread);
+    const json_t *files = json_object_get(change_find(spread->list, "snapshot", name), "files");
     if (error || !files)
-        return error ? error : spread_pass(change);
-    return spread_is_plain(files) ? spread_pass(change) : check_room(change, name, files, false);
+        return error ? error : spread_pass(spread);
+    return spread_is_plain(files) ? spread_pass(spread) : check_room(change, name, files, false);
 }
 
 static int
@@ -130,22 +130,22 @@ refuse_running(struct change *change)
 }
 
 int
-spread_call_rollback(struct change *change)
+spread_call_rollback(struct spread *spread)
 {
-    SPREAD(spread, change);
-    const char *name = json_text(change->op.args, "snapshot");
+    struct change *change = spread->change;
+    const char *name = spread->call.snapshot;
     const json_t *snapshot = NULL;
     size_t count;
-    int error = spread_prepare(&spread);
-    if (error || !spread.index)
-        return error ? error : spread_pass(change);
-    if ((error = spread_find(&spread, name, &snapshot)))
+    int error = spread_prepare(spread);
+    if (error || !spread->index)
+        return error ? error : spread_pass(spread);
+    if ((error = spread_find(spread, name, &snapshot)))
         return error;
     const json_t *files = json_object_get(snapshot, "files");
-    bool repeats = spread.journal != NULL;
+    bool repeats = spread->journal != NULL;
     if (spread_is_plain(files) && !repeats)
-        return spread_pass(change);
-    error = spread_begin(&spread, "rollback", name, files);
+        return spread_pass(spread);
+    error = spread_begin(spread, "rollback", name, files);
     if (!error)
         error = refuse_running(change);
     if (!error)
@@ -154,18 +154,18 @@ spread_call_rollback(struct change *change)
         error = check_names(change, files);
     if (!error)
         error = check_room(change, name, files, false);
-    json_object_set(spread.journal, "conf", json_object_get(change->op.args, "point_conf"));
+    json_object_set_new(spread->journal, "conf", json_pack("s?", spread->call.definition));
     if (!error && !repeats)
-        error = spread_write_journal(&spread);
+        error = spread_write_journal(spread);
     if (error)
         return error;
     /* This marks the files for a while, so a crash needs the journal. */
     if (!repeats && (error = check_room(change, name, files, true)))
-        return spread_remove_journal(&spread) ? BOT_EUNKNOWN : error;
-    spread_report(change, files);
+        return spread_remove_journal(spread) ? BOT_EUNKNOWN : error;
+    spread_report(spread, files);
     error = roll_back(change, name, files, &count);
     if (error == -EBUSY && !count && !repeats) /* it was opened just now, and nothing has changed */
-        return spread_remove_journal(&spread) ? BOT_EUNKNOWN : error;
+        return spread_remove_journal(spread) ? BOT_EUNKNOWN : error;
     if (!error)
         return 0;
     return op_reword(&change->op, BOT_EUNKNOWN,

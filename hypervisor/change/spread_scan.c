@@ -32,6 +32,7 @@ spread_clear(struct spread *spread)
     forget_scan(spread);
     json_decref(spread->index);
     json_decref(spread->journal);
+    json_decref(spread->result);
 }
 
 struct guest_snapshot
@@ -123,8 +124,6 @@ int
 spread_open(struct spread *spread)
 {
     struct change *change = spread->change;
-    snprintf(change->volume, sizeof change->volume, "%s", json_text(change->op.args, "volume"));
-    snprintf(change->folder, sizeof change->folder, "%s/vms/%s", change->volume, change->name);
     read_batch_begin(change->volume);
     read_batch_guest(change->volume, change->name);
     int error = snapshot_index_read(change->folder, &spread->index);
@@ -166,10 +165,9 @@ add_parts(struct spread *spread, const json_t *snapshots, const char *label)
 }
 
 static json_t *
-list_args(const struct change *change, const char *guest)
+list_args(const struct spread *spread, const char *guest)
 {
-    return json_pack("{s:s*, s:O*}", "guest", guest, "space",
-                     json_object_get(change->op.args, "space"));
+    return json_pack("{s:s*, s:b}", "guest", guest, "space", spread->call.measures);
 }
 
 struct place {
@@ -189,7 +187,7 @@ scan_file(void *arg, int folder, const struct dirent *entry)
     /* The volume has listed the others of the guest's own folder. */
     if (!file || (!guest_aside_file(entry->d_name) && (entry->d_name[0] == '.' || !place->label)))
         return 0;
-    int error = spread_call_part(change, file, "snapshot.list", list_args(change, NULL),
+    int error = spread_call_part(change, file, "snapshot.list", list_args(place->spread, NULL),
                                  &snapshots);
     if (error != -ENOENT && error != -ESTALE)
         return error ? error : add_parts(place->spread, snapshots, place->label);
@@ -280,7 +278,7 @@ spread_scan(struct spread *spread)
         error = note_unfinished(change, unfinished);
     if (!error)
         error = change_volume_call(change, change->volume, "snapshot.list",
-                                   list_args(change, change->name), &own);
+                                   list_args(spread, change->name), &own);
     if (!error)
         error = add_parts(spread, own, NULL);
     if (!error)

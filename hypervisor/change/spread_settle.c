@@ -58,12 +58,6 @@ check_alone(struct change *change)
     return error ? op_fail(&change->op, error, "another guest may need its files: %s", why) : 0;
 }
 
-static bool
-is_held(const struct change *change)
-{
-    return op_has(&change->op, "is_held");
-}
-
 static int
 acquire(struct change *change)
 {
@@ -88,7 +82,7 @@ spread_begin(struct spread *spread, const char *action, const char *snapshot, co
     int error = spread->journal ? 0 : move_refuse_unfinished(change, change->volume);
     if (error)
         return BOT_EREFUSED;
-    if (!is_held(change) && (error = acquire(change)))
+    if (!spread->call.is_held && (error = acquire(change)))
         return error;
     json_decref(spread->journal);
     spread->journal = snapshot_journal_new(action, change->conf.uuid, home_uuid(change), snapshot);
@@ -253,19 +247,20 @@ spread_prepare(struct spread *spread)
         return error;
     if (snapshot_journal_is(spread->journal, "rollback")) {
         const char *snapshot = json_text(spread->journal, "snapshot");
-        bool is_meant = strcmp(json_text(change->op.args, "snapshot"), snapshot) == 0;
-        if (strcmp(change->kind->call, is_meant ? "snapshot.rollback" : "snapshot.delete") != 0)
+        bool is_meant = spread->call.snapshot && strcmp(spread->call.snapshot, snapshot) == 0;
+        if (strcmp(spread->call.verb, is_meant ? "snapshot.rollback" : "snapshot.delete") != 0)
             return op_fail(&change->op, BOT_EREFUSED,
                            "its rollback to snapshot %s is not complete yet; try again in a "
                            "moment, or see botella status",
                            snapshot);
     } else if (spread->journal) {
-        error = is_held(change) ? 0 : change_acquire(change); /* waits until it is resumed */
+        error = spread->call.is_held ? 0 : change_acquire(change); /* waits until it is resumed */
         if (!error)
             error = spread_settle(spread);
         if (!error)
             error = read_journal(spread);
-        change_release(change);
+        if (!spread->call.is_held)
+            change_let_go(change);
     }
     if (!error)
         error = spread_scan(spread);
