@@ -124,7 +124,14 @@ def free_space(cluster: Cluster) -> int:
 
 def check_volumes(cluster: Cluster) -> None:
     """Leaves them unmounted."""
-    retry(lambda: free_space(cluster))
+    try:
+        retry(lambda: free_space(cluster), 15)
+    except OSError:
+        # A removed directory keeps its inode for as long as the kernel caches it.
+        for host in HOSTS:
+            cluster.run(host, "mount.botella", "--shrink-cache", f"/vmfs/{SMALL}")
+        cluster.totals["inode caches that had to be dropped"] += 1
+        retry(lambda: free_space(cluster))
     for volume in SMALL, SPARE:
         cluster.helper("unmount_volume", volume)
         report = json.loads(cluster.run("h1", "fsck.botella", "--json", cluster.luns / volume))
