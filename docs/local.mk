@@ -18,6 +18,7 @@ dist_doc_DATA = NEWS docs/guide/install.md docs/guide/lab.md docs/guide/outages.
 	docs/guide/repair.md docs/guide/runbooks.md docs/guide/planning.md docs/guide/san.md docs/guide/arrays.md \
 	docs/reference/format.md docs/reference/glossary.md docs/reference/volume-calls.md \
 	docs/internals/bypass.md docs/internals/control-plane.md docs/internals/invariants.md \
+	docs/internals/tour.md \
 	docs/internals/round-trips.md docs/guide/storage.md docs/reference/stored-files.md docs/reference/time-limits.md \
 	docs/guide/access-rules.md docs/guide/backup-retention.md docs/guide/placement.md \
 	docs/guide/restore.md \
