@@ -19,8 +19,10 @@ struct volume_refs {
 /* Returns the best match of 'name' (base/volume_name.h; may be NULL), or NULL. */
 const struct volume_ref *volume_refs_find(const struct volume_refs *refs, const char *name);
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): 'ref' is declared */
 #define volume_refs_foreach(refs, ref)                \
     for (const struct volume_ref *ref = (refs).items; \
          (size_t)((ref) - (refs).items) < (refs).count; (ref)++)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 #endif

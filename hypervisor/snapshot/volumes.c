@@ -154,10 +154,10 @@ snapshot_explain(struct snapshot_op *s, int error)
     case BOT_ERUNNING:
         return snapshot_refuse_running(s, s->host);
     case -EBUSY:
-        return snapshot_refuse(
-            s, error,
-            "a disk of it is open, is being rolled back, or an earlier rollback was interrupted: %s",
-            op_why(&s->change.op, error));
+        return snapshot_refuse(s, error,
+                               "a disk of it is open, is being rolled back, or an earlier "
+                               "rollback was interrupted: %s",
+                               op_why(&s->change.op, error));
     case -E2BIG:
         return snapshot_refuse(s, error, "there are more than 64 files in %s", s->change.folder);
     default:
