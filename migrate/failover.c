@@ -370,7 +370,9 @@ failover_volume_added(struct failover *failover, struct volume *volume)
     /* The daemon does not know yet what the network said before it came. */
     for (struct peer *peer = failover->peers; peer; peer = peer->next) {
         failover_words_added(peer, volume, clock_now_ns());
-        if (peer->judge.state == JUDGE_GONE && volume_slot_of(volume, peer->uuid) >= 0)
+        /* It may have joined while this host was not mounted.  The slot of a silent one is only not recovered yet. */
+        bool was_away = peer->judge.state == JUDGE_GONE || (peer->judge.state == JUDGE_DEAD && !peer->judge.net_silent);
+        if (was_away && volume_slot_of(volume, peer->uuid) >= 0)
             feed(peer, JUDGE_EV_JOINED, clock_now_ns());
     }
 }
