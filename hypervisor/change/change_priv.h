@@ -1,26 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * What the files of hypervisor/change/ share.
- *
- * Each change has a thread, because it waits for volumes, for QEMU and for the guest in turn.  The
- * thread does its own file I/O.  Whatever belongs to the loop (guests, QMP, run records) it reaches
- * through change_call(), and sleeps meanwhile: the two never use a struct change at the same time.
- */
+/* What the files of hypervisor/change/ and hypervisor/snapshot/ share. */
 #ifndef BOTELLA_HYPERVISOR_CHANGE_CHANGE_PRIV_H
 #define BOTELLA_HYPERVISOR_CHANGE_CHANGE_PRIV_H
 
-#include "base/op.h"
 #include "hypervisor/bin/survey.h"
-#include "hypervisor/change/change.h"
+#include "hypervisor/change/change_op.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_update.h"
 #include "hypervisor/guest_priv.h"
-#include "hypervisor/host/file_rights.h"
 
 #define CHANGE_PATH_SIZE GUEST_DISK_PATH_SIZE
 #define CHANGE_ID_SIZE 32        /* of a device, node or key */
 #define CHANGE_FILE_NODE "-file" /* after a raw node's name: its child, if it was added apart */
-#define CHANGE_LATER RUN_LATER   /* a step's result: it calls change_reply() later */
 #define CHANGE_SPREAD_PROTOCOL 3 /* of hosts that know snapshots across volumes */
 #define CHANGE_POLL_MS 100       /* between two questions to QEMU */
 
@@ -31,17 +22,6 @@ change_json_free(json_t **json)
 }
 #define CLEANUP_JSON __attribute__((cleanup(change_json_free)))
 
-struct change;
-typedef int change_step(struct change *change, void *arg);
-
-struct change_kind {
-    const char *call; /* NULL: botellad begins it by itself */
-    int (*run)(struct change *change);
-    bool is_move;     /* it takes long and can be cancelled; other changes do not wait for it */
-    bool is_check;    /* it only follows QEMU, and does not bar migration */
-    bool is_snapshot; /* it takes the lock itself, and acquires the guest only for moments */
-};
-
 struct changes {
     struct guest_host *host;
     const struct changes_ops *ops;
@@ -51,48 +31,12 @@ struct changes {
     struct change_watch *watch;
 };
 
-struct change {
-    struct op op; /* its volumes are the writable ones */
-    struct change *next;
-    struct changes *changes;
-    struct guest_host *host; /* only to be passed to steps on the loop */
-    const struct change_kind *kind;
-    char name[GUEST_NAME_SIZE];
-
-    /* Set by change_acquire(). */
-    bool exclusive;               /* no other change of this guest runs */
-    bool live;                    /* the guest runs here, in process 'pid' */
-    bool taken, has_record;       /* it is stopped, and cannot be started */
-    bool unfinished;              /* QEMU may be left half changed: migration stays barred */
-    char volume[GUEST_PATH_SIZE]; /* mount point */
-    char folder[GUEST_PATH_SIZE + GUEST_NAME_SIZE + 8];
-    struct guest_lock *lock;
-    pid_t pid;
-    struct file_user user; /* QEMU's; uid 0: ours */
-    enum qemu_aio aio;
-    struct qemu_config running; /* if 'live' */
-    struct guest_conf conf;     /* guest.conf, after change_read() or change_plan() */
-
-    struct run *run;
-    change_step *step;
-    void *step_arg;
-    bool abandoned; /* 'changes' is gone; only the loop may look */
-};
-
 /* --- change.c --------------------------------------------------------------------------------- */
 
 /* From the loop: begins a change of the guest in 'args', which are copied.  Returns 0 or -ENOMEM.
  */
 int change_begin(struct changes *changes, const struct change_kind *kind,
                  struct rpc_request *request, const json_t *args) BOT_CHECK_RESULT;
-/* For a larger struct that begins with a change, which the caller starts on changes->runner.
- * Returns NULL without memory.  Its class ends it with change_answer(). */
-void *change_new(const struct op_class *class, struct changes *changes,
-                 const struct change_kind *kind, struct rpc_request *request, const json_t *args);
-void change_answer(struct change *change, int error);
-/* Runs 'step' on the loop and returns its result; -ESHUTDOWN once botellad is stopping. */
-int change_call(struct change *change, change_step *step, void *arg);
-void change_reply(struct change *change, int result);
 /* Fails with errno, about 'path'. */
 int change_fail_errno(struct change *change, const char *path);
 /* Sets a text in the result. */

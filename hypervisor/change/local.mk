@@ -11,7 +11,7 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/change/change_files.c \
 	hypervisor/change/change_guest.c \
 	hypervisor/change/change_nic.c \
-	hypervisor/change/change_priv.h \
+	hypervisor/change/change_op.h hypervisor/change/change_priv.h \
 	hypervisor/change/change_qmp.c \
 	hypervisor/change/change_record.c \
 	hypervisor/change/change_resize.c \

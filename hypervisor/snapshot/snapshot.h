@@ -10,7 +10,7 @@
 #define BOTELLA_HYPERVISOR_SNAPSHOT_SNAPSHOT_H
 
 #include "hypervisor/agent/freezer.h"
-#include "hypervisor/change/change_priv.h"
+#include "hypervisor/change/change_op.h"
 
 struct snapshot_op;
 
