@@ -126,11 +126,12 @@ def check_volumes(cluster: Cluster) -> None:
     """Leaves them unmounted."""
     try:
         retry(lambda: free_space(cluster), 15)
-    except OSError:
+    except OSError as error:
+        cluster.log(f"after 15 s: {error}")
         # A removed directory keeps its inode for as long as the kernel caches it.
         for host in HOSTS:
             cluster.run(host, "mount.botella", "--shrink-cache", f"/vmfs/{SMALL}")
-        cluster.totals["inode caches that had to be dropped"] += 1
+        cluster.totals["rounds whose space took over 15 s to settle"] += 1
         retry(lambda: free_space(cluster))
     for volume in SMALL, SPARE:
         cluster.helper("unmount_volume", volume)
