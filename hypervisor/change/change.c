@@ -151,6 +151,9 @@ change_target_volume(struct change *change, const char *name, const struct volum
         return op_fail(&change->op, -ENODEV,
                        "volume %.100s is not mounted for writing on the guest's host",
                        volume ? change->volume : name);
+    if (volume != home && !volume->label[0])
+        return op_fail(&change->op, BOT_EREFUSED,
+                       "volume %s has no label, by which guest.conf could name it", volume->uuid);
     if (strcmp(volume->zone, home->zone) != 0)
         return op_fail(&change->op, BOT_EZONE, "volume %s is not in the zone of its volume %s",
                        volume->label, home->label);

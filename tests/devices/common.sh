@@ -38,7 +38,7 @@ kill_host() {
     [[ -z ${running[$1]:-} ]] || kill_hard "$1"
     mapfile -t pids < <(pids_of "$1")
     kill -9 "${pids[@]}" 2>/dev/null || :
-    for volume in one two; do umount -l "$dir/$1-$volume" 2>/dev/null || :; done
+    for volume in one two bare; do umount -l "$dir/$1-$volume" 2>/dev/null || :; done
     rm -rf "${dir:?}/$1.pids" "${dir:?}/$1/run"
 }
 at_end() {
@@ -67,18 +67,20 @@ start_daemon() {
     wait_until on "$1" status
     [[ ! -e $accel ]] || cp "$accel" "$dir/accel"
 }
-start_host() {
-    local volume id
+mount_lun() {
+    local id
     id=$(sed -n 's/^uuid = //p' "$dir/$1/etc/botella/botella.conf")
+    mkdir -p "$dir/$1-$2"
+    "$builddir/mount.botella" "$dir/$2.lun" "$dir/$1-$2" \
+        -o "host=$1,hostid=$id,run-dir=$dir/$1/run/botella"
+    wait_until on "$1" volume show "$dir/$1-$2"
+    on "$1" volume show "$dir/$1-$2" --json |
+        jq '.supervisor, .pid | select(. > 0)' >>"$dir/$1.pids"
+}
+start_host() {
     start_daemon "$1"
-    for volume in one two; do
-        mkdir -p "$dir/$1-$volume"
-        "$builddir/mount.botella" "$dir/$volume.lun" "$dir/$1-$volume" \
-            -o "host=$1,hostid=$id,run-dir=$dir/$1/run/botella"
-        wait_until on "$1" volume show "$volume"
-        on "$1" volume show "$volume" --json |
-            jq '.supervisor, .pid | select(. > 0)' >>"$dir/$1.pids"
-    done
+    mount_lun "$1" one
+    mount_lun "$1" two
     wait_until sees_volumes "$1"
 }
 knows_both() { [[ $(on "$1" status --json | jq '[.cluster_volumes[].hosts[]] | length') == 4 ]]; }

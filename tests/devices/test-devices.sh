@@ -139,3 +139,11 @@ for device in nic.0 disk.1; do
     wait $! || fail "$device is gone, but its removal has failed"
     is saved "$(jq -r .applied "$dir/removal")"
 done
+
+# guest.conf names a disk's volume by its label; an empty one would mean the guest's own.
+truncate -s 1G "$dir/bare.lun"
+"$builddir/mkfs.botella" -q "$dir/bare.lun"
+mount_lun a bare
+knows_bare() { grep -q "has no label" <(a disk add web 1M --on "$dir/a-bare" 2>&1); }
+wait_until knows_bare
+expect 3 "has no label" a disk move web 0 "$dir/a-bare"
