@@ -127,7 +127,8 @@ read_exempt_list
 flags=$(make -C "$build" -rs --no-print-directory print-lint-flags)
 mapfile -t compiler_flags <<<"$flags"
 
-checked=0 skipped=0 running=() jobs_max=$(nproc)
+# The loop waits for its oldest job, so with one job per core a slow file would leave cores idle.
+checked=0 skipped=0 running=() jobs_max=$((2 * $(nproc)))
 for file in "${files[@]}"; do
     if [[ ${exempt[$file]:-} ]]; then
         skipped=$((skipped + 1))
