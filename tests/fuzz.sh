@@ -12,7 +12,7 @@ Usage: ./setup fuzz [OPTION]... [TARGET]...
 Feeds what reads foreign bytes with changed input, guided by coverage, under the address and undefined behaviour sanitizers.
 
   TARGET          such as vmfs/image; all if none is named
-  --minutes M     for each target (1)
+  --minutes M     of CPU time for each target (1)
   --jobs N        processes at a time (1)
   --merge         afterwards, add to the corpora in the sources what reaches code that they do not reach
   --list          the targets, with the size of their corpora
@@ -83,14 +83,21 @@ make_targets() {
     make -C "$BUILD" -s -j"$jobs" LDFLAGS=-fsanitize=fuzzer "${programs[@]}"
 }
 
+cpu_seconds() { awk '/^CPU seconds: / { sum += $3 + $5 } END { print sum + 0 }' "$1"; }
+
 # search TARGET: as long as wanted, whatever is found; its findings are files in build-fuzz/found/.
+# libFuzzer's limit is wall time, so on a busy machine it runs again for the rest.
 search() {
-    local work=$BUILD/corpus/$1 found=$BUILD/found/$1 log=$BUILD/found/$1.log
+    local work=$BUILD/corpus/$1 found=$BUILD/found/$1 log=$BUILD/found/$1.log used=0 before=-1
     mkdir -p "$work" "$found"
     local TIMEFORMAT='CPU seconds: %0U + %0S'
-    { time "$BUILD/$(program_of "$1")" -fork="$jobs" -ignore_crashes=1 -ignore_timeouts=1 -ignore_ooms=1 -timeout=60 \
-        -report_slow_units=60 -rss_limit_mb=4096 -max_total_time="$seconds" -artifact_prefix="$found/" \
-        "$work" "$top/$(corpus_of "$1")"; } >"$log" 2>&1 </dev/null || true
+    : >"$log"
+    while ((used < seconds && used > before)); do
+        { time "$BUILD/$(program_of "$1")" -fork="$jobs" -ignore_crashes=1 -ignore_timeouts=1 -ignore_ooms=1 -timeout=60 \
+            -report_slow_units=60 -rss_limit_mb=4096 -max_total_time=$(((seconds - used) / jobs + 5)) \
+            -artifact_prefix="$found/" "$work" "$top/$(corpus_of "$1")"; } >>"$log" 2>&1 </dev/null || true
+        before=$used used=$(cpu_seconds "$log")
+    done
     report "$1" "$log"
 }
 
@@ -98,7 +105,8 @@ search() {
 # that was taken about so often.
 report() {
     local runs first last
-    runs=$(sed -n 's/^#\([0-9]*\): cov: .*/\1/p' "$2" | tail -1)
+    runs=$(awk -F '[#:]' '/^#[0-9]*: cov: / { last = $2 } /^CPU seconds: / { sum += last; last = 0 }
+                          END { if (sum) printf "%d", sum }' "$2")
     first=$(sed -n 's/^#[0-9]*: cov: [0-9]* ft: \([0-9]*\) .*/\1/p' "$2" | head -1)
     last=$(sed -n 's/^#[0-9]*: cov: [0-9]* ft: \([0-9]*\) .*/\1/p' "$2" | tail -1)
     if [[ -z $runs ]]; then
@@ -107,7 +115,7 @@ report() {
         return
     fi
     printf '%-24s %9d runs in %4d s of CPU, %6d features of the code reached, %d of them new\n' "$1" "$runs" \
-        $(($(sed -n 's/^CPU seconds: //p' "$2"))) "$last" $((last - first))
+        "$(cpu_seconds "$2")" "$last" $((last - first))
 }
 
 merge_corpus() {
