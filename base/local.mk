@@ -13,6 +13,7 @@ base_libbase_a_SOURCES = \
 	base/file_use.c base/file_use.h \
 	base/helper.c base/helper.h \
 	base/log.c base/log.h base/log_queue.h \
+	base/json_member.c base/json_member.h \
 	base/loop.c base/loop.h \
 	base/mirror.c base/mirror.h \
 	base/process.c base/process.h \

@@ -116,7 +116,12 @@ table_print(struct table *table)
 const char *
 json_text(const json_t *object, const char *key)
 {
-    const char *text = json_string_value(json_object_get(object, key));
+    return text_or_dash(json_str(object, key));
+}
+
+const char *
+text_or_dash(const char *text)
+{
     return text && *text ? text : "-";
 }
 

@@ -3,7 +3,7 @@
 #ifndef BOTELLA_BASE_TABLE_H
 #define BOTELLA_BASE_TABLE_H
 
-#include <jansson.h>
+#include "base/json_member.h"
 
 #define TABLE_COLUMNS_MAX 12
 
@@ -18,6 +18,7 @@ void table_print(struct table *table);
 
 /* Texts of members of JSON objects, for cells: never NULL.  '-' stands for what is not there. */
 const char *json_text(const json_t *object, const char *key);
+const char *text_or_dash(const char *text);
 const char *json_yes(const json_t *object, const char *key);
 long long json_number(const json_t *object, const char *key);
 /* Joins an array of texts with ", " into 'to'; returns 'to'. */

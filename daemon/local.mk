@@ -82,6 +82,7 @@ daemon_botellad_SOURCES = \
 	daemon/inventory/inventory.c daemon/inventory/inventory.h \
 	daemon/inventory/private.h \
 	daemon/inventory/reader.c daemon/inventory/reader.h \
+	daemon/inventory/decode.c daemon/inventory/decode.h \
 	daemon/inventory/table.c daemon/inventory/table.h \
 	daemon/inventory/view.c daemon/inventory/view.h \
 	daemon/inventory/waits.c \

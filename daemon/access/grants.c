@@ -90,7 +90,7 @@ find_guest(struct agent *agent, const json_t *args, struct grant *grant, char *w
     if (error)
         return error;
     grant->name = entry->name;
-    grant->uuid = rpc_args_text(entry->facts, "uuid");
+    grant->uuid = entry->guest.uuid;
     snprintf(why, why_size, "guest %s has no valid guest.conf; see botella check", entry->name);
     return grant->uuid ? originals_add(agent, table, entry, why, why_size) : BOT_ECONFIG;
 }
@@ -167,7 +167,7 @@ current_grants(struct agent *agent)
         json_object_set(names, rpc_args_text(grant, "uuid"), json_object_get(grant, "name"));
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
-        const char *uuid = json_text(entry->facts, "uuid");
+        const char *uuid = text_or_dash(entry->guest.uuid);
         if (json_object_get(names, uuid) && originals_has(agent, table, entry))
             json_object_set_new(names, uuid, json_string(entry->name));
     }

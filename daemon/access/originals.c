@@ -18,7 +18,7 @@
 static const json_t *
 record_of(const struct agent *agent, const struct inventory_entry *entry)
 {
-    return settings_get(agent->settings, SETTINGS_ORIGINALS, json_text(entry->facts, "uuid"));
+    return settings_get(agent->settings, SETTINGS_ORIGINALS, text_or_dash(entry->guest.uuid));
 }
 
 static bool
@@ -62,7 +62,7 @@ store(struct agent *agent, const struct inventory_entry *entry)
 {
     if (is_at(record_of(agent, entry), entry) || protocol_of_cluster(agent) < PROTOCOL_ORIGINALS)
         return 0;
-    return settings_set(agent->settings, SETTINGS_ORIGINALS, json_text(entry->facts, "uuid"),
+    return settings_set(agent->settings, SETTINGS_ORIGINALS, text_or_dash(entry->guest.uuid),
                         json_pack("{s:s, s:s}", "volume", entry->volume, "name", entry->name));
 }
 
@@ -112,7 +112,7 @@ originals_follow(struct agent *agent, const struct inventory_table *table)
     int error = drop_unused(agent, table, granted);
     for (size_t i = 0; !error && json_object_size(granted) && i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
-        if (json_object_get(granted, json_text(entry->facts, "uuid")) &&
+        if (json_object_get(granted, text_or_dash(entry->guest.uuid)) &&
             inventory_shows(table, entry) && originals_has(agent, table, entry))
             error = store(agent, entry);
     }

@@ -36,7 +36,7 @@ sids_names_in_use(struct agent *agent)
     json_object_foreach(grants, key, grant)
         add_name(names, rpc_args_text(grant, "group"));
     for (size_t i = 0; i < table->count; i++)
-        add_name(names, rpc_args_text(table->entries[i]->facts, "owner"));
+        add_name(names, table->entries[i]->guest.owner);
     return names;
 }
 

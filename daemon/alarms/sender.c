@@ -320,8 +320,8 @@ elect(struct alarms *alarms, const struct inventory_table *table)
     alarms->sender[0] = '\0';
     for (size_t i = 0; i < table->host_count && alarms->agent->host.self; i++) {
         const struct inventory_host *host = &table->hosts[i];
-        if (host->reachable && json_number(host->report, "notifier") > best) {
-            best = json_number(host->report, "notifier");
+        if (host->reachable && host->reported.notifier > best) {
+            best = host->reported.notifier;
             text_copy(alarms->sender, host->name);
         }
     }
@@ -352,7 +352,7 @@ observe(struct alarms *alarms, const struct inventory_table *table, json_t *away
     for (unsigned i = 0; i < roster->host_count; i++) {
         const char *name = roster->hosts[i].name;
         const struct inventory_host *host = inventory_table_host(table, name);
-        json_t *texts = host && host->reachable ? json_object_get(host->report, "alarms") : NULL;
+        json_t *texts = host && host->reachable ? host->reported.alarms : NULL;
         if (texts)
             json_object_set(reports, name, host->report);
         else

@@ -121,7 +121,7 @@ static bool
 is_in_maintenance(const struct inventory_table *table, const char *name)
 {
     const struct inventory_host *host = inventory_table_host(table, name);
-    return host && json_is_true(json_object_get(host->report, "maintenance"));
+    return host && host->reported.maintenance;
 }
 
 /* A guest may go back to a host as soon as that has been in maintenance. */

@@ -83,7 +83,7 @@ survey_host(const struct survey *survey, const char *name)
 static bool
 can_run_guests(const struct inventory_host *host)
 {
-    const json_t *size = json_object_get(host->report, "balance");
+    const json_t *size = host->reported.balance;
     return host->reachable && json_number(size, "cpus") > 0 && json_number(size, "ram_bytes") > 0 &&
            json_number(size, "memory_bytes") > 0;
 }
@@ -152,14 +152,14 @@ static void
 hear_host(struct taking *taking, const struct inventory_host *host)
 {
     struct survey *survey = taking->survey;
-    json_t *balance = json_object_get(host->report, "balance"), *name;
+    json_t *balance = host->reported.balance, *name;
     size_t i;
     if (flag(json_object_get(balance, "applying"), survey->name) &&
         (taking->purpose != SURVEY_APPLY || strcmp(host->name, taking->table->self) != 0))
         wait_for(survey, SURVEY_BALANCING, host->name);
     json_auto_t *failed = json_deep_copy(json_object_get(balance, "failed"));
     json_object_update_recursive(taking->failed, failed);
-    json_array_foreach(json_object_get(host->report, "quarantined"), i, name) {
+    json_array_foreach(host->reported.quarantined, i, name) {
         int index = json_is_string(name) ? survey_host(survey, json_string_value(name)) : -1;
         if (index >= 0)
             survey->hosts[index].place.quarantined = true;

@@ -103,23 +103,20 @@ static void
 default_volume(struct call *call, const struct inventory_table *table)
 {
     const struct inventory_host *self = inventory_table_host(table, table->self);
-    json_t *volumes = self ? json_object_get(self->report, "volumes") : NULL;
     if (access_find_check(call->verb, call->args, API_CHECK_CREATES) &&
-        call->verb->route == API_ROUTE_VOLUME && !rpc_args_text(call->args, "volume") &&
-        json_object_size(volumes) == 1)
-        json_object_set_new(call->args, "volume",
-                            json_string(json_object_iter_key(json_object_iter(volumes))));
+        call->verb->route == API_ROUTE_VOLUME && !rpc_args_text(call->args, "volume") && self &&
+        self->reported.volume_count == 1)
+        json_object_set_new(call->args, "volume", json_string(self->reported.volumes[0].uuid));
 }
 
 static json_t *
 mount_points_of(const struct inventory_table *table, const char *zone)
 {
-    json_t *mount_points = json_array(), *told;
-    const char *uuid;
+    json_t *mount_points = json_array();
     for (size_t i = 0; zone && i < table->host_count; i++)
-        json_object_foreach(json_object_get(table->hosts[i].report, "volumes"), uuid, told)
-            if (strcmp(rpc_args_text(told, "zone") ? json_text(told, "zone") : "", zone) == 0)
-                json_array_append(mount_points, json_object_get(told, "mount_point"));
+        host_report_foreach_volume(table->hosts[i].reported, told)
+            if (strcmp(told->zone, zone) == 0)
+                json_array_append_new(mount_points, json_string(told->mount_point));
     return mount_points;
 }
 
@@ -220,7 +217,7 @@ decide(struct call *call, const struct inventory_table *table, const json_t *def
     json_auto_t *zones = viewer_zones(viewer, table), *mount_points = mount_points_of(table, zone);
     struct access_target target = {
         .guest = entry ? &guest : NULL,
-        .is_template = entry && json_is_true(json_object_get(entry->facts, "template")),
+        .is_template = entry && entry->guest.is_template,
         .definition = rpc_args_text(definition, "text"),
         .saved = rpc_args_text(definition, "saved"),
         .zone = zone,

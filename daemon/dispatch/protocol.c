@@ -38,7 +38,7 @@ protocol_of(struct agent *agent, const char *host)
         return 1;
     const struct inventory_host *known = inventory_table_host(inventory_known(agent->inventory),
                                                               host);
-    unsigned version = known ? (unsigned)json_number(known->report, "protocol") : 0;
+    unsigned version = known ? (unsigned)known->reported.protocol : 0;
     const struct roster_host *member = roster_find(agent->host.roster, host);
     if (!version && member)
         version = (unsigned)json_number(agent->protocols, member->uuid);
@@ -117,8 +117,7 @@ knows_0_4(struct agent *agent, const char *name)
 {
     const struct inventory_host *host = inventory_table_host(inventory_known(agent->inventory),
                                                              name);
-    return strcmp(name, agent->host.name) == 0 ||
-           (host && json_object_get(host->report, "reads_days"));
+    return strcmp(name, agent->host.name) == 0 || (host && host->reported.reads_days);
 }
 
 const char *

@@ -174,8 +174,8 @@ static void route_host(struct routing *routing, const char *host);
 static bool
 has_volume(const struct inventory_host *host, const char *volume)
 {
-    const json_t *told = inventory_host_volume(host, volume);
-    return told && !json_is_true(json_object_get(told, "lost"));
+    const struct reported_volume *told = inventory_host_volume(host, volume);
+    return told && !told->lost;
 }
 
 /* Returns the host that the caller has chosen with --on, or NULL. */

@@ -41,7 +41,7 @@ names_by_uuid(const struct inventory_table *table, const char *volume)
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
         char uuid[37];
-        snprintf(uuid, sizeof uuid, "%s", json_text(entry->facts, "uuid"));
+        snprintf(uuid, sizeof uuid, "%s", text_or_dash(entry->guest.uuid));
         text_lower(uuid);
         if (is_in_reach(table, entry, volume))
             add_to(names, uuid, entry->name);
@@ -146,7 +146,7 @@ rules_check_rename(struct agent *agent, const char *volume, const char *name,
     *ret_has_namesake = false;
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
-        const json_t *placement = json_object_get(entry->facts, "placement");
+        const json_t *placement = entry->guest.placement;
         /* The zone of a volume that was unmounted everywhere is not known any more. */
         bool was_seen = !viewer_zone_of(table, entry->volume) && guest_rules_have(placement, name);
         if (strcmp(entry->volume, volume) == 0 || (!was_seen && !is_in_reach(table, entry, volume)))
@@ -175,9 +175,9 @@ rules_lag(struct agent *agent, const char *volume, const char *name, const char 
     const char *owner = entry ? inventory_owner(table, entry) : NULL;
     const struct inventory_host *host = owner ? inventory_table_host(table, owner) : NULL;
     char key[INVENTORY_KEY_SIZE];
-    if (!host || !host->reachable || json_object_get(entry->facts, "placement"))
+    if (!host || !host->reachable || entry->guest.placement)
         return false;
-    const json_t *guests = json_object_get(host->report, "guests");
+    const json_t *guests = host->reported.guests;
     const json_t *spec = json_object_get(json_object_get(guests, inventory_key(entry, key)),
                                          "plan");
     return spec && !guest_rules_have(spec, member);
@@ -244,7 +244,7 @@ guests_to_bind(struct agent *agent, const struct route *route)
     for (size_t i = 0; is_stopped && i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
         const struct volume *volume = mounted_here(agent, entry->volume);
-        json_t *rules = json_copy(json_object_get(entry->facts, "placement"));
+        json_t *rules = json_copy(entry->guest.placement);
         json_t *map = entry == self ? all : one;
         if (volume && guest_rules_map(rules, map, GUEST_TEXT_SIZE) > 0 &&
             is_in_reach(table, entry, route->volume))

@@ -34,24 +34,24 @@ viewer_clear(struct viewer *viewer)
 const char *
 viewer_zone_of(const struct inventory_table *table, const char *volume)
 {
-    const json_t *told = inventory_host_volume(inventory_table_host(table, table->self), volume);
+    const struct reported_volume *told =
+        inventory_host_volume(inventory_table_host(table, table->self), volume);
     for (size_t i = 0; !told && i < table->host_count; i++)
         told = inventory_host_volume(&table->hosts[i], volume);
-    const char *zone = rpc_args_text(told, "zone");
-    return !told ? NULL : zone ? zone : "";
+    return told ? told->zone : NULL;
 }
 
 struct access_guest
 viewer_guest_of(const struct viewer *viewer, const struct inventory_table *table,
                 const struct inventory_entry *entry)
 {
-    const char *uuid = rpc_args_text(entry->facts, "uuid");
+    const char *uuid = entry->guest.uuid;
     bool is_copy = json_object_get(viewer->rights.guests, uuid) &&
                    !originals_has(viewer->agent, table, entry);
     return (struct access_guest){
         .uuid = is_copy ? NULL : uuid,
-        .tags = rpc_args_text(entry->facts, "tags"),
-        .owner = rpc_args_text(entry->facts, "owner"),
+        .tags = entry->guest.tags,
+        .owner = entry->guest.owner,
         .zone = viewer_zone_of(table, entry->volume),
     };
 }
@@ -80,7 +80,8 @@ viewer_role(const struct viewer *viewer, const struct inventory_table *table, co
     for (size_t i = 0; name && i < table->count; i++) {
         entry = table->entries[i];
         if (!entry->facts || (volume && strcmp(entry->volume, uuid) != 0) ||
-            (strcmp(entry->name, name) != 0 && strcmp(json_text(entry->facts, "uuid"), name) != 0))
+            (strcmp(entry->name, name) != 0 &&
+             (!entry->guest.uuid || strcmp(entry->guest.uuid, name) != 0)))
             continue;
         enum api_right role = role_on(viewer, table, entry);
         lowest = MIN_OF(lowest, role);
@@ -95,7 +96,7 @@ viewer_best_role(const struct viewer *viewer, const struct inventory_table *tabl
 {
     enum api_right best = viewer->rights.best;
     for (size_t i = 0; best < API_RIGHT_OWN && i < table->count; i++)
-        if (json_object_get(table->entries[i]->facts, "owner") &&
+        if (table->entries[i]->guest.owner &&
             role_on(viewer, table, table->entries[i]) >= API_RIGHT_OWN)
             best = API_RIGHT_OWN;
     return best;

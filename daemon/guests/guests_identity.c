@@ -65,8 +65,7 @@ describe(const struct inventory_table *table, const struct inventory_entry *entr
 static bool
 was_never_started(const struct inventory_entry *entry)
 {
-    const json_t *record = entry ? json_object_get(entry->facts, "record") : NULL;
-    return !strcmp(json_text(record, "wanted"), "nothing");
+    return entry && !strcmp(entry->guest.record.wanted, "nothing");
 }
 
 /* A copy has a new run record, so of two stopped guests the one that has run is the original. */
@@ -79,7 +78,7 @@ check_uuid(const struct inventory_table *table, const struct volume *volume,
     char other[160];
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
-        if (entry == self || strcasecmp(json_text(entry->facts, "uuid"), conf->uuid) ||
+        if (entry == self || !guest_facts_have_uuid(&entry->guest, conf->uuid) ||
             !inventory_shows(table, entry))
             continue;
         if (!inventory_owner(table, entry) && (!is_new || was_never_started(entry)))
@@ -102,7 +101,7 @@ check_mac(const struct inventory_table *table, const struct volume *volume,
     snprintf(self, sizeof self, "%s/%s", volume->uuid, conf->name);
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
-        const char *user = json_text(json_object_get(host->report, "macs"), key);
+        const char *user = json_text(host->reported.macs, key);
         const char *slash = strchr(user, '/');
         if (!host->reachable || !slash || !strcmp(user, self))
             continue;
@@ -156,7 +155,7 @@ guests_identity_alarms(struct guests *guests, json_t *status)
     size_t count = 0;
     for (size_t i = 0; i < table->count && count < ALARMS_MAX; i++) {
         const struct inventory_entry *entry = table->entries[i];
-        snprintf(uuid, sizeof uuid, "%s", json_text(entry->facts, "uuid"));
+        snprintf(uuid, sizeof uuid, "%s", text_or_dash(entry->guest.uuid));
         text_lower(uuid);
         if (strlen(uuid) != 36 || !inventory_shows(table, entry))
             continue;

@@ -668,7 +668,7 @@ on_inventory(void *self, const struct inventory_table *table)
     plan_tick(guests->plan, table);
     size_t running = 0;
     for (size_t i = 0; i < table->host_count; i++)
-        running += json_object_size(json_object_get(table->hosts[i].report, "guests"));
+        running += json_object_size(table->hosts[i].reported.guests);
     if (!failover_is_busy(guests->failover))
         guests_watch_tick(guests->watch, running);
 }

@@ -33,14 +33,13 @@ collect(struct agent *agent, const struct inventory_table *table)
     for (unsigned i = 0; i < roster->host_count; i++) {
         const char *name = roster->hosts[i].name;
         const struct inventory_host *host = inventory_table_host(table, name);
-        const json_t *report = host ? host->report : NULL;
-        json_t *last = last_offer(agent, name), *offer = json_object_get(report, "offer");
+        json_t *last = last_offer(agent, name), *offer = host ? host->reported.offer : NULL;
         if (strcmp(name, agent->host.name) == 0)
             offer = agent->offer;
         if (!offer)
             offer = last;
-        if (report && (!json_object_get(report, "guests") ||
-                       (!offer && json_number(report, "protocol") >= GUEST_LEVEL_PROTOCOL)))
+        if (host &&
+            (!host->reported.guests || (!offer && host->reported.protocol >= GUEST_LEVEL_PROTOCOL)))
             continue; /* it cannot run guests at all */
         json_object_set(offers, name, offer ? offer : json_null());
     }

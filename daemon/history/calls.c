@@ -153,7 +153,7 @@ visible_guests(const struct history *history, const struct rpc_request *request)
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
         if (sees_guest(history, request, entry->volume, entry->name))
-            json_array_append(uuids, json_object_get(entry->facts, "uuid"));
+            json_array_append_new(uuids, json_string(entry->guest.uuid));
     }
     return uuids;
 }
@@ -237,7 +237,7 @@ find_object(const struct history *history, const struct rpc_request *request, co
     }
     if (error)
         return error;
-    const char *uuid = entry ? json_text(entry->facts, "uuid") : guest ? guest : host->uuid;
+    const char *uuid = entry ? text_or_dash(entry->guest.uuid) : guest ? guest : host->uuid;
     *ret_item = json_pack("{s:s, s:s, s:s, s:s, s:s*}", "kind", guest ? "guest" : "host", "name",
                           entry   ? entry->name
                           : guest ? guest

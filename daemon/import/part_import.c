@@ -221,8 +221,8 @@ prepare_import(struct transfer *transfer, json_t *args)
                        !member_flag(args, "dry_run");
     json_t *uuids = json_array();
     for (size_t i = 0; i < table->count; i++)
-        if (rpc_args_text(table->entries[i]->facts, "uuid"))
-            json_array_append(uuids, json_object_get(table->entries[i]->facts, "uuid"));
+        if (table->entries[i]->guest.uuid)
+            json_array_append_new(uuids, json_string(table->entries[i]->guest.uuid));
     json_object_set_new(args, "uuids", uuids);
     return use_volume(transfer, rpc_args_text(args, "volume"), args);
 }

@@ -195,11 +195,10 @@ is_idle(struct agent *agent)
                                                             agent->host.name);
     const char *key;
     json_t *guest;
-    json_object_foreach(json_object_get(own ? own->report : NULL, "guests"), key, guest)
+    json_object_foreach(own ? own->reported.guests : NULL, key, guest)
         if (strcmp(json_text(guest, "state"), "crashed") != 0)
             return false;
-    return !first_volume(agent) ||
-           (own && json_is_true(json_object_get(own->report, "maintenance")));
+    return !first_volume(agent) || (own && own->reported.maintenance);
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */

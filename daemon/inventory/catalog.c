@@ -84,19 +84,19 @@ note(struct catalog *catalog, json_t *object, const char *key, json_t *value)
 static void
 note_volumes(struct catalog *catalog, const struct inventory_host *host)
 {
-    const char *uuid;
-    json_t *told;
-    json_object_foreach(json_object_get(host->report, "volumes"), uuid, told) {
-        if (!host->reachable || json_is_true(json_object_get(told, "lost")))
+    host_report_foreach_volume(host->reported, told) {
+        const char *uuid = told->uuid;
+        if (!host->reachable || told->lost)
             continue;
         if (!json_object_get(catalog->volumes, uuid)) {
             json_object_set_new(catalog->volumes, uuid, json_pack("{s:{}}", "guests"));
             catalog->changes = 0; /* its guests may have arrived before it */
         }
         json_t *volume = json_object_get(catalog->volumes, uuid);
-        note(catalog, volume, "label", json_object_get(told, "label"));
-        if (json_text(told, "zone")[0] != ZONES_DISPUTED)
-            note(catalog, volume, "zone", json_object_get(told, "zone"));
+        json_auto_t *label = json_string(told->label), *zone = json_string(told->zone);
+        note(catalog, volume, "label", label);
+        if (told->zone[0] != ZONES_DISPUTED)
+            note(catalog, volume, "zone", zone);
     }
 }
 
@@ -105,8 +105,8 @@ static void
 note_guest(struct catalog *catalog, const struct inventory_entry *entry)
 {
     json_t *guests = json_object_get(json_object_get(catalog->volumes, entry->volume), "guests");
-    json_auto_t *guest = json_pack("{s:s, s:s*}", "uuid", rpc_args_text(entry->facts, "uuid"),
-                                   "tags", rpc_args_text(entry->facts, "tags"));
+    json_auto_t *guest = json_pack("{s:s, s:s*}", "uuid", entry->guest.uuid, "tags",
+                                   entry->guest.tags);
     if (entry->facts)
         note(catalog, guests, entry->name, guest);
     else

@@ -24,10 +24,10 @@ volume_error(const struct viewing *it, const char *uuid, const char *label)
         return json_sprintf("volume %s cannot be read: %s", label, why);
     for (size_t i = 0; i < it->table->host_count; i++) {
         const struct inventory_host *host = &it->table->hosts[i];
-        const json_t *told = inventory_host_volume(host, uuid);
+        const struct reported_volume *told = inventory_host_volume(host, uuid);
         if (!told)
             continue;
-        if (host->reachable && json_is_true(json_object_get(told, "ok")))
+        if (host->reachable && told->ok)
             return it->checks && !check ? json_sprintf("volume %s has not been read yet", label)
                                         : NULL;
         *(host->reachable ? &failing : &down) = host->name;
@@ -72,7 +72,7 @@ add_guest(struct viewing *it, const char *volume, const char *name, json_t *unre
 static bool
 is_undefined(const struct inventory_entry *entry)
 {
-    return entry->facts && !json_is_true(json_object_get(entry->facts, "defined"));
+    return entry->facts && !entry->guest.defined;
 }
 
 /* At the end of a move between volumes, neither folder has a guest.conf.  Entries are sorted. */
@@ -109,8 +109,8 @@ static void
 add_entry(struct viewing *it, size_t index)
 {
     const struct inventory_entry *entry = it->table->entries[index];
-    const char *wanted = rpc_args_text(json_object_get(entry->facts, "record"), "wanted");
-    bool ran = wanted && strcmp(wanted, "nothing") != 0;
+    const char *wanted = entry->guest.record.wanted;
+    bool ran = *wanted && strcmp(wanted, "nothing") != 0;
     json_t *unread = NULL;
     if (is_outdated(it, entry))
         unread = json_string("its folder on the volume could not be read");
@@ -121,7 +121,7 @@ add_entry(struct viewing *it, size_t index)
                               entry->name);
     else if (!inventory_shows(it->table, entry))
         return;
-    else if (!rpc_args_text(entry->facts, "uuid"))
+    else if (!entry->guest.uuid)
         unread = json_sprintf("its guest.conf is invalid; see: botella check %s", entry->name);
     json_t *guest = add_guest(it, entry->volume, entry->name, unread);
     json_object_set_new(guest, "ran", json_boolean(ran));

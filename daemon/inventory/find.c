@@ -14,10 +14,9 @@
 static void
 match_volumes(const struct inventory_host *host, const char *name, const char *found[2])
 {
-    const char *uuid;
-    json_t *volume;
-    json_object_foreach(host ? json_object_get(host->report, "volumes") : NULL, uuid, volume) {
-        if (strlen(uuid) != 36 || !volume_name_fit_json(name, uuid, volume))
+    host_report_foreach_volume(host->reported, volume) {
+        const char *uuid = volume->uuid;
+        if (strlen(uuid) != 36 || !volume_name_fit(name, uuid, volume->label, volume->mount_point))
             continue;
         if (!found[0])
             found[0] = uuid;
@@ -34,7 +33,7 @@ inventory_find_volume(const struct inventory_table *table, const char *name, cha
     const struct inventory_host *self = inventory_table_host(table, table->self);
     if (strlen(name) == 36 && inventory_host_volume(self, name))
         found[0] = name; /* even if it is also another volume's label */
-    else
+    else if (self)
         match_volumes(self, name, found);
     bool is_here = found[0] != NULL;
     for (size_t i = 0; !is_here && i < table->host_count; i++)
@@ -56,7 +55,7 @@ inventory_find_volume(const struct inventory_table *table, const char *name, cha
 static unsigned
 fit(const struct inventory_table *table, const struct inventory_entry *entry, const char *name)
 {
-    const char *uuid = rpc_args_text(entry->facts, "uuid");
+    const char *uuid = entry->guest.uuid;
     if (strcmp(entry->name, name) == 0)
         return inventory_shows(table, entry)                               ? 3
                : entry->facts && inventory_pick_host(table, entry->volume) ? 1
@@ -114,7 +113,7 @@ is_quarantined(const struct inventory_table *table, const char *name)
     const json_t *host;
     size_t n;
     for (size_t i = 0; i < table->host_count; i++)
-        json_array_foreach(json_object_get(table->hosts[i].report, "quarantined"), n, host)
+        json_array_foreach(table->hosts[i].reported.quarantined, n, host)
             if (table->hosts[i].reachable && json_is_string(host) &&
                 strcmp(json_string_value(host), name) == 0)
                 return true;
@@ -126,20 +125,19 @@ static unsigned
 suitability(const struct inventory_table *table, const struct inventory_host *host,
             const char *volume)
 {
-    const json_t *told = inventory_host_volume(host, volume);
+    const struct reported_volume *told = inventory_host_volume(host, volume);
     bool self = strcmp(host->name, table->self) == 0;
-    if (!told || !host->reachable || json_is_true(json_object_get(told, "lost")))
+    if (!told || !host->reachable || told->lost)
         return 0;
-    if (json_is_true(json_object_get(told, "read_only")))
+    if (told->read_only)
         return 1 + self;
     if (self)
         return 7;
-    if (!json_is_true(json_object_get(told, "ok")))
+    if (!told->ok)
         return 3;
-    if (json_is_true(json_object_get(host->report, "maintenance")) ||
-        is_quarantined(table, host->name))
+    if (host->reported.maintenance || is_quarantined(table, host->name))
         return 4;
-    return json_is_true(json_object_get(host->report, "standby")) ? 5 : 6;
+    return host->reported.standby ? 5 : 6;
 }
 
 static const char *
@@ -151,8 +149,7 @@ pick_host(const struct inventory_table *table, const char *volume, const char *e
         const struct inventory_host *host = &table->hosts[i];
         unsigned suits = strcmp(host->name, except) ? suitability(table, host, volume) : 0;
         if (suits > best ||
-            (picked && suits == best &&
-             json_number(host->report, "used_bytes") < json_number(picked->report, "used_bytes"))) {
+            (picked && suits == best && host->reported.used_bytes < picked->reported.used_bytes)) {
             best = suits;
             picked = host;
         }

@@ -10,12 +10,12 @@ const char *
 inventory_uuid(const struct inventory_table *table, const struct inventory_entry *entry)
 {
     char key[INVENTORY_KEY_SIZE];
-    const char *uuid = rpc_args_text(entry->facts, "uuid");
+    const char *uuid = entry->guest.uuid;
     const char *owner = uuid ? NULL : inventory_owner(table, entry);
     const struct inventory_host *host = owner ? inventory_table_host(table, owner) : NULL;
     if (!host)
         return uuid;
-    const json_t *guests = json_object_get(host->report, "guests");
+    const json_t *guests = host->reported.guests;
     uuid = rpc_args_text(json_object_get(guests, inventory_key(entry, key)), "uuid");
     return uuid && *uuid ? uuid : NULL;
 }

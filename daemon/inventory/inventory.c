@@ -283,7 +283,7 @@ inventory_guests_of(struct inventory *inventory, const char *host, const char *v
     json_auto_t *names = json_array();
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
-        const char *owner = rpc_args_text(json_object_get(entry->facts, "record"), "owner");
+        const char *owner = entry->guest.record.owner;
         if (strcmp(entry->volume, volume) != 0)
             continue;
         if (entry->unread && !entry->facts)

@@ -79,7 +79,7 @@ has_older_reader(const struct inventory_table *table, const char *volume)
 {
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
-        if (json_number(host->report, "protocol") == 2 && inventory_host_volume(host, volume))
+        if (host->reported.protocol == 2 && inventory_host_volume(host, volume))
             return true;
     }
     return false;
@@ -255,12 +255,11 @@ start_listing(struct reader *reader)
 static bool
 has_lost_owner(const struct volume *volume, const struct inventory_entry *entry)
 {
-    const json_t *record = json_object_get(entry->facts, "record");
-    if (!json_is_true(json_object_get(record, "alive")))
+    const char *owner = entry->guest.record.owner;
+    if (!entry->guest.record.alive)
         return false;
     for (unsigned i = 0; i < VOLUME_SLOTS_MAX; i++)
-        if (volume->slots[i].active &&
-            strcmp(volume->slots[i].host, json_text(record, "owner")) == 0)
+        if (volume->slots[i].active && owner && strcmp(volume->slots[i].host, owner) == 0)
             return false;
     return true;
 }
@@ -298,11 +297,9 @@ is_ours_to_read(const struct reader *reader, const struct volume *volume)
     unsigned ours = volume->read_only +
                     2 * (reader->old_daemon && reader->daemon == volume->daemon);
     for (size_t i = 0; ours && i < table->host_count; i++) {
-        const json_t *told = inventory_host_volume(&table->hosts[i], volume->uuid);
-        unsigned theirs = json_is_true(json_object_get(told, "read_only")) +
-                          2 * json_is_true(json_object_get(told, "old"));
-        if (table->hosts[i].reachable && strcmp(table->hosts[i].name, table->self) != 0 &&
-            json_is_true(json_object_get(told, "ok")) && theirs < ours)
+        const struct reported_volume *told = inventory_host_volume(&table->hosts[i], volume->uuid);
+        if (table->hosts[i].reachable && strcmp(table->hosts[i].name, table->self) != 0 && told &&
+            told->ok && told->read_only + 2U * told->old < ours)
             return false;
     }
     return true;
@@ -336,7 +333,7 @@ is_restarting(const struct inventory_table *table, const char *volume)
 {
     for (size_t i = 0; i < table->host_count; i++)
         if (table->hosts[i].reachable &&
-            json_object_get(json_object_get(table->hosts[i].report, "restarting"), volume))
+            json_object_get(table->hosts[i].reported.restarting, volume))
             return true;
     return false;
 }

@@ -105,12 +105,11 @@ reader_of(const struct inventory_table *table, const char *volume)
     const struct inventory_host *best = NULL;
     for (const struct inventory_host *host = table->hosts; host < table->hosts + table->host_count;
          host++) {
-        if (!host->reachable ||
-            !json_is_true(json_object_get(inventory_host_volume(host, volume), "ok")))
+        if (!host->reachable || !inventory_host_reads(host, volume))
             continue;
         if (strcmp(host->name, table->self) == 0)
             return host->name;
-        if (!best || json_number(host->report, "protocol") > json_number(best->report, "protocol"))
+        if (!best || host->reported.protocol > best->reported.protocol)
             best = host;
     }
     return best ? best->name : NULL;

@@ -33,8 +33,8 @@ inventory_table_clear(struct inventory_table *table)
     for (size_t i = 0; i < table->count; i++)
         free_entry(table->entries[i]);
     free(table->entries);
-    for (size_t i = 0; i < table->host_count; i++)
-        json_decref(table->hosts[i].report);
+    while (table->host_count)
+        inventory_table_forget_host(table, table->host_count - 1);
     *table = (struct inventory_table){ 0 };
 }
 
@@ -103,6 +103,7 @@ inventory_table_get(struct inventory_table *table, const char *volume, const cha
         return NULL;
     text_copy(entry->name, name);
     text_copy(entry->volume, volume);
+    entry->guest = guest_facts_decode(NULL);
     memmove(entries + at + 1, entries + at, (table->count++ - at) * sizeof *entries);
     entries[at] = entry;
     return entry;
@@ -130,6 +131,7 @@ store(struct inventory_table *table, struct inventory_entry *entry, json_t *fact
     json_incref(facts);
     json_decref(entry->facts);
     entry->facts = facts;
+    entry->guest = guest_facts_decode(facts);
     entry->version = version;
     snprintf(entry->origin, sizeof entry->origin, "%s", origin);
     entry->change = ++table->changes;
@@ -255,10 +257,20 @@ inventory_table_host(const struct inventory_table *table, const char *host)
     return NULL;
 }
 
-const json_t *
+const struct reported_volume *
 inventory_host_volume(const struct inventory_host *host, const char *volume)
 {
-    return host ? json_object_get(json_object_get(host->report, "volumes"), volume) : NULL;
+    for (size_t i = 0; host && volume && i < host->reported.volume_count; i++)
+        if (strcmp(host->reported.volumes[i].uuid, volume) == 0)
+            return &host->reported.volumes[i];
+    return NULL;
+}
+
+bool
+inventory_host_reads(const struct inventory_host *host, const char *volume)
+{
+    const struct reported_volume *told = inventory_host_volume(host, volume);
+    return told && told->ok;
 }
 
 static struct inventory_host *
@@ -282,16 +294,21 @@ void
 inventory_table_report(struct inventory_table *table, const char *name, json_t *report)
 {
     struct inventory_host *host = json_is_object(report) ? get_host(table, name) : NULL;
-    if (!host || (json_number(report, "epoch") == json_number(host->report, "epoch") &&
-                  json_number(report, "serial") < json_number(host->report, "serial")))
+    if (!host || (json_number(report, "epoch") == host->reported.epoch &&
+                  json_number(report, "serial") < host->reported.serial))
         return;
+    struct host_report decoded;
+    if (!host_report_decode(report, &decoded))
+        return;
+    free(host->reported.volumes);
+    host->reported = decoded;
     json_incref(report);
     json_decref(host->report);
     host->report = report;
     /* A guest that runs has an entry even while its volume cannot be read. */
     const char *key;
     json_t *guest;
-    json_object_foreach(json_object_get(report, "guests"), key, guest) {
+    json_object_foreach(decoded.guests, key, guest) {
         char volume[37];
         if (strlen(key) <= sizeof volume)
             continue;
@@ -305,6 +322,7 @@ inventory_table_forget_host(struct inventory_table *table, size_t index)
 {
     struct inventory_host *host = &table->hosts[index];
     json_decref(host->report);
+    free(host->reported.volumes);
     memmove(host, host + 1, (--table->host_count - index) * sizeof *host);
 }
 
@@ -316,7 +334,7 @@ is_needed(const struct inventory_table *table, const struct inventory_entry *ent
         const struct inventory_host *host = &table->hosts[i];
         if ((entry->facts || entry->unread) && inventory_host_volume(host, entry->volume))
             return true;
-        if (json_object_get(json_object_get(host->report, "guests"), inventory_key(entry, key)))
+        if (json_object_get(host->reported.guests, inventory_key(entry, key)))
             return true;
     }
     return entry->reading > 0;

@@ -1,20 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The inventory's data: a cache of the cluster's guests, and the rules by which copies of it
- * converge.  No I/O and no clock.  There are two kinds of data.
+ * converge.  No I/O and no clock.  There are two kinds of data; decode.h has their members.
  *
  * A *report* is what a host says about itself.  Only that host changes it.
  *
- *      { epoch, serial, maintenance, standby, used_bytes, quarantined: [HOST], alarms: [TEXT],
- *        alarm_subjects: [[SUBJECT]],
- *        volumes: { UUID: { label, zone, mount_point, read_only, lost, ok, old, unheard } },
- *        guests: { "UUID/NAME": { uuid, state, held, wanted, paused_by, memory_bytes, cpus } } }
- *
  * The *facts* of an entry are what a volume stores about a guest.  Any host that has the volume
  * mounted may read and publish them.
- *
- *      { defined, uuid, memory_bytes, cpus, tags, owner, errors, placement (placing_policy()),
- *        suspended, record: { phase, owner, alive, wanted } or { error } }
  *
  * Facts carry a version that grows with each published change; the highest (version, origin) wins.
  * Versions do not prove which read was later, so a host that sees two copies disagree reads the
@@ -24,6 +16,7 @@
 #define BOTELLA_DAEMON_INVENTORY_TABLE_H
 
 #include "cluster/roster.h"
+#include "daemon/inventory/decode.h"
 
 #include <jansson.h>
 #include <stdbool.h>
@@ -42,6 +35,7 @@ enum inventory_due {
 struct inventory_entry {
     char name[64], volume[37]; /* the volume's UUID */
     json_t *facts;             /* NULL: there is no such folder, or version 0: not read yet */
+    struct guest_facts guest;
     uint64_t version;
     char origin[ROSTER_NAME_SIZE];
     uint64_t change; /* the table's 'changes' when it last changed */
@@ -58,6 +52,7 @@ struct inventory_entry {
 struct inventory_host {
     char name[ROSTER_NAME_SIZE];
     json_t *report;
+    struct host_report reported;
     bool reachable; /* its report is current */
 };
 
@@ -108,7 +103,10 @@ void inventory_table_forget_host(struct inventory_table *table, size_t index);
 const struct inventory_host *inventory_table_host(const struct inventory_table *table,
                                                   const char *host);
 /* Returns what 'host' reports of the volume with this UUID, or NULL. */
-const json_t *inventory_host_volume(const struct inventory_host *host, const char *volume);
+const struct reported_volume *inventory_host_volume(const struct inventory_host *host,
+                                                    const char *volume);
+/* Whether it reports that volume as "ok". */
+bool inventory_host_reads(const struct inventory_host *host, const char *volume);
 
 /* Drops deleted guests, and those of volumes that no host has mounted, after 'ticks' calls. */
 void inventory_table_age(struct inventory_table *table, unsigned ticks);

@@ -17,13 +17,6 @@ struct place {
     bool stale; /* the host cannot confirm it */
 };
 
-static bool
-has_text(const json_t *object, const char *key, const char *text)
-{
-    const char *value = rpc_args_text(object, key);
-    return value && strcmp(value, text) == 0;
-}
-
 static const json_t *
 record_of(const struct inventory_entry *entry)
 {
@@ -34,14 +27,13 @@ record_of(const struct inventory_entry *entry)
 static const char *
 record_owner(const struct inventory_entry *entry)
 {
-    const json_t *record = record_of(entry);
-    return json_is_true(json_object_get(record, "alive")) ? rpc_args_text(record, "owner") : NULL;
+    return entry->guest.record.alive ? entry->guest.record.owner : NULL;
 }
 
 static const json_t *
 told_by(const struct inventory_host *host, const char *key)
 {
-    return host ? json_object_get(json_object_get(host->report, "guests"), key) : NULL;
+    return host ? json_object_get(host->reported.guests, key) : NULL;
 }
 
 /* How much the word of 'host' counts, as two hosts report a guest while it migrates, and a host
@@ -57,7 +49,7 @@ weight(const struct inventory_host *host, const json_t *told, const char *owner,
         return host->reachable ? 4 + owns : 3;
     if (owner && !owns)
         return 0;
-    return has_text(told, "state", "crashed") ? 1 : 2;
+    return json_says(told, "state", "crashed") ? 1 : 2;
 }
 
 static struct place
@@ -66,8 +58,7 @@ place_of(const struct inventory_table *table, const struct inventory_entry *entr
     char key[INVENTORY_KEY_SIZE];
     const char *owner = record_owner(entry);
     /* A guest that is known to be deleted has no owner either. */
-    bool has_record = json_object_get(record_of(entry), "phase") ||
-                      (entry->version && !entry->facts);
+    bool has_record = entry->guest.record.phase || (entry->version && !entry->facts);
     struct place place = { 0 };
     unsigned best = 0;
     inventory_key(entry, key);
@@ -113,14 +104,15 @@ inventory_needs_failover(const struct inventory_table *table, const struct inven
         return true;
     if (owner)
         return strcmp(owner, table->self) == 0 && !inventory_holds(table, entry, owner);
-    return has_text(record_of(entry), "wanted", "running");
+    return !strcmp(entry->guest.record.wanted, "running");
 }
 
 /* What some host reports of 'volume', this one if possible; NULL: no host has it mounted. */
-static const json_t *
+static const struct reported_volume *
 volume_of(const struct inventory_table *table, const char *volume)
 {
-    const json_t *found = inventory_host_volume(inventory_table_host(table, table->self), volume);
+    const struct reported_volume *found =
+        inventory_host_volume(inventory_table_host(table, table->self), volume);
     for (size_t i = 0; !found && i < table->host_count; i++)
         found = inventory_host_volume(&table->hosts[i], volume);
     return found;
@@ -130,8 +122,7 @@ static bool
 is_readable(const struct inventory_table *table, const char *volume)
 {
     for (size_t i = 0; i < table->host_count; i++)
-        if (table->hosts[i].reachable &&
-            json_is_true(json_object_get(inventory_host_volume(&table->hosts[i], volume), "ok")))
+        if (table->hosts[i].reachable && inventory_host_reads(&table->hosts[i], volume))
             return true;
     return false;
 }
@@ -139,7 +130,7 @@ is_readable(const struct inventory_table *table, const char *volume)
 bool
 inventory_shows(const struct inventory_table *table, const struct inventory_entry *entry)
 {
-    bool defined = json_is_true(json_object_get(entry->facts, "defined"));
+    bool defined = entry->guest.defined;
     if ((defined || (entry->unread && !entry->facts)) && volume_of(table, entry->volume))
         return true;
     struct place place = place_of(table, entry);
@@ -174,10 +165,9 @@ static const char *
 unheard_host(const struct inventory_table *table, const char *volume)
 {
     for (size_t i = 0; i < table->host_count; i++) {
-        const char *host = rpc_args_text(inventory_host_volume(&table->hosts[i], volume),
-                                         "unheard");
-        if (host && table->hosts[i].reachable)
-            return host;
+        const struct reported_volume *told = inventory_host_volume(&table->hosts[i], volume);
+        if (told && told->unheard && table->hosts[i].reachable)
+            return told->unheard;
     }
     return NULL;
 }
@@ -206,20 +196,20 @@ json_t *
 inventory_view(const struct inventory_table *table, const struct inventory_entry *entry)
 {
     struct place place = place_of(table, entry);
-    const json_t *volume = volume_of(table, entry->volume), *facts = entry->facts;
+    const struct reported_volume *volume = volume_of(table, entry->volume);
+    const json_t *facts = entry->facts;
     const json_t *running = place.crashed ? NULL : place.told;
     bool held = inventory_holds(table, entry, table->self);
-    bool wanted = has_text(record_of(entry), "wanted", "running");
+    bool wanted = !strcmp(entry->guest.record.wanted, "running");
     json_t *view = json_pack("{s:s, s:s, s:s, s:s, s:s?, s:b}", "name", entry->name, "volume",
-                             json_text(volume, "mount_point"), "volume_label",
-                             json_text(volume, "label"), "volume_uuid", entry->volume, "host",
-                             place.host, "held", held);
+                             text_or_dash(volume ? volume->mount_point : NULL), "volume_label",
+                             text_or_dash(volume ? volume->label : NULL), "volume_uuid",
+                             entry->volume, "host", place.host, "held", held);
     if (!view)
         return NULL;
     copy(view, "uuid", running, facts, json_string(""));
     copy(view, "state", place.told, NULL,
-         json_string(place.host || !json_object_get(record_of(entry), "phase") ? "unknown"
-                                                                               : "stopped"));
+         json_string(place.host || !entry->guest.record.phase ? "unknown" : "stopped"));
     copy(view, "wanted", running, NULL, json_string(wanted ? "running" : "stopped"));
     copy(view, "memory_bytes", running, facts, json_integer(0));
     copy(view, "cpus", running, facts, json_integer(0));
@@ -257,36 +247,35 @@ inventory_list(const struct inventory_table *table, const char *volume, size_t o
 
 /* Returns the item of 'uuid' in the sorted 'list', inserted if it is missing. */
 static json_t *
-volume_item(const struct inventory_table *table, json_t *list, const char *uuid, const json_t *told)
+volume_item(const struct inventory_table *table, json_t *list, const struct reported_volume *told)
 {
+    const char *uuid = told->uuid, *label = text_or_dash(told->label);
     json_t *item;
     size_t i, at = 0;
     json_array_foreach(list, i, item) {
-        int order = strverscmp(json_text(item, "label"), json_text(told, "label"));
-        if (has_text(item, "uuid", uuid))
+        int order = strverscmp(json_text(item, "label"), label);
+        if (json_says(item, "uuid", uuid))
             return item;
         if (order < 0 || (order == 0 && strcmp(json_text(item, "uuid"), uuid) < 0))
             at = i + 1;
     }
-    const char *zone = rpc_args_text(told, "zone");
-    item = json_pack("{s:s, s:s, s:s, s:[], s:b}", "uuid", uuid, "label", json_text(told, "label"),
-                     "zone", zone ? zone : "", "hosts", "stale", !is_readable(table, uuid));
+    item = json_pack("{s:s, s:s, s:s, s:[], s:b}", "uuid", uuid, "label", label, "zone", told->zone,
+                     "hosts", "stale", !is_readable(table, uuid));
     return json_array_insert_new(list, at, item) ? NULL : item;
 }
 
 json_t *
 inventory_list_volumes(const struct inventory_table *table)
 {
-    json_t *list = json_array(), *told;
-    const char *uuid;
+    json_t *list = json_array();
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
-        json_object_foreach(json_object_get(host->report, "volumes"), uuid, told) {
-            json_t *item = volume_item(table, list, uuid, told);
-            if (!host->reachable || json_is_true(json_object_get(told, "lost")))
+        host_report_foreach_volume(host->reported, told) {
+            json_t *item = volume_item(table, list, told);
+            if (!host->reachable || told->lost)
                 continue;
             json_array_append_new(json_object_get(item, "hosts"), json_string(host->name));
-            if (!json_is_true(json_object_get(told, "suspended")))
+            if (!told->suspended)
                 continue;
             if (!json_object_get(item, "suspended_on"))
                 json_object_set_new(item, "suspended_on", json_array());

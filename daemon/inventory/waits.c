@@ -52,7 +52,7 @@ awaits_entry(const struct inventory *inventory, const struct inventory_wait *wai
     if (wait->kind != SETTLE)
         return true;
     /* A guest that is known is not worth a wait: a failed host may be holding its folder. */
-    return !json_is_true(json_object_get(entry->facts, "defined")) || entry->missing;
+    return !entry->guest.defined || entry->missing;
 }
 
 static bool
@@ -152,8 +152,7 @@ inventory_settle(struct inventory *inventory, const char *name, void (*done)(voi
     /* A guest.conf written into an existing folder does not show in a listing. */
     for (size_t i = 0, count = 0; i < inventory->table.count && count < UNDEFINED_MAX; i++) {
         struct inventory_entry *entry = inventory->table.entries[i];
-        if (entry->facts && !json_is_true(json_object_get(entry->facts, "defined")) &&
-            concerns(inventory, wait, entry)) {
+        if (entry->facts && !entry->guest.defined && concerns(inventory, wait, entry)) {
             entry->due = INVENTORY_DUE_NOW;
             count++;
         }

@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/dispatch/viewer.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/inventory/select.h"
 #include "daemon/sites/sites.h"
@@ -20,15 +21,6 @@
 #define GUESTS_SHOWN_MAX 4096
 #define ERRORS_SHOWN_MAX 500
 
-static const char *
-zone_of(const struct inventory_table *table, const char *volume)
-{
-    const char *zone = NULL;
-    for (size_t i = 0; !zone && i < table->host_count; i++)
-        zone = rpc_args_text(inventory_host_volume(&table->hosts[i], volume), "zone");
-    return zone;
-}
-
 /* From the inventory alone, so that hosts of all versions agree on who runs the job. */
 static const char *
 first_volume(const struct inventory_table *table, const json_t *job)
@@ -36,8 +28,8 @@ first_volume(const struct inventory_table *table, const json_t *job)
     json_auto_t *selector = jobs_selector(job);
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
-        if (select_matches(selector, entry->name, rpc_args_text(entry->facts, "uuid"),
-                           rpc_args_text(entry->facts, "tags"), zone_of(table, entry->volume)) &&
+        if (select_matches(selector, entry->name, entry->guest.uuid, entry->guest.tags,
+                           viewer_zone_of(table, entry->volume)) &&
             inventory_shows(table, entry))
             return entry->volume;
     }

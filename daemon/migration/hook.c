@@ -172,9 +172,9 @@ is_empty_and_closed(struct agent *agent)
                                                              agent->host.name);
     const char *key;
     json_t *guest;
-    if (!self || !json_is_true(json_object_get(self->report, "maintenance")))
+    if (!self || !self->reported.maintenance)
         return false;
-    json_object_foreach(json_object_get(self->report, "guests"), key, guest)
+    json_object_foreach(self->reported.guests, key, guest)
         if (json_is_true(json_object_get(guest, "held")))
             return false;
     return true;

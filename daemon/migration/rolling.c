@@ -212,9 +212,9 @@ cancel_evacuation(struct rolling *rolling)
 /* --- steps ------------------------------------------------------------------------------------ */
 
 static bool
-is_usable(const json_t *volume)
+is_usable(const struct reported_volume *volume)
 {
-    return volume && !json_is_true(json_object_get(volume, "lost"));
+    return volume && !volume->lost;
 }
 
 /* The first look at a host notes its volumes. */
@@ -229,17 +229,16 @@ look(struct rolling *rolling)
         .has_volumes = true,
         .outcome = rolling->outcome,
     };
-    const char *uuid;
     json_t *volume;
     size_t i;
     if (!view.reachable)
         return view;
-    view.in_maintenance = json_is_true(json_object_get(host->report, "maintenance"));
+    view.in_maintenance = host->reported.maintenance;
     if (!json_object_get(rolling->record, "volumes")) {
         json_t *volumes = json_array();
-        json_object_foreach(json_object_get(host->report, "volumes"), uuid, volume)
-            if (is_usable(volume))
-                json_array_append_new(volumes, json_string(uuid));
+        host_report_foreach_volume(host->reported, told)
+            if (is_usable(told))
+                json_array_append_new(volumes, json_string(told->uuid));
         json_object_set_new(rolling->record, "volumes", volumes);
         (void)store(rolling, "running");
     }

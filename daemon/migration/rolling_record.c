@@ -83,7 +83,7 @@ add_all(struct agent *agent, const char *zone, bool standbys, json_t *hosts, jso
         const struct inventory_host *known = inventory_table_host(table, host->name);
         if (host->standby != standbys || (zone && !roster_zones_have(&host->zones, zone)))
             continue;
-        bool busy = known && json_is_true(json_object_get(known->report, "maintenance"));
+        bool busy = known && known->reported.maintenance;
         json_array_append_new(busy ? skipped : hosts, json_string(host->name));
     }
 }

@@ -141,7 +141,7 @@ advice(const struct vetting *vetting)
     const struct inventory_entry *entry =
         inventory_table_find(inventory_known(vetting->guests->agent->inventory),
                              json_text(question, "volume"), json_text(question, "guest"));
-    if (!entry || !json_is_true(json_object_get(entry->facts, "suspended")))
+    if (!entry || !entry->guest.suspended)
         return "";
     return ". It stays suspended: choose another host with --on, change what it needs with botella "
            "set (such as cdrom.0.media=ejected or nic.0.network=NAME), or discard its memory with "

@@ -60,9 +60,9 @@ plan_freshen(const struct inventory_table *table, json_t *spec)
 {
     const struct inventory_entry *entry = inventory_table_find(table, placing_text(spec, "volume"),
                                                                placing_text(spec, "guest"));
-    const json_t *policy = entry ? json_object_get(entry->facts, "placement") : NULL;
+    const json_t *policy = entry ? entry->guest.placement : NULL;
     if (entry && !json_object_get(spec, "uuid"))
-        json_object_set(spec, "uuid", json_object_get(entry->facts, "uuid"));
+        json_object_set_new(spec, "uuid", json_string(entry->guest.uuid));
     if (policy && (json_int_t)entry->version > json_number(spec, "as_of"))
         placing_set_policy(spec, policy);
     return spec;
@@ -371,11 +371,11 @@ survey_hosts(struct survey *survey)
     json_t *hosts = json_object();
     for (size_t i = 0; i < survey->table->host_count; i++) {
         const struct inventory_host *host = &survey->table->hosts[i];
-        json_int_t volumes = (json_int_t)json_object_size(json_object_get(host->report, "volumes"));
+        json_int_t volumes = (json_int_t)host->reported.volume_count;
         json_object_set_new(hosts, host->name,
-                            json_pack("[O?, O?, I]", json_object_get(host->report, "epoch"),
-                                      json_object_get(host->report, "serving"), volumes));
-        if (host->reachable && json_object_size(json_object_get(host->report, "restarting")))
+                            json_pack("[I, s?, I]", host->reported.epoch, host->reported.serving,
+                                      volumes));
+        if (host->reachable && json_object_size(host->reported.restarting))
             survey->starting = true;
     }
     return hosts;
@@ -545,7 +545,7 @@ plan_residents(struct plan *plan)
          host++) {
         if (!host->reachable || strcmp(host->name, table->self) == 0)
             continue;
-        json_object_foreach(json_object_get(host->report, "guests"), key, told)
+        json_object_foreach(host->reported.guests, key, told)
             if (json_is_object(json_object_get(told, "plan")))
                 add_resident(walk.list,
                              plan_freshen(table, json_copy(json_object_get(told, "plan"))),
@@ -559,7 +559,7 @@ is_held_elsewhere(const struct inventory_table *table, const char *key, const ch
 {
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
-        const json_t *told = json_object_get(json_object_get(host->report, "guests"), key);
+        const json_t *told = json_object_get(host->reported.guests, key);
         if (host->reachable && strcmp(host->name, dead) != 0 &&
             json_is_true(json_object_get(told, "held")))
             return true;
@@ -574,16 +574,15 @@ plan_of_host(struct plan *plan, const char *name, const char *uuid)
     const struct inventory_table *table = inventory_table(agent->inventory);
     const struct inventory_host *host = inventory_table_host(table, name);
     const struct volume *volume = volumes_find(agent->volumes, uuid);
-    const json_t *mounted = inventory_host_volume(host, uuid);
+    const struct reported_volume *mounted = inventory_host_volume(host, uuid);
     size_t length = strlen(uuid);
     const char *key;
     json_t *told;
     /* A host that has lost the volume, or has restarted, no longer tells what ran on it. */
-    if (!volume || !mounted || json_is_true(json_object_get(mounted, "lost")) ||
-        !json_is_true(json_object_get(host->report, "plans")))
+    if (!volume || !mounted || mounted->lost || !host->reported.plans)
         return NULL;
     json_t *specs = json_array();
-    json_object_foreach(json_object_get(host->report, "guests"), key, told) {
+    json_object_foreach(host->reported.guests, key, told) {
         json_t *spec = json_object_get(told, "plan");
         if (strncmp(key, uuid, length) != 0 || key[length] != '/' || !json_is_object(spec) ||
             is_held_elsewhere(table, key, name))
@@ -603,8 +602,8 @@ plan_is_busy_elsewhere(struct plan *plan, const char *volume)
     const struct inventory_table *table = inventory_known(plan->guests->agent->inventory);
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
-        if (json_object_get(json_object_get(host->report, "restarting"), volume) &&
-            host->reachable && strcmp(host->name, table->self) != 0)
+        if (json_object_get(host->reported.restarting, volume) && host->reachable &&
+            strcmp(host->name, table->self) != 0)
             return true;
     }
     return false;

@@ -64,7 +64,7 @@ is_planned(const struct guests *guests, const struct inventory_table *table, con
     snprintf(uuid, sizeof uuid, "%.36s", key);
     const struct volume *volume = volumes_find(guests->agent->volumes, uuid);
     for (size_t i = 0; volume && i < table->host_count; i++) {
-        const json_t *told = json_object_get(table->hosts[i].report, "guests");
+        const json_t *told = table->hosts[i].reported.guests;
         const json_t *plan = json_object_get(json_object_get(told, key), "plan");
         if (strcmp(json_text(plan, "to"), table->self) != 0 ||
             !is_member(volume, table->hosts[i].name))

@@ -353,7 +353,7 @@ find_guest(struct sites *sites, const json_t *pairing, const char *word, const c
     if (error)
         return error;
     const char *zone = sites_zone_of(table, (*ret_entry)->volume);
-    const char *uuid = rpc_args_text((*ret_entry)->facts, "uuid");
+    const char *uuid = (*ret_entry)->guest.uuid;
     if (!zone || strcmp(zone, json_text(pairing, "zone")) != 0)
         return FAIL(BOT_EZONE, "guest %.64s is not in zone %s, for which that site is paired", word,
                     json_text(pairing, "zone"));
@@ -361,7 +361,7 @@ find_guest(struct sites *sites, const json_t *pairing, const char *word, const c
         return FAIL(BOT_ECONFIG, "guest %.64s has no valid definition; see botella check", word);
     for (size_t i = 0; i < table->count; i++)
         if (table->entries[i] != *ret_entry && inventory_shows(table, table->entries[i]) &&
-            !strcasecmp(json_text(table->entries[i]->facts, "uuid"), uuid))
+            guest_facts_have_uuid(&table->entries[i]->guest, uuid))
             return FAIL(BOT_EREFUSED,
                         "guests %s and %s have the same UUID; see \"A copied guest\" "
                         "in the runbooks",
@@ -373,8 +373,7 @@ static uint64_t
 rpo_of(const struct sites *sites, const char *site, const struct inventory_entry *entry)
 {
     json_auto_t *rules = settings_list(sites->agent->settings, SITE_RULE_SECTION);
-    return site_rpo_of(rules, site, json_text(entry->facts, "uuid"),
-                       rpc_args_text(entry->facts, "tags"));
+    return site_rpo_of(rules, site, text_or_dash(entry->guest.uuid), entry->guest.tags);
 }
 
 /* Adds the keys of the rules that the arguments name to the object 'keys'. */
@@ -409,7 +408,7 @@ name_rules(struct sites *sites, const char *site, const json_t *args, json_t *ke
         if (entry && json_is_true(json_object_get(args, "if_needed")) && rpo_of(sites, site, entry))
             continue;
         snprintf(key, sizeof key, "%s/guest/%s", site,
-                 entry ? json_text(entry->facts, "uuid") : uuid);
+                 entry ? text_or_dash(entry->guest.uuid) : uuid);
         text_lower(strchr(key, '/'));
         json_object_set_new(keys, key, entry ? json_string(entry->name) : json_null());
     }
@@ -538,7 +537,7 @@ add_guest(struct sites *sites, json_t *args, char why[WHY_SIZE])
         return error;
     json_object_update_new(args,
                            json_pack("{s:s, s:s, s:s, s:I}", "guest", entry->name, "volume",
-                                     entry->volume, "uuid", json_text(entry->facts, "uuid"),
+                                     entry->volume, "uuid", text_or_dash(entry->guest.uuid),
                                      "rpo_ms",
                                      (json_int_t)rpo_of(sites, json_text(args, "site"), entry)));
     json_auto_t *members = streams_members(sites, json_text(args, "site"), entry);

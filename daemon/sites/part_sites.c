@@ -167,9 +167,8 @@ sites_zone_of(const struct inventory_table *table, const char *volume)
 bool
 sites_can_use(const struct inventory_host *host, const char *volume)
 {
-    const json_t *told = inventory_host_volume(host, volume);
-    return host->reachable && told && !json_is_true(json_object_get(told, "lost")) &&
-           !json_is_true(json_object_get(told, "read_only"));
+    const struct reported_volume *told = inventory_host_volume(host, volume);
+    return host->reachable && told && !told->lost && !told->read_only;
 }
 
 bool
@@ -228,9 +227,8 @@ add_hosts(const struct sites *sites, json_t *pairing)
     json_t *hosts = json_array();
     for (size_t i = 0; volume && i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
-        if (sites_can_use(host, json_text(volume, "uuid")) &&
-            !json_is_true(json_object_get(host->report, "standby")) &&
-            !json_is_true(json_object_get(host->report, "maintenance")))
+        if (sites_can_use(host, json_text(volume, "uuid")) && !host->reported.standby &&
+            !host->reported.maintenance)
             json_array_append_new(hosts, json_string(host->name));
     }
     json_object_set_new(pairing, "hosts", hosts);

@@ -178,7 +178,7 @@ is_ours(const struct inventory_table *table, const struct inventory_entry *entry
 static json_t *
 group_of(const json_t *rules, const char *site, const struct inventory_entry *entry)
 {
-    return site_group_of(rules, site, rpc_args_text(entry->facts, "tags"));
+    return site_group_of(rules, site, entry->guest.tags);
 }
 
 /* '*ret_leader' is the member whose stream it is. */
@@ -197,12 +197,11 @@ list_members(const struct inventory_table *table, const json_t *rules, const cha
         if (!their_zone || strcmp(zone, their_zone) != 0 || !json_equal(group, theirs) ||
             !inventory_shows(table, other))
             continue;
-        const char *uuid = json_text(other->facts, "uuid");
+        const char *uuid = text_or_dash(other->guest.uuid);
         json_array_append_new(members, json_pack("{s:s, s:s, s:s, s:I}", "guest", other->name,
                                                  "uuid", uuid, "volume", other->volume, "rpo_ms",
                                                  (json_int_t)site_rpo_of(rules, site, uuid,
-                                                                         rpc_args_text(other->facts,
-                                                                                       "tags"))));
+                                                                         other->guest.tags)));
         if (!*ret_leader || (!inventory_owner(table, *ret_leader) && inventory_owner(table, other)))
             *ret_leader = other;
     }
@@ -235,9 +234,8 @@ static void
 add_stream(struct sites *sites, const struct inventory_entry *entry, const char *site,
            const json_t *rules, json_t *next)
 {
-    const char *uuid = json_text(entry->facts, "uuid");
-    json_int_t rpo_ms = (json_int_t)site_rpo_of(rules, site, uuid,
-                                                rpc_args_text(entry->facts, "tags"));
+    const char *uuid = text_or_dash(entry->guest.uuid);
+    json_int_t rpo_ms = (json_int_t)site_rpo_of(rules, site, uuid, entry->guest.tags);
     json_t *pairing = settings_get(sites->agent->settings, SITE_SECTION, site), *member;
     const struct inventory_entry *leader;
     json_auto_t *members = list_members(inventory_known(sites->agent->inventory), rules, site,
@@ -292,7 +290,7 @@ mark_shared(json_t *streams, const struct inventory_table *table)
     const char *key;
     json_t *stream;
     for (size_t i = 0; json_object_size(streams) && i < table->count; i++) {
-        const char *uuid = rpc_args_text(table->entries[i]->facts, "uuid");
+        const char *uuid = table->entries[i]->guest.uuid;
         if (uuid && inventory_shows(table, table->entries[i]))
             set_number(counts, uuid, json_number(counts, uuid) + 1);
     }
@@ -317,7 +315,7 @@ streams_update(struct sites *sites, const struct inventory_table *table)
     const char *name;
     for (size_t i = 0; json_object_size(rules) && i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
-        const char *uuid = rpc_args_text(entry->facts, "uuid");
+        const char *uuid = entry->guest.uuid;
         const char *zone = sites_zone_of(table, entry->volume);
         if (!zone || !inventory_shows(table, entry) || !is_ours(table, entry))
             continue;

@@ -121,7 +121,7 @@ follow_guests(struct sites *sites)
     sites->guests_hash = 0;
     for (size_t i = 0; i < table->count; i++) {
         uint64_t hash = 0;
-        for (const char *at = json_text(table->entries[i]->facts, "uuid"); *at; at++)
+        for (const char *at = text_or_dash(table->entries[i]->guest.uuid); *at; at++)
             hash = hash * 131 + (unsigned char)*at;
         sites->guests_hash += hash;
     }
@@ -267,7 +267,7 @@ sites_away(const struct agent *agent)
         }
     }
     for (size_t i = 0; json_object_size(away) && i < table->count; i++) {
-        snprintf(lower, sizeof lower, "%s", json_text(table->entries[i]->facts, "uuid"));
+        snprintf(lower, sizeof lower, "%s", text_or_dash(table->entries[i]->guest.uuid));
         text_lower(lower);
         json_object_del(away, lower);
     }

@@ -89,9 +89,10 @@ is_ours(const struct inventory_table *table, const struct inventory_entry *entry
 {
     const char *host = inventory_owner(table, entry);
     for (size_t i = 0; !host && i < table->host_count; i++) {
-        const json_t *volume = inventory_host_volume(&table->hosts[i], entry->volume);
-        if (table->hosts[i].reachable && json_is_true(json_object_get(volume, "ok")) &&
-            json_number(table->hosts[i].report, "protocol") >= 3)
+        const struct reported_volume *volume = inventory_host_volume(&table->hosts[i],
+                                                                     entry->volume);
+        if (table->hosts[i].reachable && volume && volume->ok &&
+            table->hosts[i].reported.protocol >= 3)
             host = table->hosts[i].name;
     }
     return host && strcmp(host, table->self) == 0 && inventory_shows(table, entry);
@@ -141,8 +142,7 @@ snapshot_watch_tick(void *part, const struct inventory_table *table)
     if (!volume || volume->failing_over || volume->suspended_ns)
         return;
     watch->subject = json_pack("{s:s, s:s, s:s, s:s*}", "key", inventory_key(entry, key), "guest",
-                               entry->name, "volume", entry->volume, "uuid",
-                               rpc_args_text(entry->facts, "uuid"));
+                               entry->name, "volume", entry->volume, "uuid", entry->guest.uuid);
     if (watch->subject)
         rpc_verbs_call(agent->verbs, "snapshot.list",
                        json_pack("{s:s, s:s}", "guest", entry->name, "volume", entry->volume),

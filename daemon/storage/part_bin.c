@@ -83,9 +83,9 @@ bin_survey(const struct agent *agent)
     for (i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
         const char *label = rpc_args_text(labels, entry->volume);
-        if (json_is_true(json_object_get(entry->facts, "defined")))
+        if (entry->guest.defined)
             json_array_append_new(guests, json_pack("{s:s, s:s, s:s}", "name", entry->name, "uuid",
-                                                    json_text(entry->facts, "uuid"), "volume",
+                                                    text_or_dash(entry->guest.uuid), "volume",
                                                     label ? label : entry->volume));
     }
     return json_pack("{s:o, s:o, s:o, s:o}", "volumes", list_mounted(agent), "unseen", unseen,

@@ -53,8 +53,8 @@ view_volumes(struct agent *agent)
         json_t *hosts = json_array(), *others = json_array();
         for (size_t i = 0; i < table->host_count; i++) {
             const struct inventory_host *host = &table->hosts[i];
-            const json_t *told = inventory_host_volume(host, uuid);
-            bool reads = is_up(agent, host->name) && json_is_true(json_object_get(told, "ok"));
+            const struct reported_volume *told = inventory_host_volume(host, uuid);
+            bool reads = is_up(agent, host->name) && told && told->ok;
             if (told)
                 json_array_append_new(reads ? hosts : others, json_string(host->name));
         }

@@ -269,14 +269,13 @@ prepare_for_guest(const struct agent *agent, struct work *work)
 static void
 note_unseen(const struct agent *agent, const struct inventory_host *host, struct work *work)
 {
-    const char *uuid, *unseen = NULL;
+    const char *unseen = NULL;
     bool related = false;
-    json_t *told;
-    json_object_foreach(json_object_get(host->report, "volumes"), uuid, told) {
-        const struct volume_ref *volume = find_volume(agent, work, uuid);
+    host_report_foreach_volume(host->reported, told) {
+        const struct volume_ref *volume = find_volume(agent, work, told->uuid);
         related = related || (volume && (!work->volume || volume == work->volume));
         if (!volume)
-            unseen = json_text(told, "label");
+            unseen = text_or_dash(told->label);
     }
     if (related && unseen)
         snprintf(work->unseen, sizeof work->unseen, "%s", unseen);

@@ -40,12 +40,12 @@ hosts_of(struct agent *agent, const char *zone)
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
         const struct roster_host *member = roster_find(agent->host.roster, host->name);
-        json_t *bridges = json_object_get(host->report, "bridges");
+        json_t *bridges = host->reported.bridges;
         if (!host->reachable || !json_is_array(bridges) || !member ||
             (*zone && !roster_zones_have(&member->zones, zone)))
             continue;
         json_object_set(all, host->name, bridges);
-        if (json_object_size(json_object_get(host->report, "volumes")))
+        if (host->reported.volume_count)
             json_object_set(with_volumes, host->name, bridges);
     }
     return json_incref(json_object_size(with_volumes) ? with_volumes : all);

@@ -119,7 +119,7 @@ zones_serving(struct agent *agent, const char *host)
         return has_latch(agent) && agent->zones->serving[0] ? agent->zones->serving : NULL;
     const struct inventory_host *known = inventory_table_host(inventory_known(agent->inventory),
                                                               host);
-    return known ? rpc_args_text(known->report, "serving") : NULL;
+    return known ? known->reported.serving : NULL;
 }
 
 unsigned

@@ -108,7 +108,7 @@ zones_address(struct agent *agent, const char *name, const char *zone, const cha
         return NULL;
     const struct inventory_host *known = inventory_table_host(inventory_table(agent->inventory),
                                                               name);
-    const char *address = rpc_args_text(json_object_get(known ? known->report : NULL, "addresses"),
+    const char *address = rpc_args_text(known ? known->reported.addresses : NULL,
                                         network_key(zone, role, key));
     return address && roster_address_good(address, NULL) ? address : roster_address(agent, host);
 }
@@ -248,7 +248,7 @@ find_user(struct agent *agent, const char *key)
     const char *mac;
     json_t *user;
     for (size_t i = 0; i < table->host_count; i++) {
-        json_object_foreach(json_object_get(table->hosts[i].report, "macs"), mac, user) {
+        json_object_foreach(table->hosts[i].reported.macs, mac, user) {
             const char *slash = json_is_string(user) ? strchr(json_string_value(user), '/') : NULL;
             if (slash && strncmp(mac, key, length) == 0 && mac[length] == '/')
                 return slash + 1;

@@ -51,8 +51,7 @@ zone_of_volume(void *data, const char *name)
 {
     struct agent *agent = data;
     const struct inventory_table *table = inventory_known(agent->inventory);
-    const char *zone = zone_of_mounted(agent, name), *by_label = NULL, *uuid;
-    json_t *told;
+    const char *zone = zone_of_mounted(agent, name), *by_label = NULL;
     uuid_t parsed;
     if (zone)
         return zone;
@@ -61,11 +60,12 @@ zone_of_volume(void *data, const char *name)
             volume_name_fit(name, volume->uuid, volume->label, volume->mount_point))
             zone = join_zones(zone, volume->zone);
     for (size_t i = 0; i < table->host_count; i++) {
-        json_object_foreach(json_object_get(table->hosts[i].report, "volumes"), uuid, told) {
-            if (volume_name_fit(name, uuid, NULL, NULL) && uuid_parse(uuid, parsed) == 0)
-                zone = join_zones(zone, rpc_args_text(told, "zone"));
-            else if (volume_name_fit(name, NULL, json_text(told, "label"), NULL))
-                by_label = join_zones(by_label, rpc_args_text(told, "zone"));
+        host_report_foreach_volume(table->hosts[i].reported, told) {
+            if (volume_name_fit(name, told->uuid, NULL, NULL) &&
+                uuid_parse(told->uuid, parsed) == 0)
+                zone = join_zones(zone, told->zone);
+            else if (volume_name_fit(name, NULL, told->label, NULL))
+                by_label = join_zones(by_label, told->zone);
         }
     }
     return zone ? zone : by_label;
@@ -81,7 +81,7 @@ zone_of_guest(void *data, const char *name)
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
         if (strcmp(entry->name, name) == 0 ||
-            (may_be_uuid && strcasecmp(json_text(entry->facts, "uuid"), name) == 0))
+            (may_be_uuid && guest_facts_have_uuid(&entry->guest, name)))
             zone = join_zones(zone, zone_of_volume(agent, entry->volume));
     }
     return zone;

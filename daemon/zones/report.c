@@ -66,9 +66,9 @@ list(json_t *zone, const char *key, const char *name)
 static void
 add_guest(json_t *zone, const struct inventory_table *table, const struct inventory_entry *entry)
 {
-    const char *tags = rpc_args_text(entry->facts, "tags");
+    const char *tags = entry->guest.tags;
     char tag[64];
-    if (json_is_true(json_object_get(entry->facts, "template"))) {
+    if (entry->guest.is_template) {
         add(zone, "templates", 1);
         return;
     }

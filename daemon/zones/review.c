@@ -260,7 +260,7 @@ read_next(struct zones *zones)
 static json_t *
 update_record(json_t *record, const struct inventory_entry *entry, bool outdated)
 {
-    const char *wanted = json_text(json_object_get(entry->facts, "record"), "wanted");
+    const char *wanted = entry->guest.record.wanted;
     record = record ? json_incref(record)
                     : json_pack("{s:s, s:s}", "guest", entry->name, "volume", entry->volume);
     if (outdated || (uint64_t)json_number(record, "version") != entry->version)
