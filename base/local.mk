@@ -30,7 +30,8 @@ base_libbase_a_SOURCES = \
 	base/rpc_server.c \
 	base/rpc_socket.c \
 	base/rpc_verbs.c \
-	base/op.c base/op.h base/volume_ref.c base/volume_ref.h \
+	base/op.c base/op.h base/op_serve.c base/op_serve.h \
+	base/volume_ref.c base/volume_ref.h \
 	base/runner.c base/runner.h \
 	base/scope.h \
 	base/secret_file.c base/secret_file.h \

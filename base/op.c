@@ -157,6 +157,8 @@ op_progress(const struct op *op, json_t *progress)
 {
     if (op->request)
         run_progress(progress);
+    else if (op->send_progress)
+        op->send_progress(progress);
     json_decref(progress);
 }
 

@@ -6,6 +6,7 @@
  *      loop:    op_new() -> op_start() ...................... 'done' -> op_answer()
  *      thread:                  `--> 'run', with op_fail() ---'
  *
+ * A helper process has op_serve() in place of the loop (op_serve.h).
  * While the thread runs, the loop uses only atomic members, except in a step of run_on_loop().
  */
 #ifndef BOTELLA_BASE_OP_H
@@ -37,7 +38,8 @@ enum op_flags {
 
 struct op {
     const struct op_class *class;
-    struct rpc_request *request; /* NULL: botellad has begun it by itself */
+    struct rpc_request *request;                   /* NULL: botellad has begun it by itself */
+    void (*send_progress)(const json_t *progress); /* in a helper process */
     json_t *args, *result;
     struct volume_refs volumes;
     atomic_bool cancelled;

@@ -51,7 +51,7 @@ struct run {
     struct process process;
     struct rpc_conn *conn;
     int socket; /* of 'conn' */
-    int output; /* of helper_main() */
+    int output; /* of a call without a name */
     int status;
     bool exited;
 };

@@ -54,7 +54,7 @@ struct run_config {
     /* Used if there is no thread.work.  A process that dies gives BOT_EUNKNOWN. */
     struct {
         enum helper helper;
-        const char *call; /* of rpc.h; NULL: it uses helper_main() */
+        const char *call; /* of rpc.h; NULL: files are used (op_serve.h) */
         json_t *args;     /* borrowed during run_start() */
         bool quiet;       /* its standard error is discarded */
         /* It is cancelled by a message instead of SIGTERM, and exits when its socket closes. */

@@ -162,7 +162,7 @@ take_progress(struct job *job, char *text, size_t size)
 static int
 collect(struct job *job, const struct child *child, json_t **ret_json)
 {
-    struct pollfd fds[] = { { child->output, POLLIN }, { job->fd, POLLIN } };
+    struct pollfd fds[] = { { child->output, POLLIN }, { HELPER_FD, POLLIN } };
     CLEANUP_FREE char *text = malloc(OUTPUT_MAX);
     size_t size = 0;
     if (!text)

@@ -75,8 +75,8 @@ serve(struct job *job, json_t *devices, struct datastore *datastore)
         return fd;
     json_auto_t *visible = json_array();
     json_auto_t *args = json_pack("{s:O, s:b, s:b}", "devices", devices, "ignore_locks",
-                                  member_flag(job->args, "ignore_locks"), "warm",
-                                  member_flag(job->args, "warm"));
+                                  member_flag(job->op.args, "ignore_locks"), "warm",
+                                  member_flag(job->op.args, "warm"));
     for (size_t i = 0; i < json_array_size(devices); i++)
         json_array_append(visible, json_object_get(json_array_get(devices, i), "path"));
     const struct jail jail = { visible, json_string_value(json_array_get(visible, 0)), NULL, fd };
@@ -87,13 +87,13 @@ serve(struct job *job, json_t *devices, struct datastore *datastore)
 int
 datastore_open(struct job *job, unsigned version, struct datastore *datastore)
 {
-    CLEANUP_FREE char *extents = strdup(member_text(job->args, "extents"));
+    CLEANUP_FREE char *extents = strdup(member_text(job->op.args, "extents"));
     json_auto_t *devices = json_array();
     struct stat st;
     *datastore = (struct datastore){ 0 };
     if (geteuid())
         return WHY(&job->why, -EPERM, "reading a VMFS datastore needs root");
-    int error = add_device(datastore, member_text(job->args, "source"), devices, &job->why);
+    int error = add_device(datastore, member_text(job->op.args, "source"), devices, &job->why);
     for (char *rest = extents; !error && rest && *rest;)
         error = add_device(datastore, strsep(&rest, ","), devices, &job->why);
     if (!error)

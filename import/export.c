@@ -67,7 +67,7 @@ check_unchanged(const struct exporter *exporter)
 static int
 read_definition(struct exporter *exporter)
 {
-    const json_t *args = exporter->job->args, *mount_point;
+    const json_t *args = exporter->job->op.args, *mount_point;
     char said[700] = "", path[PATH_MAX];
     struct guest_conf_text collected = { said, sizeof said, 0 };
     const char *label;
@@ -151,7 +151,7 @@ is_main(const struct exporter *exporter, size_t i)
 static const char *
 destination(const struct exporter *exporter, size_t i, char to[PATH_MAX])
 {
-    const char *file = member_text(exporter->job->args, "file");
+    const char *file = member_text(exporter->job->op.args, "file");
     const char *suffix = formats[exporter->format].suffix;
     size_t length = strlen(file) - (has_suffix(file, suffix) ? strlen(suffix) : 0);
     if (is_main(exporter, i) || (exporter->format == QCOW2 && !i))
@@ -179,7 +179,7 @@ prepare(struct exporter *exporter)
     for (size_t i = 0; i < output_count(exporter); i++)
         if (!lstat(destination(exporter, i, path), &st))
             return WHY(why, -EEXIST, "%s exists already", path);
-    if (!realpath(paths_folder(member_text(exporter->job->args, "file"), path), folder))
+    if (!realpath(paths_folder(member_text(exporter->job->op.args, "file"), path), folder))
         return WHY_ERRNO(why, path);
     paths_join(folder, ".botella-export-XXXXXX", path);
     if (!mkdtemp(path))
@@ -236,7 +236,7 @@ is_on_volume(const struct exporter *exporter)
     const char *label;
     const json_t *mount_point;
     struct stat scratch, volume;
-    json_object_foreach(json_object_get(exporter->job->args, "volumes"), label, mount_point)
+    json_object_foreach(json_object_get(exporter->job->op.args, "volumes"), label, mount_point)
         if (!stat(exporter->scratch, &scratch) && !stat(json_string_value(mount_point), &volume) &&
             scratch.st_dev == volume.st_dev)
             return true;
@@ -341,15 +341,15 @@ choose_format(const json_t *args)
 int
 export_run(struct job *job, json_t **ret_result)
 {
-    enum format format = choose_format(job->args);
+    enum format format = choose_format(job->op.args);
     if (format == FORMATS)
         return WHY(&job->why, -EINVAL,
                    "use a file name that ends in .ova or .qcow2 (.cfg for Xen), or give "
                    "--format ova, qcow2 or xl");
     json_auto_t *stamps = json_object();
     json_auto_t *result = json_pack("{s:s, s:s, s:[], s:[]}", "guest",
-                                    member_text(job->args, "guest"), "format", formats[format].name,
-                                    "files", "notes");
+                                    member_text(job->op.args, "guest"), "format",
+                                    formats[format].name, "files", "notes");
     CLEANUP_FREE struct exporter *exporter = calloc(1, sizeof *exporter);
     if (!exporter)
         return WHY(&job->why, -ENOMEM, "out of memory");

@@ -45,7 +45,7 @@ find_present(const struct fill *fill, struct medium *medium)
     struct why reason, *why = &fill->job->why;
     char path[PATH_MAX];
     struct stat st = { 0 };
-    bool is_cutover = member_flag(fill->job->args, "cutover");
+    bool is_cutover = member_flag(fill->job->op.args, "cutover");
     if (medium->image.has_mixed_sizes)
         return WHY(why, BOT_EREFUSED, "%s and its parents differ in size: it needs a cold import",
                    member_text(medium->entry, "file"));
@@ -151,7 +151,7 @@ verify_medium(struct fill *fill, const struct medium *medium, const char *path)
 int
 fill_run(struct fill *fill)
 {
-    const json_t *args = fill->job->args;
+    const json_t *args = fill->job->op.args;
     char path[PATH_MAX];
     int error = fill->warm.stage ? begin_pass(fill) : 0;
     for (size_t n = 0; !error && n < fill->count; n++) {

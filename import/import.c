@@ -49,7 +49,7 @@ struct guest {
 static int
 choose_guests(struct import *import)
 {
-    const json_t *args = import->job->args;
+    const json_t *args = import->job->op.args;
     struct why *why = &import->job->why;
     size_t count = json_array_size(import->source.guests);
     json_t *machine = NULL;
@@ -84,7 +84,7 @@ check_uuid(const struct import *import, const struct guest *guest)
     const char *uuid = member_text(guest->keys, "uuid");
     size_t i;
     const json_t *used;
-    json_array_foreach(json_object_get(import->job->args, "uuids"), i, used)
+    json_array_foreach(json_object_get(import->job->op.args, "uuids"), i, used)
         if (!strcasecmp(json_string_value(used), uuid))
             return WHY(&import->job->why, -EEXIST,
                        "another guest has the UUID %s; for a copy with "
@@ -465,7 +465,7 @@ report(const struct import *import, const struct guest *guest)
     if (import->dry_run)
         json_object_set(entry, "conf", guest->keys);
     json_array_append_new(import->imported, entry);
-    json_array_append_new(json_object_get(import->job->args, "uuids"), json_string(uuid));
+    json_array_append_new(json_object_get(import->job->op.args, "uuids"), json_string(uuid));
 }
 
 static int
@@ -478,7 +478,7 @@ import_guest(struct import *import, json_t *machine)
     guest->fill.job = import->job;
     guest->fill.source = &import->source;
     guest->stage = import->stage;
-    guest->args = json_copy(import->job->args);
+    guest->args = json_copy(import->job->op.args);
     int error = plan(import, guest);
     if (!error)
         error = prepare_package(import);
@@ -546,9 +546,9 @@ static int
 abandon(struct import *import, json_t *result)
 {
     struct job *job = import->job;
-    const char *given = member_text(job->args, "name");
+    const char *given = member_text(job->op.args, "name");
     char own[GUEST_NAME_SIZE];
-    member_set_flag(job->args, "warm", true); /* the guest may be running */
+    member_set_flag(job->op.args, "warm", true); /* the guest may be running */
     int error = *given ? 0 : source_open(job, &import->source);
     if (!error && !*given)
         error = choose_guests(import);
@@ -564,7 +564,7 @@ import_source(struct import *import, json_t *result)
 {
     struct why *why = &import->job->why;
     bool is_cold = !import->is_warm && !import->is_cutover;
-    if (member_flag(import->job->args, "virtio") && !v2v_find())
+    if (member_flag(import->job->op.args, "virtio") && !v2v_find())
         return WHY(why, -ENOPKG, "--virtio needs virt-v2v-in-place: install the package virt-v2v");
     int error = source_open(import->job, &import->source);
     if (error)
@@ -587,15 +587,15 @@ import_run(struct job *job, json_t **ret_result)
     json_auto_t *chosen = json_array(), *imported = json_array(), *failed = json_array();
     struct import import = { .job = job, .chosen = chosen, .imported = imported, .failed = failed };
     struct why *why = &job->why;
-    import.dry_run = member_flag(job->args, "dry_run");
-    import.is_warm = member_flag(job->args, "warm");
-    import.is_cutover = member_flag(job->args, "cutover");
-    if (!realpath(member_text(job->args, "mount_point"), import.volume))
-        return WHY_ERRNO(why, member_text(job->args, "mount_point"));
+    import.dry_run = member_flag(job->op.args, "dry_run");
+    import.is_warm = member_flag(job->op.args, "warm");
+    import.is_cutover = member_flag(job->op.args, "cutover");
+    if (!realpath(member_text(job->op.args, "mount_point"), import.volume))
+        return WHY_ERRNO(why, member_text(job->op.args, "mount_point"));
     json_auto_t *result = json_pack("{s:s, s:b, s:O, s:O}", "format", "", "dry_run", import.dry_run,
                                     "guests", imported, "failed", failed);
-    int error = member_flag(job->args, "abandon") ? abandon(&import, result)
-                                                  : import_source(&import, result);
+    int error = member_flag(job->op.args, "abandon") ? abandon(&import, result)
+                                                     : import_source(&import, result);
     member_set_text(result, "format", import.source.format);
     guest_stage_close(import.stage);
     source_close(&import.source);

@@ -12,50 +12,10 @@
 
 #define PROGRESS_EVERY_MS 250
 
-const char *
-job_begin(struct job *job, int fd)
-{
-    char newline;
-    json_auto_t *call = json_loadfd(fd, JSON_DISABLE_EOF_CHECK, NULL);
-    *job = (struct job){ .fd = fd };
-    if (!call || read(fd, &newline, 1) != 1 || !json_is_object(json_object_get(call, "args")))
-        return NULL;
-    job->id = json_incref(json_object_get(call, "id"));
-    job->args = json_incref(json_object_get(call, "args"));
-    json_object_set(job->args, "call", json_object_get(call, "call"));
-    return member_text(job->args, "call");
-}
-
-static void
-send_message(const struct job *job, const char *kind, json_t *body)
-{
-    json_auto_t *message = json_pack("{s:O?, s:o?}", "id", job->id, kind, body);
-    CLEANUP_FREE char *line = json_dumps(message, JSON_COMPACT);
-    if (line)
-        dprintf(job->fd, "%s\n", line);
-}
-
-void
-job_end(struct job *job, int error, json_t *result)
-{
-    if (error)
-        send_message(job, "error",
-                     json_pack("{s:s, s:i, s:o}", "code", bot_errname(error), "number", error,
-                               "message", rpc_json_text(job->why.text)));
-    else
-        send_message(job, "result", json_incref(result));
-    json_decref(result);
-    json_decref(job->id);
-    json_decref(job->args);
-    /* The caller closes first, so that a late cancel cannot make it lose the answer. */
-    for (char rest[256]; read(job->fd, rest, sizeof rest) > 0;)
-        continue;
-}
-
 int
 job_check(struct job *job)
 {
-    if (poll(&(struct pollfd){ .fd = job->fd, .events = POLLIN }, 1, 0) > 0)
+    if (poll(&(struct pollfd){ .fd = HELPER_FD, .events = POLLIN }, 1, 0) > 0)
         return WHY(&job->why, -ECANCELED, "cancelled");
     return 0;
 }
@@ -86,5 +46,5 @@ job_progress(struct job *job, double percent)
                           (uint64_t)((double)job->step_bytes * percent / 100));
         member_set_number(progress, "total_bytes", job->step_bytes);
     }
-    send_message(job, "progress", progress);
+    op_progress(&job->op, progress);
 }

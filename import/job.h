@@ -3,22 +3,16 @@
 #ifndef BOTELLA_IMPORT_JOB_H
 #define BOTELLA_IMPORT_JOB_H
 
+#include "base/op.h"
 #include "import/machine.h"
 #include "import/why.h"
 
 struct job {
-    int fd; /* to the caller; anything to read on it, or its end, cancels */
-    json_t *id, *args;
+    struct op op;
     char step[160];
     uint64_t step_bytes, reported_ms;
     struct why why;
 };
-
-/* Reads the call from 'fd'.  Returns its name, or NULL. */
-const char *job_begin(struct job *job, int fd);
-/* Answers with 'result' (taken over), or with 'error' and job->why; waits for the caller to close.
- */
-void job_end(struct job *job, int error, json_t *result);
 
 /* Returns 0, or -ECANCELED with job->why. */
 int job_check(struct job *job) BOT_CHECK_RESULT;

@@ -6,33 +6,34 @@
  * As a process of its own it keeps XML and archive libraries out of both, can fork into jails, and
  * may hang on a dead file server without harm.
  */
-#include "base/helper.h"
+#include "base/op_serve.h"
 #include "import/calls.h"
 #include "import/source.h"
 
 #include <errno.h>
-#include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+
+static int
+run(struct op *op, const char *call)
+{
+    struct job *job = (struct job *)op;
+    json_t *result = NULL;
+    if (json_object_set_new(op->args, "call", json_string(call)))
+        return -EINVAL;
+    int error = !strcmp(call, "inspect")  ? source_inspect(job, &result)
+                : !strcmp(call, "import") ? import_run(job, &result)
+                : !strcmp(call, "export") ? export_run(job, &result)
+                                          : WHY(&job->why, -ENOSYS, "there is no call %s", call);
+    json_decref(op->result);
+    op->result = result;
+    return error ? op_fail(op, error, "%s", job->why.text) : 0;
+}
 
 int
 main(void)
 {
-    struct job job;
-    json_t *result = NULL;
-    const char *call = job_begin(&job, HELPER_FD);
-    if (!call) {
-        fprintf(stderr, "%s is started by botella import and botella export\n",
-                helper_name(HELPER_CONVERT));
-        return 2;
-    }
-    signal(SIGPIPE, SIG_IGN);
+    static struct job job;
     umask(027);
-    int error = !strcmp(call, "inspect")  ? source_inspect(&job, &result)
-                : !strcmp(call, "import") ? import_run(&job, &result)
-                : !strcmp(call, "export") ? export_run(&job, &result)
-                                          : WHY(&job.why, -ENOSYS, "there is no call %s", call);
-    job_end(&job, error, result);
-    return 0;
+    return op_serve(&job.op, run, OP_BY_SOCKET);
 }

@@ -53,7 +53,7 @@ identify(struct job *job, struct source *source, bool is_device, json_t **ret_fo
     const char *path = is_device ? device : source->path;
     json_auto_t *visible = json_pack("[s]", path);
     json_auto_t *args = json_pack("{s:s, s:s}", "path", path, "name",
-                                  paths_name(member_text(job->args, "source")));
+                                  paths_name(member_text(job->op.args, "source")));
     if (!args)
         return WHY(&job->why, BOT_ECONFIG, "the path is not UTF-8");
     return child_call(job, &(struct jail){ visible, path }, identify_source, args, ret_found);
@@ -69,7 +69,7 @@ open_datastore(struct job *job, struct source *source, const json_t *found)
     if (error)
         return error;
     json_auto_t *args = json_pack("{s:O, s:b}", "path", json_array_get(source->roots, 0), "warm",
-                                  member_flag(job->args, "warm"));
+                                  member_flag(job->op.args, "warm"));
     return child_call(job, &(struct jail){ source->roots }, identify_datastore, args,
                       &source->guests);
 }
@@ -77,7 +77,7 @@ open_datastore(struct job *job, struct source *source, const json_t *found)
 static int
 describe_image(struct job *job, struct source *source, const char *format)
 {
-    const char *name = paths_name(member_text(job->args, "source")), *dot = strrchr(name, '.');
+    const char *name = paths_name(member_text(job->op.args, "source")), *dot = strrchr(name, '.');
     const struct image_place place = { source->path, 0, 0, name, format };
     char base[NAME_MAX + 1];
     struct image image;
@@ -105,16 +105,16 @@ read_guests(struct job *job, struct source *source, bool is_device)
 {
     char folder[PATH_MAX];
     json_auto_t *found = NULL;
-    CLEANUP_FREE char *allowed = strdup(member_text(job->args, "allow"));
+    CLEANUP_FREE char *allowed = strdup(member_text(job->op.args, "allow"));
     int error = identify(job, source, is_device, &found);
     if (error)
-        return WHY(&job->why, error, "%s: %s", member_text(job->args, "source"), job->why.text);
+        return WHY(&job->why, error, "%s: %s", member_text(job->op.args, "source"), job->why.text);
     snprintf(source->format, sizeof source->format, "%s", member_text(found, "format"));
     if (source_is(source, "vmfs"))
         error = open_datastore(job, source, found);
-    else if (*member_text(job->args, "extents"))
+    else if (*member_text(job->op.args, "extents"))
         error = WHY(&job->why, -EINVAL, "--extents is for VMFS datastores, and %s is not one",
-                    member_text(job->args, "source"));
+                    member_text(job->op.args, "source"));
     else if (is_device || source_is(source, "ova"))
         error = add_root(source, source->path, &job->why);
     else
@@ -139,7 +139,7 @@ refresh_folder_of(const char *path)
 int
 source_open(struct job *job, struct source *source)
 {
-    const char *path = member_text(job->args, "source");
+    const char *path = member_text(job->op.args, "source");
     struct stat st;
     *source = (struct source){ .roots = json_array() };
     refresh_folder_of(path);
@@ -175,7 +175,7 @@ check_lock_files(struct job *job, const char *vmx, json_t *machine)
     CLEANUP_FREE struct dirent **entries = NULL;
     snprintf(lock, sizeof lock, "%s.lck", vmx);
     refresh_folder_of(vmx);
-    bool has_lock = !access(lock, F_OK), is_cutover = member_flag(job->args, "cutover");
+    bool has_lock = !access(lock, F_OK), is_cutover = member_flag(job->op.args, "cutover");
     if (!has_lock && !is_cutover)
         return 0;
     int count = scandir(paths_folder(vmx, folder), &entries, is_nfs_lock, NULL);
@@ -185,7 +185,7 @@ check_lock_files(struct job *job, const char *vmx, json_t *machine)
         free(entries[i]);
     if (!has_lock && !count)
         return 0;
-    if ((count || is_cutover) && !member_flag(job->args, "ignore_locks"))
+    if ((count || is_cutover) && !member_flag(job->op.args, "ignore_locks"))
         return WHY(&job->why, -EBUSY,
                    "%s is in use, locked by an ESXi host (%s): power the guest off; if "
                    "that host has crashed, see --ignore-locks in botella(8)",
@@ -214,11 +214,11 @@ source_check_idle(struct job *job, const struct source *source, json_t *machine,
     char vmx[PATH_MAX];
     if (source_is(source, "xl"))
         return check_unused(files, &job->why);
-    if (member_flag(job->args, "warm"))
+    if (member_flag(job->op.args, "warm"))
         return source->version ? datastore_verify(&source->datastore, files, machine, &job->why)
                                : 0;
-    if (member_flag(job->args, "cutover") && member_flag(machine, "unclean") &&
-        !member_flag(job->args, "ignore_locks"))
+    if (member_flag(job->op.args, "cutover") && member_flag(machine, "unclean") &&
+        !member_flag(job->op.args, "ignore_locks"))
         return WHY(&job->why, -EBUSY,
                    "the guest is still running (cleanShutdown is FALSE): power it off; if its host "
                    "has crashed, see --ignore-locks in botella(8)");
@@ -259,7 +259,7 @@ source_find(const struct source *source, const char *name, json_t **ret_machine,
 int
 source_inspect(struct job *job, json_t **ret_result)
 {
-    const char *name = member_text(job->args, "guest");
+    const char *name = member_text(job->op.args, "guest");
     struct source source;
     int error = source_open(job, &source);
     json_t *machine = json_array_get(source.guests, 0);

@@ -122,7 +122,7 @@ load_report(struct step *step, const struct load *load)
         json_array_append_new(acknowledged, json_integer(load->writers[i].acknowledged));
         slowest_ms = MAX_OF(slowest_ms, load->writers[i].slowest_ms);
     }
-    json_object_set_new(step->result, "acknowledged", acknowledged);
+    json_object_set_new(step->op.result, "acknowledged", acknowledged);
     step_number(step, "slowest_ms", slowest_ms);
     step_note(step, "file", "%s", load->file);
 }
@@ -139,5 +139,5 @@ load_read(struct step *step, const char *file)
             return step_error(step, "cannot read %s: %m", file);
         json_array_append_new(rings, judge_ring(ring, PLACES, STRIDE));
     }
-    return !json_object_set(step->result, "rings", rings);
+    return !json_object_set(step->op.result, "rings", rings);
 }

@@ -2,8 +2,8 @@
 #include "qualify/step.h"
 
 #include "base/helper.h"
-#include "base/helper_main.h"
 #include "base/log.h"
+#include "base/op_serve.h"
 #include "base/process.h"
 #include "base/scope.h"
 #include "lun/initiator.h"
@@ -24,20 +24,14 @@ step_note(struct step *step, const char *key, const char *format, ...)
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    if (!json_object_get(step->result, key))
-        json_object_set_new(step->result, key, rpc_json_text(text));
+    if (!json_object_get(step->op.result, key))
+        json_object_set_new(step->op.result, key, rpc_json_text(text));
 }
 
 void
 step_number(struct step *step, const char *key, uint64_t value)
 {
-    json_object_set_new(step->result, key, json_integer((json_int_t)value));
-}
-
-bool
-step_flag(const struct step *step, const char *key)
-{
-    return json_is_true(json_object_get(step->args, key));
+    json_object_set_new(step->op.result, key, json_integer((json_int_t)value));
 }
 
 int
@@ -60,7 +54,7 @@ step_run(struct step *step, const char **argv)
 static bool
 step_read(struct step *step)
 {
-    return load_read(step, json_text(step->args, "file"));
+    return load_read(step, json_text(step->op.args, "file"));
 }
 
 static bool
@@ -89,45 +83,45 @@ dispatch(struct step *step)
         { "erase", step_erase },
         { "release", step_release },
     };
-    if (strchr(json_text(step->args, "initiator"), ',') ||
-        strchr(json_text(step->args, "secret_file"), ','))
+    if (strchr(json_text(step->op.args, "initiator"), ',') ||
+        strchr(json_text(step->op.args, "secret_file"), ','))
         return step_error(step, "--initiator and --secret-file cannot contain a comma");
     for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
-        if (strcmp(steps[i].name, json_text(step->args, "step")) == 0)
+        if (strcmp(steps[i].name, json_text(step->op.args, "step")) == 0)
             return steps[i].run(step);
     return step_error(step, "it does not know this step; upgrade all hosts to one version");
 }
 
-static json_t *
-work(const json_t *args)
+static int
+run(struct op *op, const char *call)
 {
+    struct step *step = (struct step *)op;
+    const json_t *args = op->args;
+    (void)call;
     const char *pattern = rpc_args_text(args, "initiator");
-    struct step step = {
-        args,
-        json_object(),
-        json_text(args, "source"),
-        json_text(args, "host"),
-        .options = { .host_id = json_text(args, "host_uuid"),
-                     .initiator = pattern ? step.initiator : NULL,
-                     .secret_file = rpc_args_text(args, "secret_file") },
-    };
-    (void)lun_initiator_of(pattern, step.host, step.options.host_id, step.initiator);
-    snprintf(step.folder, sizeof step.folder, "%s/qualify", json_text(args, "run_dir"));
-    snprintf(step.mount_point, sizeof step.mount_point, "%s/volume", step.folder);
-    if (!dispatch(&step))
-        step_note(&step, "error", "the step has failed");
-    if (json_object_get(step.result, "unsafe"))
-        json_object_del(step.result, "error");
-    step_close_lun(&step);
-    return step.result;
+    step->source = json_text(args, "source");
+    step->host = json_text(args, "host");
+    step->options = (struct lun_options){ .host_id = json_text(args, "host_uuid"),
+                                          .initiator = pattern ? step->initiator : NULL,
+                                          .secret_file = rpc_args_text(args, "secret_file") };
+    (void)lun_initiator_of(pattern, step->host, step->options.host_id, step->initiator);
+    snprintf(step->folder, sizeof step->folder, "%s/qualify", json_text(args, "run_dir"));
+    snprintf(step->mount_point, sizeof step->mount_point, "%s/volume", step->folder);
+    if (!dispatch(step))
+        step_note(step, "error", "the step has failed");
+    if (json_object_get(step->op.result, "unsafe"))
+        json_object_del(step->op.result, "error");
+    step_close_lun(step);
+    return 0;
 }
 
 int
 main(void)
 {
+    static struct step step;
     umask(022);
     log_open("botella-qualify", true, false);
-    int code = helper_main(work);
+    int code = op_serve(&step.op, run, OP_KILLED);
     log_close();
     return code;
 }

@@ -3,6 +3,7 @@
 #ifndef BOTELLA_QUALIFY_STEP_H
 #define BOTELLA_QUALIFY_STEP_H
 
+#include "base/op.h"
 #include "base/rpc.h"
 #include "base/table.h"
 #include "lun/lun.h"
@@ -14,8 +15,7 @@
 #define STEP_POLL_MS 100
 
 struct step {
-    const json_t *args;
-    json_t *result;
+    struct op op;
     const char *source, *host;
     struct lun_options options;
     char initiator[512];    /* the name that its mounts log in with */
@@ -33,7 +33,6 @@ struct step {
 void step_note(struct step *step, const char *key, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 void step_number(struct step *step, const char *key, uint64_t value);
-bool step_flag(const struct step *step, const char *key);
 /* Runs a program of sbin.  Returns its exit code, or -1; unless that is 0, it notes an error. */
 int step_run(struct step *step, const char **argv);
 

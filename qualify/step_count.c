@@ -64,8 +64,9 @@ raise_by_flock(void *arg, uint64_t bit, struct counter *counter)
 static bool
 contend(struct step *step, raiser *raise_once, void *arg)
 {
-    uint64_t bit = step_flag(step, "only_read") ? 0
-                                                : 1ULL << (json_number(step->args, "index") & 63);
+    uint64_t bit = op_has(&step->op, "only_read")
+                       ? 0
+                       : 1ULL << (json_number(step->op.args, "index") & 63);
     uint64_t began_ms = clock_now_ms(), complete_ms = 0, increments = 0, contested = 0;
     struct counter counter;
     do {
@@ -75,7 +76,7 @@ contend(struct step *step, raiser *raise_once, void *arg)
         increments += !error;
         contested += !error && complete_ms;
         if (!complete_ms &&
-            __builtin_popcountll(~counter.arrived) >= json_number(step->args, "count"))
+            __builtin_popcountll(~counter.arrived) >= json_number(step->op.args, "count"))
             complete_ms = clock_now_ms();
         if (!complete_ms && clock_now_ms() - began_ms > STEP_WAIT_MS)
             return step_error(step, "not all hosts have reached the counter");

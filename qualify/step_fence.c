@@ -16,7 +16,7 @@ signal_path(const struct step *step, const char *signal, char to[PATH_MAX])
 {
     char name[LOAD_NAME_SIZE];
     snprintf(to, PATH_MAX, "%s/%s", step->mount_point,
-             load_name(signal, json_text(step->args, "victim"), name));
+             load_name(signal, json_text(step->op.args, "victim"), name));
     return to;
 }
 
@@ -50,7 +50,7 @@ step_be_fenced(struct step *step)
     good = load_stop(step, &load) && good;
     if (good && load.error && send_signal(step, "alive"))
         return step_error(step, "a write failed before it was fenced: %s", strerror(load.error));
-    json_object_set_new(step->result, "stopped", json_boolean(load.error));
+    json_object_set_new(step->op.result, "stopped", json_boolean(load.error));
     load_report(step, &load);
     return good;
 }
@@ -75,7 +75,7 @@ fence(struct step *step, const char *victim)
 bool
 step_fence(struct step *step)
 {
-    const char *victim = json_text(step->args, "victim");
+    const char *victim = json_text(step->op.args, "victim");
     char file[LOAD_NAME_SIZE];
     struct load load;
     bool good = load_start(step, "survivor", &load) &&

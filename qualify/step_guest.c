@@ -77,5 +77,5 @@ step_read_guest(struct step *step)
     CLEANUP_CLOSE int fd = step_open_file(step, DISK, O_RDONLY);
     if (fd < 0 || pread(fd, buffer, sizeof buffer, RING_SECTOR * SECTOR) != sizeof buffer)
         return step_error(step, "cannot read the guest's disk: %m");
-    return !json_object_update_new(step->result, judge_ring(buffer, PLACES, SECTOR));
+    return !json_object_update_new(step->op.result, judge_ring(buffer, PLACES, SECTOR));
 }

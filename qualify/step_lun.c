@@ -83,7 +83,7 @@ find_objection(struct step *step, const char *key)
         step_note(step, key, "the LUN is not empty: %s; use a spare LUN", findings.item[0].text);
     else if (step->lun->info.size_bytes < LUN_BYTES_MIN)
         step_note(step, key, "the LUN must have at least 1 GiB");
-    else if (!found && !step_flag(step, "force"))
+    else if (!found && !op_has(&step->op, "force"))
         found = vmfs_inuse_sample(step->queue, &offset);
     if (found < 0)
         step_note(step, "error", "cannot inspect the LUN: %s", bot_strerror(found));
@@ -103,18 +103,18 @@ step_inspect(struct step *step)
         return false;
     const struct lun_info *info = &step->lun->info;
     text_hex(info->id, info->id_length, id);
-    json_object_set_new(step->result, "lun",
+    json_object_set_new(step->op.result, "lun",
                         json_pack("{s:o, s:o, s:s, s:I}", "vendor", rpc_json_text(info->vendor),
                                   "product", rpc_json_text(info->product), "id", id, "size_bytes",
                                   (json_int_t)info->size_bytes));
-    json_object_set_new(step->result, "host",
+    json_object_set_new(step->op.result, "host",
                         json_pack("{s:s, s:s, s:s, s:i}", "name", step->host, "version",
                                   PACKAGE_VERSION, "kernel", system.release, "paths",
                                   (int)info->path_count));
     bool ours = has_test_volume(step, &super);
     if (ours)
         note_uuid(step, &super);
-    if (step_flag(step, "clean"))
+    if (op_has(&step->op, "clean"))
         return true;
     if (ours || access(step->folder, F_OK) == 0)
         step_note(
@@ -139,8 +139,9 @@ make_volume(struct step *step, const struct lun_verdict *found)
     struct vmfs_mkfs_options options = {
         .label = QUALIFY_NAME,
         .partial_cow = true,
-        .slots = (unsigned)MIN_OF(json_number(step->args, "count") + 2, (long long)VMFS_SLOTS_MAX),
-        .profile = step_flag(step, "fast") ? LOCK_PROFILE_FAST : LOCK_PROFILE_SAFE,
+        .slots = (unsigned)MIN_OF(json_number(step->op.args, "count") + 2,
+                                  (long long)VMFS_SLOTS_MAX),
+        .profile = op_has(&step->op, "fast") ? LOCK_PROFILE_FAST : LOCK_PROFILE_SAFE,
         .size_bytes = MIN_OF(step->lun->info.size_bytes, VOLUME_BYTES_MAX),
     };
     struct vmfs_super super;
@@ -168,13 +169,13 @@ step_format(struct step *step)
     char why[500] = "";
     if (open_lun(step))
         find_objection(step, "error");
-    if (json_object_get(step->result, "error"))
+    if (json_object_get(step->op.result, "error"))
         return false;
     step_close_lun(step);
     int error = lun_probe(step->source, &step->options, &probe, &found, why, sizeof why);
     if (error)
         return step_error(step, "the probe has failed: %s", *why ? why : bot_strerror(error));
-    json_object_set_new(step->result, "reasons", rpc_json_text(found.reasons));
+    json_object_set_new(step->op.result, "reasons", rpc_json_text(found.reasons));
     if (found.lockop == LUN_LOCKOP_CAW && found.fence == LUN_FENCE_PR)
         return open_lun(step) && make_volume(step, &found);
     if (open_lun(step))
@@ -207,7 +208,7 @@ step_erase(struct step *step)
     if (!open_lun(step))
         return false;
     if (!has_test_volume(step, &super))
-        return !step_flag(step, "exists") || step_error(step, "cannot find the test volume");
+        return !op_has(&step->op, "exists") || step_error(step, "cannot find the test volume");
     int error = vmfs_inuse_look(step->lun, step->queue, &findings);
     for (unsigned i = 0; i < findings.count; i++)
         if (findings.item[i].kind == VMFS_FOUND_LIVE)

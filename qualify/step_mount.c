@@ -20,7 +20,7 @@
 bool
 step_claim(struct step *step)
 {
-    if (mkdir(step->folder, 0755) && (errno != EEXIST || !step_flag(step, "clean")))
+    if (mkdir(step->folder, 0755) && (errno != EEXIST || !op_has(&step->op, "clean")))
         return step_error(step, "cannot create %s: %m", step->folder);
     (void)mkdir(step->mount_point, 0755);
     return true;
@@ -46,7 +46,8 @@ bool
 step_mount_from(struct step *step, const char *source)
 {
     const char *name = step->options.initiator, *secret = step->options.secret_file;
-    const char *run = step_flag(step, "shared") ? json_text(step->args, "run_dir") : step->folder;
+    const char *run = op_has(&step->op, "shared") ? json_text(step->op.args, "run_dir")
+                                                  : step->folder;
     json_auto_t *options =
         json_sprintf("host=%s,hostid=%s,run-dir=%s,nosuid,nodev,suspend=60s%s%s%s%s", step->host,
                      step->options.host_id, run, name ? ",initiator=" : "", name ? name : "",
@@ -96,7 +97,7 @@ bool
 step_unmount(struct step *step)
 {
     CLEANUP_CLOSE int hidden = open_exit_file(step->folder);
-    CLEANUP_CLOSE int shared = open_exit_file(json_text(step->args, "run_dir"));
+    CLEANUP_CLOSE int shared = open_exit_file(json_text(step->op.args, "run_dir"));
     uint64_t until = clock_now_ms() + BUSY_MS;
     if (shared >= 0 && !has_only_test_files(step, false))
         return false;
@@ -133,7 +134,8 @@ step_fsck(struct step *step)
     }
     *next = step->source;
     int code = step_run(step, argv);
-    return code == FSCK_DAMAGE ? step_unsafe(step, "%s", json_text(step->result, "error")) : !code;
+    return code == FSCK_DAMAGE ? step_unsafe(step, "%s", json_text(step->op.result, "error"))
+                               : !code;
 }
 
 int

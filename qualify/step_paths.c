@@ -77,7 +77,7 @@ static bool
 survives_cut(struct step *step, const struct paths *paths, unsigned n, struct load *load)
 {
     struct lock_geometry times = { 0 };
-    lock_times_fill(&times, step_flag(step, "fast") ? LOCK_PROFILE_FAST : LOCK_PROFILE_SAFE);
+    lock_times_fill(&times, op_has(&step->op, "fast") ? LOCK_PROFILE_FAST : LOCK_PROFILE_SAFE);
     relays[n].cut = true;
     clock_sleep_ms(times.lease_ms + times.suspect_ms);
     bool good = load_advances(load, LOCK_GUEST_PATIENCE_MS - times.lease_ms) ||

@@ -100,7 +100,7 @@ start(struct backup_job *job, const struct program *program, struct files_jailed
         close(ends[0]);
         return backup_fail(&job->why, -EAGAIN, "cannot start a process");
     }
-    *ret_jailed = (struct files_jailed){ pid, { ends[0], backup_job_cancelled } };
+    *ret_jailed = (struct files_jailed){ pid, { ends[0], op_serve_cancelled } };
     return isolated ? 0
                     : backup_fail(&job->why, -EPERM,
                                   "libguestfs needs a sandbox, but namespaces are not permitted "

@@ -112,9 +112,9 @@ launch(struct view *view)
         json_array_append_new(warnings, rpc_json_text(why.text));
     }
     json_array_extend(warnings, json_object_get(result, "warnings"));
-    backup_job_progress(view->job, json_pack("{s:{s:O, s:O*, s:O*}}", "opened", "warnings",
-                                             warnings, "point", json_object_get(manifest, "point"),
-                                             "time_ms", json_object_get(manifest, "time_ms")));
+    op_progress(&view->job->op, json_pack("{s:{s:O, s:O*, s:O*}}", "opened", "warnings", warnings,
+                                          "point", json_object_get(manifest, "point"), "time_ms",
+                                          json_object_get(manifest, "time_ms")));
     return 0;
 }
 
@@ -139,7 +139,7 @@ relay(struct view *view, const struct rpc_message *call, json_t **ret_result)
 static int
 answer_calls(struct view *view)
 {
-    struct files_link daemon = { BACKUP_JOB_FD, backup_job_cancelled };
+    struct files_link daemon = { HELPER_FD, op_serve_cancelled };
     struct rpc_message call;
     int lost = 0;
     while (!lost && !view->is_broken && !files_link_receive(&daemon, UINT64_MAX, &call)) {

@@ -26,7 +26,7 @@ struct taking {
 static const json_t *
 settings_of(const struct backup_job *job)
 {
-    return json_object_get(job->args, "settings");
+    return json_object_get(job->op.args, "settings");
 }
 
 static void
@@ -35,7 +35,8 @@ warn(const struct taking *it, const char *what)
     struct target_error text;
     backup_fail(&text, 0, "%s: %s", what, it->job->why.text);
     json_array_append_new(json_object_get(it->report, "warnings"), rpc_json_text(text.text));
-    json_array_append_new(json_object_get(it->job->result, "warnings"), rpc_json_text(text.text));
+    json_array_append_new(json_object_get(it->job->op.result, "warnings"),
+                          rpc_json_text(text.text));
 }
 
 static int
@@ -43,7 +44,7 @@ call(const struct taking *it, const char *verb, const char *snapshot, json_t **r
 {
     json_t *args = json_pack("{s:s, s:s, s:s*, s:s*}", "guest", json_text(it->guest, "name"),
                              "volume", json_text(it->guest, "volume_uuid"), "snapshot", snapshot,
-                             "job", snapshot ? json_text(it->job->args, "job") : NULL);
+                             "job", snapshot ? json_text(it->job->op.args, "job") : NULL);
     return backup_job_insist(it->job, verb, args, ret_result);
 }
 
@@ -90,7 +91,7 @@ own_snapshots(const struct taking *it, const json_t *list)
     json_array_foreach(list, i, snapshot)
         json_object_set(by_name, json_text(snapshot, "snapshot"), snapshot);
     json_array_foreach(list, i, snapshot) {
-        if (!json_equal(json_object_get(snapshot, "job"), json_object_get(it->job->args, "job")))
+        if (!json_equal(json_object_get(snapshot, "job"), json_object_get(it->job->op.args, "job")))
             continue;
         has_new = has_new || strcmp(json_text(snapshot, "snapshot"), it->name) == 0;
         json_int_t order = order_of(by_name, snapshot);
@@ -126,7 +127,7 @@ prune(const struct taking *it)
     for (size_t i = 0; i < count; i++)
         times_ms[i] = json_number(json_array_get(own, i), "created_ns") / 1000000;
     backup_keep_select(&keep, times_ms, count, kept);
-    for (size_t i = 0; i < count && !backup_job_cancelled(); i++) {
+    for (size_t i = 0; i < count && !op_serve_cancelled(); i++) {
         const char *name = json_text(json_array_get(own, i), "snapshot");
         if (kept[i] || strcmp(name, it->name) == 0)
             continue;
@@ -164,17 +165,17 @@ take(struct backup_job *job, const json_t *guest, const char *name)
 int
 job_take_snapshots(struct backup_job *job)
 {
-    json_auto_t *selector = json_pack("{s:s}", "for_job", json_text(job->args, "job"));
+    json_auto_t *selector = json_pack("{s:s}", "for_job", json_text(job->op.args, "job"));
     json_auto_t *selection = NULL;
-    json_int_t slot_ms = json_number(job->result, "slot_ms");
-    time_t time_s = (slot_ms ? slot_ms : json_number(job->result, "started_ms")) / 1000;
+    json_int_t slot_ms = json_number(job->op.result, "slot_ms");
+    time_t time_s = (slot_ms ? slot_ms : json_number(job->op.result, "started_ms")) / 1000;
     const char *message;
     const json_t *guest;
     char name[64], stamp[19];
     struct tm utc;
     size_t i;
     strftime(stamp, sizeof stamp, "%Y-%m-%dT%H%M%SZ", gmtime_r(&time_s, &utc));
-    snprintf(name, sizeof name, "%.44s-%s", json_text(job->args, "job"), stamp);
+    snprintf(name, sizeof name, "%.44s-%s", json_text(job->op.args, "job"), stamp);
     int error = backup_select(job, selector, &selection);
     if (error)
         return error;
@@ -184,11 +185,11 @@ job_take_snapshots(struct backup_job *job)
         return backup_fail(&job->why, -ENOENT, "no guest matches, so no snapshot was taken");
     json_t *reports = json_array();
     json_array_foreach(json_object_get(selection, "guests"), i, guest)
-        if (!backup_job_cancelled())
+        if (!op_serve_cancelled())
             json_array_append_new(reports, take(job, guest, name));
-    json_object_set(job->result, "deleted", json_object_get(selection, "deleted"));
+    json_object_set(job->op.result, "deleted", json_object_get(selection, "deleted"));
     backup_note_away(job, selection);
     backup_job_summarize(job, "guests", reports, "snapshots failed");
-    error = api_incomplete(job->result, &message);
+    error = api_incomplete(job->op.result, &message);
     return error ? backup_fail(&job->why, error, "%s", message) : 0;
 }

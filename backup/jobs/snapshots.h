@@ -6,7 +6,7 @@
 #include "backup/worker/job.h"
 
 /* Takes a snapshot of each guest, and applies "keep" to the snapshots that this job has taken of
- * it.  Sets "guests", "ok" and "failed" of job->result, as a backup does. */
+ * it.  Sets "guests", "ok" and "failed" of job->op.result, as a backup does. */
 int job_take_snapshots(struct backup_job *job) BOT_CHECK_RESULT;
 
 #endif

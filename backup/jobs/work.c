@@ -22,19 +22,19 @@
 static const json_t *
 settings_of(const struct backup_job *job)
 {
-    return json_object_get(job->args, "settings");
+    return json_object_get(job->op.args, "settings");
 }
 
 static void
 set_text(struct backup_job *job, const char *key, const char *text)
 {
-    json_object_set_new(job->result, key, rpc_json_text(text));
+    json_object_set_new(job->op.result, key, rpc_json_text(text));
 }
 
 static void
 warn(struct backup_job *job, const char *text)
 {
-    json_array_append_new(json_object_get(job->result, "warnings"), rpc_json_text(text));
+    json_array_append_new(json_object_get(job->op.result, "warnings"), rpc_json_text(text));
 }
 
 /* The first failure is the run's; later ones are warnings. */
@@ -43,14 +43,14 @@ note_failure(struct backup_job *job, int error)
 {
     if (!error)
         return;
-    if (json_object_get(job->result, "message")) {
+    if (json_object_get(job->op.result, "message")) {
         warn(job, job->why.text);
         return;
     }
     set_text(job, "state", error == -ECANCELED ? "cancelled" : "failed");
     set_text(job, "message", job->why.text);
-    api_set_incomplete(job->result, error == -ECANCELED ? error : -EIO,
-                       json_text(job->result, "message"));
+    api_set_incomplete(job->op.result, error == -ECANCELED ? error : -EIO,
+                       json_text(job->op.result, "message"));
 }
 
 static int
@@ -67,13 +67,13 @@ static int
 claim(struct backup_job *job)
 {
     struct target *target = NULL;
-    int64_t slot_ms = json_number(job->result, "slot_ms");
+    int64_t slot_ms = json_number(job->op.result, "slot_ms");
     if (!slot_ms || job_takes_snapshots(settings_of(job)))
         return 0;
     int error = open_target(job, job_text(settings_of(job), "retry-for"), &target);
     if (!error)
-        error = job_claim(target, json_text(job->args, "job"), slot_ms,
-                          (int)json_number(job->result, "attempt"), &job->why);
+        error = job_claim(target, json_text(job->op.args, "job"), slot_ms,
+                          (int)json_number(job->op.result, "attempt"), &job->why);
     target_close(target);
     return error;
 }
@@ -94,18 +94,18 @@ run_backup(struct backup_job *job)
     const char *message;
     json_int_t written = 0;
     size_t i;
-    if (backup_job_cancelled())
+    if (op_serve_cancelled())
         return backup_fail(&job->why, -ECANCELED, "cancelled");
-    json_t *args = job_backup_args(settings_of(job), json_text(job->result, "session"));
-    json_object_set(args, "for_job", json_object_get(job->args, "job"));
+    json_t *args = job_backup_args(settings_of(job), json_text(job->op.result, "session"));
+    json_object_set(args, "for_job", json_object_get(job->op.args, "job"));
     int error = backup_job_call(job, "backup.run", args, &result);
     if (error)
         return error;
     for (i = 0; i < ARRAY_SIZE(keys); i++)
-        json_object_set(job->result, keys[i], json_object_get(result, keys[i]));
+        json_object_set(job->op.result, keys[i], json_object_get(result, keys[i]));
     json_array_foreach(json_object_get(result, "guests"), i, guest)
         written += json_number(guest, "written_bytes");
-    json_object_set_new(job->result, "written_bytes", json_integer(written));
+    json_object_set_new(job->op.result, "written_bytes", json_integer(written));
     if ((error = api_incomplete(result, &message)))
         backup_fail(&job->why, error, "%s", message);
     json_decref(result);
@@ -139,28 +139,28 @@ send_report(struct backup_job *job)
     const json_t *settings = settings_of(job);
     char subject[200];
     if (!job_text(settings, "mail-to") ||
-        (run_is(job->result, "ok") && strcmp(job_text(settings, "mail-on"), "failure") == 0))
+        (run_is(job->op.result, "ok") && strcmp(job_text(settings, "mail-on"), "failure") == 0))
         return;
     backup_job_activity(job, "sending the report");
-    CLEANUP_FREE char *body = report_text(job->result);
-    report_subject(job->result, subject, sizeof subject);
+    CLEANUP_FREE char *body = report_text(job->op.result);
+    report_subject(job->op.result, subject, sizeof subject);
     mail_report(job, subject, body ? body : subject);
 }
 
 static void
 append_to_log(struct backup_job *job)
 {
-    const char *directory = json_text(job->args, "logs");
+    const char *directory = json_text(job->op.args, "logs");
     char path[PATH_MAX], older[PATH_MAX + 2];
     struct stat status;
-    snprintf(path, sizeof path, "%s/%s.log", directory, json_text(job->args, "job"));
+    snprintf(path, sizeof path, "%s/%s.log", directory, json_text(job->op.args, "job"));
     snprintf(older, sizeof older, "%s.1", path);
     (void)mkdir(directory, 0700);
     if (stat(path, &status) == 0 && status.st_size > LOG_BYTES_MAX)
         (void)rename(path, older);
     FILE *log = fopen(path, "ae");
     if (log) {
-        report_write(log, job->result);
+        report_write(log, job->op.result);
         fputs("\n----\n\n", log);
     }
     if (!log || fclose(log)) {
@@ -174,9 +174,9 @@ warn_of_away(struct backup_job *job)
 {
     const json_t *guest;
     size_t i;
-    json_array_foreach(json_object_get(job->result, "away"), i, guest)
+    json_array_foreach(json_object_get(job->op.result, "away"), i, guest)
         if (!json_is_true(json_object_get(guest, "backed_up")))
-            json_array_append_new(json_object_get(job->result, "warnings"),
+            json_array_append_new(json_object_get(job->op.result, "warnings"),
                                   json_sprintf("guest %s is at site %s, where no job is known to "
                                                "back it up",
                                                json_text(guest, "name"), json_text(guest, "site")));
@@ -185,9 +185,9 @@ warn_of_away(struct backup_job *job)
 static int
 run_job(struct backup_job *job)
 {
-    json_object_update(job->result, json_object_get(job->args, "run"));
-    json_object_set_new(job->result, "warnings", json_array());
-    json_object_set_new(job->result, "hooks", json_object());
+    json_object_update(job->op.result, json_object_get(job->op.args, "run"));
+    json_object_set_new(job->op.result, "warnings", json_array());
+    json_object_set_new(job->op.result, "hooks", json_object());
     int error = claim(job);
     if (error == -EEXIST) {
         set_text(job, "state", "skipped");
@@ -203,7 +203,7 @@ run_job(struct backup_job *job)
     set_text(job, "state", "ok");
     note_failure(job, error);
     note_failure(job, run_hook(job, "post-hook"));
-    json_object_set_new(job->result, "ended_ms", json_integer(backup_wall_ms()));
+    json_object_set_new(job->op.result, "ended_ms", json_integer(backup_wall_ms()));
     send_report(job);
     append_to_log(job);
     return 0;
@@ -212,7 +212,7 @@ run_job(struct backup_job *job)
 static int
 test_target(struct backup_job *job)
 {
-    const char *name = json_text(job->args, "job");
+    const char *name = json_text(job->op.args, "job");
     const struct backup_path path = backup_path("@jobs/@test.%s", backup_job_host(job));
     struct target *target = NULL;
     int error = open_target(job, "0", &target);
@@ -231,7 +231,7 @@ test_target(struct backup_job *job)
 static int
 test_job(struct backup_job *job)
 {
-    const char *name = json_text(job->args, "job"), *to = job_text(settings_of(job), "mail-to");
+    const char *name = json_text(job->op.args, "job"), *to = job_text(settings_of(job), "mail-to");
     char text[300];
     int error = job_takes_snapshots(settings_of(job)) ? 0 : test_target(job);
     set_text(job, "host", backup_job_host(job));
@@ -248,9 +248,9 @@ test_job(struct backup_job *job)
 int
 job_work(struct backup_job *job)
 {
-    set_text(job, "job", json_text(job->args, "job"));
+    set_text(job, "job", json_text(job->op.args, "job"));
     set_text(job, "target", json_text(settings_of(job), "to"));
     if (job_takes_snapshots(settings_of(job)))
-        json_object_set_new(job->result, "snapshots", json_true());
-    return json_object_get(job->args, "run") ? run_job(job) : test_job(job);
+        json_object_set_new(job->op.result, "snapshots", json_true());
+    return json_object_get(job->op.args, "run") ? run_job(job) : test_job(job);
 }

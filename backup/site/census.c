@@ -89,7 +89,7 @@ site_census_ask(const struct site *site, struct site_census *census)
     json_t *value;
     uint64_t began_ms = clock_now_ms();
     census->time_ms = backup_wall_ms();
-    int error = site_link_dial(site, (unsigned)json_number(site->job->args, "attempt"),
+    int error = site_link_dial(site, (unsigned)json_number(site->job->op.args, "attempt"),
                                census->connect_ms, &link);
     census->is_silent = error == -ENOTCONN && clock_now_ms() - began_ms >= census->connect_ms;
     if (error)
@@ -264,7 +264,7 @@ site_census_answer(const struct site *site, struct site_link *link, const json_t
     json_auto_t *stored = NULL, *guests = NULL, *generations = json_object();
     json_t *asked = json_object_get(request, "uuids");
     if (json_is_true(json_object_get(request, "changed")))
-        backup_job_progress(site->job, json_pack("{s:s}", "changed", site->name));
+        op_progress(&site->job->op, json_pack("{s:s}", "changed", site->name));
     int error = site_replica_uuids(site, &stored);
     if (!error && (json_object_size(stored) || json_object_size(asked)))
         error = site_guests(site, &guests);

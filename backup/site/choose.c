@@ -92,14 +92,14 @@ site_replicas(const struct site *site, json_t **ret_replicas)
 static const json_t *
 names_of(const struct site *site)
 {
-    return json_object_get(site->job->args, "guests");
+    return json_object_get(site->job->op.args, "guests");
 }
 
 int
 site_check_selector(const struct site *site)
 {
     int count = (json_array_size(names_of(site)) > 0) + !!backup_job_text(site->job, "tag") +
-                backup_job_flag(site->job, "all");
+                op_has(&site->job->op, "all");
     return count == 1 ? 0 : site_fail(site, -EINVAL, "give either guests, --tag or --all");
 }
 
@@ -230,7 +230,7 @@ ask_again(const struct site *site, json_t **replicas)
         if (i < SITE_CENSUS_MAX)
             json_object_set_new(census.uuids, json_text(replica, "uuid"),
                                 json_boolean(is_deleted(replica)));
-    if (json_number(site->job->args, "silent_round_trip_ms") || site_census_ask(site, &census))
+    if (json_number(site->job->op.args, "silent_round_trip_ms") || site_census_ask(site, &census))
         return 0;
     site_census_note(site, &census);
     json_decref(*replicas);
@@ -267,7 +267,7 @@ int
 site_choose_replicas(const struct site *site, json_t **ret_reports)
 {
     json_auto_t *replicas = NULL, *left_out = json_array();
-    bool starts_all = backup_job_flag(site->job, "start_all");
+    bool starts_all = op_has(&site->job->op, "start_all");
     size_t deleted;
     *ret_reports = json_array();
     int error = list_all(site, &replicas);
@@ -276,13 +276,13 @@ site_choose_replicas(const struct site *site, json_t **ret_reports)
     if (error)
         return error;
     set_aside(site, replicas,
-              backup_job_flag(site->job, "deleted") ||
+              op_has(&site->job->op, "deleted") ||
                   (starts_all && count_deleted(site, replicas, &deleted)),
               left_out);
     error = choose(site, replicas, "replica", *ret_reports);
     if (!json_array_size(left_out))
         return error;
-    json_object_set(site->job->result, "left_out", left_out);
+    json_object_set(site->job->op.result, "left_out", left_out);
     return error ? site_fail(site, error,
                              "the guests of all matching replicas were deleted or replaced at site "
                              "%s; name them, or add --deleted",
@@ -303,8 +303,8 @@ site_choose_guests(const struct site *site, bool visitors, json_t **ret_reports)
     json_object_foreach(guests, uuid, guest) {
         CLEANUP_REPLICA struct site_replica own = { 0 };
         const char *state = json_text(guest, "state");
-        uint64_t rpo_ms = site_rpo_of(json_object_get(site->job->args, "rules"), site->name, uuid,
-                                      rpc_args_text(guest, "tags"));
+        uint64_t rpo_ms = site_rpo_of(json_object_get(site->job->op.args, "rules"), site->name,
+                                      uuid, rpc_args_text(guest, "tags"));
         if (visitors && (error = site_replica_of_guest(site, uuid, NULL, &own)))
             return error;
         bool counts = visitors ? json_number(own.record, "generation") &&
@@ -326,7 +326,7 @@ int
 site_open_point(const struct site *site, const json_t *report, struct site_replica *replica,
                 const json_t **ret_point)
 {
-    const char *at = rpc_args_text(rpc_args_text(report, "at") ? report : site->job->args, "at");
+    const char *at = rpc_args_text(rpc_args_text(report, "at") ? report : site->job->op.args, "at");
     if (json_object_get(report, "is_alone"))
         return site_fail(site, BOT_EREFUSED,
                          "it has no point in common with its group, or has left that; --newest "

@@ -37,11 +37,11 @@ complete(const struct site *site, json_t *report, struct takeover *it, const jso
 {
     if (it->error)
         return;
-    bool wanted = backup_job_flag(site->job, "start_all") ||
+    bool wanted = op_has(&site->job->op, "start_all") ||
                   json_is_true(json_object_get(report, "was_running"));
     json_object_set_new(report, "start",
-                        json_boolean(wanted && !backup_job_flag(site->job, "no_start")));
-    if (backup_job_flag(site->job, "dry_run"))
+                        json_boolean(wanted && !op_has(&site->job->op, "no_start")));
+    if (op_has(&site->job->op, "dry_run"))
         return;
     backup_job_activity(site->job, "activating %s", json_text(report, "guest"));
     it->how.generation = site_wire_generation(json_object_get(generations, it->replica.uuid));
@@ -72,7 +72,7 @@ take_over(const struct site *site, json_t *reports)
     int error = 0;
     if (!all)
         return site_fail(site, -ENOMEM, "out of memory");
-    if (!backup_job_flag(site->job, "force")) {
+    if (!op_has(&site->job->op, "force")) {
         site_probe_begin(&probe, site, reports);
         for (; !atomic_load(&probe.is_over) && can_prepare_ahead(reports, prepared); prepared++)
             prepare(site, json_array_get(reports, prepared), &all[prepared]);
@@ -103,12 +103,12 @@ site_failover(struct backup_job *job)
         return site_fail(&site, -EINVAL, "--as is for one guest");
     if (name && text_check_name(name))
         return site_fail(&site, -EINVAL, "--as: a guest's name is 1 to 63 of A-Z a-z 0-9 . _ -");
-    if (backup_job_flag(job, "start_all") && backup_job_flag(job, "no_start"))
+    if (op_has(&job->op, "start_all") && op_has(&job->op, "no_start"))
         return site_fail(&site, -EINVAL, "--start-all and --no-start exclude each other");
     site_choose_instants(&site, reports);
     if ((error = take_over(&site, reports)))
         return error;
-    if (!backup_job_flag(job, "dry_run")) {
+    if (!op_has(&job->op, "dry_run")) {
         site_start_guests(&site, reports, false);
         site_protect_guests(&site, reports);
     } else if ((error = site_foresee(&site, reports))) {

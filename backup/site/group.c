@@ -352,7 +352,7 @@ site_choose_instants(const struct site *site, json_t *reports)
     json_auto_t *chosen = json_object();
     json_t *report;
     size_t i;
-    if (backup_job_text(site->job, "at") || backup_job_flag(site->job, "newest"))
+    if (backup_job_text(site->job, "at") || op_has(&site->job->op, "newest"))
         return;
     json_array_foreach(reports, i, report)
         choose_instant(site, report, chosen);

@@ -50,7 +50,7 @@ struct site_link {
 static int
 interruption(struct site_link *link)
 {
-    if (backup_job_cancelled())
+    if (op_serve_cancelled())
         return -ECANCELED;
     if (!link->yields || clock_now_ms() < link->checked_ms + STEP_MS)
         return 0;
@@ -80,7 +80,7 @@ pace(struct site_link *link, size_t size)
     while (!atomic_compare_exchange_weak(link->paced_ns, &before,
                                          turn + size * NS_PER_S / link->rate));
     for (uint64_t now_ns; (now_ns = clock_now_ns()) + STEP_MS / 10 * NS_PER_MS < turn;) {
-        if (backup_job_cancelled())
+        if (op_serve_cancelled())
             return -ECANCELED;
         clock_sleep_ms(MIN_OF((turn - now_ns) / NS_PER_MS, (unsigned long long)STEP_MS));
     }
@@ -133,8 +133,7 @@ broken(struct site_link *link, ssize_t result)
 {
     if (link->error == -ECANCELED)
         return site_fail(link->site, -ECANCELED, "%s",
-                         backup_job_cancelled() ? "cancelled"
-                                                : "another command needs the replica");
+                         op_serve_cancelled() ? "cancelled" : "another command needs the replica");
     bool closed = !result || result == GNUTLS_E_PREMATURE_TERMINATION;
     return site_fail(link->site, -ENOTCONN, "the connection to site %s was lost: %s",
                      link->site->name,
@@ -531,7 +530,7 @@ site_link_dial(const struct site *site, unsigned first, unsigned wait_ms,
         return site_fail(site, BOT_ECONFIG, "site %s has no addresses; see botella site set",
                          site->name);
     dialing.first = first % dialing.addresses.count;
-    while (!*ret_link && !backup_job_cancelled()) {
+    while (!*ret_link && !op_serve_cancelled()) {
         bool has_more = dialing.begun < dialing.addresses.count;
         if (has_more && (!dialing.open || clock_now_ms() >= last_ms + stagger_ms)) {
             dial_next(&dialing);
@@ -558,5 +557,5 @@ site_link_dial(const struct site *site, unsigned first, unsigned wait_ms,
     if (*ret_link)
         return 0;
     site->job->why = dialing.why;
-    return backup_job_cancelled() ? site_fail(site, -ECANCELED, "cancelled") : dialing.error;
+    return op_serve_cancelled() ? site_fail(site, -ECANCELED, "cancelled") : dialing.error;
 }

@@ -19,7 +19,7 @@ static int
 offer_key(const struct site *site, const char *key)
 {
     CLEANUP_LINK struct site_link *link = NULL;
-    const json_t *ours = json_object_get(site->job->args, "ours");
+    const json_t *ours = json_object_get(site->job->op.args, "ours");
     int error = site_link_dial(site, 0, SITE_CONNECT_MS, &link);
     if (error)
         return error;
@@ -50,7 +50,7 @@ int
 site_pair(struct backup_job *job)
 {
     const struct site site = site_of(job);
-    json_t *pairing = json_object_get(job->args, "pairing");
+    json_t *pairing = json_object_get(job->op.args, "pairing");
     char key[2 * SITE_KEY_BYTES + 1];
     uint8_t random[SITE_KEY_BYTES];
     backup_random(random, sizeof random);
@@ -59,7 +59,7 @@ site_pair(struct backup_job *job)
     json_object_set_new(pairing, "key", json_string(key));
     if (!error)
         error = confirm_key(&site);
-    json_object_set_new(job->result, "key", json_string(key));
+    json_object_set_new(job->op.result, "key", json_string(key));
     return error;
 }
 
@@ -88,7 +88,7 @@ site_list_replicas(struct backup_job *job)
     size_t i;
     site_read_batch(&site, true);
     int error = site_replicas(&site, &replicas);
-    json_object_update_new(job->result,
+    json_object_update_new(job->op.result,
                            json_pack("{s:s, s:o, s:s*}", "site", site.name, "replicas", listed,
                                      "missing_volume", rpc_args_text(site.pairing, "lost")));
     json_array_foreach(replicas, i, replica) {
@@ -115,7 +115,7 @@ site_list_replicas(struct backup_job *job)
 static int
 remove_whole(struct site_replica *replica, json_t *report)
 {
-    bool with_disks = backup_job_flag(replica->folder.site->job, "disks");
+    bool with_disks = op_has(&replica->folder.site->job->op, "disks");
     json_auto_t *disks = NULL;
     const json_t *disk;
     size_t i;
@@ -181,7 +181,7 @@ site_remove(struct backup_job *job)
     json_auto_t *reports = NULL;
     json_t *report;
     size_t i;
-    int error = backup_job_text(job, "at") && backup_job_flag(job, "disks")
+    int error = backup_job_text(job, "at") && op_has(&job->op, "disks")
                     ? site_fail(&site, -EINVAL, "--at and --disks exclude each other")
                     : site_check_selector(&site);
     if (error || (error = site_choose_stored(&site, &reports)))

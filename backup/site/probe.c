@@ -13,7 +13,7 @@
 static unsigned
 silence_ms(const struct site *site)
 {
-    json_int_t trip_ms = json_number(site->job->args, "silent_round_trip_ms");
+    json_int_t trip_ms = json_number(site->job->op.args, "silent_round_trip_ms");
     return trip_ms ? (unsigned)MIN_OF(MARGIN_MS + 4 * trip_ms, (json_int_t)SILENCE_MS) : SILENCE_MS;
 }
 
@@ -53,7 +53,8 @@ site_probe_begin(struct site_probe *probe, const struct site *site, const json_t
 {
     const json_t *report;
     size_t i;
-    probe->job = (struct backup_job){ .args = site->job->args, .context = site->job->context };
+    probe->job = (struct backup_job){ .op.args = site->job->op.args,
+                                      .context = site->job->context };
     probe->site = (struct site){ &probe->job, site->pairing, site->name };
     probe->uuids = json_array();
     json_array_foreach(reports, i, report)
@@ -69,7 +70,7 @@ site_probe_end(struct site_probe *probe, const struct site *site, json_t *report
     size_t i;
     if (probe->has_thread)
         pthread_join(probe->thread, NULL);
-    if (backup_job_cancelled())
+    if (op_serve_cancelled())
         return site_fail(site, -ECANCELED, "cancelled");
     json_array_foreach(reports, i, report) {
         if (json_object_get(probe->running, json_text(report, "uuid")))

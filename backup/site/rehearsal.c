@@ -196,7 +196,7 @@ site_test(struct backup_job *job)
         if (json_is_true(json_object_get(report, "started")))
             backup_job_outcome(job, report, await_boot(&site, report, began_ms, timeout_ms));
     json_array_foreach(reports, i, report)
-        if (json_is_true(json_object_get(report, "active")) && !backup_job_flag(job, "keep") &&
+        if (json_is_true(json_object_get(report, "active")) && !op_has(&job->op, "keep") &&
             (error = discard(&site, report)))
             backup_job_outcome(job, report,
                                site_fail(&site, error, "it was not deleted: %s", job->why.text));

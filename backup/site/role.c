@@ -109,7 +109,7 @@ site_announce(const struct site *site, const char *change, const json_t *report)
                   json_text(report, "guest"), "uuid", json_text(report, "uuid"), "volume",
                   json_text(report, "volume_uuid"), "point",
                   rpc_args_text(report, rpc_args_text(report, "kept") ? "kept" : "point"));
-    backup_job_progress(site->job, json_pack("{s:o}", change, values));
+    op_progress(&site->job->op, json_pack("{s:o}", change, values));
 }
 
 static int

@@ -125,11 +125,11 @@ report_progress(struct sending *it, uint64_t offset)
     if (clock_now_ms() < it->reported_ms + REPORT_MS)
         return;
     it->reported_ms = clock_now_ms();
-    backup_job_progress(it->site->job,
-                        json_pack("{s:o, s:I, s:I}", "text",
-                                  json_sprintf("replicating %s", it->order->guest), "done_bytes",
-                                  (json_int_t)it->done_bytes + (json_int_t)offset, "total_bytes",
-                                  (json_int_t)it->total_bytes));
+    op_progress(&it->site->job->op,
+                json_pack("{s:o, s:I, s:I}", "text",
+                          json_sprintf("replicating %s", it->order->guest), "done_bytes",
+                          (json_int_t)it->done_bytes + (json_int_t)offset, "total_bytes",
+                          (json_int_t)it->total_bytes));
 }
 
 /* Handles the blocks from 'block' to it->sums_end that have changed at either site. */
@@ -423,29 +423,29 @@ send_alone(const struct site *site, const json_t *volume, const struct site_orde
     int error = site_replica_of_guest(site, backup_job_text(site->job, "uuid"), volume, &own);
     if (!error)
         error = site_replica_lock(&own, SITE_LOCK_WAIT_MS);
-    return error ? error : site_send(&own, order, site->job->result);
+    return error ? error : site_send(&own, order, site->job->op.result);
 }
 
 int
 site_sync(struct backup_job *job)
 {
     const struct site site = site_of(job);
-    struct site_order order = { json_text(job->args, "guest"),
-                                (uint64_t)json_number(job->args, "rpo_ms"),
-                                backup_job_flag(job, "compare"),
-                                (unsigned)json_number(job->args, "attempt") };
-    const json_t *volume = site_volume(&site, json_text(job->args, "volume"));
+    struct site_order order = { json_text(job->op.args, "guest"),
+                                (uint64_t)json_number(job->op.args, "rpo_ms"),
+                                op_has(&job->op, "compare"),
+                                (unsigned)json_number(job->op.args, "attempt") };
+    const json_t *volume = site_volume(&site, json_text(job->op.args, "volume"));
     uint64_t began_ms = clock_now_ms();
     if (!volume)
         return site_fail(&site, BOT_EZONE, "guest %s is not in the zone that is paired with %s",
                          order.guest, site.name);
-    const json_t *members = json_object_get(job->args, "members");
-    int error = members ? site_send_group(&site, members, &order, job->result)
+    const json_t *members = json_object_get(job->op.args, "members");
+    int error = members ? site_send_group(&site, members, &order, job->op.result)
                         : send_alone(&site, volume, &order);
     /* A replica may have lost files of an idle group's point; a second attempt takes a new one. */
     if (members && error == -EAGAIN && !order.attempt++)
-        error = site_send_group(&site, members, &order, job->result);
-    json_object_update_new(job->result,
+        error = site_send_group(&site, members, &order, job->op.result);
+    json_object_update_new(job->op.result,
                            json_pack("{s:s, s:s, s:I}", "site", site.name, "guest", order.guest,
                                      "duration_ms", (json_int_t)(clock_now_ms() - began_ms)));
     return error;

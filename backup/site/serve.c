@@ -61,7 +61,7 @@ check_ready(const struct site *site)
     json_int_t expires_ms = json_number(site->pairing, "expires_ms");
     if (expires_ms && backup_wall_ms() > expires_ms)
         return site_fail(site, BOT_EAUTH, "the token has expired");
-    if (expires_ms && !json_is_true(json_object_get(site->job->args, "manager")))
+    if (expires_ms && !json_is_true(json_object_get(site->job->op.args, "manager")))
         return site_fail(site, -ENODEV, "host %s is no manager", backup_job_host(site->job));
     return expires_ms ? 0 : site_check_volumes(site);
 }
@@ -99,7 +99,7 @@ serve(struct backup_job *job, int fd)
 {
     struct site site = { job, NULL, "-" };
     CLEANUP_LINK struct site_link *link = NULL;
-    if (site_link_accept(fd, json_object_get(job->args, "pairings"), &site, &link))
+    if (site_link_accept(fd, json_object_get(job->op.args, "pairings"), &site, &link))
         return;
     int error = converse(&site, link);
     if (error)
@@ -113,12 +113,12 @@ site_serve(struct backup_job *job)
     const char *address = backup_job_text(job, "listen");
     unsigned count = 0;
     pid_t self = getpid();
-    int error = tcp_listen(address ? address : "", (uint16_t)json_number(job->args, "port"),
+    int error = tcp_listen(address ? address : "", (uint16_t)json_number(job->op.args, "port"),
                            &listener);
     if (error)
         return backup_fail(&job->why, error, "%s", bot_strerror(error));
-    backup_job_progress(job, json_pack("{s:b}", "listening", true));
-    while (!backup_job_cancelled()) {
+    op_progress(&job->op, json_pack("{s:b}", "listening", true));
+    while (!op_serve_cancelled()) {
         while (waitpid(-1, NULL, WNOHANG) > 0)
             count--;
         struct pollfd ready = { count < CONNECTIONS_MAX ? listener : -1, POLLIN };

@@ -31,7 +31,7 @@ struct site {
 static inline struct site
 site_of(struct backup_job *job)
 {
-    const json_t *pairing = json_object_get(job->args, "pairing");
+    const json_t *pairing = json_object_get(job->op.args, "pairing");
     return (struct site){ job, pairing, json_text(pairing, "name") };
 }
 

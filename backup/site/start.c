@@ -125,7 +125,7 @@ site_start_guests(const struct site *site, json_t *reports, bool undoes)
     if (json_array_size(reports) > 1 &&
         json_array_size(json_object_get(site->pairing, "hosts")) > 1)
         (void)!site_place(site, reports);
-    for (size_t turn = 0; undoes || !backup_job_cancelled();) {
+    for (size_t turn = 0; undoes || !op_serve_cancelled();) {
         json_auto_t *batch = next_batch(reports);
         json_int_t delay_ms = 0;
         json_t *report;
@@ -181,8 +181,8 @@ site_summarize(const struct site *site, json_t *reports, const char *what)
     json_array_foreach(reports, i, report)
         for (size_t n = 0; n < ARRAY_SIZE(private); n++)
             json_object_del(report, private[n]);
-    json_object_set_new(site->job->result, "site", json_string(site->name));
-    if (backup_job_flag(site->job, "dry_run"))
-        json_object_set_new(site->job->result, "dry_run", json_true());
+    json_object_set_new(site->job->op.result, "site", json_string(site->name));
+    if (op_has(&site->job->op, "dry_run"))
+        json_object_set_new(site->job->op.result, "dry_run", json_true());
     backup_job_summarize(site->job, "guests", json_incref(reports), what);
 }

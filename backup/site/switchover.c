@@ -167,7 +167,7 @@ check_memory(const struct site *site, json_t *report)
     int suspended = guest_memory_is_suspended(folder.path);
     if (suspended <= 0)
         return site_fail_at(site, suspended, folder.path);
-    if (!backup_job_flag(site->job, "force"))
+    if (!op_has(&site->job->op, "force"))
         return site_fail(site, BOT_EREFUSED,
                          "it is suspended, and its memory cannot go along: resume or stop it, or "
                          "discard that with --force");
@@ -188,7 +188,7 @@ check_state(const struct site_folder *folder, json_t *report, const json_t *gues
     json_object_set_new(report, "was_running", json_boolean(!is_down));
     if (!is_down && has(guest, "stale"))
         return site_fail(site, -ENOTCONN, "its host cannot be reached");
-    if (!strcmp(state, "paused") && !backup_job_flag(site->job, "force"))
+    if (!strcmp(state, "paused") && !op_has(&site->job->op, "force"))
         return site_fail(
             site, BOT_EREFUSED,
             "it is paused, so it cannot shut down: resume it, or stop it with --force");
@@ -265,7 +265,7 @@ check_all(struct handover *it)
             backup_job_outcome(site->job, report,
                                site_fail(site, BOT_EREFUSED, "it stays here, because guest %s does",
                                          json_text(it->refusal, "guest")));
-        if (has(report, "ok") && backup_job_flag(site->job, "dry_run"))
+        if (has(report, "ok") && op_has(&site->job->op, "dry_run"))
             json_object_set(report, "started", json_object_get(report, "was_running"));
     }
     return 0;
@@ -325,7 +325,7 @@ shut_down(const struct site *site, json_t *report)
     json_auto_t *result = NULL;
     json_t *args = site_guest_args(report);
     json_object_update_new(args, json_pack("{s:b, s:b}", "no_wait", true, "force",
-                                           backup_job_flag(site->job, "force")));
+                                           op_has(&site->job->op, "force")));
     int error = backup_job_call(site->job, "guest.shutdown", args, &result);
     json_object_set_new(report, "start", json_true());
     json_object_set(report, "task", json_object_get(result, "task"));
@@ -528,7 +528,7 @@ run(struct handover *it)
 {
     const struct site *site = it->site;
     int error = check_all(it);
-    bool goes = !error && !it->refusal && !backup_job_flag(site->job, "dry_run");
+    bool goes = !error && !it->refusal && !op_has(&site->job->op, "dry_run");
     if (error ||
         (goes && ((error = prepare(it)) || (error = lock_all(it)) || (error = check_all(it)))))
         return error;
@@ -540,7 +540,7 @@ run(struct handover *it)
     int refusal = (int)json_number(it->refusal, "error_number");
     site_summarize(site, it->reports, "guests failed");
     if (refusal)
-        api_set_incomplete(site->job->result, refusal, json_string_value(message));
+        api_set_incomplete(site->job->op.result, refusal, json_string_value(message));
     return 0;
 }
 

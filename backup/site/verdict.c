@@ -251,7 +251,7 @@ site_ask_verdicts(struct backup_job *job)
 {
     const struct site site = site_of(job);
     CLEANUP_LINK struct site_link *link = NULL;
-    json_t *uuids = json_object_get(job->args, "uuids");
+    json_t *uuids = json_object_get(job->op.args, "uuids");
     const json_t *answer;
     int error = site_link_dial(&site, 0, SITE_CONNECT_MS, &link);
     if (error)
@@ -259,7 +259,7 @@ site_ask_verdicts(struct backup_job *job)
     site_link_limit(link, ANSWER_MS);
     error = site_link_ask(link, json_pack("{s:s, s:O}", "op", "verdicts", "uuids", uuids), &answer);
     if (!error)
-        json_object_set_new(job->result, "guests",
+        json_object_set_new(job->op.result, "guests",
                             select_verdicts(json_object_get(answer, "guests"), uuids));
     return error;
 }

@@ -35,7 +35,7 @@ struct watching {
 static const json_t *
 argument(const struct watching *it, const char *key)
 {
-    return json_object_get(it->site->job->args, key);
+    return json_object_get(it->site->job->op.args, key);
 }
 
 static bool
@@ -90,7 +90,7 @@ prepare(struct watching *it, bool lists_away)
     if (!error && lists_away &&
         (error = register_each(site->pairing, NULL, SURVEY_AWAY, add_replica, it, why)))
         site_fail(site, error, "%s", why);
-    json_object_foreach(json_object_get(site->job->args, "generations"), uuid, value)
+    json_object_foreach(json_object_get(site->job->op.args, "generations"), uuid, value)
         if (lists_away)
             ask_about(it, uuid, true);
     json_object_foreach(it->starting, uuid, value)
@@ -106,21 +106,21 @@ ask(struct watching *it)
 {
     struct backup_job *job = it->site->job;
     struct site_census *census = &it->census;
-    census->connect_ms = it->starting ? (unsigned)json_number(job->args, "connect_ms")
+    census->connect_ms = it->starting ? (unsigned)json_number(job->op.args, "connect_ms")
                                       : SITE_CONNECT_MS;
     census->answer_ms = it->starting ? SITE_CONNECT_MS : ANSWER_MS;
-    census->has_news = backup_job_flag(job, "changed");
+    census->has_news = op_has(&job->op, "changed");
     if (site_census_ask(it->site, census))
-        json_object_set_new(job->result, "error", rpc_json_text(job->why.text));
+        json_object_set_new(job->op.result, "error", rpc_json_text(job->why.text));
     if (census->is_silent)
-        json_object_set_new(job->result, "silent", json_true());
+        json_object_set_new(job->op.result, "silent", json_true());
     if (census->round_trip_ms)
-        json_object_set_new(job->result, "round_trip_ms", json_integer(census->round_trip_ms));
+        json_object_set_new(job->op.result, "round_trip_ms", json_integer(census->round_trip_ms));
     if (was_answered(it))
-        json_object_set_new(job->result, "answered_ms", json_integer(backup_wall_ms()));
+        json_object_set_new(job->op.result, "answered_ms", json_integer(backup_wall_ms()));
     json_object_update(it->generations, was_answered(it)
                                             ? census->generations
-                                            : json_object_get(job->args, "generations"));
+                                            : json_object_get(job->op.args, "generations"));
 }
 
 /* --- guests that both sites have -------------------------------------------------------------- */
@@ -185,7 +185,7 @@ static void
 supersede(const struct watching *it, const char *uuid, const json_t *guest, const char *refusal,
           const char *why)
 {
-    json_object_set_new(json_object_get(it->site->job->result, "superseded"), uuid,
+    json_object_set_new(json_object_get(it->site->job->op.result, "superseded"), uuid,
                         json_pack("{s:s, s:s, s:o, s:s}", "guest", json_text(guest, "name"),
                                   "volume_uuid", json_text(guest, "volume_uuid"), "why",
                                   rpc_json_text(why), "refusal", refusal));
@@ -276,7 +276,7 @@ list_away(const struct watching *it)
                      json_object_get(json_object_get(it->census.guests, uuid), "backed_up")))
             json_object_set_new(value, "backed_up", json_true());
     }
-    json_object_set(it->site->job->result, "away", it->away);
+    json_object_set(it->site->job->op.result, "away", it->away);
 }
 
 /* The records are read again: the question may have taken longer than an objective. */
@@ -290,7 +290,7 @@ check_age(const struct watching *it, const char *uuid)
     json_int_t current_ms = json_number(replica.record, "current_ms");
     json_int_t age_ms = backup_wall_ms() - current_ms;
     if (rpo_ms && current_ms && age_ms > rpo_ms && site_stores(it->site, uuid, ""))
-        json_array_append_new(json_object_get(it->site->job->result, "late"),
+        json_array_append_new(json_object_get(it->site->job->op.result, "late"),
                               json_pack("{s:s, s:I}", "guest", json_text(replica.record, "guest"),
                                         "age_ms", age_ms));
 }
@@ -301,16 +301,16 @@ site_watch(struct backup_job *job)
     const struct site site = site_of(job);
     json_auto_t *generations = json_object(), *replicas = json_object(), *away = json_object();
     struct watching it = { &site,
-                           json_object_get(job->args, "starting"),
+                           json_object_get(job->op.args, "starting"),
                            { json_object() },
                            generations,
                            .replicas = replicas,
                            .away = away };
-    bool lists_away = !it.starting || backup_job_flag(job, "lists_away");
+    bool lists_away = !it.starting || op_has(&job->op, "lists_away");
     const char *uuid;
     json_t *record;
-    json_object_update_new(job->result, json_pack("{s:O, s:{}, s:[]}", "generations", generations,
-                                                  "superseded", "late"));
+    json_object_update_new(job->op.result, json_pack("{s:O, s:{}, s:[]}", "generations",
+                                                     generations, "superseded", "late"));
     /* A volume that cannot be read must not keep the claims from being heard. */
     lists_away &= !prepare(&it, lists_away);
     ask(&it);
@@ -319,7 +319,7 @@ site_watch(struct backup_job *job)
         site_census_note(&site, &it.census);
     if (lists_away)
         list_away(&it);
-    json_object_foreach(backup_job_flag(job, "checks_replicas") ? replicas : NULL, uuid, record)
+    json_object_foreach(op_has(&job->op, "checks_replicas") ? replicas : NULL, uuid, record)
         check_age(&it, uuid);
     site_census_clear(&it.census);
     json_decref(it.guests);

@@ -124,7 +124,7 @@ backup_cluster(struct backup_job *job)
     json_auto_t *bundle = NULL;
     struct backup_keep keep;
     saving.report = new_report(backup_job_host(job));
-    json_object_set_new(job->result, "cluster_config", saving.report);
+    json_object_set_new(job->op.result, "cluster_config", saving.report);
     if (!backup_job_text(job, "key_file") || text_check_name(saving.session))
         return backup_fail(&job->why, -EINVAL, "it needs a key file and a valid session name");
     int error = rules ? backup_keep_parse(rules, &keep, job->why.text, sizeof job->why.text) : 0;
@@ -160,7 +160,7 @@ backup_cluster_ask(struct backup_job *job)
     json_t *args = json_pack("{s:s}", "host", host), *report = new_report(host);
     json_auto_t *result = NULL;
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
-        json_object_set(args, keys[i], json_object_get(job->args, keys[i]));
+        json_object_set(args, keys[i], json_object_get(job->op.args, keys[i]));
     int error = backup_job_call(job, "backup.cluster", args, &result);
     if (error) {
         backup_fail(&job->why, error,
@@ -171,7 +171,7 @@ backup_cluster_ask(struct backup_job *job)
         json_object_update(report, json_object_get(result, "cluster_config"));
     }
     backup_job_outcome(job, report, error);
-    json_object_set_new(job->result, "cluster_config", report);
+    json_object_set_new(job->op.result, "cluster_config", report);
     return error;
 }
 
@@ -241,7 +241,7 @@ describe(struct backup_job *job, const struct backup_point *point, const json_t 
                                                "standby", host->standby));
     json_object_foreach(json_object_get(bundle, "files"), path, file)
         json_array_append_new(files, json_string(path));
-    json_object_update_new(job->result,
+    json_object_update_new(job->op.result,
                            json_pack("{s:s, s:s, s:s, s:s, s:I, s:o, s:o}", "cluster",
                                      roster->cluster, "cluster_uuid", roster->uuid, "point",
                                      point->id, "session", json_text(point->manifest, "session"),
@@ -276,7 +276,7 @@ backup_cluster_fetch(struct backup_job *job)
         error = bundle_unpack(bundle, into, &job->why);
     if (roster && !error)
         describe(job, point, bundle, roster);
-    json_object_set(job->result, "disabled_jobs", jobs);
+    json_object_set(job->op.result, "disabled_jobs", jobs);
     backup_point_free(point);
     backup_store_close(store);
     return error;

@@ -9,7 +9,6 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/quantity.h"
-#include "base/rpc_message.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "base/volume_name.h"
@@ -17,13 +16,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <sys/file.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 
 #define REPORT_MS 500
@@ -35,42 +31,11 @@
 #define GUESTS_AT_ONCE 500
 #define REPORTS_BYTES_MAX (RPC_LINE_MAX - (64U << 10))
 
-static atomic_bool cancelled;
-static int cancel_fd = -1; /* readable once it is set: ends a wait for botellad */
-
-static void
-on_signal(int number)
-{
-    const uint64_t one = 1;
-    int saved = errno;
-    (void)number;
-    atomic_store(&cancelled, true);
-    (void)!write(cancel_fd, &one, sizeof one);
-    errno = saved;
-}
-
-void
-backup_job_begin(void)
-{
-    const struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_RESTART };
-    cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    sigaction(SIGTERM, &action, NULL);
-    signal(SIGPIPE, SIG_IGN);
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    fcntl(BACKUP_JOB_FD, F_SETFD, FD_CLOEXEC);
-}
-
-bool
-backup_job_cancelled(void)
-{
-    return atomic_load(&cancelled);
-}
-
 int
 backup_job_pause(struct backup_job *job, unsigned ms)
 {
     clock_sleep_ms(ms);
-    return backup_job_cancelled() ? backup_fail(&job->why, -ECANCELED, "cancelled") : 0;
+    return op_serve_cancelled() ? backup_fail(&job->why, -ECANCELED, "cancelled") : 0;
 }
 
 /* --- arguments -------------------------------------------------------------------------------- */
@@ -78,13 +43,7 @@ backup_job_pause(struct backup_job *job, unsigned ms)
 const char *
 backup_job_text(const struct backup_job *job, const char *key)
 {
-    return rpc_args_text(job->args, key);
-}
-
-bool
-backup_job_flag(const struct backup_job *job, const char *key)
-{
-    return json_is_true(json_object_get(job->args, key));
+    return rpc_args_text(job->op.args, key);
 }
 
 const char *
@@ -114,41 +73,6 @@ backup_wall_ms(void)
 
 /* --- progress and results --------------------------------------------------------------------- */
 
-static int
-send_message(const struct backup_job *job, enum rpc_kind kind, json_t *body)
-{
-    CLEANUP_FREE char *line = NULL;
-    size_t size = 0;
-    int error = rpc_message_line(kind, job->id, NULL, body, &line, &size);
-    for (size_t done = 0; !error && done < size;) {
-        ssize_t written = write(BACKUP_JOB_FD, line + done, size - done);
-        if (written < 0) {
-            atomic_store(&cancelled, true);
-            return -errno;
-        }
-        done += (size_t)written;
-    }
-    return error;
-}
-
-void
-backup_job_end(struct backup_job *job, int error)
-{
-    if (!error && (error = send_message(job, RPC_RESULT, json_incref(job->result))))
-        backup_fail(&job->why, error, "cannot send the result: %s", bot_strerror(error));
-    if (error)
-        send_message(job, RPC_ERROR,
-                     rpc_error_body(error == BOT_EUNKNOWN ? BOT_EPEER : error, job->why.text));
-    rpc_client_close(job->client);
-    json_decref(job->result);
-}
-
-void
-backup_job_progress(struct backup_job *job, json_t *progress)
-{
-    send_message(job, RPC_PROGRESS, progress);
-}
-
 static void
 on_store_progress(void *arg, uint64_t done, uint64_t total)
 {
@@ -156,9 +80,9 @@ on_store_progress(void *arg, uint64_t done, uint64_t total)
     if (!total || clock_now_ms() - job->reported_ms < REPORT_MS)
         return;
     job->reported_ms = clock_now_ms();
-    backup_job_progress(job, json_pack("{s:o, s:I, s:I}", "text", rpc_json_text(job->activity),
-                                       "done_bytes", (json_int_t)done, "total_bytes",
-                                       (json_int_t)total));
+    op_progress(&job->op,
+                json_pack("{s:o, s:I, s:I}", "text", rpc_json_text(job->activity), "done_bytes",
+                          (json_int_t)done, "total_bytes", (json_int_t)total));
 }
 
 void
@@ -168,14 +92,14 @@ backup_job_activity(struct backup_job *job, const char *format, ...)
     va_start(list, format);
     vsnprintf(job->activity, sizeof job->activity, format, list);
     va_end(list);
-    backup_job_progress(job, json_pack("{s:o}", "text", rpc_json_text(job->activity)));
+    op_progress(&job->op, json_pack("{s:o}", "text", rpc_json_text(job->activity)));
 }
 
 void
 backup_job_wait(struct backup_job *job, uint64_t limit_ms)
 {
-    backup_job_progress(job, json_pack("{s:o, s:I}", "text", rpc_json_text(job->activity),
-                                       "wait_ms", (json_int_t)limit_ms));
+    op_progress(&job->op, json_pack("{s:o, s:I}", "text", rpc_json_text(job->activity), "wait_ms",
+                                    (json_int_t)limit_ms));
 }
 
 void
@@ -222,8 +146,8 @@ backup_job_summarize(struct backup_job *job, const char *key, json_t *reports, c
     json_array_foreach(reports, i, report)
         if (!is_ok(report) && !failed++)
             first = report;
-    json_object_set_new(job->result, "ok", json_integer((json_int_t)(count - failed)));
-    json_object_set_new(job->result, "failed", json_integer((json_int_t)failed));
+    json_object_set_new(job->op.result, "ok", json_integer((json_int_t)(count - failed)));
+    json_object_set_new(job->op.result, "failed", json_integer((json_int_t)failed));
     if (first && what) {
         char share[120] = "";
         /* A refusal of one among several is no refusal of the whole. */
@@ -232,30 +156,31 @@ backup_job_summarize(struct backup_job *job, const char *key, json_t *reports, c
             snprintf(share, sizeof share, "%zu of %zu %s; ", failed, count, what);
         backup_fail(&message, error, "%s%s: %s", share, json_text(first, "guest"),
                     json_text(first, "error"));
-        api_set_incomplete(job->result, error, message.text);
+        api_set_incomplete(job->op.result, error, message.text);
     }
-    if (backup_job_cancelled())
-        api_set_incomplete(job->result, -ECANCELED, "cancelled");
+    if (op_serve_cancelled())
+        api_set_incomplete(job->op.result, -ECANCELED, "cancelled");
     size_t omitted = shorten(reports);
     if (omitted)
-        json_object_set_new(job->result, "omitted", json_integer((json_int_t)omitted));
-    json_object_set_new(job->result, key, reports);
+        json_object_set_new(job->op.result, "omitted", json_integer((json_int_t)omitted));
+    json_object_set_new(job->op.result, key, reports);
 }
 
 /* --- targets ---------------------------------------------------------------------------------- */
 
 static void
-on_retry(void *job, const char *text)
+on_retry(void *arg, const char *text)
 {
+    const struct backup_job *job = arg;
     fprintf(stderr, "botella-backup: %s\n", text);
-    backup_job_progress(job, json_pack("{s:o}", "text", rpc_json_text(text)));
+    op_progress(&job->op, json_pack("{s:o}", "text", rpc_json_text(text)));
 }
 
 int
 backup_job_retry(struct backup_job *job, const char *retry_for, struct target_retry *ret_retry)
 {
     *ret_retry =
-        (struct target_retry){ .cancelled = backup_job_cancelled, .report = on_retry, .arg = job };
+        (struct target_retry){ .cancelled = op_serve_cancelled, .report = on_retry, .arg = job };
     if (!job->is_query && !target_retry_parse(retry_for, ret_retry))
         return backup_fail(&job->why, -EINVAL, "retry-for must be " TARGET_RETRY_RULE);
     if (job->has_waited)
@@ -291,10 +216,10 @@ backup_job_store(struct backup_job *job, const char *url_key, const char *creden
 {
     const char *bwlimit = backup_job_text(job, "bwlimit");
     struct backup_store_config config = {
-        .url = json_text(job->args, url_key),
+        .url = json_text(job->op.args, url_key),
         .credentials = backup_job_text(job, credentials_key),
         .key_file = backup_job_text(job, "key_file"),
-        .cancel = &cancelled,
+        .cancel = &job->op.cancelled,
         .progress = on_store_progress,
         .arg = job,
     };
@@ -393,13 +318,13 @@ static bool
 is_cancelled(void *data)
 {
     (void)data;
-    return backup_job_cancelled();
+    return op_serve_cancelled();
 }
 
 int
 backup_job_hook(struct backup_job *job, const char *name, const char *program, int64_t timeout_ms)
 {
-    const json_t *outcome = job->result;
+    const json_t *outcome = job->op.result;
     const char *state = json_text(outcome, "state");
     struct hook hook = {
         .program = program,
@@ -446,8 +371,8 @@ pass_on_cancel(void *data)
     struct rpc_client *client;
     json_t *result;
     uint64_t count;
-    (void)!read(cancel_fd, &count, sizeof count);
-    if (!backup_job_cancelled() || follower->cleans_up || !follower->task[0] ||
+    (void)!read(op_serve_cancel_fd(), &count, sizeof count);
+    if (!op_serve_cancelled() || follower->cleans_up || !follower->task[0] ||
         connect_daemon(follower->job, &client))
         return;
     if (!rpc_client_call(client, "task.cancel",
@@ -466,7 +391,7 @@ on_call_progress(void *data, json_t *progress)
         snprintf(follower->task, sizeof follower->task, "%s", rpc_args_text(progress, "task"));
         pass_on_cancel(follower);
     } else if (rpc_args_text(progress, "text")) {
-        backup_job_progress(follower->job, json_incref(progress));
+        op_progress(&follower->job->op, json_incref(progress));
     }
 }
 
@@ -480,11 +405,11 @@ on_slow(void *data, uint64_t latency_ms)
 int
 backup_job_call(struct backup_job *job, const char *call, json_t *args, json_t **ret_result)
 {
-    struct follower follower = { job, backup_job_cancelled() };
+    struct follower follower = { job, op_serve_cancelled() };
     const struct rpc_client_hooks hooks = {
         .progress = on_call_progress,
         .ready = pass_on_cancel,
-        .fd = cancel_fd,
+        .fd = op_serve_cancel_fd(),
         .data = &follower,
         .slow = on_slow,
     };
@@ -512,7 +437,7 @@ backup_job_insist(struct backup_job *job, const char *call, json_t *args, json_t
     for (;;) {
         error = backup_job_call(job, call, json_incref(args), ret_result);
         bool may_pass = error == BOT_ELOCKED || error == -ENOTCONN || error == -EAGAIN;
-        if (!may_pass || array_time_ms() >= until_ms || backup_job_cancelled())
+        if (!may_pass || array_time_ms() >= until_ms || op_serve_cancelled())
             break;
         clock_sleep_ms(INSIST_PAUSE_MS);
     }

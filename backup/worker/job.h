@@ -16,19 +16,15 @@
 
 #include "backup/find.h"
 #include "backup/lock.h"
-#include "base/rpc.h"
+#include "base/op_serve.h"
 #include "base/table.h"
 
-#define BACKUP_JOB_FD 3
-
 struct backup_job {
-    json_t *args;
+    struct op op;
     /* {host, host_uuid, run_dir, undo, volumes (mounted here), cluster_volumes, conf_dir,
      * state_dir, ca_host} */
     const json_t *context;
-    json_t *result; /* an object, empty at first */
     struct target_error why;
-    json_int_t id;
     struct rpc_client *client;
     char activity[200];
     uint64_t reported_ms;
@@ -49,17 +45,11 @@ backup_handler backup_run, backup_run_relayed, backup_restore, backup_restore_zo
 /* points.c */
 backup_handler backup_list, backup_prune_all, backup_copy_all, backup_verify_all;
 
-/* Sets up the signals. */
-void backup_job_begin(void);
-/* Sends the answer; never BOT_EUNKNOWN, by which botellad recognizes a worker that has died. */
-void backup_job_end(struct backup_job *job, int error);
-bool backup_job_cancelled(void);
 /* Waits a moment.  Fails if the job is cancelled. */
 int backup_job_pause(struct backup_job *job, unsigned ms) BOT_CHECK_RESULT;
 
 /* Returns an argument, or NULL. */
 const char *backup_job_text(const struct backup_job *job, const char *key);
-bool backup_job_flag(const struct backup_job *job, const char *key);
 const char *backup_job_host(const struct backup_job *job);
 /* Returns the query of the arguments "guest", "session" and "at". */
 struct backup_query backup_job_query(const struct backup_job *job);
@@ -67,8 +57,6 @@ struct backup_query backup_job_query(const struct backup_job *job);
 const json_t *backup_job_volume(const struct backup_job *job, const char *name);
 int64_t backup_wall_ms(void);
 
-/* Sends 'progress' (taken over). */
-void backup_job_progress(struct backup_job *job, json_t *progress);
 /* Names what is being done; the stores report their progress under this text. */
 void backup_job_activity(struct backup_job *job, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -99,7 +87,7 @@ int backup_job_claim(struct backup_job *job, struct backup_store *store, const c
                      struct backup_claim *ret_claim) BOT_CHECK_RESULT;
 void backup_job_release(struct backup_claim *claim);
 
-/* Runs 'program' (may be NULL) as the hook 'name', with job->result as its input and the members
+/* Runs 'program' (may be NULL) as the hook 'name', with job->op.result as its input and the members
  * job, target, session and state of that in its environment.  Its output goes into "hooks". */
 int backup_job_hook(struct backup_job *job, const char *name, const char *program,
                     int64_t timeout_ms) BOT_CHECK_RESULT;

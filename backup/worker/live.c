@@ -143,10 +143,9 @@ report_progress(struct following *following, const json_t *files)
         error = read_status(following, file, &text);
     json_object_foreach(following->done, file, bytes)
         done += json_integer_value(bytes);
-    backup_job_progress(following->job,
-                        json_pack("{s:o, s:I, s:I}", "text", rpc_json_text(text.text), "done_bytes",
-                                  done, "total_bytes",
-                                  (json_int_t)backup_point_data_bytes(guest->point)));
+    op_progress(&following->job->op,
+                json_pack("{s:o, s:I, s:I}", "text", rpc_json_text(text.text), "done_bytes", done,
+                          "total_bytes", (json_int_t)backup_point_data_bytes(guest->point)));
     return error;
 }
 

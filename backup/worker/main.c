@@ -7,13 +7,11 @@
 #include "backup/site/site.h"
 #include "backup/worker/cluster.h"
 #include "backup/worker/unfinished.h"
-#include "base/rpc_message.h"
 #include "base/scope.h"
 #include "hypervisor/guest_restore.h"
 
 #include <errno.h>
 #include <sched.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>
 
@@ -36,21 +34,6 @@ static const struct {
     { "site.failback", site_failback },   { "site.test", site_test },
 };
 
-static int
-read_call(struct rpc_message *ret_call)
-{
-    CLEANUP_FREE char *line = malloc(RPC_LINE_MAX);
-    const char *why;
-    size_t size = 0;
-    while (line && (!size || line[size - 1] != '\n')) {
-        ssize_t got = read(BACKUP_JOB_FD, line + size, RPC_LINE_MAX - size);
-        if (got <= 0)
-            return BOT_EPROTO;
-        size += (size_t)got;
-    }
-    return line ? rpc_message_parse(line, size - 1, ret_call, &why) : -ENOMEM;
-}
-
 /* With a long time slice (Linux 6.12), any thread that wakes up preempts ours, so guests do not
  * wait for the compression.  Unlike a low priority, it does not starve a backup on a busy host. */
 static void
@@ -66,33 +49,30 @@ yield_to_guests(void)
     (void)syscall(SYS_sched_setattr, 0, &attributes, 0);
 }
 
-int
-main(int argc, char **argv)
+static int
+run(struct op *op, const char *call)
 {
-    struct rpc_message call;
-    if (argc == 4 && strcmp(argv[1], GUEST_RESTORE_VERB) == 0)
-        _exit(unfinished_serve(BACKUP_JOB_FD, argv[2], argv[3]));
-    backup_job_begin();
-    if (read_call(&call)) {
-        fprintf(stderr, "botella-backup is started by botellad; use: botella backup --help\n");
-        return 2;
-    }
-    struct backup_job job = {
-        .args = call.body,
-        .context = json_object_get(call.body, "context"),
-        .result = json_object(),
-        .id = call.id,
-        .is_query = call.name && strcmp(call.name, "backup.list") == 0,
-    };
-    int error = backup_fail(&job.why, -ENOSYS, "botella-backup does not know this call");
-    for (size_t i = 0; call.name && i < ARRAY_SIZE(handlers); i++) {
-        if (strcmp(handlers[i].call, call.name) != 0)
+    struct backup_job *job = (struct backup_job *)op;
+    job->context = json_object_get(op->args, "context");
+    job->is_query = call && strcmp(call, "backup.list") == 0;
+    int error = backup_fail(&job->why, -ENOSYS, "botella-backup does not know this call");
+    for (size_t i = 0; call && i < ARRAY_SIZE(handlers); i++) {
+        if (strcmp(handlers[i].call, call) != 0)
             continue;
         if (handlers[i].in_background)
             yield_to_guests();
-        error = handlers[i].handler(&job);
+        error = handlers[i].handler(job);
     }
-    backup_job_end(&job, error);
-    rpc_message_clear(&call);
-    return 0;
+    rpc_client_close(job->client);
+    /* botellad recognizes a worker that has died by BOT_EUNKNOWN. */
+    return error ? op_fail(op, error == BOT_EUNKNOWN ? BOT_EPEER : error, "%s", job->why.text) : 0;
+}
+
+int
+main(int argc, char **argv)
+{
+    static struct backup_job job;
+    if (argc == 4 && strcmp(argv[1], GUEST_RESTORE_VERB) == 0)
+        _exit(unfinished_serve(HELPER_FD, argv[2], argv[3]));
+    return op_serve(&job.op, run, OP_BY_SIGTERM);
 }

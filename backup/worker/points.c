@@ -56,7 +56,7 @@ visit_all(struct tour *tour, visitor *visit, bool may_be_empty)
     tour->query.no_namesakes = backup_job_text(job, "keep") != NULL;
     if (!error)
         error = backup_folders(tour->store, &tour->query, &folders, &job->why);
-    for (size_t i = 0; !error && i < folders.count && !backup_job_cancelled(); i++) {
+    for (size_t i = 0; !error && i < folders.count && !op_serve_cancelled(); i++) {
         const struct backup_folder *folder = &folders.items[i];
         if (tour->query.at && !folder->newest[0])
             continue;
@@ -64,7 +64,7 @@ visit_all(struct tour *tour, visitor *visit, bool may_be_empty)
         if (failure)
             backup_job_outcome(job, add_report(tour, folder, NULL), failure);
     }
-    if (!error && !may_be_empty && !backup_job_cancelled() && !json_array_size(tour->reports))
+    if (!error && !may_be_empty && !op_serve_cancelled() && !json_array_size(tour->reports))
         error = backup_fail(&job->why, -ENOENT, "%s has no matching restore point",
                             target_name(tour->store->target));
     free(folders.items);
@@ -154,7 +154,7 @@ static int
 verify_folder(struct tour *tour, const struct backup_folder *folder)
 {
     struct backup_job *job = tour->job;
-    bool boots = backup_job_flag(job, "boot") && !backup_folder_is_cluster(folder);
+    bool boots = op_has(&job->op, "boot") && !backup_folder_is_cluster(folder);
     struct backup_survey survey;
     int error = backup_survey_unlocked(tour->store, folder->path, &survey, &job->why);
     for (size_t i = 0; !error && i < survey.count; i++) {
@@ -174,12 +174,12 @@ int
 backup_verify_all(struct backup_job *job)
 {
     struct tour tour = { job };
-    if (!backup_job_flag(job, "boot") &&
+    if (!op_has(&job->op, "boot") &&
         (backup_job_text(job, "expect") || backup_job_text(job, "timeout") ||
          backup_job_text(job, "volume")))
         return backup_fail(&job->why, -EINVAL, "--expect, --timeout and --volume need --boot");
     int error = visit_all(&tour, verify_folder, false);
-    json_object_set_new(job->result, "read_bytes", json_integer((json_int_t)tour.bytes));
+    json_object_set_new(job->op.result, "read_bytes", json_integer((json_int_t)tour.bytes));
     backup_job_summarize(job, "points", tour.reports, "restore points failed verification");
     return error;
 }
@@ -197,7 +197,7 @@ prune_folder(struct tour *tour, const struct backup_folder *folder)
                                       .warnings = json_array() };
     const json_t *volume = backup_job_volume(job, folder->volume);
     backup_job_activity(job, "pruning %s", folder->name);
-    int error = backup_job_flag(job, "dry_run")
+    int error = op_has(&job->op, "dry_run")
                     ? 0
                     : backup_job_claim(job, tour->store, folder->path, "prune", volume, &claim);
     pruning.lock = claim.lock;
@@ -228,8 +228,8 @@ backup_prune_all(struct backup_job *job)
     if (error)
         return error;
     error = visit_all(&tour, prune_folder, false);
-    json_object_update_new(job->result,
-                           json_pack("{s:b, s:I}", "dry_run", backup_job_flag(job, "dry_run"),
+    json_object_update_new(job->op.result,
+                           json_pack("{s:b, s:I}", "dry_run", op_has(&job->op, "dry_run"),
                                      "freed_bytes", (json_int_t)tour.bytes));
     backup_job_summarize(job, "guests", tour.reports, "guests were not pruned");
     return error;
@@ -317,14 +317,14 @@ int
 backup_copy_all(struct backup_job *job)
 {
     struct tour tour = { job };
-    if (strcmp(json_text(job->args, "from"), json_text(job->args, "to")) == 0)
+    if (strcmp(json_text(job->op.args, "from"), json_text(job->op.args, "to")) == 0)
         return backup_fail(&job->why, -EINVAL, "--from and --to are the same target");
     int error = backup_job_store(job, "to", "to_credentials", &tour.destination);
     if (error)
         return error;
     error = visit_all(&tour, copy_folder, false);
     backup_store_close(tour.destination);
-    json_object_set_new(job->result, "copied_bytes", json_integer((json_int_t)tour.bytes));
+    json_object_set_new(job->op.result, "copied_bytes", json_integer((json_int_t)tour.bytes));
     backup_job_summarize(job, "points", tour.reports, "restore points were not copied");
     return error;
 }

@@ -518,7 +518,7 @@ backup_restore_guest(struct backup_job *job, const struct backup_restoration *ho
                                      json_text(restore->volume, "uuid"), "replaced",
                                      restore->replaces, "duration_ms",
                                      (json_int_t)(clock_now_ms() - began_ms)));
-    backup_job_progress(job, json_pack("{s:O}", "restored", report));
+    op_progress(&job->op, json_pack("{s:O}", "restored", report));
     return 0;
 }
 
@@ -527,7 +527,7 @@ static int
 restore_or_resume(struct backup_job *job, struct backup_restoration *how)
 {
     struct live_guest guest = { how->name ? how->name : json_text(how->point->manifest, "guest"),
-                                NULL, how->store, how->point, job->result };
+                                NULL, how->store, how->point, job->op.result };
     struct backup_point *unfinished = NULL;
     int64_t began_ms = backup_wall_ms();
     int error = 0;
@@ -535,19 +535,19 @@ restore_or_resume(struct backup_job *job, struct backup_restoration *how)
     if (!error && !how->replace && !text_check_name(guest.name))
         error = live_take_up(job, &guest, &unfinished);
     if (!error && !unfinished)
-        error = backup_restore_guest(job, how, job->result);
+        error = backup_restore_guest(job, how, job->op.result);
     if (unfinished) {
         guest.point = unfinished;
         unfinished->lost = json_incref(how->point->lost);
-        describe(job->result, guest.name, unfinished);
-        json_object_update_new(job->result,
+        describe(job->op.result, guest.name, unfinished);
+        json_object_update_new(job->op.result,
                                json_pack("{s:s, s:s, s:b}", "volume",
                                          json_text(guest.volume, "label"), "volume_uuid",
                                          json_text(guest.volume, "uuid"), "resumed", true));
     }
     if (!error && (how->live || unfinished)) {
         error = how->live ? live_follow(job, &guest) : live_complete(job, &guest);
-        json_object_update_new(job->result,
+        json_object_update_new(job->op.result,
                                json_pack("{s:I, s:I, s:I}", "data_bytes",
                                          (json_int_t)backup_point_data_bytes(guest.point),
                                          "started_ms", (json_int_t)began_ms, "duration_ms",
@@ -584,13 +584,13 @@ backup_restore(struct backup_job *job)
 {
     struct backup_query query = backup_job_query(job);
     json_auto_t *guests = NULL;
-    bool salvages = backup_job_flag(job, "salvage");
+    bool salvages = op_has(&job->op, "salvage");
     struct backup_restoration how = {
         .name = backup_job_text(job, "as"),
         .volume = backup_job_text(job, "volume"),
-        .keep_identity = backup_job_flag(job, "keep_identity"),
-        .replace = backup_job_flag(job, "replace"),
-        .live = backup_job_flag(job, "live"),
+        .keep_identity = op_has(&job->op, "keep_identity"),
+        .replace = op_has(&job->op, "replace"),
+        .live = op_has(&job->op, "live"),
     };
     if (salvages && how.live)
         return backup_fail(&job->why, -EINVAL, "--salvage does not work with --live");

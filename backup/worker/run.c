@@ -35,12 +35,12 @@ read_order(struct run *run)
     const char *session = backup_job_text(job, "session"), *keep = backup_job_text(job, "keep");
     run->order.session = session ? session : DEFAULT_SESSION;
     run->order.keep = keep ? &run->keep : NULL;
-    run->order.full = backup_job_flag(job, "full");
+    run->order.full = op_has(&job->op, "full");
     if (text_check_name(run->order.session))
         return backup_fail(&job->why, -EINVAL,
                            "a session has a name of 1 to 63 letters, digits, dots, dashes and "
                            "underscores, that begins with no dot or dash");
-    if (backup_job_flag(job, "cluster_config") && !backup_job_text(job, "key_file"))
+    if (op_has(&job->op, "cluster_config") && !backup_job_text(job, "key_file"))
         return backup_fail(&job->why, -EINVAL,
                            "--cluster-config needs --key-file: it holds the key of the CA");
     return keep ? backup_keep_parse(keep, &run->keep, job->why.text, sizeof job->why.text) : 0;
@@ -53,7 +53,7 @@ static int
 relay(struct run *run, const json_t *guest, json_t *report)
 {
     struct backup_job *job = run->job;
-    json_t *args = json_copy(job->args), *result;
+    json_t *args = json_copy(job->op.args), *result;
     json_object_del(args, "context");
     json_object_set(args, "guest", json_object_get(guest, "name"));
     json_object_set(args, "volume", json_object_get(guest, "volume_uuid"));
@@ -97,8 +97,8 @@ static void
 add_report(struct run *run, json_t *report, int error)
 {
     backup_job_outcome(run->job, report, error);
-    backup_job_progress(run->job,
-                        json_pack("{s:O, s:s}", "finished", report, "session", run->order.session));
+    op_progress(&run->job->op,
+                json_pack("{s:O, s:s}", "finished", report, "session", run->order.session));
     json_array_append_new(run->reports, report);
 }
 
@@ -140,7 +140,7 @@ follow(struct run *run, json_t *guest)
     json_t *now = json_array_get(json_object_get(selection, "guests"), 0);
     if (!json_object_get(now, "error"))
         json_object_update(guest, now);
-    json_array_extend(json_object_get(run->job->result, "deleted"),
+    json_array_extend(json_object_get(run->job->op.result, "deleted"),
                       json_object_get(selection, "deleted"));
     backup_note_away(run->job, selection);
     return now != NULL;
@@ -167,7 +167,7 @@ run_guest(struct run *run, json_t *guest)
 static void
 retry_guest(struct run *run, json_t *guest, json_t *first)
 {
-    if (backup_job_cancelled()) {
+    if (op_serve_cancelled()) {
         add_report(run, json_incref(first),
                    backup_fail(&run->job->why, (int)json_number(first, "error_number"), "%s",
                                json_text(first, "error")));
@@ -190,7 +190,7 @@ static json_t *
 selector_of(const struct run *run)
 {
     static const char *const keys[] = { "guests", "tag", "zone", "all", "for_job" };
-    const json_t *args = run->job->args;
+    const json_t *args = run->job->op.args;
     if (run->relayed)
         return json_pack("{s:[s], s:s*}", "guests", json_text(args, "guest"), "volume_uuid",
                          rpc_args_text(args, "volume"));
@@ -209,13 +209,13 @@ select_guests(struct run *run, json_t *selected)
     bool by_name = json_array_size(json_object_get(selector, "guests"));
     json_t *guest;
     size_t i;
-    if (backup_job_flag(job, "cluster_config") && !json_object_size(selector))
+    if (op_has(&job->op, "cluster_config") && !json_object_size(selector))
         return 0;
     int error = backup_select(job, selector, &selection);
     if (error)
         return error;
     run->needs_each = by_name && !backup_job_text(job, "for_job");
-    json_object_set(job->result, "deleted", json_object_get(selection, "deleted"));
+    json_object_set(job->op.result, "deleted", json_object_get(selection, "deleted"));
     backup_note_away(job, selection);
     json_array_foreach(run->needs_each ? json_object_get(selection, "away") : NULL, i, guest)
         add_report(run, new_report(run, json_text(guest, "name"), guest),
@@ -255,7 +255,7 @@ read_hooks(struct run *run)
 static void
 set_state(struct backup_job *job, const char *state)
 {
-    json_object_set_new(job->result, "state", json_string(state));
+    json_object_set_new(job->op.result, "state", json_string(state));
 }
 
 /* The first failure is the run's; a later one is a warning. */
@@ -263,14 +263,14 @@ static void
 note_failure(struct backup_job *job, int error)
 {
     const char *message;
-    if (error && api_incomplete(job->result, &message))
-        json_array_append_new(json_object_get(job->result, "warnings"),
+    if (error && api_incomplete(job->op.result, &message))
+        json_array_append_new(json_object_get(job->op.result, "warnings"),
                               rpc_json_text(job->why.text));
     else if (error)
-        api_set_incomplete(job->result, error == -ECANCELED ? error : -EIO, job->why.text);
-    error = api_incomplete(job->result, &message);
+        api_set_incomplete(job->op.result, error == -ECANCELED ? error : -EIO, job->why.text);
+    error = api_incomplete(job->op.result, &message);
     set_state(job, !error ? "ok" : error == -ECANCELED ? "cancelled" : "failed");
-    json_object_set_new(job->result, "ended_ms", json_integer(backup_wall_ms()));
+    json_object_set_new(job->op.result, "ended_ms", json_integer(backup_wall_ms()));
 }
 
 static void
@@ -279,20 +279,20 @@ run_selected(struct run *run, const json_t *selected)
     struct backup_job *job = run->job;
     json_t *guest;
     size_t i;
-    json_object_update_new(job->result,
+    json_object_update_new(job->op.result,
                            json_pack("{s:s, s:s, s:I, s:{}, s:[]}", "target",
-                                     json_text(job->args, "to"), "session", run->order.session,
+                                     json_text(job->op.args, "to"), "session", run->order.session,
                                      "started_ms", (json_int_t)backup_wall_ms(), "hooks",
                                      "warnings"));
     set_state(job, "running");
     int error = backup_job_hook(job, "pre-hook", run->pre_hook, (int64_t)run->hook_ms);
     json_array_foreach(selected, i, guest)
-        if (!error && !backup_job_cancelled())
+        if (!error && !op_serve_cancelled())
             run_guest(run, guest);
     json_array_foreach(run->postponed, i, guest)
         retry_guest(run, json_object_get(guest, "guest"), json_object_get(guest, "report"));
     backup_store_close(run->order.store);
-    if (!error && backup_job_flag(job, "cluster_config") && !backup_job_cancelled())
+    if (!error && op_has(&job->op, "cluster_config") && !op_serve_cancelled())
         error = backup_cluster_ask(job);
     backup_job_summarize(job, "guests", json_incref(run->reports), "backups failed");
     note_failure(job, error);

@@ -105,15 +105,15 @@ salvage_report(struct backup_job *job, const struct backup_point *point, const j
         if (i < RANGES_MAX)
             json_array_append(shown, range);
     }
-    json_object_update_new(job->result,
+    json_object_update_new(job->op.result,
                            json_pack("{s:o, s:I}", "lost", shown, "lost_bytes", bytes));
     if (json_array_size(point->lost) > RANGES_MAX)
-        save_map(job->result, point->lost, volume, guest);
+        save_map(job->op.result, point->lost, volume, guest);
     if (!json_array_size(point->lost))
         return;
     backup_fail(
         &job->why, 0,
         "guest %s was restored from a damaged backup: %lld bytes are lost and read as zeros", guest,
         bytes);
-    api_set_incomplete(job->result, BOT_ECORRUPT, job->why.text);
+    api_set_incomplete(job->op.result, BOT_ECORRUPT, job->why.text);
 }

@@ -30,6 +30,6 @@ void
 backup_note_away(struct backup_job *job, const json_t *selection)
 {
     json_t *away = json_object_get(selection, "away");
-    if (away && json_array_extend(json_object_get(job->result, "away"), away))
-        json_object_set_new(job->result, "away", json_copy(away));
+    if (away && json_array_extend(json_object_get(job->op.result, "away"), away))
+        json_object_set_new(job->op.result, "away", json_copy(away));
 }

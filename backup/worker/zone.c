@@ -105,7 +105,7 @@ recover(struct recovery *recovery, const struct backup_folder *folder, json_t *r
                                              json_text(manifest, "volume"), "original_volume_bytes",
                                              json_number(manifest, "volume_bytes"), "data_bytes",
                                              (json_int_t)backup_point_data_bytes(how.point)));
-    if (backup_job_flag(job, "dry_run")) {
+    if (op_has(&job->op, "dry_run")) {
         int unplaced;
         json_object_set(report, "volume",
                         json_object_get(backup_restore_volume(job, &how, &unplaced), "label"));
@@ -120,7 +120,7 @@ recover(struct recovery *recovery, const struct backup_folder *folder, json_t *r
 static void
 warn_of_namesake(const struct recovery *recovery, const struct backup_folder *folder)
 {
-    json_t *warnings = json_object_get(recovery->job->result, "warnings");
+    json_t *warnings = json_object_get(recovery->job->op.result, "warnings");
     if (exists(recovery, folder))
         return;
     if (json_array_size(warnings) < WARNINGS_MAX)
@@ -138,8 +138,8 @@ recover_all(struct recovery *recovery, const char *zone)
 {
     struct backup_job *job = recovery->job;
     json_t *reports = json_array();
-    json_object_set_new(job->result, "warnings", json_array());
-    for (size_t i = 0; i < recovery->folders.count && !backup_job_cancelled(); i++) {
+    json_object_set_new(job->op.result, "warnings", json_array());
+    for (size_t i = 0; i < recovery->folders.count && !op_serve_cancelled(); i++) {
         const struct backup_folder *folder = &recovery->folders.items[i];
         /* Without a readable manifest the zone is not known: that guest is reported as failed. */
         if (!folder->newest[0] || (folder->zone[0] && strcmp(folder->zone, zone)) ||
@@ -157,7 +157,7 @@ recover_all(struct recovery *recovery, const char *zone)
     }
     bool none = json_array_size(reports) == 0;
     backup_job_summarize(job, "guests", reports, "guests were not restored");
-    if (none && !backup_job_cancelled())
+    if (none && !op_serve_cancelled())
         return backup_fail(&job->why, -ENOENT,
                            "%s has no restore point of zone %.64s; see botella backup ls",
                            target_name(recovery->store->target), zone);
@@ -168,11 +168,11 @@ int
 backup_restore_zone(struct backup_job *job)
 {
     const struct backup_query query = backup_job_query(job);
-    const char *zone = json_text(job->args, "zone");
+    const char *zone = json_text(job->op.args, "zone");
     json_auto_t *selector = json_pack("{s:s}", "zone", zone);
     struct recovery recovery = { job };
-    json_object_update_new(job->result, json_pack("{s:s, s:b}", "zone", zone, "dry_run",
-                                                  backup_job_flag(job, "dry_run")));
+    json_object_update_new(job->op.result, json_pack("{s:s, s:b}", "zone", zone, "dry_run",
+                                                     op_has(&job->op, "dry_run")));
     int error = backup_job_store(job, "from", "credentials", &recovery.store);
     if (!error)
         error = backup_folders(recovery.store, &query, &recovery.folders, &job->why);

@@ -20,7 +20,6 @@ daemon_alarms_libalarms_a_SOURCES = \
 	daemon/alarms/told.c daemon/alarms/told.h
 ALARMS_LIBS = daemon/alarms/libalarms.a $(API_LIBS) $(BASE_LIBS)
 
-base_libbase_a_SOURCES += base/helper_main.c base/helper_main.h
 daemon_botellad_SOURCES += \
 	daemon/alarms/calls.c daemon/alarms/private.h daemon/alarms/sender.c
 daemon_botellad_LDADD += $(ALARMS_LIBS)

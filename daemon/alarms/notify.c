@@ -8,7 +8,7 @@
 #include "backup/jobs/hook.h"
 #include "backup/jobs/mail.h"
 #include "backup/jobs/settings.h"
-#include "base/helper_main.h"
+#include "base/op_serve.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -223,9 +223,11 @@ send_to_hook(struct delivery *delivery)
     return failure;
 }
 
-static json_t *
-deliver(const json_t *input)
+static int
+deliver(struct op *op, const char *call)
 {
+    (void)call;
+    const json_t *input = op->args;
     const char *channel = json_text(input, "channel");
     struct delivery delivery = { .settings = json_object_get(input, "settings"),
                                  .notices = json_object_get(input, "notices"),
@@ -236,13 +238,15 @@ deliver(const json_t *input)
     int error = strcmp(channel, "mail") == 0   ? send_mail(&delivery)
                 : strcmp(channel, "hook") == 0 ? send_to_hook(&delivery)
                                                : send_syslog(&delivery);
-    return json_pack("{s:o, s:b, s:o, s:o*}", "sent", delivery.sent, "final", delivery.mail.sent,
-                     "deferred", delivery.mail.deferred, "error",
-                     error ? rpc_json_text(delivery.why.text) : NULL);
+    json_object_update_new(op->result,
+                           json_pack("{s:o, s:b, s:o}", "sent", delivery.sent, "final",
+                                     delivery.mail.sent, "deferred", delivery.mail.deferred));
+    return error ? op_fail(op, error, "%s", delivery.why.text) : 0;
 }
 
 int
 main(void)
 {
-    return helper_main(deliver);
+    static struct op op;
+    return op_serve(&op, deliver, OP_KILLED);
 }

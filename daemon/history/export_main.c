@@ -2,24 +2,29 @@
 /* botella-export: history_export() in its own process, as an ODBC driver may hang or crash.  The
  * input also has "connection" and "credentials", the path of a file. */
 #include "backup/target/credentials.h"
-#include "base/helper_main.h"
+#include "base/op_serve.h"
 #include "base/rpc.h"
 #include "base/table.h"
 #include "history/odbc.h"
 
-static json_t *
-work(const json_t *input)
+#include <errno.h>
+
+static int
+run(struct op *op, const char *call)
 {
     struct credentials credentials;
     struct target_error why;
-    if (credentials_read(rpc_args_text(input, "credentials"), &credentials, &why))
-        return json_pack("{s:o}", "error", rpc_json_text(why.text));
-    return history_export(json_text(input, "connection"), credentials.user, credentials.password,
-                          input);
+    (void)call;
+    if (credentials_read(rpc_args_text(op->args, "credentials"), &credentials, &why))
+        return op_fail(op, -EIO, "%s", why.text);
+    json_t *result = history_export(json_str(op->args, "connection"), credentials.user,
+                                    credentials.password, op->args);
+    return json_object_update_new(op->result, result) ? -ENOMEM : 0;
 }
 
 int
 main(void)
 {
-    return helper_main(work);
+    static struct op op;
+    return op_serve(&op, run, OP_KILLED);
 }

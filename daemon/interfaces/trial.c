@@ -6,7 +6,7 @@
 #include "base/helper.h"
 #include "base/log.h"
 #include "base/rpc.h"
-#include "base/rpc_message.h"
+#include "base/op_serve.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -31,43 +31,23 @@
 #define REVERT_ROUNDS 5 /* an automatic address takes a moment */
 
 struct trial {
-    const json_t *call, *args;
-    json_int_t id, confirm_id; /* 0: nobody has confirmed */
+    struct op op;
+    const json_t *args;
+    json_int_t confirm_id; /* 0: nobody has confirmed */
     char journal[PATH_MAX];
     bool orphaned; /* botellad is gone */
     bool journal_stays;
     json_t *witnesses;
     struct ifupdown files;
     struct interface_plan plan;
-    char why[2 * INTERFACE_WHY_SIZE + 200];
 };
 
 /* --- botellad --------------------------------------------------------------------------------- */
 
 static void
-send_line(enum rpc_kind kind, json_int_t id, json_t *body)
-{
-    CLEANUP_FREE char *line = NULL;
-    size_t size;
-    if (rpc_message_line(kind, id, NULL, body, &line, &size) == 0)
-        (void)!send(HELPER_FD, line, size, MSG_NOSIGNAL);
-}
-
-static void
 report(const struct trial *trial, const char *state, const char *text)
 {
-    send_line(RPC_PROGRESS, trial->id,
-              json_pack("{s:s, s:o}", "state", state, "text", rpc_json_text(text)));
-}
-
-/* Returns NULL at the end. */
-static json_t *
-receive(void)
-{
-    char newline;
-    json_t *message = json_loadfd(HELPER_FD, JSON_DISABLE_EOF_CHECK, NULL);
-    (void)!read(HELPER_FD, &newline, 1);
-    return message;
+    op_progress(&trial->op, json_pack("{s:s, s:o}", "state", state, "text", rpc_json_text(text)));
 }
 
 /* Listens for up to 'ms'.  Returns 0, or an error if the change must be reverted. */
@@ -75,8 +55,9 @@ static int
 listen_for(struct trial *trial, int ms, char why[INTERFACE_WHY_SIZE])
 {
     while (poll(&(struct pollfd){ .fd = HELPER_FD, .events = POLLIN }, 1, ms) > 0) {
-        json_auto_t *message = receive();
-        trial->orphaned = !message;
+        struct rpc_message first = { 0 };
+        trial->orphaned = op_serve_receive(&first) != 0;
+        json_auto_t *message = trial->orphaned ? NULL : first.root;
         if (!message || strcmp(json_text(message, "event"), "cancel") == 0) {
             snprintf(why, INTERFACE_WHY_SIZE, message ? "cancelled" : "botellad has stopped");
             return -ECANCELED;
@@ -153,7 +134,7 @@ revert_once(const json_t *steps, char why[INTERFACE_WHY_SIZE])
     return error ? error : -EIO;
 }
 
-/* Sets trial->why.  If botellad cannot be told, the journal stays for the next one. */
+/* Sets trial->op.why.  If botellad cannot be told, the journal stays for the next one. */
 static void
 revert(struct trial *trial, json_t *steps, const char *reason)
 {
@@ -162,14 +143,14 @@ revert(struct trial *trial, json_t *steps, const char *reason)
     for (unsigned tries = 1; error && tries < REVERT_TRIES; tries++)
         error = revert_once(steps, why);
     if (error)
-        snprintf(trial->why, sizeof trial->why,
+        snprintf(trial->op.why, sizeof trial->op.why,
                  "%s; reverting failed, too (%s): " INTERFACES_PATH " is unchanged, so a reboot "
                  "restores the network",
                  reason, why);
     else
-        snprintf(trial->why, sizeof trial->why, "%s; the change was reverted", reason);
-    log_warn("%s: %s", json_text(steps, "name"), trial->why);
-    json_object_set_new(steps, "why", rpc_json_text(trial->why));
+        snprintf(trial->op.why, sizeof trial->op.why, "%s; the change was reverted", reason);
+    log_warn("%s: %s", json_text(steps, "name"), trial->op.why);
+    json_object_set_new(steps, "why", rpc_json_text(trial->op.why));
     (void)listen_for(trial, 0, why);
     trial->journal_stays = trial->orphaned && !write_journal(trial, steps, why);
     if (!trial->journal_stays)
@@ -183,12 +164,12 @@ try_change(struct trial *trial, json_t *result)
     long long seconds = json_number(trial->args, "timeout");
     uint32_t limit_ms = (uint32_t)(seconds ? seconds : TRIAL_DEFAULT_S) * 1000;
     char why[INTERFACE_WHY_SIZE];
-    send_line(RPC_PROGRESS, trial->id, json_pack("{s:O}", "begun", result));
-    int error = listen_for(trial, ANSWER_MS, trial->why);
+    op_progress(&trial->op, json_pack("{s:O}", "begun", result));
+    int error = listen_for(trial, ANSWER_MS, trial->op.why);
     if (!error)
-        error = ifupdown_begin_trial(trial->plan.text, trial->why);
+        error = ifupdown_begin_trial(trial->plan.text, trial->op.why);
     if (!error)
-        error = write_journal(trial, trial->plan.steps, trial->why);
+        error = write_journal(trial, trial->plan.steps, trial->op.why);
     if (error) {
         (void)unlink(IFUPDOWN_TRIAL_PATH);
         return error;
@@ -206,8 +187,8 @@ try_change(struct trial *trial, json_t *result)
     }
     (void)unlink(trial->journal);
     if ((error = ifupdown_sync(why)))
-        snprintf(trial->why, sizeof trial->why, "the change is in effect, but may not last: %s",
-                 why);
+        snprintf(trial->op.why, sizeof trial->op.why,
+                 "the change is in effect, but may not last: %s", why);
     return error;
 }
 
@@ -226,27 +207,27 @@ stanzas_of(const char *text, const char *name)
 static int
 change(struct trial *trial, bool adds, json_t **ret_result)
 {
-    int error = ifupdown_read(&trial->files, trial->why);
+    int error = ifupdown_read(&trial->files, trial->op.why);
     if (error)
         return error;
-    trial->witnesses = contact_find(json_object_get(trial->call, "candidates"));
+    trial->witnesses = contact_find(json_object_get(trial->op.args, "candidates"));
     json_auto_t *links = links_list();
     const struct interface_host host = {
         .links = links,
         .text = trial->files.text,
         .included = trial->files.included,
-        .networks = json_object_get(trial->call, "networks"),
-        .addresses = json_object_get(trial->call, "addresses"),
+        .networks = json_object_get(trial->op.args, "networks"),
+        .addresses = json_object_get(trial->op.args, "addresses"),
         .witnesses = trial->witnesses,
-        .several_zones = json_is_true(json_object_get(trial->call, "several_zones")),
-        .idle = json_is_true(json_object_get(trial->call, "idle")),
+        .several_zones = json_is_true(json_object_get(trial->op.args, "several_zones")),
+        .idle = json_is_true(json_object_get(trial->op.args, "idle")),
     };
     text_copy(trial->plan.why, "cannot list the host's interfaces");
     error = !links ? -EIO
             : adds ? interface_plan_add(&host, trial->args, &trial->plan)
                    : interface_plan_remove(&host, trial->args, &trial->plan);
     if (error) {
-        text_copy(trial->why, trial->plan.why);
+        text_copy(trial->op.why, trial->plan.why);
         return error;
     }
     bool dry_run = json_is_true(json_object_get(trial->args, "dry_run"));
@@ -277,7 +258,7 @@ recover(struct trial *trial)
 static int
 serve(struct trial *trial, const char *verb, json_t **ret_result)
 {
-    const char *folder = json_text(trial->call, "folder");
+    const char *folder = json_text(trial->op.args, "folder");
     bool recovers = strcmp(verb, "recover") == 0;
     char path[PATH_MAX];
     snprintf(trial->journal, sizeof trial->journal, "%s/" TRIAL_JOURNAL, folder);
@@ -285,7 +266,7 @@ serve(struct trial *trial, const char *verb, json_t **ret_result)
     CLEANUP_CLOSE int lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (lock < 0 || flock(lock, LOCK_EX)) {
         int error = -errno;
-        snprintf(trial->why, sizeof trial->why, "cannot lock %.400s: %s", path,
+        snprintf(trial->op.why, sizeof trial->op.why, "cannot lock %.400s: %s", path,
                  bot_strerror(error));
         return error;
     }
@@ -298,32 +279,28 @@ serve(struct trial *trial, const char *verb, json_t **ret_result)
     return change(trial, strcmp(verb, "add") == 0, ret_result);
 }
 
+static int
+run(struct op *op, const char *call)
+{
+    struct trial *trial = (struct trial *)op;
+    json_t *result = NULL;
+    trial->args = json_object_get(op->args, "args");
+    int error = call ? serve(trial, call, &result) : -ENOSYS;
+    json_object_update_new(op->result, result);
+    if (trial->confirm_id)
+        op_serve_answer(op, trial->confirm_id, error);
+    json_decref(trial->witnesses);
+    interface_plan_clear(&trial->plan);
+    ifupdown_clear(&trial->files);
+    return error;
+}
+
 int
 main(void)
 {
     static struct trial trial;
-    json_auto_t *first = fcntl(HELPER_FD, F_SETFD, FD_CLOEXEC) ? NULL : receive();
-    json_auto_t *result = NULL;
-    if (!rpc_args_text(first, "call")) {
-        fprintf(stderr, "botella-network is started by botellad, not by hand\n");
-        return 2;
-    }
-    signal(SIGPIPE, SIG_IGN);
     log_open("botella-network", true, false);
-    trial.id = json_number(first, "id");
-    trial.call = json_object_get(first, "args");
-    trial.args = json_object_get(trial.call, "args");
-    int error = serve(&trial, json_text(first, "call"), &result);
-    const json_int_t ids[] = { trial.confirm_id, trial.id };
-    for (size_t i = !trial.confirm_id; i < ARRAY_SIZE(ids); i++)
-        send_line(error ? RPC_ERROR : RPC_RESULT, ids[i],
-                  error ? rpc_error_body(error, trial.why) : json_incref(result));
-    /* botellad closes first, so that a late message of its own cannot make it lose the answer. */
-    for (char rest[256]; read(HELPER_FD, rest, sizeof rest) > 0;)
-        continue;
-    json_decref(trial.witnesses);
-    interface_plan_clear(&trial.plan);
-    ifupdown_clear(&trial.files);
+    int code = op_serve(&trial.op, run, OP_BY_SOCKET);
     log_close();
-    return 0;
+    return code;
 }

@@ -62,7 +62,7 @@ step_open(struct step *step, const char *source)
 static bool
 has_wanted(const struct step *step)
 {
-    const char *id = rpc_args_text(step->args, "id");
+    const char *id = rpc_args_text(step->op.args, "id");
     return step->lun && (!id || strcasecmp(id, step->id) == 0);
 }
 
@@ -72,14 +72,15 @@ try_disk(void *arg, const char *source)
 {
     struct step *step = arg;
     if (!has_wanted(step) &&
-        (starts_with(source, MAPPER) || !starts_with(json_text(step->args, "source"), MAPPER)))
+        (starts_with(source, MAPPER) || !starts_with(json_text(step->op.args, "source"), MAPPER)))
         (void)!step_open(step, source);
 }
 
 bool
 step_locate(struct step *step)
 {
-    const char *source = json_text(step->args, "source"), *id = rpc_args_text(step->args, "id");
+    const char *source = json_text(step->op.args, "source"),
+               *id = rpc_args_text(step->op.args, "id");
     char why[sizeof step->why];
     if (!step_open(step, source) && !has_wanted(step))
         snprintf(step->why, sizeof step->why, "here it is another LUN, with the identity %s",
@@ -174,7 +175,7 @@ describe(struct step *step)
 bool
 step_describe(struct step *step)
 {
-    return step_locate(step) && !json_object_set_new(step->result, "lun", describe(step));
+    return step_locate(step) && !json_object_set_new(step->op.result, "lun", describe(step));
 }
 
 /* The holes of a file need not be read. */
@@ -193,7 +194,7 @@ next_data(const struct step *step, uint64_t offset)
 bool
 step_read(struct step *step)
 {
-    uint64_t offset = (uint64_t)json_number(step->args, "offset"), at = 0;
+    uint64_t offset = (uint64_t)json_number(step->op.args, "offset"), at = 0;
     if (!step_locate(step))
         return false;
     uint64_t size = step->lun->info.size_bytes, until_ms = clock_now_ms() + READ_MS;
@@ -208,7 +209,7 @@ step_read(struct step *step)
                                (unsigned long long)(at / VMFS_MIB));
         offset += READ_BYTES;
     } while (offset < size && clock_now_ms() < until_ms);
-    return !json_object_set_new(step->result, "offset", json_integer((json_int_t)offset));
+    return !json_object_set_new(step->op.result, "offset", json_integer((json_int_t)offset));
 }
 
 /* --- all LUNs --------------------------------------------------------------------------------- */
@@ -217,7 +218,7 @@ static void
 warn(void *arg, const char *text)
 {
     const struct step *step = arg;
-    json_array_append_new(json_object_get(step->result, "warnings"), rpc_json_text(text));
+    json_array_append_new(json_object_get(step->op.result, "warnings"), rpc_json_text(text));
 }
 
 /* Returns whether the open LUN is 'known'; if it is reached over another portal, adds that path. */
@@ -246,7 +247,7 @@ static void
 add_lun(void *arg, const char *source)
 {
     struct step *step = arg;
-    json_t *luns = json_object_get(step->result, "luns"), *known;
+    json_t *luns = json_object_get(step->op.result, "luns"), *known;
     char text[VMFS_SOURCE_MAX + sizeof step->why];
     size_t i;
     int error = step_open(step, source);
@@ -265,16 +266,16 @@ bool
 step_list(struct step *step)
 {
     const struct vmfs_find find = { &step->options, .tell = warn, .arg = step, .unit = add_lun };
-    const json_t *places = json_object_get(step->args, "places"), *place;
+    const json_t *places = json_object_get(step->op.args, "places"), *place;
     char why[600] = "";
     size_t i;
-    json_object_set_new(step->result, "luns", json_array());
-    json_object_set_new(step->result, "warnings", json_array());
-    step_note(step, "host", "%s", json_text(step->args, "host"));
+    json_object_set_new(step->op.result, "luns", json_array());
+    json_object_set_new(step->op.result, "warnings", json_array());
+    step_note(step, "host", "%s", json_text(step->op.args, "host"));
     step_note(step, "initiator", "%s", step->initiator);
     int error = json_array_size(places) ? 0 : vmfs_find_disks(&find, DISKS);
     if (!error && !json_array_size(places))
-        error = vmfs_find_at_known(&find, json_string_value(json_object_get(step->args, "root")),
+        error = vmfs_find_at_known(&find, json_string_value(json_object_get(step->op.args, "root")),
                                    why, sizeof why);
     json_array_foreach(places, i, place)
         if (!error && json_is_string(place))

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "storage/lun/step.h"
 
-#include "base/helper_main.h"
 #include "base/log.h"
+#include "base/op_serve.h"
 #include "base/scope.h"
 #include "lun/initiator.h"
 
@@ -19,14 +19,8 @@ step_note(struct step *step, const char *key, const char *format, ...)
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    if (!json_object_get(step->result, key))
-        json_object_set_new(step->result, key, rpc_json_text(text));
-}
-
-bool
-step_flag(const struct step *step, const char *key)
-{
-    return json_is_true(json_object_get(step->args, key));
+    if (!json_object_get(step->op.result, key))
+        json_object_set_new(step->op.result, key, rpc_json_text(text));
 }
 
 const json_t *
@@ -34,7 +28,7 @@ step_volume(const struct step *step, const char *uuid)
 {
     const json_t *volume;
     size_t i;
-    json_array_foreach(json_object_get(step->args, "volumes"), i, volume)
+    json_array_foreach(json_object_get(step->op.args, "volumes"), i, volume)
         if (strcmp(json_text(volume, "uuid"), uuid) == 0)
             return volume;
     return NULL;
@@ -44,7 +38,7 @@ step_volume(const struct step *step, const char *uuid)
 static bool
 set_secret(struct step *step)
 {
-    const char *secret = rpc_args_text(step->args, "chap");
+    const char *secret = rpc_args_text(step->op.args, "chap");
     if (!secret)
         return true;
     int fd = memfd_create("chap", MFD_CLOEXEC);
@@ -74,31 +68,35 @@ dispatch(struct step *step)
         { "unlist", step_unlist },
     };
     for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
-        if (strcmp(steps[i].name, json_text(step->args, "step")) == 0)
+        if (strcmp(steps[i].name, json_text(step->op.args, "step")) == 0)
             return steps[i].run(step);
     return step_error(step, "it does not know this step; upgrade all hosts to one version");
 }
 
-static json_t *
-work(const json_t *args)
+static int
+run(struct op *op, const char *call)
 {
-    struct step step = { args, json_object(), { .read_only = true } };
+    struct step *step = (struct step *)op;
+    const json_t *args = op->args;
+    (void)call;
+    step->options.read_only = true;
     /* Without a host ID each session gets a random ISID, and so replaces no other. */
-    step.options.initiator = lun_initiator_of(rpc_args_text(args, "initiator"),
-                                              json_text(args, "host"), json_text(args, "host_uuid"),
-                                              step.initiator);
-    if (!(set_secret(&step) && dispatch(&step)) && !json_object_get(step.result, "refused"))
-        step_note(&step, "error", "the step has failed");
-    step_close(&step);
-    return step.result;
+    step->options.initiator = lun_initiator_of(rpc_args_text(args, "initiator"),
+                                               json_text(args, "host"),
+                                               json_text(args, "host_uuid"), step->initiator);
+    if (!(set_secret(step) && dispatch(step)) && !json_object_get(step->op.result, "refused"))
+        step_note(step, "error", "the step has failed");
+    step_close(step);
+    return 0;
 }
 
 int
 main(void)
 {
+    static struct step step;
     umask(022);
     log_open("botella-lun", true, false);
-    int code = helper_main(work);
+    int code = op_serve(&step.op, run, OP_KILLED);
     log_close();
     return code;
 }

@@ -56,7 +56,7 @@ refuse_any(void *arg, int folder, const struct dirent *entry)
 static bool
 check_mount_point(struct step *step, const char *key)
 {
-    const char *dir = json_text(step->args, "mount_point");
+    const char *dir = json_text(step->op.args, "mount_point");
     struct statx st;
     int error = statx(AT_FDCWD, dir, 0, 0, &st) ? -errno : 0;
     if (!error)
@@ -82,13 +82,13 @@ check_not_on_volume(struct step *step)
 bool
 step_check(struct step *step)
 {
-    bool is_mounted = step_volume(step, json_text(step->args, "uuid"));
+    bool is_mounted = step_volume(step, json_text(step->op.args, "uuid"));
     if (!step_locate(step) || !check_not_on_volume(step))
         return false;
     step_note(step, "source", "%s", step->source);
-    if (step->lun->info.size_bytes != (uint64_t)json_number(step->args, "size_bytes"))
+    if (step->lun->info.size_bytes != (uint64_t)json_number(step->op.args, "size_bytes"))
         return step_refuse(step, "it sees another size of the LUN: rescan its SCSI devices");
-    return (!step_flag(step, "empty") || step_check_empty(step)) &&
+    return (!op_has(&step->op, "empty") || step_check_empty(step)) &&
            (is_mounted || check_mount_point(step, "refused"));
 }
 
@@ -98,14 +98,14 @@ step_check(struct step *step)
 static json_t *
 run_mkfs(struct step *step)
 {
-    const char *profile = rpc_args_text(step->args, "profile");
+    const char *profile = rpc_args_text(step->op.args, "profile");
     char slots[24];
     bool failed;
-    snprintf(slots, sizeof slots, "%lld", json_number(step->args, "slots"));
+    snprintf(slots, sizeof slots, "%lld", json_number(step->op.args, "slots"));
     const char *argv[20] = {
         "mkfs.botella", "--json",
-        "--label",      json_text(step->args, "label"),
-        "--zone",       json_text(step->args, "zone"),
+        "--label",      json_text(step->op.args, "label"),
+        "--zone",       json_text(step->op.args, "zone"),
         "--slots",      slots,
         "--profile",    profile ? profile : "safe",
         "--initiator",  step->initiator,
@@ -115,11 +115,11 @@ run_mkfs(struct step *step)
         *next++ = "--secret-file";
         *next++ = step->options.secret_file;
     }
-    if (step_flag(step, "no_probe"))
+    if (op_has(&step->op, "no_probe"))
         *next++ = "--no-probe";
-    if (step_flag(step, "no_xcopy"))
+    if (op_has(&step->op, "no_xcopy"))
         *next++ = "--no-xcopy";
-    if (step_flag(step, "no_wide_epochs"))
+    if (op_has(&step->op, "no_wide_epochs"))
         *next++ = "--disable=wide-epochs";
     *next = step->source;
     CLEANUP_FREE char *text = run(argv, MKFS_MS, &failed);
@@ -138,7 +138,7 @@ step_format(struct step *step)
     step_close(step);
     json_auto_t *told = run_mkfs(step);
     if (json_is_true(json_object_get(told, "ok")))
-        return !json_object_update(step->result, told);
+        return !json_object_update(step->op.result, told);
     const char *probe = rpc_args_text(told, "probe");
     if (told)
         step_note(step, strcmp(json_text(told, "error"), "BOT_EREFUSED") == 0 ? "refused" : "error",
@@ -154,8 +154,8 @@ step_format(struct step *step)
 static const char *
 secret_path(const struct step *step, char to[PATH_MAX])
 {
-    return tree_path(to, "%s/chap-%s", json_text(step->args, "run_dir"),
-                     json_text(step->args, "uuid"));
+    return tree_path(to, "%s/chap-%s", json_text(step->op.args, "run_dir"),
+                     json_text(step->op.args, "uuid"));
 }
 
 static bool
@@ -167,14 +167,14 @@ check_volume(struct step *step)
     if (error)
         return step_error(step, "%s has no usable volume: %s", step->source, bot_strerror(error));
     uuid_unparse_lower(super.uuid, uuid);
-    return strcmp(uuid, json_text(step->args, "uuid")) == 0 ||
+    return strcmp(uuid, json_text(step->op.args, "uuid")) == 0 ||
            step_error(step, "%s holds another volume, %s (%s)", step->source, super.label, uuid);
 }
 
 bool
 step_mount(struct step *step)
 {
-    const json_t *args = step->args;
+    const json_t *args = step->op.args;
     const char *secret = rpc_args_text(args, "chap"), *watchdog = rpc_args_text(args, "watchdog");
     const char *dir = json_text(args, "mount_point");
     bool is_named = rpc_args_text(args, "initiator"), failed;
@@ -205,7 +205,7 @@ step_mount(struct step *step)
 bool
 step_unmount(struct step *step)
 {
-    const json_t *volume = step_volume(step, json_text(step->args, "uuid"));
+    const json_t *volume = step_volume(step, json_text(step->op.args, "uuid"));
     const char *dir = json_text(volume, "mount_point");
     uint64_t until_ms = clock_now_ms() + BUSY_MS;
     char path[PATH_MAX];
@@ -244,13 +244,13 @@ lists(char *line, size_t length, const char *dir)
 bool
 step_unlist(struct step *step)
 {
-    const char *dir = rpc_args_text(step->args, "directory");
+    const char *dir = rpc_args_text(step->op.args, "directory");
     CLEANUP_FREE char *old = NULL, *new = NULL;
     char path[PATH_MAX];
     size_t old_size = 0, new_size = 0;
     struct stat st = { 0 };
     tree_path(path, "%s" BOTELLA_SYSCONFDIR "/../fstab",
-              json_string_value(json_object_get(step->args, "root")));
+              json_string_value(json_object_get(step->op.args, "root")));
     CLEANUP_FREE char *real = realpath(path, NULL);
     int error = real && !stat(real, &st) ? file_read(real, FSTAB_BYTES_MAX, &old, &old_size)
                                          : -errno;
@@ -261,7 +261,7 @@ step_unlist(struct step *step)
     for (size_t at = 0, length; at < old_size; at += length) {
         const char *end = memchr(old + at, '\n', old_size - at);
         length = end ? (size_t)(end + 1 - old) - at : old_size - at;
-        if (lists(old + at, length, dir ? dir : json_text(step->args, "mount_point")))
+        if (lists(old + at, length, dir ? dir : json_text(step->op.args, "mount_point")))
             (void)fputs("# retired: ", to);
         (void)fwrite(old + at, 1, length, to);
     }
@@ -269,6 +269,6 @@ step_unlist(struct step *step)
         error = -ENOMEM;
     else if (new_size != old_size)
         error = file_replace(real, new, new_size, st.st_mode & 07777);
-    json_object_set_new(step->result, "changed", json_boolean(new_size != old_size));
+    json_object_set_new(step->op.result, "changed", json_boolean(new_size != old_size));
     return !error || step_error(step, "cannot write %s: %s", real, bot_strerror(error));
 }

@@ -12,6 +12,7 @@
 #ifndef BOTELLA_STORAGE_LUN_STEP_H
 #define BOTELLA_STORAGE_LUN_STEP_H
 
+#include "base/op.h"
 #include "base/rpc.h"
 #include "base/table.h"
 #include "lun/lun.h"
@@ -20,8 +21,7 @@
 #define STEP_ID_SIZE (2 * LUN_ID_MAX + 1)
 
 struct step {
-    const json_t *args;
-    json_t *result;
+    struct op op;
     struct lun_options options; /* read-only */
     char initiator[512];        /* the name with which this host's mounts log in */
     char secret_file[64];
@@ -40,7 +40,6 @@ struct step {
 /* main.c */
 void step_note(struct step *step, const char *key, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-bool step_flag(const struct step *step, const char *key);
 /* Returns the member of "volumes" with this UUID, or NULL. */
 const json_t *step_volume(const struct step *step, const char *uuid);
 

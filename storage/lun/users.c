@@ -82,7 +82,7 @@ each(struct walk *walk, const char *folder, tree_visitor *visit)
 static bool
 is_the_lun(struct step *step, const char *name)
 {
-    const char *id = json_text(step->args, "id");
+    const char *id = json_text(step->op.args, "id");
     if (strncasecmp(name, "naa.", 4) == 0)
         return strncmp(id, "03", 2) == 0 && strcasecmp(name + 4, id + 2) == 0;
     if (!strchr(name, '/') && id[0] == '0' && strcasecmp(name, id + 1) == 0)
@@ -92,7 +92,7 @@ is_the_lun(struct step *step, const char *name)
                                            : tree_path(path, "/dev/disk/by-id/scsi-%s", name);
     if (step_open(step, source) == 0)
         return strcasecmp(step->id, id) == 0;
-    return strcmp(name, json_text(step->args, "source")) == 0;
+    return strcmp(name, json_text(step->op.args, "source")) == 0;
 }
 
 bool
@@ -101,7 +101,7 @@ step_check_guests(struct step *step)
     struct walk walk = { step, NULL, "disk.*.lun", is_the_lun, "the LUN" };
     const json_t *uuid;
     size_t i;
-    json_array_foreach(json_object_get(step->args, "uuids"), i, uuid) {
+    json_array_foreach(json_object_get(step->op.args, "uuids"), i, uuid) {
         const char *text = json_is_string(uuid) ? json_string_value(uuid) : "";
         walk.volume = step_volume(step, text);
         if (!walk.volume)
@@ -165,13 +165,13 @@ check_top(void *arg, int folder, const struct dirent *entry)
         return error;
     if (holds)
         step_note(walk->step, "refused", "it holds %s (in %s)", holds, entry->d_name);
-    else if (!step_flag(walk->step, "keep_files"))
+    else if (!op_has(&walk->step->op, "keep_files"))
         step_note(walk->step, "refused",
                   "it holds other files (%s): move them, or leave them on the LUN with "
                   "--keep-files",
                   entry->d_name);
     else
-        return json_array_append_new(json_object_get(walk->step->result, "files"),
+        return json_array_append_new(json_object_get(walk->step->op.result, "files"),
                                      rpc_json_text(entry->d_name))
                    ? -ENOMEM
                    : 0;
@@ -192,10 +192,10 @@ has_no_replicas(const struct walk *walk)
 bool
 step_check_contents(struct step *step)
 {
-    struct walk walk = { step, step_volume(step, json_text(step->args, "uuid")) };
+    struct walk walk = { step, step_volume(step, json_text(step->op.args, "uuid")) };
     if (!walk.volume)
         return step_error(step, "the volume does not respond");
-    json_object_set_new(step->result, "files", json_array());
+    json_object_set_new(step->op.result, "files", json_array());
     return each_guest(&walk, SURVEY_HERE, refuse_guest) &&
            each(&walk, RECYCLE_FOLDER, refuse_deleted) && has_no_replicas(&walk) &&
            each(&walk, "", check_top);
@@ -204,7 +204,7 @@ step_check_contents(struct step *step)
 static bool
 is_the_volume(struct step *step, const char *label)
 {
-    return strcmp(label, json_text(step->args, "label")) == 0;
+    return strcmp(label, json_text(step->op.args, "label")) == 0;
 }
 
 /* The definition of a guest that is away may name a disk that it has lost there. */
@@ -212,7 +212,7 @@ static int
 check_absent(void *arg, const struct registered *guest)
 {
     const struct walk *walk = arg;
-    const json_t *home = step_volume(walk->step, json_text(walk->step->args, "uuid"));
+    const json_t *home = step_volume(walk->step, json_text(walk->step->op.args, "uuid"));
     struct tree_size size = { 0 };
     char path[PATH_MAX];
     tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s", json_text(home, "mount_point"), guest->uuid);
@@ -223,7 +223,7 @@ static bool
 each_neighbour(struct walk *walk, const json_t *home, unsigned states, register_visitor *visit)
 {
     size_t i;
-    json_array_foreach(json_object_get(walk->step->args, "volumes"), i, walk->volume)
+    json_array_foreach(json_object_get(walk->step->op.args, "volumes"), i, walk->volume)
         if (survey_reaches(home, walk->volume) && !each_guest(walk, states, visit))
             return false;
     return true;
@@ -232,14 +232,14 @@ each_neighbour(struct walk *walk, const json_t *home, unsigned states, register_
 bool
 step_check_needs(struct step *step)
 {
-    const json_t *home = step_volume(step, json_text(step->args, "uuid"));
+    const json_t *home = step_volume(step, json_text(step->op.args, "uuid"));
     struct walk walk = { step, NULL, "disk.*.volume", is_the_volume, "it" };
     char why[BIN_WHY_SIZE];
     if ((home && !each_neighbour(&walk, home, SURVEY_BINNED | SURVEY_AWAY, check_absent)) ||
         !step_check_contents(step) || !each_neighbour(&walk, home, SURVEY_HERE, check_definition))
         return false;
     json_auto_t *paths = json_pack("[s]", json_text(home, "mount_point"));
-    if (survey_check_paths(step->args, home, "", SURVEY_ANY, paths, why))
+    if (survey_check_paths(step->op.args, home, "", SURVEY_ANY, paths, why))
         return step_refuse(step, "%.800s", why);
     step_note(step, "directory", "%s", json_text(home, "mount_point"));
     return true;
@@ -249,8 +249,8 @@ bool
 step_save_records(struct step *step)
 {
     char why[BIN_WHY_SIZE];
-    return !register_save_records(step->args, step_volume(step, json_text(step->args, "uuid")),
-                                  why) ||
+    return !register_save_records(step->op.args,
+                                  step_volume(step, json_text(step->op.args, "uuid")), why) ||
            step_error(step, "its replication records cannot be moved to another volume: %.800s",
                       why);
 }
