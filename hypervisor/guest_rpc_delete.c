@@ -257,7 +257,7 @@ guest_rpc_delete(struct rpc_request *request, json_t *args, void *host)
     job->request = request;
     job->host = host;
     job->dry_run = json_is_true(json_object_get(args, "dry_run"));
-    deletion->survey = guest_host_survey(host);
+    deletion->survey = survey_decode(guest_host_survey(host));
     text_copy(deletion->volume, guest_volume(guest));
     text_copy(deletion->name, guest_name(guest));
     text_copy(deletion->uuid, guest_conf(guest)->uuid);

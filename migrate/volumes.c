@@ -460,8 +460,24 @@ volumes_find(struct volumes *volumes, const char *name)
     return is_lost ? NULL : labelled;
 }
 
+bool
+volume_is(const struct volume *volume, enum volume_need need)
+{
+    return volume && volume->known && !volume->lost && !(need == VOLUME_WRITABLE && volume->read_only) &&
+           !(need == VOLUME_RESPONDING && volume->suspended_ns);
+}
+
+json_t *
+volumes_encode(struct volumes *volumes, enum volume_need need)
+{
+    struct volume_refs refs;
+    json_t *array = volumes_copy(volumes, need, &refs) ? NULL : volume_refs_encode(&refs);
+    free(refs.items);
+    return array;
+}
+
 int
-volumes_copy(struct volumes *volumes, bool only_writable, struct volume_refs *ret_refs)
+volumes_copy(struct volumes *volumes, enum volume_need need, struct volume_refs *ret_refs)
 {
     const struct volume *first = volumes ? volumes->first : NULL;
     size_t room = 1;
@@ -471,7 +487,7 @@ volumes_copy(struct volumes *volumes, bool only_writable, struct volume_refs *re
     if (!ret_refs->items)
         return -ENOMEM;
     for (const struct volume *volume = first; volume; volume = volume->next) {
-        if (!volume->known || volume->lost || (only_writable && volume->read_only))
+        if (!volume_is(volume, need))
             continue;
         struct volume_ref *ref = &ret_refs->items[ret_refs->count++];
         text_copy(ref->label, volume->label);
@@ -479,6 +495,7 @@ volumes_copy(struct volumes *volumes, bool only_writable, struct volume_refs *re
         text_copy(ref->zone, volume->zone);
         text_copy(ref->mount_point, volume->mount_point);
         text_copy(ref->socket, volume->path);
+        ref->total_bytes = volume->total_bytes;
     }
     return 0;
 }

@@ -89,8 +89,14 @@ void volumes_close(struct volumes *volumes);
 struct volume *volumes_first(struct volumes *volumes);
 /* By mount point or uuid, else by label; NULL if there is none that is known. */
 struct volume *volumes_find(struct volumes *volumes, const char *name);
-/* Copies those that are known and not lost; free ret_refs->items.  'volumes' may be NULL. */
-int volumes_copy(struct volumes *volumes, bool only_writable, struct volume_refs *ret_refs) BOT_CHECK_RESULT;
+/* Each also means: known and not lost. */
+enum volume_need { VOLUME_MOUNTED, VOLUME_WRITABLE, VOLUME_RESPONDING };
+/* 'volume' may be NULL. */
+bool volume_is(const struct volume *volume, enum volume_need need);
+/* Returns those that meet 'need', as volume_refs_encode() does.  'volumes' may be NULL. */
+json_t *volumes_encode(struct volumes *volumes, enum volume_need need);
+/* Copies them; free ret_refs->items. */
+int volumes_copy(struct volumes *volumes, enum volume_need need, struct volume_refs *ret_refs) BOT_CHECK_RESULT;
 
 /* Calls 'verb' of the volume's daemon; arguments as of rpc_conn_call(). */
 int volume_call(struct volume *volume, const char *verb, json_t *args, uint64_t timeout_ms,

@@ -22,29 +22,28 @@
 
 #define LIST_MAX 2000 /* an answer has at most 1 MiB */
 
-/* Returns the volumes that the call is about, or NULL with work->op.why. */
-static json_t *
-select_volumes(struct work *work)
+/* Finds the volumes that the call is about; '*ret_volumes' is a part of the survey's. */
+static int
+select_volumes(struct work *work, struct volume_refs *ret_volumes)
 {
     const char *name = rpc_args_text(work->op.args, "volume");
-    if (!name)
-        return json_incref(json_object_get(work->survey, "volumes"));
-    if (!work->volume && !work->rights.cluster)
-        return json_array(); /* only a role on the cluster may probe for volumes */
-    if (!work->volume) {
-        op_reword(&work->op, -ENODEV, "volume %.200s is not mounted on any reachable host", name);
-        return NULL;
-    }
-    const json_t *volume = survey_volume(work->survey, work->volume->mount_point);
+    *ret_volumes = name ? (struct volume_refs){ 0 } : work->survey.volumes;
+    if (!name || (!work->volume && !work->rights.cluster))
+        return 0; /* only a role on the cluster may probe for volumes */
+    if (!work->volume)
+        return op_reword(&work->op, -ENODEV, "volume %.200s is not mounted on any reachable host",
+                         name);
+    const struct volume_ref *volume = survey_volume(&work->survey, work->volume->mount_point);
     if (!volume)
-        op_reword(&work->op, -ENODEV, "volume %s does not respond", work->volume->label);
-    return volume ? json_pack("[O]", volume) : NULL;
+        return op_reword(&work->op, -ENODEV, "volume %s does not respond", work->volume->label);
+    *ret_volumes = (struct volume_refs){ (struct volume_ref *)volume, 1 };
+    return 0;
 }
 
 static bool
-sees_volume(const struct work *work, const json_t *volume)
+sees_volume(const struct work *work, const struct volume_ref *volume)
 {
-    return access_on_zone(&work->rights, rpc_args_text(volume, "zone")) >= API_RIGHT_VIEW;
+    return access_on_zone(&work->rights, volume->zone) >= API_RIGHT_VIEW;
 }
 
 /* The volumes of the cluster that a call without "volume" has not covered. */
@@ -52,11 +51,9 @@ static json_t *
 list_unseen(const struct work *work)
 {
     json_t *labels = json_array();
-    const json_t *volume;
-    size_t i;
-    json_array_foreach(json_object_get(work->survey, "unseen"), i, volume)
+    volume_refs_foreach(work->survey.unseen, volume)
         if (!work->volume && sees_volume(work, volume))
-            json_array_append(labels, json_object_get(volume, "label"));
+            json_array_append_new(labels, json_string(volume->label));
     return labels;
 }
 
@@ -83,7 +80,7 @@ is_copy(const struct work *work, const struct bin_entry *entry)
     const json_t *original = json_object_get(work->originals, json_text(entry->record, "uuid"));
     if (!original)
         return false;
-    const char *home = json_text(bin_home(entry), "label");
+    const char *home = volume_ref_title(bin_home(entry));
     for (unsigned i = 0; i < work->op.volumes.count; i++)
         if (!strcmp(work->op.volumes.items[i].uuid, json_text(original, "volume")))
             return strcmp(work->op.volumes.items[i].label, home) ||
@@ -98,7 +95,7 @@ guest_of(const struct work *work, const struct bin_entry *entry)
         .uuid = is_copy(work, entry) ? NULL : rpc_args_text(entry->record, "uuid"),
         .tags = rpc_args_text(entry->record, "tags"),
         .owner = rpc_args_text(entry->record, "owner"),
-        .zone = rpc_args_text(entry->parts[0].volume, "zone"),
+        .zone = entry->parts[0].volume->zone,
     };
 }
 
@@ -149,7 +146,7 @@ describe(const struct bin_entry *entry, json_int_t retention_s)
 }
 
 static json_int_t
-retention_of(const json_t *volume)
+retention_of(const struct volume_ref *volume)
 {
     char why[BIN_WHY_SIZE];
     uint64_t seconds;
@@ -158,14 +155,14 @@ retention_of(const json_t *volume)
 
 /* Entries of one volume keep their sequence; only between volumes does the clock decide. */
 static int
-find_on(struct work *work, const json_t *volume, json_t *found)
+find_on(struct work *work, const struct volume_ref *volume, json_t *found)
 {
     json_auto_t *ids = json_array();
     json_int_t retention_s = retention_of(volume);
     int error = bin_ids(volume, ids, work->op.why);
     for (size_t i = 0, at = 0; !error && i < json_array_size(ids); i++) {
         CLEANUP_BIN_ENTRY struct bin_entry entry = { 0 };
-        error = bin_entry_read(&entry, work->survey, volume,
+        error = bin_entry_read(&entry, &work->survey, volume,
                                json_string_value(json_array_get(ids, i)), false, work->op.why);
         if (!error && is_selected(work, &entry)) {
             while (at < json_array_size(found) &&
@@ -183,11 +180,11 @@ find_on(struct work *work, const json_t *volume, json_t *found)
 static int
 find(struct work *work, json_t *found)
 {
-    json_auto_t *volumes = select_volumes(work);
+    struct volume_refs volumes;
     const char *wanted = rpc_args_text(work->op.args, "entry");
-    int error = volumes ? 0 : -ENODEV;
-    for (size_t i = 0; !error && i < json_array_size(volumes); i++)
-        error = find_on(work, json_array_get(volumes, i), found);
+    int error = select_volumes(work, &volumes);
+    for (size_t i = 0; !error && i < volumes.count; i++)
+        error = find_on(work, &volumes.items[i], found);
     if (error || json_array_size(found))
         return error;
     /* A missing entry looks like a foreign one. */
@@ -195,7 +192,7 @@ find(struct work *work, json_t *found)
         return -EACCES;
     if (!wanted)
         return 0;
-    bool elsewhere = !work->volume && json_array_size(json_object_get(work->survey, "unseen"));
+    bool elsewhere = !work->volume && work->survey.unseen.count;
     return op_reword(&work->op, -ENOENT, "%.100s is not in the recycle bin%s", wanted,
                      elsewhere ? " of this host's volumes; name another one with --volume"
                                : "; see botella bin ls");
@@ -204,23 +201,24 @@ find(struct work *work, json_t *found)
 static int
 lock_entry(struct work *work, const json_t *listed, struct bin_entry *entry)
 {
-    return bin_entry_read(entry, work->survey,
-                          survey_volume(work->survey, json_text(listed, "volume")),
-                          json_text(listed, "id"), true, work->op.why);
+    const struct volume_ref *volume = survey_volume(&work->survey, json_str(listed, "volume"));
+    if (!volume)
+        return op_reword(&work->op, -ENOENT, "it is no longer in the recycle bin");
+    return bin_entry_read(entry, &work->survey, volume, json_text(listed, "id"), true,
+                          work->op.why);
 }
 
 static json_t *
 list_volumes(struct work *work)
 {
-    json_auto_t *volumes = select_volumes(work);
+    struct volume_refs volumes;
+    (void)select_volumes(work, &volumes);
     json_t *list = json_array();
-    const json_t *volume;
-    size_t i;
-    json_array_foreach(volumes, i, volume) {
+    volume_refs_foreach(volumes, volume) {
         json_int_t seconds = retention_of(volume);
         if (sees_volume(work, volume))
-            json_array_append_new(list, json_pack("{s:s, s:o?}", "volume",
-                                                  json_text(volume, "label"), "retention_s",
+            json_array_append_new(list, json_pack("{s:s, s:o?}", "volume", volume_ref_title(volume),
+                                                  "retention_s",
                                                   seconds < 0 ? NULL : json_integer(seconds)));
     }
     return list;
@@ -256,7 +254,7 @@ check_namesakes(struct work *work, const char *name, const char *volume)
 {
     const json_t *guest;
     size_t i;
-    json_array_foreach(json_object_get(work->survey, "guests"), i, guest)
+    json_array_foreach(work->survey.guests, i, guest)
         if (!strcmp(json_text(guest, "name"), name) && strcmp(json_text(guest, "volume"), volume))
             return op_reword(&work->op, -EEXIST,
                              "the name %s is taken on another volume; choose another with --as",
@@ -406,12 +404,12 @@ bin_call_retention(struct work *work)
         return op_reword(&work->op, -EINVAL,
                          "\"%.40s\" is not a retention time such as 7d, 12h or 30min, up to 3650d",
                          text);
-    json_auto_t *volumes = select_volumes(work);
-    int error = volumes ? 0 : -ENODEV;
-    if (!error && !json_array_size(volumes))
+    struct volume_refs volumes;
+    int error = select_volumes(work, &volumes);
+    if (!error && !volumes.count)
         error = op_reword(&work->op, -ENODEV, "this host has no volume; name one with --volume");
-    for (size_t i = 0; !error && i < json_array_size(volumes); i++)
-        error = bin_set_retention(json_array_get(volumes, i), seconds, work->op.why);
+    for (size_t i = 0; !error && i < volumes.count; i++)
+        error = bin_set_retention(&volumes.items[i], seconds, work->op.why);
     if (error)
         return error;
     work->op.result = json_pack("{s:o}", "volumes", list_volumes(work));

@@ -323,7 +323,7 @@ check_removal(struct work *work, json_t *images)
                        "here; run this on a host that has it, or use --force",
                        work->unseen, name);
     json_auto_t *paths = json_pack("[O]", json_object_get(image, "path"));
-    error = survey_check_paths(work->survey, NULL, "",
+    error = survey_check_paths(&work->survey, NULL, "",
                                op_has(&work->op, "force") ? SURVEY_HERE : SURVEY_ANY, paths,
                                work->op.why);
     return error ? error

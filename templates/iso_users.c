@@ -89,11 +89,9 @@ iso_users_find(struct work *work, json_t *images)
     json_array_foreach(images, i, image)
         json_object_update_new(image, json_pack("{s:[], s:[]}", "used_by", "needed_by"));
     for (unsigned n = 0; !error && json_array_size(images) && n < work->op.volumes.count; n++) {
-        json_auto_t *volume = json_pack("{s:s}", "mount_point",
-                                        work->op.volumes.items[n].mount_point);
+        const struct volume_ref *volume = &work->op.volumes.items[n];
         error = register_on(volume, SURVEY_ANY, look_at_guest,
-                            &(struct search){ work, &work->op.volumes.items[n], images },
-                            work->op.why);
+                            &(struct search){ work, volume, images }, work->op.why);
     }
     return error;
 }

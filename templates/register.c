@@ -117,11 +117,11 @@ check_definition(struct found *found)
 }
 
 static int
-check_identity(struct found *found, const json_t *home)
+check_identity(struct found *found, const struct volume_ref *home)
 {
     struct work *work = found->work;
     char why[BIN_WHY_SIZE];
-    int error = survey_check_uuid(work->survey, home, found->in_place ? found->name : "",
+    int error = survey_check_uuid(&work->survey, home, found->in_place ? found->name : "",
                                   found->conf.uuid, why);
     if (!error && found->in_place && strcmp(found->conf.name, found->name) == 0)
         return op_fail(&work->op, -EEXIST, "guest %s is registered already", found->name);
@@ -175,12 +175,12 @@ under_locks(struct found *found)
 {
     struct work *work = found->work;
     const char *mount = work->volume->mount_point;
-    const json_t *home = survey_volume(work->survey, mount);
+    const struct volume_ref *home = survey_volume(&work->survey, mount);
     CLEANUP_UUID_UNLOCK struct uuid_lock identity = { 0 };
     CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
     if (!home)
         return op_fail(&work->op, -EAGAIN, "volume %s does not respond", work->volume->label);
-    int error = uuid_lock(work->survey, home, found->conf.uuid, &identity, work->op.why);
+    int error = uuid_lock(&work->survey, home, found->conf.uuid, &identity, work->op.why);
     if (!error)
         error = guest_lock(mount, found->name, &lock, work->op.why, sizeof work->op.why);
     if (!error)

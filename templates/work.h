@@ -5,6 +5,7 @@
 
 #include "access/rights.h"
 #include "base/op.h"
+#include "hypervisor/bin/survey.h"
 
 #define WORK_PATH_SIZE 2048
 
@@ -19,7 +20,7 @@ struct work {
     json_t *level;     /* of the guest's zone (guest_level.h); NULL while a host is too old */
     bool has_namesake; /* rename: another guest of the zone has the old name */
 
-    json_t *survey;              /* hypervisor/bin/survey.h; not for an operation on a guest */
+    struct bin_survey survey;    /* hypervisor/bin/survey.h; not for an operation on a guest */
     struct access_rights rights; /* the caller's; likewise */
     const struct api_verb *verb; /* likewise */
     json_t *originals;           /* daemon/access/originals.h; likewise */

@@ -137,12 +137,12 @@ disk_key(const struct conf *conf, unsigned n, const char *key)
 static int
 open_on(struct backup_job *job, const char *label, const char *uuid, const char *file)
 {
-    const json_t *volume = backup_job_volume(job, label);
+    const struct volume_ref *volume = op_volume(&job->op, label);
     char path[PATH_MAX];
-    if (!volume || strcmp(json_text(volume, "zone"), json_text(job->context, "zone")) != 0)
+    if (!volume || strcmp(volume->zone, json_str(job->context, "zone")) != 0)
         return -1;
-    snprintf(path, sizeof path, "%s/" GUEST_DISKS_FOLDER "/%s/.snapshots/%s",
-             json_text(volume, "mount_point"), uuid, backup_job_text(job, "snapshot"));
+    snprintf(path, sizeof path, "%s/" GUEST_DISKS_FOLDER "/%s/.snapshots/%s", volume->mount_point,
+             uuid, backup_job_text(job, "snapshot"));
     int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (folder < 0 || faccessat(folder, file, F_OK, 0) == 0)
         return folder;

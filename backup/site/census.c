@@ -47,12 +47,10 @@ site_left_out(const char *conf, const json_t *dropped)
 bool
 site_stores(const struct site *site, const char *uuid, const char *suffix)
 {
-    const json_t *volume;
     char path[PATH_MAX];
-    size_t i;
-    json_array_foreach(json_object_get(site->pairing, "volumes"), i, volume)
-        if (!access(tree_path(path, "%s/" SITE_FOLDER "/%s/%s%s", json_text(volume, "mount_point"),
-                              site->name, uuid, suffix),
+    volume_refs_foreach(site->volumes, volume)
+        if (!access(tree_path(path, "%s/" SITE_FOLDER "/%s/%s%s", volume->mount_point, site->name,
+                              uuid, suffix),
                     F_OK))
             return true;
     return false;
@@ -61,14 +59,11 @@ site_stores(const struct site *site, const char *uuid, const char *suffix)
 int
 site_census_check_room(const struct site *site)
 {
-    const json_t *volume;
     char path[PATH_MAX];
     struct stat st;
-    size_t i, folders = 0;
-    json_array_foreach(json_object_get(site->pairing, "volumes"), i, volume)
-        if (!stat(tree_path(path, "%s/" SITE_FOLDER "/%s", json_text(volume, "mount_point"),
-                            site->name),
-                  &st) &&
+    size_t folders = 0;
+    volume_refs_foreach(site->volumes, volume)
+        if (!stat(tree_path(path, "%s/" SITE_FOLDER "/%s", volume->mount_point, site->name), &st) &&
             st.st_nlink > 2)
             folders += st.st_nlink - 2;
     if (folders < SITE_CENSUS_MAX)
@@ -192,9 +187,9 @@ prove_deleted(const struct site *site, json_t *missing)
     const char *uuid;
     json_t *item;
     for (int pass = 0; pass < 2 && json_object_size(missing); pass++)
-        if (rpc_args_text(site->pairing, "lost") ||
-            register_each(site->pairing, NULL, SURVEY_HERE | SURVEY_MOVING | SURVEY_AWAY,
-                          strike_out, missing, why))
+        if (site->pairing.lost ||
+            register_each(&(struct bin_survey){ site->volumes }, NULL,
+                          SURVEY_HERE | SURVEY_MOVING | SURVEY_AWAY, strike_out, missing, why))
             return;
     json_object_foreach(missing, uuid, item)
         json_object_set_new(item, "state", json_string("deleted"));
@@ -227,7 +222,7 @@ note_backups(const struct site *site, json_t *described)
 static json_t *
 generation_of(const struct site *site, const char *uuid)
 {
-    json_auto_t *record = register_record(site->pairing, site->name, uuid);
+    json_auto_t *record = register_record(&(struct bin_survey){ site->volumes }, site->name, uuid);
     return json_integer(json_number(record, "generation"));
 }
 

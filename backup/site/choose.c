@@ -33,7 +33,7 @@ describe(const struct site_replica *replica)
     const char *tags = rpc_args_text(values, "tags");
     json_t *item = json_pack("{s:s, s:s, s:s, s:s, s:o}", "guest", name ? name : replica->uuid,
                              "uuid", replica->uuid, "volume",
-                             json_text(replica->folder.volume, "label"), "tags", tags ? tags : "",
+                             volume_ref_title(replica->folder.volume), "tags", tags ? tags : "",
                              "points", points);
     if (i)
         json_object_set_new(item, "current_ms",
@@ -84,7 +84,7 @@ site_replicas(const struct site *site, json_t **ret_replicas)
             at++;
         json_array_insert_new(*ret_replicas, at, item);
     }
-    if (json_object_get(site->pairing, "former") && !json_array_size(*ret_replicas))
+    if (site->pairing.former && !json_array_size(*ret_replicas))
         return site_fail(site, -ENOENT, "there is no site %s; see botella site ls", site->name);
     return 0;
 }
@@ -158,11 +158,11 @@ choose(const struct site *site, json_t *items, const char *what, json_t *chosen)
 static int
 check_none_lost(const struct site *site)
 {
-    if (json_array_size(names_of(site)) || !rpc_args_text(site->pairing, "lost"))
+    if (json_array_size(names_of(site)) || !site->pairing.lost)
         return 0;
     return site_fail(site, -ENODEV,
                      "volume %s is not available: mount it, forget it, or name the guests",
-                     json_text(site->pairing, "lost"));
+                     site->pairing.lost);
 }
 
 static int

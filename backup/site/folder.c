@@ -27,8 +27,8 @@
 static const char *const kinds[] = { "sent", "received", "kept" };
 
 void
-site_folder_init(struct site_folder *folder, const struct site *site, const json_t *volume,
-                 const char *format, ...)
+site_folder_init(struct site_folder *folder, const struct site *site,
+                 const struct volume_ref *volume, const char *format, ...)
 {
     va_list list;
     char place[sizeof folder->place];
@@ -37,13 +37,12 @@ site_folder_init(struct site_folder *folder, const struct site *site, const json
     va_end(list);
     *folder = (struct site_folder){ site, volume };
     text_copy(folder->place, place);
-    snprintf(folder->path, sizeof folder->path, "%.800s/%s", json_text(volume, "mount_point"),
-             place);
+    snprintf(folder->path, sizeof folder->path, "%.800s/%s", site_mount_point(volume), place);
 }
 
 void
-site_folder_of_guest(struct site_folder *folder, const struct site *site, const json_t *volume,
-                     const char *name, const char *uuid)
+site_folder_of_guest(struct site_folder *folder, const struct site *site,
+                     const struct volume_ref *volume, const char *name, const char *uuid)
 {
     site_folder_init(folder, site, volume, "vms/%s", name);
     snprintf(folder->others, sizeof folder->others, GUEST_DISKS_FOLDER "/%s", uuid);
@@ -55,22 +54,23 @@ is_guest(const struct site_folder *folder)
     return folder->place[0] != '.';
 }
 
-const json_t *
+const struct volume_ref *
 site_volume(const struct site *site, const char *name)
 {
-    return volume_name_find(name, json_object_get(site->pairing, "volumes"));
+    return volume_refs_find(&site->volumes, name);
 }
 
 static const char *
 label_of(const struct site_folder *part)
 {
-    return part->home ? json_text(part->volume, "label") : "";
+    return part->home ? part->volume->label : "";
 }
 
 static bool
 find_part(const struct site_folder *folder, const char *label, struct site_folder *ret_part)
 {
-    const json_t *volume = *label && *folder->others ? site_volume(folder->site, label) : NULL;
+    const struct volume_ref *volume = *label && *folder->others ? site_volume(folder->site, label)
+                                                                : NULL;
     *ret_part = *folder;
     if (!volume)
         return !*label;
@@ -83,10 +83,12 @@ find_part(const struct site_folder *folder, const char *label, struct site_folde
 bool
 site_folder_part_at(const struct site_folder *folder, size_t index, struct site_folder *ret_part)
 {
-    const json_t *volumes = json_object_get(folder->site->pairing, "volumes");
-    return index <= json_array_size(volumes) &&
-           find_part(folder, index ? json_text(json_array_get(volumes, index - 1), "label") : "",
-                     ret_part);
+    if (!index)
+        return find_part(folder, "", ret_part);
+    volume_refs_foreach(folder->site->volumes, volume)
+        if (*volume->label && !--index) /* guest.conf names a disk's volume by its label */
+            return find_part(folder, volume->label, ret_part);
+    return false;
 }
 
 int
@@ -111,11 +113,11 @@ site_folder_make(const struct site_folder *part)
 int
 site_folder_check_volumes(const struct site_folder *folder)
 {
-    const json_t *pairing = folder->site->pairing, *label;
+    const json_t *label;
     json_auto_t *index = NULL;
     struct site_folder part;
     size_t i;
-    if (!rpc_args_text(pairing, "lost") && !rpc_args_text(pairing, "elsewhere"))
+    if (!folder->site->pairing.lost && !folder->site->pairing.elsewhere)
         return 0;
     int error = snapshot_index_read(folder->path, &index);
     if (error)
@@ -486,7 +488,7 @@ site_sending_ms(const struct site *site, const json_t *points)
         return 0;
     return json_number(site_point_facts(newest), "sending_ms") +
            site_time_passed(site_point_clock_ms(newest), backup_wall_ms(),
-                            (int64_t)site_keep_ms(site->pairing));
+                            (int64_t)site_keep_ms(site->pairing.json));
 }
 
 int

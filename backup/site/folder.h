@@ -29,7 +29,7 @@ enum site_kind {
 
 struct site_folder {
     const struct site *site;
-    const json_t *volume;
+    const struct volume_ref *volume;
     char place[192]; /* within the volume */
     char path[1024];
     char host[64];    /* of a guest that runs elsewhere, and gets its volume calls there; else "" */
@@ -37,13 +37,20 @@ struct site_folder {
     const struct site_folder *home; /* of such a part */
 };
 
-void site_folder_init(struct site_folder *folder, const struct site *site, const json_t *volume,
-                      const char *format, ...) __attribute__((format(printf, 4, 5)));
+void site_folder_init(struct site_folder *folder, const struct site *site,
+                      const struct volume_ref *volume, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
 /* With its parts in disks/UUID.  'uuid' is in lower case. */
-void site_folder_of_guest(struct site_folder *folder, const struct site *site, const json_t *volume,
-                          const char *name, const char *uuid);
+void site_folder_of_guest(struct site_folder *folder, const struct site *site,
+                          const struct volume_ref *volume, const char *name, const char *uuid);
 /* Returns the volume of the pairing's zone with this label or UUID if it is mounted, or NULL. */
-const json_t *site_volume(const struct site *site, const char *name);
+const struct volume_ref *site_volume(const struct site *site, const char *name);
+/* For NULL, a path below which nothing can exist. */
+static inline const char *
+site_mount_point(const struct volume_ref *volume)
+{
+    return volume ? volume->mount_point : "/proc/no-volume";
+}
 /* Part 0 is the folder itself.  Returns false after the last. */
 bool site_folder_part_at(const struct site_folder *folder, size_t index,
                          struct site_folder *ret_part);

@@ -16,9 +16,8 @@ call_elsewhere(struct rpc_client *client, const struct site_folder *folder, cons
     json_auto_t *result = NULL;
     json_object_update_new(args,
                            json_pack("{s:s, s:s, s:s, s:s*}", "action", call, "guest",
-                                     strrchr(home->place, '/') + 1, "volume",
-                                     json_text(home->volume, "uuid"), "disk_volume",
-                                     folder->home ? json_text(folder->volume, "uuid") : NULL));
+                                     strrchr(home->place, '/') + 1, "volume", home->volume->uuid,
+                                     "disk_volume", folder->home ? folder->volume->uuid : NULL));
     int error = rpc_client_call(client, "site.member", args, 0, hooks, &result);
     if (!error && !(*ret_result = json_loads(json_text(result, "answer"), 0, NULL)))
         return BOT_EPROTO;
@@ -30,7 +29,7 @@ int
 site_volume_follow(const struct site_folder *folder, const char *call, json_t *args,
                    const struct rpc_client_hooks *hooks, json_t **ret_result)
 {
-    const char *label = json_text(folder->volume, "label");
+    const char *label = volume_ref_title(folder->volume);
     const char *run_dir = json_text(folder->site->job->context, "run_dir");
     struct rpc_client *client;
     json_auto_t *result = NULL;

@@ -222,7 +222,7 @@ gather(struct group *group, const json_t *members)
     json_array_foreach(members, i, item) {
         struct member *member = &group->members[group->count++];
         member->name = json_text(item, "guest");
-        const json_t *volume = site_volume(site, json_text(item, "volume"));
+        const struct volume_ref *volume = site_volume(site, json_text(item, "volume"));
         if (!volume)
             return site_fail(site, -ENODEV,
                              "guest %s of its group is on a volume that host %s has not mounted",

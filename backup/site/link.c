@@ -335,10 +335,10 @@ site_link_refuse(struct site_link *link, int error)
 
 /* The two ends have different names, so a connection that is turned back to its origin fails. */
 static void
-identity_of(const json_t *pairing, bool ours, char ret_identity[IDENTITY_SIZE])
+identity_of(const struct site_pairing *pairing, bool ours, char ret_identity[IDENTITY_SIZE])
 {
-    bool inviter = json_is_true(json_object_get(pairing, "inviter")) == ours;
-    snprintf(ret_identity, IDENTITY_SIZE, "%.16s-%s", json_text(pairing, "id"),
+    bool inviter = pairing->inviter == ours;
+    snprintf(ret_identity, IDENTITY_SIZE, "%.16s-%s", text_or_dash(pairing->id),
              inviter ? "inviter" : "joiner");
 }
 
@@ -350,14 +350,14 @@ find_key(gnutls_session_t session, const char *identity, gnutls_datum_t *ret_key
     const json_t *pairing;
     size_t i;
     json_array_foreach(link->pairings, i, pairing) {
-        identity_of(pairing, false, expected);
-        if (strcmp(identity, expected) != 0 ||
-            !site_is_hex(rpc_args_text(pairing, "key"), SITE_KEY_BYTES))
+        const struct site_pairing known = site_pairing_decode(pairing);
+        identity_of(&known, false, expected);
+        if (strcmp(identity, expected) != 0 || !site_is_hex(known.key, SITE_KEY_BYTES))
             continue;
         *ret_key = (gnutls_datum_t){ gnutls_malloc(SITE_KEY_BYTES), SITE_KEY_BYTES };
         if (!ret_key->data)
             return -1;
-        backup_unhex(json_text(pairing, "key"), ret_key->data, SITE_KEY_BYTES);
+        backup_unhex(known.key, ret_key->data, SITE_KEY_BYTES);
         link->caller = pairing;
         return 0;
     }
@@ -400,8 +400,7 @@ site_link_accept(int fd, const json_t *pairings, struct site *site, struct site_
     if (!link->caller)
         return site_fail(site, BOT_EAUTH, "the caller is unknown");
     link->deadline_ms = 0;
-    site->pairing = link->caller;
-    site->name = json_text(link->caller, "name");
+    *site = site_enter(site->job, link->caller);
     return 0;
 }
 
@@ -409,7 +408,7 @@ static int
 share_pace(struct site_link *link)
 {
     char path[PATH_MAX];
-    if (!(link->rate = site_bwlimit(link->site->pairing)))
+    if (!(link->rate = site_bwlimit(link->site->pairing.json)))
         return 0;
     snprintf(path, sizeof path, "%s/site-%s.pace", json_text(link->site->job->context, "run_dir"),
              link->site->name);
@@ -437,9 +436,9 @@ greet(const struct site *site, int fd, struct site_link **ret_link)
     struct site_link *link = *ret_link;
     if (error)
         return error;
-    identity_of(site->pairing, true, identity);
-    if (!site_is_hex(rpc_args_text(site->pairing, "key"), sizeof key) ||
-        !backup_unhex(json_text(site->pairing, "key"), key, sizeof key) ||
+    identity_of(&site->pairing, true, identity);
+    if (!site_is_hex(site->pairing.key, sizeof key) ||
+        !backup_unhex(site->pairing.key, key, sizeof key) ||
         gnutls_psk_allocate_client_credentials(&link->client) ||
         gnutls_psk_set_client_credentials(link->client, identity,
                                           &(gnutls_datum_t){ key, sizeof key },
@@ -522,11 +521,11 @@ int
 site_link_dial(const struct site *site, unsigned first, unsigned wait_ms,
                struct site_link **ret_link)
 {
-    struct dialing dialing = { site, .port = (int)json_number(site->pairing, "port") };
+    struct dialing dialing = { site, .port = site->pairing.port };
     uint64_t last_ms = 0, until_ms = 0;
     unsigned stagger_ms = MIN_OF(wait_ms / 20, (unsigned)STAGGER_MS);
     *ret_link = NULL;
-    if (!site_addresses_parse(rpc_args_text(site->pairing, "addresses"), &dialing.addresses))
+    if (!site_addresses_parse(site->pairing.addresses, &dialing.addresses))
         return site_fail(site, BOT_ECONFIG, "site %s has no addresses; see botella site set",
                          site->name);
     dialing.first = first % dialing.addresses.count;

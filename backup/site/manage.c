@@ -49,14 +49,13 @@ confirm_key(const struct site *site)
 int
 site_pair(struct backup_job *job)
 {
-    const struct site site = site_of(job);
-    json_t *pairing = json_object_get(job->op.args, "pairing");
+    struct site site = site_of(job);
     char key[2 * SITE_KEY_BYTES + 1];
     uint8_t random[SITE_KEY_BYTES];
     backup_random(random, sizeof random);
     text_hex(random, sizeof random, key);
     int error = offer_key(&site, key);
-    json_object_set_new(pairing, "key", json_string(key));
+    site.pairing.key = key;
     if (!error)
         error = confirm_key(&site);
     json_object_set_new(job->op.result, "key", json_string(key));
@@ -90,7 +89,7 @@ site_list_replicas(struct backup_job *job)
     int error = site_replicas(&site, &replicas);
     json_object_update_new(job->op.result,
                            json_pack("{s:s, s:o, s:s*}", "site", site.name, "replicas", listed,
-                                     "missing_volume", rpc_args_text(site.pairing, "lost")));
+                                     "missing_volume", site.pairing.lost));
     json_array_foreach(replicas, i, replica) {
         json_t *points = json_object_get(replica, "points");
         json_object_set_new(replica, "point_count",
@@ -105,7 +104,7 @@ site_list_replicas(struct backup_job *job)
         }
     }
     site_read_batch(&site, false);
-    if (json_array_size(listed) && !json_object_get(site.pairing, "former"))
+    if (json_array_size(listed) && !site.pairing.former)
         site_describe_verdicts(&site, listed);
     if (!error && only && !json_array_size(listed))
         error = site_fail(&site, -ENOENT, "there is no replica %.64s for site %s", only, site.name);
@@ -197,7 +196,7 @@ demote(const struct site *site, json_t *report)
 {
     CLEANUP_REPLICA struct site_replica own = { 0 };
     json_auto_t *name = json_incref(json_object_get(report, "guest"));
-    const json_t *volume = site_volume(site, json_text(report, "volume_uuid"));
+    const struct volume_ref *volume = site_volume(site, json_text(report, "volume_uuid"));
     int error = volume ? site_replica_of_guest(site, json_text(report, "uuid"), volume, &own)
                        : site_fail(site, -ENODEV, "its volume is not mounted here");
     if (!error)

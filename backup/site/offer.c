@@ -12,12 +12,12 @@
 int
 site_check_handover(const struct site *site)
 {
-    if (!site_allows(site->pairing, "switchover"))
+    if (!site_allows(site->pairing.json, "switchover"))
         return site_fail(site, BOT_EREFUSED,
                          "a switchover is not allowed; there, run: botella site set %s "
                          "switchover=yes",
                          site->name);
-    if (!json_array_size(json_object_get(site->pairing, "volumes")))
+    if (!site->volumes.count)
         return site_fail(site, -ENODEV, "no volume of the zone is mounted");
     return 0;
 }
@@ -42,8 +42,8 @@ site_offer_add(const struct site_folder *folder, const char *uuid, const json_t 
     backup_new_id(backup_wall_ms(), NULL, id);
     json_t *offer = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:O, s:b}", "op", "offer", "uuid",
                               uuid, "guest", json_text(report, "guest"), "volume",
-                              json_text(folder->volume, "label"), "point", id, "conf", conf,
-                              "files", files, "running",
+                              volume_ref_title(folder->volume), "point", id, "conf", conf, "files",
+                              files, "running",
                               json_is_true(json_object_get(report, "was_running")));
     if (json_array_append_new(offers, offer))
         return site_fail(folder->site, BOT_ECONFIG, "its definition is not valid UTF-8");

@@ -58,6 +58,31 @@ add_address(char *word, void *arg)
     return true;
 }
 
+struct site_pairing
+site_pairing_decode(const json_t *json)
+{
+    return (struct site_pairing){
+        .json = json,
+        .id = rpc_args_text(json, "id"),
+        .key = rpc_args_text(json, "key"),
+        .addresses = rpc_args_text(json, "addresses"),
+        .port = (int)json_number(json, "port"),
+        .inviter = json_flag(json, "inviter"),
+        .expires_ms = json_number(json, "expires_ms"),
+        .volume = rpc_args_text(json, "volume"),
+        .elsewhere = rpc_args_text(json, "elsewhere"),
+        .lost = rpc_args_text(json, "lost"),
+        .hosts = json_object_get(json, "hosts"),
+        .former = json_flag(json, "former"),
+    };
+}
+
+bool
+site_is_of_zone(const json_t *pairing, const char *zone)
+{
+    return strcmp(text_or_dash(json_str(pairing, "zone")), text_or_dash(zone)) == 0;
+}
+
 bool
 site_addresses_parse(const char *text, struct site_addresses *ret_addresses)
 {

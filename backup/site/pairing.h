@@ -31,10 +31,31 @@
 #define SITE_RPO_MAX_MS 86400000
 #define SITE_RPO_DEFAULT_MS 60000
 
+/* A pairing as a worker gets it.  Its members are borrowed from 'json', and NULL if that lacks
+ * them. The settings, which users change, have the functions below. */
+struct site_pairing {
+    const json_t *json;
+    const char *id, *key, *addresses;
+    int port;
+    bool inviter;
+    json_int_t expires_ms; /* of a token that has not been used; else 0 */
+    const char *volume;    /* for new replicas */
+
+    /* What botellad adds. */
+    const char *elsewhere; /* the label of a volume of its zone that only other hosts have */
+    const char *lost;      /* of one that no host has */
+    json_t *hosts;         /* where activated guests are started */
+    bool former;           /* it is no longer stored, and has only its zone */
+};
+
 struct site_addresses {
     char items[SITE_ADDRESSES_MAX][SITE_ADDRESS_SIZE];
     unsigned count;
 };
+
+struct site_pairing site_pairing_decode(const json_t *json);
+/* The pairing of volumes without a zone is stored with "" or "-". */
+bool site_is_of_zone(const json_t *pairing, const char *zone);
 
 /* Reads numeric addresses that are separated by commas. */
 bool site_addresses_parse(const char *text, struct site_addresses *ret_addresses);

@@ -55,7 +55,8 @@ site_probe_begin(struct site_probe *probe, const struct site *site, const json_t
     size_t i;
     probe->job = (struct backup_job){ .op.args = site->job->op.args,
                                       .context = site->job->context };
-    probe->site = (struct site){ &probe->job, site->pairing, site->name };
+    probe->site = *site;
+    probe->site.job = &probe->job;
     probe->uuids = json_array();
     json_array_foreach(reports, i, report)
         json_array_append_new(probe->uuids, json_string(json_text(report, "uuid")));

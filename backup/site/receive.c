@@ -140,7 +140,7 @@ open_file(struct receiving *it, const json_t *message)
 static int
 check_room(struct receiving *it, size_t length)
 {
-    const char *mount_point = json_text(it->part.volume, "mount_point");
+    const char *mount_point = it->part.volume->mount_point;
     struct statvfs status;
     uint64_t before = it->written, available;
     it->written += length;
@@ -151,7 +151,7 @@ check_room(struct receiving *it, size_t length)
         recycle_available_bytes(mount_point, &available) || available >= spare + ROOM_STEP_BYTES)
         return 0;
     return site_fail(it->site, -ENOSPC, "volume %s: %s; this cycle needs more than %llu MiB",
-                     json_text(it->part.volume, "label"), bot_strerror(-ENOSPC),
+                     volume_ref_title(it->part.volume), bot_strerror(-ENOSPC),
                      (unsigned long long)before >> 20);
 }
 
@@ -180,7 +180,7 @@ write_range(struct receiving *it, const json_t *message)
                                  (off_t)(offset + done));
         if (written < 0 && errno == ENOSPC)
             return site_fail(it->site, -ENOSPC, "volume %s: %s; this cycle needs at least %llu KiB",
-                             json_text(it->part.volume, "label"), bot_strerror(-ENOSPC),
+                             volume_ref_title(it->part.volume), bot_strerror(-ENOSPC),
                              (unsigned long long)it->written >> 10);
         if (written <= 0)
             return site_fail_at(it->site, written ? -errno : -EIO, changes->file);
@@ -196,7 +196,7 @@ static int
 place_new_file(struct receiving *it, const json_t *file)
 {
     const struct site_folder *folder = &it->replica.folder;
-    json_auto_t *mapped = site_map_volume(it->site->pairing, rpc_args_text(file, "volume"));
+    json_auto_t *mapped = site_map_volume(it->site->pairing.json, rpc_args_text(file, "volume"));
     const char *label = json_string_value(mapped);
     struct site_folder guest, part;
     char path[PATH_MAX];
@@ -281,7 +281,7 @@ begin_point(struct receiving *it, const json_t *message)
     if (!error)
         error = site_definition_check(conf, it->replica.uuid, names, why);
     if (!error)
-        error = site_definition_accept(&conf, it->site->pairing, dropped, why);
+        error = site_definition_accept(&conf, it->site->pairing.json, dropped, why);
     if (error)
         return error;
     if (!(it->point = site_point_new(&it->replica.folder, SITE_RECEIVED, id, conf, names)))
@@ -315,7 +315,7 @@ prune(struct receiving *it)
     json_array_foreach(expiring, i, point)
         if (!error && point != shared &&
             !site_keeps(times_ms, count, i, backup_wall_ms(),
-                        (int64_t)site_keep_ms(it->site->pairing)))
+                        (int64_t)site_keep_ms(it->site->pairing.json)))
             error = site_point_forget(folder, point);
     return error ? error : site_folder_sweep(folder, json_array_get(it->replica.points, 0));
 }
@@ -384,7 +384,7 @@ receive_point(struct receiving *it, const json_t *message)
 /* --- the cycle -------------------------------------------------------------------------------- */
 
 static int
-check_new(struct receiving *it, const char *label, const json_t *volume)
+check_new(struct receiving *it, const char *label, const struct volume_ref *volume)
 {
     const struct site *site = it->site;
     int error = site_check_no_guest(site, it->replica.uuid);
@@ -395,9 +395,9 @@ check_new(struct receiving *it, const char *label, const json_t *volume)
                          "no volume is set for new replicas; there, run: botella site set %s "
                          "volume=LABEL",
                          site->name);
-    if (!volume || rpc_args_text(site->pairing, "lost"))
+    if (!volume || site->pairing.lost)
         return site_fail(site, -ENODEV, "volume %s is not available",
-                         volume ? json_text(site->pairing, "lost") : label);
+                         volume ? site->pairing.lost : label);
     return 0;
 }
 
@@ -405,16 +405,16 @@ static int
 open_replica(struct receiving *it)
 {
     const struct site *site = it->site;
-    json_auto_t *mapped = site_map_volume(site->pairing, rpc_args_text(it->request, "volume"));
-    const char *label = mapped ? json_string_value(mapped) : rpc_args_text(site->pairing, "volume");
-    const json_t *volume = site_volume(site, label ? label : "");
+    json_auto_t *mapped = site_map_volume(site->pairing.json, rpc_args_text(it->request, "volume"));
+    const char *label = mapped ? json_string_value(mapped) : site->pairing.volume;
+    const struct volume_ref *volume = site_volume(site, label ? label : "");
     const char *wrong = site_wire_check_cycle(it->request);
     if (wrong)
         return malformed(it, wrong);
     int error = site_replica_find(site, rpc_args_text(it->request, "uuid"), volume, &it->replica);
     if (!error && it->replica.folder.volume && !it->replica.exists) /* spare the reserve */
-        error = room_check(json_text(it->replica.folder.volume, "mount_point"), 0,
-                           site->job->why.text, sizeof site->job->why.text);
+        error = room_check(it->replica.folder.volume->mount_point, 0, site->job->why.text,
+                           sizeof site->job->why.text);
     if (!error && it->replica.folder.volume && !it->is_imagined)
         error = site_replica_lock(&it->replica, SITE_LOCK_WAIT_MS);
     if (!error && !it->replica.exists)

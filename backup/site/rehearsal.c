@@ -30,9 +30,9 @@
 static int
 discard(const struct site *site, const json_t *report)
 {
-    const json_t *volume = site_volume(site, json_text(report, "volume_uuid"));
+    const struct volume_ref *volume = site_volume(site, json_text(report, "volume_uuid"));
     char path[PATH_MAX], uuid[37] = "";
-    tree_path(path, "%s/vms/%s", json_text(volume, "mount_point"), json_text(report, "guest"));
+    tree_path(path, "%s/vms/%s", site_mount_point(volume), json_text(report, "guest"));
     if (!volume || lgetxattr(path, CLONE_MARK, uuid, sizeof uuid - 1) < 0)
         return 0;
     json_auto_t *args = site_guest_args(report), *shown = NULL;
@@ -65,7 +65,7 @@ static int
 clone_file(const struct site_folder *part, const json_t *point, const json_t *name,
            const char *directory)
 {
-    const char *place = directory + strlen(json_text(part->volume, "mount_point")) + 1;
+    const char *place = directory + strlen(part->volume->mount_point) + 1;
     const char *file = json_string_value(name);
     char path[PATH_MAX];
     int error = site_volume_call(part, "snapshot.clone",
@@ -93,7 +93,7 @@ clone_files(const struct site_folder *folder, const json_t *point, const char *d
         if (!error && !from.home != !guest)
             continue;
         if (!error && guest &&
-            !(error = site_folder_part(guest, json_text(from.volume, "label"), &to)))
+            !(error = site_folder_part(guest, volume_ref_title(from.volume), &to)))
             error = site_folder_make(&to);
         if (error || (error = clone_file(&from, point, name, guest ? to.path : directory)))
             return error;
@@ -108,7 +108,7 @@ publish_clone(struct site_replica *replica, const json_t *point, json_t *report,
     const char *name = json_text(report, "guest"), *uuid = json_text(report, "uuid");
     char directory[GUEST_STAGE_PATH_SIZE];
     struct guest_stage *stage = NULL;
-    const char *mount_point = json_text(replica->folder.volume, "mount_point");
+    const char *mount_point = replica->folder.volume->mount_point;
     int error = room_check(mount_point, 0, WHY(site));
     if (!error)
         error = guest_stage_open(mount_point, &stage, WHY(site));
@@ -137,8 +137,7 @@ make_clone(const struct site *site, json_t *report)
     json_object_update_new(report, json_pack("{s:s, s:o, s:s, s:s, s:I, s:b}", "replica",
                                              json_text(report, "guest"), "guest",
                                              json_sprintf("%.58s-test", json_text(report, "guest")),
-                                             "volume_uuid",
-                                             json_text(replica.folder.volume, "uuid"), "point",
+                                             "volume_uuid", replica.folder.volume->uuid, "point",
                                              json_text(site_point_facts(point), "point"), "time_ms",
                                              site_point_time_ms(&replica, point), "start", true));
     if ((error = discard(site, report)) || (error = site_finish_rollback(&replica)) ||

@@ -21,12 +21,12 @@
 int
 site_check_volumes(const struct site *site)
 {
-    if (!rpc_args_text(site->pairing, "elsewhere"))
+    if (!site->pairing.elsewhere)
         return 0;
     return site_fail(site, -ENODEV,
                      "volume %s is not mounted on host %s; replicas are handled by hosts that have "
                      "all volumes of their zone",
-                     json_text(site->pairing, "elsewhere"), backup_job_host(site->job));
+                     site->pairing.elsewhere, backup_job_host(site->job));
 }
 
 static int
@@ -47,7 +47,8 @@ read_record(const struct site_folder *folder, json_t **ret_record)
 }
 
 static void
-place(struct site_folder *folder, const struct site *site, const json_t *volume, const char *uuid)
+place(struct site_folder *folder, const struct site *site, const struct volume_ref *volume,
+      const char *uuid)
 {
     site_folder_init(folder, site, volume, SITE_FOLDER "/%s/%s", site->name, uuid);
     snprintf(folder->others, sizeof folder->others, "%.180s.disks", folder->place);
@@ -58,11 +59,9 @@ static int
 load_record(struct site_replica *replica)
 {
     const struct site *site = replica->folder.site;
-    const json_t *volume;
-    size_t i;
     json_decref(replica->record);
     replica->record = json_object();
-    json_array_foreach(json_object_get(site->pairing, "volumes"), i, volume) {
+    volume_refs_foreach(site->volumes, volume) {
         struct site_folder folder;
         json_auto_t *record = NULL;
         place(&folder, site, volume, replica->uuid);
@@ -100,7 +99,8 @@ site_replica_reload(struct site_replica *replica)
 }
 
 static int
-begin(const struct site *site, const char *uuid, const json_t *volume, struct site_replica *replica)
+begin(const struct site *site, const char *uuid, const struct volume_ref *volume,
+      struct site_replica *replica)
 {
     *replica = (struct site_replica){ 0 };
     if (uuid && strlen(uuid) < sizeof replica->uuid)
@@ -111,7 +111,7 @@ begin(const struct site *site, const char *uuid, const json_t *volume, struct si
 }
 
 int
-site_replica_of_guest(const struct site *site, const char *uuid, const json_t *volume,
+site_replica_of_guest(const struct site *site, const char *uuid, const struct volume_ref *volume,
                       struct site_replica *ret_replica)
 {
     int error = begin(site, uuid, volume, ret_replica);
@@ -119,13 +119,11 @@ site_replica_of_guest(const struct site *site, const char *uuid, const json_t *v
 }
 
 int
-site_replica_find(const struct site *site, const char *uuid, const json_t *volume,
+site_replica_find(const struct site *site, const char *uuid, const struct volume_ref *volume,
                   struct site_replica *ret_replica)
 {
-    const json_t *other;
-    size_t i;
     int error = begin(site, uuid, volume, ret_replica);
-    json_array_foreach(json_object_get(site->pairing, "volumes"), i, other) {
+    volume_refs_foreach(site->volumes, other) {
         struct site_folder folder;
         bool exists = false;
         place(&folder, site, other, ret_replica->uuid);
@@ -150,7 +148,7 @@ open_lock(const struct site_replica *replica, const char *suffix, int *ret_fd)
     *ret_fd = open(tree_path(path, "%s.%s", replica->folder.path, suffix), flags, 0600);
     if (*ret_fd < 0 && errno == ENOENT) {
         int error = file_make_folder(tree_path(above, "%s/" SITE_FOLDER "/%s",
-                                               json_text(replica->folder.volume, "mount_point"),
+                                               replica->folder.volume->mount_point,
                                                replica->folder.site->name),
                                      0700);
         if (error)
@@ -243,8 +241,8 @@ list_outside(const struct site_folder *folder, json_t **ret_outside)
         size_t i;
         error = site_fail_at(folder->site, guest_aside_list(part.path, names), part.path);
         json_array_foreach(names, i, name)
-            json_object_set(*ret_outside, json_string_value(name),
-                            json_object_get(part.volume, "label"));
+            json_object_set_new(*ret_outside, json_string_value(name),
+                                json_string(part.volume->label));
     }
     return error;
 }
@@ -403,13 +401,11 @@ add_uuid(void *uuids, int folder, const struct dirent *entry)
 int
 site_replica_uuids(const struct site *site, json_t **ret_uuids)
 {
-    const json_t *volume;
     char path[PATH_MAX];
-    size_t i;
     int error = 0;
     *ret_uuids = json_object();
-    json_array_foreach(json_object_get(site->pairing, "volumes"), i, volume) {
-        tree_path(path, "%s/" SITE_FOLDER "/%s", json_text(volume, "mount_point"), site->name);
+    volume_refs_foreach(site->volumes, volume) {
+        tree_path(path, "%s/" SITE_FOLDER "/%s", volume->mount_point, site->name);
         if (!error)
             error = site_fail_at(site, tree_each(AT_FDCWD, path, add_uuid, *ret_uuids), path);
     }

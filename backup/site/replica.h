@@ -29,10 +29,11 @@ int site_check_volumes(const struct site *site) BOT_CHECK_RESULT;
 
 /* Looks for the replica on all volumes, and loads it.  If there is none, it is placed on 'volume';
  * folder.volume stays NULL if that is.  Clear it also after an error. */
-int site_replica_find(const struct site *site, const char *uuid, const json_t *volume,
+int site_replica_find(const struct site *site, const char *uuid, const struct volume_ref *volume,
                       struct site_replica *ret_replica) BOT_CHECK_RESULT;
 /* The same, but always on 'volume', and without its points: for a guest that is active there. */
-int site_replica_of_guest(const struct site *site, const char *uuid, const json_t *volume,
+int site_replica_of_guest(const struct site *site, const char *uuid,
+                          const struct volume_ref *volume,
                           struct site_replica *ret_replica) BOT_CHECK_RESULT;
 /* Locks it, loads it again, and settles an interrupted change of role.  -EBUSY after 'wait_ms'. */
 int site_replica_lock(struct site_replica *replica, unsigned wait_ms) BOT_CHECK_RESULT;

@@ -29,7 +29,7 @@ site_guest_lock(const struct site_folder *folder, const char *name, struct guest
                 char **ret_conf)
 {
     const struct site *site = folder->site;
-    const char *mount_point = json_text(folder->volume, "mount_point");
+    const char *mount_point = folder->volume->mount_point;
     char path[PATH_MAX];
     int error = guest_lock(mount_point, name, ret_lock, WHY(site));
     if (error)
@@ -41,39 +41,32 @@ site_guest_lock(const struct site_folder *folder, const char *name, struct guest
     json_auto_t *outside = json_object();
     return *ret_conf ? site_definition_flatten(ret_conf, outside, &site->job->why)
                      : site_fail(site, -ENOENT, "there is no guest %s on volume %s", name,
-                                 json_text(folder->volume, "label"));
+                                 volume_ref_title(folder->volume));
 }
 
-static const json_t *
-survey_of(const struct site *site)
+static const struct volume_ref *
+home_of(const struct site *site, const struct volume_ref *volume)
 {
-    return json_object_get(site->job->context, "survey");
-}
-
-static const json_t *
-home_of(const struct site *site, const json_t *volume)
-{
-    return survey_volume(survey_of(site), json_text(volume, "mount_point"));
+    return survey_volume(&site->job->survey, site_mount_point(volume));
 }
 
 int
 site_check_no_guest(const struct site *site, const char *uuid)
 {
-    const json_t *home = home_of(site,
-                                 json_array_get(json_object_get(site->pairing, "volumes"), 0));
+    const struct volume_ref *home = home_of(site, site->volumes.count ? site->volumes.items : NULL);
     char why[BIN_WHY_SIZE] = "no volume of the zone is available";
-    int error = home ? survey_find_uuid(survey_of(site), home, "", uuid, why) : -ENODEV;
+    int error = home ? survey_find_uuid(&site->job->survey, home, "", uuid, why) : -ENODEV;
     if (error == -EEXIST)
         return site_fail(site, error, "it is a guest, not a replica: %s", why);
     return error ? site_fail(site, error, "%s", why) : 0;
 }
 
 int
-site_check_unnamed(const struct site *site, const json_t *volume, const json_t *paths)
+site_check_unnamed(const struct site *site, const struct volume_ref *volume, const json_t *paths)
 {
-    const json_t *home = home_of(site, volume);
+    const struct volume_ref *home = home_of(site, volume);
     char why[BIN_WHY_SIZE] = "its volume does not respond";
-    int error = home ? survey_check_paths(survey_of(site), home, "", SURVEY_HERE, paths, why)
+    int error = home ? survey_check_paths(&site->job->survey, home, "", SURVEY_HERE, paths, why)
                      : -ENODEV;
     return error ? site_fail(site, error, "%s", why) : 0;
 }
@@ -93,9 +86,8 @@ site_guests(const struct site *site, json_t **ret_guests)
         snprintf(uuid, sizeof uuid, "%s", json_text(guest, "uuid"));
         text_lower(uuid);
         json_array_foreach(json_object_get(site->job->context, "cluster_volumes"), n, volume)
-            if (site_is_uuid(uuid) &&
-                !strcmp(json_text(volume, "uuid"), json_text(guest, "volume_uuid")) &&
-                !strcmp(json_text(volume, "zone"), json_text(site->pairing, "zone")))
+            if (site_is_uuid(uuid) && json_says(volume, "uuid", json_str(guest, "volume_uuid")) &&
+                site_is_of_zone(site->pairing.json, json_str(volume, "zone")))
                 json_object_set(*ret_guests, uuid, guest);
     }
     return error;
@@ -143,7 +135,7 @@ name_guest(const struct site_replica *replica, const char *name, json_t *report)
 {
     json_object_update_new(report,
                            json_pack("{s:s, s:s, s:s}", "guest", name, "uuid", replica->uuid,
-                                     "volume_uuid", json_text(replica->folder.volume, "uuid")));
+                                     "volume_uuid", replica->folder.volume->uuid));
 }
 
 /* --- from guest to replica -------------------------------------------------------------------- */
@@ -234,13 +226,13 @@ check_demotable(const struct site_replica *replica, const struct site_folder *fo
         error = site_definition_check(conf, replica->uuid, files, &site->job->why);
     if (error || (error = list_paths(folder, &paths)))
         return error;
-    const json_t *home = home_of(site, folder->volume);
+    const struct volume_ref *home = home_of(site, folder->volume);
     const char *name = strrchr(folder->place, '/') + 1;
     if (!home)
         return site_fail(site, -ENODEV, "its volume does not respond");
-    error = survey_find_uuid(survey_of(site), home, name, replica->uuid, why);
+    error = survey_find_uuid(&site->job->survey, home, name, replica->uuid, why);
     if (!error)
-        error = survey_check_paths(survey_of(site), home, name, SURVEY_HERE, paths, why);
+        error = survey_check_paths(&site->job->survey, home, name, SURVEY_HERE, paths, why);
     return error ? site_fail(site, error, "%s", why) : 0;
 }
 
@@ -330,7 +322,7 @@ site_undo_demotion(struct site_replica *replica, const char *name)
     json_auto_t *report = json_object();
     struct site_folder folder;
     site_folder_init(&folder, site, replica->folder.volume, "vms/%s", name);
-    int error = guest_lock(json_text(folder.volume, "mount_point"), name, &lock, WHY(site));
+    int error = guest_lock(folder.volume->mount_point, name, &lock, WHY(site));
     if (!error)
         error = publish(replica, &folder, lock);
     if (error)
@@ -498,9 +490,9 @@ describe_machine(const struct site_replica *replica, const struct site_activatio
     char path[PATH_MAX];
     size_t i;
     json_array_foreach(how->arrival.renames, i, rename) {
-        const json_t *volume = site_volume(site, json_text(rename, "volume"));
-        tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s/%s", json_text(volume, "mount_point"),
-                  replica->uuid, json_text(rename, "from"));
+        const struct volume_ref *volume = site_volume(site, json_text(rename, "volume"));
+        tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s/%s", site_mount_point(volume), replica->uuid,
+                  json_text(rename, "from"));
         if (access(path, F_OK) == 0)
             json_array_append(files, json_object_get(rename, "to"));
     }
@@ -548,14 +540,14 @@ static int
 check_name(const struct site_replica *replica, const char *name)
 {
     const struct site *site = replica->folder.site;
-    const json_t *volume = replica->folder.volume;
-    int error = guest_stage_check_name(json_text(volume, "mount_point"), name, WHY(site));
+    const struct volume_ref *volume = replica->folder.volume;
+    int error = guest_stage_check_name(volume->mount_point, name, WHY(site));
     if (error != -EEXIST)
         return error;
     return site_fail(site, error,
                      "the name %s is taken on volume %s: rename that guest, or use site failover "
                      "with --as",
-                     name, json_text(volume, "label"));
+                     name, volume_ref_title(volume));
 }
 
 static int
@@ -563,10 +555,10 @@ claim(struct site_replica *replica, const char *name, struct uuid_lock *identity
       struct guest_lock **ret_lock)
 {
     const struct site *site = replica->folder.site;
-    const char *mount_point = json_text(replica->folder.volume, "mount_point");
-    const json_t *home = home_of(site, replica->folder.volume);
+    const char *mount_point = replica->folder.volume->mount_point;
+    const struct volume_ref *home = home_of(site, replica->folder.volume);
     char why[BIN_WHY_SIZE] = "its volume does not respond", path[PATH_MAX];
-    int error = home ? uuid_lock(survey_of(site), home, replica->uuid, identity, why) : -ENODEV;
+    int error = home ? uuid_lock(&site->job->survey, home, replica->uuid, identity, why) : -ENODEV;
     if (error)
         return site_fail(site, error, "%s", why);
     error = site_check_no_guest(site, replica->uuid);

@@ -21,7 +21,7 @@ int site_guest_lock(const struct site_folder *folder, const char *name,
 /* -EEXIST if a guest in the pairing's zone has this UUID. */
 int site_check_no_guest(const struct site *site, const char *uuid) BOT_CHECK_RESULT;
 /* -EBUSY: a guest here, in the zone of 'volume', names one of 'paths'. */
-int site_check_unnamed(const struct site *site, const json_t *volume,
+int site_check_unnamed(const struct site *site, const struct volume_ref *volume,
                        const json_t *paths) BOT_CHECK_RESULT;
 /* Returns the guests of the pairing's zone, as guest.list does, by their UUID in lower case. */
 int site_guests(const struct site *site, json_t **ret_guests) BOT_CHECK_RESULT;

@@ -219,7 +219,7 @@ agree_on_base(struct sending *it)
                                         "generation", json_number(it->own->record, "generation"),
                                         "rpo_ms", (json_int_t)it->order->rpo_ms, "points", offers,
                                         "age_ms", age_ms, "volume",
-                                        json_text(it->folder.volume, "label")),
+                                        volume_ref_title(it->folder.volume)),
                               &answer);
     it->base = error ? NULL : site_point_find(it->points, rpc_args_text(answer, "base"));
     it->base_is_newest = it->base && json_is_true(json_object_get(answer, "newest"));
@@ -243,7 +243,8 @@ check_receiver(const struct sending *it)
 static int
 prune(struct sending *it, const json_t *base)
 {
-    bool expired = site_sending_ms(it->site, it->points) > (int64_t)site_keep_ms(it->site->pairing);
+    bool expired = site_sending_ms(it->site, it->points) >
+                   (int64_t)site_keep_ms(it->site->pairing.json);
     const json_t *point;
     size_t i;
     json_array_foreach(it->points, i, point) {
@@ -342,7 +343,7 @@ send_point(struct sending *it)
         bool raw = getxattr(path, DISK_FORMAT_MARK, NULL, 0) >= 0;
         json_array_append_new(files, json_pack("{s:s, s:I, s:b, s:s*}", "name", name, "size",
                                                json_number(content, "size"), "raw", raw, "volume",
-                                               part.home ? json_text(part.volume, "label") : NULL));
+                                               part.home ? volume_ref_title(part.volume) : NULL));
         it->total_bytes += (uint64_t)json_number(content, "size");
     }
     int error = site_link_send(it->link,
@@ -417,7 +418,7 @@ site_send(struct site_replica *own, const struct site_order *order, json_t *repo
 }
 
 static int
-send_alone(const struct site *site, const json_t *volume, const struct site_order *order)
+send_alone(const struct site *site, const struct volume_ref *volume, const struct site_order *order)
 {
     CLEANUP_REPLICA struct site_replica own = { 0 };
     int error = site_replica_of_guest(site, backup_job_text(site->job, "uuid"), volume, &own);
@@ -434,7 +435,7 @@ site_sync(struct backup_job *job)
                                 (uint64_t)json_number(job->op.args, "rpo_ms"),
                                 op_has(&job->op, "compare"),
                                 (unsigned)json_number(job->op.args, "attempt") };
-    const json_t *volume = site_volume(&site, json_text(job->op.args, "volume"));
+    const struct volume_ref *volume = site_volume(&site, json_text(job->op.args, "volume"));
     uint64_t began_ms = clock_now_ms();
     if (!volume)
         return site_fail(&site, BOT_EZONE, "guest %s is not in the zone that is paired with %s",

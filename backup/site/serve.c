@@ -30,9 +30,8 @@ answer_pair(const struct site *site, struct site_link *link, const json_t *reque
 {
     int error = backup_job_call(site->job, "site.paired",
                                 json_pack("{s:s, s:s, s:s, s:s, s:I}", "site", site->name, "id",
-                                          json_text(site->pairing, "id"), "key",
-                                          json_text(request, "key"), "addresses",
-                                          json_text(request, "addresses"), "port",
+                                          site->pairing.id, "key", json_text(request, "key"),
+                                          "addresses", json_text(request, "addresses"), "port",
                                           json_number(request, "port")),
                                 NULL);
     return error ? error : site_link_send(link, json_object(), NULL, 0);
@@ -58,7 +57,7 @@ answer_running(const struct site *site, struct site_link *link, const json_t *re
 static int
 check_ready(const struct site *site)
 {
-    json_int_t expires_ms = json_number(site->pairing, "expires_ms");
+    json_int_t expires_ms = site->pairing.expires_ms;
     if (expires_ms && backup_wall_ms() > expires_ms)
         return site_fail(site, BOT_EAUTH, "the token has expired");
     if (expires_ms && !json_is_true(json_object_get(site->job->op.args, "manager")))
@@ -76,7 +75,7 @@ converse(const struct site *site, struct site_link *link)
     if (error)
         return error;
     const char *op = json_text(request, "op");
-    if (json_number(site->pairing, "expires_ms"))
+    if (site->pairing.expires_ms)
         return strcmp(op, "pair") == 0 ? answer_pair(site, link, request)
                                        : site_fail(site, BOT_EAUTH, "the sites are not paired yet");
     if (strcmp(op, "cycle") == 0)
@@ -97,7 +96,7 @@ converse(const struct site *site, struct site_link *link)
 static void
 serve(struct backup_job *job, int fd)
 {
-    struct site site = { job, NULL, "-" };
+    struct site site = { job, .name = "-" };
     CLEANUP_LINK struct site_link *link = NULL;
     if (site_link_accept(fd, json_object_get(job->op.args, "pairings"), &site, &link))
         return;

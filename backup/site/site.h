@@ -18,21 +18,28 @@
 
 struct site {
     struct backup_job *job;
-    /* As stored, and what botellad adds: "name"; "volumes", those of its zone that are mounted
-     * here; "elsewhere" and "lost", the label of one that only other hosts have, or none has;
-     * "former": it is no longer stored, and has only its zone. */
-    const json_t *pairing;
+    struct site_pairing pairing;
+    struct volume_refs volumes; /* of its zone, that are mounted here */
     const char *name;
     bool starts_here; /* load balancing does not choose the hosts of its guests */
 };
 
 #define site_fail(site, error, ...) backup_fail(&(site)->job->why, error, __VA_ARGS__)
 
+/* Once for a job, whose volumes it narrows to those of the pairing. */
+static inline struct site
+site_enter(struct backup_job *job, const json_t *pairing)
+{
+    free(job->op.volumes.items);
+    job->op.volumes = volume_refs_decode(json_object_get(pairing, "volumes"));
+    return (struct site){ job, site_pairing_decode(pairing), job->op.volumes,
+                          json_str(pairing, "name") };
+}
+
 static inline struct site
 site_of(struct backup_job *job)
 {
-    const json_t *pairing = json_object_get(job->op.args, "pairing");
-    return (struct site){ job, pairing, json_text(pairing, "name") };
+    return site_enter(job, json_object_get(job->op.args, "pairing"));
 }
 
 /* send.c, serve.c, watch.c */

@@ -40,7 +40,7 @@ has(const json_t *report, const char *flag)
 static json_t *
 start_args(const struct site *site, const json_t *report, size_t turn)
 {
-    const json_t *hosts = json_object_get(site->pairing, "hosts");
+    const json_t *hosts = site->pairing.hosts;
     json_t *args = site_guest_args(report);
     if (json_array_size(hosts))
         json_object_set(args, "on", json_array_get(hosts, turn % json_array_size(hosts)));
@@ -77,7 +77,7 @@ is_up(const struct site *site, const json_t *report)
 static void
 settle(const struct site *site, json_t *report, size_t turn)
 {
-    size_t hosts = json_array_size(json_object_get(site->pairing, "hosts"));
+    size_t hosts = json_array_size(site->pairing.hosts);
     json_auto_t *task = NULL;
     int error = -EAGAIN;
     if (rpc_args_text(report, "task") &&
@@ -122,8 +122,7 @@ void
 site_start_guests(const struct site *site, json_t *reports, bool undoes)
 {
     /* Taking turns could leave no host with room for a large guest, but does if this fails. */
-    if (json_array_size(reports) > 1 &&
-        json_array_size(json_object_get(site->pairing, "hosts")) > 1)
+    if (json_array_size(reports) > 1 && json_array_size(site->pairing.hosts) > 1)
         (void)!site_place(site, reports);
     for (size_t turn = 0; undoes || !op_serve_cancelled();) {
         json_auto_t *batch = next_batch(reports);

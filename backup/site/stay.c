@@ -28,10 +28,8 @@ static int
 each_disks_place(const struct site_replica *replica, place_visitor *visit, void *arg)
 {
     const struct site *site = replica->folder.site;
-    const json_t *volume;
-    size_t i;
     int error = 0;
-    json_array_foreach(json_object_get(site->pairing, "volumes"), i, volume) {
+    volume_refs_foreach(site->volumes, volume) {
         struct site_folder place;
         site_folder_init(&place, site, volume, GUEST_DISKS_FOLDER "/%s", replica->uuid);
         if (!error)
@@ -148,7 +146,7 @@ site_stay_meet(const struct site_replica *replica, enum site_purpose purpose, co
                                     own && guest_memory_is_suspended(folder->path) != 0,
                                     point == json_array_get(replica->points, 0) };
     if (!error)
-        error = site_arrive(purpose, point, folder->site->pairing, &stay, ret_arrival,
+        error = site_arrive(purpose, point, folder->site->pairing.json, &stay, ret_arrival,
                             &folder->site->job->why);
     if (!error && purpose == SITE_TO_ACTIVATE)
         error = check_free(replica, ret_arrival, outside);
@@ -329,9 +327,9 @@ static const char *
 disk_path(const struct site_replica *replica, const json_t *disk, const char *key,
           char to[PATH_MAX])
 {
-    const json_t *volume = site_volume(replica->folder.site, json_text(disk, "volume"));
-    return tree_path(to, "%s/" GUEST_DISKS_FOLDER "/%s/%s", json_text(volume, "mount_point"),
-                     replica->uuid, json_text(disk, key));
+    const struct volume_ref *volume = site_volume(replica->folder.site, json_text(disk, "volume"));
+    return tree_path(to, "%s/" GUEST_DISKS_FOLDER "/%s/%s", site_mount_point(volume), replica->uuid,
+                     json_text(disk, key));
 }
 
 /* The disk has both names until no definition has the old one. */
@@ -384,7 +382,7 @@ describe_disks(const struct site_folder *place, void *disks)
         if (stat(site_folder_path(place, json_string_value(name), path), &status) == 0)
             json_array_append_new(disks,
                                   json_pack("{s:s, s:O, s:I}", "volume",
-                                            json_text(place->volume, "label"), "file", name,
+                                            volume_ref_title(place->volume), "file", name,
                                             "used_bytes", (json_int_t)status.st_blocks * 512));
     return error;
 }

@@ -32,21 +32,18 @@ has(const json_t *object, const char *flag)
 static bool
 was_accepted(const struct site *site, const json_t *offer, const json_t *record, json_t *report)
 {
-    const json_t *volume;
-    size_t i;
     if (!json_equal(json_object_get(record, "handover"), json_object_get(offer, "point")) ||
         backup_wall_ms() - json_number(record, "activated_ms") > RESUME_MS)
         return false;
-    json_array_foreach(json_object_get(site->pairing, "volumes"), i, volume) {
+    volume_refs_foreach(site->volumes, volume) {
         CLEANUP_FREE char *conf = NULL;
         struct site_folder folder;
         site_folder_init(&folder, site, volume, "vms/%s", json_text(record, "guest"));
         if (site_folder_definition(&folder, &conf) || !conf)
             continue;
         site_describe(report, conf);
-        json_object_update_new(report,
-                               json_pack("{s:s, s:I}", "volume_uuid", json_text(volume, "uuid"),
-                                         "rpo_ms", json_number(record, "rpo_ms")));
+        json_object_update_new(report, json_pack("{s:s, s:I}", "volume_uuid", volume->uuid,
+                                                 "rpo_ms", json_number(record, "rpo_ms")));
         if (strcasecmp(json_text(report, "uuid"), json_text(offer, "uuid")) == 0)
             return true;
     }
@@ -203,7 +200,7 @@ check_here(const struct site *site, json_t *report, const json_t *guests, json_t
     CLEANUP_REPLICA struct site_replica own = { 0 };
     CLEANUP_FREE char *conf = NULL;
     struct site_folder folder;
-    const json_t *volume = site_volume(site, json_text(report, "volume_uuid"));
+    const struct volume_ref *volume = site_volume(site, json_text(report, "volume_uuid"));
     int error = volume ? site_replica_of_guest(site, json_text(report, "uuid"), volume, &own)
                        : site_fail(site, -ENODEV, "its volume is not mounted here");
     if (error)
@@ -301,7 +298,7 @@ lock_all(struct handover *it)
     json_t *report;
     size_t i;
     json_array_foreach(it->reports, i, report) {
-        const json_t *volume = site_volume(site, json_text(report, "volume_uuid"));
+        const struct volume_ref *volume = site_volume(site, json_text(report, "volume_uuid"));
         CLEANUP_FREE char *conf = NULL;
         struct site_folder folder;
         site_folder_init(&folder, site, volume, "vms/%s", json_text(report, "guest"));

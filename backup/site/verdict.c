@@ -32,8 +32,7 @@ ask_hosts(const struct site *site, json_t *batch, json_t *reserved, json_t *plac
     json_t *verdict;
     int error = backup_job_call(site->job, "site.fit",
                                 json_pack("{s:o, s:O*, s:O}", "guests", json_copy(batch), "hosts",
-                                          json_object_get(site->pairing, "hosts"), "reserved",
-                                          reserved),
+                                          site->pairing.hosts, "reserved", reserved),
                                 &result);
     json_array_clear(batch);
     json_object_foreach(json_object_get(result, "guests"), uuid, verdict) {
@@ -132,10 +131,8 @@ site_foresee(const struct site *site, json_t *reports)
 void
 site_read_batch(const struct site *site, bool begins)
 {
-    const json_t *volume;
-    size_t i;
-    json_array_foreach(json_object_get(site->pairing, "volumes"), i, volume)
-        (begins ? read_batch_begin : read_batch_end)(json_text(volume, "mount_point"));
+    volume_refs_foreach(site->volumes, volume)
+        (begins ? read_batch_begin : read_batch_end)(volume->mount_point);
 }
 
 /* Returns NULL for one that has no point.  It takes no lock, so that no cycle is held up. */

@@ -88,7 +88,8 @@ prepare(struct watching *it, bool lists_away)
     if (!error && json_object_size(stored))
         error = site_guests(site, &it->guests);
     if (!error && lists_away &&
-        (error = register_each(site->pairing, NULL, SURVEY_AWAY, add_replica, it, why)))
+        (error = register_each(&(struct bin_survey){ site->volumes }, NULL, SURVEY_AWAY,
+                               add_replica, it, why)))
         site_fail(site, error, "%s", why);
     json_object_foreach(json_object_get(site->job->op.args, "generations"), uuid, value)
         if (lists_away)
@@ -144,12 +145,11 @@ give_way(struct site_replica *own, const json_t *guest, json_int_t theirs)
  * that site may be dead. */
 static bool
 stays_claimed(const struct watching *it, const char *uuid, const json_t *guest,
-              const json_t *volume)
+              const struct volume_ref *volume)
 {
     char path[PATH_MAX];
     struct stat status;
-    tree_path(path, "%s/vms/%s/" GUEST_CONF_NAME, json_text(volume, "mount_point"),
-              json_text(guest, "name"));
+    tree_path(path, "%s/vms/%s/" GUEST_CONF_NAME, volume->mount_point, json_text(guest, "name"));
     return json_object_get(argument(it, "superseded"), uuid) ||
            (!stat(path, &status) &&
             status.st_mtim.tv_sec * 1000 + status.st_mtim.tv_nsec / (long)NS_PER_MS <=
@@ -171,7 +171,7 @@ static const char *
 obstacle(const struct watching *it, const char *uuid, const json_t *guest)
 {
     const struct site *site = it->site;
-    if (!site_allows(site->pairing, "takeover"))
+    if (!site_allows(site->pairing.json, "takeover"))
         return "takeover=no is set; if that is true, stop it and use site demote";
     if (!strcmp(json_text(guest, "state"), "running"))
         return "it is running here too";
@@ -209,7 +209,7 @@ judge(const struct watching *it, const char *uuid, const json_t *guest)
 {
     CLEANUP_REPLICA struct site_replica own = { 0 };
     const struct site *site = it->site;
-    const json_t *volume = site_volume(site, json_text(guest, "volume_uuid"));
+    const struct volume_ref *volume = site_volume(site, json_text(guest, "volume_uuid"));
     json_int_t theirs = json_number(it->generations, uuid);
     const json_t *runs = json_object_get(json_object_get(it->census.guests, uuid), "running");
     if (!volume)

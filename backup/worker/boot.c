@@ -107,16 +107,16 @@ backup_try_boot(struct backup_job *job, struct backup_store *store, struct backu
         return backup_fail(&job->why, -EINVAL, "timeout: expected a time such as 90s or 5min");
     if (expect && !expect[0])
         return backup_fail(&job->why, -EINVAL, "expect: the text is empty");
-    const json_t *volume = backup_restore_volume(job, &how, &error);
+    const struct volume_ref *volume = backup_restore_volume(job, &how, &error);
     if (!volume)
         return error;
     backup_random(&random, sizeof random);
     snprintf(name, sizeof name, "verify-%.39s-%016llx", json_text(point->manifest, "guest"),
              (unsigned long long)random);
-    json_t *guest = json_pack("{s:s, s:s, s:b, s:b}", "guest", name, "volume",
-                              json_text(volume, "uuid"), "all", true, "purge", true);
+    json_t *guest = json_pack("{s:s, s:s, s:b, s:b}", "guest", name, "volume", volume->uuid, "all",
+                              true, "purge", true);
     json_t *restored = json_object();
-    error = backup_job_record_undo(job, json_text(volume, "uuid"),
+    error = backup_job_record_undo(job, volume->uuid,
                                    json_pack("[[s, O], [s, O]]", "guest.stop", guest,
                                              "guest.delete", guest));
     if (!error)

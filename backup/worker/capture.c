@@ -32,7 +32,7 @@
 struct capture {
     struct backup_job *job;
     const struct backup_order *order;
-    const json_t *volume;
+    const struct volume_ref *volume;
     json_t *report;
     const char *guest, *uuid;
     char directory[GUEST_PATH_SIZE * 2]; /* the guest's, on the volume */
@@ -67,8 +67,8 @@ warn(struct capture *capture, const char *what)
 static json_t *
 snapshot_args(const struct capture *capture, const char *snapshot)
 {
-    return json_pack("{s:s, s:s, s:s*}", "guest", capture->guest, "volume",
-                     json_text(capture->volume, "uuid"), "snapshot", snapshot);
+    return json_pack("{s:s, s:s, s:s*}", "guest", capture->guest, "volume", capture->volume->uuid,
+                     "snapshot", snapshot);
 }
 
 /* For a call that may follow a rename or move.  Only its name tells a guest from its copies. */
@@ -174,7 +174,7 @@ record_undo(struct capture *capture, bool resumes)
                                            snapshot_args(capture, capture->snapshot)));
     for (size_t i = 0; i < json_array_size(calls); i++)
         by_uuid(capture, json_array_get(json_array_get(calls, i), 1));
-    return backup_job_record_undo(capture->job, json_text(capture->volume, "uuid"), calls);
+    return backup_job_record_undo(capture->job, capture->volume->uuid, calls);
 }
 
 /* The guest does not run. */
@@ -205,7 +205,7 @@ take_snapshots_paused(struct capture *capture)
     enum activity before;
     int error;
     while (!(error = foreign_activity(&capture->foreign, &before)) && before == IN_BETWEEN) {
-        array_time_ask_path(json_text(capture->volume, "mount_point"));
+        array_time_ask_path(capture->volume->mount_point);
         if (array_time_ms() >= until_ms)
             return backup_fail(&job->why, -EBUSY, "it is in transition, or its host is down");
         if ((error = backup_job_pause(job, OPEN_PAUSE_MS)))
@@ -306,7 +306,7 @@ snapshot_path(const struct capture *capture, const struct foreign_disk *foreign,
               const char *snapshot, const char *file, char ret_path[PATH_MAX])
 {
     snprintf(ret_path, PATH_MAX, "%.2048s/%s/.snapshots/%.63s/%.512s",
-             foreign ? json_text(foreign->volume, "mount_point") : capture->directory,
+             foreign ? foreign->volume->mount_point : capture->directory,
              foreign ? foreign->folder : ".", snapshot, file);
 }
 
@@ -465,7 +465,7 @@ add_foreign_disk(struct capture *capture, unsigned n)
     const json_t *other;
     size_t i;
     if (!foreign->wanted || strcmp(foreign->file, disk->file) != 0 ||
-        backup_job_volume(capture->job, disk->volume) != foreign->volume)
+        op_volume(&capture->job->op, disk->volume) != foreign->volume)
         return backup_fail(&capture->job->why, -EAGAIN, "disk.%u has just changed; try again", n);
     bool is_taken = capture->source_count == BACKUP_FILES_MAX;
     for (i = 0; i < capture->source_count; i++)
@@ -520,7 +520,7 @@ write_point(struct capture *capture, int64_t time_ms)
     static const char *const reported[] = { "point", "kind", "consistency", "read_bytes",
                                             "written_bytes" };
     const char *consistency = rpc_args_text(capture->taken, "consistency");
-    const json_t *volume = capture->volume;
+    const struct volume_ref *volume = capture->volume;
     json_int_t size = 0;
     const struct backup_plan plan = {
         &capture->survey,
@@ -531,11 +531,11 @@ write_point(struct capture *capture, int64_t time_ms)
         capture->source_count,
         json_pack("{s:s, s:s, s:s, s:I, s:s, s:s, s:I, s:s, s:s, s:s, s:O}", "guest",
                   capture->guest, "uuid", capture->uuid, "session", capture->order->session,
-                  "time_ms", (json_int_t)time_ms, "zone", rpc_args_text(volume, "zone"), "volume",
-                  rpc_args_text(volume, "label"), "volume_bytes",
-                  json_number(volume, "total_bytes"), "host", backup_job_host(capture->job),
-                  "consistency", consistency ? consistency : "crash-consistent", "snapshot",
-                  capture->snapshot, "left_out", json_object_get(capture->report, "left_out")),
+                  "time_ms", (json_int_t)time_ms, "zone", volume->zone, "volume", volume->label,
+                  "volume_bytes", (json_int_t)volume->total_bytes, "host",
+                  backup_job_host(capture->job), "consistency",
+                  consistency ? consistency : "crash-consistent", "snapshot", capture->snapshot,
+                  "left_out", json_object_get(capture->report, "left_out")),
     };
     origin_record(&capture->origin, plan.manifest);
     int error = backup_write(capture->order->store, &plan, &capture->job->why);
@@ -609,7 +609,7 @@ prepare(struct capture *capture)
     name_snapshot(capture);
     capture->foreign.job = capture->job;
     capture->foreign.guest = capture->guest;
-    capture->foreign.home = json_text(capture->volume, "uuid");
+    capture->foreign.home = capture->volume->uuid;
     error = foreign_find(&capture->foreign, capture->directory);
     return error ? error : find_parent(capture);
 }
@@ -677,8 +677,8 @@ run_locked(struct capture *capture)
 }
 
 int
-backup_capture(struct backup_job *job, const struct backup_order *order, const json_t *volume,
-               json_t *report)
+backup_capture(struct backup_job *job, const struct backup_order *order,
+               const struct volume_ref *volume, json_t *report)
 {
     CLEANUP_FREE struct capture *capture = malloc(sizeof *capture);
     if (!capture)
@@ -686,8 +686,8 @@ backup_capture(struct backup_job *job, const struct backup_order *order, const j
     *capture = (struct capture){
         job, order, volume, report, json_text(report, "guest"), json_text(report, "uuid")
     };
-    snprintf(capture->directory, sizeof capture->directory, "%s/vms/%s",
-             json_text(volume, "mount_point"), capture->guest);
+    snprintf(capture->directory, sizeof capture->directory, "%s/vms/%s", volume->mount_point,
+             capture->guest);
     backup_job_activity(job, "backing up %s", capture->guest);
     int error = backup_folder_for(order->store, order->session, capture->guest, capture->uuid,
                                   capture->folder, &job->why);

@@ -22,7 +22,7 @@ struct backup_order {
 };
 
 /* 'report' has "guest" and "uuid", and gets the details. */
-int backup_capture(struct backup_job *job, const struct backup_order *order, const json_t *volume,
-                   json_t *report) BOT_CHECK_RESULT;
+int backup_capture(struct backup_job *job, const struct backup_order *order,
+                   const struct volume_ref *volume, json_t *report) BOT_CHECK_RESULT;
 
 #endif

@@ -21,14 +21,15 @@ foreign_find(struct foreign_disks *foreign, const char *directory)
     if (!conf || guest_conf_read(path, NULL, conf))
         return 0;
     text_lower(conf->uuid);
-    const char *zone = json_text(backup_job_volume(foreign->job, foreign->home), "zone");
+    const struct volume_ref *home = op_volume(&foreign->job->op, foreign->home);
+    const char *zone = home ? home->zone : "";
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &conf->disks[n];
         struct foreign_disk *found = &foreign->disks[n];
         if (!disk->present || disk->lun[0] || !disk->volume[0])
             continue;
-        found->volume = backup_job_volume(foreign->job, disk->volume);
-        if (found->volume && strcmp(json_text(found->volume, "zone"), zone) != 0)
+        found->volume = op_volume(&foreign->job->op, disk->volume);
+        if (found->volume && strcmp(found->volume->zone, zone) != 0)
             return backup_fail(&foreign->job->why, BOT_EZONE,
                                "disk.%u is on volume %s, which belongs to another zone", n,
                                disk->volume);
@@ -50,9 +51,8 @@ foreign_args(const struct foreign_disks *foreign, const struct foreign_disk *dis
              const char *action, const char *snapshot)
 {
     return json_pack("{s:s, s:s, s:s, s:s, s:s++, s:s*}", "guest", foreign->guest, "volume",
-                     foreign->home, "action", action, "disk_volume",
-                     json_text(disk->volume, "uuid"), "path", disk->folder, "/", disk->file,
-                     "snapshot", snapshot);
+                     foreign->home, "action", action, "disk_volume", disk->volume->uuid, "path",
+                     disk->folder, "/", disk->file, "snapshot", snapshot);
 }
 
 static void

@@ -10,8 +10,8 @@
 #include "hypervisor/conf/guest_conf.h"
 
 struct foreign_disk {
-    const json_t *volume; /* NULL: not such a disk, or its volume is not mounted here */
-    bool wanted;          /* it is backed up */
+    const struct volume_ref *volume; /* NULL: not such a disk, or its volume is not mounted here */
+    bool wanted;                     /* it is backed up */
     char file[GUEST_PATH_SIZE];
     char folder[64]; /* within its volume */
 };

@@ -11,7 +11,6 @@
 #include "base/quantity.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "base/volume_name.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -57,12 +56,6 @@ backup_job_query(const struct backup_job *job)
 {
     return (struct backup_query){ backup_job_text(job, "guest"), backup_job_text(job, "session"),
                                   backup_job_text(job, "at") };
-}
-
-const json_t *
-backup_job_volume(const struct backup_job *job, const char *name)
-{
-    return volume_name_find(name, json_object_get(job->context, "volumes"));
 }
 
 int64_t
@@ -272,12 +265,13 @@ take_guard(const char *directory, const char *subdirectory, const char *key)
 
 int
 backup_job_claim(struct backup_job *job, struct backup_store *store, const char *folder,
-                 const char *purpose, const json_t *volume, struct backup_claim *ret_claim)
+                 const char *purpose, const struct volume_ref *volume,
+                 struct backup_claim *ret_claim)
 {
     const char *const directories[] = { json_text(job->context, "run_dir"),
-                                        rpc_args_text(volume, "mount_point") };
+                                        volume ? volume->mount_point : NULL };
     const char *const owners[] = { json_text(job->context, "host_uuid"),
-                                   json_text(volume, "uuid") };
+                                   volume ? volume->uuid : NULL };
     struct backup_holder holder = { backup_job_host(job), purpose };
     char place[2 * PATH_MAX], key[BACKUP_HASH_TEXT_SIZE], guards[BACKUP_GUARDS_MAX][128];
     uint8_t hash[BACKUP_HASH_BYTES];

@@ -18,12 +18,14 @@
 #include "backup/lock.h"
 #include "base/op_serve.h"
 #include "base/table.h"
+#include "hypervisor/bin/survey.h"
 
 struct backup_job {
     struct op op;
     /* {host, host_uuid, run_dir, undo, volumes (mounted here), cluster_volumes, conf_dir,
      * state_dir, ca_host} */
     const json_t *context;
+    struct bin_survey survey;
     struct target_error why;
     struct rpc_client *client;
     char activity[200];
@@ -53,8 +55,6 @@ const char *backup_job_text(const struct backup_job *job, const char *key);
 const char *backup_job_host(const struct backup_job *job);
 /* Returns the query of the arguments "guest", "session" and "at". */
 struct backup_query backup_job_query(const struct backup_job *job);
-/* Returns the volume with this label, UUID or mount point if it is mounted here, or NULL. */
-const json_t *backup_job_volume(const struct backup_job *job, const char *name);
 int64_t backup_wall_ms(void);
 
 /* Names what is being done; the stores report their progress under this text. */
@@ -83,7 +83,7 @@ int backup_job_retry(struct backup_job *job, const char *retry_for,
                      struct target_retry *ret_retry) BOT_CHECK_RESULT;
 /* Locks 'folder'.  'volume' (may be NULL) is that of its guest.  Release also after an error. */
 int backup_job_claim(struct backup_job *job, struct backup_store *store, const char *folder,
-                     const char *purpose, const json_t *volume,
+                     const char *purpose, const struct volume_ref *volume,
                      struct backup_claim *ret_claim) BOT_CHECK_RESULT;
 void backup_job_release(struct backup_claim *claim);
 

@@ -19,7 +19,7 @@
 static const char *
 folder_of(const struct live_guest *guest, char to[PATH_MAX])
 {
-    snprintf(to, PATH_MAX, "%s/vms/%s", json_text(guest->volume, "mount_point"), guest->name);
+    snprintf(to, PATH_MAX, "%s/vms/%s", guest->volume->mount_point, guest->name);
     return to;
 }
 
@@ -101,8 +101,7 @@ struct following {
 static json_t *
 guest_args(const struct live_guest *guest)
 {
-    return json_pack("{s:s, s:s}", "guest", guest->name, "volume",
-                     json_text(guest->volume, "uuid"));
+    return json_pack("{s:s, s:s}", "guest", guest->name, "volume", guest->volume->uuid);
 }
 
 /* Sets 'text' if the disk is stalled.  Fails if the backup is damaged. */

@@ -10,7 +10,7 @@
 
 struct live_guest {
     const char *name;
-    const json_t *volume;
+    const struct volume_ref *volume;
     struct backup_store *store;
     struct backup_point *point;
     json_t *report;

@@ -54,6 +54,8 @@ run(struct op *op, const char *call)
 {
     struct backup_job *job = (struct backup_job *)op;
     job->context = json_object_get(op->args, "context");
+    op->volumes = volume_refs_decode(json_object_get(job->context, "volumes"));
+    job->survey = survey_decode(json_incref(json_object_get(job->context, "survey")));
     job->is_query = call && strcmp(call, "backup.list") == 0;
     int error = backup_fail(&job->why, -ENOSYS, "botella-backup does not know this call");
     for (size_t i = 0; call && i < ARRAY_SIZE(handlers); i++) {
@@ -64,6 +66,8 @@ run(struct op *op, const char *call)
         error = handlers[i].handler(job);
     }
     rpc_client_close(job->client);
+    survey_clear(&job->survey);
+    free(op->volumes.items);
     /* botellad recognizes a worker that has died by BOT_EUNKNOWN. */
     return error ? op_fail(op, error == BOT_EUNKNOWN ? BOT_EPEER : error, "%s", job->why.text) : 0;
 }

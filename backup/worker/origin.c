@@ -27,12 +27,13 @@ same(const json_t *a, const char *a_key, const json_t *b, const char *b_key)
 static void
 identify(const struct backup_job *job, json_t *guest)
 {
-    const json_t *volume = backup_job_volume(job, json_text(guest, "volume_uuid"));
+    const struct volume_ref *volume = op_volume(&job->op, json_text(guest, "volume_uuid"));
     char path[PATH_MAX];
     struct statx status;
-    snprintf(path, sizeof path, "%s/vms/%s", json_text(volume, "mount_point"),
-             json_text(guest, "name"));
-    if (!volume || statx(AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &status))
+    if (!volume)
+        return;
+    snprintf(path, sizeof path, "%s/vms/%s", volume->mount_point, json_text(guest, "name"));
+    if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &status))
         return;
     json_int_t born_ns = 0;
     if (status.stx_mask & STATX_BTIME)
@@ -66,8 +67,8 @@ static json_t *
 describe_self(const struct origin *origin)
 {
     json_t *self = json_pack("{s:s, s:s, s:s, s:s}", "name", origin->guest, "uuid", origin->uuid,
-                             "volume_uuid", json_text(origin->volume, "uuid"), "volume_label",
-                             json_text(origin->volume, "label"));
+                             "volume_uuid", origin->volume->uuid, "volume_label",
+                             volume_ref_title(origin->volume));
     identify(origin->job, self);
     return self;
 }
@@ -90,10 +91,11 @@ manifest_at(const struct origin *origin, size_t i)
 /* --- volumes that are not available ----------------------------------------------------------- */
 
 static bool
-was_on(const json_t *manifest, const json_t *volume)
+was_on(const json_t *manifest, const char *uuid, const char *label)
 {
-    return rpc_args_text(manifest, "volume_uuid") ? same(manifest, "volume_uuid", volume, "uuid")
-                                                  : same(manifest, "volume", volume, "label");
+    return rpc_args_text(manifest, "volume_uuid")
+               ? json_says(manifest, "volume_uuid", uuid)
+               : !strcmp(text_or_dash(json_str(manifest, "volume")), text_or_dash(label));
 }
 
 static bool
@@ -102,9 +104,11 @@ is_unproven(const struct origin *origin, const json_t *manifest)
     const json_t *volume;
     size_t i;
     json_array_foreach(json_object_get(origin->job->context, "cluster_volumes"), i, volume)
-        if (was_on(manifest, volume) && !json_is_true(json_object_get(volume, "stale")))
+        if (was_on(manifest, json_str(volume, "uuid"), json_str(volume, "label")) &&
+            !json_is_true(json_object_get(volume, "stale")))
             return false;
-    return manifest && !was_on(manifest, origin->volume);
+    return manifest &&
+           !(origin->volume && was_on(manifest, origin->volume->uuid, origin->volume->label));
 }
 
 int
@@ -127,14 +131,12 @@ check_absent_original(const struct origin *origin, const json_t *self)
         const json_t *manifest = manifest_at(origin, i);
         if (!is_unproven(origin, manifest) || same(manifest, "source", self, "source"))
             continue;
-        snprintf(path, sizeof path, "%s/vms/%s/.snapshots/%s",
-                 json_text(origin->volume, "mount_point"), origin->guest,
-                 json_text(manifest, "snapshot"));
+        snprintf(path, sizeof path, "%s/vms/%s/.snapshots/%s", origin->volume->mount_point,
+                 origin->guest, json_text(manifest, "snapshot"));
         if (access(path, F_OK) == 0)
             continue;
         snprintf(path, sizeof path, "%s/vms/%s/" GUEST_SNAPSHOT_PREFIX "%s.json",
-                 json_text(origin->volume, "mount_point"), origin->guest,
-                 json_text(manifest, "snapshot"));
+                 origin->volume->mount_point, origin->guest, json_text(manifest, "snapshot"));
         if (access(path, F_OK) == 0)
             return backup_fail(&origin->job->why, BOT_EREFUSED,
                                "it has the same UUID as guest %s on volume %s, which is not "

@@ -19,7 +19,7 @@
 struct origin {
     struct backup_job *job;
     const char *guest, *uuid;
-    const json_t *volume;
+    const struct volume_ref *volume;
     const struct backup_survey *survey;
     bool has_copies; /* set by origin_check() */
 };

@@ -195,7 +195,7 @@ prune_folder(struct tour *tour, const struct backup_folder *folder)
                                       .only = tour->query.at,
                                       .removed = json_array(),
                                       .warnings = json_array() };
-    const json_t *volume = backup_job_volume(job, folder->volume);
+    const struct volume_ref *volume = op_volume(&job->op, folder->volume);
     backup_job_activity(job, "pruning %s", folder->name);
     int error = op_has(&job->op, "dry_run")
                     ? 0

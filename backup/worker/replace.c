@@ -22,7 +22,7 @@
 static json_t *
 guest_args(const struct replacement *it)
 {
-    return json_pack("{s:s, s:s}", "guest", it->name, "volume", json_text(it->volume, "uuid"));
+    return json_pack("{s:s, s:s}", "guest", it->name, "volume", it->volume->uuid);
 }
 
 static int
@@ -38,8 +38,8 @@ delete_old(const struct replacement *it, bool dry_run, json_t **ret_result)
 static const char *
 folder_of(const struct replacement *it, const char *entry, char to[FOLDER_SIZE])
 {
-    snprintf(to, FOLDER_SIZE, "%s/%s/%s%s", json_text(it->volume, "mount_point"),
-             entry ? RECYCLE_FOLDER : "vms", entry ? entry : it->name, entry ? "/guest" : "");
+    snprintf(to, FOLDER_SIZE, "%s/%s/%s%s", it->volume->mount_point, entry ? RECYCLE_FOLDER : "vms",
+             entry ? entry : it->name, entry ? "/guest" : "");
     return to;
 }
 
@@ -166,9 +166,8 @@ note_extras(const struct replacement *it)
         error = note_files(it, folder_of(it, NULL, folder));
     text_copy(uuid, it->uuid);
     text_lower(uuid);
-    json_array_foreach(json_object_get(it->job->context, "volumes"), i, item) {
-        snprintf(folder, sizeof folder, "%s/" GUEST_DISKS_FOLDER "/%s",
-                 json_text(item, "mount_point"), uuid);
+    volume_refs_foreach(it->job->op.volumes, volume) {
+        snprintf(folder, sizeof folder, "%s/" GUEST_DISKS_FOLDER "/%s", volume->mount_point, uuid);
         if (!error)
             error = note_files(it, folder);
     }
@@ -198,8 +197,7 @@ publish(const struct replacement *it, struct guest_stage *stage, const char *ent
     struct target_error *why = &it->job->why;
     CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
     char *merged = NULL;
-    int error = guest_lock(json_text(it->volume, "mount_point"), it->name, &lock, why->text,
-                           sizeof why->text);
+    int error = guest_lock(it->volume->mount_point, it->name, &lock, why->text, sizeof why->text);
     if (!error)
         error = merge(it, entry, *text, &merged);
     if (error)
@@ -212,7 +210,7 @@ publish(const struct replacement *it, struct guest_stage *stage, const char *ent
 static json_t *
 undelete_args(const struct replacement *it, const char *entry)
 {
-    return json_pack("{s:s, s:s}", "entry", entry, "volume", json_text(it->volume, "uuid"));
+    return json_pack("{s:s, s:s}", "entry", entry, "volume", it->volume->uuid);
 }
 
 static int
@@ -246,7 +244,7 @@ replace_commit(const struct replacement *it, struct guest_stage *stage, char **t
     if (!error)
         error = note_extras(it);
     if (!error)
-        error = backup_job_record_undo(job, json_text(it->volume, "uuid"),
+        error = backup_job_record_undo(job, it->volume->uuid,
                                        json_pack("[[s, o]]", "guest.undelete",
                                                  undelete_args(it, it->uuid)));
     if (!error)

@@ -17,7 +17,7 @@
 struct replacement {
     struct backup_job *job;
     const struct backup_point *point;
-    const json_t *volume;
+    const struct volume_ref *volume;
     const char *name;
     json_t *report;
     bool takes_uuid; /* of the point, instead of the old guest's */

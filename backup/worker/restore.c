@@ -31,7 +31,7 @@ struct restore {
     struct backup_job *job;
     const struct backup_restoration *how;
     json_t *report;
-    const json_t *volume;
+    const struct volume_ref *volume;
     const char *name;
     bool keep_identity, replaces;
     char *text; /* guest.conf */
@@ -53,23 +53,23 @@ suggest_salvage(int error, struct target_error *why)
 
 /* --- where to --------------------------------------------------------------------------------- */
 
-const json_t *
+const struct volume_ref *
 backup_restore_volume(struct backup_job *job, const struct backup_restoration *how, int *ret_error)
 {
-    const char *zone = json_text(how->point->manifest, "zone");
+    const char *zone = json_str(how->point->manifest, "zone");
     const char *label = json_text(how->point->manifest, "volume");
-    const json_t *volume = backup_job_volume(job, how->volume ? how->volume : label), *other;
+    const struct volume_ref *volume = op_volume(&job->op, how->volume ? how->volume : label);
     struct zone_volume from = { 0 }, to;
-    size_t i, count = 0;
-    if (!how->volume && (!volume || strcmp(json_text(volume, "zone"), zone))) {
-        json_array_foreach(json_object_get(job->context, "volumes"), i, other)
-            if (strcmp(json_text(other, "zone"), zone) == 0 && !count++)
+    size_t count = 0;
+    if (!how->volume && (!volume || strcmp(volume->zone, zone))) {
+        volume_refs_foreach(job->op.volumes, other)
+            if (strcmp(other->zone, zone) == 0 && !count++)
                 volume = other;
         if (count != 1) {
             *ret_error = backup_fail(&job->why, -ENODEV,
                                      "volume %s of zone %s is not mounted on host %s: mount it, or "
                                      "choose one of that zone with --volume",
-                                     label, zone, backup_job_host(job));
+                                     label, text_or_dash(zone), backup_job_host(job));
             return NULL;
         }
     }
@@ -78,15 +78,16 @@ backup_restore_volume(struct backup_job *job, const struct backup_restoration *h
                                  how->volume, backup_job_host(job));
         return NULL;
     }
-    text_copy(from.zone.name, zone);
-    text_copy(to.name, json_text(volume, "label"));
-    text_copy(to.zone.name, json_text(volume, "zone"));
+    /* Unlike a copy, a restore is allowed between volumes that both have no zone. */
+    text_copy(from.zone.name, text_or_dash(zone));
+    text_copy(to.name, volume_ref_title(volume));
+    text_copy(to.zone.name, text_or_dash(volume->zone));
     *ret_error = zone_allows_copy(&from, &to, job->why.text, sizeof job->why.text);
     if (*ret_error)
         backup_fail(&job->why, *ret_error,
                     "the backup is from zone %s, but volume %s is in zone %s; restore it to a "
                     "volume in the backup's zone",
-                    zone, to.name, to.zone.name);
+                    from.zone.name, to.name, to.zone.name);
     return *ret_error ? NULL : volume;
 }
 
@@ -124,7 +125,7 @@ check_guest(struct restore *restore, const json_t *guest)
     struct target_error *why = &restore->job->why;
     const char *uuid = json_text(restore->how->point->manifest, "uuid");
     bool same_name = strcmp(json_text(guest, "name"), restore->name) == 0;
-    bool same_volume = !strcmp(json_text(guest, "volume_uuid"), json_text(restore->volume, "uuid"));
+    bool same_volume = !strcmp(json_text(guest, "volume_uuid"), restore->volume->uuid);
     if (same_name && same_volume && restore->how->replace)
         return check_replace(restore, guest);
     if (same_name && (same_volume || !restore->how->keep_identity))
@@ -385,13 +386,12 @@ create_files(struct restore *restore)
 /* Other hosts read the volumes that this one lacks.  One that is lost must not prevent a restore.
  */
 static int
-check_unseen(struct restore *restore, const json_t *survey, char why[BIN_WHY_SIZE])
+check_unseen(struct restore *restore, const struct bin_survey *survey, char why[BIN_WHY_SIZE])
 {
     json_auto_t *selector = json_pack("{s:[s]}", "guests", restore->conf.uuid), *selection = NULL;
     const json_t *guest;
     size_t i;
-    if (!json_array_size(json_object_get(survey, "unseen")) ||
-        backup_select(restore->job, selector, &selection))
+    if (!survey->unseen.count || backup_select(restore->job, selector, &selection))
         return 0;
     json_array_foreach(json_object_get(selection, "guests"), i, guest)
         if (!json_object_get(guest, "error") &&
@@ -405,8 +405,8 @@ check_unseen(struct restore *restore, const json_t *survey, char why[BIN_WHY_SIZ
 static int
 claim_identity(struct restore *restore, struct uuid_lock *lock)
 {
-    const json_t *survey = json_object_get(restore->job->context, "survey");
-    const json_t *home = survey_volume(survey, json_text(restore->volume, "mount_point"));
+    const struct bin_survey *survey = &restore->job->survey;
+    const struct volume_ref *home = survey_volume(survey, restore->volume->mount_point);
     bool takes_uuid = restore->how->keep_identity;
     const char *uuid = takes_uuid ? restore->conf.uuid : restore->replacement.uuid;
     char why[BIN_WHY_SIZE];
@@ -433,8 +433,7 @@ build(struct restore *restore)
     const size_t size = sizeof job->why.text;
     CLEANUP_UUID_UNLOCK struct uuid_lock identity = { 0 };
     snprintf(interim, sizeof interim, "restore-%s", restore->conf.uuid);
-    int error = guest_stage_open(json_text(restore->volume, "mount_point"), &restore->stage, why,
-                                 size);
+    int error = guest_stage_open(restore->volume->mount_point, &restore->stage, why, size);
     if (!error)
         error = guest_stage_add(restore->stage, restore->replaces ? interim : restore->name,
                                 restore->directory, why, size);
@@ -514,10 +513,9 @@ backup_restore_guest(struct backup_job *job, const struct backup_restoration *ho
         return error;
     json_object_update_new(report,
                            json_pack("{s:s, s:s, s:s, s:b, s:I}", "uuid", restore->conf.uuid,
-                                     "volume", json_text(restore->volume, "label"), "volume_uuid",
-                                     json_text(restore->volume, "uuid"), "replaced",
-                                     restore->replaces, "duration_ms",
-                                     (json_int_t)(clock_now_ms() - began_ms)));
+                                     "volume", volume_ref_title(restore->volume), "volume_uuid",
+                                     restore->volume->uuid, "replaced", restore->replaces,
+                                     "duration_ms", (json_int_t)(clock_now_ms() - began_ms)));
     op_progress(&job->op, json_pack("{s:O}", "restored", report));
     return 0;
 }
@@ -542,8 +540,8 @@ restore_or_resume(struct backup_job *job, struct backup_restoration *how)
         describe(job->op.result, guest.name, unfinished);
         json_object_update_new(job->op.result,
                                json_pack("{s:s, s:s, s:b}", "volume",
-                                         json_text(guest.volume, "label"), "volume_uuid",
-                                         json_text(guest.volume, "uuid"), "resumed", true));
+                                         volume_ref_title(guest.volume), "volume_uuid",
+                                         guest.volume->uuid, "resumed", true));
     }
     if (!error && (how->live || unfinished)) {
         error = how->live ? live_follow(job, &guest) : live_complete(job, &guest);

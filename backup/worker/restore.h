@@ -24,8 +24,8 @@ struct backup_restoration {
 };
 
 /* Returns the volume that the guest would go to, or NULL with job->why. */
-const json_t *backup_restore_volume(struct backup_job *job, const struct backup_restoration *how,
-                                    int *ret_error);
+const struct volume_ref *
+backup_restore_volume(struct backup_job *job, const struct backup_restoration *how, int *ret_error);
 /* 'report' gets guest, uuid, volume, point, session, time_ms, data_bytes and warnings. */
 int backup_restore_guest(struct backup_job *job, const struct backup_restoration *how,
                          json_t *report) BOT_CHECK_RESULT;

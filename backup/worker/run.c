@@ -74,7 +74,7 @@ static int
 back_up(struct run *run, const json_t *guest, json_t *report)
 {
     struct backup_job *job = run->job;
-    const json_t *volume = backup_job_volume(job, json_text(guest, "volume_uuid"));
+    const struct volume_ref *volume = op_volume(&job->op, json_text(guest, "volume_uuid"));
     if (!volume && !run->relayed)
         return relay(run, guest, report);
     if (!volume)

@@ -78,11 +78,11 @@ salvage_definition(struct backup_store *store, struct backup_point *point, json_
 }
 
 static void
-save_map(json_t *result, const json_t *lost, const json_t *volume, const char *guest)
+save_map(json_t *result, const json_t *lost, const struct volume_ref *volume, const char *guest)
 {
     CLEANUP_FREE char *text = json_dumps(lost, JSON_INDENT(1));
     char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/vms/%s/" MAP_NAME, json_text(volume, "mount_point"), guest);
+    snprintf(path, sizeof path, "%s/vms/%s/" MAP_NAME, volume->mount_point, guest);
     int error = text ? file_replace(path, text, strlen(text), 0600) : -ENOMEM;
     json_object_set_new(result, "omitted",
                         json_integer((json_int_t)json_array_size(lost) - RANGES_MAX));
@@ -94,8 +94,8 @@ save_map(json_t *result, const json_t *lost, const json_t *volume, const char *g
 }
 
 void
-salvage_report(struct backup_job *job, const struct backup_point *point, const json_t *volume,
-               const char *guest)
+salvage_report(struct backup_job *job, const struct backup_point *point,
+               const struct volume_ref *volume, const char *guest)
 {
     json_t *shown = json_array(), *range;
     json_int_t bytes = 0;

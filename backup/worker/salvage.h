@@ -11,7 +11,7 @@ int salvage_definition(struct backup_store *store, struct backup_point *point, j
                        char **ret_text, struct target_error *why) BOT_CHECK_RESULT;
 /* Puts point->lost into the result, which is incomplete if anything is lost.  A map that is too
  * long for that goes into a file in the folder of 'guest'. */
-void salvage_report(struct backup_job *job, const struct backup_point *point, const json_t *volume,
-                    const char *guest);
+void salvage_report(struct backup_job *job, const struct backup_point *point,
+                    const struct volume_ref *volume, const char *guest);
 
 #endif

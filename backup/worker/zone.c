@@ -107,8 +107,9 @@ recover(struct recovery *recovery, const struct backup_folder *folder, json_t *r
                                              (json_int_t)backup_point_data_bytes(how.point)));
     if (op_has(&job->op, "dry_run")) {
         int unplaced;
-        json_object_set(report, "volume",
-                        json_object_get(backup_restore_volume(job, &how, &unplaced), "label"));
+        const struct volume_ref *volume = backup_restore_volume(job, &how, &unplaced);
+        if (volume)
+            json_object_set_new(report, "volume", json_string(volume->label));
     } else {
         error = backup_restore_guest(job, &how, report);
     }

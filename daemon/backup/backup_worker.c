@@ -136,15 +136,7 @@ backup_worker_context(struct agent *agent)
     json_object_del(survey, "guests");
     json_object_foreach(json_object_get(survey, "sites"), site, claims)
         json_object_clear(claims);
-    json_t *volumes = json_array();
-    for (const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
-         volume; volume = volume->next)
-        if (volume->known && !volume->lost && !volume->read_only)
-            json_array_append_new(volumes,
-                                  json_pack("{s:s, s:s, s:s, s:s, s:I}", "label", volume->label,
-                                            "uuid", volume->uuid, "zone", volume->zone,
-                                            "mount_point", volume->mount_point, "total_bytes",
-                                            (json_int_t)volume->total_bytes));
+    json_t *volumes = volumes_encode(agent->volumes, VOLUME_WRITABLE);
     return json_pack("{s:s, s:s, s:s, s:o, s:o, s:o}", "host", agent->host.name, "host_uuid",
                      agent->host.uuid, "run_dir", agent->host.run_dir, "survey", survey, "volumes",
                      volumes, "cluster_volumes", inventory_volumes(agent->inventory));

@@ -29,7 +29,7 @@ hosts_of(void *agent, const char *uuid)
 static int
 copy_volumes(void *agent, struct volume_refs *ret_volumes)
 {
-    return volumes_copy(((struct agent *)agent)->volumes, true, ret_volumes);
+    return volumes_copy(((struct agent *)agent)->volumes, VOLUME_WRITABLE, ret_volumes);
 }
 
 static int

@@ -139,7 +139,7 @@ check_volume(const struct sites *sites, const json_t *pairing, const char *label
     const json_t *volume;
     size_t i;
     json_array_foreach(volumes, i, volume)
-        if (!strcmp(json_text(volume, "zone"), json_text(pairing, "zone")) &&
+        if (site_is_of_zone(pairing, json_str(volume, "zone")) &&
             (!label || !strcmp(json_text(volume, "label"), label)))
             return 0;
     return FAIL(-ENODEV, "no volume%s%.64s is mounted in zone %s", label ? " " : "",
@@ -195,7 +195,7 @@ prepare(struct sites *sites, const char *site, const json_t *args, json_t *pairi
         return FAIL(-EDQUOT, "a cluster has at most %d pairings", SITES_MAX);
     if (old && !json_number(old, "expires_ms") && !json_is_true(json_object_get(args, "replace")))
         return FAIL(-EEXIST, "site %s is paired already; --replace ends that pairing", site);
-    if (old && strcmp(json_text(old, "zone"), json_text(pairing, "zone")) != 0)
+    if (old && !site_is_of_zone(pairing, json_str(old, "zone")))
         return FAIL(BOT_EZONE, "site %s is paired for zone %s; choose another name", site,
                     json_text(old, "zone"));
     json_object_set_new(pairing, "volume", label_of(sites, json_object_get(args, "volume")));
@@ -354,7 +354,7 @@ find_guest(struct sites *sites, const json_t *pairing, const char *word, const c
         return error;
     const char *zone = sites_zone_of(table, (*ret_entry)->volume);
     const char *uuid = (*ret_entry)->guest.uuid;
-    if (!zone || strcmp(zone, json_text(pairing, "zone")) != 0)
+    if (!zone || !site_is_of_zone(pairing, zone))
         return FAIL(BOT_EZONE, "guest %.64s is not in zone %s, for which that site is paired", word,
                     json_text(pairing, "zone"));
     if (!uuid)

@@ -174,15 +174,14 @@ sites_can_use(const struct inventory_host *host, const char *volume)
 bool
 sites_may_claim(const json_t *pairing, const struct volume *volume)
 {
-    return !strcmp(*volume->zone ? volume->zone : "-", json_text(pairing, "zone")) &&
-           site_allows(pairing, "takeover");
+    return site_is_of_zone(pairing, volume->zone) && site_allows(pairing, "takeover");
 }
 
 static bool
 is_mounted(const struct agent *agent, const char *uuid)
 {
     const struct volume *volume = agent->volumes ? volumes_find(agent->volumes, uuid) : NULL;
-    return volume && volume->known && !volume->lost && !volume->read_only;
+    return volume_is(volume, VOLUME_WRITABLE);
 }
 
 static void
@@ -190,8 +189,8 @@ note_absent(const struct sites *sites, json_t *pairing, const char *uuid, const 
 {
     const struct inventory_table *table = inventory_known(sites->agent->inventory);
     bool elsewhere = false;
-    if (strcmp(json_text(volume, "zone"), json_text(pairing, "zone")) != 0 ||
-        !rpc_args_text(volume, "label") || is_mounted(sites->agent, uuid))
+    if (!site_is_of_zone(pairing, json_str(volume, "zone")) || !rpc_args_text(volume, "label") ||
+        is_mounted(sites->agent, uuid))
         return;
     for (size_t i = 0; i < table->host_count; i++)
         elsewhere |= sites_can_use(&table->hosts[i], uuid);
@@ -203,15 +202,14 @@ add_volumes(const struct sites *sites, json_t *pairing)
 {
     struct agent *agent = sites->agent;
     json_auto_t *catalog = settings_list(agent->settings, CATALOG_SECTION);
-    json_t *volumes = json_array(), *entry;
+    json_t *volumes = volumes_encode(agent->volumes, VOLUME_WRITABLE), *entry;
     const char *uuid;
-    for (const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
-         volume; volume = volume->next)
-        if (is_mounted(agent, volume->uuid) &&
-            !strcmp(*volume->zone ? volume->zone : "-", json_text(pairing, "zone")))
-            json_array_append_new(volumes,
-                                  json_pack("{s:s, s:s, s:s}", "label", volume->label, "uuid",
-                                            volume->uuid, "mount_point", volume->mount_point));
+    for (size_t i = json_array_size(volumes); i-- > 0;) {
+        entry = json_array_get(volumes, i);
+        json_object_del(entry, "total_bytes"); /* a change would restart the listener */
+        if (!site_is_of_zone(pairing, json_str(entry, "zone")))
+            json_array_remove(volumes, i);
+    }
     json_object_set(pairing, SITE_VOLUME_MAP, json_object_get(pairing, "volumes"));
     json_object_set_new(pairing, "volumes", volumes);
     json_object_foreach(catalog, uuid, entry)

@@ -322,7 +322,7 @@ streams_update(struct sites *sites, const struct inventory_table *table)
         if (!uuid)
             keep_invalid(sites, entry, paired, next);
         json_object_foreach(paired, name, pairing)
-            if (uuid && !strcmp(zone, json_text(pairing, "zone")))
+            if (uuid && site_is_of_zone(pairing, zone))
                 add_stream(sites, entry, name, rules, next);
     }
     json_object_foreach(sites->streams, name, stream)

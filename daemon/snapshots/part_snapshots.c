@@ -75,7 +75,7 @@ begin(struct agent *agent, const struct snapshot_verb *verb, struct rpc_request 
     s->hooks = &snapshots_hooks;
     s->context = agent;
     text_copy(s->host, agent->host.name);
-    if (volumes_copy(agent->volumes, false, &s->mounted))
+    if (volumes_copy(agent->volumes, VOLUME_MOUNTED, &s->mounted))
         change_answer(&s->change, -ENOMEM);
     else
         snapshot_op_start(s);

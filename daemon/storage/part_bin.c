@@ -37,7 +37,8 @@ struct swept {
     bool working; /* the thread has what follows */
 
     struct bin_sweeper sweeper;
-    json_t *survey, *news;
+    struct bin_survey survey;
+    json_t *news;
     bool needs_space;
     uint64_t reclaimable_bytes;
 };
@@ -47,25 +48,6 @@ struct bins {
     struct runner runner;
     struct swept *first;
 };
-
-static bool
-responds(const struct volume *volume)
-{
-    return volume && volume->known && !volume->lost && !volume->suspended_ns;
-}
-
-static json_t *
-list_mounted(const struct agent *agent)
-{
-    json_t *list = json_array();
-    const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
-    for (; volume; volume = volume->next)
-        if (responds(volume))
-            json_array_append_new(list,
-                                  json_pack("{s:s, s:s, s:s}", "label", volume->label, "zone",
-                                            volume->zone, "mount_point", volume->mount_point));
-    return list;
-}
 
 json_t *
 bin_survey(const struct agent *agent)
@@ -77,7 +59,7 @@ bin_survey(const struct agent *agent)
     json_array_foreach(all, i, volume) {
         const char *uuid = json_text(volume, "uuid");
         json_object_set(labels, uuid, json_object_get(volume, "label"));
-        if (!agent->volumes || !responds(volumes_find(agent->volumes, uuid)))
+        if (!agent->volumes || !volume_is(volumes_find(agent->volumes, uuid), VOLUME_RESPONDING))
             json_array_append_new(unseen, json_deep_copy(volume));
     }
     for (i = 0; i < table->count; i++) {
@@ -88,8 +70,9 @@ bin_survey(const struct agent *agent)
                                                     text_or_dash(entry->guest.uuid), "volume",
                                                     label ? label : entry->volume));
     }
-    return json_pack("{s:o, s:o, s:o, s:o}", "volumes", list_mounted(agent), "unseen", unseen,
-                     "guests", guests, "sites", sites_claims(agent));
+    return json_pack("{s:o, s:o, s:o, s:o}", "volumes",
+                     volumes_encode(agent->volumes, VOLUME_RESPONDING), "unseen", unseen, "guests",
+                     guests, "sites", sites_claims(agent));
 }
 
 void
@@ -121,7 +104,7 @@ swept_free(void *arg)
 {
     struct swept *swept = arg;
     json_decref(swept->sweeper.born_ms);
-    json_decref(swept->survey);
+    survey_clear(&swept->survey);
     json_decref(swept->news);
     free(swept);
 }
@@ -132,9 +115,9 @@ sweep(void *arg)
 {
     struct swept *swept = arg;
     const char *mount = swept->mount_point;
-    const json_t *volume = survey_volume(swept->survey, mount);
+    const struct volume_ref *volume = survey_volume(&swept->survey, mount);
     if (volume)
-        bin_sweep(&swept->sweeper, swept->survey, volume, clock_now_ms(), swept->needs_space,
+        bin_sweep(&swept->sweeper, &swept->survey, volume, clock_now_ms(), swept->needs_space,
                   swept->news);
     swept->reclaimable_bytes = recycle_reclaimable_bytes(mount);
     return 0;
@@ -201,7 +184,7 @@ on_stamp(void *arg, const struct rpc_answer *answer)
         return;
     }
     struct volume *volume = answer->error ? NULL : volumes_find(swept->agent->volumes, swept->uuid);
-    if (!responds(volume))
+    if (!volume_is(volume, VOLUME_RESPONDING))
         return;
     const char *stamp = rpc_args_text(answer->result, "bin_stamp");
     uint64_t now_ms = clock_now_ms();
@@ -219,8 +202,9 @@ on_stamp(void *arg, const struct rpc_answer *answer)
         swept->look_ms = now_ms + OLD_LOOK_MS;
     snprintf(swept->stamp, sizeof swept->stamp, "%s", stamp ? stamp : "");
     text_copy(swept->mount_point, volume->mount_point);
-    json_decref(swept->survey);
-    swept->survey = json_pack("{s:o}", "volumes", list_mounted(swept->agent));
+    survey_clear(&swept->survey);
+    swept->survey = survey_decode(
+        json_pack("{s:o}", "volumes", volumes_encode(swept->agent->volumes, VOLUME_RESPONDING)));
     const struct run_config config = { swept, on_swept, .thread = { sweep, .drop = swept_free } };
     swept->working = run_start(swept->runner, &config);
 }
@@ -234,7 +218,9 @@ on_tick(void *self, const struct inventory_table *table)
     struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
     (void)table;
     for (; volume; volume = volume->next) {
-        struct swept *swept = responds(volume) && !volume->read_only ? find(bins, volume) : NULL;
+        struct swept *swept = volume_is(volume, VOLUME_RESPONDING) && !volume->read_only
+                                  ? find(bins, volume)
+                                  : NULL;
         if (!swept || swept->asking || swept->working || clock_now_ms() < swept->look_ms ||
             volume->failing_over)
             continue;

@@ -45,20 +45,6 @@ zone_mounts_dir(const struct agent *agent, const char *label, char to[PATH_MAX])
     return to;
 }
 
-static json_t *
-list_mounted(const struct agent *agent)
-{
-    json_t *list = json_array();
-    const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
-    for (; volume; volume = volume->next)
-        if (volume->known && !volume->lost && !volume->suspended_ns)
-            json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s, s:s}", "label",
-                                                  volume->label, "uuid", volume->uuid, "zone",
-                                                  volume->zone, "mount_point", volume->mount_point,
-                                                  "socket", volume->path));
-    return list;
-}
-
 void
 zone_mounts_run(struct agent *agent, struct runner *runner, const char *step, json_t *args,
                 struct run_config config)
@@ -69,7 +55,7 @@ zone_mounts_run(struct agent *agent, struct runner *runner, const char *step, js
                                    host->name, "host_uuid", host->uuid, "run_dir", host->run_dir,
                                    "root", host->conf_dir, root_length(host), "mount_point",
                                    zone_mounts_dir(agent, json_text(args, "label"), dir), "volumes",
-                                   list_mounted(agent));
+                                   volumes_encode(agent->volumes, VOLUME_RESPONDING));
     json_object_update_missing(input, args);
     config.idle_ms = ZONE_MOUNTS_STEP_MS;
     config.process.helper = HELPER_LUN;

@@ -89,7 +89,7 @@ clear(struct op *op)
     if (job->stream[0])
         close(job->work.input);
     json_decref(job->work.running);
-    json_decref(job->work.survey);
+    survey_clear(&job->work.survey);
     json_decref(job->work.originals);
     access_rights_clear(&job->work.rights);
     json_decref(job->work.rule_map);
@@ -340,7 +340,7 @@ prepare(struct job *job, const json_t *args)
 {
     const struct agent *agent = job->part->agent;
     struct work *work = &job->work;
-    int error = volumes_copy(agent->volumes, false, &work->op.volumes);
+    int error = volumes_copy(agent->volumes, VOLUME_MOUNTED, &work->op.volumes);
     if (error || !args)
         return error;
     work->volume = find_volume(agent, work, rpc_args_text(args, "volume"));
@@ -350,7 +350,7 @@ prepare(struct job *job, const json_t *args)
                                              : NULL;
     work->originals = json_deep_copy(originals);
     work->verb = api_verb_by_call(job->operation->call);
-    work->survey = bin_survey(agent);
+    work->survey = survey_decode(bin_survey(agent));
     work->rights = copy_rights(agent, job->work.op.request);
     return strncmp(job->operation->call, "iso.", 4) ? 0 : prepare_for_images(agent, work);
 }

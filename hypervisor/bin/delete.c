@@ -54,7 +54,7 @@ static int
 fill_entry(struct guest_deletion *deletion)
 {
     struct bin_entry *entry = &deletion->entry;
-    int error = bin_entry_create(entry, deletion->survey, deletion->record, deletion->why);
+    int error = bin_entry_create(entry, &deletion->survey, deletion->record, deletion->why);
     if (!error && lsetxattr(deletion->folder, BIN_FOLDER_MARK, entry->id, strlen(entry->id), 0))
         error = bin_fail_at(deletion->why, -errno, deletion->folder);
     for (size_t i = 0; !error && i < deletion->count; i++) {
@@ -126,12 +126,10 @@ static int
 remove_folders(struct guest_deletion *deletion, const char *run_record)
 {
     char path[PATH_MAX];
-    const json_t *volume;
-    size_t i;
-    json_array_foreach(json_object_get(deletion->survey, "volumes"), i, volume)
+    volume_refs_foreach(deletion->survey.volumes, volume)
         if (survey_reaches(deletion->home, volume))
-            (void)rmdir(tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s",
-                                  json_text(volume, "mount_point"), deletion->uuid));
+            (void)rmdir(tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s", volume->mount_point,
+                                  deletion->uuid));
     bool stays = rmdir(deletion->folder) && errno != ENOENT;
     int error = stays && errno != ENOTEMPTY
                     ? -errno
@@ -169,5 +167,5 @@ guest_delete_clear(struct guest_deletion *deletion)
     free(deletion->items);
     json_decref(deletion->record);
     json_decref(deletion->result);
-    json_decref(deletion->survey);
+    survey_clear(&deletion->survey);
 }

@@ -24,7 +24,7 @@ enum guest_delete_what {
 };
 
 struct guest_deletion {
-    json_t *survey; /* owned */
+    struct bin_survey survey; /* owned */
     char volume[GUEST_PATH_SIZE], name[GUEST_NAME_SIZE];
     char uuid[37]; /* that the guest must have */
     enum guest_delete_what what;
@@ -34,7 +34,7 @@ struct guest_deletion {
     char why[BIN_WHY_SIZE];
 
     /* Private. */
-    const json_t *home;
+    const struct volume_ref *home;
     char folder[PATH_MAX];
     struct guest_conf conf;
     json_t *record;

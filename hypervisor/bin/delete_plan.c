@@ -22,7 +22,7 @@
 /* vms/NAME, or disks/UUID on some volume. */
 struct source {
     struct guest_deletion *deletion;
-    const json_t *volume;
+    const struct volume_ref *volume;
     bool is_home; /* the former */
     enum guest_delete_what what;
     char folder[PATH_MAX];
@@ -44,10 +44,10 @@ is_taken(const struct guest_deletion *deletion, const char *path)
 }
 
 static unsigned
-part_of(struct guest_deletion *deletion, const json_t *volume)
+part_of(struct guest_deletion *deletion, const struct volume_ref *volume)
 {
     json_t *labels = json_object_get(deletion->record, "volumes");
-    json_t *label = json_object_get(volume, "label");
+    json_auto_t *label = json_string(volume->label);
     unsigned n = 0;
     while (n < json_array_size(labels) && !json_equal(json_array_get(labels, n), label))
         n++;
@@ -115,7 +115,7 @@ static bool
 has_disk(const struct source *source, const struct guest_disk *disk)
 {
     return disk->file[0] &&
-           !strcmp(disk->volume, source->is_home ? "" : json_text(source->volume, "label"));
+           !strcmp(disk->volume, source->is_home ? "" : volume_ref_title(source->volume));
 }
 
 static int
@@ -138,17 +138,16 @@ plan_source(struct source *source)
 
 /* disks/UUID belongs to every guest with that UUID, so it goes only with the last of them. */
 static int
-plan_disks_folder(struct guest_deletion *deletion, const json_t *volume)
+plan_disks_folder(struct guest_deletion *deletion, const struct volume_ref *volume)
 {
     struct source source = { deletion, volume, false, deletion->what };
     char note[BIN_WHY_SIZE];
-    tree_path(source.folder, "%s/" GUEST_DISKS_FOLDER "/%s", json_text(volume, "mount_point"),
-              deletion->uuid);
+    tree_path(source.folder, "%s/" GUEST_DISKS_FOLDER "/%s", volume->mount_point, deletion->uuid);
     if (!survey_reaches(deletion->home, volume) || (access(source.folder, F_OK) && errno == ENOENT))
         return 0;
     int error = source.what == GUEST_DELETE_CONF
                     ? 0
-                    : survey_check_disks(deletion->survey, deletion->home, deletion->name,
+                    : survey_check_disks(&deletion->survey, deletion->home, deletion->name,
                                          deletion->uuid, volume, deletion->why);
     if (error && error != -EEXIST)
         return error;
@@ -164,11 +163,9 @@ static int
 check_volumes(struct guest_deletion *deletion)
 {
     char note[BIN_WHY_SIZE];
-    const json_t *volume;
-    size_t i;
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const char *label = deletion->conf.disks[n].volume;
-        volume = survey_volume(deletion->survey, label);
+        const struct volume_ref *volume = survey_volume(&deletion->survey, label);
         if (!*label || (volume && survey_reaches(deletion->home, volume)))
             continue;
         if (deletion->what != GUEST_DELETE_CONF)
@@ -176,11 +173,11 @@ check_volumes(struct guest_deletion *deletion)
                             n, label, volume ? "in another zone" : "not mounted on this host");
         json_array_append_new(json_object_get(deletion->record, "needs"), json_integer(n));
     }
-    json_array_foreach(json_object_get(deletion->survey, "unseen"), i, volume) {
+    volume_refs_foreach(deletion->survey.unseen, volume) {
         bin_fail(note, 0,
                  "volume %s is not available on this host; any detached images in its "
                  "folder " GUEST_DISKS_FOLDER "/%s are kept",
-                 json_text(volume, "label"), deletion->uuid);
+                 volume_ref_title(volume), deletion->uuid);
         if (deletion->what == GUEST_DELETE_ALL && survey_reaches(deletion->home, volume))
             report(deletion, "notes", note);
     }
@@ -242,8 +239,8 @@ read_guest(struct guest_deletion *deletion)
 int
 guest_delete_plan(struct guest_deletion *deletion)
 {
-    const json_t *volumes = json_object_get(deletion->survey, "volumes");
-    deletion->home = survey_volume(deletion->survey, deletion->volume);
+    const struct volume_refs *volumes = &deletion->survey.volumes;
+    deletion->home = survey_volume(&deletion->survey, deletion->volume);
     if (!deletion->home)
         return bin_fail(deletion->why, -ENODEV, "volume %s does not respond", deletion->volume);
     struct source home = { deletion, deletion->home, true, deletion->what };
@@ -257,11 +254,11 @@ guest_delete_plan(struct guest_deletion *deletion)
         error = plan_source(&home);
     if (!error && json_array_size(json_object_get(deletion->result, "left")))
         note_kept_name(deletion);
-    for (size_t i = 0; !error && i < json_array_size(volumes); i++)
-        error = plan_disks_folder(deletion, json_array_get(volumes, i));
+    for (size_t i = 0; !error && i < volumes->count; i++)
+        error = plan_disks_folder(deletion, &volumes->items[i]);
     /* In the bin, these files outlast the guests that are there already. */
     return error ? error
-                 : survey_check_paths(deletion->survey, deletion->home, deletion->name,
+                 : survey_check_paths(&deletion->survey, deletion->home, deletion->name,
                                       deletion->purge ? SURVEY_ANY : SURVEY_LIVING,
                                       json_object_get(deletion->result, "removed"), deletion->why);
 }

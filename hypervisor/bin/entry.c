@@ -31,22 +31,22 @@ static const char *const claims[] = {
 };
 
 static const char *
-bin_folder(const json_t *volume, char to[PATH_MAX])
+bin_folder(const struct volume_ref *volume, char to[PATH_MAX])
 {
-    return tree_path(to, "%s/" RECYCLE_FOLDER, json_text(volume, "mount_point"));
+    return tree_path(to, "%s/" RECYCLE_FOLDER, volume->mount_point);
 }
 
 const char *
 bin_path(const struct bin_entry *entry, unsigned n, const char *rest, char to[PATH_MAX])
 {
-    return tree_path(to, "%s/" RECYCLE_FOLDER "/%s%s",
-                     json_text(entry->parts[n].volume, "mount_point"), entry->id, rest);
+    return tree_path(to, "%s/" RECYCLE_FOLDER "/%s%s", entry->parts[n].volume->mount_point,
+                     entry->id, rest);
 }
 
 const char *
 bin_guest_folder(const struct bin_entry *entry, const char *name, char to[PATH_MAX])
 {
-    return tree_path(to, "%s/vms/%s", json_text(entry->parts[0].volume, "mount_point"), name);
+    return tree_path(to, "%s/vms/%s", entry->parts[0].volume->mount_point, name);
 }
 
 bool
@@ -72,7 +72,7 @@ add_id(void *ids, int folder, const struct dirent *entry)
 }
 
 int
-bin_ids(const json_t *volume, json_t *ids, char why[BIN_WHY_SIZE])
+bin_ids(const struct volume_ref *volume, json_t *ids, char why[BIN_WHY_SIZE])
 {
     char path[PATH_MAX];
     return bin_fail_at(why, tree_each(AT_FDCWD, bin_folder(volume, path), add_id, ids), path);
@@ -166,11 +166,11 @@ read_other_parts(struct bin_entry *entry, char why[BIN_WHY_SIZE])
 }
 
 int
-bin_entry_read(struct bin_entry *entry, const json_t *survey, const json_t *volume, const char *id,
-               bool lock, char why[BIN_WHY_SIZE])
+bin_entry_read(struct bin_entry *entry, const struct bin_survey *survey,
+               const struct volume_ref *volume, const char *id, bool lock, char why[BIN_WHY_SIZE])
 {
     *entry = (struct bin_entry){ .survey = survey, .count = 1 };
-    entry->parts[0] = (struct bin_part){ volume, json_text(volume, "label") };
+    entry->parts[0] = (struct bin_part){ volume, volume_ref_title(volume) };
     text_copy(entry->id, id);
     int error = lock ? lock_home(entry, 0, why) : 0;
     if (!error || error == -ENOENT)
@@ -195,7 +195,7 @@ bin_entry_close(struct bin_entry *entry)
     *entry = (struct bin_entry){ 0 };
 }
 
-const json_t *
+const struct volume_ref *
 bin_home(const struct bin_entry *entry)
 {
     return survey_volume(entry->survey, label_at(entry->record, 0));
@@ -204,7 +204,7 @@ bin_home(const struct bin_entry *entry)
 bool
 bin_may_have_home(const struct bin_entry *entry)
 {
-    const json_t *home = bin_home(entry);
+    const struct volume_ref *home = bin_home(entry);
     char bin[PATH_MAX], path[PATH_MAX];
     if (strcmp(entry->parts[0].label, json_text(entry->record, "volume")))
         return false;
@@ -265,7 +265,7 @@ bin_keep(struct bin_entry *entry, enum bin_state state, char why[BIN_WHY_SIZE])
 }
 
 int
-bin_make(const json_t *volume, char ret_path[PATH_MAX], char why[BIN_WHY_SIZE])
+bin_make(const struct volume_ref *volume, char ret_path[PATH_MAX], char why[BIN_WHY_SIZE])
 {
     bool failed = mkdir(bin_folder(volume, ret_path), 0700) && errno != EEXIST;
     return failed ? bin_fail_at(why, -errno, ret_path) : 0;
@@ -304,17 +304,19 @@ create_part(struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
 }
 
 int
-bin_entry_create(struct bin_entry *entry, const json_t *survey, const json_t *record,
+bin_entry_create(struct bin_entry *entry, const struct bin_survey *survey, const json_t *record,
                  char why[BIN_WHY_SIZE])
 {
     *entry = (struct bin_entry){ .survey = survey, .is_home = true };
     if (!is_valid(record))
         return bin_fail(why, -E2BIG, "its files are on more than %d volumes", BIN_PARTS_MAX);
     for (unsigned n = 0; label_at(record, n); n++) {
-        const json_t *volume = survey_volume(survey, label_at(record, n));
+        const struct volume_ref *volume = survey_volume(survey, label_at(record, n));
+        if (!volume)
+            return bin_fail(why, -ENODEV, "a volume without a label has no recycle bin");
         json_t *copy = json_deep_copy(record);
         json_object_set_new(copy, "volume", json_string(label_at(record, n)));
-        entry->parts[entry->count++] = (struct bin_part){ volume, json_text(volume, "label"), copy,
+        entry->parts[entry->count++] = (struct bin_part){ volume, volume_ref_title(volume), copy,
                                                           BIN_MISSING };
     }
     entry->record = entry->parts[0].record;
@@ -410,7 +412,7 @@ give_back(void *arg, const struct registered *guest)
         guest_conf_parse(guest->text, guest->size, GUEST_CONF_NAME, NULL, conf))
         return 0;
     bin_path(it->entry, it->part, BIN_DISKS, disks);
-    tree_path(folder, "%s/" GUEST_DISKS_FOLDER "/%s", json_text(part->volume, "mount_point"), uuid);
+    tree_path(folder, "%s/" GUEST_DISKS_FOLDER "/%s", part->volume->mount_point, uuid);
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &conf->disks[n];
         if (strcmp(disk->volume, part->label) || (guest->state == SURVEY_AWAY && disk->backup) ||

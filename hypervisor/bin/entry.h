@@ -37,14 +37,14 @@ enum bin_state {
 };
 
 struct bin_part {
-    const json_t *volume; /* in the survey; NULL with BIN_UNMOUNTED */
+    const struct volume_ref *volume; /* in the survey; NULL with BIN_UNMOUNTED */
     const char *label;
     json_t *record;
     enum bin_state state;
 };
 
 struct bin_entry {
-    const json_t *survey;
+    const struct bin_survey *survey;
     char id[RECYCLE_ID_SIZE];
     json_t *record; /* that of parts[0] */
     bool is_home;   /* else parts[0] is the only part that was read */
@@ -55,17 +55,18 @@ struct bin_entry {
 };
 
 /* Appends the IDs in the bin of 'volume' to 'ids', oldest first. */
-int bin_ids(const json_t *volume, json_t *ids, char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
+int bin_ids(const struct volume_ref *volume, json_t *ids, char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 /* Creates the bin of 'volume' if it has none, and writes its path. */
-int bin_make(const json_t *volume, char ret_path[PATH_MAX],
+int bin_make(const struct volume_ref *volume, char ret_path[PATH_MAX],
              char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 
 /* Reads entry 'id' of 'volume'.  -ENOENT: it is gone; -EBUSY: 'lock' is set, and somebody else has
  * it.  'entry' is to be closed in any case. */
-int bin_entry_read(struct bin_entry *entry, const json_t *survey, const json_t *volume,
-                   const char *id, bool lock, char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
+int bin_entry_read(struct bin_entry *entry, const struct bin_survey *survey,
+                   const struct volume_ref *volume, const char *id, bool lock,
+                   char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 /* Creates an empty, open and locked entry on the "volumes" of 'record'. */
-int bin_entry_create(struct bin_entry *entry, const json_t *survey, const json_t *record,
+int bin_entry_create(struct bin_entry *entry, const struct bin_survey *survey, const json_t *record,
                      char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 /* Accepts a zeroed one. */
 void bin_entry_close(struct bin_entry *entry);
@@ -79,7 +80,7 @@ const char *bin_guest_folder(const struct bin_entry *entry, const char *name, ch
 /* Whether 'folder' is what the deletion has left of the guest's folder. */
 bool bin_owns_folder(const struct bin_entry *entry, const char *folder);
 /* Returns the volume of its home, or NULL if that is not mounted here. */
-const json_t *bin_home(const struct bin_entry *entry);
+const struct volume_ref *bin_home(const struct bin_entry *entry);
 /* For a part that is not the home: false if the home is known to be gone. */
 bool bin_may_have_home(const struct bin_entry *entry);
 

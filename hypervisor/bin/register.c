@@ -27,22 +27,16 @@
 #define LOCK_PAUSE_MS 100
 
 struct walk {
-    const json_t *volume;
+    const struct volume_ref *volume;
     unsigned states;
     register_visitor *visit;
     void *arg;
     char *why;
     const char *site;
     unsigned count;
-    json_t *survey; /* for the records */
-    const json_t *heir;
+    const struct bin_survey *survey; /* for the records */
+    const struct volume_ref *heir;
 };
-
-static const char *
-mount_of(const json_t *volume)
-{
-    return json_text(volume, "mount_point");
-}
 
 /* Whether 'name' is a UUID followed by 'suffix'; if so, writes the UUID. */
 static bool
@@ -88,7 +82,7 @@ visit_folder(struct walk *walk, struct registered guest, const char *file)
     CLEANUP_FREE char *text = NULL;
     char path[PATH_MAX];
     if (walk->count++ % BATCH_GUESTS == 0)
-        read_batch_begin(mount_of(walk->volume));
+        read_batch_begin(walk->volume->mount_point);
     guest.path = tree_path(path, "%s/%s", guest.folder, file);
     guest.error = file_read(path, GUEST_CONF_BYTES_MAX, &text, &guest.size);
     if (guest.error == -ENOENT && guest.state == SURVEY_HERE && walk->states & SURVEY_MOVING)
@@ -108,7 +102,7 @@ visit_here(void *arg, int parent, const struct dirent *entry)
     (void)parent;
     if (text_check_name(entry->d_name))
         return 0;
-    tree_path(folder, "%s/vms/%s", mount_of(walk->volume), entry->d_name);
+    tree_path(folder, "%s/vms/%s", walk->volume->mount_point, entry->d_name);
     return visit_folder(walk,
                         (struct registered){ SURVEY_HERE, .name = entry->d_name, .folder = folder },
                         GUEST_CONF_NAME);
@@ -122,7 +116,7 @@ visit_binned(void *arg, int parent, const struct dirent *entry)
     (void)parent;
     if (!recycle_parse_id(entry->d_name, RECYCLE_SUFFIX, id))
         return 0;
-    tree_path(folder, "%s/" RECYCLE_FOLDER "/%s" BIN_GUEST, mount_of(walk->volume), id);
+    tree_path(folder, "%s/" RECYCLE_FOLDER "/%s" BIN_GUEST, walk->volume->mount_point, id);
     return visit_folder(walk, (struct registered){ SURVEY_BINNED, .entry = id, .folder = folder },
                         GUEST_CONF_NAME);
 }
@@ -161,7 +155,7 @@ visit_replica(void *arg, int parent, const struct dirent *entry)
     (void)parent;
     if (!split_uuid(entry->d_name, "", uuid))
         return 0;
-    tree_path(folder, "%s/" SITE_FOLDER "/%s/%s", mount_of(walk->volume), walk->site, uuid);
+    tree_path(folder, "%s/" SITE_FOLDER "/%s/%s", walk->volume->mount_point, walk->site, uuid);
     const struct registered guest = { SURVEY_AWAY, .uuid = uuid, .site = walk->site,
                                       .folder = folder };
     int error = walk->states & SURVEY_AWAY ? visit_folder(walk, guest, GUEST_CONF_NAME) : 0;
@@ -172,8 +166,8 @@ static int
 walk_folder(struct walk *walk, const char *folder, tree_visitor *visit)
 {
     char path[PATH_MAX];
-    int error = tree_each(AT_FDCWD, tree_path(path, "%s/%s", mount_of(walk->volume), folder), visit,
-                          walk);
+    int error = tree_each(AT_FDCWD, tree_path(path, "%s/%s", walk->volume->mount_point, folder),
+                          visit, walk);
     return error && !*walk->why ? bin_fail_at(walk->why, error, path) : error;
 }
 
@@ -199,13 +193,13 @@ static int
 walk_sites(struct walk *walk, tree_visitor *visit)
 {
     char path[PATH_MAX];
-    int error = tree_each(AT_FDCWD, tree_path(path, "%s/" SITE_FOLDER, mount_of(walk->volume)),
+    int error = tree_each(AT_FDCWD, tree_path(path, "%s/" SITE_FOLDER, walk->volume->mount_point),
                           visit_site, &(struct sites_walk){ walk, visit });
     return error && !*walk->why ? bin_fail_at(walk->why, error, path) : error;
 }
 
 int
-register_on(const json_t *volume, unsigned states, register_visitor *visit, void *arg,
+register_on(const struct volume_ref *volume, unsigned states, register_visitor *visit, void *arg,
             char why[BIN_WHY_SIZE])
 {
     struct walk walk = { volume, states, visit, arg, why };
@@ -215,18 +209,16 @@ register_on(const json_t *volume, unsigned states, register_visitor *visit, void
         error = walk_folder(&walk, RECYCLE_FOLDER, visit_binned);
     if (!error && states & (SURVEY_AWAY | SURVEY_POINT))
         error = walk_sites(&walk, visit_replica);
-    read_batch_end(mount_of(volume));
+    read_batch_end(volume->mount_point);
     return error;
 }
 
 int
-register_each(const json_t *survey, const json_t *home, unsigned states, register_visitor *visit,
-              void *arg, char why[BIN_WHY_SIZE])
+register_each(const struct bin_survey *survey, const struct volume_ref *home, unsigned states,
+              register_visitor *visit, void *arg, char why[BIN_WHY_SIZE])
 {
-    const json_t *volume;
-    size_t i;
     int error = 0;
-    json_array_foreach(json_object_get(survey, "volumes"), i, volume)
+    volume_refs_foreach(survey->volumes, volume)
         if (!error && survey_reaches(home, volume))
             error = register_on(volume, states, visit, arg, why);
     return error;
@@ -235,22 +227,20 @@ register_each(const json_t *survey, const json_t *home, unsigned states, registe
 /* --- the records of the pairings -------------------------------------------------------------- */
 
 static const char *
-record_path(const json_t *volume, const char *site, const char *uuid, const char *suffix,
+record_path(const struct volume_ref *volume, const char *site, const char *uuid, const char *suffix,
             char to[PATH_MAX])
 {
-    return tree_path(to, "%s/" SITE_FOLDER "/%s/%s%s", mount_of(volume), site, uuid, suffix);
+    return tree_path(to, "%s/" SITE_FOLDER "/%s/%s%s", volume->mount_point, site, uuid, suffix);
 }
 
 json_t *
-register_record(const json_t *survey, const char *site, const char *uuid)
+register_record(const struct bin_survey *survey, const char *site, const char *uuid)
 {
     char lower[UUID_LENGTH + 1], path[PATH_MAX];
-    const json_t *volume;
     json_t *best = NULL;
-    size_t i;
     snprintf(lower, sizeof lower, "%.36s", uuid);
     text_lower(lower);
-    json_array_foreach(json_object_get(survey, "volumes"), i, volume) {
+    volume_refs_foreach(survey->volumes, volume) {
         json_auto_t *record = json_load_file(record_path(volume, site, lower, ".json", path), 0,
                                              NULL);
         if (record &&
@@ -263,11 +253,11 @@ register_record(const json_t *survey, const char *site, const char *uuid)
 }
 
 json_t *
-register_left_out(const json_t *survey, const char *uuid)
+register_left_out(const struct bin_survey *survey, const char *uuid)
 {
     json_t *disks = json_object(), *claims;
     const char *site;
-    json_object_foreach(json_object_get(survey, "sites"), site, claims) {
+    json_object_foreach(survey->sites, site, claims) {
         json_auto_t *record = register_record(survey, site, uuid);
         json_object_update(disks, json_object_get(record, "left_out"));
     }
@@ -287,7 +277,7 @@ find_files(void *arg, int parent, const struct dirent *entry)
 }
 
 int
-register_has_replicas(const json_t *volume, bool *ret_has, char why[BIN_WHY_SIZE])
+register_has_replicas(const struct volume_ref *volume, bool *ret_has, char why[BIN_WHY_SIZE])
 {
     *ret_has = false;
     *why = '\0';
@@ -341,19 +331,20 @@ save_record(void *arg, int parent, const struct dirent *entry)
 }
 
 int
-register_save_records(const json_t *survey, const json_t *volume, char why[BIN_WHY_SIZE])
+register_save_records(const struct bin_survey *survey, const struct volume_ref *volume,
+                      char why[BIN_WHY_SIZE])
 {
-    json_auto_t *zone = json_pack("{s:[]}", "volumes");
-    json_t *others = json_object_get(zone, "volumes"), *other;
-    size_t i;
+    CLEANUP_SURVEY struct bin_survey zone = { { calloc(survey->volumes.count, sizeof *volume) } };
+    if (!zone.volumes.items)
+        return bin_fail(why, -ENOMEM, "out of memory");
     int error = 0;
-    json_array_foreach(json_object_get(survey, "volumes"), i, other)
-        if (other != volume && !strcmp(json_text(other, "zone"), json_text(volume, "zone")))
-            json_array_append(others, other);
+    volume_refs_foreach(survey->volumes, other)
+        if (other != volume && !strcmp(other->zone, volume->zone))
+            zone.volumes.items[zone.volumes.count++] = *other;
     /* A volume may be full or read-only. */
-    json_array_foreach(others, i, other) {
+    volume_refs_foreach(zone.volumes, other) {
         *why = '\0';
-        error = walk_sites(&(struct walk){ volume, .why = why, .survey = zone, .heir = other },
+        error = walk_sites(&(struct walk){ volume, .why = why, .survey = &zone, .heir = other },
                            save_record);
         if (!error)
             break;

@@ -15,7 +15,7 @@
 
 struct registered {
     enum survey_state state;
-    const json_t *volume;
+    const struct volume_ref *volume;
     const char *name;
     const char *uuid;   /* of a replica's folder; else as the definition has it, perhaps invalid */
     const char *site;   /* of SURVEY_AWAY and SURVEY_POINT; else "" */
@@ -34,23 +34,23 @@ typedef int register_visitor(void *arg, const struct registered *guest);
 
 /* Visits the guests of 'volume' that are in one of 'states'.  It writes 'why' unless 'visit' has.
  */
-int register_on(const json_t *volume, unsigned states, register_visitor *visit, void *arg,
-                char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
+int register_on(const struct volume_ref *volume, unsigned states, register_visitor *visit,
+                void *arg, char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 /* The same for each volume of 'survey' that 'home' reaches; with NULL, for all. */
-int register_each(const json_t *survey, const json_t *home, unsigned states,
+int register_each(const struct bin_survey *survey, const struct volume_ref *home, unsigned states,
                   register_visitor *visit, void *arg, char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 
 /* Returns the record with the highest generation that the volumes of 'survey' have about the guest
  * 'uuid' for 'site', or NULL. */
-json_t *register_record(const json_t *survey, const char *site, const char *uuid);
+json_t *register_record(const struct bin_survey *survey, const char *site, const char *uuid);
 /* Returns { "N": FILE } for the disks of the guest that have stayed at another site. */
-json_t *register_left_out(const json_t *survey, const char *uuid);
+json_t *register_left_out(const struct bin_survey *survey, const char *uuid);
 
 /* Whether 'volume' has files of replicas.  Locks, records and empty folders do not count. */
-int register_has_replicas(const json_t *volume, bool *ret_has,
+int register_has_replicas(const struct volume_ref *volume, bool *ret_has,
                           char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 /* Copies the records that only 'volume' has to another volume of its zone, if there is one. */
-int register_save_records(const json_t *survey, const json_t *volume,
+int register_save_records(const struct bin_survey *survey, const struct volume_ref *volume,
                           char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 
 #endif

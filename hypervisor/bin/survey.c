@@ -4,7 +4,6 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "base/volume_name.h"
 #include "hypervisor/bin/entry.h"
 #include "hypervisor/bin/register.h"
 #include "hypervisor/conf/guest_paths.h"
@@ -37,17 +36,41 @@ bin_fail_at(char why[BIN_WHY_SIZE], int error, const char *path)
     return error ? bin_fail(why, error, "%s: %s", path, bot_strerror(error)) : 0;
 }
 
-const json_t *
-survey_volume(const json_t *survey, const char *name)
+struct bin_survey
+survey_decode(json_t *json)
 {
-    return volume_name_find(name, json_object_get(survey, "volumes"));
+    struct bin_survey survey = {
+        volume_refs_decode(json_object_get(json, "volumes")),
+        volume_refs_decode(json_object_get(json, "unseen")),
+        json_incref(json_object_get(json, "guests")),
+        json_incref(json_object_get(json, "sites")),
+    };
+    json_decref(json);
+    if (!survey.unseen.items)
+        survey.volumes.count = 0;
+    return survey;
+}
+
+void
+survey_clear(struct bin_survey *survey)
+{
+    free(survey->volumes.items);
+    free(survey->unseen.items);
+    json_decref(survey->guests);
+    json_decref(survey->sites);
+    *survey = (struct bin_survey){ 0 };
+}
+
+const struct volume_ref *
+survey_volume(const struct bin_survey *survey, const char *name)
+{
+    return volume_refs_find(&survey->volumes, name);
 }
 
 bool
-survey_reaches(const json_t *volume, const json_t *other)
+survey_reaches(const struct volume_ref *volume, const struct volume_ref *other)
 {
-    const json_t *a = json_object_get(volume, "zone"), *b = json_object_get(other, "zone");
-    return !json_string_length(a) || !json_string_length(b) || json_equal(a, b);
+    return !volume || !*volume->zone || !*other->zone || !strcmp(volume->zone, other->zone);
 }
 
 /* --- paths in text ---------------------------------------------------------------------------- */
@@ -75,12 +98,11 @@ normalize(char *text)
 
 /* Returns the length of the mount point that 'path' is below, or 0. */
 static size_t
-mount_length(const json_t *survey, const char *path)
+mount_length(const struct bin_survey *survey, const char *path)
 {
-    const json_t *volume;
-    size_t i, longest = 0;
-    json_array_foreach(json_object_get(survey, "volumes"), i, volume) {
-        const char *mount = json_text(volume, "mount_point");
+    size_t longest = 0;
+    volume_refs_foreach(survey->volumes, volume) {
+        const char *mount = volume->mount_point;
         size_t length = strlen(mount);
         if (length > longest && !strncmp(path, mount, length) && path[length] == '/')
             longest = length;
@@ -89,7 +111,7 @@ mount_length(const json_t *survey, const char *path)
 }
 
 bool
-survey_text_names(const json_t *survey, const char *text, const char *path)
+survey_text_names(const struct bin_survey *survey, const char *text, const char *path)
 {
     CLEANUP_FREE char *plain = strdup(text);
     const char *tail = path + mount_length(survey, path);
@@ -110,10 +132,12 @@ survey_text_names(const json_t *survey, const char *text, const char *path)
 /* --- asking the register ---------------------------------------------------------------------- */
 
 struct scan {
-    const json_t *survey, *home;
+    const struct bin_survey *survey;
+    const struct volume_ref *home;
     const char *self, *uuid;
     char *why;
-    const json_t *paths, *volume;
+    const json_t *paths;
+    const struct volume_ref *volume;
     const struct registered *guest; /* that is being read */
 };
 
@@ -139,7 +163,7 @@ find_uuid(void *arg, const struct registered *guest)
         (guest->state == SURVEY_HERE && is_self(scan, guest)))
         return 0;
     return bin_fail(scan->why, -EEXIST, "%s on volume %s has the same UUID", guest->title,
-                    json_text(guest->volume, "label"));
+                    volume_ref_title(guest->volume));
 }
 
 static int
@@ -155,7 +179,7 @@ check_uuid(void *arg, const struct registered *guest)
         return bin_fail(scan->why, -EEXIST,
                         "%s on volume %s may have the same UUID, as its " GUEST_CONF_NAME
                         " has no valid one",
-                        guest->title, json_text(guest->volume, "label"));
+                        guest->title, volume_ref_title(guest->volume));
     return find_uuid(arg, guest);
 }
 
@@ -164,8 +188,8 @@ check_here(struct scan *scan)
 {
     const json_t *guest;
     size_t i;
-    json_array_foreach(json_object_get(scan->survey, "guests"), i, guest) {
-        const json_t *volume = survey_volume(scan->survey, json_text(guest, "volume"));
+    json_array_foreach(scan->survey->guests, i, guest) {
+        const struct volume_ref *volume = survey_volume(scan->survey, json_text(guest, "volume"));
         if (!(volume && survey_reaches(scan->home, volume)) &&
             !strcasecmp(json_text(guest, "uuid"), scan->uuid))
             return bin_fail(scan->why, -EEXIST, "guest %s on volume %s has the same UUID",
@@ -179,8 +203,7 @@ static int
 find_paired(void *arg, const struct registered *guest)
 {
     const struct scan *scan = arg;
-    if (strcasecmp(guest->uuid, scan->uuid) ||
-        !json_object_get(json_object_get(scan->survey, "sites"), guest->site))
+    if (strcasecmp(guest->uuid, scan->uuid) || !json_object_get(scan->survey->sites, guest->site))
         return 0;
     return bin_fail(scan->why, -EEXIST,
                     "a guest of site %s has the same UUID, and its replica is here; see botella "
@@ -189,7 +212,7 @@ find_paired(void *arg, const struct registered *guest)
 }
 
 int
-survey_check_away(const json_t *survey, const json_t *home, const char *uuid,
+survey_check_away(const struct bin_survey *survey, const struct volume_ref *home, const char *uuid,
                   char why[BIN_WHY_SIZE])
 {
     return register_each(survey, home, SURVEY_AWAY, find_paired,
@@ -197,16 +220,16 @@ survey_check_away(const json_t *survey, const json_t *home, const char *uuid,
 }
 
 int
-survey_check_uuid(const json_t *survey, const json_t *home, const char *name, const char *uuid,
-                  char why[BIN_WHY_SIZE])
+survey_check_uuid(const struct bin_survey *survey, const struct volume_ref *home, const char *name,
+                  const char *uuid, char why[BIN_WHY_SIZE])
 {
     int error = check_here(&(struct scan){ survey, home, name, uuid, why });
     return error ? error : survey_check_away(survey, home, uuid, why);
 }
 
 int
-survey_find_uuid(const json_t *survey, const json_t *home, const char *name, const char *uuid,
-                 char why[BIN_WHY_SIZE])
+survey_find_uuid(const struct bin_survey *survey, const struct volume_ref *home, const char *name,
+                 const char *uuid, char why[BIN_WHY_SIZE])
 {
     struct scan scan = { survey, home, name, uuid, why };
     /* A folder that changes its place can escape one pass. */
@@ -221,7 +244,7 @@ static int
 find_left_disk(void *arg, const struct registered *guest)
 {
     const struct scan *scan = arg;
-    const char *mount = json_text(scan->volume, "mount_point");
+    const char *mount = scan->volume->mount_point;
     CLEANUP_FREE struct guest_conf *conf = NULL;
     char path[PATH_MAX];
     if (strcasecmp(guest->uuid, scan->uuid))
@@ -231,7 +254,7 @@ find_left_disk(void *arg, const struct registered *guest)
         return find_uuid(arg, guest);
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const char *file = conf->disks[n].file;
-        if (!strcmp(conf->disks[n].volume, json_text(scan->volume, "label")) &&
+        if (!strcmp(conf->disks[n].volume, volume_ref_title(scan->volume)) &&
             access(tree_path(path, "%s/" RECYCLE_FOLDER "/%s" BIN_DISKS "/%s", mount, guest->entry,
                              file),
                    F_OK) &&
@@ -248,7 +271,7 @@ check_claims(const struct scan *scan)
 {
     const char *site;
     json_t *claims;
-    json_object_foreach(json_object_get(scan->survey, "sites"), site, claims) {
+    json_object_foreach(scan->survey->sites, site, claims) {
         json_int_t theirs = json_number(claims, scan->uuid);
         json_auto_t *record = theirs ? register_record(scan->survey, site, scan->uuid) : NULL;
         if (theirs > json_number(record, "generation"))
@@ -258,8 +281,8 @@ check_claims(const struct scan *scan)
 }
 
 int
-survey_check_disks(const json_t *survey, const json_t *home, const char *name, const char *uuid,
-                   const json_t *volume, char why[BIN_WHY_SIZE])
+survey_check_disks(const struct bin_survey *survey, const struct volume_ref *home, const char *name,
+                   const char *uuid, const struct volume_ref *volume, char why[BIN_WHY_SIZE])
 {
     char lower[UUID_STR_LEN];
     struct scan scan = { survey, home, name, lower, why, .volume = volume };
@@ -303,8 +326,7 @@ check_link(void *arg, int folder, const struct dirent *entry)
         return 0;
     if (readlinkat(folder, entry->d_name, target, sizeof target - 1) < 0)
         return errno == ENOENT ? 0 : -errno;
-    tree_path(path, "%s/vms/%s/%s", json_text(scan->guest->volume, "mount_point"),
-              scan->guest->name, target);
+    tree_path(path, "%s/vms/%s/%s", scan->guest->volume->mount_point, scan->guest->name, target);
     return check_text(scan, *target == '/' ? target : path, "a symbolic link in its folder");
 }
 
@@ -340,8 +362,8 @@ check_paths(void *arg, const struct registered *guest)
 }
 
 int
-survey_check_paths(const json_t *survey, const json_t *home, const char *name, unsigned states,
-                   const json_t *paths, char why[BIN_WHY_SIZE])
+survey_check_paths(const struct bin_survey *survey, const struct volume_ref *home, const char *name,
+                   unsigned states, const json_t *paths, char why[BIN_WHY_SIZE])
 {
     return register_each(survey, home, states, check_paths,
                          &(struct scan){ survey, home, name, NULL, why, paths }, why);

@@ -46,22 +46,22 @@ write_seconds(const char *path, const char *name, uint64_t seconds)
 }
 
 int
-bin_retention(const json_t *volume, uint64_t *ret_seconds, char why[BIN_WHY_SIZE])
+bin_retention(const struct volume_ref *volume, uint64_t *ret_seconds, char why[BIN_WHY_SIZE])
 {
     char path[PATH_MAX];
     *ret_seconds = BIN_RETENTION_DEFAULT_S;
-    tree_path(path, "%s/" RECYCLE_FOLDER, json_text(volume, "mount_point"));
+    tree_path(path, "%s/" RECYCLE_FOLDER, volume->mount_point);
     int error = read_seconds(path, RETENTION, ret_seconds);
     if (error)
         bin_fail(why, error,
                  "the retention time of volume %s cannot be read (%s); set it with botella bin "
                  "retention",
-                 json_text(volume, "label"), bot_strerror(error));
+                 volume_ref_title(volume), bot_strerror(error));
     return error;
 }
 
 int
-bin_set_retention(const json_t *volume, uint64_t seconds, char why[BIN_WHY_SIZE])
+bin_set_retention(const struct volume_ref *volume, uint64_t seconds, char why[BIN_WHY_SIZE])
 {
     char path[PATH_MAX];
     int error = bin_make(volume, path, why);
@@ -72,7 +72,8 @@ bin_set_retention(const json_t *volume, uint64_t seconds, char why[BIN_WHY_SIZE]
 
 struct sweep {
     struct bin_sweeper *sweeper;
-    const json_t *survey, *volume;
+    const struct bin_survey *survey;
+    const struct volume_ref *volume;
     json_t *born_ms, *news;
     uint64_t now_ms, retention_s;
     bool needs_space;
@@ -204,8 +205,8 @@ sweep_entry(struct sweep *sweep, const char *id)
 }
 
 void
-bin_sweep(struct bin_sweeper *sweeper, const json_t *survey, const json_t *volume, uint64_t now_ms,
-          bool needs_space, json_t *news)
+bin_sweep(struct bin_sweeper *sweeper, const struct bin_survey *survey,
+          const struct volume_ref *volume, uint64_t now_ms, bool needs_space, json_t *news)
 {
     struct sweep sweep = { sweeper, survey, volume, NULL, news, now_ms, 0, needs_space };
     bool failed = false;
@@ -225,7 +226,7 @@ bin_sweep(struct bin_sweeper *sweeper, const json_t *survey, const json_t *volum
             continue;
         failed = true;
         come_back(&sweep, sweeper->retry_ms);
-        log_info("volume %s: recycle bin entry %s: %s", json_text(volume, "label"), id, sweep.why);
+        log_info("volume %s: recycle bin entry %s: %s", volume_ref_title(volume), id, sweep.why);
     }
     sweeper->retry_ms = failed ? MIN_OF(2 * sweeper->retry_ms, (uint64_t)SWEEP_MS) : 0;
     if (!json_array_size(ids) && !*sweep.why)

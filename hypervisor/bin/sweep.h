@@ -16,9 +16,9 @@
 #define BIN_RETENTION_DEFAULT_S ((uint64_t)7 * 86400)
 #define BIN_RETENTION_MAX_S ((uint64_t)3650 * 86400)
 
-int bin_retention(const json_t *volume, uint64_t *ret_seconds,
+int bin_retention(const struct volume_ref *volume, uint64_t *ret_seconds,
                   char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
-int bin_set_retention(const json_t *volume, uint64_t seconds,
+int bin_set_retention(const struct volume_ref *volume, uint64_t seconds,
                       char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 
 /* Whether the guest that has taken the name of a held entry is incomplete or, unless
@@ -37,7 +37,7 @@ struct bin_sweeper {
  * reason} to 'news' for each entry that has left the bin: "expired", "space" or "interrupted" (the
  * guest is back).
  */
-void bin_sweep(struct bin_sweeper *sweeper, const json_t *survey, const json_t *volume,
-               uint64_t now_ms, bool needs_space, json_t *news);
+void bin_sweep(struct bin_sweeper *sweeper, const struct bin_survey *survey,
+               const struct volume_ref *volume, uint64_t now_ms, bool needs_space, json_t *news);
 
 #endif

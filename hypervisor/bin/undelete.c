@@ -119,7 +119,7 @@ move_disks(const struct bin_entry *entry, unsigned n, bool dry_run, char why[BIN
         return bin_fail(why, BOT_EREFUSED, "its files on volume %s were purged", part->label);
     if (is_missing(bin_path(entry, n, BIN_DISKS, from)))
         return 0;
-    tree_path(above, "%s/" GUEST_DISKS_FOLDER, json_text(part->volume, "mount_point"));
+    tree_path(above, "%s/" GUEST_DISKS_FOLDER, part->volume->mount_point);
     tree_path(to, "%s/%s", above, json_text(entry->record, "uuid"));
     int error = dry_run ? 0 : make_folder(above, 0755, why);
     if (!error && !dry_run)
@@ -292,7 +292,7 @@ bin_undelete(struct bin_entry *entry, const char *name, char why[BIN_WHY_SIZE])
 {
     CLEANUP_UUID_UNLOCK struct uuid_lock identity = { 0 };
     CLEANUP_GUEST_UNLOCK struct guest_lock *name_lock = NULL;
-    const char *mount = json_text(entry->parts[0].volume, "mount_point");
+    const char *mount = entry->parts[0].volume->mount_point;
     const char *uuid = json_text(entry->record, "uuid"), *begun = json_text(entry->record, "as");
     enum bin_state state = entry->parts[0].state;
     uint64_t used_bytes = 0;

@@ -10,35 +10,35 @@
 #include <string.h>
 
 /* All hosts lock in the order of the labels. */
-static const json_t *
-next_volume(const json_t *volumes, const json_t *home, const json_t *previous)
+static const struct volume_ref *
+next_volume(const struct volume_refs *volumes, const struct volume_ref *home,
+            const struct volume_ref *previous)
 {
-    const json_t *volume, *next = NULL;
-    size_t i;
-    json_array_foreach(volumes, i, volume) {
-        const char *label = json_text(volume, "label");
-        if (survey_reaches(home, volume) &&
-            (!previous || strcmp(label, json_text(previous, "label")) > 0) &&
-            (!next || strcmp(label, json_text(next, "label")) < 0))
+    const struct volume_ref *next = NULL;
+    volume_refs_foreach(*volumes, volume) {
+        const char *label = volume->label;
+        if (survey_reaches(home, volume) && (!previous || strcmp(label, previous->label) > 0) &&
+            (!next || strcmp(label, next->label) < 0))
             next = volume;
     }
     return next;
 }
 
 int
-uuid_lock(const json_t *survey, const json_t *home, const char *uuid, struct uuid_lock *lock,
-          char why[BIN_WHY_SIZE])
+uuid_lock(const struct bin_survey *survey, const struct volume_ref *home, const char *uuid,
+          struct uuid_lock *lock, char why[BIN_WHY_SIZE])
 {
-    const json_t *volumes = json_object_get(survey, "volumes"), *volume = NULL;
+    const struct volume_refs *volumes = &survey->volumes;
+    const struct volume_ref *volume = NULL;
     char name[48];
     snprintf(name, sizeof name, "uuid-%s", uuid);
     text_lower(name);
-    lock->locks = calloc(json_array_size(volumes) + 1, sizeof(struct guest_lock *));
+    lock->locks = calloc(volumes->count + 1, sizeof(struct guest_lock *));
     if (!lock->locks)
         return bin_fail(why, -ENOMEM, "out of memory");
     while ((volume = next_volume(volumes, home, volume))) {
-        int error = guest_lock(json_text(volume, "mount_point"), name, &lock->locks[lock->count++],
-                               why, BIN_WHY_SIZE);
+        int error = guest_lock(volume->mount_point, name, &lock->locks[lock->count++], why,
+                               BIN_WHY_SIZE);
         /* A full or damaged volume must not prevent a restore to another one. */
         if (error == -EBUSY || (error && volume == home))
             return error;

@@ -16,8 +16,8 @@ struct uuid_lock {
 
 /* Locks 'uuid' on every volume of 'survey' that 'home' reaches.  Call uuid_unlock() after an error,
  * too. */
-int uuid_lock(const json_t *survey, const json_t *home, const char *uuid, struct uuid_lock *lock,
-              char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
+int uuid_lock(const struct bin_survey *survey, const struct volume_ref *home, const char *uuid,
+              struct uuid_lock *lock, char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 /* Accepts one that is all zeros, and leaves it so. */
 void uuid_unlock(struct uuid_lock *lock);
 #define CLEANUP_UUID_UNLOCK __attribute__((cleanup(uuid_unlock)))

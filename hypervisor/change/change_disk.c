@@ -313,8 +313,8 @@ change_disk_add(struct change *change)
     int error = size ? read_size(change, size, &bytes) : 0;
     if (!error)
         error = change_open(change);
-    CLEANUP_JSON json_t *survey = error ? NULL : change_survey(change);
-    CLEANUP_JSON json_t *left = register_left_out(survey, change->conf.uuid);
+    CLEANUP_SURVEY struct bin_survey survey = change_survey(change);
+    CLEANUP_JSON json_t *left = register_left_out(&survey, change->conf.uuid);
     if (!error)
         error = choose_number(change, left, &n);
     if (!error)

@@ -134,25 +134,25 @@ survey_step(struct change *change, void *survey)
     return 0;
 }
 
-json_t *
+struct bin_survey
 change_survey(struct change *change)
 {
     json_t *survey = NULL;
     (void)change_call(change, survey_step, (void *)&survey);
-    return survey;
+    return survey_decode(survey);
 }
 
 int
 change_check_others(struct change *change, const char *except, const json_t *paths, bool is_foreign,
                     char why[BIN_WHY_SIZE])
 {
-    CLEANUP_JSON json_t *survey = change_survey(change);
-    const json_t *home = survey_volume(survey, change->volume);
+    CLEANUP_SURVEY struct bin_survey survey = change_survey(change);
+    const struct volume_ref *home = survey_volume(&survey, change->volume);
     if (!home)
         return bin_fail(why, -ENODEV, "its volume does not respond");
-    int error = survey_check_paths(survey, home, except, SURVEY_LIVING, paths, why);
+    int error = survey_check_paths(&survey, home, except, SURVEY_LIVING, paths, why);
     if (!error && is_foreign)
-        error = survey_check_disks(survey, home, change->name, change->conf.uuid, NULL, why);
+        error = survey_check_disks(&survey, home, change->name, change->conf.uuid, NULL, why);
     return error == -EEXIST ? BOT_EREFUSED : error;
 }
 

@@ -150,8 +150,7 @@ int change_let_qemu(struct change *change, const char *path, bool writes) BOT_CH
 int change_check_policy(struct change *change, struct guest_conf *conf) BOT_CHECK_RESULT;
 /* Whether the running guest's QEMU can open files on 'volume'. */
 int change_check_reach(struct change *change, const struct volume_ref *volume) BOT_CHECK_RESULT;
-/* Returns what hypervisor/bin/survey.h describes, or NULL. */
-json_t *change_survey(struct change *change);
+struct bin_survey change_survey(struct change *change);
 /* Calls the mount.botella of the volume mounted at 'volume'.  'args' are taken over; 'ret_result'
  * may be NULL. */
 int change_volume_call(struct change *change, const char *volume, const char *verb, json_t *args,

@@ -70,9 +70,9 @@ spread_need_mount(struct change *change, const char *label)
 bool
 spread_volume_exists(struct change *change, const char *label)
 {
-    CLEANUP_JSON json_t *survey = change_survey(change);
-    return !survey || survey_volume(survey, label) ||
-           change_find(json_object_get(survey, "unseen"), "label", label);
+    CLEANUP_SURVEY struct bin_survey survey = change_survey(change);
+    return !survey.volumes.count || survey_volume(&survey, label) ||
+           volume_refs_find(&survey.unseen, label);
 }
 
 json_t *

@@ -23,13 +23,11 @@ step_note(struct step *step, const char *key, const char *format, ...)
         json_object_set_new(step->op.result, key, rpc_json_text(text));
 }
 
-const json_t *
+const struct volume_ref *
 step_volume(const struct step *step, const char *uuid)
 {
-    const json_t *volume;
-    size_t i;
-    json_array_foreach(json_object_get(step->op.args, "volumes"), i, volume)
-        if (strcmp(json_text(volume, "uuid"), uuid) == 0)
+    volume_refs_foreach(step->survey.volumes, volume)
+        if (strcmp(volume->uuid, uuid) == 0)
             return volume;
     return NULL;
 }
@@ -79,6 +77,7 @@ run(struct op *op, const char *call)
     struct step *step = (struct step *)op;
     const json_t *args = op->args;
     (void)call;
+    step->survey = survey_decode(json_incref(op->args));
     step->options.read_only = true;
     /* Without a host ID each session gets a random ISID, and so replaces no other. */
     step->options.initiator = lun_initiator_of(rpc_args_text(args, "initiator"),
@@ -87,6 +86,7 @@ run(struct op *op, const char *call)
     if (!(set_secret(step) && dispatch(step)) && !json_object_get(step->op.result, "refused"))
         step_note(step, "error", "the step has failed");
     step_close(step);
+    survey_clear(&step->survey);
     return 0;
 }
 

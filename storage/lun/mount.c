@@ -205,11 +205,13 @@ step_mount(struct step *step)
 bool
 step_unmount(struct step *step)
 {
-    const json_t *volume = step_volume(step, json_text(step->op.args, "uuid"));
-    const char *dir = json_text(volume, "mount_point");
+    const struct volume_ref *volume = step_volume(step, json_text(step->op.args, "uuid"));
+    if (!volume)
+        return step_error(step, "the volume does not respond");
+    const char *dir = volume->mount_point;
     uint64_t until_ms = clock_now_ms() + BUSY_MS;
     char path[PATH_MAX];
-    CLEANUP_CLOSE int exit_file = open(tree_path(path, "%s.exit", json_text(volume, "socket")),
+    CLEANUP_CLOSE int exit_file = open(tree_path(path, "%s.exit", volume->socket),
                                        O_RDONLY | O_CLOEXEC);
     for (;; clock_sleep_ms(POLL_MS)) {
         if (!step_check_contents(step) || !step_save_records(step))

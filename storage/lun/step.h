@@ -15,6 +15,7 @@
 #include "base/op.h"
 #include "base/rpc.h"
 #include "base/table.h"
+#include "hypervisor/bin/survey.h"
 #include "lun/lun.h"
 #include "vmfs/volume/find.h"
 
@@ -22,6 +23,7 @@
 
 struct step {
     struct op op;
+    struct bin_survey survey;
     struct lun_options options; /* read-only */
     char initiator[512];        /* the name with which this host's mounts log in */
     char secret_file[64];
@@ -41,7 +43,7 @@ struct step {
 void step_note(struct step *step, const char *key, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Returns the member of "volumes" with this UUID, or NULL. */
-const json_t *step_volume(const struct step *step, const char *uuid);
+const struct volume_ref *step_volume(const struct step *step, const char *uuid);
 
 /* look.c */
 /* Returns 0, or an error with step->why. */

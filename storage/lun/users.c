@@ -19,8 +19,8 @@
 
 struct walk {
     struct step *step;
-    const json_t *volume; /* that is being read */
-    const char *pattern;  /* of the keys that 'matches' gets */
+    const struct volume_ref *volume; /* that is being read */
+    const char *pattern;             /* of the keys that 'matches' gets */
     bool (*matches)(struct step *step, const char *value);
     const char *what;
 };
@@ -31,7 +31,7 @@ static int
 check_definition(void *arg, const struct registered *guest)
 {
     const struct walk *walk = arg;
-    const char *label = json_text(walk->volume, "label"), *key;
+    const char *label = volume_ref_title(walk->volume), *key;
     json_t *value;
     if (guest->error) {
         step_note(walk->step, "refused", "cannot tell whether %s on volume %s uses %s: %s",
@@ -52,7 +52,7 @@ check_definition(void *arg, const struct registered *guest)
 static bool
 was_read(const struct walk *walk, int error, const char *why)
 {
-    const char *mount = json_text(walk->volume, "mount_point");
+    const char *mount = walk->volume->mount_point;
     struct statfs fs;
     if (error)
         return error != STOP && step_error(walk->step, "cannot read %.800s", why);
@@ -71,7 +71,7 @@ static bool
 each(struct walk *walk, const char *folder, tree_visitor *visit)
 {
     char path[PATH_MAX], why[BIN_WHY_SIZE];
-    tree_path(path, "%s/%s", json_text(walk->volume, "mount_point"), folder);
+    tree_path(path, "%s/%s", walk->volume->mount_point, folder);
     return was_read(walk, bin_fail_at(why, tree_each(AT_FDCWD, path, visit, walk), path), why);
 }
 
@@ -159,7 +159,7 @@ check_top(void *arg, int folder, const struct dirent *entry)
     for (size_t i = 0; i < ARRAY_SIZE(known); i++)
         if (strcmp(known[i].name, entry->d_name) == 0 && !(holds = known[i].holds))
             return 0;
-    tree_path(path, "%s/%s", json_text(walk->volume, "mount_point"), entry->d_name);
+    tree_path(path, "%s/%s", walk->volume->mount_point, entry->d_name);
     int error = size.files ? 0 : tree_measure(path, &size);
     if (error || !size.files)
         return error;
@@ -212,36 +212,38 @@ static int
 check_absent(void *arg, const struct registered *guest)
 {
     const struct walk *walk = arg;
-    const json_t *home = step_volume(walk->step, json_text(walk->step->op.args, "uuid"));
+    const struct volume_ref *home = step_volume(walk->step, json_text(walk->step->op.args, "uuid"));
     struct tree_size size = { 0 };
     char path[PATH_MAX];
-    tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s", json_text(home, "mount_point"), guest->uuid);
+    tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s", home->mount_point, guest->uuid);
     return tree_measure(path, &size) || size.files ? check_definition(arg, guest) : 0;
 }
 
 static bool
-each_neighbour(struct walk *walk, const json_t *home, unsigned states, register_visitor *visit)
+each_neighbour(struct walk *walk, const struct volume_ref *home, unsigned states,
+               register_visitor *visit)
 {
-    size_t i;
-    json_array_foreach(json_object_get(walk->step->op.args, "volumes"), i, walk->volume)
-        if (survey_reaches(home, walk->volume) && !each_guest(walk, states, visit))
+    volume_refs_foreach(walk->step->survey.volumes, volume) {
+        walk->volume = volume;
+        if (survey_reaches(home, volume) && !each_guest(walk, states, visit))
             return false;
+    }
     return true;
 }
 
 bool
 step_check_needs(struct step *step)
 {
-    const json_t *home = step_volume(step, json_text(step->op.args, "uuid"));
+    const struct volume_ref *home = step_volume(step, json_text(step->op.args, "uuid"));
     struct walk walk = { step, NULL, "disk.*.volume", is_the_volume, "it" };
     char why[BIN_WHY_SIZE];
     if ((home && !each_neighbour(&walk, home, SURVEY_BINNED | SURVEY_AWAY, check_absent)) ||
         !step_check_contents(step) || !each_neighbour(&walk, home, SURVEY_HERE, check_definition))
         return false;
-    json_auto_t *paths = json_pack("[s]", json_text(home, "mount_point"));
-    if (survey_check_paths(step->op.args, home, "", SURVEY_ANY, paths, why))
+    json_auto_t *paths = json_pack("[s]", home->mount_point);
+    if (survey_check_paths(&step->survey, home, "", SURVEY_ANY, paths, why))
         return step_refuse(step, "%.800s", why);
-    step_note(step, "directory", "%s", json_text(home, "mount_point"));
+    step_note(step, "directory", "%s", home->mount_point);
     return true;
 }
 
@@ -249,7 +251,7 @@ bool
 step_save_records(struct step *step)
 {
     char why[BIN_WHY_SIZE];
-    return !register_save_records(step->op.args,
+    return !register_save_records(&step->survey,
                                   step_volume(step, json_text(step->op.args, "uuid")), why) ||
            step_error(step, "its replication records cannot be moved to another volume: %.800s",
                       why);

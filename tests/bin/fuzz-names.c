@@ -13,11 +13,12 @@
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    json_auto_t *survey = json_pack("{s:[{s:s}]}", "volumes", "mount_point", "/a");
+    CLEANUP_SURVEY struct bin_survey survey =
+        survey_decode(json_pack("{s:[{s:s}]}", "volumes", "mount_point", "/a"));
     CLEANUP_FREE char *text = NULL;
     char id[RECYCLE_ID_SIZE];
     int length = asprintf(&text, "%.*s /a/vms/x/d", (int)size, size ? (const char *)data : "");
-    assert(length > 0 && survey_text_names(survey, text, "/a/vms/x/d"));
+    assert(length > 0 && survey_text_names(&survey, text, "/a/vms/x/d"));
     assert(!recycle_parse_id(text, RECYCLE_SUFFIX " /a/vms/x/d", id) || !text_check_name(id));
     return 0;
 }

@@ -25,7 +25,8 @@
 enum outcome { DONE, FAILED, CRASHED, UNDISTURBED };
 
 static char top[] = "test-entries.XXXXXX", why[BIN_WHY_SIZE];
-static json_t *survey;
+static json_t *mounted;
+static struct bin_survey survey;
 static int steps_left, fault; /* an errno, or 0 for a crash */
 
 static int
@@ -111,8 +112,9 @@ static int
 delete_as(enum guest_delete_what what, bool purge, bool hold)
 {
     static struct guest_deletion deletion;
-    deletion =
-        (struct guest_deletion){ json_incref(survey), "one", "web", UUID, what, purge, hold };
+    deletion = (struct guest_deletion){
+        survey_decode(json_incref(mounted)), "one", "web", UUID, what, purge, hold
+    };
     int error = guest_delete_plan(&deletion);
     if (!error)
         error = guest_delete_files(&deletion);
@@ -137,11 +139,12 @@ destroy(void)
 static int
 lock_oldest(struct bin_entry *entry)
 {
-    const json_t *one = survey_volume(survey, "one");
+    const struct volume_ref *one = survey_volume(&survey, "one");
     json_auto_t *ids = json_array();
     if (bin_ids(one, ids, why) || !json_array_size(ids))
         return -ENOENT;
-    return bin_entry_read(entry, survey, one, json_string_value(json_array_get(ids, 0)), true, why);
+    return bin_entry_read(entry, &survey, one, json_string_value(json_array_get(ids, 0)), true,
+                          why);
 }
 
 static int
@@ -166,8 +169,8 @@ run_host(const char *volume, uint64_t ms, bool needs_space)
 {
     struct bin_sweeper sweeper = { 0 };
     json_auto_t *news = json_array();
-    bin_sweep(&sweeper, survey, survey_volume(survey, volume), 1, needs_space, news);
-    bin_sweep(&sweeper, survey, survey_volume(survey, volume), 1 + ms, false, news);
+    bin_sweep(&sweeper, &survey, survey_volume(&survey, volume), 1, needs_space, news);
+    bin_sweep(&sweeper, &survey, survey_volume(&survey, volume), 1 + ms, false, news);
     json_decref(sweeper.born_ms);
     return json_array_size(news);
 }
@@ -335,21 +338,22 @@ paths_are_found_in_text(void **state)
                                          "/a/vms/y/../x/d",    "/a/vms/x/d/below",
                                          "/elsewhere/vms/x/d", "-drive file=/a/vms/x/d,if=ide" };
     static const char *const others[] = { "", "/a/vms/x/d2", "/b/vms/x/d", "/a/vms/xx/d", "/../" };
-    json_auto_t *two = json_pack("{s:[{s:s}, {s:s}]}", "volumes", "mount_point", "/a",
-                                 "mount_point", "/b");
+    CLEANUP_SURVEY struct bin_survey two = survey_decode(
+        json_pack("{s:[{s:s}, {s:s}]}", "volumes", "mount_point", "/a", "mount_point", "/b"));
     (void)state;
     for (size_t i = 0; i < ARRAY_SIZE(named); i++)
-        assert_true(survey_text_names(two, named[i], "/a/vms/x/d"));
+        assert_true(survey_text_names(&two, named[i], "/a/vms/x/d"));
     for (size_t i = 0; i < ARRAY_SIZE(others); i++)
-        assert_false(survey_text_names(two, others[i], "/a/vms/x/d"));
+        assert_false(survey_text_names(&two, others[i], "/a/vms/x/d"));
 }
 
 static int
 set_up(void **state)
 {
     (void)state;
-    survey = json_pack("{s:[{s:s, s:s}, {s:s, s:s}]}", "volumes", "label", "one", "mount_point",
-                       "one", "label", "two", "mount_point", "two");
+    mounted = json_pack("{s:[{s:s, s:s}, {s:s, s:s}]}", "volumes", "label", "one", "mount_point",
+                        "one", "label", "two", "mount_point", "two");
+    survey = survey_decode(json_incref(mounted));
     return !mkdtemp(top) || chdir(top) || guest_paths_set_volume("two", "two", "");
 }
 
@@ -357,7 +361,8 @@ static int
 tear_down(void **state)
 {
     (void)state;
-    json_decref(survey);
+    survey_clear(&survey);
+    json_decref(mounted);
     return chdir("..") || tree_remove(AT_FDCWD, top);
 }
 

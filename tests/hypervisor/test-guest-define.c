@@ -57,7 +57,7 @@ what_is_deleted_does_not_come_back(void **state)
         FILE *conf = fopen(tree_path(path, "%s/vms/web/guest.conf", volume), "w");
         assert_true(conf && fputs(text, conf) >= 0 && !fclose(conf));
         deletion = (struct guest_deletion){ .name = "web", .uuid = UUID, .what = keeps ? GUEST_DELETE_CONF : GUEST_DELETE_DISKS };
-        deletion.survey = json_pack("{s:[{s:s, s:s}]}", "volumes", "label", "one", "mount_point", volume);
+        deletion.survey = survey_decode(json_pack("{s:[{s:s, s:s}]}", "volumes", "label", "one", "mount_point", volume));
         strcpy(deletion.volume, volume);
         assert_int_equal(guest_delete_plan(&deletion), 0);
         assert_int_equal(guest_delete_files(&deletion), 0);
