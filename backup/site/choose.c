@@ -5,6 +5,7 @@
 #include "backup/site/cycle.h"
 #include "backup/site/role.h"
 #include "backup/site/stay.h"
+#include "base/text.h"
 #include "hypervisor/conf/guest_text.h"
 
 #include <errno.h>
@@ -124,7 +125,7 @@ is_covered(const struct site *site, const json_t *item)
 /* 'items' have guest, uuid and tags.  "optional" ones are chosen only by name or UUID, and
  * "displaced" ones not by name.  "warning" goes into the report. */
 static int
-choose(const struct site *site, json_t *items, const char *what, json_t *chosen)
+choose(const struct site *site, json_t *items, const char *what, struct site_reports *chosen)
 {
     json_t *word, *item;
     size_t i, n;
@@ -141,17 +142,17 @@ choose(const struct site *site, json_t *items, const char *what, json_t *chosen)
         bool wanted = is_covered(site, item) && !json_object_get(item, "optional");
         json_array_foreach(names_of(site), i, word)
             wanted |= is_named(item, word);
-        if (wanted)
-            json_array_append_new(chosen,
-                                  json_pack("{s:s, s:s, s:[O*], s:O*, s:O*, s:O*}", "guest",
-                                            json_text(item, "guest"), "uuid",
-                                            json_text(item, "uuid"), "warnings",
-                                            json_object_get(item, "warning"), "volume_uuid",
-                                            json_object_get(item, "volume_uuid"), "was_running",
-                                            json_object_get(item, "was_running"), "rpo_ms",
-                                            json_object_get(item, "rpo_ms")));
+        if (!wanted)
+            continue;
+        struct site_report *report = site_reports_add(chosen);
+        text_copy(report->guest, json_str(item, "guest"));
+        text_copy(report->uuid, json_str(item, "uuid"));
+        text_copy(report->volume_uuid, json_str(item, "volume_uuid"));
+        report->was_running = json_flag(item, "was_running");
+        report->rpo_ms = json_number(item, "rpo_ms");
+        json_array_append(report->warnings, json_object_get(item, "warning"));
     }
-    return json_array_size(chosen) ? 0 : site_fail(site, -ENOENT, "no %s matches", what);
+    return chosen->count ? 0 : site_fail(site, -ENOENT, "no %s matches", what);
 }
 
 /* What a lost volume holds is unknown, so "all" would not be true. */
@@ -173,12 +174,11 @@ list_all(const struct site *site, json_t **ret_replicas)
 }
 
 int
-site_choose_stored(const struct site *site, json_t **ret_reports)
+site_choose_stored(const struct site *site, struct site_reports *ret_reports)
 {
     json_auto_t *replicas = NULL;
-    *ret_reports = json_array();
     int error = list_all(site, &replicas);
-    return error ? error : choose(site, replicas, "replica", *ret_reports);
+    return error ? error : choose(site, replicas, "replica", ret_reports);
 }
 
 /* --- replicas of guests that no longer exist -------------------------------------------------- */
@@ -264,12 +264,11 @@ set_aside(const struct site *site, json_t *replicas, bool takes_deleted, json_t 
 }
 
 int
-site_choose_replicas(const struct site *site, json_t **ret_reports)
+site_choose_replicas(const struct site *site, struct site_reports *ret_reports)
 {
     json_auto_t *replicas = NULL, *left_out = json_array();
     bool starts_all = op_has(&site->job->op, "start_all");
     size_t deleted;
-    *ret_reports = json_array();
     int error = list_all(site, &replicas);
     if (!error && starts_all && !count_deleted(site, replicas, &deleted) && deleted)
         error = ask_again(site, &replicas);
@@ -279,7 +278,7 @@ site_choose_replicas(const struct site *site, json_t **ret_reports)
               op_has(&site->job->op, "deleted") ||
                   (starts_all && count_deleted(site, replicas, &deleted)),
               left_out);
-    error = choose(site, replicas, "replica", *ret_reports);
+    error = choose(site, replicas, "replica", ret_reports);
     if (!json_array_size(left_out))
         return error;
     json_object_set(site->job->op.result, "left_out", left_out);
@@ -291,12 +290,11 @@ site_choose_replicas(const struct site *site, json_t **ret_reports)
 }
 
 int
-site_choose_guests(const struct site *site, bool visitors, json_t **ret_reports)
+site_choose_guests(const struct site *site, bool visitors, struct site_reports *ret_reports)
 {
     json_auto_t *guests = NULL, *items = json_array();
     const char *uuid;
     json_t *guest;
-    *ret_reports = json_array();
     int error = site_check_volumes(site);
     if (error || (error = check_none_lost(site)) || (error = site_guests(site, &guests)))
         return error;
@@ -319,19 +317,19 @@ site_choose_guests(const struct site *site, bool visitors, json_t **ret_reports)
                                                "rpo_ms", (json_int_t)rpo_ms, "optional",
                                                counts ? NULL : json_true()));
     }
-    return choose(site, items, "guest", *ret_reports);
+    return choose(site, items, "guest", ret_reports);
 }
 
 int
-site_open_point(const struct site *site, const json_t *report, struct site_replica *replica,
-                const json_t **ret_point)
+site_open_point(const struct site *site, const struct site_report *report,
+                struct site_replica *replica, const json_t **ret_point)
 {
-    const char *at = rpc_args_text(rpc_args_text(report, "at") ? report : site->job->op.args, "at");
-    if (json_object_get(report, "is_alone"))
+    const char *at = *report->at ? report->at : backup_job_text(site->job, "at");
+    if (report->is_alone)
         return site_fail(site, BOT_EREFUSED,
                          "it has no point in common with its group, or has left that; --newest "
                          "takes its own");
-    int error = site_replica_find(site, json_text(report, "uuid"), NULL, replica);
+    int error = site_replica_find(site, report->uuid, NULL, replica);
     if (!error && replica->exists)
         error = site_replica_lock(replica, SITE_LOCK_WAIT_MS);
     if (error)

@@ -12,6 +12,7 @@
 #ifndef BOTELLA_BACKUP_SITE_FOLDER_H
 #define BOTELLA_BACKUP_SITE_FOLDER_H
 
+#include "backup/site/report.h"
 #include "backup/site/site.h"
 #include "backup/site/wire.h"
 #include "backup/worker/changes.h"

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/text.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/conf/guest_conf.h"
 
@@ -185,7 +186,7 @@ unlock_guests(struct group *group)
 }
 
 static int
-send_all(struct group *group, const struct site_order *given, json_t *report)
+send_all(struct group *group, const struct site_order *given, json_t *result)
 {
     static const char *const sums[] = { "sent_bytes", "changed_bytes", "compared_bytes" };
     bool idle = true;
@@ -202,12 +203,12 @@ send_all(struct group *group, const struct site_order *given, json_t *report)
                              group->site->job->why.text);
         for (size_t i = 0; i < ARRAY_SIZE(sums); i++)
             json_object_set_new(cycle, sums[i],
-                                json_integer(json_number(report, sums[i]) +
+                                json_integer(json_number(result, sums[i]) +
                                              json_number(cycle, sums[i])));
         idle = idle && json_is_true(json_object_get(cycle, "idle"));
-        json_object_update(report, cycle);
+        json_object_update(result, cycle);
     }
-    json_object_set_new(report, "idle", json_boolean(idle));
+    json_object_set_new(result, "idle", json_boolean(idle));
     return 0;
 }
 
@@ -238,7 +239,7 @@ gather(struct group *group, const json_t *members)
 
 int
 site_send_group(const struct site *site, const json_t *members, const struct site_order *order,
-                json_t *report)
+                json_t *result)
 {
     CLEANUP_FREE struct group *group = calloc(1, sizeof *group);
     json_auto_t *uuids = json_array();
@@ -258,7 +259,7 @@ site_send_group(const struct site *site, const json_t *members, const struct sit
         error = capture(group, !order->attempt && !order->compare);
     unlock_guests(group);
     if (!error)
-        error = send_all(group, order, report);
+        error = send_all(group, order, result);
     for (struct member *member = group->members; member < group->members + group->count; member++) {
         site_replica_clear(&member->own);
         free(member->conf);
@@ -309,21 +310,15 @@ site_shared_point(const struct site_replica *replica)
     return NULL;
 }
 
-static void
-warn(json_t *report, const char *text)
-{
-    json_array_append_new(json_object_get(report, "warnings"), json_string(text));
-}
-
 /* 'chosen' has the point of each group, so that a cycle that ends meanwhile cannot split it.  The
  * replica of a former member names another group, and must not draw the others back. */
 static void
-choose_instant(const struct site *site, json_t *report, json_t *chosen)
+choose_instant(const struct site *site, struct site_report *report, json_t *chosen)
 {
     CLEANUP_REPLICA struct site_replica replica = { 0 };
     const json_t *uuid;
     size_t i, absent = 0;
-    if (site_replica_find(site, json_text(report, "uuid"), NULL, &replica))
+    if (site_replica_find(site, report->uuid, NULL, &replica))
         return; /* it fails again when it is opened */
     const json_t *newest = json_array_get(replica.points, 0);
     if (!group_of(newest))
@@ -332,28 +327,26 @@ choose_instant(const struct site *site, json_t *report, json_t *chosen)
     const json_t *point = site_point_find(replica.points,
                                           group ? rpc_args_text(chosen, group) : NULL);
     if (!point && !(point = site_shared_point(&replica))) {
-        json_object_set_new(report, "is_alone", json_true());
+        report->is_alone = true;
         return;
     }
     json_t *id = json_object_get(site_point_facts(point), "point");
     json_array_foreach(group_of(point), i, uuid)
         absent += !replica_has(site, uuid, ".");
     json_object_set(chosen, group, id);
-    json_object_set(report, "at", id);
+    text_copy(report->at, json_str(site_point_facts(point), "point"));
     if (point != newest)
-        warn(report, "it has a newer point, which the rest of its group lacks");
+        site_warn(report, "it has a newer point, which the rest of its group lacks");
     if (absent)
-        warn(report, "a guest of its group has no replica here");
+        site_warn(report, "a guest of its group has no replica here");
 }
 
 void
-site_choose_instants(const struct site *site, json_t *reports)
+site_choose_instants(const struct site *site, struct site_reports *reports)
 {
     json_auto_t *chosen = json_object();
-    json_t *report;
-    size_t i;
     if (backup_job_text(site->job, "at") || op_has(&site->job->op, "newest"))
         return;
-    json_array_foreach(reports, i, report)
+    site_reports_foreach(reports, report)
         choose_instant(site, report, chosen);
 }

@@ -9,14 +9,14 @@
 
 #include "backup/site/cycle.h"
 
-/* One cycle of 'members', [{guest, uuid, volume}], in place of the guest of 'order'.  'report' is
+/* One cycle of 'members', [{guest, uuid, volume}], in place of the guest of 'order'.  'result' is
  * that of site_send(), with the sums. */
 int site_send_group(const struct site *site, const json_t *members, const struct site_order *order,
-                    json_t *report) BOT_CHECK_RESULT;
+                    json_t *result) BOT_CHECK_RESULT;
 /* Returns the newest point that no replica of its group lacks, or NULL. */
 const json_t *site_shared_point(const struct site_replica *replica);
 /* Gives the reports of the replicas in groups "at", or "is_alone" if there is no such point; unless
  * the arguments have "at" or "newest". */
-void site_choose_instants(const struct site *site, json_t *reports);
+void site_choose_instants(const struct site *site, struct site_reports *reports);
 
 #endif

@@ -28,6 +28,7 @@ backup_botella_backup_SOURCES += \
 	backup/site/receive.c \
 	backup/site/rehearsal.c \
 	backup/site/replica.c backup/site/replica.h \
+	backup/site/report.c backup/site/report.h \
 	backup/site/role.c backup/site/role.h \
 	backup/site/send.c \
 	backup/site/serve.c \

@@ -112,7 +112,7 @@ site_list_replicas(struct backup_job *job)
 }
 
 static int
-remove_whole(struct site_replica *replica, json_t *report)
+remove_whole(struct site_replica *replica, struct site_report *report)
 {
     bool with_disks = op_has(&replica->folder.site->job->op, "disks");
     json_auto_t *disks = NULL;
@@ -124,7 +124,7 @@ remove_whole(struct site_replica *replica, json_t *report)
     if (error || (error = site_replica_delete(replica)) || with_disks)
         return error;
     json_array_foreach(disks, i, disk)
-        json_array_append_new(json_object_get(report, "warnings"),
+        json_array_append_new(report->warnings,
                               json_sprintf("disks/%s/%s on volume %s is kept: it was never "
                                            "replicated, so this is its only copy",
                                            replica->uuid, json_text(disk, "file"),
@@ -161,11 +161,11 @@ remove_one(struct site_replica *replica, const char *at)
 }
 
 static int
-remove_replica(const struct site *site, json_t *report)
+remove_replica(const struct site *site, struct site_report *report)
 {
     CLEANUP_REPLICA struct site_replica replica = { 0 };
     const char *at = backup_job_text(site->job, "at");
-    int error = site_replica_find(site, json_text(report, "uuid"), NULL, &replica);
+    int error = site_replica_find(site, report->uuid, NULL, &replica);
     if (!error && replica.exists)
         error = site_replica_lock(&replica, SITE_LOCK_WAIT_MS);
     if (!error && !replica.exists)
@@ -177,45 +177,40 @@ int
 site_remove(struct backup_job *job)
 {
     const struct site site = site_of(job);
-    json_auto_t *reports = NULL;
-    json_t *report;
-    size_t i;
+    CLEANUP_REPORTS struct site_reports reports = { 0 };
     int error = backup_job_text(job, "at") && op_has(&job->op, "disks")
                     ? site_fail(&site, -EINVAL, "--at and --disks exclude each other")
                     : site_check_selector(&site);
     if (error || (error = site_choose_stored(&site, &reports)))
         return error;
-    json_array_foreach(reports, i, report)
-        backup_job_outcome(job, report, remove_replica(&site, report));
-    site_summarize(&site, reports, "replicas were not removed");
+    site_reports_foreach(&reports, report)
+        site_outcome(&site, report, remove_replica(&site, report));
+    site_summarize(&site, &reports, "replicas were not removed");
     return 0;
 }
 
 static int
-demote(const struct site *site, json_t *report)
+demote(const struct site *site, struct site_report *report)
 {
     CLEANUP_REPLICA struct site_replica own = { 0 };
-    json_auto_t *name = json_incref(json_object_get(report, "guest"));
-    const struct volume_ref *volume = site_volume(site, json_text(report, "volume_uuid"));
-    int error = volume ? site_replica_of_guest(site, json_text(report, "uuid"), volume, &own)
+    const struct volume_ref *volume = site_volume(site, report->volume_uuid);
+    int error = volume ? site_replica_of_guest(site, report->uuid, volume, &own)
                        : site_fail(site, -ENODEV, "its volume is not mounted here");
     if (!error)
         error = site_replica_lock(&own, SITE_LOCK_WAIT_MS);
-    return error ? error : site_demote(&own, json_string_value(name), false, report);
+    return error ? error : site_demote(&own, report->guest, false, report);
 }
 
 int
 site_demote_named(struct backup_job *job)
 {
     const struct site site = site_of(job);
-    json_auto_t *reports = NULL;
-    json_t *report;
-    size_t i;
+    CLEANUP_REPORTS struct site_reports reports = { 0 };
     int error = site_check_selector(&site);
     if (error || (error = site_choose_guests(&site, false, &reports)))
         return error;
-    json_array_foreach(reports, i, report)
-        backup_job_outcome(job, report, demote(&site, report));
-    site_summarize(&site, reports, "guests were not demoted");
+    site_reports_foreach(&reports, report)
+        site_outcome(&site, report, demote(&site, report));
+    site_summarize(&site, &reports, "guests were not demoted");
     return 0;
 }

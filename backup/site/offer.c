@@ -26,7 +26,7 @@ site_check_handover(const struct site *site)
 
 /* It has the members of "cycle" and "begin". */
 int
-site_offer_add(const struct site_folder *folder, const char *uuid, const json_t *report,
+site_offer_add(const struct site_folder *folder, const char *uuid, const struct site_report *report,
                const char *conf, json_t *offers)
 {
     json_auto_t *names = NULL, *outside = NULL, *files = json_array();
@@ -41,10 +41,9 @@ site_offer_add(const struct site_folder *folder, const char *uuid, const json_t 
                                                json_object_get(outside, json_string_value(name))));
     backup_new_id(backup_wall_ms(), NULL, id);
     json_t *offer = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:O, s:b}", "op", "offer", "uuid",
-                              uuid, "guest", json_text(report, "guest"), "volume",
+                              uuid, "guest", report->guest, "volume",
                               volume_ref_title(folder->volume), "point", id, "conf", conf, "files",
-                              files, "running",
-                              json_is_true(json_object_get(report, "was_running")));
+                              files, "running", report->was_running);
     if (json_array_append_new(offers, offer))
         return site_fail(folder->site, BOT_ECONFIG, "its definition is not valid UTF-8");
     return 0;
@@ -76,7 +75,7 @@ site_offer(const struct site *site, const json_t *offers, json_t **ret_answers)
 /* --- the site that would receive them --------------------------------------------------------- */
 
 static int
-examine(const struct site *site, const json_t *offer, json_t *report)
+examine(const struct site *site, const json_t *offer, struct site_report *report)
 {
     CLEANUP_REPLICA struct site_replica replica = { 0 };
     json_auto_t *point = NULL;
@@ -85,44 +84,39 @@ examine(const struct site *site, const json_t *offer, json_t *report)
     if (!error)
         error = site_prepare_activation(&replica, &how, report);
     site_activation_clear(&how);
-    json_object_set_new(report, "start",
-                        json_boolean(json_is_true(json_object_get(offer, "running"))));
+    report->start = json_is_true(json_object_get(offer, "running"));
     return error;
 }
 
 static int
-send_judgement(const struct site *site, struct site_link *link, json_t *reports)
+send_judgement(const struct site *site, struct site_link *link, struct site_reports *reports)
 {
-    static const char *const keys[] = { "ok", "error", "error_number", "warnings" };
-    const json_t *report;
-    size_t i;
     int error = site_foresee(site, reports);
     if (error)
         return error;
     json_t *answers = json_array();
-    json_array_foreach(reports, i, report) {
-        json_t *answer = json_object();
-        for (size_t n = 0; n < ARRAY_SIZE(keys); n++)
-            json_object_set(answer, keys[n], json_object_get(report, keys[n]));
-        json_array_append_new(answers, answer);
-    }
+    site_reports_foreach(reports, report)
+        json_array_append_new(answers,
+                              json_pack("{s:b, s:O*, s:O*, s:O}", "ok", report->ok, "error",
+                                        json_object_get(report->shown, "error"), "error_number",
+                                        json_object_get(report->shown, "error_number"), "warnings",
+                                        report->warnings));
     return site_link_send(link, json_pack("{s:o}", "guests", answers), NULL, 0);
 }
 
 int
 site_answer_offers(const struct site *site, struct site_link *link)
 {
-    json_auto_t *reports = json_array();
+    CLEANUP_REPORTS struct site_reports reports = { 0 };
     const json_t *message;
     int error = site_check_handover(site);
     while (!error && !(error = site_link_ask(link, json_object(), &message))) {
         if (strcmp(json_text(message, "op"), "judge") == 0)
-            return send_judgement(site, link, reports);
-        if (json_array_size(reports) == SITE_HANDOVER_MAX)
+            return send_judgement(site, link, &reports);
+        if (reports.count == SITE_HANDOVER_MAX)
             return site_fail(site, BOT_EPROTO, "too many guests");
-        json_t *report = json_pack("{s:[]}", "warnings");
-        json_array_append_new(reports, report);
-        backup_job_outcome(site->job, report, examine(site, message, report));
+        struct site_report *report = site_reports_add(&reports);
+        site_outcome(site, report, examine(site, message, report));
     }
     return error;
 }

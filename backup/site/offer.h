@@ -15,8 +15,9 @@
 /* Fails unless this site can take guests by a switchover. */
 int site_check_handover(const struct site *site) BOT_CHECK_RESULT;
 /* Adds the offer of the guest in 'folder' to 'offers'. */
-int site_offer_add(const struct site_folder *folder, const char *uuid, const json_t *report,
-                   const char *conf, json_t *offers) BOT_CHECK_RESULT;
+int site_offer_add(const struct site_folder *folder, const char *uuid,
+                   const struct site_report *report, const char *conf,
+                   json_t *offers) BOT_CHECK_RESULT;
 /* '*ret_answers' has {ok, error, error_number, warnings} for each offer, as the other site has sent
  * them.  It stays NULL if that site is too old to be asked. */
 int site_offer(const struct site *site, const json_t *offers,

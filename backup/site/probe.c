@@ -49,42 +49,38 @@ run(void *arg)
 }
 
 void
-site_probe_begin(struct site_probe *probe, const struct site *site, const json_t *reports)
+site_probe_begin(struct site_probe *probe, const struct site *site,
+                 const struct site_reports *reports)
 {
-    const json_t *report;
-    size_t i;
     probe->job = (struct backup_job){ .op.args = site->job->op.args,
                                       .context = site->job->context };
     probe->site = *site;
     probe->site.job = &probe->job;
     probe->uuids = json_array();
-    json_array_foreach(reports, i, report)
-        json_array_append_new(probe->uuids, json_string(json_text(report, "uuid")));
+    site_reports_foreach(reports, report)
+        json_array_append_new(probe->uuids, json_string(report->uuid));
     if (!(probe->has_thread = !pthread_create(&probe->thread, NULL, run, probe)))
         run(probe);
 }
 
 int
-site_probe_end(struct site_probe *probe, const struct site *site, json_t *reports)
+site_probe_end(struct site_probe *probe, const struct site *site, struct site_reports *reports)
 {
-    json_t *report;
-    size_t i;
     if (probe->has_thread)
         pthread_join(probe->thread, NULL);
     if (op_serve_cancelled())
         return site_fail(site, -ECANCELED, "cancelled");
-    json_array_foreach(reports, i, report) {
-        if (json_object_get(probe->running, json_text(report, "uuid")))
+    site_reports_foreach(reports, report) {
+        if (json_object_get(probe->running, report->uuid))
             return site_fail(site, BOT_EREFUSED,
                              "guest %s is running at site %s: use site switchover there, or "
                              "--force to run it twice",
-                             json_text(report, "guest"), site->name);
+                             report->guest, site->name);
         if (!probe->error || !probe->was_reached)
             continue;
         site_fail(site, 0, "site %s is up, and may still run it: %s", site->name,
                   probe->job.why.text);
-        json_array_append_new(json_object_get(report, "warnings"),
-                              rpc_json_text(site->job->why.text));
+        site_warn(report, site->job->why.text);
     }
     return 0;
 }

@@ -3,6 +3,7 @@
 #ifndef BOTELLA_BACKUP_SITE_PROBE_H
 #define BOTELLA_BACKUP_SITE_PROBE_H
 
+#include "backup/site/report.h"
 #include "backup/site/site.h"
 
 #include <pthread.h>
@@ -19,11 +20,12 @@ struct site_probe {
     pthread_t thread;
 };
 
-void site_probe_begin(struct site_probe *probe, const struct site *site, const json_t *reports);
+void site_probe_begin(struct site_probe *probe, const struct site *site,
+                      const struct site_reports *reports);
 /* Waits for the outcome.  BOT_EREFUSED if one of them runs.  A silent site counts as dead; one
  * that is there, but cannot tell, adds a warning to the reports. */
 int site_probe_end(struct site_probe *probe, const struct site *site,
-                   json_t *reports) BOT_CHECK_RESULT;
+                   struct site_reports *reports) BOT_CHECK_RESULT;
 /* After site_probe_end(), or for one that is all zeros. */
 void site_probe_clear(struct site_probe *probe);
 

@@ -28,11 +28,11 @@
 #define WHY(site) (site)->job->why.text, sizeof(site)->job->why.text
 
 static int
-discard(const struct site *site, const json_t *report)
+discard(const struct site *site, const struct site_report *report)
 {
-    const struct volume_ref *volume = site_volume(site, json_text(report, "volume_uuid"));
+    const struct volume_ref *volume = site_volume(site, report->volume_uuid);
     char path[PATH_MAX], uuid[37] = "";
-    tree_path(path, "%s/vms/%s", site_mount_point(volume), json_text(report, "guest"));
+    tree_path(path, "%s/vms/%s", site_mount_point(volume), report->guest);
     if (!volume || lgetxattr(path, CLONE_MARK, uuid, sizeof uuid - 1) < 0)
         return 0;
     json_auto_t *args = site_guest_args(report), *shown = NULL;
@@ -46,7 +46,8 @@ discard(const struct site *site, const json_t *report)
 }
 
 static int
-define(const struct site_replica *replica, const json_t *point, json_t *report, char **ret_text)
+define(const struct site_replica *replica, const json_t *point, struct site_report *report,
+       char **ret_text)
 {
     const struct site *site = replica->folder.site;
     CLEANUP_ARRIVAL struct site_arrival arrival = { 0 };
@@ -54,8 +55,8 @@ define(const struct site_replica *replica, const json_t *point, json_t *report, 
     uint8_t uuid[16];
     int error = site_point_arrive(replica, SITE_TO_TEST, point, report, &arrival);
     if (!error)
-        error = guest_clone_conf(arrival.text, json_text(report, "guest"), GUEST_CONF_NAME,
-                                 ret_text, uuid, WHY(site));
+        error = guest_clone_conf(arrival.text, report->guest, GUEST_CONF_NAME, ret_text, uuid,
+                                 WHY(site));
     if (!error)
         error = site_folder_outside(&replica->folder, &outside);
     return error ? error : site_definition_spread(ret_text, outside, &site->job->why);
@@ -102,10 +103,11 @@ clone_files(const struct site_folder *folder, const json_t *point, const char *d
 }
 
 static int
-publish_clone(struct site_replica *replica, const json_t *point, json_t *report, const char *text)
+publish_clone(struct site_replica *replica, const json_t *point, struct site_report *report,
+              const char *text)
 {
     const struct site *site = replica->folder.site;
-    const char *name = json_text(report, "guest"), *uuid = json_text(report, "uuid");
+    const char *name = report->guest, *uuid = report->uuid;
     char directory[GUEST_STAGE_PATH_SIZE];
     struct guest_stage *stage = NULL;
     const char *mount_point = replica->folder.volume->mount_point;
@@ -125,45 +127,46 @@ publish_clone(struct site_replica *replica, const json_t *point, json_t *report,
 }
 
 static int
-make_clone(const struct site *site, json_t *report)
+make_clone(const struct site *site, struct site_report *report)
 {
     CLEANUP_REPLICA struct site_replica replica = { 0 };
     CLEANUP_FREE char *text = NULL;
     const json_t *point;
-    backup_job_activity(site->job, "cloning %s", json_text(report, "guest"));
+    backup_job_activity(site->job, "cloning %s", report->guest);
     int error = site_open_point(site, report, &replica, &point);
     if (error)
         return error;
-    json_object_update_new(report, json_pack("{s:s, s:o, s:s, s:s, s:I, s:b}", "replica",
-                                             json_text(report, "guest"), "guest",
-                                             json_sprintf("%.58s-test", json_text(report, "guest")),
-                                             "volume_uuid", replica.folder.volume->uuid, "point",
-                                             json_text(site_point_facts(point), "point"), "time_ms",
-                                             site_point_time_ms(&replica, point), "start", true));
+    json_object_update_new(report->shown,
+                           json_pack("{s:s, s:I}", "replica", report->guest, "time_ms",
+                                     site_point_time_ms(&replica, point)));
+    snprintf(report->guest, sizeof report->guest, "%.58s-test", json_str(report->shown, "replica"));
+    text_copy(report->volume_uuid, replica.folder.volume->uuid);
+    text_copy(report->point, json_str(site_point_facts(point), "point"));
+    report->start = true;
     if ((error = discard(site, report)) || (error = site_finish_rollback(&replica)) ||
         (error = define(&replica, point, report, &text)))
         return error;
     site_describe(report, text);
     error = publish_clone(&replica, point, report, text);
-    json_object_set_new(report, "active", json_boolean(!error));
+    report->active = !error;
     /* These come last, so that a crash leaves a guest with which the next test deletes them. */
     struct site_folder guest;
-    site_folder_of_guest(&guest, site, replica.folder.volume, json_text(report, "guest"),
-                         json_text(report, "uuid"));
+    site_folder_of_guest(&guest, site, replica.folder.volume, report->guest, report->uuid);
     return error ? error : clone_files(&replica.folder, point, NULL, &guest);
 }
 
 static int
-await_boot(const struct site *site, json_t *report, uint64_t began_ms, uint64_t timeout_ms)
+await_boot(const struct site *site, struct site_report *report, uint64_t began_ms,
+           uint64_t timeout_ms)
 {
     json_auto_t *guest = site_guest_args(report);
     uint64_t spent_ms = MIN_OF(clock_now_ms() - began_ms, timeout_ms - 1000);
     const char *sign = NULL;
-    backup_job_activity(site->job, "waiting for %s to boot", json_text(report, "guest"));
+    backup_job_activity(site->job, "waiting for %s to boot", report->guest);
     backup_job_wait(site->job, timeout_ms);
     int error = backup_await_boot(site->job, guest, timeout_ms - spent_ms, &sign);
     if (!error)
-        json_object_set_new(report, "boot",
+        json_object_set_new(report->shown, "boot",
                             json_pack("{s:s, s:I}", "sign", sign, "duration_ms",
                                       (json_int_t)(clock_now_ms() - began_ms)));
     return error;
@@ -174,10 +177,8 @@ site_test(struct backup_job *job)
 {
     struct site site = site_of(job);
     const char *timeout = backup_job_text(job, "timeout"), *expect = backup_job_text(job, "expect");
-    json_auto_t *reports = NULL;
-    json_t *report;
+    CLEANUP_REPORTS struct site_reports reports = { 0 };
     uint64_t timeout_ms;
-    size_t i;
     if (text_time(timeout ? timeout : DEFAULT_TIMEOUT, &timeout_ms) || timeout_ms < 1000)
         return site_fail(&site, -EINVAL, "timeout: expected a time such as 90s or 5min");
     if (expect && !expect[0])
@@ -185,20 +186,19 @@ site_test(struct backup_job *job)
     int error = site_check_selector(&site);
     if (error || (error = site_choose_replicas(&site, &reports)))
         return error;
-    site_choose_instants(&site, reports);
-    json_array_foreach(reports, i, report)
-        backup_job_outcome(job, report, make_clone(&site, report));
+    site_choose_instants(&site, &reports);
+    site_reports_foreach(&reports, report)
+        site_outcome(&site, report, make_clone(&site, report));
     uint64_t began_ms = clock_now_ms();
     site.starts_here = true; /* their consoles are read on this host */
-    site_start_guests(&site, reports, false);
-    json_array_foreach(reports, i, report)
-        if (json_is_true(json_object_get(report, "started")))
-            backup_job_outcome(job, report, await_boot(&site, report, began_ms, timeout_ms));
-    json_array_foreach(reports, i, report)
-        if (json_is_true(json_object_get(report, "active")) && !op_has(&job->op, "keep") &&
-            (error = discard(&site, report)))
-            backup_job_outcome(job, report,
-                               site_fail(&site, error, "it was not deleted: %s", job->why.text));
-    site_summarize(&site, reports, "tests failed");
+    site_start_guests(&site, &reports, false);
+    site_reports_foreach(&reports, report)
+        if (report->started)
+            site_outcome(&site, report, await_boot(&site, report, began_ms, timeout_ms));
+    site_reports_foreach(&reports, report)
+        if (report->active && !op_has(&job->op, "keep") && (error = discard(&site, report)))
+            site_outcome(&site, report,
+                         site_fail(&site, error, "it was not deleted: %s", job->why.text));
+    site_summarize(&site, &reports, "tests failed");
     return 0;
 }

@@ -12,6 +12,7 @@
 #include "hypervisor/conf/guest_identity.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_text.h"
+#include "hypervisor/guest_memory.h"
 #include "hypervisor/guest_snapshot.h"
 #include "hypervisor/guest_stage.h"
 #include "hypervisor/host/disk_format.h"
@@ -94,13 +95,14 @@ site_guests(const struct site *site, json_t **ret_guests)
 }
 
 void
-site_announce(const struct site *site, const char *change, const json_t *report)
+site_announce(const struct site *site, const char *change, const struct site_report *report)
 {
-    json_t *values =
-        json_pack("{s:s, s:s, s:s, s:s, s:s*}", "site", site->name, "guest",
-                  json_text(report, "guest"), "uuid", json_text(report, "uuid"), "volume",
-                  json_text(report, "volume_uuid"), "point",
-                  rpc_args_text(report, rpc_args_text(report, "kept") ? "kept" : "point"));
+    json_t *values = json_pack("{s:s, s:s, s:s, s:s, s:s*}", "site", site->name, "guest",
+                               report->guest, "uuid", report->uuid, "volume", report->volume_uuid,
+                               "point",
+                               *report->kept    ? report->kept
+                               : *report->point ? report->point
+                                                : NULL);
     op_progress(&site->job->op, json_pack("{s:o}", change, values));
 }
 
@@ -131,11 +133,12 @@ publish(struct site_replica *replica, const struct site_folder *to, struct guest
 }
 
 static void
-name_guest(const struct site_replica *replica, const char *name, json_t *report)
+name_guest(const struct site_replica *replica, const char *name, struct site_report *report)
 {
-    json_object_update_new(report,
-                           json_pack("{s:s, s:s, s:s}", "guest", name, "uuid", replica->uuid,
-                                     "volume_uuid", replica->folder.volume->uuid));
+    if (name != report->guest)
+        text_copy(report->guest, name);
+    text_copy(report->uuid, replica->uuid);
+    text_copy(report->volume_uuid, replica->folder.volume->uuid);
 }
 
 /* --- from guest to replica -------------------------------------------------------------------- */
@@ -165,7 +168,7 @@ retire(const struct site_folder *folder, const char *name, bool *ret_wanted)
 /* Returns a point that has the folder's present content. */
 static int
 keep_state(const struct site_folder *folder, const char *conf, bool running, bool for_good,
-           json_t *report, json_t **ret_point)
+           struct site_report *report, json_t **ret_point)
 {
     json_auto_t *points = NULL, *files = NULL;
     char id[BACKUP_ID_SIZE];
@@ -187,7 +190,7 @@ keep_state(const struct site_folder *folder, const char *conf, bool running, boo
     if (!error)
         error = site_point_save(folder, *ret_point, points);
     if (!error)
-        json_object_set(report, "kept", json_object_get(*ret_point, "snapshot"));
+        text_copy(report->kept, json_str(*ret_point, "snapshot"));
     return error;
 }
 
@@ -257,7 +260,7 @@ confirm_unused(const struct site_folder *folder, const json_t *point)
 }
 
 static void
-warn_of_snapshots(const struct site_replica *replica, json_t *report)
+warn_of_snapshots(const struct site_replica *replica, struct site_report *report)
 {
     json_auto_t *snapshots = NULL;
     const json_t *snapshot;
@@ -265,15 +268,15 @@ warn_of_snapshots(const struct site_replica *replica, json_t *report)
     (void)!site_stay_snapshots(replica, false, &snapshots);
     json_array_foreach(snapshots, i, snapshot)
         if (!guest_snapshot_is_backup_base(json_text(snapshot, "snapshot")) &&
-            !json_equal(json_object_get(snapshot, "snapshot"), json_object_get(report, "discards")))
-            json_array_append_new(json_object_get(report, "warnings"),
+            !(report->discards_memory && json_says(snapshot, "snapshot", GUEST_SUSPENDED)))
+            json_array_append_new(report->warnings,
                                   json_sprintf("snapshot %s stays at this site until the guest "
                                                "returns; botella site replicas lists it",
                                                json_text(snapshot, "snapshot")));
 }
 
 int
-site_demote(struct site_replica *replica, const char *name, bool claims, json_t *report)
+site_demote(struct site_replica *replica, const char *name, bool claims, struct site_report *report)
 {
     const struct site *site = replica->folder.site;
     CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
@@ -319,7 +322,8 @@ site_undo_demotion(struct site_replica *replica, const char *name)
 {
     const struct site *site = replica->folder.site;
     CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
-    json_auto_t *report = json_object();
+    CLEANUP_REPORTS struct site_reports own_report = { 0 };
+    struct site_report *report = site_reports_add(&own_report);
     struct site_folder folder;
     site_folder_init(&folder, site, replica->folder.volume, "vms/%s", name);
     int error = guest_lock(folder.volume->mount_point, name, &lock, WHY(site));
@@ -328,8 +332,8 @@ site_undo_demotion(struct site_replica *replica, const char *name)
     if (error)
         return error;
     name_guest(replica, name, report);
-    json_object_set(report, "point",
-                    json_object_get(site_point_facts(json_array_get(replica->points, 0)), "point"));
+    text_copy(report->point,
+              json_str(site_point_facts(json_array_get(replica->points, 0)), "point"));
     site_announce(site, "activated", report);
     return 0;
 }
@@ -447,16 +451,16 @@ restore_files(struct site_replica *replica, const json_t *point, const struct si
 
 static int
 meet(const struct site_replica *replica, enum site_purpose purpose, const json_t *point,
-     json_t *report, struct site_arrival *ret_arrival)
+     struct site_report *report, struct site_arrival *ret_arrival)
 {
     int error = site_stay_meet(replica, purpose, point, ret_arrival);
-    json_array_extend(json_object_get(report, "warnings"), ret_arrival->warnings);
+    json_array_extend(report->warnings, ret_arrival->warnings);
     return error;
 }
 
 int
 site_point_arrive(const struct site_replica *replica, enum site_purpose purpose,
-                  const json_t *point, json_t *report, struct site_arrival *ret_arrival)
+                  const json_t *point, struct site_report *report, struct site_arrival *ret_arrival)
 {
     const json_t *item;
     size_t i;
@@ -507,16 +511,16 @@ describe_machine(const struct site_replica *replica, const struct site_activatio
 }
 
 static int
-define(struct site_replica *replica, struct site_activation *how, json_t *report)
+define(struct site_replica *replica, struct site_activation *how, struct site_report *report)
 {
     const struct site *site = replica->folder.site;
     const json_t *facts = site_point_facts(how->point);
     char **text = &how->arrival.text;
-    json_object_update_new(report,
-                           json_pack("{s:s, s:I, s:b, s:I}", "point", json_text(facts, "point"),
-                                     "time_ms", site_point_time_ms(replica, how->point),
-                                     "was_running", json_is_true(json_object_get(facts, "running")),
-                                     "rpo_ms", json_number(replica->record, "rpo_ms")));
+    text_copy(report->point, json_str(facts, "point"));
+    report->was_running = json_flag(facts, "running");
+    report->rpo_ms = json_number(replica->record, "rpo_ms");
+    json_object_set_new(report->shown, "time_ms",
+                        json_integer(site_point_time_ms(replica, how->point)));
     int error = (how->is_imagined ? meet : site_point_arrive)(replica, SITE_TO_ACTIVATE, how->point,
                                                               report, &how->arrival);
     if (!error && how->name)
@@ -528,11 +532,9 @@ define(struct site_replica *replica, struct site_activation *how, json_t *report
         error = site_definition_check(*text, replica->uuid, how->arrival.files, &site->job->why);
     if (error)
         return error;
-    char name[GUEST_NAME_SIZE];
     site_describe(report, *text);
-    text_copy(name, json_text(report, "guest"));
-    name_guest(replica, name, report);
-    json_object_set_new(report, "machine", describe_machine(replica, how));
+    name_guest(replica, report->guest, report);
+    report->machine = describe_machine(replica, how);
     return 0;
 }
 
@@ -584,28 +586,31 @@ note_activation(struct site_replica *replica, const struct site_activation *how)
 }
 
 int
-site_prepare_activation(struct site_replica *replica, struct site_activation *how, json_t *report)
+site_prepare_activation(struct site_replica *replica, struct site_activation *how,
+                        struct site_report *report)
 {
     int error = define(replica, how, report);
     /* Other errors are for the activation to find, after it has put the files in place. */
     if (!error && !how->is_imagined && check_room(replica, how->point, false) == -ENOSPC)
         error = -ENOSPC;
-    return error ? error : claim(replica, json_text(report, "guest"), &how->identity, &how->lock);
+    return error ? error : claim(replica, report->guest, &how->identity, &how->lock);
 }
 
 int
-site_foresee_activation(struct site_replica *replica, struct site_activation *how, json_t *report)
+site_foresee_activation(struct site_replica *replica, struct site_activation *how,
+                        struct site_report *report)
 {
     int error = define(replica, how, report);
-    return error ? error : check_name(replica, json_text(report, "guest"));
+    return error ? error : check_name(replica, report->guest);
 }
 
 int
-site_activate(struct site_replica *replica, const struct site_activation *how, const json_t *report)
+site_activate(struct site_replica *replica, const struct site_activation *how,
+              const struct site_report *report)
 {
     const struct site *site = replica->folder.site;
     struct site_folder folder;
-    site_folder_init(&folder, site, replica->folder.volume, "vms/%s", json_text(report, "guest"));
+    site_folder_init(&folder, site, replica->folder.volume, "vms/%s", report->guest);
     int error = restore_files(replica, how->point, &how->arrival);
     if (!error)
         error = site_stay_define(replica, &how->arrival, how->arrival.text);

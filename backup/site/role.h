@@ -32,7 +32,7 @@ int site_guests(const struct site *site, json_t **ret_guests) BOT_CHECK_RESULT;
  * guest has changed since its newest point, or if the other site alone 'claims' it: that site's
  * points must not make this state expire. */
 int site_demote(struct site_replica *replica, const char *name, bool claims,
-                json_t *report) BOT_CHECK_RESULT;
+                struct site_report *report) BOT_CHECK_RESULT;
 /* Finds what would keep the guest in 'folder' from becoming the replica once it is stopped, and
  * returns its definition.  It changes nothing, so 'replica' need not be locked. */
 int site_foresee_demotion(const struct site_replica *replica, const struct site_folder *folder,
@@ -54,20 +54,20 @@ struct site_activation {
 
 /* Checks that the point has its files, and calls site_arrive().  Its warnings go to 'report'. */
 int site_point_arrive(const struct site_replica *replica, enum site_purpose purpose,
-                      const json_t *point, json_t *report,
+                      const json_t *point, struct site_report *report,
                       struct site_arrival *ret_arrival) BOT_CHECK_RESULT;
 /* Returns up to when the point has the guest's writes. */
 json_int_t site_point_time_ms(const struct site_replica *replica, const json_t *point);
 /* Makes the guest's definition, and reserves its name and UUID.  It changes nothing.  'report' has
  * "warnings"; it also gets point, time_ms, was_running, and what site_start_guests() needs. */
 int site_prepare_activation(struct site_replica *replica, struct site_activation *how,
-                            json_t *report) BOT_CHECK_RESULT;
+                            struct site_report *report) BOT_CHECK_RESULT;
 /* The same without any lock, and without the search for another guest with its UUID. */
 int site_foresee_activation(struct site_replica *replica, struct site_activation *how,
-                            json_t *report) BOT_CHECK_RESULT;
+                            struct site_report *report) BOT_CHECK_RESULT;
 /* After site_prepare_activation(): publishes the replica as a stopped guest. */
 int site_activate(struct site_replica *replica, const struct site_activation *how,
-                  const json_t *report) BOT_CHECK_RESULT;
+                  const struct site_report *report) BOT_CHECK_RESULT;
 /* Also after an error. */
 void site_activation_clear(struct site_activation *how);
 /* Makes the locked replica's files those of 'point'.  -ENOSPC, if that can be foreseen, changes
@@ -76,21 +76,15 @@ int site_roll_back(struct site_replica *replica, const json_t *point) BOT_CHECK_
 /* The files of an interrupted activation cannot be opened before this. */
 int site_finish_rollback(struct site_replica *replica) BOT_CHECK_RESULT;
 /* Tells botellad of a change of role, which is "activated" or "demoted". */
-void site_announce(const struct site *site, const char *change, const json_t *report);
+void site_announce(const struct site *site, const char *change, const struct site_report *report);
 
 /* ---- start.c ---- */
 
-/* Adds "guest", "uuid", "order" and "delay_ms" from a valid definition to 'report'. */
-void site_describe(json_t *report, const char *conf);
 /* Starts those of 'reports' that have "ok" and "start", by start order, and sets their "started";
  * or their outcome, if that fails.  If it 'undoes' their shutdown, a cancellation does not stop it.
  */
-void site_start_guests(const struct site *site, json_t *reports, bool undoes);
+void site_start_guests(const struct site *site, struct site_reports *reports, bool undoes);
 /* Has the activated guests of 'reports' replicated back, with the objective that they had. */
-void site_protect_guests(const struct site *site, json_t *reports);
-/* Returns the arguments that name the guest of 'report' in a call. */
-json_t *site_guest_args(const json_t *report);
-/* Drops the members of 'reports' that only this worker uses, and makes them the job's result. */
-void site_summarize(const struct site *site, json_t *reports, const char *what);
+void site_protect_guests(const struct site *site, struct site_reports *reports);
 
 #endif

@@ -9,6 +9,7 @@
 #include "backup/site/stay.h"
 #include "base/clock.h"
 #include "base/scope.h"
+#include "base/text.h"
 #include "hypervisor/guest_memory.h"
 #include "hypervisor/snapshot_journal.h"
 
@@ -20,17 +21,12 @@
 #define REPEAT_PAUSE_MS 500
 #define RESUME_MS 3600000 /* after which a repeated request no longer starts a guest */
 
-static bool
-has(const json_t *object, const char *flag)
-{
-    return json_is_true(json_object_get(object, flag));
-}
-
 /* --- the site that receives them -------------------------------------------------------------- */
 
 /* Whether an earlier request, whose answer was lost, has made it a guest.  Describes that. */
 static bool
-was_accepted(const struct site *site, const json_t *offer, const json_t *record, json_t *report)
+was_accepted(const struct site *site, const json_t *offer, const json_t *record,
+             struct site_report *report)
 {
     if (!json_equal(json_object_get(record, "handover"), json_object_get(offer, "point")) ||
         backup_wall_ms() - json_number(record, "activated_ms") > RESUME_MS)
@@ -42,21 +38,22 @@ was_accepted(const struct site *site, const json_t *offer, const json_t *record,
         if (site_folder_definition(&folder, &conf) || !conf)
             continue;
         site_describe(report, conf);
-        json_object_update_new(report, json_pack("{s:s, s:I}", "volume_uuid", volume->uuid,
-                                                 "rpo_ms", json_number(record, "rpo_ms")));
-        if (strcasecmp(json_text(report, "uuid"), json_text(offer, "uuid")) == 0)
+        text_copy(report->volume_uuid, volume->uuid);
+        report->rpo_ms = json_number(record, "rpo_ms");
+        if (strcasecmp(report->uuid, json_text(offer, "uuid")) == 0)
             return true;
     }
     return false;
 }
 
 static int
-accept_guest(const struct site *site, const json_t *offer, json_t *report)
+accept_guest(const struct site *site, const json_t *offer, struct site_report *report)
 {
     CLEANUP_REPLICA struct site_replica replica = { 0 };
     struct site_activation how = { .is_handover = true };
-    json_auto_t *named = json_pack("{s:s}", "uuid", json_text(offer, "uuid"));
-    int error = site_open_point(site, named, &replica, &how.point);
+    if (json_string_length(json_object_get(offer, "uuid")) < sizeof report->uuid)
+        text_copy(report->uuid, json_str(offer, "uuid"));
+    int error = site_open_point(site, report, &replica, &how.point);
     if (!error && how.point != site_point_find(replica.points, rpc_args_text(offer, "point")))
         error = site_fail(site, -ESTALE, "the replica's newest point is another one");
     if (!error)
@@ -66,17 +63,18 @@ accept_guest(const struct site *site, const json_t *offer, json_t *report)
     site_activation_clear(&how);
     if (error == -ENOENT && !replica.exists && was_accepted(site, offer, replica.record, report))
         error = 0;
-    json_object_set(report, "generation", json_object_get(replica.record, "generation"));
-    json_object_update_new(report, json_pack("{s:b, s:b, s:b}", "active", !error, "start",
-                                             has(offer, "start"), "replica",
-                                             error && error != BOT_EUNKNOWN && replica.exists));
+    json_object_set(report->shown, "generation", json_object_get(replica.record, "generation"));
+    report->active = !error;
+    report->start = json_flag(offer, "start");
+    json_object_set_new(report->shown, "replica",
+                        json_boolean(error && error != BOT_EUNKNOWN && replica.exists));
     return error;
 }
 
 int
 site_accept_handover(const struct site *site, struct site_link *link, const json_t *request)
 {
-    json_auto_t *reports = json_array();
+    CLEANUP_REPORTS struct site_reports reports = { 0 };
     const json_t *offers = json_object_get(request, "guests"), *offer;
     size_t i;
     if (json_array_size(offers) > SITE_HANDOVER_MAX)
@@ -85,41 +83,37 @@ site_accept_handover(const struct site *site, struct site_link *link, const json
     if (error)
         return error;
     json_array_foreach(offers, i, offer) {
-        json_t *report = json_pack("{s:[]}", "warnings");
-        json_array_append_new(reports, report);
-        backup_job_outcome(site->job, report, accept_guest(site, offer, report));
+        struct site_report *report = site_reports_add(&reports);
+        site_outcome(site, report, accept_guest(site, offer, report));
     }
-    site_start_guests(site, reports, false);
-    site_protect_guests(site, reports);
-    for (i = 0; i < json_array_size(reports); i++)
-        json_object_del(json_array_get(reports, i), "machine");
-    return site_link_send(link, json_pack("{s:O}", "guests", reports), NULL, 0);
+    site_start_guests(site, &reports, false);
+    site_protect_guests(site, &reports);
+    return site_link_send(link, json_pack("{s:o}", "guests", site_reports_encode(&reports)), NULL,
+                          0);
 }
 
 /* --- the site that gives them up -------------------------------------------------------------- */
 
 struct handover {
     const struct site *site;
-    json_t *reports;
-    struct site_replica *own; /* one for each report */
-    json_t *staying;          /* copies of the reports of guests that were taken back */
-    bool is_repeated;         /* an earlier request may still take effect */
-    const json_t *refusal;    /* the first report whose checks have failed */
+    struct site_reports *reports;
+    struct site_replica *own;          /* one for each report */
+    struct site_reports *staying;      /* copies of the reports of guests that were taken back */
+    bool is_repeated;                  /* an earlier request may still take effect */
+    const struct site_report *refusal; /* the first report whose checks have failed */
 };
 
 static int
-about(const struct site *site, const json_t *report, int error)
+about(const struct site *site, const struct site_report *report, int error)
 {
-    return error ? site_fail(site, error, "guest %s: %s", json_text(report, "guest"),
-                             site->job->why.text)
-                 : 0;
+    return error ? site_fail(site, error, "guest %s: %s", report->guest, site->job->why.text) : 0;
 }
 
 static void
-count_bytes(json_t *report, const json_t *cycle)
+count_bytes(struct site_report *report, const json_t *cycle)
 {
-    json_object_set_new(report, "sent_bytes",
-                        json_integer(json_number(report, "sent_bytes") +
+    json_object_set_new(report->shown, "sent_bytes",
+                        json_integer(json_number(report->shown, "sent_bytes") +
                                      json_number(cycle, "sent_bytes")));
 }
 
@@ -130,37 +124,29 @@ ask(struct site_link *link, json_t *offers, const json_t **ret_answer)
                          ret_answer);
 }
 
-static void
-warn(json_t *report, const char *text)
-{
-    json_auto_t *warning = rpc_json_text(text);
-    if (!json_array_has(json_object_get(report, "warnings"), warning))
-        json_array_append(json_object_get(report, "warnings"), warning);
-}
-
 /* Returns the outcome that the other site has given the guest, and takes over its warnings. */
 static int
-take_outcome(const struct site *site, json_t *report, const json_t *theirs)
+take_outcome(const struct site *site, struct site_report *report, const json_t *theirs)
 {
     json_auto_t *message = site_wire_printable(json_object_get(theirs, "error"));
     const json_t *warnings = json_object_get(theirs, "warnings");
     for (size_t i = 0; i < MIN_OF(json_array_size(warnings), (size_t)NOTES_MAX); i++) {
         json_auto_t *text = site_wire_printable(json_array_get(warnings, i));
-        warn(report, json_string_value(text));
+        site_warn(report, json_string_value(text));
     }
-    return has(theirs, "ok") ? 0
-                             : site_fail(site, BOT_EPEER, "at site %s: %s", site->name,
-                                         json_string_value(message));
+    return json_flag(theirs, "ok") ? 0
+                                   : site_fail(site, BOT_EPEER, "at site %s: %s", site->name,
+                                               json_string_value(message));
 }
 
 /* --- its checks, which change nothing --------------------------------------------------------- */
 
 static int
-check_memory(const struct site *site, json_t *report)
+check_memory(const struct site *site, struct site_report *report)
 {
     struct site_folder folder;
-    site_folder_init(&folder, site, site_volume(site, json_text(report, "volume_uuid")), "vms/%s",
-                     json_text(report, "guest"));
+    site_folder_init(&folder, site, site_volume(site, report->volume_uuid), "vms/%s",
+                     report->guest);
     int suspended = guest_memory_is_suspended(folder.path);
     if (suspended <= 0)
         return site_fail_at(site, suspended, folder.path);
@@ -168,22 +154,22 @@ check_memory(const struct site *site, json_t *report)
         return site_fail(site, BOT_EREFUSED,
                          "it is suspended, and its memory cannot go along: resume or stop it, or "
                          "discard that with --force");
-    warn(report, "it is suspended: its memory is discarded, and it arrives stopped");
-    json_object_set_new(report, "discards", json_string(GUEST_SUSPENDED));
+    site_warn(report, "it is suspended: its memory is discarded, and it arrives stopped");
+    report->discards_memory = true;
     return 0;
 }
 
 /* Whether it can be shut down.  'guest' is its entry in site_guests(). */
 static int
-check_state(const struct site_folder *folder, json_t *report, const json_t *guest)
+check_state(const struct site_folder *folder, struct site_report *report, const json_t *guest)
 {
     const struct site *site = folder->site;
     const char *state = json_text(guest, "state");
     bool is_down = site_list_has("stopped,crashed", state);
     if (!guest)
         return site_fail(site, -ENOENT, "it is no longer a guest here");
-    json_object_set_new(report, "was_running", json_boolean(!is_down));
-    if (!is_down && has(guest, "stale"))
+    report->was_running = !is_down;
+    if (!is_down && json_flag(guest, "stale"))
         return site_fail(site, -ENOTCONN, "its host cannot be reached");
     if (!strcmp(state, "paused") && !op_has(&site->job->op, "force"))
         return site_fail(
@@ -195,17 +181,18 @@ check_state(const struct site_folder *folder, json_t *report, const json_t *gues
 }
 
 static int
-check_here(const struct site *site, json_t *report, const json_t *guests, json_t *offers)
+check_here(const struct site *site, struct site_report *report, const json_t *guests,
+           json_t *offers)
 {
     CLEANUP_REPLICA struct site_replica own = { 0 };
     CLEANUP_FREE char *conf = NULL;
     struct site_folder folder;
-    const struct volume_ref *volume = site_volume(site, json_text(report, "volume_uuid"));
-    int error = volume ? site_replica_of_guest(site, json_text(report, "uuid"), volume, &own)
+    const struct volume_ref *volume = site_volume(site, report->volume_uuid);
+    int error = volume ? site_replica_of_guest(site, report->uuid, volume, &own)
                        : site_fail(site, -ENODEV, "its volume is not mounted here");
     if (error)
         return error;
-    site_folder_of_guest(&folder, site, volume, json_text(report, "guest"), own.uuid);
+    site_folder_of_guest(&folder, site, volume, report->guest, own.uuid);
     if ((error = site_foresee_demotion(&own, &folder, &conf)) ||
         (error = check_state(&folder, report, json_object_get(guests, own.uuid))) ||
         (error = check_memory(site, report)))
@@ -220,21 +207,20 @@ check_there(struct handover *it, const json_t *offers)
     const struct site *site = it->site;
     CLEANUP_LINK struct site_link *link = NULL;
     json_auto_t *answers = NULL;
-    json_t *report;
-    size_t i, n = 0;
+    size_t n = 0;
     int error = site_offer(site, offers, &answers);
     if (!error && !answers && !(error = site_link_dial(site, 0, SITE_CONNECT_MS, &link)))
         error = ask(link, json_array(), NULL); /* whether it allows a switchover at all */
-    json_array_foreach(it->reports, i, report) {
-        if (error || !has(report, "ok"))
+    site_reports_foreach(it->reports, report) {
+        if (error || !report->ok)
             continue;
         const json_t *theirs = json_array_get(answers, n++);
         json_auto_t *number = json_pack("{s:I}", "error", json_number(theirs, "error_number"));
         if (!theirs)
-            warn(report, "the other site runs an older release, which cannot say beforehand "
-                         "whether it could start the guest");
+            site_warn(report, "the other site runs an older release, which cannot say beforehand "
+                              "whether it could start the guest");
         else if (take_outcome(site, report, theirs))
-            backup_job_outcome(site->job, report, site_wire_error(number));
+            site_outcome(site, report, site_wire_error(number));
     }
     return error;
 }
@@ -245,25 +231,23 @@ check_all(struct handover *it)
 {
     const struct site *site = it->site;
     json_auto_t *guests = NULL, *offers = json_array();
-    json_t *report;
-    size_t i;
     backup_job_activity(site->job, "checking the guests at both sites");
     int error = site_guests(site, &guests);
-    json_array_foreach(it->reports, i, report)
+    site_reports_foreach(it->reports, report)
         if (!error && !(error = backup_job_pause(site->job, 0)))
-            backup_job_outcome(site->job, report, check_here(site, report, guests, offers));
+            site_outcome(site, report, check_here(site, report, guests, offers));
     if (error || (error = check_there(it, offers)))
         return error;
-    json_array_foreach(it->reports, i, report)
-        if (!it->refusal && !has(report, "ok"))
+    site_reports_foreach(it->reports, report)
+        if (!it->refusal && !report->ok)
             it->refusal = report;
-    json_array_foreach(it->reports, i, report) {
-        if (it->refusal && has(report, "ok"))
-            backup_job_outcome(site->job, report,
-                               site_fail(site, BOT_EREFUSED, "it stays here, because guest %s does",
-                                         json_text(it->refusal, "guest")));
-        if (has(report, "ok") && op_has(&site->job->op, "dry_run"))
-            json_object_set(report, "started", json_object_get(report, "was_running"));
+    site_reports_foreach(it->reports, report) {
+        if (it->refusal && report->ok)
+            site_outcome(site, report,
+                         site_fail(site, BOT_EREFUSED, "it stays here, because guest %s does",
+                                   it->refusal->guest));
+        if (report->ok && op_has(&site->job->op, "dry_run"))
+            site_set_started(report, report->was_running);
     }
     return 0;
 }
@@ -275,13 +259,11 @@ static int
 prepare(struct handover *it)
 {
     const struct site *site = it->site;
-    json_t *report;
-    size_t i;
-    json_array_foreach(it->reports, i, report) {
+    site_reports_foreach(it->reports, report) {
         json_auto_t *cycle = NULL;
         json_t *args = site_guest_args(report);
         json_object_set_new(args, "site", json_string(site->name));
-        backup_job_activity(site->job, "replicating %s", json_text(report, "guest"));
+        backup_job_activity(site->job, "replicating %s", report->guest);
         int error = backup_job_call(site->job, "site.sync", args, &cycle);
         /* It may be migrating; the last cycle does not mind. */
         if (error && error != BOT_ELOCKED)
@@ -295,15 +277,13 @@ static int
 lock_all(struct handover *it)
 {
     const struct site *site = it->site;
-    json_t *report;
-    size_t i;
-    json_array_foreach(it->reports, i, report) {
-        const struct volume_ref *volume = site_volume(site, json_text(report, "volume_uuid"));
+    for (size_t i = 0; i < it->reports->count; i++) {
+        struct site_report *report = &it->reports->items[i];
+        const struct volume_ref *volume = site_volume(site, report->volume_uuid);
         CLEANUP_FREE char *conf = NULL;
         struct site_folder folder;
-        site_folder_init(&folder, site, volume, "vms/%s", json_text(report, "guest"));
-        int error = volume ? site_replica_of_guest(site, json_text(report, "uuid"), volume,
-                                                   &it->own[i])
+        site_folder_init(&folder, site, volume, "vms/%s", report->guest);
+        int error = volume ? site_replica_of_guest(site, report->uuid, volume, &it->own[i])
                            : site_fail(site, -ENODEV, "its volume is not mounted here");
         if (error || (error = site_replica_lock(&it->own[i], SITE_LOCK_WAIT_MS)) ||
             (error = site_folder_definition(&folder, &conf)))
@@ -317,27 +297,27 @@ lock_all(struct handover *it)
 }
 
 static int
-shut_down(const struct site *site, json_t *report)
+shut_down(const struct site *site, struct site_report *report)
 {
     json_auto_t *result = NULL;
     json_t *args = site_guest_args(report);
     json_object_update_new(args, json_pack("{s:b, s:b}", "no_wait", true, "force",
                                            op_has(&site->job->op, "force")));
     int error = backup_job_call(site->job, "guest.shutdown", args, &result);
-    json_object_set_new(report, "start", json_true());
-    json_object_set(report, "task", json_object_get(result, "task"));
+    report->start = true;
+    text_copy(report->task, json_str(result, "task"));
     return error == BOT_ENOTRUNNING ? 0 : error;
 }
 
 static int
-await_shutdown(const struct site *site, json_t *report)
+await_shutdown(const struct site *site, struct site_report *report)
 {
     json_auto_t *task = NULL;
-    if (!rpc_args_text(report, "task"))
+    if (!*report->task)
         return 0;
-    int error = backup_job_call(site->job, "task.wait",
-                                json_pack("{s:s}", "task", json_text(report, "task")), &task);
-    json_object_del(report, "task");
+    int error = backup_job_call(site->job, "task.wait", json_pack("{s:s}", "task", report->task),
+                                &task);
+    report->task[0] = '\0';
     if (!error && strcmp(json_text(task, "state"), "done") != 0)
         error = site_fail(site, -ETIMEDOUT, "it did not shut down; --force then stops it");
     return error;
@@ -350,19 +330,17 @@ shut_down_all(struct handover *it)
     const struct site *site = it->site;
     for (int error = 0; !(error = backup_job_pause(site->job, 0));) {
         json_int_t order = -1;
-        json_t *report;
-        size_t i;
-        json_array_foreach(it->reports, i, report)
-            if (has(report, "was_running") && !has(report, "start"))
-                order = MAX_OF(order, json_number(report, "order"));
+        site_reports_foreach(it->reports, report)
+            if (report->was_running && !report->start)
+                order = MAX_OF(order, report->order);
         if (order < 0)
             return 0;
         backup_job_activity(site->job, "shutting down the guests of start order %lld", order);
-        json_array_foreach(it->reports, i, report)
-            if (!error && has(report, "was_running") && json_number(report, "order") == order)
+        site_reports_foreach(it->reports, report)
+            if (!error && report->was_running && report->order == order)
                 error = about(site, report, shut_down(site, report));
         struct target_error cause = site->job->why;
-        json_array_foreach(it->reports, i, report) {
+        site_reports_foreach(it->reports, report) {
             int failed = about(site, report, await_shutdown(site, report));
             if (failed && !error)
                 cause = site->job->why;
@@ -378,22 +356,21 @@ shut_down_all(struct handover *it)
 static int
 release(struct handover *it, size_t index)
 {
-    json_t *report = json_array_get(it->reports, index);
-    json_auto_t *cycle = json_object(), *name = json_incref(json_object_get(report, "guest"));
+    struct site_report *report = &it->reports->items[index];
+    json_auto_t *cycle = json_object();
     struct site_replica *own = &it->own[index];
-    const struct site_order order = { json_string_value(name),
-                                      (uint64_t)json_number(report, "rpo_ms") };
+    const struct site_order order = { report->guest, (uint64_t)report->rpo_ms };
     backup_job_activity(it->site->job, "sending the last changes of %s", order.guest);
     int error = check_memory(it->site, report); /* it may have been suspended since the checks */
     if (!error)
         error = site_send(own, &order, cycle);
     count_bytes(report, cycle);
-    json_object_set(report, "point", json_object_get(cycle, "point"));
+    text_copy(report->point, json_str(cycle, "point"));
     if (!error && !json_object_size(own->record))
         error = site_replica_note(own, json_pack("{s:b}", "home", true));
     if (!error)
         error = site_demote(own, order.guest, false, report);
-    if (!error && rpc_args_text(report, "kept"))
+    if (!error && *report->kept)
         error = site_fail(it->site, -EBUSY, "it was written to after its last cycle");
     return about(it->site, report, error);
 }
@@ -403,20 +380,24 @@ static void
 take_back(struct handover *it, size_t index, int error)
 {
     struct backup_job *job = it->site->job;
-    json_t *report = json_array_get(it->reports, index);
+    struct site_report *report = &it->reports->items[index];
     struct site_replica *own = &it->own[index];
     const struct target_error cause = job->why;
     int undone = site_replica_reload(own);
     if (!undone && own->exists)
-        undone = site_undo_demotion(own, json_text(report, "guest"));
+        undone = site_undo_demotion(own, report->guest);
     if (!undone) {
-        json_t *copy = json_copy(report);
-        backup_job_outcome(job, copy, 0);
-        json_array_append_new(it->staying, copy);
+        struct site_report *copy = site_reports_add(it->staying);
+        json_t *shown = copy->shown;
+        json_decref(copy->warnings);
+        *copy = *report; /* which has no machine and no host */
+        copy->warnings = json_incref(report->warnings);
+        copy->shown = shown;
+        copy->ok = true;
     }
     site_fail(it->site, 0, "%s; %s", cause.text,
               undone ? "it may be a replica at both sites: use site failover" : "it stays here");
-    backup_job_outcome(job, report, error);
+    site_outcome(it->site, report, error);
     job->why = cause;
 }
 
@@ -424,24 +405,22 @@ take_back(struct handover *it, size_t index, int error)
 static void
 restart_staying(struct handover *it)
 {
-    json_t *copy;
-    size_t i;
     site_start_guests(it->site, it->staying, true);
-    json_array_foreach(it->staying, i, copy)
-        json_array_append(json_object_get(copy, "warnings"), json_object_get(copy, "error"));
+    site_reports_foreach(it->staying, copy)
+        json_array_append(copy->warnings, json_object_get(copy->shown, "error"));
 }
 
 static void
 conclude(struct handover *it, size_t index, const json_t *theirs)
 {
     const struct site *site = it->site;
-    json_t *report = json_array_get(it->reports, index);
+    struct site_report *report = &it->reports->items[index];
     int error = take_outcome(site, report, theirs);
-    if (error && has(theirs, "replica") && !it->is_repeated) {
+    if (error && json_flag(theirs, "replica") && !it->is_repeated) {
         take_back(it, index, error);
         return;
     }
-    if (error && has(theirs, "replica"))
+    if (error && json_flag(theirs, "replica"))
         site_fail(site, error, "%s; it is a replica at both sites: use site failover",
                   site->job->why.text);
     /* So that a failover back outranks it, even before its first cycle. */
@@ -449,13 +428,12 @@ conclude(struct handover *it, size_t index, const json_t *theirs)
     const struct target_error cause = site->job->why;
     if (generation > json_number(it->own[index].record, "generation") &&
         site_replica_note(&it->own[index], json_pack("{s:I}", "generation", generation)))
-        warn(report, site->job->why.text);
-    if (rpc_args_text(report, "discards") &&
-        site_stay_delete_snapshot(&it->own[index], json_text(report, "discards")))
-        warn(report, site->job->why.text);
+        site_warn(report, site->job->why.text);
+    if (report->discards_memory && site_stay_delete_snapshot(&it->own[index], GUEST_SUSPENDED))
+        site_warn(report, site->job->why.text);
     site->job->why = cause;
-    json_object_set_new(report, "started", json_boolean(has(theirs, "started")));
-    backup_job_outcome(site->job, report, error);
+    site_set_started(report, json_flag(theirs, "started"));
+    site_outcome(site, report, error);
 }
 
 /* The request can be repeated: the other site recognizes the guests that it has accepted. */
@@ -480,13 +458,11 @@ hand_over(struct handover *it, struct site_link **link)
 {
     const struct site *site = it->site;
     json_auto_t *offers = json_array();
-    json_t *report;
     const json_t *answer;
-    size_t i;
-    json_array_foreach(it->reports, i, report)
-        json_array_append_new(offers, json_pack("{s:s, s:s, s:b}", "uuid", it->own[i].uuid, "point",
-                                                json_text(report, "point"), "start",
-                                                has(report, "was_running")));
+    site_reports_foreach(it->reports, report)
+        json_array_append_new(offers, json_pack("{s:s, s:s, s:b}", "uuid",
+                                                it->own[report - it->reports->items].uuid, "point",
+                                                report->point, "start", report->was_running));
     backup_job_activity(site->job, "waiting for site %s to start the guests", site->name);
     int error = insist(it, link, offers, &answer);
     if (error)
@@ -494,9 +470,9 @@ hand_over(struct handover *it, struct site_link **link)
                           "%s; it is a replica here, and complete at both sites: if site %s does "
                           "not list it as a guest, use site failover at one of them",
                           site->job->why.text, site->name);
-    json_array_foreach(it->reports, i, report) {
+    for (size_t i = 0; i < it->reports->count; i++) {
         if (error)
-            backup_job_outcome(site->job, report, error);
+            site_outcome(site, &it->reports->items[i], error);
         else
             conclude(it, i, json_array_get(json_object_get(answer, "guests"), i));
     }
@@ -506,7 +482,7 @@ static void
 move_all(struct handover *it)
 {
     CLEANUP_LINK struct site_link *link = NULL;
-    size_t count = json_array_size(it->reports);
+    size_t count = it->reports->count;
     int error = shut_down_all(it);
     for (size_t i = 0; !error && i < count; i++)
         error = release(it, i);
@@ -531,29 +507,30 @@ run(struct handover *it)
         return error;
     if (goes && !it->refusal)
         move_all(it);
-    json_auto_t *message = json_sprintf("nothing was changed; guest %s: %s",
-                                        json_text(it->refusal, "guest"),
-                                        json_text(it->refusal, "error"));
-    int refusal = (int)json_number(it->refusal, "error_number");
     site_summarize(site, it->reports, "guests failed");
-    if (refusal)
-        api_set_incomplete(site->job->op.result, refusal, json_string_value(message));
+    if (!it->refusal)
+        return 0;
+    json_auto_t *message = json_sprintf("nothing was changed; guest %s: %s", it->refusal->guest,
+                                        json_text(it->refusal->shown, "error"));
+    api_set_incomplete(site->job->op.result, (int)json_number(it->refusal->shown, "error_number"),
+                       json_string_value(message));
     return 0;
 }
 
 static int
 switch_over(const struct site *site, bool visitors)
 {
-    json_auto_t *reports = NULL, *staying = json_array();
+    CLEANUP_REPORTS struct site_reports staying = { 0 };
+    CLEANUP_REPORTS struct site_reports reports = { 0 };
     int error = site_choose_guests(site, visitors, &reports);
-    size_t count = json_array_size(reports);
+    size_t count = reports.count;
     if (error)
         return error;
     if (count > SITE_HANDOVER_MAX)
         return site_fail(site, -E2BIG, "at most %d guests can be handed over at once",
                          SITE_HANDOVER_MAX);
     CLEANUP_FREE struct site_replica *own = calloc(count + 1, sizeof *own);
-    error = own ? run(&(struct handover){ site, reports, own, staying })
+    error = own ? run(&(struct handover){ site, &reports, own, &staying })
                 : site_fail(site, -ENOMEM, "out of memory");
     for (size_t i = 0; own && i < count; i++)
         site_replica_clear(&own[i]);

@@ -5,6 +5,7 @@
 #include "backup/site/role.h"
 #include "base/read_batch.h"
 #include "base/scope.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <string.h>
@@ -14,12 +15,6 @@
 #define ANSWER_MS 120000
 #define OBSTACLE_MAX 400                  /* bytes of one in an answer */
 #define OBSTACLES_MAX (SITE_TEXT_MAX / 4) /* of all together */
-
-static bool
-has(const json_t *object, const char *flag)
-{
-    return json_is_true(json_object_get(object, flag));
-}
 
 /* --- placing ---------------------------------------------------------------------------------- */
 
@@ -47,21 +42,19 @@ ask_hosts(const struct site *site, json_t *batch, json_t *reserved, json_t *plac
 }
 
 int
-site_place(const struct site *site, json_t *reports)
+site_place(const struct site *site, struct site_reports *reports)
 {
     json_auto_t *batch = json_array(), *reserved = json_object(), *placed = json_object();
-    json_t *report;
-    size_t i, size = 0;
+    size_t size = 0;
     int error = 0;
-    json_array_foreach(reports, i, report) {
-        json_t *item = has(report, "ok") ? json_object_get(report, "machine") : NULL;
+    site_reports_foreach(reports, report) {
+        json_t *item = report->ok ? report->machine : NULL;
         if (json_object_get(item, "why"))
-            json_object_set(placed, json_text(report, "uuid"), item);
+            json_object_set(placed, report->uuid, item);
         if (!item || json_object_get(item, "why") || error)
             continue;
-        json_object_update_new(item, json_pack("{s:s, s:s, s:b}", "uuid", json_text(report, "uuid"),
-                                               "volume", json_text(report, "volume_uuid"), "start",
-                                               has(report, "start")));
+        json_object_update_new(item, json_pack("{s:s, s:s, s:b}", "uuid", report->uuid, "volume",
+                                               report->volume_uuid, "start", report->start));
         json_array_append(batch, item);
         size += json_dumpb(item, NULL, 0, JSON_COMPACT);
         if (size < BATCH_BYTES && json_array_size(batch) < BATCH_GUESTS)
@@ -71,57 +64,50 @@ site_place(const struct site *site, json_t *reports)
     }
     if (!error && json_array_size(batch))
         error = ask_hosts(site, batch, reserved, placed);
-    json_array_foreach(reports, i, report) {
-        const json_t *verdict = json_object_get(placed, json_text(report, "uuid"));
-        json_object_set(report, "on", json_object_get(verdict, "host"));
-        json_object_set(report, "obstacle", json_object_get(verdict, "why"));
+    site_reports_foreach(reports, report) {
+        const json_t *verdict = json_object_get(placed, report->uuid);
+        report->on = json_incref(json_object_get(verdict, "host"));
+        report->obstacle = json_incref(json_object_get(verdict, "why"));
     }
     return error;
 }
 
 /* Each was checked alone; the first of them would take the name. */
 static void
-refuse_namesakes(const struct site *site, json_t *reports)
+refuse_namesakes(const struct site *site, struct site_reports *reports)
 {
     json_auto_t *taken = json_object();
-    json_t *report;
-    size_t i;
-    json_array_foreach(reports, i, report) {
-        json_auto_t *key = json_sprintf("%s/%s", json_text(report, "volume_uuid"),
-                                        json_text(report, "guest"));
-        if (!has(report, "ok") || has(report, "is_deleted"))
+    site_reports_foreach(reports, report) {
+        json_auto_t *key = json_sprintf("%s/%s", report->volume_uuid, report->guest);
+        if (!report->ok || report->is_deleted)
             continue;
         if (json_object_get(taken, json_string_value(key)))
-            backup_job_outcome(site->job, report,
-                               site_fail(site, -EEXIST,
-                                         "another guest named %s would arrive on the same volume: "
-                                         "rename one, or use site failover with --as",
-                                         json_text(report, "guest")));
+            site_outcome(site, report,
+                         site_fail(site, -EEXIST,
+                                   "another guest named %s would arrive on the same volume: "
+                                   "rename one, or use site failover with --as",
+                                   report->guest));
         json_object_set_new(taken, json_string_value(key), json_true());
     }
 }
 
 int
-site_foresee(const struct site *site, json_t *reports)
+site_foresee(const struct site *site, struct site_reports *reports)
 {
-    json_t *report;
-    size_t i;
     refuse_namesakes(site, reports);
     int error = site_place(site, reports);
     if (error)
         return error;
-    json_array_foreach(reports, i, report) {
-        if (has(report, "ok") && has(report, "start"))
-            json_object_set_new(report, "started",
-                                json_boolean(!rpc_args_text(report, "obstacle")));
-        if (!rpc_args_text(report, "obstacle"))
+    site_reports_foreach(reports, report) {
+        if (report->ok && report->start)
+            site_set_started(report, !json_is_string(report->obstacle));
+        if (!json_is_string(report->obstacle))
             continue;
-        site_fail(site, 0, "it could not start: %s", json_text(report, "obstacle"));
-        if (has(report, "start"))
-            backup_job_outcome(site->job, report, BOT_EREFUSED);
+        site_fail(site, 0, "it could not start: %s", json_string_value(report->obstacle));
+        if (report->start)
+            site_outcome(site, report, BOT_EREFUSED);
         else
-            json_array_append_new(json_object_get(report, "warnings"),
-                                  rpc_json_text(site->job->why.text));
+            site_warn(report, site->job->why.text);
     }
     return 0;
 }
@@ -135,55 +121,53 @@ site_read_batch(const struct site *site, bool begins)
         (begins ? read_batch_begin : read_batch_end)(volume->mount_point);
 }
 
-/* Returns NULL for one that has no point.  It takes no lock, so that no cycle is held up. */
-static json_t *
-examine(const struct site *site, const char *uuid, const json_t *guests)
+/* Adds no report if it has no point.  It takes no lock, so that no cycle is held up. */
+static void
+examine(const struct site *site, const char *uuid, const json_t *guests,
+        struct site_reports *reports)
 {
     CLEANUP_REPLICA struct site_replica replica = { 0 };
     struct site_activation how = { 0 };
     if (site_replica_find(site, uuid, NULL, &replica) || !json_array_size(replica.points))
-        return NULL;
-    json_t *report = json_pack("{s:s, s:[]}", "uuid", uuid, "warnings");
-    bool is_deleted = site_deleted_ms(replica.record) != 0;
+        return;
+    struct site_report *report = site_reports_add(reports);
+    report->is_deleted = site_deleted_ms(replica.record) != 0;
     how.point = json_array_get(replica.points, 0);
     int error = site_foresee_activation(&replica, &how, report);
     if (!error && json_object_get(guests, uuid))
         error = site_fail(site, -EEXIST, "guest %s has its UUID",
                           json_text(json_object_get(guests, uuid), "name"));
     site_activation_clear(&how);
-    backup_job_outcome(site->job, report, error);
-    json_object_update_new(report,
-                           json_pack("{s:s, s:b, s:b}", "uuid", uuid, "is_deleted", is_deleted,
-                                     "start",
-                                     !is_deleted && has(site_point_facts(how.point), "running")));
-    return report;
+    site_outcome(site, report, error);
+    text_copy(report->uuid, uuid);
+    report->start = !report->is_deleted && json_flag(site_point_facts(how.point), "running");
 }
 
 /* Returns {UUID: {start, obstacle?}}: what a failover of all replicas would meet. */
 static int
 judge_all(const struct site *site, json_t **ret_verdicts)
 {
-    json_auto_t *uuids = NULL, *guests = NULL, *reports = json_array();
+    json_auto_t *uuids = NULL, *guests = NULL;
+    CLEANUP_REPORTS struct site_reports reports = { 0 };
     const char *uuid;
     json_t *value;
-    size_t i;
     *ret_verdicts = json_object();
     int error = site_replica_uuids(site, &uuids);
     if (error || !json_object_size(uuids) || (error = site_guests(site, &guests)))
         return error;
     json_object_foreach(uuids, uuid, value) {
         site_read_batch(site, true);
-        json_array_append_new(reports, examine(site, uuid, guests));
+        examine(site, uuid, guests, &reports);
     }
     site_read_batch(site, false);
-    refuse_namesakes(site, reports);
-    if ((error = site_place(site, reports)))
+    refuse_namesakes(site, &reports);
+    if ((error = site_place(site, &reports)))
         return error;
-    json_array_foreach(reports, i, value)
-        json_object_set_new(*ret_verdicts, json_text(value, "uuid"),
-                            json_pack("{s:b, s:O*}", "start", has(value, "start"), "obstacle",
-                                      json_object_get(value,
-                                                      has(value, "ok") ? "obstacle" : "error")));
+    site_reports_foreach(&reports, report)
+        json_object_set_new(*ret_verdicts, report->uuid,
+                            json_pack("{s:b, s:O*}", "start", report->start, "obstacle",
+                                      report->ok ? report->obstacle
+                                                 : json_object_get(report->shown, "error")));
     return 0;
 }
 
@@ -224,8 +208,8 @@ select_verdicts(const json_t *verdicts, json_t *uuids)
         size += length;
         if (verdict)
             json_object_set_new(selected, uuid,
-                                json_pack("{s:b, s:o*}", "start", has(verdict, "start"), "obstacle",
-                                          obstacle));
+                                json_pack("{s:b, s:o*}", "start", json_flag(verdict, "start"),
+                                          "obstacle", obstacle));
     }
     return selected;
 }

@@ -8,13 +8,14 @@
 #define BOTELLA_BACKUP_SITE_VERDICT_H
 
 #include "backup/site/link.h"
+#include "backup/site/report.h"
 
 /* Judges those of 'reports' that are "ok" after site_prepare_activation(); those with "start" must
  * fit together.  Each gets "on", a host, or "obstacle", a text. */
-int site_place(const struct site *site, json_t *reports) BOT_CHECK_RESULT;
+int site_place(const struct site *site, struct site_reports *reports) BOT_CHECK_RESULT;
 /* Gives them the outcome that their activation and start would have.  An obstacle is only a
  * warning for a guest without "start". */
-int site_foresee(const struct site *site, json_t *reports) BOT_CHECK_RESULT;
+int site_foresee(const struct site *site, struct site_reports *reports) BOT_CHECK_RESULT;
 
 /* Adds "startable" and "obstacle" to 'replicas', which have "uuid". */
 void site_describe_verdicts(const struct site *site, json_t *replicas);

@@ -130,7 +130,8 @@ ask(struct watching *it)
 static int
 give_way(struct site_replica *own, const json_t *guest, json_int_t theirs)
 {
-    json_auto_t *report = json_object();
+    CLEANUP_REPORTS struct site_reports own_report = { 0 };
+    struct site_report *report = site_reports_add(&own_report);
     int error = site_replica_lock(own, SITE_CONNECT_MS);
     if (error || own->exists || json_number(own->record, "generation") >= theirs)
         return error;
