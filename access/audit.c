@@ -43,7 +43,7 @@ audit_matches(const json_t *record, const json_t *query, json_int_t since_ms)
     const char *user = rpc_args_text(query, "user");
     json_int_t time_ms = json_number(record, "time_ms");
     json_int_t before_ms = json_number(query, "before_ms");
-    bool is_login = strcmp(json_text(record, "call"), "session.login") == 0;
+    bool is_login = json_says(record, "call", "session.login");
     return time_ms > 0 && time_ms >= since_ms && (!before_ms || time_ms < before_ms) &&
            (starts_with(rpc_args_text(record, "actor"), user, '@') ||
             (is_login && starts_with(rpc_args_text(args, "user"), user, '@'))) &&
@@ -96,7 +96,7 @@ without_doubles(json_t *parts)
             if (!place) {
                 json_object_set_new(places, id, json_integer((json_int_t)json_array_size(all)));
                 json_array_append(all, record);
-            } else if (strcmp(json_text(record, "host"), host) == 0) {
+            } else if (json_says(record, "host", host)) {
                 json_array_set(all, (size_t)json_integer_value(place), record);
             }
         }

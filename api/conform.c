@@ -165,7 +165,7 @@ check_choice(const struct place *place, const struct api_shape *shape, json_t *v
 static void
 check_recorded(const struct place *place, const struct api_shape *shape, json_t *object)
 {
-    const struct api_verb *verb = api_verb_by_call(json_text(place->parent, "call"));
+    const struct api_verb *verb = api_verb_by_call(json_str(place->parent, "call"));
     const char *key;
     json_t *value;
     if (!verb)

@@ -140,7 +140,7 @@ matches(const json_t *filter, const json_t *item)
 {
     for (size_t i = 0; i < json_array_size(filter); i++) {
         const json_t *condition = json_array_get(filter, i);
-        if (value_matches(condition, json_object_get(item, json_text(condition, "key"))) ==
+        if (value_matches(condition, json_object_get(item, json_str(condition, "key"))) ==
             json_is_true(json_object_get(condition, "negated")))
             return false;
     }

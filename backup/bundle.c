@@ -309,7 +309,7 @@ bundle_disable_jobs(json_t *bundle, int64_t time_ms, json_t *names, struct targe
     if (!json_object_get(files_of(bundle), JOBS))
         return 0;
     json_array_foreach(json_object_get(map, "entries"), i, item)
-        if (!strchr(json_text(item, "key"), '/'))
+        if (!strchr(json_str(item, "key"), '/'))
             json_array_append(definitions, item);
     ledger_init(&ledger, "restore");
     ledger_merge(&ledger, definitions);

@@ -105,7 +105,7 @@ add_lost(struct extraction *x, uint64_t offset, uint64_t length, const char *cau
     json_t *lost = x->point->lost, *last = json_array_get(lost, json_array_size(lost) - 1);
     json_int_t before = json_number(last, "length");
     if (last && (uint64_t)(json_number(last, "offset") + before) == offset &&
-        !strcmp(json_text(last, "file"), x->name) && !strcmp(json_text(last, "why"), cause))
+        json_says(last, "file", x->name) && json_says(last, "why", cause))
         return !json_object_set_new(last, "length", json_integer(before + (json_int_t)length));
     return !json_array_append_new(lost, json_pack("{s:s, s:I, s:I, s:s}", "file", x->name, "offset",
                                                   (json_int_t)offset, "length", (json_int_t)length,

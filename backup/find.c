@@ -129,8 +129,7 @@ is_own(const struct backup_query *query, const struct backup_folder *folder)
     const json_t *guest;
     size_t i;
     json_array_foreach(query->guests, i, guest)
-        if (!strcmp(json_text(guest, "name"), query->guest) &&
-            !strcasecmp(json_text(guest, "uuid"), folder->uuid))
+        if (json_says(guest, "name", query->guest) && json_says_uuid(guest, "uuid", folder->uuid))
             return true;
     return false;
 }

@@ -13,7 +13,13 @@ json_str(const json_t *object, const char *key)
 bool
 json_says(const json_t *object, const char *key, const char *text)
 {
-    return strcmp(json_str(object, key), text) == 0;
+    return *text && strcmp(json_str(object, key), text) == 0;
+}
+
+bool
+json_says_uuid(const json_t *object, const char *key, const char *uuid)
+{
+    return *uuid && strcasecmp(json_str(object, key), uuid) == 0;
 }
 
 bool

@@ -9,8 +9,10 @@
 
 /* Returns "" for what is missing or no text. */
 const char *json_str(const json_t *object, const char *key);
-/* Whether json_str() is 'text'. */
+/* Whether the member is 'text'.  One that is missing or empty equals nothing. */
 bool json_says(const json_t *object, const char *key, const char *text);
+/* The same, in either case of letters. */
+bool json_says_uuid(const json_t *object, const char *key, const char *uuid);
 bool json_flag(const json_t *object, const char *key);
 
 #endif

@@ -42,8 +42,8 @@ store(struct replica *replica, const char *key, json_int_t version, const char *
     json_t *entry = json_pack("{s:s, s:I, s:s, s:o?, s:I}", "key", key, "version", version,
                               "origin", origin, "value", value, "change",
                               (json_int_t)++replica->changes);
-    json_object_del(replica->entries, json_text(entry, "key"));
-    json_object_set_new(replica->entries, json_text(entry, "key"), entry);
+    json_object_del(replica->entries, json_str(entry, "key"));
+    json_object_set_new(replica->entries, json_str(entry, "key"), entry);
 }
 
 void
@@ -213,7 +213,7 @@ replica_merge(struct replica *replica, const json_t *entry)
     const json_t *ours = json_object_get(replica->entries, key);
     json_int_t known = json_number(ours, "version");
     bool wins = version > known ||
-                (version == known && strcmp(origin, json_text(ours, "origin")) > 0);
+                (version == known && strcmp(origin, json_str(ours, "origin")) > 0);
     json_t *joined = wins ? join(entry, ours) : join(ours, entry);
     if (joined)
         store_versioned(replica, key, MAX_OF(version, known) + 1, joined);

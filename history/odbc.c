@@ -392,7 +392,7 @@ add_row(struct session *session, const json_t *input, const json_t *queued, bool
 {
     struct sql_table *table = NULL;
     for (size_t i = 0; i < ARRAY_SIZE(session->tables); i++)
-        if (strcmp(session->tables[i].kind, json_text(queued, "kind")) == 0)
+        if (json_says(queued, "kind", session->tables[i].kind))
             table = &session->tables[i];
     if (!table || (!table->insert && !prepare_table(session, table)))
         return !table;

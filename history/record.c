@@ -44,9 +44,9 @@ event_row(const json_t *event)
 static json_t *
 task_row(const json_t *task)
 {
-    const struct api_verb *verb = api_verb_by_call(json_text(task, "call"));
+    const struct api_verb *verb = api_verb_by_call(json_str(task, "call"));
     bool of_guest = verb && verb->object == API_OBJECT_GUEST;
-    const char *number = strrchr(json_text(task, "id"), ':');
+    const char *number = strrchr(json_str(task, "id"), ':');
     return json_pack("{s:o, s:s*, s:s*, s:s*, s:s*, s:s*}", "id",
                      json_sprintf("t/%lld/%s", json_number(task, "started_ms"),
                                   number ? number + 1 : ""),
@@ -112,11 +112,11 @@ without_doubles(const json_t *parts, long long *ret_horizon_ms)
     json_object_foreach((json_t *)parts, host, part)
         json_array_foreach(json_object_get(part, "records"), i, record)
             if (rpc_args_text(record, "via") && rpc_args_text(record, "id"))
-                json_object_set(executed, json_text(record, "id"), record);
+                json_object_set(executed, json_str(record, "id"), record);
     json_object_foreach((json_t *)parts, host, part) {
         *ret_horizon_ms = MAX_OF(*ret_horizon_ms, json_number(part, "horizon_ms"));
         json_array_foreach(json_object_get(part, "records"), i, record)
-            if (rpc_args_text(record, "via") || !json_object_get(executed, json_text(record, "id")))
+            if (rpc_args_text(record, "via") || !json_object_get(executed, json_str(record, "id")))
                 json_array_append(all, record);
     }
     json_decref(executed);

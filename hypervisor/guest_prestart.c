@@ -399,7 +399,7 @@ find_leftover(struct guest *holder)
     char path[GUEST_PATH_SIZE];
     json_auto_t *state = json_load_file(guest_run_path(holder, "state.json", path, sizeof path), 0,
                                         NULL);
-    if (strcmp(json_text(state, "boot"), host->boot_id) == 0)
+    if (json_says(state, "boot", host->boot_id))
         (void)!process_find((pid_t)json_number(state, "pid"),
                             (uint64_t)json_number(state, "start_ticks"), &holder->process);
     snprintf(path, sizeof path, "%s/guests/%s", host->run_directory, holder->name);

@@ -225,7 +225,7 @@ struct renaming {
 static int
 rename_in_record(const struct renaming *it, json_t *record)
 {
-    json_auto_t *values = guest_text_values(json_text(record, "conf")), *settings = json_object();
+    json_auto_t *values = guest_text_values(json_str(record, "conf")), *settings = json_object();
     json_t *files = json_object_get(record, "files"), *value;
     CLEANUP_FREE char *conf = NULL;
     char why[128];
@@ -278,7 +278,7 @@ place_of(const json_t *files, const char *name)
     const json_t *file;
     size_t i;
     json_array_foreach(files, i, file)
-        if (!strcmp(json_text(file, "file"), name))
+        if (json_says(file, "file", name))
             return rpc_args_text(file, "volume") ? rpc_args_text(file, "volume") : "";
     return NULL;
 }

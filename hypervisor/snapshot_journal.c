@@ -88,7 +88,7 @@ snapshot_journal_new(const char *action, const char *uuid, const char *volume_uu
 bool
 snapshot_journal_is(const json_t *journal, const char *action)
 {
-    return strcmp(json_text(journal, "action"), action) == 0;
+    return json_says(journal, "action", action);
 }
 
 static bool
@@ -110,7 +110,7 @@ static bool
 has_uuid(const json_t *json, const char *key)
 {
     uuid_t binary;
-    return uuid_parse(json_text(json, key), binary) == 0;
+    return uuid_parse(json_str(json, key), binary) == 0;
 }
 
 static bool
@@ -124,7 +124,7 @@ is_valid(const json_t *journal)
     if (snapshot_journal_is(journal, "clone"))
         return has_uuid(clone, "uuid") && is_name(json_object_get(clone, "name")) &&
                is_name(json_object_get(clone, "stage")) &&
-               strcasecmp(json_text(clone, "uuid"), json_text(journal, "uuid")) != 0;
+               strcasecmp(json_str(clone, "uuid"), json_str(journal, "uuid")) != 0;
     return snapshot_journal_is(journal, "create") || snapshot_journal_is(journal, "delete") ||
            snapshot_journal_is(journal, "rollback");
 }

@@ -71,7 +71,7 @@ snapshot_tree_update(const json_t *stored, const json_t *list, int64_t now_ns)
     json_array_foreach(list, i, item) {
         const json_t *old = snapshot_tree_entry(stored, json_text(item, "snapshot"));
         if (old && json_number(item, "created_ns") <= json_number(old, "noted_ns"))
-            json_object_set_new(entries, json_text(item, "snapshot"), copy_notes(old));
+            json_object_set_new(entries, json_str(item, "snapshot"), copy_notes(old));
     }
     json_object_foreach(entries, name, entry) {
         const char *parent = rpc_args_text(snapshot_tree_entry(stored, name), "parent");
@@ -102,9 +102,9 @@ snapshot_tree_remove(json_t *tree, const char *name)
         return false;
     json_object_del(entries, name);
     json_object_foreach(entries, other, entry)
-        if (strcmp(json_text(entry, "parent"), name) == 0)
+        if (json_says(entry, "parent", name))
             set_name(entry, "parent", parent);
-    if (strcmp(json_text(tree, "current"), name) == 0)
+    if (json_says(tree, "current", name))
         set_name(tree, "current", parent);
     return true;
 }
@@ -189,8 +189,8 @@ snapshot_tree_annotate(const char *folder, const json_t *tree, json_t *list)
         bool has_memory = expected && stat(guest_memory_path(folder, name, path), &st) == 0;
         json_object_update_new(item, json_pack("{s:s?, s:b, s:s, s:s*, s:s*, s:b, s:s*}", "parent",
                                                rpc_args_text(entry, "parent"), "current",
-                                               strcmp(json_text(tree, "current"), name) == 0,
-                                               "kind", snapshot_kind(entry, name), "description",
+                                               json_says(tree, "current", name), "kind",
+                                               snapshot_kind(entry, name), "description",
                                                rpc_args_text(entry, "description"), "job",
                                                rpc_args_text(entry, "job"), "memory", has_memory,
                                                "delete_warning", snapshot_delete_cost(name)));

@@ -69,7 +69,7 @@ find_group(struct piece *pieces, size_t count, const struct piece **group)
     size_t size = 0;
     for (size_t i = 0; i < count && (!size || pieces[i].wall_ns <= end_ns + SLACK_NS); i++) {
         if (pieces[i].used ||
-            strcmp(json_text(pieces[i].timeline, "host"), json_text(pieces->timeline, "host")) != 0)
+            strcmp(json_str(pieces[i].timeline, "host"), json_str(pieces->timeline, "host")) != 0)
             continue;
         for (size_t n = 0; n < size; n++)
             if (strcmp(group[n]->observer, pieces[i].observer) == 0)

@@ -143,7 +143,7 @@ await_volume(struct qualify *q)
         if (error)
             return error;
         json_array_foreach(json_object_get(status, "cluster_volumes"), i, volume)
-            if (strcmp(json_text(volume, "uuid"), q->uuid) == 0 &&
+            if (json_says(volume, "uuid", q->uuid) &&
                 json_array_size(json_object_get(volume, "hosts")) == json_array_size(q->hosts))
                 return 0;
         clock_sleep_ms(POLL_MS);

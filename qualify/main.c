@@ -83,11 +83,11 @@ dispatch(struct step *step)
         { "erase", step_erase },
         { "release", step_release },
     };
-    if (strchr(json_text(step->op.args, "initiator"), ',') ||
-        strchr(json_text(step->op.args, "secret_file"), ','))
+    if (strchr(json_str(step->op.args, "initiator"), ',') ||
+        strchr(json_str(step->op.args, "secret_file"), ','))
         return step_error(step, "--initiator and --secret-file cannot contain a comma");
     for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
-        if (strcmp(steps[i].name, json_text(step->op.args, "step")) == 0)
+        if (json_says(step->op.args, "step", steps[i].name))
             return steps[i].run(step);
     return step_error(step, "it does not know this step; upgrade all hosts to one version");
 }

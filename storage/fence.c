@@ -29,8 +29,8 @@ is_target(const struct fencing *fencing, const json_t *slot)
 {
     const char *uuid = json_text(slot, "host_uuid");
     const char *known_uuid = rpc_args_text(fencing->args, "host_uuid");
-    return strcmp(json_text(slot, "state"), "free") &&
-           (!strcmp(json_text(slot, "host"), fencing->host) || !strcmp(uuid, fencing->host) ||
+    return !json_says(slot, "state", "free") &&
+           (json_says(slot, "host", fencing->host) || !strcmp(uuid, fencing->host) ||
             (known_uuid && !strcmp(uuid, known_uuid)));
 }
 
@@ -52,7 +52,7 @@ check_alive(const struct fencing *fencing, const json_t *volume, const json_t *s
 {
     const char *label = json_text(volume, "label");
     char age[32];
-    if (strcmp(json_text(slot, "state"), "active") || !storage_slot_has_heartbeat(volume, slot))
+    if (!json_says(slot, "state", "active") || !storage_slot_has_heartbeat(volume, slot))
         return 0;
     text_duration((unsigned long long)json_number(slot, "beat_age_ms"), age, sizeof age);
     if (!fencing->force)
@@ -98,7 +98,7 @@ fence_slot(const struct fencing *fencing, const json_t *volume, const json_t *sl
     json_auto_t *forced = NULL;
     bool force = fencing->force && storage_volume_has_pr(volume);
     int error = storage_slot_recover(fencing->op, volume, slot, force ? &forced : NULL);
-    json_object_set_new(fencing->marked, json_text(volume, "uuid"),
+    json_object_set_new(fencing->marked, json_str(volume, "uuid"),
                         json_boolean(storage_flag(forced, "marked")));
     if (error == BOT_EREFUSED)
         return storage_fail(fencing->op, error,
@@ -148,7 +148,7 @@ warn_of_rejoin(const struct fencing *fencing, const json_t *volumes)
     const json_t *volume;
     size_t i;
     json_array_foreach(volumes, i, volume) {
-        const json_t *marked = json_object_get(fencing->marked, json_text(volume, "uuid"));
+        const json_t *marked = json_object_get(fencing->marked, json_str(volume, "uuid"));
         if (marked ? json_is_false(marked) : was_planned(fencing, volume))
             storage_warn(fencing->op,
                          "volume %s: %s, so a standalone mount on host %s may rejoin "

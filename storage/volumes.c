@@ -50,7 +50,7 @@ storage_volume_is(const json_t *volume, const char *name)
 {
     const char *untagged = volume_name_tag(name, &(bool){ false });
     return volume_name_fit_json(name, NULL, volume) ||
-           volume_name_fit(untagged, json_text(volume, "uuid"), json_text(volume, "label"), NULL);
+           volume_name_fit(untagged, json_str(volume, "uuid"), json_text(volume, "label"), NULL);
 }
 
 bool
@@ -62,7 +62,7 @@ storage_volume_is_lost(const json_t *volume)
 bool
 storage_volume_has_pr(const json_t *volume)
 {
-    return !strcmp(json_text(volume, "fence"), "pr");
+    return json_says(volume, "fence", "pr");
 }
 
 static json_t *

@@ -77,14 +77,14 @@ report_unseen(struct work *work)
 static bool
 is_copy(const struct work *work, const struct bin_entry *entry)
 {
-    const json_t *original = json_object_get(work->originals, json_text(entry->record, "uuid"));
+    const json_t *original = json_object_get(work->originals, json_str(entry->record, "uuid"));
     if (!original)
         return false;
     const char *home = volume_ref_title(bin_home(entry));
     for (unsigned i = 0; i < work->op.volumes.count; i++)
-        if (!strcmp(work->op.volumes.items[i].uuid, json_text(original, "volume")))
+        if (json_says(original, "volume", work->op.volumes.items[i].uuid))
             return strcmp(work->op.volumes.items[i].label, home) ||
-                   strcmp(json_text(original, "name"), json_text(entry->record, "guest"));
+                   strcmp(json_str(original, "name"), json_str(entry->record, "guest"));
     return true;
 }
 
@@ -119,8 +119,8 @@ is_selected(const struct work *work, const struct bin_entry *entry)
     if (record && !entry->is_home && !work->volume && bin_home(entry) && bin_may_have_home(entry))
         return false; /* it is listed with its home */
     return !wanted || !strcmp(wanted, entry->id) ||
-           (record && (!strcmp(wanted, json_text(record, "guest")) ||
-                       !strcasecmp(wanted, json_text(record, "uuid"))));
+           (record &&
+            (json_says(record, "guest", wanted) || json_says_uuid(record, "uuid", wanted)));
 }
 
 static json_t *
@@ -255,7 +255,7 @@ check_namesakes(struct work *work, const char *name, const char *volume)
     const json_t *guest;
     size_t i;
     json_array_foreach(work->survey.guests, i, guest)
-        if (!strcmp(json_text(guest, "name"), name) && strcmp(json_text(guest, "volume"), volume))
+        if (json_says(guest, "name", name) && !json_says(guest, "volume", volume))
             return op_reword(&work->op, -EEXIST,
                              "the name %s is taken on another volume; choose another with --as",
                              name);

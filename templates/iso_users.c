@@ -16,7 +16,7 @@ static bool
 leads_to(const struct work *work, const char *file, const json_t *image, const char *tail)
 {
     size_t length = strlen(file), before = length - MIN_OF(length, strlen(tail));
-    if (!strcmp(file, json_text(image, "path")))
+    if (json_says(image, "path", file))
         return true;
     if (*file != '/' || strcmp(file + before, tail))
         return false;

@@ -92,7 +92,7 @@ search(struct work *work, const struct volume_ref *volume)
 static json_t *
 uuids_of_name(const struct work *work, const char *uuid)
 {
-    json_t *list = json_object_get(work->rule_map, json_text(work->op.args, "guest")), *item;
+    json_t *list = json_object_get(work->rule_map, json_str(work->op.args, "guest")), *item;
     size_t i;
     json_array_foreach(list, i, item)
         if (strcasecmp(json_string_value(item), uuid) == 0)
@@ -134,8 +134,8 @@ referrers_finish(struct work *work, bool renamed)
     size_t i;
     json_array_foreach(work->referrers, i, referrer) {
         char why[WHY_SIZE] = "out of memory";
-        if (renamed && strcmp(json_text(referrer, "guest"), from) == 0 &&
-            strcmp(json_text(referrer, "volume"), work->volume->uuid) == 0)
+        if (renamed && json_says(referrer, "guest", from) &&
+            json_says(referrer, "volume", work->volume->uuid))
             json_object_set_new(referrer, "guest", json_string(to));
         bool needed = renamed ? work->has_namesake
                               : json_is_true(json_object_get(referrer, "had_new_name"));

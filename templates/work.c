@@ -84,7 +84,7 @@ work_check_stopped(struct work *work, const char *name)
         return error == -ENOENT ? 0 : error;
     const json_t *owner = json_object_get(record, "owner");
     bool is_held = json_is_true(json_object_get(owner, "alive"));
-    bool is_wanted = !strcmp(json_text(record, "wanted"), "running");
+    bool is_wanted = json_says(record, "wanted", "running");
     if (json_is_true(json_object_get(record, "changing")))
         error = op_fail(&work->op, -EBUSY, "guest %s is being rolled back; try again later", name);
     else if (is_held && !is_wanted)

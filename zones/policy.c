@@ -177,7 +177,7 @@ check_disk(struct verdict *verdict, const struct guest_disk *disk)
     const char *mount_point;
     json_t *volume;
     json_object_foreach((json_t *)verdict->host->volumes, mount_point, volume) {
-        if (!disk->volume[0] || strcmp(json_text(volume, "label"), disk->volume) != 0 ||
+        if (!disk->volume[0] || !json_says(volume, "label", disk->volume) ||
             strcmp(zone_of(volume), verdict->zone) == 0)
             continue;
         verdict->crosses = true;
@@ -196,10 +196,9 @@ check_network(struct verdict *verdict, const char *name)
     const char *key;
     json_t *network;
     json_object_foreach((json_t *)verdict->host->networks, key, network)
-        if (strcmp(zone_of(network), verdict->zone) == 0 &&
-            strcmp(json_text(network, "role"), "guests") == 0 &&
-            (strcmp(json_text(network, "name"), name) == 0 ||
-             (strcmp(json_text(network, "bridge"), name) == 0 && !json_number(network, "vlan"))))
+        if (strcmp(zone_of(network), verdict->zone) == 0 && json_says(network, "role", "guests") &&
+            (json_says(network, "name", name) ||
+             (json_says(network, "bridge", name) && !json_number(network, "vlan"))))
             return;
     check_listed(verdict, POLICY_BRIDGE, name);
 }

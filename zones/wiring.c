@@ -39,7 +39,7 @@ wiring_address(const json_t *links, const char *subnet)
 static bool
 is_kind(const json_t *link, const char *kind)
 {
-    return strcmp(json_text(link, "kind"), kind) == 0;
+    return json_says(link, "kind", kind);
 }
 
 static bool

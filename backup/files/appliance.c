@@ -219,7 +219,7 @@ files_appliance_start(struct backup_job *job, const struct files_disks *disks,
     json_array_append_new(environment, json_string("LIBGUESTFS_BACKEND=direct"));
     json_array_append_new(environment, json_string("LIBGUESTFS_MEMSIZE=" MEMORY_MIB));
     json_array_append_new(environment, json_sprintf("LIBGUESTFS_PATH=%s", appliance));
-    if (strcmp(json_text(job->context, "accel"), "tcg") == 0)
+    if (json_says(job->context, "accel", "tcg"))
         json_array_append_new(environment, json_string("LIBGUESTFS_BACKEND_SETTINGS=force_tcg"));
     pass_on("LIBGUESTFS_DEBUG", environment, visible);
     pass_on("BOTELLA_LIBGUESTFS", environment, visible);

@@ -66,7 +66,7 @@ add_filesystem(struct files_tree *tree, const char *name, const char *device, co
                               "filesystem", "size", (json_int_t)MAX_OF(size, (int64_t)0), "format",
                               files_name_text(format), "label",
                               label && *label ? files_name_text(label) : NULL);
-    json_object_set_new(tree->devices, json_text(entry, "name"), json_string_nocheck(device));
+    json_object_set_new(tree->devices, json_str(entry, "name"), json_string_nocheck(device));
     json_array_append_new(tree->filesystems, entry);
 }
 
@@ -140,7 +140,7 @@ files_tree_mount(struct files_tree *tree, const struct files_path *path)
     json_t *entry = NULL, *other;
     size_t i;
     json_array_foreach(tree->filesystems, i, other)
-        if (strcmp(json_text(other, "name"), name) == 0)
+        if (json_says(other, "name", name))
             entry = other;
     if (!entry)
         return refuse_unknown(tree, name);

@@ -124,7 +124,7 @@ files_tree_list(struct files_tree *tree, const json_t *args, json_t *result)
         total = json_array_size(tree->filesystems);
         for (size_t i = offset; i < total; i++)
             json_array_append(entries, json_array_get(tree->filesystems, i));
-    } else if (strcmp(json_text(entry, "type"), "directory") != 0) {
+    } else if (!json_says(entry, "type", "directory")) {
         char *slash = strrchr(path.inside, '/');
         slash[slash == path.inside] = '\0';
         if (!offset)
@@ -151,7 +151,7 @@ files_tree_open(struct files_tree *tree, const json_t *args, json_t *result)
     int error = parse_path(tree, args, &path);
     if (error || (path.filesystem[0] && !(entry = look_up(tree, &path, &error))))
         return error;
-    if (!entry || strcmp(json_text(entry, "type"), "file") != 0) {
+    if (!entry || !json_says(entry, "type", "file")) {
         json_auto_t *text = files_path_text(&path);
         return files_tree_fail(tree, -EINVAL, "%.400s is not a regular file",
                                text ? json_string_value(text) : "the path");

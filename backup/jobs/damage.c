@@ -47,8 +47,8 @@ damage_news(const json_t *settings, const json_t *good, const char *target, cons
     }
     json_object_foreach(newest, uuid, point) {
         const json_t *last = json_object_get(good, uuid);
-        bool damaged = strcmp(json_text(point, "state"), "damaged") == 0;
-        bool whole = verified && strcmp(json_text(point, "state"), "ok") == 0;
+        bool damaged = json_says(point, "state", "damaged");
+        bool whole = verified && json_says(point, "state", "ok");
         if (last && time_of(point) >= json_number(last, "ms") &&
             (json_is_true(json_object_get(last, "damaged")) ? whole : damaged))
             json_object_set_new(news, uuid, json_boolean(damaged));

@@ -27,7 +27,7 @@ ledger_clear(struct ledger *ledger)
 bool
 run_is(const json_t *run, const char *state)
 {
-    return strcmp(json_text(run, "state"), state) == 0;
+    return json_says(run, "state", state);
 }
 
 static json_t *
@@ -137,8 +137,7 @@ static bool
 run_less(const json_t *a, const json_t *b)
 {
     long long first = json_number(a, "started_ms"), second = json_number(b, "started_ms");
-    return first != second ? first < second
-                           : strcmp(json_text(a, "host"), json_text(b, "host")) < 0;
+    return first != second ? first < second : strcmp(json_str(a, "host"), json_str(b, "host")) < 0;
 }
 
 json_t *

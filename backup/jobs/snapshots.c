@@ -75,7 +75,7 @@ order_of(const json_t *by_name, const json_t *snapshot)
         if (json_object_get(snapshot, "order"))
             return MAX_OF(order, json_number(snapshot, "order") + depth);
         order = MAX_OF(order, json_number(snapshot, "created_ns") + depth);
-        snapshot = json_object_get(by_name, json_text(snapshot, "parent"));
+        snapshot = json_object_get(by_name, json_str(snapshot, "parent"));
     }
     return order;
 }
@@ -89,11 +89,11 @@ own_snapshots(const struct taking *it, const json_t *list)
     json_t *snapshot;
     size_t i;
     json_array_foreach(list, i, snapshot)
-        json_object_set(by_name, json_text(snapshot, "snapshot"), snapshot);
+        json_object_set(by_name, json_str(snapshot, "snapshot"), snapshot);
     json_array_foreach(list, i, snapshot) {
         if (!json_equal(json_object_get(snapshot, "job"), json_object_get(it->job->op.args, "job")))
             continue;
-        has_new = has_new || strcmp(json_text(snapshot, "snapshot"), it->name) == 0;
+        has_new = has_new || json_says(snapshot, "snapshot", it->name);
         json_int_t order = order_of(by_name, snapshot);
         size_t at = 0;
         json_object_set_new(snapshot, "order", json_integer(order));

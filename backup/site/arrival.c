@@ -212,7 +212,7 @@ static int
 run(struct step *it)
 {
     const json_t *facts = json_object_get(it->point, "site");
-    bool is_received = strcmp(json_text(facts, "kind"), "received") == 0;
+    bool is_received = json_says(facts, "kind", "received");
     warn_of_dropped(it, json_object_get(facts, "dropped"));
     if (it->purpose == SITE_TO_TEST)
         return isolate(it);

@@ -110,7 +110,7 @@ site_census_ask(const struct site *site, struct site_census *census)
 bool
 site_census_says(const struct site_census *census, const char *uuid, const char *state)
 {
-    return !strcmp(json_text(json_object_get(census->guests, uuid), "state"), state);
+    return json_says(json_object_get(census->guests, uuid), "state", state);
 }
 
 /* A replica that is busy is left for the next time. */
@@ -238,7 +238,7 @@ describe(const struct site *site, json_t *asked, const json_t *stored, const jso
             continue;
         const json_t *guest = json_object_get(guests, uuid);
         bool is_replica = json_object_get(stored, uuid) && site_stores(site, uuid, "");
-        bool runs = guest && !site_list_has("stopped,crashed", json_text(guest, "state")) &&
+        bool runs = guest && !site_list_has("stopped,crashed", json_str(guest, "state")) &&
                     !json_is_true(json_object_get(guest, "stale"));
         json_t *item = json_pack("{s:s, s:o*}", "state",
                                  is_replica ? "replica"

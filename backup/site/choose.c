@@ -17,7 +17,7 @@
 static json_t *
 describe(const struct site_replica *replica)
 {
-    json_auto_t *values = guest_text_values(json_text(json_array_get(replica->points, 0), "conf"));
+    json_auto_t *values = guest_text_values(json_str(json_array_get(replica->points, 0), "conf"));
     json_t *points = json_array();
     const json_t *point;
     size_t i;
@@ -55,7 +55,7 @@ describe(const struct site_replica *replica)
 static bool
 precedes(const json_t *a, const json_t *b)
 {
-    int order = strverscmp(json_text(a, "guest"), json_text(b, "guest"));
+    int order = strverscmp(json_str(a, "guest"), json_str(b, "guest"));
     return order ? order < 0 : json_number(a, "current_ms") > json_number(b, "current_ms");
 }
 
@@ -108,9 +108,8 @@ static bool
 is_named(const json_t *item, const json_t *word)
 {
     const char *text = json_string_value(word);
-    return text &&
-           ((!strcmp(json_text(item, "guest"), text) && !json_object_get(item, "displaced")) ||
-            !strcasecmp(json_text(item, "uuid"), text));
+    return text && ((json_says(item, "guest", text) && !json_object_get(item, "displaced")) ||
+                    json_says_uuid(item, "uuid", text));
 }
 
 /* Whether --tag or --all is given, and covers it. */
@@ -196,7 +195,7 @@ displaces(const json_t *heir, const json_t *replica)
 {
     const json_t *points = json_object_get(heir, "points");
     json_int_t last_ms = json_number(replica, "current_ms");
-    if (heir == replica || strcmp(json_text(heir, "guest"), json_text(replica, "guest")) != 0)
+    if (heir == replica || strcmp(json_str(heir, "guest"), json_str(replica, "guest")) != 0)
         return false;
     if (is_deleted(heir) != is_deleted(replica))
         return is_deleted(replica);
@@ -228,7 +227,7 @@ ask_again(const struct site *site, json_t **replicas)
     size_t i;
     json_array_foreach(*replicas, i, replica)
         if (i < SITE_CENSUS_MAX)
-            json_object_set_new(census.uuids, json_text(replica, "uuid"),
+            json_object_set_new(census.uuids, json_str(replica, "uuid"),
                                 json_boolean(is_deleted(replica)));
     if (json_number(site->job->op.args, "silent_round_trip_ms") || site_census_ask(site, &census))
         return 0;
@@ -300,7 +299,7 @@ site_choose_guests(const struct site *site, bool visitors, struct site_reports *
         return error;
     json_object_foreach(guests, uuid, guest) {
         CLEANUP_REPLICA struct site_replica own = { 0 };
-        const char *state = json_text(guest, "state");
+        const char *state = json_str(guest, "state");
         uint64_t rpo_ms = site_rpo_of(json_object_get(site->job->op.args, "rules"), site->name,
                                       uuid, rpc_args_text(guest, "tags"));
         if (visitors && (error = site_replica_of_guest(site, uuid, NULL, &own)))

@@ -297,7 +297,7 @@ saved_path(const struct site_folder *folder, const char *snapshot, char to[PATH_
 enum site_kind
 site_point_kind(const json_t *point)
 {
-    const char *kind = json_text(site_point_facts(point), "kind");
+    const char *kind = json_str(site_point_facts(point), "kind");
     return !strcmp(kind, kinds[SITE_SENT])       ? SITE_SENT
            : !strcmp(kind, kinds[SITE_RECEIVED]) ? SITE_RECEIVED
                                                  : SITE_KEPT;
@@ -325,7 +325,7 @@ load_point(struct listing *listing, const char *snapshot)
     if (!point)
         return site_fail(site, BOT_ECORRUPT, "%s is damaged; remove it to give that point up",
                          path);
-    if (strcmp(json_text(facts, "name"), site->name) != 0)
+    if (!json_says(facts, "name", site->name))
         return 0;
     if (json_number(facts, "format") != SITE_FORMAT &&
         json_number(facts, "format") != SPREAD_FORMAT)
@@ -375,8 +375,8 @@ site_point_find(const json_t *points, const char *id)
     const json_t *point;
     size_t i;
     json_array_foreach(points, i, point)
-        if (id && (!strcmp(json_text(site_point_facts(point), "point"), id) ||
-                   !strcmp(json_text(point, "snapshot"), id)))
+        if (id &&
+            (json_says(site_point_facts(point), "point", id) || json_says(point, "snapshot", id)))
             return point;
     return NULL;
 }

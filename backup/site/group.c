@@ -100,7 +100,7 @@ find_idle(struct group *group, struct member *member)
         !json_equal(json_object_get(facts, "group"), group->uuids) ||
         !json_equal(json_object_get(newest, "snapshot"),
                     json_object_get(json_array_get(group->members->points, 0), "snapshot")) ||
-        strcmp(member->conf, json_text(newest, "conf")) != 0 ||
+        !json_says(newest, "conf", member->conf) ||
         member->running != json_is_true(json_object_get(facts, "running")))
         return 0;
     int error = site_point_is_current(&member->folder, newest, &idle);
@@ -223,7 +223,7 @@ gather(struct group *group, const json_t *members)
     json_array_foreach(members, i, item) {
         struct member *member = &group->members[group->count++];
         member->name = json_text(item, "guest");
-        const struct volume_ref *volume = site_volume(site, json_text(item, "volume"));
+        const struct volume_ref *volume = site_volume(site, json_str(item, "volume"));
         if (!volume)
             return site_fail(site, -ENODEV,
                              "guest %s of its group is on a volume that host %s has not mounted",

@@ -96,8 +96,7 @@ site_list_replicas(struct backup_job *job)
                             json_integer((json_int_t)json_array_size(points)));
         if (!only)
             json_object_del(replica, "points");
-        if (!only || !strcmp(only, json_text(replica, "guest")) ||
-            !strcasecmp(only, json_text(replica, "uuid"))) {
+        if (!only || json_says(replica, "guest", only) || json_says_uuid(replica, "uuid", only)) {
             site_read_batch(&site, true);
             describe_stay(&site, replica, only != NULL);
             json_array_append(listed, replica);
@@ -145,7 +144,7 @@ remove_one(struct site_replica *replica, const char *at)
         return site_fail(site, BOT_EREFUSED, "its newest point cannot be removed");
     int error = point ? 0 : site_stay_snapshots(replica, false, &snapshots);
     json_array_foreach(snapshots, i, snapshot)
-        is_known |= strcmp(json_text(snapshot, "snapshot"), at) == 0;
+        is_known |= json_says(snapshot, "snapshot", at);
     if (!error && !is_known)
         error = site_fail(site, -ENOENT,
                           "it has no point or snapshot %.64s; see botella site replicas", at);

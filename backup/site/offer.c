@@ -111,7 +111,7 @@ site_answer_offers(const struct site *site, struct site_link *link)
     const json_t *message;
     int error = site_check_handover(site);
     while (!error && !(error = site_link_ask(link, json_object(), &message))) {
-        if (strcmp(json_text(message, "op"), "judge") == 0)
+        if (json_says(message, "op", "judge"))
             return send_judgement(site, link, &reports);
         if (reports.count == SITE_HANDOVER_MAX)
             return site_fail(site, BOT_EPROTO, "too many guests");

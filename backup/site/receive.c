@@ -57,7 +57,7 @@ malformed(const struct receiving *it, const char *what)
 static bool
 is_op(const json_t *message, const char *op)
 {
-    return strcmp(json_text(message, "op"), op) == 0;
+    return json_says(message, "op", op);
 }
 
 /* --- a file ----------------------------------------------------------------------------------- */
@@ -207,7 +207,7 @@ place_new_file(struct receiving *it, const json_t *file)
     site_folder_of_guest(&guest, it->site, folder->volume, "", it->replica.uuid);
     error = site_folder_part(&guest, label, &part);
     if (!error && access(site_folder_path(&part, json_text(file, "name"), path), F_OK))
-        json_object_set(it->outside, json_text(file, "name"), mapped);
+        json_object_set(it->outside, json_str(file, "name"), mapped);
     return error;
 }
 

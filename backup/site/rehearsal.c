@@ -37,7 +37,7 @@ discard(const struct site *site, const struct site_report *report)
         return 0;
     json_auto_t *args = site_guest_args(report), *shown = NULL;
     int error = backup_job_call(site->job, "guest.show", json_incref(args), &shown);
-    if (error || strcasecmp(json_text(shown, "uuid"), uuid) != 0 ||
+    if (error || !json_says_uuid(shown, "uuid", uuid) ||
         !site_list_has(rpc_args_text(shown, "tags"), SITE_TEST_TAG))
         return error;
     (void)!backup_job_call(site->job, "guest.stop", json_incref(args), NULL);

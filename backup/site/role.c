@@ -149,7 +149,7 @@ retire(const struct site_folder *folder, const char *name, bool *ret_wanted)
 {
     json_auto_t *args = json_pack("{s:s}", "name", name), *shown = NULL;
     int error = site_volume_call(folder, "guest.show", json_incref(args), &shown);
-    *ret_wanted = strcmp(json_text(shown, "wanted"), "running") == 0;
+    *ret_wanted = json_says(shown, "wanted", "running");
     if (error)
         return error == -ENOENT ? 0 : error;
     error = site_volume_call(folder, "guest.take", json_incref(args), NULL);
@@ -175,7 +175,7 @@ keep_state(const struct site_folder *folder, const char *conf, bool running, boo
     bool current = false;
     int error = site_points(folder, &points);
     json_t *newest = json_array_get(points, 0);
-    if (!error && !strcmp(conf, json_text(newest, "conf")) &&
+    if (!error && json_says(newest, "conf", conf) &&
         (!for_good || site_point_kind(newest) == SITE_KEPT))
         error = site_point_is_current(folder, newest, &current);
     if (current)
@@ -267,7 +267,7 @@ warn_of_snapshots(const struct site_replica *replica, struct site_report *report
     size_t i;
     (void)!site_stay_snapshots(replica, false, &snapshots);
     json_array_foreach(snapshots, i, snapshot)
-        if (!guest_snapshot_is_backup_base(json_text(snapshot, "snapshot")) &&
+        if (!guest_snapshot_is_backup_base(json_str(snapshot, "snapshot")) &&
             !(report->discards_memory && json_says(snapshot, "snapshot", GUEST_SUSPENDED)))
             json_array_append_new(report->warnings,
                                   json_sprintf("snapshot %s stays at this site until the guest "
@@ -494,7 +494,7 @@ describe_machine(const struct site_replica *replica, const struct site_activatio
     char path[PATH_MAX];
     size_t i;
     json_array_foreach(how->arrival.renames, i, rename) {
-        const struct volume_ref *volume = site_volume(site, json_text(rename, "volume"));
+        const struct volume_ref *volume = site_volume(site, json_str(rename, "volume"));
         tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s/%s", site_mount_point(volume), replica->uuid,
                   json_text(rename, "from"));
         if (access(path, F_OK) == 0)

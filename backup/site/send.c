@@ -266,7 +266,7 @@ site_check_owner(const struct site_folder *folder, const char *name, bool *ret_r
     json_auto_t *shown = NULL;
     int error = site_volume_call(folder, "guest.show", json_pack("{s:s}", "name", name), &shown);
     const json_t *owner = json_object_get(shown, "owner");
-    *ret_running = strcmp(json_text(shown, "wanted"), "running") == 0;
+    *ret_running = json_says(shown, "wanted", "running");
     if (error)
         return error == -ENOENT ? 0 : error;
     if (json_is_true(json_object_get(owner, "alive")) &&
@@ -302,8 +302,7 @@ capture(struct sending *it)
     it->instant_ms = clock_now_ms();
     if (!error)
         error = site_check_owner(&it->folder, it->order->guest, &running);
-    if (!error && it->base_is_newest && !it->order->compare &&
-        !strcmp(conf, json_text(it->base, "conf")) &&
+    if (!error && it->base_is_newest && !it->order->compare && json_says(it->base, "conf", conf) &&
         running == json_is_true(json_object_get(site_point_facts(it->base), "running")))
         error = site_point_is_current(&it->folder, it->base, &idle);
     if (error || idle)
@@ -435,7 +434,7 @@ site_sync(struct backup_job *job)
                                 (uint64_t)json_number(job->op.args, "rpo_ms"),
                                 op_has(&job->op, "compare"),
                                 (unsigned)json_number(job->op.args, "attempt") };
-    const struct volume_ref *volume = site_volume(&site, json_text(job->op.args, "volume"));
+    const struct volume_ref *volume = site_volume(&site, json_str(job->op.args, "volume"));
     uint64_t began_ms = clock_now_ms();
     if (!volume)
         return site_fail(&site, BOT_EZONE, "guest %s is not in the zone that is paired with %s",

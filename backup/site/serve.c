@@ -46,7 +46,7 @@ answer_running(const struct site *site, struct site_link *link, const json_t *re
     int error = site_guests(site, &guests);
     json_array_foreach(json_object_get(request, "uuids"), i, uuid) {
         const json_t *guest = json_object_get(guests, json_string_value(uuid));
-        const char *state = json_text(guest, "state");
+        const char *state = json_str(guest, "state");
         if (guest && strcmp(state, "stopped") != 0 && strcmp(state, "crashed") != 0 &&
             !json_is_true(json_object_get(guest, "stale")))
             json_object_set_new(running, json_string_value(uuid), json_true());
@@ -74,7 +74,7 @@ converse(const struct site *site, struct site_link *link)
         error = site_link_ask(link, json_pack("{s:i}", "protocol", SITE_PROTOCOL), &request);
     if (error)
         return error;
-    const char *op = json_text(request, "op");
+    const char *op = json_str(request, "op");
     if (site->pairing.expires_ms)
         return strcmp(op, "pair") == 0 ? answer_pair(site, link, request)
                                        : site_fail(site, BOT_EAUTH, "the sites are not paired yet");

@@ -46,7 +46,7 @@ is_up(const struct site *site, const struct site_report *report)
     int error = backup_job_call(site->job, "guest.show", site_guest_args(report), &shown);
     site->job->why = cause;
     return !error && site_list_has("taking,launching,starting,running,paused,incoming,migrating",
-                                   json_text(shown, "state"));
+                                   json_str(shown, "state"));
 }
 
 /* A start that has failed is tried on each host. */
@@ -58,7 +58,7 @@ settle(const struct site *site, struct site_report *report, size_t turn)
     int error = -EAGAIN;
     if (*report->task &&
         !backup_job_call(site->job, "task.wait", json_pack("{s:s}", "task", report->task), &task) &&
-        strcmp(json_text(task, "state"), "done") == 0)
+        json_says(task, "state", "done"))
         error = 0;
     for (size_t n = 0; error && n < MAX_OF(hosts, (size_t)1); n++) {
         error = backup_job_insist(site->job, "guest.start", start_args(site, report, turn + n),

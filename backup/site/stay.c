@@ -93,7 +93,7 @@ is_renamed(const struct site_arrival *arrival, const char *label, const char *fi
     const json_t *rename;
     size_t i;
     json_array_foreach(arrival->renames, i, rename)
-        if (!strcmp(json_text(rename, "volume"), label) && !strcmp(json_text(rename, "from"), file))
+        if (json_says(rename, "volume", label) && json_says(rename, "from", file))
             return true;
     return false;
 }
@@ -151,7 +151,7 @@ site_stay_meet(const struct site_replica *replica, enum site_purpose purpose, co
     if (!error && purpose == SITE_TO_ACTIVATE)
         error = check_free(replica, ret_arrival, outside);
     json_array_foreach(ret_arrival->renames, i, rename)
-        if (!error && !site_volume(folder->site, json_text(rename, "volume")))
+        if (!error && !site_volume(folder->site, json_str(rename, "volume")))
             error = site_fail(folder->site, -ENODEV, "volume %s, which has its %s, is not mounted",
                               json_text(rename, "volume"), json_text(rename, "from"));
     return error;
@@ -327,7 +327,7 @@ static const char *
 disk_path(const struct site_replica *replica, const json_t *disk, const char *key,
           char to[PATH_MAX])
 {
-    const struct volume_ref *volume = site_volume(replica->folder.site, json_text(disk, "volume"));
+    const struct volume_ref *volume = site_volume(replica->folder.site, json_str(disk, "volume"));
     return tree_path(to, "%s/" GUEST_DISKS_FOLDER "/%s/%s", site_mount_point(volume), replica->uuid,
                      json_text(disk, key));
 }

@@ -40,7 +40,7 @@ was_accepted(const struct site *site, const json_t *offer, const json_t *record,
         site_describe(report, conf);
         text_copy(report->volume_uuid, volume->uuid);
         report->rpo_ms = json_number(record, "rpo_ms");
-        if (strcasecmp(report->uuid, json_text(offer, "uuid")) == 0)
+        if (json_says_uuid(offer, "uuid", report->uuid))
             return true;
     }
     return false;
@@ -164,7 +164,7 @@ static int
 check_state(const struct site_folder *folder, struct site_report *report, const json_t *guest)
 {
     const struct site *site = folder->site;
-    const char *state = json_text(guest, "state");
+    const char *state = json_str(guest, "state");
     bool is_down = site_list_has("stopped,crashed", state);
     if (!guest)
         return site_fail(site, -ENOENT, "it is no longer a guest here");
@@ -318,7 +318,7 @@ await_shutdown(const struct site *site, struct site_report *report)
     int error = backup_job_call(site->job, "task.wait", json_pack("{s:s}", "task", report->task),
                                 &task);
     report->task[0] = '\0';
-    if (!error && strcmp(json_text(task, "state"), "done") != 0)
+    if (!error && !json_says(task, "state", "done"))
         error = site_fail(site, -ETIMEDOUT, "it did not shut down; --force then stops it");
     return error;
 }

@@ -179,7 +179,7 @@ site_describe_verdicts(const struct site *site, json_t *replicas)
     size_t i;
     (void)!judge_all(site, &verdicts);
     json_array_foreach(replicas, i, replica) {
-        const json_t *verdict = json_object_get(verdicts, json_text(replica, "uuid"));
+        const json_t *verdict = json_object_get(verdicts, json_str(replica, "uuid"));
         json_t *obstacle = json_object_get(verdict, "obstacle");
         json_object_set_new(replica, "startable",
                             json_string(obstacle  ? "no"

@@ -174,7 +174,7 @@ obstacle(const struct watching *it, const char *uuid, const json_t *guest)
     const struct site *site = it->site;
     if (!site_allows(site->pairing.json, "takeover"))
         return "takeover=no is set; if that is true, stop it and use site demote";
-    if (!strcmp(json_text(guest, "state"), "running"))
+    if (json_says(guest, "state", "running"))
         return "it is running here too";
     if (!site_rpo_of(argument(it, "rules"), site->name, uuid, rpc_args_text(guest, "tags")))
         return "no rule protects it; use site demote";
@@ -210,7 +210,7 @@ judge(const struct watching *it, const char *uuid, const json_t *guest)
 {
     CLEANUP_REPLICA struct site_replica own = { 0 };
     const struct site *site = it->site;
-    const struct volume_ref *volume = site_volume(site, json_text(guest, "volume_uuid"));
+    const struct volume_ref *volume = site_volume(site, json_str(guest, "volume_uuid"));
     json_int_t theirs = json_number(it->generations, uuid);
     const json_t *runs = json_object_get(json_object_get(it->census.guests, uuid), "running");
     if (!volume)

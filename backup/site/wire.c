@@ -92,7 +92,7 @@ is_file(const json_t *files, size_t index)
         !strcmp(name, GUEST_CONF_NAME) || size < 0 || size > BACKUP_FILE_BYTES_MAX)
         return false;
     while (index-- > 0)
-        if (!strcmp(name, json_text(json_array_get(files, index), "name")))
+        if (json_says(json_array_get(files, index), "name", name))
             return false;
     return true;
 }

@@ -40,9 +40,8 @@ backup_await_boot(struct backup_job *job, json_t *guest, uint64_t timeout_ms, co
         int error = backup_job_call(job, "guest.show", json_incref(guest), &shown);
         if (error)
             return error;
-        bool agent = !given &&
-                     !strcmp(json_text(json_object_get(shown, "agent"), "state"), "running");
-        bool stopped = strcmp(json_text(shown, "state"), "stopped") == 0;
+        bool agent = !given && json_says(json_object_get(shown, "agent"), "state", "running");
+        bool stopped = json_says(shown, "state", "stopped");
         json_decref(shown);
         *ret_sign = agent ? "agent" : console_shows(job, guest, expect) ? "console" : NULL;
         if (*ret_sign)

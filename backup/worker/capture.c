@@ -96,7 +96,7 @@ has_snapshot(const struct capture *capture, const char *name)
     const json_t *snapshot;
     size_t i;
     json_array_foreach(capture->snapshots, i, snapshot)
-        if (strcmp(json_text(snapshot, "snapshot"), name) == 0)
+        if (json_says(snapshot, "snapshot", name))
             return true;
     return false;
 }
@@ -469,9 +469,9 @@ add_foreign_disk(struct capture *capture, unsigned n)
         return backup_fail(&capture->job->why, -EAGAIN, "disk.%u has just changed; try again", n);
     bool is_taken = capture->source_count == BACKUP_FILES_MAX;
     for (i = 0; i < capture->source_count; i++)
-        is_taken |= strcmp(json_text(capture->sources[i].entry, "name"), disk->file) == 0;
+        is_taken |= json_says(capture->sources[i].entry, "name", disk->file);
     json_array_foreach(json_object_get(capture->report, "left_out"), i, other)
-        is_taken |= strcmp(json_text(other, "file"), disk->file) == 0;
+        is_taken |= json_says(other, "file", disk->file);
     if (is_taken)
         return backup_fail(&capture->job->why, BOT_EREFUSED,
                            "disk.%u has the name of another of its files, %s: rename one of them",

@@ -217,7 +217,7 @@ read_bundle(struct backup_job *job, struct backup_store *store, struct backup_po
     if (error)
         return error;
     /* A guest's point has the same key, and the guest chooses what its disks hold. */
-    if (strcmp(json_text(point->manifest, "content"), CONTENT))
+    if (!json_says(point->manifest, "content", CONTENT))
         return backup_fail(&job->why, BOT_ECORRUPT, "%s/%s is not the configuration of a cluster",
                            point->folder, point->id);
     error = backup_read_text(store, point, FILE_NAME, BUNDLE_TEXT_MAX, &text, &job->why);

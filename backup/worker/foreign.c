@@ -61,7 +61,7 @@ add_once(json_t *snapshots, json_t *snapshot)
     const json_t *known;
     size_t i;
     json_array_foreach(snapshots, i, known)
-        if (strcmp(json_text(known, "snapshot"), json_text(snapshot, "snapshot")) == 0)
+        if (strcmp(json_str(known, "snapshot"), json_str(snapshot, "snapshot")) == 0)
             return;
     json_array_append(snapshots, snapshot);
 }

@@ -319,7 +319,7 @@ int
 backup_job_hook(struct backup_job *job, const char *name, const char *program, int64_t timeout_ms)
 {
     const json_t *outcome = job->op.result;
-    const char *state = json_text(outcome, "state");
+    const char *state = json_str(outcome, "state");
     struct hook hook = {
         .program = program,
         .input = outcome,

@@ -56,8 +56,8 @@ file_at(const json_t *files, size_t i)
 static bool
 is_asked_for(const struct backup_job *job, const struct live_guest *guest, const json_t *source)
 {
-    const char *uuid = strrchr(json_text(source, "folder"), '.');
-    return uuid && strcasecmp(uuid + 1, json_text(guest->point->manifest, "uuid")) == 0 &&
+    const char *uuid = strrchr(json_str(source, "folder"), '.');
+    return uuid && json_says_uuid(guest->point->manifest, "uuid", uuid + 1) &&
            backup_id_matches(json_text(source, "point"), backup_job_text(job, "at"));
 }
 
@@ -155,9 +155,9 @@ look(struct following *following)
     struct backup_job *job = following->job;
     json_t *files = list_unfinished(following->folder), *shown = NULL;
     int error = backup_job_call(job, "guest.show", guest_args(following->guest), &shown);
-    const char *state = json_text(shown, "state");
+    const char *state = json_str(shown, "state");
     bool is_down = strcmp(state, "stopped") == 0 || strcmp(state, "crashed") == 0;
-    bool is_wanted = strcmp(json_text(json_object_get(shown, "record"), "wanted"), "running") == 0;
+    bool is_wanted = json_says(json_object_get(shown, "record"), "wanted", "running");
     following->stopped_polls = is_down && !is_wanted ? following->stopped_polls + 1 : 0;
     following->is_complete = shown && files && !json_array_size(files) &&
                              !json_is_true(json_object_get(shown, "restoring"));
@@ -194,7 +194,7 @@ is_active(struct backup_job *job, const struct live_guest *guest, bool *ret_is_a
 {
     json_t *shown = NULL;
     int error = backup_job_insist(job, "guest.show", guest_args(guest), &shown);
-    const char *state = json_text(shown, "state");
+    const char *state = json_str(shown, "state");
     *ret_is_active = strcmp(state, "stopped") != 0 && strcmp(state, "crashed") != 0;
     json_decref(shown);
     return error;

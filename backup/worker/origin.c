@@ -19,7 +19,7 @@
 static bool
 same(const json_t *a, const char *a_key, const json_t *b, const char *b_key)
 {
-    return strcmp(json_text(a, a_key), json_text(b, b_key)) == 0;
+    return strcmp(json_str(a, a_key), json_str(b, b_key)) == 0;
 }
 
 /* Sets "source", which a rename keeps and a copy does not, and "born_ns", as far as they are known.
@@ -27,7 +27,7 @@ same(const json_t *a, const char *a_key, const json_t *b, const char *b_key)
 static void
 identify(const struct backup_job *job, json_t *guest)
 {
-    const struct volume_ref *volume = op_volume(&job->op, json_text(guest, "volume_uuid"));
+    const struct volume_ref *volume = op_volume(&job->op, json_str(guest, "volume_uuid"));
     char path[PATH_MAX];
     struct statx status;
     if (!volume)
@@ -52,12 +52,12 @@ origin_guests(struct backup_job *job, json_t **ret_guests)
     if (error)
         return error;
     json_array_foreach(*ret_guests, i, guest) {
-        json_t *twin = json_object_get(seen, json_text(guest, "uuid"));
+        json_t *twin = json_object_get(seen, json_str(guest, "uuid"));
         if (twin) {
             identify(job, twin);
             identify(job, guest);
         }
-        json_object_set(seen, json_text(guest, "uuid"), guest);
+        json_object_set(seen, json_str(guest, "uuid"), guest);
     }
     return 0;
 }
@@ -239,7 +239,7 @@ origin_check(struct origin *origin)
     /* A guest whose definition is invalid may have this UUID, too. */
     json_array_foreach(all, i, guest) {
         if (is_same_guest(guest, self) ||
-            (has_uuid(guest) && strcasecmp(json_text(guest, "uuid"), origin->uuid)))
+            (has_uuid(guest) && !json_says_uuid(guest, "uuid", origin->uuid)))
             continue;
         identify(origin->job, guest);
         json_array_append(guests, guest);

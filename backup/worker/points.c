@@ -317,7 +317,7 @@ int
 backup_copy_all(struct backup_job *job)
 {
     struct tour tour = { job };
-    if (strcmp(json_text(job->op.args, "from"), json_text(job->op.args, "to")) == 0)
+    if (strcmp(json_str(job->op.args, "from"), json_str(job->op.args, "to")) == 0)
         return backup_fail(&job->why, -EINVAL, "--from and --to are the same target");
     int error = backup_job_store(job, "to", "to_credentials", &tour.destination);
     if (error)

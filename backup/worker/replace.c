@@ -60,7 +60,7 @@ is_left_out(const struct replacement *it, const char *disk)
     const json_t *entry;
     size_t i;
     json_array_foreach(json_object_get(it->point->manifest, "left_out"), i, entry)
-        if (strcmp(json_text(entry, "disk"), disk) == 0)
+        if (json_says(entry, "disk", disk))
             return true;
     return false;
 }
@@ -160,7 +160,7 @@ note_extras(const struct replacement *it)
     size_t i;
     int error = backup_job_call(it->job, "snapshot.list", guest_args(it), &snapshots);
     json_array_foreach(snapshots, i, item)
-        if (!guest_snapshot_is_backup_base(json_text(item, "snapshot")))
+        if (!guest_snapshot_is_backup_base(json_str(item, "snapshot")))
             note(it, "snapshot", json_text(item, "snapshot"));
     if (!error)
         error = note_files(it, folder_of(it, NULL, folder));

@@ -114,7 +114,7 @@ check_replace(struct restore *restore, const json_t *guest)
                               restore->name, restore->report, how->keep_identity };
     snprintf(restore->replacement.uuid, sizeof restore->replacement.uuid, "%s", uuid);
     restore->replaces = true;
-    restore->keep_identity |= !strcasecmp(uuid, json_text(how->point->manifest, "uuid"));
+    restore->keep_identity |= json_says_uuid(how->point->manifest, "uuid", uuid);
     int error = replace_check(&restore->replacement);
     return error || !how->live ? error : check_undamaged(how, &restore->job->why);
 }
@@ -124,8 +124,8 @@ check_guest(struct restore *restore, const json_t *guest)
 {
     struct target_error *why = &restore->job->why;
     const char *uuid = json_text(restore->how->point->manifest, "uuid");
-    bool same_name = strcmp(json_text(guest, "name"), restore->name) == 0;
-    bool same_volume = !strcmp(json_text(guest, "volume_uuid"), restore->volume->uuid);
+    bool same_name = json_says(guest, "name", restore->name);
+    bool same_volume = json_says(guest, "volume_uuid", restore->volume->uuid);
     if (same_name && same_volume && restore->how->replace)
         return check_replace(restore, guest);
     if (same_name && (same_volume || !restore->how->keep_identity))
@@ -133,7 +133,7 @@ check_guest(struct restore *restore, const json_t *guest)
                            "guest %s exists on volume %s: choose another name with --as%s",
                            restore->name, json_text(guest, "volume_label"),
                            same_volume ? ", or use --replace" : "");
-    if (restore->how->keep_identity && !strcasecmp(json_text(guest, "uuid"), uuid))
+    if (restore->how->keep_identity && json_says_uuid(guest, "uuid", uuid))
         return backup_fail(why, -EEXIST, "guest %s on volume %s has the UUID %s already",
                            json_text(guest, "name"), json_text(guest, "volume_label"), uuid);
     return 0;
@@ -179,7 +179,7 @@ is_left_out(const struct restore *restore, unsigned n)
     size_t i;
     snprintf(name, sizeof name, "disk.%u", n);
     json_array_foreach(json_object_get(restore->how->point->manifest, "left_out"), i, entry)
-        if (strcmp(json_text(entry, "disk"), name) == 0)
+        if (json_says(entry, "disk", name))
             return true;
     return false;
 }
@@ -395,7 +395,7 @@ check_unseen(struct restore *restore, const struct bin_survey *survey, char why[
         return 0;
     json_array_foreach(json_object_get(selection, "guests"), i, guest)
         if (!json_object_get(guest, "error") &&
-            !survey_volume(survey, json_text(guest, "volume_label")))
+            !survey_volume(survey, json_str(guest, "volume_label")))
             return bin_fail(why, -EEXIST, "guest %s on volume %s has the same UUID",
                             json_text(guest, "name"), json_text(guest, "volume_label"));
     return 0;
@@ -567,8 +567,8 @@ follow_guest(const struct backup_query *query, struct backup_restoration *how)
     if (!how->name && query->guest && strcasecmp(query->guest, uuid))
         how->name = query->guest;
     json_array_foreach(query->guests, i, guest)
-        if (!strcasecmp(json_text(guest, "uuid"), uuid) &&
-            (!how->name || !strcmp(json_text(guest, "name"), how->name)) && !count++)
+        if (json_says_uuid(guest, "uuid", uuid) &&
+            (!how->name || json_says(guest, "name", how->name)) && !count++)
             found = guest;
     if (!how->replace || count != 1)
         return;

@@ -74,7 +74,7 @@ static int
 back_up(struct run *run, const json_t *guest, json_t *report)
 {
     struct backup_job *job = run->job;
-    const struct volume_ref *volume = op_volume(&job->op, json_text(guest, "volume_uuid"));
+    const struct volume_ref *volume = op_volume(&job->op, json_str(guest, "volume_uuid"));
     if (!volume && !run->relayed)
         return relay(run, guest, report);
     if (!volume)
@@ -177,7 +177,7 @@ retry_guest(struct run *run, json_t *guest, json_t *first)
         return;
     json_t *report = new_report(run, json_text(guest, "name"), guest);
     int error = attempt(run, guest, report);
-    if (!error || strcmp(run->job->why.text, json_text(first, "error")))
+    if (!error || !json_says(first, "error", run->job->why.text))
         json_array_append_new(json_object_get(report, "warnings"),
                               json_sprintf("the first attempt failed: %s",
                                            json_text(first, "error")));

@@ -59,7 +59,7 @@ exists(const struct recovery *recovery, const struct backup_folder *folder)
     const json_t *guest;
     size_t i;
     json_array_foreach(recovery->guests, i, guest)
-        if (strcasecmp(json_text(guest, "uuid"), folder->uuid) == 0)
+        if (json_says_uuid(guest, "uuid", folder->uuid))
             return true;
     return false;
 }
@@ -73,7 +73,7 @@ check_readable(const struct recovery *recovery, const struct backup_folder *fold
     int error = 0;
     size_t i;
     json_array_foreach(json_object_get(recovery->selection, "guests"), i, guest) {
-        if (strcasecmp(json_text(guest, "uuid"), folder->uuid) != 0)
+        if (!json_says_uuid(guest, "uuid", folder->uuid))
             continue;
         error = backup_selected_error(recovery->job, guest);
         if (error != -ENODEV)

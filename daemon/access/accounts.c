@@ -57,7 +57,7 @@ accounts_of_session(const struct agent *agent, const json_t *identity)
     const char *user = json_text(identity, "user");
     if (json_object_get(identity, "account"))
         return json_deep_copy(json_object_get(identity, "account"));
-    if (strcmp(json_text(identity, "kind"), "directory") != 0)
+    if (!json_says(identity, "kind", "directory"))
         return accounts_local(agent, user);
     return json_pack("{s:s, s:b}", "user", user, "by_name", true);
 }
@@ -73,7 +73,7 @@ user_of(const json_t *account, char to[ACCESS_GROUP_SIZE])
 static bool
 is_here(const struct agent *agent, const json_t *account)
 {
-    return strcmp(json_text(account, "host"), agent->host.name) == 0;
+    return json_says(account, "host", agent->host.name);
 }
 
 /* Returns by what the directory finds 'name': its SID or, until that is known, the name itself.
@@ -83,7 +83,7 @@ key_of_name(const struct agent *agent, const char *name)
 {
     const json_t *directory = settings_get(agent->settings, SETTINGS_DIRECTORY, DIRECTORY_KEY);
     const char *at = strrchr(name, '@'), *sid = sids_find(agent, name);
-    if (!directory || !at || strcmp(at + 1, json_text(directory, "domain")) != 0)
+    if (!directory || !at || !json_says(directory, "domain", at + 1))
         return NULL;
     return sid ? sid : name;
 }

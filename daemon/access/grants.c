@@ -105,7 +105,7 @@ is_zone(struct agent *agent, const char *name)
         for (unsigned j = 0; j < roster->hosts[i].zones.count; j++)
             found = found || strcmp(roster->hosts[i].zones.names[j], name) == 0;
     for (size_t i = 0; i < json_array_size(volumes); i++)
-        found = found || strcmp(json_text(json_array_get(volumes, i), "zone"), name) == 0;
+        found = found || json_says(json_array_get(volumes, i), "zone", name);
     json_decref(volumes);
     return found;
 }
@@ -172,7 +172,7 @@ current_grants(struct agent *agent)
             json_object_set_new(names, uuid, json_string(entry->name));
     }
     json_object_foreach(grants, key, grant)
-        json_object_set(grant, "name", json_object_get(names, json_text(grant, "uuid")));
+        json_object_set(grant, "name", json_object_get(names, json_str(grant, "uuid")));
     json_decref(stored);
     json_decref(names);
     return grants;
@@ -198,8 +198,7 @@ on_remove(struct rpc_request *request, json_t *args, void *data)
     json_t *grants = current_grants(agent), *grant;
     json_object_foreach(grants, key, grant) {
         const char *name = rpc_args_text(grant, "name"), *uuid = rpc_args_text(grant, "uuid");
-        if (strcmp(json_text(grant, "group"), wanted.group) != 0 ||
-            strcmp(json_text(grant, "scope"), wanted.scope) != 0 ||
+        if (!json_says(grant, "group", wanted.group) || !json_says(grant, "scope", wanted.scope) ||
             (strcmp(name ? name : "", wanted.name) != 0 &&
              (!uuid || strcasecmp(uuid, wanted.name) != 0)))
             continue;
@@ -270,7 +269,7 @@ grants_remove_group(struct agent *agent, const char *group)
     const char *key;
     int error = grants ? 0 : -ENOMEM;
     json_object_foreach(grants, key, grant)
-        if (!error && strcmp(json_text(grant, "group"), group) == 0)
+        if (!error && json_says(grant, "group", group))
             error = settings_set(agent->settings, SETTINGS_GRANTS, key, NULL);
     json_decref(grants);
     return error;

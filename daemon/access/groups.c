@@ -78,7 +78,7 @@ groups_warn(struct agent *agent, const char *group)
     if (!directory)
         return json_sprintf("%s is in a directory, but none is set; see botella directory set",
                             name);
-    if (strcmp(domain + 1, json_text(directory, "domain")) != 0)
+    if (!json_says(directory, "domain", domain + 1))
         return json_sprintf("%s is not in the directory's domain, %s", name,
                             json_text(directory, "domain"));
     return json_sprintf("%s has not been seen in the directory yet: check the spelling; botella "

@@ -24,8 +24,8 @@ record_of(const struct agent *agent, const struct inventory_entry *entry)
 static bool
 is_at(const json_t *record, const struct inventory_entry *entry)
 {
-    return record && strcmp(json_text(record, "volume"), entry->volume) == 0 &&
-           strcmp(json_text(record, "name"), entry->name) == 0;
+    return record && json_says(record, "volume", entry->volume) &&
+           json_says(record, "name", entry->name);
 }
 
 /* Only a read of its folder shows that: the volume may be unmounted, or not listed yet. */
@@ -94,7 +94,7 @@ drop_unused(struct agent *agent, const struct inventory_table *table, const json
     int error = 0;
     json_object_foreach(records, uuid, record)
         if (!error && !json_object_get(granted, uuid) &&
-            !inventory_table_find(table, json_text(record, "volume"), json_text(record, "name")))
+            !inventory_table_find(table, json_str(record, "volume"), json_text(record, "name")))
             error = settings_set(agent->settings, SETTINGS_ORIGINALS, uuid, NULL);
     return error;
 }

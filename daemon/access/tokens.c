@@ -95,7 +95,7 @@ account_of(const struct agent *agent, const struct rpc_request *request)
         dispatch_viewer(agent->dispatcher, rpc_request_peer(request))->identity;
     if (!identity || json_is_true(json_object_get(identity, "root")))
         return json_pack("{s:b}", "root", true);
-    if (strcmp(json_text(identity, "kind"), "token") != 0)
+    if (!json_says(identity, "kind", "token"))
         return accounts_of_session(agent, identity);
     const char *name = json_text(identity, "user") + strlen("token:");
     return accounts_of_token(agent, settings_get(agent->settings, SETTINGS_TOKENS, name));

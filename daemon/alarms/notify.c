@@ -37,7 +37,7 @@ struct delivery {
 static bool
 is_state(const json_t *notice, const char *state)
 {
-    return strcmp(json_text(notice, "state"), state) == 0;
+    return json_says(notice, "state", state);
 }
 
 static const char *
@@ -72,7 +72,7 @@ level_of(const json_t *notice)
 {
     if (!is_state(notice, "raised"))
         return LOG_NOTICE;
-    return strcmp(json_text(notice, "severity"), "critical") == 0 ? LOG_CRIT : LOG_ERR;
+    return json_says(notice, "severity", "critical") ? LOG_CRIT : LOG_ERR;
 }
 
 static int
@@ -210,7 +210,7 @@ send_to_hook(struct delivery *delivery)
     int failure = 0;
     size_t i;
     json_array_foreach(delivery->notices, i, notice) {
-        if (failure == -ETIMEDOUT || strcmp(json_text(notice, "id"), failed_id) == 0)
+        if (failure == -ETIMEDOUT || json_says(notice, "id", failed_id))
             continue;
         int error = run_hook(delivery, notice);
         if (error) {
@@ -228,7 +228,7 @@ deliver(struct op *op, const char *call)
 {
     (void)call;
     const json_t *input = op->args;
-    const char *channel = json_text(input, "channel");
+    const char *channel = json_str(input, "channel");
     struct delivery delivery = { .settings = json_object_get(input, "settings"),
                                  .notices = json_object_get(input, "notices"),
                                  .cluster = json_text(input, "cluster"),

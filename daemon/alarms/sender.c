@@ -248,7 +248,7 @@ tell_events(struct alarms *alarms)
     json_t *notices = told_pending(alarms->told, 1u << CHANNEL_EVENT), *notice;
     size_t i;
     json_array_foreach(notices, i, notice) {
-        bool raised = strcmp(json_text(notice, "state"), "raised") == 0;
+        bool raised = json_says(notice, "state", "raised");
         agent_event(alarms->agent, raised ? EVENT_ALARM_RAISED : EVENT_ALARM_CLEARED,
                     notice_values("alarm", json_text(notice, "id"), "alarm_kind",
                                   rpc_args_text(notice, "kind"), "message",

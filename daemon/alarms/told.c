@@ -49,7 +49,7 @@ static void
 link_entry(json_t *entry, const char *key, const json_t *alarm)
 {
     json_object_set(entry, "kind", json_object_get(alarm, "kind"));
-    if (strcmp(key, json_text(alarm, "id")) != 0)
+    if (!json_says(alarm, "id", key))
         json_object_set(entry, "alarm", json_object_get(alarm, "id"));
 }
 
@@ -139,7 +139,7 @@ told_step(json_t *state, const struct told_input *input)
     bool overflow = input->may_raise && raise_due(state, alarms, input);
     json_object_foreach_safe(state, next, id, entry) {
         bool stands = json_object_get(alarms, id) ||
-                      json_object_get(input->away, json_text(entry, "host")) ||
+                      json_object_get(input->away, json_str(entry, "host")) ||
                       (overflow && strcmp(id, TOLD_OVERFLOW_ID) == 0);
         if (!stands && !has_cleared(entry))
             json_object_set_new(entry, "cleared_ms", json_integer(input->time.wall_ms));
@@ -174,8 +174,8 @@ told_pending(const json_t *state, unsigned channel)
 void
 told_confirm(json_t *state, unsigned channel, const json_t *notice)
 {
-    json_t *entry = json_object_get(state, json_text(notice, "id"));
-    if (strcmp(json_text(notice, "state"), "raised") == 0)
+    json_t *entry = json_object_get(state, json_str(notice, "id"));
+    if (json_says(notice, "state", "raised"))
         set_bits(entry, "raised", bits(entry, "raised") | channel);
     else if (has_cleared(entry))
         set_bits(entry, "cleared", bits(entry, "cleared") | channel);

@@ -32,7 +32,7 @@ observe(struct agent *agent, const json_t *args, json_t *progress)
     json_t *finished = json_object_get(progress, "finished");
     json_t *restored = json_object_get(progress, "restored");
     /* Another host reports the guests that were passed on to it. */
-    if (finished && strcmp(json_text(finished, "host"), agent->host.name) == 0)
+    if (finished && json_says(finished, "host", agent->host.name))
         tell_backup(agent, args, progress, finished);
     if (!restored)
         return;

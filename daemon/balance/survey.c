@@ -199,8 +199,8 @@ collect_guests(struct taking *taking, struct agent *agent, size_t index)
         host->used_bytes += (uint64_t)json_number(spec, "memory_bytes");
         if (*zone ? strcmp(zone, survey->name) != 0 : !takes_zoneless)
             continue;
-        if (strcmp(json_text(told, "state"), guest_state_name(GUEST_MIGRATING)) == 0 ||
-            strcmp(json_text(told, "state"), guest_state_name(GUEST_INCOMING)) == 0)
+        if (json_says(told, "state", guest_state_name(GUEST_MIGRATING)) ||
+            json_says(told, "state", guest_state_name(GUEST_INCOMING)))
             wait_for(survey, SURVEY_MIGRATION, host->name);
         spec = plan_freshen(taking->table, json_copy(spec));
         json_object_set_new(spec, "host", json_string(host->name));

@@ -249,7 +249,7 @@ authorize_call(struct call *call, const json_t *task, const json_t *definition,
         return access_decide(&viewer->rights, call->verb, call->args, &target, why);
     const struct inventory_table *table = inventory_table(viewer->agent->inventory);
     if (call->verb->route == API_ROUTE_TASK) {
-        target.task.verb = api_verb_by_call(json_text(task, "call"));
+        target.task.verb = api_verb_by_call(json_str(task, "call"));
         target.task.role = viewer_task_role(viewer, table, task);
         target.task.is_elsewhere = call->route.host[0];
         return access_decide(&viewer->rights, call->verb, call->args, &target, why);

@@ -554,7 +554,7 @@ call_changing(const struct dispatcher *dispatcher, const char *guest)
 {
     for (const struct call *call = dispatcher->calls; guest && call; call = call->next)
         if (call->running && api_mutates(call->verb, call->args) &&
-            strcmp(json_text(call->args, "guest"), guest) == 0)
+            json_says(call->args, "guest", guest))
             return call;
     return NULL;
 }

@@ -64,7 +64,7 @@ sees_named_guest(const struct filter *filter, json_t *item)
 static bool
 sees_zone(const struct filter *filter, json_t *zone)
 {
-    return json_object_get(filter->zones, json_text(zone, "name"));
+    return json_object_get(filter->zones, json_str(zone, "name"));
 }
 
 static bool

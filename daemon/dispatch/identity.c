@@ -79,7 +79,7 @@ sessions_end(struct sessions *sessions, const char *key, const char *value)
     void *next;
     json_object_foreach_safe(sessions->all, next, digest, identity) {
         bool expired = has_expired(identity);
-        if (!expired && (!key || strcmp(json_text(identity, key), value) != 0))
+        if (!expired && (!key || !json_says(identity, key, value)))
             continue;
         count += !expired;
         json_object_del(sessions->all, digest);
@@ -98,7 +98,7 @@ sessions_add(struct sessions *sessions, json_t *identity, char token[SECRET_SIZE
     json_t *other;
     (void)sessions_end(sessions, NULL, NULL);
     json_object_foreach(sessions->all, key, other)
-        if (strcmp(json_text(other, "user"), json_text(identity, "user")) == 0 && count++ == 0)
+        if (strcmp(json_str(other, "user"), json_str(identity, "user")) == 0 && count++ == 0)
             oldest = key;
     if (count >= SESSIONS_PER_USER)
         json_object_del(sessions->all, oldest);
@@ -140,7 +140,7 @@ identity_of_token(const struct agent *agent, const struct sessions *sessions, co
     }
     const json_t *record = agent->settings ? settings_get(agent->settings, SETTINGS_TOKENS, name)
                                            : NULL;
-    if (strcmp(json_text(record, "sha256"), digest) != 0 || has_expired(record))
+    if (!json_says(record, "sha256", digest) || has_expired(record))
         return NULL;
     json_t *user = json_sprintf("token:%s", name), *groups = json_pack("[O]", user);
     json_array_extend(groups, json_object_get(record, "groups"));

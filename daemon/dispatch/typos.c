@@ -43,7 +43,7 @@ check_network(const struct review *review, const char *network)
     size_t i;
     json_array_foreach(volumes, i, volume) {
         const char *zone = rpc_args_text(volume, "zone");
-        if (network && strcmp(json_text(volume, "uuid"), review->call->route.volume) == 0)
+        if (network && json_says(volume, "uuid", review->call->route.volume))
             add(review, bridges_warn_of_network(review->agent, zone ? zone : "", network));
     }
 }

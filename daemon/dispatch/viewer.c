@@ -181,7 +181,7 @@ viewer_task_role(const struct viewer *viewer, const struct inventory_table *tabl
     if (viewer_is(viewer, rpc_args_text(task, "owner")))
         return API_RIGHT_ADMIN;
     /* A deployment names guests that the viewers of its template need not see. */
-    const struct api_verb *verb = api_verb_by_call(json_text(task, "call"));
+    const struct api_verb *verb = api_verb_by_call(json_str(task, "call"));
     if ((verb && access_find_check(verb, NULL, API_CHECK_TEMPLATE)) ||
         !rpc_args_text(task, "guest"))
         return viewer_role(viewer, table, rpc_args_text(task, "volume"), NULL);

@@ -112,7 +112,7 @@ on_record(void *data, const struct rpc_answer *answer)
                !json_is_true(json_object_get(answer->result, "mine"))) {
         rpc_request_error(down->request, -EBUSY, "host %s has just taken guest %s; try again",
                           json_text(owner, "host"), down->guest);
-    } else if (stops && strcmp(json_text(answer->result, "wanted"), "running") == 0) {
+    } else if (stops && json_says(answer->result, "wanted", "running")) {
         set_unwanted(down);
         return;
     } else if (strcmp(verb, "guest.resume") == 0) {

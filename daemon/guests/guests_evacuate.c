@@ -78,7 +78,7 @@ finish(struct evacuation *evacuation, json_t *plan)
     json_t *left;
     size_t i;
     json_array_foreach(plan, i, left) {
-        json_t *tried = json_object_get(evacuation->tried, json_text(left, "guest"));
+        json_t *tried = json_object_get(evacuation->tried, json_str(left, "guest"));
         if (tried)
             json_object_set(left, "why", tried);
         else if (rpc_args_text(left, "to"))

@@ -264,7 +264,7 @@ guests_qemu_open(struct guests *guests, struct guests_qemu **ret_qemu)
     qemu->guests = guests;
     agent->offer = json_incref(zone_hardware_last_offer(agent));
     struct survey survey = { qemu, .wish = wish_of(&agent->host),
-                             .had_kvm = strcmp(json_text(agent->offer, "accel"), "kvm") == 0 };
+                             .had_kvm = json_says(agent->offer, "accel", "kvm") };
     text_copy(survey.run_dir, agent->host.run_dir);
     attempt(&survey);
     (void)adopt(qemu, &survey); /* there are no guests yet */

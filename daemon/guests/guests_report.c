@@ -93,7 +93,7 @@ tidy_guest(void *arg, struct guest *guest)
     if (!guest_is_idle(guest))
         return;
     json_array_foreach(tidying->migrations, i, migration)
-        if (strcmp(json_text(migration, "guest"), guest_name(guest)) == 0)
+        if (json_says(migration, "guest", guest_name(guest)))
             return; /* it may yet be started from the definition that came with it */
     const struct volume *volume = guests_volume_of(tidying->guests, guest);
     const struct inventory_entry *entry =

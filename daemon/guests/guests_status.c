@@ -134,7 +134,7 @@ update_maintenance(const struct inventory_table *table, json_t *status)
     json_t *host;
     size_t i;
     json_array_foreach(json_object_get(json_object_get(status, "failover"), "hosts"), i, host) {
-        const struct inventory_host *known = inventory_table_host(table, json_text(host, "host"));
+        const struct inventory_host *known = inventory_table_host(table, json_str(host, "host"));
         json_t *on = json_object_get(known ? known->report : NULL, "maintenance");
         if (json_is_boolean(on))
             json_object_set(host, "maintenance", on);

@@ -21,7 +21,7 @@ hosts_of(void *agent, const char *uuid)
     const json_t *volume;
     size_t i;
     json_array_foreach(cluster_volumes, i, volume)
-        if (strcmp(json_text(volume, "uuid"), uuid) == 0)
+        if (json_says(volume, "uuid", uuid))
             return json_deep_copy(json_object_get(volume, "hosts"));
     return NULL;
 }

@@ -98,7 +98,7 @@ on_found(struct provision *job, const json_t *images)
     const json_t *image, *found = NULL;
     size_t i;
     json_array_foreach(images, i, image)
-        if (strcmp(json_text(image, "name"), name) == 0)
+        if (json_says(image, "name", name))
             found = image;
     if (!found) {
         snprintf(job->why, sizeof job->why,

@@ -198,7 +198,7 @@ on_records(struct rpc_request *request, json_t *args, void *data)
                               "type", rpc_args_text(args, "type"), "guest", uuid ? NULL : guest,
                               "guest_uuid", uuid ? uuid : guest, "visible",
                               sees_all(history, request) ? NULL : visible_guests(history, request));
-    if (json_object_get(input, "visible") && strcmp(json_text(input, "kind"), "events") == 0)
+    if (json_object_get(input, "visible") && json_says(input, "kind", "events"))
         json_object_set_new(input, "types", guest_events());
     if (uuid)
         json_object_set_new(input, "selected",

@@ -24,7 +24,7 @@ history_record(struct history *history, const char *kind, const json_t *original
         return;
     }
     json_t *row = history_row(kind, original);
-    json_object_set_new(history->pending, json_text(row, "id"), row);
+    json_object_set_new(history->pending, json_str(row, "id"), row);
 }
 
 static json_t *
@@ -48,8 +48,8 @@ on_written(void *data, json_t *result)
     snprintf(history->store_error, sizeof history->store_error, "%s", error ? error : "");
     json_array_foreach(write->rows, i, row) {
         if (error)
-            json_object_set(history->pending, json_text(row, "id"), row);
-        json_object_del(history->writing, json_text(row, "id"));
+            json_object_set(history->pending, json_str(row, "id"), row);
+        json_object_del(history->writing, json_str(row, "id"));
     }
     if (!error) {
         json_decref(history->usage);

@@ -108,7 +108,7 @@ survey_work(void *arg)
     for (size_t i = 0; i < json_array_size(luns); i++) {
         json_t *lun = json_array_get(luns, i);
         survey_lun(lun);
-        if (strcmp(json_text(lun, "transport"), "iscsi") == 0)
+        if (json_says(lun, "transport", "iscsi"))
             portals = MAX_OF(portals, json_array_size(json_object_get(lun, "paths")));
     }
     const struct lun_options host = { .host_id = survey->host_id };

@@ -21,7 +21,7 @@ find(const json_t *list, const char *key, const char *text)
     json_t *item;
     size_t i;
     json_array_foreach(list, i, item)
-        if (strcmp(json_text(item, key), text) == 0)
+        if (json_says(item, key, text))
             return item;
     return NULL;
 }

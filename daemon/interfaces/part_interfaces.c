@@ -79,7 +79,7 @@ list_work(void *arg)
     int error = listing->relocated ? BOT_EREFUSED : ifupdown_read(&files, why);
     json_t *list = interfaces_describe(links, error ? "" : files.text);
     for (size_t i = 0; i < json_array_size(list); i++)
-        if (strcmp(json_text(json_array_get(list, i), "kind"), "nic") == 0)
+        if (json_says(json_array_get(list, i), "kind", "nic"))
             add_nic_details(json_array_get(list, i));
     listing->result = json_pack("{s:s, s:s, s:o*, s:o}", "host", listing->host, "manager",
                                 files.manager, "read_only", error ? rpc_json_text(why) : NULL,
@@ -196,7 +196,7 @@ is_idle(struct agent *agent)
     const char *key;
     json_t *guest;
     json_object_foreach(own ? own->reported.guests : NULL, key, guest)
-        if (strcmp(json_text(guest, "state"), "crashed") != 0)
+        if (!json_says(guest, "state", "crashed"))
             return false;
     return !first_volume(agent) || (own && own->reported.maintenance);
 }
@@ -208,7 +208,7 @@ observe(void *arg, json_t *progress)
 {
     struct interfaces *self = arg;
     self->applied |= json_object_get(progress, "state") != NULL;
-    self->unconfirmed = strcmp(json_text(progress, "state"), TRIAL_UNCONFIRMED) == 0;
+    self->unconfirmed = json_says(progress, "state", TRIAL_UNCONFIRMED);
 }
 
 static void
@@ -306,7 +306,7 @@ on_confirm(struct rpc_request *request, json_t *args, void *data)
 {
     struct interfaces *self = data;
     const char *name = json_text(args, "name");
-    if (!self->unconfirmed || strcmp(name, json_text(self->args, "name")) != 0) {
+    if (!self->unconfirmed || !json_says(self->args, "name", name)) {
         rpc_request_error(request, BOT_EREFUSED,
                           "no change of %.64s on host %s is waiting for confirmation; see botella "
                           "tasks",

@@ -58,11 +58,11 @@ listen_for(struct trial *trial, int ms, char why[INTERFACE_WHY_SIZE])
         struct rpc_message first = { 0 };
         trial->orphaned = op_serve_receive(&first) != 0;
         json_auto_t *message = trial->orphaned ? NULL : first.root;
-        if (!message || strcmp(json_text(message, "event"), "cancel") == 0) {
+        if (!message || json_says(message, "event", "cancel")) {
             snprintf(why, INTERFACE_WHY_SIZE, message ? "cancelled" : "botellad has stopped");
             return -ECANCELED;
         }
-        if (strcmp(json_text(message, "call"), "confirm") == 0)
+        if (json_says(message, "call", "confirm"))
             trial->confirm_id = json_number(message, "id");
         ms = 0;
     }

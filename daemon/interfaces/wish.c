@@ -177,7 +177,7 @@ read_kind(const json_t *args, struct interface_wish *wish, struct interface_plan
         { "parent", 1 << INTERFACE_VLAN },
         { "vlan", 1 << INTERFACE_VLAN },
     };
-    const char *kind = json_text(args, "kind");
+    const char *kind = json_str(args, "kind");
     while (strcmp(kind, interface_kind_name(wish->kind)) != 0)
         if (wish->kind++ == INTERFACE_VLAN)
             return interface_refuse(plan, -EINVAL, "the kind is bridge, bond or vlan");

@@ -109,7 +109,7 @@ inventory_stamp_event(const struct inventory_table *table, json_t *event, json_t
     json_t *subject = inventory_subject(table, volume, name);
     /* The call knew the guest before it renamed, moved or deleted it. */
     if (rpc_args_text(of_call, "guest_uuid") &&
-        (uuid ? strcasecmp(uuid, json_text(of_call, "guest_uuid")) == 0
+        (uuid ? json_says_uuid(of_call, "guest_uuid", uuid)
               : !volume || json_equal(json_object_get(subject, "volume_uuid"),
                                       json_object_get(of_call, "volume_uuid")))) {
         json_object_update(subject, of_call);

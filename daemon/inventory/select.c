@@ -100,7 +100,7 @@ is_at(const json_t *guest, const json_t *place)
 static const json_t *
 volume_of(const struct selecting *it, const json_t *guest)
 {
-    return json_object_get(it->volumes, json_text(guest, "volume_uuid"));
+    return json_object_get(it->volumes, json_str(guest, "volume_uuid"));
 }
 
 /* 'why' is taken over. */
@@ -205,9 +205,9 @@ rank(const struct selecting *it, const json_t *guest, const char *word, const js
 {
     bool available = !json_object_get(volume_of(it, guest), "error");
     const char *volume = rpc_args_text(it->selector, "volume_uuid");
-    if (volume && strcmp(json_text(guest, "volume_uuid"), volume) != 0)
+    if (volume && !json_says(guest, "volume_uuid", volume))
         return 0;
-    if (strcmp(json_text(guest, "name"), word) == 0)
+    if (json_says(guest, "name", word))
         return 1 + available;
     return 1 + 2 * is_at(guest, place) + (flag(guest, "ran") || !available);
 }
@@ -253,7 +253,7 @@ select_word(struct selecting *it, const char *word)
     json_t *item = json_pack("{s:s, s:s*}", "name", slash ? slash + 1 : word, "uuid",
                              slash ? word : NULL);
     json_t *doubt = found ? NULL : doubt_about(it, slash != NULL);
-    if (found && strcmp(json_text(found, "name"), word) == 0)
+    if (found && json_says(found, "name", word))
         add_failure(it, item, BOT_EREFUSED,
                     json_string("several guests have this name: use the UUID"));
     else if (found)

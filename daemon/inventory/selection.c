@@ -149,7 +149,7 @@ begin_round(struct selection *selection, json_t *view)
     selection->rounds++;
     selection->awaited = 1;
     json_object_foreach(json_object_get(view, "volumes"), uuid, volume)
-        if (!zone || strcmp(json_text(volume, "zone"), zone) == 0)
+        if (!zone || !strcmp(text_or_dash(json_str(volume, "zone")), zone))
             read_volume(selection, uuid);
     end_round(selection);
 }
@@ -193,7 +193,7 @@ has_changed(const json_t *before, const json_t *after)
         json_object_set_new(counts, uuid, json_integer(json_number(counts, uuid) + 1));
     }
     json_array_foreach(json_object_get(after, "guests"), i, value) {
-        json_t *count = json_object_get(counts, json_text(value, "uuid"));
+        json_t *count = json_object_get(counts, json_str(value, "uuid"));
         json_integer_set(count, json_integer_value(count) - 1);
     }
     json_object_foreach(counts, uuid, value)

@@ -253,10 +253,10 @@ volume_item(const struct inventory_table *table, json_t *list, const struct repo
     json_t *item;
     size_t i, at = 0;
     json_array_foreach(list, i, item) {
-        int order = strverscmp(json_text(item, "label"), label);
+        int order = strverscmp(json_str(item, "label"), label);
         if (json_says(item, "uuid", uuid))
             return item;
-        if (order < 0 || (order == 0 && strcmp(json_text(item, "uuid"), uuid) < 0))
+        if (order < 0 || (order == 0 && strcmp(json_str(item, "uuid"), uuid) < 0))
             at = i + 1;
     }
     item = json_pack("{s:s, s:s, s:s, s:[], s:b}", "uuid", uuid, "label", label, "zone", told->zone,

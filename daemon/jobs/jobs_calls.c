@@ -207,7 +207,7 @@ on_exchanged(void *arg)
 {
     CLEANUP_FREE struct creation *it = arg;
     const json_t *job = ledger_job(&it->jobs->ledger, it->name);
-    if (strcmp(json_text(job, "created_on"), it->jobs->agent->host.name) == 0)
+    if (json_says(job, "created_on", it->jobs->agent->host.name))
         show(it->jobs, it->request, it->name);
     else
         rpc_request_error(it->request, -EEXIST,

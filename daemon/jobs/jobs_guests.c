@@ -37,7 +37,7 @@ is_readable(const json_t *view, const json_t *guest)
 {
     const json_t *volumes = json_object_get(view, "volumes");
     return !json_object_get(guest, "unread") &&
-           !json_object_get(json_object_get(volumes, json_text(guest, "volume_uuid")), "error");
+           !json_object_get(json_object_get(volumes, json_str(guest, "volume_uuid")), "error");
 }
 
 json_t *
@@ -88,7 +88,7 @@ jobs_update_guests(struct jobs *jobs, const char *name, const json_t *view)
     json_auto_t *fields = jobs_resolve(view, guests, places, true);
     const json_t *now = json_object_get(fields, "places");
     if (!json_object_size(now) ||
-        (json_equal(now, places) && strcmp(json_text(fields, "settings/guests"), guests) == 0))
+        (json_equal(now, places) && json_says(fields, "settings/guests", guests)))
         return;
     replica_amend(&jobs->ledger.map, name, fields, jobs_now_ms());
     jobs_changed(jobs);
@@ -117,7 +117,7 @@ name_of(const json_t *view, const char *uuid, const char *place)
     const json_t *guest = select_only(view, uuid);
     const char *slash = strrchr(place, '/');
     guest = select_only(view, guest ? json_text(guest, "name") : slash ? slash + 1 : "");
-    return strcmp(json_text(guest, "uuid"), uuid) == 0 ? rpc_args_text(guest, "name") : NULL;
+    return json_says(guest, "uuid", uuid) ? rpc_args_text(guest, "name") : NULL;
 }
 
 json_t *

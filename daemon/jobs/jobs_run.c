@@ -306,8 +306,7 @@ jobs_mark_interrupted(struct jobs *jobs)
             bool live = false;
             for (const struct job_run *own = jobs->runs; own; own = own->next)
                 live |= json_number(own->record, "started_ms") == json_number(run, "started_ms");
-            if (live || !run_is(run, "running") ||
-                strcmp(json_text(run, "host"), jobs->ledger.map.self) != 0)
+            if (live || !run_is(run, "running") || !json_says(run, "host", jobs->ledger.map.self))
                 continue;
             json_t *ended = json_copy(run);
             json_object_set_new(ended, "state", json_string("interrupted"));

@@ -97,7 +97,7 @@ jobs_runner(const struct jobs *jobs, const json_t *job, const json_t *absent)
 static const json_t *
 last_backup(const json_t *good, const json_t *item)
 {
-    const json_t *last = json_object_get(good, json_text(item, "uuid"));
+    const json_t *last = json_object_get(good, json_str(item, "uuid"));
     const json_t *then = json_object_get(last, "place");
     json_auto_t *now = select_place(item);
     return then && json_object_get(item, "shared") && !json_equal(then, now) ? NULL : last;
@@ -249,7 +249,7 @@ add_away_alarm(json_t *alarms, const char *name, const json_t *job, const json_t
     size_t i, count = 0;
     json_array_foreach(away, i, guest) {
         if (json_is_true(json_object_get(guest, "backed_up")) ||
-            (site && strcmp(site, json_text(guest, "site")) != 0))
+            (site && !json_says(guest, "site", site)))
             continue;
         site = json_text(guest, "site");
         if (count++ < ALARM_NAMES_MAX)

@@ -31,7 +31,7 @@ const char *
 rolling_record_runner(struct agent *agent)
 {
     const char *by = rpc_args_text(stored(agent), "by");
-    bool runs = strcmp(json_text(stored(agent), "state"), "running") == 0;
+    bool runs = json_says(stored(agent), "state", "running");
     return by && runs && roster_find(agent->host.roster, by) ? by : NULL;
 }
 
@@ -175,7 +175,7 @@ rolling_record_open(struct agent *agent, struct rpc_request *request, const json
     const char *rival = rolling_record_rival(agent);
     bool restarted = json_is_true(json_object_get(args, "resumed"));
     bool resumes = json_is_true(json_object_get(args, "resume"));
-    bool runs = rival && strcmp(json_text(last, "state"), "running") == 0;
+    bool runs = rival && json_says(last, "state", "running");
     bool chooses = json_array_size(json_object_get(args, "hosts")) || rpc_args_text(args, "zone") ||
                    json_is_true(json_object_get(args, "hook")) || json_number(args, "parallel");
     char why[400];

@@ -108,8 +108,7 @@ fetch(struct monitor *monitor, struct rpc_request *request, const json_t *args)
 {
     struct screenshot *shot = monitor->screenshots;
     size_t offset = (size_t)json_number(args, "offset");
-    while (shot && (strcmp(shot->id, json_text(args, "image")) != 0 ||
-                    strcmp(shot->guest, json_text(args, "guest")) != 0))
+    while (shot && (!json_says(args, "image", shot->id) || !json_says(args, "guest", shot->guest)))
         shot = shot->next;
     if (!shot)
         rpc_request_error(request, -ENOENT, "the screenshot has expired; take another one");

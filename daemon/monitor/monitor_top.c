@@ -53,7 +53,7 @@ by_load(const void *left, const void *right)
     const struct ranked *a = left, *b = right;
     if (a->load != b->load)
         return a->load < b->load ? 1 : -1;
-    return strverscmp(json_text(a->row, "guest"), json_text(b->row, "guest"));
+    return strverscmp(json_str(a->row, "guest"), json_str(b->row, "guest"));
 }
 
 /* Returns the first of 'rows' (taken over), sorted and limited as 'args' say. */

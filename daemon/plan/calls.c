@@ -129,7 +129,7 @@ static void
 on_others(void *arg, json_t *answers)
 {
     struct vetting *vetting = arg;
-    json_object_update(vetting->hosts, json_object_get(answers, json_text(vetting->args, "guest")));
+    json_object_update(vetting->hosts, json_object_get(answers, json_str(vetting->args, "guest")));
     pass_on(vetting);
 }
 
@@ -273,7 +273,7 @@ on_refreshed(void *request, json_t *specs)
 static bool
 is_meant(const json_t *args, const char *host)
 {
-    return !rpc_args_text(args, "host") || strcmp(json_text(args, "host"), host) == 0;
+    return !rpc_args_text(args, "host") || json_says(args, "host", host);
 }
 
 /* Each host answers with its own guests. */

@@ -104,7 +104,7 @@ fit_add_candidates(const struct fit *fit, const char *zone, json_t *hosts)
 static json_t *
 reasons_of(const struct fit_round *round, const json_t *question, const char *host)
 {
-    return json_object_get(json_object_get(round->answers, json_text(question, "guest")), host);
+    return json_object_get(json_object_get(round->answers, json_str(question, "guest")), host);
 }
 
 static void
@@ -219,7 +219,7 @@ ask_host(struct fit_round *round, enum fit_purpose purpose, json_t *questions, c
     const char *volume;
     size_t i;
     json_array_foreach(questions, i, question) {
-        json_t *of_guest = json_object_get(round->answers, json_text(question, "guest"));
+        json_t *of_guest = json_object_get(round->answers, json_str(question, "guest"));
         json_object_set_new(of_guest, host, json_array());
         if (!judge_from_here(round->fit, question, host, json_object_get(of_guest, host)))
             continue;
@@ -250,7 +250,7 @@ fit_ask(struct fit *fit, enum fit_purpose purpose, json_t *questions, const json
     *round = (struct fit_round){ fit->rounds, fit, json_object(), 1, .done = done, .arg = arg };
     fit->rounds = round;
     json_array_foreach(questions, i, item)
-        json_object_set_new(round->answers, json_text(item, "guest"), json_object());
+        json_object_set_new(round->answers, json_str(item, "guest"), json_object());
     json_array_foreach(hosts, i, item)
         ask_host(round, purpose, questions, json_string_value(item));
     if (purpose == FIT_START && round->open == 1)

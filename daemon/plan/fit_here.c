@@ -90,7 +90,7 @@ check_rules(struct guests *guests, const struct volume *volume, const struct gue
         if (placed && placing_is_same(spec, resident))
             placing_set_policy(spec, resident);
     json_array_foreach(residents, i, resident) {
-        bool here = strcmp(json_text(resident, "host"), guests->agent->host.name) == 0;
+        bool here = json_says(resident, "host", guests->agent->host.name);
         if (here && placing_are_related(spec, resident, "apart"))
             rival = resident;
         else if (!placed && placing_are_related(spec, resident, "together"))
@@ -144,7 +144,7 @@ check_cpu(const struct subject *subject, const struct qemu_zone *zone)
              zone->cpu_flags);
     if (guests_qemu_can_run(subject->guests->qemu, &subject->conf, why, sizeof why)) {
         fit_add_reason(subject->reasons, "cpu", BOT_EREFUSED, "%s", why);
-    } else if (running && accel && strcmp(accel, json_text(running, "accel")) != 0) {
+    } else if (running && accel && !json_says(running, "accel", accel)) {
         fit_add_reason(subject->reasons, "cpu", BOT_EREFUSED,
                        "it runs with %s, but this host has %s", json_text(running, "accel"), accel);
     } else if (running && !qemu_offer_has_machine(offer, json_text(running, "machine"))) {
@@ -353,7 +353,7 @@ finish(struct fit_exam *exam, json_t *probes)
         int error = json_object_get(probe, "error") ? (int)json_number(probe, "error") : -EAGAIN;
         bool unknown = error == -EAGAIN;
         if (!error && rpc_args_text(probe, "cpu"))
-            json_object_set_new(fit->cpus, json_text(probe, "cpu"), json_true());
+            json_object_set_new(fit->cpus, json_str(probe, "cpu"), json_true());
         if (!error || (unknown && exam->purpose != FIT_MIGRATE))
             continue;
         json_t *reason = fit_add_reason(reasons, json_text(probe, "check"), error, "%s: %s",
@@ -450,8 +450,7 @@ fit_on_call(struct rpc_request *request, json_t *args, void *data)
     const json_t *questions = json_object_get(args, "guests"), *question;
     enum fit_purpose purpose = FIT_START;
     size_t i;
-    while (purpose < FIT_FAILOVER &&
-           strcmp(fit_purpose_name(purpose), json_text(args, "purpose")) != 0)
+    while (purpose < FIT_FAILOVER && !json_says(args, "purpose", fit_purpose_name(purpose)))
         purpose++;
     if (json_array_size(questions) > FIT_BATCH) {
         rpc_request_error(request, -EINVAL, "at most %d guests can be checked at once", FIT_BATCH);

@@ -106,7 +106,7 @@ judge_alone(struct newcomers *it, const char *uuid, json_t *unfit)
             json_object_set_new(it->verdicts, uuid, json_pack("{s:s}", "host", host));
             return;
         }
-        if (!quoted || strcmp(json_text(json_array_get(reasons, 0), "check"), "reachability") != 0)
+        if (!quoted || !json_says(json_array_get(reasons, 0), "check", "reachability"))
             quoted = host;
     }
     snprintf(why, sizeof why, "host %s", quoted ? quoted : "-");
@@ -124,8 +124,8 @@ to_be_placed(const struct newcomers *it, const json_t *answers)
     json_t *specs = json_array(), *spec;
     size_t i;
     json_array_foreach(it->specs, i, spec) {
-        json_t *unfit = json_object_get(answers, json_text(spec, "uuid"));
-        if (!rpc_args_text(json_object_get(it->verdicts, json_text(spec, "uuid")), "host"))
+        json_t *unfit = json_object_get(answers, json_str(spec, "uuid"));
+        if (!rpc_args_text(json_object_get(it->verdicts, json_str(spec, "uuid")), "host"))
             continue;
         for (unsigned n = 0; n < roster->host_count; n++)
             if (!json_object_get(unfit, roster->hosts[n].name))

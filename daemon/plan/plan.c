@@ -146,10 +146,9 @@ is_passing(const json_t *reason)
     static const char *const checks[] = { "reachability", "maintenance", "quarantine", "volume",
                                           "rule" };
     for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
-        if (strcmp(json_text(reason, "check"), checks[i]) == 0)
+        if (json_says(reason, "check", checks[i]))
             return true;
-    return strcmp(json_text(reason, "check"), "memory") == 0 &&
-           json_number(reason, "error") == BOT_EREFUSED;
+    return json_says(reason, "check", "memory") && json_number(reason, "error") == BOT_EREFUSED;
 }
 
 /* Returns 'answers' without the hosts and guests that have no reasons; 'lasting': nor such ones. */
@@ -236,7 +235,7 @@ shown(const struct plan *plan)
     size_t i;
     json_array_foreach(specs, i, spec) {
         const json_t *hosts = json_object_get(plan->guests->fit->prestarts,
-                                              json_text(spec, "guest"));
+                                              json_str(spec, "guest"));
         const json_t *told = json_object_get(hosts, placing_text(spec, "to"));
         json_object_set_new(spec, "prestarted",
                             json_boolean(json_is_true(json_object_get(told, "prestarted"))));
@@ -483,7 +482,7 @@ plan_report(struct plan *plan, json_t *report)
     json_t *spec;
     size_t i;
     json_array_foreach(plan->placed, i, spec)
-        json_object_set(walk.more, json_text(spec, "guest"), spec);
+        json_object_set(walk.more, json_str(spec, "guest"), spec);
     guest_host_each(plan->guests->host, report_guest, &walk);
     json_decref(walk.more);
     json_object_set_new(report, "restarting", failover_busy_volumes(plan->guests->failover));

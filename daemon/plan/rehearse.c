@@ -271,7 +271,7 @@ on_shown(void *data, const struct rpc_answer *answer)
         conclude(rehearsal, "failed", answer->message);
         advance(rehearsal);
     } else if (clone) {
-        rehearsal->runs = strcmp(json_text(answer->result, "state"), "running") == 0;
+        rehearsal->runs = json_says(answer->result, "state", "running");
         rehearsal->agent = !rehearsal->expect && strcmp(agent, "running") == 0;
         guest_logs_look(rehearsal->guests->host, &query, &rehearsal->look);
     }
@@ -290,7 +290,7 @@ on_verified(void *data, const struct rpc_answer *answer)
         json_object_set_new(trial, "unverified", json_true());
         log_warn("rehearsal: clone %s is kept until its guest.conf can be read",
                  json_text(trial, "clone"));
-    } else if (uuid && strcasecmp(uuid, json_text(trial, "clone_uuid")) != 0) {
+    } else if (uuid && !json_says_uuid(trial, "clone_uuid", uuid)) {
         json_object_del(trial, "exists");
         log_note("rehearsal: guest %s is not its clone, and is kept", json_text(trial, "clone"));
     }
@@ -309,7 +309,7 @@ on_stopped(void *data, const struct rpc_answer *answer)
 static void
 remove_logs(const struct rehearsal *rehearsal, const json_t *trial)
 {
-    if (strcmp(json_text(trial, "outcome"), "failed") != 0)
+    if (!json_says(trial, "outcome", "failed"))
         guest_logs_remove(rehearsal->guests->host, json_text(trial, "clone"));
 }
 
@@ -369,8 +369,8 @@ begin_round(struct rehearsal *rehearsal)
     uuid_generate_random(random);
     uuid_unparse_lower(random, suffix);
     snprintf(host, sizeof host, "%s", json_text(json_array_get(rehearsal->waiting, 0), "host"));
-    for (const json_t *spec; (spec = json_array_get(rehearsal->waiting, 0)) &&
-                             strcmp(json_text(spec, "host"), host) == 0;) {
+    for (const json_t *spec;
+         (spec = json_array_get(rehearsal->waiting, 0)) && json_says(spec, "host", host);) {
         json_t *clone = json_sprintf("rehearsal-%.20s-%.6s%zu", json_text(spec, "guest"), suffix,
                                      json_array_size(rehearsal->trials));
         json_array_append_new(rehearsal->trials,
@@ -391,7 +391,7 @@ answer(struct rehearsal *rehearsal)
     size_t i, failed = 0;
     char why[256];
     json_array_foreach(rehearsal->results, i, trial)
-        failed += strcmp(json_text(trial, "outcome"), "failed") == 0;
+        failed += json_says(trial, "outcome", "failed");
     json_t *result = json_pack("{s:s, s:o}", "on", rehearsal->guests->agent->host.name, "guests",
                                rehearsal->results);
     snprintf(why, sizeof why, "the rehearsal failed for %zu guest%s", failed,
@@ -476,14 +476,14 @@ by_host_and_order(const void *a, const void *b)
 {
     const json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
     struct pace_item first = placing_pace(x), second = placing_pace(y);
-    int order = strverscmp(json_text(x, "host"), json_text(y, "host"));
+    int order = strverscmp(json_str(x, "host"), json_str(y, "host"));
     return order ? order : pace_compare(&first, &second);
 }
 
 static bool
 is_meant(const json_t *args, const char *key, const char *value)
 {
-    return !rpc_args_text(args, key) || strcmp(json_text(args, key), value) == 0;
+    return !rpc_args_text(args, key) || json_says(args, key, value);
 }
 
 /* Returns the specs of the guests to rehearse on 'host', in their order. */
@@ -496,7 +496,7 @@ choose_guests(struct guests *guests, const json_t *args, const struct roster_hos
     json_array_foreach(residents, i, spec) {
         const char *zone = placing_text(spec, "zone");
         if (sorted && json_is_true(json_object_get(spec, "restart")) &&
-            strcmp(json_text(spec, "host"), host->name) != 0 &&
+            !json_says(spec, "host", host->name) &&
             (!*zone || roster_zones_have(&host->zones, zone)) &&
             is_meant(args, "failed", json_text(spec, "host")) &&
             is_meant(args, "only", json_text(spec, "guest")))

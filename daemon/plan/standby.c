@@ -66,8 +66,7 @@ is_planned(const struct guests *guests, const struct inventory_table *table, con
     for (size_t i = 0; volume && i < table->host_count; i++) {
         const json_t *told = table->hosts[i].reported.guests;
         const json_t *plan = json_object_get(json_object_get(told, key), "plan");
-        if (strcmp(json_text(plan, "to"), table->self) != 0 ||
-            !is_member(volume, table->hosts[i].name))
+        if (!json_says(plan, "to", table->self) || !is_member(volume, table->hosts[i].name))
             continue;
         request->name = strchr(key, '/') + 1;
         request->volume = volume->mount_point;

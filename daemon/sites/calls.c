@@ -64,7 +64,7 @@ away_of(json_t *away, const char *site, const char *key, json_t *rule)
     const char *uuid;
     json_t *guest;
     json_object_foreach(away, uuid, guest)
-        if (!strcmp(json_text(guest, "site"), site) && json_array_size(names) < AWAY_MAX &&
+        if (json_says(guest, "site", site) && json_array_size(names) < AWAY_MAX &&
             (by_uuid ? !strcmp(strrchr(key, '/') + 1, uuid)
                      : json_is_true(json_object_get(guest, "home")) &&
                            site_rpo_of(rules, site, uuid, rpc_args_text(guest, "tags"))))
@@ -140,7 +140,7 @@ check_volume(const struct sites *sites, const json_t *pairing, const char *label
     size_t i;
     json_array_foreach(volumes, i, volume)
         if (site_is_of_zone(pairing, json_str(volume, "zone")) &&
-            (!label || !strcmp(json_text(volume, "label"), label)))
+            (!label || json_says(volume, "label", label)))
             return 0;
     return FAIL(-ENODEV, "no volume%s%.64s is mounted in zone %s", label ? " " : "",
                 label ? label : "", json_text(pairing, "zone"));

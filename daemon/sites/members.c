@@ -42,7 +42,7 @@ members_handle(struct rpc_request *request, json_t *args, void *data)
     const char *name = json_text(args, key), *call = NULL;
     struct volume *volume = agent->volumes ? volumes_find(agent->volumes, name) : NULL;
     for (size_t i = 0; i < ARRAY_SIZE(calls); i++)
-        if (strcmp(calls[i], json_text(args, "action")) == 0)
+        if (json_says(args, "action", calls[i]))
             call = calls[i];
     if (!call) {
         rpc_request_error(request, -EINVAL, "action: expected a call about snapshots");

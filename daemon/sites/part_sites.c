@@ -74,7 +74,7 @@ on_progress(void *data, json_t *progress)
     json_int_t total = json_number(progress, "total_bytes");
     const json_t *activated = json_object_get(progress, "activated");
     if (activated && !work->is_own)
-        json_object_set_new(work->state, json_text(activated, "uuid"), json_true());
+        json_object_set_new(work->state, json_str(activated, "uuid"), json_true());
     if (rpc_args_text(progress, "changed"))
         watches_hurry(work->sites, json_text(progress, "changed"));
     tell(work->sites->agent, progress, "activated", EVENT_SITE_ACTIVATED);
@@ -225,7 +225,7 @@ add_hosts(const struct sites *sites, json_t *pairing)
     json_t *hosts = json_array();
     for (size_t i = 0; volume && i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
-        if (sites_can_use(host, json_text(volume, "uuid")) && !host->reported.standby &&
+        if (sites_can_use(host, json_str(volume, "uuid")) && !host->reported.standby &&
             !host->reported.maintenance)
             json_array_append_new(hosts, json_string(host->name));
     }

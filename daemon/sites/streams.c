@@ -224,9 +224,9 @@ keep_invalid(const struct sites *sites, const struct inventory_entry *entry, con
     const char *key;
     json_t *stream;
     json_object_foreach(sites->streams, key, stream)
-        if (!strcmp(json_text(stream, "guest"), entry->name) &&
-            !strcmp(json_text(stream, "volume_uuid"), entry->volume) &&
-            json_object_get(paired, json_text(stream, "site")))
+        if (json_says(stream, "guest", entry->name) &&
+            json_says(stream, "volume_uuid", entry->volume) &&
+            json_object_get(paired, json_str(stream, "site")))
             json_object_set(next, key, stream);
 }
 
@@ -353,7 +353,7 @@ streams_replicated(const struct sites *sites, const char *site)
     json_t *uuids = json_object(), *stream;
     const char *key;
     json_object_foreach(sites->streams, key, stream) {
-        bool counts = json_number(stream, "current_ms") && !strcmp(json_text(stream, "site"), site);
+        bool counts = json_number(stream, "current_ms") && json_says(stream, "site", site);
         json_auto_t *members = counts ? members_of(stream) : NULL;
         char uuid[37];
         for (size_t i = 0; i < json_array_size(members); i++) {

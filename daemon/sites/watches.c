@@ -281,7 +281,7 @@ is_running(struct agent *agent, const struct volume *volume, const char *name)
     const struct inventory_table *table = inventory_known(agent->inventory);
     const struct inventory_entry *entry = inventory_table_find(table, volume->uuid, name);
     json_auto_t *view = entry ? inventory_view(table, entry) : NULL;
-    const char *state = json_text(view, "state");
+    const char *state = json_str(view, "state");
     return (!strcmp(state, "running") || !strcmp(state, "paused") || !strcmp(state, "migrating")) &&
            !json_is_true(json_object_get(view, "stale"));
 }

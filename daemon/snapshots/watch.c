@@ -52,7 +52,7 @@ count(json_t *findings, const char *kind, const json_t *snapshot, json_int_t val
 static bool
 can_be_forgotten(const json_t *snapshot)
 {
-    const char *kind = json_text(snapshot, "kind");
+    const char *kind = json_str(snapshot, "kind");
     return strcmp(kind, "user") == 0 ||
            (strcmp(kind, "suspend") == 0 && !json_is_true(json_object_get(snapshot, "memory")));
 }
@@ -79,9 +79,9 @@ on_listed(void *data, const struct rpc_answer *answer)
             count(findings, "large", snapshot, json_number(snapshot, "used_bytes"));
     }
     if (json_object_size(findings) && !json_object_update(findings, subject))
-        json_object_set(watch->found, json_text(subject, "key"), findings);
+        json_object_set(watch->found, json_str(subject, "key"), findings);
     else if (!answer->error || answer->error == -ENOENT)
-        json_object_del(watch->found, json_text(subject, "key"));
+        json_object_del(watch->found, json_str(subject, "key"));
 }
 
 static bool
@@ -118,8 +118,8 @@ drop_others(struct snapshot_watch *watch, const struct inventory_table *table)
     json_t *found;
     void *next;
     json_object_foreach_safe(watch->found, next, key, found) {
-        const struct inventory_entry *entry =
-            inventory_table_find(table, json_text(found, "volume"), json_text(found, "guest"));
+        const struct inventory_entry *entry = inventory_table_find(table, json_str(found, "volume"),
+                                                                   json_text(found, "guest"));
         if (!entry || !is_ours(table, entry))
             json_object_del(watch->found, key);
     }

@@ -136,7 +136,7 @@ on_swept(void *arg, const struct rpc_answer *outcome)
     if (volume)
         volume->bin_bytes = swept->reclaimable_bytes;
     json_array_foreach(swept->news, i, entry) {
-        if (!strcmp(json_text(entry, "reason"), "interrupted"))
+        if (json_says(entry, "reason", "interrupted"))
             inventory_refresh(swept->agent->inventory, swept->uuid, json_text(entry, "guest"));
         bin_tell(swept->agent, swept->uuid, entry, json_text(entry, "reason"));
     }

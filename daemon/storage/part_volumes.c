@@ -64,7 +64,7 @@ static void
 on_step(struct rpc_request *request, json_t *args, void *data)
 {
     struct fanout_part *part = data;
-    if (strcmp(json_text(args, "step"), "mount") == 0)
+    if (json_says(args, "step", "mount"))
         fstab_mount_now(part->agent, json_text(args, "uuid"), request);
     else
         run_step(part, request, json_text(args, "step"), args);

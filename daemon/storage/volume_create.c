@@ -94,8 +94,7 @@ check_label(struct volume_job *job)
         return op_fail(&job->op, -EINVAL,
                        "\"%.64s\" cannot be a label: use 1 to 63 of A-Z a-z 0-9 . _ -", label);
     json_object_foreach(json_object_get(job->view, "volumes"), uuid, volume)
-        if (strcmp(json_text(volume, "label"), label) == 0 &&
-            strcmp(uuid, common(job, "uuid")) != 0)
+        if (json_says(volume, "label", label) && strcmp(uuid, common(job, "uuid")) != 0)
             return op_fail(&job->op, -EEXIST, "the cluster already has a volume %s (%s)", label,
                            uuid);
     return 0;
@@ -264,7 +263,7 @@ store(struct run *run, void *arg)
     struct agent *agent = job->fanout.agent;
     const char *label = common(job, "label");
     const json_t *old = settings_get(agent->settings, ZONE_MOUNTS_SECTION, label);
-    if (old && strcmp(json_text(old, "uuid"), common(job, "uuid")) != 0)
+    if (old && !json_says(old, "uuid", common(job, "uuid")))
         return -EEXIST;
     json_auto_t *entry = json_pack("{s:I}", "since_ms",
                                    (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS));
@@ -289,7 +288,7 @@ record(struct volume_job *job)
     if (!error)
         error = volume_job_look(job);
     const json_t *now = json_object_get(json_object_get(job->view, "mounts"), common(job, "label"));
-    if (!error && strcmp(json_text(now, "uuid"), common(job, "uuid")) != 0)
+    if (!error && !json_says(now, "uuid", common(job, "uuid")))
         error = -EEXIST;
     if (error == -EEXIST)
         return op_reword(&job->op, error,
@@ -312,7 +311,7 @@ mount_everywhere(struct volume_job *job)
     size_t i;
     (void)volume_job_announce(job, "mounting the volume");
     json_array_foreach(hosts, i, host) {
-        if (strcmp(json_text(host, "state"), "ready") != 0)
+        if (!json_says(host, "state", "ready"))
             continue;
         int error = volume_job_step(job, json_text(host, "host"), "mount", NULL, NULL);
         json_object_set_new(host, "state", json_string(error ? "failed" : "mounted"));
@@ -373,7 +372,7 @@ take_source(struct volume_job *job, const char **ret_zone)
     const char *source = json_text(job->op.args, "source"), *label;
     json_t *known = NULL, *entry;
     json_object_foreach(json_object_get(job->view, "mounts"), label, entry)
-        if (volume_name_fit(source, json_text(entry, "uuid"), label, NULL))
+        if (volume_name_fit(source, json_str(entry, "uuid"), label, NULL))
             known = entry;
     if (!known && !strchr(source, '/'))
         return op_fail(&job->op, -ENOENT, "no LUN is recorded for a volume %.64s: name its LUN",
@@ -399,7 +398,7 @@ volume_mount(struct volume_job *job)
         return error;
     const json_t *lun = json_object_get(job->op.result, "lun");
     const json_t *volume = json_object_get(lun, "volume");
-    if (strcmp(json_text(lun, "content"), "botella") != 0)
+    if (!json_says(lun, "content", "botella"))
         return op_fail(&job->op, BOT_EREFUSED, "the LUN has no volume that can be mounted: %s",
                        json_string_length(json_object_get(lun, "detail"))
                            ? json_text(lun, "detail")

@@ -84,7 +84,7 @@ check_slots(struct volume_job *job)
                                 json_pack("{s:s}", "volume", json_text(job->common, "uuid")),
                                 &shown);
     json_array_foreach(json_object_get(shown, "slots"), i, slot)
-        if (strcmp(json_text(slot, "state"), "free") != 0 && !is_ours(job, json_text(slot, "host")))
+        if (!json_says(slot, "state", "free") && !is_ours(job, json_text(slot, "host")))
             return op_fail(&job->op, BOT_EREFUSED,
                            "host %s has slot %lld on it, but the cluster cannot unmount it "
                            "there; see botella volume show",

@@ -17,7 +17,7 @@ zone_mounts_find(const struct agent *agent, const char *name)
     const char *label;
     json_t *entry;
     json_object_foreach(all, label, entry)
-        if (volume_name_fit(name, json_text(entry, "uuid"), label, NULL))
+        if (volume_name_fit(name, json_str(entry, "uuid"), label, NULL))
             return settings_get(agent->settings, ZONE_MOUNTS_SECTION, label);
     return NULL;
 }

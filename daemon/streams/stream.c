@@ -184,7 +184,7 @@ stream_find(struct streams *streams, struct rpc_request *request, const json_t *
 {
     const char *guest = rpc_args_text(args, "guest"), *volume = rpc_args_text(args, "volume");
     struct stream *stream = streams->first;
-    while (stream && (strcmp(stream->id, json_text(args, "stream")) != 0 ||
+    while (stream && (!json_says(args, "stream", stream->id) ||
                       strcmp(stream->guest, guest ? guest : "") != 0 ||
                       (stream->kind == STREAM_UPLOAD) != !guest ||
                       strcmp(stream->volume, volume ? volume : "") != 0))

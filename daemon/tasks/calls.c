@@ -17,7 +17,7 @@
 static bool
 is_in(const json_t *summary, const char *state)
 {
-    return strcmp(json_text(summary, "state"), state) == 0;
+    return json_says(summary, "state", state);
 }
 
 /* How many tasks that have ended are asked for. */
@@ -66,7 +66,7 @@ static struct task *
 find(const struct tasks *tasks, struct rpc_request *request, const json_t *args)
 {
     struct task *task = tasks->newest;
-    while (task && strcmp(task_id(task), json_text(args, "task")) != 0)
+    while (task && !json_says(args, "task", task_id(task)))
         task = task->next;
     if (!task)
         rpc_request_error(request, -ENOENT, "there is no task %.100s; a host keeps its last %d",

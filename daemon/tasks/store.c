@@ -122,7 +122,7 @@ load_one(struct tasks *tasks, uint64_t number)
     task->tasks = tasks;
     task->number = number;
     task->summary = stored;
-    if (strcmp(json_text(stored, "state"), "running") == 0) {
+    if (json_says(stored, "state", "running")) {
         json_t *restart = json_object_get(stored, "restart");
         task->restart = restart ? json_incref(restart) : json_object();
     }

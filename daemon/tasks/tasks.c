@@ -200,7 +200,7 @@ tasks_resume(struct tasks *tasks,
     for (struct task *task = tasks->newest; task; task = task->next) {
         if (!task->restart)
             continue;
-        const struct api_verb *verb = api_verb_by_call(json_text(task->summary, "call"));
+        const struct api_verb *verb = api_verb_by_call(json_str(task->summary, "call"));
         json_t *args = json_object_get(task->restart, "args");
         struct rpc_peer caller = caller_from_json(json_object_get(task->restart, "caller"),
                                                   tasks->agent->host.name);

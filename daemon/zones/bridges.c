@@ -19,7 +19,7 @@ bridges_add_report(json_t *links, json_t *report)
     json_t *bridges = json_array(), *link;
     const char *name;
     json_object_foreach(links, name, link)
-        if (strcmp(json_text(link, "kind"), "bridge") == 0)
+        if (json_says(link, "kind", "bridge"))
             json_array_append_new(bridges, json_string(name));
     json_object_set_new(report, "bridges", bridges);
 }
@@ -79,9 +79,9 @@ choices_of(struct agent *agent, const char *zone, json_t *hosts)
     const char *key;
     size_t i;
     json_object_foreach(networks, key, item)
-        if (strcmp(json_text(item, "zone"), zone) == 0 &&
-            strcmp(json_text(item, "role"), "guests") == 0)
-            json_object_set(choices, json_text(item, "name"), json_object_get(item, "bridge"));
+        if (!strcmp(text_or_dash(json_str(item, "zone")), zone) &&
+            json_says(item, "role", "guests"))
+            json_object_set(choices, json_str(item, "name"), json_object_get(item, "bridge"));
     json_object_foreach(hosts, key, item) {
         const struct roster_zones *zones = &roster_find(agent->host.roster, key)->zones;
         json_array_foreach(item, i, name)

@@ -70,7 +70,7 @@ add_status(void *self, json_t *status)
     confine_add_alarms(zones, status);
     review_add_alarms(zones, status);
     json_array_foreach(findings, i, finding)
-        if (strcmp(json_text(finding, "what"), "link") == 0)
+        if (json_says(finding, "what", "link"))
             alarm_raise(status, ALARM_BOND_DEGRADED, NULL, "port", json_text(finding, "port"),
                         "bond", json_text(finding, "bond"));
     json_object_set_new(status, "network_findings", findings);

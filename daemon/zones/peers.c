@@ -322,7 +322,7 @@ static void
 on_manager(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
-    const struct roster_host *host = roster_find(agent->host.roster, json_text(args, "name"));
+    const struct roster_host *host = roster_find(agent->host.roster, json_str(args, "name"));
     bool on = json_is_true(json_object_get(args, "on"));
     char why[ZONES_WHY_SIZE];
     int error = zones_check_manager(agent, why, sizeof why);

@@ -74,7 +74,7 @@ add_guest(json_t *zone, const struct inventory_table *table, const struct invent
     }
     json_t *view = inventory_view(table, entry);
     add(zone, "guests", 1);
-    add(zone, "running", strcmp(json_text(view, "state"), "running") == 0);
+    add(zone, "running", json_says(view, "state", "running"));
     add(zone, "cpus", json_number(view, "cpus"));
     add(zone, "memory_bytes", json_number(view, "memory_bytes"));
     json_decref(view);
@@ -97,7 +97,7 @@ close_one(struct report *report)
     json_object_foreach(report->zones, name, zone) {
         size_t at = 0;
         while (at < json_array_size(zones) &&
-               strcmp(json_text(json_array_get(zones, at), "name"), name) < 0)
+               strcmp(json_str(json_array_get(zones, at), "name"), name) < 0)
             at++;
         json_array_insert(zones, at, zone);
     }
@@ -169,7 +169,7 @@ report_on_call(struct rpc_request *request, json_t *args, void *data)
                      host->standby ? "standbys" : "hosts", host->name);
     json_t *networks = settings_list(agent->settings, ZONES_NETWORKS);
     json_object_foreach(networks, key, item)
-        list(json_object_get(report->zones, json_text(item, "zone")), "networks",
+        list(json_object_get(report->zones, json_str(item, "zone")), "networks",
              json_text(item, "name"));
     json_decref(networks);
     json_t *volumes = inventory_volumes(agent->inventory);

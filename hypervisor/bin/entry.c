@@ -94,8 +94,7 @@ is_valid(const json_t *record)
         if (!label_at(record, n))
             return false;
     return count && count <= BIN_PARTS_MAX && !text_check_name(json_text(record, "guest")) &&
-           !text_check_name(json_text(record, "as")) &&
-           !uuid_parse(json_text(record, "uuid"), uuid);
+           !text_check_name(json_text(record, "as")) && !uuid_parse(json_str(record, "uuid"), uuid);
 }
 
 /* Leaves 'text' empty if there is no such attribute. */
@@ -150,7 +149,7 @@ static int
 read_other_parts(struct bin_entry *entry, char why[BIN_WHY_SIZE])
 {
     /* On a copy of the volume, the other parts belong to the original. */
-    bool is_copy = strcmp(entry->parts[0].label, json_text(entry->record, "volume"));
+    bool is_copy = !json_says(entry->record, "volume", entry->parts[0].label);
     int error = 0;
     for (unsigned n = 1; !error && label_at(entry->record, n); n++) {
         struct bin_part *part = &entry->parts[entry->count++];
@@ -181,7 +180,7 @@ bin_entry_read(struct bin_entry *entry, const struct bin_survey *survey,
         return bin_fail(why, -ENOENT, "it is no longer in the recycle bin");
     entry->record = entry->parts[0].record;
     entry->is_home = entry->record &&
-                     !strcmp(label_at(entry->record, 0), json_text(entry->record, "volume"));
+                     json_says(entry->record, "volume", label_at(entry->record, 0));
     return entry->is_home ? read_other_parts(entry, why) : 0;
 }
 
@@ -206,7 +205,7 @@ bin_may_have_home(const struct bin_entry *entry)
 {
     const struct volume_ref *home = bin_home(entry);
     char bin[PATH_MAX], path[PATH_MAX];
-    if (strcmp(entry->parts[0].label, json_text(entry->record, "volume")))
+    if (!json_says(entry->record, "volume", entry->parts[0].label))
         return false;
     tree_path(path, "%s/%s" RECYCLE_SUFFIX, bin_folder(home, bin), entry->id);
     return !home || !access(path, F_OK) || errno != ENOENT;

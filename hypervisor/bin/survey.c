@@ -189,9 +189,9 @@ check_here(struct scan *scan)
     const json_t *guest;
     size_t i;
     json_array_foreach(scan->survey->guests, i, guest) {
-        const struct volume_ref *volume = survey_volume(scan->survey, json_text(guest, "volume"));
+        const struct volume_ref *volume = survey_volume(scan->survey, json_str(guest, "volume"));
         if (!(volume && survey_reaches(scan->home, volume)) &&
-            !strcasecmp(json_text(guest, "uuid"), scan->uuid))
+            json_says_uuid(guest, "uuid", scan->uuid))
             return bin_fail(scan->why, -EEXIST, "guest %s on volume %s has the same UUID",
                             json_text(guest, "name"), json_text(guest, "volume"));
     }

@@ -51,7 +51,7 @@ bin_check_guest(const struct bin_entry *entry, uint64_t *used_bytes, char why[BI
     error = conf ? guest_conf_read(path, NULL, conf) : -ENOMEM;
     if (error)
         return bin_fail_at(why, error, path);
-    if (strcasecmp(conf->uuid, json_text(entry->record, "uuid")))
+    if (!json_says_uuid(entry->record, "uuid", conf->uuid))
         return bin_fail(why, BOT_EREFUSED, "the uuid in %s was changed", path);
     bin_guest_folder(entry, json_text(entry->record, "guest"), folder);
     json_array_foreach(json_object_get(entry->record, "needs"), i, need) {
@@ -153,7 +153,7 @@ set_name(const struct bin_entry *entry, const char *name, char why[BIN_WHY_SIZE]
     if (error)
         return bin_fail_at(why, error, path);
     json_auto_t *values = guest_text_values(text), *setting = json_pack("{s:s}", "name", name);
-    if (!strcmp(json_text(values, "name"), name))
+    if (json_says(values, "name", name))
         return 0;
     error = guest_text_apply(text, setting, &renamed, why, BIN_WHY_SIZE);
     return error ? error : bin_fail_at(why, replace_definition(entry, renamed), path);

@@ -216,7 +216,7 @@ list_bases(struct change *change, const char *volume, const char *path, json_t *
     int error = change_file_call(change, volume, path, "snapshot.list", json_object(),
                                  ret_snapshots);
     json_array_foreach(*ret_snapshots, i, snapshot)
-        if (!guest_snapshot_is_backup_base(json_text(snapshot, "snapshot")))
+        if (!guest_snapshot_is_backup_base(json_str(snapshot, "snapshot")))
             return op_fail(&change->op, BOT_EREFUSED,
                            "%s has snapshots, such as %s, which would be lost; delete them "
                            "first (botella snapshot ls %s)",

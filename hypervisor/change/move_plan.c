@@ -122,7 +122,7 @@ add_detached(struct change *change, struct move *move)
         json_array_foreach(json_object_get(snapshot, "files"), n, file) {
             const char *name = json_text(file, json_object_get(file, "aside") ? "aside" : "file");
             bool is_listed = !*spread_volume_of(file) ||
-                             guest_snapshot_is_backup_base(json_text(snapshot, "snapshot"));
+                             guest_snapshot_is_backup_base(json_str(snapshot, "snapshot"));
             for (unsigned at = 0; at < move->count; at++)
                 is_listed |= strcmp(move->items[at].file, name) == 0 &&
                              strcmp(move->items[at].volume, spread_volume_of(file)) == 0;

@@ -355,7 +355,7 @@ spread_call_diff(struct spread *spread)
     set_result(spread, json_array());
     json_array_foreach(files, i, file) {
         CLEANUP_JSON json_t *diffs = NULL;
-        if (only && strcmp(only, json_text(file, "file")) != 0)
+        if (only && !json_says(file, "file", only))
             continue;
         error = spread_call_part(change, file, "snapshot.diff",
                                  json_pack("{s:s, s:s*, s:I}", "snapshot", name, "to",

@@ -32,7 +32,7 @@ spread_is_attached(const struct guest_conf *conf, const json_t *part)
     if (json_object_get(part, "aside"))
         return false;
     for (unsigned n = 0; conf && n < GUEST_DISKS_MAX; n++)
-        if (conf->disks[n].present && strcmp(conf->disks[n].file, json_text(part, "file")) == 0 &&
+        if (conf->disks[n].present && json_says(part, "file", conf->disks[n].file) &&
             strcmp(conf->disks[n].volume, spread_volume_of(part)) == 0)
             return true;
     return false;
@@ -64,8 +64,7 @@ belongs(const struct spread_facts *facts, const json_t *part)
     if (!*spread_volume_of(part))
         return true;
     for (size_t i = 0; i < json_array_size(names); i++)
-        if (strcmp(guest_snapshot_file_name(json_array_get(names, i)), json_text(part, "file")) ==
-            0)
+        if (json_says(part, "file", guest_snapshot_file_name(json_array_get(names, i))))
             return true;
     return !record && spread_is_attached(facts->conf, part);
 }
@@ -95,7 +94,7 @@ missing_files(const json_t *record, const json_t *parts)
         const char *name = guest_snapshot_file_name(recorded);
         bool found = false;
         for (size_t n = 0; n < json_array_size(parts); n++)
-            found |= strcmp(json_text(json_array_get(parts, n), "file"), name) == 0;
+            found |= json_says(json_array_get(parts, n), "file", name);
         if (!found)
             json_array_append_new(missing, json_string(name));
     }

@@ -128,7 +128,7 @@ spread_delete(struct spread *spread, const char *snapshot)
     error = unless_gone(change, error);
     json_array_foreach(spread->parts, i, part) {
         if (error || (!*spread_volume_of(part) && !json_object_get(part, "aside")) ||
-            strcmp(json_text(part, "snapshot"), snapshot) != 0)
+            !json_says(part, "snapshot", snapshot))
             continue;
         move_reached(change, "snapshot.deleting");
         error = delete_part(change, part);
@@ -161,7 +161,7 @@ static bool
 is_of_guest(const struct spread *spread)
 {
     const struct change *change = spread->change;
-    return spread->defined && !strcasecmp(change->conf.uuid, json_text(spread->journal, "uuid"));
+    return spread->defined && json_says_uuid(spread->journal, "uuid", change->conf.uuid);
 }
 
 static int
@@ -199,7 +199,7 @@ int
 spread_settle(struct spread *spread)
 {
     struct change *change = spread->change;
-    if (strcasecmp(json_text(spread->journal, "home_uuid"), home_uuid(change)) != 0)
+    if (!json_says_uuid(spread->journal, "home_uuid", home_uuid(change)))
         return spread_remove_journal(spread);
     spread_read_definition(spread);
     if (!spread->defined && !guest_folder_lacks(change->folder, GUEST_CONF_NAME))
@@ -290,7 +290,7 @@ settle_locked(struct spread *spread)
         return error == -EBUSY ? BOT_ELOCKED : op_fail(&change->op, error, "%s", why);
     if ((error = read_journal(spread)) || !spread->journal)
         return error;
-    const char *action = json_text(spread->journal, "action");
+    const char *action = json_str(spread->journal, "action");
     const char *snapshot = json_text(spread->journal, "snapshot");
     error = change->live ? 0 : acquire_stopped(change);
     if (!error)

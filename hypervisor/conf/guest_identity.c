@@ -74,8 +74,8 @@ guest_wwns_set(json_t *settings, const json_t *before, const json_t *values)
         if (json_object_get(before, wwn) && !json_object_get(values, file) &&
             !json_object_get(values, lun))
             json_object_set_new(settings, wwn, json_null());
-        if (strcasestr(json_text(values, bus), "lsi-sas") && !json_object_get(values, wwn) &&
-            !strcasestr(json_text(before, bus), "lsi-sas"))
+        if (strcasestr(json_str(values, bus), "lsi-sas") && !json_object_get(values, wwn) &&
+            !strcasestr(json_str(before, bus), "lsi-sas"))
             guest_wwn_set(settings, n);
     }
 }

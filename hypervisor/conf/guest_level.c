@@ -101,7 +101,7 @@ lacking(const json_t *values, const json_t *level)
     json_object_foreach((json_t *)level, key, value)
         if (!json_object_get(values, key))
             json_object_set_new(settings, key, json_copy(value));
-    if (!json_object_get(values, "genid") && strcmp(json_text(values, "hardware"), "1") != 0)
+    if (!json_object_get(values, "genid") && !json_says(values, "hardware", "1"))
         guest_genid_set(settings);
     guest_wwns_set(settings, NULL, values);
     return settings;
@@ -125,7 +125,7 @@ json_t *
 guest_level_upgrade(const struct guest_conf *conf, const json_t *level)
 {
     json_t *settings = json_deep_copy(level);
-    if (strverscmp(conf->machine_version, json_text(level, "machine.version")) > 0)
+    if (strverscmp(conf->machine_version, json_str(level, "machine.version")) > 0)
         json_object_del(settings, "machine.version");
     if (conf->hardware < 2 && !conf->genid[0])
         guest_genid_set(settings);

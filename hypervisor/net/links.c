@@ -102,7 +102,7 @@ add_layer2(json_t *link, const struct nlmsghdr *header)
     if (mtu)
         json_object_set_new(link, "mtu", json_integer(number_of(mtu)));
     /* For a veth that is its peer. */
-    if (parent && strcmp(json_text(link, "kind"), "veth") != 0 &&
+    if (parent && !json_says(link, "kind", "veth") &&
         !find_after(header, sizeof *info, IFLA_LINK_NETNSID))
         json_object_set_new(link, "parent", json_integer(number_of(parent)));
 }

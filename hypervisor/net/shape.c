@@ -167,8 +167,7 @@ shape_sweep(const json_t *links)
     const char *name;
     json_t *link;
     json_object_foreach((json_t *)links, name, link) {
-        if (strncmp(name, IFB_PREFIX, strlen(IFB_PREFIX)) != 0 ||
-            strcmp(json_text(link, "kind"), "ifb") != 0)
+        if (strncmp(name, IFB_PREFIX, strlen(IFB_PREFIX)) != 0 || !json_says(link, "kind", "ifb"))
             continue;
         unsigned index = (unsigned)strtoul(name + strlen(IFB_PREFIX), &end, 16);
         if (!index || *end || if_indextoname(index, tap) || errno != ENXIO)

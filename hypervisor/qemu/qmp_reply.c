@@ -51,7 +51,7 @@ kind_of(const char *name, const json_t *data)
     if (strcmp(name, "DEVICE_DELETED") == 0)
         return VM_EVENT_DEVICE_DELETED;
     /* After a reason "host-...", such as a signal, QEMU exits. */
-    if (strcmp(name, "SHUTDOWN") == 0 && strncmp(json_text(data, "reason"), "guest-", 6) == 0)
+    if (strcmp(name, "SHUTDOWN") == 0 && strncmp(json_str(data, "reason"), "guest-", 6) == 0)
         return VM_EVENT_POWERED_OFF;
     if (strcmp(name, "BLOCK_IO_ERROR") == 0 && is(data, "action", "stop"))
         return flag(data, "nospace") ? VM_EVENT_NO_SPACE : VM_EVENT_IO_ERROR;

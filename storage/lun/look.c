@@ -227,9 +227,9 @@ add_path(const struct step *step, json_t *known)
 {
     struct iscsi_source all, more;
     char text[VMFS_SOURCE_MAX];
-    if (strcmp(json_text(known, "id"), step->id) != 0)
+    if (!json_says(known, "id", step->id))
         return false;
-    if (strcmp(json_text(known, "source"), step->source) == 0)
+    if (json_says(known, "source", step->source))
         return true;
     if (iscsi_source_parse(json_text(known, "source"), &all, NULL, 0) ||
         iscsi_source_parse(step->source, &more, NULL, 0))

@@ -66,7 +66,7 @@ dispatch(struct step *step)
         { "unlist", step_unlist },
     };
     for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
-        if (strcmp(steps[i].name, json_text(step->op.args, "step")) == 0)
+        if (json_says(step->op.args, "step", steps[i].name))
             return steps[i].run(step);
     return step_error(step, "it does not know this step; upgrade all hosts to one version");
 }

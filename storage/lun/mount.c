@@ -82,7 +82,7 @@ check_not_on_volume(struct step *step)
 bool
 step_check(struct step *step)
 {
-    bool is_mounted = step_volume(step, json_text(step->op.args, "uuid"));
+    bool is_mounted = step_volume(step, json_str(step->op.args, "uuid"));
     if (!step_locate(step) || !check_not_on_volume(step))
         return false;
     step_note(step, "source", "%s", step->source);
@@ -141,7 +141,7 @@ step_format(struct step *step)
         return !json_object_update(step->op.result, told);
     const char *probe = rpc_args_text(told, "probe");
     if (told)
-        step_note(step, strcmp(json_text(told, "error"), "BOT_EREFUSED") == 0 ? "refused" : "error",
+        step_note(step, json_says(told, "error", "BOT_EREFUSED") ? "refused" : "error",
                   "mkfs.botella: %s%s%s",
                   json_text(told,
                             json_string_length(json_object_get(told, "why")) ? "why" : "error"),
@@ -167,7 +167,7 @@ check_volume(struct step *step)
     if (error)
         return step_error(step, "%s has no usable volume: %s", step->source, bot_strerror(error));
     uuid_unparse_lower(super.uuid, uuid);
-    return strcmp(uuid, json_text(step->op.args, "uuid")) == 0 ||
+    return json_says(step->op.args, "uuid", uuid) ||
            step_error(step, "%s holds another volume, %s (%s)", step->source, super.label, uuid);
 }
 
@@ -205,7 +205,7 @@ step_mount(struct step *step)
 bool
 step_unmount(struct step *step)
 {
-    const struct volume_ref *volume = step_volume(step, json_text(step->op.args, "uuid"));
+    const struct volume_ref *volume = step_volume(step, json_str(step->op.args, "uuid"));
     if (!volume)
         return step_error(step, "the volume does not respond");
     const char *dir = volume->mount_point;

@@ -92,7 +92,7 @@ is_the_lun(struct step *step, const char *name)
                                            : tree_path(path, "/dev/disk/by-id/scsi-%s", name);
     if (step_open(step, source) == 0)
         return strcasecmp(step->id, id) == 0;
-    return strcmp(name, json_text(step->op.args, "source")) == 0;
+    return json_says(step->op.args, "source", name);
 }
 
 bool
@@ -192,7 +192,7 @@ has_no_replicas(const struct walk *walk)
 bool
 step_check_contents(struct step *step)
 {
-    struct walk walk = { step, step_volume(step, json_text(step->op.args, "uuid")) };
+    struct walk walk = { step, step_volume(step, json_str(step->op.args, "uuid")) };
     if (!walk.volume)
         return step_error(step, "the volume does not respond");
     json_object_set_new(step->op.result, "files", json_array());
@@ -204,7 +204,7 @@ step_check_contents(struct step *step)
 static bool
 is_the_volume(struct step *step, const char *label)
 {
-    return strcmp(label, json_text(step->op.args, "label")) == 0;
+    return json_says(step->op.args, "label", label);
 }
 
 /* The definition of a guest that is away may name a disk that it has lost there. */
@@ -212,7 +212,7 @@ static int
 check_absent(void *arg, const struct registered *guest)
 {
     const struct walk *walk = arg;
-    const struct volume_ref *home = step_volume(walk->step, json_text(walk->step->op.args, "uuid"));
+    const struct volume_ref *home = step_volume(walk->step, json_str(walk->step->op.args, "uuid"));
     struct tree_size size = { 0 };
     char path[PATH_MAX];
     tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s", home->mount_point, guest->uuid);
@@ -234,7 +234,7 @@ each_neighbour(struct walk *walk, const struct volume_ref *home, unsigned states
 bool
 step_check_needs(struct step *step)
 {
-    const struct volume_ref *home = step_volume(step, json_text(step->op.args, "uuid"));
+    const struct volume_ref *home = step_volume(step, json_str(step->op.args, "uuid"));
     struct walk walk = { step, NULL, "disk.*.volume", is_the_volume, "it" };
     char why[BIN_WHY_SIZE];
     if ((home && !each_neighbour(&walk, home, SURVEY_BINNED | SURVEY_AWAY, check_absent)) ||
@@ -251,8 +251,8 @@ bool
 step_save_records(struct step *step)
 {
     char why[BIN_WHY_SIZE];
-    return !register_save_records(&step->survey,
-                                  step_volume(step, json_text(step->op.args, "uuid")), why) ||
+    return !register_save_records(&step->survey, step_volume(step, json_str(step->op.args, "uuid")),
+                                  why) ||
            step_error(step, "its replication records cannot be moved to another volume: %.800s",
                       why);
 }
