@@ -139,6 +139,11 @@ enum api_verb_flags {
     API_ADDS_GUESTS = 1 << 11,   /* "count" of them, or one: refused at the cluster's maximum */
     API_PLACES = 1 << 12,        /* API_ROUTE_GUEST: without "on", load balancing chooses */
     API_DELETES_GUEST = 1 << 13, /* placement rules that name it are first bound to its UUID */
+    /* Passwords in addresses are hidden in its result, as releases up to 0.3.0 recorded them: */
+    API_RECORDS = 1 << 14,
+    API_TARGETS = 1 << 15,      /* except from administrators, who edit these addresses */
+    API_KEEPS_BY_AGE = 1 << 16, /* its setting "keep" is an age */
+    API_DRY_RUN_0_4 = 1 << 17,  /* a host before 0.4.0 would ignore "dry_run", and act */
 };
 
 /* What a result lists.  It decides which items a caller with limited rights sees

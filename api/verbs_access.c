@@ -263,6 +263,7 @@ const struct api_verb api_access_verbs[] = {
         .call = "audit.list",
         .summary = "show who did what, when and with which result, on all hosts",
         .right = API_RIGHT_ADMIN,
+        .flags = API_RECORDS,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,
         .items = { API_ITEMS_RECORDS, "records" },

@@ -13,7 +13,7 @@ const struct api_verb api_alarms_verbs[] = {
         .call = "alarm.list",
         .summary = "list the cluster's alarms, and the hosts that report them",
         .right = API_RIGHT_VIEW,
-        .flags = API_FILTERS,
+        .flags = API_FILTERS | API_RECORDS,
         .items = { API_ITEMS_ALARMS, "alarms" },
         .params = { PAGE_OPTIONS },
         .result = OBJECT(
@@ -35,7 +35,7 @@ const struct api_verb api_alarms_verbs[] = {
                 "\n"
                 "Example:  botella alarm set mail-to=ops@example.org mail-server=smtp://mail",
         .right = API_RIGHT_ADMIN,
-        .flags = API_MUTATES,
+        .flags = API_MUTATES | API_RECORDS,
         .params = { { "settings", API_SETTINGS, SETTINGS_FLAGS, "KEY=VALUE", "see botella(8)" } },
         .result = OBJECT(
             INCLUDE(shape_settings),
@@ -47,6 +47,7 @@ const struct api_verb api_alarms_verbs[] = {
         .call = "alarm.show",
         .summary = "show the notification settings, and the host that sends",
         .right = API_RIGHT_ADMIN,
+        .flags = API_RECORDS,
         .result = OBJECT(
             INCLUDE(shape_settings),
             KEY("sender", "the host that sends the notifications", NULLABLE(STRING))),
@@ -58,7 +59,7 @@ const struct api_verb api_alarms_verbs[] = {
         .summary = "send a test message through each configured channel",
         .right = API_RIGHT_ADMIN,
         .route = API_ROUTE_HOST,
-        .flags = API_MUTATES,
+        .flags = API_MUTATES | API_RECORDS,
         .params = { OPTION("host", "HOST", "send it from this host; default: the local one") },
         .result = OBJECT(
             KEY("host", "the host that sent the messages", STRING),

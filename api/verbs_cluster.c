@@ -104,7 +104,7 @@ const struct api_verb api_cluster_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
-        .flags = API_FILTERS,
+        .flags = API_FILTERS | API_RECORDS,
         .items = { API_ITEMS_EVENTS, "events" },
         .params = {
             CLIENT_SWITCH("follow", "keep printing new events"),

@@ -32,7 +32,7 @@ const struct api_verb api_history_verbs[] = {
         .right = API_RIGHT_VIEW,
         .checks = { { API_CHECK_GUEST, "guest" } },
         .route = API_ROUTE_ALL,
-        .flags = API_FILTERS,
+        .flags = API_FILTERS | API_RECORDS,
         .items = { API_ITEMS_RECORDS, "records" },
         .params = RECORD_PARAMS("only this event, or with a final dot this family: guest."),
         .result = OBJECT(
@@ -48,7 +48,7 @@ const struct api_verb api_history_verbs[] = {
         .right = API_RIGHT_VIEW,
         .checks = { { API_CHECK_GUEST, "guest" } },
         .route = API_ROUTE_ALL,
-        .flags = API_FILTERS,
+        .flags = API_FILTERS | API_RECORDS,
         .items = { API_ITEMS_RECORDS, "records" },
         .params = RECORD_PARAMS("only this call, or with a final dot this family: guest."),
         .result = OBJECT(
@@ -62,6 +62,7 @@ const struct api_verb api_history_verbs[] = {
         .call = "history.audit",
         .summary = "search the stored audit records",
         .right = API_RIGHT_ADMIN,
+        .flags = API_RECORDS,
         .route = API_ROUTE_ALL,
         .items = { API_ITEMS_RECORDS, "records" },
         .params = RECORD_PARAMS("only this call, or with a final dot this family: guest."),
@@ -78,7 +79,7 @@ const struct api_verb api_history_verbs[] = {
         .right = API_RIGHT_VIEW,
         .checks = { { API_CHECK_GUEST, "guest" }, { API_CHECK_CLUSTER, "host" } },
         .route = API_ROUTE_ALL,
-        .flags = API_FILTERS,
+        .flags = API_FILTERS | API_RECORDS,
         .params = {
             OPTIONAL_ARG("guest", "GUEST", "name or UUID of the guest"),
             VOLUME_OPTION,
@@ -93,7 +94,7 @@ const struct api_verb api_history_verbs[] = {
         .summary = "return the last sample of each running guest and each host",
         .right = API_RIGHT_VIEW,
         .route = API_ROUTE_ALL,
-        .flags = API_FILTERS,
+        .flags = API_FILTERS | API_RECORDS,
         .result = OBJECT(
             KEY("guests", "the last sample of each guest", ARRAY(&shape_usage)),
             KEY("hosts", "the last sample of each host", ARRAY(&shape_host_usage)),
@@ -105,6 +106,7 @@ const struct api_verb api_history_verbs[] = {
         .call = "history.status",
         .summary = "show the database settings, and each host's history and outbox",
         .right = API_RIGHT_ADMIN,
+        .flags = API_RECORDS,
         .route = API_ROUTE_ALL,
         .result = OBJECT(
             KEY("settings", "the settings of the export", NULLABLE(MAP(STRING))),
@@ -122,7 +124,7 @@ const struct api_verb api_history_verbs[] = {
                 "Example:  botella history set credentials=/etc/botella/db.credentials \\\n"
                 "              connection='Driver=PostgreSQL Unicode;Servername=db;Database=vm'",
         .right = API_RIGHT_ADMIN,
-        .flags = API_MUTATES,
+        .flags = API_MUTATES | API_RECORDS,
         .params = { { "settings", API_SETTINGS, SETTINGS_FLAGS, "KEY=VALUE", "see botella(8)" } },
         .result = &shape_settings,
     },
@@ -133,7 +135,7 @@ const struct api_verb api_history_verbs[] = {
         .summary = "connect to the external database, and create its tables if necessary",
         .right = API_RIGHT_ADMIN,
         .route = API_ROUTE_HOST,
-        .flags = API_MUTATES,
+        .flags = API_MUTATES | API_RECORDS,
         .params = { OPTION("host", "HOST", "connect from this host; default: the local one") },
         .result = OBJECT(
             KEY("dbms", "name and version of the database server", STRING)),

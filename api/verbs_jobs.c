@@ -48,7 +48,7 @@ const struct api_verb api_jobs_verbs[] = {
                 "Example:   botella job create nightly schedule='daily 02:00' all=yes \\\n"
                 "               to=nfs://nas/backup keep=7 mail-to=ops@example.org",
         .right = API_RIGHT_ADMIN,
-        .flags = API_MUTATES,
+        .flags = API_MUTATES | API_TARGETS,
         .params = {
             JOB_ARG,
             { "settings", API_SETTINGS, SETTINGS_FLAGS, "KEY=VALUE", "see botella(8)" },
@@ -62,7 +62,7 @@ const struct api_verb api_jobs_verbs[] = {
         .summary = "change a job",
         .help = "An empty VALUE removes the key.  A run in progress is not affected.",
         .right = API_RIGHT_ADMIN,
-        .flags = API_MUTATES,
+        .flags = API_MUTATES | API_TARGETS,
         .params = {
             JOB_ARG,
             { "settings", API_SETTINGS, SETTINGS_FLAGS, "KEY=VALUE", "see job create --help" },
@@ -75,6 +75,7 @@ const struct api_verb api_jobs_verbs[] = {
         .call = "job.list",
         .summary = "list the jobs, with their last and next run",
         .right = API_RIGHT_VIEW,
+        .flags = API_TARGETS,
         .params = { PAGE_OPTIONS },
         .result = OBJECT(
             KEY("jobs", "the jobs", ARRAY(&shape_job))),
@@ -86,6 +87,7 @@ const struct api_verb api_jobs_verbs[] = {
         .call = "job.show",
         .summary = "show a job's settings, and the last good backup of its guests",
         .right = API_RIGHT_VIEW,
+        .flags = API_TARGETS,
         .params = { JOB_ARG },
         .result = &shape_job,
     },
@@ -95,6 +97,7 @@ const struct api_verb api_jobs_verbs[] = {
         .call = "job.log",
         .summary = "list the runs of a job on all hosts",
         .right = API_RIGHT_VIEW,
+        .flags = API_TARGETS,
         .params = {
             JOB_ARG,
             { "limit", API_INT, API_OPTION, "N", "only the last N; default: 20", NULL, 1, 200 },
@@ -112,7 +115,7 @@ const struct api_verb api_jobs_verbs[] = {
         .summary = "run a job now, with its hooks and its report",
         .right = API_RIGHT_ADMIN,
         .route = API_ROUTE_HOST,
-        .flags = API_MUTATES | API_TASK,
+        .flags = API_MUTATES | API_TASK | API_TARGETS,
         .params = { JOB_ARG, JOB_HOST_OPTION, NO_WAIT_SWITCH },
         .result = OBJECT(
             KEY("job", "name of the job", STRING),
@@ -127,7 +130,7 @@ const struct api_verb api_jobs_verbs[] = {
         .summary = "check that a job can write to its target, and send a test e-mail",
         .right = API_RIGHT_ADMIN,
         .route = API_ROUTE_HOST,
-        .flags = API_MUTATES | API_TASK,
+        .flags = API_MUTATES | API_TASK | API_TARGETS,
         .params = { JOB_ARG, JOB_HOST_OPTION, NO_WAIT_SWITCH },
         .result = OBJECT(
             KEY("job", "name of the job", STRING),
@@ -143,7 +146,7 @@ const struct api_verb api_jobs_verbs[] = {
         .summary = "delete a job; its restore points are kept",
         .confirm = "Delete this job and its history?",
         .right = API_RIGHT_ADMIN,
-        .flags = API_MUTATES,
+        .flags = API_MUTATES | API_TARGETS,
         .params = { JOB_ARG, YES_SWITCH },
         .result = OBJECT(
             KEY("job", "name of the job", STRING)),

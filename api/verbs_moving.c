@@ -132,7 +132,7 @@ const struct api_verb api_moving_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_TASK,
         .route = API_ROUTE_ALL,
-        .flags = API_FILTERS,
+        .flags = API_FILTERS | API_RECORDS,
         .items = { API_ITEMS_TASKS, "tasks" },
         .params = {
             SWITCH("running", "only tasks that are running"),
@@ -152,6 +152,7 @@ const struct api_verb api_moving_verbs[] = {
         .call = "task.show",
         .summary = "show a task and its result",
         .right = API_RIGHT_VIEW,
+        .flags = API_RECORDS,
         .object = API_OBJECT_TASK,
         .route = API_ROUTE_TASK,
         .params = { ARG("task", "TASK", "id of the task, such as h1:17") },
@@ -164,6 +165,7 @@ const struct api_verb api_moving_verbs[] = {
         .summary = "wait for a task to finish",
         .help = "Shows its progress.  The exit code is that of the task.",
         .right = API_RIGHT_VIEW,
+        .flags = API_RECORDS,
         .object = API_OBJECT_TASK,
         .route = API_ROUTE_TASK,
         .params = { ARG("task", "TASK", "id of the task, such as h1:17") },
@@ -179,7 +181,7 @@ const struct api_verb api_moving_verbs[] = {
         .right = API_RIGHT_OPERATE,
         .object = API_OBJECT_TASK,
         .route = API_ROUTE_TASK,
-        .flags = API_MUTATES,
+        .flags = API_MUTATES | API_RECORDS,
         .params = {
             ARG("task", "TASK", "id of the task, such as h1:17"),
             SWITCH("no_wait", "do not wait for the task to stop"),

@@ -153,7 +153,7 @@ const struct api_verb api_sites_verbs[] = {
                 "Receiving:  volume, volumes, keep, switchover, networks, test-networks, paths\n"
                 "An empty VALUE removes the key.",
         .right = API_RIGHT_ADMIN,
-        .flags = API_MUTATES,
+        .flags = API_MUTATES | API_KEEPS_BY_AGE,
         .params = {
             SITE_ARG,
             { "settings", API_SETTINGS, API_ARG | API_REQUIRED, "KEY=VALUE", "see botella(8)" },

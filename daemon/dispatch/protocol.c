@@ -146,13 +146,12 @@ check_days(struct agent *agent, const struct api_verb *verb, const json_t *args,
     return BOT_EREFUSED;
 }
 
-/* Botella 0.3.0 would ignore the switch, and move the guests. */
 static int
 check_dry_run(struct agent *agent, const struct api_verb *verb, const json_t *args, char *why,
               size_t why_size)
 {
     const char *name = rpc_args_text(args, "host");
-    if (strncmp(verb->call, "site.", 5) != 0 || !json_is_true(json_object_get(args, "dry_run")) ||
+    if (!(verb->flags & API_DRY_RUN_0_4) || !json_is_true(json_object_get(args, "dry_run")) ||
         !name || !roster_find(agent->host.roster, name) || knows_0_4(agent, name))
         return 0;
     snprintf(why, why_size,

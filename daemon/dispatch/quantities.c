@@ -14,12 +14,12 @@
 static const struct {
     const char *key;
     enum quantity_kind kind;
-    const char *call; /* NULL: in any */
+    unsigned flag; /* of the verb; 0: in any */
 } settings[] = {
     { "bwlimit", QUANTITY_RATE },
     { "delay", QUANTITY_DURATION },
     { "hook-timeout", QUANTITY_DURATION },
-    { "keep", QUANTITY_AGE, "site.set" },
+    { "keep", QUANTITY_AGE, API_KEEPS_BY_AGE },
     { "lock-for", QUANTITY_AGE },
     { "max-age", QUANTITY_AGE },
     { "outbox-size", QUANTITY_SIZE },
@@ -67,7 +67,7 @@ visit_stored(struct walk *walk, const json_t *args)
 {
     const json_t *given = json_object_get(args, "settings");
     for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
-        if (!settings[i].call || strcmp(settings[i].call, walk->verb->call) == 0)
+        if (!settings[i].flag || walk->verb->flags & settings[i].flag)
             visit_tidied(walk, settings[i].kind, settings[i].key,
                          json_string_value(json_object_get(given, settings[i].key)));
     conf_args_each(walk->verb, args, visit_guest_key, walk);

@@ -109,19 +109,11 @@ shown_from_cache(struct agent *agent, struct call *call)
     return true;
 }
 
-/* Releases up to 0.3.0 recorded refused addresses with their passwords. */
 static bool
 shows_records(const struct call *call)
 {
-    static const char *const prefixes[] = { "events.", "task.", "audit.", "history.", "alarm." };
-    const struct api_verb *verb = call->verb;
-    /* A valid target may look like one with a password.  Who can edit a job needs it as it is. */
-    if (strncmp(verb->call, "job.", 4) == 0)
-        return call->viewer.rights.cluster < API_RIGHT_ADMIN;
-    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
-        if (strncmp(verb->call, prefixes[i], strlen(prefixes[i])) == 0)
-            return true;
-    return false;
+    return call->verb->flags & API_RECORDS ||
+           (call->verb->flags & API_TARGETS && call->viewer.rights.cluster < API_RIGHT_ADMIN);
 }
 
 bool
