@@ -19,9 +19,7 @@
 __asm__(".pushsection .rodata\n"
         "pvscsi_driver: .incbin \"hypervisor/qemu/pvscsi.efi\"\n"
         "pvscsi_driver_end:\n"
-        ".if pvscsi_driver_end - pvscsi_driver > " DRIVER_BYTES_MAX "\n"
-        ".error \"pvscsi.efi does not fit into its ROM\"\n"
-        ".endif\n"
+        ".org pvscsi_driver + " DRIVER_BYTES_MAX "\n" /* which cannot move backwards */
         ".popsection");
 extern const uint8_t pvscsi_driver[] __attribute__((visibility("hidden")));
 extern const uint8_t pvscsi_driver_end[] __attribute__((visibility("hidden")));
