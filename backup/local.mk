@@ -48,7 +48,7 @@ backup_botella_backup_SOURCES = \
 	backup/worker/foreign.c backup/worker/foreign.h \
 	backup/worker/job.c backup/worker/job.h \
 	backup/worker/live.c backup/worker/live.h \
-	backup/worker/main.c \
+	daemon/backup/worker_main.c \
 	backup/worker/origin.c backup/worker/origin.h \
 	backup/worker/points.c \
 	backup/worker/replace.c backup/worker/replace.h \

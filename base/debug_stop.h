@@ -6,7 +6,7 @@
  * this host, or another one, exactly there.
  *
  *      botellad        source.STATE, dest.STATE of a migration       migrate/source_step.h, migrate/dest_step.h
- *                      memory.STEP of saving and loading memory      hypervisor/guest_memory.h
+ *                      memory.STEP of saving and loading memory      hypervisor/files/guest_memory.h
  *      mount.botella   host.EVENT of another host's slot             lock/lockspace.h; "host.replayed": its recoverer
  */
 #ifndef BOTELLA_BASE_DEBUG_STOP_H

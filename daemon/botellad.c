@@ -8,7 +8,7 @@
 #include "base/process.h"
 #include "base/scope.h"
 #include "daemon/guests/lun_server.h"
-#include "hypervisor/guest_luns.h"
+#include "hypervisor/devices/guest_luns.h"
 
 #include <errno.h>
 #include <getopt.h>

@@ -102,3 +102,7 @@ CLEANFILES += daemon/botellad.service
 daemon/botellad.service: daemon/botellad.service.in Makefile
 	@$(MKDIR_P) daemon
 	$(AM_V_GEN)sed 's|[@]sbindir[@]|$(sbindir)|' $(srcdir)/daemon/botellad.service.in >$@
+daemon_botellad_SOURCES += \
+	daemon/guests/browse.c daemon/guests/browse.h daemon/guests/register.c \
+	daemon/guests/edit.c daemon/guests/edit.h \
+	daemon/guests/referrers.c daemon/guests/referrers.h

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/parts.h"
 
-#include "daemon/storage/part_bin.h"
+#include "daemon/bin/part_bin.h"
 
 const struct agent_part *const agent_parts[] = {
     &part_settings,

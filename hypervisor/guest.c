@@ -5,18 +5,18 @@
  */
 #include "hypervisor/conf/guest_time.h"
 #include "hypervisor/guest_priv.h"
-#include "hypervisor/guest_agent.h"
+#include "hypervisor/monitor/guest_agent.h"
 
 #include "base/clock.h"
 #include "base/debug_stop.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "hypervisor/guest_confine.h"
-#include "hypervisor/guest_memory.h"
-#include "hypervisor/guest_restore.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/files/guest_memory.h"
+#include "hypervisor/files/guest_restore.h"
 #include "hypervisor/host/logs.h"
+#include "hypervisor/launch/guest_confine.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -17,7 +17,7 @@
 #include "base/text.h"
 #include "hypervisor/guest_autostart.h"
 #include "hypervisor/guest_files.h"
-#include "hypervisor/start_pace.h"
+#include "hypervisor/launch/start_pace.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "hypervisor/conf/guest_lock.h"
 #include "hypervisor/conf/guest_paths.h"
-#include "hypervisor/guest_stage.h"
+#include "hypervisor/files/guest_stage.h"
 
 #include <errno.h>
 #include <fcntl.h>

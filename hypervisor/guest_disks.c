@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_backend.h"
-#include "hypervisor/guest_export.h"
+#include "hypervisor/devices/guest_export.h"
 
 #include <errno.h>
 

@@ -9,8 +9,8 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
-#include "hypervisor/guest_folder.h"
-#include "hypervisor/guest_restore.h"
+#include "hypervisor/files/guest_folder.h"
+#include "hypervisor/files/guest_restore.h"
 #include "hypervisor/guest_priv.h"
 
 #include <assert.h>

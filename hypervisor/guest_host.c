@@ -2,18 +2,18 @@
 /*
  * The guests of a host: volumes, finding definitions, a tick a second, adoption after a restart of botellad.
  */
-#include "hypervisor/guest_priv.h"
 #include "hypervisor/guest_autostart.h"
 #include "hypervisor/guest_outage.h"
+#include "hypervisor/guest_priv.h"
 
 #include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "hypervisor/guest_logs.h"
-#include "hypervisor/guest_prestart.h"
 #include "hypervisor/host/logs.h"
+#include "hypervisor/launch/guest_prestart.h"
+#include "hypervisor/monitor/guest_logs.h"
 #include "lock/timeouts.h"
 
 #include <dirent.h>

@@ -5,9 +5,9 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_backend.h"
-#include "hypervisor/guest_pending.h"
+#include "hypervisor/files/guest_restore.h"
 #include "hypervisor/guest_priv.h"
-#include "hypervisor/guest_restore.h"
+#include "hypervisor/qemu/guest_pending.h"
 
 #include <stdio.h>
 #include <string.h>

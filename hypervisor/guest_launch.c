@@ -12,13 +12,13 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_profile.h"
-#include "hypervisor/guest_export.h"
-#include "hypervisor/guest_logs.h"
-#include "hypervisor/guest_luns.h"
-#include "hypervisor/guest_nic.h"
-#include "hypervisor/guest_prestart.h"
+#include "hypervisor/devices/guest_export.h"
+#include "hypervisor/devices/guest_luns.h"
+#include "hypervisor/devices/guest_nic.h"
 #include "hypervisor/host/console.h"
 #include "hypervisor/host/landlock.h"
+#include "hypervisor/launch/guest_prestart.h"
+#include "hypervisor/monitor/guest_logs.h"
 #include "hypervisor/qemu/dh_params.h"
 
 #include <assert.h>

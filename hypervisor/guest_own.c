@@ -18,13 +18,13 @@
 #include "hypervisor/conf/guest_key.h"
 #include "hypervisor/conf/guest_lock.h"
 #include "hypervisor/conf/guest_paths.h"
-#include "hypervisor/guest_confine.h"
-#include "hypervisor/guest_folder.h"
-#include "hypervisor/guest_memory.h"
-#include "hypervisor/guest_nvram.h"
-#include "hypervisor/guest_restore.h"
+#include "hypervisor/files/guest_folder.h"
+#include "hypervisor/files/guest_memory.h"
+#include "hypervisor/files/guest_nvram.h"
+#include "hypervisor/files/guest_restore.h"
+#include "hypervisor/files/snapshot_journal.h"
 #include "hypervisor/host/file_rights.h"
-#include "hypervisor/snapshot_journal.h"
+#include "hypervisor/launch/guest_confine.h"
 
 #include <errno.h>
 #include <fcntl.h>

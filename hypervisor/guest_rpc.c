@@ -8,10 +8,10 @@
 #include "base/array_time.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "hypervisor/guest_agent.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_priv.h"
 #include "hypervisor/guest_rpc_priv.h"
+#include "hypervisor/monitor/guest_agent.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -10,9 +10,9 @@
 #include "base/text.h"
 #include "hypervisor/conf/guest_key.h"
 #include "hypervisor/conf/guest_update.h"
+#include "hypervisor/files/guest_folder.h"
 #include "hypervisor/guest_define.h"
 #include "hypervisor/guest_files.h"
-#include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_priv.h"
 #include "hypervisor/guest_rpc_priv.h"
 

@@ -9,7 +9,7 @@
 
 #include "base/log.h"
 #include "hypervisor/conf/guest_time.h"
-#include "hypervisor/guest_agent.h"
+#include "hypervisor/monitor/guest_agent.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -5,39 +5,39 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_autostart.c \
 	hypervisor/guest_bypass.c \
 	hypervisor/guest_disks.c \
-	hypervisor/guest_export.c hypervisor/guest_export.h \
-	hypervisor/guest_export_events.c hypervisor/guest_export_events.h \
+	hypervisor/devices/guest_export.c hypervisor/devices/guest_export.h \
+	hypervisor/devices/guest_export_events.c hypervisor/devices/guest_export_events.h \
 	hypervisor/guest_files.c hypervisor/guest_files.h \
 	hypervisor/qemu/dh_params.c hypervisor/qemu/dh_params.h \
-	hypervisor/guest_folder.c hypervisor/guest_folder.h \
+	hypervisor/files/guest_folder.c hypervisor/files/guest_folder.h \
 	hypervisor/guest_gate.c \
-	hypervisor/guest_hardware.c \
+	hypervisor/launch/guest_hardware.c \
 	hypervisor/guest_host.c \
 	hypervisor/guest_json.c \
 	hypervisor/guest_launch.c \
-	hypervisor/guest_logs.c hypervisor/guest_logs.h \
-	hypervisor/guest_luns.c hypervisor/guest_luns.h \
-	hypervisor/guest_media.c \
-	hypervisor/guest_memory.c hypervisor/guest_memory.h \
-	hypervisor/guest_resume.c \
-	hypervisor/snapshot_tree.c hypervisor/snapshot_tree.h \
-	hypervisor/guest_nvram.c hypervisor/guest_nvram.h \
+	hypervisor/monitor/guest_logs.c hypervisor/monitor/guest_logs.h \
+	hypervisor/devices/guest_luns.c hypervisor/devices/guest_luns.h \
+	hypervisor/launch/guest_media.c \
+	hypervisor/files/guest_memory.c hypervisor/files/guest_memory.h \
+	hypervisor/launch/guest_resume.c \
+	hypervisor/files/snapshot_tree.c hypervisor/files/snapshot_tree.h \
+	hypervisor/files/guest_nvram.c hypervisor/files/guest_nvram.h \
 	hypervisor/guest_own.c \
 	hypervisor/guest_priv.h \
-	hypervisor/guest_qmp.h \
-	hypervisor/guest_reap.c \
-	hypervisor/guest_reap.h \
+	hypervisor/monitor/guest_qmp.h \
+	hypervisor/launch/guest_reap.c \
+	hypervisor/launch/guest_reap.h \
 	hypervisor/guest_record.c \
 	hypervisor/guest_rpc.c hypervisor/guest_rpc.h \
 	hypervisor/guest_rpc_define.c \
 	hypervisor/guest_rpc_priv.h \
 	hypervisor/guest_save.c \
-	hypervisor/guest_snapshot.c hypervisor/guest_snapshot.h \
+	hypervisor/files/guest_snapshot.c hypervisor/files/guest_snapshot.h \
 	hypervisor/guest_state.c hypervisor/guest_state.h \
 	hypervisor/guest_state_look.c \
-	hypervisor/guest_steps.c hypervisor/guest_steps.h \
+	hypervisor/launch/guest_steps.c hypervisor/launch/guest_steps.h \
 	hypervisor/guest_talk.c \
-	hypervisor/guest_transfer.c hypervisor/guest_transfer.h \
+	hypervisor/monitor/guest_transfer.c hypervisor/monitor/guest_transfer.h \
 	hypervisor/run_record.c hypervisor/run_record.h \
 	hypervisor/run_record_rpc.c hypervisor/run_record_rpc.h \
 	hypervisor/conf/guest_clone.c hypervisor/conf/guest_clone.h \
@@ -82,7 +82,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/qemu/qemu_access.c hypervisor/qemu/qemu_access.h \
 	hypervisor/qemu/qemu_files.c hypervisor/qemu/qemu_files.h \
 	hypervisor/qemu/qemu_offer.c hypervisor/qemu/qemu_offer.h \
-	hypervisor/guest_confine.c hypervisor/guest_confine.h \
+	hypervisor/launch/guest_confine.c hypervisor/launch/guest_confine.h \
 	hypervisor/host/landlock.c hypervisor/host/landlock.h \
 	hypervisor/qemu/qemu_user.c hypervisor/qemu/qemu_user.h \
 	hypervisor/qemu/qmp.c hypervisor/qemu/qmp.h \

@@ -11,7 +11,7 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "hypervisor/guest_stage.h"
+#include "hypervisor/files/guest_stage.h"
 #include "import/fill.h"
 #include "import/plan.h"
 #include "import/read/package.h"

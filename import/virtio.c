@@ -3,7 +3,7 @@
 
 #include "base/rpc.h"
 #include "base/scope.h"
-#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/files/guest_snapshot.h"
 #include "import/child.h"
 #include "import/paths.h"
 #include "import/plan.h"

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The copy that a warm import keeps between its passes.  It is a stage (hypervisor/guest_stage.h),
- * so no host takes it for a guest.  Its .state.json says what the disks hold:
+ * The copy that a warm import keeps between its passes.  It is a stage
+ * (hypervisor/files/guest_stage.h), so no host takes it for a guest.  Its .state.json says what the
+ * disks hold:
  *
  *      {version, source, options, disks: [{chain, complete, differs?}]}
  *
@@ -12,7 +13,7 @@
 #ifndef BOTELLA_IMPORT_WARM_H
 #define BOTELLA_IMPORT_WARM_H
 
-#include "hypervisor/guest_stage.h"
+#include "hypervisor/files/guest_stage.h"
 #include "import/machine.h"
 #include "import/why.h"
 

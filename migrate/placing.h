@@ -14,7 +14,7 @@
 
 #include "base/err.h"
 #include "hypervisor/conf/guest_conf.h"
-#include "hypervisor/start_pace.h"
+#include "hypervisor/launch/start_pace.h"
 #include "migrate/place.h"
 
 #include <jansson.h>

@@ -11,7 +11,7 @@
 #ifndef BOTELLA_MIGRATE_SECRET_H
 #define BOTELLA_MIGRATE_SECRET_H
 
-#include "hypervisor/guest_transfer.h"
+#include "hypervisor/monitor/guest_transfer.h"
 
 #define MIGRATION_SECRET_SIZE (GUEST_TRANSFER_KEY_MAX + 1)      /* 32 random bytes as text */
 

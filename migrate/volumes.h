@@ -56,7 +56,7 @@ struct volume {
     uint32_t lost_generation;
     uint32_t suspect_ms, lease_ms;
     uint64_t total_bytes, free_bytes;   /* 0: not known */
-    uint64_t bin_bytes;             /* what its recycle bin would give way; daemon/storage/part_bin.c keeps it */
+    uint64_t bin_bytes;             /* what its recycle bin would give way; daemon/bin/part_bin.c keeps it */
     bool pool_full;                 /* the array has no room left below it */
     char array_error[200];          /* what the array has failed lately; "": nothing */
     bool array_error_is_space;      /* that was for lack of room */

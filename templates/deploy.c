@@ -12,7 +12,7 @@
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_text.h"
 #include "hypervisor/conf/guest_update.h"
-#include "hypervisor/guest_stage.h"
+#include "hypervisor/files/guest_stage.h"
 #include "templates/copy.h"
 #include "templates/plan.h"
 #include "templates/seed_image.h"

@@ -7,8 +7,8 @@
  *                                                  `- full: one copy for each guest
  *
  * The base is private, so the template may change or be deleted meanwhile, and a crash leaves
- * nothing outside the stages (hypervisor/guest_stage.h).  All guests are complete before the first
- * is published.
+ * nothing outside the stages (hypervisor/files/guest_stage.h).  All guests are complete before the
+ * first is published.
  */
 #ifndef BOTELLA_TEMPLATES_DEPLOY_H
 #define BOTELLA_TEMPLATES_DEPLOY_H

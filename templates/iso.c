@@ -10,7 +10,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/bin/survey.h"
-#include "hypervisor/guest_stage.h"
+#include "hypervisor/files/guest_stage.h"
 #include "templates/copy.h"
 #include "templates/iso_users.h"
 

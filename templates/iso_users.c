@@ -4,7 +4,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "hypervisor/bin/register.h"
-#include "hypervisor/guest_folder.h"
+#include "hypervisor/files/guest_folder.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,21 +1,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += templates/packages
-hypervisor_libhypervisor_a_SOURCES += hypervisor/guest_stage.c hypervisor/guest_stage.h
+hypervisor_libhypervisor_a_SOURCES += hypervisor/files/guest_stage.c hypervisor/files/guest_stage.h
 hypervisor_libhypervisor_a_SOURCES += hypervisor/conf/guest_rules.c hypervisor/conf/guest_rules.h
 daemon_botellad_SOURCES += daemon/dispatch/rules.c daemon/dispatch/rules.h
 
 AM_CFLAGS += $(SEED_CFLAGS)
 noinst_LIBRARIES += templates/libtemplates.a
 templates_libtemplates_a_SOURCES = \
-	templates/browse.c templates/browse.h templates/register.c \
 	templates/copy.c templates/copy.h \
-	templates/definition.c templates/definition.h \
 	templates/deploy.c templates/deploy.h \
 	templates/iso.c templates/iso.h \
 	templates/iso_users.c templates/iso_users.h \
 	templates/pieces.c templates/pieces.h \
 	templates/plan.c templates/plan.h \
-	templates/referrers.c templates/referrers.h \
 	templates/seed.c templates/seed.h \
 	templates/ssh_keys.c templates/ssh_keys.h \
 	templates/seed_image.c templates/seed_image.h \

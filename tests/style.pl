@@ -8,15 +8,17 @@ use warnings;
 my %budget = (function => 70, file => 720, testfile => 1000, width => 150);
 
 # A folder includes headers of itself and of those before it.  cluster/ and lun/ do not know each other, nor do the command and the daemon.
-my @order = qw(base lun lock vmfs cluster hypervisor api zones migrate access history storage qualify templates import backup daemon cli web);
+my @order = qw(base lun lock vmfs cluster hypervisor api zones migrate access history storage qualify templates import backup sites daemon cli web);
 my %rank = map { $order[$_] => $_ } 0 .. $#order;
 my %stranger = (cluster => { map { $_ => 1 } qw(lun lock vmfs) }, cli => { daemon => 1 });
 # The same for subfolders; "." is the folder itself, and subfolders joined by "|" do not know each other.
 my %rooms = (
     lun => [qw(. block|emulated|filter|iscsi|probe)],
     vmfs => [qw(. format meta space tree inode data flock snapshot guest volume vhost fsck mount)],
-    hypervisor => [qw(conf bin host net qemu agent . change snapshot)],
+    hypervisor => [qw(conf bin host net qemu agent files . change snapshot)],
 );
+# These are parts of a running guest, and of one layer with the folder itself.
+my $guest_parts = qr{(?<=hypervisor/)(?:devices|launch|monitor)/};
 my %room_rank;
 for my $folder (keys %rooms) {
     for my $n (0 .. $#{ $rooms{$folder} }) {
@@ -93,8 +95,8 @@ sub check_includes {
                 if !defined $rank{$from} || $rank{$from} > $rank{$folder} || $stranger{$folder}{$from};
         }
         my $ranks = $room_rank{$folder} or next;
-        my ($header, $other) = $lines[$n] =~ m{"($folder/(?:(\w+)/)?[^"]*)"} or next;
-        my $room = $file =~ m{^$folder/(\w+)/} ? $1 : '.';
+        my ($header, $other) = ($lines[$n] =~ s/$guest_parts//r) =~ m{"($folder/(?:(\w+)/)?[^"]*)"} or next;
+        my $room = ($file =~ s/$guest_parts//r) =~ m{^$folder/(\w+)/} ? $1 : '.';
         $other //= '.';
         tell_wrong($file, $n + 1, "$folder/$room may not include headers of $folder/$other/" =~ s{/\.(?= )}{/}r)
             if $other ne $room && ($ranks->{$other} // 99) >= ($ranks->{$room} // 99) && !$upward{"$file $header"};

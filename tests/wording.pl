@@ -8,7 +8,7 @@ use warnings;
 use File::Find;
 
 my @folders = qw(api backup base cli cluster daemon hypervisor import lock lun migrate templates
-    vmfs zones);
+    sites vmfs zones);
 
 # Files in those folders that are not checked.  base/mutate.h describes the simulator's mutations.
 # initiator.c has the suffix ":beat" of an initiator name, which arrays know.

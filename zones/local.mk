@@ -12,7 +12,7 @@ EXTRA_DIST += zones/packages
 
 hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/conf/subnet.c hypervisor/conf/subnet.h \
-	hypervisor/guest_nic.c hypervisor/guest_nic.h \
+	hypervisor/devices/guest_nic.c hypervisor/devices/guest_nic.h \
 	hypervisor/net/links.c hypervisor/net/links.h \
 	hypervisor/net/rtnl.c hypervisor/net/rtnl.h \
 	hypervisor/net/shape.c hypervisor/net/shape.h \

@@ -7,9 +7,9 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
-#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/files/guest_snapshot.h"
+#include "hypervisor/files/snapshot_journal.h"
 #include "hypervisor/host/nbd_server.h"
-#include "hypervisor/snapshot_journal.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -12,8 +12,8 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_conf.h"
-#include "hypervisor/guest_restore.h"
-#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/files/guest_restore.h"
+#include "hypervisor/files/guest_snapshot.h"
 #include "hypervisor/host/disk_format.h"
 
 #include <errno.h>

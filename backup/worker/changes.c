@@ -4,7 +4,7 @@
 #include "backup/frame.h"
 #include "backup/store.h"
 #include "base/text.h"
-#include "hypervisor/snapshot_identity.h"
+#include "hypervisor/files/snapshot_identity.h"
 
 #include <limits.h>
 #include <stdio.h>

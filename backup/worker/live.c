@@ -5,7 +5,7 @@
 #include "backup/worker/unfinished.h"
 #include "base/clock.h"
 #include "base/scope.h"
-#include "hypervisor/guest_restore.h"
+#include "hypervisor/files/guest_restore.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -3,7 +3,7 @@
 
 #include "backup/ids.h"
 #include "hypervisor/conf/guest_conf.h"
-#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/files/guest_snapshot.h"
 
 #include <fcntl.h>
 #include <limits.h>

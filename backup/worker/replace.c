@@ -8,7 +8,7 @@
 #include "hypervisor/conf/guest_lock.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_text.h"
-#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/files/guest_snapshot.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -12,7 +12,7 @@
 
 #include "backup/worker/job.h"
 #include "hypervisor/bin/uuid_lock.h"
-#include "hypervisor/guest_stage.h"
+#include "hypervisor/files/guest_stage.h"
 
 struct replacement {
     struct backup_job *job;

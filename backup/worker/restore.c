@@ -16,8 +16,8 @@
 #include "hypervisor/conf/guest_conf.h"
 #include "hypervisor/conf/guest_identity.h"
 #include "hypervisor/conf/guest_paths.h"
-#include "hypervisor/guest_restore.h"
-#include "hypervisor/guest_stage.h"
+#include "hypervisor/files/guest_restore.h"
+#include "hypervisor/files/guest_stage.h"
 #include "hypervisor/host/disk_format.h"
 #include "zones/zone.h"
 

@@ -8,7 +8,7 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "hypervisor/guest_restore.h"
+#include "hypervisor/files/guest_restore.h"
 
 #include <errno.h>
 #include <fcntl.h>

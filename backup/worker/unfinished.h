@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The files of a disk that is being restored live (hypervisor/guest_restore.h).
+ * The files of a disk that is being restored live (hypervisor/files/guest_restore.h).
  *
  * The source is JSON: {version, from, credentials, key_file, bwlimit, folder, point, attempt}.
  * The map begins with 4 KiB of status, JSON that ends with a NUL: {done_bytes, attempt, error,

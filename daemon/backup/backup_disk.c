@@ -6,7 +6,7 @@
 #include "base/table.h"
 #include "base/time_limit.h"
 #include "hypervisor/conf/guest_paths.h"
-#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/files/guest_snapshot.h"
 
 #include <errno.h>
 #include <string.h>

@@ -4,8 +4,8 @@
 #include "base/clock.h"
 #include "base/runner.h"
 #include "base/scope.h"
+#include "daemon/bin/part_bin.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/storage/part_bin.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/dispatch/definition.h"
 
-#include "backup/site/arrival.h"
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/sites/sites.h"
 #include "hypervisor/conf/guest_text.h"
+#include "sites/arrival.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -46,7 +46,7 @@ finish(void *data)
     reading_free(reading);
 }
 
-/* On the worker.  See hypervisor/guest_snapshot.h for the file. */
+/* On the worker.  See hypervisor/files/guest_snapshot.h for the file. */
 static void
 read_saved(void *data)
 {

@@ -7,9 +7,9 @@
 #include "base/text.h"
 #include "daemon/dispatch/call.h"
 #include "daemon/dispatch/protocol.h"
+#include "daemon/guests/referrers.h"
 #include "daemon/inventory/inventory.h"
 #include "hypervisor/conf/guest_rules.h"
-#include "templates/referrers.h"
 
 #include <stdio.h>
 #include <string.h>

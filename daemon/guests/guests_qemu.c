@@ -9,7 +9,7 @@
 #include "base/worker.h"
 #include "daemon/guests/zone_hardware.h"
 #include "daemon/inventory/inventory.h"
-#include "hypervisor/guest_nvram.h"
+#include "hypervisor/files/guest_nvram.h"
 #include "hypervisor/host/hugepages.h"
 #include "hypervisor/qemu/qemu.h"
 

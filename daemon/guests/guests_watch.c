@@ -7,7 +7,7 @@
 #include "base/table.h"
 #include "base/worker.h"
 #include "daemon/guests/guests_private.h"
-#include "hypervisor/guest_folder.h"
+#include "hypervisor/files/guest_folder.h"
 
 #include <errno.h>
 #include <stdio.h>

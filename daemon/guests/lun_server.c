@@ -6,7 +6,7 @@
 #include "base/process.h"
 #include "base/scope.h"
 #include "base/siphash.h"
-#include "hypervisor/guest_luns.h"
+#include "hypervisor/devices/guest_luns.h"
 #include "hypervisor/host/lun_fence.h"
 #include "hypervisor/host/lun_nbd.h"
 #include "hypervisor/host/lun_share.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The process behind one disk.N.lun: botellad, started again as hypervisor/guest_luns.c says.  It
- * holds the guest's reservation key and serves the LUN to QEMU, outlives botellad, and ends when
+ * The process behind one disk.N.lun: botellad, started again as hypervisor/devices/guest_luns.c says.
+ * It holds the guest's reservation key and serves the LUN to QEMU, outlives botellad, and ends when
  * QEMU closes its socket.
  */
 #ifndef BOTELLA_DAEMON_GUESTS_LUN_SERVER_H

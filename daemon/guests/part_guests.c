@@ -8,20 +8,20 @@
  *
  * What people ask is in guests_calls.c, what `botella status` says in guests_status.c.
  */
-#include "daemon/dispatch/dispatch.h"
 #include "base/table.h"
+#include "daemon/dispatch/dispatch.h"
 #include "daemon/parts.h"
 
+#include "daemon/bin/part_bin.h"
 #include "daemon/guests/guests_identity.h"
 #include "daemon/guests/guests_private.h"
 #include "daemon/guests/guests_qemu.h"
 #include "daemon/guests/guests_watch.h"
-#include "daemon/inventory/inventory.h"
 #include "daemon/guests/net_lease.h"
-#include "daemon/storage/part_bin.h"
+#include "daemon/inventory/inventory.h"
 #include "daemon/plan/plan.h"
-#include "daemon/storage/rejoin.h"
 #include "daemon/sites/sites.h"
+#include "daemon/storage/rejoin.h"
 #include "daemon/zones/zones.h"
 
 #include "base/clock.h"
@@ -29,7 +29,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "cluster/hint.h"
-#include "hypervisor/guest_export_events.h"
+#include "hypervisor/devices/guest_export_events.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/qemu/qemu.h"
 #include "migrate/failover.h"

@@ -7,7 +7,7 @@
 #include "daemon/guests/guests_private.h"
 #include "daemon/parts.h"
 #include "history/metrics.h"
-#include "hypervisor/guest_usage.h"
+#include "hypervisor/monitor/guest_usage.h"
 
 #include <stdio.h>
 #include <stdlib.h>

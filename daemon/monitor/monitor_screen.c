@@ -9,7 +9,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/inventory/inventory.h"
-#include "hypervisor/guest_screen.h"
+#include "hypervisor/monitor/guest_screen.h"
 
 #include <errno.h>
 #include <gnutls/gnutls.h>

@@ -4,7 +4,7 @@
 
 #include "base/scope.h"
 #include "base/table.h"
-#include "hypervisor/guest_usage.h"
+#include "hypervisor/monitor/guest_usage.h"
 
 #include <errno.h>
 #include <string.h>

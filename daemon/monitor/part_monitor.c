@@ -5,7 +5,7 @@
 #include "daemon/dispatch/dispatch.h"
 #include "daemon/guests/guests_private.h"
 #include "daemon/monitor/monitor.h"
-#include "hypervisor/guest_agent.h"
+#include "hypervisor/monitor/guest_agent.h"
 
 #include <errno.h>
 #include <string.h>

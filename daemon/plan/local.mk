@@ -10,7 +10,7 @@ daemon_botellad_SOURCES += \
 	daemon/plan/rehearse.c daemon/plan/rehearse.h \
 	daemon/plan/standby.c daemon/plan/standby.h
 hypervisor_libhypervisor_a_SOURCES += hypervisor/guest_autostart.h \
-	hypervisor/guest_prestart.c hypervisor/guest_prestart.h \
-	hypervisor/start_pace.c hypervisor/start_pace.h
+	hypervisor/launch/guest_prestart.c hypervisor/launch/guest_prestart.h \
+	hypervisor/launch/start_pace.c hypervisor/launch/start_pace.h
 dist_doc_DATA += docs/guide/failover.md
 EXTRA_DIST += bench/failover_many.sh

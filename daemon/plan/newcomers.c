@@ -5,7 +5,7 @@
 #include "base/table.h"
 #include "daemon/plan/fit_private.h"
 #include "hypervisor/conf/guest_text.h"
-#include "hypervisor/snapshot_journal.h"
+#include "hypervisor/files/snapshot_journal.h"
 #include "migrate/failover.h"
 #include "migrate/placing.h"
 

@@ -14,7 +14,7 @@
 #include "daemon/plan/plan.h"
 #include "daemon/zones/zones.h"
 #include "hypervisor/guest_files.h"
-#include "hypervisor/guest_logs.h"
+#include "hypervisor/monitor/guest_logs.h"
 #include "migrate/placing.h"
 
 #include <errno.h>

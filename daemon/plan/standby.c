@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "daemon/inventory/table.h"
 #include "daemon/plan/fit_private.h"
-#include "hypervisor/guest_prestart.h"
+#include "hypervisor/launch/guest_prestart.h"
 #include "migrate/failover.h"
 
 #include <stdio.h>

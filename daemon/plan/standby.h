@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Which guests get a prestarted QEMU (hypervisor/guest_prestart.h) on a standby: those that the
- * other hosts' plans send here.  Their definitions come with the plans' feasibility questions, so
- * no volume is read, and the answers tell the asking host what has become of each.
+ * Which guests get a prestarted QEMU (hypervisor/launch/guest_prestart.h) on a standby: those that
+ * the other hosts' plans send here.  Their definitions come with the plans' feasibility questions,
+ * so no volume is read, and the answers tell the asking host what has become of each.
  */
 #ifndef BOTELLA_DAEMON_PLAN_STANDBY_H
 #define BOTELLA_DAEMON_PLAN_STANDBY_H

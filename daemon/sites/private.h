@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The part "sites".  It only schedules; botella-backup does the work (backup/site/site.h):
+ * The part "sites".  It only schedules; botella-backup does the work (sites/site.h):
  *
  *      part_sites.c    the listener, and the workers
  *      streams.c       the cycles of the guests that this host sends, and their alarms
@@ -13,11 +13,11 @@
 #ifndef BOTELLA_DAEMON_SITES_PRIVATE_H
 #define BOTELLA_DAEMON_SITES_PRIVATE_H
 
-#include "backup/site/pairing.h"
 #include "base/runner.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/settings/settings.h"
 #include "daemon/sites/sites.h"
+#include "sites/pairing.h"
 
 struct site_work;
 struct site_reply;
@@ -52,7 +52,7 @@ void sites_reply(struct sites *sites, struct rpc_request *request, json_t *resul
 bool sites_is_activating(const struct sites *sites, const char *uuid);
 /* Whether the other site of 'pairing' can take over guests of 'volume'. */
 bool sites_may_claim(const json_t *pairing, const struct volume *volume);
-/* Returns the pairing as the worker needs it (backup/site/site.h), or NULL. */
+/* Returns the pairing as the worker needs it (sites/site.h), or NULL. */
 json_t *sites_pairing(const struct sites *sites, const char *name);
 /* The same, with "former", to reach the replicas of a site that is no longer paired.  NULL unless
  * this host's volumes are of one zone. */

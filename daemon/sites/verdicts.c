@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Runs site.verdicts for each site to which this host replicates, and keeps the answers: whether
- * its guests could start there (backup/site/verdict.h).  The other site reads all its replicas for
+ * its guests could start there (sites/verdict.h).  The other site reads all its replicas for
  * each answer, so the pause grows with the time that one takes.
  */
 #include "daemon/sites/private.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Runs site.watch for each pairing (backup/site/watch.c), and holds back starts by its result.
+ * Runs site.watch for each pairing (sites/watch.c), and holds back starts by its result.
  *
  * A watch has "mounts": for each mount of a volume, until when its protected guests wait for the
  * other site's answer.  It is 0 once that has come.  Other guests wait only until the mount is in

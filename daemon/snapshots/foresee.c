@@ -12,8 +12,8 @@
 #include "daemon/parts.h"
 #include "daemon/plan/fit.h"
 #include "hypervisor/conf/guest_text.h"
-#include "hypervisor/guest_memory.h"
-#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/files/guest_memory.h"
+#include "hypervisor/files/guest_snapshot.h"
 
 #include <errno.h>
 #include <stdio.h>

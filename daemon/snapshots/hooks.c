@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/snapshots/hooks.h"
 
-#include "backup/site/arrival.h"
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/sites/sites.h"
 #include "hypervisor/bin/tree.h"
-#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/files/guest_snapshot.h"
+#include "sites/arrival.h"
 
 #include <errno.h>
 #include <string.h>

@@ -6,8 +6,8 @@
 #include "base/text.h"
 #include "daemon/parts.h"
 #include "daemon/snapshots/hooks.h"
-#include "hypervisor/guest_memory.h"
-#include "hypervisor/snapshot_tree.h"
+#include "hypervisor/files/guest_memory.h"
+#include "hypervisor/files/snapshot_tree.h"
 
 #include <errno.h>
 #include <string.h>

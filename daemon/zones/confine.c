@@ -21,8 +21,8 @@
 #include "daemon/settings/settings.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest.h"
-#include "hypervisor/guest_confine.h"
 #include "hypervisor/host/landlock.h"
+#include "hypervisor/launch/guest_confine.h"
 #include "hypervisor/qemu/qemu_user.h"
 #include "zones/policy.h"
 

@@ -3,7 +3,6 @@
 #include "daemon/zones/private.h"
 
 #include "api/args.h"
-#include "backup/site/pairing.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -15,6 +14,7 @@
 #include "daemon/settings/settings.h"
 #include "daemon/storage/zone_mounts.h"
 #include "hypervisor/guest.h"
+#include "sites/pairing.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -7,7 +7,6 @@
  */
 #include "daemon/zones/private.h"
 
-#include "backup/site/pairing.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -15,6 +14,7 @@
 #include "daemon/inventory/catalog.h"
 #include "daemon/settings/settings.h"
 #include "daemon/storage/zone_mounts.h"
+#include "sites/pairing.h"
 
 #include <string.h>
 

@@ -15,10 +15,10 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/inventory/inventory.h"
-#include "hypervisor/guest_confine.h"
+#include "hypervisor/files/guest_folder.h"
+#include "hypervisor/files/guest_restore.h"
 #include "hypervisor/guest_files.h"
-#include "hypervisor/guest_folder.h"
-#include "hypervisor/guest_restore.h"
+#include "hypervisor/launch/guest_confine.h"
 #include "hypervisor/qemu/qemu_files.h"
 
 #include <errno.h>

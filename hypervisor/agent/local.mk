@@ -7,8 +7,8 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/agent/qga_reply.c hypervisor/agent/qga_reply.h \
 	hypervisor/agent/thaw_guard.c hypervisor/agent/thaw_guard.h \
 	hypervisor/agent/upkeep.c hypervisor/agent/upkeep.h \
-	hypervisor/guest_agent.c hypervisor/guest_agent.h \
-	hypervisor/guest_screen.c hypervisor/guest_screen.h \
-	hypervisor/guest_usage.c hypervisor/guest_usage.h
+	hypervisor/monitor/guest_agent.c hypervisor/monitor/guest_agent.h \
+	hypervisor/monitor/guest_screen.c hypervisor/monitor/guest_screen.h \
+	hypervisor/monitor/guest_usage.c hypervisor/monitor/guest_usage.h
 daemon_botellad_SOURCES += daemon/monitor/monitor.h daemon/monitor/monitor_screen.c daemon/monitor/monitor_top.c
 dist_doc_DATA += docs/guide/guest-agent.md

@@ -16,7 +16,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define RESTORE_PREFIX ".restore-"       /* hypervisor/guest_restore.h */
+#define RESTORE_PREFIX ".restore-"       /* hypervisor/files/guest_restore.h */
 #define MOVE_JOURNAL "%s/.moves/%s.json" /* hypervisor/change/move_journal.h */
 
 /* vms/NAME, or disks/UUID on some volume. */

@@ -14,7 +14,7 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/bin/uuid_lock.c hypervisor/bin/uuid_lock.h \
 	hypervisor/guest_rpc_delete.c
 api_libapi_a_SOURCES += api/verbs_bin.c
-templates_libtemplates_a_SOURCES += templates/bin.c templates/bin.h
-daemon_botellad_SOURCES += daemon/storage/part_bin.c daemon/storage/part_bin.h
+daemon_botellad_SOURCES += daemon/bin/calls.c daemon/bin/calls.h
+daemon_botellad_SOURCES += daemon/bin/part_bin.c daemon/bin/part_bin.h
 cli_botella_SOURCES += cli/cmd/cmd_bin.c
 dist_doc_DATA += docs/guide/recycle-bin.md

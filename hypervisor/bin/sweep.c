@@ -16,7 +16,7 @@
 
 #define RETENTION "user.botella.retention" /* of the bin, in seconds */
 #define AGE "user.botella.age"             /* of an entry file, in seconds */
-#define RESTORE_DATA ".restore-data."      /* hypervisor/guest_restore.h */
+#define RESTORE_DATA ".restore-data."      /* hypervisor/files/guest_restore.h */
 #define SWEEP_MS 300000
 #define RETRY_MS 5000
 #define SAVE_AGE_S 600

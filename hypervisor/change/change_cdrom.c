@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "hypervisor/guest_folder.h"
+#include "hypervisor/files/guest_folder.h"
 #include "hypervisor/qemu/qemu_device.h"
 
 #include <errno.h>

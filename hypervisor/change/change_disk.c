@@ -12,7 +12,7 @@
 #include "hypervisor/bin/guest_aside.h"
 #include "hypervisor/bin/register.h"
 #include "hypervisor/conf/guest_key.h"
-#include "hypervisor/guest_folder.h"
+#include "hypervisor/files/guest_folder.h"
 #include "hypervisor/guest_rpc_priv.h"
 #include "hypervisor/host/disk_format.h"
 #include "hypervisor/qemu/qemu_device.h"

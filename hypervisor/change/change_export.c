@@ -2,7 +2,7 @@
 /* The vhost-user exports of a running guest's disks, from the thread of a change. */
 #include "hypervisor/change/change_priv.h"
 
-#include "hypervisor/guest_export.h"
+#include "hypervisor/devices/guest_export.h"
 
 #include <errno.h>
 

@@ -7,8 +7,8 @@
 #include "base/room.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "hypervisor/guest_confine.h"
-#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/files/guest_snapshot.h"
+#include "hypervisor/launch/guest_confine.h"
 
 #include <errno.h>
 #include <libgen.h>

@@ -9,7 +9,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "hypervisor/guest_restore.h"
+#include "hypervisor/files/guest_restore.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -7,7 +7,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "hypervisor/guest_nic.h"
+#include "hypervisor/devices/guest_nic.h"
 #include "hypervisor/qemu/qemu_device.h"
 
 #include <errno.h>

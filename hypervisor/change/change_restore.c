@@ -11,7 +11,7 @@
 
 #include "base/log.h"
 #include "base/scope.h"
-#include "hypervisor/guest_restore.h"
+#include "hypervisor/files/guest_restore.h"
 #include "hypervisor/qemu/qemu_device.h"
 
 #include <fcntl.h>

@@ -13,8 +13,8 @@
 #include "base/table.h"
 #include "hypervisor/change/move.h"
 #include "hypervisor/conf/guest_update.h"
-#include "hypervisor/guest_memory.h"
-#include "hypervisor/guest_restore.h"
+#include "hypervisor/files/guest_memory.h"
+#include "hypervisor/files/guest_restore.h"
 #include "hypervisor/qemu/qemu_device.h"
 
 #include <errno.h>

@@ -12,8 +12,8 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/change/spread.h"
-#include "hypervisor/guest_memory.h"
-#include "hypervisor/guest_restore.h"
+#include "hypervisor/files/guest_memory.h"
+#include "hypervisor/files/guest_restore.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 hypervisor_libhypervisor_a_SOURCES += \
-	hypervisor/guest_pending.c hypervisor/guest_pending.h \
-	hypervisor/guest_restore.c hypervisor/guest_restore.h \
+	hypervisor/qemu/guest_pending.c hypervisor/qemu/guest_pending.h \
+	hypervisor/files/guest_restore.c hypervisor/files/guest_restore.h \
 	hypervisor/host/nbd_server.c hypervisor/host/nbd_server.h \
 	hypervisor/change/change.c hypervisor/change/change.h \
 	hypervisor/change/change_cdrom.c \
@@ -37,6 +37,6 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/change/spread_rollback.c \
 	hypervisor/change/spread_scan.c \
 	hypervisor/change/spread_settle.c \
-	hypervisor/snapshot_identity.c hypervisor/snapshot_identity.h \
-	hypervisor/snapshot_journal.c hypervisor/snapshot_journal.h
+	hypervisor/files/snapshot_identity.c hypervisor/files/snapshot_identity.h \
+	hypervisor/files/snapshot_journal.c hypervisor/files/snapshot_journal.h
 dist_doc_DATA += docs/guide/devices.md docs/guide/snapshots.md docs/guide/tiers.md

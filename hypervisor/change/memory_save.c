@@ -17,9 +17,9 @@
 #include "base/text.h"
 #include "hypervisor/change/change_priv.h"
 #include "hypervisor/conf/guest_time.h"
-#include "hypervisor/guest_agent.h"
-#include "hypervisor/guest_memory.h"
-#include "hypervisor/guest_transfer.h"
+#include "hypervisor/files/guest_memory.h"
+#include "hypervisor/monitor/guest_agent.h"
+#include "hypervisor/monitor/guest_transfer.h"
 #include "hypervisor/qemu/qmp_migration.h"
 
 #include <errno.h>

@@ -8,7 +8,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "hypervisor/guest_folder.h"
+#include "hypervisor/files/guest_folder.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/scope.h"
-#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/files/guest_snapshot.h"
 
 #include <errno.h>
 #include <fcntl.h>

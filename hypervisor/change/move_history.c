@@ -11,8 +11,8 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "hypervisor/guest_snapshot.h"
-#include "hypervisor/snapshot_identity.h"
+#include "hypervisor/files/guest_snapshot.h"
+#include "hypervisor/files/snapshot_identity.h"
 
 #include <errno.h>
 #include <stdio.h>

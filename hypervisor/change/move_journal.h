@@ -8,7 +8,7 @@
 #define BOTELLA_HYPERVISOR_CHANGE_MOVE_JOURNAL_H
 
 #include "hypervisor/conf/guest_conf.h"
-#include "hypervisor/snapshot_journal.h"
+#include "hypervisor/files/snapshot_journal.h"
 
 #define MOVE_ITEMS_MAX 256
 #define MOVE_NODE_SIZE 32

@@ -9,7 +9,7 @@
 #include "base/scope.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/change/move.h"
-#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/files/guest_snapshot.h"
 
 #include <errno.h>
 #include <fcntl.h>

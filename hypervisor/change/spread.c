@@ -8,7 +8,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "hypervisor/change/move.h"
-#include "hypervisor/guest_folder.h"
+#include "hypervisor/files/guest_folder.h"
 
 #include <errno.h>
 #include <string.h>

@@ -17,8 +17,8 @@
 
 #include "hypervisor/change/change_priv.h"
 #include "hypervisor/change/spread_list.h"
-#include "hypervisor/guest_snapshot.h"
-#include "hypervisor/snapshot_journal.h"
+#include "hypervisor/files/guest_snapshot.h"
+#include "hypervisor/files/snapshot_journal.h"
 
 struct spread;
 

@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/change/move.h"
-#include "hypervisor/guest_stage.h"
+#include "hypervisor/files/guest_stage.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,8 +3,8 @@
 
 #include "base/rpc.h"
 #include "base/table.h"
-#include "hypervisor/guest_snapshot.h"
-#include "hypervisor/snapshot_journal.h"
+#include "hypervisor/files/guest_snapshot.h"
+#include "hypervisor/files/snapshot_journal.h"
 
 #include <string.h>
 

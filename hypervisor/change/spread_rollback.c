@@ -11,8 +11,8 @@
 #include "hypervisor/bin/guest_aside.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/change/move.h"
-#include "hypervisor/guest_memory.h"
-#include "hypervisor/snapshot_tree.h"
+#include "hypervisor/files/guest_memory.h"
+#include "hypervisor/files/snapshot_tree.h"
 
 #include <errno.h>
 #include <string.h>

@@ -7,8 +7,8 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/change/move.h"
-#include "hypervisor/guest_folder.h"
-#include "hypervisor/snapshot_tree.h"
+#include "hypervisor/files/guest_folder.h"
+#include "hypervisor/files/snapshot_tree.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "base/read_batch.h"
-#include "hypervisor/guest_agent.h"
+#include "hypervisor/monitor/guest_agent.h"
 
 #include <errno.h>
 #include <stdio.h>

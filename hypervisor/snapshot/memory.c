@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The verbs that involve a guest's memory (hypervisor/guest_memory.h).  Naming the file is the last
- * step of each, so a crash leaves at most a snapshot of the disks.
+ * The verbs that involve a guest's memory (hypervisor/files/guest_memory.h).  Naming the file is
+ * the last step of each, so a crash leaves at most a snapshot of the disks.
  */
 #include "hypervisor/snapshot/steps.h"
 

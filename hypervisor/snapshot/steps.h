@@ -7,9 +7,9 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/change/spread.h"
-#include "hypervisor/guest_memory.h"
+#include "hypervisor/files/guest_memory.h"
+#include "hypervisor/files/snapshot_tree.h"
 #include "hypervisor/snapshot/snapshot.h"
-#include "hypervisor/snapshot_tree.h"
 
 /* ---- frame.c ---- */
 

@@ -2,7 +2,7 @@
 /* Editing guest.conf, pending changes, and the journal and verdict of a move. */
 #include "hypervisor/change/change_priv.h"
 #include "hypervisor/change/move_journal.h"
-#include "hypervisor/guest_pending.h"
+#include "hypervisor/qemu/guest_pending.h"
 
 #include "base/scope.h"
 #include "base/text.h"

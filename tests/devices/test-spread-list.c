@@ -6,7 +6,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/change/move_journal.h"
-#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/files/guest_snapshot.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -12,7 +12,7 @@
 #include "base/process.h"
 #include "base/scope.h"
 #include "hypervisor/host/console.h"
-#include "hypervisor/guest_qmp.h"
+#include "hypervisor/monitor/guest_qmp.h"
 #include "hypervisor/qemu/qemu.h"
 #include "migrate/secret.h"
 #include "tests/hypervisor/fake_record.h"

@@ -7,7 +7,7 @@
 #include "base/table.h"
 #include "hypervisor/conf/guest_clone.h"
 #include "hypervisor/conf/guest_protocol.h"
-#include "hypervisor/guest_pending.h"
+#include "hypervisor/qemu/guest_pending.h"
 #include "hypervisor/qemu/qemu.h"
 #include "hypervisor/qemu/qemu_offer.h"
 

@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
-#include "hypervisor/guest_qmp.h"
+#include "hypervisor/monitor/guest_qmp.h"
 #include "hypervisor/qemu/qemu.h"
 #include "migrate/migration.h"
 #include "tests/hypervisor/fake_record.h"

@@ -4,7 +4,7 @@
 
 #include "hypervisor/agent/freeze_state.h"
 #include "hypervisor/agent/qga_reply.h"
-#include "hypervisor/guest_usage.h"
+#include "hypervisor/monitor/guest_usage.h"
 
 #include <string.h>
 

@@ -2,12 +2,12 @@
 /* A token, a setting, or a definition from the other site, which then names nothing of a host. */
 #include "tests/fuzz.h"
 
-#include "backup/site/definition.h"
-#include "backup/site/pairing.h"
-#include "backup/site/placement.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_conf.h"
+#include "sites/definition.h"
+#include "sites/pairing.h"
+#include "sites/placement.h"
 
 #include <assert.h>
 #include <string.h>

@@ -2,12 +2,12 @@
 /* A connection from another site.  Each message is read as each kind, at either end. */
 #include "tests/fuzz.h"
 
-#include "backup/site/pairing.h"
-#include "backup/site/wire.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "sites/pairing.h"
+#include "sites/wire.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -3,13 +3,13 @@ site_tests = tests/sites/test-site-rules tests/sites/fuzz-site tests/sites/fuzz-
 	tests/sites/test-site-arrival
 check_PROGRAMS += $(site_tests)
 TESTS += $(site_tests)
-site_test_libs = backup/site/libsite.a $(HYPERVISOR_LIBS)
+site_test_libs = sites/libsite.a $(HYPERVISOR_LIBS)
 tests_sites_test_site_rules_LDADD = $(site_test_libs) $(TEST_LIBS)
 tests_sites_test_site_arrival_LDADD = $(site_test_libs) $(TEST_LIBS)
 tests_sites_fuzz_site_SOURCES = tests/sites/fuzz-site.c $(FUZZ_DRIVER)
 tests_sites_fuzz_site_LDADD = $(site_test_libs)
 tests_sites_fuzz_wire_SOURCES = tests/sites/fuzz-wire.c $(FUZZ_DRIVER)
-tests_sites_fuzz_wire_LDADD = backup/site/libsite.a $(BACKUP_LIBS) $(HYPERVISOR_LIBS)
+tests_sites_fuzz_wire_LDADD = sites/libsite.a $(BACKUP_LIBS) $(HYPERVISOR_LIBS)
 
 site_scripts = tests/sites/test-sites.sh tests/sites/test-site-failover.sh \
 	tests/sites/test-site-faults.sh tests/sites/test-site-groups.sh tests/sites/test-site-handover.sh \

@@ -2,13 +2,13 @@
 /* The step from a point to a guest: examples, and properties of random stays at both sites. */
 #include "tests/test.h"
 
-#include "backup/site/arrival.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "hypervisor/bin/guest_aside.h"
 #include "hypervisor/conf/guest_text.h"
-#include "hypervisor/snapshot_journal.h"
+#include "hypervisor/files/snapshot_journal.h"
+#include "sites/arrival.h"
 
 #include <stdio.h>
 #include <string.h>

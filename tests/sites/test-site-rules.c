@@ -2,13 +2,13 @@
 /* Tokens, settings, rules, retention, and what a definition from the other site may say. */
 #include "tests/test.h"
 
-#include "backup/site/definition.h"
-#include "backup/site/keep.h"
-#include "backup/site/pairing.h"
-#include "backup/site/placement.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "hypervisor/conf/guest_text.h"
+#include "sites/definition.h"
+#include "sites/keep.h"
+#include "sites/pairing.h"
+#include "sites/placement.h"
 
 #include <errno.h>
 #include <string.h>

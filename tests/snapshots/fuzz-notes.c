@@ -4,8 +4,8 @@
 
 #include "base/rpc.h"
 #include "base/scope.h"
-#include "hypervisor/guest_memory.h"
-#include "hypervisor/snapshot_tree.h"
+#include "hypervisor/files/guest_memory.h"
+#include "hypervisor/files/snapshot_tree.h"
 
 #include <assert.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The header of saved memory, and which changes of guest.conf it survives. */
-#include "hypervisor/guest_memory.h"
+#include "hypervisor/files/guest_memory.h"
 
 #include "base/scope.h"
 

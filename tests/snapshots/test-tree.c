@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The tree of snapshots, against a model that notes every step. */
-#include "hypervisor/snapshot_tree.h"
+#include "hypervisor/files/snapshot_tree.h"
 
 #include "base/rpc.h"
 #include "base/table.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A staged guest appears whole or not at all, and what a crash leaves is removed. */
-#include "hypervisor/guest_stage.h"
+#include "hypervisor/files/guest_stage.h"
 
 #include "base/file.h"
 #include "tests/test.h"

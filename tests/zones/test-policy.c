@@ -3,7 +3,7 @@
 #include "zones/policy.h"
 
 #include "base/scope.h"
-#include "hypervisor/guest_confine.h"
+#include "hypervisor/launch/guest_confine.h"
 #include "hypervisor/qemu/qemu_config.h"
 #include "hypervisor/qemu/qemu_user.h"
 

@@ -224,7 +224,7 @@ prepare_run(struct vmfs_inode *run, const uint8_t uuid[16])
     return err;
 }
 
-/* Until a live restore is complete, a disk has another name (hypervisor/guest_restore.h) and is not tied. */
+/* Until a live restore is complete, a disk has another name (hypervisor/files/guest_restore.h) and is not tied. */
 static bool
 is_being_restored(struct vmfs_inode *dir, const char *disk)
 {

@@ -2,7 +2,7 @@
 /*
  * Snapshots and clones of guests.  A guest's snapshot is one of each file in vms/NAME that is part of its state (disks, and whatever else
  * it writes), taken in one instant under one name.  Its run record is not part of it, and its definition is
- * saved by botellad (hypervisor/guest_snapshot.h).
+ * saved by botellad (hypervisor/files/guest_snapshot.h).
  *
  * Failure modes: a clone that cannot be finished is taken away again; a host that dies meanwhile leaves vms/CLONE without a definition,
  * which is no guest.  Rolling back holds the run record, so that nobody starts the guest; if it is interrupted the disks cannot be opened

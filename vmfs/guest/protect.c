@@ -21,7 +21,7 @@
 
 #define GUESTS_DIR "vms"
 #define CONF_NAME "guest.conf"
-#define SAVED_NAME ".snapshot-%s.json" /* hypervisor/guest_snapshot.h */
+#define SAVED_NAME ".snapshot-%s.json" /* hypervisor/files/guest_snapshot.h */
 
 /* What the run record in a folder says; all false if there is none. */
 struct use {

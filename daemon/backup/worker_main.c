@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* botella-backup: reads one call, carries it out, answers and exits; see job.h. */
+#include "backup/worker/job.h"
+
+#include "backup/files/serve.h"
+#include "backup/jobs/work.h"
+#include "backup/worker/cluster.h"
+#include "backup/worker/unfinished.h"
+#include "base/scope.h"
+#include "hypervisor/files/guest_restore.h"
+#include "sites/site.h"
+
+#include <errno.h>
+#include <sched.h>
+#include <string.h>
+#include <sys/syscall.h>
+
+static const struct {
+    const char *call;
+    backup_handler *handler;
+    bool in_background; /* no guest waits for it */
+} handlers[] = {
+    { "backup.run", backup_run, true },   { "backup.guest", backup_run_relayed, true },
+    { "backup.cluster", backup_cluster }, { "cluster.fetch", backup_cluster_fetch },
+    { "backup.list", backup_list },       { "backup.verify", backup_verify_all, true },
+    { "backup.prune", backup_prune_all }, { "backup.copy", backup_copy_all, true },
+    { "backup.restore", backup_restore }, { "zone.restore", backup_restore_zone },
+    { "files.serve", files_serve },       { "job.work", job_work },
+    { "site.sync", site_sync, true },     { "site.serve", site_serve },
+    { "site.watch", site_watch },         { "site.verdicts", site_ask_verdicts },
+    { "site.pair", site_pair },           { "site.replicas", site_list_replicas },
+    { "site.remove", site_remove },       { "site.demote", site_demote_named },
+    { "site.failover", site_failover },   { "site.switchover", site_switchover },
+    { "site.failback", site_failback },   { "site.test", site_test },
+};
+
+/* With a long time slice (Linux 6.12), any thread that wakes up preempts ours, so guests do not
+ * wait for the compression.  Unlike a low priority, it does not starve a backup on a busy host. */
+static void
+yield_to_guests(void)
+{
+    struct {
+        uint32_t size, policy;
+        uint64_t flags;
+        int32_t nice;
+        uint32_t priority;
+        uint64_t slice_ns, deadline_ns, period_ns;
+    } attributes = { sizeof attributes, SCHED_BATCH, .nice = nice(0), .slice_ns = 100000000 };
+    (void)syscall(SYS_sched_setattr, 0, &attributes, 0);
+}
+
+static int
+run(struct op *op, const char *call)
+{
+    struct backup_job *job = (struct backup_job *)op;
+    job->context = json_object_get(op->args, "context");
+    op->volumes = volume_refs_decode(json_object_get(job->context, "volumes"));
+    job->survey = survey_decode(json_incref(json_object_get(job->context, "survey")));
+    job->is_query = call && strcmp(call, "backup.list") == 0;
+    int error = backup_fail(&job->why, -ENOSYS, "botella-backup does not know this call");
+    for (size_t i = 0; call && i < ARRAY_SIZE(handlers); i++) {
+        if (strcmp(handlers[i].call, call) != 0)
+            continue;
+        if (handlers[i].in_background)
+            yield_to_guests();
+        error = handlers[i].handler(job);
+    }
+    rpc_client_close(job->client);
+    survey_clear(&job->survey);
+    free(op->volumes.items);
+    /* botellad recognizes a worker that has died by BOT_EUNKNOWN. */
+    return error ? op_fail(op, error == BOT_EUNKNOWN ? BOT_EPEER : error, "%s", job->why.text) : 0;
+}
+
+int
+main(int argc, char **argv)
+{
+    static struct backup_job job;
+    if (argc == 4 && strcmp(argv[1], GUEST_RESTORE_VERB) == 0)
+        _exit(unfinished_serve(HELPER_FD, argv[2], argv[3]));
+    return op_serve(&job.op, run, OP_BY_SIGTERM);
+}

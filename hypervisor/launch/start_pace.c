@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/launch/start_pace.h"
+
+#include <string.h>
+
+int
+pace_compare(const struct pace_item *a, const struct pace_item *b)
+{
+    if (a->order != b->order)
+        return a->order < b->order ? -1 : 1;
+    if (a->priority != b->priority)
+        return a->priority > b->priority ? -1 : 1;
+    return strcmp(a->name, b->name);
+}
+
+static bool
+is_within(const struct pace_item *item, enum pace_state state, uint64_t ms, uint64_t now_ms)
+{
+    return item->state == state && now_ms - item->since_ms < ms;
+}
+
+static bool
+may_start(const struct pace_item *item, const struct pace_item *items, size_t count,
+          uint64_t now_ms)
+{
+    unsigned busy = 0;
+    for (const struct pace_item *other = items; other < items + count; other++) {
+        bool starting = is_within(other, PACE_STARTING, PACE_PATIENCE_MS, now_ms);
+        if (other->order < item->order && (starting || other->state == PACE_WAITING ||
+                                           is_within(other, PACE_STARTED, item->delay_ms, now_ms)))
+            return false;
+        if (strcmp(other->host, item->host) == 0)
+            busy += starting ||
+                    (item->cold && is_within(other, PACE_STARTED, PACE_COLD_MS, now_ms));
+    }
+    return busy < (item->cold ? PACE_COLD_PARALLEL : PACE_PARALLEL);
+}
+
+int
+pace_next(const struct pace_item *items, size_t count, uint64_t now_ms)
+{
+    int best = -1;
+    for (size_t i = 0; i < count; i++)
+        if (items[i].state == PACE_WAITING &&
+            (best < 0 || pace_compare(&items[i], &items[best]) < 0) &&
+            may_start(&items[i], items, count, now_ms))
+            best = (int)i;
+    return best;
+}

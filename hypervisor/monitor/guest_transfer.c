@@ -1,0 +1,290 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/monitor/guest_transfer.h"
+
+#include "base/log.h"
+#include "base/scope.h"
+#include "hypervisor/conf/guest_time.h"
+#include "hypervisor/monitor/guest_qmp.h"
+#include "hypervisor/qemu/qemu_device.h"
+#include "hypervisor/qemu/qmp_migration.h"
+#include "hypervisor/qemu/qmp_reply.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define OBJECT_NAME_SIZE 16
+#define UNSAMPLED_BYTES (128 << 20) /* QEMU skips smaller blocks, and reports a rate of 0 */
+#define SAMPLE_PAGES 65536          /* in all; QEMU takes 128 to 4096 per GiB */
+
+/* Who waits for the reply to a command.  One of the callbacks is set. */
+struct caller {
+    guest_done *done;
+    guest_transfer_queried *queried;
+    guest_transfer_sampled *sampled;
+    int (*check)(const json_t *reply); /* gives the error for 'done'; may be NULL */
+    void *arg;
+};
+
+static void
+on_reply(void *arg, int error, json_t *result, const char *why)
+{
+    const struct caller caller = *(struct caller *)arg;
+    free(arg);
+    if (caller.queried) {
+        const struct transfer_status status = qmp_migration_status(error ? NULL : result);
+        caller.queried(caller.arg, error, &status, why);
+    } else if (caller.sampled) {
+        int64_t bytes_per_s = 0;
+        error = error ? error : qmp_dirty_rate(result, &bytes_per_s);
+        caller.sampled(caller.arg, error, bytes_per_s);
+    } else {
+        caller.done(caller.arg, !error && caller.check ? caller.check(result) : error, why);
+    }
+}
+
+static struct qmp *
+monitor_of(const struct guest *guest)
+{
+    return guest ? guest_qmp(guest) : NULL;
+}
+
+static int
+submit(struct guest *guest, struct qmp_command command, struct caller caller)
+{
+    struct qmp *qmp = monitor_of(guest);
+    struct caller *kept = qmp ? malloc(sizeof *kept) : NULL;
+    if (!kept) {
+        json_decref(command.arguments);
+        return qmp ? -ENOMEM : -ENOTCONN;
+    }
+    *kept = caller;
+    uint32_t limit_ms = guest_time_scan_ms(guest_conf(guest), QMP_TIMEOUT_MS);
+    int error = qmp_run(qmp, command, limit_ms, on_reply, kept);
+    if (error)
+        free(kept);
+    return error;
+}
+
+static int
+run(struct guest *guest, struct qmp_command command, guest_done *done, void *arg)
+{
+    return submit(guest, command, (struct caller){ .done = done, .arg = arg });
+}
+
+int
+guest_transfer_prepare(struct guest *guest, bool source, guest_done *done, void *arg)
+{
+    return run(guest, qmp_migration_capabilities(source), done, arg);
+}
+
+int
+guest_transfer_set_limits(struct guest *guest, uint64_t downtime_ms, guest_done *done, void *arg)
+{
+    struct qmp_command limits =
+        qmp_migration_limits(guest ? guest_conf(guest)->migrate_bandwidth : 0, downtime_ms);
+    return run(guest, limits, done, arg);
+}
+
+/* The name of the credentials object of migration 'id'. */
+static const char *
+object_name(const char *id, char to[OBJECT_NAME_SIZE])
+{
+    snprintf(to, OBJECT_NAME_SIZE, "tls-%.8s", id);
+    return to;
+}
+
+int
+guest_transfer_use_key(struct guest *guest, const char *id, const char *key, bool listens,
+                       guest_done *done, void *arg, unsigned *ret_steps)
+{
+    char line[sizeof QMP_PSK_USER ":\n" + GUEST_TRANSFER_KEY_MAX];
+    char directory[GUEST_PATH_SIZE], object[OBJECT_NAME_SIZE];
+    *ret_steps = 0;
+    if (!guest)
+        return -ENOTCONN;
+    if (strlen(key) > GUEST_TRANSFER_KEY_MAX)
+        return -EINVAL;
+    snprintf(line, sizeof line, QMP_PSK_USER ":%s\n", key);
+    int error = guest_keep_secret(guest, line, directory, sizeof directory);
+    explicit_bzero(line, sizeof line);
+    if (error)
+        return error;
+    struct qmp_command credentials = qmp_migration_credentials(object_name(id, object), directory,
+                                                               listens);
+    error = run(guest, credentials, done, arg);
+    if (error)
+        return error;
+    error = run(guest, qmp_migration_tls(object), done, arg);
+    *ret_steps = error ? 1 : 2;
+    return error;
+}
+
+void
+guest_transfer_forget_key(struct guest *guest, const char *id)
+{
+    char object[OBJECT_NAME_SIZE];
+    if (!guest)
+        return;
+    guest_forget_secret(guest);
+    struct qmp *qmp = guest_qmp(guest);
+    if (!qmp)
+        return;
+    /* A failure is harmless: the next migration has its own object. */
+    if (qmp_run(qmp, qmp_object_del(object_name(id, object)), 0, NULL, NULL))
+        log_debug("guest %s: the key of its last migration stays in its QEMU", guest_name(guest));
+}
+
+int
+guest_transfer_listen(struct guest *guest, const char *uri, unsigned last_port, guest_done *done,
+                      void *arg)
+{
+    return run(guest, qmp_migration_listen(uri, last_port), done, arg);
+}
+
+int
+guest_transfer_attach(struct guest *guest, int fd, guest_done *done, void *arg)
+{
+    struct qmp *qmp = monitor_of(guest);
+    struct caller *kept = qmp ? malloc(sizeof *kept) : NULL;
+    if (!kept)
+        return qmp ? -ENOMEM : -ENOTCONN;
+    *kept = (struct caller){ .done = done, .arg = arg };
+    int error = qmp_send_fd(qmp, GUEST_TRANSFER_SOCKET, fd, on_reply, kept);
+    if (error)
+        free(kept);
+    return error;
+}
+
+int
+guest_transfer_send(struct guest *guest, guest_done *done, void *arg)
+{
+    return run(guest, qmp_migration_start(GUEST_TRANSFER_SOCKET), done, arg);
+}
+
+int
+guest_transfer_query(struct guest *guest, guest_transfer_queried *done, void *arg)
+{
+    return submit(guest, qmp_query_migrate(), (struct caller){ .queried = done, .arg = arg });
+}
+
+int
+guest_transfer_continue(struct guest *guest, guest_done *done, void *arg)
+{
+    return run(guest, qmp_migration_continue(), done, arg);
+}
+
+int
+guest_transfer_cancel(struct guest *guest, guest_done *done, void *arg)
+{
+    return run(guest, qmp_migration_cancel(), done, arg);
+}
+
+int
+guest_transfer_disconnect(struct guest *guest)
+{
+    return qmp_run(monitor_of(guest), qmp_migration_yank(), 0, NULL, NULL);
+}
+
+int
+guest_transfer_pause(struct guest *guest, guest_done *done, void *arg)
+{
+    return run(guest, qmp_stop(), done, arg);
+}
+
+int
+guest_transfer_lift_bandwidth(struct guest *guest, guest_done *done, void *arg)
+{
+    return run(guest, qmp_migration_limits(0, 0), done, arg);
+}
+
+static int
+check_settled(const json_t *reply)
+{
+    return qmp_migration_is_finishing(reply) ? -EAGAIN : 0;
+}
+
+int
+guest_transfer_check_settled(struct guest *guest, guest_done *done, void *arg)
+{
+    return submit(guest, qmp_query_status(),
+                  (struct caller){ .done = done, .check = check_settled, .arg = arg });
+}
+
+/* QEMU's pvscsi_pre_save() asserts that no request is pending, in 7.2 and in 10.0. */
+bool
+guest_transfer_needs_idle_disks(const struct guest *guest)
+{
+    const struct qemu_config *config = guest_resolved(guest);
+    for (unsigned n = 0; config && n < GUEST_DISKS_MAX; n++)
+        if (config->conf.disks[n].present && config->conf.disks[n].bus == GUEST_BUS_PVSCSI)
+            return true;
+    return false;
+}
+
+static int
+check_disks(const json_t *reply)
+{
+    return qmp_any_drive_full(reply) || qmp_any_drive_failed(reply) ? -EIO : 0;
+}
+
+int
+guest_transfer_check_disks(struct guest *guest, guest_done *done, void *arg)
+{
+    return submit(guest, qmp_query_block(),
+                  (struct caller){ .done = done, .check = check_disks, .arg = arg });
+}
+
+/* If QEMU refuses because it is sampling already, that result serves as well. */
+int
+guest_transfer_sample(struct guest *guest)
+{
+    struct qmp *qmp = monitor_of(guest);
+    if (!qmp)
+        return -ENOTCONN;
+    if (guest_conf(guest)->memory_bytes <= UNSAMPLED_BYTES)
+        return -ENODATA;
+    uint64_t pages = SAMPLE_PAGES / ((guest_conf(guest)->memory_bytes >> 30) + 1);
+    pages = pages < 128 ? 128 : pages > 4096 ? 4096 : pages;
+    return qmp_run(qmp, qmp_calc_dirty_rate((unsigned)pages), 0, NULL, NULL);
+}
+
+int
+guest_transfer_dirty_rate(struct guest *guest, guest_transfer_sampled *done, void *arg)
+{
+    return submit(guest, qmp_query_dirty_rate(), (struct caller){ .sampled = done, .arg = arg });
+}
+
+uint64_t
+guest_transfer_resident_bytes(const struct guest *guest)
+{
+    const struct guest_conf *conf = guest_conf(guest);
+    char path[40], text[128] = "";
+    snprintf(path, sizeof path, "/proc/%d/statm", (int)guest_pid(guest));
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const char *resident = fd >= 0 && read(fd, text, sizeof text - 1) > 0 ? strchr(text, ' ')
+                                                                          : NULL;
+    if (!resident || conf->memory_hugepages) /* those do not count as resident */
+        return conf->memory_bytes;
+    uint64_t bytes = strtoull(resident, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE);
+    return MIN_OF(bytes, conf->memory_bytes);
+}
+
+uint64_t
+guest_transfer_growth_bytes(const struct guest *guest)
+{
+    static const char key[] = "\nRssShmem:";
+    const struct qemu_config *config = guest_resolved(guest);
+    char path[40], text[4096] = "";
+    if (!config || config->conf.memory_hugepages || !qemu_memory_is_special(&config->conf))
+        return 0;
+    snprintf(path, sizeof path, "/proc/%d/status", (int)guest_pid(guest));
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const char *line = fd >= 0 && read(fd, text, sizeof text - 1) > 0 ? strstr(text, key) : NULL;
+    uint64_t used = line ? strtoull(line + strlen(key), NULL, 10) << 10 : 0;
+    uint64_t all = config->conf.memory_bytes;
+    return used < all ? (all - used) >> 20 << 20 : 0; /* whole MiB */
+}

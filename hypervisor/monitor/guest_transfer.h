@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The memory transfer of a live migration.
+ *
+ *      destination:  use_key, prepare, listen, query (for the port)
+ *      source:       attach, prepare, set_limits, use_key, send;
+ *                    at TRANSFER_SWITCHOVER: continue
+ *
+ * Calls on one guest are carried out in order, so a caller need not wait between them.  A call
+ * that takes 'done' returns 0, and then calls it exactly once, later; or it returns a negative
+ * errno, and does not.  -ENOTCONN means that 'guest' is NULL or its QEMU is not connected.
+ * Changes of phase also arrive as events, through guest_host_ops.vm_event.
+ */
+#ifndef BOTELLA_HYPERVISOR_MONITOR_GUEST_TRANSFER_H
+#define BOTELLA_HYPERVISOR_MONITOR_GUEST_TRANSFER_H
+
+#include "hypervisor/guest.h"
+
+/* The longest pre-shared key, in hexadecimal digits. */
+#define GUEST_TRANSFER_KEY_MAX 64
+/* QEMU's name for the socket of guest_transfer_attach(). */
+#define GUEST_TRANSFER_SOCKET "migration"
+
+/* 'status' is never NULL; after an error its phase is TRANSFER_NONE. */
+typedef void guest_transfer_queried(void *arg, int error, const struct transfer_status *status,
+                                    const char *why);
+
+/* Enables the features that the source, or the destination, needs. */
+int guest_transfer_prepare(struct guest *guest, bool source, guest_done *done,
+                           void *arg) BOT_CHECK_RESULT;
+/* Applies the bandwidth limit of the guest's definition, and a downtime limit; also midway. */
+int guest_transfer_set_limits(struct guest *guest, uint64_t downtime_ms, guest_done *done,
+                              void *arg) BOT_CHECK_RESULT;
+
+/*
+ * Secures migration 'id' with TLS and the pre-shared 'key'.  This takes several steps: 'done' is
+ * called '*ret_steps' times, even if an error is returned.
+ *
+ * It uses TLS 1.2: QEMU reads and writes the connection in different threads, which is unsafe
+ * with the automatic rekeying of TLS 1.3.
+ */
+int guest_transfer_use_key(struct guest *guest, const char *id, const char *key, bool listens,
+                           guest_done *done, void *arg, unsigned *ret_steps) BOT_CHECK_RESULT;
+/* Removes the key of migration 'id'.  'guest' may be NULL. */
+void guest_transfer_forget_key(struct guest *guest, const char *id);
+
+/* Listens at 'uri', "tcp:ADDRESS:PORT", or on the next free port up to 'last_port';
+ * guest_transfer_query() reports which. */
+int guest_transfer_listen(struct guest *guest, const char *uri, unsigned last_port,
+                          guest_done *done, void *arg) BOT_CHECK_RESULT;
+/* Gives QEMU a copy of 'fd', a socket that is connected to the destination. */
+int guest_transfer_attach(struct guest *guest, int fd, guest_done *done,
+                          void *arg) BOT_CHECK_RESULT;
+/* Starts to send memory over that socket. */
+int guest_transfer_send(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+int guest_transfer_query(struct guest *guest, guest_transfer_queried *done,
+                         void *arg) BOT_CHECK_RESULT;
+/* Sends the remaining state after TRANSFER_SWITCHOVER. */
+int guest_transfer_continue(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+int guest_transfer_cancel(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+/* Closes the transfer's connection ahead of all queued calls, even if QEMU is blocked on it. */
+int guest_transfer_disconnect(struct guest *guest) BOT_CHECK_RESULT;
+
+/* Stops the CPUs during a transfer.  They run again after it, on whichever host has the guest. */
+int guest_transfer_pause(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+int guest_transfer_lift_bandwidth(struct guest *guest, guest_done *done,
+                                  void *arg) BOT_CHECK_RESULT;
+/* 'done' gets -EAGAIN while QEMU would refuse to resume the guest after a transfer. */
+int guest_transfer_check_settled(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+
+/* Whether QEMU aborts if it sends this guest while a failed disk request waits for its retry. */
+bool guest_transfer_needs_idle_disks(const struct guest *guest);
+/* 'done' gets -EIO if a request has ever failed: `cont` does not reset a -blockdev's io-status. */
+int guest_transfer_check_disks(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+
+/* Starts to sample how fast the guest writes to its memory, for one second.  -ENODATA: it is too
+ * small for that. */
+int guest_transfer_sample(struct guest *guest) BOT_CHECK_RESULT;
+/* 'error' is -EAGAIN while it samples. */
+typedef void guest_transfer_sampled(void *arg, int error, int64_t bytes_per_s);
+int guest_transfer_dirty_rate(struct guest *guest, guest_transfer_sampled *done,
+                              void *arg) BOT_CHECK_RESULT;
+/* An upper bound of the guest's memory that is in use; the rest is zero and costs no bandwidth. */
+uint64_t guest_transfer_resident_bytes(const struct guest *guest);
+/* The unused memory that a transfer allocates on both hosts: reading a hole in a memfd fills it. */
+uint64_t guest_transfer_growth_bytes(const struct guest *guest);
+
+#endif

@@ -1,0 +1,274 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "sites/census.h"
+
+#include "backup/jobs/settings.h"
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/text.h"
+#include "hypervisor/conf/guest_text.h"
+#include "sites/role.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+/* A later cycle or activation shows that the guest exists, whichever release has noted it. */
+json_int_t
+site_deleted_ms(const json_t *record)
+{
+    json_int_t deleted_ms = json_number(record, "deleted_ms");
+    return deleted_ms > json_number(record, "current_ms") &&
+                   deleted_ms > json_number(record, "activated_ms")
+               ? deleted_ms
+               : 0;
+}
+
+/* Only plain names are kept, so that the sender cannot make the record too large to be read. */
+json_t *
+site_left_out(const char *conf, const json_t *dropped)
+{
+    json_auto_t *values = guest_text_values(conf);
+    json_t *disks = json_object();
+    const json_t *item;
+    char key[64];
+    size_t i;
+    json_array_foreach(dropped, i, item) {
+        const char *device = json_string_value(item);
+        snprintf(key, sizeof key, "%.32s.file", device);
+        const char *file = rpc_args_text(values, key);
+        if (!strncmp(device, "disk.", 5))
+            json_object_set_new(disks, device + 5,
+                                json_string(file && !text_check_name(file) ? file : ""));
+    }
+    return disks;
+}
+
+bool
+site_stores(const struct site *site, const char *uuid, const char *suffix)
+{
+    char path[PATH_MAX];
+    volume_refs_foreach(site->volumes, volume)
+        if (!access(tree_path(path, "%s/" SITE_FOLDER "/%s/%s%s", volume->mount_point, site->name,
+                              uuid, suffix),
+                    F_OK))
+            return true;
+    return false;
+}
+
+int
+site_census_check_room(const struct site *site)
+{
+    char path[PATH_MAX];
+    struct stat st;
+    size_t folders = 0;
+    volume_refs_foreach(site->volumes, volume)
+        if (!stat(tree_path(path, "%s/" SITE_FOLDER "/%s", volume->mount_point, site->name), &st) &&
+            st.st_nlink > 2)
+            folders += st.st_nlink - 2;
+    if (folders < SITE_CENSUS_MAX)
+        return 0;
+    return site_fail(site, BOT_EREFUSED,
+                     "a pairing can have at most %d replicas: delete some with botella site remove",
+                     SITE_CENSUS_MAX);
+}
+
+/* --- asking ----------------------------------------------------------------------------------- */
+
+int
+site_census_ask(const struct site *site, struct site_census *census)
+{
+    CLEANUP_LINK struct site_link *link = NULL;
+    const json_t *answer;
+    const char *uuid;
+    json_t *value;
+    uint64_t began_ms = clock_now_ms();
+    census->time_ms = backup_wall_ms();
+    int error = site_link_dial(site, (unsigned)json_number(site->job->op.args, "attempt"),
+                               census->connect_ms, &link);
+    census->is_silent = error == -ENOTCONN && clock_now_ms() - began_ms >= census->connect_ms;
+    if (error)
+        return error;
+    census->round_trip_ms = site_link_round_trip_ms(link);
+    site_link_limit(link, census->answer_ms);
+    error = site_link_ask(link,
+                          json_pack("{s:s, s:O*, s:b, s:b}", "op", "generations", "uuids",
+                                    census->uuids, "backups", census->asks_backups, "changed",
+                                    census->has_news),
+                          &answer);
+    if (error)
+        return error;
+    census->generations = json_object();
+    census->guests = json_incref(json_object_get(answer, "guests"));
+    json_object_foreach(json_object_get(answer, "generations"), uuid, value)
+        if (site_is_uuid(uuid) && site_wire_generation(value) &&
+            json_object_size(census->generations) < SITE_CENSUS_MAX)
+            json_object_set(census->generations, uuid, value);
+    return 0;
+}
+
+bool
+site_census_says(const struct site_census *census, const char *uuid, const char *state)
+{
+    return json_says(json_object_get(census->guests, uuid), "state", state);
+}
+
+/* A replica that is busy is left for the next time. */
+static int
+note_deletion(const struct site *site, const char *uuid, json_int_t deleted_ms)
+{
+    CLEANUP_REPLICA struct site_replica replica = { 0 };
+    int error = site_replica_find(site, uuid, NULL, &replica);
+    if (!error && replica.exists)
+        error = site_replica_lock(&replica, 0);
+    return error || !replica.exists
+               ? error
+               : site_replica_note(&replica, json_pack("{s:I}", "deleted_ms", deleted_ms));
+}
+
+void
+site_census_note(const struct site *site, const struct site_census *census)
+{
+    const char *uuid;
+    json_t *was_deleted;
+    json_object_foreach(census->uuids, uuid, was_deleted) {
+        if (json_is_false(was_deleted) && site_census_says(census, uuid, "deleted"))
+            (void)note_deletion(site, uuid, census->time_ms);
+        else if (json_is_true(was_deleted) && (site_census_says(census, uuid, "guest") ||
+                                               site_census_says(census, uuid, "replica")))
+            (void)note_deletion(site, uuid, 0);
+    }
+}
+
+void
+site_census_clear(struct site_census *census)
+{
+    json_decref(census->uuids);
+    json_decref(census->generations);
+    json_decref(census->guests);
+}
+
+/* --- answering -------------------------------------------------------------------------------- */
+
+/* A guest that is beside a replica with its UUID is only a copy. */
+static int
+list_activated(const struct site *site, json_t *stored, const json_t *guests, json_t *generations)
+{
+    const char *uuid;
+    json_t *value;
+    json_object_foreach(stored, uuid, value) {
+        CLEANUP_REPLICA struct site_replica own = { 0 };
+        int error = json_object_get(guests, uuid) ? site_replica_of_guest(site, uuid, NULL, &own)
+                                                  : 0;
+        if (error)
+            return error;
+        if (json_number(own.record, "generation") && !site_stores(site, uuid, ""))
+            json_object_set(generations, uuid, json_object_get(own.record, "generation"));
+    }
+    return 0;
+}
+
+/* Any guest may be one whose definition cannot be read. */
+static int
+strike_out(void *missing, const struct registered *guest)
+{
+    char uuid[37];
+    snprintf(uuid, sizeof uuid, "%s", guest->uuid);
+    text_lower(uuid);
+    json_object_del(missing, uuid);
+    return site_is_uuid(uuid) ? 0 : BOT_ECONFIG;
+}
+
+/* A folder that changes its place can escape one pass. */
+static void
+prove_deleted(const struct site *site, json_t *missing)
+{
+    char why[BIN_WHY_SIZE];
+    const char *uuid;
+    json_t *item;
+    for (int pass = 0; pass < 2 && json_object_size(missing); pass++)
+        if (site->pairing.lost ||
+            register_each(&(struct bin_survey){ site->volumes }, NULL,
+                          SURVEY_HERE | SURVEY_MOVING | SURVEY_AWAY, strike_out, missing, why))
+            return;
+    json_object_foreach(missing, uuid, item)
+        json_object_set_new(item, "state", json_string("deleted"));
+}
+
+static void
+note_backups(const struct site *site, json_t *described)
+{
+    json_auto_t *listed = NULL;
+    const json_t *job, *guest;
+    char uuid[37];
+    size_t i, n;
+    if (backup_job_call(site->job, "job.list", json_object(), &listed))
+        return;
+    json_array_foreach(json_object_get(listed, "jobs"), i, job) {
+        json_auto_t *shown = NULL;
+        if (!json_is_true(json_object_get(job, "enabled")) ||
+            job_takes_snapshots(json_object_get(job, "settings")) ||
+            backup_job_call(site->job, "job.show", json_pack("{s:s}", "job", json_text(job, "job")),
+                            &shown))
+            continue;
+        json_array_foreach(json_object_get(shown, "guests"), n, guest) {
+            snprintf(uuid, sizeof uuid, "%s", json_text(guest, "uuid"));
+            text_lower(uuid);
+            json_object_set_new(json_object_get(described, uuid), "backed_up", json_true());
+        }
+    }
+}
+
+static json_t *
+generation_of(const struct site *site, const char *uuid)
+{
+    json_auto_t *record = register_record(&(struct bin_survey){ site->volumes }, site->name, uuid);
+    return json_integer(json_number(record, "generation"));
+}
+
+/* Only a guest whose lock file is here counts as deleted: others may be lost with their volume. */
+static json_t *
+describe(const struct site *site, json_t *asked, const json_t *stored, const json_t *guests)
+{
+    json_auto_t *missing = json_object();
+    json_t *described = json_object(), *was_deleted;
+    const char *uuid;
+    json_object_foreach(asked, uuid, was_deleted) {
+        if (!site_is_uuid(uuid) || json_object_size(described) == SITE_CENSUS_MAX)
+            continue;
+        const json_t *guest = json_object_get(guests, uuid);
+        bool is_replica = json_object_get(stored, uuid) && site_stores(site, uuid, "");
+        bool runs = guest && !site_list_has("stopped,crashed", json_str(guest, "state")) &&
+                    !json_is_true(json_object_get(guest, "stale"));
+        json_t *item = json_pack("{s:s, s:o*}", "state",
+                                 is_replica ? "replica"
+                                 : guest    ? "guest"
+                                            : "none",
+                                 "running", runs ? generation_of(site, uuid) : NULL);
+        if (!guest && !is_replica && !json_is_true(was_deleted) && site_stores(site, uuid, ".lock"))
+            json_object_set(missing, uuid, item);
+        json_object_set_new(described, uuid, item);
+    }
+    prove_deleted(site, missing);
+    return described;
+}
+
+int
+site_census_answer(const struct site *site, struct site_link *link, const json_t *request)
+{
+    json_auto_t *stored = NULL, *guests = NULL, *generations = json_object();
+    json_t *asked = json_object_get(request, "uuids");
+    if (json_is_true(json_object_get(request, "changed")))
+        op_progress(&site->job->op, json_pack("{s:s}", "changed", site->name));
+    int error = site_replica_uuids(site, &stored);
+    if (!error && (json_object_size(stored) || json_object_size(asked)))
+        error = site_guests(site, &guests);
+    if (error || (error = list_activated(site, stored, guests, generations)))
+        return error;
+    json_t *described = describe(site, asked, stored, guests);
+    if (json_is_true(json_object_get(request, "backups")))
+        note_backups(site, described);
+    return site_link_send(link,
+                          json_pack("{s:O, s:o}", "generations", generations, "guests", described),
+                          NULL, 0);
+}

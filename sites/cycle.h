@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * One cycle of one guest (docs/reference/replica-format.md).
+ *
+ * The sites agree on a base, the newest point that both have.  A block is sent if the guest has
+ * changed it since.  If the replica's file has changed it too, the checksums are compared instead.
+ * That one rule resumes a broken cycle, undoes what a guest wrote before it became the replica,
+ * and without a base uses whatever the replica has, such as a seed.
+ */
+#ifndef BOTELLA_SITES_CYCLE_H
+#define BOTELLA_SITES_CYCLE_H
+
+#include "sites/link.h"
+#include "sites/replica.h"
+
+#define SITE_LOCK_WAIT_MS 60000
+
+struct site_order {
+    const char *guest;
+    uint64_t rpo_ms; /* 0: it has no objective */
+    bool compare;    /* use no base */
+    unsigned attempt;
+    /* For a member of a group: the ID of the point to send, its folder, and when that was its
+     * state. */
+    const char *point;
+    const struct site_folder *folder;
+    uint64_t instant_ms;
+};
+
+/* Replicates the guest of 'own', which is locked.  'report' gets point, idle, age_ms, sent_bytes,
+ * changed_bytes and compared_bytes. */
+int site_send(struct site_replica *own, const struct site_order *order,
+              json_t *report) BOT_CHECK_RESULT;
+/* BOT_ELOCKED if another host runs the guest: only that one knows its latest writes. */
+int site_check_owner(const struct site_folder *folder, const char *name,
+                     bool *ret_running) BOT_CHECK_RESULT;
+/* Handles the request "cycle". */
+int site_receive(const struct site *site, struct site_link *link,
+                 const json_t *request) BOT_CHECK_RESULT;
+/* Returns the replica and the point that a cycle would leave, or its refusal.  'offer' has the
+ * members of "cycle" and "begin".  It locks and changes nothing. */
+int site_imagine_cycle(const struct site *site, const json_t *offer,
+                       struct site_replica *ret_replica, json_t **ret_point) BOT_CHECK_RESULT;
+
+#endif

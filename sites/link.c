@@ -1,0 +1,560 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "sites/link.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "cluster/tls.h"
+#include "sites/wire.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+
+#define PRIORITY "SECURE128:-VERS-ALL:+VERS-TLS1.3:-KX-ALL:+ECDHE-PSK"
+#define STAGGER_MS 250 /* until the next address is tried as well */
+#define TRIES_MIN 4    /* TCP repeats a lost SYN only after a second */
+#define HANDSHAKE_MS 10000
+#define IDLE_MS 600000 /* for a busy peer; TCP notices a dead one */
+#define DEAD_MS 20000
+#define STEP_MS 200
+#define LINGER_MS 3000
+#define IDENTITY_SIZE (2 * SITE_ID_BYTES + 16)
+
+struct site_link {
+    const struct site *site;
+    int fd;
+    gnutls_session_t session;
+    gnutls_psk_client_credentials_t client;
+    gnutls_psk_server_credentials_t server;
+    const json_t *pairings, *caller;
+    uint64_t deadline_ms; /* 0: each wait may take IDLE_MS */
+    int error;            /* of the transport */
+    bool (*yields)(void *arg);
+    void *arg;
+    uint64_t checked_ms, bytes, rate;
+    _Atomic uint64_t *paced_ns; /* shared by this host's links to the site */
+    json_t *message;
+    size_t size;
+    uint8_t buffer[SITE_TEXT_MAX + SITE_DATA_MAX];
+};
+
+/* --- the transport ---------------------------------------------------------------------------- */
+
+static int
+interruption(struct site_link *link)
+{
+    if (op_serve_cancelled())
+        return -ECANCELED;
+    if (!link->yields || clock_now_ms() < link->checked_ms + STEP_MS)
+        return 0;
+    link->checked_ms = clock_now_ms();
+    return link->yields(link->arg) ? -ECANCELED : 0;
+}
+
+static int
+await(struct site_link *link, short events)
+{
+    uint64_t until_ms = link->deadline_ms ? link->deadline_ms : clock_now_ms() + IDLE_MS;
+    for (;;) {
+        int error = interruption(link);
+        if (error || poll(&(struct pollfd){ link->fd, events }, 1, STEP_MS) > 0)
+            return error;
+        if (clock_now_ms() >= until_ms)
+            return -ETIMEDOUT;
+    }
+}
+
+static int
+pace(struct site_link *link, size_t size)
+{
+    uint64_t before = atomic_load(link->paced_ns), turn;
+    do
+        turn = MAX_OF(before, clock_now_ns());
+    while (!atomic_compare_exchange_weak(link->paced_ns, &before,
+                                         turn + size * NS_PER_S / link->rate));
+    for (uint64_t now_ns; (now_ns = clock_now_ns()) + STEP_MS / 10 * NS_PER_MS < turn;) {
+        if (op_serve_cancelled())
+            return -ECANCELED;
+        clock_sleep_ms(MIN_OF((turn - now_ns) / NS_PER_MS, (unsigned long long)STEP_MS));
+    }
+    return 0;
+}
+
+static ssize_t
+transfer(struct site_link *link, void *data, size_t size, short events)
+{
+    int error = interruption(link);
+    if (link->deadline_ms && clock_now_ms() >= link->deadline_ms)
+        error = -ETIMEDOUT;
+    while (!error) {
+        ssize_t done = events == POLLIN ? recv(link->fd, data, size, 0)
+                                        : send(link->fd, data, size, MSG_NOSIGNAL);
+        if (done > 0 && events == POLLOUT && link->paced_ns && (error = pace(link, (size_t)done)))
+            break;
+        if (done >= 0) {
+            link->bytes += (uint64_t)done;
+            return done;
+        }
+        error = errno == EAGAIN || errno == EINTR ? await(link, events) : -errno;
+    }
+    link->error = error;
+    gnutls_transport_set_errno(link->session, EIO);
+    return -1;
+}
+
+static ssize_t
+pull(gnutls_transport_ptr_t link, void *data, size_t size)
+{
+    return transfer(link, data, size, POLLIN);
+}
+
+static ssize_t
+push(gnutls_transport_ptr_t link, const void *data, size_t size)
+{
+    return transfer(link, (void *)data, size, POLLOUT);
+}
+
+static int
+can_pull(gnutls_transport_ptr_t link, unsigned ms)
+{
+    (void)link, (void)ms;
+    return 1; /* pull() waits */
+}
+
+static int
+broken(struct site_link *link, ssize_t result)
+{
+    if (link->error == -ECANCELED)
+        return site_fail(link->site, -ECANCELED, "%s",
+                         op_serve_cancelled() ? "cancelled" : "another command needs the replica");
+    bool closed = !result || result == GNUTLS_E_PREMATURE_TERMINATION;
+    return site_fail(link->site, -ENOTCONN, "the connection to site %s was lost: %s",
+                     link->site->name,
+                     link->error ? bot_strerror(link->error)
+                     : closed    ? "closed by the other end"
+                                 : gnutls_strerror((int)result));
+}
+
+static void
+tune(int fd)
+{
+    static const int options[][3] = {
+        { IPPROTO_TCP, TCP_NODELAY, 1 },  { SOL_SOCKET, SO_KEEPALIVE, 1 },
+        { IPPROTO_TCP, TCP_KEEPIDLE, 5 }, { IPPROTO_TCP, TCP_KEEPINTVL, 3 },
+        { IPPROTO_TCP, TCP_KEEPCNT, 5 },  { IPPROTO_TCP, TCP_USER_TIMEOUT, DEAD_MS },
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(options); i++)
+        (void)setsockopt(fd, options[i][0], options[i][1], &options[i][2], sizeof(int));
+}
+
+static int
+open_link(const struct site *site, int fd, unsigned role, struct site_link **ret_link)
+{
+    struct site_link *link = *ret_link = calloc(1, sizeof *link);
+    if (!link) {
+        close(fd);
+        site_fail(site, 0, "out of memory");
+        return -ENOMEM;
+    }
+    link->site = site;
+    link->fd = fd;
+    tune(fd);
+    if (gnutls_init(&link->session, role | GNUTLS_NO_TICKETS) ||
+        gnutls_priority_set_direct(link->session, PRIORITY, NULL))
+        return site_fail(site, -ENOMEM, "TLS cannot be set up");
+    gnutls_session_set_ptr(link->session, link);
+    gnutls_transport_set_ptr(link->session, link);
+    gnutls_transport_set_pull_function(link->session, pull);
+    gnutls_transport_set_pull_timeout_function(link->session, can_pull);
+    gnutls_transport_set_push_function(link->session, push);
+    return 0;
+}
+
+void
+site_link_close(struct site_link *link)
+{
+    if (!link)
+        return;
+    if (link->session)
+        gnutls_deinit(link->session);
+    if (link->client)
+        gnutls_psk_free_client_credentials(link->client);
+    if (link->server)
+        gnutls_psk_free_server_credentials(link->server);
+    if (link->paced_ns)
+        munmap((void *)link->paced_ns, sizeof *link->paced_ns);
+    json_decref(link->message);
+    close(link->fd);
+    free(link);
+}
+
+void
+site_link_watch(struct site_link *link, bool (*yields)(void *arg), void *arg)
+{
+    link->yields = yields;
+    link->arg = arg;
+    link->checked_ms = clock_now_ms();
+}
+
+void
+site_link_limit(struct site_link *link, unsigned ms)
+{
+    link->deadline_ms = clock_now_ms() + ms;
+}
+
+int
+site_link_check(struct site_link *link)
+{
+    link->error = interruption(link);
+    return link->error ? broken(link, 0) : 0;
+}
+
+uint64_t
+site_link_bytes(const struct site_link *link)
+{
+    return link->bytes;
+}
+
+unsigned
+site_link_round_trip_ms(const struct site_link *link)
+{
+    struct tcp_info info;
+    socklen_t size = sizeof info;
+    return getsockopt(link->fd, IPPROTO_TCP, TCP_INFO, &info, &size) ? 0 : info.tcpi_rtt / 1000 + 1;
+}
+
+/* --- messages --------------------------------------------------------------------------------- */
+
+static int
+read_exactly(struct site_link *link, void *to, size_t size)
+{
+    for (size_t done = 0; done < size;) {
+        ssize_t got = gnutls_record_recv(link->session, (uint8_t *)to + done, size - done);
+        if (got > 0)
+            done += (size_t)got;
+        else if (link->error || (got != GNUTLS_E_AGAIN && got != GNUTLS_E_INTERRUPTED))
+            return broken(link, got);
+    }
+    return 0;
+}
+
+static int
+their_error(const struct site_link *link)
+{
+    json_auto_t *text = site_wire_printable(json_object_get(link->message, "message"));
+    return site_fail(link->site, site_wire_error(link->message), "at site %s: %s", link->site->name,
+                     json_string_value(text));
+}
+
+int
+site_link_receive(struct site_link *link, const json_t **ret_message)
+{
+    uint8_t header[SITE_HEADER_BYTES];
+    size_t length = 0;
+    json_decref(link->message);
+    *ret_message = link->message = NULL;
+    int error = read_exactly(link, header, sizeof header);
+    if (error)
+        return error;
+    const char *wrong = site_wire_header(header, &length, &link->size);
+    if (wrong)
+        return site_fail(link->site, BOT_EPROTO, "%s", wrong);
+    if ((error = read_exactly(link, link->buffer, length)))
+        return error;
+    link->message = site_wire_message(link->buffer, length);
+    if (!link->message)
+        return site_fail(link->site, BOT_EPROTO, "a message is not a JSON object");
+    if ((error = read_exactly(link, link->buffer, link->size)))
+        return error;
+    *ret_message = link->message;
+    return json_object_get(link->message, "error") ? their_error(link) : 0;
+}
+
+uint8_t *
+site_link_data(struct site_link *link, size_t *ret_size)
+{
+    *ret_size = link->size;
+    return link->buffer;
+}
+
+int
+site_link_send(struct site_link *link, json_t *message, const void *data, size_t size)
+{
+    CLEANUP_FREE char *text = json_dumps(message, JSON_COMPACT);
+    const json_t *unasked;
+    json_decref(message);
+    if (!text || strlen(text) > SITE_TEXT_MAX)
+        return site_fail(link->site, -EMSGSIZE, "a message cannot be encoded");
+    if (link->client && poll(&(struct pollfd){ link->fd, POLLIN }, 1, 0) > 0) {
+        int error = site_link_receive(link, &unasked);
+        return error ? error : site_fail(link->site, BOT_EPROTO, "an unexpected message arrived");
+    }
+    const uint32_t header[2] = { htobe32((uint32_t)strlen(text)), htobe32((uint32_t)size) };
+    gnutls_record_cork(link->session);
+    ssize_t result = gnutls_record_send(link->session, header, sizeof header);
+    if (result >= 0)
+        result = gnutls_record_send(link->session, text, strlen(text));
+    if (result >= 0 && size)
+        result = gnutls_record_send(link->session, data, size);
+    if (result >= 0)
+        result = gnutls_record_uncork(link->session, GNUTLS_RECORD_WAIT);
+    return result < 0 ? broken(link, result) : 0;
+}
+
+int
+site_link_ask(struct site_link *link, json_t *message, const json_t **ret_answer)
+{
+    const json_t *answer;
+    int error = site_link_send(link, message, NULL, 0);
+    return error ? error : site_link_receive(link, ret_answer ? ret_answer : &answer);
+}
+
+/* Closing a socket with unread data would reset the connection, and drop the message. */
+void
+site_link_refuse(struct site_link *link, int error)
+{
+    link->yields = NULL;
+    link->deadline_ms = clock_now_ms() + LINGER_MS;
+    if (site_link_send(link,
+                       json_pack("{s:i, s:o}", "error", error, "message",
+                                 rpc_json_text(link->site->job->why.text)),
+                       NULL, 0))
+        return;
+    while (pull(link, link->buffer, sizeof link->buffer) > 0)
+        continue;
+}
+
+/* --- authentication --------------------------------------------------------------------------- */
+
+/* The two ends have different names, so a connection that is turned back to its origin fails. */
+static void
+identity_of(const struct site_pairing *pairing, bool ours, char ret_identity[IDENTITY_SIZE])
+{
+    bool inviter = pairing->inviter == ours;
+    snprintf(ret_identity, IDENTITY_SIZE, "%.16s-%s", text_or_dash(pairing->id),
+             inviter ? "inviter" : "joiner");
+}
+
+static int
+find_key(gnutls_session_t session, const char *identity, gnutls_datum_t *ret_key)
+{
+    struct site_link *link = gnutls_session_get_ptr(session);
+    char expected[IDENTITY_SIZE];
+    const json_t *pairing;
+    size_t i;
+    json_array_foreach(link->pairings, i, pairing) {
+        const struct site_pairing known = site_pairing_decode(pairing);
+        identity_of(&known, false, expected);
+        if (strcmp(identity, expected) != 0 || !site_is_hex(known.key, SITE_KEY_BYTES))
+            continue;
+        *ret_key = (gnutls_datum_t){ gnutls_malloc(SITE_KEY_BYTES), SITE_KEY_BYTES };
+        if (!ret_key->data)
+            return -1;
+        backup_unhex(known.key, ret_key->data, SITE_KEY_BYTES);
+        link->caller = pairing;
+        return 0;
+    }
+    return -1;
+}
+
+static int
+shake_hands(struct site_link *link, unsigned wait_ms)
+{
+    int result;
+    link->deadline_ms = clock_now_ms() + wait_ms;
+    do
+        result = gnutls_handshake(link->session);
+    while (result < 0 && !link->error && !gnutls_error_is_fatal(result));
+    if (!result && gnutls_auth_get_type(link->session) == GNUTLS_CRD_PSK)
+        return 0;
+    if (link->error || result == GNUTLS_E_PREMATURE_TERMINATION)
+        return broken(link, result);
+    (void)gnutls_alert_send_appropriate(link->session, result);
+    return site_fail(link->site, BOT_EAUTH,
+                     "site %s does not accept the key: the token was used or replaced, or the "
+                     "pairing was removed there",
+                     link->site->name);
+}
+
+int
+site_link_accept(int fd, const json_t *pairings, struct site *site, struct site_link **ret_link)
+{
+    int error = open_link(site, fd, GNUTLS_SERVER, ret_link);
+    struct site_link *link = *ret_link;
+    if (error)
+        return error;
+    link->pairings = pairings;
+    if (gnutls_psk_allocate_server_credentials(&link->server) ||
+        gnutls_credentials_set(link->session, GNUTLS_CRD_PSK, link->server))
+        return site_fail(site, -ENOMEM, "out of memory");
+    gnutls_psk_set_server_credentials_function(link->server, find_key);
+    if ((error = shake_hands(link, HANDSHAKE_MS)))
+        return error;
+    if (!link->caller)
+        return site_fail(site, BOT_EAUTH, "the caller is unknown");
+    link->deadline_ms = 0;
+    *site = site_enter(site->job, link->caller);
+    return 0;
+}
+
+static int
+share_pace(struct site_link *link)
+{
+    char path[PATH_MAX];
+    if (!(link->rate = site_bwlimit(link->site->pairing.json)))
+        return 0;
+    snprintf(path, sizeof path, "%s/site-%s.pace", json_text(link->site->job->context, "run_dir"),
+             link->site->name);
+    CLEANUP_CLOSE int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    void *shared = fd < 0 || ftruncate(fd, sizeof *link->paced_ns)
+                       ? MAP_FAILED
+                       : mmap(NULL, sizeof *link->paced_ns, PROT_READ | PROT_WRITE, MAP_SHARED, fd,
+                              0);
+    if (shared == MAP_FAILED)
+        return site_fail(link->site, -errno, "%s: %s", path, bot_strerror(-errno));
+    link->paced_ns = shared;
+    /* If the run directory has survived a reboot, the time is from another clock. */
+    if (atomic_load(link->paced_ns) > clock_now_ns() + 60 * NS_PER_S)
+        atomic_store(link->paced_ns, 0);
+    return 0;
+}
+
+static int
+greet(const struct site *site, int fd, struct site_link **ret_link)
+{
+    char identity[IDENTITY_SIZE];
+    uint8_t key[SITE_KEY_BYTES] = { 0 };
+    const json_t *greeting;
+    int error = open_link(site, fd, GNUTLS_CLIENT, ret_link);
+    struct site_link *link = *ret_link;
+    if (error)
+        return error;
+    identity_of(&site->pairing, true, identity);
+    if (!site_is_hex(site->pairing.key, sizeof key) ||
+        !backup_unhex(site->pairing.key, key, sizeof key) ||
+        gnutls_psk_allocate_client_credentials(&link->client) ||
+        gnutls_psk_set_client_credentials(link->client, identity,
+                                          &(gnutls_datum_t){ key, sizeof key },
+                                          GNUTLS_PSK_KEY_RAW) ||
+        gnutls_credentials_set(link->session, GNUTLS_CRD_PSK, link->client))
+        return site_fail(site, BOT_ECONFIG, "the key of site %s is unusable", site->name);
+    error = shake_hands(link, SITE_CONNECT_MS);
+    if (!error)
+        error = site_link_receive(link, &greeting);
+    if (error)
+        return error;
+    link->deadline_ms = 0;
+    if (json_number(greeting, "protocol") != SITE_PROTOCOL)
+        return site_fail(site, BOT_EVERSION, "site %s speaks protocol %lld, and this one %d",
+                         site->name, json_number(greeting, "protocol"), SITE_PROTOCOL);
+    return share_pace(link);
+}
+
+/* --- dialing ---------------------------------------------------------------------------------- */
+
+struct dialing {
+    const struct site *site;
+    struct site_addresses addresses;
+    struct pollfd fds[SITE_ADDRESSES_MAX];
+    unsigned first, begun, open;
+    int port, error;
+    struct target_error why; /* the most telling one */
+};
+
+static void
+note_unreachable(struct dialing *dialing, unsigned n, int error)
+{
+    if (!dialing->error || dialing->error == -ENOTCONN)
+        dialing->error =
+            backup_fail(&dialing->why, -ENOTCONN, "site %s cannot be reached at %s, port %d: %s",
+                        dialing->site->name,
+                        dialing->addresses.items[(dialing->first + n) % dialing->addresses.count],
+                        dialing->port, bot_strerror(error));
+}
+
+static void
+dial_next(struct dialing *dialing)
+{
+    unsigned n = dialing->begun++;
+    dialing->fds[n] = (struct pollfd){ -1, POLLOUT };
+    int error = tcp_dial(dialing->addresses.items[(dialing->first + n) % dialing->addresses.count],
+                         (uint16_t)dialing->port, &dialing->fds[n].fd);
+    if (error) {
+        dialing->fds[n].fd = -1;
+        note_unreachable(dialing, n, error);
+    } else {
+        dialing->open++;
+    }
+}
+
+static struct site_link *
+try_connected(struct dialing *dialing, unsigned n)
+{
+    struct site_link *link = NULL;
+    int fd = dialing->fds[n].fd, error = 0;
+    socklen_t size = sizeof error;
+    dialing->fds[n].fd = -1;
+    dialing->open--;
+    if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) || error) {
+        note_unreachable(dialing, n, error ? -error : -errno);
+        close(fd);
+        return NULL;
+    }
+    if (!(error = greet(dialing->site, fd, &link)))
+        return link;
+    if (!dialing->error || dialing->error == -ENOTCONN) {
+        dialing->error = error;
+        dialing->why = dialing->site->job->why;
+    }
+    site_link_close(link);
+    return NULL;
+}
+
+int
+site_link_dial(const struct site *site, unsigned first, unsigned wait_ms,
+               struct site_link **ret_link)
+{
+    struct dialing dialing = { site, .port = site->pairing.port };
+    uint64_t last_ms = 0, until_ms = 0;
+    unsigned stagger_ms = MIN_OF(wait_ms / 20, (unsigned)STAGGER_MS);
+    *ret_link = NULL;
+    if (!site_addresses_parse(site->pairing.addresses, &dialing.addresses))
+        return site_fail(site, BOT_ECONFIG, "site %s has no addresses; see botella site set",
+                         site->name);
+    dialing.first = first % dialing.addresses.count;
+    while (!*ret_link && !op_serve_cancelled()) {
+        bool has_more = dialing.begun < dialing.addresses.count;
+        if (has_more && (!dialing.open || clock_now_ms() >= last_ms + stagger_ms)) {
+            dial_next(&dialing);
+            last_ms = clock_now_ms();
+            until_ms = last_ms + wait_ms;
+        } else if (!has_more && (!dialing.open || (clock_now_ms() >= until_ms &&
+                                                   poll(dialing.fds, dialing.begun, 0) <= 0))) {
+            break; /* a process that had to wait for a CPU must still see its connection */
+        } else if (!has_more && dialing.begun < TRIES_MIN && !dialing.error &&
+                   clock_now_ms() >= last_ms + MIN_OF(wait_ms / TRIES_MIN, (unsigned)STAGGER_MS)) {
+            dial_next(&dialing);
+            last_ms = clock_now_ms();
+        } else if (poll(dialing.fds, dialing.begun, STAGGER_MS / 10) > 0) {
+            for (unsigned n = 0; !*ret_link && n < dialing.begun; n++)
+                if (dialing.fds[n].fd >= 0 && dialing.fds[n].revents)
+                    *ret_link = try_connected(&dialing, n);
+        }
+    }
+    for (unsigned n = 0; n < dialing.begun; n++) {
+        if (dialing.fds[n].fd >= 0)
+            note_unreachable(&dialing, n, -ETIMEDOUT);
+        scope_close(&dialing.fds[n].fd);
+    }
+    if (*ret_link)
+        return 0;
+    site->job->why = dialing.why;
+    return op_serve_cancelled() ? site_fail(site, -ECANCELED, "cancelled") : dialing.error;
+}

@@ -1,0 +1,452 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The sender's half of a cycle, and the call site.sync. */
+#include "sites/cycle.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/text.h"
+#include "hypervisor/conf/guest_text.h"
+#include "hypervisor/host/disk_format.h"
+#include "sites/definition.h"
+#include "sites/group.h"
+#include "sites/instant.h"
+#include "sites/role.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+
+#define RUN_BLOCKS (BACKUP_DATA_FRAME_MAX / BACKUP_BLOCK_BYTES)
+#define OFFERS_MAX 512
+#define REPORT_MS 1000
+
+struct sending {
+    const struct site *site;
+    struct site_replica *own;
+    const struct site_order *order;
+    struct site_folder folder;
+    struct site_link *link;
+    struct backup_codec *codec;
+    json_t *points, *point;
+    const json_t *base; /* in 'points'; may be NULL */
+    bool base_is_newest, maps_volumes;
+    uint64_t instant_ms, reported_ms, changed_bytes, compared_bytes, done_bytes, total_bytes;
+    /* The receiver's checksums, of blocks below 'sums_end'. */
+    size_t sum_count, sum_index;
+    uint64_t sums_end;
+    uint8_t sums[SITE_SUMS_MAX * SITE_SUM_BYTES];
+    uint8_t raw[BACKUP_DATA_FRAME_MAX], stored[BACKUP_STORED_MAX(BACKUP_DATA_FRAME_MAX)];
+};
+
+/* --- blocks ----------------------------------------------------------------------------------- */
+
+static uint64_t
+sum_block(const struct sending *it, size_t index)
+{
+    return index < it->sum_count ? site_wire_sum_block(it->sums, index) : SITE_NO_BLOCK;
+}
+
+/* Stores the answer about the blocks from 'from' on. */
+static int
+take_sums(struct sending *it, const json_t *answer, uint64_t from, uint64_t blocks)
+{
+    size_t size;
+    const uint8_t *data = site_link_data(it->link, &size);
+    const char *wrong = site_wire_check_sums(answer, data, size, from, blocks);
+    if (wrong)
+        return site_fail(it->site, BOT_EPROTO, "%s", wrong);
+    it->sums_end = (uint64_t)json_number(answer, "end");
+    it->sum_index = 0;
+    it->sum_count = size / SITE_SUM_BYTES;
+    memcpy(it->sums, data, size);
+    return 0;
+}
+
+enum action { SKIP, ZERO, DATA };
+
+static int
+emit(struct sending *it, enum action action, const uint8_t *data, uint64_t offset, size_t size)
+{
+    struct backup_frame frame = { .raw = (uint32_t)size };
+    char hash[BACKUP_HASH_TEXT_SIZE];
+    if (action == SKIP)
+        return site_link_check(it->link);
+    json_t *message = json_pack("{s:s, s:I, s:I}", "op", action == ZERO ? "zero" : "data", "offset",
+                                (json_int_t)offset, "length", (json_int_t)size);
+    if (action == ZERO)
+        return site_link_send(it->link, message, NULL, 0);
+    int error = backup_frame_encode(it->codec, data, it->stored, &frame);
+    if (error) {
+        json_decref(message);
+        return site_fail_at(it->site, error, "compression");
+    }
+    text_hex(frame.hash, sizeof frame.hash, hash);
+    json_object_set_new(message, "sha256", json_string(hash));
+    it->changed_bytes += size;
+    return site_link_send(it->link, message, it->stored, frame.stored);
+}
+
+static enum action
+judge(struct sending *it, uint64_t block, const uint8_t *data, size_t size)
+{
+    if (sum_block(it, it->sum_index) == block) {
+        it->compared_bytes += size;
+        if (backup_hash_matches(data, size, it->sums + it->sum_index++ * SITE_SUM_BYTES + 8))
+            return SKIP;
+    }
+    return backup_is_zero(data, size) ? ZERO : DATA;
+}
+
+static int
+send_run(struct sending *it, const struct site_changes *changes, uint64_t first, unsigned count)
+{
+    uint64_t offset = first * BACKUP_BLOCK_BYTES;
+    size_t size = MIN_OF((uint64_t)count * BACKUP_BLOCK_BYTES, changes->size - offset), begin = 0;
+    enum action pending = SKIP;
+    int error = site_changes_read(changes, it->raw, size, offset);
+    for (size_t at = 0; !error && at < size; at += BACKUP_BLOCK_BYTES) {
+        enum action action = judge(it, first + at / BACKUP_BLOCK_BYTES, it->raw + at,
+                                   MIN_OF(size - at, (size_t)BACKUP_BLOCK_BYTES));
+        if (action == pending)
+            continue;
+        error = emit(it, pending, it->raw + begin, offset + begin, at - begin);
+        pending = action;
+        begin = at;
+    }
+    return error ? error : emit(it, pending, it->raw + begin, offset + begin, size - begin);
+}
+
+static void
+report_progress(struct sending *it, uint64_t offset)
+{
+    if (clock_now_ms() < it->reported_ms + REPORT_MS)
+        return;
+    it->reported_ms = clock_now_ms();
+    op_progress(&it->site->job->op,
+                json_pack("{s:o, s:I, s:I}", "text",
+                          json_sprintf("replicating %s", it->order->guest), "done_bytes",
+                          (json_int_t)it->done_bytes + (json_int_t)offset, "total_bytes",
+                          (json_int_t)it->total_bytes));
+}
+
+/* Handles the blocks from 'block' to it->sums_end that have changed at either site. */
+static int
+send_window(struct sending *it, struct site_changes *changes, uint64_t block)
+{
+    for (;;) {
+        uint64_t ours, first = block;
+        size_t index = it->sum_index;
+        unsigned count = 0;
+        int error = 0;
+        for (; count < RUN_BLOCKS; count++, block++) {
+            if ((error = site_changes_next(changes, block, &ours)))
+                return error;
+            uint64_t next = MIN_OF(ours, sum_block(it, index));
+            if (next >= it->sums_end || (count && next != block))
+                break;
+            first = count ? first : next;
+            block = next;
+            index += sum_block(it, index) == block;
+        }
+        if (!count || (error = send_run(it, changes, first, count)))
+            return error;
+        report_progress(it, first * BACKUP_BLOCK_BYTES);
+    }
+}
+
+static int
+send_blocks(struct sending *it, struct site_changes *changes)
+{
+    uint64_t blocks = (changes->size + BACKUP_BLOCK_BYTES - 1) / BACKUP_BLOCK_BYTES;
+    bool based = !it->order->compare && site_point_is_in(changes->folder, it->base, changes->file);
+    const json_t *answer;
+    int error = site_link_ask(it->link,
+                              json_pack("{s:s, s:s, s:b}", "op", "file", "name", changes->file,
+                                        "based", based),
+                              &answer);
+    if (based && json_is_true(json_object_get(answer, "based")))
+        changes->from = json_text(it->base, "snapshot");
+    for (uint64_t block = 0; !error;) {
+        error = take_sums(it, answer, block, blocks);
+        if (!error)
+            error = send_window(it, changes, block);
+        if (error || (block = it->sums_end) == blocks)
+            break;
+        error = site_link_ask(it->link, json_pack("{s:s}", "op", "more"), &answer);
+    }
+    return error;
+}
+
+static int
+send_file(struct sending *it, const char *name, uint64_t size)
+{
+    struct site_folder part;
+    char path[PATH_MAX];
+    int error = site_point_locate(&it->folder, it->point, name, &part);
+    if (error)
+        return error;
+    CLEANUP_CLOSE int fd = open(site_point_path(&part, it->point, name, path),
+                                O_RDONLY | O_CLOEXEC);
+    struct site_changes changes = { &part, name, NULL, json_text(it->point, "snapshot"), fd, size };
+    error = fd < 0 ? site_fail_at(it->site, -errno, path) : send_blocks(it, &changes);
+    site_changes_clear(&changes);
+    it->done_bytes += size;
+    if (!error && !site_point_is_in(&part, it->point, name))
+        error = site_fail(it->site, -EAGAIN, "%s was renamed or replaced meanwhile", name);
+    return error;
+}
+
+/* --- the cycle -------------------------------------------------------------------------------- */
+
+static int
+agree_on_base(struct sending *it)
+{
+    json_int_t age_ms = it->order->point
+                            ? (json_int_t)clock_now_ms() - (json_int_t)it->order->instant_ms
+                            : 0;
+    json_t *offers = json_array();
+    const json_t *point, *answer;
+    size_t i;
+    json_array_foreach(it->points, i, point)
+        if (i < OFFERS_MAX)
+            json_array_append(offers, json_object_get(site_point_facts(point), "point"));
+    int error = site_link_ask(it->link,
+                              json_pack("{s:s, s:s, s:s, s:I, s:I, s:o, s:I, s:s}", "op", "cycle",
+                                        "uuid", it->own->uuid, "guest", it->order->guest,
+                                        "generation", json_number(it->own->record, "generation"),
+                                        "rpo_ms", (json_int_t)it->order->rpo_ms, "points", offers,
+                                        "age_ms", age_ms, "volume",
+                                        volume_ref_title(it->folder.volume)),
+                              &answer);
+    it->base = error ? NULL : site_point_find(it->points, rpc_args_text(answer, "base"));
+    it->base_is_newest = it->base && json_is_true(json_object_get(answer, "newest"));
+    it->maps_volumes = !error && json_is_true(json_object_get(answer, "volumes"));
+    return error;
+}
+
+static int
+check_receiver(const struct sending *it)
+{
+    if (it->maps_volumes || !json_object_get(site_point_facts(it->point), "volumes"))
+        return 0;
+    return site_fail(it->site, BOT_EREFUSED,
+                     "it has disks on several volumes, which needs release 0.4.0 at site %s: "
+                     "upgrade its hosts, or leave those disks out with disk.N.backup = no",
+                     it->site->name);
+}
+
+/* Keeps 'base' (may be NULL), the point of a group, and for a while the points that the guest has
+ * brought along. */
+static int
+prune(struct sending *it, const json_t *base)
+{
+    bool expired = site_sending_ms(it->site, it->points) >
+                   (int64_t)site_keep_ms(it->site->pairing.json);
+    const json_t *point;
+    size_t i;
+    json_array_foreach(it->points, i, point) {
+        enum site_kind kind = site_point_kind(point);
+        if (point == site_point_find(it->points, it->order->point))
+            continue;
+        int error = point != base && (kind == SITE_SENT || (kind == SITE_RECEIVED && expired))
+                        ? site_point_forget(&it->folder, point)
+                        : 0;
+        if (error)
+            return error;
+    }
+    return site_folder_sweep(&it->folder, NULL);
+}
+
+int
+site_check_owner(const struct site_folder *folder, const char *name, bool *ret_running)
+{
+    json_auto_t *shown = NULL;
+    int error = site_volume_call(folder, "guest.show", json_pack("{s:s}", "name", name), &shown);
+    const json_t *owner = json_object_get(shown, "owner");
+    *ret_running = json_says(shown, "wanted", "running");
+    if (error)
+        return error == -ENOENT ? 0 : error;
+    if (json_is_true(json_object_get(owner, "alive")) &&
+        !json_is_true(json_object_get(shown, "mine")))
+        return site_fail(folder->site, BOT_ELOCKED, "it runs on host %s", json_text(owner, "host"));
+    return 0;
+}
+
+static int
+take(struct sending *it)
+{
+    CLEANUP_INSTANT struct site_instant instant = { 0 };
+    int error = site_instant_add(&instant, &it->folder, it->point);
+    if (error || (error = check_receiver(it)) || (error = site_instant_take(&instant)))
+        return error;
+    return site_point_save(&it->folder, it->point, it->points);
+}
+
+/* Leaves it->point at NULL if the replica's newest point is still the guest's state. */
+static int
+capture(struct sending *it)
+{
+    CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
+    CLEANUP_FREE char *conf = NULL;
+    json_auto_t *files = NULL;
+    char id[BACKUP_ID_SIZE];
+    bool running = false, idle = false;
+    int error = site_guest_lock(&it->folder, it->order->guest, &lock, &conf);
+    if (!error)
+        error = site_folder_files(&it->folder, &files);
+    if (!error)
+        error = site_definition_check(conf, it->own->uuid, files, &it->site->job->why);
+    it->instant_ms = clock_now_ms();
+    if (!error)
+        error = site_check_owner(&it->folder, it->order->guest, &running);
+    if (!error && it->base_is_newest && !it->order->compare && json_says(it->base, "conf", conf) &&
+        running == json_is_true(json_object_get(site_point_facts(it->base), "running")))
+        error = site_point_is_current(&it->folder, it->base, &idle);
+    if (error || idle)
+        return error ? error : site_check_owner(&it->folder, it->order->guest, &running);
+    backup_new_id(backup_wall_ms(), NULL, id);
+    if (!(it->point = site_point_new(&it->folder, SITE_SENT, id, conf, files)))
+        return site_fail(it->site, BOT_ECONFIG, "its definition is not valid UTF-8");
+    json_object_set_new(site_point_facts(it->point), "running", json_boolean(running));
+    return take(it);
+}
+
+/* The group has taken the snapshot. */
+static int
+adopt(struct sending *it)
+{
+    const json_t *point = site_point_find(it->points, it->order->point);
+    it->instant_ms = it->order->instant_ms;
+    if (!point || (point == it->base && !it->base_is_newest))
+        return site_fail(it->site, -EAGAIN, "its points have changed meanwhile");
+    it->point = point == it->base ? NULL : json_incref((json_t *)point);
+    return check_receiver(it);
+}
+
+static int
+send_point(struct sending *it)
+{
+    json_t *facts = site_point_facts(it->point), *content;
+    json_auto_t *files = json_array();
+    struct site_folder part;
+    const char *name;
+    char path[PATH_MAX];
+    json_object_foreach(json_object_get(facts, "contents"), name, content) {
+        int error = site_point_locate(&it->folder, it->point, name, &part);
+        if (error)
+            return error;
+        site_point_path(&part, it->point, name, path);
+        bool raw = getxattr(path, DISK_FORMAT_MARK, NULL, 0) >= 0;
+        json_array_append_new(files, json_pack("{s:s, s:I, s:b, s:s*}", "name", name, "size",
+                                               json_number(content, "size"), "raw", raw, "volume",
+                                               part.home ? volume_ref_title(part.volume) : NULL));
+        it->total_bytes += (uint64_t)json_number(content, "size");
+    }
+    int error = site_link_send(it->link,
+                               json_pack("{s:s, s:O, s:O, s:O, s:O, s:O*}", "op", "begin", "point",
+                                         json_object_get(facts, "point"), "conf",
+                                         json_object_get(it->point, "conf"), "running",
+                                         json_object_get(facts, "running"), "files", files, "group",
+                                         json_object_get(facts, "group")),
+                               NULL, 0);
+    json_object_foreach(json_object_get(facts, "contents"), name, content)
+        if (!error)
+            error = send_file(it, name, (uint64_t)json_number(content, "size"));
+    return error;
+}
+
+static int
+run(struct sending *it)
+{
+    unsigned first = it->order->attempt + (unsigned)strtoul(it->own->uuid + 32, NULL, 16);
+    int error = site_points(&it->folder, &it->points);
+    if (!error)
+        error = site_link_dial(it->site, first, SITE_CONNECT_MS, &it->link);
+    if (!error)
+        error = agree_on_base(it);
+    /* First, so that cycles which keep failing leave only one snapshot. */
+    if (!error && json_array_size(it->points) > (it->base ? 1 : 0))
+        error = prune(it, it->base);
+    if (!error)
+        error = it->order->point ? adopt(it) : capture(it);
+    if (!error && it->point)
+        error = send_point(it);
+    if (!error)
+        error = site_link_ask(it->link, json_pack("{s:s}", "op", it->point ? "commit" : "current"),
+                              NULL);
+    /* The next cycle does it again, and fails if that does. */
+    if (!error && it->point && prune(it, NULL))
+        fprintf(stderr, "botella-backup: guest %s keeps an old snapshot: %s\n", it->order->guest,
+                it->site->job->why.text);
+    return error;
+}
+
+int
+site_send(struct site_replica *own, const struct site_order *order, json_t *report)
+{
+    const struct site *site = own->folder.site;
+    CLEANUP_FREE struct sending *it = calloc(1, sizeof *it);
+    if (!it || !(it->codec = backup_codec_new(NULL)))
+        return site_fail(site, -ENOMEM, "out of memory");
+    it->site = site;
+    it->own = own;
+    it->order = order;
+    it->reported_ms = clock_now_ms();
+    if (order->folder)
+        it->folder = *order->folder;
+    else
+        site_folder_of_guest(&it->folder, site, own->folder.volume, order->guest, own->uuid);
+    int error = run(it);
+    if (!error)
+        json_object_update_new(
+            report,
+            json_pack("{s:s, s:b, s:I, s:I, s:I, s:I}", "point",
+                      json_text(site_point_facts(it->point ? it->point : it->base), "point"),
+                      "idle", !it->point, "age_ms", (json_int_t)(clock_now_ms() - it->instant_ms),
+                      "sent_bytes", (json_int_t)site_link_bytes(it->link), "changed_bytes",
+                      (json_int_t)it->changed_bytes, "compared_bytes",
+                      (json_int_t)it->compared_bytes));
+    site_link_close(it->link);
+    backup_codec_free(it->codec);
+    json_decref(it->points);
+    json_decref(it->point);
+    return error;
+}
+
+static int
+send_alone(const struct site *site, const struct volume_ref *volume, const struct site_order *order)
+{
+    CLEANUP_REPLICA struct site_replica own = { 0 };
+    int error = site_replica_of_guest(site, backup_job_text(site->job, "uuid"), volume, &own);
+    if (!error)
+        error = site_replica_lock(&own, SITE_LOCK_WAIT_MS);
+    return error ? error : site_send(&own, order, site->job->op.result);
+}
+
+int
+site_sync(struct backup_job *job)
+{
+    const struct site site = site_of(job);
+    struct site_order order = { json_text(job->op.args, "guest"),
+                                (uint64_t)json_number(job->op.args, "rpo_ms"),
+                                op_has(&job->op, "compare"),
+                                (unsigned)json_number(job->op.args, "attempt") };
+    const struct volume_ref *volume = site_volume(&site, json_str(job->op.args, "volume"));
+    uint64_t began_ms = clock_now_ms();
+    if (!volume)
+        return site_fail(&site, BOT_EZONE, "guest %s is not in the zone that is paired with %s",
+                         order.guest, site.name);
+    const json_t *members = json_object_get(job->op.args, "members");
+    int error = members ? site_send_group(&site, members, &order, job->op.result)
+                        : send_alone(&site, volume, &order);
+    /* A replica may have lost files of an idle group's point; a second attempt takes a new one. */
+    if (members && error == -EAGAIN && !order.attempt++)
+        error = site_send_group(&site, members, &order, job->op.result);
+    json_object_update_new(job->op.result,
+                           json_pack("{s:s, s:s, s:I}", "site", site.name, "guest", order.guest,
+                                     "duration_ms", (json_int_t)(clock_now_ms() - began_ms)));
+    return error;
+}
