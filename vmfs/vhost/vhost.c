@@ -324,14 +324,15 @@ disk_json(struct disk *disk)
 {
     struct vhost_disk *device = &disk->device;
     SCOPED_LOCK(&device->mutex);
-    return json_pack("{s:s, s:s, s:I, s:I, s:I, s:b, s:b, s:b, s:s, s:b, s:o, s:b, s:{s:I, s:I, s:I, s:I}}", "guest", disk->guest,
+    return json_pack("{s:s, s:s, s:I, s:I, s:I, s:b, s:b, s:b, s:s, s:b, s:o, s:b, s:{s:I, s:I, s:I, s:I, s:I, s:I}}", "guest", disk->guest,
                      "socket", disk->socket, "inode",
                      (json_int_t)vmfs_inode_number(device->inode), "generation", (json_int_t)vmfs_inode_generation(device->inode),
                      "user", (json_int_t)disk->user, "read_only", device->read_only, "discard", device->discards, "tell_errors",
                      device->tells_errors, "serial", device->serial, "connected", disk->connected, "waits_for",
                      disk->told ? json_string(bot_strerror(disk->told)) : json_null(), "foreign", disk->foreign, "stats",
                      "rd_operations", (json_int_t)device->reads, "wr_operations", (json_int_t)device->writes,
-                     "rd_bytes", (json_int_t)device->read_bytes, "wr_bytes", (json_int_t)device->written_bytes);
+                     "rd_bytes", (json_int_t)device->read_bytes, "wr_bytes", (json_int_t)device->written_bytes,
+                     "rd_total_time_ns", (json_int_t)device->read_ns, "wr_total_time_ns", (json_int_t)device->write_ns);
 }
 
 /* Under the mutex. */

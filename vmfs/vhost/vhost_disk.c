@@ -93,9 +93,11 @@ count(struct vhost_disk *disk, const struct vhost_request *request)
 {
     if (request->type == VIRTIO_BLK_T_IN) {
         disk->reads++;
+        disk->read_ns += clock_now_ns() - request->began_ns;
         disk->read_bytes += request->data_bytes;
     } else if (request->type == VIRTIO_BLK_T_OUT) {
         disk->writes++;
+        disk->write_ns += clock_now_ns() - request->began_ns;
         disk->written_bytes += request->data_bytes;
     }
 }

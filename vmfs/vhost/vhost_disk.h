@@ -64,7 +64,7 @@ struct vhost_disk {
     pthread_mutex_t mutex;
     pthread_cond_t changed;
     struct vhost_dirty dirty;       /* under the mutex, like the counters */
-    uint64_t reads, writes, read_bytes, written_bytes;
+    uint64_t reads, writes, read_bytes, written_bytes, read_ns, write_ns;
     struct io_uring caller;         /* interrupts guests: see vhost_disk.c */
     struct vhost_queue queues[VHOST_QUEUES_MAX];
 };

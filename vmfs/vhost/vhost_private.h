@@ -22,6 +22,7 @@ struct vhost_request {
     struct iovec *data;                 /* what is between header and status, in 'chain' */
     unsigned data_count;
     uint64_t data_bytes;
+    uint64_t began_ns;
     struct vhost_chain chain;
 };
 

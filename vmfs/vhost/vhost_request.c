@@ -2,6 +2,7 @@
 /* One request of a guest to its disk: what it asks, and doing it. */
 #include "vmfs/vhost/vhost_private.h"
 
+#include "base/clock.h"
 #include "base/scope.h"
 #include "lun/iov.h"
 
@@ -205,6 +206,7 @@ try_io(struct vhost_request *request)
 int
 vhost_request_begin(struct vhost_request *request)
 {
+    request->began_ns = clock_now_ns();
     const struct vhost_disk *disk = request->queue->disk;
     int err = vhost_ring_read(&request->queue->ring, request->head, &request->chain);
     if (!err)
