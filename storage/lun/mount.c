@@ -17,6 +17,7 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <uuid/uuid.h>
 
@@ -79,11 +80,29 @@ check_not_on_volume(struct step *step)
            step_refuse(step, "%s is a file on a volume, not a LUN", step->source);
 }
 
+/* It is not opened, which would start it. */
+static bool
+check_watchdog(struct step *step)
+{
+    const char *device = json_str(step->op.args, "watchdog");
+    char path[PATH_MAX];
+    struct stat st;
+    if (*device != '/')
+        return true;
+    if (stat(device, &st))
+        return step_refuse(step, "its watchdog %s cannot be used: %m; load its driver", device);
+    CLEANUP_FREE char *driver =
+        realpath(tree_path(path, "/sys/dev/char/%u:%u", major(st.st_rdev), minor(st.st_rdev)),
+                 NULL);
+    return (S_ISCHR(st.st_mode) && driver && strstr(driver, "/watchdog")) ||
+           step_refuse(step, "%s is not a watchdog device", device);
+}
+
 bool
 step_check(struct step *step)
 {
     bool is_mounted = step_volume(step, json_str(step->op.args, "uuid"));
-    if (!step_locate(step) || !check_not_on_volume(step))
+    if (!step_locate(step) || !check_not_on_volume(step) || !check_watchdog(step))
         return false;
     step_note(step, "source", "%s", step->source);
     if (step->lun->info.size_bytes != (uint64_t)json_number(step->op.args, "size_bytes"))
