@@ -6,22 +6,25 @@ access_libaccess_a_SOURCES = \
 	access/decide.c access/decide.h \
 	access/keys.c access/keys.h \
 	access/local_account.c access/local_account.h \
+	access/otp.c access/otp.h \
 	access/rights.c access/rights.h \
 	access/secret.c access/secret.h \
 	access/throttle.c access/throttle.h
-ACCESS_LIBS = access/libaccess.a $(API_LIBS) $(HYPERVISOR_LIBS)
+ACCESS_LIBS = access/libaccess.a $(OTP_LIBS) $(API_LIBS) $(HYPERVISOR_LIBS)
 
 pkglibexec_PROGRAMS += access/botella-login
 access_botella_login_SOURCES = \
-	access/login/ldap.c access/login/login.h access/login/main.c access/login/pam.c
-access_botella_login_LDADD = $(BASE_LIBS) $(LDAP_LIBS) $(PAM_LIBS)
-AM_CFLAGS += $(LDAP_CFLAGS) $(PAM_CFLAGS)
+	access/login/ldap.c access/login/login.h access/login/main.c access/login/pam.c \
+	access/login/id_token.c access/login/id_token.h access/login/oidc.c
+access_botella_login_LDADD = $(BASE_LIBS) $(LDAP_LIBS) $(PAM_LIBS) $(JOSE_LIBS) $(LIBCURL_LIBS)
+AM_CFLAGS += $(LDAP_CFLAGS) $(PAM_CFLAGS) $(JOSE_CFLAGS) $(OTP_CFLAGS)
 
 daemon_botellad_SOURCES += \
 	daemon/access/access.h \
 	daemon/access/accounts.c \
 	daemon/access/audit_list.c \
 	daemon/access/directory.c \
+	daemon/access/factors.c daemon/access/factors.h \
 	daemon/access/grants.c \
 	daemon/access/groups.c daemon/access/groups.h \
 	daemon/access/login.c \
@@ -29,6 +32,7 @@ daemon_botellad_SOURCES += \
 	daemon/access/review.c \
 	daemon/access/sessions.c \
 	daemon/access/sids.c \
+	daemon/access/sso.c daemon/access/sso.h \
 	daemon/access/tokens.c \
 	daemon/dispatch/authorize.c \
 	daemon/dispatch/definition.c daemon/dispatch/definition.h \
@@ -40,5 +44,5 @@ daemon_botellad_LDADD += backup/target/libtargeturl.a $(ACCESS_LIBS)
 EXTRA_daemon_botellad_DEPENDENCIES = access/botella-login
 cli_botella_SOURCES += cli/credentials.c cli/credentials.h
 
-dist_doc_DATA += docs/guide/access.md
 EXTRA_DIST += access/packages
+api_libapi_a_SOURCES += api/verbs_logins.c

@@ -212,6 +212,7 @@ alarm_merge(json_t *status, const json_t *reports)
     for (size_t i = 0; i < json_array_size(own); i++) {
         json_t *details = identified(host, alarm_details(status, i));
         json_object_set_new(listed, rpc_args_text(details, "id"), json_string(host));
+        json_object_set_new(details, "local", json_boolean(alarm_is_local(details)));
         json_array_set_new(own, i, details);
     }
     json_object_foreach((json_t *)reports, host, report)

@@ -90,6 +90,10 @@ const struct api_shape shape_alarm = TYPE("Alarm", "an active alarm",
     KEY("hosts", "the hosts that raise it", ARRAY(STRING)),
     KEY("since_ms", "when it was raised", INTEGER),
     OPT("runbook", "where to read what to do", STRING),
+    OPT("acknowledged", "somebody has taken note of it", OBJECT(
+        KEY("user", "who", STRING),
+        KEY("time_ms", "when", INTEGER),
+        KEY("comment", "their comment; may be empty", STRING))),
     INCLUDE(shape_alarm_details),
     INCLUDE(shape_paged));
 
@@ -252,6 +256,7 @@ const struct api_shape shape_status = TYPE("Status",
     KEY("alarms", "texts of the alarms", ARRAY(STRING)),
     OPT("alarm_details", "the alarms, in the same order", ARRAY(OBJECT(
         OPT("id", "its id", STRING),
+        OPT("local", "it is local to the host that answers, which its text omits", BOOLEAN),
         INCLUDE(shape_alarm_details)))),
     KEY("guests", "the first 500 guests", ARRAY(&shape_guest)),
     KEY("guests_total", "number of guests", INTEGER),

@@ -133,6 +133,7 @@ const struct api_shape shape_session = TYPE("Session", "a user and their roles",
     KEY("grants", "the grants that apply to them", ARRAY(&shape_grant)),
     KEY("can_create", "they may create guests", BOOLEAN),
     OPT("expires_ms", "when the session ends", INTEGER),
+    OPT("recovery_codes", "after the first login with a second factor", ARRAY(STRING)),
     OPT("token", "after a login: the secret of the session", STRING));
 
 const struct api_shape shape_login = TYPE("Login", "an open session",

@@ -10,12 +10,13 @@ const struct api_verb *
 api_verb_at(size_t index)
 {
     static const struct api_verb *const sections[] = {
-        api_guest_verbs,      api_bin_verbs,     api_devices_verbs,    api_monitor_verbs,
-        api_templates_verbs,  api_import_verbs,  api_backup_verbs,     api_jobs_verbs,
-        api_files_verbs,      api_sites_verbs,   api_moving_verbs,     api_plan_verbs,
-        api_migration_verbs,  api_cluster_verbs, api_zones_verbs,      api_alarms_verbs,
-        api_operations_verbs, api_access_verbs,  api_history_verbs,    api_storage_verbs,
-        api_volumes_verbs,    api_balance_verbs, api_interfaces_verbs,
+        api_guest_verbs,      api_bin_verbs,        api_devices_verbs, api_monitor_verbs,
+        api_templates_verbs,  api_import_verbs,     api_backup_verbs,  api_targets_verbs,
+        api_jobs_verbs,       api_files_verbs,      api_sites_verbs,   api_moving_verbs,
+        api_plan_verbs,       api_migration_verbs,  api_cluster_verbs, api_zones_verbs,
+        api_alarms_verbs,     api_operations_verbs, api_access_verbs,  api_logins_verbs,
+        api_history_verbs,    api_storage_verbs,    api_volumes_verbs, api_balance_verbs,
+        api_interfaces_verbs,
     };
     for (size_t i = 0; i < ARRAY_SIZE(sections); i++)
         for (const struct api_verb *verb = sections[i]; verb->summary; verb++)

@@ -11,6 +11,7 @@
 #ifndef BOTELLA_API_VERB_H
 #define BOTELLA_API_VERB_H
 
+#include <errno.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -20,6 +21,9 @@
 #define API_TEXT_MAX 4096 /* bytes of a text */
 #define API_ITEMS_MAX 512 /* members of a list or of settings */
 #define API_SESSION_SECONDS 28800
+/* The errors of a login whose password is right. */
+#define API_OTP_NEEDED (-ENOKEY)      /* repeat it with "otp" */
+#define API_OTP_UNSET (-EKEYREJECTED) /* call otp.enroll first */
 #define API_DEPLOY_COUNT_MAX 1000
 #define API_DEPLOY_FIRST_MAX 999999
 
@@ -33,11 +37,13 @@ enum api_type {
 
 /* A parameter that is neither API_ARG nor API_OPTION exists on the socket only. */
 enum api_param_flags {
-    API_ARG = 1 << 0,      /* positional on the command line, in the order of the table */
-    API_OPTION = 1 << 1,   /* --option on the command line */
-    API_REQUIRED = 1 << 2, /* must be given */
-    API_CLIENT = 1 << 3,   /* used by the command itself; not part of the call */
-    API_PRIVATE = 1 << 4,  /* may hold a secret: never logged or stored */
+    API_ARG = 1 << 0,         /* positional on the command line, in the order of the table */
+    API_OPTION = 1 << 1,      /* --option on the command line */
+    API_REQUIRED = 1 << 2,    /* must be given */
+    API_CLIENT = 1 << 3,      /* used by the command itself; not part of the call */
+    API_PRIVATE = 1 << 4,     /* may hold a secret: never logged or stored */
+    API_SOLE_TARGET = 1 << 5, /* if it is not given, it is the cluster's only backup target */
+    API_EACH = 1 << 6,        /* the command takes several, or --tag, and makes a call for each */
 };
 
 /* The protocol version that every host needs for a verb or a text parameter, because an older one
@@ -144,6 +150,9 @@ enum api_verb_flags {
     API_TARGETS = 1 << 15,      /* except from administrators, who edit these addresses */
     API_KEEPS_BY_AGE = 1 << 16, /* its setting "keep" is an age */
     API_DRY_RUN_0_4 = 1 << 17,  /* a host before 0.4.0 would ignore "dry_run", and act */
+    API_NEEDS_0_4 = 1 << 18,    /* on every host; 0.3.0 has the same protocol version */
+    API_SETS_COOKIE = 1 << 19,  /* over HTTP, its session goes into the cookie */
+    API_LISTED = 1 << 20,       /* no task, but listed among them once it has ended */
 };
 
 /* What a result lists.  It decides which items a caller with limited rights sees

@@ -26,6 +26,8 @@ extern const struct api_verb api_zones_verbs[];
 extern const struct api_verb api_interfaces_verbs[];
 extern const struct api_verb api_alarms_verbs[];
 extern const struct api_verb api_access_verbs[];
+extern const struct api_verb api_logins_verbs[];
+extern const struct api_verb api_targets_verbs[];
 extern const struct api_verb api_history_verbs[];
 extern const struct api_verb api_operations_verbs[];
 extern const struct api_verb api_cluster_verbs[];
@@ -39,6 +41,9 @@ extern const struct api_verb api_storage_verbs[];
 #define SWITCH(key, help) { key, API_BOOL, API_OPTION, NULL, help }
 #define CLIENT_OPTION(key, value, help) { key, API_TEXT, API_OPTION | API_CLIENT, value, help }
 #define CLIENT_SWITCH(key, help) { key, API_BOOL, API_OPTION | API_CLIENT, NULL, help }
+
+#define SOURCE_PARAM \
+    { "source", API_TEXT, .help = "the client's IP address, for throttling and the audit" }
 
 #define SINCE(...) (&(const struct api_since){ __VA_ARGS__ })
 

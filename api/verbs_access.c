@@ -18,7 +18,7 @@ const struct api_verb api_access_verbs[] = {
         .summary = "log in with a directory or local account",
         .help = "Asks for the password, or reads it from standard input.  Your commands on\n"
                 "this host then use the session.  For root it only prints a token, to be put\n"
-                "into $BOTELLA_TOKEN.",
+                "into $BOTELLA_TOKEN.  A one-time code, if one is needed, is the next line.",
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
@@ -29,7 +29,9 @@ const struct api_verb api_access_verbs[] = {
             OPTION("realm", "REALM", "local or directory (default: local if in /etc/passwd)"),
             { "seconds", API_INT, API_OPTION, "N", "lifetime of the session (default: 8 hours)",
               .min = 1, .max = API_SESSION_SECONDS },
-            { "source", API_TEXT, .help = "the client's IP address, for throttling and the audit" },
+            { "otp", API_TEXT, API_PRIVATE, .help = "a one-time code or a recovery code" },
+            CLIENT_SWITCH("enroll", "first set up an authenticator app as your second factor"),
+            SOURCE_PARAM,
         },
         .result = &shape_session,
     },

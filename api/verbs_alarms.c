@@ -23,6 +23,22 @@ const struct api_verb api_alarms_verbs[] = {
     },
     {
         .noun = "alarm",
+        .name = "ack",
+        .call = "alarm.ack",
+        .summary = "acknowledge alarms, with a comment for the other administrators",
+        .help = "The alarm stays in the list, but the console's badge no longer counts it.\n"
+                "If it clears and is raised again, it needs a new acknowledgement.",
+        .right = API_RIGHT_OPERATE,
+        .flags = API_MUTATES,
+        .params = {
+            { "alarms", API_LIST, API_ARG | API_REQUIRED, "ALARM", "an ID, or a kind for all of it" },
+            OPTION("comment", "TEXT", "what is being done about it; at most 500 bytes"),
+            SWITCH("undo", "take the acknowledgement back"),
+        },
+        .result = OBJECT(KEY("alarms", "the alarms that were meant", ARRAY(&shape_alarm))),
+    },
+    {
+        .noun = "alarm",
         .name = "set",
         .call = "alarm.set",
         .summary = "have alarms sent by syslog, e-mail or a hook",

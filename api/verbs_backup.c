@@ -4,8 +4,9 @@
 
 /* clang-format off */
 #define TARGET(key, help) { key, API_TEXT, API_OPTION | API_REQUIRED, "TARGET", help }
-#define FROM TARGET("from", "a directory, or an smb, nfs, ftp, ftps, sftp or s3 URL")
-#define TO TARGET("to", "a directory, or an smb, nfs, ftp, ftps, sftp or s3 URL")
+#define TARGET_HELP "a target's name, directory or URL (default: the only one)"
+#define FROM { "from", API_TEXT, API_OPTION | API_SOLE_TARGET, "TARGET", TARGET_HELP }
+#define TO { "to", API_TEXT, API_OPTION | API_SOLE_TARGET, "TARGET", TARGET_HELP }
 #define CREDENTIALS OPTION("credentials", "FILE", "login for the target (mode 0600)")
 #define KEY_FILE OPTION("key_file", "FILE", "passphrase of the encryption (mode 0600)")
 #define BWLIMIT OPTION("bwlimit", "RATE", "bytes per second to the target, such as 5M")
@@ -274,7 +275,7 @@ const struct api_verb api_backup_verbs[] = {
         .flags = API_MUTATES,
         .params = {
             OPTIONAL_ARG("cluster", "UUID", "of the cluster, if the target has several"),
-            FROM,
+            TARGET("from", "the directory or URL of the backup"),
             { "key_file", API_TEXT, API_OPTION | API_REQUIRED, "FILE",
               "passphrase of the encryption (mode 0600)" },
             OPTION("at", "POINT", "this restore point, or the last one of a date"),

@@ -17,7 +17,7 @@ const struct api_verb api_bin_verbs[] = {
         .object = API_OBJECT_VOLUME,
         .checks = { { API_CHECK_COPIES } },
         .route = API_ROUTE_VOLUME,
-        .flags = API_MUTATES | API_FILTERS,
+        .flags = API_MUTATES | API_FILTERS | API_LISTED,
         .params = {
             ARG("entry", "ENTRY", ENTRY_HELP),
             OPTION("as", "NAME", "give it this name"),

@@ -112,7 +112,7 @@ const struct api_verb api_files_verbs[] = {
         .flags = API_AUDITED,
         .params = {
             ARG("guest", "GUEST", "name or UUID of the guest in the backup"),
-            ARG("from", "TARGET", "the backup target"),
+            { "from", API_TEXT, API_OPTION | API_SOLE_TARGET, "TARGET", "the backup target" },
             POINT_OPTIONS,
             OPTION("host", "HOST", "the host that reads it; it must be in the backup's zone"),
         },

@@ -3,6 +3,11 @@
 #include "api/verbs.h"
 
 /* clang-format off */
+#define GUESTS_OR_TAG \
+    { "guest", API_TEXT, API_ARG | API_REQUIRED | API_EACH, "GUEST", \
+      "name or UUID of the guest" }, \
+    CLIENT_OPTION("tag", "TAG", "instead: all guests that have this tag")
+
 #define DESCRIPTION_OPTION OPTION("description", "TEXT", "what the snapshot is for")
 #define JOB_PARAM { "job", API_TEXT, .help = "the job whose retention may delete it" }
 
@@ -149,7 +154,7 @@ const struct api_verb api_guest_verbs[] = {
         .object = API_OBJECT_GUEST,
         .checks = { { API_CHECK_VACATES } },
         .route = API_ROUTE_GUEST,
-        .flags = API_MUTATES | API_DELETES_GUEST,
+        .flags = API_MUTATES | API_DELETES_GUEST | API_LISTED,
         .params = {
             GUEST_ARG,
             VOLUME_OPTION,
@@ -182,7 +187,7 @@ const struct api_verb api_guest_verbs[] = {
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES | API_TASK | API_PLACES,
         .params = {
-            GUEST_ARG,
+            GUESTS_OR_TAG,
             OPTION("on", "HOST", "start it on this host instead"),
             SWITCH("discard_memory", "if it is suspended, boot it from its disks"),
             VOLUME_OPTION,
@@ -199,7 +204,7 @@ const struct api_verb api_guest_verbs[] = {
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES | API_TASK,
         .params = {
-            GUEST_ARG,
+            GUESTS_OR_TAG,
             VOLUME_OPTION,
             NO_WAIT_SWITCH,
             SWITCH("force", "stop it if it does not power off in time"),
@@ -215,7 +220,7 @@ const struct api_verb api_guest_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES | API_TASK,
-        .params = { GUEST_ARG, VOLUME_OPTION, NO_WAIT_SWITCH },
+        .params = { GUESTS_OR_TAG, VOLUME_OPTION, NO_WAIT_SWITCH },
         .result = &shape_guest_state,
     },
     {
@@ -226,7 +231,7 @@ const struct api_verb api_guest_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES | API_TASK,
-        .params = { GUEST_ARG, VOLUME_OPTION, NO_WAIT_SWITCH },
+        .params = { GUESTS_OR_TAG, VOLUME_OPTION, NO_WAIT_SWITCH },
         .result = &shape_guest_state,
     },
     {
@@ -237,7 +242,7 @@ const struct api_verb api_guest_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES,
-        .params = { GUEST_ARG, VOLUME_OPTION },
+        .params = { GUESTS_OR_TAG, VOLUME_OPTION },
         .result = &shape_guest_state,
     },
     {
@@ -249,7 +254,7 @@ const struct api_verb api_guest_verbs[] = {
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES,
         .params = {
-            GUEST_ARG,
+            GUESTS_OR_TAG,
             VOLUME_OPTION,
             { "no_wait", API_BOOL, .help = "do not wait until it is paused" },
         },
@@ -265,7 +270,7 @@ const struct api_verb api_guest_verbs[] = {
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES | API_TASK,
         .since = SINCE(3, "saving a guest's memory"),
-        .params = { GUEST_ARG, VOLUME_OPTION, NO_WAIT_SWITCH },
+        .params = { GUESTS_OR_TAG, VOLUME_OPTION, NO_WAIT_SWITCH },
         .result = OBJECT(
             INCLUDE(shape_guest_state),
             OPT("suspended", "its memory is on the volume", BOOLEAN),
@@ -280,7 +285,7 @@ const struct api_verb api_guest_verbs[] = {
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES,
         .params = {
-            GUEST_ARG,
+            GUESTS_OR_TAG,
             OPTION("on", "HOST", "resume a suspended guest on this host"),
             VOLUME_OPTION,
             { "no_wait", API_BOOL, .help = "do not wait until it runs" },
@@ -317,7 +322,7 @@ const struct api_verb api_guest_verbs[] = {
         .checks = { { API_CHECK_CLONES }, { API_CHECK_NEW_NAME, "to" },
                     { API_CHECK_SNAPSHOT, "snapshot" }, { API_CHECK_COPIES } },
         .route = API_ROUTE_OWNER,
-        .flags = API_MUTATES | API_ANY_HOST,
+        .flags = API_MUTATES | API_ANY_HOST | API_LISTED,
         .params = {
             ARG("guest", "GUEST|FILE", "name or UUID of the guest"),
             ARG("to", "NEWNAME", "name of the clone"),
@@ -366,7 +371,7 @@ const struct api_verb api_guest_verbs[] = {
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_OWNER,
-        .flags = API_MUTATES | API_ANY_HOST,
+        .flags = API_MUTATES | API_ANY_HOST | API_LISTED,
         .params = {
             ARG("guest", "GUEST|FILE", "name or UUID of the guest"),
             OPTIONAL_ARG("snapshot", "NAME", "name of the snapshot"),
@@ -452,7 +457,7 @@ const struct api_verb api_guest_verbs[] = {
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_OWNER,
-        .flags = API_MUTATES | API_ANY_HOST,
+        .flags = API_MUTATES | API_ANY_HOST | API_LISTED,
         .params = {
             ARG("guest", "GUEST|FILE", "name or UUID of the guest"),
             ARG("snapshot", "NAME", "name of the snapshot"),

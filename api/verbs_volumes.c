@@ -43,6 +43,7 @@ static const struct api_shape shape_added = TYPE("AddedVolume", "a volume of a z
             ENUM("mounted", "ready", "down", "failed")),
         OPT("source", "the LUN on that host", STRING),
         OPT("error", "why the mount has failed", STRING)))),
+    OPT("pending_on", "the hosts that use its new options from their next mount", ARRAY(STRING)),
     OPT("lockop", "how a new volume locks", STRING),
     OPT("fence", "how it fences", STRING),
     OPT("probe", "the findings of the probe, one a line; a file is not probed", STRING),

@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += backup/packages backup/restore.sh bench/backup.sh
-dist_doc_DATA += docs/reference/backup-format.md docs/guide/backup.md \
-	docs/guide/rebuild.md
 AM_CFLAGS += $(ZSTD_CFLAGS) $(NETTLE_CFLAGS)
 
 noinst_LIBRARIES += backup/libbackup.a

@@ -12,8 +12,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PASSPHRASE_MIN 12
-#define PASSPHRASE_MAX 1000 /* what `openssl enc` reads */
 #define PACE_STEP_MS 50
 
 int

@@ -27,6 +27,9 @@
 #define BACKUP_DAMAGED_SUFFIX ".damaged"
 #define BACKUP_SPELLINGS 4
 
+#define PASSPHRASE_MIN 12
+#define PASSPHRASE_MAX 1000 /* what `openssl enc` reads */
+
 struct backup_store_config {
     const char *url;
     const char *credentials, *key_file; /* may be NULL */

@@ -37,10 +37,12 @@ base_libbase_a_SOURCES = \
 	base/secret_file.c base/secret_file.h \
 	base/siphash.c base/siphash.h \
 	base/subject.c base/subject.h \
+	base/suggest.c base/suggest.h \
 	base/table.c base/table.h \
 	base/text.c base/text.h \
 	base/time_limit.c base/time_limit.h \
 	base/thread.h \
+	base/url_text.c base/url_text.h \
 	base/volume_name.c base/volume_name.h \
 	base/wire.c base/wire.h \
 	base/worker.c base/worker.h \

@@ -53,6 +53,8 @@ command_exit_code(int error)
     case BOT_ELOCKED:
     case BOT_ENOSLOT:
     case BOT_EAUTH:
+    case API_OTP_NEEDED:
+    case API_OTP_UNSET:
     case -EPERM:
     case -EACCES:
     case -EBUSY:
@@ -81,7 +83,7 @@ command_fail(struct command *command, int error, const char *format, ...)
     redact_text(text, sizeof text);
     command_end_progress(command);
     fprintf(stderr, "botella: %s\n", text);
-    if (command->json && !command->failure)
+    if (!command->failure)
         command->failure = json_pack("{s:{s:s,s:i,s:o}}", "error", "code", bot_errname(error), "number", error, "message",
                                      rpc_json_text(text));
     return error ? command_exit_code(error) : EXIT_FAILED;
@@ -102,7 +104,7 @@ command_end(struct command *command)
 {
     json_decref(command->warned);
     command->warned = NULL;
-    if (command->failure && !command->shown) {
+    if (command->json && command->failure && !command->shown) {
         json_dumpf(command->failure, stdout, JSON_INDENT(2));
         printf("\n");
     }
@@ -229,6 +231,7 @@ static void
 on_interrupt(void *data)
 {
     struct command *command = data;
+    command->was_interrupted = true;
     struct signalfd_siginfo info;
     sigset_t set;
     if (read(command->interrupt_fd, &info, sizeof info) != sizeof info)
@@ -289,6 +292,8 @@ command_call(struct command *command, const char *verb, json_t *args, json_t **r
     }
     const struct rpc_client_hooks hooks = command_hooks(command);
     int error = rpc_client_call(command->client, verb, args, 0, &hooks, ret_result);
+    if (error && (error == command->expected_errors[0] || error == command->expected_errors[1]))
+        return error;
     if (error)
         return command_fail(command, error, "%s", rpc_client_message(command->client));
     command_end_progress(command);

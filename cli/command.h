@@ -19,13 +19,15 @@ struct command {
     const char *root;                       /* --root; NULL: $BOTELLA_ROOT */
     struct rpc_client *client;              /* to botellad, once needed */
     bool shown;                             /* with 'json': the result is printed */
-    json_t *failure;                        /* with 'json': what went wrong first */
+    json_t *failure;                        /* what went wrong first */
     json_t *warned;                         /* command_warn(): its texts, as keys */
     bool incomplete;                        /* a volume's daemon did not answer: it fails in the end, unless it is about another volume */
+    int expected_errors[2];                 /* command_call() returns these as they are, without words */
     /* command_on_interrupt() */
     void (*interrupted)(void *arg);
     void *interrupted_arg;
     int interrupt_fd;
+    bool was_interrupted;
     /* progress */
     char task[96];                          /* id of the task that the last call started; "": none yet */
     void (*task_known)(void *interrupted_arg);      /* called once, when 'task' is set */

@@ -186,7 +186,7 @@ complete_words(int count, char **words)
         offer_verbs(&line, count == 2 ? words[0] : NULL);
         return 0;
     }
-    line.verb = api_verb_by_name(verb_words == 2 ? words[0] : NULL, words[verb_words - 1]);
+    line.verb = syntax_verb(verb_words == 2 ? words[0] : NULL, words[verb_words - 1]);
     if (!line.verb)
         return 0;
     read_line(&line, count - verb_words - 1, words + verb_words);

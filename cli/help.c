@@ -1,12 +1,46 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/help.h"
 
+#include "base/scope.h"
 #include "cli/syntax.h"
 
 #include <string.h>
 
 #define OVERVIEW_COLUMN 37
 #define OPTION_COLUMN 27
+#define FOOTER                                                    \
+    "`botella VERB --help` shows details; see also botella(8).\n" \
+    "Exit codes: 0 done, 1 failed, 2 usage, 3 refused, 4 unknown outcome.\n"
+#define DAILY                                                                   \
+    "status,alarm ls,list,show,create,set,start,shutdown,stop,console,migrate," \
+    "snapshot create,rollback,backup run,restore,delete,evacuate,volume df,top,tasks"
+
+/* tests/cli/test-guidance.sh checks that every verb is in one. */
+static const struct {
+    const char *name, *summary, *verbs;
+} groups[] = {
+    { "setup", "form a cluster, and check and qualify it", "init,join,check,qualify,leave" },
+    { "guests", "create, change, start, stop and delete guests",
+      "list,show,create,set,edit,rename,start,shutdown,stop,reboot,reset,pause,suspend,resume,"
+      "console,screenshot,delete,undelete,bin,register" },
+    { "devices", "disks, CD drives, NICs, CPUs and memory",
+      "disk,cdrom,nic,resize,move,upgrade-hardware" },
+    { "snapshots", "snapshots, rollbacks and clones", "snapshot,rollback,clone" },
+    { "templates", "templates, ISO images, import from VMware, and export",
+      "template,iso,import,export" },
+    { "hosts", "hosts, maintenance and upgrades", "host,evacuate" },
+    { "placement", "migration, failover and load balancing",
+      "migrate,bulk-migrate,failover,balance" },
+    { "storage", "LUNs, volumes and locks", "lun,volume,lock" },
+    { "networks", "security zones, networks and host interfaces", "zone,network,interface" },
+    { "backups", "targets, backups, restores and scheduled jobs",
+      "target,backup,restore,file,job,cluster" },
+    { "sites", "replication and failover to a second site", "site" },
+    { "monitoring", "alarms, events, tasks, metrics and support reports",
+      "status,alarm,events,tasks,task,top,history,report" },
+    { "access", "logins, roles, tokens and the audit log",
+      "login,logout,whoami,session,grant,token,directory,sso,otp,audit" },
+};
 
 /* Prints "migrate GUEST [HOST]".  Returns its width. */
 static int
@@ -43,21 +77,67 @@ print_at(FILE *to, int width, int column, const char *text)
     fprintf(to, "%*s%s\n", column - width, "", text);
 }
 
+static void
+print_line(FILE *to, const struct api_verb *verb)
+{
+    int width = fprintf(to, "  ");
+    width += print_words(to, verb);
+    print_at(to, width, OVERVIEW_COLUMN, verb->summary);
+}
+
+/* Prints the verbs that are 'words', or whose noun that is; NULL: all. */
+static void
+print_verbs(FILE *to, const char *words)
+{
+    const struct api_verb *verb;
+    char name[SYNTAX_NAME_SIZE];
+    for (size_t i = 0; (verb = api_verb_at(i)); i++)
+        if (verb->name && (!words || strcmp(syntax_verb_name(verb, name), words) == 0 ||
+                           (verb->noun && strcmp(verb->noun, words) == 0)))
+            print_line(to, verb);
+}
+
+static void
+print_list(FILE *to, const char *list)
+{
+    CLEANUP_FREE char *copy = strdup(list);
+    for (char *rest = copy, *words; (words = strsep(&rest, ","));)
+        print_verbs(to, words);
+}
+
 void
 help_overview(FILE *to, const char *noun)
 {
-    const struct api_verb *verb;
     fprintf(to, "Usage: botella %s [--json] [--help]\n\n", noun ? noun : "VERB ...");
-    for (size_t i = 0; (verb = api_verb_at(i)); i++) {
-        if (!verb->name || (noun && (!verb->noun || strcmp(verb->noun, noun) != 0)))
-            continue;
-        int width = fprintf(to, "  ");
-        width += print_words(to, verb);
-        print_at(to, width, OVERVIEW_COLUMN, verb->summary);
-    }
+    print_verbs(to, noun);
     if (!noun)
-        fprintf(to, "\n`botella VERB --help` shows details; see also botella(8).\n"
-                    "Exit codes: 0 done, 1 failed, 2 usage, 3 refused, 4 unknown outcome.\n");
+        fprintf(to, "\n" FOOTER);
+}
+
+void
+help_daily(FILE *to)
+{
+    fprintf(to, "Usage: botella VERB ... [--json] [--help]\n\nDaily tasks:\n");
+    print_list(to, DAILY);
+    fprintf(to, "\nMore verbs, with `botella help GROUP`:\n");
+    for (size_t i = 0; i < ARRAY_SIZE(groups); i++)
+        fprintf(to, "  %-12s%s\n", groups[i].name, groups[i].summary);
+    fprintf(to, "\n`botella --help --all` lists every verb.\n" FOOTER);
+}
+
+bool
+help_group(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(groups); i++) {
+        if (strcmp(groups[i].name, name) != 0)
+            continue;
+        printf("%s: %s\n\n", name, groups[i].summary);
+        print_list(stdout, groups[i].verbs);
+        return true;
+    }
+    if (syntax_is_noun(name))
+        help_overview(stdout, name);
+    return syntax_is_noun(name);
 }
 
 static bool

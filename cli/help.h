@@ -15,5 +15,9 @@ void help_verb(const struct api_verb *verb);
 void help_usage(const struct api_verb *verb);
 /* Prints one line for each verb, with all its arguments and options: the input of botella(8). */
 void help_synopses(void);
+/* Prints the daily verbs and the groups. */
+void help_daily(FILE *to);
+/* Prints the verbs of a group or a noun.  Returns false if there is no such name. */
+bool help_group(const char *name);
 
 #endif

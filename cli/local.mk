@@ -70,3 +70,5 @@ cli/61-botella.rules: cli/61-botella.rules.in Makefile
 # bash-completion loads botella.bash from here on first use.
 completiondir = $(datadir)/bash-completion/completions
 dist_completion_DATA = cli/botella.bash
+cli_botella_SOURCES += cli/hints.c cli/hints.h cli/several.c cli/several.h \
+	cli/cmd/guest_page.c cli/cmd/guest_page.h

@@ -3,6 +3,7 @@
 #include "cli/command.h"
 
 #include "api/quantities.h"
+#include "base/suggest.h"
 #include "base/text.h"
 #include "cli/complete.h"
 #include "cli/help.h"
@@ -31,7 +32,14 @@ take_option(struct command *command, char **words, int count, const char *common
     const struct api_param *own = syntax_option(command->verb->params, name, size);
     const struct api_param *option = own ? own : syntax_option(syntax_common, name, size);
     if (!option) {
-        usage_error(command, "unknown option", words[0]);
+        char typed[SYNTAX_NAME_SIZE], spelled[SYNTAX_NAME_SIZE];
+        struct suggestion meant = { typed };
+        snprintf(typed, sizeof typed, "--%.*s", (int)size, name);
+        for (const struct api_param *param = command->verb->params; param->key; param++)
+            suggest(&meant, param->flags & API_OPTION ? syntax_param_name(param, spelled) : NULL);
+        suggest(&meant, "--json");
+        command_fail(command, -EINVAL, "unknown option: %s%s", words[0], meant.text);
+        help_usage(command->verb);
         return 0;
     }
     const char **to = own ? &command->values[own - command->verb->params] : &common[option - syntax_common];
@@ -87,7 +95,8 @@ check_words(struct command *command)
         const struct api_param *param = &verb->params[i];
         if (param->flags & API_OPTION && command->values[i])
             code = check_word(command, param, command->values[i]);
-        else if (param->flags & API_REQUIRED && param->flags & (API_ARG | API_OPTION) && !command->values[i])
+        else if (param->flags & API_REQUIRED && param->flags & (API_ARG | API_OPTION) && !command->values[i] &&
+                 !(param->flags & API_EACH && command_has(command, "tag")))
             code = usage_error(command, "arguments are missing", syntax_param_name(param, name));
     }
     for (unsigned i = 0; !code && i < command->arg_count; i++)
@@ -155,19 +164,48 @@ wants_json(int count, char **words)
     return false;
 }
 
+static int
+unknown_verb(struct command *command, const char *noun, const char *word)
+{
+    struct suggestion meant = { word };
+    const struct api_verb *verb;
+    for (size_t i = 0; (verb = api_verb_at(i)); i++)
+        if (!noun || (verb->noun && !strcmp(verb->noun, noun)))
+            suggest(&meant, verb->noun && !noun ? verb->noun : verb->name);
+    if (noun && syntax_verb(noun, "list"))
+        suggest(&meant, "list");
+    if (noun)
+        return command_fail(command, -EINVAL, "%s has no verb %s%s", noun, word, meant.text);
+    return command_fail(command, -EINVAL, "there is no verb %s%s", word, *meant.text ? meant.text : "; see botella --help");
+}
+
+/* botella help [--all | GROUP | VERB] */
+static int
+help(struct command *command, int count, char **words)
+{
+    const char *noun = count > 1 && syntax_is_noun(words[0]) ? words[0] : NULL;
+    if (count && !strcmp(words[0], "--all"))
+        help_overview(stdout, NULL);
+    else if (!count || words[0][0] == '-')
+        help_daily(stdout);
+    else if (syntax_verb(noun, words[!!noun]))
+        help_verb(syntax_verb(noun, words[!!noun]));
+    else if (noun || !help_group(words[0]))
+        return unknown_verb(command, noun, words[!!noun]);
+    return EXIT_DONE;
+}
+
 int
 command_parse(int argc, char **argv, struct command *command)
 {
     *command = (struct command){ .json = wants_json(argc - 1, argv + 1) };
     if (argc < 2) {
-        help_overview(stderr, NULL);
+        help_daily(stderr);
         return EXIT_USAGE;
     }
     const char *first = argv[1];
-    if (!strcmp(first, "--help") || !strcmp(first, "-h") || !strcmp(first, "help")) {
-        help_overview(stdout, NULL);
-        return EXIT_DONE;
-    }
+    if (!strcmp(first, "--help") || !strcmp(first, "-h") || !strcmp(first, "help"))
+        return help(command, argc - 2, argv + 2);
     if (!strcmp(first, "--version")) {
         printf("botella %s\n", PACKAGE_VERSION);
         return EXIT_DONE;
@@ -179,22 +217,22 @@ command_parse(int argc, char **argv, struct command *command)
         return EXIT_DONE;
     }
     int used = 2;
-    command->verb = api_verb_by_name(NULL, first);
+    command->verb = syntax_verb(NULL, first);
     if (!command->verb && syntax_is_noun(first)) {
         if (argc < 3 || !strcmp(argv[2], "--help") || !strcmp(argv[2], "-h")) {
             help_overview(argc < 3 ? stderr : stdout, first);
             return argc < 3 ? EXIT_USAGE : EXIT_DONE;
         }
-        command->verb = api_verb_by_name(first, argv[2]);
+        command->verb = syntax_verb(first, argv[2]);
         used = 3;
         if (!command->verb) {
-            command_fail(command, -EINVAL, "%s has no verb %s", first, argv[2]);
+            unknown_verb(command, first, argv[2]);
             help_overview(stderr, first);
             return EXIT_USAGE;
         }
     }
     if (!command->verb) {
-        return command_fail(command, -EINVAL, "there is no verb %s; see botella --help", first);
+        return unknown_verb(command, NULL, first);
     }
     return parse_rest(command, argc - used, argv + used);
 }

@@ -7,7 +7,9 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "cli/fields.h"
+#include "cli/hints.h"
 #include "cli/interrupt.h"
+#include "cli/several.h"
 #include "cli/syntax.h"
 
 #include <errno.h>
@@ -182,7 +184,11 @@ run_command(struct command *command)
 {
     const struct verb_code *own = verb_code(command->verb);
     warn_of_quantities(command);
-    int code = own->run ? own->run(command) : run_generic(command);
+    int code = several_are_meant(command) ? several_run(command)
+               : own->run                 ? own->run(command)
+                                          : run_generic(command);
+    if (code)
+        hints_after_failure(command);
     rpc_client_close(command->client);
     command->client = NULL;
     free(command->source);

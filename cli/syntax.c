@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/syntax.h"
 
+#include "base/scope.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -19,6 +21,33 @@ syntax_is_noun(const char *word)
         if (verb->noun && strcmp(verb->noun, word) == 0)
             return true;
     return false;
+}
+
+const struct api_verb *
+syntax_verb(const char *noun, const char *name)
+{
+    static const char *const synonyms[][3] = { { "ls", "list", "ls" },
+                                               { "rm", "remove", "delete" } };
+    /* Where a noun has another word for it.  "site remove" is about replicas. */
+    static const struct {
+        const char *noun, *typed, *meant_noun, *meant;
+    } others[] = {
+        { "task", "ls", NULL, "tasks" },          { "token", "rm", "token", "revoke" },
+        { "session", "rm", "session", "revoke" }, { "bin", "rm", "bin", "purge" },
+        { "otp", "ls", "otp", "show" },
+    };
+    const struct api_verb *verb = api_verb_by_name(noun, name);
+    for (size_t i = 0; i < ARRAY_SIZE(synonyms); i++) {
+        const char *const *words = synonyms[i];
+        if (strcmp(name, words[0]) && strcmp(name, words[1]) && strcmp(name, words[2]))
+            continue;
+        for (size_t k = 0; !verb && k < ARRAY_SIZE(synonyms[i]); k++)
+            verb = api_verb_by_name(noun, words[k]);
+        for (size_t k = 0; !verb && noun && k < ARRAY_SIZE(others); k++)
+            if (!strcmp(others[k].noun, noun) && !strcmp(others[k].typed, words[0]))
+                verb = api_verb_by_name(others[k].meant_noun, others[k].meant);
+    }
+    return verb;
 }
 
 const char *
@@ -59,7 +88,7 @@ syntax_option(const struct api_param *params, const char *name, size_t size)
 bool
 syntax_repeats(const struct api_param *param)
 {
-    return param->type == API_LIST || param->type == API_SETTINGS;
+    return param->type == API_LIST || param->type == API_SETTINGS || param->flags & API_EACH;
 }
 
 const struct api_param *

@@ -13,6 +13,8 @@ extern const struct api_param syntax_common[SYNTAX_COMMON_COUNT + 1];
 
 /* Whether 'word' is the first word of two-word verbs, such as "host". */
 bool syntax_is_noun(const char *word);
+/* As api_verb_by_name(), but ls and list mean the same, and so do rm, remove and delete. */
+const struct api_verb *syntax_verb(const char *noun, const char *name);
 /* Writes the words of a verb, such as "host ls".  Returns 'to'. */
 const char *syntax_verb_name(const struct api_verb *verb, char to[SYNTAX_NAME_SIZE]);
 /* Writes how a parameter is spelled: "--dry-run", or "GUEST" for an argument.  Returns 'to'. */

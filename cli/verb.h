@@ -40,6 +40,7 @@ extern const struct verb_code templates_codes[];
 extern const struct verb_code import_codes[];
 extern const struct verb_code volumes_codes[];
 extern const struct verb_code backup_codes[];
+extern const struct verb_code targets_codes[];
 extern const struct verb_code jobs_codes[];
 extern const struct verb_code sites_codes[];
 extern const struct verb_code files_codes[];

@@ -25,6 +25,7 @@ const struct agent_part *const agent_parts[] = {
     &part_templates,
     &part_provision,
     &part_import,
+    &part_targets,
     &part_backup,
     &part_jobs,
     &part_sites,

@@ -37,5 +37,6 @@ extern const struct agent_part part_migration;
 extern const struct agent_part part_plan;
 extern const struct agent_part part_balance;
 extern const struct agent_part part_qualify;
+extern const struct agent_part part_targets;
 
 #endif

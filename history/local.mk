@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += history/packages
-dist_doc_DATA += docs/guide/history.md docs/reference/history-schema.md
 AM_CFLAGS += $(SQLITE_CFLAGS) $(ODBC_CFLAGS)
 
 noinst_LIBRARIES += history/libhistory.a

@@ -13,6 +13,7 @@ const char *const history_metrics[HISTORY_METRICS] = {
     "cpu_percent",           "resident_bytes",         "memory_bytes",
     "disk_read_bytes_per_s", "disk_write_bytes_per_s", "disk_reads_per_s",
     "disk_writes_per_s",     "net_rx_bytes_per_s",     "net_tx_bytes_per_s",
+    "disk_wait_us_per_s",
 };
 
 const struct history_range history_ranges[HISTORY_RANGES] = {

@@ -13,7 +13,8 @@
 
 /* Half of the finest step: if a migration spoils one sample, the step has another. */
 #define HISTORY_SAMPLE_S 10
-#define HISTORY_METRICS 9
+#define HISTORY_METRICS 10
+#define HISTORY_COLUMNS 9 /* the first metrics, which the export schema and the tables have */
 #define HISTORY_RANGES 5
 #define HISTORY_METRIC_FIRST_IO 3 /* from here on, a host's figure is the sum of its guests' */
 

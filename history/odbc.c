@@ -285,7 +285,7 @@ describe_tables(struct session *session)
         table->kind = kinds[i];
         for (const struct column *at = is_metrics ? metric_columns : record_columns; at->name; at++)
             table->columns[table->count++] = *at;
-        for (size_t metric = 0; is_metrics && metric < HISTORY_METRICS; metric++)
+        for (size_t metric = 0; is_metrics && metric < HISTORY_COLUMNS; metric++)
             table->columns[table->count++] = (struct column){ history_metrics[metric], FIGURE };
     }
 }
@@ -378,7 +378,7 @@ complete_row(const json_t *input, const json_t *queued)
                                      json_text(queued, "id")));
     json_object_set(row, "cluster_name", json_object_get(input, "cluster"));
     json_object_set(row, "recorded_by", json_object_get(input, "host"));
-    for (int metric = 0; metric < HISTORY_METRICS; metric++) {
+    for (int metric = 0; metric < HISTORY_COLUMNS; metric++) {
         char key[12];
         snprintf(key, sizeof key, "%d", metric);
         json_object_set(row, history_metrics[metric],

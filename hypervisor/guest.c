@@ -225,7 +225,7 @@ refusal(const struct guest *guest, enum guest_event event, int error, char *text
     if ((error == BOT_ERUNNING || error == -EBUSY) && state == GUEST_INCOMING)
         return "it is being migrated to this host";
     if (error == BOT_ERUNNING) {
-        snprintf(text, size, "it is held by %s: %s for %llu s", guest->host->name, guest_state_name(state),
+        snprintf(text, size, "it is already %s: it is held by %s, for %llu s", guest_state_name(state), guest->host->name,
                  (unsigned long long)(clock_now_ms() - guest->machine.entered_ms) / 1000);
         return text;
     }

@@ -171,6 +171,8 @@ guest_to_json(const struct guest *guest, bool full)
                                                           conf->failover == GUEST_FAILOVER_RESTART,
                                                           "priority", (json_int_t)conf->failover_priority, "limit",
                                                           (json_int_t)conf->failover_limit, "hosts", conf->failover_hosts));
+    (void)json_object_update_new(json, json_pack("{s:s, s:s, s:I}", "firmware", conf->firmware == GUEST_FIRMWARE_UEFI ? "uefi" : "bios",
+                                                 "boot_order", conf->boot_order, "start_order", (json_int_t)conf->start_order));
     if (conf->together[0])
         (void)json_object_set_new(json, "together", json_string(conf->together));
     if (conf->apart[0])

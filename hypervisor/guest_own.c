@@ -360,7 +360,7 @@ list_files(struct owning *owning, const struct guest_conf *conf)
     if (conf->cloud_init)
         add_file(owning, GUEST_CLOUD_INIT_NAME);
     for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
-        if (conf->cdroms[n].present)
+        if (conf->cdroms[n].present && conf->cdroms[n].media == GUEST_MEDIA_INSERTED)
             add_file(owning, conf->cdroms[n].file);
     add_file(owning, conf->boot_kernel);
     add_file(owning, conf->boot_initrd);

@@ -29,7 +29,7 @@ static void
 say_record(struct guest *guest, const char *verb, int error, const struct run_record_state *state, const char *why)
 {
     if (error == BOT_ELOCKED && state && state->owner[0])
-        guest_say(guest, error, "it is held by host %s", state->owner);
+        guest_say(guest, error, "it is already running or in use: it is held by host %s", state->owner);
     else
         guest_say(guest, error, "its run record: %s: %s", verb, why);
 }

@@ -4,11 +4,13 @@
  * a 'struct edit', whose first part belongs to the loop, and whose second part to the thread until it is done.
  */
 #include "base/file.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/room.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_key.h"
+#include "hypervisor/conf/guest_profile.h"
 #include "hypervisor/conf/guest_update.h"
 #include "hypervisor/files/guest_folder.h"
 #include "hypervisor/guest_define.h"
@@ -227,6 +229,31 @@ default_to_auto(struct edit *edit)
     }
 }
 
+static void
+default_to_minimum(json_t *conf)
+{
+    const struct guest_minimum *least = guest_profile_minimum(rpc_args_text(conf, "os"));
+    if (least)
+        json_object_update_missing_new(conf, json_pack("{s:o, s:o}", "cpu.count", json_sprintf("%u", least->cpus), "memory",
+                                                       json_sprintf("%uG", least->memory_gib)));
+}
+
+/* A drive cannot be added while the guest runs.  It takes one of four IDE or six SATA ports, which many disks may need. */
+static void
+default_to_empty_drive(struct edit *edit)
+{
+    size_t disks = json_array_size(edit->disks);
+    const char *key;
+    json_t *value;
+    json_object_foreach(edit->conf, key, value) {
+        if (!strncmp(key, "cdrom.", 6) || !strcmp(key, "boot.kernel"))
+            return;
+        disks += !strncmp(key, "disk.", 5) && (strstr(key, ".file") || strstr(key, ".lun"));
+    }
+    if (disks <= 2)
+        json_object_update_new(edit->conf, json_pack("{s:s, s:s}", "cdrom.0.file", GUEST_CDROM_NONE, "cdrom.0.media", "ejected"));
+}
+
 void
 guest_rpc_create(struct rpc_request *request, json_t *args, void *data)
 {
@@ -259,6 +286,9 @@ guest_rpc_create(struct rpc_request *request, json_t *args, void *data)
     const struct qemu_zone zone = guest_host_zone(host, volume);
     if (!zone.old_hosts)    /* which could not read backend = auto */
         default_to_auto(edit);
+    if (!zone.old_hosts)
+        default_to_empty_drive(edit);
+    default_to_minimum(edit->conf);
     json_auto_t *level = qemu_zone_level(&zone);
     guest_level_fill(edit->conf, level);
     begin(edit, create_work, edited);
@@ -342,6 +372,13 @@ guest_rpc_set(struct rpc_request *request, json_t *args, void *host)
     json_object_foreach(conf, key, value)
         if (!edit->error)
             edit->error = add_setting(edit, key, json_is_string(value) && !json_string_length(value) ? json_null() : value);
+    for (unsigned n = 0; !edit->error && n < GUEST_CDROMS_MAX; n++) {   /* a new image is inserted; without one the drive goes */
+        char file[32], media[32];
+        snprintf(file, sizeof file, "cdrom.%u.file", n);
+        snprintf(media, sizeof media, "cdrom.%u.media", n);
+        if (json_object_get(edit->conf, file) && !json_object_get(edit->conf, media) && !json_says(edit->conf, file, GUEST_CDROM_NONE))
+            edit->error = add_setting(edit, media, json_null());
+    }
     if (went_wrong(edit, 0))
         edit_free(edit);
     else

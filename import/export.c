@@ -123,7 +123,7 @@ note_losses(const struct exporter *exporter)
     if (conf->boot_kernel[0] && exporter->format != XL)
         machine_note(exporter->result, "boot.kernel is not exported");
     for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
-        if (conf->cdroms[n].present)
+        if (conf->cdroms[n].present && conf->cdroms[n].media == GUEST_MEDIA_INSERTED)
             machine_note(exporter->result, "CD images are not exported");
     for (size_t i = 0; exporter->format == OVA && i < exporter->count; i++) {
         enum guest_bus bus = conf->disks[exporter->disks[i].number].bus;

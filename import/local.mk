@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += import/packages docs/internals/vmware-vmfs.md
 AM_CFLAGS += $(patsubst -I%,-isystem%,$(LIBXML_CFLAGS) $(LIBARCHIVE_CFLAGS))
-dist_doc_DATA += docs/guide/from-vmware.md
 
 # What botella and botellad need to use the helper.
 noinst_LIBRARIES += import/libimport-client.a

@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-dist_doc_DATA += docs/guide/qualify.md
 
 noinst_LIBRARIES += qualify/libqualify.a
 qualify_libqualify_a_SOURCES = \

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += bench/sites.sh
-dist_doc_DATA += docs/guide/sites.md docs/reference/replica-format.md
 
 # The rules, without I/O.
 noinst_LIBRARIES += sites/libsite.a

@@ -5,6 +5,7 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/secret_file.h"
+#include "base/suggest.h"
 #include "base/table.h"
 #include "base/text.h"
 
@@ -248,6 +249,13 @@ site_settings_apply(json_t *pairing, const json_t *changes, char *why, size_t wh
     json_object_foreach((json_t *)changes, key, value) {
         const struct setting *setting = find_setting(key);
         const char *text = json_is_string(value) ? json_string_value(value) : "";
+        struct suggestion meant = { key };
+        for (size_t i = 0; !setting && i < ARRAY_SIZE(settings); i++)
+            suggest(&meant, settings[i].key);
+        if (*meant.text) {
+            snprintf(why, why_size, "unknown setting %.64s%s", key, meant.text);
+            return -EINVAL;
+        }
         if (!setting) {
             snprintf(why, why_size,
                      "unknown setting %.64s; there are addresses, volume, volumes, keep, "

@@ -22,5 +22,4 @@ TEMPLATES_LIBS = templates/libtemplates.a $(SEED_LIBS) $(API_LIBS) $(HYPERVISOR_
 daemon_botellad_LDADD += $(TEMPLATES_LIBS)
 cli_botella_SOURCES += cli/cmd/cmd_deploy.c cli/cmd/cmd_edit.c cli/cmd/cmd_templates.h
 cli_botella_LDADD += templates/libtemplates.a $(JANSSON_LIBS)
-dist_doc_DATA += docs/guide/templates.md
 EXTRA_DIST += bench/templates.sh

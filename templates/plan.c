@@ -65,8 +65,11 @@ place_answer_file(struct plan *plan, const struct guest_conf *source, char *why,
         char key[32];
         snprintf(key, sizeof key, "cdrom.%u.file", n);
         const char *file = rpc_args_text(plan->settings, key);
+        bool is_empty = strcmp(source->cdroms[n].file, GUEST_CDROM_NONE) == 0;
+        if (file && is_empty)
+            set_numbered(plan->settings, "cdrom", n, "media", "");
         if (!file)
-            file = source->cdroms[n].present ? source->cdroms[n].file : "";
+            file = source->cdroms[n].present && !is_empty ? source->cdroms[n].file : "";
         if (*file ? strcmp(file, PLAN_ANSWER_IMAGE) : placed)
             continue;
         set_numbered(plan->settings, "cdrom", n, "file", placed ? "" : PLAN_ANSWER_IMAGE);

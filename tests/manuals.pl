@@ -112,7 +112,7 @@ sub verb_in_manual {
 sub check_verbs {
     my ($manual) = @_;
     my $botella = "$builddir/cli/botella";
-    my $overview = output_of($botella, '--help');
+    my $overview = output_of($botella, '--help', '--all');
     my $generated = output_of($^X, "$srcdir/docs/man/synopses.pl", $botella, "$srcdir/docs/man/botella.8.pod") =~ s/[BI]<([^<>]*)>/$1/gr;
     my %synopses = map { split /\t/ } split /\n/, output_of($botella, '--synopses');
     my $shared = options_in(join "\n", ($manual =~ /^=head1 OPTIONS\n(.*?)^=head1/ms)[0] =~ /^=item (.*)/mg);

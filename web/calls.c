@@ -13,7 +13,7 @@
 static bool
 is_login(const struct client *client)
 {
-    return strcmp(client->now.route.verb->call, "session.login") == 0;
+    return client->now.route.verb->flags & API_NO_LOGIN;
 }
 
 /* The token goes into the cookie only, where scripts of the page cannot read it. */
@@ -53,7 +53,7 @@ on_answer(void *data, const struct rpc_answer *answer)
         log_note("failed login from %s", client->address);
     if (answer->error)
         client_fail(client, unavailable ? 503 : 0, answer->error, "%s", answer->message);
-    else if (of_session && is_login(client))
+    else if ((of_session && is_login(client)) || client->now.route.verb->flags & API_SETS_COOKIE)
         respond_with_cookie(client, answer->result);
     else if (of_session && client->now.method == LWSHUMETH_DELETE)
         client_respond_json(client, 200,
@@ -81,7 +81,8 @@ call(struct client *client, json_t *args)
         now->status = resource_status(now->resource, args);
     if (is_login(client)) {
         client->now.token[0] = '\0';
-        json_object_set_new(args, "source", json_string(client->address));
+        if (api_verb_param(now->route.verb, "source"))
+            json_object_set_new(args, "source", json_string(client->address));
     }
     if (client_begin(client, &waiting, 0, (struct link_config){ 0 }))
         link_call(client->now.link, client->now.route.verb->call, args, 0, on_answer);

@@ -76,6 +76,11 @@ void
 handle_file(struct client *client)
 {
     const char *name = client->now.route.name;
+    if (strcmp(name, "manual") == 0 || strcmp(name, "manual/") == 0) {
+        client_respond(client,
+                       &(struct response){ 302, "text/plain", "Location: /manual/" INDEX "\r\n" });
+        return;
+    }
     bool is_page = !strchr(basename(name), '.') || strcmp(name, INDEX) == 0;
     if (send_file(client, name) || (is_page && send_file(client, INDEX)))
         return;

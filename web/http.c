@@ -17,7 +17,7 @@ is_login(const struct exchange *now)
 {
     return now->route.kind == ROUTE_SESSION
                ? now->method == LWSHUMETH_POST
-               : now->route.verb && strcmp(now->route.verb->call, "session.login") == 0;
+               : now->route.verb && now->route.verb->flags & API_NO_LOGIN;
 }
 
 static bool

@@ -37,7 +37,7 @@ web_botella_web_SOURCES = \
 web_botella_web_LDADD = $(WEB_LIBS) $(WEBSOCKETS_LIBS) $(GNUTLS_LIBS)
 
 MAN_PODS += docs/man/botella-web.8.pod docs/man/web.conf.5.pod
-dist_doc_DATA += docs/guide/web.md web/web.conf
+dist_doc_DATA += web/web.conf
 
 # Installed, but not enabled.
 nodist_systemd_DATA += web/botella-web.service

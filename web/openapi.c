@@ -135,7 +135,7 @@ add_call(json_t *paths, const struct api_verb *verb, bool get)
     describe(operation, verb, verb->call, strcspn(verb->call, "."));
     json_object_set_new(operation, get ? "parameters" : "requestBody",
                         get ? parameters_of(verb, NULL) : body_of(verb, NULL));
-    if (strcmp(verb->call, "session.login") == 0)
+    if (verb->flags & API_NO_LOGIN)
         json_object_set_new(operation, "security", json_array());
 }
 

@@ -273,7 +273,7 @@ request_status_of(int error)
         int errors[16];
     } table[] = {
         { 400, { -EINVAL, -ERANGE, -ENAMETOOLONG, BOT_ECONFIG } },
-        { 401, { BOT_EAUTH } },
+        { 401, { BOT_EAUTH, API_OTP_NEEDED, API_OTP_UNSET } },
         { 403, { -EACCES, -EPERM } },
         { 404, { -ENOENT, -ENODEV } },
         { 409,

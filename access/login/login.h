@@ -22,11 +22,16 @@
  * A third call needs no password.  It runs PAM's account management for "pam:USER" or "pam:uid-N":
  *
  *      accounts {queries, folder?} -> answers: { query: { closed?, unknown?, problem? } }
+ *
+ * Two more talk to an OpenID provider.  "provider" is what daemon/access/sso.h describes.
+ *
+ *      oidc.discover {provider} -> its endpoints
+ *      oidc.redeem   {provider, code, verifier, nonce, redirect_uri} -> {user, groups}
  */
 #ifndef BOTELLA_ACCESS_LOGIN_LOGIN_H
 #define BOTELLA_ACCESS_LOGIN_LOGIN_H
 
-#include "base/err.h"
+#include "base/op.h"
 
 #include <jansson.h>
 
@@ -37,6 +42,8 @@
 /* Both fill the object 'result', or return a negative error with 'why'. */
 int login_pam(const json_t *args, json_t *result, char why[LOGIN_WHY_SIZE]) BOT_CHECK_RESULT;
 int login_ldap(const json_t *args, json_t *result, char why[LOGIN_WHY_SIZE]) BOT_CHECK_RESULT;
+int login_oidc_discover(struct op *op) BOT_CHECK_RESULT;
+int login_oidc_redeem(struct op *op) BOT_CHECK_RESULT;
 /* Returns the "answers". */
 json_t *login_pam_accounts(const json_t *args);
 

@@ -11,9 +11,13 @@ static int
 check(struct op *op, const char *call)
 {
     _Static_assert(LOGIN_WHY_SIZE <= OP_WHY_SIZE, "the reason must fit");
+    if (call && strcmp(call, "oidc.discover") == 0)
+        return login_oidc_discover(op);
     if (!call || json_object_set_new(op->result, "groups", json_array()))
         return -EINVAL;
     const char *password = rpc_args_text(op->args, "password");
+    if (strcmp(call, "oidc.redeem") == 0)
+        return login_oidc_redeem(op);
     if (strcmp(call, "accounts") == 0)
         return json_object_set_new(op->result, "answers", login_pam_accounts(op->args)) ? -ENOMEM
                                                                                         : 0;

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += backup/files/packages
-dist_doc_DATA += docs/guide/single-files.md
 
 noinst_LIBRARIES += backup/files/libfiles.a
 backup_files_libfiles_a_SOURCES = \

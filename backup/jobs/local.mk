@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += backup/jobs/packages
-dist_doc_DATA += docs/guide/backup-jobs.md
 
 # The rules of jobs, without I/O.
 noinst_LIBRARIES += backup/jobs/libjobs.a

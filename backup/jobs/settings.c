@@ -4,6 +4,7 @@
 #include "backup/retention.h"
 #include "base/quantity.h"
 #include "base/scope.h"
+#include "base/suggest.h"
 #include "base/text.h"
 
 #include <arpa/inet.h>
@@ -201,9 +202,12 @@ int
 job_setting_check(const char *name, const char *text, struct target_error *why)
 {
     const struct key *key = find_key(name);
+    struct suggestion meant = { name };
+    for (size_t i = 0; !key && i < ARRAY_SIZE(keys); i++)
+        suggest(&meant, keys[i].name);
     if (!key)
-        return target_fail(why, BOT_ECONFIG,
-                           "%.64s is not a setting of a job; see botella job create --help", name);
+        return target_fail(why, BOT_ECONFIG, "%.64s is not a setting of a job%s", name,
+                           *meant.text ? meant.text : "; see botella job create --help");
     if (!text || (key->is_good && !key->is_good(text)))
         return target_fail(why, BOT_ECONFIG, "%s must be %s", name,
                            key->expected ? key->expected : "a text");

@@ -209,23 +209,44 @@ run_job(struct backup_job *job)
     return 0;
 }
 
+/* 'target' is closed. */
 static int
-test_target(struct backup_job *job)
+try_target(struct backup_job *job, struct target *target)
 {
-    const char *name = json_text(job->op.args, "job");
+    static const char text[] = "botella target test";
     const struct backup_path path = backup_path("@jobs/@test.%s", backup_job_host(job));
-    struct target *target = NULL;
-    int error = open_target(job, "0", &target);
-    if (!error && job_text(settings_of(job), "lock-for") && !target_can_retain(target))
-        error = backup_fail(&job->why, BOT_ECONFIG, "lock-for needs an S3 bucket with Object Lock");
+    char copy[sizeof text] = "";
+    int error = target_mkdir(target, "@jobs", &job->why);
     if (!error)
-        error = target_mkdir(target, "@jobs", &job->why);
+        error = target_put(target, path.text, text, strlen(text), &job->why);
     if (!error)
-        error = target_put(target, path.text, name, strlen(name), &job->why);
+        error = target_get(target, path.text, 0, copy, strlen(text), &job->why);
+    if (!error && strcmp(copy, text) != 0)
+        error = backup_fail(&job->why, -EIO, "a file that was written has other content");
     if (!error)
         error = target_remove(target, path.text, &job->why);
     target_close(target);
     return error;
+}
+
+static int
+test_target(struct backup_job *job)
+{
+    struct target *target = NULL;
+    int error = open_target(job, "0", &target);
+    if (error || !job_text(settings_of(job), "lock-for") || target_can_retain(target))
+        return error ? error : try_target(job, target);
+    target_close(target);
+    return backup_fail(&job->why, BOT_ECONFIG, "lock-for needs an S3 bucket with Object Lock");
+}
+
+int
+job_test_target(struct backup_job *job)
+{
+    json_object_set_new(job->op.args, "settings", json_copy(job->op.args));
+    set_text(job, "target", json_str(job->op.args, "to"));
+    set_text(job, "host", backup_job_host(job));
+    return test_target(job);
 }
 
 static int

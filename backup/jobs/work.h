@@ -13,5 +13,7 @@
 #include "backup/worker/job.h"
 
 backup_handler job_work;
+/* target.test */
+backup_handler job_test_target;
 
 #endif

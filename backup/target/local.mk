@@ -27,5 +27,8 @@ backup_target_libtarget_a_SOURCES = \
 	backup/target/target.c backup/target/target.h
 BACKUP_TARGET_LIBS = backup/target/libtarget.a backup/target/libtargeturl.a \
 	$(LIBNFS_LIBS) $(LIBCURL_LIBS) $(LIBSSH2_LIBS) $(LIBXML_LIBS) $(NETTLE_LIBS) $(JANSSON_LIBS)
-dist_doc_DATA += docs/guide/backup-targets.md docs/guide/backup-s3.md \
-	docs/examples/s3-policy.json
+dist_doc_DATA += docs/examples/s3-policy.json
+
+api_libapi_a_SOURCES += api/verbs_targets.c
+daemon_botellad_SOURCES += daemon/backup/targets.c daemon/backup/targets.h daemon/jobs/jobs.h
+cli_botella_SOURCES += cli/cmd/cmd_targets.c

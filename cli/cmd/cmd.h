@@ -68,5 +68,8 @@ int cmd_volume_show(struct command *command);
 
 /* Makes the paths in the 'args' of a backup verb absolute, and checks its targets. */
 int cmd_backup_paths(struct command *command, json_t *args);
+int cmd_backup(struct command *command);
+/* Returns the item of target.list for 'name', or with NULL the only one; NULL if there is none, or botellad does not tell. */
+json_t *cmd_targets_find(const struct command *command, const char *name);
 
 #endif

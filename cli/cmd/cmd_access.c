@@ -3,6 +3,7 @@
 #include "api/args.h"
 #include "base/file.h"
 #include "base/scope.h"
+#include "base/secret_file.h"
 #include "base/table.h"
 #include "cli/credentials.h"
 #include "cli/fields.h"
@@ -208,6 +209,66 @@ show_session_token(const json_t *session)
     fprintf(stderr, "To use this session, put the token into $BOTELLA_TOKEN.\n");
 }
 
+/* Two rows make a line of half blocks, black on white with a margin. */
+static void
+print_qr(const json_t *rows)
+{
+    static const char *const blocks[] = { " ", "\u2584", "\u2580", "\u2588" };
+    size_t width = json_array_size(rows);
+    for (size_t y = 0; y < width + 4; y += 2) {
+        const json_t *pair[] = { json_array_get(rows, y - 2), json_array_get(rows, y - 1) };
+        fprintf(stderr, "\033[30;107m  ");
+        for (size_t x = 0; x < width; x++) {
+            unsigned bits = 0;
+            for (size_t i = 0; i < 2; i++)
+                bits = 2 * bits +
+                       (x < json_string_length(pair[i]) && json_string_value(pair[i])[x] == '1');
+            fprintf(stderr, "%s", blocks[bits]);
+        }
+        fprintf(stderr, "  \033[0m\n");
+    }
+}
+
+static int
+enroll(struct command *command, const json_t *args)
+{
+    json_auto_t *offer = NULL;
+    json_t *login = json_deep_copy(args);
+    json_object_del(login, "seconds");
+    int code = command_call(command, "otp.enroll", login, &offer);
+    if (code)
+        return code;
+    if (isatty(STDERR_FILENO))
+        print_qr(json_object_get(offer, "qr"));
+    fprintf(stderr, "Add this key to your authenticator app: %s\n", json_text(offer, "secret"));
+    return 0;
+}
+
+/* Asks for a one-time code if botellad does. */
+static int
+log_in(struct command *command, json_t *args, json_t **ret_session)
+{
+    char line[100];
+    command->expected_errors[0] = API_OTP_NEEDED;
+    command->expected_errors[1] = isatty(STDIN_FILENO) ? API_OTP_UNSET : 0;
+    int code = command_has(command, "enroll") ? API_OTP_UNSET
+                                              : run_call(command, json_copy(args), ret_session);
+    command->expected_errors[0] = command->expected_errors[1] = 0;
+    if (code >= 0 || (code == API_OTP_UNSET && (code = enroll(command, args))))
+        return code;
+    credentials_ask("One-time code", line, sizeof line);
+    if (!*line)
+        return command_fail(command, API_OTP_NEEDED, "this login needs a one-time code");
+    json_object_set_new(args, "otp", rpc_json_text(line));
+    code = run_call(command, json_copy(args), ret_session);
+    const json_t *codes = code ? NULL : json_object_get(*ret_session, "recovery_codes");
+    for (size_t i = 0; !command->json && i < json_array_size(codes); i++)
+        fprintf(stderr, "%s    %s\n",
+                i ? "" : "Keep these recovery codes. Each replaces a one-time code once:\n",
+                json_string_value(json_array_get(codes, i)));
+    return code;
+}
+
 static int
 cmd_login(struct command *command)
 {
@@ -223,7 +284,8 @@ cmd_login(struct command *command)
         json_decref(args);
         return command_fail(command, -EINVAL, "the password is not valid UTF-8");
     }
-    code = run_call(command, args, &session);
+    code = log_in(command, args, &session);
+    json_decref(args);
     if (code)
         return code;
     int error = stores ? store_session(path, json_text(session, "token")) : 0;
@@ -267,6 +329,7 @@ show_directory(const json_t *directory)
                                 : "those that the system trusts");
 }
 
+/* Also for "sso set". */
 static int
 cmd_directory_set(struct command *command)
 {
@@ -277,9 +340,18 @@ cmd_directory_set(struct command *command)
     int error = path ? file_read(path, CA_BYTES_MAX, &text, &size) : 0;
     if (error)
         return command_fail(command, error, "cannot read %s: %s", path, bot_strerror(error));
+    const char *secret_path = command_option(command, "secret-file");
+    CLEANUP_SECRET struct secret_file secret = { 0 };
+    char why[PATH_MAX + 200];
+    if (secret_path &&
+        (error = secret_file_read(&(struct secret_kind){ "secret file", .may_be_pipe = true },
+                                  secret_path, &secret, why, sizeof why)))
+        return command_fail(command, error, "%s", why);
     int code = run_args(command, &args);
     if (code)
         return code;
+    if (secret_path)
+        json_object_set_new(args, "secret", rpc_json_text(secret_trim(secret.text)));
     if (path)
         json_object_set_new(args, "ca_pem", json_array());
     for (size_t i = 0; i < size; i++) /* PEM itself is ASCII */
@@ -352,6 +424,7 @@ const struct verb_code access_codes[] = {
     { "directory", "set", cmd_directory_set, show_directory },
     { "directory", "show", NULL, show_directory },
     { "directory", "rm", NULL, show_directory },
+    { "sso", "set", cmd_directory_set },
     { NULL, "audit", NULL, show_audit },
     { 0 },
 };

@@ -23,6 +23,13 @@ show_list(const json_t *result)
         if (rpc_args_text(alarm, "runbook"))
             printf("    %s: %s; see %s\n", json_text(alarm, "severity"), json_text(alarm, "kind"),
                    json_text(alarm, "runbook"));
+        const json_t *ack = json_object_get(alarm, "acknowledged");
+        if (ack)
+            printf("    ID %s, acknowledged by %s at %s%s%s\n", json_text(alarm, "id"),
+                   json_text(ack, "user"), fields_date(json_number(ack, "time_ms"), date),
+                   *json_str(ack, "comment") ? ": " : "", json_str(ack, "comment"));
+        else
+            printf("    ID %s\n", json_text(alarm, "id"));
     }
     fields_warn_unreachable(result, "alarms");
 }
@@ -57,9 +64,7 @@ show_test(const json_t *result)
 }
 
 const struct verb_code alarms_codes[] = {
-    { "alarm", "ls", NULL, show_list },
-    { "alarm", "set", NULL, show_settings },
-    { "alarm", "show", NULL, show_settings },
-    { "alarm", "test", NULL, show_test },
-    { 0 },
+    { "alarm", "ls", NULL, show_list },      { "alarm", "ack", NULL, show_list },
+    { "alarm", "set", NULL, show_settings }, { "alarm", "show", NULL, show_settings },
+    { "alarm", "test", NULL, show_test },    { 0 },
 };

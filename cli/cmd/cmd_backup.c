@@ -308,7 +308,10 @@ cmd_backup_paths(struct command *command, json_t *args)
     for (size_t i = 0; i < ARRAY_SIZE(files); i++)
         make_absolute(args, files[i]);
     for (size_t i = 0; i < ARRAY_SIZE(targets); i++) {
-        if (!rpc_args_text(args, targets[i]))
+        const char *word = rpc_args_text(args, targets[i]);
+        json_auto_t *named = word ? cmd_targets_find(command, word) : NULL;
+        /* Any other plain word is a directory here, or else a name for botellad to judge. */
+        if (!word || named || (!text_check_name(word) && access(word, F_OK)))
             continue;
         if (!strpbrk(rpc_args_text(args, targets[i]), ":\\"))
             make_absolute(args, targets[i]);
@@ -318,7 +321,7 @@ cmd_backup_paths(struct command *command, json_t *args)
     return 0;
 }
 
-static int
+int
 cmd_backup(struct command *command)
 {
     json_t *args = NULL, *result;

@@ -51,8 +51,8 @@ check_source(struct reading *reading)
     int code = run_args(command, &reading->args);
     if (code)
         return code;
-    bool is_backup = json_object_get(reading->args, "from");
-    if (is_backup == (json_object_get(reading->args, "snapshot") != NULL))
+    bool is_backup = !json_object_get(reading->args, "snapshot");
+    if (!is_backup && json_object_get(reading->args, "from"))
         return command_fail(command, -EINVAL, "give either --from or --snapshot");
     if (is_backup && json_object_get(reading->args, "volume"))
         return command_fail(command, -EINVAL, "--volume goes with --snapshot only");
@@ -67,7 +67,8 @@ static int
 open_view(struct reading *reading)
 {
     struct command *command = reading->command;
-    const char *call = json_object_get(reading->args, "from") ? "backup.browse" : "snapshot.browse";
+    const char *call = json_object_get(reading->args, "snapshot") ? "snapshot.browse"
+                                                                  : "backup.browse";
     const json_t *warning;
     size_t i;
     json_object_set(reading->args, "host", json_object_get(reading->args, "on"));

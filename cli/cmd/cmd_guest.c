@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Guests: their life, failover. */
 #include "cli/cmd/cmd.h"
+#include "cli/cmd/guest_page.h"
 #include "cli/run.h"
 #include "api/message.h"
 #include "api/notice.h"
@@ -19,10 +20,14 @@
 
 #define LIST_PAGE 300      /* guests in one answer */
 
-/* JSON also without --json: scripts rely on that. */
+/* Into a pipe or file, JSON also without --json: scripts rely on that. */
 void
 show_guest(const json_t *guest)
 {
+    if (isatty(STDOUT_FILENO)) {
+        guest_page_show(guest);
+        return;
+    }
     json_dumpf(guest, stdout, JSON_INDENT(2));
     putchar('\n');
 }
@@ -192,6 +197,17 @@ cmd_guest_create(struct command *command)
     return code ? code : run_report(command, result);
 }
 
+/* Only the host that runs the guest knows what it runs with. */
+static void
+ask_for_pending(struct command *command, json_t *guest)
+{
+    json_auto_t *shown = NULL;
+    if (rpc_args_text(guest, "host") &&
+        !rpc_client_call(command->client, "guest.show",
+                         json_pack("{s:s, s:s}", "guest", json_str(guest, "name"), "volume", json_str(guest, "volume_uuid")), 0, NULL, &shown))
+        json_object_set(guest, "pending", json_object_get(shown, "pending"));
+}
+
 /* One call for each key. */
 int
 cmd_guest_set(struct command *command)
@@ -219,7 +235,9 @@ cmd_guest_set(struct command *command)
     }
     json_decref(settings);
     json_decref(args);
-    return code ? code : run_report_with(command, result, NULL);
+    if (!code)
+        ask_for_pending(command, result);
+    return code ? code : run_report_with(command, result, guest_page_show_pending);
 }
 
 /* --- console ------------------------------------------------------------------------------------------------------------------------------ */

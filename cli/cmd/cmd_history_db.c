@@ -134,8 +134,8 @@ static void
 show_metrics(const json_t *result)
 {
     struct table *table = NULL;
-    char date[FIELDS_DATE_SIZE], text[HISTORY_METRICS][32];
-    const char *cells[HISTORY_METRICS];
+    char date[FIELDS_DATE_SIZE], text[HISTORY_COLUMNS][32];
+    const char *cells[HISTORY_COLUMNS];
     const json_t *time;
     size_t step;
     json_array_foreach(json_object_get(result, "times_ms"), step, time) {
@@ -144,7 +144,7 @@ show_metrics(const json_t *result)
         if (!table)
             table = table_new("TIME|>CPU %|>MEMORY|>READ/s|>WRITTEN/s|>READS/s|>WRITES/s|"
                               ">RECEIVED/s|>SENT/s");
-        for (size_t metric = 0; metric < HISTORY_METRICS; metric++)
+        for (size_t metric = 0; metric < HISTORY_COLUMNS; metric++)
             cells[metric] = cell_of(result, metric, step, text[metric]);
         table_row(table, "%s|%s|%s|%s|%s|%s|%s|%s|%s", fields_date(json_integer_value(time), date),
                   cells[0], cells[1], cells[3], cells[4], cells[5], cells[6], cells[7], cells[8]);
@@ -163,12 +163,12 @@ show_metrics_csv(const json_t *result)
     const json_t *time, *figure;
     size_t step;
     printf("time");
-    for (size_t metric = 0; metric < HISTORY_METRICS; metric++)
+    for (size_t metric = 0; metric < HISTORY_COLUMNS; metric++)
         printf(",%s", history_metrics[metric]);
     printf("\r\n");
     json_array_foreach(json_object_get(result, "times_ms"), step, time) {
         print_csv_time(json_integer_value(time));
-        for (size_t metric = 0; metric < HISTORY_METRICS; metric++) {
+        for (size_t metric = 0; metric < HISTORY_COLUMNS; metric++) {
             putchar(',');
             if ((figure = figure_at(result, history_metrics[metric], step)))
                 printf("%.15g", json_number_value(figure));

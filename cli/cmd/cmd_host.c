@@ -22,7 +22,8 @@ show_host_list(const json_t *hosts)
         if (json_is_string(json_object_get(host, "serving")))
             snprintf(standby, sizeof standby, "standby (serves %s) ", json_text(host, "serving"));
         table_row(table, "%s|%s|%s|%s|%s|%s|%s|%s%s%s%s", json_text(host, "name"), json_text(host, "address"),
-                  json_list(host, "zones", zones, sizeof zones), json_text(host, "state"), self ? "this host" : json_text(host, "network"),
+                  json_list(host, "zones", zones, sizeof zones), self ? "alive" : json_text(host, "state"),
+                  self ? "this host" : json_text(host, "network"),
                   json_yes(host, "in_ring"), self ? "-" : json_text(host, "channel"),
                   json_is_true(json_object_get(host, "standby")) ? standby : "",
                   json_is_true(json_object_get(host, "quarantined")) ? "QUARANTINED " : "",

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* botella status. */
 #include "cli/cmd/cmd.h"
+#include "base/volume_name.h"
 #include "cli/credentials.h"
 #include "cli/run.h"
 #include "api/hosts.h"
@@ -11,10 +12,11 @@
 
 #include <stdio.h>
 
+/* Those that are mounted 'here' have their own table, unless there is more to say about them. */
 static void
-show_cluster_volumes(const json_t *volumes)
+show_other_volumes(const json_t *volumes, const json_t *here)
 {
-    struct table *table = table_new("CLUSTER VOLUME|ZONE|HOSTS|");
+    struct table *table = NULL;
     size_t i;
     json_t *volume;
     char hosts[800], note[820];
@@ -23,9 +25,15 @@ show_cluster_volumes(const json_t *volumes)
             snprintf(note, sizeof note, "SUSPENDED on %s", json_list(volume, "suspended_on", hosts, sizeof hosts));
         else
             snprintf(note, sizeof note, "%s", json_is_true(json_object_get(volume, "stale")) ? "stale: no reachable host can read it" : "");
+        if (!*note && volume_name_find(json_str(volume, "uuid"), here))
+            continue;
+        table = table ? table : table_new("CLUSTER VOLUME|ZONE|HOSTS|");
         table_row(table, "%s|%s|%s|%s", json_text(volume, "label"), json_text(volume, "zone"), json_list(volume, "hosts", hosts, sizeof hosts), note);
     }
-    table_print(table);
+    if (table) {
+        printf("\n");
+        table_print(table);
+    }
 }
 
 static void
@@ -39,10 +47,7 @@ show_status(const json_t *status)
            json_text(status, "profile"), json_text(status, "host"),
            text_duration((unsigned long long)json_number(status, "up_ms"), up, sizeof up));
     show_host_list(json_object_get(status, "hosts"));
-    if (json_array_size(json_object_get(status, "cluster_volumes"))) {
-        printf("\n");
-        show_cluster_volumes(json_object_get(status, "cluster_volumes"));
-    }
+    show_other_volumes(json_object_get(status, "cluster_volumes"), volumes);
     if (json_array_size(volumes)) {
         printf("\n");
         volumes_show(volumes);

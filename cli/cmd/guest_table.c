@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #define SUMMARY_ROWS_MAX 16
 
@@ -16,8 +17,18 @@ has_state(const json_t *guest, const char *state)
     return strcmp(json_text(guest, "state"), state) == 0;
 }
 
-static bool
-is_down(const json_t *guest)
+void
+guest_table_color(bool red)
+{
+    static bool is_red;
+    const char *off = getenv("NO_COLOR");
+    if (red != is_red && isatty(STDOUT_FILENO) && !(off && *off))
+        (void)fputs(red ? "\033[31m" : "\033[0m", stdout);
+    is_red = red;
+}
+
+bool
+guest_table_is_down(const json_t *guest)
 {
     return (has_state(guest, "stopped") || has_state(guest, "crashed")) &&
            strcmp(json_text(guest, "wanted"), "running") == 0;
@@ -40,8 +51,8 @@ first_error(const json_t *guest)
 static bool
 needs_attention(const json_t *guest)
 {
-    return is_down(guest) || is_stale(guest) || first_error(guest) || has_state(guest, "crashed") ||
-           has_state(guest, "paused") || has_state(guest, "unknown");
+    return guest_table_is_down(guest) || is_stale(guest) || first_error(guest) ||
+           has_state(guest, "crashed") || has_state(guest, "paused") || has_state(guest, "unknown");
 }
 
 static void
@@ -55,8 +66,8 @@ add_row(struct table *table, const json_t *guest)
         text_format_size((uint64_t)bytes, memory, sizeof memory);
     snprintf(notes, sizeof notes, "%s%s%s%s",
              json_is_true(json_object_get(guest, "template")) ? ", template" : "",
-             is_down(guest) ? ", desired state: running" : "", first_error(guest) ? ", errors" : "",
-             is_stale(guest) ? ", stale" : "");
+             guest_table_is_down(guest) ? ", desired state: running" : "",
+             first_error(guest) ? ", errors" : "", is_stale(guest) ? ", stale" : "");
     table_row(table, "%s|%s|%s|%s|%s|%s|%s", json_text(guest, "name"),
               json_is_true(json_object_get(guest, "suspended")) ? "suspended"
                                                                 : json_text(guest, "state"),
@@ -100,8 +111,10 @@ show_reasons(const json_t *guests)
         const char *name = json_text(guest, "name");
         size_t errors = json_array_size(json_object_get(guest, "errors"));
         why = rpc_args_text(guest, "why");
+        guest_table_color(guest_table_is_down(guest));
         if (why && why[0] && needs_attention(guest))
             printf("%s%s: %s\n", gap(&first), name, why);
+        guest_table_color(false);
         if (first_error(guest))
             printf("%s%s: %s%s\n", gap(&first), name, first_error(guest),
                    errors > 1 ? " (and more; see botella check GUEST)" : "");

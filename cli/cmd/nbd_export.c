@@ -7,6 +7,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "cli/cmd/cmd.h"
 #include "cli/credentials.h"
 #include "cli/run.h"
 
@@ -191,6 +192,11 @@ nbd_export(struct command *command)
     json_t *words = json_pack("[s, s, s, s, s, s, s*, s*, o]", "nbdkit", "--readonly",
                               "--foreground", "--exit-with-parent", "--unix", socket ? socket : "-",
                               run ? "--run" : NULL, run, find_plugin());
+    json_auto_t *named = json_object_get(args, "snapshot")
+                             ? NULL
+                             : cmd_targets_find(command, rpc_args_text(args, "from"));
+    json_object_set(args, "from", json_object_get(named, "url"));
+    json_object_update_missing(args, named); /* its credentials and key_file */
     code = check_args(command, args);
     if (!code && json_object_get(args, "snapshot"))
         code = add_snapshot(command, args, words);

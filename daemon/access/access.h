@@ -14,7 +14,7 @@ struct logins;
 struct audit_reader;
 struct account_review;
 
-/* login.c: session.login. */
+/* login.c: session.login and otp.enroll. */
 int logins_open(struct agent *agent, struct logins **ret_logins) BOT_CHECK_RESULT;
 /* Returns the "folder" for botella-login, or NULL for that of the system. */
 json_t *logins_pam_folder(const struct agent *agent);
@@ -27,6 +27,14 @@ void audit_reader_close(struct audit_reader *reader);
 
 /* sessions.c */
 int sessions_add_verbs(struct agent *agent) BOT_CHECK_RESULT;
+/* Returns the address in the "source" of a login's arguments, or "local". */
+const char *session_source(const json_t *args);
+/* Returns the identity of a login with 'args', or NULL if 'name' cannot be that of a user. */
+json_t *session_identity(const char *name, const char *kind, const json_t *groups,
+                         const json_t *args);
+/* Answers with a new session, or an error.  'identity' and 'recovery_codes' may be NULL. */
+void session_start(struct agent *agent, struct rpc_request *request, json_t *identity,
+                   json_t *recovery_codes);
 /* Returns the result of session.show. */
 json_t *session_describe(const struct viewer *viewer);
 
@@ -82,6 +90,9 @@ void account_review_add_alarms(const struct account_review *review, json_t *stat
 int tokens_revoke(struct agent *agent, const char *name) BOT_CHECK_RESULT;
 int tokens_add_verbs(struct agent *agent) BOT_CHECK_RESULT;
 int directory_add_verbs(struct agent *agent) BOT_CHECK_RESULT;
+/* Returns only the certificates in the text 'pieces', so that no private key is stored; or NULL. */
+json_t *directory_read_ca(const json_t *pieces);
+#define DIRECTORY_CA_RULE "the CA must be one or more certificates in PEM format, at most 24 KiB"
 
 /* Answers with 'result' (taken over), or with an error of settings_set(). */
 void access_answer(struct rpc_request *request, int error, json_t *result);

@@ -44,9 +44,8 @@ split_servers(const char *list)
     return NULL;
 }
 
-/* Returns only the certificates in the text 'pieces', so that no private key is stored; or NULL. */
-static json_t *
-read_ca(const json_t *pieces)
+json_t *
+directory_read_ca(const json_t *pieces)
 {
     char text[CA_BYTES_MAX + 1], pem[CA_BYTES_MAX + 1];
     size_t length = 0, used = 0, i;
@@ -81,7 +80,7 @@ on_set(struct rpc_request *request, json_t *args, void *data)
     struct agent *agent = data;
     const json_t *pieces = json_object_get(args, "ca_pem");
     json_t *servers = split_servers(rpc_args_text(args, "servers"));
-    json_t *ca = json_is_array(pieces) ? read_ca(pieces) : NULL;
+    json_t *ca = json_is_array(pieces) ? directory_read_ca(pieces) : NULL;
     char domain[ACCOUNT_DOMAIN_SIZE];
     if (text_check_name(rpc_args_text(args, "domain"))) {
         rpc_request_error(request, -EINVAL, "the domain must be a DNS name such as example.org");
@@ -91,9 +90,7 @@ on_set(struct rpc_request *request, json_t *args, void *data)
                           "unencrypted ldap:// is not supported",
                           DIRECTORY_SERVERS_MAX);
     } else if (json_is_array(pieces) && !ca) {
-        rpc_request_error(request, -EINVAL,
-                          "the CA must be one or more certificates in PEM format, at most %d KiB",
-                          CA_BYTES_MAX / 1024);
+        rpc_request_error(request, -EINVAL, DIRECTORY_CA_RULE);
     } else {
         text_copy(domain, rpc_args_text(args, "domain"));
         text_lower(domain);

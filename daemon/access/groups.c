@@ -5,6 +5,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/access/access.h"
+#include "daemon/access/sso.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -75,6 +76,9 @@ groups_warn(struct agent *agent, const char *group)
         return json_sprintf("host %s does not know %s: check the spelling with botella grant "
                             "groups",
                             agent->host.name, name);
+    if (strcasecmp(json_str(sso_provider(agent), "domain"), domain + 1) == 0)
+        return json_sprintf("%s has not been seen in a single sign-on yet: check the spelling",
+                            name);
     if (!directory)
         return json_sprintf("%s is in a directory, but none is set; see botella directory set",
                             name);

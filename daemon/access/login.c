@@ -11,6 +11,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/access/factors.h"
 #include "daemon/dispatch/caller.h"
 
 #include <errno.h>
@@ -28,6 +29,7 @@
 struct logins {
     struct agent *agent;
     struct runner runner;
+    struct factors *factors;
     unsigned count;
     size_t first_server;              /* the one that has answered last */
     char directory_error[500];        /* of the last login, if no server could be used */
@@ -68,52 +70,39 @@ static json_t *
 identity_of(const struct login *login, const json_t *result)
 {
     const char *name = rpc_args_text(result, "user");
-    char user[ACCESS_GROUP_SIZE];
-    json_t *group;
-    size_t i;
-    if (!access_group_normalize(name, user) || !caller_is_user_name(user) || strchr(user, ':'))
+    json_t *identity = session_identity(name, login->directory ? "directory" : "local",
+                                        json_object_get(result, "groups"), login->args);
+    if (!identity)
         return NULL;
-    json_t *groups = json_pack("[o]", json_sprintf("user:%s", user));
-    json_array_foreach(json_object_get(result, "groups"), i, group)
-        if (json_is_string(group) && !strchr(json_string_value(group), ':'))
-            json_array_append(groups, group);
-    json_int_t now_ms = identity_now_ms(), seconds = json_number(login->args, "seconds");
-    json_t *account = login->directory ? json_pack("{s:s, s:s}", "user", user, "sid",
-                                                   rpc_args_text(result, "sid"))
+    json_t *account = login->directory ? json_pack("{s:s, s:s}", "user", json_str(identity, "user"),
+                                                   "sid", rpc_args_text(result, "sid"))
                                        : accounts_local(login->logins->agent, name);
-    return json_pack("{s:s, s:o*, s:O*, s:s, s:o, s:b, s:s, s:I, s:I}", "user", user, "account",
-                     account, "sids", json_object_get(result, "sids"), "kind",
-                     login->directory ? "directory" : "local", "groups", groups, "root",
-                     json_is_true(json_object_get(result, "root")), "source", login->source_key,
-                     "started_ms", now_ms, "expires_ms",
-                     now_ms + 1000 * (seconds ? seconds : API_SESSION_SECONDS));
+    json_object_update_new(identity, json_pack("{s:o*, s:O*, s:b}", "account", account, "sids",
+                                               json_object_get(result, "sids"), "root",
+                                               json_flag(result, "root")));
+    return identity;
 }
 
+/* The password is right.  That alone must not reset the count of wrong codes. */
 static void
 succeed(struct login *login, const json_t *result)
 {
-    struct agent *agent = login->logins->agent;
-    json_t *identity = identity_of(login, result);
-    char token[SECRET_SIZE];
-    struct viewer viewer;
-    int error = identity ? sessions_add(dispatch_sessions(agent->dispatcher), identity, token)
-                         : BOT_EPROTO;
-    if (error) {
-        json_decref(identity);
-        give_up(login, error,
-                error == -EBUSY ? "this host has reached its limit of 1024 sessions"
-                                : "no session can be started for this account");
+    struct logins *logins = login->logins;
+    json_auto_t *identity = identity_of(login, result);
+    int error = API_OTP_NEEDED;
+    if (!identity) {
+        give_up(login, BOT_EPROTO, "no session can be started for this account");
         return;
     }
-    throttle_reset(login->logins->users, login->user_key);
-    throttle_refund(login->logins->sources, login->source_key);
-    sids_learn(agent, json_object_get(identity, "sids"));
-    viewer_init(&viewer, agent, identity_with_groups(agent, identity), false);
-    json_decref(identity);
-    json_t *session = session_describe(&viewer);
-    viewer_clear(&viewer);
-    json_object_set_new(session, "token", json_string(token));
-    rpc_request_result(login->request, session);
+    if (strcmp(rpc_request_verb(login->request), "otp.enroll") == 0)
+        factors_enroll(logins->factors, login->request, identity);
+    else
+        error = factors_log_in(logins->factors, login->request, identity,
+                               json_str(login->args, "otp"));
+    if (error != BOT_EAUTH) {
+        (error ? throttle_refund : throttle_reset)(logins->users, login->user_key);
+        throttle_refund(logins->sources, login->source_key);
+    }
     login_free(login);
 }
 
@@ -259,13 +248,11 @@ static uint64_t
 admit(struct login *login)
 {
     struct logins *logins = login->logins;
-    const char *source = rpc_args_text(login->args, "source");
     uint64_t now_ms = clock_now_ms();
     snprintf(login->user_key, sizeof login->user_key, "%c:%s", login->directory ? 'd' : 'l',
              login->account.name);
     text_lower(login->user_key);
-    bool is_address = source && source[0] && !source[strspn(source, "0123456789abcdefABCDEF.:")];
-    snprintf(login->source_key, sizeof login->source_key, "%.64s", is_address ? source : "local");
+    snprintf(login->source_key, sizeof login->source_key, "%.64s", session_source(login->args));
     uint64_t wait_ms = MAX_OF(throttle_wait_ms(logins->users, login->user_key, now_ms),
                               throttle_wait_ms(logins->sources, login->source_key, now_ms));
     if (wait_ms)
@@ -351,7 +338,8 @@ logins_open(struct agent *agent, struct logins **ret_logins)
     logins->agent = agent;
     logins->runner.loop = agent->loop;
     *ret_logins = logins;
-    return 0;
+    error = rpc_verbs_add(agent->verbs, "otp.enroll", on_login, logins);
+    return error ? error : factors_open(agent, &logins->factors);
 }
 
 void
@@ -360,6 +348,7 @@ logins_close(struct logins *logins)
     if (!logins)
         return;
     runner_stop(&logins->runner);
+    factors_close(logins->factors);
     free(logins->users);
     free(logins->sources);
     free(logins);

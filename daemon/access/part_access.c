@@ -5,6 +5,7 @@
 #include "daemon/access/access.h"
 #include "daemon/access/groups.h"
 #include "daemon/access/originals.h"
+#include "daemon/access/sso.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -13,6 +14,7 @@
 struct access_part {
     struct agent *agent;
     struct logins *logins;
+    struct sso *sso;
     struct audit_reader *audit;
     struct account_review *review;
 };
@@ -35,6 +37,7 @@ close_part(void *self)
     settings_unwatch(part->agent->settings, part);
     account_review_close(part->review);
     logins_close(part->logins);
+    sso_close(part->sso);
     audit_reader_close(part->audit);
     free(part);
 }
@@ -49,6 +52,8 @@ open_part(struct agent *agent, void **ret_self)
         return -ENOMEM;
     part->agent = agent;
     int error = logins_open(agent, &part->logins);
+    if (!error)
+        error = sso_open(agent, &part->sso);
     if (!error)
         error = audit_reader_open(agent, &part->audit);
     if (!error)

@@ -4,6 +4,7 @@
 
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/dispatch/caller.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -38,6 +39,55 @@ session_describe(const struct viewer *viewer)
                      access_role_name(rights->cluster), "grants",
                      rights->grants ? json_copy(rights->grants) : json_array(), "can_create",
                      can_create);
+}
+
+const char *
+session_source(const json_t *args)
+{
+    const char *source = json_str(args, "source");
+    size_t length = strspn(source, "0123456789abcdefABCDEF.:");
+    return length && length <= 64 && !source[length] ? source : "local";
+}
+
+json_t *
+session_identity(const char *name, const char *kind, const json_t *groups, const json_t *args)
+{
+    char user[ACCESS_GROUP_SIZE];
+    json_t *group;
+    size_t i;
+    if (!access_group_normalize(name, user) || !caller_is_user_name(user) || strchr(user, ':'))
+        return NULL;
+    json_t *all = json_pack("[o]", json_sprintf("user:%s", user));
+    json_array_foreach(groups, i, group)
+        if (json_is_string(group) && !strchr(json_string_value(group), ':'))
+            json_array_append(all, group);
+    json_int_t now_ms = identity_now_ms(), seconds = json_number(args, "seconds");
+    return json_pack("{s:s, s:s, s:o, s:s, s:I, s:I}", "user", user, "kind", kind, "groups", all,
+                     "source", session_source(args), "started_ms", now_ms, "expires_ms",
+                     now_ms + 1000 * (seconds ? seconds : API_SESSION_SECONDS));
+}
+
+void
+session_start(struct agent *agent, struct rpc_request *request, json_t *identity,
+              json_t *recovery_codes)
+{
+    char token[SECRET_SIZE];
+    struct viewer viewer;
+    int error = identity ? sessions_add(dispatch_sessions(agent->dispatcher), identity, token)
+                         : BOT_EPROTO;
+    if (error) {
+        rpc_request_error(request, error,
+                          error == -EBUSY ? "this host has reached its limit of 1024 sessions"
+                                          : "no session can be started for this account");
+        return;
+    }
+    sids_learn(agent, json_object_get(identity, "sids"));
+    viewer_init(&viewer, agent, identity_with_groups(agent, identity), false);
+    json_t *session = session_describe(&viewer);
+    viewer_clear(&viewer);
+    json_object_set_new(session, "token", json_string(token));
+    json_object_set(session, "recovery_codes", recovery_codes);
+    rpc_request_result(request, session);
 }
 
 static void

@@ -1,16 +1,21 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The handlers of alarm.list, .show, .set and .test. */
+/* The handlers of alarm.list, .ack, .show, .set and .test. */
 #include "daemon/alarms/private.h"
 
 #include "api/args.h"
 #include "base/clock.h"
+#include "base/scope.h"
 #include "base/table.h"
 #include "daemon/gossip.h"
+#include "daemon/settings/settings.h"
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define LIST_MAX 1000
+#define COMMENT_MAX 500
+#define ACKS "alarm-acks" /* settings, by ID: {user, time_ms, comment, hosts} */
 
 struct trial {
     struct rpc_request *request;
@@ -23,13 +28,19 @@ struct trial {
 };
 
 static json_t *
-list_item(const json_t *alarm)
+list_item(const struct alarms *alarms, const json_t *alarm)
 {
     static const char *const keys[] = { "id",   "text",     "hosts",  "since_ms",
                                         "kind", "subjects", "values", NULL };
     json_t *item = json_object();
     for (const char *const *key = keys; *key; key++)
         json_object_set(item, *key, json_object_get(alarm, *key));
+    const json_t *ack = settings_get(alarms->agent->settings, ACKS, json_str(alarm, "id"));
+    if (ack)
+        json_object_set_new(item, "acknowledged",
+                            json_pack("{s:s, s:I, s:s}", "user", json_str(ack, "user"), "time_ms",
+                                      json_number(ack, "time_ms"), "comment",
+                                      json_str(ack, "comment")));
     return alarm_annotate(item);
 }
 
@@ -43,10 +54,88 @@ on_list(struct rpc_request *request, json_t *args, void *data)
     json_object_foreach(alarms->seen, id, alarm) {
         json_t *hosts = json_object_get(alarm, "hosts");
         if (json_array_size(hosts) && json_array_size(list) < LIST_MAX)
-            json_array_append_new(list, list_item(alarm));
+            json_array_append_new(list, list_item(alarms, alarm));
     }
     rpc_request_result(request, json_pack("{s:o, s:o}", "alarms", list, "unreachable",
                                           gossip_unreachable(alarms->agent->gossip)));
+}
+
+/* Adds the active alarms whose ID or kind is 'word' to 'chosen'; returns whether there are any. */
+static bool
+choose(const struct alarms *alarms, const char *word, json_t *chosen)
+{
+    bool found = false;
+    const char *id;
+    json_t *alarm;
+    json_object_foreach(alarms->seen, id, alarm)
+        if (json_array_size(json_object_get(alarm, "hosts")) &&
+            (strcmp(id, word) == 0 || json_says(alarm, "kind", word)))
+            found |= !json_object_set(chosen, id, alarm);
+    return found;
+}
+
+static bool
+is_comment(const char *text)
+{
+    for (const char *at = text; *at; at++)
+        if ((unsigned char)*at < ' ' || *at == '\x7f')
+            return false;
+    return strlen(text) <= COMMENT_MAX;
+}
+
+static void
+on_ack(struct rpc_request *request, json_t *args, void *data)
+{
+    struct alarms *alarms = data;
+    json_auto_t *chosen = json_object(), *list = json_array();
+    json_t *word, *alarm;
+    const char *id;
+    size_t i;
+    if (!is_comment(json_str(args, "comment"))) {
+        rpc_request_error(request, -EINVAL, "a comment is one line of at most %d bytes",
+                          COMMENT_MAX);
+        return;
+    }
+    json_array_foreach(json_object_get(args, "alarms"), i, word) {
+        const char *text = text_or_dash(json_string_value(word));
+        if (choose(alarms, text, chosen))
+            continue;
+        rpc_request_error(request, -ENOENT, "there is no active alarm %.64s; see botella alarm ls",
+                          text);
+        return;
+    }
+    json_object_foreach(chosen, id, alarm) {
+        json_auto_t *ack = json_pack("{s:o, s:I, s:s, s:o}", "user",
+                                     rpc_json_text(rpc_request_peer(request)->user), "time_ms",
+                                     (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS), "comment",
+                                     json_str(args, "comment"), "hosts",
+                                     json_deep_copy(json_object_get(alarm, "hosts")));
+        int error = settings_set(alarms->agent->settings, ACKS, id,
+                                 json_flag(args, "undo") ? NULL : json_incref(ack));
+        if (error) {
+            rpc_request_error(request, error, "cannot store it: %s", settings_strerror(error));
+            return;
+        }
+        if (json_array_size(list) < API_ITEMS_MAX)
+            json_array_append_new(list, list_item(alarms, alarm));
+    }
+    rpc_request_result(request, json_pack("{s:O}", "alarms", list));
+}
+
+void
+alarms_drop_acks(struct alarms *alarms, const json_t *away)
+{
+    json_auto_t *acks = settings_list(alarms->agent->settings, ACKS);
+    const char *id;
+    json_t *ack, *host;
+    size_t i;
+    json_object_foreach(acks, id, ack) {
+        bool may_last = json_object_get(alarms->seen, id);
+        json_array_foreach(json_object_get(ack, "hosts"), i, host)
+            may_last |= json_object_get(away, json_string_value(host)) != NULL;
+        if (!may_last)
+            (void)!settings_note(alarms->agent->settings, ACKS, id, NULL);
+    }
 }
 
 static void
@@ -138,6 +227,8 @@ alarms_add_verbs(struct alarms *alarms)
 {
     struct rpc_verbs *verbs = alarms->agent->verbs;
     int error = rpc_verbs_add(verbs, "alarm.list", on_list, alarms);
+    if (!error)
+        error = rpc_verbs_add(verbs, "alarm.ack", on_ack, alarms);
     if (!error)
         error = rpc_verbs_add(verbs, "alarm.show", on_show, alarms);
     if (!error)

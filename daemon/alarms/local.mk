@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-dist_doc_DATA += docs/guide/alarms.md
 
 # The lists in botella-events(7) come from the table of kinds.
 MAN_PODS += docs/man/botella-events.7.pod

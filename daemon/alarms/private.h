@@ -49,6 +49,8 @@ void alarms_send(struct alarms *alarms, enum alarm_channel channel, json_t *noti
 void alarms_tick(struct alarms *alarms, const struct inventory_table *table);
 
 /* calls.c */
+/* Forgets the acknowledgements of alarms that have cleared.  'away' has the silent hosts. */
+void alarms_drop_acks(struct alarms *alarms, const json_t *away);
 int alarms_add_verbs(struct alarms *alarms) BOT_CHECK_RESULT;
 
 #endif

@@ -380,6 +380,7 @@ alarms_tick(struct alarms *alarms, const struct inventory_table *table)
     input.may_raise = strcmp(alarms->sender, alarms->agent->host.name) == 0;
     if (input.may_raise && is_manager(alarms->agent)) {
         adopt(alarms);
+        alarms_drop_acks(alarms, away);
     } else if (alarms->adopted) {
         json_object_clear(alarms->told);
         json_object_clear(alarms->taken);

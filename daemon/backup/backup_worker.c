@@ -5,6 +5,7 @@
 #include "base/runner.h"
 #include "base/scope.h"
 #include "daemon/bin/part_bin.h"
+#include "daemon/dispatch/caller.h"
 #include "daemon/inventory/inventory.h"
 
 #include <errno.h>
@@ -123,7 +124,12 @@ static void
 on_progress(void *data, json_t *progress)
 {
     struct child *child = data;
-    child->workers->observe(child->workers->agent, child->args, progress);
+    char actor[CALLER_TEXT_SIZE];
+    json_auto_t *seen = json_deep_copy(progress); /* its events name the caller */
+    json_auto_t *name = rpc_json_text(caller_text(rpc_request_peer(child->request), actor));
+    json_object_set(json_object_get(seen, "restored"), "actor", name);
+    json_object_set(json_object_get(seen, "finished"), "actor", name);
+    child->workers->observe(child->workers->agent, child->args, seen);
 }
 
 json_t *

@@ -10,8 +10,9 @@
 #include <string.h>
 
 static const char *const calls[] = {
-    "backup.run",  "backup.guest",   "backup.list",  "backup.verify", "backup.prune",
-    "backup.copy", "backup.restore", "zone.restore", "job.work",      "backup.cluster",
+    "backup.run",   "backup.guest", "backup.list",    "backup.verify",
+    "backup.prune", "backup.copy",  "backup.restore", "zone.restore",
+    "job.work",     "target.test",  "backup.cluster",
 };
 
 static void

@@ -6,7 +6,6 @@ daemon_botellad_SOURCES += \
 	daemon/balance/private.h \
 	daemon/balance/start.c daemon/balance/start.h \
 	daemon/balance/survey.c daemon/balance/survey.h
-dist_doc_DATA += docs/guide/balancing.md
 
 EXTRA_DIST += bench/balance.sh
 noinst_PROGRAMS += bench/balance-sim

@@ -5,6 +5,7 @@
 #include "base/redact.h"
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -42,8 +43,13 @@ static const struct named_kind placeholders[] = {
 };
 
 static const struct named_kind param_keys[] = {
-    { "filter", FREE_TEXT },    { "volume", NO_FILE },         { "key_file", NO_FILE },
-    { "credentials", NO_FILE }, { "to_credentials", NO_FILE }, { 0 },
+    { "filter", FREE_TEXT },
+    { "url", TARGET },
+    { "volume", NO_FILE },
+    { "key_file", NO_FILE },
+    { "credentials", NO_FILE },
+    { "to_credentials", NO_FILE },
+    { 0 },
 };
 
 /* Keys of guest.conf, of jobs and of other settings. */
@@ -102,7 +108,7 @@ check_text(enum kind kind, const char *text, struct target_error *why)
     if (kind == FREE_TEXT || !*text)
         return 0;
     if (kind == TARGET)
-        return target_url_check(text, why);
+        return text_check_name(text) ? target_url_check(text, why) : 0;
     if (kind == ODBC && has_odbc_password(text))
         return target_fail(why, -EINVAL,
                            "it must not contain a password: put that into a file, and set "

@@ -10,6 +10,8 @@
 #include "daemon/dispatch/route.h"
 #include "daemon/dispatch/viewer.h"
 
+struct tasks;
+
 struct call {
     struct call *next;
     struct dispatcher *dispatcher;
@@ -95,6 +97,8 @@ void typos_warn(struct agent *agent, struct call *call);
 /* durable.c: calls 'next' when what the handler has changed is on this host's disk.  If that fails,
  * so does the call. */
 void durable_wait(struct call *call, void (*next)(struct call *call));
+/* Sets call->task for a short call that has succeeded and is API_LISTED. */
+void durable_list_as_task(struct call *call, struct tasks *tasks);
 /* Answers the caller; a change only after its events, task and audit record are written. */
 void durable_answer(struct call *call, bool is_recorded, const struct rpc_answer *outcome);
 

@@ -10,6 +10,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/writer.h"
+#include "daemon/backup/targets.h"
 #include "daemon/dispatch/addresses.h"
 #include "daemon/dispatch/call.h"
 #include "daemon/dispatch/definition.h"
@@ -107,6 +108,7 @@ answer(void *arg)
         shown_complete(dispatcher->agent, call);
     if (!call->subject || !call->error) /* it may have created the guest */
         names_identify(dispatcher->agent, call);
+    durable_list_as_task(call, dispatcher->tasks);
     if (call->task)
         task_set_guest(call->task, call->verb, call->subject);
     if (call->task)
@@ -371,6 +373,12 @@ static void
 run(struct call *call)
 {
     struct dispatcher *dispatcher = call->dispatcher;
+    char why[400];
+    int error = targets_resolve_call(dispatcher->agent, call->verb, call->args, why, sizeof why);
+    if (error) {
+        fail(call, error, why);
+        return;
+    }
     zones_check_call(dispatcher->agent, &dispatcher->path_checks, call->verb, call->args,
                      addresses_paths(call->verb, call->args),
                      &(struct rpc_callback){ .done = on_zones_checked, .data = call });

@@ -4,8 +4,12 @@
 
 #include "api/alarm.h"
 #include "api/args.h"
+#include "base/clock.h"
+#include "base/json_member.h"
 #include "base/text.h"
 #include "base/writer.h"
+#include "daemon/tasks/tasks.h"
+#include "hypervisor/files/guest_snapshot.h"
 
 #define STALLED_MS 15000
 
@@ -65,4 +69,17 @@ durable_add_alarms(const struct agent *agent, const struct audit *audit, json_t 
         alarm_raise(status, ALARM_AUDIT_UNWRITABLE, NULL, "file", audit->path);
     if (writer_delay_ms() >= STALLED_MS)
         alarm_raise(status, ALARM_DISK_STALLED, NULL, "folder", agent->host.state_dir);
+}
+
+/* The snapshots of a backup belong to its task. */
+void
+durable_list_as_task(struct call *call, struct tasks *tasks)
+{
+    char why[200];
+    if (call->verb->flags & API_LISTED && !call->error && !call->route.host[0] &&
+        api_mutates(call->verb, call->args) &&
+        !guest_snapshot_is_backup_base(json_str(call->args, "snapshot")) &&
+        !task_begin(tasks, call->verb, call->args, call->subject, &call->caller, &call->task, why,
+                    sizeof why))
+        task_backdate(call->task, clock_now_ms() - call->began_ms);
 }

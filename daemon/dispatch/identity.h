@@ -4,9 +4,9 @@
  *
  *      { user, kind, groups: [GROUP], expires_ms, root, session, account, sids }
  *
- * 'kind' is "unix", "local" (PAM), "directory" or "token".  'groups' includes the group of the user
- * alone (access/rights.h).  'session' is the digest of a session's token.  For 'account' see
- * daemon/access/accounts.c.  The groups of a directory user follow from 'sids' at each call.
+ * 'kind' is "unix", "local" (PAM), "directory", "sso" or "token".  'groups' includes the group of
+ * the user alone (access/rights.h).  'session' is the digest of a session's token.  For 'account'
+ * see daemon/access/accounts.c.  The groups of a directory user follow from 'sids' at each call.
  *
  * Sessions belong to the host that has checked the password.  They are stored in the run directory,
  * so they outlive a restart of botellad but not a reboot.  API tokens are in the cluster settings.

@@ -61,6 +61,12 @@ complete_guest(struct agent *agent, struct call *call)
         copy_keys(result, view, always, ARRAY_SIZE(always));
     if (!relayed && !json_is_true(json_object_get(result, "held")))
         copy_keys(result, view, running, ARRAY_SIZE(running));
+    if (!rpc_args_text(view, "host") && json_says(view, "wanted", "running"))
+        json_object_set(result, "why", json_object_get(view, "why"));
+    if (!*json_str(result, "zone"))
+        json_object_set_new(result, "zone",
+                            json_string(viewer_zone_of(inventory_known(agent->inventory),
+                                                       call->route.volume)));
     if (!json_object_get(result, "record"))
         json_object_set(result, "record", json_object_get(view, "record"));
     if (relayed) { /* these are relative to the host that the user has asked */

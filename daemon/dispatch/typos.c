@@ -2,17 +2,20 @@
 /*
  * Warns of networks, bridges, groups and hosts that a change names, but that are not known.  They
  * are stored all the same: they may be created later, or exist only on a host that is down.
- * It also warns of ambiguous durations and sizes, and of damaged SSH keys.
+ * It also warns of ambiguous durations and sizes, of damaged SSH keys, of a guest that could not
+ * fail over, and of one that is too small for its system.
  */
 #include "daemon/dispatch/call.h"
 
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/text.h"
 #include "daemon/access/groups.h"
 #include "daemon/dispatch/conf_args.h"
 #include "daemon/dispatch/quantities.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/zones/bridges.h"
+#include "hypervisor/conf/guest_profile.h"
 #include "templates/pieces.h"
 #include "templates/ssh_keys.h"
 
@@ -68,6 +71,64 @@ check_each(const struct review *review, const char *list,
         add(review, warn(review->agent, name));
 }
 
+/* Failover needs a host of the guest's zone besides the one that fails. */
+static json_t *
+warn_of_failover(const struct review *review, const char *list)
+{
+    const struct inventory_table *table = inventory_known(review->agent->inventory);
+    const char *zone = viewer_zone_of(table, review->call->route.volume), *name, *only = NULL;
+    json_auto_t *names = access_split_tags(list);
+    unsigned count = 0;
+    json_t *value;
+    json_object_foreach(names, name, value) {
+        const struct roster_host *host = roster_find(review->agent->host.roster, name);
+        if (host && (!zone || !*zone || roster_zones_have(&host->zones, zone)) && !count++)
+            only = name;
+    }
+    if (count > 1 || !json_object_size(names))
+        return NULL;
+    return only
+               ? json_sprintf(
+                     "failover.hosts allows only host %s: if the guest runs there and that host fails, it stays down",
+                     only)
+               : json_string(
+                     "failover.hosts allows no host of the guest's zone: it stays down after a host failure");
+}
+
+/* Each of those guests takes a host, and one more host may fail. */
+static json_t *
+warn_of_apart(const struct review *review, const char *list)
+{
+    const struct inventory_table *table = inventory_known(review->agent->inventory);
+    json_auto_t *names = access_split_tags(list);
+    size_t hosts = 0;
+    for (size_t i = 0; i < table->host_count; i++)
+        hosts += inventory_host_volume(&table->hosts[i], review->call->route.volume) != NULL;
+    if (!json_object_size(names) || hosts > json_object_size(names) + 1)
+        return NULL;
+    return json_sprintf(
+        "with %zu host%s on its volume, apart may leave the guest without a failover host; see botella failover plan",
+        hosts, hosts == 1 ? "" : "s");
+}
+
+static json_t *
+warn_of_size(const struct review *review, const char *os)
+{
+    const struct guest_minimum *least = guest_profile_minimum(os);
+    const json_t *guest = review->call->result;
+    const char *size =
+        json_string_value(json_array_get(json_object_get(review->call->args, "disks"), 0));
+    uint64_t disk_bytes = UINT64_MAX;
+    if (!least || !json_number(guest, "cpus") || (size && text_size(size, &disk_bytes)))
+        return NULL;
+    if (json_number(guest, "cpus") >= least->cpus &&
+        json_number(guest, "memory_bytes") >> 30 >= least->memory_gib &&
+        disk_bytes >> 30 >= least->disk_gib)
+        return NULL;
+    return json_sprintf("%s needs at least cpu.count=%u, memory=%uG and a disk of %uG", os,
+                        least->cpus, least->memory_gib, least->disk_gib);
+}
+
 static void
 check_key(void *arg, const char *key, const char *value)
 {
@@ -76,8 +137,14 @@ check_key(void *arg, const char *key, const char *value)
         check_network(review, value);
     else if (strcmp(key, "owner") == 0)
         add(review, groups_warn(review->agent, value));
-    else if (strcmp(key, "failover.hosts") == 0)
-        check_each(review, value, warn_of_host);
+    else if (strcmp(key, "os") == 0)
+        add(review, warn_of_size(review, value));
+    else if (strcmp(key, "apart") == 0)
+        add(review, warn_of_apart(review, value));
+    if (strcmp(key, "failover.hosts") != 0)
+        return;
+    check_each(review, value, warn_of_host);
+    add(review, warn_of_failover(review, value));
 }
 
 static void

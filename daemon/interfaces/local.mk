@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-dist_doc_DATA += docs/guide/host-networks.md
 
 noinst_LIBRARIES += daemon/interfaces/libinterfaces.a
 daemon_interfaces_libinterfaces_a_SOURCES = \

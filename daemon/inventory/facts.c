@@ -4,6 +4,7 @@
 
 #include "base/scope.h"
 #include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/qemu/qemu_config.h"
 #include "migrate/placing.h"
 
 #include <stdio.h>
@@ -39,6 +40,24 @@ from_hex(const char *hex, size_t *ret_size)
     return bytes;
 }
 
+/* Returns the MAC addresses and networks, or NULL. */
+static json_t *
+nic_words(const struct guest_conf *conf)
+{
+    char text[GUEST_NICS_MAX * (20 + sizeof conf->nics[0].network)] = "";
+    size_t used = 0;
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+        const struct guest_nic *nic = &conf->nics[n];
+        char derived[18];
+        if (!nic->present)
+            continue;
+        qemu_derive_mac(conf->uuid, n, derived);
+        used += (size_t)snprintf(text + used, sizeof text - used, " %s %s",
+                                 *nic->mac ? nic->mac : derived, nic->network);
+    }
+    return used ? rpc_json_text(text + 1) : NULL;
+}
+
 /* Paths are relative to the volume, as hosts may mount it in different places. */
 static void
 add_definition(json_t *facts, const char *name, const char *hex, const char *read_error)
@@ -59,6 +78,7 @@ add_definition(json_t *facts, const char *name, const char *hex, const char *rea
         json_object_set_new(facts, "cpus", json_integer((json_int_t)conf->cpu_count));
         json_object_set_new(facts, "tags", rpc_json_text(conf->tags));
         json_object_set_new(facts, "placement", placing_policy(conf));
+        json_object_set_new(facts, "nic_words", nic_words(conf));
         if (conf->owner[0])
             json_object_set_new(facts, "owner", rpc_json_text(conf->owner));
         if (conf->is_template)

@@ -2,6 +2,7 @@
 /* What the inventory says about guests and volumes. */
 #include "daemon/inventory/view.h"
 
+#include "api/alarm.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -192,6 +193,24 @@ mark_stale(json_t *view, const struct inventory_table *table, const struct inven
         json_object_set_new(view, "stale_why", rpc_json_text(why));
 }
 
+/* Returns why failover leaves the guest down, as a host's alarm says; or NULL. */
+static json_t *
+why_down(const struct inventory_table *table, const struct inventory_entry *entry)
+{
+    for (size_t i = 0; i < table->host_count; i++) {
+        const struct inventory_host *host = &table->hosts[i];
+        for (size_t n = 0; host->reachable && n < json_array_size(host->reported.alarms); n++) {
+            const json_t *alarm = alarm_details(host->report, n);
+            const json_t *subject = json_array_get(json_object_get(alarm, "subjects"), 0);
+            if (json_says(subject, "guest", entry->name) &&
+                json_says(subject, "volume_uuid", entry->volume) &&
+                json_says(alarm, "kind", alarm_kinds[ALARM_GUEST_DOWN].name))
+                return json_string(rpc_args_text(json_object_get(alarm, "values"), "why"));
+        }
+    }
+    return NULL;
+}
+
 json_t *
 inventory_view(const struct inventory_table *table, const struct inventory_entry *entry)
 {
@@ -221,6 +240,9 @@ inventory_view(const struct inventory_table *table, const struct inventory_entry
     if (!place.host)
         copy(view, "suspended", facts, NULL, NULL);
     copy(view, "why", place.told, NULL, NULL);
+    if (wanted && !place.host && !*json_str(view, "why"))
+        json_object_set_new(view, "why", why_down(table, entry));
+    copy(view, "nic_words", facts, NULL, NULL);
     copy(view, "errors", facts, NULL, NULL);
     json_object_set_new(view, "record", view_record(entry, held));
     mark_stale(view, table, entry, &place);

@@ -7,8 +7,11 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/backup/targets.h"
 #include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/catalog.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/parts.h"
 #include "daemon/settings/confirm.h"
 #include "daemon/zones/zones.h"
 
@@ -37,11 +40,30 @@ jobs_find(struct jobs *jobs, struct rpc_request *request, const json_t *args)
     return job;
 }
 
+json_t *
+jobs_all_settings(struct agent *agent)
+{
+    struct jobs *jobs = agent_part_self(agent, &part_jobs);
+    json_auto_t *names = jobs ? ledger_names(&jobs->ledger) : NULL;
+    json_t *all = json_object();
+    for (size_t i = 0; jobs && i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        json_object_set(all, name, json_object_get(ledger_job(&jobs->ledger, name), "settings"));
+    }
+    return all;
+}
+
 static int
 check(const struct jobs *jobs, const json_t *settings, const json_t *changes,
       struct target_error *why)
 {
-    int error = job_settings_check(settings, why);
+    json_auto_t *resolved = targets_resolve_job(jobs->agent, settings);
+    if (!text_check_name(json_str(resolved, "to")))
+        return target_fail(
+            why, BOT_ECONFIG,
+            "there is no target %s; see botella target ls, or give a URL or an absolute path",
+            json_str(resolved, "to"));
+    int error = job_settings_check(resolved, why);
     json_t *hosts = job_words(rpc_args_text(changes, "hosts")), *host;
     size_t i;
     json_t *job = json_pack("{s:O}", "settings", settings);
@@ -312,7 +334,9 @@ on_points(struct rpc_request *request, json_t *args, void *data)
     json_auto_t *names = ledger_names(&jobs->ledger);
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        const json_t *settings = json_object_get(ledger_job(&jobs->ledger, name), "settings");
+        json_auto_t *settings =
+            targets_resolve_job(jobs->agent,
+                                json_object_get(ledger_job(&jobs->ledger, name), "settings"));
         json_auto_t *good = ledger_good(&jobs->ledger, name);
         json_auto_t *news = damage_news(settings, good, json_text(args, "from"),
                                         json_object_get(args, "points"),

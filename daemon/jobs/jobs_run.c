@@ -7,6 +7,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/backup/targets.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/inventory/selection.h"
 #include "daemon/sites/sites.h"
@@ -166,9 +167,10 @@ begin(struct jobs *jobs, struct rpc_request *request, const char *name, json_t *
     }
     if (record)
         store_record(run, NULL);
+    json_auto_t *shown = jobs_shown_settings(job, view);
     json_t *args = json_pack("{s:s, s:o?, s:o*, s:o}", "job", name, "settings",
-                             jobs_shown_settings(job, view), "run", json_copy(record), "logs",
-                             json_sprintf("%s/jobs", jobs->agent->host.state_dir));
+                             targets_resolve_job(jobs->agent, shown), "run", json_copy(record),
+                             "logs", json_sprintf("%s/jobs", jobs->agent->host.state_dir));
     rpc_request_on_gone(request, on_cancel, run);
     rpc_verbs_call(jobs->agent->verbs, "job.work", args, rpc_request_peer(request),
                    &(struct rpc_callback){ on_done, on_progress, run }, &run->work);

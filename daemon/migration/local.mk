@@ -7,5 +7,5 @@ daemon_botellad_SOURCES += \
 	daemon/migration/rolling_record.c \
 	daemon/migration/rolling_step.c daemon/migration/rolling_step.h
 api_libapi_a_SOURCES += api/verbs_migration.h
-dist_doc_DATA += docs/guide/migration.md docs/examples/botella.nft
+dist_doc_DATA += docs/examples/botella.nft
 EXTRA_DIST += bench/migration.sh bench/transfer.sh bench/transfer-hosts.sh

@@ -4,7 +4,6 @@ daemon_botellad_SOURCES += \
 	daemon/operations/leave.c daemon/operations/leave.h
 cli_botella_SOURCES += cli/cmd/cmd_drain.c cli/cmd/cmd_leave.c cli/cmd/cmd_operations.h
 dist_pkglibexec_SCRIPTS = cli/report.sh
-dist_doc_DATA += docs/guide/filesystem.md docs/guide/hardening.md docs/guide/operations.md
 
 nodist_systemd_DATA += daemon/operations/botella-guests.service
 EXTRA_DIST += daemon/operations/botella-guests.service.in

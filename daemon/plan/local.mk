@@ -12,5 +12,4 @@ daemon_botellad_SOURCES += \
 hypervisor_libhypervisor_a_SOURCES += hypervisor/guest_autostart.h \
 	hypervisor/launch/guest_prestart.c hypervisor/launch/guest_prestart.h \
 	hypervisor/launch/start_pace.c hypervisor/launch/start_pace.h
-dist_doc_DATA += docs/guide/failover.md
 EXTRA_DIST += bench/failover_many.sh

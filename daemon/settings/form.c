@@ -2,6 +2,7 @@
 #include "daemon/settings/form.h"
 
 #include "backup/jobs/settings.h"
+#include "base/suggest.h"
 #include "daemon/settings/settings.h"
 
 #include <errno.h>
@@ -61,8 +62,12 @@ change_one(const struct form *form, const struct agent *agent, json_t *values, c
            const char *text, struct target_error *why)
 {
     const struct form_field *field = find_field(form, key);
+    struct suggestion meant = { key };
+    for (const struct form_field *other = form->fields; !field && other->key; other++)
+        suggest(&meant, other->key);
     if (!field)
-        return target_fail(why, BOT_ECONFIG, "%.64s is not a setting; --help lists them", key);
+        return target_fail(why, BOT_ECONFIG, "%.64s is not a setting%s", key,
+                           *meant.text ? meant.text : "; --help lists them");
     if (!text || !*text) {
         json_object_set_new(values, key, json_null());
         return 0;

@@ -383,6 +383,19 @@ take_source(struct volume_job *job, const char **ret_zone)
     return 0;
 }
 
+/* Mount options apply only when a host mounts the volume. */
+static void
+note_pending(struct volume_job *job)
+{
+    const json_t *old = json_object_get(json_object_get(job->view, "mounts"), common(job, "label"));
+    const json_t *volume = json_object_get(json_object_get(job->view, "volumes"),
+                                           common(job, "uuid"));
+    json_t *hosts = json_object_get(volume, "hosts");
+    for (const char *const *key = lun_keys + 2; *key && json_array_size(hosts); key++)
+        if (strcmp(json_str(old, *key), json_str(job->common, *key)) != 0)
+            json_object_set(job->op.result, "pending_on", hosts);
+}
+
 int
 volume_mount(struct volume_job *job)
 {
@@ -416,5 +429,6 @@ volume_mount(struct volume_job *job)
     error = check_label(job);
     if (!error)
         error = check_hosts(job, false);
+    note_pending(job);
     return error ? error : finish(job);
 }

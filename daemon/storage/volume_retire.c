@@ -111,7 +111,7 @@ names_volume(const struct volume_job *job, const json_t *calls, const char *key,
     return false;
 }
 
-/* 'kind' is "job" or "site".  'calls' have each host's mount point. */
+/* 'kind' is "job", "target" or "site".  'calls' have each host's mount point. */
 static int
 check_settings(struct volume_job *job, const json_t *calls, const char *kind, const char *verb,
                const char *list)
@@ -126,7 +126,9 @@ check_settings(struct volume_job *job, const json_t *calls, const char *kind, co
         if (error)
             return error;
         json_array_foreach(json_object_get(page, list), i, item)
-            json_object_foreach(json_object_get(item, "settings"), key, value)
+            json_object_foreach(json_object_get(item, "url") ? item
+                                                             : json_object_get(item, "settings"),
+                                key, value)
                 if (json_is_string(value) &&
                     names_volume(job, calls, key, json_string_value(value)))
                     return op_fail(&job->op, BOT_EREFUSED, "%s %s uses it (%s = %s)", kind,
@@ -152,6 +154,8 @@ prove(struct volume_job *job, json_t **ret_calls)
         error = check_slots(job);
     if (!error)
         error = check_settings(job, *ret_calls, "job", "job.list", "jobs");
+    if (!error)
+        error = check_settings(job, *ret_calls, "target", "target.list", "targets");
     return error ? error : check_settings(job, *ret_calls, "site", "site.list", "sites");
 }
 

@@ -265,3 +265,10 @@ tasks_close(struct tasks *tasks)
     }
     free(tasks);
 }
+
+void
+task_backdate(struct task *task, uint64_t ms)
+{
+    json_object_set_new(task->summary, "started_ms",
+                        json_integer(json_number(task->summary, "started_ms") - (json_int_t)ms));
+}

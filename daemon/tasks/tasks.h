@@ -48,5 +48,7 @@ struct rpc_request **task_request(struct task *task);
 void task_progress(struct task *task, json_t *progress);
 /* Stores the outcome and answers those who wait.  'task' must not be used afterwards. */
 void task_end(struct task *task, const struct rpc_answer *outcome);
+/* Notes that its work began 'ms' before task_begin(). */
+void task_backdate(struct task *task, uint64_t ms);
 
 #endif

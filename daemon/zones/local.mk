@@ -13,5 +13,4 @@ daemon_botellad_SOURCES += \
 	daemon/zones/report.c \
 	daemon/zones/review.c \
 	daemon/zones/zones.h
-dist_doc_DATA += docs/guide/zones.md
 MAN_PODS += docs/man/guest-policy.conf.5.pod

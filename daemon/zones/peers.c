@@ -7,7 +7,9 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/volume_name.h"
+#include "daemon/access/factors.h"
 #include "daemon/access/originals.h"
+#include "daemon/backup/targets.h"
 #include "daemon/dispatch/identity.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/catalog.h"
@@ -297,7 +299,13 @@ may_receive(void *data, const char *host, const char *section, const char *key)
         const json_t *value = settings_get(agent->settings, section, key);
         return !value || zones_reaches(agent, host, rpc_args_text(value, "zone"));
     }
-    return strcmp(section, "alarm-state") != 0 || zones_reaches_all(agent, host);
+    if (strcmp(section, SETTINGS_TARGETS) == 0) {
+        const char *zone = json_str(settings_get(agent->settings, section, key), "zone");
+        return !*zone || zones_reaches(agent, host, zone);
+    }
+    bool of_managers = !strcmp(section, "alarm-state") || !strcmp(section, "alarm-acks") ||
+                       !strcmp(section, SETTINGS_OTP_SECRETS);
+    return !of_managers || zones_reaches_all(agent, host);
 }
 
 void

@@ -17,4 +17,3 @@ api_libapi_a_SOURCES += api/verbs_bin.c
 daemon_botellad_SOURCES += daemon/bin/calls.c daemon/bin/calls.h
 daemon_botellad_SOURCES += daemon/bin/part_bin.c daemon/bin/part_bin.h
 cli_botella_SOURCES += cli/cmd/cmd_bin.c
-dist_doc_DATA += docs/guide/recycle-bin.md

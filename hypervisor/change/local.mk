@@ -39,4 +39,3 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/change/spread_settle.c \
 	hypervisor/files/snapshot_identity.c hypervisor/files/snapshot_identity.h \
 	hypervisor/files/snapshot_journal.c hypervisor/files/snapshot_journal.h
-dist_doc_DATA += docs/guide/devices.md docs/guide/snapshots.md docs/guide/tiers.md

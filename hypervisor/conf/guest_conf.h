@@ -35,6 +35,7 @@
 #define GUEST_TEXT_SIZE 1024
 #define GUEST_DISKS_MAX 60  /* a PCI slot each: see qemu_config.h */
 #define GUEST_CDROMS_MAX 2
+#define GUEST_CDROM_NONE "none"         /* the file of an ejected drive that never had an image: older releases need one */
 #define GUEST_NICS_MAX 12
 #define GUEST_PASSTHROUGH_MAX 4
 #define GUEST_LUN_SIZE 256

@@ -7,6 +7,7 @@
 
 #include "base/quantity.h"
 #include "base/scope.h"
+#include "base/suggest.h"
 #include "base/text.h"
 #include "hypervisor/conf/subnet.h"
 
@@ -186,6 +187,13 @@ find_in_group(int group, const char *name)
 static void
 say_names(int group, const char *what, char *why, size_t why_size)
 {
+    struct suggestion meant = { group == GUEST_KEYS_GENERAL ? what : strchr(strchr(what, '.') + 1, '.') + 1 };
+    for (size_t k = 0; k < groups[group].count; k++)
+        suggest(&meant, groups[group].keys[k].name);
+    if (meant.text[0]) {
+        snprintf(why, why_size, "unknown key \"%.64s\"%s", what, meant.text);
+        return;
+    }
     size_t used = (size_t)snprintf(why, why_size, "unknown key \"%.64s\"; %s", what,
                                    group == GUEST_KEYS_GENERAL ? "valid keys are " : "");
     if (group != GUEST_KEYS_GENERAL && used < why_size)

@@ -4,6 +4,7 @@
 #include "base/scope.h"
 
 #include <assert.h>
+#include <string.h>
 
 #define PC .machine = GUEST_MACHINE_PC
 #define WINDOWS .emulated = true, .hv_timers = true
@@ -65,4 +66,22 @@ guest_profile_apply(const struct guest_profile *profile, enum guest_machine_type
         conf->disks[n].bus = pc ? GUEST_BUS_IDE : GUEST_BUS_SATA;
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
         conf->nics[n].model = pc && conf->usb ? GUEST_NIC_E1000 : profile->nic;
+}
+
+const struct guest_minimum *
+guest_profile_minimum(const char *os)
+{
+    static const struct guest_minimum all[] = {
+        { "windows-11", 2, 4, 64 },
+        { "windows-10", 1, 2, 32 },
+        { "windows-2016", 1, 2, 32 },
+        { "windows-2019", 1, 2, 32 },
+        { "windows-2022", 1, 2, 32 },
+        { "windows-2025", 1, 2, 32 },
+        { 0 },
+    };
+    for (const struct guest_minimum *least = all; os && least->os; least++)
+        if (strcmp(least->os, os) == 0)
+            return least;
+    return NULL;
 }

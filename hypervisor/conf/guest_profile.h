@@ -20,6 +20,15 @@ struct guest_profile {
 
 const struct guest_profile *guest_profile(enum guest_os os);
 
+/* What the system's installer demands, by Microsoft's system requirements. */
+struct guest_minimum {
+    const char *os;
+    unsigned cpus, memory_gib, disk_gib;
+};
+
+/* 'os' is the value of that key.  Returns NULL if nothing is known. */
+const struct guest_minimum *guest_profile_minimum(const char *os);
+
 /* Changes the defaults in 'conf' to those of 'profile' for a guest that is a 'machine'. */
 void guest_profile_apply(const struct guest_profile *profile, enum guest_machine_type machine,
                          struct guest_conf *conf);

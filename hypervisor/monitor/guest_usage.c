@@ -25,6 +25,7 @@ static const char *const disk_rates[QMP_IO_COUNT] = {
     [QMP_IO_WRITTEN_BYTES] = "disk_write_bytes_per_s",
     [QMP_IO_READS] = "disk_reads_per_s",
     [QMP_IO_WRITES] = "disk_writes_per_s",
+    [QMP_IO_WAIT_US] = "disk_wait_us_per_s",
 };
 
 struct sampling {

@@ -149,6 +149,9 @@ qmp_add_io_at(const json_t *reply, size_t i, uint64_t sums[QMP_IO_COUNT])
     sums[QMP_IO_WRITTEN_BYTES] += (uint64_t)json_number(stats, "wr_bytes");
     sums[QMP_IO_READS] += (uint64_t)json_number(stats, "rd_operations");
     sums[QMP_IO_WRITES] += (uint64_t)json_number(stats, "wr_operations");
+    sums[QMP_IO_WAIT_US] += ((uint64_t)json_number(stats, "rd_total_time_ns") +
+                             (uint64_t)json_number(stats, "wr_total_time_ns")) /
+                            1000;
     return stats;
 }
 

@@ -43,7 +43,14 @@ bool qmp_any_drive_full(const json_t *reply);
 bool qmp_any_drive_failed(const json_t *reply);
 
 /* qmp_query_blockstats() */
-enum qmp_io { QMP_IO_READ_BYTES, QMP_IO_WRITTEN_BYTES, QMP_IO_READS, QMP_IO_WRITES, QMP_IO_COUNT };
+enum qmp_io {
+    QMP_IO_READ_BYTES,
+    QMP_IO_WRITTEN_BYTES,
+    QMP_IO_READS,
+    QMP_IO_WRITES,
+    QMP_IO_WAIT_US,
+    QMP_IO_COUNT
+};
 /* Adds the counters of drive 'i' to 'sums'.  Returns false if it has none. */
 bool qmp_add_io_at(const json_t *reply, size_t i, uint64_t sums[QMP_IO_COUNT]);
 

@@ -2,4 +2,3 @@
 # The Ansible collection.  ansible-galaxy installs it from this folder.
 EXTRA_DIST += $(addprefix integrations/ansible/,README.md galaxy.yml meta mypy.ini packages \
 	plugins tests)
-dist_doc_DATA += docs/guide/ansible.md

@@ -4,7 +4,6 @@ pveplugindir = $(datadir)/perl5/PVE/Storage/Custom
 dist_pveplugin_DATA = integrations/pve/PVE/Storage/Custom/BotellaPlugin.pm
 pvemoduledir = $(datadir)/perl5/Botella
 dist_pvemodule_DATA = integrations/pve/Botella/Mount.pm integrations/pve/Botella/RawStream.pm
-dist_doc_DATA += docs/guide/proxmox.md
 
 pve_tests = tests/pve/test-plugin.sh tests/pve/test-recovery.sh tests/pve/test-tpm.sh
 SYSTEM_TESTS += $(pve_tests)

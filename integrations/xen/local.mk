@@ -1,5 +1,4 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-dist_doc_DATA += docs/guide/xen.md
 
 pkglibexec_PROGRAMS += integrations/xen/block-botella
 integrations_xen_block_botella_SOURCES = \

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-access_tests = tests/access/test-decide tests/access/test-throttle tests/access/fuzz-access
+access_tests = tests/access/test-decide tests/access/test-throttle tests/access/fuzz-access \
+	tests/access/test-id-token
 check_PROGRAMS += $(access_tests) tests/access/dump-calls
 TESTS += $(access_tests)
 tests_access_test_decide_SOURCES = tests/access/test-decide.c tests/access/sample.h
 tests_access_test_decide_LDADD = $(ACCESS_LIBS) $(TEST_LIBS)
 tests_access_test_throttle_LDADD = $(ACCESS_LIBS) $(TEST_LIBS)
+tests_access_test_id_token_SOURCES = tests/access/test-id-token.c access/login/id_token.c
+tests_access_test_id_token_LDADD = $(BASE_LIBS) $(JOSE_LIBS) $(TEST_LIBS)
 tests_access_fuzz_access_SOURCES = tests/access/fuzz-access.c $(FUZZ_DRIVER)
 tests_access_fuzz_access_LDADD = $(ACCESS_LIBS)
 tests_access_dump_calls_LDADD = $(API_LIBS) $(BASE_LIBS)
@@ -15,3 +18,7 @@ SYSTEM_TESTS += $(access_scripts)
 dist_check_SCRIPTS += $(access_scripts)
 EXTRA_DIST += tests/access/accounts.sh tests/access/common.sh tests/access/corpus lab/directory.sh \
 	tests/access/authority.txt
+
+SYSTEM_TESTS += tests/access/test-otp.sh
+QUICK_SYSTEM_TESTS += tests/access/test-otp.sh
+EXTRA_DIST += tests/access/test-otp.sh

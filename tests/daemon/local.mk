@@ -10,10 +10,10 @@ tests_daemon_test_caller_SOURCES = tests/daemon/test-caller.c daemon/dispatch/ca
 tests_daemon_test_caller_LDADD = $(API_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_daemon_test_history_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_daemon_test_inventory_SOURCES = tests/daemon/test-inventory.c $(inventory_sources)
-tests_daemon_test_inventory_LDADD = $(BASE_LIBS) $(TEST_LIBS)
+tests_daemon_test_inventory_LDADD = $(API_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_daemon_fuzz_inventory_SOURCES = tests/daemon/fuzz-inventory.c $(inventory_sources) \
 	daemon/inventory/facts.c $(FUZZ_DRIVER)
-tests_daemon_fuzz_inventory_LDADD = $(MIGRATE_LIBS) $(HYPERVISOR_LIBS)
+tests_daemon_fuzz_inventory_LDADD = $(API_LIBS) $(MIGRATE_LIBS) $(HYPERVISOR_LIBS)
 
 daemon_lab_tests = tests/daemon/test-random-verbs.sh tests/daemon/test-cluster-view.sh
 SYSTEM_TESTS += $(daemon_lab_tests)

@@ -63,7 +63,6 @@ check_PROGRAMS += tests/hypervisor/test-devices tests/hypervisor/test-lun-fence
 TESTS += tests/hypervisor/test-devices tests/hypervisor/test-lun-fence
 tests_hypervisor_test_devices_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_lun_fence_LDADD = $(HYPERVISOR_LIBS) $(LUN_LIBS) $(TEST_LIBS)
-dist_doc_DATA += docs/guide/hardware.md
 check_PROGRAMS += tests/hypervisor/test-level
 TESTS += tests/hypervisor/test-level
 tests_hypervisor_test_level_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)

@@ -57,3 +57,7 @@ dist_check_SCRIPTS += tests/jobs/test-plugin-symbols.sh
 
 # They run this test against their servers.
 $(target_tests:.sh=.log) $(s3_tests:.sh=.log): tests/jobs/test-target$(EXEEXT)
+
+SYSTEM_TESTS += tests/jobs/test-named-targets.sh
+QUICK_SYSTEM_TESTS += tests/jobs/test-named-targets.sh
+EXTRA_DIST += tests/jobs/test-named-targets.sh

@@ -7,7 +7,7 @@ set -euo pipefail
 . "$(dirname "$0")/hosts.sh"
 PATH=$PATH:/usr/sbin:/sbin
 need jq nbdkit nbdcopy nbdinfo nbdfuse sfdisk partx mke2fs debugfs
-guide=$(realpath "$(dirname "$0")/../../docs/guide/backup-jobs.md")
+guide=$(realpath "$(dirname "$0")/../../docs/guide/single-files.md")
 own_network
 begin export
 first_host

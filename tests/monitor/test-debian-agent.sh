@@ -67,6 +67,7 @@ psql -XqAt -h 10.77.2.100 -U postgres <<<'INSERT INTO t VALUES (2) \watch 0.05' 
 running[writer]=$!
 is_busy() {
     b top --json | jq -e '.guests[0] | .cpu_percent > 0 and .disk_writes_per_s > 0 and
+        .disk_wait_us_per_s > 0 and
         .disk_write_bytes_per_s > 0 and .net_rx_bytes_per_s > 0 and .net_tx_bytes_per_s > 0'
 }
 wait_until is_busy

@@ -113,6 +113,11 @@ wait_until is_up h2
 expect 0 "" on h1 volume mount slow
 mountpoint -q "$dir/h2/vmfs/slow" || fail "it is not mounted"
 
+echo "# a watchdog must exist, and a new option is pending while the volume is mounted"
+expect 3 "load its driver" on h1 volume mount slow --watchdog /dev/no-such-device
+expect 3 "not a watchdog device" on h1 volume mount slow --watchdog /dev/null
+expect 0 "Pending on h" on h1 volume mount slow --watchdog off
+
 echo "# no secret in a log, a task, the audit log or a command line"
 found=$(grep -rl $secret "$dir"/h? "$dir"/h?.log --exclude-dir=vmfs | xargs stat -c '%a %n')
 ! grep -Ev '^600 .*/(settings.json|chap-[-0-9a-f]+)$' <<<"$found" || fail "the secret has leaked"

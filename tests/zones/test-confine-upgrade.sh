@@ -40,7 +40,7 @@ expect 0 "" on spare start plain --on spare
 expect 0 "" on spare migrate plain edge
 [[ $(qemu_user edge plain) == 74210 ]] || fail "the old host got a user that it does not know"
 
-echo "# the step of docs/guide/zones.md"
+echo "# the step of docs/guide/upgrade.md"
 # shellcheck disable=SC2016 # the backticks are part of the alarm
 { on spare status || true; } | grep -oP 'allow\.[^`]*(?=`)' | sort -u >"$dir/proposal"
 cp "$dir/proposal" "$dir/spare/etc/botella/guest-policy.conf"

@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The verbs for named backup targets. */
+#include "api/verbs.h"
+
+/* clang-format off */
+#define NAME_ARG ARG("target", "NAME", "the target's name")
+#define URL_HELP "a directory, or an smb, nfs, ftp, ftps, sftp or s3 URL"
+#define SECRET(key, type, text) { key, type, API_PRIVATE, .help = (text) }
+#define SECRETS \
+    CLIENT_OPTION("credentials", "FILE", "store this login, and the files that it names"), \
+    CLIENT_OPTION("key_file", "FILE", "store this passphrase, and encrypt backups with it"), \
+    SECRET("login", API_TEXT, "the lines of a credentials file, without those that name files"), \
+    SECRET("ssh_key", API_LIST, "SFTP: the private key, in pieces"), \
+    SECRET("known_hosts", API_LIST, "SFTP: the server's public keys, in pieces"), \
+    SECRET("ca_pem", API_LIST, "FTPS, S3: the certificates to trust, in pieces"), \
+    SECRET("passphrase", API_TEXT, "of the encryption")
+
+static const struct api_shape shape_target = TYPE("Target", "a named backup target",
+    KEY("target", "its name", STRING),
+    KEY("url", "its directory or URL", STRING),
+    OPT("zone", "only this zone's hosts and the managers have it", STRING),
+    OPT("credentials", "the file in which this host has its login", STRING),
+    OPT("key_file", "the same for the passphrase, if backups are encrypted", STRING),
+    KEY("jobs", "the jobs that use it", ARRAY(STRING)),
+    INCLUDE(shape_paged));
+
+const struct api_verb api_targets_verbs[] = {
+    {
+        .noun = "target",
+        .name = "add",
+        .call = "target.add",
+        .summary = "store a backup target with its secrets in the cluster",
+        .help = "Its name then works for --to, --from and to= of a job, on every host.\n"
+                "Keep a copy of the key file outside the cluster: a rebuild needs it.\n"
+                "\n"
+                "Example:  botella target add nas smb://nas/backup --credentials nas.txt",
+        .right = API_RIGHT_ADMIN,
+        .flags = API_MUTATES | API_NEEDS_0_4,
+        .params = {
+            NAME_ARG,
+            ARG("url", "URL", URL_HELP),
+            OPTION("zone", "ZONE", "give it only to the hosts of this zone, and to the managers"),
+            SECRETS,
+        },
+        .result = &shape_target,
+    },
+    {
+        .noun = "target",
+        .name = "set",
+        .call = "target.set",
+        .summary = "change a backup target's URL or login",
+        .help = "A stored passphrase cannot be changed, as its backups need it.",
+        .right = API_RIGHT_ADMIN,
+        .flags = API_MUTATES,
+        .params = {
+            NAME_ARG,
+            OPTION("url", "URL", URL_HELP),
+            SECRETS,
+        },
+        .result = &shape_target,
+    },
+    {
+        .noun = "target",
+        .name = "ls",
+        .call = "target.list",
+        .summary = "list the named backup targets",
+        .right = API_RIGHT_ADMIN,
+        .list = LIST("targets", { "target" }),
+        .params = {
+            PAGE_OPTIONS,
+        },
+        .result = OBJECT(KEY("targets", "the targets", ARRAY(&shape_target))),
+    },
+    {
+        .noun = "target",
+        .name = "test",
+        .call = "target.test",
+        .summary = "write, read and delete a file on a backup target",
+        .right = API_RIGHT_ADMIN,
+        .flags = API_AUDITED,
+        .route = API_ROUTE_HOST,
+        .params = {
+            ARG("to", "TARGET", "a target's name, a directory or a URL"),
+            OPTION("host", "HOST", "test from this host (default: this one)"),
+            OPTION("credentials", "FILE", "with a URL: the login (mode 0600)"),
+        },
+        .result = OBJECT(
+            KEY("target", "its directory or URL", STRING),
+            KEY("host", "the host that has tested it", STRING)),
+    },
+    {
+        .noun = "target",
+        .name = "rm",
+        .call = "target.remove",
+        .summary = "forget a backup target and its secrets; its backups stay",
+        .right = API_RIGHT_ADMIN,
+        .flags = API_MUTATES,
+        .params = {
+            NAME_ARG,
+            SWITCH("force", "also if it has a passphrase, of which you have a copy"),
+        },
+        .result = OBJECT(KEY("target", "its name", STRING)),
+    },
+    { 0 },
+};
+/* clang-format on */

@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/access/factors.h"
+
+#include "access/otp.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "daemon/access/access.h"
+#include "daemon/settings/confirm.h"
+#include "daemon/zones/zones.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define POLICY "otp"      /* "required": true */
+#define USERS "otp-users" /* as the secrets, by key_of(): {user, since_ms} */
+#define PENDING_MAX 256
+#define PENDING_MS 600000
+#define WRONG "the one-time code is wrong or has been used"
+
+struct factors {
+    struct agent *agent;
+    json_t *pending; /* records by key, with "offered_ms"; oldest first */
+};
+
+/* A code that waits for the other managers, as it may have been given to one of them too. */
+struct use {
+    struct agent *agent;
+    struct rpc_request *request;
+    json_t *identity, *record, *recovery;
+};
+
+/* A directory account keeps its factor when it is renamed. */
+static const char *
+key_of(const json_t *identity, char to[SETTINGS_KEY_MAX + 1])
+{
+    const char *sid = json_str(json_object_get(identity, "account"), "sid");
+    snprintf(to, SETTINGS_KEY_MAX + 1, "%s/%s", json_str(identity, "kind"),
+             *sid ? sid : json_str(identity, "user"));
+    return to;
+}
+
+static bool
+is_required(const struct agent *agent)
+{
+    return json_is_true(settings_get(agent->settings, POLICY, "required"));
+}
+
+static int
+refuse(struct rpc_request *request, int error, const char *why)
+{
+    rpc_request_error(request, error, "%s", why);
+    return error;
+}
+
+static int
+check_manager(struct agent *agent, struct rpc_request *request)
+{
+    if (zones_reaches_all(agent, agent->host.name))
+        return 0;
+    rpc_request_error(request, BOT_EZONE,
+                      "only a manager can check one-time codes: log in on host %s",
+                      agent->host.roster->ca_host);
+    return BOT_EZONE;
+}
+
+/* --- logins ----------------------------------------------------------------------------------- */
+
+void
+factors_enroll(struct factors *factors, struct rpc_request *request, const json_t *identity)
+{
+    struct agent *agent = factors->agent;
+    char key[SETTINGS_KEY_MAX + 1], issuer[100];
+    if (check_manager(agent, request))
+        return;
+    if (settings_get(agent->settings, USERS, key_of(identity, key))) {
+        refuse(
+            request, -EEXIST,
+            "this account has a second factor; an administrator can remove it with botella otp reset");
+        return;
+    }
+    json_auto_t *record = otp_new();
+    if (json_object_size(factors->pending) >= PENDING_MAX)
+        json_object_del(factors->pending, json_object_iter_key(json_object_iter(factors->pending)));
+    json_object_set_new(record, "offered_ms", json_integer(identity_now_ms()));
+    snprintf(issuer, sizeof issuer, "Botella %s", agent->host.roster->cluster);
+    if (json_object_set(factors->pending, key, record))
+        refuse(request, -EIO, "no secret can be generated");
+    else
+        rpc_request_result(request, otp_describe(record, issuer, json_str(identity, "user")));
+}
+
+static void
+on_exchanged(void *arg)
+{
+    CLEANUP_FREE struct use *it = arg;
+    json_auto_t *identity = it->identity, *record = it->record, *recovery = it->recovery;
+    char key[SETTINGS_KEY_MAX + 1];
+    if (json_equal(record,
+                   settings_get(it->agent->settings, SETTINGS_OTP_SECRETS, key_of(identity, key))))
+        session_start(it->agent, it->request, identity, recovery);
+    else
+        refuse(it->request, BOT_EAUTH, WRONG);
+}
+
+static int
+store_use(struct use use, const char *key, bool is_first)
+{
+    struct settings *settings = use.agent->settings;
+    json_auto_t *recovery = is_first ? otp_add_recovery(use.record) : NULL;
+    struct use *it = !is_first || recovery ? malloc(sizeof *it) : NULL;
+    json_object_set_new(use.record, "host", json_string(use.agent->host.name));
+    int error = it ? settings_set(settings, SETTINGS_OTP_SECRETS, key, json_incref(use.record))
+                   : -ENOMEM;
+    if (!error && is_first)
+        error = settings_set(settings, USERS, key,
+                             json_pack("{s:s, s:I}", "user", json_str(use.identity, "user"),
+                                       "since_ms", identity_now_ms()));
+    if (error) {
+        free(it);
+        access_answer(use.request, error, NULL);
+        return error;
+    }
+    *it = (struct use){ use.agent, use.request, json_incref(use.identity), json_incref(use.record),
+                        json_incref(recovery) };
+    confirm_exchange(use.agent, on_exchanged, it);
+    return 0;
+}
+
+int
+factors_log_in(struct factors *factors, struct rpc_request *request, json_t *identity,
+               const char *code)
+{
+    struct agent *agent = factors->agent;
+    char key[SETTINGS_KEY_MAX + 1];
+    bool enrolled = settings_get(agent->settings, USERS, key_of(identity, key));
+    if (!enrolled && !*code && !is_required(agent)) {
+        session_start(agent, request, identity, NULL);
+        return 0;
+    }
+    if (check_manager(agent, request))
+        return BOT_EZONE;
+    json_auto_t *record =
+        json_deep_copy(enrolled ? settings_get(agent->settings, SETTINGS_OTP_SECRETS, key)
+                                : json_object_get(factors->pending, key));
+    if (!enrolled && (!*code || identity_now_ms() - json_number(record, "offered_ms") > PENDING_MS))
+        return refuse(
+            request, API_OTP_UNSET,
+            "this account has no second factor yet: set one up with botella login --enroll");
+    if (!*code)
+        return refuse(request, API_OTP_NEEDED, "this account needs a one-time code");
+    if (!otp_use(record, code, identity_now_ms() / 1000))
+        return refuse(request, BOT_EAUTH, WRONG);
+    json_object_del(factors->pending, key);
+    json_object_set_new(identity, "otp", json_true());
+    return store_use((struct use){ agent, request, identity, record }, key, !enrolled);
+}
+
+/* --- administration --------------------------------------------------------------------------- */
+
+static json_t *
+describe(const struct agent *agent)
+{
+    json_auto_t *stored = settings_list(agent->settings, USERS);
+    json_t *users = json_array(), *user;
+    const char *key;
+    json_object_foreach(stored, key, user) {
+        const json_t *codes =
+            json_object_get(settings_get(agent->settings, SETTINGS_OTP_SECRETS, key), "recovery");
+        json_array_append_new(users,
+                              json_pack("{s:s, s:I, s:o*}", "user", json_str(user, "user"),
+                                        "since_ms", json_number(user, "since_ms"), "recovery_codes",
+                                        codes ? json_integer((json_int_t)json_array_size(codes))
+                                              : NULL));
+    }
+    return json_pack("{s:b, s:o}", "required", is_required(agent), "users", users);
+}
+
+static void
+on_show(struct rpc_request *request, json_t *args, void *agent)
+{
+    (void)args;
+    rpc_request_result(request, describe(agent));
+}
+
+static void
+on_require(struct rpc_request *request, json_t *args, void *data)
+{
+    struct agent *agent = data;
+    bool on = json_says(args, "state", "on");
+    if (!on && !json_says(args, "state", "off")) {
+        refuse(request, -EINVAL, "give on or off");
+        return;
+    }
+    int error = settings_set(agent->settings, POLICY, "required", on ? json_true() : NULL);
+    access_answer(request, error, describe(agent));
+}
+
+static void
+on_reset(struct rpc_request *request, json_t *args, void *data)
+{
+    struct agent *agent = data;
+    json_auto_t *stored = settings_list(agent->settings, USERS);
+    char name[ACCESS_GROUP_SIZE] = "";
+    const char *key;
+    json_t *user;
+    int error = -ENOENT;
+    (void)access_group_normalize(json_str(args, "user"), name);
+    json_object_foreach(stored, key, user)
+        if (json_says(user, "user", name) &&
+            !(error = settings_set(agent->settings, USERS, key, NULL)))
+            error = settings_set(agent->settings, SETTINGS_OTP_SECRETS, key, NULL);
+    if (error == -ENOENT)
+        refuse(request, error, "this user has no second factor; see botella otp show");
+    else
+        access_answer(request, error, describe(agent));
+}
+
+/* Ends the sessions that were opened with a password alone. */
+static void
+on_policy(void *data, const char *section, const char *key, json_t *value)
+{
+    struct agent *agent = ((struct factors *)data)->agent;
+    struct sessions *sessions = dispatch_sessions(agent->dispatcher);
+    json_auto_t *all = is_required(agent) ? json_copy(sessions->all) : NULL;
+    const char *session;
+    json_t *identity;
+    (void)section, (void)key, (void)value;
+    json_object_foreach(all, session, identity)
+        if (!json_flag(identity, "otp") && !json_says(identity, "kind", "sso"))
+            (void)sessions_end(sessions, "session", session);
+}
+
+int
+factors_open(struct agent *agent, struct factors **ret_factors)
+{
+    struct factors *factors = *ret_factors = malloc(sizeof *factors);
+    if (!factors)
+        return -ENOMEM;
+    *factors = (struct factors){ agent, json_object() };
+    int error = settings_watch(agent->settings, POLICY, on_policy, factors);
+    if (!error)
+        error = rpc_verbs_add(agent->verbs, "otp.show", on_show, agent);
+    if (!error)
+        error = rpc_verbs_add(agent->verbs, "otp.require", on_require, agent);
+    return error ? error : rpc_verbs_add(agent->verbs, "otp.reset", on_reset, agent);
+}
+
+void
+factors_close(struct factors *factors)
+{
+    if (!factors)
+        return;
+    settings_unwatch(factors->agent->settings, factors);
+    json_decref(factors->pending);
+    free(factors);
+}
