@@ -14,15 +14,10 @@ EXTRA_DIST += $(MAN_PODS) docs/design.md docs/reference/faults.md docs/models/RE
 	docs/models/recovery.pml docs/models/reserve6.pml
 EXTRA_DIST += docs/reference/maximums.md docs/reference/bench.md docs/internals/fuzzing.md
 # What the manuals send people to has to be on the host, as the network may be what is broken.
-dist_doc_DATA = NEWS docs/guide/install.md docs/guide/lab.md docs/guide/outages.md \
-	docs/guide/repair.md docs/guide/runbooks.md docs/guide/planning.md docs/guide/san.md docs/guide/arrays.md \
-	docs/reference/format.md docs/reference/glossary.md docs/reference/volume-calls.md \
-	docs/internals/bypass.md docs/internals/control-plane.md docs/internals/invariants.md \
-	docs/internals/tour.md \
-	docs/internals/round-trips.md docs/guide/storage.md docs/reference/stored-files.md docs/reference/time-limits.md \
-	docs/guide/access-rules.md docs/guide/backup-retention.md docs/guide/placement.md \
-	docs/guide/restore.md \
-	docs/internals/locking.md docs/internals/performance.md docs/internals/restart.md
+dist_doc_DATA = NEWS
+manual_sources = README.md CONTRIBUTING.md SECURITY.md $(patsubst $(srcdir)/%,%,$(wildcard \
+	$(addprefix $(srcdir)/docs/,*.md */*.md *.png diagrams/*.svg examples/*)))
+nobase_dist_doc_DATA = $(manual_sources)
 
 man_pages = $(MAN_PODS:.pod=)
 nodist_man_MANS = $(man_pages)
@@ -41,7 +36,7 @@ docs/man/%: docs/man/%.pod
 # The synopses in botella(8) come from the verb table.
 verb_pods = docs/man/verbs/devices.pod docs/man/verbs/monitor.pod docs/man/verbs/templates.pod \
 	docs/man/verbs/import.pod docs/man/verbs/backup.pod docs/man/verbs/jobs.pod \
-	docs/man/verbs/sites.pod \
+	docs/man/verbs/sites.pod docs/man/verbs/targets.pod docs/man/verbs/logins.pod \
 	docs/man/verbs/volumes.pod \
 	docs/man/verbs/balance.pod \
 	docs/man/verbs/interfaces.pod \
@@ -64,3 +59,18 @@ docs/man/botella-json.7.full: docs/man/botella-json.7.pod api/describe/describe$
 		sed -e '/^=for include/{r docs/man/results.pod' -e 'd;}' $< >$@.tmp && mv $@.tmp $@
 docs/man/botella-json.7: docs/man/botella-json.7.full
 	$(AM_V_GEN)$(pod_to_man)
+
+# The HTML manual.  The console's package has it, as botella-web serves it.
+manual_tools = $(addprefix docs/manual/,build.py mkdocs.yml manual.css manual.js)
+diagrams = $(addprefix docs/diagrams/,cabling failover sites snapshots zones)
+EXTRA_DIST += $(manual_tools) $(diagrams:=.dot) docs/packages
+docs/html/index.html: $(manual_tools) $(manual_sources) NEWS $(man_pages) web/botella-web$(EXEEXT)
+	$(AM_V_GEN)$(srcdir)/docs/manual/build.py $(srcdir) .
+manual: docs/html/index.html
+clean-manual:
+	rm -rf docs/html
+clean-local: clean-manual
+# The drawings are checked in, so that the Markdown pages show them too.  This needs Graphviz.
+diagrams:
+	for name in $(addprefix $(srcdir)/,$(diagrams)); do dot -Tsvg $$name.dot -o $$name.svg || exit; done
+.PHONY: manual clean-manual diagrams

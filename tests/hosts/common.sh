@@ -30,13 +30,12 @@ trap 'exit 1' INT TERM
 # guide NAME BEGINNING: runs the guide's first command that begins so.
 guide() {
     local line
-    line=$(sed 's/^ *//' "$srcdir/docs/guide/install.md" | awk -v at="$2" 'index($0, at) == 1' |
-        head -n 1)
+    line=$(sed 's/^ *\(h[12]# \)\?//' "$srcdir"/docs/guide/{install,storage}.md |
+        awk -v at="$2" 'index($0, at) == 1 && !seen++')
     [[ $line ]] || test_fail "the guide has no command that begins with: $2"
     line=${line//iscsi:\/\/PORTAL\/IQN\/LUN/$(array_source)}
-    line=${line//HOST2/m2}
     test_say "$1# ${line%%  #*}" >&2
-    at "$1" "${line//TOKEN/${token:-}}" || test_fail "on $1: $line"
+    machine_ssh "$1" "$line" <<<"${token:-}" || test_fail "on $1: $line"
 }
 # holds NAME ARGUMENTS FILTER
 holds() {
@@ -50,10 +49,13 @@ both() {
     "$@" m2
     wait $first
 }
-install_on() {
+copy_packages() {
     until_true 600 "$1 to boot" machine_is_up "$1"
     tar -C "$srcdir/build-deb" -c "${packages[@]##*/}" | machine_ssh "$1" 'tar -x'
     at "$1" 'rm -f /etc/dpkg/dpkg.cfg.d/*' # the lab's image leaves documentation out
+}
+install_on() {
+    copy_packages "$1"
     guide "$1" 'apt-get install' >/dev/null
 }
 mount_on() {
@@ -65,8 +67,8 @@ mount_on() {
 
 admit() { at "$1" 'botella lun initiators --json' | array_admit_listed; }
 
-# two_machines [OPTION...]: an array (options of `lab up`), and a cluster of m1 and m2.
-two_machines() {
+# bare_machines [OPTION...]: an array (options of `lab up`), m1 and m2.
+bare_machines() {
     machines_prepare
     lab down
     lab up --hosts 1 --no-cluster --size 32G "$@"
@@ -74,10 +76,15 @@ two_machines() {
     array_favor
     machine_on m1
     machine_on m2
+}
+
+# two_machines [OPTION...]: the same as a cluster.
+two_machines() {
+    bare_machines "$@"
     both install_on
     guide m1 'botella init'
     token=$(guide m1 'botella join --token')
-    guide m2 'botella join TOKEN'
+    guide m2 'botella join - '
     admit m1
     admit m2
 }

@@ -6,7 +6,7 @@
 # shellcheck source=lab/debian/system.sh
 . "$srcdir/lab/debian/system.sh"
 machines=$LAB_CACHE/hosts
-machine_tools='multipath-tools, open-iscsi, sg3-utils, gfs2-utils, dlm-controld, socat'
+machine_tools='multipath-tools, open-iscsi, sg3-utils, gfs2-utils, dlm-controld, socat, ifupdown'
 
 dependencies() {
     local package

@@ -5,6 +5,7 @@
 # shellcheck source=tests/hosts/disk.sh
 . "$srcdir/tests/hosts/disk.sh"
 declare -A machine_pid
+machine_more_nets=() # such as lan2, a second NIC on that network
 machine_cpu=(-cpu Westmere)
 # With norandmaps, the emulator reuses its translation of a library in the next process.
 machine_cmdline() {
@@ -17,9 +18,9 @@ machine_cmdline() {
 machine_on() {
     local disk=$LAB_DATA/$1.qcow2 n=${1#m} net nics=() i=0
     [[ -e $disk ]] || qemu-img create -q -f qcow2 -b "$machines/root.img" -F raw "$disk"
-    for net in lan san; do
+    for net in lan san "${machine_more_nets[@]}"; do
         if lab_net_on net ip tuntap add "$1-$net" mode tap 2>/dev/null; then
-            lab_net_on net ip link set "$1-$net" master "btl-$net" up
+            lab_net_on net ip link set "$1-$net" master "btl-${net%2}" up
         fi
         nics+=(-netdev "tap,id=$net,ifname=$1-$net,script=no,downscript=no"
             -device "virtio-net-pci,netdev=$net,romfile=,mac=52:54:00:77:0$((i++)):0$n")

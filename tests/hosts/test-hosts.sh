@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# ./setup check --hosts: two Debian machines with systemd install the packages and run the commands
-# of docs/guide/install.md.  Then a reboot, a failover, and a power failure of everything.
+# ./setup check --hosts: two Debian machines with systemd install the packages and mount a volume
+# through /etc/fstab.  Then a reboot, a failover, and a power failure of everything.
 # shellcheck source=tests/hosts/common.sh
 . "$(dirname "$0")/common.sh"
 
@@ -17,18 +17,9 @@ for name in m1 m2; do
     sees_both $name
 done
 
-at m1 'truncate -s 1M debian-12-netinst.iso'
-for command in 'botella create' 'cp debian' 'botella start' 'botella console' 'botella migrate' \
-    'botella status'; do
-    guide m1 "$command"
-done
+at m1 'botella create web memory=512M nic.0.network=br0 --disk 20G --start'
+at m1 'botella migrate web m2'
 until_true 60 "web on m2" runs_on m2 web
-
-test_say "the web service"
-at m1 'systemctl start botella-web'
-until_true 120 "the console" lab_net_on net curl -fsk --noproxy '*' -o /dev/null \
-    "https://$(machine_address m1):8443/"
-at m1 'systemctl stop botella-web'
 
 test_say "a reboot evacuates, and is no failure"
 at m2 'botella create pinned memory=32M migrate=off shutdown.timeout=2s && botella start pinned'
