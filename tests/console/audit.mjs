@@ -45,7 +45,13 @@ export async function faultsOf(page, name) {
     ['light', {}],
   ]) {
     await page.emulateMedia({ colorScheme });
-    await page.locator(`html[data-mantine-color-scheme=${colorScheme}]`).waitFor();
+    if (page.url().includes('/manual/'))
+      await page
+        .locator(`input[data-md-color-media*=${colorScheme}]`)
+        .first()
+        .dispatchEvent('click');
+    const manual = `body[data-md-color-scheme=${colorScheme === 'dark' ? 'slate' : 'default'}]`;
+    await page.locator(`html[data-mantine-color-scheme=${colorScheme}], ${manual}`).waitFor();
     const path = `${CONSOLE_SHOTS}/${name}-${colorScheme}.png`;
     await page.screenshot({ path, animations: 'disabled' });
     for (const one of await page.evaluate(examine, options)) faults.push(`${colorScheme}: ${one}`);

@@ -51,6 +51,7 @@ export async function newPage(options = {}) {
         .url()
         .replace(/^blob:/, '')
         .startsWith(url) &&
+      !request.url().startsWith(process.env.CONSOLE_PROVIDER ?? url) &&
       !request.url().startsWith('data:')
     )
       faults.push(`request to ${request.url()}`);

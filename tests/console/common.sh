@@ -18,7 +18,7 @@ console_requires() {
 
 # console_copy FOLDER: botella-web runs as a user who may have no access to the build directory.
 console_copy() {
-    cp -R "$CONSOLE_WORK/dist" "$1"
+    cp -RL "$CONSOLE_WORK/dist" "$1"
     chmod -R a+rX "$1"
 }
 

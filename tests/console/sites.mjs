@@ -128,7 +128,7 @@ await runSteps({
     await button(row(page, 'fast'), 'Delete').click();
     await button(dialog(page), 'Delete').click();
     await report('Completed');
-    await sees(page, 'This site has sent no replicas');
+    await sees(page, 'No replicas received from');
   },
 
   async 'an invitation shows its token, and a pairing ends'() {

@@ -48,7 +48,8 @@ cd "$work"
 copy_sources
 if [[ $mode == build ]]; then
     install_modules build --omit=dev
-    exec node bundle.js
+    node bundle.js
+    exec ln -s ../../../../docs/html dist/manual # for a botella-web that serves the build tree
 fi
 
 install_modules all

@@ -4,7 +4,6 @@ console_files = $(addprefix web/console/,build.sh bundle.js eslint.config.js pac
 	$(patsubst $(srcdir)/%,%,$(wildcard $(srcdir)/web/console/src/*.* $(srcdir)/web/console/src/*/*))
 EXTRA_DIST += web/console/packages $(console_files) bench/console.sh docs/internals/console.md \
 	docs/console.png
-dist_doc_DATA += docs/guide/console.md
 AM_DISTCHECK_CONFIGURE_FLAGS = --disable-console
 
 console_work = web/console/work
@@ -19,11 +18,15 @@ lint-console: $(console_types)
 	@$(srcdir)/web/console/build.sh lint $(srcdir) $(console_work)-lint $(console_types)
 
 # build.sh has already said why if there is nothing to install.
-install-console: console
+install-console: console manual
 	if test -d $(console_work)/dist; then \
 		rm -rf '$(console_installed)' && $(MKDIR_P) '$(console_installed)/assets' && \
 		$(INSTALL_DATA) $(console_work)/dist/assets/* '$(console_installed)/assets' && \
 		$(INSTALL_DATA) $(console_work)/dist/*.* '$(console_installed)'; \
+	fi
+	if test -d docs/html; then \
+		$(MKDIR_P) '$(console_installed)' && cp -RT docs/html '$(console_installed)/manual' && \
+		chmod -R u=rwX,go=rX '$(console_installed)/manual'; \
 	fi
 uninstall-console:
 	rm -rf '$(console_installed)'
@@ -32,7 +35,7 @@ clean-console:
 .PHONY: console lint-console install-console uninstall-console clean-console
 
 if CONSOLE
-all-local: console
+all-local: console manual
 install-data-local: install-console
 endif
 uninstall-local: uninstall-console

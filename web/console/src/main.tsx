@@ -9,9 +9,10 @@ import { MantineProvider } from '@mantine/core';
 import { QueryClientProvider } from '@tanstack/react-query';
 import { useEffect } from 'react';
 import { createRoot } from 'react-dom/client';
-import { cookie, early, sessionStore } from './api/client';
+import { cookie, early, messageOf, sessionStore } from './api/client';
 import { prefetchInventory } from './api/inventory';
 import { queryClient } from './api/queries';
+import { completeSso } from './api/sso';
 import { language, loadLanguage } from './i18n';
 import { loadRest, useLater } from './lib/later';
 import { FIRST_PAGES, Shell } from './shell/Shell';
@@ -48,9 +49,15 @@ function App() {
 }
 
 async function prepare() {
+  let ssoError: string | undefined;
+  // The early requests were sent without the new session.
+  await completeSso().then(
+    (session) => session && early.clear(),
+    (error: unknown) => (ssoError = messageOf(error)),
+  );
   if (!FIRST_PAGES.has(location.pathname)) void loadRest();
   const [session] = await Promise.all([cookie.show().catch(() => null), loadLanguage()]);
-  sessionStore.set({ session });
+  sessionStore.set({ session, ssoError });
   const timeout = new Promise((resolve) => setTimeout(resolve, INVENTORY_WAIT_MS));
   await (session ? Promise.race([prefetchInventory(), timeout]) : loadRest());
   early.clear();

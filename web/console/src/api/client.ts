@@ -9,13 +9,19 @@ export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string,
+    /** The name of botellad's error, such as ENOKEY. */
+    readonly code?: string,
   ) {
     super(message);
   }
 }
 
 /** Who is logged in: undefined while that is unknown, and null for nobody. */
-export const sessionStore = createStore<{ session?: Session | null; expired?: boolean }>({});
+export const sessionStore = createStore<{
+  session?: Session | null;
+  expired?: boolean;
+  ssoError?: string;
+}>({});
 
 export function expireSession() {
   if (sessionStore.get().session) sessionStore.set({ session: null, expired: true });
@@ -30,7 +36,8 @@ function parse(status: number, text: string): unknown {
   }
   if (status === 200) return body;
   if (status === 401) expireSession();
-  throw new ApiError(status, (body as { error?: { message?: string } }).error?.message ?? text);
+  const { error } = body as { error?: { message?: string; code?: string } };
+  throw new ApiError(status, error?.message ?? text, error?.code);
 }
 
 const unreachable = () => new ApiError(0, t('The server cannot be reached.'));

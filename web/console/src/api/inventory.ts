@@ -43,6 +43,12 @@ export interface Inventory {
   zones: string[];
 }
 
+/** Only the alarms of the host that answers lack its name, though they say "this host". */
+function withHost(alarm: Alarm & { local?: boolean }, self?: string): Alarm {
+  if (!alarm.local || !self) return alarm;
+  return { ...alarm, host: self, text: `host ${self}: ${alarm.text}` };
+}
+
 export function useInventory() {
   const status = useCall('status', STATUS, { every: EVERY_MS });
   const guests = useQuery({ queryKey: ['guests'], queryFn: listGuests, refetchInterval: EVERY_MS });
@@ -58,7 +64,9 @@ export function useInventory() {
     return {
       cluster,
       version: version ?? '',
-      alarms: (alarms ?? []).map((text, index) => ({ ...details?.[index], text })),
+      alarms: (alarms ?? []).map((text, index) =>
+        withHost({ ...details?.[index], text }, hosts?.find((host) => host.self)?.name),
+      ),
       guests: guests.data,
       hosts: (hosts ?? []).map((host) => ({
         ...host,
@@ -84,6 +92,9 @@ export const withGuest = <Name extends Call>(guest: Guest, args?: OtherArgs<Name
 export type OtherArgs<Name extends Call> = Omit<Arguments[Name], 'guest' | 'volume'>;
 export const tagsOf = (guest: Guest) => guest.tags?.split(/\s*,\s*/).filter(Boolean) ?? [];
 export const isOff = (guest: Guest) => guest.state === 'stopped' || guest.state === 'crashed';
+/** It should be running, and is not. */
+export const isDown = (guest: Guest) =>
+  isOff(guest) && guest.wanted === 'running' && !guest.suspended;
 export const isOn = (guest: Guest) =>
   ['running', 'paused', 'migrating', 'shutting-down'].includes(guest.state);
 export const guestsOn = ({ guests }: Inventory, host: string) =>
@@ -114,3 +125,6 @@ export function hostState(host: Host) {
   if (host.quarantined) return 'quarantined';
   return host.maintenance ? 'maintenance' : 'alive';
 }
+
+/** What a search finds besides its name and tags. */
+export const keywordsOf = (guest: Guest) => `${guest.uuid} ${guest.nic_words ?? ''}`;

@@ -6,6 +6,7 @@ import { isAdministrator, mayOnGuest } from '../api/rights';
 import type { Guest } from '../api/types';
 import { t } from '../i18n';
 import { RestorePoints } from '../pages/RestorePoints';
+import { AlarmCard } from '../ui/alarms';
 import { Charts } from '../ui/Charts';
 import { Events } from '../ui/history';
 import { guestState, Page, PageTabs } from '../ui/parts';
@@ -17,6 +18,19 @@ import { Summary } from './Summary';
 
 const Screen = lazy(() => import('./Screen'));
 const Serial = lazy(() => import('./Serial'));
+
+function Notices({ guest }: { guest: Guest }) {
+  return (
+    <>
+      {guest.stale && (
+        <Notice color="yellow" title={t('This may be out of date')}>
+          {guest.stale_why}
+        </Notice>
+      )}
+      {guest.errors && <Notice title={t('Its definition has an error')}>{guest.errors}</Notice>}
+    </>
+  );
+}
 
 export function GuestPage({ guest, inventory }: { guest: Guest; inventory: Inventory }) {
   const noConsole = guest.template === true || !mayOnGuest(guest, 'operator');
@@ -32,12 +46,8 @@ export function GuestPage({ guest, inventory }: { guest: Guest; inventory: Inven
       state={guestState(guest)}
       actions={<GuestTools guests={[guest]} inventory={inventory} />}
     >
-      {guest.stale && (
-        <Notice color="yellow" title={t('This may be out of date')}>
-          {guest.stale_why}
-        </Notice>
-      )}
-      {guest.errors && <Notice title={t('Its definition has an error')}>{guest.errors}</Notice>}
+      <Notices guest={guest} />
+      <AlarmCard inventory={inventory} of={{ guest }} />
       <PageTabs
         tabs={[
           {

@@ -165,7 +165,9 @@ export function Hardware({ guest, inventory }: { guest: Guest; inventory: Invent
     const change = details.pending?.find((one) => one.key === key);
     return (
       <WithPending guest={details} name={key}>
-        {(change ? change.current : conf?.[key]) ?? t('Default')}
+        {(change ? change.current : conf?.[key]) ??
+          (key === 'firmware' ? details.firmware : undefined) ??
+          t('Default')}
       </WithPending>
     );
   };
@@ -193,7 +195,7 @@ export function Hardware({ guest, inventory }: { guest: Guest; inventory: Invent
                     </WithPending>,
                   ],
                   [t('Operating system'), conf && defined(details, 'os')],
-                  [t('Firmware'), conf && defined(details, 'firmware')],
+                  [t('Firmware'), defined(details, 'firmware')],
                   [t('CPU model'), details.process?.cpu_model.replaceAll(',', ', ')],
                   [
                     t('Machine type'),

@@ -3,9 +3,17 @@ import { useQuery } from '@tanstack/react-query';
 import { Pencil } from 'lucide-react';
 import { Link } from 'wouter';
 import { call } from '../api/client';
-import { guestArgs, guestKey, isOff, isOn, volumeOf, type Inventory } from '../api/inventory';
+import {
+  guestArgs,
+  guestKey,
+  isDown,
+  isOff,
+  isOn,
+  volumeOf,
+  type Inventory,
+} from '../api/inventory';
 import { useCall } from '../api/queries';
-import { mayOnGuest, mayOnZone } from '../api/rights';
+import { mayOnCluster, mayOnGuest, mayOnZone } from '../api/rights';
 import type { Guest, GuestDetails } from '../api/types';
 import { t } from '../i18n';
 import { pauseLabel, stateLabel } from '../i18n/labels';
@@ -14,6 +22,7 @@ import { guestPath, volumePath } from '../lib/paths';
 import { Card, Facts, guestState, HostLink, Meter, Tags, Tool } from '../ui/parts';
 import { Loaded, Notice } from '../ui/states';
 import { PendingNotice, WithPending } from './pending';
+import { Protection } from './Protection';
 import { editSettings } from './settings';
 
 async function screenshot(guest: Guest) {
@@ -168,7 +177,7 @@ export function Summary({ guest, inventory }: { guest: Guest; inventory: Invento
       {(details) => (
         <>
           {details.why && isOff({ ...guest, ...details }) && (
-            <Notice color="yellow" title={t('Why it is not running')}>
+            <Notice color={isDown(guest) ? 'red' : 'yellow'} title={t('Why it is not running')}>
               {details.why}
             </Notice>
           )}
@@ -182,11 +191,15 @@ export function Summary({ guest, inventory }: { guest: Guest; inventory: Invento
                 rows={[
                   [t('Restart after a host failure'), yesNo(details.failover?.restart)],
                   [t('Restart priority'), details.failover?.priority],
-                  [t('Preferred hosts'), details.failover?.hosts],
+                  [t('Restart only on these hosts'), details.failover?.hosts],
+                  [t('Keep apart from'), details.apart],
+                  [t('Keep together with'), details.together],
+                  [t('Boot order'), details.boot_order?.replaceAll(',', ', ')],
                   [t('Start automatically'), yesNo(details.start === 'auto')],
                 ]}
               />
             </Card>
+            {mayOnCluster('viewer') && <Protection guest={guest} />}
           </div>
         </>
       )}

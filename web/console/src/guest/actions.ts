@@ -34,12 +34,14 @@ import { isAdministrator, mayClone, mayCreate, mayOnGuest } from '../api/rights'
 import type { Call, Disk, Guest, Role, TaskCall } from '../api/types';
 import { t } from '../i18n';
 import { guestPath } from '../lib/paths';
-import { confirm, openForm } from '../ui/dialogs';
+import { dialogsAbout } from '../ui/dialogs';
 import { checkName } from '../ui/Fields';
 import { openBackUp } from '../wizards/backup';
 import { openDeploy } from '../wizards/deploy';
 import { openMigrate } from '../wizards/migrate';
 import { takeSnapshot } from './snapshotDialogs';
+
+const { confirm, openForm } = dialogsAbout('guests.md');
 
 interface Action {
   id: string;

@@ -6,9 +6,11 @@ import { useCall } from '../api/queries';
 import type { Call, Disk, Guest, GuestDetails, Nic } from '../api/types';
 import { t } from '../i18n';
 import { bytes } from '../lib/format';
-import { confirm, Form, openDialog, openForm } from '../ui/dialogs';
+import { dialogsAbout, Form } from '../ui/dialogs';
 import { checkCount, checkSize, type Choice, type Field } from '../ui/Fields';
 import { pendingValue } from './pending';
+
+const { confirm, openDialog, openForm } = dialogsAbout('devices.md');
 
 export const send = <Name extends Call>(guest: Guest, name: Name, args: OtherArgs<Name>) =>
   change(name, withGuest<Name>(guest, args));

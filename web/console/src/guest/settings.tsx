@@ -7,9 +7,11 @@ import { mayOnGuest } from '../api/rights';
 import type { Guest, GuestDetails } from '../api/types';
 import { t } from '../i18n';
 import { toPieces } from '../lib/text';
-import { Form, openDialog, openForm } from '../ui/dialogs';
+import { dialogsAbout, Form } from '../ui/dialogs';
 import type { Field } from '../ui/Fields';
 import { Loaded } from '../ui/states';
+
+const { openDialog, openForm } = dialogsAbout('failover.md#control-placement-and-order');
 
 /** The words of guest.conf for a switch that is on and off. */
 const SWITCHES: Record<string, [string, string]> = {
@@ -17,10 +19,67 @@ const SWITCHES: Record<string, [string, string]> = {
   start: ['auto', 'manual'],
 };
 
+const BOOT_ORDERS = ['disk,cdrom,network', 'cdrom,disk', 'network,disk', 'disk'];
+
+function bootFields(guest: GuestDetails): Field[] {
+  // The form shows what is stored, which a running guest may not have yet.
+  const stored = (key: string, current?: string) =>
+    guest.pending?.find((change) => change.key === key)?.next ?? current;
+  const [order, firmware] = [
+    stored('boot.order', guest.boot_order),
+    stored('firmware', guest.firmware),
+  ];
+  return [
+    {
+      key: 'boot.order',
+      label: t('Boot order'),
+      initial: order,
+      choices: [...new Set([order ?? '', ...BOOT_ORDERS])].map((value) => ({
+        value,
+        label: value.replaceAll(',', ', '),
+      })),
+      hidden: !order,
+      half: true,
+    },
+    {
+      key: 'firmware',
+      label: t('Firmware'),
+      initial: firmware,
+      choices: ['bios', 'uefi'],
+      warn: (value) =>
+        value === firmware ? undefined : t('An installed system may no longer boot.'),
+      hidden: !firmware,
+      half: true,
+    },
+  ];
+}
+
+function ruleFields(guest: Guest & GuestDetails, { guests }: Inventory): Field[] {
+  const hidden = !mayOnGuest(guest, 'administrator');
+  const rule = {
+    help: t('Guests, separated by commas'),
+    suggestions: [...new Set(guests.map((one) => one.name))].filter((name) => name !== guest.name),
+    hidden,
+    half: true,
+  };
+  return [
+    { ...rule, key: 'apart', label: t('Keep apart from'), initial: guest.apart },
+    { ...rule, key: 'together', label: t('Keep together with'), initial: guest.together },
+    {
+      key: 'start.order',
+      label: t('Start order'),
+      help: t('The lowest first'),
+      initial: guest.start_order?.toString(),
+      hidden,
+    },
+  ];
+}
+
 export function editSettings(guest: Guest & GuestDetails, inventory: Inventory) {
   const fields: Field[] = [
     { key: 'description', label: t('Description'), initial: guest.description },
     { key: 'tags', label: t('Tags'), help: t('Separated by commas'), initial: guest.tags },
+    ...bootFields(guest),
     {
       key: 'failover.priority',
       label: t('Restart priority'),
@@ -31,12 +90,13 @@ export function editSettings(guest: Guest & GuestDetails, inventory: Inventory) 
     },
     {
       key: 'failover.hosts',
-      label: t('Preferred hosts'),
-      help: t('Separated by commas'),
+      label: t('Restart only on these hosts'),
+      help: t('Separated by commas; empty: any'),
       initial: guest.failover?.hosts,
       suggestions: inventory.hosts.map((host) => host.name),
       half: true,
     },
+    ...ruleFields(guest, inventory),
     {
       key: 'failover',
       label: t('Restart after a host failure'),

@@ -6,8 +6,10 @@ import { guestArgs, hostsFor, isOff, isOn, type Inventory } from '../api/invento
 import type { Guest, Snapshot } from '../api/types';
 import { t } from '../i18n';
 import { bytes } from '../lib/format';
-import { confirm, openForm } from '../ui/dialogs';
+import { dialogsAbout } from '../ui/dialogs';
 import { checkName } from '../ui/Fields';
+
+const { confirm, openForm } = dialogsAbout('snapshots.md');
 
 const paragraphs = (...texts: (string | false | undefined)[]) => texts.filter(Boolean).join('\n\n');
 

@@ -12,6 +12,7 @@ const STATES: Record<string, [Text, Tone]> = {
   paused: ['Paused', 'warning'],
   suspended: ['Suspended', 'off'],
   crashed: ['Crashed', 'bad'],
+  'guest-down': ['Down, should be running', 'bad'],
   taking: ['Starting', 'busy'],
   launching: ['Starting', 'busy'],
   starting: ['Starting', 'busy'],
@@ -32,6 +33,7 @@ const STATES: Record<string, [Text, Tone]> = {
   'storage-lost': ['Storage lost', 'bad'],
   suspect: ['Not responding', 'bad'],
   recovering: ['Fencing', 'bad'],
+  critical: ['Online, critical alarm', 'bad'],
   dead: ['Failed', 'bad'],
   active: ['Mounted', 'good'],
   // Links and paths
@@ -102,6 +104,14 @@ const CALLS: Record<string, Text> = {
   'volume.scrub': 'Check metadata',
   'zone.restore': 'Restore a zone',
 } satisfies Record<TaskCall, Text>;
+// These are listed among the tasks once they have ended.
+Object.assign(CALLS, {
+  'guest.delete': 'Delete guest',
+  'guest.undelete': 'Undelete',
+  'snapshot.clone': 'Clone',
+  'snapshot.create': 'Take snapshot',
+  'snapshot.delete': 'Delete snapshot',
+} satisfies Record<string, Text>);
 
 const WORDS: Record<string, Text> = {
   viewer: 'Viewer',

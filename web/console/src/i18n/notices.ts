@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Alarms and events in the user's language.  build.sh generates kinds.ts from api/notices.def.
 import { translations } from '.';
+import type { Alarm as Listed } from '../api/types';
 import { bytes, duration } from '../lib/format';
 import { render, type Formats, type Values } from '../lib/message';
 import { stateLabel } from './labels';
@@ -19,6 +20,7 @@ export interface Alarm {
   /** The reporter, if it is not the host that answers. */
   host?: string;
   values?: object;
+  subjects?: Listed['subjects'];
 }
 
 function translate(message: string | undefined, values: Values) {

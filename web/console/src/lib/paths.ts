@@ -9,3 +9,6 @@ export const guestPath = (guest: Pick<Guest, 'name' | 'volume_label'>, tab = 'su
 export const hostPath = (name: string) => `/hosts/${part(name)}/summary`;
 export const volumePath = (label: string) => `/volumes/${part(label)}/summary`;
 export const zonePath = (name: string) => `/zones/${part(name)}/summary`;
+
+/** `section` is a page of the guide, as an alarm's runbook names it: backup.md#retention */
+export const manualPath = (section: string) => `/manual/guide/${section.replace('.md', '.html')}`;

@@ -40,3 +40,12 @@ export function matches(text: string, search: string) {
     .split(/\s+/)
     .every((word) => lower.includes(word));
 }
+
+/** For UUIDs and addresses, in which any short text occurs by chance: one of them must begin so. */
+export function matchesKeyword(keywords: string, search: string) {
+  const wanted = search.trim().toLowerCase();
+  return keywords
+    .toLowerCase()
+    .split(' ')
+    .some((word) => (wanted.length < 6 ? wanted && word === wanted : word.startsWith(wanted)));
+}

@@ -12,10 +12,12 @@ import { wordLabel } from '../i18n/labels';
 import { compare, list, yesNo } from '../lib/format';
 import { toPieces } from '../lib/text';
 import { DataTable } from '../ui/DataTable';
-import { closeDialog, confirm, Form, openDialog, openForm, type FormProps } from '../ui/dialogs';
+import { closeDialog, dialogsAbout, Form, type FormProps } from '../ui/dialogs';
 import { checkName } from '../ui/Fields';
 import { Card, Facts, IconTool, Tool } from '../ui/parts';
 import { Empty, Loaded, Notice } from '../ui/states';
+
+const { confirm, openDialog, openForm } = dialogsAbout('access.md');
 
 const words = (values: string[]) => values.map((value) => ({ value, label: wordLabel(value) }));
 const scopeArgs = (scope: string, name?: string) => ({

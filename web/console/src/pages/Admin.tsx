@@ -7,11 +7,14 @@ import { useCall } from '../api/queries';
 import { t } from '../i18n';
 import { number } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
-import { openForm } from '../ui/dialogs';
+import { dialogsAbout } from '../ui/dialogs';
 import type { Field } from '../ui/Fields';
 import { Card, Facts, Page, PageTabs, Tool } from '../ui/parts';
 import { Loaded, Unreachable } from '../ui/states';
 import { Directory, Rights, Sessions, Tokens } from './Access';
+import { Logins } from './Logins';
+
+const { openForm } = dialogsAbout('alarms.md');
 
 interface Props {
   title: string;
@@ -129,6 +132,7 @@ export function AdminPage({ inventory }: { inventory: Inventory }) {
           { id: 'tokens', label: t('API tokens'), content: <Tokens /> },
           { id: 'sessions', label: t('Sessions'), content: <Sessions /> },
           { id: 'directory', label: 'Active Directory', content: <Directory /> },
+          { id: 'logins', label: t('Logins'), content: <Logins /> },
           { id: 'notifications', label: t('Alarm notifications'), content: <Notifications /> },
           {
             id: 'database',

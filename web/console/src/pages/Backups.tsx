@@ -20,12 +20,15 @@ import { t } from '../i18n';
 import { stateLabel } from '../i18n/labels';
 import { duration, NONE, number } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
-import { confirm, openDialog } from '../ui/dialogs';
+import { dialogsAbout } from '../ui/dialogs';
 import { Card, IconTool, Page, PageTabs, State, Tool } from '../ui/parts';
 import { Empty, Loaded } from '../ui/states';
 import { openJob } from '../wizards/backup';
 import { RestorePoints } from './RestorePoints';
 import { Sites } from './Sites';
+import { Targets } from './Targets';
+
+const { confirm, openDialog } = dialogsAbout('backup.md#jobs');
 
 const runState = (state: string) => (state === 'running' ? 'working' : state);
 
@@ -166,6 +169,12 @@ export function BackupsPage({ inventory }: { inventory: Inventory }) {
       <PageTabs
         tabs={[
           { id: 'jobs', label: t('Jobs'), content: <Jobs inventory={inventory} /> },
+          {
+            id: 'targets',
+            label: t('Targets'),
+            hidden: !isAdministrator(),
+            content: <Targets inventory={inventory} />,
+          },
           {
             id: 'points',
             label: t('Restore points'),

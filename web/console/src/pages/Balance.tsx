@@ -11,10 +11,12 @@ import { t } from '../i18n';
 import { stateLabel } from '../i18n/labels';
 import { duration, number, percent } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
-import { Form, openDialog, openForm } from '../ui/dialogs';
+import { dialogsAbout, Form } from '../ui/dialogs';
 import { Card, Facts, HostLink, Meter, Tool } from '../ui/parts';
 import { Empty, Loaded, Notice } from '../ui/states';
 import { FollowTask } from '../ui/tasks';
+
+const { openDialog, openForm } = dialogsAbout('balancing.md');
 
 const modeLabels = () => ({ off: t('Off'), advise: t('Advise'), automatic: t('Automatic') });
 

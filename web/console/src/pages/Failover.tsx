@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 import { Text } from '@mantine/core';
 import { CircleCheck, LifeBuoy } from 'lucide-react';
+import { isDown, type Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
 import type { PlannedGuest } from '../api/types';
 import { t } from '../i18n';
@@ -76,7 +77,7 @@ export function Plan({ host }: { host?: string }) {
   );
 }
 
-function History() {
+function History({ inventory }: { inventory: Inventory }) {
   return (
     <Loaded from={useCall('failover.history', {})}>
       {(failovers) =>
@@ -92,20 +93,26 @@ function History() {
           failovers
             .slice(-TIMELINES_SHOWN)
             .reverse()
-            .map((one) => <Timeline key={`${one.host}/${one.wall_ns}`} failover={one} />)
+            .map((one, index) => (
+              <Timeline
+                key={`${one.host}/${one.wall_ns}`}
+                failover={one}
+                down={index === 0 ? inventory.guests.filter(isDown) : []}
+              />
+            ))
         )
       }
     </Loaded>
   );
 }
 
-export function FailoverPage() {
+export function FailoverPage({ inventory }: { inventory: Inventory }) {
   return (
     <Page icon={LifeBuoy} title={t('Failover')}>
       <PageTabs
         tabs={[
           { id: 'plan', label: t('Failover plan'), content: <Plan /> },
-          { id: 'timelines', label: t('Timelines'), content: <History /> },
+          { id: 'timelines', label: t('Timelines'), content: <History inventory={inventory} /> },
         ]}
       />
     </Page>

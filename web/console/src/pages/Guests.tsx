@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 import { Button, Text } from '@mantine/core';
 import { Monitor } from 'lucide-react';
-import { guestKey, isOff, isOn, type Inventory } from '../api/inventory';
+import { alarmsAbout } from '../api/alarms';
+import { guestKey, isDown, isOff, isOn, keywordsOf, type Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
 import { mayCreate } from '../api/rights';
 import type { Guest } from '../api/types';
@@ -9,9 +10,18 @@ import { t } from '../i18n';
 import { stateLabel } from '../i18n/labels';
 import { number, percent } from '../lib/format';
 import { useLater } from '../lib/later';
+import { AlarmMark } from '../ui/alarms';
 import { DataTable } from '../ui/DataTable';
 import { Card, GuestLink, guestState, Page, State, Tags } from '../ui/parts';
 import { Empty } from '../ui/states';
+
+const state = (guest: Guest) => (guest.stale ? 'unknown' : guestState(guest));
+const stateCell = (guest: Guest) => (
+  <>
+    <State state={state(guest)} />
+    {isDown(guest) && <div className="dimmed">{guest.why}</div>}
+  </>
+);
 
 export function GuestTable({ guests, inventory }: { guests: Guest[]; inventory: Inventory }) {
   const latest = useCall('history.latest', {}, { costly: true, every: 20_000 }).data?.guests ?? [];
@@ -22,7 +32,6 @@ export function GuestTable({ guests, inventory }: { guests: Guest[]; inventory: 
     ]),
   );
   const { rest } = useLater();
-  const state = (guest: Guest) => (guest.stale ? 'unknown' : guestState(guest));
   const empty = (
     <Empty icon={Monitor} title={t('No guests')}>
       {mayCreate() && rest && (
@@ -36,6 +45,7 @@ export function GuestTable({ guests, inventory }: { guests: Guest[]; inventory: 
         rows={guests}
         rowKey={guestKey}
         file="guests"
+        keywords={keywordsOf}
         empty={empty}
         bulk={(selected) => (
           <>
@@ -49,13 +59,14 @@ export function GuestTable({ guests, inventory }: { guests: Guest[]; inventory: 
           column.text(
             t('Name'),
             (guest) => guest.name,
-            (guest) => <GuestLink guest={guest} />,
+            (guest) => (
+              <>
+                <GuestLink guest={guest} />
+                <AlarmMark alarms={alarmsAbout(inventory.alarms, { guest })} />
+              </>
+            ),
           ),
-          column.text(
-            t('State'),
-            (guest) => stateLabel(state(guest)),
-            (guest) => <State state={state(guest)} />,
-          ),
+          column.text(t('State'), (guest) => stateLabel(state(guest)), stateCell),
           column.text(t('Host'), (guest) => (isOff(guest) ? null : guest.host)),
           column.text(t('Volume'), (guest) => guest.volume_label),
           column.text(

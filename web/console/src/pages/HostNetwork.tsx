@@ -11,12 +11,14 @@ import { t } from '../i18n';
 import { stateLabel, wordLabel } from '../i18n/labels';
 import { list, number } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
-import { Form, openDialog } from '../ui/dialogs';
+import { dialogsAbout, Form } from '../ui/dialogs';
 import { checkCount, type Field, type Values } from '../ui/Fields';
 import { Card, IconTool, State, Tool } from '../ui/parts';
 import { Empty, Loaded, Loading, Notice } from '../ui/states';
 import { FollowTask } from '../ui/tasks';
 import { Wizard } from '../ui/Wizard';
+
+const { openDialog } = dialogsAbout('host-networks.md');
 
 const CONFIRM_EVERY_MS = 1000;
 const CONFIRM_TRIES = 300;

@@ -2,16 +2,18 @@
 import { Plus, Server, Shield, ShieldCheck, Wrench } from 'lucide-react';
 import { useState } from 'react';
 import { attempt, change, startTask } from '../api/actions';
+import { shownHostState } from '../api/alarms';
 import { useHasHistory } from '../api/history';
-import { guestsOn, hostState, type Inventory } from '../api/inventory';
+import { guestsOn, type Inventory } from '../api/inventory';
 import { useCall, useOnce } from '../api/queries';
 import { isAdministrator, mayOnZone } from '../api/rights';
 import type { Host } from '../api/types';
 import { t } from '../i18n';
 import { bytes, list, sum, yesNo } from '../lib/format';
+import { AlarmCard } from '../ui/alarms';
 import { Charts } from '../ui/Charts';
 import { DataTable } from '../ui/DataTable';
-import { closeDialog, Form, openDialog } from '../ui/dialogs';
+import { closeDialog, dialogsAbout, Form } from '../ui/dialogs';
 import type { Values } from '../ui/Fields';
 import { Events } from '../ui/history';
 import { Card, Facts, Page, PageTabs, Tool } from '../ui/parts';
@@ -23,6 +25,8 @@ import { GuestTable } from './Guests';
 import { HostHardware } from './HostFacts';
 import { HostNetwork } from './HostNetwork';
 import { cpuMeter, HostTable, memoryMeter, useUsage, VolumeTable } from './tables';
+
+const { openDialog } = dialogsAbout('operations.md');
 
 interface Props {
   host: Host;
@@ -177,9 +181,10 @@ export function HostPage({ host: listed, inventory }: Props) {
     <Page
       icon={Server}
       title={host.name}
-      state={hostState(host)}
+      state={shownHostState(inventory, host)}
       actions={<HostTools host={host} />}
     >
+      <AlarmCard inventory={inventory} of={{ host: host.name }} />
       <PageTabs
         tabs={[
           {

@@ -7,10 +7,12 @@ import type { BinEntry, Volume } from '../api/types';
 import { t } from '../i18n';
 import { dateTime } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
-import { confirm, openForm } from '../ui/dialogs';
+import { dialogsAbout } from '../ui/dialogs';
 import { checkName } from '../ui/Fields';
 import { Card, IconTool } from '../ui/parts';
 import { Empty, Loaded } from '../ui/states';
+
+const { confirm, openForm } = dialogsAbout('recycle-bin.md');
 
 const nameOf = (entry: BinEntry) => entry.guest ?? entry.id;
 

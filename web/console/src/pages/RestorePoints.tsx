@@ -15,11 +15,13 @@ import type { Guest, RestorePoint } from '../api/types';
 import { t } from '../i18n';
 import { stateLabel, wordLabel } from '../i18n/labels';
 import { DataTable } from '../ui/DataTable';
-import { openForm } from '../ui/dialogs';
+import { dialogsAbout } from '../ui/dialogs';
 import { Card, IconTool, State, Tool } from '../ui/parts';
 import { Empty, Loaded } from '../ui/states';
-import { openBackUp, openRestore, targetFields, targetsOf, type Target } from '../wizards/backup';
+import { openBackUp, openRestore, targetFields, useTargets, type Target } from '../wizards/backup';
 import { openPointFiles } from '../wizards/files';
+
+const { openForm } = dialogsAbout('restore.md');
 
 interface Props {
   inventory: Inventory;
@@ -82,9 +84,9 @@ function Points({ target, inventory, guest }: Props & { target: Target }) {
 
 /** The restore points of all guests, or of one, at a job's target or at one that is typed in. */
 export function RestorePoints(props: Props) {
-  const jobs = useCall('job.list', {});
+  const targets = useTargets();
   const [chosen, setChosen] = useState<Target>();
-  const known = targetsOf(jobs.data?.jobs ?? []);
+  const known = targets.data ?? [];
   const target = chosen ?? known[0];
   const urls = [...new Set([...known, ...(chosen ? [chosen] : [])].map((one) => one.url))];
   const browse = () =>
@@ -113,7 +115,7 @@ export function RestorePoints(props: Props) {
   );
   return (
     <Card title={t('Restore points')} actions={actions}>
-      <Loaded from={jobs}>
+      <Loaded from={targets}>
         {() =>
           target ? (
             <Points target={target} {...props} />

@@ -9,10 +9,12 @@ import { t } from '../i18n';
 import { callLabel, stateLabel } from '../i18n/labels';
 import { duration } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
-import { openDialog } from '../ui/dialogs';
+import { dialogsAbout } from '../ui/dialogs';
 import { IconTool, State } from '../ui/parts';
 import { Loaded, Notice } from '../ui/states';
 import { TaskProgress } from '../ui/TaskTable';
+
+const { openDialog } = dialogsAbout('sites.md#failover');
 
 const REPORTING = /^site\.(test|failover|switchover|failback|demote|remove)$/;
 const SHOWN = 10;

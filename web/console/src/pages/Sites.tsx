@@ -25,12 +25,14 @@ import { t } from '../i18n';
 import { stateLabel } from '../i18n/labels';
 import { duration, number } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
-import { confirm, openDialog, openForm } from '../ui/dialogs';
+import { dialogsAbout } from '../ui/dialogs';
 import type { Field, Values } from '../ui/Fields';
 import { Card, IconTool, State, Tool } from '../ui/parts';
 import { Empty, Loaded, Notice } from '../ui/states';
 import { editSite, invite, pair } from '../wizards/pairing';
 import { Reports, showReport } from './SiteReports';
+
+const { confirm, openDialog, openForm } = dialogsAbout('sites.md');
 
 /** An empty form selects nothing: all guests must be asked for. */
 const selector = (): Field[] => [
@@ -319,7 +321,7 @@ function Replicas({ site }: { site: string }) {
               )}
             </>
           )}
-          empty={<Empty title={t('This site has sent no replicas')} />}
+          empty={<Empty title={t('No replicas received from {site}', { site })} />}
           columns={(column) => [
             column.text(t('Replica'), (replica) => replica.guest),
             column.text(t('Volume'), (replica) =>
@@ -339,13 +341,20 @@ function Replicas({ site }: { site: string }) {
 
 function SiteTools({ one, inventory }: { one: Site; inventory: Inventory }) {
   const { site } = one;
+  const isEmpty = useReplicas(site).data?.replicas.length === 0;
   return (
     <>
+      {' '}
       <Tool icon={Plus} label={t('Protect guests')} onClick={() => protect(site)} />
       <Tool icon={ArrowRightLeft} label={t('Switch over')} onClick={() => switchOver(site)} />
       <Tool icon={Undo2} label={t('Fail back')} onClick={() => failBack(site)} />
-      <Tool icon={FlaskConical} label={t('Test')} onClick={() => test(site)} />
-      <Tool icon={LifeBuoy} label={t('Fail over')} onClick={() => failOver(site)} />
+      <Tool icon={FlaskConical} label={t('Test')} disabled={isEmpty} onClick={() => test(site)} />
+      <Tool
+        icon={LifeBuoy}
+        label={t('Fail over')}
+        disabled={isEmpty}
+        onClick={() => failOver(site)}
+      />
       <IconTool icon={RefreshCw} label={t('Replicate')} onClick={() => sync(site)} />
       <IconTool icon={Archive} label={t('Demote')} onClick={() => demote(site)} />
       <IconTool icon={Pencil} label={t('Edit')} onClick={() => editSite(inventory, one)} />

@@ -2,10 +2,11 @@
 // One failover, drawn: the phases of the failed host, then one lane per guest.
 import { Text } from '@mantine/core';
 import { Fragment } from 'react';
-import type { Failover } from '../api/types';
+import { guestKey } from '../api/inventory';
+import type { Failover, Guest } from '../api/types';
 import { t } from '../i18n';
 import { dateTime, duration } from '../lib/format';
-import { Card } from '../ui/parts';
+import { Card, GuestLink, State } from '../ui/parts';
 
 interface Phase {
   label: string;
@@ -53,7 +54,18 @@ function lanesOf({ times = {}, guests = {}, zero_ns: zero, host }: Failover): La
 
 const endOf = (lane: Lane) => Math.max(0, ...lane.phases.map((phase) => phase.to));
 
-export function Timeline({ failover }: { failover: Failover }) {
+function StillDown({ guest }: { guest: Guest }) {
+  return (
+    <div className="row">
+      <GuestLink guest={guest} />
+      <State state="guest-down" />
+      <span className="dimmed message">{guest.why}</span>
+    </div>
+  );
+}
+
+/** `down` has the guests that have not been restarted. */
+export function Timeline({ failover, down }: { failover: Failover; down: Guest[] }) {
   const lanes = lanesOf(failover);
   // Four ticks at round times.
   const end = Math.ceil(Math.max(1, ...lanes.map(endOf)) / 400) * 400;
@@ -105,6 +117,9 @@ export function Timeline({ failover }: { failover: Failover }) {
           </Text>
         ))}
       </div>
+      {down.map((guest) => (
+        <StillDown key={guestKey(guest)} guest={guest} />
+      ))}
     </Card>
   );
 }

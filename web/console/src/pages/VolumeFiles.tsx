@@ -9,11 +9,13 @@ import { isAdministrator } from '../api/rights';
 import type { Results, Volume } from '../api/types';
 import { t } from '../i18n';
 import { DataTable } from '../ui/DataTable';
-import { openForm } from '../ui/dialogs';
+import { dialogsAbout } from '../ui/dialogs';
 import { checkName } from '../ui/Fields';
 import { Card } from '../ui/parts';
 import { Empty, Loaded } from '../ui/states';
 import { openImport } from '../wizards/import';
+
+const { openForm } = dialogsAbout('storage.md#registering-a-guest');
 
 type Listing = Results['volume.files'];
 type Entry = Listing['entries'][number];

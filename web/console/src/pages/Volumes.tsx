@@ -18,8 +18,10 @@ import type { Image, Results, Space, Volume } from '../api/types';
 import { t } from '../i18n';
 import { stateLabel, wordLabel } from '../i18n/labels';
 import { bytes, duration, list, number, percent } from '../lib/format';
+import { AlarmCard } from '../ui/alarms';
+import { VolumeCharts } from '../ui/Charts';
 import { DataTable } from '../ui/DataTable';
-import { confirm } from '../ui/dialogs';
+import { dialogsAbout } from '../ui/dialogs';
 import { Card, Facts, Figure, HostLink, IconTool, Page, PageTabs, State, Tool } from '../ui/parts';
 import { Empty, Loaded, Notice } from '../ui/states';
 import { openLunFinder } from '../wizards/luns';
@@ -29,6 +31,8 @@ import { GuestTable } from './Guests';
 import { RecycleBin } from './RecycleBin';
 import { useSpace, VolumeTable } from './tables';
 import { VolumeFiles } from './VolumeFiles';
+
+const { confirm } = dialogsAbout('storage.md');
 
 export function VolumesPage({ inventory }: { inventory: Inventory }) {
   const finder = (label: string) => ({ label, onClick: () => openLunFinder(inventory, label) });
@@ -128,7 +132,12 @@ function Summary({ volume }: { volume: Volume }) {
                   [t('Size'), bytes(data.size_bytes)],
                   [t('Zone'), volume.zone],
                   [t('Locking'), wordLabel(data.lockop)],
-                  [t('Fencing method'), wordLabel(data.fence)],
+                  [
+                    t('Fencing method'),
+                    data.fence === 'time' && data.watchdog !== 'armed'
+                      ? t('Lease expiry, without a host watchdog')
+                      : wordLabel(data.fence),
+                  ],
                   [t('Lease'), duration(data.lease_ms)],
                   ['UUID', volume.uuid],
                 ]}
@@ -223,6 +232,7 @@ export function VolumePage({ volume, inventory }: { volume: Volume; inventory: I
       {volume.stale && (
         <Notice color="yellow">{t('No reachable host can read this volume.')}</Notice>
       )}
+      <AlarmCard inventory={inventory} of={{ volume: volume.uuid }} />
       <PageTabs
         tabs={[
           { id: 'summary', label: t('Summary'), content: <Summary volume={volume} /> },
@@ -241,6 +251,15 @@ export function VolumePage({ volume, inventory }: { volume: Volume; inventory: I
             label: t('Files'),
             hidden: !mayOnZone(volume.zone, 'administrator'),
             content: <VolumeFiles key={volume.uuid} volume={volume} inventory={inventory} />,
+          },
+          {
+            id: 'charts',
+            label: t('Charts'),
+            content: (
+              <VolumeCharts
+                guests={inventory.guests.filter((one) => one.volume_uuid === volume.uuid)}
+              />
+            ),
           },
           { id: 'images', label: t('ISO images'), content: <Images volume={volume} /> },
           { id: 'bin', label: t('Recycle bin'), content: <RecycleBin volume={volume} /> },

@@ -11,13 +11,15 @@ import { wordLabel } from '../i18n/labels';
 import { number } from '../lib/format';
 import { zonePath } from '../lib/paths';
 import { DataTable } from '../ui/DataTable';
-import { confirm, Form, openDialog, type FormProps } from '../ui/dialogs';
+import { dialogsAbout, Form, type FormProps } from '../ui/dialogs';
 import { checkCount, checkName } from '../ui/Fields';
 import { Card, IconTool, Page, PageTabs, State, Tool } from '../ui/parts';
 import { Empty, Loaded } from '../ui/states';
 import { Balance } from './Balance';
 import { GuestTable } from './Guests';
 import { HostTable, VolumeTable } from './tables';
+
+const { confirm, openDialog } = dialogsAbout('zones.md');
 
 function Report() {
   return (

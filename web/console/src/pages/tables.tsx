@@ -2,13 +2,15 @@
 // The tables of hosts and volumes.  The overview shows them, so they are in the first bundle.
 import { Database, Server } from 'lucide-react';
 import { Link } from 'wouter';
-import { guestsOn, hostState, type Inventory } from '../api/inventory';
+import { alarmsAbout, shownHostState } from '../api/alarms';
+import { guestsOn, type Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
 import type { Host, HostUsage, Volume } from '../api/types';
 import { t } from '../i18n';
 import { stateLabel } from '../i18n/labels';
 import { bytes, list, NONE, number, percent, yesNo } from '../lib/format';
 import { volumePath } from '../lib/paths';
+import { AlarmMark } from '../ui/alarms';
 import { DataTable } from '../ui/DataTable';
 import { HostLink, Meter, State } from '../ui/parts';
 import { Empty } from '../ui/states';
@@ -58,12 +60,17 @@ export function HostTable({
         column.text(
           t('Name'),
           (host) => host.name,
-          (host) => <HostLink name={host.name} />,
+          (host) => (
+            <>
+              <HostLink name={host.name} />
+              <AlarmMark alarms={alarmsAbout(inventory.alarms, { host: host.name })} />
+            </>
+          ),
         ),
         column.text(
           t('State'),
-          (host) => stateLabel(hostState(host)),
-          (host) => <State state={hostState(host)} />,
+          (host) => stateLabel(shownHostState(inventory, host)),
+          (host) => <State state={shownHostState(inventory, host)} />,
         ),
         ...(brief
           ? []
@@ -140,7 +147,12 @@ export function VolumeTable({
         column.text(
           t('Name'),
           (volume) => volume.label,
-          (volume) => <Link href={volumePath(volume.label)}>{volume.label}</Link>,
+          (volume) => (
+            <>
+              <Link href={volumePath(volume.label)}>{volume.label}</Link>
+              <AlarmMark alarms={alarmsAbout(inventory.alarms, { volume: volume.uuid })} />
+            </>
+          ),
         ),
         column.text(t('Zone'), (volume) => volume.zone),
         ...(brief ? [] : [column.text(t('Mounted on'), mountedOn)]),

@@ -8,6 +8,7 @@ import { isAdministrator, mayCreate, mayOnCluster } from '../api/rights';
 import type { Session } from '../api/types';
 import { t } from '../i18n';
 import { useLater } from '../lib/later';
+import { AlarmBadge } from '../ui/alarms';
 import { IconTool } from '../ui/parts';
 import { Preferences } from './Preferences';
 
@@ -73,6 +74,7 @@ export function Header({
           </Link>
         ))}
       </nav>
+      {inventory && <AlarmBadge inventory={inventory} />}
       {inventory &&
         mayCreate() &&
         (rest ? <rest.NewMenu inventory={inventory} /> : <NewButton aria-disabled />)}

@@ -1,76 +1,129 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-import { Button, PasswordInput, TextInput, Title } from '@mantine/core';
+import { Button, Checkbox, PasswordInput, TextInput, Title } from '@mantine/core';
 import { useEffect, useState, type FormEvent } from 'react';
-import { ApiError, cookie, sessionStore } from '../api/client';
+import { ApiError, call, cookie, sessionStore } from '../api/client';
 import { queryClient } from '../api/queries';
+import { beginSso } from '../api/sso';
 import { t } from '../i18n';
 import { closeDialog, useSubmit } from '../ui/dialogs';
 import { Notice } from '../ui/states';
 import { Preferences } from './Preferences';
+import { SecondFactor, type Challenge } from './SecondFactor';
 
-async function logIn(user: string, password: string) {
+/** Returns the next step, if the password is not enough. */
+async function logIn(login: Challenge, enrolls: boolean): Promise<Challenge | undefined> {
   try {
-    sessionStore.set({ session: await cookie.create({ user, password }) });
+    if (enrolls) return { ...login, offer: await call('otp.enroll', login) };
+    sessionStore.set({ session: await cookie.create(login) });
+    return undefined;
   } catch (error) {
-    const status = error instanceof ApiError ? error.status : 0;
+    const { status, code } = error instanceof ApiError ? error : { status: 0, code: '' };
+    if (code === 'ENOKEY') return login;
+    if (code === 'EKEYREJECTED' && !enrolls) return logIn(login, true);
     if (status === 401) throw new Error(t('Wrong user name or password.'));
     if (status === 429) throw new Error(t('Too many failed logins. Wait a while, then try again.'));
     throw error;
   }
 }
 
-export function Login() {
+function SingleSignOn() {
+  const { ssoError } = sessionStore.useValue();
+  const [offered, setOffered] = useState(false);
+  const { busy, error, run } = useSubmit();
+  useEffect(() => {
+    call('session.methods', {}).then(
+      ({ sso }) => setOffered(sso),
+      () => undefined,
+    );
+  }, []);
+  return (
+    <>
+      {offered && (
+        <Button variant="default" loading={busy} onClick={() => run(beginSso)}>
+          {t('Single sign-on')}
+        </Button>
+      )}
+      {(error || ssoError) && <Notice>{error || ssoError}</Notice>}
+    </>
+  );
+}
+
+function Password({ onChallenge }: { onChallenge: (challenge?: Challenge) => void }) {
   const { expired } = sessionStore.useValue();
   const [user, setUser] = useState('');
   const [password, setPassword] = useState('');
+  const [enrolls, setEnrolls] = useState(false);
   const { busy, error, run } = useSubmit();
+  const onSubmit = (event: FormEvent) => {
+    event.preventDefault();
+    run(() =>
+      logIn({ user: user.trim(), password }, enrolls)
+        .then(onChallenge)
+        .finally(() => setPassword('')),
+    );
+  };
+  return (
+    <form className="column" onSubmit={onSubmit}>
+      {expired && !error && (
+        <Notice color="blue">{t('Your session has ended. Log in to continue.')}</Notice>
+      )}
+      <TextInput
+        label={t('User name')}
+        description={t('A local account, or user@domain')}
+        autoComplete="username"
+        autoCapitalize="none"
+        autoFocus
+        required
+        withAsterisk={false}
+        value={user}
+        onChange={(event) => setUser(event.target.value)}
+      />
+      <PasswordInput
+        label={t('Password')}
+        autoComplete="current-password"
+        required
+        withAsterisk={false}
+        value={password}
+        onChange={(event) => setPassword(event.target.value)}
+      />
+      <Checkbox
+        size="xs"
+        label={t('Set up a second factor')}
+        checked={enrolls}
+        onChange={(event) => setEnrolls(event.target.checked)}
+      />
+      {error && <Notice>{error}</Notice>}
+      <Button type="submit" loading={busy} mt="xs">
+        {t('Log in')}
+      </Button>
+      <SingleSignOn />
+    </form>
+  );
+}
+
+export function Login() {
+  const [challenge, setChallenge] = useState<Challenge>();
   useEffect(() => {
     // The next user must not see what the last one has loaded.
     queryClient.clear();
     closeDialog();
     document.title = 'Botella';
   }, []);
-
-  const onSubmit = (event: FormEvent) => {
-    event.preventDefault();
-    run(() => logIn(user.trim(), password).finally(() => setPassword('')));
-  };
   return (
     <main className="login">
-      <form className="card" onSubmit={onSubmit}>
+      <div className="card">
         <div className="row">
           <img src="/icon.svg" alt="" width={36} />
           <Title order={1} fz={24}>
             Botella
           </Title>
         </div>
-        {expired && !error && (
-          <Notice color="blue">{t('Your session has ended. Log in to continue.')}</Notice>
+        {challenge ? (
+          <SecondFactor challenge={challenge} onCancel={() => setChallenge(undefined)} />
+        ) : (
+          <Password onChallenge={setChallenge} />
         )}
-        <TextInput
-          label={t('User name')}
-          description={t('A local account, or user@domain')}
-          autoComplete="username"
-          autoCapitalize="none"
-          autoFocus
-          required
-          withAsterisk={false}
-          value={user}
-          onChange={(event) => setUser(event.target.value)}
-        />
-        <PasswordInput
-          label={t('Password')}
-          autoComplete="current-password"
-          required
-          withAsterisk={false}
-          value={password}
-          onChange={(event) => setPassword(event.target.value)}
-        />
-        {error && <Notice>{error}</Notice>}
-        <Button type="submit" loading={busy} mt="xs">
-          {t('Log in')}
-        </Button>
-      </form>
+      </div>
       <div className="row">
         <Preferences />
       </div>

@@ -6,6 +6,7 @@ import { GuestPage } from '../guest/GuestPage';
 import { t } from '../i18n';
 import { ActivityPage } from '../pages/Activity';
 import { AdminPage } from '../pages/Admin';
+import { AlarmsPage } from '../pages/Alarms';
 import { BackupsPage } from '../pages/Backups';
 import { FailoverPage } from '../pages/Failover';
 import { HostPage, HostsPage } from '../pages/Hosts';
@@ -49,6 +50,9 @@ export function Routes({ inventory }: { inventory: Inventory }) {
       <Route path="/guests/:volume/:name/:tab">
         {({ volume, name }) => guestPage(volume, name)}
       </Route>
+      <Route path="/alarms">
+        <AlarmsPage inventory={inventory} />
+      </Route>
       <Route path="/hosts">
         <HostsPage inventory={inventory} />
       </Route>
@@ -70,7 +74,7 @@ export function Routes({ inventory }: { inventory: Inventory }) {
         }
       </Route>
       <Route path="/failover/:tab">
-        <FailoverPage />
+        <FailoverPage inventory={inventory} />
       </Route>
       <Route path="/backups/:tab">
         <BackupsPage inventory={inventory} />

@@ -17,11 +17,13 @@ import {
 } from 'lucide-react';
 import { useMemo, useRef, useState, type KeyboardEvent } from 'react';
 import { useLocation } from 'wouter';
+import { useAddresses } from '../api/addresses';
 import type { Inventory } from '../api/inventory';
 import type { Guest } from '../api/types';
 import { t } from '../i18n';
 import { stateLabel, stateTone } from '../i18n/labels';
 import { useLater } from '../lib/later';
+import { AlarmMark } from '../ui/alarms';
 import { Empty } from '../ui/states';
 import { buildTree, isMatch, visibleRows, type Row, type View } from './nodes';
 
@@ -96,6 +98,7 @@ function Item({
       <Icon size={15} className="dimmed" />
       <span className="label">{node.label}</span>
       {count && <span className="dimmed">{count}</span>}
+      {node.alarms && <AlarmMark alarms={node.alarms} />}
       {node.state && <span className="state" data-tone={stateTone(node.state)} title={state} />}
     </div>
   );
@@ -213,7 +216,8 @@ export function Tree({ inventory }: { inventory: Inventory }) {
   const [view, setView] = useState<View>('hosts');
   const [search, setSearch] = useState('');
   const [toggled, setToggled] = useState<Record<string, boolean>>({});
-  const nodes = useMemo(() => buildTree(inventory, view), [inventory, view]);
+  const addresses = useAddresses(inventory.guests, search);
+  const nodes = useMemo(() => buildTree(inventory, view, addresses), [inventory, view, addresses]);
   const rows = useMemo(() => visibleRows(nodes, toggled, search.trim()), [nodes, toggled, search]);
   const onKeyDown = ({ key }: KeyboardEvent) => {
     const found = rows.map((row) => row.node).filter((node) => node.path && isMatch(node, search));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The menus of the header.
 import { Kbd, Menu } from '@mantine/core';
-import { Copy, Import, Keyboard, LogOut, Monitor, Scale, Upload } from 'lucide-react';
+import { BookOpen, Copy, Import, Keyboard, LogOut, Monitor, Scale, Upload } from 'lucide-react';
 import { attempt } from '../api/actions';
 import { cookie, sessionStore } from '../api/client';
 import type { Inventory } from '../api/inventory';
@@ -9,13 +9,15 @@ import { isAdministrator } from '../api/rights';
 import type { Session } from '../api/types';
 import { t } from '../i18n';
 import { wordLabel } from '../i18n/labels';
-import { openDialog } from '../ui/dialogs';
+import { dialogsAbout } from '../ui/dialogs';
 import { Facts } from '../ui/parts';
 import { openCreate } from '../wizards/create';
 import { openDeploy } from '../wizards/deploy';
 import { openImport } from '../wizards/import';
 import { openUpload } from '../wizards/upload';
 import { NewButton, UserButton } from './Header';
+
+const { openDialog } = dialogsAbout('console.md#keyboard');
 
 export function openShortcuts() {
   const rows: [string, string][] = [
@@ -85,6 +87,15 @@ export function UserMenu({ session, version }: { session: Session; version?: str
         ))}
         <Menu.Item leftSection={<Keyboard size={15} />} onClick={openShortcuts}>
           {t('Keyboard shortcuts')}
+        </Menu.Item>
+        <Menu.Item
+          component="a"
+          href="/manual/index.html"
+          target="_blank"
+          rel="noreferrer"
+          leftSection={<BookOpen size={15} />}
+        >
+          {t('Manual')}
         </Menu.Item>
         <Menu.Item leftSection={<LogOut size={15} />} onClick={logOut}>
           {t('Log out')}

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The inventory as a tree, and the rows of it that are visible.
-import { guestKey, hostState, isOff, tagsOf, type Inventory } from '../api/inventory';
+import { alarmsAbout, shownHostState, type Subject } from '../api/alarms';
+import { guestKey, isDown, isOff, keywordsOf, tagsOf, type Inventory } from '../api/inventory';
 import { mayOnZone } from '../api/rights';
 import type { Guest, Volume } from '../api/types';
 import { t } from '../i18n';
+import type { Alarm } from '../i18n/notices';
 import { compare } from '../lib/format';
 import { guestPath, hostPath, volumePath, zonePath } from '../lib/paths';
-import { matches } from '../lib/text';
+import { matches, matchesKeyword } from '../lib/text';
 
 export type View = 'hosts' | 'storage' | 'tags';
 
@@ -17,6 +19,9 @@ export interface Node {
   path?: string;
   state?: string;
   guest?: Guest;
+  subject?: Subject;
+  keywords?: string;
+  alarms?: Alarm[];
   children?: Node[];
 }
 export interface Row {
@@ -35,8 +40,16 @@ const guestNode = (guest: Guest): Node => ({
   kind: guest.template ? 'template' : 'guest',
   label: guest.name,
   path: guestPath(guest),
-  state: guest.template ? undefined : guest.stale ? 'unknown' : guest.state,
+  state: guest.template
+    ? undefined
+    : guest.stale
+      ? 'unknown'
+      : isDown(guest)
+        ? 'guest-down'
+        : guest.state,
   guest,
+  subject: { guest },
+  keywords: keywordsOf(guest),
 });
 
 const folder = (
@@ -55,6 +68,8 @@ function zoneNode(inventory: Inventory, zone: string, view: View): Node {
     id: volume.uuid,
     kind: 'volume',
     label: volume.label,
+    subject: { volume: volume.uuid },
+    keywords: volume.uuid,
     path: linked(volumePath(volume.label)),
     state: volume.stale ? 'unknown' : undefined,
     children:
@@ -69,8 +84,10 @@ function zoneNode(inventory: Inventory, zone: string, view: View): Node {
       id: host.name,
       kind: 'host',
       label: host.name,
+      subject: { host: host.name },
+      keywords: [host.address, host.uuid].join(' '),
       path: linked(hostPath(host.name)),
-      state: hostState(host),
+      state: shownHostState(inventory, host),
       children: guests.filter((guest) => guest.host === host.name && !isOff(guest)).map(guestNode),
     }))
     .filter(
@@ -106,7 +123,7 @@ function zoneNode(inventory: Inventory, zone: string, view: View): Node {
   };
 }
 
-export function buildTree(inventory: Inventory, view: View): Node[] {
+function branches(inventory: Inventory, view: View): Node[] {
   const { guests, zones } = inventory;
   if (view !== 'tags')
     return [...zones, '']
@@ -130,8 +147,20 @@ export function buildTree(inventory: Inventory, view: View): Node[] {
   ];
 }
 
+/** `addresses` has the IP addresses of guests, by their key. */
+export function buildTree(inventory: Inventory, view: View, addresses?: Map<string, string>) {
+  const complete = (node: Node): Node => ({
+    ...node,
+    alarms: node.subject && alarmsAbout(inventory.alarms, node.subject),
+    keywords: [node.keywords, addresses?.get(node.id)].join(' '),
+    children: node.children?.map(complete),
+  });
+  return branches(inventory, view).map(complete);
+}
+
 export const isMatch = (node: Node, search: string) =>
-  matches(`${node.label} ${node.guest?.tags ?? ''}`, search);
+  matches(`${node.label} ${node.guest?.tags ?? ''}`, search) ||
+  matchesKeyword(node.keywords ?? '', search);
 
 /** `toggled` has the branches that the user has opened or closed.  A search opens all. */
 export function visibleRows(

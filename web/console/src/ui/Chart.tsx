@@ -44,7 +44,13 @@ function options(
     height: HEIGHT,
     cursor: { y: false, drag: { x: false }, sync: { key: 'time' } },
     scales: {
-      x: { range: (_, min, max) => [Math.min(min, max - SHORTEST_S), max] },
+      // For a single point, the range that uPlot proposes spans years.
+      x: {
+        range: ({ data: [times] }) => {
+          const last = times[times.length - 1] ?? Date.now() / 1000;
+          return [Math.min(times[0] ?? last, last - SHORTEST_S), last];
+        },
+      },
       y: { range: (_, _min, max) => [0, Math.max(max * 1.1, 1)] },
     },
     axes: [

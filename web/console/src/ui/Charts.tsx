@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // CPU, memory, disk and network use of a guest or a host over time.
-import { SegmentedControl } from '@mantine/core';
+import { SegmentedControl, Text } from '@mantine/core';
 import { ChartLine } from 'lucide-react';
 import { lazy, Suspense, useEffect, useState } from 'react';
 import { useHasHistory } from '../api/history';
 import { useCall } from '../api/queries';
-import type { Arguments, Metrics } from '../api/types';
-import { t } from '../i18n';
-import { bytes, number, percent, rate } from '../lib/format';
+import type { Arguments, Guest, Metrics } from '../api/types';
+import { locale, t } from '../i18n';
+import { bytes, NONE, number, percent, rate } from '../lib/format';
 import { Card } from './parts';
 import { Empty, Loaded, Loading, Unreachable } from './states';
 
@@ -15,7 +15,21 @@ const Chart = lazy(() => import('./Chart'));
 
 type Series = Pick<Metrics, 'series' | 'times_ms'>;
 
-function Plots({ metrics: { series, times_ms: times }, cpus }: { metrics: Series; cpus: number }) {
+/** The mean time of a read or write. */
+function latencyChart({ series, times_ms: times }: Series) {
+  const values = times.map((_, at) => {
+    const requests = (series.disk_reads_per_s?.[at] ?? 0) + (series.disk_writes_per_s?.[at] ?? 0);
+    const waited = series.disk_wait_us_per_s?.[at];
+    return requests && waited ? waited / requests / 1000 : null;
+  });
+  const format = (ms: number | null) =>
+    ms === null ? NONE : `${ms.toLocaleString(locale(), { maximumSignificantDigits: 3 })} ms`;
+  return { title: t('Disk latency'), format, lines: [{ label: t('Average'), values }] };
+}
+
+/** Without `cpus`, only the disks are shown. */
+function Plots({ metrics, cpus }: { metrics: Series; cpus?: number }) {
+  const { series, times_ms: times } = metrics;
   if (Object.values(series).every((values) => values.every((value) => value === null))) {
     return (
       <Card>
@@ -59,7 +73,10 @@ function Plots({ metrics: { series, times_ms: times }, cpus }: { metrics: Series
       format: number,
       lines: [line(t('Read'), 'disk_reads_per_s'), line(t('Written'), 'disk_writes_per_s')],
     },
-  ];
+    latencyChart(metrics),
+  ].filter(
+    ({ title }) => cpus !== undefined || ![t('CPU'), t('Memory'), t('Network')].includes(title),
+  );
   return (
     <div className="columns">
       {charts.map(({ title, ...chart }) => (
@@ -75,15 +92,19 @@ function Plots({ metrics: { series, times_ms: times }, cpus }: { metrics: Series
 
 const LIVE_SAMPLES = 200;
 
-/** Samples a running guest for as long as the page is open. */
-function Live({ guest, cpus }: { guest: string; cpus: number }) {
+/** Samples running guests, named with blanks between, for as long as the page is open. */
+function Live({ guests, cpus }: { guests: string; cpus?: number }) {
   const query = useCall('guest.top', { limit: 2000 }, { costly: true, every: 3000 });
   const [samples, setSamples] = useState<{ ms: number; values: Record<string, unknown> }[]>([]);
   const { data, dataUpdatedAt: ms } = query;
   useEffect(() => {
-    const values = { ...data?.guests.find((one) => one.guest === guest) };
+    const wanted = new Set(guests.split(' '));
+    const values: Record<string, number> = {};
+    for (const row of data?.guests.filter((one) => wanted.has(one.guest)) ?? [])
+      for (const [name, value] of Object.entries(row))
+        if (typeof value === 'number') values[name] = (values[name] ?? 0) + value;
     if (data) setSamples((old) => [...old.slice(1 - LIVE_SAMPLES), { ms, values }]);
-  }, [data, ms, guest]);
+  }, [data, ms, guests]);
   const names = new Set(samples.flatMap(({ values }) => Object.keys(values)));
   const valuesOf = (name: string) =>
     samples.map(({ values }) => (typeof values[name] === 'number' ? values[name] : null));
@@ -92,6 +113,17 @@ function Live({ guest, cpus }: { guest: string; cpus: number }) {
     <Loaded from={query}>
       {() => <Plots metrics={{ series, times_ms: samples.map((one) => one.ms) }} cpus={cpus} />}
     </Loaded>
+  );
+}
+
+export function VolumeCharts({ guests }: { guests: Guest[] }) {
+  return (
+    <>
+      <Text size="sm" c="dimmed">
+        {t('All disks of the guests on this volume, since this page was opened.')}
+      </Text>
+      <Live guests={guests.map((guest) => guest.name).join(' ')} />
+    </>
   );
 }
 
@@ -136,7 +168,7 @@ export function Charts({ of, cpus = 1 }: { of: Of; cpus?: number }) {
         </div>
       )}
       {of.guest && range === 'live' ? (
-        <Live guest={of.guest} cpus={cpus} />
+        <Live guests={of.guest} cpus={cpus} />
       ) : (
         <Past of={of} range={range} cpus={cpus} />
       )}

@@ -6,7 +6,7 @@ import { ArrowDown, ArrowUp, Download, Search, SearchX } from 'lucide-react';
 import { useState, type ReactNode } from 'react';
 import { t } from '../i18n';
 import { bytes, compare, dateTime, NONE } from '../lib/format';
-import { matches, toCsv, type Cell } from '../lib/text';
+import { matches, matchesKeyword, toCsv, type Cell } from '../lib/text';
 import { Tool } from './parts';
 import { Empty } from './states';
 
@@ -47,6 +47,8 @@ interface Props<Row> {
   empty: ReactNode;
   /** The name of the CSV file.  It turns on the filter and the export. */
   file?: string;
+  /** What the filter finds besides the columns. */
+  keywords?: (row: Row) => string;
   tools?: ReactNode;
   rowTools?: (row: Row) => ReactNode;
   /** Turns on the check boxes.  Gets the selected rows that pass the filter. */
@@ -77,9 +79,18 @@ function download<Row>(name: string, columns: Column<Row>[], rows: Keyed<Row>[])
   URL.revokeObjectURL(url);
 }
 
-function arrange<Row>(rows: Keyed<Row>[], columns: Column<Row>[], search: string, order?: Order) {
+function arrange<Row>(
+  rows: Keyed<Row>[],
+  columns: Column<Row>[],
+  search: string,
+  order?: Order,
+  keywords?: Props<Row>['keywords'],
+) {
   const textOf = (row: Row) => columns.map((one) => (one.numeric ? '' : one.value(row))).join(' ');
-  const found = rows.filter(({ row }) => !search || matches(textOf(row), search));
+  const found = rows.filter(
+    ({ row }) =>
+      !search || matches(textOf(row), search) || matchesKeyword(keywords?.(row) ?? '', search),
+  );
   const by = order && columns[order.index];
   if (!by) return found;
   return found.sort((a, b) => {
@@ -229,6 +240,7 @@ export function DataTable<Row>(props: Props<Row>) {
     columns,
     search,
     order,
+    props.keywords,
   );
   const selected = found.filter(({ key }) => keys.has(key)).map(({ row }) => row);
   const selection = bulk && {

@@ -6,6 +6,7 @@ import { messageOf } from '../api/client';
 import { t } from '../i18n';
 import { createStore } from '../lib/store';
 import { complaint, Fields, resolve, type Field, type Values } from './Fields';
+import { ManualLink } from './parts';
 import { Notice } from './states';
 
 interface Dialog {
@@ -13,17 +14,18 @@ interface Dialog {
   title: string;
   body: ReactNode;
   wide: boolean;
+  section: string;
   opener: Element | null;
 }
 const current = createStore<Dialog | null>(null);
 let lastId = 0;
 
-export function openDialog(title: string, body: ReactNode, wide = false) {
+function show(section: string, title: string, body: ReactNode, wide = false) {
   const focused = document.activeElement;
   const menuButton = focused?.closest('[role=menu]')?.getAttribute('aria-labelledby');
   const opener =
     current.get()?.opener ?? (menuButton ? document.getElementById(menuButton) : focused);
-  current.set({ id: ++lastId, title, body, wide, opener });
+  current.set({ id: ++lastId, title, body, wide, section, opener });
 }
 
 export function closeDialog() {
@@ -72,6 +74,7 @@ export function DialogHost() {
       closeButtonProps={{ 'aria-label': t('Close') }}
     >
       {dialog.body}
+      <ManualLink section={dialog.section} label={t('Manual')} />
     </Modal>
   );
 }
@@ -175,8 +178,13 @@ export function Form({
   );
 }
 
-export const openForm = (title: string, props: FormProps) => openDialog(title, <Form {...props} />);
-
-/** Asks before something is destroyed or interrupted. */
-export const confirm = (action: string, text: string, submit: () => Promise<unknown>) =>
-  openForm(action, { action, text, danger: true, submit });
+/** The ways to open a dialog.  It links to `section` of the guide, such as backup.md#retention. */
+export function dialogsAbout(section: string) {
+  const openDialog = (title: string, body: ReactNode, wide = false) =>
+    show(section, title, body, wide);
+  const openForm = (title: string, props: FormProps) => openDialog(title, <Form {...props} />);
+  /** Asks before something is destroyed or interrupted. */
+  const confirm = (action: string, text: string, submit: () => Promise<unknown>) =>
+    openForm(action, { action, text, danger: true, submit });
+  return { openDialog, openForm, confirm };
+}

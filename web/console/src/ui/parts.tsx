@@ -2,14 +2,14 @@
 // Small pieces that many pages share.
 import { ActionIcon, Button, Progress, Tabs, Text, Title } from '@mantine/core';
 import { useDocumentTitle } from '@mantine/hooks';
-import type { LucideIcon } from 'lucide-react';
+import { BookOpen, type LucideIcon } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { Link, useLocation } from 'wouter';
-import { tagsOf } from '../api/inventory';
+import { isDown, tagsOf } from '../api/inventory';
 import type { Guest } from '../api/types';
 import { stateLabel, stateTone } from '../i18n/labels';
 import { NONE } from '../lib/format';
-import { guestPath, hostPath } from '../lib/paths';
+import { guestPath, hostPath, manualPath } from '../lib/paths';
 
 export function State({ state }: { state: string }) {
   return (
@@ -20,7 +20,20 @@ export function State({ state }: { state: string }) {
 }
 
 export const guestState = (guest: Guest) =>
-  guest.template ? 'template' : guest.suspended ? 'suspended' : guest.state;
+  guest.template
+    ? 'template'
+    : guest.suspended
+      ? 'suspended'
+      : isDown(guest)
+        ? 'guest-down'
+        : guest.state;
+
+export const ManualLink = ({ section, label }: { section: string; label: string }) => (
+  <a className="manual" href={manualPath(section)} target="_blank" rel="noreferrer">
+    <BookOpen size={14} />
+    {label}
+  </a>
+);
 export const GuestLink = ({ guest }: { guest: Guest }) => (
   <Link href={guestPath(guest)}>{guest.name}</Link>
 );

@@ -9,9 +9,11 @@ import type { Invitation } from '../api/types';
 import { t } from '../i18n';
 import { dateTime } from '../lib/format';
 import { Copyable } from '../ui/Copyable';
-import { closeDialog, openDialog, openForm } from '../ui/dialogs';
+import { closeDialog, dialogsAbout } from '../ui/dialogs';
 import { checkCount, checkName } from '../ui/Fields';
 import { State } from '../ui/parts';
+
+const { openDialog, openForm } = dialogsAbout('install.md#form-the-cluster');
 
 /** With the dash it asks for the token, which so stays out of the process list and the history. */
 const JOIN = 'botella join -';

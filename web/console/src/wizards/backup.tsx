@@ -2,17 +2,20 @@
 // Dialogs to back up and restore guests, and to define jobs.
 import { useState } from 'react';
 import { change, startTask } from '../api/actions';
+import { call } from '../api/client';
 import { tagsOf, type Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
 import type { Guest, Job, RestorePoint } from '../api/types';
 import { t } from '../i18n';
 import { dateTime } from '../lib/format';
-import { Form, openDialog } from '../ui/dialogs';
+import { dialogsAbout, Form } from '../ui/dialogs';
 import { checkName, type Field, type Values } from '../ui/Fields';
 import { Loaded } from '../ui/states';
 import { FollowTask } from '../ui/tasks';
 import { Wizard, type Step } from '../ui/Wizard';
 import { volumeField } from './create';
+
+const { openDialog } = dialogsAbout('backup.md');
 
 export interface Target {
   url: string;
@@ -20,16 +23,33 @@ export interface Target {
   key_file?: string;
 }
 
-/** The targets that the jobs write to, each once. */
-export function targetsOf(jobs: Job[]): Target[] {
+function targetsOf(jobs: Job[]): Target[] {
   const backups = jobs.filter(({ settings }) => settings.to);
   const targets = backups.map(({ settings }): Target => ({
     url: settings.to ?? '',
     credentials: settings.credentials,
     key_file: settings['key-file'],
   }));
-  return [...new Map(targets.map((target) => [target.url, target])).values()];
+  return targets;
 }
+
+/** The named targets, and those that the jobs write to, each once. */
+export function useTargets() {
+  const [named, jobs] = [useCall('target.list', {}), useCall('job.list', {})];
+  const all: Target[] = [
+    ...(named.data?.targets ?? []).map(({ target }) => ({ url: target })),
+    ...targetsOf(jobs.data?.jobs ?? []),
+  ];
+  const data = named.data && jobs.data && [...new Map(all.map((one) => [one.url, one])).values()];
+  return {
+    data,
+    error: named.error ?? jobs.error,
+    refetch: () => Promise.all([named.refetch(), jobs.refetch()]),
+  };
+}
+
+/** A named target brings its own login and passphrase. */
+const isName = (target = '') => !target.includes('/');
 
 /** Choosing a known target fills in its files. */
 export function targetFields(known: Target[], typed: Values): Field[] {
@@ -38,7 +58,7 @@ export function targetFields(known: Target[], typed: Values): Field[] {
     {
       key: 'url',
       label: t('Backup target'),
-      help: t('A directory, or an smb, nfs, ftp, ftps, sftp or s3 URL'),
+      help: t('The name of a target, a directory or a URL'),
       required: true,
       initial: known[0]?.url,
       suggestions: known.map((one) => one.url),
@@ -48,6 +68,7 @@ export function targetFields(known: Target[], typed: Values): Field[] {
       label: t('Credentials file'),
       help: t('A path on the host'),
       initial: target?.credentials,
+      hidden: isName(typed.url ?? target?.url),
       half: true,
     },
     {
@@ -55,6 +76,7 @@ export function targetFields(known: Target[], typed: Values): Field[] {
       label: t('Encryption key file'),
       help: t('A path on the host'),
       initial: target?.key_file,
+      hidden: isName(typed.url ?? target?.url),
       half: true,
     },
   ];
@@ -62,7 +84,7 @@ export function targetFields(known: Target[], typed: Values): Field[] {
 
 function BackUp({ guests }: { guests: Guest[] }) {
   const [task, setTask] = useState<string>();
-  const jobs = useCall('job.list', {});
+  const targets = useTargets();
   if (task)
     return <FollowTask id={task} success={t('Backed up')} onBack={() => setTask(undefined)} />;
   const submit = ({ url = '', full, ...files }: Values) =>
@@ -73,7 +95,7 @@ function BackUp({ guests }: { guests: Guest[] }) {
       full: Boolean(full),
     }).then(setTask);
   return (
-    <Loaded from={jobs}>
+    <Loaded from={targets}>
       {(data) => (
         <Form
           stay
@@ -81,7 +103,7 @@ function BackUp({ guests }: { guests: Guest[] }) {
           text={t('1 guest|{count} guests', { count: guests.length })}
           submit={submit}
           fields={(typed) => [
-            ...targetFields(targetsOf(data.jobs), typed),
+            ...targetFields(data, typed),
             { key: 'full', label: t('Full backup'), kind: 'switch' },
           ]}
         />
@@ -157,7 +179,10 @@ function Restore({
 }
 
 export const openRestore = (point: RestorePoint, target: Target, inventory: Inventory) =>
-  openDialog(t('Restore'), <Restore point={point} target={target} inventory={inventory} />);
+  dialogsAbout('restore.md').openDialog(
+    t('Restore'),
+    <Restore point={point} target={target} inventory={inventory} />,
+  );
 
 const SELECTORS = ['all', 'tag', 'zone', 'guests'];
 
@@ -189,47 +214,76 @@ const snapshotFields = (): Field[] => [
   { key: 'keep', label: t('Snapshots to keep'), help: '24 · last=24,daily=7', required: true },
 ];
 
-function jobSteps(inventory: Inventory, job: Job | undefined, typed: Values, preset: Values) {
-  const settings: Values = job?.settings ?? { schedule: 'daily 02:00', keep: '7', ...preset };
+function backupFields(known: Target[], values: Values): Field[] {
+  const path = {
+    help: t('A path on the host'),
+    half: true,
+    hidden: isName(values.to) && !values.credentials && !values['key-file'],
+  };
+  return [
+    {
+      key: 'to',
+      label: t('Backup target'),
+      help: t('The name of a target, a directory or a URL'),
+      required: true,
+      suggestions: known.map((one) => one.url),
+    },
+    { key: 'credentials', label: t('Credentials file'), ...path },
+    { key: 'key-file', label: t('Encryption key file'), ...path },
+    {
+      key: 'keep',
+      label: t('Restore points to keep'),
+      suggestions: ['7', '14', 'daily=7,weekly=4', 'daily=7,weekly=4,monthly=12'],
+      help: '7 · daily=7,weekly=4,monthly=12',
+      half: true,
+    },
+    {
+      key: 'bwlimit',
+      label: t('Bandwidth limit'),
+      help: t('Bytes per second, such as 50M'),
+      half: true,
+    },
+    {
+      key: 'lock-for',
+      label: t('Lock restore points for'),
+      help: t('S3 with Object Lock, such as 30d. A lock cannot be shortened'),
+      half: true,
+    },
+    {
+      key: 'cluster-config',
+      label: t('Back up the cluster configuration'),
+      help: t('Needed to rebuild the cluster. The backups must be encrypted.'),
+      kind: 'switch',
+      initial: /^(yes|true|on|1)$/i.test(values['cluster-config'] ?? '') ? 'yes' : '',
+    },
+    { key: 'test', label: t('Test the target before saving'), kind: 'switch', initial: 'yes' },
+  ];
+}
+
+interface JobProps {
+  inventory: Inventory;
+  job?: Job;
+  preset: Values;
+}
+
+function jobSteps({ inventory, job, preset }: JobProps, known: Target[], typed: Values) {
+  const settings: Values = job?.settings ?? {
+    schedule: 'daily 02:00',
+    keep: '7',
+    to: known.find((one) => isName(one.url))?.url,
+    ...preset,
+  };
   const by = typed.by ?? SELECTORS.find((key) => settings[key]) ?? 'all';
   const step = (title: string, fields: Field[]) => ({
     title,
     fields: fields.map((field) => ({ initial: settings[field.key], ...field })),
   });
-  const path = { help: t('A path on the host'), half: true };
   const steps: Step[] = [
     step(t('Guests'), [
       { key: 'job', label: t('Name'), required: true, check: checkName, hidden: Boolean(job) },
       ...selectionFields(inventory, by),
     ]),
-    step(t('Backup target'), [
-      {
-        key: 'to',
-        label: t('Backup target'),
-        help: t('A directory, or an smb, nfs, ftp, ftps, sftp or s3 URL'),
-        required: true,
-      },
-      { key: 'credentials', label: t('Credentials file'), ...path },
-      { key: 'key-file', label: t('Encryption key file'), ...path },
-      {
-        key: 'keep',
-        label: t('Restore points to keep'),
-        help: '7 · daily=7,weekly=4,monthly=12',
-        half: true,
-      },
-      {
-        key: 'bwlimit',
-        label: t('Bandwidth limit'),
-        help: t('Bytes per second, such as 50M'),
-        half: true,
-      },
-      {
-        key: 'lock-for',
-        label: t('Lock restore points for'),
-        help: t('S3 with Object Lock, such as 30d. A lock cannot be shortened'),
-        half: true,
-      },
-    ]),
+    step(t('Backup target'), backupFields(known, { ...settings, ...typed })),
     step(t('Schedule'), [
       {
         key: 'schedule',
@@ -248,9 +302,12 @@ function jobSteps(inventory: Inventory, job: Job | undefined, typed: Values, pre
 export const openSnapshotJob = (inventory: Inventory, guest: Guest) =>
   openJob(inventory, undefined, { snapshot: 'disks', guests: guest.name });
 
-export function openJob(inventory: Inventory, job?: Job, preset: Values = {}) {
-  const submit = async ({ job: name = job?.job, by, ...values }: Values) => {
-    const keys = jobSteps(inventory, job, {}, preset).flatMap((step) =>
+function JobWizard(props: JobProps) {
+  const { job } = props;
+  const known = useTargets().data ?? [];
+  const submit = async ({ job: name = job?.job, by, test, ...values }: Values) => {
+    if (test) await call('target.test', { to: values.to ?? '', credentials: values.credentials });
+    const keys = jobSteps(props, known, {}).flatMap((step) =>
       step.fields.map((field) => field.key),
     );
     // An empty value removes a setting that the job had.
@@ -263,13 +320,15 @@ export function openJob(inventory: Inventory, job?: Job, preset: Values = {}) {
     });
     return undefined;
   };
+  return (
+    <Wizard steps={(typed) => jobSteps(props, known, typed)} action={t('Save')} submit={submit} />
+  );
+}
+
+export function openJob(inventory: Inventory, job?: Job, preset: Values = {}) {
   openDialog(
     job ? t('Edit {name}', { name: job.job }) : t('New job'),
-    <Wizard
-      steps={(typed) => jobSteps(inventory, job, typed, preset)}
-      action={t('Save')}
-      submit={submit}
-    />,
+    <JobWizard {...{ inventory, job, preset }} />,
     true,
   );
 }

@@ -8,9 +8,11 @@ import type { GuestDetails, Volume } from '../api/types';
 import { useImages, useNetworks, withDefault } from '../guest/devices';
 import { t } from '../i18n';
 import { guestPath } from '../lib/paths';
-import { closeDialog, openDialog } from '../ui/dialogs';
+import { closeDialog, dialogsAbout } from '../ui/dialogs';
 import { checkCount, checkName, checkSize, type Field, type Values } from '../ui/Fields';
 import { Wizard, type Step } from '../ui/Wizard';
+
+const { openDialog } = dialogsAbout('guests.md#create-a-guest');
 
 const SYSTEMS = [
   'linux',
@@ -92,7 +94,10 @@ const systemFields = (images: string[]): Field[] => [
   { key: 'agent', label: t('Guest agent'), kind: 'switch', initial: 'yes' },
 ];
 
-const hardwareFields = (networks: ReturnType<typeof useNetworks>): Field[] => [
+/** Recent versions of Windows refuse to install on less. */
+const isLarge = (os = '') => /^windows-(1|201[69]|202)/.test(os);
+
+const hardwareFields = (networks: ReturnType<typeof useNetworks>, os?: string): Field[] => [
   {
     key: 'cpu.count',
     label: t('vCPUs'),
@@ -104,7 +109,7 @@ const hardwareFields = (networks: ReturnType<typeof useNetworks>): Field[] => [
   {
     key: 'memory',
     label: t('Memory'),
-    initial: '2G',
+    initial: isLarge(os) ? '4G' : '2G',
     required: true,
     check: checkSize,
     half: true,
@@ -112,7 +117,7 @@ const hardwareFields = (networks: ReturnType<typeof useNetworks>): Field[] => [
   {
     key: 'disk',
     label: t('Disk'),
-    initial: '20G',
+    initial: isLarge(os) ? '64G' : '20G',
     help: t('Thin: uses space only when it is written'),
     check: checkSize,
     half: true,
@@ -132,16 +137,16 @@ function Create({ inventory }: { inventory: Inventory }) {
   const [volume, setVolume] = useState(inventory.volumes[0]);
   const networks = useNetworks(volume?.zone);
   const images = useImages(volume?.uuid).map((image) => image.name);
-  const steps: Step[] = [
+  const steps = ({ os }: Values): Step[] => [
     { title: t('General'), fields: generalFields(inventory) },
     { title: t('System'), fields: systemFields(images) },
-    { title: t('Hardware'), fields: hardwareFields(networks) },
+    { title: t('Hardware'), fields: hardwareFields(networks, os) },
   ];
   const onChange = (typed: Values) =>
     setVolume(inventory.volumes.find((one) => one.uuid === typed.volume) ?? volume);
   return (
     <Wizard
-      steps={() => steps}
+      steps={steps}
       action={t('Create')}
       submit={create}
       success={t('Completed')}

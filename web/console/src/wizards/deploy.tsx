@@ -7,12 +7,14 @@ import type { Guest } from '../api/types';
 import { t } from '../i18n';
 import { guestPath } from '../lib/paths';
 import { toPieces } from '../lib/text';
-import { closeDialog, openDialog } from '../ui/dialogs';
+import { closeDialog, dialogsAbout } from '../ui/dialogs';
 import { checkCount, checkSize, type Field, type Values } from '../ui/Fields';
 import { Tool } from '../ui/parts';
 import { Empty } from '../ui/states';
 import { Wizard, type Step } from '../ui/Wizard';
 import { nameField, volumeField } from './create';
+
+const { openDialog } = dialogsAbout('templates.md#deploy-guests');
 
 function customization(on: boolean): Field[] {
   const fields: Field[] = [

@@ -9,10 +9,12 @@ import type { FileView, Guest, GuestFile, RestorePoint } from '../api/types';
 import { t } from '../i18n';
 import { dateTime } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
-import { openDialog, useSubmit } from '../ui/dialogs';
+import { dialogsAbout, useSubmit } from '../ui/dialogs';
 import { IconTool } from '../ui/parts';
 import { Empty, Failure, Loading, Notice } from '../ui/states';
 import type { Target } from './backup';
+
+const { openDialog } = dialogsAbout('single-files.md');
 
 const ENTRIES_MAX = 20_000;
 

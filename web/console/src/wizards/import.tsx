@@ -8,13 +8,15 @@ import type { Arguments, Results, SourceMachine } from '../api/types';
 import { useNetworks } from '../guest/devices';
 import { t } from '../i18n';
 import { bytes } from '../lib/format';
-import { Form, openDialog } from '../ui/dialogs';
+import { dialogsAbout, Form } from '../ui/dialogs';
 import { checkName, checkSize, resolve, type Field, type Values } from '../ui/Fields';
 import { Card } from '../ui/parts';
 import { Empty, Loaded, Notice } from '../ui/states';
 import { Wizard, type Step } from '../ui/Wizard';
 import { volumeField } from './create';
 import { NewGuests } from './deploy';
+
+const { openDialog } = dialogsAbout('from-vmware.md');
 
 const toArgs = ({ source = '', all, new_identity: renew, memory, ...rest }: Values) => ({
   ...rest,

@@ -11,12 +11,14 @@ import type { AddedVolume, Lun, Results } from '../api/types';
 import { t } from '../i18n';
 import { bytes, number } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
-import { Buttons, openDialog, useSubmit } from '../ui/dialogs';
+import { Buttons, dialogsAbout, useSubmit } from '../ui/dialogs';
 import { checkName, complaint, Fields, resolve, type Field, type Values } from '../ui/Fields';
 import { Facts } from '../ui/parts';
 import { Empty, Loading, Notice } from '../ui/states';
 import { Wizard, type Step } from '../ui/Wizard';
 import { openDatastoreImport } from './import';
+
+const { openDialog } = dialogsAbout('storage.md#adding-a-volume');
 
 /** How a host reaches the LUNs that it has found. */
 interface Login {
@@ -60,6 +62,13 @@ function Outcome({ result }: { result: AddedVolume }) {
           column.text(t('State'), ({ state, error }) => error ?? states[state]),
         ]}
       />
+      {result.pending_on && (
+        <Notice color="yellow">
+          {t('Pending on {hosts}: the options take effect at their next mount or reboot.', {
+            hosts: result.pending_on.join(', '),
+          })}
+        </Notice>
+      )}
       {result.fence === 'time' && (
         <Notice color="yellow">
           {t('This LUN cannot fence a host. Each host needs a watchdog.')}

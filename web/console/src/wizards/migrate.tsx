@@ -9,10 +9,12 @@ import type { Forecast, Guest, Host, Reason } from '../api/types';
 import { t } from '../i18n';
 import { stateLabel } from '../i18n/labels';
 import { bytes, duration, rate, sum } from '../lib/format';
-import { Buttons, openDialog, openForm, useSubmit } from '../ui/dialogs';
+import { Buttons, dialogsAbout, useSubmit } from '../ui/dialogs';
 import { Card, Facts } from '../ui/parts';
 import { Loaded, Loading, Notice } from '../ui/states';
 import { FollowTask } from '../ui/tasks';
+
+const { openDialog, openForm } = dialogsAbout('migration.md#migrate-guests');
 
 interface Props {
   guest: Guest;

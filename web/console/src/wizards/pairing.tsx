@@ -6,8 +6,10 @@ import type { Inventory } from '../api/inventory';
 import type { Site } from '../api/types';
 import { t } from '../i18n';
 import { Copyable } from '../ui/Copyable';
-import { openDialog, openForm } from '../ui/dialogs';
+import { dialogsAbout } from '../ui/dialogs';
 import { checkName, type Field, type Values } from '../ui/Fields';
+
+const { openDialog, openForm } = dialogsAbout('sites.md#pairing');
 
 const volumeField = ({ volumes }: Inventory): Field => ({
   key: 'volume',

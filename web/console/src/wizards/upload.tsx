@@ -7,10 +7,12 @@ import { refresh } from '../api/queries';
 import type { Volume } from '../api/types';
 import { t } from '../i18n';
 import { bytes } from '../lib/format';
-import { Form, openDialog } from '../ui/dialogs';
+import { dialogsAbout, Form } from '../ui/dialogs';
 import type { Field, Values } from '../ui/Fields';
 import { Meter } from '../ui/parts';
 import { volumeField } from './create';
+
+const { openDialog } = dialogsAbout('templates.md#iso-library');
 
 function Upload({ volumes }: { volumes: Volume[] }) {
   const [file, setFile] = useState<File | null>(null);

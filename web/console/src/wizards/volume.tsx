@@ -7,11 +7,13 @@ import { useOnce } from '../api/queries';
 import type { Volume } from '../api/types';
 import { t } from '../i18n';
 import { bytes, list } from '../lib/format';
-import { openDialog, openForm } from '../ui/dialogs';
+import { dialogsAbout } from '../ui/dialogs';
 import type { Values } from '../ui/Fields';
 import { Facts } from '../ui/parts';
 import { Loaded, Loading, Notice } from '../ui/states';
 import { Wizard } from '../ui/Wizard';
+
+const { openDialog, openForm } = dialogsAbout('storage.md');
 
 function Growth({ volume }: { volume: Volume }) {
   const { data, error } = useOnce('volume.grow', { volume: volume.uuid, dry_run: true });

@@ -1,0 +1,32 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Single sign-on against oidc-provider, one-time codes, named targets, alarms after a host failure,
+# and the HTML manual, in Chromium and with axe-core.
+[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
+set -euo pipefail
+# shellcheck disable=SC2154 # the variables of tests/cli/common.sh
+export PROVIDER_WORK=$builddir/tests/console/provider
+here=$(dirname "$0")
+# Before the test has a network of its own.
+if ! cmp -s "$here/provider/package-lock.json" "$PROVIDER_WORK/installed"; then
+    install -D -m 644 -t "$PROVIDER_WORK" "$here"/provider/package*.json
+    npm ci --prefix "$PROVIDER_WORK" --ignore-scripts --no-audit --no-fund
+    cp "$here/provider/package-lock.json" "$PROVIDER_WORK/installed"
+fi
+# shellcheck source=/dev/null
+. "$here/hosts.sh"
+need oathtool openssl
+
+start_cluster 2
+on h1 create 'web#' --from echo --count 2 tags=web nic.0.network=br0
+on h1 start web1
+on h1 start web2 --on h2
+openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=provider -days 1 \
+    -addext subjectAltName=IP:127.0.87.9 -keyout "$CONSOLE_DATA/provider.key" \
+    -out "$CONSOLE_DATA/provider.pem" 2>/dev/null
+
+qemu=$(on h1 show web2 | jq .process.pid)
+# shellcheck disable=SC2154 # of tests/cli/common.sh
+CONSOLE_PROVIDER=https://127.0.87.9:9443 CONSOLE_H2="${running[h2]} ${running[mount-h2]} $qemu" \
+    in_browser admin
+in_browser manual
