@@ -14,5 +14,12 @@ bool json_says(const json_t *object, const char *key, const char *text);
 /* The same, in either case of letters. */
 bool json_says_uuid(const json_t *object, const char *key, const char *uuid);
 bool json_flag(const json_t *object, const char *key);
+/* Whether both have the member, with equal values. */
+bool json_same(const json_t *a, const json_t *b, const char *key);
+
+/* Returns the first of 'objects' for which json_says() holds, or NULL. */
+json_t *json_find(const json_t *objects, const char *key, const char *text);
+bool json_array_has(const json_t *values, const json_t *value);
+bool json_array_has_text(const json_t *values, const char *text);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/subject.h"
 
+#include "base/json_member.h"
 #include "base/rpc.h"
 
 #include <string.h>
@@ -36,12 +37,6 @@ subject_guest(const char *uuid, const char *volume_uuid, const char *name)
                      "volume_uuid", volume_uuid);
 }
 
-static bool
-is_same(const json_t *a, const json_t *b, const char *key)
-{
-    return json_equal(json_object_get(a, key), json_object_get(b, key));
-}
-
 bool
 subject_selects(const json_t *subject, const json_t *record)
 {
@@ -50,9 +45,9 @@ subject_selects(const json_t *subject, const json_t *record)
     const char *recorded = rpc_args_text(record, "guest_uuid");
     bool has_uuid = wanted && recorded && strcasecmp(wanted, recorded) == 0;
     if (!uuid || !json_object_get(record, "guest_uuid"))
-        return has_uuid || is_same(subject, record, "guest");
+        return has_uuid || json_same(subject, record, "guest");
     if (!json_object_get(subject, "uuid_shared") && !json_object_get(record, "uuid_shared"))
         return has_uuid;
-    return has_uuid && is_same(subject, record, "guest") &&
-           (!rpc_args_text(record, "volume_uuid") || is_same(subject, record, "volume_uuid"));
+    return has_uuid && json_same(subject, record, "guest") &&
+           (!rpc_args_text(record, "volume_uuid") || json_same(subject, record, "volume_uuid"));
 }

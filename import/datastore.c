@@ -75,8 +75,8 @@ serve(struct job *job, json_t *devices, struct datastore *datastore)
         return fd;
     json_auto_t *visible = json_array();
     json_auto_t *args = json_pack("{s:O, s:b, s:b}", "devices", devices, "ignore_locks",
-                                  member_flag(job->op.args, "ignore_locks"), "warm",
-                                  member_flag(job->op.args, "warm"));
+                                  json_flag(job->op.args, "ignore_locks"), "warm",
+                                  json_flag(job->op.args, "warm"));
     for (size_t i = 0; i < json_array_size(devices); i++)
         json_array_append(visible, json_object_get(json_array_get(devices, i), "path"));
     const struct jail jail = { visible, json_string_value(json_array_get(visible, 0)), NULL, fd };

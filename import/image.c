@@ -209,7 +209,7 @@ query(struct layer *layer)
     layer->details = json_object_get(json_object_get(layer->info, "format-specific"), "data");
     if (!is_supported(format))
         return WHY(why, BOT_ECONFIG, "%s: the format %.32s is not supported", name, format);
-    if (member_flag(layer->info, "encrypted"))
+    if (json_flag(layer->info, "encrypted"))
         return WHY(why, BOT_ECONFIG, "%s is encrypted: decrypt it with qemu-img first", name);
     if (json_object_get(layer->details, "data-file"))
         return WHY(why, BOT_EREFUSED, "%s has an external data file, which is not supported", name);
@@ -347,7 +347,7 @@ ends_within_grain(const struct layer *layer, const json_t *extent)
     const char *path = *type ? member_text(extent, "filename") : layer->place.path;
     uint64_t grain = member_number(extent, "cluster-size"), size = *type ? 0 : layer->place.size;
     struct stat st;
-    if (!grain || member_flag(extent, "compressed") || (*type && strcmp(type, "SPARSE")))
+    if (!grain || json_flag(extent, "compressed") || (*type && strcmp(type, "SPARSE")))
         return false;
     if (!size && !stat(path, &st))
         size = (uint64_t)st.st_size;
@@ -633,7 +633,7 @@ compare_deltas(struct job *job, const struct jail *jail, const struct image *ima
                   json_object_get(json_array_get(image->layers, image->deltas), "extent"), "deltas",
                   deltas, "bytes", (json_int_t)image->bytes, "target", target);
     int error = child_call(job, jail, merge_compare, args, &result);
-    *ret_same = member_flag(result, "same");
+    *ret_same = json_flag(result, "same");
     return error;
 }
 
@@ -659,9 +659,8 @@ static int
 refuse_modified(struct job *job, const char *name)
 {
     return WHY(&job->why, -EBUSY, "%s was modified while it was read: %s", name,
-               member_flag(job->op.args, "warm")
-                   ? "leave the guest's snapshots alone, and try again"
-                   : "shut the guest down first");
+               json_flag(job->op.args, "warm") ? "leave the guest's snapshots alone, and try again"
+                                               : "shut the guest down first");
 }
 
 int

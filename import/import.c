@@ -60,7 +60,7 @@ choose_guests(struct import *import)
     }
     if (!count)
         return WHY(why, -ENOENT, "the datastore has no guests: no .vmx file was found");
-    if ((count > 1 || import->source.version) && !member_flag(args, "all"))
+    if ((count > 1 || import->source.version) && !json_flag(args, "all"))
         return WHY(why, -EINVAL,
                    "the source has %zu guest%s: list them with --inspect, and choose "
                    "with --guest NAME or --all",
@@ -120,9 +120,9 @@ define(const struct import *import, struct guest *guest, bool is_final)
         .uuid = guest->new_uuid,
         .networks = member_text(guest->args, "network"),
         .settings = json_object_get(guest->args, "conf"),
-        .new_identity = member_flag(guest->args, "new_identity"),
+        .new_identity = json_flag(guest->args, "new_identity"),
         .level = json_object_get(guest->args, "level"),
-        .generic = member_flag(guest->args, "generic"),
+        .generic = json_flag(guest->args, "generic"),
         .virtio_disks = guest->has_virtio_disks,
         .virtio_nics = guest->has_virtio_nics,
     };
@@ -130,7 +130,7 @@ define(const struct import *import, struct guest *guest, bool is_final)
     free(guest->text);
     guest->text = NULL;
     int error = plan_guest(machine, &options, &guest->keys, &guest->text, &import->job->why);
-    if (error && member_flag(machine, "in_use"))
+    if (error && json_flag(machine, "in_use"))
         return -EBUSY;
     return error ? error : check_uuid(import, guest);
 }
@@ -145,7 +145,7 @@ open_warm(const struct import *import, struct guest *guest)
     if (json_array_size(json_object_get(machine, "problems")))
         return define(import, guest, false);
     json_array_foreach(json_object_get(machine, "disks"), i, disk)
-        if (member_flag(disk, "independent"))
+        if (json_flag(disk, "independent"))
             return WHY(why, BOT_EREFUSED,
                        "%s is an independent or shared disk, which a snapshot does not freeze: "
                        "change its mode in VMware, or use a cold import",
@@ -305,7 +305,7 @@ open_medium(const struct import *import, const struct guest *guest, struct mediu
     if (error || !medium->image.bytes)
         return error;
     medium->bytes = medium->image.bytes;
-    if (member_flag(guest->fill.machine, "disk_uuids"))
+    if (json_flag(guest->fill.machine, "disk_uuids"))
         machine_set_disk_uuid(guest->fill.machine, medium->entry, medium->image.uuid);
     if (json_array_size(medium->image.layers) > 1)
         machine_note(guest->fill.machine,
@@ -400,7 +400,7 @@ build(struct import *import, struct guest *guest)
     if (error)
         return error;
     error = fill_run(&guest->fill);
-    if (!error && member_flag(guest->args, "virtio"))
+    if (!error && json_flag(guest->args, "virtio"))
         error = convert(import, guest, &staged);
     if (!error)
         error = define(import, guest, true);
@@ -425,7 +425,7 @@ most_needed(const struct guest *guest, char to[32])
 static int
 preview(const struct import *import, struct guest *guest)
 {
-    guest->has_virtio_disks = guest->has_virtio_nics = member_flag(guest->args, "virtio");
+    guest->has_virtio_disks = guest->has_virtio_nics = json_flag(guest->args, "virtio");
     int error = define(import, guest, import->dry_run);
     if (error || import->dry_run)
         return error;
@@ -458,9 +458,9 @@ report(const struct import *import, const struct guest *guest)
     json_t *entry = json_pack("{s:s, s:s, s:o, s:O}", "name", guest->fill.name, "uuid", uuid,
                               "disks", disks, "notes",
                               json_object_get(guest->fill.machine, "notes"));
-    if (member_flag(guest->args, "virtio"))
+    if (json_flag(guest->args, "virtio"))
         member_set_flag(entry, "virtio", guest->has_virtio_disks);
-    if (member_flag(guest->args, "verify"))
+    if (json_flag(guest->args, "verify"))
         member_set_flag(entry, "verified", !import->dry_run);
     if (import->dry_run)
         json_object_set(entry, "conf", guest->keys);
@@ -564,7 +564,7 @@ import_source(struct import *import, json_t *result)
 {
     struct why *why = &import->job->why;
     bool is_cold = !import->is_warm && !import->is_cutover;
-    if (member_flag(import->job->op.args, "virtio") && !v2v_find())
+    if (json_flag(import->job->op.args, "virtio") && !v2v_find())
         return WHY(why, -ENOPKG, "--virtio needs virt-v2v-in-place: install the package virt-v2v");
     int error = source_open(import->job, &import->source);
     if (error)
@@ -587,15 +587,15 @@ import_run(struct job *job, json_t **ret_result)
     json_auto_t *chosen = json_array(), *imported = json_array(), *failed = json_array();
     struct import import = { .job = job, .chosen = chosen, .imported = imported, .failed = failed };
     struct why *why = &job->why;
-    import.dry_run = member_flag(job->op.args, "dry_run");
-    import.is_warm = member_flag(job->op.args, "warm");
-    import.is_cutover = member_flag(job->op.args, "cutover");
+    import.dry_run = json_flag(job->op.args, "dry_run");
+    import.is_warm = json_flag(job->op.args, "warm");
+    import.is_cutover = json_flag(job->op.args, "cutover");
     if (!realpath(member_text(job->op.args, "mount_point"), import.volume))
         return WHY_ERRNO(why, member_text(job->op.args, "mount_point"));
     json_auto_t *result = json_pack("{s:s, s:b, s:O, s:O}", "format", "", "dry_run", import.dry_run,
                                     "guests", imported, "failed", failed);
-    int error = member_flag(job->op.args, "abandon") ? abandon(&import, result)
-                                                     : import_source(&import, result);
+    int error = json_flag(job->op.args, "abandon") ? abandon(&import, result)
+                                                   : import_source(&import, result);
     member_set_text(result, "format", import.source.format);
     guest_stage_close(import.stage);
     source_close(&import.source);

@@ -57,12 +57,6 @@ member_number(const json_t *object, const char *key)
 }
 
 bool
-member_flag(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
-}
-
-bool
 member_is(const json_t *object, const char *key, const char *text)
 {
     return !strcasecmp(member_text(object, key), text);

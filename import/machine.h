@@ -18,6 +18,8 @@
 #ifndef BOTELLA_IMPORT_MACHINE_H
 #define BOTELLA_IMPORT_MACHINE_H
 
+#include "base/json_member.h"
+
 #include <jansson.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -52,10 +54,9 @@ void machine_boot_from(json_t *machine, size_t index);
 void member_set_text(json_t *object, const char *key, const char *text);
 void member_set_number(json_t *object, const char *key, uint64_t number);
 void member_set_flag(json_t *object, const char *key, bool flag);
-/* Return "", 0 or false for a member that is absent. */
+/* Return "" or 0 for a member that is absent. */
 const char *member_text(const json_t *object, const char *key);
 uint64_t member_number(const json_t *object, const char *key);
-bool member_flag(const json_t *object, const char *key);
 /* Compares without regard to case. */
 bool member_is(const json_t *object, const char *key, const char *text);
 

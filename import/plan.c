@@ -145,15 +145,14 @@ plan_platform(struct plan *plan)
         set_number(plan, "cpu.sockets", member_number(machine, "sockets"), "");
     set_number(plan, "memory", member_number(machine, "memory_mib"), "M");
     plan->is_uefi = !strcasecmp(set(plan, "firmware", member_text(machine, "firmware")), "uefi");
-    bool secure = set_flag(plan, "secure-boot",
-                           plan->is_uefi && member_flag(machine, "secure_boot"));
+    bool secure = set_flag(plan, "secure-boot", plan->is_uefi && json_flag(machine, "secure_boot"));
     bool wants_pc = *member_text(machine, "machine")
                         ? member_is(machine, "machine", "pc")
                         : plan->is_old_windows || member_is(first_disk, "bus", "ide");
     plan->is_pc = !strcasecmp(set(plan, "machine", wants_pc && !secure ? "pc" : "q35"), "pc");
     plan->ata_ports = (plan->is_pc ? IDE_PORTS : SATA_PORTS) -
                       json_array_size(json_object_get(machine, "cdroms"));
-    if (set_flag(plan, "tpm", member_flag(machine, "tpm")) && member_flag(machine, "tpm"))
+    if (set_flag(plan, "tpm", json_flag(machine, "tpm")) && json_flag(machine, "tpm"))
         machine_note(machine,
                      "the TPM starts empty: have the BitLocker or LUKS recovery key ready");
     if (plan->is_uefi)
@@ -161,7 +160,7 @@ plan_platform(struct plan *plan)
                               "EFI/BOOT/BOOTX64.EFI, or from a file chosen in the firmware's menu");
     const char *rtc = member_text(machine, "rtc");
     set(plan, "rtc", *rtc ? rtc : plan->is_windows ? "local" : "utc");
-    if (member_flag(machine, "agent"))
+    if (json_flag(machine, "agent"))
         set_flag(plan, "agent", true);
 }
 
@@ -247,7 +246,7 @@ plan_disk(struct plan *plan, const json_t *disk, size_t n, struct why *why)
     if (!strcmp(bus, "virtio-blk"))
         set_device(plan, "disk", n, "backend", "auto");
     plan_disk_identity(plan, disk, n, bus);
-    if (member_flag(disk, "readonly") && strcmp(bus, "sata") && strcmp(bus, "ide"))
+    if (json_flag(disk, "readonly") && strcmp(bus, "sata") && strcmp(bus, "ide"))
         set_device(plan, "disk", n, "readonly", "yes");
     return 0;
 }
@@ -347,7 +346,7 @@ plan_nic(const struct plan *plan, const json_t *nic, size_t n)
         machine_note(plan->machine, NOTE_TOOLS);
     if (!plan->options->new_identity)
         set_device(plan, "nic", n, "mac", member_text(nic, "mac"));
-    if (!member_flag(nic, "connected"))
+    if (!json_flag(nic, "connected"))
         set_device(plan, "nic", n, "link", "down");
 }
 
@@ -369,7 +368,7 @@ plan_devices(struct plan *plan, struct why *why)
     for (size_t n = 0; n < json_array_size(nics); n++)
         plan_nic(plan, json_array_get(nics, n), n);
     map_network(plan->options->networks, NULL, text);
-    if (member_flag(plan->machine, "bare") && strcmp(text, "none"))
+    if (json_flag(plan->machine, "bare") && strcmp(text, "none"))
         set_device(plan, "nic", 0, "network", text);
     return 0;
 }

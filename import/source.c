@@ -69,7 +69,7 @@ open_datastore(struct job *job, struct source *source, const json_t *found)
     if (error)
         return error;
     json_auto_t *args = json_pack("{s:O, s:b}", "path", json_array_get(source->roots, 0), "warm",
-                                  member_flag(job->op.args, "warm"));
+                                  json_flag(job->op.args, "warm"));
     return child_call(job, &(struct jail){ source->roots }, identify_datastore, args,
                       &source->guests);
 }
@@ -175,7 +175,7 @@ check_lock_files(struct job *job, const char *vmx, json_t *machine)
     CLEANUP_FREE struct dirent **entries = NULL;
     snprintf(lock, sizeof lock, "%s.lck", vmx);
     refresh_folder_of(vmx);
-    bool has_lock = !access(lock, F_OK), is_cutover = member_flag(job->op.args, "cutover");
+    bool has_lock = !access(lock, F_OK), is_cutover = json_flag(job->op.args, "cutover");
     if (!has_lock && !is_cutover)
         return 0;
     int count = scandir(paths_folder(vmx, folder), &entries, is_nfs_lock, NULL);
@@ -185,7 +185,7 @@ check_lock_files(struct job *job, const char *vmx, json_t *machine)
         free(entries[i]);
     if (!has_lock && !count)
         return 0;
-    if ((count || is_cutover) && !member_flag(job->op.args, "ignore_locks"))
+    if ((count || is_cutover) && !json_flag(job->op.args, "ignore_locks"))
         return WHY(&job->why, -EBUSY,
                    "%s is in use, locked by an ESXi host (%s): power the guest off; if "
                    "that host has crashed, see --ignore-locks in botella(8)",
@@ -214,11 +214,11 @@ source_check_idle(struct job *job, const struct source *source, json_t *machine,
     char vmx[PATH_MAX];
     if (source_is(source, "xl"))
         return check_unused(files, &job->why);
-    if (member_flag(job->op.args, "warm"))
+    if (json_flag(job->op.args, "warm"))
         return source->version ? datastore_verify(&source->datastore, files, machine, &job->why)
                                : 0;
-    if (member_flag(job->op.args, "cutover") && member_flag(machine, "unclean") &&
-        !member_flag(job->op.args, "ignore_locks"))
+    if (json_flag(job->op.args, "cutover") && json_flag(machine, "unclean") &&
+        !json_flag(job->op.args, "ignore_locks"))
         return WHY(&job->why, -EBUSY,
                    "the guest is still running (cleanShutdown is FALSE): power it off; if its host "
                    "has crashed, see --ignore-locks in botella(8)");

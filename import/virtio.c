@@ -78,7 +78,7 @@ virtio_prepare(const struct virtio_guest *guest, json_t *machine, bool *ret_has_
     json_array_foreach(json_object_get(result, "warnings"), i, item)
         if (json_is_string(item))
             machine_note(machine, "virt-v2v: %s", json_string_value(item));
-    *ret_has_virtio_net = member_flag(result, "virtio_net");
+    *ret_has_virtio_net = json_flag(result, "virtio_net");
     return error;
 }
 

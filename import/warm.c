@@ -113,7 +113,7 @@ warm_reusable(const json_t *record, const json_t *chain, struct why *reason)
 {
     const json_t *written = json_object_get(record, "chain"), *layer;
     size_t n, complete = member_number(record, "complete");
-    if (member_flag(record, "differs")) {
+    if (json_flag(record, "differs")) {
         why_set(reason, "it has failed a comparison");
         return 0;
     }

@@ -53,17 +53,10 @@ placing_spec(const struct guest_conf *conf, const char *volume, const char *zone
     return NULL;
 }
 
-const char *
-placing_text(const json_t *spec, const char *key)
-{
-    const char *text = rpc_args_text(spec, key);
-    return text ? text : "";
-}
-
 static bool
 is_equal(const json_t *a, const json_t *b, const char *key)
 {
-    return strcmp(placing_text(a, key), placing_text(b, key)) == 0;
+    return strcmp(json_str(a, key), json_str(b, key)) == 0;
 }
 
 bool
@@ -77,7 +70,7 @@ refers_to(const json_t *spec, const char *rule, const json_t *other)
 {
     const char *members = rpc_args_text(spec, rule);
     return members &&
-           place_rule_has(members, placing_text(other, "guest"), rpc_args_text(other, "uuid"));
+           place_rule_has(members, json_str(other, "guest"), rpc_args_text(other, "uuid"));
 }
 
 bool
@@ -91,8 +84,8 @@ struct pace_item
 placing_pace(const json_t *spec)
 {
     return (struct pace_item){
-        .name = placing_text(spec, "guest"),
-        .host = placing_text(spec, "to"),
+        .name = json_str(spec, "guest"),
+        .host = json_str(spec, "to"),
         .order = (unsigned)json_number(spec, "order"),
         .priority = (unsigned)json_number(spec, "priority"),
         .delay_ms = (uint64_t)json_number(spec, "delay_ms"),
@@ -129,7 +122,7 @@ apply_rules(const json_t *specs, const json_t *spec, const struct placing_input 
         bool apart = placing_are_related(spec, resident, "apart");
         if (!apart && !placing_are_related(spec, resident, "together"))
             continue;
-        int host = host_index(input, placing_text(resident, "host"));
+        int host = host_index(input, json_str(resident, "host"));
         if (host >= 0 && input->hosts[host].alive && !is_among(specs, resident))
             *(apart ? &guest->barred : &guest->near) |= PLACE_BIT(host);
     }
@@ -140,17 +133,17 @@ placing_describe(json_t *spec, struct place_names *names, struct place_guest *re
 {
     *ret_guest = (struct place_guest){
         .uuid = rpc_args_text(spec, "uuid"),
-        .zone = placing_text(spec, "zone"),
+        .zone = json_str(spec, "zone"),
         .priority = (int)json_number(spec, "priority"),
         .memory_bytes = (uint64_t)json_number(spec, "memory_bytes"),
-        .hosts = place_split(placing_text(spec, "hosts"), names),
+        .hosts = place_split(json_str(spec, "hosts"), names),
         .failover = json_is_true(json_object_get(spec, "restart")),
         .avoid = rpc_args_text(spec, "avoid"),
         .together = rpc_args_text(spec, "together"),
         .apart = rpc_args_text(spec, "apart"),
         .data = spec,
     };
-    snprintf(ret_guest->name, sizeof ret_guest->name, "%s", placing_text(spec, "guest"));
+    snprintf(ret_guest->name, sizeof ret_guest->name, "%s", json_str(spec, "guest"));
 }
 
 static void
@@ -160,7 +153,7 @@ describe(json_t *spec, const struct placing_input *input, struct place_names *na
     placing_describe(spec, names, ret_guest);
     ret_guest->moves = input->moves;
     if (input->lacking)
-        ret_guest->lacking = input->lacking(input->arg, placing_text(spec, "volume"));
+        ret_guest->lacking = input->lacking(input->arg, json_str(spec, "volume"));
     for (size_t i = 0; i < input->host_count; i++)
         if (json_array_size(json_object_get(json_object_get(spec, "unfit"), input->hosts[i].name)))
             ret_guest->unfit |= PLACE_BIT(i);
@@ -196,7 +189,7 @@ placing_run(json_t *specs, const struct placing_input *input)
         return -ENOMEM;
     json_array_foreach(input->residents, i, spec) {
         int host = json_is_true(json_object_get(spec, "pending"))
-                       ? host_index(input, placing_text(spec, "host"))
+                       ? host_index(input, json_str(spec, "host"))
                        : -1;
         if (host >= 0)
             input->hosts[host].used_bytes += (uint64_t)json_number(spec, "memory_bytes");

@@ -37,8 +37,6 @@ json_t *placing_spec(const struct guest_conf *conf, const char *volume, const ch
 json_t *placing_policy(const struct guest_conf *conf);
 /* Replaces that part of 'spec'. */
 void placing_set_policy(json_t *spec, const json_t *policy);
-/* Returns a text of a spec; "" if it is absent. */
-const char *placing_text(const json_t *spec, const char *key);
 /* Whether two specs are of one guest. */
 bool placing_is_same(const json_t *a, const json_t *b);
 /* Whether one of two guests names the other in 'rule': "together" or "apart". */

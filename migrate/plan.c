@@ -2,6 +2,7 @@
 /* Where the guests of this host would go if they had to leave (place.h). */
 #include "migrate/failover_private.h"
 
+#include "base/json_member.h"
 #include "base/scope.h"
 #include "migrate/placing.h"
 
@@ -121,7 +122,7 @@ failover_plan_fit(struct failover *failover, const char *name, const json_t *unf
     guest_host_each(failover->config.guests, add_guest, &plan);
     int error = failover_place(failover, plan.specs, FAILOVER_PLACE_MOVES);
     json_array_foreach(plan.specs, i, spec) {
-        tell(&plan, placing_text(spec, "guest"), rpc_args_text(spec, "to"), rpc_args_text(spec, "why"), false);
+        tell(&plan, json_str(spec, "guest"), rpc_args_text(spec, "to"), rpc_args_text(spec, "why"), false);
         json_object_set(json_array_get(plan.list, i), "unfit", json_object_get(spec, "unfit"));
     }
     guest_host_each(failover->config.guests, tell_stuck, &plan);

@@ -2,6 +2,7 @@
 #include "migrate/rescue_private.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -210,11 +211,11 @@ place_and_queue(struct rescue *rescue, const struct volume *volume, json_t *spec
     if (json_array_size(specs) && !rescue->config.place(rescue->config.context, specs, queued)) {
         log_note("failover: volume %s: %zu guests need a host%s", volume->label, json_array_size(specs), planned ? ", as planned" : "");
         json_array_foreach(specs, i, spec) {
-            struct orphan *orphan = rescue_find_orphan(rescue, volume->uuid, placing_text(spec, "guest"));
+            struct orphan *orphan = rescue_find_orphan(rescue, volume->uuid, json_str(spec, "guest"));
             if (orphan && !orphan->step.starting && rpc_args_text(spec, "to"))
                 rescue_enqueue(rescue, orphan, spec, planned);
             else if (orphan && !planned)
-                stays_down(rescue, orphan, placing_text(spec, "why"));
+                stays_down(rescue, orphan, json_str(spec, "why"));
         }
     }
     json_decref(queued);
@@ -283,7 +284,7 @@ bool
 rescue_needs_host(const json_t *record, const char *dead)
 {
     const json_t *owner = json_object_get(record, "owner"), *other = json_object_get(record, "other");
-    bool owned = is_alive(owner) && !(*dead && strcmp(placing_text(owner, "host"), dead) == 0);
+    bool owned = is_alive(owner) && !(*dead && strcmp(json_str(owner, "host"), dead) == 0);
     return is_wanted(record) && !owned && !is_alive(other);
 }
 
@@ -326,7 +327,7 @@ note_record(const struct listing *listing, const struct volume *volume, const js
     struct rescue *rescue = listing->rescue;
     uint64_t now_ns = clock_now_ns();
     bool ours = volume && is_left_behind(rescue, volume, item);
-    struct orphan *unreadable = rpc_args_text(item, "error") ? rescue_find_orphan(rescue, listing->volume, placing_text(item, "name")) : NULL;
+    struct orphan *unreadable = rpc_args_text(item, "error") ? rescue_find_orphan(rescue, listing->volume, json_str(item, "name")) : NULL;
     if (unreadable)
         unreadable->step.seen = true;
     if (!rpc_args_text(item, "name") || !(ours || rescue_needs_host(item, dead)))
@@ -503,7 +504,7 @@ follow_plan(struct rescue *rescue, const char *host, const struct volume *volume
         return false;
     json_t *specs = json_array();
     json_array_foreach(planned, i, spec) {
-        const char *name = placing_text(spec, "guest");
+        const char *name = json_str(spec, "guest");
         struct orphan *orphan = text_check_name(name) ? NULL : get_orphan(rescue, volume->uuid, name, clock_now_ns());
         if (!orphan || orphan->step.starting)
             continue;

@@ -340,7 +340,7 @@ rescue_enqueue(struct rescue *rescue, struct orphan *orphan, json_t *spec, bool 
         .rescue = rescue,
         .spec = json_incref(spec),
         .pace = placing_pace(spec),
-        .volume = placing_text(spec, "volume"),
+        .volume = json_str(spec, "volume"),
         .unread = unread,
     };
     start->pace.cold = !orphan->step.urgent;

@@ -24,17 +24,6 @@ parse(const char *text, struct guest_conf **ret_conf, struct target_error *why)
                             sizeof why->text);
 }
 
-static bool
-has_name(const json_t *names, const char *name)
-{
-    const json_t *item;
-    size_t i;
-    json_array_foreach(names, i, item)
-        if (json_is_string(item) && strcmp(json_string_value(item), name) == 0)
-            return true;
-    return false;
-}
-
 int
 site_definition_check(const char *text, const char *uuid, const json_t *files,
                       struct target_error *why)
@@ -53,7 +42,7 @@ site_definition_check(const char *text, const char *uuid, const json_t *files,
                         "disk.%u.backup = no",
                         n, n);
         if (disk->present && !disk->lun[0] && (disk->backup || !disk->volume[0]) &&
-            !has_name(files, disk->file))
+            !json_array_has_text(files, disk->file))
             return FAIL(why, BOT_EREFUSED,
                         "disk.%u (%s) is not a complete file in the guest's folder", n, disk->file);
     }

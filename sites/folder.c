@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/file_use.h"
+#include "base/json_member.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "base/volume_name.h"
@@ -397,7 +398,7 @@ site_point_new(const struct site_folder *folder, enum site_kind kind, const char
 static const char *
 noted_label(const json_t *point, const char *file)
 {
-    return site_label_in(json_object_get(site_point_facts(point), "volumes"), file);
+    return json_str(json_object_get(site_point_facts(point), "volumes"), file);
 }
 
 /* With the index, the guest's snapshot commands find all parts of a point. */
@@ -598,7 +599,7 @@ site_point_is_current(const struct site_folder *folder, const json_t *point, boo
     json_array_foreach(names, i, name) {
         const char *file = json_string_value(name);
         struct site_folder part;
-        if ((error = site_folder_part(folder, site_label_in(outside, file), &part)))
+        if ((error = site_folder_part(folder, json_str(outside, file), &part)))
             return error;
         json_auto_t *now = describe_file(site_folder_path(&part, file, path));
         struct site_changes changes = { &part, file, json_text(point, "snapshot"), .fd = -1,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "sites/placement.h"
 
+#include "base/json_member.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_text.h"
@@ -9,13 +10,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-
-const char *
-site_label_in(const json_t *outside, const char *file)
-{
-    const char *label = rpc_args_text(outside, file);
-    return label ? label : "";
-}
 
 static int
 parse(const char *text, struct guest_conf **ret_conf, struct target_error *why)
@@ -47,7 +41,7 @@ is_held(const struct guest_disk *disk, const json_t *outside)
 {
     return disk->present && !disk->lun[0] &&
            (disk->backup || !disk->volume[0] ||
-            !strcmp(site_label_in(outside, disk->file), disk->volume));
+            !strcmp(json_str(outside, disk->file), disk->volume));
 }
 
 /* Snapshots, too, know a guest's files by their names. */

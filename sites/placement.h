@@ -16,8 +16,6 @@
 
 #include <jansson.h>
 
-/* Returns "" for a file in the folder. */
-const char *site_label_in(const json_t *outside, const char *file);
 /* Flattens the disks that are replicated or are in 'outside' already, and adds them to that. */
 int site_definition_flatten(char **text, json_t *outside,
                             struct target_error *why) BOT_CHECK_RESULT;

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/json_member.h"
 #include "base/recycle.h"
 #include "base/room.h"
 #include "base/scope.h"
@@ -117,7 +118,7 @@ open_file(struct receiving *it, const json_t *message)
         return error;
     if (!name || !json_equal(json_object_get(message, "name"), json_object_get(file, "name")))
         return malformed(it, "a file is out of order");
-    if ((error = site_folder_part(&it->replica.folder, site_label_in(it->outside, name), folder)) ||
+    if ((error = site_folder_part(&it->replica.folder, json_str(it->outside, name), folder)) ||
         (folder->home && (error = site_folder_make(folder))))
         return error;
     bool based = json_is_true(json_object_get(message, "based")) &&

@@ -4,6 +4,7 @@
 
 #include "backup/worker/restore.h"
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/room.h"
 #include "base/scope.h"
 #include "base/text.h"

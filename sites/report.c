@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "sites/report.h"
 
+#include "base/json_member.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_conf.h"

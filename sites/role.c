@@ -2,6 +2,7 @@
 #include "sites/role.h"
 
 #include "base/file.h"
+#include "base/json_member.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/bin/tree.h"

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/file_use.h"
+#include "base/json_member.h"
 #include "base/scope.h"
 #include "hypervisor/bin/guest_aside.h"
 #include "hypervisor/bin/tree.h"

@@ -11,7 +11,7 @@ storage_describe_holder(const json_t *holder, char *to, size_t size)
 {
     char age[32];
     const json_t *beat = json_object_get(holder, "beat_age_ms");
-    bool gone = storage_flag(holder, "gone");
+    bool gone = json_flag(holder, "gone");
     int length = snprintf(to, size, "%s%s (slot %lld, generation %lld)",
                           gone ? "a host that is gone" : "host ",
                           gone ? "" : json_text(holder, "host"), json_number(holder, "slot"),

@@ -74,7 +74,7 @@ check_slot(const struct fencing *fencing, const json_t *volume, const json_t *sl
 {
     const char *label = json_text(volume, "label");
     char id[STORAGE_SLOT_ID_SIZE];
-    if (storage_flag(slot, "mine"))
+    if (json_flag(slot, "mine"))
         return storage_fail(fencing->op, BOT_EREFUSED,
                             "%s is this host: it cannot fence itself; unmount %s, or fence it "
                             "from another host",
@@ -99,7 +99,7 @@ fence_slot(const struct fencing *fencing, const json_t *volume, const json_t *sl
     bool force = fencing->force && storage_volume_has_pr(volume);
     int error = storage_slot_recover(fencing->op, volume, slot, force ? &forced : NULL);
     json_object_set_new(fencing->marked, json_str(volume, "uuid"),
-                        json_boolean(storage_flag(forced, "marked")));
+                        json_boolean(json_flag(forced, "marked")));
     if (error == BOT_EREFUSED)
         return storage_fail(fencing->op, error,
                             "volume %s: host %s is not known to be dead: that takes %lld ms "
@@ -171,7 +171,7 @@ fence(const struct fencing *fencing, const json_t *volumes, json_t *result)
         return storage_fail(fencing->op, -ENOENT,
                             "host %s has none of the volumes mounted that are mounted here",
                             fencing->host);
-    if (storage_flag(fencing->args, "dry_run")) {
+    if (json_flag(fencing->args, "dry_run")) {
         json_object_set(result, "plan", fencing->plan);
         return 0;
     }
@@ -191,14 +191,14 @@ storage_host_fence(struct storage_op *op, const json_t *args, json_t **ret_resul
         .op = op,
         .args = args,
         .host = json_text(args, "host"),
-        .force = storage_flag(args, "force"),
+        .force = json_flag(args, "force"),
         .plan = json_array(),
         .labels = json_array(),
         .marked = json_object(),
     };
     json_t *volumes = storage_volumes(op);
     json_t *result = json_pack("{s:s, s:O, s:b}", "host", fencing.host, "volumes", fencing.labels,
-                               "dry_run", storage_flag(args, "dry_run"));
+                               "dry_run", json_flag(args, "dry_run"));
     int error = op->error ? op->error : fence(&fencing, volumes, result);
     if (!error)
         *ret_result = json_incref(result);

@@ -39,7 +39,7 @@ finish(struct storage_op *op, const json_t *volume, json_t *growth)
 {
     uint64_t deadline_ms = array_time_ms() + GROW_MS;
     char hosts[HOSTS_SIZE] = "", told[HOSTS_SIZE] = "";
-    while (growth && !storage_flag(growth, "finished")) {
+    while (growth && !json_flag(growth, "finished")) {
         json_t *next = NULL;
         if (strcmp(storage_describe_awaited(growth, hosts, sizeof hosts), told))
             storage_warn(op, "waiting until these hosts know the new size: %s", hosts);
@@ -62,7 +62,7 @@ finish(struct storage_op *op, const json_t *volume, json_t *growth)
 int
 storage_volume_grow(struct storage_op *op, const json_t *args, json_t **ret_result)
 {
-    bool dry_run = storage_flag(args, "dry_run");
+    bool dry_run = json_flag(args, "dry_run");
     json_t *volume = storage_volume(op, args);
     json_t *growth = volume ? step(op, volume, dry_run, 0) : NULL;
     if (!dry_run)

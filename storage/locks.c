@@ -42,8 +42,8 @@ storage_lock_list(struct storage_op *op, const json_t *args, json_t **ret_result
     json_t *volumes = storage_select(op, args), *list = json_array(), *volume;
     size_t i;
     json_array_foreach(volumes, i, volume)
-        if (!storage_flag(volume, "read_only")) /* such a mount has no slot and no locks */
-            add_locks(op, volume, storage_flag(args, "all"), list);
+        if (!json_flag(volume, "read_only")) /* such a mount has no slot and no locks */
+            add_locks(op, volume, json_flag(args, "all"), list);
     json_decref(volumes);
     return storage_collect(op, list, ret_result);
 }
@@ -100,9 +100,9 @@ struct holders {
 static void
 add_holder(struct holders *holders, const json_t *volume, json_t *holder)
 {
-    if (storage_flag(holder, "gone"))
+    if (json_flag(holder, "gone"))
         return;
-    if (!storage_flag(holder, "mine") && !storage_slot_has_heartbeat(volume, holder))
+    if (!json_flag(holder, "mine") && !storage_slot_has_heartbeat(volume, holder))
         json_array_append(holders->dead, holder);
     else if (!holders->live)
         holders->live = holder;
@@ -137,7 +137,7 @@ static int
 refuse_live(struct storage_op *op, const json_t *holder)
 {
     char text[HOLDER_SIZE];
-    if (storage_flag(holder, "mine"))
+    if (json_flag(holder, "mine"))
         return storage_fail(op, BOT_EREFUSED,
                             "this host holds it: stop the guest or the program that uses it, and "
                             "it is released automatically");
@@ -240,8 +240,8 @@ storage_lock_break(struct storage_op *op, const json_t *args, json_t **ret_resul
     }
     struct holders holders = find_holders(volume, lock);
     if (json_array_size(holders.dead))
-        *ret_result = storage_flag(args, "dry_run") ? plan_break(volume, holders.dead)
-                                                    : break_dead(op, volume, &holders, args);
+        *ret_result = json_flag(args, "dry_run") ? plan_break(volume, holders.dead)
+                                                 : break_dead(op, volume, &holders, args);
     else if (holders.live)
         refuse_live(op, holders.live);
     else

@@ -6,6 +6,7 @@
 #ifndef BOTELLA_STORAGE_OP_H
 #define BOTELLA_STORAGE_OP_H
 
+#include "base/json_member.h"
 #include "base/op.h"
 
 #define STORAGE_MESSAGE_SIZE 1024
@@ -44,12 +45,6 @@ int storage_ask(struct storage_op *op, const char *socket, const char *verb, jso
                 uint64_t timeout_ms, json_t **ret_result) BOT_CHECK_RESULT;
 /* Returns 0 after 'ms', or -ECANCELED. */
 int storage_sleep(struct storage_op *op, unsigned ms) BOT_CHECK_RESULT;
-
-static inline bool
-storage_flag(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
-}
 
 /*
  * A dry run lists what it would act on as "plan", an array of opaque strings.  Passing it back

@@ -40,7 +40,7 @@ stale_keys(const json_t *registrations, const json_t *args)
     json_t *stale = json_array(), *key;
     size_t i;
     json_array_foreach(json_object_get(registrations, "keys"), i, key)
-        if (!storage_flag(key, "in_use") && storage_is_planned(args, json_text(key, "key")))
+        if (!json_flag(key, "in_use") && storage_is_planned(args, json_text(key, "key")))
             json_array_append(stale, json_object_get(key, "key"));
     return stale;
 }
@@ -72,12 +72,12 @@ storage_reservations_clear(struct storage_op *op, const json_t *args, json_t **r
         return op->error;
     }
     json_t *stale = stale_keys(registrations, args);
-    if (storage_flag(args, "dry_run")) {
+    if (json_flag(args, "dry_run")) {
         json_object_set(registrations, "plan", stale);
         *ret_result = json_incref(registrations);
     } else {
         *ret_result = remove_keys(op, volume, stale);
-        if (!op->error && storage_flag(registrations, "more"))
+        if (!op->error && json_flag(registrations, "more"))
             storage_fail(op, -EAGAIN,
                          "the array has more registrations than could be listed: run this again");
     }

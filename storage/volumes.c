@@ -146,7 +146,7 @@ storage_volume_show(struct storage_op *op, const json_t *args, json_t **ret_resu
     if (!volume)
         return op->error;
     *ret_result = volume;
-    if (!storage_volume_has_pr(volume) || storage_flag(volume, "read_only") ||
+    if (!storage_volume_has_pr(volume) || json_flag(volume, "read_only") ||
         storage_volume_is_lost(volume))
         return 0;
     if (storage_volume_ask(op, volume, "volume.registrations", NULL, STORAGE_STATUS_MS, &answer))

@@ -2,6 +2,7 @@
 #include "web/prometheus.h"
 
 #include "api/alarm.h"
+#include "base/json_member.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 
@@ -101,12 +102,6 @@ write_sample(FILE *out, const struct family *family, const json_t *item)
             family->unit > 0 ? number * family->unit : number);
 }
 
-static bool
-has(const json_t *object, const char *key, const char *text)
-{
-    return rpc_args_text(object, key) && strcmp(rpc_args_text(object, key), text) == 0;
-}
-
 /* Every kind has a series, so that a rule can tell "none" from "no data". */
 static json_t *
 count_alarms(const json_t *status)
@@ -142,10 +137,11 @@ derive(json_t *facts)
     json_array_foreach(json_object_get(lists, "hosts"), i, item) {
         bool self = json_is_true(json_object_get(item, "self"));
         if (self || json_object_get(item, "network"))
-            json_object_set_new(item, "up", json_boolean(self || has(item, "network", "heard")));
+            json_object_set_new(item, "up",
+                                json_boolean(self || json_says(item, "network", "heard")));
     }
     json_array_foreach(json_object_get(lists, "guests"), i, item)
-        json_object_set_new(item, "running", json_boolean(has(item, "state", "running")));
+        json_object_set_new(item, "running", json_boolean(json_says(item, "state", "running")));
     return lists;
 }
 

@@ -4,6 +4,7 @@
 #include "backup/worker/origin.h"
 #include "base/conf.h"
 #include "base/file.h"
+#include "base/json_member.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"

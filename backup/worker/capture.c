@@ -93,12 +93,7 @@ delete_snapshot(struct capture *capture, const char *name)
 static bool
 has_snapshot(const struct capture *capture, const char *name)
 {
-    const json_t *snapshot;
-    size_t i;
-    json_array_foreach(capture->snapshots, i, snapshot)
-        if (json_says(snapshot, "snapshot", name))
-            return true;
-    return false;
+    return json_find(capture->snapshots, "snapshot", name);
 }
 
 /* Deletes the earlier snapshots for this target and session, but for 'spared' (may be NULL). */

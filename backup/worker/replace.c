@@ -57,12 +57,7 @@ refuse_disk(const struct replacement *it, const char *disk)
 static bool
 is_left_out(const struct replacement *it, const char *disk)
 {
-    const json_t *entry;
-    size_t i;
-    json_array_foreach(json_object_get(it->point->manifest, "left_out"), i, entry)
-        if (json_says(entry, "disk", disk))
-            return true;
-    return false;
+    return json_find(json_object_get(it->point->manifest, "left_out"), "disk", disk);
 }
 
 /* Disks on different volumes may have the same file name; the point has only one of them. */

@@ -50,12 +50,6 @@ date_of(const json_t *object)
     return cell;
 }
 
-static bool
-is_set(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
-}
-
 /* Prints a report that has failed, and returns whether it has. */
 static bool
 show_failure(const json_t *report)
@@ -136,8 +130,8 @@ show_run(const json_t *result)
         printf("Output of the %s:\n%s\n", hook, json_string_value(output));
     show_texts(result, "warnings", "warning:");
     printf("%lld backed up, %lld failed (session %s at %s)\n",
-           json_number(result, "ok") + (guest && is_set(guest, "ok")),
-           json_number(result, "failed") + (guest && !is_set(guest, "ok")),
+           json_number(result, "ok") + (guest && json_flag(guest, "ok")),
+           json_number(result, "failed") + (guest && !json_flag(guest, "ok")),
            json_text(result, "session"), json_text(result, "target"));
 }
 
@@ -190,7 +184,7 @@ show_verified(const json_t *result)
 static void
 show_pruned(const json_t *result)
 {
-    bool dry_run = is_set(result, "dry_run");
+    bool dry_run = json_flag(result, "dry_run");
     const json_t *guest;
     size_t i;
     json_array_foreach(json_object_get(result, "guests"), i, guest) {
@@ -210,7 +204,7 @@ show_copied(const json_t *result)
     const json_t *point;
     size_t i;
     json_array_foreach(json_object_get(result, "points"), i, point)
-        if (!show_failure(point) && !is_set(point, "skipped"))
+        if (!show_failure(point) && !json_flag(point, "skipped"))
             printf("%s %s: copied %s\n", json_text(point, "guest"), json_text(point, "point"),
                    size_of(point, "copied_bytes").text);
     show_omitted(result);
@@ -238,7 +232,7 @@ show_restored(const json_t *guest)
     printf("%s: restored to volume %s from %s (session %s): %s in %s\n", json_text(guest, "guest"),
            json_text(guest, "volume"), json_text(guest, "point"), json_text(guest, "session"),
            size_of(guest, "data_bytes").text, duration_of(guest).text);
-    if (json_object_get(guest, "running_ms") && !is_set(guest, "resumed")) {
+    if (json_object_get(guest, "running_ms") && !json_flag(guest, "resumed")) {
         struct cell wait;
         long long ms = json_number(guest, "running_ms") - json_number(guest, "started_ms");
         printf("  started after %s\n",
@@ -261,7 +255,7 @@ show_zone_plan(const json_t *guests)
                   json_text(guest, "session"), json_text(guest, "point"),
                   size_of(guest, "data_bytes").text, json_text(guest, "original_volume"),
                   size_of(guest, "original_volume_bytes").text,
-                  is_set(guest, "skipped")         ? "(exists)"
+                  json_flag(guest, "skipped")      ? "(exists)"
                   : rpc_args_text(guest, "volume") ? json_text(guest, "volume")
                                                    : "(no volume)");
     table_print(table);
@@ -271,14 +265,14 @@ static void
 show_zone_restored(const json_t *result)
 {
     const json_t *guests = json_object_get(result, "guests"), *guest;
-    bool dry_run = is_set(result, "dry_run");
+    bool dry_run = json_flag(result, "dry_run");
     size_t i;
     if (dry_run)
         show_zone_plan(guests);
     json_array_foreach(guests, i, guest) {
         if (show_failure(guest) || dry_run)
             continue;
-        if (is_set(guest, "skipped"))
+        if (json_flag(guest, "skipped"))
             printf("%s: exists, skipped\n", json_text(guest, "guest"));
         else
             show_restored(guest);

@@ -34,9 +34,8 @@ show_machine(const json_t *machine)
            "Firmware:  %s%s%s\n",
            json_text(machine, "name"), json_text(machine, "uuid"), json_text(machine, "os"),
            json_number(machine, "vcpus"), json_number(machine, "memory_mib"),
-           json_text(machine, "firmware"),
-           member_flag(machine, "secure_boot") ? ", secure boot" : "",
-           member_flag(machine, "tpm") ? ", TPM" : "");
+           json_text(machine, "firmware"), json_flag(machine, "secure_boot") ? ", secure boot" : "",
+           json_flag(machine, "tpm") ? ", TPM" : "");
     json_array_foreach(json_object_get(machine, "disks"), i, device) {
         uint64_t bytes = member_number(device, "capacity_bytes");
         printf("Disk %-5zu %s, %s%s%s\n", i,
@@ -101,17 +100,17 @@ static void
 show_imported(const json_t *result)
 {
     const json_t *guest, *item;
-    const char *key, *would = member_flag(result, "dry_run") ? "would be " : "";
-    bool is_warm = member_flag(result, "warm");
+    const char *key, *would = json_flag(result, "dry_run") ? "would be " : "";
+    bool is_warm = json_flag(result, "warm");
     size_t i, n;
     if (*member_text(result, "abandoned"))
         printf("%s: warm copy %sremoved\n", json_text(result, "abandoned"), would);
     json_array_foreach(json_object_get(result, "guests"), i, guest) {
         printf("%s: %s%s to volume %s%s\n", json_text(guest, "name"), would,
                is_warm ? "copied up to its last snapshot" : "imported", json_text(result, "volume"),
-               member_flag(guest, "started") ? ", and started" : "");
+               json_flag(guest, "started") ? ", and started" : "");
         json_array_foreach(json_object_get(guest, "disks"), n, item)
-            show_disk(item, member_flag(guest, "verified"));
+            show_disk(item, json_flag(guest, "verified"));
         json_object_foreach(json_object_get(guest, "conf"), key, item)
             printf("    %s = %s\n", key, json_string_value(item));
         show_sentences(guest, "notes", "note");

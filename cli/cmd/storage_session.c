@@ -94,7 +94,7 @@ call_directly(struct storage_session *session, const char *call, const json_t *a
     if (credentials_are_limited(&session->host))
         return command_fail(session->command, -EACCES,
                             "botellad cannot answer this now, and only root can do without it");
-    if (storage_flag(args, "no_wait"))
+    if (json_flag(args, "no_wait"))
         return command_fail(session->command, BOT_EREFUSED,
                             "--no-wait needs botellad, which is unavailable on this host");
     int error = storage_run(&op, call, args, ret_result);
@@ -110,7 +110,7 @@ call_daemon(struct storage_session *session, const struct api_verb *verb, json_t
             json_t **ret_result)
 {
     struct command *command = session->command;
-    if (api_is_task(verb, args) && !storage_flag(args, "no_wait"))
+    if (api_is_task(verb, args) && !json_flag(args, "no_wait"))
         interrupt_cancels_task(command);
     const struct rpc_client_hooks hooks = {
         .progress = on_progress,

@@ -88,7 +88,7 @@ show_moves(const struct survey *survey, const struct balance_plan *plan)
         leader = move->companion ? leader : guest->name;
         json_t *shown = json_pack("{s:s, s:s*, s:s, s:s, s:s, s:s, s:o, s:s*, s:I}", "guest",
                                   guest->name, "guest_uuid", guest->uuid, "volume",
-                                  placing_text(guest->data, "volume"), "from",
+                                  json_str(guest->data, "volume"), "from",
                                   survey->hosts[move->from].place.name, "to",
                                   survey->hosts[move->to].place.name, "reason",
                                   reason_names[move->companion ? BALANCE_TOGETHER : move->reason],

@@ -48,8 +48,8 @@ has_host(const struct inventory_table *table, const char *volume, const char *na
 static json_int_t
 version_of(const struct inventory_table *table, const json_t *spec)
 {
-    const struct inventory_entry *entry = inventory_table_find(table, placing_text(spec, "volume"),
-                                                               placing_text(spec, "guest"));
+    const struct inventory_entry *entry = inventory_table_find(table, json_str(spec, "volume"),
+                                                               json_str(spec, "guest"));
     return entry ? (json_int_t)entry->version : 0;
 }
 
@@ -65,7 +65,7 @@ list_starting(struct balancer *balancer, const struct placement *placement)
         if (clock_now_ms() - (uint64_t)json_number(spec, "at_ms") > STARTING_MS ||
             placing_is_same(spec, placement->spec) ||
             version_of(table, spec) != json_number(spec, "version") ||
-            has_host(table, placing_text(spec, "volume"), placing_text(spec, "guest")))
+            has_host(table, json_str(spec, "volume"), json_str(spec, "guest")))
             json_object_del(balancer->starting, key);
         else
             json_array_append(specs, spec);

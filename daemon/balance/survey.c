@@ -41,12 +41,6 @@ struct taking {
     uint64_t shunned;  /* hosts to which migrations keep failing */
 };
 
-static bool
-flag(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
-}
-
 static void
 wait_for(struct survey *survey, enum survey_wait wait, const char *host)
 {
@@ -113,15 +107,15 @@ add_host(struct taking *taking, struct agent *agent, const struct roster_host *m
     *host = (struct balance_host){
         .place = { .alive = true,
                    .standby = member->standby,
-                   .maintenance = flag(report, "maintenance"),
+                   .maintenance = json_flag(report, "maintenance"),
                    .zones = { !serving || !strcmp(serving, survey->name) ? survey->name : NULL },
                    .memory_bytes = (uint64_t)bytes },
         .size = { (double)json_number(size, "cpus"), (double)MIN_OF(bytes, ram) },
     };
     text_copy(host->place.name, member->name);
-    if (flag(size, "rehearsing"))
+    if (json_flag(size, "rehearsing"))
         wait_for(survey, SURVEY_REHEARSAL, member->name);
-    if (flag(size, "evacuating"))
+    if (json_flag(size, "evacuating"))
         wait_for(survey, SURVEY_EVACUATION, member->name);
     if (json_object_size(json_object_get(report, "restarting")))
         wait_for(survey, SURVEY_FAILOVER, member->name);
@@ -154,7 +148,7 @@ hear_host(struct taking *taking, const struct inventory_host *host)
     struct survey *survey = taking->survey;
     json_t *balance = host->reported.balance, *name;
     size_t i;
-    if (flag(json_object_get(balance, "applying"), survey->name) &&
+    if (json_flag(json_object_get(balance, "applying"), survey->name) &&
         (taking->purpose != SURVEY_APPLY || strcmp(host->name, taking->table->self) != 0))
         wait_for(survey, SURVEY_BALANCING, host->name);
     json_auto_t *failed = json_deep_copy(json_object_get(balance, "failed"));
@@ -193,7 +187,7 @@ collect_guests(struct taking *taking, struct agent *agent, size_t index)
         json_t *spec = json_object_get(told, "plan");
         if (!json_is_object(spec))
             continue; /* it is down */
-        const char *name = placing_text(spec, "guest"), *zone = placing_text(spec, "zone");
+        const char *name = json_str(spec, "guest"), *zone = json_str(spec, "zone");
         uint64_t hosts = (uint64_t)json_number(taking->namesakes, name) | PLACE_BIT(index);
         json_object_set_new(taking->namesakes, name, json_integer((json_int_t)hosts));
         host->used_bytes += (uint64_t)json_number(spec, "memory_bytes");
@@ -215,7 +209,7 @@ collect_more(struct taking *taking, const json_t *more)
     json_t *spec;
     size_t i;
     json_array_foreach(more, i, spec) {
-        int host = survey_host(taking->survey, placing_text(spec, "host"));
+        int host = survey_host(taking->survey, json_str(spec, "host"));
         if (host >= 0)
             taking->survey->hosts[host].place.used_bytes += (uint64_t)json_number(spec,
                                                                                   "memory_bytes");
@@ -231,7 +225,7 @@ lacking(const struct taking *taking, const char *uuid)
     for (size_t i = 0; i < taking->survey->zone.host_count; i++) {
         const json_t *volume = json_object_get(json_object_get(taking->reports[i], "volumes"),
                                                uuid);
-        if (!volume || flag(volume, "lost") || flag(volume, "read_only"))
+        if (!volume || json_flag(volume, "lost") || json_flag(volume, "read_only"))
             hosts |= PLACE_BIT(i);
     }
     return hosts;
@@ -255,10 +249,10 @@ static void
 set_load(const struct taking *taking, const json_t *told, struct balance_guest *guest)
 {
     const json_t *load = json_object_get(told, "load");
-    int left = survey_host(taking->survey, placing_text(load, "left"));
+    int left = survey_host(taking->survey, json_str(load, "left"));
     guest->cpus = (double)json_number(told, "cpus");
-    guest->measured = flag(load, "measured");
-    guest->held = flag(load, "held");
+    guest->measured = json_flag(load, "measured");
+    guest->held = json_flag(load, "held");
     guest->left = left >= 0 ? PLACE_BIT(left) : 0;
     guest->load[BALANCE_CPUS] = (double)MAX_OF(json_number(load, "millicpus"), 0LL) / 1000;
     guest->load[BALANCE_BYTES] = (double)MAX_OF(json_number(load, "bytes"), 0LL);
@@ -279,19 +273,19 @@ describe(const struct taking *taking, size_t index, json_t *lacks)
     struct balance_guest *guest = &survey->guests[index];
     json_t *spec = json_array_get(survey->specs, index);
     const json_t *told = json_array_get(taking->told, index);
-    const char *volume = placing_text(spec, "volume"), *state = rpc_args_text(told, "state");
+    const char *volume = json_str(spec, "volume"), *state = rpc_args_text(told, "state");
     char key[INVENTORY_KEY_SIZE];
     placing_describe(spec, &survey->lists[index], &guest->place);
     if (!json_object_get(lacks, volume))
         json_object_set_new(lacks, volume, json_integer((json_int_t)lacking(taking, volume)));
     snprintf(key, sizeof key, "%s/%s", volume, guest->place.name);
-    guest->place.host = survey_host(survey, placing_text(spec, "host"));
+    guest->place.host = survey_host(survey, json_str(spec, "host"));
     guest->place.lacking = (uint64_t)json_number(lacks, volume);
     guest->place.unfit = hosts_in(survey, json_object_get(spec, "unfit"));
     guest->refused = (uint64_t)json_number(taking->namesakes, guest->place.name);
     if (guest->place.host >= 0)
         guest->refused |= taking->shunned | hosts_in(survey, json_object_get(taking->failed, key));
-    guest->fixed = flag(told, "stays") ||
+    guest->fixed = json_flag(told, "stays") ||
                    (state && strcmp(state, guest_state_name(GUEST_RUNNING)) != 0) ||
                    (guest->place.host >= 0 && guest->place.lacking & PLACE_BIT(guest->place.host));
     set_load(taking, told, guest);
@@ -359,11 +353,11 @@ survey_layout(const struct survey *survey)
     }
     json_array_foreach(survey->specs, i, spec) {
         const struct place_guest *guest = &survey->guests[i].place;
-        snprintf(key, sizeof key, "%s/%s", placing_text(spec, "volume"), guest->name);
+        snprintf(key, sizeof key, "%s/%s", json_str(spec, "volume"), guest->name);
         json_object_set_new(layout, key,
-                            json_pack("[s, I, I, b, s, s?, s?]", placing_text(spec, "host"),
+                            json_pack("[s, I, I, b, s, s?, s?]", json_str(spec, "host"),
                                       (json_int_t)guest->memory_bytes, (json_int_t)guest->lacking,
-                                      guest->failover, placing_text(spec, "hosts"), guest->together,
+                                      guest->failover, json_str(spec, "hosts"), guest->together,
                                       guest->apart));
     }
     return layout;

@@ -14,18 +14,6 @@
 
 #define KSM_STEP_BYTES (16U << 20) /* smaller changes are not worth a report */
 
-/* Returns the member of 'list' whose 'key' is 'text', or NULL. */
-static json_t *
-find(const json_t *list, const char *key, const char *text)
-{
-    json_t *item;
-    size_t i;
-    json_array_foreach(list, i, item)
-        if (json_says(item, key, text))
-            return item;
-    return NULL;
-}
-
 static void
 add_hardware(struct agent *agent, json_t *host)
 {
@@ -57,10 +45,10 @@ list_hosts(struct agent *agent)
 static void
 add_to_zone(json_t *zones, const char *zone, const char *key, const char *name)
 {
-    if (!find(zones, "name", zone))
+    if (!json_find(zones, "name", zone))
         json_array_append_new(zones,
                               json_pack("{s:s, s:[], s:[]}", "name", zone, "hosts", "volumes"));
-    json_array_append_new(json_object_get(find(zones, "name", zone), key), json_string(name));
+    json_array_append_new(json_object_get(json_find(zones, "name", zone), key), json_string(name));
 }
 
 static json_t *
@@ -97,9 +85,9 @@ on_host_show(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
     const char *given = rpc_args_text(args, "host"), *name = given ? given : agent->host.name;
-    json_t *hosts = list_hosts(agent), *host = find(hosts, "name", name);
+    json_t *hosts = list_hosts(agent), *host = json_find(hosts, "name", name);
     if (!host)
-        host = find(hosts, "uuid", name);
+        host = json_find(hosts, "uuid", name);
     if (host)
         rpc_request_result(request, json_incref(host));
     else
@@ -118,7 +106,7 @@ static void
 on_zone_show(struct rpc_request *request, json_t *args, void *agent)
 {
     const char *name = json_text(args, "zone");
-    json_t *zones = list_zones(agent), *zone = find(zones, "name", name);
+    json_t *zones = list_zones(agent), *zone = json_find(zones, "name", name);
     if (zone)
         rpc_request_result(request, json_incref(zone));
     else

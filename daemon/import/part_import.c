@@ -141,8 +141,8 @@ on_done(void *data, const struct rpc_answer *outcome)
     member_set_text(transfer->result, "volume", transfer->label);
     if (!transfer->is_import && !transfer->error)
         tell(transfer, EVENT_GUEST_EXPORTED, member_text(transfer->result, "guest"), NULL);
-    if (!transfer->is_import || member_flag(transfer->result, "dry_run") ||
-        member_flag(transfer->result, "warm")) {
+    if (!transfer->is_import || json_flag(transfer->result, "dry_run") ||
+        json_flag(transfer->result, "warm")) {
         answer(transfer);
         return;
     }
@@ -188,18 +188,18 @@ use_volume(struct transfer *transfer, const char *name, json_t *args)
 static int
 check_switches(const json_t *args, struct why *why)
 {
-    bool warm = member_flag(args, "warm"), cutover = member_flag(args, "cutover");
-    bool abandon = member_flag(args, "abandon");
+    bool warm = json_flag(args, "warm"), cutover = json_flag(args, "cutover");
+    bool abandon = json_flag(args, "abandon");
     if (warm + cutover + abandon > 1)
         return WHY(why, -EINVAL, "give only one of --warm, --cutover and --abandon");
-    if (warm && member_flag(args, "ignore_locks"))
+    if (warm && json_flag(args, "ignore_locks"))
         return WHY(why, -EINVAL,
                    "--warm relies on locks: it cannot be combined with --ignore-locks");
-    if (warm && member_flag(args, "virtio"))
+    if (warm && json_flag(args, "virtio"))
         return WHY(why, -EINVAL, "give --virtio with --cutover, not with --warm");
-    if (abandon && member_flag(args, "all"))
+    if (abandon && json_flag(args, "all"))
         return WHY(why, -EINVAL, "--abandon removes one copy: choose it with --guest or --name");
-    if (!cutover && member_flag(args, "no_start"))
+    if (!cutover && json_flag(args, "no_start"))
         return WHY(why, -EINVAL, "--no-start needs --cutover: other imports start no guest");
     return 0;
 }
@@ -210,15 +210,15 @@ prepare_import(struct transfer *transfer, json_t *args)
     const struct inventory_table *table = inventory_table(transfer->part->agent->inventory);
     if (*member_text(args, "source") != '/')
         return WHY(&transfer->why, -EINVAL, "\"source\" must be an absolute path");
-    if (member_flag(args, "all") && (rpc_args_text(args, "guest") || rpc_args_text(args, "name")))
+    if (json_flag(args, "all") && (rpc_args_text(args, "guest") || rpc_args_text(args, "name")))
         return WHY(&transfer->why, -EINVAL, "--all cannot be combined with --guest or --name");
-    if (json_is_array(json_object_get(args, "only")) && !member_flag(args, "all"))
+    if (json_is_array(json_object_get(args, "only")) && !json_flag(args, "all"))
         return WHY(&transfer->why, -EINVAL, "\"only\" needs \"all\"");
     int error = check_switches(args, &transfer->why);
     if (error)
         return error;
-    transfer->starts = member_flag(args, "cutover") && !member_flag(args, "no_start") &&
-                       !member_flag(args, "dry_run");
+    transfer->starts = json_flag(args, "cutover") && !json_flag(args, "no_start") &&
+                       !json_flag(args, "dry_run");
     json_t *uuids = json_array();
     for (size_t i = 0; i < table->count; i++)
         if (table->entries[i]->guest.uuid)

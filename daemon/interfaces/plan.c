@@ -19,13 +19,6 @@
 
 /* --- links ------------------------------------------------------------------------------------ */
 
-static bool
-has(const json_t *object, const char *key, const char *text)
-{
-    const char *value = rpc_args_text(object, key);
-    return value && strcmp(value, text) == 0;
-}
-
 static const char *
 text_at(const json_t *list, size_t index)
 {
@@ -37,7 +30,7 @@ static bool
 is_nic(const json_t *link)
 {
     return json_object_get(link, "mac") &&
-           (!json_object_get(link, "kind") || has(link, "kind", "veth"));
+           (!json_object_get(link, "kind") || json_says(link, "kind", "veth"));
 }
 
 /* Returns the name of a link whose number 'key' is 'value', or NULL. */
@@ -308,10 +301,11 @@ check_port(const struct interface_host *host, const struct interface_wish *wish,
     bool for_bridge = wish->kind == INTERFACE_BRIDGE;
     if (!link)
         return interface_refuse(plan, -ENOENT, "there is no interface %s", name);
-    if (!is_nic(link) && !(for_bridge && (has(link, "kind", "bond") || has(link, "kind", "vlan"))))
+    if (!is_nic(link) &&
+        !(for_bridge && (json_says(link, "kind", "bond") || json_says(link, "kind", "vlan"))))
         return interface_refuse(plan, -EINVAL, "%s cannot be a port: it must be a NIC%s", name,
                                 for_bridge ? ", a bond or a VLAN" : "");
-    if (has(below, "kind", "bridge") || json_object_get(below, "master"))
+    if (json_says(below, "kind", "bridge") || json_object_get(below, "master"))
         return interface_refuse(plan, BOT_EZONE,
                                 "%s is a VLAN of %s, so this would join two bridges: use botella "
                                 "network add --vlan instead",
@@ -357,13 +351,13 @@ check_parent(const struct interface_host *host, struct interface_wish *wish,
     const json_t *link = json_object_get(host->links, wish->parent), *item;
     const char *master = related(host->links, link, "master"), *name;
     size_t i;
-    wish->parent_is_bridge = has(link, "kind", "bridge");
+    wish->parent_is_bridge = json_says(link, "kind", "bridge");
     if (!link)
         return interface_refuse(plan, -ENOENT, "there is no interface %s", wish->parent);
     if (master)
         return interface_refuse(plan, BOT_EREFUSED, "%s is a port of %s: put the VLAN on that",
                                 wish->parent, master);
-    if (!is_nic(link) && !has(link, "kind", "bond") &&
+    if (!is_nic(link) && !json_says(link, "kind", "bond") &&
         !(wish->parent_is_bridge && json_number(link, "vlan_filtering")))
         return interface_refuse(plan, -EINVAL,
                                 "the parent must be a NIC, a bond, or a bridge that filters VLANs");
@@ -377,7 +371,7 @@ check_parent(const struct interface_host *host, struct interface_wish *wish,
             json_number(item, "vlan") == wish->vlan)
             return interface_refuse(plan, -EEXIST, "%s is that VLAN already", name);
     json_array_foreach(host->networks, i, item)
-        if (has(item, "role", "guests") && has(item, "bridge", wish->parent) &&
+        if (json_says(item, "role", "guests") && json_says(item, "bridge", wish->parent) &&
             json_number(item, "vlan") == wish->vlan)
             return interface_refuse(plan, BOT_EZONE,
                                     "this would put the host on the guests' network %s of zone %s",
@@ -417,7 +411,8 @@ check_bridge_address(const struct interface_host *host, const char *bridge, cons
     const json_t *network;
     size_t i;
     json_array_foreach(host->networks, i, network) {
-        bool for_guests = has(network, "role", "guests"), is_its = has(network, "bridge", bridge);
+        bool for_guests = json_says(network, "role", "guests"),
+             is_its = json_says(network, "bridge", bridge);
         if (for_guests && is_its && host->several_zones && !json_number(network, "vlan"))
             return interface_refuse(plan, BOT_EZONE,
                                     "this would put a host of several zones on the guests' network "
@@ -524,12 +519,12 @@ check_no_guests(const struct interface_host *host, const json_t *args, const cha
             !is_own_port(host->text, name, port))
             return interface_refuse(
                 plan, BOT_EREFUSED,
-                has(item, "kind", "tun")
+                json_says(item, "kind", "tun")
                     ? "a guest is attached to %s (port %s): migrate or stop it first"
                     : "%s has the port %s, which is not in its configuration: detach it first",
                 name, port);
     json_array_foreach(host->networks, i, item)
-        if (has(item, "bridge", name) && !json_is_true(json_object_get(args, "force")))
+        if (json_says(item, "bridge", name) && !json_is_true(json_object_get(args, "force")))
             return interface_refuse(plan, BOT_EREFUSED,
                                     "network %s of zone %s uses %s, so its guests could not run on "
                                     "this host; use --force",
@@ -624,7 +619,7 @@ interface_plan_is_met(const json_t *steps, const json_t *links, char why[INTERFA
     const json_t *link = json_object_get(links, name), *ports = json_object_get(steps, "ports");
     bool adds = json_is_true(json_object_get(steps, "adds"));
     snprintf(why, INTERFACE_WHY_SIZE, "%s %s", name, adds ? "did not come up" : "still exists");
-    if (!links || (adds ? !has(link, "kind", json_text(steps, "kind")) ||
+    if (!links || (adds ? !json_says(link, "kind", json_text(steps, "kind")) ||
                               !json_is_true(json_object_get(link, "up"))
                         : link != NULL))
         return false;
@@ -661,7 +656,7 @@ describe(const json_t *links, const char *name, const json_t *link, const char *
     json_object_foreach((json_t *)links, port, other) {
         if (json_number(other, "master") != json_number(link, "index"))
             continue;
-        if (has(other, "kind", "tun"))
+        if (json_says(other, "kind", "tun"))
             taps++;
         else
             json_array_append_new(ports, rpc_json_text(port));
@@ -675,10 +670,11 @@ describe(const json_t *links, const char *name, const json_t *link, const char *
                   "parent", related(links, link, "parent"), "vlan", json_object_get(link, "vlan"),
                   "ports", ports, "guest_ports", taps, "removable",
                   stanzas_option(text, name, STANZA_KIND, kind)[0] != '\0');
-    if (has(link, "kind", "bridge"))
+    if (json_says(link, "kind", "bridge"))
         json_object_set_new(item, "vlan_filtering",
                             json_boolean(json_number(link, "vlan_filtering")));
-    if (has(link, "kind", "bond") && (size_t)json_number(link, "bond_mode") < ARRAY_SIZE(modes))
+    if (json_says(link, "kind", "bond") &&
+        (size_t)json_number(link, "bond_mode") < ARRAY_SIZE(modes))
         json_object_set_new(item, "mode", json_string(modes[json_number(link, "bond_mode")]));
     return item;
 }
@@ -690,7 +686,8 @@ interfaces_describe(const json_t *links, const char *text)
     json_t *list = json_array(), *link;
     const char *name;
     json_object_foreach((json_t *)links, name, link)
-        if (json_object_get(link, "mac") && !has(link, "kind", "tun") && !has(link, "kind", "ifb"))
+        if (json_object_get(link, "mac") && !json_says(link, "kind", "tun") &&
+            !json_says(link, "kind", "ifb"))
             json_array_append_new(list, describe(links, name, link, text));
     /* What did not come up must still be removable. */
     for (struct stanza_line line = { text }; stanza_next(&line);)

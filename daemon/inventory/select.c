@@ -19,12 +19,6 @@ struct selecting {
 };
 
 static bool
-flag(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
-}
-
-static bool
 has_tag(const char *tags, const char *tag)
 {
     while (tags && *(tags += strspn(tags, TAG_SEPARATORS))) {
@@ -65,7 +59,7 @@ select_matches(const json_t *selector, const char *name, const char *uuid, const
     json_array_foreach(json_object_get(selector, "guests"), i, word)
         if (means(json_string_value(word), name, uuid))
             return true;
-    return (tag || rpc_args_text(selector, "zone") || flag(selector, "all")) &&
+    return (tag || rpc_args_text(selector, "zone") || json_flag(selector, "all")) &&
            (!tag || has_tag(tags, tag)) && covers_zone(selector, zone);
 }
 
@@ -134,7 +128,7 @@ add_guest(struct selecting *it, const json_t *guest)
     /* A running guest has the definition that it was started with; only its tags are in doubt. */
     if (unavailable)
         add_failure(it, item, -ENODEV, json_incref(unavailable));
-    else if (unread && (!flag(guest, "running") || rpc_args_text(it->selector, "tag")))
+    else if (unread && (!json_flag(guest, "running") || rpc_args_text(it->selector, "tag")))
         add_failure(it, item, BOT_ECONFIG, json_incref(unread));
     else
         json_array_append_new(it->items, item);
@@ -145,7 +139,7 @@ add_away(struct selecting *it, const char *uuid, const json_t *guest, const char
 {
     json_array_append_new(it->away, json_pack("{s:s, s:s, s:s, s:b}", "name", name, "uuid", uuid,
                                               "site", json_text(guest, "site"), "backed_up",
-                                              flag(guest, "backed_up")));
+                                              json_flag(guest, "backed_up")));
 }
 
 /* --- by tag, zone or all ---------------------------------------------------------------------- */
@@ -164,7 +158,7 @@ select_many(struct selecting *it)
             add_guest(it, guest);
     }
     json_object_foreach(json_object_get(it->selector, "away"), uuid, guest)
-        if (flag(guest, "home") &&
+        if (json_flag(guest, "home") &&
             select_matches(it->selector, "", NULL, rpc_args_text(guest, "tags"),
                            rpc_args_text(guest, "zone")))
             add_away(it, uuid, guest, json_text(guest, "name"));
@@ -209,7 +203,7 @@ rank(const struct selecting *it, const json_t *guest, const char *word, const js
         return 0;
     if (json_says(guest, "name", word))
         return 1 + available;
-    return 1 + 2 * is_at(guest, place) + (flag(guest, "ran") || !available);
+    return 1 + 2 * is_at(guest, place) + (json_flag(guest, "ran") || !available);
 }
 
 /* 'name' is the one that the selector has for it, or NULL. */

@@ -61,17 +61,6 @@ find_host(const struct roster *roster, const char *name)
     return NULL;
 }
 
-static bool
-has_name(const json_t *names, const char *name)
-{
-    const json_t *one;
-    size_t i;
-    json_array_foreach(names, i, one)
-        if (strcmp(json_string_value(one), name) == 0)
-            return true;
-    return false;
-}
-
 /* A host that is in maintenance already is left alone. */
 static void
 add_all(struct agent *agent, const char *zone, bool standbys, json_t *hosts, json_t *skipped)
@@ -101,7 +90,7 @@ add_named(struct agent *agent, struct rpc_request *request, const json_t *named,
                               json_is_string(name) ? json_string_value(name) : "without a name");
             return false;
         }
-        if (!has_name(hosts, host->name))
+        if (!json_array_has_text(hosts, host->name))
             json_array_append_new(hosts, json_string(host->name));
     }
     return true;

@@ -39,17 +39,6 @@ release(struct vetting *vetting)
     free(vetting);
 }
 
-static bool
-has_text(const json_t *texts, const char *text)
-{
-    const json_t *item;
-    size_t i;
-    json_array_foreach(texts, i, item)
-        if (strcmp(json_string_value(item), text) == 0)
-            return true;
-    return false;
-}
-
 /* A guest is good if its definition is, and some host could start it. */
 static void
 on_checked(void *data, const struct rpc_answer *answer)
@@ -66,7 +55,7 @@ on_checked(void *data, const struct rpc_answer *answer)
     json_array_foreach(own, i, reason) {
         bool everywhere = json_is_true(json_object_get(reason, "shared"));
         shared = shared || everywhere;
-        if ((everywhere || !fits) && !has_text(errors, json_text(reason, "text")))
+        if ((everywhere || !fits) && !json_array_has_text(errors, json_text(reason, "text")))
             json_array_append(errors, json_object_get(reason, "text"));
         json_object_foreach(vetting->hosts, host, reasons)
             if (everywhere && reasons != own)
@@ -163,7 +152,7 @@ on_own(void *arg, json_t *answers)
         return;
     }
     json_t *others = json_array();
-    fit_add_candidates(guests->fit, placing_text(json_array_get(vetting->questions, 0), "zone"),
+    fit_add_candidates(guests->fit, json_str(json_array_get(vetting->questions, 0), "zone"),
                        others);
     if (!vetting->check ||
         fit_ask(guests->fit, FIT_CHECK, vetting->questions, others, on_others, vetting))

@@ -196,7 +196,7 @@ judge_from_here(const struct fit *fit, const json_t *question, const char *name,
 {
     const struct agent *agent = fit->guests->agent;
     const struct roster_host *host = roster_find(agent->host.roster, name);
-    const char *zone = placing_text(question, "zone");
+    const char *zone = json_str(question, "zone");
     if (strcmp(name, agent->host.name) == 0)
         return true;
     if (!host)

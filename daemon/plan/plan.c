@@ -58,8 +58,8 @@ struct refresh {
 json_t *
 plan_freshen(const struct inventory_table *table, json_t *spec)
 {
-    const struct inventory_entry *entry = inventory_table_find(table, placing_text(spec, "volume"),
-                                                               placing_text(spec, "guest"));
+    const struct inventory_entry *entry = inventory_table_find(table, json_str(spec, "volume"),
+                                                               json_str(spec, "guest"));
     const json_t *policy = entry ? entry->guest.placement : NULL;
     if (entry && !json_object_get(spec, "uuid"))
         json_object_set_new(spec, "uuid", json_string(entry->guest.uuid));
@@ -108,7 +108,7 @@ plan_question(struct plan *plan, const struct guest *guest, enum fit_purpose pur
         conf->machine_version[0] = '\0';
     json_t *spec = spec_of(plan, guest);
     if (spec)
-        snprintf(conf->apart, sizeof conf->apart, "%s", placing_text(spec, "apart"));
+        snprintf(conf->apart, sizeof conf->apart, "%s", json_str(spec, "apart"));
     json_decref(spec);
     return fit_question(volume, conf, purpose == FIT_MIGRATE ? running : NULL);
 }
@@ -122,7 +122,7 @@ add_question(void *arg, struct guest *guest)
         return;
     json_t *question = plan_question(walk->plan, guest, walk->purpose);
     if (question)
-        fit_add_candidates(walk->plan->guests->fit, placing_text(question, "zone"), walk->more);
+        fit_add_candidates(walk->plan->guests->fit, json_str(question, "zone"), walk->more);
     json_array_append_new(walk->list, question);
 }
 
@@ -236,13 +236,13 @@ shown(const struct plan *plan)
     json_array_foreach(specs, i, spec) {
         const json_t *hosts = json_object_get(plan->guests->fit->prestarts,
                                               json_str(spec, "guest"));
-        const json_t *told = json_object_get(hosts, placing_text(spec, "to"));
+        const json_t *told = json_object_get(hosts, json_str(spec, "to"));
         json_object_set_new(spec, "prestarted",
                             json_boolean(json_is_true(json_object_get(told, "prestarted"))));
         if (rpc_args_text(told, "cold"))
             json_object_set(spec, "cold", json_object_get(told, "cold"));
         json_object_del(spec, "as_of");
-        rules_show(plan->guests->agent, spec, placing_text(spec, "volume"));
+        rules_show(plan->guests->agent, spec, json_str(spec, "volume"));
     }
     return specs;
 }

@@ -494,7 +494,7 @@ choose_guests(struct guests *guests, const json_t *args, const struct roster_hos
     CLEANUP_FREE json_t **sorted = calloc(json_array_size(residents) + 1, sizeof(json_t *));
     size_t i, count = 0;
     json_array_foreach(residents, i, spec) {
-        const char *zone = placing_text(spec, "zone");
+        const char *zone = json_str(spec, "zone");
         if (sorted && json_is_true(json_object_get(spec, "restart")) &&
             !json_says(spec, "host", host->name) &&
             (!*zone || roster_zones_have(&host->zones, zone)) &&

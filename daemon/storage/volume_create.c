@@ -39,15 +39,6 @@ copy_members(json_t *to, const json_t *from, const char *const *keys)
             json_object_set(to, *keys, json_object_get(from, *keys));
 }
 
-static bool
-has_text(const json_t *list, const char *text)
-{
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (strcmp(json_string_value(json_array_get(list, i)), text) == 0)
-            return true;
-    return false;
-}
-
 /* --- choices ---------------------------------------------------------------------------------- */
 
 static int
@@ -74,11 +65,12 @@ choose_host(struct volume_job *job, const char *zone)
 {
     json_auto_t *hosts = volume_job_hosts(job, zone, true);
     const char *host = rpc_args_text(job->op.args, "host"), *self = json_text(job->view, "self");
-    if (host && !has_text(hosts, host))
+    if (host && !json_array_has_text(hosts, host))
         return op_fail(&job->op, BOT_EREFUSED, "%.64s is not a reachable host%s%s", host,
                        *zone ? " of zone " : "", zone);
     if (!host)
-        host = has_text(hosts, self) ? self : json_string_value(json_array_get(hosts, 0));
+        host = json_array_has_text(hosts, self) ? self
+                                                : json_string_value(json_array_get(hosts, 0));
     if (!host)
         return op_fail(&job->op, -EHOSTUNREACH, "no host of zone %s is reachable", zone);
     json_object_set_new(job->common, "by", json_string(host));
@@ -147,7 +139,7 @@ check_guests(struct volume_job *job)
     int error = volume_job_check_readable(job, common(job, "zone"));
     json_object_foreach(json_object_get(job->view, "volumes"), key, value) {
         const json_t *hosts = json_object_get(value, "hosts");
-        const char *host = has_text(hosts, common(job, "by"))
+        const char *host = json_array_has_text(hosts, common(job, "by"))
                                ? common(job, "by")
                                : json_string_value(json_array_get(hosts, 0));
         if (host && !json_object_get(shares, host))
@@ -159,7 +151,7 @@ check_guests(struct volume_job *job)
         /* The secret stays in its zone. */
         json_auto_t *ours = volume_job_hosts(job, common(job, "zone"), true);
         json_t *more = json_pack("{s:O}", "uuids", value);
-        if (!has_text(ours, key))
+        if (!json_array_has_text(ours, key))
             json_object_set_new(more, "chap", json_null());
         if (error)
             json_decref(more);

@@ -66,12 +66,7 @@ check_hosts(struct volume_job *job)
 static bool
 is_ours(const struct volume_job *job, const char *name)
 {
-    const json_t *host;
-    size_t i;
-    json_array_foreach(json_object_get(the_volume(job), "hosts"), i, host)
-        if (strcmp(json_string_value(host), name) == 0)
-            return true;
-    return false;
+    return json_array_has_text(json_object_get(the_volume(job), "hosts"), name);
 }
 
 static int

@@ -124,8 +124,6 @@ int change_qmp(struct change *change, struct qmp_command command, json_t **ret_r
 int change_qmp_try(struct change *change, struct qmp_command command);
 /* Runs a list from qemu_device.h up to the first failure. */
 int change_qmp_all(struct change *change, json_t *commands) BOT_CHECK_RESULT;
-/* Returns the member of the array 'list' whose 'key' is 'value', or NULL. */
-json_t *change_find(const json_t *list, const char *key, const char *value);
 /* Names the block node that replaces 'node', as both exist for a while. */
 const char *change_next_node(const char *node, char to[CHANGE_ID_SIZE]);
 /* The node that the device of disk 'n' is attached to. */

@@ -88,17 +88,6 @@ change_qmp_all(struct change *change, json_t *commands)
     return error;
 }
 
-json_t *
-change_find(const json_t *list, const char *key, const char *value)
-{
-    json_t *item;
-    size_t i;
-    json_array_foreach(list, i, item)
-        if (rpc_args_text(item, key) && strcmp(rpc_args_text(item, key), value) == 0)
-            return item;
-    return NULL;
-}
-
 const char *
 change_next_node(const char *node, char to[CHANGE_ID_SIZE])
 {

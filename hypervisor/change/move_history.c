@@ -73,7 +73,7 @@ list(struct side side, json_t **ret_snapshots)
 static bool
 has(const json_t *snapshots, const json_t *snapshot)
 {
-    const json_t *found = change_find(snapshots, "snapshot", name_of(snapshot));
+    const json_t *found = json_find(snapshots, "snapshot", name_of(snapshot));
     return found && json_number(found, "created_ns") == json_number(snapshot, "created_ns");
 }
 
@@ -213,7 +213,7 @@ replay(struct change *change, struct move *move, unsigned i, struct move_meter *
     const json_t *snapshot;
     size_t n;
     int error = list(original, &snapshots);
-    if (!error && epoch_of(change_find(snapshots, "snapshot", item->base)) != item->base_epoch)
+    if (!error && epoch_of(json_find(snapshots, "snapshot", item->base)) != item->base_epoch)
         return op_fail(&change->op, BOT_ESTALE,
                        "snapshot %s of %s was deleted during the move; move it again", item->base,
                        item->file);

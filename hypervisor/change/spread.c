@@ -106,7 +106,7 @@ spread_check_disks(const struct spread *spread, const json_t *disks, const char 
     struct change *change = spread->change;
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &change->conf.disks[n];
-        if (disk->present && disk->volume[0] && change_find(disks, "volume", disk->volume) &&
+        if (disk->present && disk->volume[0] && json_find(disks, "volume", disk->volume) &&
             !spread_mount(change, disk->volume))
             return op_fail(&change->op, BOT_EREFUSED,
                            "disk.%u is on volume %s, which is not mounted for writing on this "
@@ -124,7 +124,7 @@ check_names(struct change *change, const json_t *disks)
     size_t i;
     json_array_foreach(disks, i, disk) {
         const char *file = json_text(disk, "file");
-        if (change_find(disks, "file", file) != disk || !guest_folder_lacks(change->folder, file))
+        if (json_find(disks, "file", file) != disk || !guest_folder_lacks(change->folder, file))
             return op_fail(&change->op, BOT_EREFUSED,
                            "two of its files on different volumes are named %s: rename one", file);
     }
@@ -232,7 +232,7 @@ check_unused_name(struct spread *spread, const char *name, const json_t *disks)
     int error = snapshot_index_add(change->folder, labels, 0);
     if (!error)
         error = spread_scan(spread);
-    const json_t *part = change_find(spread->parts, "snapshot", name);
+    const json_t *part = json_find(spread->parts, "snapshot", name);
     if (error || !part)
         return error;
     CLEANUP_JSON json_t *path = spread_path(change, part);
@@ -304,7 +304,7 @@ spread_call_delete(struct spread *spread)
     if (error || !spread->index)
         return error ? error : spread_pass(spread);
     /* The next backup deletes what is left of one, so it needs no journal. */
-    if (guest_snapshot_is_backup_base(name) && change_find(spread->parts, "snapshot", name))
+    if (guest_snapshot_is_backup_base(name) && json_find(spread->parts, "snapshot", name))
         return spread_delete(spread, name);
     if ((error = spread_find(spread, name, &snapshot)))
         return error;
@@ -349,7 +349,7 @@ spread_call_diff(struct spread *spread)
     int error = spread_open(spread);
     if (!error && spread->index)
         error = spread_scan(spread);
-    const json_t *files = json_object_get(change_find(spread->list, "snapshot", name), "files");
+    const json_t *files = json_object_get(json_find(spread->list, "snapshot", name), "files");
     if (error || !files)
         return error ? error : spread_pass(spread);
     set_result(spread, json_array());

@@ -30,7 +30,7 @@ check_covered(const struct cloning *cloning, const json_t *files)
 {
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &cloning->conf.disks[n];
-        const json_t *file = change_find(files, "file", disk->file);
+        const json_t *file = json_find(files, "file", disk->file);
         if (disk->present && disk->volume[0] && strcmp(spread_volume_of(file), disk->volume) != 0)
             return op_fail(&cloning->spread->change->op, BOT_EREFUSED,
                            "it cannot be cloned: disk.%u is on another volume (%s), and is "

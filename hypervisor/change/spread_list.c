@@ -39,12 +39,6 @@ spread_is_attached(const struct guest_conf *conf, const json_t *part)
 }
 
 static bool
-same(const json_t *a, const json_t *b, const char *key)
-{
-    return json_equal(json_object_get(a, key), json_object_get(b, key));
-}
-
-static bool
 is_hidden(const struct spread_facts *facts, const char *snapshot)
 {
     return guest_snapshot_is_temporary(snapshot) ||
@@ -78,7 +72,7 @@ is_spare(const struct spread_facts *facts, const json_t *parts, size_t at)
     if (spread_is_attached(facts->conf, part))
         return false;
     json_array_foreach(parts, i, other)
-        if (i != at && same(other, part, "file") &&
+        if (i != at && json_same(other, part, "file") &&
             (i < at || spread_is_attached(facts->conf, other)))
             return true;
     return false;

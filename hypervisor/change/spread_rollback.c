@@ -88,7 +88,7 @@ spread_call_room(struct spread *spread)
     int error = spread_open(spread);
     if (!error && spread->index)
         error = spread_scan(spread);
-    const json_t *files = json_object_get(change_find(spread->list, "snapshot", name), "files");
+    const json_t *files = json_object_get(json_find(spread->list, "snapshot", name), "files");
     if (error || !files)
         return error ? error : spread_pass(spread);
     return spread_is_plain(files) ? spread_pass(spread) : check_room(change, name, files, false);
@@ -185,8 +185,7 @@ follow_disks(struct spread *spread, const char *name)
     if (error || json_object_set_new(tree, "current", json_string(name)) ||
         snapshot_tree_write(change->folder, tree))
         log_warn("guest %s: its place in the tree of snapshots was not stored", change->name);
-    if (strcmp(name, GUEST_SUSPENDED) == 0 ||
-        !change_find(spread->list, "snapshot", GUEST_SUSPENDED))
+    if (strcmp(name, GUEST_SUSPENDED) == 0 || !json_find(spread->list, "snapshot", GUEST_SUSPENDED))
         return 0;
     error = guest_memory_remove(change->folder, GUEST_SUSPENDED);
     return error ? error : spread_delete(spread, GUEST_SUSPENDED);

@@ -306,7 +306,7 @@ spread_scan(struct spread *spread)
 int
 spread_find(const struct spread *spread, const char *name, const json_t **ret_snapshot)
 {
-    const json_t *snapshot = change_find(spread->list, "snapshot", name);
+    const json_t *snapshot = json_find(spread->list, "snapshot", name);
     if (!snapshot)
         return op_fail(&spread->change->op, -ENOENT, "it has no snapshot %s", name);
     if (spread->unread[0] &&

@@ -20,22 +20,6 @@
 #define INDEX_BYTES_MAX (64U << 10)
 #define ABANDONED_MAX 16
 
-bool
-json_array_has(const json_t *values, const json_t *value)
-{
-    for (size_t i = 0; i < json_array_size(values); i++)
-        if (json_equal(json_array_get(values, i), value))
-            return true;
-    return false;
-}
-
-bool
-json_array_has_text(const json_t *values, const char *text)
-{
-    json_auto_t *value = json_string(text);
-    return json_array_has(values, value);
-}
-
 /* --- the file --------------------------------------------------------------------------------- */
 
 static const char *

@@ -62,8 +62,4 @@ int snapshot_index_add(const char *folder, const json_t *labels,
                        int64_t abandoned_ns) BOT_CHECK_RESULT;
 int snapshot_index_remove(const char *folder, const char *label) BOT_CHECK_RESULT;
 
-/* Whether the array 'values' has 'value', or the string 'text'. */
-bool json_array_has(const json_t *values, const json_t *value);
-bool json_array_has_text(const json_t *values, const char *text);
-
 #endif

@@ -352,17 +352,6 @@ qemu_offer_try_cpu(const char *model, const char *accel, bool confined, char *wh
 
 /* --- a zone ---------------------------------------------------------------------------------- */
 
-static bool
-contains(const json_t *list, const char *text)
-{
-    const json_t *item;
-    size_t i;
-    json_array_foreach(list, i, item)
-        if (json_is_string(item) && strcmp(json_string_value(item), text) == 0)
-            return true;
-    return false;
-}
-
 /* Whether every host that makes an offer has 'text' among its 'key'. */
 static bool
 all_have(const json_t *offers, const char *key, const char *text)
@@ -370,7 +359,7 @@ all_have(const json_t *offers, const char *key, const char *text)
     const json_t *offer;
     size_t i;
     json_array_foreach(offers, i, offer)
-        if (json_is_object(offer) && !contains(json_object_get(offer, key), text))
+        if (json_is_object(offer) && !json_array_has_text(json_object_get(offer, key), text))
             return false;
     return true;
 }
@@ -454,7 +443,7 @@ qemu_offer_choose(const json_t *offers, enum accel accel, uint64_t hardware,
 bool
 qemu_offer_has_machine(const json_t *offer, const char *type)
 {
-    return contains(json_object_get(offer, "machines"), type);
+    return json_array_has_text(json_object_get(offer, "machines"), type);
 }
 
 bool

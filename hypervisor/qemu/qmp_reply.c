@@ -20,23 +20,6 @@ is(const json_t *object, const char *key, const char *value)
     return found && strcmp(found, value) == 0;
 }
 
-static bool
-flag(const json_t *object, const char *key)
-{
-    return json_is_true(json_object_get(object, key));
-}
-
-static const json_t *
-find(const json_t *list, const char *key, const char *value)
-{
-    const json_t *item;
-    size_t i;
-    json_array_foreach(list, i, item)
-        if (is(item, key, value))
-            return item;
-    return NULL;
-}
-
 static enum vm_event_kind
 kind_of(const char *name, const json_t *data)
 {
@@ -54,9 +37,9 @@ kind_of(const char *name, const json_t *data)
     if (strcmp(name, "SHUTDOWN") == 0 && strncmp(json_str(data, "reason"), "guest-", 6) == 0)
         return VM_EVENT_POWERED_OFF;
     if (strcmp(name, "BLOCK_IO_ERROR") == 0 && is(data, "action", "stop"))
-        return flag(data, "nospace") ? VM_EVENT_NO_SPACE : VM_EVENT_IO_ERROR;
+        return json_flag(data, "nospace") ? VM_EVENT_NO_SPACE : VM_EVENT_IO_ERROR;
     if (strcmp(name, "VSERPORT_CHANGE") == 0)
-        return flag(data, "open") ? VM_EVENT_PORT_OPENED : VM_EVENT_PORT_CLOSED;
+        return json_flag(data, "open") ? VM_EVENT_PORT_OPENED : VM_EVENT_PORT_CLOSED;
     return VM_EVENT_OTHER;
 }
 
@@ -97,7 +80,7 @@ qmp_state(const json_t *reply)
 bool
 qmp_has_device(const json_t *reply, const char *id)
 {
-    return find(reply, "name", id);
+    return json_find(reply, "name", id);
 }
 
 /* QEMU has no error class for this. */
@@ -110,8 +93,8 @@ qmp_is_unplugging(const char *why)
 bool
 qmp_port(const json_t *reply, const char *id, bool *ret_open)
 {
-    const json_t *port = find(reply, "label", id);
-    *ret_open = flag(port, "frontend-open");
+    const json_t *port = json_find(reply, "label", id);
+    *ret_open = json_flag(port, "frontend-open");
     return port;
 }
 
@@ -120,25 +103,25 @@ qmp_drive(const json_t *reply, const char *id)
 {
     char path[128];
     snprintf(path, sizeof path, "/machine/peripheral/%s/virtio-backend", id);
-    const json_t *drive = find(reply, "qdev", id);
+    const json_t *drive = json_find(reply, "qdev", id);
     if (!drive)
-        drive = find(reply, "qdev", path);
+        drive = json_find(reply, "qdev", path);
     return (struct qmp_drive){
         .node = text(json_object_get(drive, "inserted"), "node-name"),
-        .tray_open = flag(drive, "tray_open"),
+        .tray_open = json_flag(drive, "tray_open"),
     };
 }
 
 bool
 qmp_any_drive_full(const json_t *reply)
 {
-    return find(reply, "io-status", "nospace");
+    return json_find(reply, "io-status", "nospace");
 }
 
 bool
 qmp_any_drive_failed(const json_t *reply)
 {
-    return find(reply, "io-status", "failed");
+    return json_find(reply, "io-status", "failed");
 }
 
 bool
@@ -163,14 +146,14 @@ decode_node(const json_t *node)
         .path = json_text(node, "file"),
         .is_file = is(node, "drv", "file"),
         .is_raw = is(node, "drv", "raw"),
-        .readonly = flag(node, "ro"),
+        .readonly = json_flag(node, "ro"),
     };
 }
 
 struct qmp_node
 qmp_node(const json_t *reply, const char *name)
 {
-    return decode_node(find(reply, "node-name", name));
+    return decode_node(json_find(reply, "node-name", name));
 }
 
 struct qmp_node
@@ -182,9 +165,9 @@ qmp_node_at(const json_t *reply, size_t i)
 struct qmp_job
 qmp_job(const json_t *reply, const char *id)
 {
-    const json_t *job = find(reply, "id", id);
+    const json_t *job = json_find(reply, "id", id);
     if (!job)
-        job = find(reply, "device", id);
+        job = json_find(reply, "device", id);
     return (struct qmp_job){
         .exists = job != NULL,
         .ready = is(job, "status", "ready"),

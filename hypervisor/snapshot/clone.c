@@ -2,6 +2,7 @@
 /* snapshot.clone, and the definition that goes with a snapshot. */
 #include "hypervisor/snapshot/steps.h"
 
+#include "base/json_member.h"
 #include "hypervisor/conf/guest_clone.h"
 
 #include <errno.h>
@@ -20,7 +21,7 @@ snapshot_read_definition(struct snapshot_op *s, json_t *effects)
 {
     struct op *op = &s->change.op;
     struct guest_snapshot snapshot = spread_snapshot(&s->change, s->name);
-    const json_t *files = json_object_get(change_find(s->list, "snapshot", s->name), "files");
+    const json_t *files = json_object_get(json_find(s->list, "snapshot", s->name), "files");
     int error = guest_snapshot_check_restored(&snapshot, op->why, sizeof op->why);
     if (error || !s->name[0])
         return snapshot_of_guest(s, error);

@@ -2,6 +2,7 @@
 /* snapshot.create, and the steps that a snapshot with memory shares with it. */
 #include "hypervisor/snapshot/steps.h"
 
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/read_batch.h"
 #include "hypervisor/monitor/guest_agent.h"
@@ -103,7 +104,7 @@ choose_name(const struct snapshot_op *s, char name[GUEST_NAME_SIZE])
     struct tm utc;
     strftime(stamp, sizeof stamp, "%Y-%m-%dT%H%M%SZ", gmtime_r(&now, &utc));
     snprintf(name, GUEST_NAME_SIZE, "%s", stamp);
-    for (unsigned n = 2; change_find(s->list, "snapshot", name); n++)
+    for (unsigned n = 2; json_find(s->list, "snapshot", name); n++)
         snprintf(name, GUEST_NAME_SIZE, "%s-%u", stamp, n);
 }
 
@@ -139,7 +140,7 @@ snapshot_check_new(struct snapshot_op *s, char name[GUEST_NAME_SIZE])
         return error;
     if (!name[0])
         choose_name(s, name);
-    if (change_find(s->list, "snapshot", name))
+    if (json_find(s->list, "snapshot", name))
         return op_fail(&change->op, -EEXIST, "guest %s has a snapshot %s already", change->name,
                        name);
     /* Backups and suspending go on at the limit. */

@@ -2,6 +2,7 @@
 /* Finds, locks and lists the guest on its volumes, and explains their errors. */
 #include "hypervisor/snapshot/steps.h"
 
+#include "base/json_member.h"
 #include "hypervisor/change/move_records.h"
 
 #include <errno.h>
@@ -103,7 +104,7 @@ snapshot_need(struct snapshot_op *s, const char *name)
     char names[600] = "";
     size_t i, used = 0;
     const json_t *entry;
-    if (change_find(s->list, "snapshot", name))
+    if (json_find(s->list, "snapshot", name))
         return 0;
     json_array_foreach(s->list, i, entry)
         if (used < sizeof names - 80)

@@ -384,8 +384,8 @@ esx_server_run(const json_t *args, json_t **ret_result, struct why *why)
     (void)ret_result;
     (void)why;
     static struct server server = { .root.entry = &esx_root };
-    server.ignore_locks = member_flag(args, "ignore_locks");
-    server.is_warm = member_flag(args, "warm");
+    server.ignore_locks = json_flag(args, "ignore_locks");
+    server.is_warm = json_flag(args, "warm");
     int error = open_devices(&server, json_object_get(args, "devices"));
     if (!error && (error = list(&server, &server.root)))
         why_set(&server.why, "its root folder: %s", server.why.text);

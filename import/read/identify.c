@@ -269,7 +269,7 @@ identify_datastore(const json_t *args, json_t **ret_guests, struct why *why)
     json_auto_t *guests = json_array(), *seen = json_object();
     if (chdir(member_text(args, "path")))
         return WHY_ERRNO(why, "cannot read the datastore");
-    const char *failure = search_folder(".", 0, member_flag(args, "warm"), seen, guests);
+    const char *failure = search_folder(".", 0, json_flag(args, "warm"), seen, guests);
     if (failure)
         return WHY(why, -EIO, "cannot list the folders of the datastore: %s", failure);
     if (json_array_size(guests) > DATASTORE_GUESTS_MAX)

@@ -71,11 +71,11 @@ merge_item(json_t *items, json_t *item)
         if (!*id || !member_is(other, "instanceid", id) ||
             (*type && !member_is(other, "resourcetype", type)))
             continue;
-        if (member_flag(item, "optional")) {
+        if (json_flag(item, "optional")) {
             json_object_update(other, item);
             return;
         }
-        if (member_flag(other, "optional")) {
+        if (json_flag(other, "optional")) {
             json_object_update_missing(other, item);
             return;
         }

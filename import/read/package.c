@@ -158,7 +158,7 @@ package_prepare(const json_t *args, json_t **ret_places, struct why *why)
     json_auto_t *places = json_object(), *roots = json_copy(json_object_get(args, "roots"));
     struct package package = { .roots = roots };
     int error = 0;
-    if (member_flag(args, "is_archive")) {
+    if (json_flag(args, "is_archive")) {
         package.archive = path;
         error = package_scan(&package, NULL, why);
         if (!error && !package.members && *scratch)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Editing guest.conf, pending changes, and the journal and verdict of a move. */
 #include "hypervisor/change/change_priv.h"
+#include "base/json_member.h"
 #include "hypervisor/change/move_journal.h"
 #include "hypervisor/qemu/guest_pending.h"
 
@@ -82,9 +83,9 @@ pending_lists_what_needs_a_start(void **state)
     qemu_derive_mac(UUID, 0, one.nics[0].mac);
     CLEANUP_JSON json_t *pending = guest_pending(&one, &other);
     assert_int_equal(json_array_size(pending), 3);
-    assert_string_equal(rpc_args_text(change_find(pending, "key", "disk.0.iops"), "next"), "5");
-    assert_string_equal(rpc_args_text(change_find(pending, "key", "disk.1"), "current"), "b");
-    assert_true(json_is_null(json_object_get(change_find(pending, "key", "nic.1"), "current")));
+    assert_string_equal(rpc_args_text(json_find(pending, "key", "disk.0.iops"), "next"), "5");
+    assert_string_equal(rpc_args_text(json_find(pending, "key", "disk.1"), "current"), "b");
+    assert_true(json_is_null(json_object_get(json_find(pending, "key", "nic.1"), "current")));
 }
 
 static int

@@ -76,7 +76,7 @@ test_disks(void **state)
         const json_t *disk = entry(machine, "disks", 0);
         const char *problem = json_string_value(entry(machine, "problems", 0));
         snprintf(found, sizeof found, "%s %s %s", member_text(disk, "file"),
-                 member_text(disk, "format"), member_flag(disk, "readonly") ? "ro" : "rw");
+                 member_text(disk, "format"), json_flag(disk, "readonly") ? "ro" : "rw");
         if (problem ? !strstr(problem, cases[i][1]) : strcmp(found, cases[i][1]))
             fail_msg("%s: %s", cases[i][0], problem ? problem : found);
     }
