@@ -258,7 +258,8 @@ disk_close(struct disk *disk)
     if (disk->closed)
         return;
     (void)unlink(disk->socket);
-    disk->closed = disk->over = true;
+    disk->over = true;
+    disk->closed = true;
     wake(disk);
     pthread_join(disk->thread, NULL);
     close(disk->listener);
