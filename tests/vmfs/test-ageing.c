@@ -114,6 +114,32 @@ small_files_fit_on_a_full_volume(void **state)
     (void)mount_lun_check_and_free(ram);
 }
 
+/* Emptied directory blocks go into the free queue, which needs a block of a group of its host. */
+static void
+a_host_without_groups_deletes_on_a_full_volume(void **state)
+{
+    (void)state;
+    struct ram_lun *ram = mount_lun(256 * MIB, false);
+    struct mount_host host, other;
+    char name[256];
+    mount_up(&host, ram, 0);
+    mount_up(&other, ram, 1);
+    for (unsigned n = 0; n < 100; n++) {
+        snprintf(name, sizeof name, "%0200u", n);
+        vmfs_inode_put(mount_make(host.root, name, S_IFREG | 0600));
+    }
+    struct vmfs_inode *file = mount_make(host.root, "large", S_IFREG | 0600);
+    assert_int_equal(vmfs_fallocate(file, 0, 0, 256 * MIB), -ENOSPC);
+    vmfs_inode_put(file);
+    for (unsigned n = 0; n < 100; n++) {
+        snprintf(name, sizeof name, "%0200u", n);
+        assert_int_equal(vmfs_unlink(other.root, name), 0);
+    }
+    mount_down(&other);
+    mount_down(&host);
+    (void)mount_lun_check_and_free(ram);
+}
+
 static void
 needs_mib(struct vmfs_inode *file, const char *snapshot, int64_t mib)
 {
@@ -181,6 +207,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(hosts_agree_on_free_space),
         cmocka_unit_test(small_files_fit_on_a_full_volume),
+        cmocka_unit_test(a_host_without_groups_deletes_on_a_full_volume),
         cmocka_unit_test(a_rollback_knows_its_space),
         cmocka_unit_test(a_seek_crosses_many_extents),
     };

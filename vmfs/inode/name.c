@@ -11,6 +11,7 @@
 #include "base/scope.h"
 #include "vmfs/meta/tx.h"
 #include "vmfs/inode/xattr.h"
+#include "vmfs/space/group.h"
 
 #include <dirent.h>
 #include <endian.h>
@@ -461,6 +462,9 @@ unlink_name(struct vmfs_inode *dir, const char *name, bool directory)
             err = BOT_ESTALE;           /* gone between the two looks, with its name */
         }
         vmfs_inode_put(access[1].inode);
+        /* The free queue may need a block.  Not vmfs_space_again(): the purge that it starts comes here too. */
+        if (err == -ENOSPC && round + 1 < VMFS_RETRIES_MAX && !vmfs_in_hurry() && (vmfs_space_wait(dir->vol) == 0 || !round))
+            continue;
         if (err != BOT_ESTALE)
             return err;
     }
