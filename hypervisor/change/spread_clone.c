@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Clones a guest's files on several volumes.  Each clone stays on the volume of its origin. */
+/* Clones a guest's files through a stage.  Each clone stays on the volume of its origin. */
 #include "hypervisor/change/spread.h"
 
 #include "base/file.h"
@@ -72,8 +72,46 @@ open_stage(struct cloning *cloning)
     if (!error)
         error = guest_stage_add(cloning->stage, cloning->name, cloning->folder, cloning->why,
                                 sizeof cloning->why);
-    if (error)
-        return op_fail(&change->op, error, "%s", cloning->why);
+    return error ? op_fail(&change->op, error, "%s", cloning->why) : 0;
+}
+
+static int
+publish(struct cloning *cloning)
+{
+    struct spread *spread = cloning->spread;
+    int error = guest_stage_publish(cloning->stage, cloning->name, cloning->text, cloning->why,
+                                    sizeof cloning->why);
+    move_reached(spread->change, "clone.published");
+    json_object_set_new(spread->result, "defined", json_true());
+    return error ? op_fail(&spread->change->op, error, "%s", cloning->why) : 0;
+}
+
+/* All files are in the guest's folder, so one call clones them, and no journal is needed. */
+static int
+clone_plain(struct cloning *cloning)
+{
+    struct spread *spread = cloning->spread;
+    struct change *change = spread->change;
+    int error = open_stage(cloning);
+    if (!error)
+        error = change_volume_call(change, change->volume, "snapshot.clone",
+                                   json_pack("{s:s, s:s*, s:s}", "guest", change->name, "snapshot",
+                                             spread->call.snapshot, "to",
+                                             cloning->folder + strlen(change->volume) + 1),
+                                   NULL);
+    move_reached(change, "clone.own");
+    if (!error)
+        error = publish(cloning);
+    guest_stage_close(cloning->stage);
+    if (error != -EINVAL)
+        return error;
+    op_forget(&change->op); /* mount.botella of 0.3.0 clones only into vms/ */
+    return spread_pass(spread);
+}
+
+static int
+note_stage(struct cloning *cloning)
+{
     json_t *clone = json_pack("{s:s, s:s, s:s}", "name", cloning->name, "uuid", cloning->conf.uuid,
                               "stage", strrchr(guest_stage_path(cloning->stage), '/') + 1);
     return json_object_set_new(cloning->spread->journal, "clone", clone) ? -ENOMEM : 0;
@@ -91,12 +129,7 @@ build(struct cloning *cloning, const json_t *files, bool now)
                        : spread_write_journal(spread);
     for (size_t i = 0; !error && i < json_array_size(parts); i++)
         error = clone_file(cloning, snapshot, json_array_get(parts, i));
-    if (error)
-        return error;
-    error = guest_stage_publish(cloning->stage, cloning->name, cloning->text, cloning->why,
-                                sizeof cloning->why);
-    move_reached(spread->change, "clone.published");
-    return error ? op_fail(&spread->change->op, error, "%s", cloning->why) : 0;
+    return error ? error : publish(cloning);
 }
 
 static int
@@ -108,13 +141,12 @@ clone_spread(struct cloning *cloning, const char *snapshot, const json_t *files)
                              snapshot ? snapshot : guest_snapshot_temporary(temporary), files);
     if (!error)
         error = open_stage(cloning);
-    if (!error) {
+    if (!error && !(error = note_stage(cloning))) {
         error = spread_end(spread, build(cloning, files, !snapshot));
         /* The stage is the proof that the clone's other files are to be deleted. */
         guest_stage_keep(cloning->stage, error && access(cloning->folder, F_OK) == 0);
     }
     guest_stage_close(cloning->stage);
-    json_object_set_new(spread->result, "defined", json_true());
     return error;
 }
 
@@ -145,7 +177,7 @@ spread_call_clone(struct spread *spread)
     error = name ? 0 : spread_check_disks(spread, files, "");
     if (error || (error = check_covered(cloning, files)))
         return error;
-    return spread_is_plain(files) ? spread_pass(spread) : clone_spread(cloning, name, files);
+    return spread_is_plain(files) ? clone_plain(cloning) : clone_spread(cloning, name, files);
 }
 
 int

@@ -272,4 +272,18 @@ case_crash_in_clone() {
     done
 }
 
+case_crash_in_plain_clone() {
+    local kill
+    expect 0 "" a create "$g" memory=32M --disk 8M --volume one
+    for kill in "${kills[@]}"; do
+        echo "# the $kill dies before the clone has a definition"
+        stop_at clone.own clone "$g" twin
+        crash "$kill"
+        come_back "$kill"
+        [[ ! -e $dir/b-one/vms/twin ]] || fail "an incomplete clone is left"
+        wait_until a clone "$g" twin
+        wait_until b delete twin --all --purge --yes
+    done
+}
+
 run_cases

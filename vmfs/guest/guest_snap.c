@@ -213,15 +213,32 @@ clone_files(const struct vmfs_files *files, const char *snapshot, struct vmfs_in
     return err;
 }
 
-/* Makes vms/TO with clones of 'files'; nothing is left if that fails. */
+static bool
+is_staged(const char *to)
+{
+    return strncmp(to, ".staging/", strlen(".staging/")) == 0;
+}
+
+static const char *
+name_of(const char *to)
+{
+    return is_staged(to) ? strrchr(to, '/') + 1 : to;
+}
+
+/* Makes vms/TO with clones of 'files', or fills a staged folder; nothing is left if that fails. */
 static int
 clone_into(struct vmfs_volume *vol, const struct vmfs_files *files, const char *snapshot, const char *to)
 {
     const struct vmfs_new what = { .mode = S_IFDIR | 0750 };
     struct vmfs_inode *guests, *dir;
-    int err = vmfs_walk(vol, GUESTS_DIR, &guests);
+    int err = vmfs_walk(vol, is_staged(to) ? to : GUESTS_DIR, &guests);
     if (err)
         return err;
+    if (is_staged(to)) {
+        err = clone_files(files, snapshot, guests);
+        vmfs_inode_put(guests);
+        return err;
+    }
     err = vmfs_make(guests, to, &what, &dir);
     if (!err) {
         err = clone_files(files, snapshot, dir);
@@ -255,7 +272,7 @@ static int
 clone_now(struct vmfs_volume *vol, const struct vmfs_files *files, const char *to)
 {
     char name[VMFS_SNAPSHOT_NAME_MAX + 1];
-    int err = vmfs_files_take_unseen(files, to, name);
+    int err = vmfs_files_take_unseen(files, name_of(to), name);
     if (err)
         return err;
     err = clone_into(vol, files, name, to);
@@ -302,7 +319,7 @@ vmfs_guest_clone(struct vmfs_volume *vol, const char *guest, const char *snapsho
 {
     struct looks looks = { 0 };
     int err;
-    if (text_check_name(to))
+    if (text_check_name(name_of(to)))
         return -EINVAL;
     do
         err = clone_once(vol, guest, snapshot, to);
