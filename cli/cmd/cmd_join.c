@@ -332,7 +332,7 @@ static void
 show_token(const json_t *result)
 {
     printf("%s\n", json_string_value(json_object_get(result, "token")));
-    fprintf(stderr, "On the new host: botella join TOKEN\n");
+    fprintf(stderr, "On the new host, run `botella join -` and paste this token.\n");
 }
 
 static int

@@ -7,6 +7,7 @@
 . "$srcdir/lab/debian/system.sh"
 machines=$LAB_CACHE/hosts
 machine_tools='multipath-tools, open-iscsi, sg3-utils, gfs2-utils, dlm-controld, socat, ifupdown'
+machine_tools+=', libsmbclient' # only recommended by the packages
 
 dependencies() {
     local package

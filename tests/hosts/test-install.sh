@@ -21,9 +21,16 @@ start_backup_server() {
     lab_spawn net "$LAB_DIR/smbd.log" smbd -F --no-process-group -s "$share/smb.conf"
 }
 
+# Debian's installer sets up ifupdown.  The addresses that the image has configured remain.
+use_ifupdown() {
+    at "$1" 'systemctl -q mask --now systemd-networkd.socket systemd-networkd &&
+        rm -rf /run/systemd/netif'
+}
+
 # What the page leaves to its reader.
 prepare_first_host() {
-    at m1 'truncate -s 1M debian-12-netinst.iso && useradd alice'
+    at m1 'useradd alice'
+    printf '%32768s\1CD001\1%32761s' '' '' | machine_ssh m1 'cat >debian-12-netinst.iso'
     machine_ssh m1 'install /dev/stdin /usr/local/bin/editor' <<'EDITOR'
 #!/bin/sh
 printf 'user = root\npassword = sesame\n' >"$1"
@@ -56,6 +63,7 @@ machine_more_nets=(lan2)
 bare_machines --array uml
 start_backup_server
 both copy_packages
+both use_ifupdown
 prepare_first_host
 
 missing=()
