@@ -9,6 +9,8 @@ one=$dir/a-one two=$dir/a-two
 web=$one/vms/web
 pending() { field '[.pending[].key] | join(" ")'; }
 expect 0 "" a create web --volume one memory=64M memory.max=1G cpu.max=2 --disk 1G
+expect 0 "" a cdrom eject web
+expect 0 "" a set web cdrom.0.file=
 echo "# kept" >>"$web/guest.conf"
 head -c 300K /dev/urandom >"$dir/data"
 dd if="$dir/data" of="$web/disk0.img" bs=1M seek=500 conv=notrunc status=none

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from lab import Site
 
+EMPTY_DRIVE = {"cdrom.0.file": "none", "cdrom.0.media": "ejected"}  # of a new guest
 ASIDE = r"\.aside-[0-9]+-"
 
 

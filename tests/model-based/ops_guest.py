@@ -5,7 +5,7 @@ from typing import Iterator
 from command import Command
 from dice import MIB, TAGS, Dice
 from lab import Lab
-from model import Guest, Image, Machine, Memory, Model
+from model import EMPTY_DRIVE, Guest, Image, Machine, Memory, Model
 from reply import EACH, Reply
 
 # The firmware finds nothing to boot and halts.  guest_io in helpers.sh uses the monitor.
@@ -32,8 +32,8 @@ class Create(Command):
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         image = Image("", "disk0.img")
-        machine = Machine({"memory": "16M", "nic.0.network": self.network, "qemu.args": MONITOR},
-                          {0: image}, {image: bytes(self.size)})
+        machine = Machine({"memory": "16M", "nic.0.network": self.network, "qemu.args": MONITOR}
+                          | EMPTY_DRIVE, {0: image}, {image: bytes(self.size)})
         self.add_guest(model, reply, Guest(self.new_name, reply.learn("uuid", ["uuid"]),
                                            self.volume, machine, {"tags": self.tag}))
 

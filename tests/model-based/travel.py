@@ -5,9 +5,12 @@ from dataclasses import replace
 from itertools import count
 
 from lab import Site
-from model import Guest, Image, Machine, Model, Replica, SitePoint
+from model import EMPTY_DRIVE, Guest, Image, Machine, Model, Replica, SitePoint
 
-LOCAL_KEYS = ("cdrom.0.file", "cdrom.0.media", "qemu.args")  # the other site does not take them
+
+def local_keys(machine: Machine) -> list[str]:
+    """The other site does not take these.  It does take a drive that never had an image."""
+    return ["qemu.args", *(EMPTY_DRIVE if "/" in machine.keys.get("cdrom.0.file", "") else ())]
 
 
 def counterpart(volume: str, theirs: Site, ours: Site) -> str:
@@ -73,7 +76,7 @@ def as_received(model: Model, guest: Guest) -> SitePoint:
     volume = replica_volume(model, guest)
     for number in left_behind(machine):
         machine.detach(number)
-    for key in LOCAL_KEYS:
+    for key in local_keys(machine):
         machine.keys.pop(key, None)
     if machine.keys.get("nic.0.network"):
         machine.keys["nic.0.network"] = there.network
@@ -111,7 +114,8 @@ def rejoin(point: Machine, own: Machine, is_snapshot: bool = False) -> Machine:
     """A point from the other site, with what has stayed at this one.  A disk of a snapshot may have
     been excluded since."""
     machine = point.copy()
-    machine.keys |= {key: own.keys.get(key, "") for key in LOCAL_KEYS}
+    machine.keys |= {key: own.keys.get(key, "") for key in local_keys(own)
+                     if not point.keys.get(key)}
     staying = {number: image for number, image in left_behind(own).items()
                if not (is_snapshot and image in point.images)}
     for number, image in staying.items():
