@@ -90,7 +90,7 @@ const struct api_shape shape_alarm = TYPE("Alarm", "an active alarm",
     KEY("hosts", "the hosts that raise it", ARRAY(STRING)),
     KEY("since_ms", "when it was raised", INTEGER),
     OPT("runbook", "where to read what to do", STRING),
-    OPT("acknowledged", "somebody has taken note of it", OBJECT(
+    OPT("acknowledged", "a user has taken note of it", OBJECT(
         KEY("user", "who", STRING),
         KEY("time_ms", "when", INTEGER),
         KEY("comment", "their comment; may be empty", STRING))),

@@ -23,7 +23,7 @@
 #define API_SESSION_SECONDS 28800
 /* The errors of a login whose password is right. */
 #define API_OTP_NEEDED (-ENOKEY)      /* repeat it with "otp" */
-#define API_OTP_UNSET (-EKEYREJECTED) /* call otp.enroll first */
+#define API_OTP_UNSET (-EKEYREJECTED) /* call session.enroll first */
 #define API_DEPLOY_COUNT_MAX 1000
 #define API_DEPLOY_FIRST_MAX 999999
 

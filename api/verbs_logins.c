@@ -98,7 +98,7 @@ const struct api_verb api_logins_verbs[] = {
         .result = &shape_session,
     },
     {
-        .call = "otp.enroll",
+        .call = "session.enroll",
         .summary = "get the secret of a second factor; a login with its code activates it",
         .right = API_RIGHT_VIEW,
         .flags = API_NO_LOGIN | API_AUDITED | API_NEEDS_0_4,

@@ -30,7 +30,7 @@ const struct api_verb api_targets_verbs[] = {
         .name = "add",
         .call = "target.add",
         .summary = "store a backup target with its secrets in the cluster",
-        .help = "Its name then works for --to, --from and to= of a job, on every host.\n"
+        .help = "Its name then replaces the URL in backups, restores and jobs, on every host.\n"
                 "Keep a copy of the key file outside the cluster: a rebuild needs it.\n"
                 "\n"
                 "Example:  botella target add nas smb://nas/backup --credentials nas.txt",

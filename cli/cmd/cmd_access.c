@@ -235,7 +235,7 @@ enroll(struct command *command, const json_t *args)
     json_auto_t *offer = NULL;
     json_t *login = json_deep_copy(args);
     json_object_del(login, "seconds");
-    int code = command_call(command, "otp.enroll", login, &offer);
+    int code = command_call(command, "session.enroll", login, &offer);
     if (code)
         return code;
     if (isatty(STDERR_FILENO))

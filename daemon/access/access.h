@@ -14,7 +14,7 @@ struct logins;
 struct audit_reader;
 struct account_review;
 
-/* login.c: session.login and otp.enroll. */
+/* login.c: session.login and session.enroll. */
 int logins_open(struct agent *agent, struct logins **ret_logins) BOT_CHECK_RESULT;
 /* Returns the "folder" for botella-login, or NULL for that of the system. */
 json_t *logins_pam_folder(const struct agent *agent);

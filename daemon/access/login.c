@@ -94,7 +94,7 @@ succeed(struct login *login, const json_t *result)
         give_up(login, BOT_EPROTO, "no session can be started for this account");
         return;
     }
-    if (strcmp(rpc_request_verb(login->request), "otp.enroll") == 0)
+    if (strcmp(rpc_request_verb(login->request), "session.enroll") == 0)
         factors_enroll(logins->factors, login->request, identity);
     else
         error = factors_log_in(logins->factors, login->request, identity,
@@ -338,7 +338,7 @@ logins_open(struct agent *agent, struct logins **ret_logins)
     logins->agent = agent;
     logins->runner.loop = agent->loop;
     *ret_logins = logins;
-    error = rpc_verbs_add(agent->verbs, "otp.enroll", on_login, logins);
+    error = rpc_verbs_add(agent->verbs, "session.enroll", on_login, logins);
     return error ? error : factors_open(agent, &logins->factors);
 }
 

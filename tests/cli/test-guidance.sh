@@ -18,7 +18,7 @@ done | grep '^  ' | sort | diff - <("$botella" --help --all | grep '^  ' | sort)
 expect 0 "Usage: botella snapshot delete" "$botella" help snapshot rm
 
 start_first_host
-chmod a+x "$dir"/{,a,a/run,a/run/botella} # QEMU is not root
+chmod 755 "$dir/a" # QEMU is not root
 new_volume one 2G
 mount_volume a one
 for guest in web db; do a create $guest memory=32M tags=shop --disk 8M >/dev/null; done
@@ -65,7 +65,7 @@ a set win cdrom.0.file=cd.iso
 expect 0 "db: stopped" a stop web db
 
 echo "# an acknowledgement lasts as long as its alarm"
-a alarm set delay=0 >/dev/null
+a alarm set delay=1s >/dev/null
 a failover disarm
 wait_until a alarm ack failover.disarmed --comment "ticket 7"
 expect 0 ": ticket 7" a alarm ls

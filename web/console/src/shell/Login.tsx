@@ -13,7 +13,7 @@ import { SecondFactor, type Challenge } from './SecondFactor';
 /** Returns the next step, if the password is not enough. */
 async function logIn(login: Challenge, enrolls: boolean): Promise<Challenge | undefined> {
   try {
-    if (enrolls) return { ...login, offer: await call('otp.enroll', login) };
+    if (enrolls) return { ...login, offer: await call('session.enroll', login) };
     sessionStore.set({ session: await cookie.create(login) });
     return undefined;
   } catch (error) {

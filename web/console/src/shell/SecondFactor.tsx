@@ -12,7 +12,7 @@ export interface Challenge {
   user: string;
   password: string;
   /** For a user who has no second factor yet. */
-  offer?: Results['otp.enroll'];
+  offer?: Results['session.enroll'];
 }
 
 function QrCode({ rows }: { rows: string[] }) {
