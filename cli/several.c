@@ -28,6 +28,17 @@ has_tag(const json_t *guest, const char *tag)
     return false;
 }
 
+/* Returns "" unless the guest is known to be in the state that it should be in. */
+static const char *
+settled_state(const json_t *guest)
+{
+    const char *wanted = json_str(guest, "wanted");
+    if (!*wanted || !strcmp(wanted, "nothing")) /* it has never run */
+        wanted = "stopped";
+    bool is_known = !json_flag(guest, "stale") && !json_flag(guest, "suspended");
+    return is_known && json_says(guest, "state", wanted) ? wanted : "";
+}
+
 /* Appends {guest, volume, state} for the guests that have the tag. */
 static int
 find_tagged(struct command *command, const char *tag, json_t *guests)
@@ -43,13 +54,10 @@ find_tagged(struct command *command, const char *tag, json_t *guests)
             return code;
         json_array_foreach(page, count, guest)
             if (has_tag(guest, tag) && !json_flag(guest, "template"))
-                json_array_append_new(
-                    guests, json_pack("{s:s, s:s, s:s}", "guest", json_str(guest, "name"), "volume",
-                                      json_str(guest, "volume_uuid"), "state",
-                                      json_flag(guest, "stale") || json_flag(guest, "suspended") ||
-                                              !json_says(guest, "wanted", json_str(guest, "state"))
-                                          ? ""
-                                          : json_str(guest, "state")));
+                json_array_append_new(guests,
+                                      json_pack("{s:s, s:s, s:s}", "guest", json_str(guest, "name"),
+                                                "volume", json_str(guest, "volume_uuid"), "state",
+                                                settled_state(guest)));
     }
     return json_array_size(guests) ? 0
                                    : command_fail(command, -ENOENT, "no guest has the tag %s", tag);

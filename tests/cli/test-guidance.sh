@@ -38,6 +38,7 @@ expect 1 "did you mean web?" a start wbe
 expect 1 "did you mean one?" a show web --volume oen
 
 echo "# several guests"
+expect 0 "db: stopped" a reboot --tag shop
 expect 1 "web: running" a start nothing web
 expect 0 "" a start --tag shop --json
 is "$(field '.[] | .guest, .state')" "db running web running" "started"
