@@ -43,6 +43,14 @@ def relink(text: str, source: str, place: str) -> str:
     return re.sub(r"\[([^][]*)\]\(([\w./-]+)(#[\w-]+)?\)", link, text)
 
 
+def title_links(text: str, folder: Path) -> str:
+    """A link that shows the name of a Markdown file gets that page's title instead."""
+    def link(found: re.Match[str]) -> str:
+        title = (folder / found[1]).read_text("utf-8").partition("\n")[0].lstrip("# ")
+        return f"[{title}]({found[1]}"
+    return re.sub(r"\[[\w./-]+\.md\]\(([\w./-]+\.md)", link, text)
+
+
 def link_manuals(text: str, place: str, names: list[str]) -> str:
     """Makes links of references such as guest.conf(5), except in code, headings and links."""
     def link(found: re.Match[str]) -> str:
@@ -113,7 +121,8 @@ def collect(tree: Path, build: Path, pages: Path) -> None:
         if path.suffix == ".pod":
             texts[place] = manual_page(path, build)
         elif place.endswith(".md"):
-            texts[place] = indent_lists(relink(path.read_text("utf-8"), source, place))
+            text = title_links(path.read_text("utf-8"), path.parent)
+            texts[place] = indent_lists(relink(text, source, place))
         else:
             shutil.copyfile(path, pages / place)
     for place, text in texts.items():
