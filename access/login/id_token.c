@@ -42,11 +42,8 @@ is_signed(const json_t *jws, const json_t *keys)
 static bool
 is_for(const json_t *claims, const char *client_id)
 {
-    const json_t *audiences = json_object_get(claims, "aud"), *audience;
-    bool named = json_says(claims, "aud", client_id);
-    size_t i;
-    json_array_foreach(audiences, i, audience)
-        named |= json_is_string(audience) && strcmp(json_string_value(audience), client_id) == 0;
+    const json_t *audiences = json_object_get(claims, "aud");
+    bool named = json_says(claims, "aud", client_id) || json_array_has_text(audiences, client_id);
     bool needs_party = json_array_size(audiences) > 1 || json_object_get(claims, "azp");
     return named && (!needs_party || json_says(claims, "azp", client_id));
 }

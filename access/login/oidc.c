@@ -99,11 +99,7 @@ static bool
 posts_secret(const json_t *metadata)
 {
     const json_t *methods = json_object_get(metadata, "token_endpoint_auth_methods_supported");
-    json_auto_t *basic = json_string("client_secret_basic");
-    for (size_t i = 0; i < json_array_size(methods); i++)
-        if (json_equal(json_array_get(methods, i), basic))
-            return false;
-    return json_array_size(methods) > 0;
+    return json_array_size(methods) && !json_array_has_text(methods, "client_secret_basic");
 }
 
 int

@@ -9,6 +9,7 @@
 #include "access/account.h"
 #include "access/audit.h"
 #include "access/keys.h"
+#include "access/login/id_token.h"
 #include "access/secret.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_conf.h"
@@ -32,6 +33,17 @@ check_names(const char *text)
     }
     if (secret_token_name(text, name))
         assert(!strncmp(text + 4, name, strlen(name)));
+}
+
+static void
+check_id_token(const char *text)
+{
+    json_auto_t *keys = json_pack("{s:[{s:s, s:s, s:s}]}", "keys", "kty", "RSA", "n", "8_-xAQAB",
+                                  "e", "AQAB");
+    const char *why = NULL;
+    json_auto_t *claims = id_token_read(text, &(struct id_token_rules){ keys, "i", "c", "n", 1 },
+                                        &why);
+    assert(!claims && why);
 }
 
 static void
@@ -87,6 +99,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     CLEANUP_FREE char *text = strndup(size ? (const char *)data : "", size);
     check_names(text);
+    check_id_token(text);
     check_audit(data, size);
     check_edit(text);
     return 0;

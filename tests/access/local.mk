@@ -8,8 +8,8 @@ tests_access_test_decide_LDADD = $(ACCESS_LIBS) $(TEST_LIBS)
 tests_access_test_throttle_LDADD = $(ACCESS_LIBS) $(TEST_LIBS)
 tests_access_test_id_token_SOURCES = tests/access/test-id-token.c access/login/id_token.c
 tests_access_test_id_token_LDADD = $(BASE_LIBS) $(JOSE_LIBS) $(TEST_LIBS)
-tests_access_fuzz_access_SOURCES = tests/access/fuzz-access.c $(FUZZ_DRIVER)
-tests_access_fuzz_access_LDADD = $(ACCESS_LIBS)
+tests_access_fuzz_access_SOURCES = tests/access/fuzz-access.c access/login/id_token.c $(FUZZ_DRIVER)
+tests_access_fuzz_access_LDADD = $(ACCESS_LIBS) $(JOSE_LIBS)
 tests_access_dump_calls_LDADD = $(API_LIBS) $(BASE_LIBS)
 
 access_scripts = tests/access/test-directory.sh tests/access/test-every-call.sh \

@@ -38,7 +38,7 @@ check() {
         (.error.message // "") as $message | $calls[0][.id].call as $call |
         $authority[0][$call] as {$role, $reach} |
         {none: 0, viewer: 1, operator: 2, owner: 3, administrator: 4}[$role] as $needed |
-        ($call == "session.login" or
+        (($call | test("^session.(login|enroll|methods|sso|sso_begin)$")) or
             ($needed <= $rank and any($reaches / " " | .[]; . == $reach))) as $allowed |
         select($allowed ==
             ($message | startswith(if $rank < 0 then "not logged in" else "permission denied:" end))

@@ -115,7 +115,8 @@ expect 0 "token:db@b" as "$db" b task show "$task"
 denied as "$web" b task show "$task"
 denied as "$web" b task cancel "$task"
 expect 0 "" as "$web" b tasks --json
-is "$(field '.tasks[].call')" "snapshot.rollback template.deploy" tasks
+is "$(field '.tasks[].call')" \
+    "snapshot.create snapshot.rollback template.deploy snapshot.clone" tasks
 expect 0 "" as "$db" b events --json
 is "$(field '[.events[].guest] | unique[]')" db1 events
 expect 0 "" a rename web5 web6

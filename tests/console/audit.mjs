@@ -11,7 +11,9 @@ const AXE = fs.readFileSync(`${CONSOLE_WORK}/node_modules/axe-core/axe.min.js`, 
 async function examine(options) {
   const page =
     location.pathname === '/' ? document.documentElement : document.querySelector('main');
-  const root = document.querySelector('[role=dialog], [role=menu]') ?? page;
+  const root = location.pathname.startsWith('/manual/')
+    ? document.documentElement // its search is a dialog even while closed
+    : (document.querySelector('[role=dialog], [role=menu]') ?? page);
   const include = [root, ...document.querySelectorAll('.mantine-Notification-root')];
   const { violations } = await window.axe.run(include, { resultTypes: ['violations'], ...options });
   const wide = [

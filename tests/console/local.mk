@@ -7,7 +7,7 @@ EXTRA_DIST += tests/console/storage.mjs tests/console/storage-steps.mjs
 console_tests += tests/console/test-walk.sh
 EXTRA_DIST += tests/console/walk.mjs tests/console/audit.mjs
 console_tests += tests/console/test-first-day.sh
-console_tests += tests/console/test-admin.sh
+console_tests += tests/console/test-admin.sh tests/console/test-manual.sh
 EXTRA_DIST += $(addprefix tests/console/,admin.mjs manual.mjs provider.mjs provider/package.json \
 	provider/package-lock.json)
 SYSTEM_TESTS += $(console_tests)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
-import { audit } from './audit.mjs';
+import { faultsOf } from './audit.mjs';
 import { newPage, runSteps, sees } from './browser.mjs';
 
 const work = process.env.CONSOLE_WORK;
@@ -45,9 +45,11 @@ await runSteps({
     await page.keyboard.type('checklist');
     await page.locator('.md-search-result__link[href*=go-live]').click();
     await sees(page.locator(':target'), 'Go-live checklist');
+    const faults = [];
     for (const name of ['index', 'guide/install', 'guide/sites', 'man/web.conf.5']) {
       await page.goto(`/manual/${name}.html`);
-      await audit(page, `manual-${path.basename(name)}`);
+      faults.push(...(await faultsOf(page, `manual-${path.basename(name)}`)));
     }
+    assert.deepEqual(faults, []);
   },
 });

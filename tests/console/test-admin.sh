@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Single sign-on against oidc-provider, one-time codes, named targets, alarms after a host failure,
-# and the HTML manual, in Chromium and with axe-core.
+# Single sign-on against oidc-provider, one-time codes, named targets, and alarms after a host
+# failure, in Chromium and with axe-core.
 [[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
 set -euo pipefail
 # shellcheck disable=SC2154 # the variables of tests/cli/common.sh
@@ -29,4 +29,3 @@ qemu=$(on h1 show web2 | jq .process.pid)
 # shellcheck disable=SC2154 # of tests/cli/common.sh
 CONSOLE_PROVIDER=https://127.0.87.9:9443 CONSOLE_H2="${running[h2]} ${running[mount-h2]} $qemu" \
     in_browser admin
-in_browser manual

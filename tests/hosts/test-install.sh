@@ -30,7 +30,8 @@ use_ifupdown() {
 # What the page leaves to its reader.
 prepare_first_host() {
     at m1 'useradd alice'
-    printf '%32768s\1CD001\1%32761s' '' '' | machine_ssh m1 'cat >debian-12-netinst.iso'
+    printf '%32768s\1CD001\1%32761s' '' '' | tr ' ' '\0' |
+        machine_ssh m1 'cat >debian-12-netinst.iso'
     machine_ssh m1 'install /dev/stdin /usr/local/bin/editor' <<'EDITOR'
 #!/bin/sh
 printf 'user = root\npassword = sesame\n' >"$1"
@@ -71,7 +72,8 @@ mapfile -t lines < <(sed -n 's/^    //p' "$srcdir/docs/guide/install.md")
 for line in "${lines[@]}"; do
     if [[ $line =~ ^h([12])#\ (.*) ]]; then
         run_line "m${BASH_REMATCH[1]}" "${BASH_REMATCH[2]}"
-    elif [[ $line != ... ]] && ! grep -qxF -- "$(plain <<<"$line")" <(plain <"$LAB_DIR/printed"); then
+    elif [[ $line != ... ]] &&
+        ! grep -qxF -- "$(plain <<<"$line")" <(plain <"$LAB_DIR/printed"); then
         missing+=("$line")
     fi
 done

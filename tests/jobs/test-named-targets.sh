@@ -40,7 +40,7 @@ expect 0 "" a job create new schedule=manual all=yes to=nas cluster-config=yes
 expect 0 "" b job run new
 a job delete old --yes >/dev/null
 expect 0 "" b restore web --as copy
-is "$(b events --json | jq -r '.events[] | select(.event == "guest.restored").actor')" root@b "actor"
+is "$(b events --json | jq -r '.events[] | select(.event == "guest.restored").actor')" root@b actor
 expect 3 "--key-file" b restore web --from "$dir/nas" --as locked
 expect 0 "" b backup verify web --from "$dir/nas" --key-file "$dir/kept"
 ! grep -e "key passphrase" -e "se#sa" "$dir"/*.log "$dir"/?/var/lib/botella/*.jsonl \

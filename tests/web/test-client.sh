@@ -42,5 +42,5 @@ wait_until has_volume a b fast
 WEB_URL=$web_url WEB_TOKEN=$token NODE_EXTRA_CA_CERTS=$web_certificate in_client node story.js
 expect 0 "" b tasks --json
 is "$(field '.tasks[] | .call, .state')" \
-    "guest.start done guest.migrate done guest.stop done guest.provision done" tasks
+    "$(printf 'guest.%s done\n' start migrate stop delete provision delete | xargs)" tasks
 stop_web
