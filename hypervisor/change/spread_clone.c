@@ -92,13 +92,15 @@ clone_plain(struct cloning *cloning)
 {
     struct spread *spread = cloning->spread;
     struct change *change = spread->change;
+    CLEANUP_JSON json_t *result = NULL;
     int error = open_stage(cloning);
     if (!error)
         error = change_volume_call(change, change->volume, "snapshot.clone",
                                    json_pack("{s:s, s:s*, s:s}", "guest", change->name, "snapshot",
                                              spread->call.snapshot, "to",
                                              cloning->folder + strlen(change->volume) + 1),
-                                   NULL);
+                                   &result);
+    json_object_update(spread->result, result);
     move_reached(change, "clone.own");
     if (!error)
         error = publish(cloning);

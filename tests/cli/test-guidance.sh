@@ -47,6 +47,9 @@ expect 1 "no guest has the tag" a stop --tag sho
 expect 2 "either" a stop web --tag shop
 expect 2 "arguments are missing" a stop
 
+expect 0 "" a clone db copy --json
+is "$(field '.clone, .now_ns > .began_ns')" "copy true" "the result of a clone"
+
 echo "# a page on a terminal, JSON in a pipe"
 is "$(a show web | jq -r .firmware)" bios "firmware"
 expect 0 "Boot order" script -qec "$botella show web --root $dir/a" /dev/null
