@@ -47,14 +47,14 @@ is "$(field '.[].name')" "g2 g3" "a filter without a limit"
 echo "# relayed, merged, and without botellad"
 pages . .snapshot 'first|second' a snapshot ls g1 --limit 1
 pages . .snapshot 'first|second' b snapshot ls "$dir/b-fast/vms/g1/disk0.img" --limit 1
-pages .tasks .target 'g9 g10|g2 g3|g1' a tasks --limit 2
-pages .tasks .target 'g9 g10|g1' shop tasks --limit 2
+pages .tasks .target 'g10 g1|g9 g10|g3 g9|g2 g3|g1 g2|g1' a tasks --limit 2
+pages .tasks .target 'g10 g1|g9 g10|g1 g9|g1' shop tasks --limit 2
 pages .records .args.guest 'g9 g10|g2 g3|g1' a audit --call guest.create --limit 2
 pages .events .guest 'g10 g1|g1 g9' shop events --filter event=guest.snapshot --limit 2
-has_history() { a history tasks --json | jq -e '.records | length == 5'; }
+has_history() { a history tasks --json | jq -e '.records | length == 11'; }
 wait_until has_history
-pages .records .target 'g9 g10|g2 g3|g1' a history tasks --limit 2
-pages .records .target 'g10|g1' shop history tasks --limit 1 --filter 'target=g1*'
+pages .records .target 'g10 g1|g9 g10|g3 g9|g2 g3|g1 g2|g1' a history tasks --limit 2
+pages .records .target 'g1|g10|g10|g1|g1' shop history tasks --limit 1 --filter 'target=g1*'
 
 echo "# a match that is older than one answer of the log"
 jq -nc 'range(1; 2300) | {time_ms: (1 + ./3 | floor), actor: "u\(.)@a", call: "job.delete",

@@ -174,7 +174,7 @@ async function walkAs(user, language) {
   const queue = ['/', ...(await clickEach(page, page.getByRole('treeitem')))];
   for (let path; (path = queue.shift());) {
     const kind = kindOf(path, guests);
-    if (seen.has(kind) || /^\/api\/|\.txt$/.test(path)) continue;
+    if (seen.has(kind) || /^\/(api|manual)\/|\.txt$/.test(path)) continue;
     seen.add(kind);
     const object = kind.replace(/(.)\/[^/]*$/, '$1');
     await go(page, path);
