@@ -31,7 +31,8 @@ const struct api_verb api_alarms_verbs[] = {
         .right = API_RIGHT_OPERATE,
         .flags = API_MUTATES,
         .params = {
-            { "alarms", API_LIST, API_ARG | API_REQUIRED, "ALARM", "an ID, or a kind for all of it" },
+            { "alarms", API_LIST, API_ARG | API_REQUIRED, "ALARM",
+              "an ID, or a kind for all of it" },
             OPTION("comment", "TEXT", "what is being done about it; at most 500 bytes"),
             SWITCH("undo", "take the acknowledgement back"),
         },

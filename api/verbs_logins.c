@@ -29,7 +29,8 @@ const struct api_verb api_logins_verbs[] = {
         .name = "set",
         .call = "sso.set",
         .summary = "let users log in to the console through an OpenID Connect provider",
-        .help = "At the provider, register the console's URL, such as https://h1.example.org:8443/,\n"
+        .help = "At the provider, register the console's URL, such as "
+                "https://h1.example.org:8443/,\n"
                 "as the redirect URI.  A change ends the sessions that it has opened.",
         .right = API_RIGHT_ADMIN,
         .flags = API_MUTATES | API_NEEDS_0_4,

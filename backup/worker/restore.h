@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Creates a guest from a restore point.  It is built in a stage (hypervisor/files/guest_stage.h), so
- * a failure leaves nothing.
+ * Creates a guest from a restore point.  It is built in a stage (hypervisor/files/guest_stage.h),
+ * so a failure leaves nothing.
  *
  * A disk that was left out comes back empty; if it was a raw LUN or on another volume, it is taken
  * out of the definition, unless the guest keeps its identity.  All others go into its folder.

@@ -70,9 +70,9 @@ show_added(const json_t *result)
     table_print(table);
     char hosts[800];
     if (json_object_get(result, "pending_on"))
-        printf(
-            "Pending on %s: the new options take effect when a host mounts the volume again. Evacuate and reboot these hosts in turn.\n",
-            json_list(result, "pending_on", hosts, sizeof hosts));
+        printf("Pending on %s: the new options take effect when a host mounts the "
+               "volume again. Evacuate and reboot these hosts in turn.\n",
+               json_list(result, "pending_on", hosts, sizeof hosts));
     if (strcmp(json_text(result, "fence"), "time") == 0)
         printf("Warning: this LUN cannot fence a host. Each host needs a watchdog: botella volume "
                "mount %s --watchdog /dev/watchdog\n",

@@ -73,9 +73,9 @@ factors_enroll(struct factors *factors, struct rpc_request *request, const json_
     if (check_manager(agent, request))
         return;
     if (settings_get(agent->settings, USERS, key_of(identity, key))) {
-        refuse(
-            request, -EEXIST,
-            "this account has a second factor; an administrator can remove it with botella otp reset");
+        refuse(request, -EEXIST,
+               "this account has a second factor; an administrator can remove it with "
+               "botella otp reset");
         return;
     }
     json_auto_t *record = otp_new();

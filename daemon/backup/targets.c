@@ -168,10 +168,10 @@ targets_resolve_call(struct agent *agent, const struct api_verb *verb, json_t *a
         json_auto_t *access = name ? access_of(agent, name)
                                    : sole_target(agent, param->key, why, why_size);
         if (!access && name)
-            snprintf(
-                why, why_size,
-                "host %s knows no backup target %s; see botella target ls, or give a URL or an absolute path",
-                agent->host.name, name);
+            snprintf(why, why_size,
+                     "host %s knows no backup target %s; see botella target ls, or give "
+                     "a URL or an absolute path",
+                     agent->host.name, name);
         if (!access)
             return -EINVAL;
         bool is_second = !strcmp(param->key, "to") && api_verb_param(verb, "to_credentials");
@@ -307,10 +307,10 @@ on_remove(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -EBUSY, "job %s uses target %s: change or delete that job", job,
                           name);
     else if (json_object_get(shown, "key_file") && !json_flag(args, "force"))
-        rpc_request_error(
-            request, BOT_EREFUSED,
-            "its backups cannot be read without its passphrase: copy %s to a safe place, then add --force",
-            json_str(shown, "key_file"));
+        rpc_request_error(request, BOT_EREFUSED,
+                          "its backups cannot be read without its passphrase: copy %s to a safe "
+                          "place, then add --force",
+                          json_str(shown, "key_file"));
     else if ((error = settings_set(agent->settings, SETTINGS_TARGETS, name, NULL)))
         rpc_request_error(request, error, "nothing was changed: %s", settings_strerror(error));
     else

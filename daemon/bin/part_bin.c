@@ -184,7 +184,7 @@ on_stamp(void *arg, const struct rpc_answer *answer)
         return;
     }
     struct volume *volume = answer->error ? NULL : volumes_find(swept->agent->volumes, swept->uuid);
-    if (!volume_is(volume, VOLUME_RESPONDING))
+    if (!volume || !volume_is(volume, VOLUME_RESPONDING))
         return;
     const char *stamp = rpc_args_text(answer->result, "bin_stamp");
     uint64_t now_ms = clock_now_ms();

@@ -183,10 +183,10 @@ protocol_check_call(struct agent *agent, const struct api_verb *verb, json_t *ar
     }
     const char *old = verb->flags & API_NEEDS_0_4 ? protocol_host_before_0_4(agent) : NULL;
     if (old) {
-        snprintf(
-            why, why_size,
-            "this command needs Botella 0.4.0 on every host, but host %s is older or has not reported yet",
-            old);
+        snprintf(why, why_size,
+                 "this command needs Botella 0.4.0 on every host, but host %s is older "
+                 "or has not reported yet",
+                 old);
         return BOT_EREFUSED;
     }
     int error = check_dry_run(agent, verb, args, why, why_size);

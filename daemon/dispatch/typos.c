@@ -87,12 +87,11 @@ warn_of_failover(const struct review *review, const char *list)
     }
     if (count > 1 || !json_object_size(names))
         return NULL;
-    return only
-               ? json_sprintf(
-                     "failover.hosts allows only host %s: if the guest runs there and that host fails, it stays down",
-                     only)
-               : json_string(
-                     "failover.hosts allows no host of the guest's zone: it stays down after a host failure");
+    return only ? json_sprintf("failover.hosts allows only host %s: if the guest runs there "
+                               "and that host fails, it stays down",
+                               only)
+                : json_string("failover.hosts allows no host of the guest's zone: it stays "
+                              "down after a host failure");
 }
 
 /* Each of those guests takes a host, and one more host may fail. */
@@ -106,9 +105,9 @@ warn_of_apart(const struct review *review, const char *list)
         hosts += inventory_host_volume(&table->hosts[i], review->call->route.volume) != NULL;
     if (!json_object_size(names) || hosts > json_object_size(names) + 1)
         return NULL;
-    return json_sprintf(
-        "with %zu host%s on its volume, apart may leave the guest without a failover host; see botella failover plan",
-        hosts, hosts == 1 ? "" : "s");
+    return json_sprintf("with %zu host%s on its volume, apart may leave the guest without a "
+                        "failover host; see botella failover plan",
+                        hosts, hosts == 1 ? "" : "s");
 }
 
 static json_t *

@@ -19,8 +19,8 @@
 #define GUESTS_DIR "vms"
 #define STALE_TRIES 16
 #define CONF_NAME "guest.conf"
-#define SUSPENDED_NAME ".snapshot-botella-suspended.memory" /* hypervisor/files/guest_memory.h \
-                                                             */
+/* As in hypervisor/files/guest_memory.h. */
+#define SUSPENDED_NAME ".snapshot-botella-suspended.memory"
 #define CONF_BYTES_MAX (256 * 1024)
 #define STAMP_SIZE 80
 
