@@ -189,7 +189,7 @@ has_changed(const json_t *before, const json_t *after)
     json_t *value;
     size_t i;
     json_array_foreach(json_object_get(before, "guests"), i, value) {
-        uuid = json_text(value, "uuid");
+        uuid = json_str(value, "uuid");
         json_object_set_new(counts, uuid, json_integer(json_number(counts, uuid) + 1));
     }
     json_array_foreach(json_object_get(after, "guests"), i, value) {
