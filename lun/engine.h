@@ -9,13 +9,13 @@
  *                                                              |
  *                                                          request->done(request, result)  ... io->done(io, result)
  *
- * Everything but engine_submit(), engine_open() and engine_close() is called on the engine's thread only, so what hangs
- * on a queue needs no lock of its own.
+ * Everything but engine_submit(), engine_open() and engine_close() is called on one of the engine's threads (lane.h), each
+ * with a ring of its own.  They call the backend one at a time, so what hangs on a queue needs no lock of its own.
  */
 #ifndef BOTELLA_LUN_ENGINE_H
 #define BOTELLA_LUN_ENGINE_H
 
-#include "lun/lun.h"
+#include "lun/lane.h"
 
 enum engine_op { ENGINE_READ, ENGINE_WRITE, ENGINE_SYNC, ENGINE_PUNCH };
 
@@ -35,7 +35,7 @@ struct engine_request {
 };
 
 struct engine_ops {
-    /* A new I/O.  May complete it with io->done(). */
+    /* A new I/O.  May complete it with io->done() or lane_finish(). */
     void (*begin)(void *arg, struct lun_io *io);
     /* Called before each wait; returns when it wants to be called again at the latest, in nanoseconds of clock_now_ns(),
      * or UINT64_MAX. */
@@ -46,8 +46,8 @@ struct engine_ops {
 
 struct engine;
 
-/* Starts a thread.  Returns 0 or a negative error. */
-int engine_open(const struct engine_ops *ops, void *arg, struct engine **ret_engine) BOT_CHECK_RESULT;
+/* Starts 'lanes' threads, or one without io_uring.  Returns 0 or a negative error. */
+int engine_open(const struct engine_ops *ops, void *arg, unsigned lanes, struct engine **ret_engine) BOT_CHECK_RESULT;
 /* Waits until everything submitted is done, ends the thread.  NULL is fine. */
 void engine_close(struct engine *engine);
 

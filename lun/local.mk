@@ -4,7 +4,7 @@ lun_liblun_a_SOURCES = \
 	lun/alua.c lun/alua.h \
 	lun/backend.h \
 	lun/cdb.c lun/cdb.h \
-	lun/busy_poll.h lun/engine.c lun/engine.h \
+	lun/busy_poll.h lun/engine.c lun/engine.h lun/lane.c lun/lane.h \
 	lun/initiator.c lun/initiator.h \
 	lun/iov.c lun/iov.h \
 	lun/lun.c lun/lun.h \
@@ -39,7 +39,8 @@ lun_liblun_a_SOURCES = \
 	lun/iscsi/iscsi_discover.c \
 	lun/iscsi/iscsi_flight.c lun/iscsi/iscsi_flight.h \
 	lun/iscsi/iscsi_guard.c \
-	lun/iscsi/iscsi_io.c \
+	lun/iscsi/iscsi_io.c lun/iscsi/iscsi_part.h lun/iscsi/iscsi_prepare.c lun/iscsi/iscsi_route.c \
+	lun/iscsi/spread_step.c lun/iscsi/spread_step.h \
 	lun/iscsi/iscsi_login.c lun/iscsi/iscsi_login.h \
 	lun/iscsi/iscsi_look.c \
 	lun/iscsi/iscsi_queue.h \

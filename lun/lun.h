@@ -4,7 +4,8 @@
  *
  * A 'lun' is one logical unit as seen by this process: its size, its identity, what it can do.  I/O goes through
  * 'queues': each is a set of sessions (one per path) with a thread of its own that does the talking and runs the
- * completions.  A process opens one queue for data and metadata and another one for heartbeats, which must never stand
+ * completions.  The queue of role "data" may have several such threads, which run at the same time (lun_options.threads).
+ * A process opens one queue for data and metadata and another one for heartbeats, which must never stand
  * behind data.
  *
  * Everything that can be done is one struct lun_io with an operation code, so that a filter (tests: fail, delay, lose the
@@ -215,6 +216,7 @@ struct lun {
     bool keeps_sessions;            /* lun_expel() of our host_id by another host would not end our sessions */
     struct lun_portals portals;     /* ours; others need them to end our sessions */
     uint32_t timeout_ms;            /* default for each I/O; not 0 */
+    unsigned threads;               /* struct lun_options */
     dev_t device;                   /* the kernel's block device that data goes to; 0: none, or not straight there (filters) */
     char source[512];               /* as given */
 };
@@ -224,6 +226,9 @@ struct lun_queue {
     struct lun *lun;
 };
 
+#define LUN_THREADS_MAX  16u
+#define LUN_THREADS_AUTO (~0u)      /* iSCSI: one for each path, but at most one for each CPU; else one */
+
 struct lun_options {
     bool read_only;                 /* LUN_WRITE and everything that changes something fails with -EROFS */
     const char *host_id;            /* text UUID of this host: goes into the ISID and the iSCSI initiator name; NULL: lun/initiator.h */
@@ -232,6 +237,7 @@ struct lun_options {
                                      * with ":3" ...: the array must let them all in */
     const char *secret_file;        /* CHAP: file of mode 0600 with "user:password" and, for mutual CHAP, a line "target=user:password"; NULL: none */
     uint32_t timeout_ms;            /* default for each I/O; 0: 5000 */
+    unsigned threads;               /* of the queue of role "data"; 0: one.  iSCSI has at most one for each path */
 };
 
 struct lun_queue_options {
@@ -275,7 +281,7 @@ lun_size(const struct lun *lun)
 /* Starts 'io'; it is the lun's until io->done() is called.  From any thread. */
 void lun_submit(struct lun_queue *queue, struct lun_io *io);
 
-/* Has the queue's thread look after 'watch', too, which stays until its ready() has returned false; that must come before the queue
+/* Has one of the queue's threads, in turn, look after 'watch', too, which stays until its ready() has returned false; that must come before the queue
  * is closed.  -EOPNOTSUPP: it cannot, or its thread may stand still when the LUN does. */
 int lun_queue_watch(struct lun_queue *queue, struct lun_watch *watch) BOT_CHECK_RESULT;
 

@@ -48,7 +48,6 @@ struct vmfs_watch {
     void (*notice)(void *arg, const char *name, json_t *body);
 };
 
-#define VMFS_DATA_THREADS_MAX 16u
 
 struct vmfs_mount_options {
     uint8_t host_uuid[16];
@@ -62,7 +61,6 @@ struct vmfs_mount_options {
     /* Called with 'arg' before anything that has no name any more is destroyed: to reopen what is open since before.  If it was, and
      * vmfs_mount() fails, nothing is taken down: this process ends, and the next one tries.  May be NULL. */
     int (*reopen)(void *arg, struct vmfs_volume *vol);
-    unsigned data_threads;          /* 0: one */
     uint32_t lock_timeout_ms;       /* how long to wait for a lock of another host; 0: 30000 */
     const struct vmfs_watch *watch; /* or NULL */
     void *arg;
@@ -340,8 +338,6 @@ bool vmfs_io_try(struct vmfs_io *io);
 
 /* Has that thread look after 'watch', too. */
 int vmfs_io_watch(struct vmfs_volume *vol, struct lun_watch *watch) BOT_CHECK_RESULT;
-/* The same on one of the data threads, in turn. */
-int vmfs_io_watch_any(struct vmfs_volume *vol, struct lun_watch *watch) BOT_CHECK_RESULT;
 /* False once that has failed with -EOPNOTSUPP. */
 bool vmfs_io_can_watch(struct vmfs_volume *vol);
 

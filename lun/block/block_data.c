@@ -71,7 +71,7 @@ data_end(struct block_data *d, int result)
         iov_copy_in(io->iov, io->iovcnt, 0, d->bounce, d->length);
     data_free(d);
     if (io)
-        io->done(io, result);
+        lane_finish(io, result);
 }
 
 static int

@@ -129,7 +129,7 @@ finish(struct file_io *f, int result)
         q->caw_try_ns = q->caws.first ? 1 : 0;      /* tick() begins the next */
     }
     free(f);
-    io->done(io, result);
+    lane_finish(io, result);
 }
 
 static void
@@ -521,7 +521,7 @@ file_queue_open(struct lun *base, const struct lun_queue_options *options, struc
         if (error < 0)
             goto fail_close;
     }
-    error = engine_open(&engine_ops, q, &q->engine);
+    error = engine_open(&engine_ops, q, lane_count(base, options, 1), &q->engine);
     if (error < 0)
         goto fail_sidecar;
     *ret_queue = &q->queue;

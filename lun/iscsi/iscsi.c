@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A LUN on an iSCSI target, over libiscsi.  Each queue has a thread and a session to each portal; nothing of libiscsi is
- * touched by any other thread.
+ * A LUN on an iSCSI target, over libiscsi.  Each queue has a session to each portal, and up to as many threads; a session's
+ * libiscsi context is touched only by its own.  The first thread also has the stand-ins.
  *
  * Failure modes: a path that breaks is told (PATH_LOST), its commands are treated as iscsi_io.c says, and it is tried again
  * with back-off; when it is back (PATH_BACK) it carries writes only after lun_path_allow().  With no path for as long as
@@ -21,7 +21,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,8 +34,6 @@ _Static_assert(ISCSI_PATHS_MAX == LUN_PORTALS_MAX, "others must be told of each 
 #define SETTLE_TIMEOUT_NS   (8 * NS_PER_S)
 #define WATCHES_AT_ONCE   4
 #define SILENCE_MIN_MS      2000
-
-static _Thread_local const struct iscsi_queue *here;    /* whose thread this is */
 
 void
 iscsi_queue_tell(struct iscsi_queue *q, enum lun_event event, unsigned path)
@@ -55,6 +52,7 @@ on_up(void *arg, struct iscsi_session *session)
     struct iscsi_queue *q = arg;
     struct iscsi_path *path = &q->paths[session->path];
     bool first = !q->settled;
+    path->lane->wakes = UINT32_MAX;
     atomic_fetch_and(&((struct iscsi_lun *)q->queue.lun)->silent, ~(1u << session->path));
     /* Who does not listen cannot allow.  One that is late may have missed a registration. */
     path->allowed = first || (!q->options.event && (path->ever_up || !q->registers));
@@ -72,6 +70,8 @@ on_down(void *arg, struct iscsi_session *session)
 {
     struct iscsi_queue *q = arg;
     struct iscsi_path *path = &q->paths[session->path];
+    path->lane->wakes = UINT32_MAX;
+    path->flushed = path->writes;
     path->allowed = false;
     path->key = 0;
     path->key_is_sure = false;
@@ -107,38 +107,23 @@ paths_up(const struct iscsi_queue *q)
     return up;
 }
 
-/* Begins what was submitted, carries out lun_path_allow().  Returns whether the queue is being closed. */
-static bool
-take_submitted(struct iscsi_queue *q)
+/* Carries out lun_path_allow(). */
+static void
+take_allowed(struct iscsi_queue *q)
 {
-    pthread_mutex_lock(&q->mutex);
-    struct lun_io *io = q->first;
-    uint32_t allow = q->allow_mask, deny = q->deny_mask;
-    bool stopping = q->stopping;
-    q->first = q->last = NULL;
-    q->again = false;
-    q->allow_mask = q->deny_mask = 0;
-    if (q->signalled) {
-        uint64_t value;
-        q->signalled = read(q->event_fd, &value, sizeof value) < 0;
-    }
-    pthread_mutex_unlock(&q->mutex);
+    uint32_t allow = atomic_exchange(&q->allow_mask, 0), deny = atomic_exchange(&q->deny_mask, 0);
     for (unsigned n = 0; n < q->path_count; n++) {
+        struct iscsi_path *path = &q->paths[n];
         /* the session may be another by now than the one that was registered: it will be told, and registered, too */
         if (allow >> n & 1)
-            q->paths[n].allowed = iscsi_path_is_up(&q->paths[n]) && (q->paths[n].key || !q->registers);
+            path->allowed = iscsi_path_is_up(path) && (path->key || !q->registers) && !path->given_up;
         if (deny >> n & 1) {
-            q->paths[n].given_up = true;
-            q->paths[n].allowed = false;
-            iscsi_session_logout(&q->paths[n].session);
+            path->given_up = true;
+            path->allowed = false;
         }
+        if (path->given_up && !path->session.stopping && iscsi_path_claim(q, n))
+            iscsi_session_logout(&path->session);
     }
-    while (io) {
-        struct lun_io *next = io->lun_private[0];
-        iscsi_io_begin(q, io);
-        io = next;
-    }
-    return stopping;
 }
 
 /* Whether every path works or has failed once, now or when the LUN was opened. */
@@ -167,7 +152,7 @@ check_settled(struct iscsi_queue *q, uint64_t now)
     for (unsigned n = 0; n < q->path_count && paths_up(q) > 0; n++)
         if (q->paths[n].session.state != ISCSI_UP)
             iscsi_queue_tell(q, LUN_EVENT_PATH_LOST, n);
-    SCOPED_LOCK(&q->mutex);
+    iscsi_lane_here(q)->wakes = UINT32_MAX;
     q->settled = true;
     pthread_cond_signal(&q->settled_cond);
     return UINT64_MAX;
@@ -194,6 +179,8 @@ tick_sessions(struct iscsi_queue *q, uint64_t now)
     for (unsigned n = 0; n < q->path_count; n++) {
         struct iscsi_session *s = &q->paths[n].session;
         bool was_up = s->state == ISCSI_UP;
+        if (q->paths[n].lane != iscsi_lane_here(q))
+            continue;
         /* with another path to go to, silence is borne for less long */
         uint32_t silence = MAX_OF(q->timeout_ms, (uint32_t)SILENCE_MIN_MS);
         silence = MIN_OF(silence, (uint32_t)LUN_TIMEOUT_MS_DEFAULT);
@@ -213,7 +200,7 @@ static uint64_t
 tick_standin(struct iscsi_queue *q, uint64_t now)
 {
     struct standin_look looks[ISCSI_PATHS_MAX];
-    if (q->standin.off || !q->settled)
+    if (q->standin.off || !q->settled || iscsi_lane_here(q) != q->lanes)
         return UINT64_MAX;
     for (unsigned n = 0; n < q->path_count; n++)
         looks[n] = (struct standin_look){
@@ -224,77 +211,120 @@ tick_standin(struct iscsi_queue *q, uint64_t now)
 
 /* What they submit is sent before the next wait, so there are only a few at once. */
 static void
-call_watches(const struct iscsi_queue *q)
+call_watches(const struct iscsi_lane *lane)
 {
     struct epoll_event events[WATCHES_AT_ONCE];
-    int count = epoll_wait(q->watches, events, WATCHES_AT_ONCE, 0);
+    int count = epoll_wait(lane->watches, events, WATCHES_AT_ONCE, 0);
     for (int i = 0; i < count; i++) {
         struct lun_watch *watch = events[i].data.ptr;
         int polled = watch->polled;
         if (watch->ready(watch))
             continue;
-        (void)epoll_ctl(q->watches, EPOLL_CTL_DEL, polled, NULL);
+        (void)epoll_ctl(lane->watches, EPOLL_CTL_DEL, polled, NULL);
         close(polled);
     }
 }
 
+/* Without the mutex: wakes the lanes that have got work, and calls the queue's user. */
 static void
-wait_for_something(struct iscsi_queue *q, uint64_t wake, uint64_t now)
+call_out(struct iscsi_queue *q, struct iscsi_lane *lane, bool watches)
+{
+    for (unsigned n = 0; n < q->lane_count; n++)
+        if (lane->wakes >> n & 1 && &q->lanes[n] != lane)
+            lane_wake(&q->lanes[n].base);
+    lane->wakes = 0;
+    deferred_begin();
+    unsigned done = lane_complete(&lane->base);
+    if (watches)
+        call_watches(lane);
+    deferred_end();
+    if (done)
+        q->io_count -= done;
+}
+
+static void
+wait_for_something(struct iscsi_queue *q, struct iscsi_lane *lane, uint64_t wake, uint64_t now)
 {
     struct pollfd fds[2 + ISCSI_PATHS_MAX + ISCSI_STANDIN_SESSIONS], *standin = &fds[2 + q->path_count];
-    iscsi_standin_poll(&q->standin, standin);
-    fds[0] = (struct pollfd){ .fd = q->event_fd, .events = POLLIN };
-    fds[1] = (struct pollfd){ .fd = q->watches, .events = POLLIN };
+    bool is_first = lane == q->lanes;
+    if (is_first)
+        iscsi_standin_poll(&q->standin, standin);
+    fds[0] = (struct pollfd){ .fd = lane->base.event_fd, .events = POLLIN };
+    fds[1] = (struct pollfd){ .fd = lane->watches, .events = POLLIN };
     for (unsigned n = 0; n < q->path_count; n++) {
         struct iscsi_session *s = &q->paths[n].session;
+        fds[2 + n] = (struct pollfd){ .fd = -1 };
+        if (q->paths[n].lane != lane)
+            continue;
         iscsi_session_push(s);
         fds[2 + n] = (struct pollfd){ .fd = iscsi_session_fd(s), .events = iscsi_session_poll_events(s) };
         if (s->doomed)
             wake = now;
     }
-    if (q->again)
-        wake = now;
-    uint64_t wait_ns = wake > now ? MIN_OF(wake - now, NS_PER_S) : 0;
+    pthread_mutex_unlock(&q->mutex);
+    call_out(q, lane, false);
+    uint64_t wait_ns = wake > now && !lane->base.again ? MIN_OF(wake - now, q->stopping ? NS_PER_MS : NS_PER_S) : 0;
     struct timespec ts = { .tv_sec = (time_t)(wait_ns / NS_PER_S), .tv_nsec = (long)(wait_ns % NS_PER_S) };
-    if (ppoll(fds, 2 + q->path_count + ISCSI_STANDIN_SESSIONS, &ts, NULL) <= 0)
+    int ready = ppoll(fds, 2 + q->path_count + (is_first ? ISCSI_STANDIN_SESSIONS : 0), &ts, NULL);
+    if (ready > 0 && fds[0].revents && eventfd_read(fds[0].fd, &(eventfd_t){ 0 }) == 0)
+        lane_woken(&lane->base);
+    pthread_mutex_lock(&q->mutex);
+    if (ready <= 0)
         return;
-    deferred_begin();
-    iscsi_standin_service(&q->standin, standin);
+    if (is_first)
+        iscsi_standin_service(&q->standin, standin);
     for (unsigned n = 0; n < q->path_count; n++)
         if (fds[2 + n].fd >= 0 && fds[2 + n].revents)
             iscsi_session_service(&q->paths[n].session, fds[2 + n].revents);
     if (fds[1].revents)
-        call_watches(q);
-    deferred_end();
+        lane->watched_ns = clock_now_ns();
+    pthread_mutex_unlock(&q->mutex);
+    call_out(q, lane, fds[1].revents);
+    pthread_mutex_lock(&q->mutex);
 }
 
-/* Logs out of all sessions; at most as long as a logout may take. */
+/* Logs out of the lane's sessions; at most as long as a logout may take. */
 static void
-leave(struct iscsi_queue *q)
+leave(struct iscsi_queue *q, struct iscsi_lane *lane)
 {
-    iscsi_standin_stop(&q->standin);
+    if (lane == q->lanes)
+        iscsi_standin_stop(&q->standin);
     for (unsigned n = 0; n < q->path_count; n++)
-        iscsi_session_logout(&q->paths[n].session);
+        if (q->paths[n].lane == lane)
+            iscsi_session_logout(&q->paths[n].session);
     for (bool leaving = true; leaving;) {
         uint64_t now = clock_now_ns();
         uint64_t wake = tick_sessions(q, now);
         leaving = false;
         for (unsigned n = 0; n < q->path_count; n++)
-            leaving |= q->paths[n].session.state == ISCSI_LOGOUT;
+            leaving |= q->paths[n].lane == lane && q->paths[n].session.state == ISCSI_LOGOUT;
         if (leaving)
-            wait_for_something(q, wake, now);
+            wait_for_something(q, lane, wake, now);
     }
     for (unsigned n = 0; n < q->path_count; n++)
-        iscsi_session_stop(&q->paths[n].session);
+        if (q->paths[n].lane == lane)
+            iscsi_session_stop(&q->paths[n].session);
 }
 
-static void *
-run(void *arg)
+/* For the threads that have to choose a lane without the mutex. */
+static void
+publish_lanes(struct iscsi_queue *q)
 {
-    struct iscsi_queue *q = arg;
-    here = q;
-    for (;;) {
-        bool stopping = take_submitted(q);
+    uint32_t best = iscsi_alua_best_paths(q), lanes = 0;
+    for (unsigned n = 0; n < q->path_count; n++)
+        lanes |= (best >> n & 1) << (q->paths[n].lane - q->lanes);
+    atomic_store_explicit(&q->good_lanes, lanes, memory_order_relaxed);
+    atomic_store_explicit(&q->home, q->paths[q->preferred].lane, memory_order_relaxed);
+}
+
+static void
+run(struct lane *base)
+{
+    struct iscsi_queue *q = base->owner;
+    SCOPED_LOCK(&q->mutex);
+    while (!q->stopping || q->io_count > 0) {
+        lane_take(base, iscsi_io_begin, q);
+        take_allowed(q);
         uint64_t now = clock_now_ns();
         uint64_t wake = tick_sessions(q, now);
         uint64_t alua = iscsi_alua_tick(q, now);
@@ -305,12 +335,10 @@ run(void *arg)
         wake = MIN_OF(wake, settled);
         wake = MIN_OF(wake, standin);
         uint64_t pump = iscsi_io_pump(q, now);
-        if (stopping && q->io_count == 0)
-            break;
-        wait_for_something(q, MIN_OF(wake, pump), now);
+        publish_lanes(q);
+        wait_for_something(q, (struct iscsi_lane *)base, MIN_OF(wake, pump), now);
     }
-    leave(q);
-    return NULL;
+    leave(q, (struct iscsi_lane *)base);
 }
 
 void
@@ -328,49 +356,43 @@ iscsi_login_to(const struct iscsi_lun *lun, unsigned portal, unsigned place, con
 /* --- the lun's operations ---------------------------------------------------------------------------------------------------------- */
 
 static void
-signal_thread(struct iscsi_queue *q)
-{
-    uint64_t one = 1;
-    if (!q->signalled && write(q->event_fd, &one, sizeof one) < 0)
-        abort();        /* cannot happen: the counter of an eventfd of ours does not overflow */
-    q->signalled = true;
-}
-
-static void
 iscsi_submit(struct lun_queue *queue, struct lun_io *io)
 {
     struct iscsi_queue *q = (struct iscsi_queue *)queue;
-    io->lun_private[0] = NULL;
-    SCOPED_LOCK(&q->mutex);
+    struct lane *here = lane_here(q);
     assert(!q->stopping);
-    if (q->last)
-        q->last->lun_private[0] = io;
-    else
-        q->first = io;
-    q->last = io;
-    if (here == q)
-        q->again = true;
-    else
-        signal_thread(q);
+    q->io_count++;
+    lane_submit(here ? here : &q->home->base, io);
+}
+
+static int
+add_watch(struct iscsi_lane *lane, struct lun_watch *watch)
+{
+    struct epoll_event event = { .events = EPOLLIN, .data.ptr = watch };
+    SCOPED_LOCK(&lane->base.mutex);
+    if (lane->watches < 0)
+        lane->watches = epoll_create1(EPOLL_CLOEXEC);
+    /* One of our own: theirs may be closed, and its number another file's, before it is out of the epoll. */
+    watch->polled = lane->watches < 0 ? -1 : fcntl(watch->fd, F_DUPFD_CLOEXEC, 0);
+    if (watch->polled < 0)
+        return -errno;
+    int error = epoll_ctl(lane->watches, EPOLL_CTL_ADD, watch->polled, &event) ? -errno : 0;
+    if (error)
+        close(watch->polled);
+    return error;
 }
 
 static int
 iscsi_watch(struct lun_queue *queue, struct lun_watch *watch)
 {
     struct iscsi_queue *q = (struct iscsi_queue *)queue;
-    struct epoll_event event = { .events = EPOLLIN, .data.ptr = watch };
-    SCOPED_LOCK(&q->mutex);
-    if (q->watches < 0)
-        q->watches = epoll_create1(EPOLL_CLOEXEC);
-    /* One of our own: theirs may be closed, and its number another file's, before it is out of the epoll. */
-    watch->polled = q->watches < 0 ? -1 : fcntl(watch->fd, F_DUPFD_CLOEXEC, 0);
-    if (watch->polled < 0)
-        return -errno;
-    int error = epoll_ctl(q->watches, EPOLL_CTL_ADD, watch->polled, &event) ? -errno : 0;
-    if (error)
-        close(watch->polled);
-    else
-        signal_thread(q);
+    uint32_t good = q->good_lanes;
+    unsigned n;
+    do
+        n = q->turn++ % q->lane_count;
+    while (good && !(good >> n & 1));
+    int error = add_watch(&q->lanes[n], watch);
+    lane_wake(&q->lanes[n].base);
     return error;
 }
 
@@ -380,9 +402,8 @@ iscsi_path_allow(struct lun_queue *queue, unsigned path, bool allow)
     struct iscsi_queue *q = (struct iscsi_queue *)queue;
     if (path >= q->path_count)
         return -EINVAL;
-    SCOPED_LOCK(&q->mutex);
     *(allow ? &q->allow_mask : &q->deny_mask) |= 1u << path;
-    signal_thread(q);
+    lane_wake(&q->paths[path].lane->base);
     return 0;
 }
 
@@ -390,17 +411,39 @@ static void
 iscsi_queue_close(struct lun_queue *queue)
 {
     struct iscsi_queue *q = (struct iscsi_queue *)queue;
-    pthread_mutex_lock(&q->mutex);
     q->stopping = true;
-    signal_thread(q);
-    pthread_mutex_unlock(&q->mutex);
-    pthread_join(q->thread, NULL);
+    for (unsigned n = 0; n < q->lane_count; n++)
+        lane_wake(&q->lanes[n].base);
+    for (unsigned n = 0; n < q->lane_count; n++)
+        pthread_join(q->lanes[n].base.thread, NULL);
+    for (unsigned n = 0; n < q->lane_count; n++) {
+        lane_free(&q->lanes[n].base);
+        if (q->lanes[n].watches >= 0)
+            close(q->lanes[n].watches);
+    }
     pthread_cond_destroy(&q->settled_cond);
     pthread_mutex_destroy(&q->mutex);
-    if (q->watches >= 0)
-        close(q->watches);
-    close(q->event_fd);
     free(q);
+}
+
+/* If only some of the threads start, they share the paths. */
+static int
+start_lanes(struct iscsi_queue *q)
+{
+    unsigned wanted = lane_count(q->queue.lun, &q->options, (unsigned)sysconf(_SC_NPROCESSORS_ONLN));
+    int error = 0;
+    SCOPED_LOCK(&q->mutex);
+    while (!error && q->lane_count < MIN_OF(wanted, q->path_count)) {
+        q->lanes[q->lane_count].watches = -1;
+        error = lane_start(&q->lanes[q->lane_count].base, q, run);
+        q->lane_count += !error;
+    }
+    for (unsigned n = 0; n < q->path_count && q->lane_count; n++) {
+        q->paths[n].lane = &q->lanes[n % q->lane_count];
+        q->paths[n].session.mutex = q->lane_count > 1 ? &q->mutex : NULL;
+    }
+    q->home = q->lanes;
+    return q->lane_count ? 0 : error;
 }
 
 /* Waits until the paths are there.  Returns 0 if one is, else why the first is not. */
@@ -408,12 +451,11 @@ static int
 wait_settled(struct iscsi_queue *q)
 {
     struct timespec until = clock_monotonic_after_ms(SETTLE_TIMEOUT_NS / NS_PER_MS);
-    pthread_mutex_lock(&q->mutex);
+    SCOPED_LOCK(&q->mutex);
     int error = 0;
     while (!q->settled && error == 0)
         error = pthread_cond_clockwait(&q->settled_cond, &q->mutex, CLOCK_MONOTONIC, &until);
     q->settled = true;
-    pthread_mutex_unlock(&q->mutex);
     for (unsigned n = 0; n < q->path_count; n++)
         if (q->paths[n].ever_up)
             return 0;
@@ -431,6 +473,7 @@ iscsi_queue_open(struct lun *base, const struct lun_queue_options *options, stru
     q->options = *options;
     q->timeout_ms = options->timeout_ms ? options->timeout_ms : base->timeout_ms;
     q->path_count = lun->source.path_count;
+    q->spreads = q->path_count > 1 && strcmp(options->role, "data") == 0;
     q->settle.begun_ns = clock_now_ns();
     for (unsigned n = 0; n < q->path_count; n++) {
         struct iscsi_login login;
@@ -441,36 +484,15 @@ iscsi_queue_open(struct lun *base, const struct lun_queue_options *options, stru
     /* a heartbeat that was lost is followed by the next: nobody waits for it */
     bool off = !options->event || !lun->logins_end || strcmp(options->role, "beat") == 0;
     iscsi_standin_init(&q->standin, lun, q->path_count, options->role, off);
-    pthread_mutex_init(&q->mutex, NULL);
+    q->mutex = (pthread_mutex_t)PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP;      /* it is held for less time than a sleep takes */
     pthread_cond_init(&q->settled_cond, NULL);
-    int error = 0;
-    q->watches = -1;
-    q->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (q->event_fd < 0) {
-        error = -errno;
-        goto fail;
-    }
-    sigset_t all, old;
-    sigfillset(&all);
-    pthread_sigmask(SIG_BLOCK, &all, &old);
-    error = -pthread_create(&q->thread, NULL, run, q);
-    pthread_sigmask(SIG_SETMASK, &old, NULL);
-    if (error < 0) {
-        close(q->event_fd);
-        goto fail;
-    }
-    error = wait_settled(q);
-    if (error < 0) {
+    int error = start_lanes(q);
+    if (error == 0)
+        error = wait_settled(q);
+    if (error < 0)
         iscsi_queue_close(&q->queue);
-        return error;
-    }
-    *ret_queue = &q->queue;
-    return 0;
-
-fail:
-    pthread_cond_destroy(&q->settled_cond);
-    pthread_mutex_destroy(&q->mutex);
-    free(q);
+    else
+        *ret_queue = &q->queue;
     return error;
 }
 

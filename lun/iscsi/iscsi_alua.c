@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Keeps the ALUA state of each path of a queue, and prefers an active/optimized path.  The state
- * only orders the paths: whether one may carry a command is decided in iscsi_io.c.
+ * only orders the paths: whether one may carry a command is decided in iscsi_route.c.
  */
 #include "lun/iscsi/iscsi_queue.h"
 
@@ -73,6 +73,19 @@ iscsi_alua_is_pending(const struct iscsi_queue *q, unsigned path)
     return q->path_count > 1 && p->session.port_group >= 0 && !p->alua.answered;
 }
 
+uint32_t
+iscsi_alua_best_paths(const struct iscsi_queue *q)
+{
+    uint32_t by_cost[3] = { 0 };
+    for (unsigned n = 0; n < q->path_count; n++) {
+        const struct iscsi_path *path = &q->paths[n];
+        if (iscsi_path_is_up(path) && path->allowed && !path->session.standby &&
+            !iscsi_alua_is_pending(q, n))
+            by_cost[cost(path)] |= 1U << n;
+    }
+    return by_cost[0] ? by_cost[0] : by_cost[1];
+}
+
 uint64_t
 iscsi_alua_tick(struct iscsi_queue *q, uint64_t now_ns)
 {
@@ -90,9 +103,9 @@ iscsi_alua_tick(struct iscsi_queue *q, uint64_t now_ns)
             continue;
         if (changed)
             path->alua.due_ns = now_ns;
-        if (!path->alua.command.flight && now_ns >= path->alua.due_ns)
+        if (!path->alua.command.flight && now_ns >= path->alua.due_ns && iscsi_path_claim(q, n))
             ask(path, now_ns);
-        if (!path->alua.command.flight)
+        if (!path->alua.command.flight && path->lane == iscsi_lane_here(q))
             wake = MIN_OF(wake, path->alua.due_ns);
     }
     if (!q->reserve6)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * I/O over the paths of a queue: splitting, choosing a path, time-outs, and what may be tried again.
+ * I/O over the paths of a queue: sending, time-outs, and what may be tried again.
  *
  *      outcome         read, check, PR in      write, unmap        flush           caw, PR out, RESERVE(6), reset
  *      attention       again                   again               again           BOT_EATTENTION   (check, too)
@@ -18,12 +18,11 @@
  * An error of an earlier command is told like an attention (cdb.c).
  * With io->once nothing is tried again.  Before a compare-and-write iscsi_guard.c may ask questions.
  */
-#include "lun/iscsi/iscsi_queue.h"
+#include "lun/iscsi/iscsi_part.h"
 
 #include "base/clock.h"
 #include "base/scope.h"
 #include "lun/backend.h"
-#include "lun/iov.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -34,42 +33,6 @@
 #define BUSY_FIRST_MS   4
 #define BUSY_MAX_MS     100
 #define SCAN_NS         (10 * NS_PER_MS)
-
-struct iscsi_io;
-
-/* One SCSI command's worth of an I/O. */
-struct iscsi_part {
-    struct iscsi_command command;   /* first */
-    struct iscsi_io *owner;
-    struct iscsi_part *prev, *next; /* of the waiting or the sent list */
-    int only_path;                  /* -1: any */
-    unsigned path;                  /* sent over */
-    bool maybe_done;                /* lost once: may have been carried out */
-    int blocked_path;               /* -1: none; else: wait until that path has a new session ... */
-    uint64_t blocked_life;          /* ... after this life */
-    uint32_t blocked_group;         /* ... in the portal group that it had */
-    uint64_t not_before_ns;
-    uint32_t busy_ms;
-    uint64_t offset, length;
-    struct iovec *slice;            /* own pieces, if they are not the I/O's */
-    struct iovec parameters_iov;
-    uint8_t parameters[CDB_PR_OUT_BYTES];
-    enum iscsi_guard_step guard;    /* compare-and-write: what is being asked before it is sent */
-};
-
-struct iscsi_io {
-    struct iscsi_queue *queue;
-    struct lun_io *io;
-    uint64_t deadline_ns, nearly_ns;
-    int result;                     /* the worst so far */
-    unsigned left;                  /* parts not done */
-    bool flushing;                  /* the flush that makes a write durable is under way */
-    uint8_t *data;                  /* PERSISTENT RESERVE IN, also the guard's */
-    uint32_t part_count;
-    struct iscsi_part parts[];
-};
-
-_Static_assert(CDB_PR_OUT_BYTES >= CDB_UNMAP_BYTES, "parameters hold either");
 
 /* --- lists ----------------------------------------------------------------------------------------------------------------- */
 
@@ -91,28 +54,10 @@ list_remove(struct iscsi_part_list *list, struct iscsi_part *part)
 
 /* --- completion -------------------------------------------------------------------------------------------------------------- */
 
-static void on_outcome(struct iscsi_command *command, const struct scsi_outcome *o);
-
-static bool
-is_read(enum lun_op op)
-{
-    return op == LUN_READ || op == LUN_CHECK || op == LUN_PR_READ_KEYS || op == LUN_PR_READ_RESERVATION ||
-           op == LUN_PR_CAPABILITIES;
-}
-
 static bool
 is_plain(enum lun_op op)
 {
     return op == LUN_READ || op == LUN_WRITE || op == LUN_FLUSH || op == LUN_UNMAP;
-}
-
-static void
-io_free(struct iscsi_io *i)
-{
-    for (uint32_t n = 0; n < i->part_count; n++)
-        free(i->parts[n].slice);
-    free(i->data);
-    free(i);
 }
 
 static void
@@ -128,15 +73,8 @@ io_complete(struct iscsi_io *i)
         iscsi_queue_tell(i->queue, LUN_EVENT_GONE, 0);
     if (io->op == LUN_RELEASE6)
         i->queue->reserve6 = false;
-    i->queue->io_count--;
-    io_free(i);
-    io->done(io, result);
-}
-
-static struct cdb
-flush_command(const struct iscsi_queue *q)
-{
-    return q->flushes_by_10 ? cdb_synchronize_cache10() : cdb_synchronize_cache16();
+    iscsi_io_free(i);
+    lane_finish(io, result);
 }
 
 /* A durable write to a unit that knows no FUA: everything is written, now flush. */
@@ -146,7 +84,7 @@ start_flush(struct iscsi_io *i)
     struct iscsi_part *part = &i->parts[0];
     free(part->slice);
     *part = (struct iscsi_part){ .owner = i, .only_path = -1, .blocked_path = -1 };
-    part->command = (struct iscsi_command){ .cdb = flush_command(i->queue), .op = LUN_FLUSH, .done = on_outcome };
+    part->command = (struct iscsi_command){ .cdb = iscsi_flush_command(i->queue), .op = LUN_FLUSH };
     i->flushing = true;
     i->left = 1;
     list_append(&i->queue->waiting, part);
@@ -160,6 +98,7 @@ part_end(struct iscsi_part *part, int result)
     const struct iscsi_lun *lun = (const struct iscsi_lun *)i->queue->queue.lun;
     if (result == BOT_EUNKNOWN || (result < 0 && i->result == 0))
         i->result = result;
+    iscsi_route_end(part);
     assert(i->left > 0);
     if (--i->left > 0)
         return;
@@ -175,6 +114,7 @@ part_end(struct iscsi_part *part, int result)
 static void
 again(struct iscsi_part *part, uint32_t delay_ms)
 {
+    iscsi_route_end(part);
     part->not_before_ns = delay_ms ? clock_now_ns() + delay_ms * NS_PER_MS : 0;
     list_append(&part->owner->queue->waiting, part);
 }
@@ -185,11 +125,11 @@ on_lost(struct iscsi_part *part)
     struct iscsi_io *i = part->owner;
     enum lun_op op = part->command.op;
     struct iscsi_path *path = &i->queue->paths[part->path];
-    if (i->io->once || !(is_read(op) || is_plain(op))) {
+    if (i->io->once || !(iscsi_is_read(op) || is_plain(op))) {
         part_end(part, BOT_EUNKNOWN);
         return;
     }
-    if (part->only_path >= 0) {     /* CHECK of a path that is gone */
+    if (part->only_path >= 0) {     /* CHECK or a further flush of a path that is gone */
         part_end(part, 0);
         return;
     }
@@ -257,7 +197,7 @@ on_failed(struct iscsi_part *part, int error)
         q->paths[part->path].key_is_sure = false;
     if (error == -EOPNOTSUPP && part->command.op == LUN_FLUSH && part->command.cdb.length == 16) {
         q->flushes_by_10 = true;
-        part->command.cdb = flush_command(q);
+        part->command.cdb = iscsi_flush_command(q);
         again(part, 0);
         return;
     }
@@ -308,6 +248,7 @@ on_outcome(struct iscsi_command *command, const struct scsi_outcome *o)
     }
     switch (o->kind) {
     case SCSI_DONE:
+        iscsi_route_done(part);
         part_end(part, done_result(part, o));
         break;
     case SCSI_FAILED:
@@ -331,7 +272,7 @@ on_outcome(struct iscsi_command *command, const struct scsi_outcome *o)
         on_standby(part);
         break;
     case SCSI_ABORTED:
-        if (!i->io->once && !i->io->copy_from && (is_plain(op) || is_read(op)))
+        if (!i->io->once && !i->io->copy_from && (is_plain(op) || iscsi_is_read(op)))
             again(part, 0);
         else
             part_end(part, i->io->copy_from ? -EIO : BOT_EUNKNOWN);
@@ -343,14 +284,6 @@ on_outcome(struct iscsi_command *command, const struct scsi_outcome *o)
 }
 
 /* --- paths ---------------------------------------------------------------------------------------------------------------------- */
-
-/* Whether path 'n' can be taken now; 'strict': only if it may carry writes. */
-static bool
-may_take(const struct iscsi_queue *q, unsigned n, bool strict)
-{
-    const struct iscsi_path *path = &q->paths[n];
-    return iscsi_path_has_room(path) && (path->allowed || !strict);
-}
 
 /* Whether 'part' was lost with a path, and may land still. */
 static bool
@@ -375,27 +308,6 @@ iscsi_io_waits_for(const struct iscsi_queue *q, unsigned path)
         if (part->blocked_path == (int)path && part->blocked_group == 0 && may_land(q, part))
             return true;
     return false;
-}
-
-static int
-choose(struct iscsi_queue *q, const struct iscsi_part *part)
-{
-    if (may_land(q, part))
-        return -1;
-    if (part->only_path >= 0)
-        return may_take(q, (unsigned)part->only_path, false) ? part->only_path : -1;
-    for (unsigned n = 0; n < q->path_count; n++) {
-        unsigned path = (q->preferred + n) % q->path_count;
-        if (may_take(q, path, true) && !iscsi_queue_passes_by(q, path)) {
-            if (!iscsi_path_is_up(&q->paths[q->preferred]))
-                q->preferred = path;
-            return (int)path;
-        }
-    }
-    for (unsigned n = 0; n < q->path_count && is_read(part->command.op); n++)
-        if (may_take(q, n, false) && !iscsi_queue_passes_by(q, n))
-            return (int)n;
-    return -1;
 }
 
 /* A reset would overtake what the path has not sent yet, and nobody would know of that whether it has ended. */
@@ -435,6 +347,9 @@ send(struct iscsi_queue *q, struct iscsi_part *part, unsigned path)
 {
     list_remove(&q->waiting, part);
     part->path = path;
+    part->sent_ns = clock_now_ns();
+    part->covers = q->paths[path].writes;
+    part->command.done = on_outcome;
     part->blocked_path = -1;
     list_append(&q->sent, part);
     struct iscsi_session *session = &q->paths[path].session;
@@ -484,14 +399,17 @@ doubt(struct iscsi_queue *q, unsigned path, uint32_t group)
 static void
 end_late(struct iscsi_queue *q, uint64_t now)
 {
-    if (now < q->scan_ns)
+    struct iscsi_lane *lane = iscsi_lane_here(q);
+    if (now < lane->scan_ns)
         return;
-    q->scan_ns = now + SCAN_NS;
+    lane->scan_ns = now + SCAN_NS;
     for (unsigned n = 0; n < q->path_count; n++)
-        q->paths[n].nearly_late = false;
+        q->paths[n].nearly_late &= q->paths[n].lane != lane;
     for (struct iscsi_part *part = q->sent.first, *next; part; part = next) {
         struct iscsi_path *path = &q->paths[part->path];
         next = part->next;
+        if (path->lane != lane)
+            continue;
         path->nearly_late |= ends_session(part) && now >= part->owner->nearly_ns;
         if (now < part->owner->deadline_ns)
             continue;
@@ -529,182 +447,35 @@ iscsi_io_pump(struct iscsi_queue *q, uint64_t now)
             continue;
         }
         bool caw = part->owner->io->op == LUN_CAW;
-        int path = caw ? iscsi_guard_path(q, now, &wake) : choose(q, part);
-        if (path < 0 || must_wait_for_others(q, part, path))
+        int path = caw ? iscsi_guard_path(q, now, &wake) : may_land(q, part) ? -1 : iscsi_route_choose(q, part, now);
+        if (path < 0 || !iscsi_path_claim(q, (unsigned)path) || must_wait_for_others(q, part, path))
             continue;
         if (caw && !iscsi_guard_passes(&q->paths[path], now))
             part->guard = iscsi_guard_first(&q->paths[path]);
         send(q, part, (unsigned)path);
     }
     end_late(q, now);
-    return q->sent.first ? MIN_OF(wake, q->scan_ns) : wake;
+    return q->sent.first ? MIN_OF(wake, iscsi_lane_here(q)->scan_ns) : wake;
 }
 
 /* --- beginning ------------------------------------------------------------------------------------------------------------------- */
 
-/* Number of commands that 'io' takes, each of at most 'step' bytes. */
-static uint32_t
-count_parts(struct iscsi_queue *q, const struct lun_io *io, uint64_t *ret_step)
-{
-    const struct iscsi_lun *lun = (const struct iscsi_lun *)q->queue.lun;
-    const struct lun_info *info = &lun->lun.info;
-    uint64_t step = io->op == LUN_UNMAP ? (uint64_t)lun->unmap_max_blocks * info->block_bytes :
-                    ROUND_DOWN(info->transfer_max_bytes, info->block_bytes);
-    if (io->op == LUN_UNMAP)
-        step = MIN_OF(step, (uint64_t)1 << 30);
-    if (io->copy_from)
-        step = LUN_COPY_MAX;
-    *ret_step = step;
-    if (io->op == LUN_READ || io->op == LUN_WRITE || io->op == LUN_UNMAP)
-        return (uint32_t)((io->length + step - 1) / step);
-    if (io->op == LUN_PR_REGISTER && io->pr->only_path > 0)
-        return 1;
-    return io->op == LUN_PR_REGISTER || io->op == LUN_CHECK ? q->path_count : 1;
-}
-
-static int
-prepare_data(struct iscsi_io *i, struct iscsi_part *part)
-{
-    const struct lun_info *info = &i->queue->queue.lun->info;
-    const struct lun_io *io = i->io;
-    uint64_t lba = part->offset / info->block_bytes;
-    uint32_t blocks = (uint32_t)(part->length / info->block_bytes);
-    bool fua = io->fua && info->fua_works;
-    struct iscsi_command *c = &part->command;
-    c->cdb = io->op == LUN_READ ? cdb_read16(lba, blocks, info->block_bytes) :
-             cdb_write16(lba, blocks, info->block_bytes, fua);
-    c->iov = io->iov;
-    c->iovcnt = io->iovcnt;
-    if (i->part_count > 1) {
-        part->slice = calloc((size_t)io->iovcnt, sizeof *part->slice);
-        if (!part->slice)
-            return -ENOMEM;
-        c->iov = part->slice;
-        c->iovcnt = iov_slice(io->iov, io->iovcnt, part->offset - io->offset, part->length, part->slice);
-    }
-    return 0;
-}
-
-static void
-use_parameters(struct iscsi_part *part)
-{
-    part->parameters_iov = (struct iovec){ part->parameters, part->command.cdb.transfer_bytes };
-    part->command.iov = &part->parameters_iov;
-    part->command.iovcnt = 1;
-}
-
-/* For parameters that are too long for the part. */
-static int
-use_data(struct iscsi_io *i, struct iscsi_part *part, struct cdb cdb)
-{
-    i->data = calloc(1, cdb.transfer_bytes);
-    part->command.cdb = cdb;
-    use_parameters(part);
-    part->parameters_iov.iov_base = i->data;
-    return i->data ? 0 : -ENOMEM;
-}
-
-static int
-prepare_copy(struct iscsi_io *i, struct iscsi_part *part)
-{
-    const struct lun_info *info = &i->queue->queue.lun->info;
-    uint32_t block = info->block_bytes;
-    int error = use_data(i, part, cdb_extended_copy());
-    if (error == 0)
-        cdb_copy_parameters(info, i->io->copy_from / block, part->offset / block, (uint16_t)(part->length / block), i->data);
-    return error;
-}
-
-static int
-prepare(struct iscsi_io *i, struct iscsi_part *part)
-{
-    const struct lun_info *info = &i->queue->queue.lun->info;
-    const struct lun_io *io = i->io;
-    struct iscsi_command *c = &part->command;
-    c->op = io->op;
-    c->done = on_outcome;
-    switch (io->op) {
-    case LUN_READ: case LUN_WRITE:
-        return io->copy_from ? prepare_copy(i, part) : prepare_data(i, part);
-    case LUN_UNMAP:
-        c->cdb = cdb_unmap();
-        cdb_unmap_parameters(part->offset / info->block_bytes, (uint32_t)(part->length / info->block_bytes), part->parameters);
-        use_parameters(part);
-        return 0;
-    case LUN_CAW:
-        return 0;       /* prepare_caw() */
-    case LUN_FLUSH:
-        c->cdb = flush_command(i->queue);
-        return 0;
-    case LUN_CHECK:
-        c->cdb = cdb_test_unit_ready();
-        return 0;
-    case LUN_RESERVE6:
-        c->cdb = cdb_reserve6();
-        return 0;
-    case LUN_RELEASE6:
-        c->cdb = cdb_release6();
-        return 0;
-    case LUN_PR_READ_KEYS: case LUN_PR_READ_RESERVATION: case LUN_PR_CAPABILITIES:
-        return use_data(i, part, cdb_pr_in(io->op, CDB_PR_IN_BYTES));
-    case LUN_RESET:
-        return 0;
-    default:
-        c->cdb = cdb_pr_out(io->op, io->pr);
-        cdb_pr_out_parameters(io->op, io->pr, part->parameters);
-        use_parameters(part);
-        return 0;
-    }
-}
-
-static struct iscsi_io *
-io_new(struct iscsi_queue *q, struct lun_io *io)
-{
-    uint64_t step;
-    uint32_t count = count_parts(q, io, &step);
-    struct iscsi_io *i = calloc(1, sizeof *i + count * sizeof i->parts[0]);
-    if (!i)
-        return NULL;
-    i->queue = q;
-    i->io = io;
-    i->part_count = i->left = count;
-    uint64_t timeout_ns = (io->timeout_ms ? io->timeout_ms : q->timeout_ms) * NS_PER_MS;
-    i->deadline_ns = clock_now_ns() + timeout_ns;
-    i->nearly_ns = i->deadline_ns - timeout_ns / 5;
-    bool every_path = io->op == LUN_PR_REGISTER || io->op == LUN_CHECK;
-    for (uint32_t n = 0; n < count; n++) {
-        struct iscsi_part *part = &i->parts[n];
-        part->owner = i;
-        part->blocked_path = -1;
-        part->only_path = every_path ? (int)n : -1;
-        if (io->op == LUN_PR_REGISTER && io->pr->only_path > 0)
-            part->only_path = io->pr->only_path - 1;
-        part->offset = io->offset + n * step;
-        part->length = every_path ? 0 : MIN_OF(step, io->length - n * step);
-        if (prepare(i, part) < 0) {
-            io_free(i);
-            return NULL;
-        }
-    }
-    return i;
-}
-
 void
-iscsi_io_begin(struct iscsi_queue *q, struct lun_io *io)
+iscsi_io_begin(void *queue, struct lun_io *io)
 {
+    struct iscsi_queue *q = queue;
     int error = lun_io_check(q->queue.lun, io);
     if (error == 0 && io->op == LUN_UNMAP && !q->queue.lun->info.can_unmap)
         error = -EOPNOTSUPP;
     if (error < 0 || io->op == LUN_NOTHING) {
-        io->done(io, error);
+        lane_finish(io, error);
         return;
     }
-    struct iscsi_io *i = io_new(q, io);
+    struct iscsi_io *i = iscsi_io_new(q, io);
     if (!i) {
-        io->done(io, -ENOMEM);
+        lane_finish(io, -ENOMEM);
         return;
     }
-    q->io_count++;
     q->reserve6 |= io->op == LUN_RESERVE6;
     bool any_up = false;
     for (unsigned n = 0; n < q->path_count; n++)

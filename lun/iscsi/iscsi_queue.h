@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A queue of the iSCSI backend: one session for each path and the I/O that travels over them.  Everything below the mutex
- * belongs to the queue's thread (iscsi.c); iscsi_io.c decides which command goes over which path, and what its outcome
- * means.
+ * A queue of the iSCSI backend: one session for each path and the I/O that travels over them.  Each session belongs to one
+ * of the queue's threads (iscsi.c, lun/lane.h), which alone sends over it.  iscsi_route.c decides which command goes over which
+ * path, and iscsi_io.c what its outcome means.
  *
  *      lun_io --iscsi_io_begin()--> iscsi_io with parts --> waiting list --iscsi_io_pump()--> session --> outcome
  *                                                              ^                                          |
@@ -16,6 +16,7 @@
 #include "lun/iscsi/iscsi_session.h"
 #include "lun/iscsi/iscsi_settle.h"
 #include "lun/iscsi/iscsi_standin.h"
+#include "lun/lane.h"
 
 #include <pthread.h>
 
@@ -37,7 +38,16 @@ struct iscsi_alua {
     uint8_t data[2048];
 };
 
+struct iscsi_lane {
+    struct lane base;               /* first */
+    _Atomic int watches;            /* epoll of lun_queue_watch(); -1: there was none */
+    uint64_t scan_ns;               /* when to look for I/O that takes too long */
+    uint64_t watched_ns;            /* when a watch was last ready */
+    uint32_t wakes;                 /* the lanes that it has to wake, a bit each */
+};
+
 struct iscsi_path {
+    struct iscsi_lane *lane;
     struct iscsi_session session;
     struct iscsi_alua alua;
     bool allowed;                   /* for what changes something */
@@ -47,34 +57,36 @@ struct iscsi_path {
     uint64_t key;                   /* registered over this session; 0: none */
     bool key_is_sure;               /* and nothing has been heard since that may have removed it */
     bool nearly_late;               /* a write there is soon given up, and the session with it */
+    uint64_t bytes;                 /* of reads and writes that were routed here and have not ended */
+    uint64_t latency_ns, timed_ns;  /* their moving average, and when it last changed */
+    uint64_t writes, flushed;       /* completed over it; how many of them a flush over it has covered */
 };
 
 struct iscsi_queue {
     struct lun_queue queue;
     struct lun_queue_options options;
     uint32_t timeout_ms;
-    pthread_t thread;
-    int event_fd;
+    bool spreads;                   /* reads and writes over all good paths */
+    unsigned lane_count;
+    struct iscsi_lane lanes[ISCSI_PATHS_MAX];
+    struct iscsi_lane *_Atomic home;    /* that of 'preferred': it takes what other threads submit */
+    _Atomic uint32_t good_lanes;    /* those with a path that carries data, a bit each */
+    _Atomic unsigned turn;          /* of the lanes, for watches */
+    _Atomic unsigned io_count;      /* submitted and not done */
+    _Atomic uint32_t allow_mask, deny_mask;     /* lun_path_allow() asked for */
+    _Atomic bool stopping;
 
-    pthread_mutex_t mutex;          /* guards what follows, down to the masks */
+    pthread_mutex_t mutex;          /* guards what follows */
     pthread_cond_t settled_cond;
-    struct lun_io *first, *last;    /* submitted */
-    bool signalled, stopping;
-    _Atomic int watches;            /* epoll of lun_queue_watch(); -1: there was none */
-    _Atomic bool settled;           /* who opens it waits no longer (also read by the thread, without the mutex) */
-    uint32_t allow_mask, deny_mask; /* lun_path_allow() asked for */
-
+    bool settled;                   /* who opens it waits no longer */
     unsigned path_count;
     struct iscsi_path paths[ISCSI_PATHS_MAX];
     struct iscsi_settle settle;
-    unsigned preferred;             /* path that I/O takes while it works */
+    unsigned preferred;             /* path that I/O takes while it works, unless it is spread */
     struct iscsi_part_list waiting; /* to be sent, in order */
     struct iscsi_part_list sent;
     bool registers;                 /* a key was registered over some session: no other carries writes */
     bool reserve6;                  /* between RESERVE(6) and RELEASE(6), which must take the same path: ALUA moves nothing */
-    bool again;                     /* the thread itself has submitted something since it last looked */
-    unsigned io_count;              /* begun and not done */
-    uint64_t scan_ns;               /* when to look for I/O that takes too long */
     uint64_t down_since_ns;         /* no path up since; 0: some is */
     bool told_gone;
     _Atomic uint32_t doubts;        /* paths over which a write that was given up may still land */
@@ -82,6 +94,22 @@ struct iscsi_queue {
     bool writes_lost;               /* LUN_EVENT_WRITES_LOST, and nobody listens */
     struct iscsi_standin standin;   /* ends what dead paths have under way, over a living one */
 };
+
+static inline struct iscsi_lane *
+iscsi_lane_here(const struct iscsi_queue *q)
+{
+    return (struct iscsi_lane *)lane_here(q);
+}
+
+/* Whether the calling lane may use path 'n'.  If not, the one that may is woken. */
+static inline bool
+iscsi_path_claim(struct iscsi_queue *q, unsigned n)
+{
+    struct iscsi_lane *here = iscsi_lane_here(q), *lane = q->paths[n].lane;
+    if (lane != here)
+        here->wakes |= 1u << (lane - q->lanes);
+    return lane == here;
+}
 
 /* Whether 'path' works and has room for one more command. */
 static inline bool
@@ -130,8 +158,11 @@ uint64_t iscsi_alua_tick(struct iscsi_queue *q, uint64_t now_ns);
 /* Whether the first answer about 'path', which is up, has yet to come. */
 bool iscsi_alua_is_pending(const struct iscsi_queue *q, unsigned path);
 
+/* The paths that can carry writes and have the best ALUA state among those, a bit each. */
+uint32_t iscsi_alua_best_paths(const struct iscsi_queue *q);
+
 /* Begins 'io'. */
-void iscsi_io_begin(struct iscsi_queue *q, struct lun_io *io);
+void iscsi_io_begin(void *queue, struct lun_io *io);
 /* Sends what can be sent, ends what took too long; returns when to call again at the latest. */
 uint64_t iscsi_io_pump(struct iscsi_queue *q, uint64_t now_ns);
 /* Whether a write that was lost with 'path' waits to hear that it has ended. */

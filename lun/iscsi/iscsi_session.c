@@ -60,6 +60,17 @@ enter(struct iscsi_session *session, enum iscsi_state state)
     session->deadline_ns = 0;
 }
 
+/* Other threads read the session's state, so libiscsi's callbacks begin by locking it.  Returns how it was. */
+static bool
+set_unlocked(struct iscsi_session *session, bool unlocked)
+{
+    bool was = session->unlocked;
+    session->unlocked = unlocked;
+    if (session->mutex && was != unlocked)
+        (unlocked ? pthread_mutex_unlock : pthread_mutex_lock)(session->mutex);
+    return was;
+}
+
 /* --- commands under way --------------------------------------------------------------------------------------------------- */
 
 void
@@ -114,6 +125,7 @@ on_reply(struct iscsi_context *context, int status, void *data, void *private_da
     (void)context;
     struct iscsi_flight *f = private_data;
     struct iscsi_session *session = f->session;
+    bool was_unlocked = set_unlocked(session, false);
     struct scsi_outcome o = outcome_of(f, status, data);
     uint64_t sequence = f->sequence;
     if ((o.kind == SCSI_DONE || o.kind == SCSI_FAILED) && f->sent_ns > session->clean_ns)
@@ -143,6 +155,7 @@ on_reply(struct iscsi_context *context, int status, void *data, void *private_da
         session->ops->events(session->arg, session, o.events);
     if (owner)
         owner->done(owner, &o);
+    set_unlocked(session, was_unlocked);
 }
 
 static int
@@ -203,6 +216,7 @@ on_reset(struct iscsi_context *context, int status, void *data, void *private_da
     struct iscsi_flight *f = private_data;
     struct iscsi_session *session = f->session;
     struct scsi_outcome o = { .kind = SCSI_LOST };
+    set_unlocked(session, false);
     if (status == SCSI_STATUS_GOOD && data) {
         uint32_t response = *(uint32_t *)data;
         o.kind = response == ISCSI_TMR_FUNC_COMPLETE ? SCSI_DONE : SCSI_FAILED;
@@ -378,6 +392,7 @@ on_connect(struct iscsi_context *context, int status, void *data, void *private_
 {
     (void)data;
     struct iscsi_session *session = private_data;
+    set_unlocked(session, false);
     if (session->redirect_address)
         return;     /* the connection is not needed any more */
     if (status != SCSI_STATUS_GOOD || iscsi_set_tcp_keepalive(context, 5, 3, 5) < 0)
@@ -615,7 +630,12 @@ iscsi_session_poll_events(const struct iscsi_session *session)
 void
 iscsi_session_service(struct iscsi_session *session, short revents)
 {
-    if (session->context && !session->doomed && iscsi_service(session->context, revents) < 0 && !session->redirect_address)
+    if (!session->context || session->doomed)
+        return;
+    set_unlocked(session, session->state == ISCSI_UP);
+    int result = iscsi_service(session->context, revents);
+    set_unlocked(session, false);
+    if (result < 0 && !session->redirect_address)
         doom(session, -ECONNABORTED, "%s: %s", session->login.portal, iscsi_error_text(session->context));
 }
 
@@ -629,7 +649,10 @@ iscsi_session_push(struct iscsi_session *session)
 bool
 iscsi_session_has_sent_all(struct iscsi_session *session)
 {
+    pthread_mutex_t *mutex = session->mutex;
+    session->mutex = NULL;
     iscsi_session_push(session);
+    session->mutex = mutex;
     return !session->doomed && !is_sending(session);
 }
 

@@ -25,6 +25,8 @@
 #include "lun/cdb.h"
 #include "lun/iscsi/iscsi_login.h"
 
+#include <pthread.h>
+
 struct iscsi_context;
 struct iscsi_session;
 struct iscsi_flight;
@@ -55,6 +57,7 @@ struct iscsi_session {
     struct iscsi_login login;
     uint32_t silence_ms;            /* without any reply for so long it is given up ... */
     uint32_t caw_silence_ms;        /* ... or for so long with a compare-and-write under way, if that is longer */
+    pthread_mutex_t *mutex;         /* NULL, or held by the caller: _service() and _push() unlock it while data moves */
     enum iscsi_state state;
     uint64_t deadline_ns;           /* of connecting, the login or identifying; 0: not set yet */
     uint64_t lives;                 /* successful logins */
@@ -78,6 +81,7 @@ struct iscsi_session {
     uint64_t state_since_ns, retry_ns, last_reply_ns, probed_ns;
     uint32_t backoff_ms;
     bool doomed, stopping;
+    bool unlocked;                  /* 'mutex' */
     unsigned redirect_count;        /* of this login */
     struct iscsi_redirect redirect; /* the last of them */
     struct iscsi_address *redirect_address;     /* not NULL: it has yet to be followed */
@@ -106,7 +110,7 @@ void iscsi_session_service(struct iscsi_session *session, short revents);
 uint64_t iscsi_session_tick(struct iscsi_session *session, uint64_t now_ns);
 /* Sends out what iscsi_session_send() has queued. */
 void iscsi_session_push(struct iscsi_session *session);
-/* The same, and tells whether nothing is left. */
+/* The same with the mutex held throughout; tells whether nothing is left. */
 bool iscsi_session_has_sent_all(struct iscsi_session *session);
 
 /* Sends 'command'; only while UP (asserted).  Returns -ENOMEM, or 0: done() will be called, not from within. */

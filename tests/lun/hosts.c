@@ -54,7 +54,7 @@ host_open_options(struct host *host, const char *source, const struct lun_option
 void
 host_open(struct host *host, const char *source, const char *id)
 {
-    host_open_options(host, source, &(struct lun_options){ .host_id = id });
+    host_open_options(host, source, &(struct lun_options){ .host_id = id, .threads = 2 });
 }
 
 void

@@ -487,7 +487,7 @@ memory_queue_open(struct lun *base, const struct lun_queue_options *options, str
     q->options = *options;
     q->store = lun->store;
     q->nexus = lun_nexus(lun->host_id, options->role);
-    int error = engine_open(&engine_ops, q, &q->engine);
+    int error = engine_open(&engine_ops, q, 1, &q->engine);
     if (error < 0) {
         free(q);
         return error;

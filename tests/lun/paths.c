@@ -238,7 +238,7 @@ paths_by_turns(void **state)
     char why[256] = "";
     uint8_t zero[BLOCK] = { 0 };
     uint64_t one = 1;
-    if (lun_open(source, &(struct lun_options){ .host_id = "paths" }, &host.lun, why, sizeof why) < 0)
+    if (lun_open(source, &(struct lun_options){ .host_id = "paths", .threads = 2 }, &host.lun, why, sizeof why) < 0)
         fail_msg("%s", why);
     struct lun_queue_options queue = { .role = "data", .event = on_event };
     assert_int_equal(lun_queue_open(host.lun, &queue, &host.data), 0);
@@ -310,7 +310,7 @@ the_holder_writes_over_each_path(void **state)
     static const char *const roles[] = { "data", "beat" };
     char why[256] = "";
     uint8_t block[BLOCK] __attribute__((aligned(BLOCK))) = { 1 };
-    assert_int_equal(lun_open(source, &(struct lun_options){ .host_id = "paths" }, &host.lun, why, sizeof why), 0);
+    assert_int_equal(lun_open(source, &(struct lun_options){ .host_id = "paths", .threads = 2 }, &host.lun, why, sizeof why), 0);
     for (unsigned i = 0; i < 2; i++) {
         struct lun_queue_options options = { .role = roles[i], .event = on_holder_event, .arg = (void *)(uintptr_t)i };
         assert_int_equal(lun_queue_open(host.lun, &options, &holder[i].queue), 0);

@@ -37,6 +37,7 @@ set_up(void **unused)
     (void)unused;
     memset(&rig, 0, sizeof rig);
     rig.options.host_id = HOST;
+    rig.options.threads = 2;
     rig.target = fake_target_begin(judge, NULL);
     fake_target_source(rig.target, "127.0.0.1", "0", rig.source, sizeof rig.source);
     return 0;

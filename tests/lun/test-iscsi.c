@@ -62,7 +62,7 @@ user_open_as(struct user *user, const char *id, const struct fake_target *target
     sem_init(&user->is_lost, 0, 0);
     sem_init(&user->is_back, 0, 0);
     fake_target_source(target, host, order, source, sizeof source);
-    if (lun_open(source, &(struct lun_options){ .host_id = id }, &user->lun, why, sizeof why) < 0)
+    if (lun_open(source, &(struct lun_options){ .host_id = id, .threads = 2 }, &user->lun, why, sizeof why) < 0)
         fail_msg("%s", why);
     assert_int_equal(lun_queue_open(user->lun, &(struct lun_queue_options){ .role = "data", .event = on_event, .arg = user },
                                     &user->queue), 0);

@@ -81,7 +81,6 @@ mount_up_with(struct mount_host *host, struct ram_lun *ram, unsigned number, str
     const char *const zones[] = { "blue", "red", NULL };
     struct vmfs_mount_options options = { .host_name = "test", .zones = zones, .lock_timeout_ms = 10000, .relay = relay };
     char why[256] = "";
-    options.data_threads = getenv("BOTELLA_TEST_DATA_THREADS") ? 3 : 1;
     memset(options.host_uuid, (int)number + 1, sizeof options.host_uuid);
     int err = vmfs_mount(&ram->lun, &options, &host->vol, why, sizeof why);
     if (err)

@@ -647,21 +647,12 @@ writes_of_a_driver_without_flushes_are_durable(void **state)
     mount_lun_free(w.ram);
 }
 
-static void
-several_data_threads(void **state)
-{
-    assert_int_equal(setenv("BOTELLA_TEST_DATA_THREADS", "1", 1), 0);
-    reads_and_writes(state);
-    discards_zeroes_and_names(state);
-    assert_int_equal(unsetenv("BOTELLA_TEST_DATA_THREADS"), 0);
-}
-
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reads_and_writes), cmocka_unit_test(discards_zeroes_and_names), cmocka_unit_test(refuses),
-        cmocka_unit_test(flush_needs_no_thread), cmocka_unit_test(several_data_threads),
+        cmocka_unit_test(flush_needs_no_thread),
         cmocka_unit_test(nonsense_breaks_the_queue_alone), cmocka_unit_test(hostile_messages_are_refused),
         cmocka_unit_test(full_eventfd_keeps_no_interrupts), cmocka_unit_test(swallowed_kicks_keep_no_queue),
         cmocka_unit_test(waits_for_space), cmocka_unit_test(tells_errors), cmocka_unit_test(marks_what_it_writes),

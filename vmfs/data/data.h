@@ -32,9 +32,6 @@ int vmfs_data_gather(struct vmfs_io *io);
 int vmfs_data_read_start(struct vmfs_io *io, const struct vmfs_tree *tree, sem_t *finished) BOT_CHECK_RESULT;
 /* Frees what was planned for 'io', which is not in flight; io->bounce stays. */
 void vmfs_data_unplan(struct vmfs_io *io);
-/* watch.c: starts the data threads beyond that of the LUN's queue; their watches must end before they do. */
-int vmfs_watchers_open(struct vmfs_volume *vol, unsigned threads) BOT_CHECK_RESULT;
-void vmfs_watchers_close(struct vmfs_volume *vol);
 /* For vmfs_flow_leave(). */
 void vmfs_data_send(struct vmfs_io *io);
 

@@ -271,6 +271,7 @@ open_lun(struct daemon *d, char *why, size_t why_size)
 {
     const struct mount_options *o = &d->options;
     struct lun_options options = { .read_only = o->read_only, .host_id = o->host_id, .initiator = o->initiator,
+                                   .threads = o->data_threads ? o->data_threads : LUN_THREADS_AUTO,
                                    .secret_file = o->secret_file, .timeout_ms = o->timeout_ms };
     int err = lun_open(o->source, &options, &d->lun, why, why_size);
     if (!err && o->no_xcopy)
@@ -350,7 +351,7 @@ mount_volume(struct daemon *d, char *why, size_t why_size)
     const struct vmfs_mount_options options = {
         .host_name = d->options.host_name, .zones = (const char *const *)d->options.zones,
         .read_only = d->options.read_only, .relay = d->relay, .reopen = d->device >= 0 ? make_fuse : NULL,
-        .local_spans = !d->options.range_locks, .data_threads = d->options.data_threads, .watch = &watch, .arg = d,
+        .local_spans = !d->options.range_locks, .watch = &watch, .arg = d,
     };
     struct vmfs_mount_options copy = options;
     memcpy(copy.host_uuid, d->options.host_uuid, sizeof copy.host_uuid);

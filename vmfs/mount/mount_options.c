@@ -100,7 +100,7 @@ take_value(struct mount_options *options, const char *name, const char *value)
         return 0;
     }
     if (strcmp(name, "data-threads") == 0) {
-        if (text_u64(value, &number) || number < 1 || number > VMFS_DATA_THREADS_MAX)
+        if (text_u64(value, &number) || number < 1 || number > LUN_THREADS_MAX)
             return -EINVAL;
         options->data_threads = (unsigned)number;
         return 0;

@@ -243,7 +243,7 @@ vhost_queue_start(struct vhost_queue *queue)
         queue->watch.ready = on_kick;
         queue->watch.arg = queue;
         queue->watched = true;
-        err = vmfs_io_watch_any(disk->vol, &queue->watch);
+        err = vmfs_io_watch(disk->vol, &queue->watch);
     }
     queue->runs = !err;
     if (err) {

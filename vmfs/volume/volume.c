@@ -420,8 +420,6 @@ open_parts(struct vmfs_mounted *m, const struct vmfs_mount_options *options)
     if (!err && !vol->read_only)
         err = vmfs_folds_open(vol);
     if (!err)
-        err = vmfs_watchers_open(vol, options->data_threads);
-    if (!err)
         err = vmfs_inodes_open(vol, options->lock_timeout_ms ? options->lock_timeout_ms : LOCK_TIMEOUT_MS);
     if (!err)
         err = vmfs_flocks_open(vol);
@@ -536,7 +534,6 @@ vmfs_unmount(struct vmfs_volume *vol)
     }
     vmfs_firsts_close(vol);
     vmfs_folds_close(vol);
-    vmfs_watchers_close(vol);
     vmfs_freeq_close(vol);
     if (vol->groups && !vmfs_check(vol) && vmfs_groups_announce(vol, true))
         log_info("volume %s: other hosts may show its free space late", vol->super.label);
