@@ -51,10 +51,9 @@ static inline uint32_t
 bits_count(const uint8_t *bits, uint32_t from, uint32_t to)
 {
     uint32_t count = 0;
-    for (uint32_t n = bits_find(bits, from, to, true); n < to; n = bits_find(bits, n, to, true)) {
-        uint32_t end = bits_find(bits, n, to, false);
-        count += end - n;
-        n = end;
+    for (uint32_t n = from; n < to; n = n / 64 * 64 + 64) {
+        uint64_t word = bits_word(bits, n / 64 * 64) >> (n % 64);
+        count += (uint32_t)__builtin_popcountll(to - n < 64 ? word & ((1ull << (to - n)) - 1) : word);
     }
     return count;
 }

@@ -30,6 +30,8 @@
 #include <endian.h>
 #include <errno.h>
 
+#define MISS_SKIPS 256u
+
 /* Where an allocation can begin. */
 struct place {
     struct vmfs_group *group;   /* NULL: nowhere */
@@ -189,6 +191,20 @@ place_reserved(struct vmfs_groups *groups, const struct vmfs_goal *goal)
     return (struct place){ .group = group, .from = from };
 }
 
+static void
+note_miss(const struct vmfs_group *group, struct vmfs_miss *miss)
+{
+    *miss = (struct vmfs_miss){ .skips = MISS_SKIPS, .left = vmfs_group_left(group) };
+}
+
+/* Only while the group is being filled. */
+static bool
+skips(const struct vmfs_group *group, struct vmfs_miss *miss)
+{
+    miss->skips = miss->skips && vmfs_group_left(group) <= miss->left ? miss->skips - 1 : 0;
+    return miss->skips;
+}
+
 /* 3: a wholly free MiB, which is reserved. */
 static struct place
 place_new_mib(struct vmfs_groups *groups, const struct vmfs_goal *goal)
@@ -196,7 +212,7 @@ place_new_mib(struct vmfs_groups *groups, const struct vmfs_goal *goal)
     uint32_t size = vmfs_mib_clusters(&groups->vol->super), mibs = groups->vol->super.group_clusters / size;
     struct vmfs_group *group;
     TAILQ_FOREACH(group, &groups->owned, link) {
-        if (vmfs_group_left(group) < size)
+        if (vmfs_group_left(group) < size || skips(group, &group->no_mib))
             continue;
         for (uint32_t n = 0; n < mibs; n++) {
             uint32_t mib = (group->mib_hint + n) % mibs;
@@ -206,6 +222,7 @@ place_new_mib(struct vmfs_groups *groups, const struct vmfs_goal *goal)
             reservation_make(groups, goal->inode, goal->logical / size, group, mib);
             return (struct place){ .group = group, .from = mib * size + (uint32_t)(goal->logical % size) };
         }
+        note_miss(group, &group->no_mib);
     }
     return (struct place){ 0 };
 }
@@ -226,12 +243,12 @@ run_length(const struct vmfs_groups *groups, const struct place *place, uint32_t
     return count;
 }
 
-/* The first run of 'want' free clusters in 'group', or else the longest; without reserved MiB unless 'loose'. */
+/* The first run of 'want' free clusters in 'group' from 'from' on, or else the longest; without reserved MiB unless 'loose'. */
 static uint32_t
-longest_run(const struct vmfs_groups *groups, struct vmfs_group *group, uint32_t want, bool loose, struct place *ret_place)
+longest_run(const struct vmfs_groups *groups, struct vmfs_group *group, uint32_t from, uint32_t want, bool loose, struct place *ret_place)
 {
     uint32_t size = vmfs_mib_clusters(&groups->vol->super), end = groups->vol->super.group_clusters, best = 0;
-    for (uint32_t n = find_free(group, 1, end); n < end && best < want; n = find_free(group, n, end)) {
+    for (uint32_t n = find_free(group, from, end); n < end && best < want; n = find_free(group, n, end)) {
         if (!loose && bits_get(group->mib_reserved, n / size)) {
             n = (n / size + 1) * size;
             continue;
@@ -254,9 +271,16 @@ place_anywhere(struct vmfs_groups *groups, uint32_t want)
     struct place place = { 0 };
     struct vmfs_group *group;
     for (unsigned loose = 0; loose < 2; loose++)
-        TAILQ_FOREACH(group, &groups->owned, link)
-            if (vmfs_group_left(group) && longest_run(groups, group, want, loose, &place))
+        TAILQ_FOREACH(group, &groups->owned, link) {
+            if (!vmfs_group_left(group) || (!loose && skips(group, &group->no_unreserved)))
+                continue;
+            if ((want == 1 && longest_run(groups, group, group->cluster_hint + 1, want, loose, &place))
+                || longest_run(groups, group, 1, want, loose, &place)) {
+                group->cluster_hint = place.from;
                 return place;
+            }
+            note_miss(group, &group->no_unreserved);
+        }
     return place;
 }
 

@@ -137,6 +137,7 @@ vmfs_group_own(struct vmfs_groups *groups, struct vmfs_group *group, struct vmfs
     group->lock = lock;
     group->owned = true;
     group->unready_hint = 0;
+    group->cluster_hint = group->no_mib.skips = group->no_unreserved.skips = 0;
     group->mib_hint = group->chunk_hint[VMFS_CHUNK_INODES] = group->chunk_hint[VMFS_CHUNK_NODES] = 0;
     TAILQ_INSERT_TAIL(&groups->owned, group, link);
     groups->owned_count++;

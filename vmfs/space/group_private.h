@@ -35,6 +35,12 @@
 #define RESERVATION_SETS 256u
 #define RESERVATION_WAYS 4u
 
+/* A search of a group's bitmap that has failed is not repeated for every write (alloc.c). */
+struct vmfs_miss {
+    uint32_t skips;                     /* that are left */
+    uint32_t left;                      /* vmfs_group_left() then */
+};
+
 struct vmfs_group {
     uint64_t number;
     /* while owned: */
@@ -46,6 +52,8 @@ struct vmfs_group {
     _Atomic uint32_t promised_count;    /* the group stays ours until it is 0 */
     uint8_t *lost;                      /* bit per cluster: promised to nobody, but a write that was lost may land there */
     uint32_t mib_hint;                  /* where the last wholly free MiB was */
+    uint32_t cluster_hint;              /* ... and the last single cluster */
+    struct vmfs_miss no_mib, no_unreserved;
     uint32_t chunk_hint[3];             /* by kind: where the last item was found */
     uint32_t unready_hint;              /* where the last place for an inode was found whose lock was not ready */
     TAILQ_ENTRY(vmfs_group) link;
