@@ -137,7 +137,6 @@ struct vmfs_volume {
     struct vmfs_flusher *flusher;
     struct vmfs_firsts *firsts;
     struct vmfs_folds *folds;
-    struct vmfs_watchers *watchers;     /* watch.c */
     struct vmfs_bypasses *bypasses;     /* NULL: there can be none */
     struct relay *relay;        /* for the daemon after this one; NULL: there will be none */
     _Atomic bool cannot_watch;  /* vmfs_io_can_watch() */
@@ -146,6 +145,7 @@ struct vmfs_volume {
     _Atomic unsigned pool_waits;    /* writes of metadata that the array refuses: pool.h */
     _Atomic unsigned pool_stalls;   /* those of them that suspend the volume */
     char failed_why[256];       /* for lockspace_give_up() */
+    _Atomic uint64_t io_ms;     /* when a file was last read or written: pace.h */
     _Atomic uint64_t reads;     /* under way: reads.h */
     /* The volume is full: purges from the recycle bin, unless that cannot yield 'need_bytes' (0: unknown).  May be NULL. */
     enum vmfs_room (*_Atomic make_room)(struct vmfs_volume *vol, uint64_t need_bytes);
@@ -259,6 +259,8 @@ struct vmfs_volume *vmfs_tx_volume(struct vmfs_tx *tx);
 /* Says that bytes [offset, offset + size) of 'buf' are about to be changed: call BEFORE changing (keeps the old content for
  * an abort).  'buf''s lock must be begun for WRITE; the slot's own blocks have lock NULL. */
 void vmfs_tx_change(struct vmfs_tx *tx, struct vmfs_buf *buf, size_t offset, size_t size);
+/* memmove() within 'buf', announced like that, which takes less room in the journal. */
+void vmfs_tx_shift(struct vmfs_tx *tx, struct vmfs_buf *buf, void *to, const void *from, size_t size);
 /* Gets a fresh block into the cache, all zero but for its header, without reading it; changed as a whole. */
 int vmfs_tx_new(struct vmfs_tx *tx, struct vmfs_lock *lock, uint64_t block, uint16_t type, uint64_t owner,
                 struct vmfs_buf **ret_buf) BOT_CHECK_RESULT;

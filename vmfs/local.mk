@@ -23,7 +23,8 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/data/blocking.c \
 	vmfs/inode/hot_map.c vmfs/inode/hot_map.h \
 	vmfs/data/copy.c vmfs/data/copy.h \
-	vmfs/data/fold.c vmfs/data/fold.h \
+	vmfs/data/fold.c vmfs/data/fold.h vmfs/data/fold_back.c vmfs/data/fold_private.h \
+	vmfs/data/sweep.c vmfs/data/sweep_step.c vmfs/pace.h \
 	vmfs/format/partial.h \
 	vmfs/snapshot/share.c \
 	vmfs/data/slow.c \
@@ -144,6 +145,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/tree/extents.c vmfs/tree/extents.h \
 	vmfs/tree/leaf.c vmfs/tree/leaf.h \
 	vmfs/tree/node.c vmfs/tree/node.h \
+	vmfs/tree/pair.c vmfs/tree/pair.h \
 	vmfs/tree/rewind.c vmfs/tree/rewind.h \
 	vmfs/tree/snap.c \
 	vmfs/tree/snapdiff.c \

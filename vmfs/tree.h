@@ -66,10 +66,6 @@ int vmfs_extents_share(struct vmfs_tx *tx, const struct vmfs_tree *tree, const s
 int vmfs_extents_written(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t logical, uint64_t length,
                          uint64_t mask) BOT_CHECK_RESULT;
 
-/* Says that the units which cluster 'logical' had from its base are in the cluster itself now, also where snapshots share it, and lets
- * go of the base.  -EINVAL: it has none, or is an origin's. */
-int vmfs_extents_folded(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t logical) BOT_CHECK_RESULT;
-
 /* Copy-on-write: the range now has its data at 'extent->physical' instead.  The old clusters go to the head's dead
  * list, to the free queue, or (origin's) nowhere, but for 'extent->base': the old cluster, or its base.
  * The range is within one extent (as looked up before), or at most 256 clusters. */

@@ -790,3 +790,10 @@ fake_sum(const struct vmfs_volume *vol)
             sum = crc32c_add(sum, fake->inode_buf[i]->data, VMFS_BLOCK_BYTES);
     return sum;
 }
+
+void
+vmfs_tx_shift(struct vmfs_tx *tx, struct vmfs_buf *buf, void *to, const void *from, size_t size)
+{
+    vmfs_tx_change(tx, buf, (size_t)((uint8_t *)to - buf->data), size);
+    memmove(to, from, size);
+}

@@ -119,10 +119,13 @@ costs_at(uint64_t extents)
     assert_true(sweep(&w) > extents / 256);
     put(&w, 900, VMFS_BLOCK_BYTES);
     assert_int_equal(vmfs_snapshot_take(w.file, "next", &w.epoch), 0);
+    assert_int_equal(vmfs_snapshot_delete(w.file, "base"), 0);
+    assert_int_equal(vmfs_snapshot_reap(w.file), 0);
+    vmfs_orphans_drain(w.host.vol);
     assert_int_equal(vmfs_inode_read(w.file, has_base, &(uint64_t){ 1800 }), 1);
     costs.sweep = sweep(&w);
     assert_int_equal(vmfs_inode_read(w.file, has_base, &(uint64_t){ 1800 }), 0);
-    assert_in_range(sweep(&w), 1, 2); /* the fold has copied one leaf */
+    assert_in_range(sweep(&w), 1, costs.sweep); /* the folds have copied those leaves */
 
     unmount(&w);
     before = w.ram->reads;

@@ -215,6 +215,22 @@ test_the_next_daemon_commits_merged_records(void **state)
     }
 }
 
+/* Without a merge, which needs several writes to each leaf; the next daemon replays the shifts. */
+static void
+test_an_insertion_journals_no_tail(void **state)
+{
+    struct world *w = world_new(true, true, CLUSTERS);
+    struct vmfs_journal *journal = w->host.vol->journal;
+    (void)state;
+    for (uint64_t cluster = 300; cluster > 0; cluster--)
+        put(w, cluster * UNITS, 1);
+    assert_int_equal(vmfs_sync(w->host.vol, 0), 0);
+    put(w, 0, 1);
+    assert_in_range(journal->fill.bytes, 1, 700); /* the leaf, inode, bitmap and summary */
+    restart_daemon(w);
+    world_free(w);
+}
+
 static void
 note_flushed(struct vmfs_flush *flush, int error)
 {
@@ -346,6 +362,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_thin_space),
+        cmocka_unit_test(test_an_insertion_journals_no_tail),
         cmocka_unit_test(test_after_a_snapshot),
         cmocka_unit_test(test_the_next_daemon_commits_merged_records),
         cmocka_unit_test(test_a_flush_waits_for_no_other_file),

@@ -3,7 +3,7 @@
  * The copies that fold a cluster (fold.h): by the host, or by the array's EXTENDED COPY.
  *
  * An array may take long for a copy, or carry it out after the host has given up.  So it only ever
- * copies a base, which never changes, into a spare cluster that no file maps, and nothing of the
+ * copies a base that cannot change into a spare cluster that no file maps, and nothing of the
  * file is locked meanwhile.  The file moves to that cluster after the copy has succeeded.
  */
 #ifndef BOTELLA_VMFS_DATA_COPY_H

@@ -37,6 +37,7 @@
 #include "vmfs/data/fold.h"
 #include "vmfs/data/unheld.h"
 #include "vmfs/format/partial.h"
+#include "vmfs/pace.h"
 #include "vmfs/space/metamap.h"
 #include "vmfs/reads.h"
 #include "vmfs/meta/vlock.h"
@@ -129,7 +130,7 @@ plan_pieces(struct vmfs_io *io, const struct vmfs_volume *vol, const struct vmfs
     return 0;
 }
 
-/* Plans [from, to), under the map lock; it lies in the pieces at 'iov'.  'may_move': a fold can move a cluster that has a base (copy.h),
+/* Plans [from, to), under the map lock; it lies in the pieces at 'iov'.  'may_move': a fold can move a cluster that has a base (fold.h),
  * and this write holds no range against that. */
 static int
 plan(struct vmfs_io *io, const struct vmfs_tree *tree, uint64_t from, uint64_t to, const struct iovec *iov, bool may_move)
@@ -207,6 +208,7 @@ vmfs_data_answer(struct vmfs_io *io)
     }
     struct vmfs_inode *inode = io->inode;
     int error = io->error;
+    vmfs_pace_note_io(inode->vol);
     if (io->bounce && !error)
         memcpy(io->data, io->bounce + io->bounce_skip, io->length);
     if (io->write)
@@ -397,7 +399,7 @@ plan_write(struct vmfs_io *io, const struct vmfs_tree *tree)
         err = 1;
     else
         err = plan(io, tree, io->offset, io->offset + io->size, io->iov ? io->iov : &(struct iovec){ io->data, io->size },
-                   vmfs_may_offload(tree->vol));
+                   io->inode->is_folding || vmfs_may_offload(tree->vol));
     io->length = io->size;
     if (le32toh(tree->inode->inode->epoch) > 1)     /* it has had a snapshot */
         vmfs_fold_sweep_once(io->inode);

@@ -58,7 +58,8 @@ written(struct lun_io *lun, int result)
 {
     struct vmfs_first *first = lun->arg;
     struct vmfs_io *io = first->io;
-    first->lost = first->lost || result == BOT_EUNKNOWN;
+    if (result == BOT_EUNKNOWN)
+        first->lost = true;
     if (!part_done(first, CONTAINER_OF(lun, struct first_run, lun), result))
         return;
     if (io->flow_bytes)
@@ -84,7 +85,7 @@ plan_write(struct vmfs_first *first, struct first_run *run)
     uint64_t begin = run->logical << shift, from, to;
     uint8_t *data = first_part_of(first, run, &from, &to);
     run->lun = (struct lun_io){ .op = LUN_WRITE, .iov = run->iov, .done = written, .arg = first };
-    run->lun.offset = first_home_of(run, run->place, run->copy ? MIN_OF(from, run->from) : from, shift);
+    run->lun.offset = first_home_of(run, run->half ? run->half : run->place, run->copy ? MIN_OF(from, run->from) : from, shift);
     if (run->copy)
         add_part(run, run->from, from, run->copy + (run->from - begin));
     add_part(run, from, to, data);

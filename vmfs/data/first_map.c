@@ -2,9 +2,9 @@
 #include "vmfs/data/first_private.h"
 
 #include "base/deferred.h"
-#include "vmfs/data/fold.h"
 #include "vmfs/meta/journal.h"
 #include "vmfs/meta/tx.h"
+#include "vmfs/tree/pair.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -34,6 +34,8 @@ map_run(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_firs
 {
     struct vmfs_extent new = { .logical = run->logical, .length = run->length, .physical = run->place, .mask = run->mask,
                                .base = run->base }, old;
+    if (run->half)
+        return vmfs_pair_set(tx, tree, run->logical, run->mask);
     if (run->place == run->old)
         return vmfs_extents_written(tx, tree, run->logical, run->length, run->units);
     int err = vmfs_extents_lookup(tree, run->logical, run->length, &old);
@@ -48,8 +50,6 @@ map_run(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_firs
     err = vmfs_alloc_promised(tx, run->place, (uint32_t)run->length);
     if (err)
         return err;
-    if (run->base)
-        vmfs_fold_later(first->io->inode, run->logical);
     return run->old ? vmfs_extents_replace(tx, tree, &new) : vmfs_extents_insert(tx, tree, &new);
 }
 

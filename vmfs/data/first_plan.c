@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "vmfs/data/first_private.h"
 
-#include "vmfs/data/fold.h"
 #include "vmfs/format/partial.h"
 #include "vmfs/space/metamap.h"
+#include "vmfs/tree/pair.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -112,7 +112,7 @@ plan_shared(struct vmfs_first *first, struct first_run *run, const struct vmfs_e
 {
     struct vmfs_volume *vol = first->io->inode->vol;
     uint64_t full = vmfs_mask_full(vol);
-    if (extent->mask == full && 2 * __builtin_popcountll(run->units) <= __builtin_popcountll(full) && vmfs_folds_have_room(vol))
+    if (extent->mask == full && 2 * __builtin_popcountll(run->units) <= __builtin_popcountll(full) && vol->folds)
         run->base = vmfs_base_make(&vol->super, extent->physical, extent->birth);
     if (run->base) {
         run->mask = run->units;
@@ -120,6 +120,24 @@ plan_shared(struct vmfs_first *first, struct first_run *run, const struct vmfs_e
     }
     run->base = run->mask == full ? 0 : extent->base;
     return plan_copy(first, run, extent->mask & ~run->units);
+}
+
+/* Sets run->half if the pair has places for the write that no snapshot reads.  A rollback writes in order to get clusters of its own. */
+static int
+plan_in_pair(struct vmfs_first *first, struct first_run *run, const struct vmfs_tree *tree, const struct vmfs_extent *extent)
+{
+    struct vmfs_pair pair;
+    if (!extent->base || !vmfs_has_fast_cow(&tree->vol->super) || tree->inode->inode->rollback_epoch)
+        return 0;
+    int err = vmfs_pair_look(tree, extent, &pair);
+    uint64_t mask = err ? 0 : vmfs_pair_place(&pair, run->units, vmfs_mask_full(tree->vol));
+    if (!mask)
+        return err;
+    run->place = run->old;
+    run->mask = mask;
+    run->half = mask & run->units ? run->old : vmfs_base_cluster(extent->base);
+    first->changes = first->changes || mask != extent->mask;
+    return vmfs_metamap_check(tree, run->half, 1);
 }
 
 static int
@@ -135,10 +153,13 @@ plan_run(struct vmfs_first *first, const struct vmfs_tree *tree, const struct vm
         first->changes = first->changes || run->mask != extent->mask;
         return vmfs_metamap_check(tree, run->old, length);
     }
+    int err = plan_in_pair(first, run, tree, extent);
+    if (err || run->half)
+        return err;
     first->changes = true;
     if (extent->physical)
         return plan_shared(first, run, extent);
-    int err = run->logical ? vmfs_extents_lookup(tree, run->logical - 1, 1, &before) : 0;
+    err = run->logical ? vmfs_extents_lookup(tree, run->logical - 1, 1, &before) : 0;
     if (!err && run->logical && before.physical)
         run->near = before.physical + 1;
     return err;

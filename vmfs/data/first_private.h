@@ -22,6 +22,7 @@ struct first_run {
     uint64_t units;                     /* that are written, in each of them */
     uint64_t mask;                      /* what the map says of them then */
     uint64_t base;                      /* and of their base (format/partial.h) */
+    uint64_t half;                      /* it stays in a shared pair (tree/pair.h): the cluster that is written; else 0 */
     uint8_t *copy;                      /* the cluster, as far as it is copied: bytes of the file [from, to) */
     uint64_t from, to;
     struct lun_io lun;
@@ -34,7 +35,7 @@ struct vmfs_first {
     struct vmfs_range range;
     bool changes;                       /* the map */
     bool promised;
-    bool lost;                          /* nobody knows of some of it whether it was written, or will be */
+    _Atomic bool lost;                  /* nobody knows of some of it whether it was written, or will be */
     _Atomic unsigned pending;
     unsigned count;
     struct first_run runs[];                  /* room for one for each cluster */

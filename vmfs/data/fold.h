@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Folding: the copy that a partial copy-on-write (format/partial.h) has put off.  It frees the base
- * once no snapshot has it, and makes the cluster one piece on the LUN again.
+ * Folding makes one cluster of a pair (tree/pair.h), and frees the other.  Nothing is copied while
+ * a snapshot needs the whole base.  After that, the few written units are copied *back* into the
+ * base (fold_back.c), which also restores the file's layout.  The rest is copied *forward* (fold.c)
+ * only from a clone's origin, for a discard, and into a shared cluster without FAST_COW.
  *
- * A thread folds one cluster at a time, from a queue in memory.  What was left in a queue at an
- * unmount, crash or migration is found by a sweep of the file's map, after its next write or
- * deletion of a snapshot.  While the inode stays in memory, later sweeps skip the nodes that a
- * snapshot had when the last one began: they are copied before they change.  (Not so once the
- * newest snapshot is deleted.  What another host then leaves there waits for the next copy or
- * mount.)
+ * A thread finds the pairs by a sweep of the file's map (sweep.c): after a snapshot was deleted,
+ * and after the first write since the file was opened.  The first sweep of an inode in memory reads
+ * the whole map, and later ones only the nodes that are younger than that snapshot or the last
+ * sweep.  A deletion's reminder (inode/reclaim.c) stays until its sweep ends, so it survives a
+ * crash.
  */
 #ifndef BOTELLA_VMFS_DATA_FOLD_H
 #define BOTELLA_VMFS_DATA_FOLD_H
@@ -17,20 +18,20 @@
 
 /* Leaves vol->folds NULL on a volume without the feature. */
 int vmfs_folds_open(struct vmfs_volume *vol) BOT_CHECK_RESULT;
-/* Ends the thread; the queue stays until vmfs_folds_close(). */
+/* Ends the thread; the sweeps stay until vmfs_folds_close(). */
 void vmfs_folds_stop(struct vmfs_volume *vol);
 void vmfs_folds_close(struct vmfs_volume *vol);
-/* Whether another copy may be put off.  Neither waits for I/O. */
-bool vmfs_folds_have_room(struct vmfs_volume *vol);
-void vmfs_fold_later(struct vmfs_inode *inode, uint64_t cluster);
+/* Waits for the sweeps that have a reminder. */
+void vmfs_folds_drain(struct vmfs_volume *vol, uint64_t timeout_ms);
+
 /* Schedules a sweep, once until the file is next closed. */
 void vmfs_fold_sweep_once(struct vmfs_inode *inode);
 /* One step of a sweep, from a 'cluster' of 0 until it is UINT64_MAX; for the thread.  The first
- * step sets '*epoch' for the last. */
+ * step sets '*epoch' for the others. */
 int vmfs_fold_sweep_step(struct vmfs_inode *inode, uint64_t *cluster,
                          uint32_t *epoch) BOT_CHECK_RESULT;
 
-/* Folds a cluster of the file, if it has a base; one of a clone's origin only with 'unshare', which
+/* Folds a cluster forward, if it has a base; a pair that is not settled only with 'unshare', which
  * first moves it.  Only then does it wait for space, or purge the recycle bin for it.  The gate is
  * entered or closed, and the lock begun for writing. */
 int vmfs_fold(struct vmfs_inode *inode, uint64_t cluster, bool unshare) BOT_CHECK_RESULT;

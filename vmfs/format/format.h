@@ -106,8 +106,10 @@ _Static_assert(sizeof(struct vmfs_disk_header) == 64, "header is 64 bytes");
 #define VMFS_INCOMPAT_INODE_COUNT 0x10ull   /* groups say how many inodes they have; volumes that were made before do not */
 #define VMFS_INCOMPAT_PARTIAL_COW 0x20ull   /* extents may have a base: partial.h */
 #define VMFS_INCOMPAT_WIDE_EPOCHS 0x40ull   /* the birth of a base has 32 bits instead of 16 */
+#define VMFS_INCOMPAT_FAST_COW 0x80ull      /* shared pairs take writes (tree/pair.h), and journal records may shift bytes */
 #define VMFS_INCOMPAT_KNOWN  (VMFS_INCOMPAT_REPAIR | VMFS_INCOMPAT_GROWING | VMFS_INCOMPAT_RESIGN | VMFS_INCOMPAT_MADE_AS | \
-                              VMFS_INCOMPAT_INODE_COUNT | VMFS_INCOMPAT_PARTIAL_COW | VMFS_INCOMPAT_WIDE_EPOCHS)
+                              VMFS_INCOMPAT_INODE_COUNT | VMFS_INCOMPAT_PARTIAL_COW | VMFS_INCOMPAT_WIDE_EPOCHS | \
+                              VMFS_INCOMPAT_FAST_COW)
 #define VMFS_RO_COMPAT_KNOWN 0ull
 #define VMFS_COMPAT_KNOWN    0ull
 

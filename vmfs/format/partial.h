@@ -2,7 +2,7 @@
 /*
  * Partial copy-on-write (VMFS_INCOMPAT_PARTIAL_COW).  A short write to a shared cluster goes to a
  * new cluster without a copy of the rest.  The extent keeps the old cluster as its *base*, which
- * has the units that its mask lacks, until vmfs/data/fold.c has copied them.
+ * has the units that its mask lacks, until the two are folded into one (vmfs/data/fold.h).
  *
  *      mask        63 ........ 32 | 31 ............ 16 | 15 ..... 0
  *                  base's cluster   base's birth, low    own units
@@ -12,8 +12,8 @@
  * The high half of the birth is zero without VMFS_INCOMPAT_WIDE_EPOCHS.  In memory a base is one
  * number, with the cluster above the birth; 0 means none.
  *
- * A base is fully written, is never written again, and has no base itself.  For space accounting
- * it is one more cluster of the tree that has the extent.
+ * A base is fully written and has no base itself.  For space accounting it is one more cluster of
+ * the tree that has the extent.
  */
 #ifndef BOTELLA_VMFS_FORMAT_PARTIAL_H
 #define BOTELLA_VMFS_FORMAT_PARTIAL_H
@@ -21,11 +21,30 @@
 #include "vmfs/core.h"
 
 #include <endian.h>
+#include <string.h>
 
 #define VMFS_PARTIAL_SHIFT_MAX 16 /* larger clusters need more bits for their units */
 #define VMFS_PARTIAL_UNITS 0xffffULL
 #define VMFS_PHYSICAL_BITS 48    /* enough for VMFS_SIZE_MAX in the smallest clusters */
 #define VMFS_COMPAT_XCOPY 0x1ULL /* the probe has found that the array can copy bases */
+
+/* The named feature and those that it builds on; 0: there is no such feature. */
+static inline uint64_t
+vmfs_cow_features(const char *name)
+{
+    const uint64_t wide = VMFS_INCOMPAT_PARTIAL_COW | VMFS_INCOMPAT_WIDE_EPOCHS;
+    if (strcmp(name, "fast-cow") == 0)
+        return wide | VMFS_INCOMPAT_FAST_COW;
+    if (strcmp(name, "wide-epochs") == 0)
+        return wide;
+    return strcmp(name, "partial-cow") == 0 ? VMFS_INCOMPAT_PARTIAL_COW : 0;
+}
+
+static inline bool
+vmfs_has_fast_cow(const struct vmfs_super *super)
+{
+    return super->incompat & VMFS_INCOMPAT_FAST_COW;
+}
 
 static inline bool
 vmfs_has_partial_cow(const struct vmfs_super *super)

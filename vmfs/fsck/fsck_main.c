@@ -54,7 +54,7 @@ static const char usage_text[] =
     "  -q          print the result only\n"
     "  -v          verbose output\n"
     "  --json      print what was found and changed as JSON\n"
-    "  --enable FEATURE       with -p or -y: turn on partial-cow or wide-epochs; older releases cannot mount it then\n"
+    "  --enable FEATURE       with -p or -y: turn on partial-cow, wide-epochs or fast-cow; older releases cannot mount it then\n"
     "  --initiator NAME   iSCSI initiator name\n"
     "  --secret-file FILE CHAP: file (mode 0600) with user:password\n"
     "  --help, --version\n"
@@ -131,8 +131,8 @@ parse(int argc, char **argv, struct settings *settings)
         fputs(usage_text, stderr);
         return -EINVAL;
     }
-    if (feature && ((strcmp(feature, "partial-cow") && strcmp(feature, "wide-epochs")) || settings->mode < MODE_SAFE || settings->force)) {
-        fputs("fsck.botella: --enable takes partial-cow or wide-epochs, needs -p or -y, and excludes -f\n", stderr);
+    if (feature && (!vmfs_cow_features(feature) || settings->mode < MODE_SAFE || settings->force)) {
+        fputs("fsck.botella: --enable takes partial-cow, wide-epochs or fast-cow, needs -p or -y, and excludes -f\n", stderr);
         return -EINVAL;
     }
     settings->feature = feature;
@@ -258,7 +258,7 @@ enable_feature(const struct settings *settings, struct lun *lun, struct lun_queu
                 settings->feature);
         return BOT_EREFUSED;
     }
-    super.incompat |= VMFS_INCOMPAT_PARTIAL_COW | (strcmp(settings->feature, "wide-epochs") ? 0 : VMFS_INCOMPAT_WIDE_EPOCHS);
+    super.incompat |= vmfs_cow_features(settings->feature);
     if (!error)
         error = vmfs_super_write(queue, &super);
     if (!error && !settings->json)

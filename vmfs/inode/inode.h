@@ -58,6 +58,7 @@ struct vmfs_inode {
     _Atomic uint64_t bypass_confirmed;  /* lockspace_confirmed() when it was switched on; 0: it is off, and was seen to be */
     _Atomic bool has_writer;        /* opened for writing since 'opens' was last 0; writers.h */
     _Atomic bool is_swept;          /* since 'opens' was last 0; vmfs/data/fold.h */
+    _Atomic bool is_folding;        /* so a write to a pair must hold its range */
     _Atomic uint32_t swept_epoch;   /* nodes born up to it need no sweep */
     _Atomic bool is_recorded;       /* the inode may name this host as a writer */
     /* under the table's mutex: */

@@ -388,14 +388,15 @@ run(void *arg)
         }
         uint64_t number = orphan->number;
         uint32_t generation = orphan->generation;
+        orphan->not_before_ms = UINT64_MAX;     /* unless vmfs_orphan_ready() is called meanwhile */
         orphans->busy = true;
         pthread_mutex_unlock(&orphans->mutex);
         int err = destroy(orphans, number, generation);
         pthread_mutex_lock(&orphans->mutex);
+        orphan = vmfs_orphan_find(orphans, number);
+        if (orphan && orphan->not_before_ms == UINT64_MAX)
+            orphan->not_before_ms = err ? clock_now_ms() + ORPHAN_RETRY_MS : 0;
         if (err) {
-            orphan = vmfs_orphan_find(orphans, number);
-            if (orphan)
-                orphan->not_before_ms = clock_now_ms() + ORPHAN_RETRY_MS;
             if (err != -EINTR && err != -EBUSY && err != -EAGAIN && err != BOT_ELOCKED && !vmfs_check(orphans->vol))
                 log_warn("inode %lu has no name any more but cannot be freed now: %s", (unsigned long)number,
                          bot_strerror(err));

@@ -8,7 +8,8 @@
  *
  * The last clone of a snapshot that was deleted before becomes a reminder, too, when it is destroyed (orphan_leave.c).
  *
- * The thread of the orphans gives back what the file's deleted snapshots have before it destroys the reminder.  A host that dies leaves
+ * The thread of the orphans gives back what the file's deleted snapshots have, and waits for the folds that this allows (data/fold.h),
+ * before it destroys the reminder.  A host that dies leaves
  * both to its next life, or to whoever recovers its slot, as all orphans.  A reminder that is not needed (the file is gone, its place
  * is another's, somebody was faster) does no harm.
  *
@@ -85,6 +86,8 @@ reap_until(struct vmfs_inode *inode, const atomic_bool *quit)
     int err;
     do {
         err = vmfs_inode_change(inode, reap, &reaping);
+        if (!err && reaping.gone && reaping.next != reaping.gone)
+            vmfs_fold_after(inode, reaping.gone);
         if (!err && reaping.next && reaping.next != reaping.gone) {
             err = vmfs_sync(inode->vol, 0);
             reaping.gone = reaping.next;
@@ -107,12 +110,17 @@ vmfs_reclaim(struct vmfs_inode *orphan, const atomic_bool *quit)
     int err = vmfs_inode_read(orphan, read_reminder, &number);
     if (err || !number)
         return err;
+    err = vmfs_fold_return_reminder(orphan->vol, orphan->number);
+    if (err != -ENOENT)
+        return err;
     unsigned tries = 0;
     do {                                    /* this host may know only an earlier file at that place */
         err = vmfs_inode_get(orphan->vol, number, 0, &inode);
         if (err)
             return err;
         err = reap_until(inode, quit);
+        if (!err && vmfs_fold_take_reminder(inode, orphan->number))
+            err = -EBUSY;
         vmfs_inode_put(inode);
     } while (err == -ESTALE && ++tries < 2);
     return err == -ESTALE ? 0 : err;

@@ -547,6 +547,7 @@ vmfs_cache_enter_tx(struct vmfs_volume *vol, struct vmfs_cached *cached, uint8_t
     cached->refs++;
     cached->in_tx = true;
     cached->tx_lines = 0;
+    cached->tx_shift = (struct journal_shift){ 0 };
     cached->tx_undo = undo;
     memcpy(undo, cached->buf.data, VMFS_BLOCK_BYTES);
 }

@@ -21,7 +21,7 @@
 #ifndef BOTELLA_VMFS_META_BUF_H
 #define BOTELLA_VMFS_META_BUF_H
 
-#include "vmfs/core.h"
+#include "vmfs/meta/journal_format.h"
 
 #include <sys/queue.h>
 
@@ -59,6 +59,7 @@ struct vmfs_cached {
     bool in_tx;
     bool tx_fresh;                      /* made in it */
     uint64_t tx_lines;                  /* bit n: line n is said to change */
+    struct journal_shift tx_shift;      /* the longest of vmfs_tx_shift() */
     uint8_t *tx_undo;                   /* content before */
 };
 

@@ -321,6 +321,7 @@ journal_append_one(struct vmfs_journal *journal, struct vmfs_cached *cached, uin
         .lines = full ? JOURNAL_LINES_FULL : cached->tx_lines,
         .flags = cached->tx_fresh ? JOURNAL_RECORD_FRESH : 0,
         .type = le16toh(header->type),
+        .shift = cached->tx_shift,
     };
 
     assert(!cached->tx_fresh || full);

@@ -237,6 +237,7 @@ size_t
 journal_record_encode(const struct journal_record *record, const uint8_t *block_data, uint8_t *to)
 {
     struct wire w = wire_writer(to, journal_record_bytes(record->lines));
+    struct journal_shift shift = record->lines == JOURNAL_LINES_FULL ? (struct journal_shift){ 0 } : record->shift;
 
     assert(record->lines != 0);
     wire_put64(&w, record->lsn);
@@ -245,14 +246,25 @@ journal_record_encode(const struct journal_record *record, const uint8_t *block_
     wire_put64(&w, record->lock);
     wire_put64(&w, record->lock_sequence);
     wire_put64(&w, record->lines);
-    wire_put32(&w, record->flags);
+    wire_put32(&w, record->flags | (uint32_t)shift.to << 8 | (uint32_t)shift.from << 20);
     wire_put16(&w, record->type);
-    wire_put16(&w, 0);
+    wire_put16(&w, shift.bytes);
     for (unsigned i = 0; i < 64; i++)
         if (record->lines >> i & 1)
             wire_put_bytes(&w, block_data + i * VMFS_LINE_BYTES, VMFS_LINE_BYTES);
     assert(!wire_error(&w) && wire_left(&w) == 0);
     return wire_offset(&w);
+}
+
+static bool
+shift_is_valid(const struct journal_record *record)
+{
+    const struct journal_shift *shift = &record->shift;
+
+    if (!shift->bytes)
+        return !shift->to && !shift->from;
+    return record->lines != JOURNAL_LINES_FULL && MIN_OF(shift->to, shift->from) >= sizeof(struct vmfs_disk_header) &&
+           (unsigned)MAX_OF(shift->to, shift->from) + shift->bytes <= VMFS_BLOCK_BYTES;
 }
 
 int
@@ -273,7 +285,9 @@ journal_record_next(const struct journal_commit *commit, uint64_t size_bytes, co
     record.lines = wire_get64(&w);
     record.flags = wire_get32(&w);
     record.type = wire_get16(&w);
-    if (wire_get16(&w) != 0 || wire_error(&w) || record.lines == 0 || (record.flags & ~JOURNAL_RECORD_FRESH))
+    record.shift = (struct journal_shift){ record.flags >> 8 & 0xfff, record.flags >> 20 & 0xfff, wire_get16(&w) };
+    record.flags &= 0xff;
+    if (!shift_is_valid(&record) || wire_error(&w) || record.lines == 0 || (record.flags & ~JOURNAL_RECORD_FRESH))
         return BOT_ECORRUPT;
     bytes = journal_record_bytes(record.lines);
     if (bytes > commit->stream_bytes - *at || record.lsn < commit->first_lsn || record.lsn > commit->last_lsn)
@@ -294,6 +308,7 @@ journal_record_apply(const struct journal_record *record, uint8_t *block_data)
 {
     const uint8_t *from = record->data;
 
+    memmove(block_data + record->shift.to, block_data + record->shift.from, record->shift.bytes);
     for (unsigned i = 0; i < 64; i++) {
         if (!(record->lines >> i & 1))
             continue;

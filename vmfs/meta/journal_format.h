@@ -27,9 +27,10 @@
  *      24  le64 lock           byte offset of the lock place of the root that protects it, or of a slot's STATE
  *      32  le64 lock_sequence  of that lock, or the slot's generation
  *      40  le64 lines          bit n: bytes [64 n, 64 n + 64) of the block follow; all ones: a full image
- *      48  le32 flags          1 = begins a new life of the block: what is at home before counts for nothing
+ *      48  le32 flags          1 = begins a new life of the block: what is at home before counts for nothing;
+ *                              bits 8 to 19: where a shift goes to, bits 20 to 31: where it comes from
  *      52  le16 type           of the block
- *      54  le16 reserved       0
+ *      54  le16 shift_bytes    so many bytes move within the block before the lines are applied; 0 without FAST_COW
  *      56  the lines, in order
  *
  * A record of lines goes on top of the record of the same block before it (version - 1).  Lines without a full image before
@@ -100,11 +101,17 @@ struct journal_commit {
     uint32_t stream_bytes, records;
 };
 
+/* An insertion into a sorted block moves its tail, which need not be recorded line by line. */
+struct journal_shift {
+    uint16_t to, from, bytes;   /* all 0: none */
+};
+
 struct journal_record {
     uint64_t lsn, block, version, lock, lock_sequence, lines;
     uint32_t flags;
     uint16_t type;
     const uint8_t *data;        /* the lines, inside the stream */
+    struct journal_shift shift;
 };
 
 static inline uint64_t
@@ -155,7 +162,7 @@ size_t journal_record_encode(const struct journal_record *record, const uint8_t 
  */
 int journal_record_next(const struct journal_commit *commit, uint64_t size_bytes, const uint8_t *stream, size_t *at,
                         struct journal_record *ret_record) BOT_CHECK_RESULT;
-/* Puts the record's lines into the block at 'block_data'. */
+/* Applies the record's shift and lines to the block at 'block_data'. */
 void journal_record_apply(const struct journal_record *record, uint8_t *block_data);
 
 #endif

@@ -182,6 +182,18 @@ vmfs_tx_change(struct vmfs_tx *tx, struct vmfs_buf *buf, size_t offset, size_t s
         cached->tx_lines |= 1ull << i;
 }
 
+void
+vmfs_tx_shift(struct vmfs_tx *tx, struct vmfs_buf *buf, void *to, const void *from, size_t size)
+{
+    struct journal_shift *longest = &vmfs_cached_of(buf)->tx_shift;
+    struct journal_shift shift = { (uint16_t)((uint8_t *)to - buf->data), (uint16_t)((const uint8_t *)from - buf->data), (uint16_t)size };
+
+    vmfs_tx_change(tx, buf, shift.to, size);
+    memmove(to, from, size);
+    if (tx->vol->super.incompat & VMFS_INCOMPAT_FAST_COW && size > longest->bytes)
+        *longest = shift;
+}
+
 int
 vmfs_tx_new(struct vmfs_tx *tx, struct vmfs_lock *lock, uint64_t block, uint16_t type, uint64_t owner, struct vmfs_buf **ret_buf)
 {
@@ -201,12 +213,14 @@ vmfs_tx_new(struct vmfs_tx *tx, struct vmfs_lock *lock, uint64_t block, uint16_t
     return 0;
 }
 
-/* Which lines of a block really changed; all others must be as they were. */
+/* Which lines of a block really changed, beyond its shift; all others must be as they were.  No abort can follow. */
 static uint64_t
 tx_changed_lines(const struct vmfs_cached *cached)
 {
+    const struct journal_shift *shift = &cached->tx_shift;
     uint64_t changed = 0;
 
+    memmove(cached->tx_undo + shift->to, cached->tx_undo + shift->from, shift->bytes);
     for (unsigned i = 0, end; i < 64; i = end) {
         bool told = cached->tx_lines >> i & 1;
 
@@ -217,7 +231,7 @@ tx_changed_lines(const struct vmfs_cached *cached)
             changed |= 1ull << i;
         }
     }
-    return changed;
+    return changed ? changed : shift->bytes > 0;        /* a record has at least one line */
 }
 
 static void

@@ -11,7 +11,6 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "vmfs/data/fold.h"
 #include "vmfs/snapshot/snapset.h"
 #include "vmfs/snapshot/snapspace.h"
 #include "vmfs/snapshot/unused.h"
@@ -172,10 +171,8 @@ vmfs_ctl_snapshot_delete(struct vmfs_volume *vol, const json_t *args, json_t **r
         err = vmfs_snapshot_delete_all(files.inodes, files.count, name);
     if (!err)
         err = vmfs_sync_all(vol);
-    for (unsigned i = 0; !err && i < files.count; i++) {
+    for (unsigned i = 0; !err && i < files.count; i++)
         (void)!vmfs_snapshot_settle(files.inodes[i]);       /* for other hosts' listings; it is deleted either way */
-        vmfs_fold_sweep_once(files.inodes[i]);
-    }
     if (!err)
         *ret_result = json_pack("{s:s, s:o}", "snapshot", name, "files", names_of(&files));
     vmfs_files_put(&files);

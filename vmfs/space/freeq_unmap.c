@@ -22,6 +22,7 @@
 #include "base/scope.h"
 #include "vmfs/format/bits.h"
 #include "vmfs/format/geometry.h"
+#include "vmfs/pace.h"
 
 #include <endian.h>
 
@@ -64,7 +65,7 @@ vmfs_freeq_unmap(struct vmfs_freeq *freeq, const struct vmfs_disk_run *run)
     uint64_t began_ms = clock_now_ms(), bytes;
     int err = unmap_run(freeq->vol, run, &bytes);
     uint64_t now_ms = clock_now_ms();
-    uint64_t cost_ms = MAX_OF((now_ms - began_ms) * (SHARE - 1), bytes / VMFS_MIB / MIB_PER_MS);
+    uint64_t cost_ms = MAX_OF(vmfs_pace_rest_ns(freeq->vol, (now_ms - began_ms) * NS_PER_MS, SHARE) / NS_PER_MS, bytes / VMFS_MIB / MIB_PER_MS);
     freeq->owed_until_ms = MAX_OF(freeq->owed_until_ms, now_ms) + cost_ms;
     return err == BOT_EUNKNOWN ? err : 0;
 }

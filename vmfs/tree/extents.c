@@ -262,27 +262,6 @@ vmfs_extents_written(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t 
 }
 
 int
-vmfs_extents_folded(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t logical)
-{
-    struct vmfs_path path;
-
-    int ret = vmfs_head_find(tree, logical, &path);
-    if (ret < 0)
-        return ret;
-    struct vmfs_leaf leaf = vmfs_leaf_of_head(tree, &path);
-    unsigned n = vmfs_leaf_upper(&leaf, logical);
-    struct vmfs_disk_extent new = n ? leaf.extent[n - 1] : (struct vmfs_disk_extent){ 0 };
-    uint64_t base = vmfs_base_of(&tree->vol->super, &new);
-    vmfs_extent_store(&new, vmfs_physical_of(&tree->vol->super, &new), vmfs_mask_full(tree->vol), 0);
-    if (base && vmfs_extent_begin(&new) == logical && le32toh(new.birth) > le32toh(tree->inode->inode->origin_epoch))
-        ret = vmfs_extents_set(tx, tree, &path, n - 1, &new);
-    else
-        ret = -EINVAL;
-    vmfs_path_put(tree, &path);
-    return ret < 0 ? ret : vmfs_extents_release_base(tx, tree, base);
-}
-
-int
 vmfs_extents_clear(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t logical, uint64_t mask)
 {
     uint64_t done;

@@ -131,12 +131,12 @@ leaf_splice(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_
     unsigned after = leaf.count - (edit->last - edit->first) + edit->count;
     unsigned tail = leaf.count - edit->last;
     bool moves = edit->count != edit->last - edit->first;
-    unsigned touched = edit->count + (moves ? tail : 0);
 
-    if (touched > 0)
+    if (edit->count > 0)
         vmfs_tx_change(tx, leaf.buf, (size_t)((uint8_t *)&leaf.extent[edit->first] - leaf.buf->data),
-                       touched * sizeof(leaf.extent[0]));
-    memmove(&leaf.extent[edit->first + edit->count], &leaf.extent[edit->last], tail * sizeof(leaf.extent[0]));
+                       edit->count * sizeof(leaf.extent[0]));
+    if (moves && tail > 0)
+        vmfs_tx_shift(tx, leaf.buf, &leaf.extent[edit->first + edit->count], &leaf.extent[edit->last], tail * sizeof(leaf.extent[0]));
     memcpy(&leaf.extent[edit->first], edit->extent, edit->count * sizeof(leaf.extent[0]));
     if (!moves)
         return;

@@ -18,8 +18,8 @@
  *     space is the head's tree and the lists; nobody has to look at the snapshots' trees for it.
  *  4. Di has what S(i-1)'s tree has and Si's has not; Dh what Sk's has and the head has not: births of what is on Di
  *     are in (o, e(i-1)], on Dh in (o, ek].  D1 is empty, and so is Dh without snapshots.
- *  5. What is born up to ek is never written again, but for the mask of an extent in a leaf of the head's own.  A node
- *     born after ek has only such nodes above it.
+ *  5. No node born up to ek is written again, and no unit that a snapshot reads (pair.h).  A node born after ek has only
+ *     such nodes above it.
  *  6. The blocks of table and lists themselves are reached from the inode alone, one way.
  *
  * Take: Sk+1 gets the head's root and Dh; Dh is empty then.  The head lets go of a thing (dead.c) born up to ek: append

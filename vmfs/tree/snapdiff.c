@@ -6,7 +6,7 @@
  * changed since; if the older tree has the same node at this place, the keys that both give it have the same extents
  * and are skipped at once, with all that is below.  (A node's range of keys may differ between the trees: its
  * neighbours may be gone in one.)  Elsewhere extents are compared: one that is at the same clusters with the same mask
- * holds the same data, because clusters that the older one has are never written nor freed while it is there.  What
+ * holds the same data, because units that the older one reads are never written nor freed while it is there.  What
  * reads as zero in both does not differ, nor does a cluster that was only folded since (vmfs/data/fold.h).
  */
 #include "vmfs/tree/leaf.h"
@@ -23,6 +23,7 @@ struct diff {
     const struct vmfs_tree *tree;
     const struct vmfs_disk_root *old_root, *new_root;
     uint32_t epoch;             /* of the older one */
+    bool is_reversed;           /* the "newer" one was taken first */
 };
 
 /* From 'at' on up to 'end' it is the same in both trees, or differs. */
@@ -62,6 +63,16 @@ diff_below(const struct vmfs_disk_root *root, const struct vmfs_path *path)
     return level < path->depth ? vmfs_node_branch(path->kind, path->buf[level]->node, path->index[level]).block : le64toh(root->block);
 }
 
+/* Whether 'new' is what a fold has made of the pair 'old'.  Before the pair, its base had other data. */
+static bool
+diff_is_fold(const struct diff *diff, const struct vmfs_extent *old, const struct vmfs_extent *new)
+{
+    bool is_own = vmfs_base_birth(old->base) > le32toh(diff->tree->inode->inode->origin_epoch);
+
+    return old->base && new->mask == vmfs_mask_full(diff->tree->vol) && !diff->is_reversed &&
+           (new->physical == old->physical || (is_own && new->physical == vmfs_base_cluster(old->base)));
+}
+
 /* Compares at 'at', without reading the newer tree's nodes born up to 'skipped', or the older tree below their level.
  * Returns 1 if the trees have different nodes there. */
 static int BOT_CHECK_RESULT
@@ -85,9 +96,9 @@ diff_compare(const struct diff *diff, uint64_t at, uint32_t skipped, struct diff
     } else {
         diff_leaf(diff, diff->old_root, &old, at, &old_extent, &old_end);
         diff_leaf(diff, diff->new_root, &new, at, &new_extent, &new_end);
-        bool folded = old_extent.base && new_extent.mask == vmfs_mask_full(diff->tree->vol);
         ret_piece->end = MIN_OF(old_end, new_end);
-        ret_piece->differs = old_extent.physical != new_extent.physical || (old_extent.mask != new_extent.mask && !folded);
+        ret_piece->differs = (old_extent.physical != new_extent.physical || old_extent.mask != new_extent.mask) &&
+                             !diff_is_fold(diff, &old_extent, &new_extent);
     }
     vmfs_path_put(diff->tree, &old);
     vmfs_path_put(diff->tree, &new);
@@ -134,6 +145,7 @@ vmfs_snap_diff_some(const struct vmfs_tree *tree, const struct vmfs_disk_snapsho
         .old_root = &older->root,
         .new_root = newer ? &newer->root : &tree->inode->inode->root,
         .epoch = le32toh(older->epoch),
+        .is_reversed = newer && le32toh(newer->epoch) < le32toh(older->epoch),
     };
     uint64_t begin = 0, at = logical;
     unsigned pieces = 0;

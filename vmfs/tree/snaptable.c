@@ -24,7 +24,7 @@ table_get(const struct vmfs_tree *tree, uint64_t block, struct vmfs_buf **ret_bu
 {
     struct vmfs_buf *buf;
 
-    int ret = vmfs_buf_get(tree->vol, tree->lock, block, VMFS_BLOCK_SNAPSHOTS, table_owner(tree), &buf);
+    int ret = vmfs_tree_get(tree, block, VMFS_BLOCK_SNAPSHOTS, table_owner(tree), &buf);
     if (ret < 0)
         return ret;
     if (!buf->snapshots->count) {

@@ -244,7 +244,7 @@ vmfs_mkfs_plan(const struct vmfs_mkfs_options *options, const struct lun_info *i
     struct vmfs_super super = { .slot_count = (uint16_t)(options->slots ? options->slots : MKFS_SLOTS),
                                 .incompat = VMFS_INCOMPAT_INODE_COUNT | (options->partial_cow ? VMFS_INCOMPAT_PARTIAL_COW : 0) };
     if (options->partial_cow && !options->no_wide_epochs)
-        super.incompat |= VMFS_INCOMPAT_WIDE_EPOCHS;
+        super.incompat |= VMFS_INCOMPAT_WIDE_EPOCHS | (options->no_fast_cow ? 0 : VMFS_INCOMPAT_FAST_COW);
     if (options->partial_cow && options->cluster_bytes > 1u << VMFS_PARTIAL_SHIFT_MAX)
         return fail(-EINVAL, why, why_size, "partial-cow needs clusters of at most 64K");
     if (options->slots > VMFS_SLOTS_MAX)

@@ -17,6 +17,7 @@ struct vmfs_mkfs_options {
     uint32_t cluster_bytes;             /* a power of two from 16 KiB to 256 KiB; 0: 64 KiB */
     bool partial_cow;                   /* format/partial.h */
     bool no_wide_epochs;                /* otherwise partial_cow includes them */
+    bool no_fast_cow;                   /* otherwise wide epochs include it */
     unsigned slots;                     /* 1 to 64; 0: 16 */
     enum lock_op_kind lockop;           /* 0: what the verdict says */
     enum lock_fence_kind fence;         /* 0: what the verdict says */

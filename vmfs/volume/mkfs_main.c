@@ -155,16 +155,21 @@ read_lease(const char *value, uint32_t *ret_ms)
 static int
 read_feature(const char *value, bool enable, struct mkfs_arguments *a)
 {
-    bool is_wide = strcmp(value, "wide-epochs") == 0;
-    if (is_wide)
+    uint64_t features = vmfs_cow_features(value);
+    bool is_fast = features & VMFS_INCOMPAT_FAST_COW, is_wide = features & VMFS_INCOMPAT_WIDE_EPOCHS;
+    if (!features) {
+        fprintf(stderr, "mkfs.botella: %s: '%s' is not partial-cow, wide-epochs or fast-cow\n", enable ? "--enable" : "--disable", value);
+        return -EINVAL;
+    }
+    if (is_fast)
+        a->options.no_fast_cow = !enable;
+    if (is_wide && (enable || !is_fast))
         a->options.no_wide_epochs = !enable;
-    if (is_wide && !enable)
-        return 0;
-    a->options.partial_cow = enable;
-    a->names_feature = is_wide || strcmp(value, "partial-cow") == 0;
-    if (!a->names_feature)
-        fprintf(stderr, "mkfs.botella: %s: '%s' is not partial-cow or wide-epochs\n", enable ? "--enable" : "--disable", value);
-    return a->names_feature ? 0 : -EINVAL;
+    if (enable || !is_wide) {
+        a->options.partial_cow = enable;
+        a->names_feature = true;
+    }
+    return 0;
 }
 
 static int
@@ -286,6 +291,7 @@ put_plan(json_t *root, const struct mkfs_outcome *outcome)
         return;
     json_object_set_new(plan, "partial_cow", json_boolean(vmfs_has_partial_cow(super)));
     json_object_set_new(plan, "wide_epochs", json_boolean(super->incompat & VMFS_INCOMPAT_WIDE_EPOCHS));
+    json_object_set_new(plan, "fast_cow", json_boolean(vmfs_has_fast_cow(super)));
     json_object_set_new(plan, "xcopy", json_boolean(super->compat & VMFS_COMPAT_XCOPY));
     json_object_set_new(root, "volume", plan);
 }

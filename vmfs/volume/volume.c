@@ -491,6 +491,8 @@ static void
 give_back_space(struct vmfs_volume *vol)
 {
     vmfs_orphans_drain(vol);
+    vmfs_folds_drain(vol, DRAIN_MS);
+    vmfs_orphans_drain(vol);
     int err = vmfs_freeq_drain(vol, DRAIN_MS);
     if (err && !vmfs_check(vol))
         log_info("volume %s: some freed space stays with slot %u until its next use: %s", vol->super.label,
