@@ -26,6 +26,10 @@ the ratios are medians of ratios within a round. Run it on a machine that does n
   thin      writing into thin space beside writing over what is there
   first     first writes beside rewrites on a fully written LUN, over iSCSI and with 0.5 ms per command; LUN commands and bytes
             per write; beside qcow2 (only when named)
+  lasting   first writes over 6 GiB with all background work, five minutes of snapshot cycles, and another disk's latency while
+            4 GiB are freed; needs 22 GiB, one round (only when named)
+  paths     two rate-limited iSCSI paths beside one; CPU time of the busiest thread with four (only when named)
+  rivals    emulated hosts on one LUN: Botella, qcow2 on LVM, qcow2 on GFS2, OCFS2 and LVM-thin; one round (only when named)
   ageing    sequential reads of a disk after 1000 cycles of snapshot, random writes and deletion (only when named)
   growth    the cost of backups, replication, writes and fsck at ten times the disk size, fragmentation, allocated space,
             snapshots and restore points (only when named)
@@ -59,7 +63,7 @@ Options:
   --baseline DIR  trips: also measure the build in DIR
   --cross-check   trips: also derive the round trips from the time that 10 ms more per command cost
   --json FILE  all figures as JSON ("-": there instead of tables)
-  --picture FILE  data: its ratios as an SVG
+  --picture FILE  data, rivals: their ratios as an SVG
 
 Files are made below $BENCH_DIR (/var/tmp) and removed at the end.
 HELP
@@ -88,8 +92,10 @@ rounds_given=$rounds
 [[ -n $rounds ]] || rounds=$((quick ? 1 : 3))
 
 [[ $(id -u) == 0 ]] || { echo "bench: it mounts file systems: run it as root" >&2; exit 1; }
-# A mount namespace of its own: nobody else sees our mounts, none outlives us.
-[[ -n ${BOTELLA_BENCH_MOUNTS:-} ]] || BOTELLA_BENCH_MOUNTS=1 exec unshare --mount --propagation private "$0" \
+# A mount namespace of its own: nobody else sees our mounts, none outlives us.  Nor do the rate limits of "paths".
+namespaces=(--mount)
+[[ " ${names[*]} " != *" paths "* ]] || namespaces+=(--net)
+[[ -n ${BOTELLA_BENCH_MOUNTS:-} ]] || BOTELLA_BENCH_MOUNTS=1 exec unshare "${namespaces[@]}" --propagation private "$0" \
     "${arguments[@]}"
 
 . "$top/bench/lib.sh"
@@ -101,7 +107,7 @@ work_begin
 for name in "${names[@]}"; do
     "bench_$name"
     [[ $json == - ]] || "show_$name"
-    [[ -z $picture || $name != data ]] || picture_data "$picture"
+    [[ -z $picture || $name != @(data|rivals) ]] || "picture_$name" "$picture"
 done
 figures() { for name in "${names[@]}"; do jq -c --arg name "$name" '{($name): .}' "$work/$name.json"; done | jq -s add; }
 case $json in

@@ -23,7 +23,8 @@ first_setup() {
         srand(7)
         for (i = 0; i < n; i++) { j = int(rand() * (i + 1)); at[i] = at[j]; at[j] = i }
         print "fio version 2 iolog\ndisk add\ndisk open"
-        for (i = 0; i < n; i++) print "disk write", at[i] * 65536 + int(rand() * 16) * 4096, 4096
+        for (i = 0; i < n; i++)
+            printf "disk write %.0f 4096\n", (at[i] * 16 + int(rand() * 16)) * 4096
         print "disk close" }' >"$work/spread.log"
 }
 
@@ -39,7 +40,7 @@ first_counts() {
 
 # first_load FILE SHAPE: prints the figures.
 first_load() {
-    local shape before
+    local shape before ended
     case $2 in
     sequential) shape=(--rw=write --bs=1M --iodepth=8 --size="${first_mib}M") ;;
     dense) shape=(--rw=randwrite --bs=4k --iodepth=32 --size="$((first_mib / 8))M") ;;
@@ -51,9 +52,12 @@ first_load() {
     fio --name=load --filename="$1" "${shape[@]}" --ioengine=io_uring --direct=1 --overwrite=0 \
         --fallocate=none --randseed=7 --output-format=json --output="$work/fio.json" ||
         die "fio failed on $1"
+    ended=$EPOCHREALTIME
     sync "$1"
     jq -c --argjson before "$before" --argjson after "$(cpu_of "$first_pid")" \
+        --argjson sync "[$ended, $EPOCHREALTIME]" \
         --argjson counts "$(first_counts)" '.jobs[0].write | $counts
+        + {synced_iops: (.total_ios / (.runtime / 1e3 + $sync[1] - $sync[0]))}
         + {iops, ios: .total_ios, cpu_us: (($after - $before) * 1e6 / .total_ios)}' "$work/fio.json"
 }
 

@@ -110,7 +110,8 @@ istgt_up() {
         printf '  MaxRecvDataSegmentLength 262144\n  InitialR2T Yes\n  ImmediateData Yes\n  DataPDUInOrder Yes\n'
         printf '  DataSequenceInOrder Yes\n  ErrorRecoveryLevel 0\n'
         printf '[UnitControl]\n  AuthMethod None\n  AuthGroup None\n  Portal UC1 127.0.0.1:%s\n  Netmask 127.0.0.1\n' $((port + 1))
-        printf '[PortalGroup1]\n  Portal DA1 127.0.0.1:%s\n' "$port"
+        echo '[PortalGroup1]'
+        seq -f "  Portal DA1 127.0.0.%g:$port" "${ISTGT_PORTALS:-1}"
         printf '[InitiatorGroup1]\n  InitiatorName "ALL"\n  Netmask 127.0.0.0/8\n'
         printf '[LogicalUnit1]\n  TargetName disk\n  TargetAlias "disk"\n  Mapping PortalGroup1 InitiatorGroup1\n'
         printf '  AuthMethod None\n  AuthGroup None\n  UseDigest Auto\n  UnitType Disk\n  QueueDepth 64\n'

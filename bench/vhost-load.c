@@ -2,9 +2,10 @@
 /*
  * Load on a disk that is served over vhost-user-blk, as a guest's driver makes it, without a guest's CPU in the way.
  *
- *      vhost-load [-w] [-m PERCENT] [-f] [-q] [-b BYTES] [-d DEPTH] [-t SECONDS] SOCKET
+ *      vhost-load [-w] [-m PERCENT] [-f] [-q] [-b BYTES] [-d DEPTH] [-t SECONDS] [-n COUNT] [-s SEED] SOCKET
  *
  * Options as those of lun-load; its output has also 'kicks', how many there were for each I/O.  WRITES OVER WHAT IS THERE with -w and -m.
+ * -n ends after so many requests and a flush, and SIGTERM at once.  -s visits one block of each 64 KiB, each once, in an order by SEED.
  */
 #include "base/clock.h"
 #include "vmfs/vhost/vhost_message.h"
@@ -14,6 +15,7 @@
 #include <linux/virtio_blk.h>
 #include <linux/virtio_ring.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -53,13 +55,22 @@ struct load {
     bool sequential, flush;
     unsigned reads;                 /* so many of a hundred; the others write */
     unsigned long bytes, depth;
+    unsigned long count, seed;      /* 0: none */
     double seconds;
     uint64_t places, next, random;
     uint64_t begun_ns[DEPTH_MAX];
     uint32_t *samples_ns;
-    uint64_t done, sum_ns, kicks;
+    uint64_t done, sum_ns, max_ns, kicks;
     uint16_t avail, used;
 };
+
+static volatile sig_atomic_t is_stopped;
+
+static void
+on_signal(int number)
+{
+    is_stopped = number;
+}
 
 /* --- messages ------------------------------------------------------------------------------------------------------------------ */
 
@@ -178,7 +189,11 @@ static void
 begin(struct load *load, unsigned i, uint64_t now_ns)
 {
     struct shared *s = load->shared;
-    uint64_t place = load->sequential ? load->next++ % load->places : random_next(load) % load->places;
+    uint64_t place = load->sequential ? load->next % load->places : random_next(load) % load->places;
+    uint64_t blocks = (65536 + load->bytes - 1) / load->bytes;
+    if (load->seed)         /* the factors are primes, and larger than any number of places */
+        place = (load->next * 2654435761u + load->seed * 2246822519u) % (load->places / blocks) * blocks + place % blocks;
+    load->next++;
     bool write = random_next(load) % 100 >= load->reads;
     s->headers[i] = (struct virtio_blk_outhdr){ .type = write ? VIRTIO_BLK_T_OUT : VIRTIO_BLK_T_IN, .sector = place * (load->bytes / 512) };
     s->desc[3 * i + 1].flags = (uint16_t)(VRING_DESC_F_NEXT | (write ? 0 : VRING_DESC_F_WRITE));
@@ -235,7 +250,7 @@ run(struct load *load)
             unsigned i = s->used.ring[load->used++ % RING].id / 3;
             if (s->status[i])
                 return -EIO;
-            if (load->flush && s->headers[i].type == VIRTIO_BLK_T_OUT) {
+            if ((load->flush || (load->count && under_way == 1 && load->next >= load->count)) && s->headers[i].type == VIRTIO_BLK_T_OUT) {
                 s->headers[i] = (struct virtio_blk_outhdr){ .type = VIRTIO_BLK_T_FLUSH };
                 offer(load, i);
                 continue;
@@ -244,7 +259,8 @@ run(struct load *load)
             uint64_t took_ns = now_ns - load->begun_ns[i];
             load->samples_ns[load->done++ % SAMPLES_MAX] = (uint32_t)took_ns;
             load->sum_ns += took_ns;
-            if (now_ns < end_ns)
+            load->max_ns = took_ns > load->max_ns ? took_ns : load->max_ns;
+            if (!is_stopped && (load->count ? load->next < load->count : now_ns < end_ns))
                 begin(load, i, now_ns);
             else
                 under_way--;
@@ -255,7 +271,7 @@ run(struct load *load)
         full_barrier();
         struct pollfd pfd = { .fd = load->call, .events = POLLIN };
         if (under_way && load->used == __atomic_load_n(&s->used.idx, __ATOMIC_ACQUIRE) &&
-            (poll(&pfd, 1, -1) < 0 || read(load->call, &events, sizeof events) < 0))
+            (poll(&pfd, 1, -1) < 0 || read(load->call, &events, sizeof events) < 0) && errno != EINTR)
             return -errno;
     }
     return 0;
@@ -289,9 +305,9 @@ measure(struct load *load)
     uint64_t kept = load->done < SAMPLES_MAX ? load->done : SAMPLES_MAX;
     qsort(load->samples_ns, kept, sizeof *load->samples_ns, compare);
     printf("{\"iops\": %.0f, \"total_ios\": %llu, \"mean_us\": %.1f, \"p99_us\": %.1f, \"client_cpu_s_per_million\": %.2f, "
-           "\"kicks\": %.2f}\n", (double)load->done / took_s, (unsigned long long)load->done,
+           "\"kicks\": %.2f, \"max_us\": %.1f}\n", (double)load->done / took_s, (unsigned long long)load->done,
            (double)load->sum_ns / (double)load->done / 1e3, load->samples_ns[kept * 99 / 100] / 1e3, cpu * 1e6 / (double)load->done,
-           (double)load->kicks / (double)load->done);
+           (double)load->kicks / (double)load->done, (double)load->max_ns / 1e3);
     return 0;
 }
 
@@ -299,7 +315,7 @@ static bool
 options(struct load *load, int argc, char **argv)
 {
     int option;
-    while ((option = getopt(argc, argv, "wm:fqb:d:t:")) != -1) {
+    while ((option = getopt(argc, argv, "wm:fqb:d:t:n:s:")) != -1) {
         switch (option) {
         case 'w': load->reads = 0; break;
         case 'm': load->reads = (unsigned)strtoul(optarg, NULL, 10); break;
@@ -308,6 +324,8 @@ options(struct load *load, int argc, char **argv)
         case 'b': load->bytes = strtoul(optarg, NULL, 10); break;
         case 'd': load->depth = strtoul(optarg, NULL, 10); break;
         case 't': load->seconds = strtod(optarg, NULL); break;
+        case 'n': load->count = strtoul(optarg, NULL, 10); break;
+        case 's': load->random += load->seed = strtoul(optarg, NULL, 10); break;
         default: return false;
         }
     }
@@ -320,9 +338,10 @@ main(int argc, char **argv)
 {
     struct load load = { .reads = 100, .bytes = 4096, .depth = 1, .seconds = 3, .random = 0x9e3779b97f4a7c15 };
     if (!options(&load, argc, argv)) {
-        fprintf(stderr, "usage: vhost-load [-w] [-m PERCENT] [-f] [-q] [-b BYTES] [-d DEPTH] [-t SECONDS] SOCKET\n");
+        fprintf(stderr, "usage: vhost-load [-w] [-m PERCENT] [-f] [-q] [-b BYTES] [-d DEPTH] [-t SECONDS] [-n COUNT] [-s SEED] SOCKET\n");
         return 2;
     }
+    signal(SIGTERM, on_signal);
     load.samples_ns = malloc(SAMPLES_MAX * sizeof *load.samples_ns);
     int r = load.samples_ns ? connect_to(&load, argv[optind]) : -ENOMEM;
     if (r == 0)

@@ -2,6 +2,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Process 1 of the lab's array: every virtio disk becomes a logical unit of the Linux SCSI target, on ports 3260 and 3261.
 # With array.masked it admits only the initiator names that are sent to port 3259, in one line, and begins to listen after the first line.
+# Port 3258 tells the commands, and the sectors read and written, of the first unit.
+if [ "$1" = count ]; then
+    unit=/sys/kernel/config/target/core/iblock_0/unit0
+    cat $unit/statistics/scsi_lu/num_cmds
+    exec awk '{ print $3, $7 }' "/sys/block/$counted/stat"
+fi
 if [ "$1" = admit ]; then
     read -r names
     for group in /sys/kernel/config/target/iscsi/@IQN@/tpgt_?; do
@@ -109,7 +115,8 @@ for tag in 1 2; do
     echo No >"$group/param/InitialR2T"
     echo 262144 >"$group/param/MaxRecvDataSegmentLength"
 done
-export address=${ip%/*}
+export address=${ip%/*} counted=$(basename "$(ls $disks | head -n 1)")
+nc -ll -p 3258 -e /init count &
 if [ -n "$masked" ]; then
     nc -ll -p 3259 -e /init admit &
 else

@@ -401,7 +401,7 @@ on_greeting(struct qmp *qmp, json_t *greeting)
         return;
     }
     qmp->greeted = true;
-    qmp->version = (unsigned)(major * 10000 + minor * 100 + micro);
+    qmp->version = (unsigned)major * 10000 + (unsigned)minor * 100 + (unsigned)micro;
     struct command *waiting = qmp->commands;
     qmp->commands = NULL;
     uint64_t left = qmp->deadline_ms - MIN_OF(qmp->deadline_ms - 1, clock_now_ms());

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# bootstrap.sh TARBALL: installs the lab guest's packages from this machine's Debian sources.
+# bootstrap.sh TARBALL [PACKAGE...]: installs the lab guest's packages, or these, from this
+# machine's Debian sources.
 set -euo pipefail
 
 suite=bookworm
@@ -8,6 +9,7 @@ suite=bookworm
 packages=(systemd-sysv udev dbus kmod linux-image-amd64 tiny-initramfs busybox-static
     shim-signed grub-efi-amd64-signed cloud-init cloud-guest-utils qemu-guest-agent postgresql
     openssh-server sudo e2fsprogs fdisk iproute2)
+(($# < 2)) || packages=("${@:2}")
 modules='/lib/modules/*/kernel'
 excluded=('/usr/share/doc/*' '/usr/share/man/*' '/usr/share/locale/*'
     '/usr/lib/postgresql/*/lib/bitcode/*'

@@ -96,10 +96,10 @@ put() {
         test_fail "a write to block $2 of $1 has failed, or has waited"
 }
 
-# fold LABEL: makes a disk with a snapshot and a write behind it.
+# fold LABEL: makes a clone and writes to it.
 fold() {
-    on h1 60 sh -c "head -c 1M /dev/urandom | tee /run/model >/vmfs/$1/disk && sync /vmfs/$1/disk &&
-        botella snapshot create /vmfs/$1/disk one" || test_fail "no snapshot"
+    on h1 60 sh -c "head -c 1M /dev/urandom | tee /run/model >/vmfs/$1/base &&
+        botella clone /vmfs/$1/base /vmfs/$1/disk" || test_fail "no clone"
     put "/vmfs/$1/disk" 0
 }
 
@@ -125,7 +125,7 @@ part_copies() {
     on h1 60 dd if=/vmfs/on/disk of=/run/disk bs=1M iflag=direct status=none
     on h1 20 cmp /run/disk /run/model || test_fail "the disk differs from what was written"
     fold off
-    sleep 10 # its fold is due after 2 s
+    sleep 20 # its fold is due after 10 s
     (($(copies_held) == 1)) || test_fail "$(copies_held) copies were sent instead of one"
 }
 

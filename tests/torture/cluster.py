@@ -110,7 +110,8 @@ class Cluster:
             (self.media / f"{volume}.botella-pr").symlink_to(self.directory / f"{volume}.keys")
         self.power_on(dice)
         self.helper("torture_up", os.getpid(), *dice.choice((
-            (), (), (), ("--cluster", "16K"), ("--cluster", "256K"), ("--disable", "partial-cow"))))
+            (), (), (), (), ("--cluster", "16K"), ("--cluster", "256K"),
+            ("--disable", "partial-cow"), ("--disable", "fast-cow"))))
 
     def down(self) -> None:
         for host in HOSTS:

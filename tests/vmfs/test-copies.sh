@@ -61,7 +61,7 @@ fsck_enables_partial_cow() {
         dd if=/dev/zero of="$file" bs=4k seek=3 count=1 conv=notrunc status=none
     done
     umount "$work/a"
-    "$builddir/fsck.botella" -p --enable wide-epochs "$lun"
+    "$builddir/fsck.botella" -p --enable fast-cow "$lun"
     (($(incompat) == 112))
     "$builddir/fsck.botella" "$lun"
     up b

@@ -39,6 +39,10 @@ refused "$dir/lun" "at most 64K" -c 128K --enable partial-cow "$dir/lun"
 refused "$dir/lun" "not partial-cow" --disable other "$dir/lun"
 "$mkfs" -n --json "$dir/lun" | grep -q '"partial_cow": true' || fail "partial-cow is not the default"
 "$mkfs" -n --json "$dir/lun" | grep -q '"wide_epochs": true' || fail "wide-epochs is not the default"
+"$mkfs" -n --json "$dir/lun" | grep -q '"fast_cow": true' || fail "fast-cow is not the default"
+for option in --disable={wide-epochs,fast-cow}; do
+    "$mkfs" -n --json "$option" "$dir/lun" | grep -q '"fast_cow": false' || fail "$option"
+done
 for option in --cluster=128K --disable={partial-cow,wide-epochs}; do
     "$mkfs" -n --json "$option" "$dir/lun" | grep -q '"wide_epochs": false' || fail "$option"
 done
