@@ -45,14 +45,16 @@ store_lock(struct backup_lock *lock, struct target_error *why)
 }
 
 static bool
-shares_guard(const json_t *ours, const json_t *theirs)
+has_exited(const struct backup_holder *ours, const json_t *theirs)
 {
-    const json_t *our, *their;
-    size_t i, j;
-    json_array_foreach(json_object_get(ours, "guards"), i, our)
-        json_array_foreach(json_object_get(theirs, "guards"), j, their)
-            if (json_equal(our, their))
+    for (unsigned i = 0; i < BACKUP_GUARDS_MAX; i++) {
+        const char *guard = json_string_value(json_array_get(json_object_get(theirs, "guards"), i));
+        for (unsigned n = 0; guard && n < BACKUP_GUARDS_MAX; n++)
+            if (ours->guards[n] && strcmp(ours->guards[n], guard) == 0)
                 return true;
+        if (guard && ours->can_take && ours->can_take(ours->arg, guard))
+            return true;
+    }
     return false;
 }
 
@@ -69,7 +71,8 @@ time_of(const char *name, const json_t *content)
 
 /* Removes the other lock 'name' if it is stale.  -ENOENT: it was released or is being renewed. */
 static int
-judge(struct backup_lock *lock, const char *name, struct target_error *why)
+judge(struct backup_lock *lock, const struct backup_holder *holder, const char *name,
+      struct target_error *why)
 {
     struct backup_path path = backup_path("%s/%s", lock->folder, name);
     CLEANUP_FREE void *text = NULL;
@@ -80,7 +83,7 @@ judge(struct backup_lock *lock, const char *name, struct target_error *why)
     json_t *other = json_loadb(text, size, 0, NULL);
     int64_t time_ms = time_of(name, other), now_ms = wall_ms();
     const char *host = json_text(other, "host"), *purpose = json_text(other, "purpose");
-    if (shares_guard(lock->content, other) || time_ms < now_ms - BACKUP_LOCK_STALE_MS)
+    if (has_exited(holder, other) || time_ms < now_ms - BACKUP_LOCK_STALE_MS)
         error = backup_store_remove(lock->store, path.text, why);
     else if (other || !strstr(name, TARGET_PARTIAL_SUFFIX))
         error = backup_fail(why, BOT_ELOCKED,
@@ -94,7 +97,7 @@ judge(struct backup_lock *lock, const char *name, struct target_error *why)
 
 /* Partial files count: on some servers nothing else is there for a moment during a renewal. */
 static int
-judge_all(struct backup_lock *lock, struct target_error *why)
+judge_all(struct backup_lock *lock, const struct backup_holder *holder, struct target_error *why)
 {
     struct target_listing list;
     int error = backup_store_list(lock->store, lock->folder, &list, why);
@@ -103,18 +106,18 @@ judge_all(struct backup_lock *lock, struct target_error *why)
     for (size_t i = 0; !error && i < list.count; i++) {
         const char *name = list.entries[i].name;
         if (!strncmp(name, PREFIX, strlen(PREFIX)) && strncmp(name, lock->name, strlen(lock->name)))
-            error = judge(lock, name, why);
+            error = judge(lock, holder, name, why);
     }
     target_listing_free(&list);
     return error;
 }
 
 static int
-contend(struct backup_lock *lock, struct target_error *why)
+contend(struct backup_lock *lock, const struct backup_holder *holder, struct target_error *why)
 {
     int error = -ENOENT;
     for (unsigned i = 0; error == -ENOENT && i < LISTINGS_MAX; i++)
-        error = judge_all(lock, why);
+        error = judge_all(lock, holder, why);
     if (error == -ENOENT)
         return backup_fail(why, BOT_ELOCKED, "%s may be locked: %s", lock->folder, why->text);
     return error;
@@ -140,7 +143,7 @@ backup_lock_take(struct backup_store *store, const char *folder, const struct ba
     if (!error)
         error = store_lock(lock, why);
     if (!error)
-        error = contend(lock, why);
+        error = contend(lock, holder, why);
     if (error) {
         backup_lock_release(lock);
         return error;

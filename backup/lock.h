@@ -5,7 +5,7 @@
  * A contender stores a file lock-ID of its own and then lists the folder; it backs off if there is
  * another one.  That needs nothing of the protocol.  The lock of a dead process is removed:
  *
- *  - at once if it names one of the contender's guards.  A guard is an flock() on a host or a
+ *  - at once if it names a guard that the contender holds or can take: an flock() on a host or a
  *    volume that a process takes before the lock, so holding it proves that the other has exited;
  *  - otherwise once it has not been renewed for BACKUP_LOCK_STALE_MS.
  *
@@ -20,8 +20,10 @@
 #define BACKUP_GUARDS_MAX 2
 
 struct backup_holder {
-    const char *host, *purpose;            /* for messages */
-    const char *guards[BACKUP_GUARDS_MAX]; /* NULL: unused */
+    const char *host, *purpose;                     /* for messages */
+    const char *guards[BACKUP_GUARDS_MAX];          /* NULL: unused */
+    bool (*can_take)(void *arg, const char *guard); /* another one; may be NULL */
+    void *arg;
 };
 
 struct backup_lock;

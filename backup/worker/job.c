@@ -240,13 +240,13 @@ backup_job_store(struct backup_job *job, const char *url_key, const char *creden
 
 /* Returns the locked descriptor, or a negative error. */
 static int
-take_guard(const char *directory, const char *subdirectory, const char *key)
+take_guard(const char *directory, const char *key)
 {
     char path[PATH_MAX];
-    snprintf(path, sizeof path, "%s/%s", directory, subdirectory);
+    snprintf(path, sizeof path, "%s/.backup-locks", directory);
     if (mkdir(path, 0700) && errno != EEXIST)
         return -errno;
-    snprintf(path, sizeof path, "%s/%s/%s", directory, subdirectory, key);
+    snprintf(path, sizeof path, "%s/.backup-locks/%s", directory, key);
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0)
         return -errno;
@@ -263,6 +263,28 @@ take_guard(const char *directory, const char *subdirectory, const char *key)
     return fd;
 }
 
+struct guard_search {
+    const struct op *op;
+    char key[BACKUP_HASH_TEXT_SIZE];
+};
+
+/* The guest may have moved to another volume since its backup died. */
+static bool
+can_take_guard(void *arg, const char *guard)
+{
+    const struct guard_search *search = arg;
+    char uuid[37], expected[128];
+    snprintf(uuid, sizeof uuid, "%.36s", guard);
+    const struct volume_ref *volume = op_volume(search->op, uuid);
+    if (!volume)
+        return false;
+    snprintf(expected, sizeof expected, "%.36s/%s", volume->uuid, search->key);
+    CLEANUP_CLOSE int fd = strcmp(guard, expected) == 0
+                               ? take_guard(volume->mount_point, search->key)
+                               : -1;
+    return fd >= 0;
+}
+
 int
 backup_job_claim(struct backup_job *job, struct backup_store *store, const char *folder,
                  const char *purpose, const struct volume_ref *volume,
@@ -272,19 +294,25 @@ backup_job_claim(struct backup_job *job, struct backup_store *store, const char 
                                         volume ? volume->mount_point : NULL };
     const char *const owners[] = { json_text(job->context, "host_uuid"),
                                    volume ? volume->uuid : NULL };
-    struct backup_holder holder = { backup_job_host(job), purpose };
-    char place[2 * PATH_MAX], key[BACKUP_HASH_TEXT_SIZE], guards[BACKUP_GUARDS_MAX][128];
+    struct guard_search search = { &job->op };
+    struct backup_holder holder = { backup_job_host(job), purpose, .can_take = can_take_guard,
+                                    .arg = &search };
+    char place[2 * PATH_MAX], *key = search.key, guards[BACKUP_GUARDS_MAX][128];
     uint8_t hash[BACKUP_HASH_BYTES];
     *ret_claim = (struct backup_claim){ NULL, { -1, -1 } };
     snprintf(place, sizeof place, "%s\n%s", target_name(store->target), folder);
     backup_hash(place, strlen(place), hash);
     text_hex(hash, sizeof hash / 2, key);
     for (unsigned i = 0; i < BACKUP_GUARDS_MAX && directories[i]; i++) {
-        int fd = take_guard(directories[i], ".backup-locks", key);
+        int fd = take_guard(directories[i], key);
         if (fd == -EWOULDBLOCK)
             return backup_fail(&job->why, BOT_ELOCKED,
                                "another backup, prune or copy is using %s; see botella tasks",
                                folder);
+        /* This host may be about to die, and would leave a lock that no other can remove. */
+        if (fd < 0 && i > 0 && fd != -ENOSPC && fd != -EROFS && strcmp(purpose, "backup") == 0)
+            return backup_fail(&job->why, fd, "cannot lock a file in %s/.backup-locks: %s",
+                               directories[i], bot_strerror(fd));
         if (fd < 0)
             continue; /* the lock holds without it */
         ret_claim->guard_fds[i] = fd;

@@ -183,6 +183,24 @@ case_retry() {
     has_states ok ok ok
 }
 
+# A backup dies on another host, so only its guard on the volume can prove that; the guest moves.
+case_dead_lock() {
+    new_guest d1 3072
+    back_up d1 --bwlimit 256K --no-wait
+    wait_until has_snapshots d1 1
+    lock=$(echo "$nas"/default/d1.*/lock-*)
+    jq '.guards |= .[1:]' "$lock" >dead.json
+    kill -9 "$(pgrep -n -P "${running[a]}" botella-backup)"
+    wait_until has_snapshots d1 0
+    expect 0 "" a move d1 slow
+    mkdir -p "${lock%/*}" && cp dead.json "$lock"
+    rm -rf a/slow/.backup-locks && touch a/slow/.backup-locks
+    expect 1 "cannot lock a file" a backup run d1 --to "$nas"
+    rm a/slow/.backup-locks
+    back_up d1
+    [[ ! -e $lock ]] || fail "the dead backup's lock is still there"
+}
+
 case_new_disk() {
     new_guest r
     back_up r
@@ -337,7 +355,7 @@ case_absent_original() {
 
 failed=()
 for nas in ${CASES:-retention unverified unreadable copy rename reuse undo retry new_disk replace \
-    in_use crash salvage shared_index namesake absent_original}; do
+    in_use crash salvage shared_index namesake absent_original dead_lock}; do
     echo "# $nas"
     mkdir "$nas"
     "case_$nas" &
