@@ -145,7 +145,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/tree/extents.c vmfs/tree/extents.h \
 	vmfs/tree/leaf.c vmfs/tree/leaf.h \
 	vmfs/tree/node.c vmfs/tree/node.h \
-	vmfs/tree/pair.c vmfs/tree/pair.h \
+	vmfs/tree/pair.c vmfs/tree/pair.h vmfs/tree/pair_count.c \
 	vmfs/tree/rewind.c vmfs/tree/rewind.h \
 	vmfs/tree/snap.c \
 	vmfs/tree/snapdiff.c \

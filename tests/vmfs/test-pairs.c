@@ -7,6 +7,7 @@
 #include "base/scope.h"
 #include "vmfs/data/fold.h"
 #include "vmfs/inode/inode.h"
+#include "vmfs/snapshot/snapspace.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -285,6 +286,37 @@ only_the_written_units_are_copied(void **state)
     end();
 }
 
+static struct vmfs_snapshot_space
+space_of(unsigned n)
+{
+    const struct vmfs_snapshot_info infos[] = { { .epoch = w.then[0].epoch },
+                                                { .epoch = w.then[1].epoch } };
+    CLEANUP_FREE struct vmfs_snapshot_space *spaces = vmfs_snapshot_spaces(w.file, infos, 2);
+    assert_non_null(spaces);
+    return spaces[n];
+}
+
+static void
+bases_count_as_the_space_of_snapshots(void **state)
+{
+    const uint64_t many = 1500;
+    (void)state;
+    begin(1, false);
+    w.ram->direct = true;
+    make_pairs();
+    for (uint64_t at = CLUSTERS; at < CLUSTERS + many; at++)
+        assert_int_equal(vmfs_write(w.file, at * CLUSTER, buffer, CLUSTER), CLUSTER);
+    take(1);
+    assert_int_equal(space_of(0).exclusive_bytes, CLUSTERS * CLUSTER);
+    assert_false(space_of(0).is_estimate);
+    assert_int_equal(space_of(1).held_bytes, 0);
+    for (uint64_t at = CLUSTERS; at < CLUSTERS + many; at++)
+        assert_int_equal(vmfs_write(w.file, at * CLUSTER, buffer, UNIT), UNIT);
+    assert_true(space_of(1).is_estimate);
+    assert_in_range(space_of(1).exclusive_bytes / CLUSTER, many * 9 / 10, many * 11 / 10);
+    end();
+}
+
 static void
 await_folds(void)
 {
@@ -368,6 +400,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(cycles_copy_nothing_and_leave_one_extent),
         cmocka_unit_test(only_the_written_units_are_copied),
+        cmocka_unit_test(bases_count_as_the_space_of_snapshots),
         cmocka_unit_test(a_fold_loses_no_write),
 #ifndef __SANITIZE_THREAD__
         cmocka_unit_test(power_fails_during_a_deletion),

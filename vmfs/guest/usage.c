@@ -9,6 +9,7 @@
 
 #include "base/scope.h"
 #include "base/text.h"
+#include "vmfs/tree/pair.h"
 
 #include <dirent.h>
 #include <endian.h>
@@ -76,6 +77,17 @@ for_each(struct gather *gather, struct vmfs_inode *dir, uint8_t type, each_entry
 
 /* --- one file --------------------------------------------------------------------------------------------------------------------- */
 
+/* With snapshots, a sample of the map is read too.  That of a guest on another host may be unreadable for a moment. */
+static uint64_t
+held_clusters(const struct vmfs_tree *tree)
+{
+    uint64_t dead = le64toh(tree->inode->inode->dead_clusters), all = le64toh(tree->inode->inode->clusters);
+    struct vmfs_pair_census census = { 0 };
+    if (!tree->inode->inode->snapshot_count || dead >= all || vmfs_pair_count(tree, &census))
+        return dead;
+    return dead + MIN_OF((uint64_t)census.count, (all - dead) / 2);
+}
+
 static int
 read_usage(const struct vmfs_tree *tree, void *arg)
 {
@@ -83,7 +95,7 @@ read_usage(const struct vmfs_tree *tree, void *arg)
     unsigned shift = tree->vol->super.cluster_shift;
     *(struct vmfs_usage *)arg = (struct vmfs_usage){
         .files = 1, .size_bytes = le64toh(disk->size), .used_bytes = le64toh(disk->clusters) << shift,
-        .held_bytes = le64toh(disk->dead_clusters) << shift,
+        .held_bytes = held_clusters(tree) << shift,
     };
     return 0;
 }

@@ -2,17 +2,20 @@
 /*
  * What a snapshot was the last to have is on the dead list of its successor (vmfs/tree/snap.c).
  * Writers may wait while a list is read, so only its first blocks are; the rest is extrapolated,
- * and corrected by the file's total.
+ * and corrected by the file's total.  A base of the head counts for the newest snapshot from before
+ * its pair, as the pair is folded when that has gone.
  */
 #include "vmfs/snapshot/snapspace.h"
 
 #include "base/scope.h"
 #include "vmfs/inode/inode.h"
 #include "vmfs/tree/dead.h"
+#include "vmfs/tree/pair.h"
 #include "vmfs/tree/snaptable.h"
 
 #include <endian.h>
 #include <errno.h>
+#include <string.h>
 
 #define SAMPLE_BLOCKS 32
 
@@ -96,21 +99,61 @@ correct(struct vmfs_snapshot_space *spaces, unsigned count, uint64_t total_bytes
     }
 }
 
+struct bases {
+    const struct vmfs_snapshot_info *infos;
+    unsigned count;
+    uint32_t cluster_bytes;
+    const struct vmfs_snapshot_space *without;
+    struct vmfs_snapshot_space *with;
+};
+
+static void
+add_base(void *arg, uint32_t birth, uint32_t base_birth, double weight)
+{
+    const struct bases *bases = arg;
+    uint64_t bytes = (uint64_t)(weight * bases->cluster_bytes);
+    unsigned n = bases->count;
+    while (n && bases->infos[n - 1].epoch >= birth)
+        n--;
+    if (!n-- || bases->infos[n].epoch < base_birth)
+        return;
+    bases->with[n].held_bytes += bytes;
+    bases->with[n].is_estimate |= weight > 1;
+    if (!bases->infos[n].clones && (!n || bases->infos[n - 1].epoch < base_birth))
+        bases->with[n].exclusive_bytes += bytes;
+}
+
+/* The head of a guest on another host may be unreadable for a moment. */
+static int
+add_bases(const struct vmfs_tree *tree, void *arg)
+{
+    struct bases *bases = arg;
+    memcpy(bases->with, bases->without, bases->count * sizeof *bases->with);
+    int err = vmfs_pair_count(tree, &(struct vmfs_pair_census){ add_base, bases });
+    for (unsigned i = 0; err && i < bases->count; i++)
+        bases->with[i].is_estimate = true;
+    return 0;
+}
+
 struct vmfs_snapshot_space *
 vmfs_snapshot_spaces(struct vmfs_inode *inode, const struct vmfs_snapshot_info *infos,
                      unsigned count)
 {
-    struct vmfs_snapshot_space *spaces = count ? calloc(count, sizeof *spaces) : NULL;
+    CLEANUP_FREE struct vmfs_snapshot_space *spaces = count ? calloc(count, sizeof *spaces) : NULL;
     struct measure measure = { 0 };
     for (unsigned i = 0; spaces && i < count; i++) {
         measure.epoch = infos[i].epoch;
-        if (vmfs_inode_read(inode, measure_one, &measure)) {
-            free(spaces);
+        if (vmfs_inode_read(inode, measure_one, &measure))
             return NULL;
-        }
         spaces[i] = measure.space;
     }
-    if (spaces)
-        correct(spaces, count, measure.total_bytes);
-    return spaces;
+    if (!spaces)
+        return NULL;
+    correct(spaces, count, measure.total_bytes);
+    struct bases bases = { infos, count, vmfs_cluster_bytes(inode->vol), spaces,
+                           calloc(count, sizeof *spaces) };
+    if (!bases.with || vmfs_inode_read(inode, add_bases, &bases) == 0)
+        return bases.with;
+    free(bases.with);
+    return NULL;
 }

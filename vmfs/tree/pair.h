@@ -46,6 +46,15 @@ vmfs_pair_is_settled(const struct vmfs_pair *pair)
  * 0: the write needs a new cluster. */
 uint64_t vmfs_pair_place(const struct vmfs_pair *pair, uint64_t units, uint64_t full);
 
+/* The head's pairs with a base of its own, in the leaves that have changed since the oldest
+ * snapshot.  Only an even sample of many leaves is read; a pair then stands for 'weight' pairs. */
+struct vmfs_pair_census {
+    void (*note)(void *arg, uint32_t birth, uint32_t base_birth, double weight); /* may be NULL */
+    void *arg;
+    double count; /* out */
+};
+int vmfs_pair_count(const struct vmfs_tree *tree, struct vmfs_pair_census *census) BOT_CHECK_RESULT;
+
 /* Gives the head's pair at 'logical' another mask.  With a full one only its own cluster stays,
  * and with 0 only the base.  -EINVAL: there is no pair, or it is an origin's. */
 int vmfs_pair_set(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t logical,
