@@ -42,7 +42,8 @@ lasting_first() {
     until_ready 900 "the free queue" lasting_is_freed
     kib=$(($(lasting_kib "$io") - kib))
     # The rewrite has moved 4 KiB of that.
-    result first "after a snapshot" "$1 first" "$2" "$(jq -c ".kib = $kib / .ios - 4" <<<"$figures")"
+    result first "after a snapshot" "$1 first" "$2" \
+        "$(jq -c ".kib = $kib / .ios - 4" <<<"$figures")"
 }
 
 # As replication does it: the last snapshot goes when the next one has been sent.
@@ -111,8 +112,8 @@ bench_lasting() {
     done
     {
         summary first =again iops
-        summary first =again synced_iops |
-            jq 'map(select(.what == "thin, sequential") | .what += " + sync" | .iops = .synced_iops)'
+        summary first =again synced_iops | jq 'map(select(.what == "thin, sequential")
+            | .what += " + sync" | .iops = .synced_iops)'
         summary freeing =idle p99_us
     } | jq -s add >"$work/lasting.json"
 }

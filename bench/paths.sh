@@ -32,12 +32,12 @@ paths_limit() {
 
 paths_load() { "$BENCH_BUILD/bench/vhost-load" -t $((2 * seconds)) "${@:2}" "$work/g$1.sock"; }
 
-# paths_rate ROUND TARGET MBIT...
+# paths_rate ROUND TARGET MBIT...  istgt fetches the data of longer writes from one path at a time.
 paths_rate() {
     paths_up $(($# - 2))
     paths_limit "${@:3}"
-    result rate "1 MiB reads" "$2" "$1" "$(paths_load 1 -q -b 1048576 -d 8)"
-    result rate "1 MiB writes" "$2" "$1" "$(paths_load 1 -w -q -b 1048576 -d 8)"
+    result rate "128 KiB reads" "$2" "$1" "$(paths_load 1 -q -b 131072 -d 16)"
+    result rate "128 KiB writes" "$2" "$1" "$(paths_load 1 -w -q -b 131072 -d 16)"
     result rate "4 KiB writes" "$2" "$1" "$(paths_load 1 -w -d 32)"
     tc qdisc del dev lo root
     volume_down paths "$volume_pid"
@@ -60,7 +60,8 @@ paths_cpu() {
         for n in "${pids[@]}"; do wait "$n"; done
         n=$(paths_ticks | awk 'NR == FNR { was[$1] = $2; next } { print $2 - was[$1] }' \
             "$work/ticks" - | jq -cs "map(. * 1e6 / $(getconf CLK_TCK))")
-        result cpu "4 KiB $what" "$2" "$1" "$(jq -cs --argjson us "$n" '(map(.total_ios) | add) as $n
+        result cpu "4 KiB $what" "$2" "$1" "$(jq -cs --argjson us "$n" '
+            (map(.total_ios) | add) as $n
             | {iops: map(.iops) | add, busiest_us: ($us | max / $n), all_us: ($us | add / $n)}' \
             "$work"/load?.json)"
     done
@@ -75,9 +76,9 @@ bench_paths() {
     "$BENCH_BUILD/mkfs.botella" -q -L paths --slots 4 "$target/0"
     for ((round = 1; round <= rounds; round++)); do
         say "paths: round $round of $rounds"
-        paths_rate "$round" "one path" 200
-        paths_rate "$round" "two paths" 200 200
-        paths_rate "$round" "two, first at 1/5" 40 200
+        paths_rate "$round" "one path" 100
+        paths_rate "$round" "two paths" 100 100
+        paths_rate "$round" "two, first at 1/5" 20 100
         paths_cpu "$round" "one path" 1 1
         paths_cpu "$round" "four paths" 4 4
     done

@@ -3,9 +3,9 @@
 # Botella beside other ways to keep VM disks on a shared LUN.  Each gets a new array and two hosts
 # in User-mode Linux, behind a cable with latency.  rivals/main.py measures.
 
-export LAB_DIR=/run/botella-rivals LAB_DATA=/dev/shm/botella-rivals LAB_BUILD=$BENCH_BUILD
+export LAB_DIR=/run/botella-rivals-$$ LAB_DATA=/dev/shm/botella-rivals-$$ LAB_BUILD=$BENCH_BUILD
 export LAB_QUIET=yes
-read -r -a rivals_stacks <<<"${RIVALS:-raw botella lvm-qcow2 gfs2-qcow2 ocfs2 lvm-thin}"
+read -r -a rivals_stacks <<<"${RIVALS:-raw botella lvm-qcow2 gfs2-thin gfs2-thick ocfs2 lvm-thin}"
 rivals_packages=(kmod iproute2 procps udev socat open-iscsi sg3-utils lvm2 lvm2-lockd
     thin-provisioning-tools gfs2-utils dlm-controld corosync ocfs2-tools qemu-system-common
     qemu-utils mount)
@@ -21,7 +21,7 @@ rivals_root() {
         tar -C "$root.new" -xf "$work/root.tar" && mv "$root.new" "$root"
     fi
     cp -au "$LAB_CACHE/uml/lib/modules" "$root/usr/lib/"
-    cp "$LAB_DIR"/bin/* "$BENCH_BUILD/bench/vhost-load" \
+    cp -f "$LAB_DIR"/bin/* "$BENCH_BUILD/bench/vhost-load" \
         "$top"/bench/rivals/{init,fence}.sh "$root/usr/local/bin/"
     ldd "$LAB_DIR"/bin/* | awk '$2 == "=>" { print $3 }' |
         while read -r library; do [[ -e $root$library ]] || cp -L "$library" "$root$library"; done
@@ -88,7 +88,7 @@ set grid ytics
 set yrange [0:*]
 set ylabel "4 KiB IOPS at depth 4"
 set key outside top center horizontal autotitle columnhead
-colors = "#1b6ca8 #e0b060 #909090 #c87070 #d8d8d8"
+colors = "#1b6ca8 #e0b060 #909090 #505050 #c87070 #d8d8d8"
 plot for [n=2:$(awk -F '\t' 'NR == 1 { print NF }' "$work/rivals.tsv")] "$work/rivals.tsv" \
     using n:xtic(1) linecolor rgb word(colors, n - 1)
 PLOT

@@ -4,9 +4,9 @@
 # deleted.  What they cost to use: a disk whose snapshots each hold a 32nd of it, beside a chain of qcow2 files of the same depth.
 
 read -r -a snapshots_depths <<<"${SNAPSHOTS_DEPTHS:-0 1 8 32}"
-snapshots_whats=(read first again later)
+snapshots_whats=(read first again)
 declare -A snapshots_title=([read]="4 KiB random read, depth 32" [first]="4 KiB random write, depth 32, each block once"
-    [again]="the same blocks again" [later]="and again after the background copies")
+    [again]="the same blocks again")
 
 # --- a disk of 1 TiB ------------------------------------------------------------------------------------------------------------
 
@@ -97,7 +97,6 @@ snapshots_load() {
 snapshots_measure() {
     local what
     for what in "${snapshots_whats[@]}"; do
-        [[ $what != later || $1 != botella || $3 == 0 ]] || sleep $((quick ? 3 : 15))
         result snapshots "$what" "$1 $3" "$4" "$(snapshots_load "$2" "$what")"
     done
 }

@@ -5,7 +5,8 @@
  *      vhost-load [-w] [-m PERCENT] [-f] [-q] [-b BYTES] [-d DEPTH] [-t SECONDS] [-n COUNT] [-s SEED] SOCKET
  *
  * Options as those of lun-load; its output has also 'kicks', how many there were for each I/O.  WRITES OVER WHAT IS THERE with -w and -m.
- * -n ends after so many requests and a flush, and SIGTERM at once.  -s visits one block of each 64 KiB, each once, in an order by SEED.
+ * -n ends after so many requests and a flush, and SIGTERM at once.  -s visits one block of each 64 KiB, each once, in an order by SEED;
+ * with -q in ascending order, from number SEED on.
  */
 #include "base/clock.h"
 #include "vmfs/vhost/vhost_message.h"
@@ -191,7 +192,9 @@ begin(struct load *load, unsigned i, uint64_t now_ns)
     struct shared *s = load->shared;
     uint64_t place = load->sequential ? load->next % load->places : random_next(load) % load->places;
     uint64_t blocks = (65536 + load->bytes - 1) / load->bytes;
-    if (load->seed)         /* the factors are primes, and larger than any number of places */
+    if (load->seed && load->sequential)
+        place = (load->next + load->seed) % (load->places / blocks) * blocks;
+    else if (load->seed)    /* the factors are primes, and larger than any number of places */
         place = (load->next * 2654435761u + load->seed * 2246822519u) % (load->places / blocks) * blocks + place % blocks;
     load->next++;
     bool write = random_next(load) % 100 >= load->reads;

@@ -11,7 +11,7 @@ from typing import Any, Callable, TypeVar
 from urllib.parse import urlsplit
 
 Result = TypeVar("Result")
-TIMEOUT_S = 240
+TIMEOUT_S = 600
 
 
 def retry(action: Callable[[], Result], seconds: float = 60) -> Result:
@@ -49,7 +49,7 @@ class Host:
         self.kernel = subprocess.Popen(
             [f"{cache}/uml/usr/bin/linux.uml", "mem=1G", f"uml_dir={memory}", "root=/dev/root",
              "rootfstype=hostfs", f"rootflags={cache}/rivals/root", "ro", "nohz=off",
-             f"vec0:transport=tap,ifname={self.name},depth=128,mac=52:54:00:00:00:0{number}",
+             f"vec0:transport=tap,ifname={self.name},gro=1,mac=52:54:00:00:00:0{number}",
              "con=null", "con0=null,fd:1", "ssl=null", "init=/usr/local/bin/init.sh",
              f"name={self.name}", f"address={self.address}"],
             env={"TMPDIR": memory, "HOME": memory}, stdin=subprocess.DEVNULL, stdout=self.console,

@@ -70,7 +70,7 @@ def measure(stack: Stack, snapshots: int) -> None:
 
     for number in range(1, snapshots + 1):
         stack.snapshot(number)
-        load(stack, f"-w -s {100 + number} -n 16")
+        load(stack, f"-w -q -s {32 * number} -n 16")  # in one MiB
     stack.settle()
     scatter(stack, f"read under {snapshots} snapshots", "-s 4")
     report(f"space of {snapshots} snapshots, MiB", stack.used_mib() - used)

@@ -140,6 +140,7 @@ class Botella(Stack):
 
 class Chain(Stack):
     """External qcow2 snapshots, with the options of Proxmox VE's volume chains."""
+    preallocation = "metadata"
 
     def allocate(self, number: int) -> None:
         """Makes room for that image."""
@@ -152,7 +153,7 @@ class Chain(Stack):
 
     def create(self, number: int, options: str = "") -> None:
         self.allocate(number)
-        self.run(f"qemu-img create -f qcow2 -o preallocation=metadata {options} "
+        self.run(f"qemu-img create -f qcow2 -o preallocation={self.preallocation} {options} "
                  f"{self.image(number)} {DISK_MIB}M")
         self.open(number, self.image(number), "qcow2", backing=None)
 
@@ -215,6 +216,11 @@ class Gfs2(Chain):
             host.run(f"modprobe gfs2; mount -t gfs2 -o noatime {LUN} /mnt")
 
 
+class Gfs2Thick(Gfs2):
+    """GFS2's direct I/O needs allocated blocks."""
+    preallocation = "falloc"
+
+
 class Ocfs2(Stack):
     def set_up(self) -> None:
         super().set_up()
@@ -257,4 +263,5 @@ class LvmThin(Stack):
 
 
 STACKS: dict[str, type[Raw]] = {"raw": Raw, "botella": Botella, "lvm-qcow2": LvmChain,
-                                "gfs2-qcow2": Gfs2, "ocfs2": Ocfs2, "lvm-thin": LvmThin}
+                                "gfs2-thin": Gfs2, "gfs2-thick": Gfs2Thick,
+                                "ocfs2": Ocfs2, "lvm-thin": LvmThin}
