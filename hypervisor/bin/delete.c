@@ -127,9 +127,10 @@ remove_folders(struct guest_deletion *deletion, const char *run_record)
 {
     char path[PATH_MAX];
     volume_refs_foreach(deletion->survey.volumes, volume)
-        if (survey_reaches(deletion->home, volume))
-            (void)rmdir(tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s", volume->mount_point,
-                                  deletion->uuid));
+        if (survey_reaches(deletion->home, volume) &&
+            !rmdir(tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s", volume->mount_point,
+                             deletion->uuid)))
+            (void)!file_sync_folder_of(path);
     bool stays = rmdir(deletion->folder) && errno != ENOENT;
     int error = stays && errno != ENOTEMPTY
                     ? -errno

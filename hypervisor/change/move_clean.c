@@ -62,8 +62,8 @@ remove_items(struct change *change, const struct move *move, bool copies)
             error = change_remove_file(change, path);
         if (error)
             return error;
-        if (*(copies ? move_copy_volume(move) : move->items[i].volume))
-            (void)rmdir(dirname(path));
+        if (*(copies ? move_copy_volume(move) : move->items[i].volume) && !rmdir(dirname(path)))
+            (void)!file_sync_folder_of(path);
     }
     return 0;
 }
@@ -118,7 +118,11 @@ remove_folder(struct change *change, const struct move *move, const char *label,
         error = change_remove_file(change, move_folder_path(change, label, files[i], path));
     if (!error && rmdir(move_folder_path(change, label, "", path)) && errno != ENOENT)
         error = op_fail(&change->op, BOT_ESTALE, "%s cannot be removed: %m", path);
-    return error;
+    if (error)
+        return error;
+    /* The journal goes next, and may be on the other volume. */
+    error = file_sync_folder_of(path);
+    return error && error != -ENOENT ? op_fail_at(&change->op, error, path) : 0;
 }
 
 int
