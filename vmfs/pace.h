@@ -10,7 +10,7 @@
 #include "vmfs/core.h"
 
 #define VMFS_PACE_BUSY_MS 100U
-#define VMFS_PACE_BUSY_PARTS 16U
+#define VMFS_PACE_BUSY_PARTS 32U
 
 static inline void
 vmfs_pace_note_io(struct vmfs_volume *vol)
