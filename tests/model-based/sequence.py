@@ -58,7 +58,8 @@ class Sequence:
                     self.reconcile(name, dice)
                     self.totals[name, succeeded] += 1
                     self.deck.remove(name)
-                    if not succeeded and name not in self.deck:
+                    # Not forever: only another card may make it possible.
+                    if not succeeded and name not in self.deck and self.totals[name, False] % 4:
                         self.deck.append(name)
                     return
             cards = [name for name, op in self.operations.items() for _ in range(op.weight)]
@@ -147,6 +148,9 @@ class Sequence:
                            for (name, command), reply in order]
                 judged = True
                 self.check(model, hosts[0])
+                if any(name.startswith("site-") for name, _ in group):
+                    settle(model, self.lab)
+                    self.check(model, hosts[0], self.site_checks)
             except Mismatch as mismatch:
                 mismatches.insert(0 if judged else len(mismatches), mismatch)
                 continue
