@@ -77,6 +77,11 @@ judge_copy(struct copy *copy, struct lun_queue *queue)
         return -1;
     if (error && error != BOT_EIDENTITY)
         return command_fail(copy->command, error, "%s: %s", copy->source, *why ? why : bot_strerror(error));
+    if (!copy->complete && !command_has(copy->command, "replace")
+        && vmfs_resign_check_room(queue, &copy->super) == -ENOSPC)
+        return command_fail(copy->command, -ENOSPC, "the copy is full, and a resignature needs %u MiB of contiguous space: "
+                            "free space on the original and copy it again, or use --replace if the original is gone",
+                            (unsigned)(copy->super.journal_bytes >> 20));
     return check_unused(copy, queue);
 }
 

@@ -161,4 +161,19 @@ umount -l "$dir/a"
 expect 0 "Cleared" volume reservations "$copy" --clear --yes
 expect 0 "mounted beside the original" volume resign "$copy" --force --yes
 expect 0 "Reserved:   yes" volume reservations "$copy"
+
+echo "# a full volume has no room for another journal: it says so, and a copy stays untouched"
+rm "$copy"
+truncate -s 256M "$lun"
+"$builddir/mkfs.botella" -q -f -L full --slots 4 --profile fast "$lun"
+up a "$lun"
+for ((n = 0; ; n++)); do fallocate -o "${n}M" -l 1M "$dir/a/filler" 2>/dev/null || break; done
+down a
+expect 32 "a new host needs" "$builddir/mount.botella" "$lun" "$dir/b" \
+    -o host=b,hostid=00000000-0000-4000-8000-00000000000b
+cp --sparse=always "$lun" "$copy"
+expect 1 "MiB of contiguous space" volume resign "$copy" --dry-run
+expect 1 "MiB of contiguous space" volume resign "$copy" --yes
+cmp "$lun" "$copy" || fail "a refused resignature has written"
+expect 0 "belongs to this LUN;" volume resign "$copy" --replace --yes
 echo "ok"

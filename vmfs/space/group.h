@@ -63,6 +63,8 @@ int vmfs_groups_refresh(struct vmfs_volume *vol) BOT_CHECK_RESULT;
  * 'vol->super' only.  '*ret_offset' in bytes.  A crash at any write is completed by vmfs_journal_place_finish().
  */
 int vmfs_journal_place(struct vmfs_volume *vol, uint64_t *ret_offset) BOT_CHECK_RESULT;
+/* -ENOSPC if that would find no room.  Only reads, and uses 'vol->queue' and 'vol->super' only. */
+int vmfs_journal_check_room(struct vmfs_volume *vol) BOT_CHECK_RESULT;
 /*
  * Completes what a host that died in vmfs_journal_place() has left: its STATE names the journal but the clusters may not be
  * marked yet.  Called for a dead host after its journal is replayed, before its slot is freed; and for our own slot when its

@@ -220,6 +220,28 @@ vmfs_journal_place(struct vmfs_volume *vol, uint64_t *ret_offset)
     return err;
 }
 
+int
+vmfs_journal_check_room(struct vmfs_volume *vol)
+{
+    const struct vmfs_super *super = &vol->super;
+    CLEANUP_FREE uint8_t *head = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_GROUP_HEAD_BYTES);
+    int err = head ? read_volume(vol, part(head, 0)) : -ENOMEM;
+    if (err)
+        return err;
+    uint64_t begun = le64toh(((struct vmfs_disk_volume *)part(head, 0))->groups_begun);
+    if (begun < vmfs_groups_usable(super))
+        return 0;
+    const struct vmfs_disk_bitmap *bitmap = part(head, VMFS_GROUP_BITMAP);
+    uint32_t count = (uint32_t)(super->journal_bytes >> super->cluster_shift);
+    for (uint64_t n = 0; n < begun; n++) {
+        uint64_t block = vmfs_group_block(super, n, VMFS_GROUP_BITMAP);
+        err = read_head(vol, n, block << VMFS_BLOCK_SHIFT, head);
+        if (err || find_run(super, bitmap->bits, count))
+            return err;
+    }
+    return -ENOSPC;
+}
+
 /* Whether home is behind the images: torn, or with a lower sequence. */
 static bool
 is_behind(uint8_t *home, bool home_is_whole, uint8_t *image)

@@ -23,6 +23,7 @@
 #include "vmfs/volume/resign.h"
 
 #include "base/scope.h"
+#include "vmfs/space/group.h"
 #include "vmfs/volume/recover.h"
 #include "vmfs/format/super.h"
 #include "vmfs/volume/volume.h"
@@ -260,6 +261,14 @@ renew_guests(struct renewing *r)
 }
 
 /* --- the whole ---------------------------------------------------------------------------------------------------------------- */
+
+int
+vmfs_resign_check_room(struct lun_queue *queue, const struct vmfs_super *super)
+{
+    if (super->incompat & VMFS_INCOMPAT_MADE_AS)    /* an earlier resignature has left its journal */
+        return 0;
+    return vmfs_journal_check_room(&(struct vmfs_volume){ .queue = queue, .super = *super });
+}
 
 int
 vmfs_resign(struct lun *lun, const struct vmfs_resign_options *options, struct vmfs_super *ret_super, char *why, size_t why_size)

@@ -23,6 +23,9 @@ struct vmfs_resign_options {
     void *arg;
 };
 
+/* -ENOSPC if vmfs_resign() would find no room for its journal.  Changes nothing. */
+int vmfs_resign_check_room(struct lun_queue *queue, const struct vmfs_super *super) BOT_CHECK_RESULT;
+
 /*
  * Gives the volume on 'lun' a new UUID, a label and the identity of this LUN; replays the journals of the hosts that were alive when the
  * copy was made; and makes its guests others than those of the original: with UUIDs of their own, running nowhere, wanted by nobody.

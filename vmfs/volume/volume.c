@@ -472,6 +472,10 @@ vmfs_mount(struct lun *lun, const struct vmfs_mount_options *options, struct vmf
         err = join(m, options, why, why_size);
     if (!err)
         err = open_parts(m, options);
+    if (err == -ENOSPC && m->vol.queue && vmfs_journal_check_room(&m->vol) == -ENOSPC)
+        snprintf(why, why_size, "volume %s is full, and a new host needs %u MiB of contiguous space for its journal: "
+                 "free space or grow the volume on another host", m->vol.super.label,
+                 (unsigned)(m->vol.super.journal_bytes >> 20));
     if (err && options->reopen)
         return err;
     if (err) {
