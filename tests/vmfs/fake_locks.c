@@ -172,6 +172,14 @@ vmfs_space_wait(struct vmfs_volume *vol)
     return -ENOSPC;
 }
 
+int
+vmfs_groups_space(struct vmfs_volume *vol, struct vmfs_space *ret_space)
+{
+    (void)vol;
+    (void)ret_space;
+    return -ENOSYS;
+}
+
 void
 vmfs_lock_loaded(struct vmfs_volume *vol, struct vmfs_lock *lock)
 {
