@@ -61,8 +61,10 @@ fsck_enables_partial_cow() {
         dd if=/dev/zero of="$file" bs=4k seek=3 count=1 conv=notrunc status=none
     done
     umount "$work/a"
-    "$builddir/fsck.botella" -p --enable fast-cow "$lun"
+    "$builddir/fsck.botella" -p --enable wide-epochs "$lun"
     (($(incompat) == 112))
+    "$builddir/fsck.botella" -p --enable fast-cow "$lun"
+    (($(incompat) == 240))
     "$builddir/fsck.botella" "$lun"
     up b
     cmp "$work/image" "$work/b/two"

@@ -579,6 +579,23 @@ test_old_and_new_file_are_open_at_once(void **state)
     mount_lun_free(ram);
 }
 
+/* Has 'vol' make new files in the group of inode 'number' as well. */
+static void
+own_group_of(struct vmfs_volume *vol, uint64_t number)
+{
+    struct vmfs_group *group = vmfs_group_find(vol->groups, vmfs_group_of_block(&vol->super, number));
+    struct vmfs_lock *lock;
+    struct vmfs_tx *tx;
+    assert_int_equal(vmfs_lock_get(vol, vmfs_group_lock_address(&vol->super, group->number), &lock), 0);
+    assert_int_equal(vmfs_lock_begin(vol, lock, VMFS_LOCK_WRITE, 10000), 0);
+    assert_int_equal(vmfs_tx_begin(vol, 1, &tx), 0);
+    if (group->owned)
+        vmfs_group_end_lock(vol, lock);
+    else
+        assert_int_equal(vmfs_group_own(vol->groups, group, lock), 0);
+    (void)vmfs_tx_commit(tx);
+}
+
 /* The generation is the low half of the lock's sequence, so after many lock changes a new file's is "before" the old one's. */
 static void
 test_a_place_is_reused_after_many_lock_changes(void **state)
@@ -604,9 +621,7 @@ test_a_place_is_reused_after_many_lock_changes(void **state)
     assert_int_equal(vmfs_stat(old, &st), 0);
     assert_int_equal(vmfs_unlink(a.root, "f"), 0);
     vmfs_orphans_drain(a.vol);
-    vmfs_inode_put(mount_make(a.root, "g", S_IFREG | 0600));    /* so that it owns the group */
-    assert_int_equal(vmfs_unlink(a.root, "g"), 0);
-    vmfs_orphans_drain(a.vol);
+    own_group_of(a.vol, number);
     assert_int_equal(vmfs_freeq_drain(a.vol, 10000), 0);
     struct vmfs_inode *new = mount_make_at(&a, number);
     assert_non_null(new);
@@ -620,23 +635,6 @@ test_a_place_is_reused_after_many_lock_changes(void **state)
     mount_down(&b);
     mount_down(&a);
     mount_lun_free(ram);
-}
-
-/* Has 'vol' make new files in the group of inode 'number' as well. */
-static void
-own_group_of(struct vmfs_volume *vol, uint64_t number)
-{
-    struct vmfs_group *group = vmfs_group_find(vol->groups, vmfs_group_of_block(&vol->super, number));
-    struct vmfs_lock *lock;
-    struct vmfs_tx *tx;
-    assert_int_equal(vmfs_lock_get(vol, vmfs_group_lock_address(&vol->super, group->number), &lock), 0);
-    assert_int_equal(vmfs_lock_begin(vol, lock, VMFS_LOCK_WRITE, 10000), 0);
-    assert_int_equal(vmfs_tx_begin(vol, 1, &tx), 0);
-    if (group->owned)
-        vmfs_group_end_lock(vol, lock);
-    else
-        assert_int_equal(vmfs_group_own(vol->groups, group, lock), 0);
-    (void)vmfs_tx_commit(tx);
 }
 
 /* The same where the host that has the old file open makes the new one itself: the other one, which deleted the old file, is gone. */
