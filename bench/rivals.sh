@@ -8,7 +8,7 @@ export LAB_QUIET=yes
 read -r -a rivals_stacks <<<"${RIVALS:-raw botella lvm-qcow2 gfs2-thin gfs2-thick ocfs2 lvm-thin}"
 rivals_packages=(kmod iproute2 procps udev socat open-iscsi sg3-utils lvm2 lvm2-lockd
     thin-provisioning-tools gfs2-utils dlm-controld corosync ocfs2-tools qemu-system-common
-    qemu-utils mount)
+    qemu-utils mount e2fsprogs)
 
 # The hosts' root, which they mount read-only.  Botella's programs bring their libraries.
 rivals_root() {

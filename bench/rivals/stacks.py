@@ -2,6 +2,7 @@
 """How each stack is set up and takes snapshots.  docs/reference/bench.md has the sources.
 
 Each serves one disk over vhost-user-blk; the rivals do so with qemu-storage-daemon."""
+import re
 import time
 from typing import Any
 
@@ -240,6 +241,12 @@ class Ocfs2(Stack):
 
     def delete(self) -> None:
         self.run("rm /mnt/s1; sync /mnt")
+
+    def used_mib(self) -> float:
+        """From the extents, as statfs counts a host's allocation window as used."""
+        extents = re.findall(r"(?m)^ *\d+:[\d .]+: *(\d+)\.\. *(\d+):",
+                             self.run("filefrag -e -b4096 $(find /mnt -type f)"))
+        return len({n for low, high in extents for n in range(int(low), int(high) + 1)}) / 256
 
 
 class LvmThin(Stack):
