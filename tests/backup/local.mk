@@ -5,7 +5,7 @@ check_PROGRAMS += $(backup_tests)
 TESTS += $(backup_tests)
 THREAD_TESTS += tests/backup/test-chain tests/backup/test-overlay
 backup_test_libs = backup/libbackup.a $(ZSTD_LIBS) $(NETTLE_LIBS) $(BASE_LIBS)
-tests_backup_test_chain_SOURCES = tests/backup/test-chain.c \
+tests_backup_test_chain_SOURCES = tests/backup/test-chain.c backup/jobs/claim.c \
 	tests/backup/memory-target.c tests/backup/memory-target.h
 tests_backup_test_chain_LDADD = $(backup_test_libs) $(TEST_LIBS)
 tests_backup_test_overlay_LDADD = $(backup_test_libs) $(TEST_LIBS)

@@ -16,6 +16,7 @@ struct target {
 static struct memory_object objects[OBJECTS_MAX];
 static size_t count;
 static int changes_left = -1;
+static bool is_full;
 static bool (*liar)(enum memory_call call, const char *path);
 
 void
@@ -28,6 +29,12 @@ static bool
 is_denied(enum memory_call call, const struct memory_object *object)
 {
     return object && liar && liar(call, object->path);
+}
+
+void
+memory_set_full(bool full)
+{
+    is_full = full;
 }
 
 void
@@ -122,6 +129,8 @@ target_put(struct target *target, const char *path, const void *data, size_t siz
     int error = open_object(target, other, &parent, why);
     if (error)
         return error;
+    if (is_full && size)
+        return fail(why, -ENOSPC, path);
     changes_left -= changes_left > 0;
     /* The last change before a crash is torn or complete, depending on its size. */
     bool torn = !changes_left && size % 2;
@@ -237,6 +246,12 @@ target_mkdir(struct target *target, const char *path, struct target_error *why)
         create(target, parent)->is_directory = true;
     }
     return 0;
+}
+
+int
+target_lock(struct target *target, const char *path, struct target_error *why)
+{
+    return find(target, path) ? fail(why, -EEXIST, path) : target_mkdir(target, path, why);
 }
 
 int

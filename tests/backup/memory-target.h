@@ -15,6 +15,8 @@ struct memory_object {
 
 /* Lets so many changes succeed; then every call fails, as if the caller had died.  -1: never. */
 void memory_crash_after(int changes);
+/* A full target takes only empty files. */
+void memory_set_full(bool full);
 enum memory_call { MEMORY_LIST, MEMORY_READ, MEMORY_REMOVE };
 /* Makes calls deny that an object exists if 'denies' says so.  NULL: the target is honest. */
 void memory_lie(bool (*denies)(enum memory_call call, const char *path));

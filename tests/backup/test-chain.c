@@ -7,6 +7,7 @@
 #include "tests/test.h"
 
 #include "backup/find.h"
+#include "backup/jobs/claim.h"
 #include "backup/reader.h"
 #include "backup/upkeep.h"
 #include "backup/writer.h"
@@ -400,12 +401,12 @@ test_only_changes_are_read(void **unused)
 }
 
 static enum backup_state
-verify_first(void)
+verify_first(struct backup_store *store)
 {
     struct backup_survey survey;
     uint64_t read_bytes = 0;
-    assert_ok(backup_survey(world.store, FOLDER, &survey, &world.why));
-    assert_ok(backup_verify(world.store, &survey, survey.entries, &read_bytes, &world.why));
+    assert_ok(backup_survey(store, FOLDER, &survey, &world.why));
+    assert_ok(backup_verify(store, &survey, survey.entries, &read_bytes, &world.why));
     enum backup_state state = survey.entries[0].state;
     backup_survey_clear(&survey);
     return state;
@@ -426,7 +427,7 @@ test_flipped_bit(void **unused)
         while (!object || !object->size || strstr(object->path, "/pages") ||
                strstr(object->path, "/points"));
         object->data[below((unsigned)object->size)] ^= (uint8_t)(1 << below(8));
-        assert_int_equal(verify_first(), BACKUP_DAMAGED);
+        assert_int_equal(verify_first(world.store), BACKUP_DAMAGED);
         assert_ok(back_up(0));
         assert_ok(prune(1));
         check_points(world.store);
@@ -450,7 +451,7 @@ test_damaged_point_does_not_displace_a_good_one(void **unused)
     assert_ok(backup_prune(world.store, FOLDER, &pruning, &world.why));
     backup_lock_release(pruning.lock);
     assert_int_equal(pruning.kept, 2);
-    assert_int_equal(verify_first(), BACKUP_OK);
+    assert_int_equal(verify_first(world.store), BACKUP_OK);
     end();
 }
 
@@ -638,6 +639,75 @@ test_lock(void **unused)
     end();
 }
 
+static struct memory_object *
+object_of(struct backup_store *store, const char *part)
+{
+    for (size_t i = 0; memory_object(i); i++)
+        if (memory_object(i)->path[0] == target_name(store->target)[0] &&
+            strstr(memory_object(i)->path, part))
+            return memory_object(i);
+    return NULL;
+}
+
+/* The mark goes when the pack reads correctly again, or has been copied again. */
+static void
+test_damage_is_repaired(void **unused)
+{
+    (void)unused;
+    begin(1, false);
+    change(WRITE, 0, 200000);
+    assert_ok(back_up(0));
+    assert_ok(copy());
+    for (unsigned by_copy = 0; by_copy < 2; by_copy++) {
+        uint8_t *data = object_of(world.copy, BACKUP_PACK_SUFFIX)->data;
+        data[100] ^= 1;
+        assert_int_equal(verify_first(world.copy), BACKUP_DAMAGED);
+        assert_non_null(object_of(world.copy, BACKUP_DAMAGED_SUFFIX));
+        if (by_copy) {
+            assert_ok(copy());
+        } else {
+            data[100] ^= 1;
+            assert_int_equal(verify_first(world.copy), BACKUP_OK);
+        }
+        assert_null(object_of(world.copy, BACKUP_DAMAGED_SUFFIX));
+        check_points(world.copy);
+    }
+    end();
+}
+
+static void
+test_full_target_is_pruned(void **unused)
+{
+    (void)unused;
+    begin(1, false);
+    for (unsigned i = 0; i < 3; i++) {
+        change(WRITE, 0, 200000);
+        assert_ok(back_up(0));
+    }
+    memory_set_full(true);
+    int error = prune(1);
+    memory_set_full(false);
+    assert_ok(error);
+    check_points(world.store);
+    end();
+}
+
+/* A host whose clock is behind must not remove the claims of later runs. */
+static void
+test_only_old_claims_go(void **unused)
+{
+    (void)unused;
+    begin(1, false);
+    struct target *target = world.store->target;
+    for (int64_t slot = 1; slot <= 15; slot++)
+        assert_ok(job_claim(target, "night", slot * 1000, 0, &world.why));
+    assert_ok(job_claim(target, "night", 5000, 0, &world.why));
+    assert_ok(job_claim(target, "night", 1000, 0, &world.why));
+    for (int64_t slot = 5; slot <= 15; slot++)
+        assert_int_equal(job_claim(target, "night", slot * 1000, 0, &world.why), -EEXIST);
+    end();
+}
+
 int
 main(void)
 {
@@ -650,6 +720,9 @@ main(void)
         cmocka_unit_test(test_unlisted_backup_fails),
         cmocka_unit_test(test_salvage),
         cmocka_unit_test(test_lock),
+        cmocka_unit_test(test_damage_is_repaired),
+        cmocka_unit_test(test_full_target_is_pruned),
+        cmocka_unit_test(test_only_old_claims_go),
         cmocka_unit_test(test_random_sequences),
     };
     /* MALLOC_PERTURB_ would fill the large buffers, of which little is used here. */

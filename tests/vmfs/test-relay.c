@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "tests/vmfs/mount_fixture.h"
 #include "vmfs/meta/journal.h"
+#include "vmfs/meta/journal_private.h"
 #include "vmfs/relay.h"
 
 #include <errno.h>
@@ -160,6 +161,38 @@ replace_daemon(struct mount_host *host, struct ram_lun *ram, struct relay **rela
     mount_up_with(host, ram, 1, left);
 }
 
+static void
+a_commit_wraps_around_the_journal(void **state)
+{
+    struct ram_lun *ram = mount_lun(256 * VMFS_MIB, false);
+    struct told told = { .doubtful = -1 };
+    struct mount_host host;
+    struct relay *relay;
+    (void)state;
+    assert_int_equal(relay_create(&relay), 0);
+    ram->direct = true;
+    mount_up_with(&host, ram, 1, relay);
+    assert_int_equal(make(&host, FILES), 0);
+    mount_without_timers(&host);
+    const struct vmfs_journal *journal = host.vol->journal;
+    uint64_t ring = journal_ring_bytes(&journal->place);
+    for (unsigned n = 0; journal->head_position % ring != ring - VMFS_BLOCK_BYTES; n++) {
+        assert_int_equal(vmfs_setxattr(host.root, "user.n", &n, sizeof n, 0), 0);
+        assert_int_equal(vmfs_fsync(host.root, false), 0);
+    }
+    for (unsigned i = 0; i < 4; i++) {
+        told.content[i] = (uint8_t)(i + 1);
+        assert_int_equal(make(&host, i), 0);
+        assert_int_equal(fill(&host, i, told.content[i]), 0);
+    }
+    mount_crash(&host);
+    mount_up_with(&host, ram, 1, relay);
+    check(&host, &told);
+    mount_down(&host);
+    relay_close(relay);
+    mount_lun_check_and_free(ram);
+}
+
 static _Atomic int result;
 
 static void
@@ -312,6 +345,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_answered_stays),
+        cmocka_unit_test(a_commit_wraps_around_the_journal),
         cmocka_unit_test(what_is_locked_stays_locked),
         cmocka_unit_test(guests_run_on),
         cmocka_unit_test(others_have_taken_over),
