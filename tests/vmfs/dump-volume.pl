@@ -117,7 +117,7 @@ sub read_super {
     $super{counts_inodes} = $incompat & 16;
     $super{partial} = $incompat & 32;
     $super{wide} = $incompat & 64;
-    ($incompat & ~120) == 0 or wrong("the volume has features that are not known");
+    ($incompat & ~248) == 0 or wrong("the volume has features that are not known");
     $super{super2} == $super{size} - $MIB or wrong("superblock copy 2 is not at the end");
     zero($data, $incompat & 8 ? 432 : 408, 'superblock');
     for my $offset (6 * $MIB, $super{super2}) {
