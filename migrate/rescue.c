@@ -161,6 +161,24 @@ free_record(struct rescue *rescue, const struct volume *volume, struct orphan *o
     rescue_failed(&orphan->step, NULL, clock_now_ns());
 }
 
+static void
+undone(void *data, const struct rpc_answer *answer)
+{
+    (void)data;
+    if (answer->error && answer->error != BOT_ELOCKED)      /* that: the destination has not returned it yet */
+        log_warn("failover: an interrupted migration cannot be undone yet: %s", answer->message);
+}
+
+/* The next read of the record shows the result. */
+static void
+undo_hand_over(struct volume *volume, struct orphan *orphan)
+{
+    const struct rpc_callback callback = { .done = undone };
+    log_note("failover: guest %s: undoing its interrupted migration", orphan->step.guest);
+    (void)!volume_call(volume, orphan->undo, json_pack("{s:s}", "name", orphan->step.guest), CALL_MS, &callback);
+    rescue_failed(&orphan->step, NULL, clock_now_ns());
+}
+
 /* A look at the definitions of guests that are due. */
 struct look {
     struct rescue *rescue;
@@ -179,6 +197,10 @@ gather(struct rescue *rescue, struct volume *volume)
         if (!is_due(rescue, orphan, volume) || (!guest_host_looked(rescue->config.guests, volume->mount_point, orphan->step.guest) &&
                                                 !guest_host_looked(rescue->config.guests, volume->mount_point, "")))
             continue;
+        if (orphan->undo) {
+            undo_hand_over(volume, orphan);
+            continue;
+        }
         /* Nobody wants it; or it was tried here in vain, or this host gets no guests, and others may start it. */
         if (orphan->unwanted || (orphan->step.ours && (orphan->step.tries || closed))) {
             free_record(rescue, volume, orphan);
@@ -259,18 +281,37 @@ is_alive(const json_t *host)
     return json_is_object(host) && json_is_true(json_object_get(host, "alive"));
 }
 
+static bool
+is_used_here(const struct rescue *rescue, const struct volume *volume, const json_t *entry)
+{
+    const struct guest *guest = guest_find(rescue->config.guests, json_str(entry, "name"));
+    return guest && strcmp(guest_volume(guest), volume->mount_point) == 0 && guest_uses_record(guest);
+}
+
+/* A host that reboots before it is fenced stays a party to its migrations, but has forgotten them.  The destination returns the
+ * record, and the source takes it back. */
+static const char *
+undo_of(const struct rescue *rescue, const struct volume *volume, const json_t *entry)
+{
+    const json_t *other = json_object_get(entry, "other");
+    bool granted = json_says(entry, "phase", "granted");
+    if ((!granted && !json_says(entry, "phase", "returned")) || is_used_here(rescue, volume, entry))
+        return NULL;
+    if (json_is_true(json_object_get(entry, "mine")))
+        return "guest.take_back";
+    return granted && is_alive(other) && json_says(other, "host", rescue->config.self) ? "guest.give_back" : NULL;
+}
+
 /* The record says that we run it, but its daemon has not taken it, or we know of no reason why it has: an earlier botellad ended while it
  * started or ended the guest. */
 static bool
 is_left_behind(const struct rescue *rescue, const struct volume *volume, const json_t *entry)
 {
-    const char *phase = rpc_args_text(entry, "phase"), *name = rpc_args_text(entry, "name");
+    const char *phase = rpc_args_text(entry, "phase");
     if (!json_is_true(json_object_get(entry, "mine")) || !phase || strcmp(phase, "held") != 0 ||
         json_is_true(json_object_get(entry, "changing")))       /* its daemon needs it itself */
         return false;
-    const struct guest *guest = name ? guest_find(rescue->config.guests, name) : NULL;
-    bool used = guest && strcmp(guest_volume(guest), volume->mount_point) == 0 && guest_uses_record(guest);
-    return !used || !json_is_true(json_object_get(entry, "held"));
+    return !is_used_here(rescue, volume, entry) || !json_is_true(json_object_get(entry, "held"));
 }
 
 static bool
@@ -285,7 +326,7 @@ rescue_needs_host(const json_t *record, const char *dead)
 {
     const json_t *owner = json_object_get(record, "owner"), *other = json_object_get(record, "other");
     bool owned = is_alive(owner) && !(*dead && strcmp(json_str(owner, "host"), dead) == 0);
-    return is_wanted(record) && !owned && !is_alive(other);
+    return is_wanted(record) && !owned && (!is_alive(other) || json_says(record, "phase", "returned"));
 }
 
 /* Is it one of those that we have recovered the host of? */
@@ -326,7 +367,8 @@ note_record(const struct listing *listing, const struct volume *volume, const js
 {
     struct rescue *rescue = listing->rescue;
     uint64_t now_ns = clock_now_ns();
-    bool ours = volume && is_left_behind(rescue, volume, item);
+    const char *undo = volume ? undo_of(rescue, volume, item) : NULL;
+    bool ours = undo || (volume && is_left_behind(rescue, volume, item));
     struct orphan *unreadable = rpc_args_text(item, "error") ? rescue_find_orphan(rescue, listing->volume, json_str(item, "name")) : NULL;
     if (unreadable)
         unreadable->step.seen = true;
@@ -340,6 +382,7 @@ note_record(const struct listing *listing, const struct volume *volume, const js
         return;
     orphan->settled = false;
     orphan->step.ours = ours;
+    orphan->undo = undo;
     orphan->unwanted = !is_wanted(item);
     orphan->step.deaths = (unsigned)json_integer_value(json_object_get(item, "deaths_next"));
     mark_urgent(rescue, orphan, json_object_get(item, "owner"), now_ns);
@@ -510,6 +553,7 @@ follow_plan(struct rescue *rescue, const char *host, const struct volume *volume
             continue;
         orphan->step.urgent = true;
         orphan->step.ours = orphan->unwanted = orphan->settled = false;
+        orphan->undo = NULL;
         snprintf(orphan->host, sizeof orphan->host, "%s", host);
         json_array_append(specs, spec);
     }

@@ -14,6 +14,7 @@ struct orphan {
     struct orphan *next;
     struct rescue_orphan step;
     bool unwanted;              /* it is not to be started: only its record is to be freed */
+    const char *undo;           /* the volume's call that ends its abandoned hand-over, or NULL */
     bool settled;               /* it has been started, or needs no start: no listing says so yet */
     char host[RESCUE_NAME_MAX]; /* that it ran on, if that was recovered by us; empty: not known */
     char reason[RESCUE_REASON_SIZE]; /* why it stays down; empty: not said yet */

@@ -3,6 +3,7 @@
 #include "daemon/inventory/view.h"
 
 #include "api/alarm.h"
+#include "base/json_member.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -103,8 +104,10 @@ inventory_needs_failover(const struct inventory_table *table, const struct inven
     if ((entry->unread && !entry->due && !entry->reading) ||
         json_object_get(record_of(entry), "error"))
         return true;
+    /* This host may be the destination of a migration that its source has forgotten. */
     if (owner)
-        return strcmp(owner, table->self) == 0 && !inventory_holds(table, entry, owner);
+        return (!strcmp(owner, table->self) || json_says(record_of(entry), "phase", "granted")) &&
+               !inventory_holds(table, entry, owner);
     return !strcmp(entry->guest.record.wanted, "running");
 }
 
