@@ -24,6 +24,7 @@ static const struct kind {
     { "JOB", "job", "job.list", "jobs", "job", -ENOENT },
     { "SITE", "site", "site.list", "sites", "site", -ENOENT },
     { "TARGET", "target", "target.list", "targets", "target", -EINVAL },
+    { "TARGET", "target", "target.list", "targets", "target", -ENOENT }, /* as a directory */
 };
 
 static void

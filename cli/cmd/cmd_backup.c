@@ -304,8 +304,7 @@ cmd_backup_paths(struct command *command, json_t *args)
     for (size_t i = 0; i < ARRAY_SIZE(targets); i++) {
         const char *word = rpc_args_text(args, targets[i]);
         json_auto_t *named = word ? cmd_targets_find(command, word) : NULL;
-        /* Any other plain word is a directory here, or else a name for botellad to judge. */
-        if (!word || named || (!text_check_name(word) && access(word, F_OK)))
+        if (!word || named) /* any other plain word is a directory */
             continue;
         if (!strpbrk(rpc_args_text(args, targets[i]), ":\\"))
             make_absolute(args, targets[i]);

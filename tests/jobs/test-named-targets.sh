@@ -34,7 +34,7 @@ expect 2 "several backup targets" a backup ls
 expect 0 "Host b can write" a target test nas --host b
 grep -q "se#sa://me@x" "$dir/b/run/botella/target.nas.login" || fail "no password on b"
 is "$(stat -c %a "$dir"/b/run/botella/target.nas.* | xargs)" "600 600 600" "modes"
-expect 2 "did you mean nas?" b backup ls --from nsa
+expect 1 "did you mean nas?" b backup ls --from nsa
 expect 2 "there is no target nsa" a job create new schedule=manual all=yes to=nsa
 expect 0 "" a job create new schedule=manual all=yes to=nas cluster-config=yes
 expect 0 "" b job run new
