@@ -355,7 +355,7 @@ case_absent_original() {
 
 failed=()
 for nas in ${CASES:-retention unverified unreadable copy rename reuse undo retry new_disk replace \
-    in_use crash salvage shared_index namesake absent_original dead_lock}; do
+    in_use crash salvage shared_index namesake dead_lock absent_original}; do
     echo "# $nas"
     mkdir "$nas"
     "case_$nas" &

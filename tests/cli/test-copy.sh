@@ -163,7 +163,7 @@ expect 0 "mounted beside the original" volume resign "$copy" --force --yes
 expect 0 "Reserved:   yes" volume reservations "$copy"
 
 echo "# a full volume has no room for another journal: it says so, and a copy stays untouched"
-rm "$copy"
+rm "$copy"*
 truncate -s 256M "$lun"
 "$builddir/mkfs.botella" -q -f -L full --slots 4 --profile fast "$lun"
 up a "$lun"

@@ -24,10 +24,14 @@ def listed_points(model: Model, lab: Lab, uuid: str) -> Reply:
 def leave(model: Model, lab: Lab, guest: Guest, kept: bool = False) -> None:
     """A guest has become a replica.  Its newest point may be one that a cycle has taken."""
     reply = listed_points(model, lab, guest.uuid)
-    newest = reply.pick(["replicas", EACH, "points", EACH])[0]
-    reply.require(newest["kind"] == "kept" or not kept, "its state was not kept",
-                  '.replicas[0].points[0].kind == "kept"')
-    reply.bind(newest["point"], "point", ".replicas[0].points[0].point")
+    points = reply.pick(["replicas", EACH, "points", EACH])
+    first = ".replicas[0].points[0]"
+    if kept:  # the other site may have replicated the guest back already
+        points = [point for point in points if point["kind"] == "kept"]
+        first = '(.replicas[0].points | map(select(.kind == "kept")))[0]'
+    reply.require(bool(points), "its state was not kept", first)
+    newest = points[0]
+    reply.bind(newest["point"], "point", f"{first}.point")
     depart(model, guest, newest["point"], newest["running"])
 
 
