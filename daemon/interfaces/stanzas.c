@@ -10,7 +10,7 @@ static bool
 is_blank(const char *at)
 {
     return *at == ' ' || *at == '\t' || *at == '\r' || *at == '\n' ||
-           (*at == '\\' && (at[1] == '\n' || at[1] == '\r'));
+           (*at == '\\' && (at[1] == '\n' || at[1] == '\r' || !at[1]));
 }
 
 /* Finds the first word from '*at' on, and leaves '*at' behind it.  Returns its length. */

@@ -14,7 +14,7 @@ guests=({granted,returned}-{h1-h2,h2-h3,h3-h1})
 record() {
     jq -cn --arg call "guest.$2" --arg name "$3" --arg to "${4:-}" \
         '{id: 1, $call, args: {$name, $to}}' |
-        socat -t 30 - "UNIX:$dir/$1/run/botella/volume-here.sock" | grep -q '"result"' ||
+        socat -t 30 - "UNIX:$dir/$1/run/botella/volume-here.sock" | grep '"result"' ||
         fail "$2 of $3 on $1"
 }
 
