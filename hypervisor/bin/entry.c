@@ -207,8 +207,10 @@ bin_may_have_home(const struct bin_entry *entry)
     char bin[PATH_MAX], path[PATH_MAX];
     if (!json_says(entry->record, "volume", entry->parts[0].label))
         return false;
+    if (!home)
+        return true;
     tree_path(path, "%s/%s" RECYCLE_SUFFIX, bin_folder(home, bin), entry->id);
-    return !home || !access(path, F_OK) || errno != ENOENT;
+    return !access(path, F_OK) || errno != ENOENT;
 }
 
 /* --- changing --------------------------------------------------------------------------------- */

@@ -215,6 +215,21 @@ try_once(int (*operation)(void), int at)
 }
 
 static void
+a_part_stays_while_its_home_is_unmounted(void **state)
+{
+    (void)state;
+    new_guest();
+    assert_int_equal(recycle(), 0);
+    struct volume_refs all = survey.volumes;
+    survey.volumes = (struct volume_refs){ (struct volume_ref *)survey_volume(&survey, "two"), 1 };
+    size_t purged = run_host("two", 400 * DAY_MS, false);
+    survey.volumes = all;
+    assert_int_equal(purged, 0);
+    assert_int_equal(undelete(), 0);
+    assert_true(is_defined("back"));
+}
+
+static void
 every_step_may_fail(void **state)
 {
     int (*const operations[])(void) = { recycle, destroy, undelete, purge };
@@ -371,6 +386,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_step_may_fail),
+        cmocka_unit_test(a_part_stays_while_its_home_is_unmounted),
         cmocka_unit_test(only_watched_time_counts),
         cmocka_unit_test(an_unreadable_retention_keeps_everything),
         cmocka_unit_test(a_replaced_guest_waits_for_its_replacement),
