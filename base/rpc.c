@@ -60,6 +60,7 @@ struct rpc_conn {
     unsigned missed;            /* events dropped since the last "rpc.missed" */
     int broken;                 /* error to end with, found where ending at once is not possible */
     bool kicked;                /* on_kick() will run */
+    qb_loop_timer_handle kick_timer;
     bool ended;
     bool abandoned;             /* the owner has closed it, or was told that it ended */
     bool eof;                   /* the peer sends nothing any more, but may still read */
@@ -109,6 +110,8 @@ conn_end(struct rpc_conn *conn)
     (void)qb_loop_poll_del(conn->config.loop, conn->config.fd);
     if (conn->slow_timer)
         qb_loop_timer_del(conn->config.loop, conn->slow_timer);
+    if (conn->kicked && !qb_loop_timer_del(conn->config.loop, conn->kick_timer))
+        conn->references--;     /* the loop may not run again */
     conn->config.ops->close(conn->config.transport);
     while (conn->pending) {
         struct pending *pending = conn->pending;
@@ -576,7 +579,7 @@ conn_kick(struct rpc_conn *conn)
 {
     if (conn->kicked || conn->ended)
         return;
-    if (loop_soon(conn->config.loop, on_kick, conn, NULL)) {
+    if (loop_soon(conn->config.loop, on_kick, conn, &conn->kick_timer)) {
         conn_watch(conn);       /* no memory: at least what is queued goes out when poll says so */
         return;
     }
