@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "vmfs/data/fold.h"
+#include "vmfs/format/super.h"
 #include "vmfs/inode/inode.h"
 #include "vmfs/snapshot/snapspace.h"
 
@@ -17,6 +18,7 @@
 #define UNITS 16UL
 #define CLUSTER (UNITS * UNIT)
 #define CLUSTERS 3UL
+#define SEED_WITHOUT_FAST_COW 3
 #define ALL (CLUSTERS * UNITS)
 #define SNAPSHOTS 4U
 
@@ -61,11 +63,25 @@ expect(struct vmfs_inode *file, const struct image *image)
 }
 
 static void
+disable_fast_cow(struct lun *lun)
+{
+    struct vmfs_super super;
+    struct lun_queue *queue;
+    assert_int_equal(lun_queue_open(lun, &(struct lun_queue_options){ .role = "tool" }, &queue), 0);
+    assert_int_equal(vmfs_super_find(queue, lun_size(lun), &super, NULL, NULL, 0), 0);
+    super.incompat &= ~VMFS_INCOMPAT_FAST_COW;
+    assert_int_equal(vmfs_super_write(queue, &super), 0);
+    lun_queue_close(queue);
+}
+
+static void
 begin(uint64_t seed, bool has_thread)
 {
     memset(&w, 0, sizeof w);
     w.seed = seed;
     w.ram = mount_lun(256 << 20, true);
+    if (seed == SEED_WITHOUT_FAST_COW)
+        disable_fast_cow(&w.ram->lun);
     mount_up(&w.host, w.ram, 0);
     if (!has_thread)
         vmfs_folds_stop(w.host.vol);
@@ -194,10 +210,8 @@ static void
 random_steps(void **state)
 {
     (void)state;
-    for (unsigned seed = 1; seed <= 3; seed++) {
+    for (unsigned seed = 1; seed <= SEED_WITHOUT_FAST_COW; seed++) {
         begin(seed, false);
-        if (seed == 3)
-            w.host.vol->super.incompat &= ~VMFS_INCOMPAT_FAST_COW;
         for (unsigned i = 0; i < 3000 / test_brief(10); i++) {
             step();
             expect_all();
