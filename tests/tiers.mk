@@ -26,7 +26,8 @@ SLOW_UNDER_ASAN = $(tree_tests) tests/test-wording.sh tests/lab/test-chaos.sh \
 	tests/migrate/test-migration tests/cli/test-botella.sh
 SLOW_UNDER_TSAN = tests/lun/test-block tests/lun/test-probe \
 	$(addprefix tests/lock/test-,lockspace lost-places) \
-	$(addprefix tests/vmfs/test-,many orphan partial places replay scrub snapshot vhost)
+	$(addprefix tests/vmfs/test-,full many names orphan pairs partial places replay scrub) \
+	$(addprefix tests/vmfs/test-,snapshot vhost)
 
 # Long tests that have failed on Debian 13 while they passed on Debian 12.  --full runs them there.
 TRIXIE_TESTS = tests/access/test-directory.sh tests/hypervisor/test-firmware.sh \
