@@ -3,6 +3,7 @@
 #include "tests/test.h"
 
 #include "base/clock.h"
+#include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
 #include "vmfs/meta/journal.h"
 #include "vmfs/meta/journal_private.h"
@@ -161,6 +162,13 @@ replace_daemon(struct mount_host *host, struct ram_lun *ram, struct relay **rela
     mount_up_with(host, ram, 1, left);
 }
 
+static bool
+is_at_last_block(struct vmfs_journal *journal)
+{
+    SCOPED_LOCK(&journal->mutex);
+    return (journal->head_position + VMFS_BLOCK_BYTES) % journal_ring_bytes(&journal->place) == 0;
+}
+
 static void
 a_commit_wraps_around_the_journal(void **state)
 {
@@ -174,9 +182,7 @@ a_commit_wraps_around_the_journal(void **state)
     mount_up_with(&host, ram, 1, relay);
     assert_int_equal(make(&host, FILES), 0);
     mount_without_timers(&host);
-    const struct vmfs_journal *journal = host.vol->journal;
-    uint64_t ring = journal_ring_bytes(&journal->place);
-    for (unsigned n = 0; journal->head_position % ring != ring - VMFS_BLOCK_BYTES; n++) {
+    for (unsigned n = 0; !is_at_last_block(host.vol->journal); n++) {
         assert_int_equal(vmfs_setxattr(host.root, "user.n", &n, sizeof n, 0), 0);
         assert_int_equal(vmfs_fsync(host.root, false), 0);
     }
