@@ -296,10 +296,36 @@ a_rollback_that_copies_completes_or_keeps_the_present_state(void **state)
     (void)mount_lun_check_and_free(ram);
 }
 
+/* The kernel would report a short one as EIO, for which QEMU does not wait for space. */
+static void
+a_direct_write_that_fits_partly_fails_with_enospc(void **state)
+{
+    (void)state;
+    struct ram_lun *ram = mount_lun(256 * MIB, false);
+    struct mount_host host;
+    mount_up(&host, ram, 0);
+    ram->direct = true;
+    struct vmfs_inode *file = mount_make(host.root, "disk", S_IFREG | 0600);
+    struct vmfs_inode *filler = mount_make(host.root, "filler", S_IFREG | 0600);
+    memset(data, 1, sizeof data);
+    assert_int_equal(vmfs_fallocate(file, 0, 0, MIB), 0);
+    assert_int_equal(vmfs_fallocate(filler, 0, 0, 256 * MIB), -ENOSPC);
+    struct vmfs_io io = { .write = true, .inode = file, .offset = MIB / 2, .size = MIB };
+    io.data = data;
+    assert_in_range(vmfs_io_run(&io), MIB / 2, MIB - 1);
+    io.flags = VMFS_IO_DIRECT;
+    assert_int_equal(vmfs_io_run(&io), -ENOSPC);
+    vmfs_inode_put(filler);
+    vmfs_inode_put(file);
+    mount_down(&host);
+    (void)mount_lun_check_and_free(ram);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_direct_write_that_fits_partly_fails_with_enospc),
         cmocka_unit_test(only_records_get_the_reserve),
         cmocka_unit_test(a_rollback_to_the_newest_snapshot_frees_all_that_came_after),
         cmocka_unit_test(a_rollback_that_filled_the_volume_is_finished),

@@ -475,7 +475,9 @@ write_inside(struct vmfs_io *io, ssize_t *ret_result)
         result = vmfs_data_write(inode, io->offset, io->data, io->size);
     if (result > 0)
         note_written(inode, false);
-    *ret_result = result;
+    /* The kernel turns a short asynchronous write into EIO.  An append must not be repeated. */
+    bool all_or_error = (io->flags & (VMFS_IO_DIRECT | VMFS_IO_APPEND)) == VMFS_IO_DIRECT;
+    *ret_result = all_or_error && result > 0 && (size_t)result < io->size ? -ENOSPC : result;
     return false;
 }
 
