@@ -165,6 +165,13 @@ vmfs_guest_allows_size(struct vmfs_inode *inode, uint64_t size)
     return 0;
 }
 
+bool
+vmfs_space_is_elsewhere(struct vmfs_volume *vol)
+{
+    (void)vol;
+    return false;
+}
+
 int
 vmfs_space_wait(struct vmfs_volume *vol)
 {

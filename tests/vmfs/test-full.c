@@ -2,6 +2,7 @@
 /* The reserve of a full volume, and rollbacks on it. */
 #include "tests/test.h"
 
+#include "base/clock.h"
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
 #include "vmfs/inode/name.h"
@@ -94,6 +95,53 @@ only_records_get_the_reserve(void **state)
     assert_int_equal(is_record(&host, "disks/u", "disk1.img"), 0);
     mount_down(&other);
     mount_down(&host);
+    (void)mount_lun_check_and_free(ram);
+}
+
+static _Atomic bool writers_stop;
+
+static void *
+write_in_vain(void *file)
+{
+    for (uint64_t at = MIB; !writers_stop;)
+        at += vmfs_write(file, at, data, CLUSTER) > 0 ? CLUSTER : 0;
+    return NULL;
+}
+
+/* Hosts that wait for space keep taking the groups with the reserve from each other. */
+static void
+a_record_gets_the_reserve_beside_waiting_hosts(void **state)
+{
+    (void)state;
+    struct ram_lun *ram = mount_lun(256 * MIB, false);
+    struct mount_host hosts[4];
+    struct vmfs_inode *files[4];
+    pthread_t threads[4];
+    char name[32];
+    int err = 0;
+    for (unsigned i = 0; i < 4; i++) {
+        mount_up(&hosts[i], ram, i);
+        snprintf(name, sizeof name, "disk%u", i);
+        files[i] = mount_make(hosts[i].root, name, S_IFREG | 0600);
+    }
+    ram->direct = true;
+    assert_int_equal(store(&hosts[0], ".moves/"), 0);
+    assert_int_equal(vmfs_fallocate(files[0], 0, 0, 256 * MIB), -ENOSPC);
+    for (unsigned i = 1; i < 4; i++)
+        assert_int_equal(pthread_create(&threads[i], NULL, write_in_vain, files[i]), 0);
+    for (unsigned n = 0; !err && n < 20; n++) {
+        clock_sleep_ms(100);
+        snprintf(name, sizeof name, ".moves/%u", n);
+        err = store(&hosts[0], name);
+    }
+    writers_stop = true;
+    for (unsigned i = 1; i < 4; i++)
+        pthread_join(threads[i], NULL);
+    for (unsigned i = 0; i < 4; i++) {
+        vmfs_inode_put(files[i]);
+        mount_down(&hosts[i]);
+    }
+    assert_int_equal(err, 0);
     (void)mount_lun_check_and_free(ram);
 }
 
@@ -325,6 +373,7 @@ int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_record_gets_the_reserve_beside_waiting_hosts),
         cmocka_unit_test(a_direct_write_that_fits_partly_fails_with_enospc),
         cmocka_unit_test(only_records_get_the_reserve),
         cmocka_unit_test(a_rollback_to_the_newest_snapshot_frees_all_that_came_after),

@@ -261,7 +261,8 @@ vmfs_space_again_for(struct vmfs_volume *vol, int err, unsigned *tries, uint64_t
 {
     if (err != -ENOSPC || vmfs_in_hurry())
         return false;
-    if ((*tries)++ < SPACE_TRIES && vmfs_space_wait(vol) == 0)
+    bool lost_race = *tries > 0 && vmfs_space_is_elsewhere(vol);
+    if ((lost_race || (*tries)++ < SPACE_TRIES) && vmfs_space_wait(vol) == 0)
         return true;
     enum vmfs_room (*make_room)(struct vmfs_volume *, uint64_t) = vol->make_room;
     enum vmfs_room room = make_room && *tries < ROOM_TRIES ? make_room(vol, need_bytes) : VMFS_ROOM_NONE;

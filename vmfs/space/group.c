@@ -25,6 +25,7 @@
 
 #define SPACE_PATIENCE_MS   5000u       /* how long a write waits for what hosts are freeing */
 #define SPACE_FULL_MS       1000u       /* ... and when none is seen to: their queues may not be at home yet */
+#define SPACE_RESERVE_MS    20000u      /* ... and for the reserve, which hosts that are short take from each other */
 #define SPACE_LOOK_MS       100u
 
 static _Thread_local uint64_t floor_met;        /* vmfs_groups_starve() */
@@ -406,6 +407,23 @@ vmfs_space_look(struct vmfs_volume *vol)
     return wait_for_rounds(vol->groups, vmfs_groups_floor(vol->groups, VMFS_USE_LARGE));
 }
 
+static bool
+has_reserve_above(struct vmfs_volume *vol, uint64_t floor)
+{
+    struct vmfs_space space;
+    return floor < vmfs_groups_floor(vol->groups, VMFS_USE_LARGE) && !vmfs_groups_space(vol, &space) && space.clusters_free > floor;
+}
+
+bool
+vmfs_space_is_elsewhere(struct vmfs_volume *vol)
+{
+    uint64_t floor = MAX_OF(floor_met, (uint64_t)GROUPS_FLOOR_CLUSTERS);
+    if (!has_reserve_above(vol, floor))
+        return false;
+    SCOPED_LOCK(&vol->groups->mutex);
+    return vmfs_groups_owned_free(vol->groups) <= floor;
+}
+
 int
 vmfs_space_wait(struct vmfs_volume *vol)
 {
@@ -418,7 +436,8 @@ vmfs_space_wait(struct vmfs_volume *vol)
         int failed = atomic_load(&vol->failed);
         if (failed || better)
             return failed;
-        if (clock_now_ms() - began_ms >= array_time_scale(freeing ? SPACE_PATIENCE_MS : SPACE_FULL_MS))
+        uint64_t patience_ms = has_reserve_above(vol, floor) ? SPACE_RESERVE_MS : freeing ? SPACE_PATIENCE_MS : SPACE_FULL_MS;
+        if (clock_now_ms() - began_ms >= array_time_scale(patience_ms))
             return -ENOSPC;
         clock_sleep_ms(SPACE_LOOK_MS);
     }

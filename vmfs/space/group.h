@@ -73,4 +73,7 @@ int vmfs_journal_check_room(struct vmfs_volume *vol) BOT_CHECK_RESULT;
 int vmfs_journal_place_finish(struct vmfs_volume *vol, struct lock_host host, uint64_t offset, uint64_t bytes)
     BOT_CHECK_RESULT;
 
+/* Whether this thread's last allocation may use the reserve, and failed only because other hosts have that. */
+bool vmfs_space_is_elsewhere(struct vmfs_volume *vol);
+
 #endif
