@@ -148,3 +148,7 @@ check_PROGRAMS += tests/vmfs/test-cost
 TESTS += tests/vmfs/test-cost
 tests_vmfs_test_cost_SOURCES = tests/vmfs/test-cost.c $(vmfs_mount_fixture)
 tests_vmfs_test_cost_LDADD = $(VMFS_TEST_LIBS)
+check_PROGRAMS += tests/vmfs/test-reused-place
+TESTS += tests/vmfs/test-reused-place
+tests_vmfs_test_reused_place_SOURCES = tests/vmfs/test-reused-place.c $(vmfs_mount_fixture)
+tests_vmfs_test_reused_place_LDADD = $(VMFS_TEST_LIBS)

@@ -96,10 +96,13 @@ clear_app(struct vmfs_volume *vol, struct vmfs_lock *lock)
     static const uint8_t none[VMFS_LOCK_APP_BYTES];
     uint8_t app[VMFS_LOCK_APP_BYTES];
     vmfs_lock_get_app(vol, lock, app);
-    if (memcmp(app, none, sizeof none) == 0)
+    bool is_pinned = vmfs_lock_is_pinned(vol, lock);
+    if (!is_pinned && memcmp(app, none, sizeof none) == 0)
         return 0;
-    if (!vmfs_in_hurry())
-        return vmfs_lock_set_app(vol, lock, none);
+    if (!vmfs_in_hurry()) {
+        int err = is_pinned ? vmfs_lock_pin(vol, lock, false) : 0;
+        return err ? err : vmfs_lock_set_app(vol, lock, none);
+    }
     vmfs_lock_set_ready(vol, lock, true);
     return -EAGAIN;
 }

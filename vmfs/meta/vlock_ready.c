@@ -86,9 +86,13 @@ lock_take_anew(struct vmfs_volume *vol, struct vmfs_lock *lock)
         r = vmfs_lock_begin(vol, lock, VMFS_LOCK_WRITE, 0);
     if (r < 0)
         return r;
-    if (lock->record.sequence != before.sequence)
+    bool is_new = lock->record.sequence != before.sequence;
+    if (is_new && vmfs_lock_is_pinned(vol, lock))     /* a dead host's run record was here; no other host could get the place */
+        r = vmfs_lock_pin(vol, lock, false);
+    if (r == 0 && is_new)
         vmfs_lock_set_ready(vol, lock, true);
-    return vmfs_lock_end(vol, lock, VMFS_LOCK_WRITE);
+    int end = vmfs_lock_end(vol, lock, VMFS_LOCK_WRITE);
+    return r < 0 ? r : end;
 }
 
 int
