@@ -249,22 +249,35 @@ case_in_use() {
     [[ $(head -c 7 $vms/w/disk0.img) == written ]] || fail "the disk has changed"
 }
 
-# The definition lock holds up guest.delete; the worker is stopped meanwhile, and never publishes.
-case_crash() {
-    new_guest x 2048
-    back_up x
-    scribble $vms/x/disk0.img 0 64
-    cp $vms/x/disk0.img old.img
-    expect 0 "" a restore x --from "$nas" --replace --bwlimit 128K --no-wait
+# The definition lock holds up guest.delete; the worker is stopped meanwhile.
+stop_after_deleting() {
+    new_guest "$1" 2048
+    back_up "$1"
+    scribble "$vms/$1/disk0.img" 0 64
+    cp "$vms/$1/disk0.img" old.img
+    expect 0 "" a restore "$1" --from "$nas" --replace --bwlimit 128K --no-wait
     wait_until compgen -G 'a/fast/.staging/*/restore-*'
     worker=$(pgrep -n -P "${running[a]}" botella-backup)
-    exec 7<>a/fast/.locks/x
+    exec 7<>"a/fast/.locks/$1"
     flock 7
     wait_until grep -rq undelete a/var/lib/botella/backup-undo
     wait_until grep -q poll "/proc/$worker/wchan"
     kill -STOP "$worker"
     exec 7>&-
-    wait_until test ! -e $vms/x
+    wait_until test ! -e "$vms/$1"
+}
+
+# The restored guest cannot be published.
+case_taken_back() {
+    stop_after_deleting y
+    rm -r a/fast/.staging/*/
+    kill -CONT "$worker"
+    expect 1 "guest y is unchanged" a task wait "$(grep -o 'a:[0-9]*$' last.out)"
+    same $vms/y/disk0.img old.img
+}
+
+case_crash() {
+    stop_after_deleting x
     kill -9 "$worker"
     wait_until grep -q 'guest x: undeleted' a.log
     same $vms/x/disk0.img old.img
@@ -355,7 +368,7 @@ case_absent_original() {
 
 failed=()
 for nas in ${CASES:-retention unverified unreadable copy rename reuse undo retry new_disk replace \
-    in_use crash salvage shared_index namesake dead_lock absent_original}; do
+    in_use crash taken_back salvage shared_index namesake dead_lock absent_original}; do
     echo "# $nas"
     mkdir "$nas"
     "case_$nas" &

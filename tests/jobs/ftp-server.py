@@ -5,6 +5,7 @@ The file FAULTS is read before each command.  A line is "COMMANDS ACTION [TEXT]"
 expression for the command line, and one of these actions:
 
     reply TEXT    only sends that reply
+    once TEXT     the same, and empties FAULTS
     data TEXT     sends TEXT, with backslash escapes, as the data of a successful transfer
     ending TEXT   sends no data, and then TEXT instead of the usual 226 reply
     lose          carries the command out, disconnects instead of replying, and empties FAULTS
@@ -37,7 +38,9 @@ class Handler(FTPHandler):
 
     def pre_process_command(self, line: str, cmd: str, arg: str) -> None:
         self.action, self.text = find_fault(line)
-        if self.action == "reply":
+        if self.action in ("reply", "once"):
+            if self.action == "once":
+                FAULTS.write_text("")
             self.respond(self.text)
         elif self.action in ("data", "ending"):
             self.push_dtp_data(self.text.encode() if self.action == "data" else b"", cmd=cmd)

@@ -83,6 +83,9 @@ lost_reply() {
     asks ok remove 0 d/a
     fault 'RNFR lose'
     asks ok put 1 d/a
+    fault 'RNTO once 550 File exists' # as a server that renames over nothing
+    asks ok put 5 d/a
+    asks "${whole/a=2/a=5}" list 0 d
     fault 'RNTO lose'
     asks ok put 2 d/a
     asks "$whole" list 0 d
