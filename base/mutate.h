@@ -7,6 +7,7 @@
 #define BOTELLA_BASE_MUTATE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #define MUTATIONS(X)                                                                                                    \
     X(NO_REREAD, "no-reread", "a miscompare counts as another's lock; nobody looks for the own token")                 \
@@ -51,6 +52,9 @@
     X(WORD_OF_SLOT, "word-of-slot", "the network's word about a host counts for whoever has its slot by then")           \
     X(NO_HEIR, "no-heir", "who finds no slot free waits for a member, though all are dead")                             \
     X(ONLY_URGENT, "only-urgent", "a guest is started only by who recovered its host")                                  \
+    X(INTENT_NO_WAIT, "intent-no-wait", "the lower slot changes a record without waiting for a higher one")             \
+    X(INTENT_STATE_IN_DOUBT, "intent-state-in-doubt", "a flag is lowered though its write may still land")             \
+    X(INTENT_NO_KEYS, "intent-no-keys", "the flags of joining hosts are ignored")                                       \
     X(CONT_BEFORE_HELD, "cont-before-held", "the destination runs the guest before the record says held(D)")
 
 enum mutation {
@@ -64,7 +68,11 @@ enum mutation {
 #ifdef BOTELLA_MUTATIONS
 extern enum mutation mutation;          /* the rule that is broken; the simulator's */
 #define MUTATE(name) (mutation == MUTATION_##name)
+/* A plain write is about to stand for a compare-and-write: the simulator checks what it replaces. */
+void oracle_witness(uint64_t address, const uint8_t *expected, const uint8_t *desired);
+#define WITNESS_CHANGE oracle_witness
 #else
+#define WITNESS_CHANGE(address, expected, desired) ((void)0)
 #define MUTATE(name) false
 #endif
 

@@ -11,7 +11,7 @@ MAN_PODS = \
 	docs/man/mount.botella.8.pod
 EXTRA_DIST += $(MAN_PODS) docs/design.md docs/reference/faults.md docs/models/README \
 	docs/models/family.pml docs/models/handover.pml docs/models/heir.pml docs/models/outage.pml \
-	docs/models/recovery.pml docs/models/reserve6.pml
+	docs/models/intent.pml docs/models/recovery.pml docs/models/reserve6.pml
 EXTRA_DIST += docs/reference/maximums.md docs/reference/bench.md docs/internals/fuzzing.md
 # What the manuals send people to has to be on the host, as the network may be what is broken.
 dist_doc_DATA = NEWS

@@ -31,6 +31,7 @@
 #include "base/log.h"
 #include "base/mutate.h"
 #include "base/scope.h"
+#include "lock/intent_private.h"
 #include "lock/timeouts.h"
 
 #include <errno.h>
@@ -64,7 +65,8 @@ ls_fence_run(struct lockspace *ls, struct lun_queue *queue, enum lun_op op, stru
         int may = fence_counts(op) ? ls_power_before_key(ls, run) : 0;
         if (may < 0)
             return may;
-        r = run(ls, queue, &io);
+        bool adds_key = op == LUN_PR_REGISTER && pr->new_key && !pr->old_key;
+        r = adds_key && ls->geometry.lockop == LOCK_BY_INTENT ? intent_register(ls, queue, &io, run) : run(ls, queue, &io);
         if (r == BOT_EUNKNOWN)
             ls_power_doubt(ls);
         if (r != BOT_EATTENTION)
@@ -259,19 +261,6 @@ fence_check_quiet(struct lockspace *ls)
              "compare-and-writes may not be atomic any more (docs/internals/lun.md); they are tried",
              (unsigned long long)((clock_now_ns() - ls->preempted_since_ns) / NS_PER_MS), LUN_CAW_QUIET_MS);
     ls->fence_was_late = true;
-}
-
-int
-ls_fence_holder(struct lockspace *ls, bool *ret_held, enum lun_pr_type *ret_type, uint64_t *ret_key)
-{
-    struct lun_pr pr = { 0 };
-    int r = ls_fence_run(ls, ls->beat_queue, LUN_PR_READ_RESERVATION, &pr, ls_fence_wait);
-    if (r < 0)
-        return r;
-    *ret_held = pr.held;
-    *ret_type = pr.type;
-    *ret_key = pr.key;
-    return 0;
 }
 
 int

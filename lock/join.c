@@ -23,7 +23,9 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mutate.h"
+#include "base/scope.h"
 #include "base/text.h"
+#include "lock/intent_private.h"
 #include "lock/timeouts.h"
 
 #include <assert.h>
@@ -288,36 +290,21 @@ join_inherit(struct join *j)
     return r < 0 ? r : 0;
 }
 
-/* Registers on all paths.  Those for heartbeats that were lost since the queue was opened, and are back, carry nothing until they are let in.
- * That is the heartbeat's to do, and there is none yet.  What goes over them next is a compare-and-write of STATE: it fails if the slot is
- * in other hands by now. */
-static int
-join_register_paths(struct lockspace *ls)
-{
-    unsigned which = ls->beat_queue == ls->data ? 0 : 1;
-    uint32_t back = atomic_exchange(&ls->paths_back[which], 0);     /* before: who comes back later is not registered */
-    int r = ls->geometry.fence == LOCK_FENCE_PR ? ls_fence_register(ls, ls->key, ls_fence_wait) : 0;
-    for (unsigned path = 0; path < 32 && r == 0; path++) {
-        if (!(back & 1u << path))
-            continue;
-        atomic_fetch_and(&ls->paths_down[which], ~(1u << path));
-        int allowed = lun_path_allow(ls->beat_queue, path, true);
-        if (allowed < 0)
-            log_warn("lock: path %u: %s", path, bot_strerror(allowed));
-    }
-    return r;
-}
-
 static int
 join_register(struct join *j)
 {
     struct lockspace *ls = j->ls;
     if (ls->geometry.fence != LOCK_FENCE_PR)
-        return join_register_paths(ls);
-    int r = join_inherit(j);
+        return ls_join_register_paths(ls);
+    bool by_intent = ls->geometry.lockop == LOCK_BY_INTENT;
+    if (by_intent)                      /* a slot's key would make the intent of its last daemon count */
+        ls->key = slot_join_key(ls->geometry.volume_key, ls->host_uuid, false);
+    int r = by_intent ? intent_before_join(ls) : 0;
+    if (r == 0)
+        r = join_inherit(j);
     if (r < 0)
         return join_fails(j, r, "the registrations cannot be read");
-    r = join_register_paths(ls);
+    r = ls_join_register_paths(ls);
     if (r < 0)
         return join_fails(j, r, "our key cannot be registered at the array");
     r = ls_fence_reserve(ls, j->why, j->why_size, ls_fence_wait);
@@ -360,6 +347,7 @@ join_slot_once(struct join *j)
     ls->own.keeps_key = state.keeps_key = ls->keep_keys;
     j->lease_start_ns = clock_now_ns();
     r = ls_change_state(ls, &old, &state, &now);
+    j->lease_start_ns = MAX_OF(j->lease_start_ns, ls->intents.entered_ns);
     if (r < 0 && r != BOT_ESTALE)
         return join_fails(j, r, "the slot cannot be taken");
     return r;
@@ -394,14 +382,14 @@ join_take_key(struct join *j)
     if (ls->geometry.fence != LOCK_FENCE_PR)
         return 0;
     ls->key = ls->own.key;              /* it may be there: who was fencing our last life may have taken it, and left us alone then */
-    int r = join_register_paths(ls);
+    int r = ls_join_register_paths(ls);
     if (r == 0 && ls_fence_comes_late(ls))
         r = -EBUSY;                     /* for longer than a lease, perhaps */
     if (r == 0)
         r = ls_read_state(ls, ls->self.slot, &now);
     if (r < 0)
         return join_fails(j, r, "the key of the slot cannot be registered at the array");
-    j->known = now.token == ls->own.token;
+    ls->intents.is_member = j->known = now.token == ls->own.token;
     j->taken = j->taken && j->known;
     if (!j->known)
         return join_fails(j, BOT_EFENCED, "another host has recovered the slot already");
@@ -519,6 +507,9 @@ join_start(struct join *j)
     r = j->restarted ? ls_fence_end_own(ls) : 0;
     if (r < 0)
         return join_fails(j, r, "what our last daemon has under way cannot be ended");
+    r = ls->geometry.lockop == LOCK_BY_INTENT ? intent_repair(ls, true) : 0;
+    if (r < 0)
+        return join_fails(j, r, "the lock intents of this slot cannot be cleared");
     if (j->restarted && ls->ops.replay) {
         struct lock_slot_info info;
         ls_slot_info(ls, &ls->own, NULL, &info);
@@ -608,6 +599,7 @@ join_new(struct lun *lun, const struct lockspace_options *options)
     pthread_cond_init(&ls->beat_cond, &attributes);
     pthread_cond_init(&ls->changed, &attributes);
     pthread_cond_init(&ls->recover_cond, &attributes);
+    pthread_cond_init(&ls->intents.changed, &attributes);
     pthread_condattr_destroy(&attributes);
     return ls;
 }

@@ -449,6 +449,7 @@ ls_end(struct lockspace *ls, bool leave_slot)
     pthread_cond_destroy(&ls->beat_cond);
     pthread_cond_destroy(&ls->changed);
     pthread_cond_destroy(&ls->recover_cond);
+    pthread_cond_destroy(&ls->intents.changed);
     pthread_mutex_destroy(&ls->mutex);
     pthread_mutex_destroy(&ls->reserve6);
     free(ls->states);

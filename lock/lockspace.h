@@ -23,7 +23,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum lock_op_kind { LOCK_BY_CAW = 1, LOCK_BY_RESERVE6 = 2 };
+enum lock_op_kind { LOCK_BY_CAW = 1, LOCK_BY_RESERVE6 = 2, LOCK_BY_INTENT = 3 };
 enum lock_fence_kind { LOCK_FENCE_PR = 1, LOCK_FENCE_TIME = 2 };
 
 #ifndef LOCK_SLOTS_MAX      /* the simulator has fewer */
@@ -39,6 +39,7 @@ struct lock_geometry {
     uint64_t state_offset;          /* byte offset of the STATE array; slot n at + n * 4096 */
     uint64_t beat_offset;           /* byte offset of the BEAT array */
     uint64_t scratch_offset;        /* byte offset of a place that holds nothing, for trying the array; 0: none, not tried */
+    uint64_t intent_offset;         /* LOCK_BY_INTENT: byte offset of 2 * LOCK_SLOTS_MAX places, zero at first */
     enum lock_op_kind lockop;
     enum lock_fence_kind fence;
     uint8_t pr_type;                /* enum lun_pr_type: 7 or 5 */

@@ -17,6 +17,7 @@
  *      proof.c      the same behind each flush, where a reset may pass unheard
  *      reach.c      all hosts reach the LUN in the same way
  *      reserve6.c   compare-and-write for arrays that have none
+ *      intent*.c    the same with persistent reservations: intent_private.h
  *      slot_io.c    STATE and BEAT blocks on the LUN
  *      scan.c       all of them at once, around those that the array has lost
  *      lockspace.c  the rest: questions, leaving, losing
@@ -28,6 +29,7 @@
 #define BOTELLA_LOCK_LOCKSPACE_PRIVATE_H
 
 #include "lock/beat_step.h"
+#include "lock/intent.h"
 #include "lock/lockspace.h"
 #include "lock/slot.h"
 
@@ -99,6 +101,19 @@ struct ls_reach {
     uint32_t generation;
     uint64_t sequence;
     unsigned moves;                     /* of its BEAT, up to 2 */
+};
+
+/* LOCK_BY_INTENT; changed with the lockspace's mutex. */
+struct ls_intents {
+    pthread_cond_t changed;
+    bool is_member;                     /* of who joins: we have our slot's key, and so its intent blocks */
+    struct intent records;
+    uint64_t version, published;        /* of 'records' */
+    bool is_publishing;
+    bool is_changing, is_writing;       /* a STATE */
+    unsigned registering;
+    _Atomic uint64_t registrations;     /* that have ended */
+    _Atomic uint64_t entered_ns;        /* before the last write of a STATE */
 };
 
 struct guard;
@@ -207,6 +222,7 @@ struct lockspace {
     pthread_cond_t beat_cond;           /* wakes the beat thread */
     pthread_cond_t changed;             /* a scan was taken in, a recovery ended, lost */
     pthread_cond_t recover_cond;        /* wakes the recovery thread */
+    struct ls_intents intents;
     struct beat_state beat;
     struct lock_view view;
     struct slot_state own;              /* our STATE as we wrote it */
@@ -279,6 +295,9 @@ int ls_touch_state(struct lockspace *ls) BOT_CHECK_RESULT;
 void ls_sleep(struct lockspace *ls, uint64_t ms);
 /* Before others may have what a lock of ours protects: waits until nothing lands any more whose outcome is unknown by now. */
 void ls_wait_landed(struct lockspace *ls);
+
+/* paths.c: registers ls->key on all paths, while there is no heartbeat. */
+int ls_join_register_paths(struct lockspace *ls) BOT_CHECK_RESULT;
 
 /* --- slot_io.c ---------------------------------------------------------------------------------------------------- */
 

@@ -328,3 +328,23 @@ ls_paths_can_beat(const struct lockspace *ls)
     unsigned paths = ls->lun->info.path_count > 0 ? ls->lun->info.path_count : 1;
     return (unsigned)__builtin_popcount(ls->paths_down[1]) < paths;
 }
+
+/* Registers on all paths, for a host that joins.  Those for heartbeats that were lost since the queue was opened, and are back, carry nothing until they are let in.
+ * That is the heartbeat's to do, and there is none yet.  What goes over them next is a compare-and-write of STATE: it fails if the slot is
+ * in other hands by now. */
+int
+ls_join_register_paths(struct lockspace *ls)
+{
+    unsigned which = ls->beat_queue == ls->data ? 0 : 1;
+    uint32_t back = atomic_exchange(&ls->paths_back[which], 0);     /* before: who comes back later is not registered */
+    int r = ls->geometry.fence == LOCK_FENCE_PR ? ls_fence_register(ls, ls->key, ls_fence_wait) : 0;
+    for (unsigned path = 0; path < 32 && r == 0; path++) {
+        if (!(back & 1u << path))
+            continue;
+        atomic_fetch_and(&ls->paths_down[which], ~(1u << path));
+        int allowed = lun_path_allow(ls->beat_queue, path, true);
+        if (allowed < 0)
+            log_warn("lock: path %u: %s", path, bot_strerror(allowed));
+    }
+    return r;
+}

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "lock/intent_private.h"
 #include "lock/recover_step.h"
 
 #include <assert.h>
@@ -153,7 +154,9 @@ recovery_do(struct lockspace *ls, struct recover_state *s, const struct recover_
         log_note("lock: fencing slot %u: preempting key %016llx", s->victim.slot, (unsigned long long)s->preempting);
         event.kind = RECOVER_EVENT_PREEMPTED;
         event.result = recovery_prepare(ls, s);
-        if (event.result == 0)
+        if (event.result == 0 && slot_key_is_flag(s->preempting, ls->geometry.volume_key))
+            event.result = ls_touch_state(ls);          /* only a change of a STATE may evict a flag */
+        else if (event.result == 0)
             event.result = ls_fence_preempt(ls, s->preempting, !s->expelled);
         break;
     case RECOVER_ACT_RESET:
@@ -329,6 +332,25 @@ recovery_look_at_caw(struct lockspace *ls)
         ls_wait(ls, &ls->recover_cond, open ? RECOVERY_DOUBT_MS : RECOVERY_PART_MS);
 }
 
+/* With ls->mutex, which is released meanwhile.  A damaged intent blocks all other hosts; and an eviction cannot write down that our
+ * registration must stay. */
+static void
+recovery_tend_intents(struct lockspace *ls)
+{
+    ls_wait(ls, &ls->recover_cond, ls->geometry.lease_ms / 2);
+    if (ls->stop || ls->lost || recovery_next(ls).slot != LOCK_SLOT_NONE)
+        return;
+    pthread_mutex_unlock(&ls->mutex);
+    int r = ls_rights(ls);
+    if (r == 0)
+        r = intent_repair(ls, false);
+    if (r == 0 && ls->keep_keys)
+        r = ls_keep_key(ls, true);
+    if (r < 0)
+        log_debug("lock: the intent blocks were not checked: %s", bot_strerror(r));
+    pthread_mutex_lock(&ls->mutex);
+}
+
 static void *
 recovery_thread(void *arg)
 {
@@ -342,6 +364,10 @@ recovery_thread(void *arg)
         }
         if (victim.slot == LOCK_SLOT_NONE && ls_caw_is_open(ls) && !ls->lost) {
             recovery_look_at_caw(ls);
+            continue;
+        }
+        if (victim.slot == LOCK_SLOT_NONE && ls->geometry.lockop == LOCK_BY_INTENT && !ls->lost) {
+            recovery_tend_intents(ls);
             continue;
         }
         if (victim.slot == LOCK_SLOT_NONE || ls->lost) {

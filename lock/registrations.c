@@ -219,3 +219,16 @@ lockspace_forget_key(struct lockspace *ls, uint64_t key)
     r = ls_fence_forget(ls, key, ls_fence_wait);
     return r == BOT_ERESERVED ? -ENOENT : r;        /* its owner, or another of us, was faster */
 }
+
+int
+ls_fence_holder(struct lockspace *ls, bool *ret_held, enum lun_pr_type *ret_type, uint64_t *ret_key)
+{
+    struct lun_pr pr = { 0 };
+    int r = ls_fence_run(ls, ls->beat_queue, LUN_PR_READ_RESERVATION, &pr, ls_fence_wait);
+    if (r < 0)
+        return r;
+    *ret_held = pr.held;
+    *ret_type = pr.type;
+    *ret_key = pr.key;
+    return 0;
+}

@@ -56,7 +56,9 @@ slot_generation_next(uint32_t generation)
 /* In a key: no slot has these numbers. */
 #define SLOT_OF_JOINING 0xffull
 #define SLOT_OF_LEAVING 0xfeull
+#define SLOT_OF_FLAGS   0xfdull
 #define SLOT_JOIN_KEEPS 1ull
+#define SLOT_FLAG_BITS  0xffffull       /* a serial number, and SLOT_JOIN_KEEPS */
 
 static bool
 slot_generation_is_valid(uint32_t generation)
@@ -85,10 +87,24 @@ slot_join_key(uint16_t volume_key, const uint8_t host_uuid[16], bool keeps)
     return (slot_host_key(volume_key, SLOT_OF_JOINING, host_uuid) & ~SLOT_JOIN_KEEPS) | (keeps ? SLOT_JOIN_KEEPS : 0);
 }
 
+uint64_t
+slot_flag_key(uint16_t volume_key, const uint8_t host_uuid[16], uint16_t serial, bool keeps)
+{
+    uint64_t bits = (uint64_t)serial << 1 | (keeps ? SLOT_JOIN_KEEPS : 0);
+    return (slot_host_key(volume_key, SLOT_OF_FLAGS, host_uuid) & ~SLOT_FLAG_BITS) | (bits & SLOT_FLAG_BITS);
+}
+
+bool
+slot_key_is_flag(uint64_t key, uint16_t volume_key)
+{
+    return slot_key_is_of_slot(key, volume_key, SLOT_OF_FLAGS);
+}
+
 bool
 slot_key_is_of_join(uint64_t key, uint16_t volume_key, const uint8_t host_uuid[16])
 {
-    return (key | SLOT_JOIN_KEEPS) == slot_join_key(volume_key, host_uuid, true);
+    return (key | SLOT_JOIN_KEEPS) == slot_join_key(volume_key, host_uuid, true)
+        || (key & ~SLOT_FLAG_BITS) == slot_flag_key(volume_key, host_uuid, 0, false);
 }
 
 uint64_t
@@ -106,7 +122,7 @@ slot_key_keeps(uint64_t key, uint16_t volume_key)
 bool
 slot_key_is_of_joining(uint64_t key, uint16_t volume_key)
 {
-    return key >> 40 == ((uint64_t)volume_key << 8 | SLOT_OF_JOINING);
+    return key >> 40 == ((uint64_t)volume_key << 8 | SLOT_OF_JOINING) || slot_key_is_flag(key, volume_key);
 }
 
 bool

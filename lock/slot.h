@@ -114,6 +114,9 @@ uint64_t slot_key(uint16_t volume_key, uint16_t slot, uint32_t generation, uint3
 /* The key with which a host joins.  Two that want the same slot must not have the same key: who gets another one could not be told from the
  * first over a path that was lost meanwhile.  'keeps': it stands in the place of one that has to stay, and has to stay itself (fence.c). */
 uint64_t slot_join_key(uint16_t volume_key, const uint8_t host_uuid[16], bool keeps);
+/* A join key that is also its flag for one change of a STATE (intent_flag.c). */
+uint64_t slot_flag_key(uint16_t volume_key, const uint8_t host_uuid[16], uint16_t serial, bool keeps);
+bool slot_key_is_flag(uint64_t key, uint16_t volume_key);
 /* Whether 'key' is one with which that host joins. */
 bool slot_key_is_of_join(uint64_t key, uint16_t volume_key, const uint8_t host_uuid[16]);
 /* Whether it is one of any host with 'keeps'. */

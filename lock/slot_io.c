@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/mutate.h"
 #include "base/scope.h"
+#include "lock/intent_private.h"
 #include "lock/timeouts.h"
 
 #include <assert.h>
@@ -164,6 +165,10 @@ ls_caw(struct lockspace *ls, struct lun_queue *queue, uint64_t offset, const uin
 {
     int r;
     uint32_t resets = atomic_load(&ls->resets);
+    if (ls->geometry.lockop == LOCK_BY_INTENT) {
+        r = intent_change_record(&(struct intent_change){ ls, offset, expected, desired, clock_now_ns() });
+        return r == -EIO ? BOT_EUNKNOWN : r;
+    }
     if (ls->geometry.lockop == LOCK_BY_RESERVE6) {
         r = ls_reserve6_caw(ls, offset, expected, desired);
     } else {
@@ -218,6 +223,8 @@ ls_caw_state(struct lockspace *ls, const struct slot_state *old, const struct sl
 {
     uint8_t expected[SLOT_BLOCK_BYTES], desired[SLOT_BLOCK_BYTES];
     assert(slot_state_may_follow(old, state));
+    if (ls->geometry.lockop == LOCK_BY_INTENT)
+        return intent_change_state(ls, old, state);
     slot_state_encode(old, expected);
     slot_state_encode(state, desired);
     return ls_caw(ls, ls->beat_queue, slot_state_at(ls, old->slot), expected, desired, true);

@@ -26,6 +26,12 @@ lock_profile_parse(const char *name, enum lock_profile *ret_profile)
 }
 
 const char *
+lock_op_name(enum lock_op_kind lockop)
+{
+    return lockop == LOCK_BY_CAW ? "caw" : lockop == LOCK_BY_INTENT ? "intent" : "reserve6";
+}
+
+const char *
 lock_profile_name(enum lock_profile profile)
 {
     return profiles[profile].name;
@@ -111,8 +117,10 @@ geometry_check_place(const struct lock_geometry *g)
 static const char *
 geometry_check_kinds(const struct lock_geometry *g)
 {
-    if (g->lockop != LOCK_BY_CAW && g->lockop != LOCK_BY_RESERVE6)
-        return "locks change by compare-and-write or by RESERVE(6), and in no other way";
+    if (g->lockop < LOCK_BY_CAW || g->lockop > LOCK_BY_INTENT)
+        return "locks change by compare-and-write, intents or RESERVE(6), and in no other way";
+    if (g->lockop == LOCK_BY_INTENT && (g->fence != LOCK_FENCE_PR || !g->intent_offset))
+        return "locking by intents needs persistent reservations and an intent area";
     if (g->fence != LOCK_FENCE_PR && g->fence != LOCK_FENCE_TIME)
         return "the dead are fenced by persistent reservations or by time, and in no other way";
     if (g->lockop == LOCK_BY_RESERVE6 && g->fence != LOCK_FENCE_TIME)

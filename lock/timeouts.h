@@ -181,6 +181,9 @@ enum lock_profile { LOCK_PROFILE_SAFE = 0, LOCK_PROFILE_FAST = 1 };
 int lock_profile_parse(const char *name, enum lock_profile *ret_profile);
 const char *lock_profile_name(enum lock_profile profile);
 
+/* "caw", "reserve6" or "intent". */
+const char *lock_op_name(enum lock_op_kind lockop);
+
 /* Fills in the times of 'geometry' (beat_interval_ms, suspect_ms, lease_ms and, if its fence is LOCK_FENCE_TIME and
  * fence_wait_ms is shorter than it must be, fence_wait_ms). */
 void lock_times_fill(struct lock_geometry *geometry, enum lock_profile profile);

@@ -295,7 +295,7 @@ int lun_path_allow(struct lun_queue *queue, unsigned path, bool allow) BOT_CHECK
  * what is written 'once' keeps to a path that is registered. */
 uint32_t lun_late_keys(struct lun_queue *queue);
 
-/* Whether a plain write or UNMAP that has ended with BOT_EUNKNOWN may still land.  False once new logins have ended the sessions of all of them;
+/* Whether a write or UNMAP that has ended with BOT_EUNKNOWN may still land.  False once new logins have ended the sessions of all of them;
  * always true where the backend cannot tell. */
 bool lun_has_doubts(struct lun_queue *queue);
 

@@ -469,15 +469,14 @@ array_apply(struct array_task *task)
 static uint64_t
 array_delay_ns(const struct array_task *task)
 {
-    uint64_t delay_ns = 0, now_ns = fiber_now_ns(), lease_us = sim.config.geometry.lease_ms * 1000ull;
+    uint64_t delay_ns = sim.ambush ? sim.ambush(task) : 0, now_ns = fiber_now_ns(), lease_us = sim.config.geometry.lease_ms * 1000ull;
     if (array->host_hangs_until_ns[task->sender.host] > now_ns && task->op != LUN_READ)
         delay_ns = array->host_hangs_until_ns[task->sender.host] - now_ns + sim_between_ns(0, 1000);
     if (sim.config.late && !sim.healing && sim_chance(sim.config.late))
         delay_ns = sim_between_ns(1000, sim_chance(256) ? 3 * lease_us : lease_us / 2);
     if (array->hang_until_ns > now_ns && array->hang_until_ns - now_ns > delay_ns)
         delay_ns = array->hang_until_ns - now_ns + sim_between_ns(0, 1000);
-    uint64_t most_ns = array_most_ns();
-    return delay_ns < most_ns ? delay_ns : most_ns;
+    return delay_ns < array_most_ns() ? delay_ns : array_most_ns();
 }
 
 static bool
@@ -536,7 +535,7 @@ array_arrives(void *arg, uint64_t serial)
         array_reply(task, conflict);
         return;
     }
-    if (array->full_until_ns > fiber_now_ns() && task->op == LUN_WRITE && task->place >= SIM_PLACE_HOME) {
+    if (array->full_until_ns > fiber_now_ns() && task->op == LUN_WRITE && task->place >= SIM_PLACE_HOME && task->place < SIM_PLACE_INTENT) {
         array_reply(task, -ENOSPC);
         return;
     }
@@ -717,4 +716,5 @@ array_format(void)
     memcpy(array->stable, array->current, sizeof array->stable);
     unsigned last = sim.config.geometry.slot_count - 1u;
     array->lost[SIM_PLACE_STATE + last] = array->lost[SIM_PLACE_BEAT + last] = array->lost[SIM_PLACE_BEAT + last - 1] = sim.config.bad_blocks;
+    array->lost[SIM_PLACE_INTENT + last] = array->lost[SIM_PLACE_INTENT + LOCK_SLOTS_MAX + last - 1] = sim.config.bad_blocks;
 }

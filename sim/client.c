@@ -450,6 +450,9 @@ client_prover(void *arg)
             client_sleep_us(1000, 2000);
         f->busy = true;
         int r = client_prove_one(c, i);
+        /* A kernel's lost write from before ends the daemon, as in client_write_two(): it must join anew, and prove it then. */
+        if (r == BOT_ELEASE && sim.config.geometry.lockop == LOCK_BY_INTENT && !lockspace_has_landed(c->ls))
+            c->broken = true;
         if (r < 0 && r != BOT_EPOWER && !c->broken)     /* a loss of power may be noticed late; it joins anew */
             sim_fail("all is healed, and host %u cannot take and release lock %u: %s", c->host, i, bot_errname(r));
         f->busy = false;

@@ -253,9 +253,31 @@ fault_event(void *arg, uint64_t value)
     fiber_at(fiber_now_ns() + sim_between_ns(5000, sim_chance(512) ? 60000 : 700000), FIBER_NO_HOST, fault_event, NULL, 0);
 }
 
+static void
+fault_strike(void *arg, uint64_t host)
+{
+    (void)arg;
+    switch (sim.healing ? 3 : sim_random(3)) {
+    case 0: fault_crash_host((unsigned)host, fault_duration_ns()); break;
+    case 1: fault_freeze((unsigned)host); break;
+    case 2: fault_cut((unsigned)host); break;
+    }
+}
+
+static uint64_t
+fault_ambush(const struct array_task *task)
+{
+    bool of_state = task->place < SIM_PLACE_BEAT, of_lock = task->place >= SIM_PLACE_LOCK && task->place < SIM_PLACE_HOME;
+    if (task->op != LUN_WRITE || !(of_state || of_lock) || !sim_chance(of_state ? 150 : 10))
+        return 0;
+    fiber_at(fiber_now_ns() + sim_between_ns(0, 1000), FIBER_NO_HOST, fault_strike, NULL, (uint64_t)task->sender.host);
+    return fault_duration_ns();
+}
+
 void
 fault_begin(uint64_t until_ns)
 {
+    sim.ambush = sim.config.geometry.lockop == LOCK_BY_INTENT && sim.seed % 2 ? fault_ambush : NULL;
     faults_until_ns = until_ns;
     fiber_at(fiber_now_ns() + sim_between_ns(50000, 600000), FIBER_NO_HOST, fault_event, NULL, 0);
 }
@@ -263,6 +285,7 @@ fault_begin(uint64_t until_ns)
 void
 fault_heal(void)
 {
+    sim.ambush = NULL;
     for (unsigned v = 0; v < sim.config.volumes; v++) {
         (void)fiber_enter(v);
         for (unsigned i = 0; i < sim.config.hosts; i++) {

@@ -17,7 +17,7 @@ sim_botella_sim_SOURCES = \
 	sim/main.c \
 	sim/network.c sim/network.h \
 	sim/op.c sim/op.h \
-	sim/oracle.c sim/oracle.h sim/oracle_lease.c sim/oracle_private.h \
+	sim/oracle.c sim/oracle.h sim/oracle_atomic.c sim/oracle_lease.c sim/oracle_private.h \
 	sim/queue.c sim/queue.h sim/queue_private.h sim/queue_session.c \
 	sim/run.c sim/sim.h \
 	sim/shim.c sim/shim.h \
@@ -25,6 +25,7 @@ sim_botella_sim_SOURCES = \
 	sim/verdict.c sim/verdict.h \
 	sim/words.c sim/words.h \
 	lock/beat.c lock/beat_step.c lock/caw_watch.c lock/fence.c lock/guard.c lock/heir.c lock/join.c lock/locks.c lock/lockspace.c lock/paths.c lock/power.c lock/proof.c lock/reach.c lock/record.c \
+	lock/intent.c lock/intent_flag.c lock/intent_io.c lock/intent_records.c lock/intent_rivals.c lock/intent_states.c \
 	lock/faults.c lock/guard_retry.c lock/outage.c lun/reply.c \
 	lock/recover_step.c lock/recovery.c lock/registrations.c lock/reserve6.c lock/scan.c lock/slot.c lock/slot_io.c lock/stray.c lock/take_step.c lock/timeouts.c \
 	lun/probe/caw_check.c lun/emulated/reservation.c lun/iscsi/standin_step.c \

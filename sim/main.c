@@ -227,6 +227,8 @@ search(const struct options *options, uint64_t known, struct found *sum)
         one.count = options->count;
         one.jobs = options->jobs;
     }
+    if (strncmp(mutations[mutation].name, "intent-", 7) == 0 && one.first < SIM_INTENT_SEEDS)
+        one.first += SIM_INTENT_SEEDS;
     return run_workers(&one, sum);
 }
 
@@ -297,7 +299,7 @@ static const char help[] =
     "Usage: botella-sim [OPTION...]\n"
     "Runs the real code of lock/ and migrate/ on simulated hosts, arrays, networks and clocks, and checks its promises.\n"
     "  --seeds N        so many seeds (1000)\n"
-    "  --seed S         the first one (1)\n"
+    "  --seed S         the first one (1); from 1000000000000 on, volumes lock by intents\n"
     "  --hosts H        2 to 9 hosts; else as the seed says\n"
     "  --jobs J         worker processes (one for each core)\n"
     "  --trace          with one seed: tells every step; with more: of the first that fails\n"

@@ -410,7 +410,8 @@ oracle_check_sender(const struct array_task *task, unsigned place)
         || (oracle->heirs[sender->self.slot].generation == sender->self.generation
             && oracle->heirs[sender->self.slot].host != sender->host);
     bool take = task->op == LUN_CAW && place >= SIM_PLACE_LOCK && place < SIM_PLACE_HOME;       /* its locks were free when it left */
-    if ((beat || take) && !closed)
+    bool withdrawal = place == SIM_PLACE_INTENT + (unsigned)sender->self.slot && oracle->slots[sender->self.slot].state == LOCK_SLOT_FREE;
+    if ((beat || take || withdrawal) && !closed)
         return;                         /* of one that left in order: it names a life that is over */
     if (place >= SIM_PLACE_BEAT && (oracle_is_gone(sender->self) || closed))
         sim_fail("a %s of host %d lands at place %u, and slot %u generation %u, which it was, is fenced",
@@ -422,6 +423,12 @@ void
 oracle_write(const struct array_task *task, unsigned place, const uint8_t *old, const uint8_t *data)
 {
     oracle_check_sender(task, place);
+    bool is_compared = place < SIM_PLACE_BEAT || (place >= SIM_PLACE_LOCK && place < SIM_PLACE_HOME);
+    if (is_compared && sim.config.geometry.lockop == LOCK_BY_INTENT) {
+        oracle_check_atomic(task, place, old, data);
+        if (memcmp(old, data, SIM_BLOCK) == 0)
+            return;
+    }
     if (place < SIM_PLACE_BEAT)
         oracle_state_written(task, place - SIM_PLACE_STATE, data);
     else if (place < SIM_PLACE_LOCK)

@@ -21,7 +21,18 @@ struct oracle_lease {
     bool narrows;                       /* a block could not be read: the others are, in parts */
 };
 
+#define ORACLE_CHANGES 32
+
+/* The latest attempts to change a block, and what was written last; as CRCs. */
+struct oracle_changes {
+    uint32_t expected[ORACLE_CHANGES], desired[ORACLE_CHANGES], last;
+    unsigned count;
+};
+
+void oracle_check_atomic(const struct array_task *task, unsigned at, const uint8_t *old, const uint8_t *data);
+
 struct oracle {
+    struct oracle_changes changes[SIM_PLACE_HOME];
     struct slot_state slots[SIM_SLOTS_MAX];
     struct lock_record locks[SIM_LOCKS_MAX];
     uint64_t free_since_ns[SIM_LOCKS_MAX];      /* UINT64_MAX: is not */

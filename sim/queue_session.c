@@ -123,6 +123,8 @@ queue_session_lost(struct sim_queue *q, unsigned path)
         command_take_back(command);
         if (!op_repeats(command->io)) {
             queue_keeps_key(q, command, path);
+            if (command->io->op == LUN_WRITE)
+                q->paths[path].doubt_life = q->paths[path].life;
             command_ends(command, BOT_EUNKNOWN);
             continue;
         }

@@ -158,6 +158,11 @@ run_draw_array(struct sim_config *config)
     unsigned draw = sim_random(100);
     g->lockop = draw < 1 ? LOCK_BY_RESERVE6 : LOCK_BY_CAW;
     g->fence = draw < 3 ? LOCK_FENCE_TIME : LOCK_FENCE_PR;
+    if (sim.seed >= SIM_INTENT_SEEDS) {
+        g->lockop = LOCK_BY_INTENT;
+        g->fence = LOCK_FENCE_PR;
+        g->intent_offset = (uint64_t)SIM_PLACE_INTENT * LOCK_PLACE_BYTES;
+    }
     g->pr_type = sim_chance(700) ? LUN_PR_WRITE_EXCLUSIVE_ALL_REGISTRANTS : LUN_PR_WRITE_EXCLUSIVE_REGISTRANTS_ONLY;
     config->can_expel = sim_chance(400);
     config->abort = (enum sim_abort)sim_random(3);
@@ -171,12 +176,12 @@ run_draw_array(struct sim_config *config)
     config->aptpl = sim_chance(512);
     config->login_attention = sim_chance(300);
     (void)sim_chance(200);          /* said: registrations end with their session; the probe refuses that, old seeds still draw it */
-    config->paths = g->lockop == LOCK_BY_CAW && sim_chance(512) ? 2 : 1;
+    config->paths = g->lockop != LOCK_BY_RESERVE6 && sim_chance(512) ? 2 : 1;
     config->latency_us = 200 + sim_random(sim_chance(128) ? 12000 : 1200);
     config->late = sim_chance(512) ? sim_random(12) : 0;
     config->lose = sim_chance(512) ? sim_random(8) : 0;
     config->one_group = config->paths > 1 && config->latency_us % 2 == 0;
-    config->kernel = g->lockop == LOCK_BY_CAW && g->fence == LOCK_FENCE_PR && config->latency_us % 8 == 3;
+    config->kernel = g->fence == LOCK_FENCE_PR && config->latency_us % 8 == 3;
     config->durable_commits = config->volatile_cache && config->latency_us / 8 % 2 == 1;
     config->fua_works = config->latency_us / 16 % 4 == 3;
     config->bad_blocks = config->latency_us % 8 == 7;
@@ -194,6 +199,7 @@ run_draw(unsigned hosts)
     struct sim_config *config = &sim.config;
     struct lock_geometry *g = &config->geometry;
     *config = (struct sim_config){ .hosts = run_draw_hosts(), .locks = 1 + sim_random(SIM_FILES_MAX) };
+    sim.ambush = NULL;
     if (hosts != 0)
         config->hosts = hosts;
     g->volume_key = (uint16_t)(1 + sim_random(65535));
@@ -244,7 +250,7 @@ run_tell_world(void)
     const struct sim_config *c = &sim.config;
     const struct lock_geometry *g = &c->geometry;
     TRACE("seed %" PRIu64 ": %u hosts, %u volumes, %u locks, %u paths; %s, fenced by %s type %u%s, wait %u ms; heartbeat %u ms, late %u ms, "
-          "lease %u ms", sim.seed, c->hosts, c->volumes, c->locks, c->paths, g->lockop == LOCK_BY_CAW ? "compare-and-write" : "RESERVE(6)",
+          "lease %u ms", sim.seed, c->hosts, c->volumes, c->locks, c->paths, lock_op_name(g->lockop),
           g->fence == LOCK_FENCE_PR ? "reservations" : "time", g->pr_type, g->fence_needs_reset ? " and LUN RESET" : "",
           g->fence_wait_ms, g->beat_interval_ms, g->suspect_ms, g->lease_ms);
     TRACE("array: %s, %s, abort %s, expel %s, cache %s, APTPL %s, attention at login %s%s; %u us, "

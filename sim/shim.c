@@ -227,10 +227,18 @@ static uint8_t arenas[SIM_VOLUMES_MAX][SIM_HOSTS_MAX][ARENA_BYTES] __attribute__
 static size_t arena_used[SIM_VOLUMES_MAX][SIM_HOSTS_MAX];
 static bool claimed[SIM_VOLUMES_MAX][SIM_HOSTS_MAX];
 
+#define PLACES_KEPT 16
+static struct places {
+    uint8_t *memory;
+    size_t size;
+    bool is_free;
+} kept[SIM_VOLUMES_MAX][SIM_HOSTS_MAX][PLACES_KEPT];
+
 void
 shim_daemon_begins(unsigned host)
 {
     arena_used[fiber_context()][host] = 0;
+    memset(kept[fiber_context()][host], 0, sizeof kept[0][0]);
     claimed[fiber_context()][host] = false;
 }
 
@@ -251,10 +259,29 @@ shim_alloc(size_t size)
     return memset(arena_take(size), 0, size);
 }
 
+void
+shim_free(void *memory)
+{
+    for (unsigned i = 0; memory && i < PLACES_KEPT; i++)
+        kept[fiber_context()][fiber_host()][i].is_free |= kept[fiber_context()][fiber_host()][i].memory == memory;
+}
+
+static uint8_t *
+places_take(size_t size)
+{
+    struct places *all = kept[fiber_context()][fiber_host()];
+    for (struct places *one = all; one < all + PLACES_KEPT; one++)
+        if (!one->memory || (one->is_free && one->size == size)) {
+            *one = (struct places){ one->memory ? one->memory : arena_take(size), size, false };
+            return one->memory;
+        }
+    return arena_take(size);
+}
+
 void *
 shim_alloc_places(size_t size)
 {
-    uint8_t *places = arena_take(size);
+    uint8_t *places = places_take(size);
     assert(size % LOCK_PLACE_BYTES == 0);
     for (size_t at = 0; at < size; at += LOCK_PLACE_BYTES)
         memset(places + at, 0, SIM_BLOCK);

@@ -11,6 +11,7 @@
 #define LOCK_SLOTS_MAX      12
 #define LUN_PR_KEYS_MAX     64
 #define ARBITER_VOLUMES_MAX 4
+#define INTENT_STRIDE_MIN   4096U
 /* Leases are shorter here, too, and what hangs in an array (sim/array.c). */
 #define LOCK_DRAIN_MS       5000
 
@@ -50,6 +51,8 @@ int shim_close(int fd);
 void *shim_alloc(size_t size);
 /* For blocks of the LUN: zeroed is the first one of each place, as nobody looks at the others. */
 void *shim_alloc_places(size_t size);
+/* Only memory of shim_alloc_places() is used again. */
+void shim_free(void *memory);
 /* A new daemon of 'host': the memory of the last one is free. */
 void shim_daemon_begins(unsigned host);
 void shim_log(int level, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -79,7 +82,7 @@ void shim_log(int level, const char *format, ...) __attribute__((format(printf, 
 #define malloc(n)                           shim_alloc(n)
 #define calloc(n, s)                        shim_alloc((size_t)(n) * (s))
 #define aligned_alloc(a, n)                 shim_alloc_places(n)
-#define free(p)                             ((void)(p))
+#define free(p)                             shim_free(p)
 #undef log_err
 #undef log_warn
 #undef log_note

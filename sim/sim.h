@@ -54,7 +54,10 @@
 #define SIM_PLACE_LOCK      (SIM_PLACE_BEAT + SIM_SLOTS_MAX)
 #define SIM_PLACE_HOME      (SIM_PLACE_LOCK + SIM_LOCKS_MAX)            /* two each */
 #define SIM_PLACE_JOURNAL   (SIM_PLACE_HOME + 2 * SIM_LOCKS_MAX)        /* two for each record */
-#define SIM_PLACES          (SIM_PLACE_JOURNAL + 2 * SIM_JOURNAL * SIM_SLOTS_MAX)
+#define SIM_PLACE_INTENT    (SIM_PLACE_JOURNAL + 2 * SIM_JOURNAL * SIM_SLOTS_MAX)
+#define SIM_PLACES          (SIM_PLACE_INTENT + 2 * LOCK_SLOTS_MAX)
+
+#define SIM_INTENT_SEEDS    1000000000000ull    /* from this seed on, volumes lock by intents */
 
 _Static_assert(SIM_SLOTS_MAX <= LOCK_SLOTS_MAX, "more slots than sim/shim.h allows");
 
@@ -107,6 +110,8 @@ struct sim_host {
     uint32_t life;                  /* of the daemon; counts up over all hosts */
 };
 
+struct array_task;
+
 struct sim {
     uint64_t seed, random;
     struct sim_config config;
@@ -114,6 +119,7 @@ struct sim {
     struct sim_host *hosts;         /* of the context that runs */
     uint32_t lives;
     bool healing;                   /* no more faults */
+    uint64_t (*ambush)(const struct array_task *task);      /* with intents: how long it hangs; may plan a fault for its host */
     bool tracing;
     char failure[512];              /* why this seed fails; empty: it does not */
     uint64_t events;

@@ -119,6 +119,14 @@ again(struct iscsi_part *part, uint32_t delay_ms)
     list_append(&part->owner->queue->waiting, part);
 }
 
+/* A write that is given up may land until a login to the same portal group has ended its session on 'path'. */
+static void
+doubt(struct iscsi_queue *q, unsigned path, uint32_t group)
+{
+    bool other = atomic_fetch_or(&q->doubts, 1u << path) & 1u << path && q->paths[path].doubt_group != group;
+    q->paths[path].doubt_group = other ? -1 : (int64_t)group;
+}
+
 static void
 on_lost(struct iscsi_part *part)
 {
@@ -126,6 +134,8 @@ on_lost(struct iscsi_part *part)
     enum lun_op op = part->command.op;
     struct iscsi_path *path = &i->queue->paths[part->path];
     if (i->io->once || !(iscsi_is_read(op) || is_plain(op))) {
+        if (op == LUN_WRITE)
+            doubt(i->queue, part->path, path->session.group);
         part_end(part, BOT_EUNKNOWN);
         return;
     }
@@ -386,14 +396,6 @@ static bool
 ends_session(const struct iscsi_part *part)
 {
     return part->command.op == LUN_WRITE || part->command.op == LUN_UNMAP;
-}
-
-/* A write that is given up may land until a login to the same portal group has ended its session on 'path'. */
-static void
-doubt(struct iscsi_queue *q, unsigned path, uint32_t group)
-{
-    bool other = atomic_fetch_or(&q->doubts, 1u << path) & 1u << path && q->paths[path].doubt_group != group;
-    q->paths[path].doubt_group = other ? -1 : (int64_t)group;
 }
 
 static void

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Fuzz target for the three block formats of lock/: record, STATE and BEAT.
+ * Fuzz target for the block formats of lock/: record, STATE and BEAT; each input is also read as an intent.
  *
  * The first byte of the input says which, the rest (padded with zeros to a block) is the block; its magic, address and
  * checksum are put right first, as a fuzzer can not.  Whatever is accepted must encode to the very same bytes.
@@ -9,6 +9,7 @@
 #include "tests/fuzz.h"
 
 #include "base/crc32c.h"
+#include "lock/intent.h"
 #include "lock/record.h"
 #include "lock/slot.h"
 
@@ -68,6 +69,11 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memcpy(block, data + 1, size - 1 < sizeof block ? size - 1 : sizeof block);
     if (decode_and_encode(data[0], block, again) == 0 && memcmp(block, again, sizeof block) != 0)
         abort();
+    struct intent intent;
+    put_right(block, INTENT_MAGIC);
+    if (!intent_decode(block, SLOT, VOLUME, &intent) && !intent_names(&intent, ADDRESS))
+        abort();
+    intent_encode(&intent, VOLUME, again);
     return 0;
 }
 

@@ -8,3 +8,5 @@ dir=$(mktemp -d "${TMPDIR:-/tmp}/botella-hammer.XXXXXX")
 trap 'rm -rf "$dir"' EXIT
 truncate -s 16M "$dir/lun"
 "$builddir/tests/lock/hammer" -t "${BOTELLA_HAMMER_TAKES:-5000}" -k "${BOTELLA_HAMMER_KILLS:-3}" "$dir/lun"
+truncate -s 16M "$dir/other"
+"$builddir/tests/lock/hammer" -t "${BOTELLA_HAMMER_TAKES:-1000}" -k "${BOTELLA_HAMMER_KILLS:-3}" -o intent "$dir/other"

@@ -14,3 +14,4 @@ trap 'wait_for 30 target_lio_died || true' ERR # the kernel reports a soft locku
 "$builddir/tests/lock/hammer" -t "${BOTELLA_HAMMER_TAKES:-600}" -k "${BOTELLA_HAMMER_KILLS:-4}" -r "$source"
 # The same with the one reservation that has a single holder, who leaves or is killed like the others.
 "$builddir/tests/lock/hammer" -t "${BOTELLA_HAMMER_TAKES:-300}" -k "${BOTELLA_HAMMER_KILLS:-4}" -r -y 5 "$source"
+"$builddir/tests/lock/hammer" -t "${BOTELLA_HAMMER_TAKES:-300}" -k "${BOTELLA_HAMMER_KILLS:-4}" -r -o intent "$source"

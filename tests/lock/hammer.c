@@ -2,7 +2,7 @@
 /*
  * The hammer: processes of several "hosts" take one lock as often as they can, over any LUN; some are killed in between.
  *
- *      hammer [-t TAKES] [-k KILLS] [-p PROCESSES] [-o caw|reserve6] [-f pr|time] [-y TYPE] [-r] [-w MS] [-v] [-s] SOURCE
+ *      hammer [-t TAKES] [-k KILLS] [-p PROCESSES] [-o caw|intent|reserve6] [-f pr|time] [-y TYPE] [-r] [-w MS] [-v] [-s] SOURCE
  *
  *          -t  takes in all (2000)            -y  type of the reservation (7)
  *          -k  processes to kill (8)          -r  a LUN RESET is part of fencing
@@ -47,6 +47,7 @@
 #define SLOTS         32
 #define STATE_AT      (1u << 20)
 #define BEAT_AT       (2u << 20)
+#define INTENT_AT     (3u << 20)
 #define LOCK_AT       (4u << 20)
 #define DATA_AT       (5u << 20)
 #define EXIT_LOST     3
@@ -573,6 +574,7 @@ hammer_geometry(struct hammer *h)
     memcpy(g->volume_uuid, &(pid_t){ getpid() }, sizeof(pid_t));
     g->slot_count = SLOTS;
     g->state_offset = STATE_AT;
+    g->intent_offset = INTENT_AT;
     g->beat_offset = BEAT_AT;
     g->beat_interval_ms = 200;
     g->suspect_ms = 1000;
@@ -596,7 +598,7 @@ hammer_options(struct hammer *h, int argc, char **argv)
         case 't': h->goal = strtoull(optarg, NULL, 10); break;
         case 'k': h->kills = strtoull(optarg, NULL, 10); break;
         case 'p': h->processes = (unsigned)strtoul(optarg, NULL, 10); break;
-        case 'o': g->lockop = strcmp(optarg, "caw") == 0 ? LOCK_BY_CAW : LOCK_BY_RESERVE6; break;
+        case 'o': g->lockop = strcmp(optarg, "caw") == 0 ? LOCK_BY_CAW : strcmp(optarg, "intent") == 0 ? LOCK_BY_INTENT : LOCK_BY_RESERVE6; break;
         case 'f': g->fence = strcmp(optarg, "pr") == 0 ? LOCK_FENCE_PR : LOCK_FENCE_TIME; break;
         case 'y': g->pr_type = (uint8_t)strtoul(optarg, NULL, 10); break;
         case 'r': g->fence_needs_reset = true; break;
@@ -633,7 +635,7 @@ main(int argc, char **argv)
     };
     struct lun_queue *queue;
     if (!hammer_options(&h, argc, argv)) {
-        fprintf(stderr, "usage: hammer [-t TAKES] [-k KILLS] [-p PROCESSES] [-o caw|reserve6] [-f pr|time] [-y TYPE] [-r] "
+        fprintf(stderr, "usage: hammer [-t TAKES] [-k KILLS] [-p PROCESSES] [-o caw|intent|reserve6] [-f pr|time] [-y TYPE] [-r] "
                         "[-w MS] [-v] [-s] SOURCE\n");
         return 2;
     }

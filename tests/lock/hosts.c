@@ -153,11 +153,11 @@ hosts_open_on(struct hosts *hosts, enum lock_op_kind lockop, unsigned locks, con
     memset(hosts, 0, sizeof *hosts);
     struct memory_options options = *array;
     options.size_bytes = HOSTS_BYTES;
-    options.no_caw = lockop == LOCK_BY_RESERVE6;
+    options.no_caw = lockop != LOCK_BY_CAW;
     assert_int_equal(memory_store_create(&options, &hosts->store), 0);
     hosts->geometry = (struct lock_geometry){
         .volume_key = 0x5a5a, .slot_count = HOSTS_SLOTS, .state_offset = HOSTS_STATE_AT, .beat_offset = HOSTS_BEAT_AT,
-        .lockop = lockop, .fence = lockop == LOCK_BY_CAW ? LOCK_FENCE_PR : LOCK_FENCE_TIME,
+        .intent_offset = HOSTS_INTENTS_AT, .lockop = lockop, .fence = lockop != LOCK_BY_RESERVE6 ? LOCK_FENCE_PR : LOCK_FENCE_TIME,
         .pr_type = LUN_PR_WRITE_EXCLUSIVE_ALL_REGISTRANTS, .beat_interval_ms = 25, .suspect_ms = 400, .lease_ms = 1800,
     };
     hosts->geometry.volume_uuid[0] = ++volume;

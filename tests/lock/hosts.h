@@ -16,6 +16,7 @@
 #define HOSTS_GUARD_MS   60000      /* nothing here takes so long, however busy the machine is: it hangs */
 #define HOSTS_STATE_AT   (1u << 20)
 #define HOSTS_BEAT_AT    (2u << 20)
+#define HOSTS_INTENTS_AT (3u << 20)
 #define HOSTS_LOCKS_AT   (4ull << 20)
 #define HOSTS_DATA_AT    (8ull << 20)
 #define HOSTS_BYTES      (16u << 20)

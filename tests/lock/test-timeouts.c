@@ -93,7 +93,8 @@ test_nonsense_is_refused(void **unused)
     REFUSED(state_offset, 512, "4096");
     REFUSED(beat_offset, (1 << 20) + 4096, "overlap");
     REFUSED(beat_offset, UINT64_MAX - 4095, "beyond");
-    REFUSED(lockop, (enum lock_op_kind)3, "compare-and-write");
+    REFUSED(lockop, (enum lock_op_kind)4, "compare-and-write");
+    REFUSED(lockop, LOCK_BY_INTENT, "intent area");
     REFUSED(lockop, LOCK_BY_RESERVE6, "can not be used on one LUN");
     REFUSED(fence, (enum lock_fence_kind)0, "fenced");
     REFUSED(pr_type, 3, "type");

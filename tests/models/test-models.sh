@@ -102,5 +102,15 @@ done
 for place in 1 2; do
     expect violated reserve6 -DREACH=$place
 done
+
+for members in 0 1 2; do
+    expect holds intent -DMEMBERS=$members
+done
+for mutant in REGISTERS_ARMED OLD_SURVEY NO_DRAIN QUIET_EVICTION LOWERS_IN_DOUBT; do
+    expect violated intent -DMUTANT_$mutant
+done
+for place in 1 2; do
+    expect violated intent -DREACH=$place
+done
 echo "1..$count"
 exit $failed

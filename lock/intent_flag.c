@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Our flag for a change of STATE: a member's intent block, or the key of a host without a slot.
+ *
+ * Others pass the flag of a host that has no key.  So a new registration voids what we have seen,
+ * and none is made while a write is in flight: it would let that write in.
+ */
+#include "lock/intent_private.h"
+
+#include "base/clock.h"
+#include "base/mutate.h"
+#include "base/scope.h"
+#include "lock/timeouts.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define POLL_MS 10
+
+int
+intent_register(struct lockspace *ls, struct lun_queue *queue, struct lun_io *io, ls_runner *run)
+{
+    struct ls_intents *own = &ls->intents;
+    pthread_mutex_lock(&ls->mutex);
+    bool may = !own->is_writing;
+    own->registering += may;
+    pthread_mutex_unlock(&ls->mutex);
+    if (!may)
+        return -EBUSY;
+    int r = run(ls, queue, io);
+    SCOPED_LOCK(&ls->mutex);
+    own->registering--;
+    own->registrations++;
+    return r;
+}
+
+static bool
+begin_write(const struct intent_attempt *attempt)
+{
+    struct lockspace *ls = attempt->change.ls;
+    struct ls_intents *own = &ls->intents;
+    SCOPED_LOCK(&ls->mutex);
+    own->is_writing = !own->registering && own->registrations == attempt->registrations;
+    return own->is_writing;
+}
+
+/* Returns whether a new login has ended the write in doubt.  Nothing ends one in a kernel. */
+static bool
+await_certainty(struct lockspace *ls)
+{
+    uint64_t since_ns = clock_now_ns(), lease_ns = ls->geometry.lease_ms * NS_PER_MS;
+    while (lun_has_doubts(ls->beat_queue)) {
+        uint64_t until_ns = ls_outage_since_ns(ls, since_ns) + lease_ns;
+        if (ls->lun->info.io_unbounded || lockspace_check(ls) || clock_now_ns() > until_ns)
+            return false;
+        clock_sleep_ms(POLL_MS);
+    }
+    return true;
+}
+
+int
+intent_write(struct intent_attempt *attempt, uint64_t offset, const uint8_t *bytes)
+{
+    struct lockspace *ls = attempt->change.ls;
+    _Alignas(LOCK_PLACE_BYTES) uint8_t block[LOCK_PLACE_BYTES] = { 0 };
+    struct iovec iov = { memcpy(block, bytes, SLOT_BLOCK_BYTES), ls->block_bytes };
+    struct lun_io io = { .op = LUN_WRITE, .offset = offset, .iov = &iov, .iovcnt = 1 };
+    io.once = true;
+    io.timeout_ms = lock_beat_timeout_ms(&ls->geometry); /* a returning path waits for it */
+    uint32_t resets = ls->resets;
+    int r = ls->lost ? ls->lost : ls_caw_may(ls);
+    if (r || !begin_write(attempt))
+        return r ? r : BOT_EATTENTION;
+    attempt->is_up = true;
+    r = lun_run(ls->beat_queue, &io);
+    if (r == BOT_EUNKNOWN && !MUTATE(INTENT_STATE_IN_DOUBT) && !await_certainty(ls))
+        return intent_give_up(ls, "the outcome of a slot write is unknown");
+    pthread_mutex_lock(&ls->mutex);
+    ls->intents.is_writing = false;
+    pthread_mutex_unlock(&ls->mutex);
+    if (r == -ETIMEDOUT || (r == BOT_ERESERVED && !ls->intents.is_member))
+        return BOT_EATTENTION;
+    return r < 0 ? r : ls_settle(ls, ls->beat_queue, resets) ? BOT_EUNKNOWN : 0;
+}
+
+/* --- members ---------------------------------------------------------------------------------- */
+
+/* After a registration, the block may be that of our successor in the slot. */
+static int
+confirm_slot(struct intent_attempt *attempt)
+{
+    struct lockspace *ls = attempt->change.ls;
+    struct slot_state state;
+    uint64_t registrations = ls->intents.registrations;
+    int r = ls_fence_comes_late(ls) ? BOT_EATTENTION : ls_read_state(ls, ls->self.slot, &state);
+    if (slot_is_damaged(r)) /* such a slot is neither recovered nor joined */
+        r = 0;
+    else if (!r && (state.state != LOCK_SLOT_ACTIVE || state.generation != ls->self.generation ||
+                    state.incarnation != ls->incarnation))
+        r = BOT_ERESERVED;
+    if (!r)
+        attempt->registrations = registrations;
+    return r;
+}
+
+static int
+write_intent(struct intent_attempt *attempt, unsigned count, uint64_t address)
+{
+    struct lockspace *ls = attempt->change.ls;
+    const struct intent intent = { ls->self, attempt->token, count, { address } };
+    uint8_t bytes[SLOT_BLOCK_BYTES];
+    intent_encode(&intent, ls->geometry.volume_key, bytes);
+    return intent_write(attempt, intent_own_offset(ls, INTENTS_OF_STATES), bytes);
+}
+
+/* --- hosts without a slot --------------------------------------------------------------------- */
+
+static int
+raise_key(struct intent_attempt *attempt)
+{
+    struct lockspace *ls = attempt->change.ls;
+    uint16_t serial = (uint16_t)(ls_tokens(ls) >> 10);
+    attempt->is_up = true;
+    ls->key = slot_flag_key(ls->geometry.volume_key, ls->host_uuid, serial, ls->keep_keys);
+    int r = ls_join_register_paths(ls);
+    if (!r)
+        r = ls_fence_wait_for_keys(ls);
+    attempt->registrations = ls->intents.registrations;
+    if (r || !ls->key_doubted)
+        return r;
+    r = ls_fence_reset(ls); /* an earlier key may still arrive, and replace this one */
+    ls->key_doubted = r != 0;
+    return r ? r : BOT_EATTENTION;
+}
+
+static int
+lower_key(struct intent_attempt *attempt)
+{
+    struct lockspace *ls = attempt->change.ls;
+    ls->key = slot_join_key(ls->geometry.volume_key, ls->host_uuid, ls->keep_keys);
+    return ls_join_register_paths(ls);
+}
+
+/* --- both ------------------------------------------------------------------------------------- */
+
+int
+intent_raise(struct intent_attempt *attempt, uint64_t address)
+{
+    if (!attempt->change.ls->intents.is_member)
+        return attempt->is_up ? 0 : raise_key(attempt);
+    int r = attempt->is_up ? 0 : confirm_slot(attempt);
+    return r ? r : write_intent(attempt, 1, address);
+}
+
+void
+intent_lower(struct intent_attempt *attempt)
+{
+    struct lockspace *ls = attempt->change.ls;
+    struct intent_change retries = { .ls = ls, .began_ns = clock_now_ns() };
+    while (attempt->is_up && !ls->lost) {
+        if (!(ls->intents.is_member ? write_intent(attempt, 0, 0) : lower_key(attempt)))
+            break;
+        retries.began_ns = ls_outage_since_ns(ls, retries.began_ns);
+        if (ls->intents.is_member && confirm_slot(attempt) == BOT_ERESERVED)
+            break;
+        if (intent_pause(&retries))
+            intent_give_up(ls, "a slot intent cannot be withdrawn");
+    }
+    attempt->is_up = false;
+}

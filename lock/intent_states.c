@@ -1,0 +1,217 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Compare-and-write of a STATE (docs/models/intent.pml).
+ *
+ * It is the mutual exclusion of intent_records.c, but cannot wait for a dead rival's recovery,
+ * which is a change of STATE itself.  Instead it passes a rival that has no key, once the array has
+ * ended all commands that it had admitted.
+ */
+#include "lock/intent_private.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mutate.h"
+#include "base/scope.h"
+#include "lock/timeouts.h"
+
+#include <errno.h>
+
+#define WAIT_MS 100
+#define TRIES 8
+
+/* Twice for kernels: see recover_step.h. */
+static unsigned
+drains_needed(const struct lockspace *ls)
+{
+    return ls->lun->info.reach == LUN_REACH_BLOCK ? 2 : 1;
+}
+
+static int
+drain(struct lockspace *ls)
+{
+    int r = -EIO;
+    for (unsigned i = 0; r && i < TRIES; i++)
+        r = ls_fence_reset(ls);
+    if (r && r != -EOPNOTSUPP)
+        return r;
+    clock_sleep_ms(r ? LOCK_DRAIN_MS : ls->geometry.fence_wait_ms); /* timeouts.h, 10 */
+    return 0;
+}
+
+/* Without the reservation, a host needs no key to write. */
+static int
+reserve(struct lockspace *ls)
+{
+    char why[128];
+    return ls_fence_reserve(ls, why, sizeof why, ls_fence_wait);
+}
+
+/* Returns 1 if 'key' is listed; with a 'key' of 0, if a flag key is that ours could replace. */
+static int
+is_listed(struct lockspace *ls, uint64_t key)
+{
+    uint64_t keys[LUN_PR_KEYS_MAX];
+    uint16_t volume = ls->geometry.volume_key;
+    int count = ls_fence_keys(ls, keys, ls_fence_wait);
+    for (int i = 0; i < count; i++) {
+        bool may_be_here = ls->lun->info.reach == LUN_REACH_BLOCK ||
+                           slot_key_is_of_join(keys[i], volume, ls->host_uuid);
+        if (key ? keys[i] == key : slot_key_is_flag(keys[i], volume) && may_be_here)
+            return 1;
+    }
+    return MIN_OF(count, 0);
+}
+
+int
+intent_before_join(struct lockspace *ls)
+{
+    uint64_t until_ns = clock_now_ns() + ls->geometry.suspect_ms * NS_PER_MS;
+    int r;
+    while ((r = is_listed(ls, 0)) > 0 && clock_now_ns() < until_ns)
+        clock_sleep_ms(ls->geometry.beat_interval_ms / 8);
+    return r > 0 ? drain(ls) : r;
+}
+
+static int
+evict(struct intent_attempt *attempt, uint64_t key)
+{
+    struct lockspace *ls = attempt->change.ls;
+    uint16_t volume = ls->geometry.volume_key;
+    int r = intent_raise(attempt, INTENT_EVERYTHING);
+    if (!r)
+        r = reserve(ls);
+    if (r)
+        return r;
+    log_note("lock: preempting key %016llx, which blocks a change of a slot",
+             (unsigned long long)key);
+    bool is_ours = slot_key_is_of_join(key, volume, ls->host_uuid) ||
+                   slot_key_is_of_slot(key, volume, ls->self.slot);
+    if (!is_ours || slot_key_keeps(key, volume))
+        ls->keep_keys = true; /* its sessions remain: see fence.c */
+    r = -EIO;
+    for (unsigned i = 0; r && i < TRIES; i++)
+        r = ls_fence_preempt(ls, key, true) ? is_listed(ls, key) : 0;
+    return r || drain(ls) ? intent_give_up(ls, "a host that blocks a slot cannot be fenced") : 0;
+}
+
+/* A changed block ends the wait, and nobody is evicted for it. */
+static int
+look(struct intent_attempt *attempt, enum intent_move *ret_move, uint64_t *ret_key)
+{
+    const struct lockspace *ls = attempt->change.ls;
+    const struct intent_rival self = {
+        .key = ls->key,
+        .slot = ls->intents.is_member ? ls->self.slot : LOCK_SLOT_NONE,
+    };
+    int r = intent_survey(attempt);
+    *ret_move = intent_decide(&self, attempt->rivals, attempt->count, ret_key);
+    return r ? r : intent_compare(&attempt->change, INTENTS_OF_STATES);
+}
+
+/* With our flag up: 0 when the block is as expected, and no other host can write it.  The flag does
+ * not stay up for a rival that may be dead, or we would be taken for dead too. */
+static int
+enter(struct intent_attempt *attempt)
+{
+    struct lockspace *ls = attempt->change.ls;
+    uint64_t until_ns = clock_now_ns() + ls->geometry.beat_interval_ms * NS_PER_MS;
+    uint64_t drained = 0, key;
+    for (unsigned drains = 0;;) {
+        enum intent_move move;
+        uint64_t flags = 0;
+        int r = look(attempt, &move, &key);
+        for (unsigned i = 0; i < attempt->count; i++)
+            flags += attempt->rivals[i].flag;
+        if (move != INTENT_DRAIN || flags != drained)
+            drains = 0;
+        if (r || move == INTENT_ENTER || drains == drains_needed(ls))
+            return r;
+        if (move == INTENT_YIELD || (move == INTENT_WAIT && clock_now_ns() > until_ns))
+            return BOT_EATTENTION;
+        if (move == INTENT_EVICT)
+            r = evict(attempt, key);
+        if (move == INTENT_DRAIN) {
+            r = reserve(ls);
+            r = r ? r : drain(ls);
+            drained = flags;
+            drains++;
+        }
+        if (r || (r = intent_pause(&attempt->change)))
+            return r;
+    }
+}
+
+/* With our flag down. */
+static int
+await_turn(struct intent_attempt *attempt)
+{
+    enum intent_move move = INTENT_WAIT;
+    uint64_t key;
+    int r = 0;
+    while (!r && (move == INTENT_WAIT || move == INTENT_YIELD)) {
+        r = intent_pause(&attempt->change);
+        if (!r)
+            r = look(attempt, &move, &key);
+    }
+    return r;
+}
+
+static int
+try_once(struct intent_attempt *attempt)
+{
+    const struct intent_change *change = &attempt->change;
+    int r = intent_raise(attempt, change->address);
+    if (!r)
+        r = enter(attempt);
+    if (!r) {
+        WITNESS_CHANGE(change->address, change->expected, change->desired);
+        change->ls->intents.entered_ns = clock_now_ns();
+        r = intent_write(attempt, change->address, change->desired);
+    }
+    intent_lower(attempt);
+    return r;
+}
+
+/* A host changes one STATE at a time. */
+static void
+set_changing(struct lockspace *ls, bool is_changing)
+{
+    SCOPED_LOCK(&ls->mutex);
+    while (is_changing && ls->intents.is_changing)
+        ls_wait(ls, &ls->intents.changed, WAIT_MS);
+    ls->intents.is_changing = is_changing;
+    pthread_cond_broadcast(&ls->intents.changed);
+}
+
+int
+intent_change_state(struct lockspace *ls, const struct slot_state *old,
+                    const struct slot_state *state)
+{
+    uint8_t expected[SLOT_BLOCK_BYTES], desired[SLOT_BLOCK_BYTES];
+    uint64_t address = ls->geometry.state_offset + (uint64_t)old->slot * LOCK_PLACE_BYTES;
+    bool succeeds = !ls->intents.is_member && old->state == LOCK_SLOT_ACTIVE;
+    slot_state_encode(old, expected);
+    slot_state_encode(state, desired);
+    set_changing(ls, true);
+    struct intent_attempt attempt = {
+        .change = { ls, address, expected, desired, clock_now_ns() },
+        .token = state->token,
+        .succeeds = succeeds ? old->slot : LOCK_SLOT_NONE,
+    };
+    int r = ls->lost;
+    while (!r && (r = try_once(&attempt)) == BOT_EATTENTION)
+        r = await_turn(&attempt);
+    set_changing(ls, false);
+    return r;
+}
+
+int
+intent_rewrite_states(struct lockspace *ls)
+{
+    /* No such count: the slot is confirmed first. */
+    struct intent_attempt attempt = { .change.ls = ls, .registrations = UINT64_MAX, .is_up = true };
+    set_changing(ls, true);
+    intent_lower(&attempt);
+    set_changing(ls, false);
+    return ls->lost;
+}

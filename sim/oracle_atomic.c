@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* With intents: each write of a STATE or a lock record replaces what its host has compared. */
+#include "sim/oracle_private.h"
+
+#include <string.h>
+
+static uint32_t
+crc_of(const uint8_t *block)
+{
+    uint32_t crc;
+    memcpy(&crc, block + SIM_BLOCK - sizeof crc, sizeof crc);
+    return crc;
+}
+
+void
+oracle_witness(uint64_t address, const uint8_t *expected, const uint8_t *desired)
+{
+    struct oracle_changes *place = &oracle->changes[address / LOCK_PLACE_BYTES];
+    unsigned at = place->count++ % ORACLE_CHANGES;
+    place->expected[at] = crc_of(expected);
+    place->desired[at] = crc_of(desired);
+}
+
+/* A power loss may have undone the last write since it was compared.  A write may be resent. */
+void
+oracle_check_atomic(const struct array_task *task, unsigned at, const uint8_t *old,
+                    const uint8_t *data)
+{
+    struct oracle_changes *place = &oracle->changes[at];
+    bool is_good = crc_of(old) == crc_of(data) || place->last == crc_of(data);
+    for (unsigned i = 0; i < ORACLE_CHANGES; i++)
+        is_good |= place->desired[i] == crc_of(data) &&
+                   (place->expected[i] == crc_of(old) || place->expected[i] == place->last);
+    if (!is_good)
+        sim_fail("a write of host %d at place %u replaces something that it has not compared",
+                 task->sender.host, at);
+    place->last = crc_of(data);
+}
