@@ -84,6 +84,7 @@ for disk in $disks; do
     # The identity in VPD page 83h is made from the first 25 hexadecimal digits of this serial number.
     printf '%08x-0000-4000-8000-000000000000' $((0xb07e11a0 + count)) >"$unit/wwn/vpd_unit_serial"
     echo 1 >"$unit/enable"
+    ! grep -q array.no-caw /proc/cmdline || echo 0 >"$unit/attrib/emulate_caw"
     echo 1 >"$unit/attrib/emulate_tpu"
     echo 1 >"$unit/attrib/emulate_tpws"
     # With task-aborted status on, aborting what a dead host left waits for its session's time-out.

@@ -17,6 +17,7 @@
 array_start() {
     local kind=$1 size=$2 luns=$3 masked=$4 n
     node_start array
+    [[ -z ${LAB_NO_CAW:-} ]] || : >"$LAB_DIR/array/no-caw"
     [[ $masked == no ]] || : >"$LAB_DIR/array/admitted"
     node_link array san0 btl-san
     mkdir -p "$LAB_DATA"
@@ -42,7 +43,7 @@ array_power_on() {
 }
 
 array_is_masked() { [[ -e $LAB_DIR/array/admitted ]]; }
-array_options() { ! array_is_masked || echo array.masked; }
+array_options() { echo "$(! array_is_masked || echo array.masked)$([[ ! -e $LAB_DIR/array/no-caw ]] || echo " array.no-caw")"; }
 
 # array_admit NAME...: maps all LUNs to these initiator names, also after a restart.
 array_admit() {

@@ -19,6 +19,7 @@ Usage: ./setup lab VERB [ARGUMENT...]
   up [--hosts N] [--array lio|lio-aptpl|uml|tgt] [--luns N] [--size SIZE] [--profile fast|safe]
      [--zone HOST=ZONE[,ZONE]...]... [--no-cluster] [--unmasked]
                       make N hosts (3), a bridge, an iSCSI array; start corosync and botellad on each
+                      With LAB_NO_CAW=1 in the environment, the array has no COMPARE AND WRITE
   up --like NAME ...  the same, with an array that answers like that product; --like list names them
   admit HOST|IQN...   map the LUNs to the initiator names of a host, or to these
   down                take everything away again

@@ -329,7 +329,7 @@ ls_paths_can_beat(const struct lockspace *ls)
     return (unsigned)__builtin_popcount(ls->paths_down[1]) < paths;
 }
 
-/* Registers on all paths, for a host that joins.  Those for heartbeats that were lost since the queue was opened, and are back, carry nothing until they are let in.
+/* Registers on all paths.  Those for heartbeats that were lost since the queue was opened, and are back, carry nothing until they are let in.
  * That is the heartbeat's to do, and there is none yet.  What goes over them next is a compare-and-write of STATE: it fails if the slot is
  * in other hands by now. */
 int

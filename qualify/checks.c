@@ -25,7 +25,9 @@ check_probe(struct qualify *q, size_t host)
     if (outcome)
         return outcome;
     snprintf(q->uuid, sizeof q->uuid, "%s", json_text(made, "uuid"));
-    return op_reword(&q->op, 0, "COMPARE AND WRITE, and persistent reservations of type %lld; %s",
+    q->by_intents = json_number(made, "intents");
+    return op_reword(&q->op, 0, "%s, and persistent reservations of type %lld; %s",
+                     q->by_intents ? "Locks by intents" : "COMPARE AND WRITE",
                      json_number(made, "pr_type"),
                      json_number(made, "xcopy") ? "EXTENDED COPY works"
                                                 : "EXTENDED COPY is not used");

@@ -86,6 +86,8 @@ run_checks(struct qualify *q)
 {
     const char *obstacle = NULL;
     for (const struct check *check = checks; check < checks + ARRAY_SIZE(checks); check++) {
+        if (q->by_intents && check->run == check_atomicity) /* "locking" tests those */
+            continue;
         for (size_t n = 0; n < (check->per_host ? json_array_size(q->hosts) : 1); n++) {
             const char *host = check->per_host ? qualify_host(q, n) : NULL;
             if (q->op.cancelled)

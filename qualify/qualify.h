@@ -21,6 +21,7 @@ struct qualify {
      * and gets "result", or "error" and "message". */
     void (*call)(struct qualify *qualify, json_t *calls);
 
+    bool by_intents;
     char uuid[40]; /* of the test volume; "": none was made */
     bool shared;   /* botellad has seen that volume */
 };

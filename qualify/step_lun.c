@@ -156,6 +156,7 @@ make_volume(struct step *step, const struct lun_verdict *found)
     if (error)
         return step_error(step, "cannot make the volume: %s", *why ? why : bot_strerror(error));
     note_uuid(step, &super);
+    step_number(step, "intents", found->lockop == LUN_LOCKOP_INTENT);
     step_number(step, "pr_type", found->pr_type);
     step_number(step, "xcopy", found->xcopy);
     return true;
@@ -176,7 +177,7 @@ step_format(struct step *step)
     if (error)
         return step_error(step, "the probe has failed: %s", *why ? why : bot_strerror(error));
     json_object_set_new(step->op.result, "reasons", rpc_json_text(found.reasons));
-    if (found.lockop == LUN_LOCKOP_CAW && found.fence == LUN_FENCE_PR)
+    if (found.fence == LUN_FENCE_PR)
         return open_lun(step) && make_volume(step, &found);
     if (open_lun(step))
         (void)fill(step, VMFS_SCRATCH_OFFSET, 0);

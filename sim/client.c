@@ -453,6 +453,7 @@ client_prover(void *arg)
         /* A kernel's lost write from before ends the daemon, as in client_write_two(): it must join anew, and prove it then. */
         if (r == BOT_ELEASE && sim.config.geometry.lockop == LOCK_BY_INTENT && !lockspace_has_landed(c->ls))
             c->broken = true;
+        c->broken = c->broken || (r == BOT_EFENCED && oracle_is_condemned(c->ls->self));
         if (r < 0 && r != BOT_EPOWER && !c->broken)     /* a loss of power may be noticed late; it joins anew */
             sim_fail("all is healed, and host %u cannot take and release lock %u: %s", c->host, i, bot_errname(r));
         f->busy = false;

@@ -70,6 +70,8 @@ void oracle_suspended(unsigned host, bool suspended);
 void oracle_replays(unsigned host, struct lock_host victim);
 void oracle_joined(unsigned host);
 void oracle_fences(unsigned host, unsigned slot);
+/* Whether the last fence of that life began during the faults: its preempt may land at any time. */
+bool oracle_is_condemned(struct lock_host life);
 /* The commit of that version was confirmed: it must not be lost any more. */
 void oracle_committed(unsigned host, unsigned lock, uint64_t sequence, uint64_t version);
 /* What was read after a take. */

@@ -104,6 +104,7 @@ oracle_fences(unsigned host, unsigned slot)
     const struct lock_geometry *g = &sim.config.geometry;
     uint64_t now_ns = fiber_now_ns(), since_ns = lease->streak_ns;
     uint64_t least_ns = g->suspect_ms * SIM_MS / 2;        /* what it knows is older than what we see by up to a round */
+    oracle->condemned[slot] = sim.healing ? 0 : oracle->slots[slot].generation;
     /* What failed a moment ago it may not have taken in yet: a round ends when its last part does. */
     if (now_ns - since_ns < (lock_gap_ms(g) + lock_beat_timeout_ms(g)) * SIM_MS * 65 / 64)
         since_ns = lease->last_streak_ns;
@@ -116,6 +117,12 @@ oracle_fences(unsigned host, unsigned slot)
         sim_fail("host %u begins to fence slot %u, which had the same outage, %.1f ms after it has resumed", host, slot,
                  (double)(now_ns - lease->resumed_ns) / 1e6);
     verdict_fences(host, &oracle->slots[slot]);
+}
+
+bool
+oracle_is_condemned(struct lock_host life)
+{
+    return oracle->condemned[life.slot] == life.generation;
 }
 
 void

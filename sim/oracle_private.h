@@ -32,6 +32,7 @@ struct oracle_changes {
 void oracle_check_atomic(const struct array_task *task, unsigned at, const uint8_t *old, const uint8_t *data);
 
 struct oracle {
+    uint32_t condemned[SIM_SLOTS_MAX];      /* the generation whose fence began before all was healed */
     struct oracle_changes changes[SIM_PLACE_HOME];
     struct slot_state slots[SIM_SLOTS_MAX];
     struct lock_record locks[SIM_LOCKS_MAX];

@@ -118,7 +118,7 @@ look_first(struct command *command, const char *source, const struct lun_options
 static const char *
 lockop_name(enum lun_lockop lockop)
 {
-    return lockop == LUN_LOCKOP_CAW ? "caw" : lockop == LUN_LOCKOP_RESERVE6 ? "reserve6" : "none";
+    return lockop == LUN_LOCKOP_CAW ? "caw" : lockop == LUN_LOCKOP_INTENT ? "intent" : lockop == LUN_LOCKOP_RESERVE6 ? "reserve6" : "none";
 }
 
 static json_t *

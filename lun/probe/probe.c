@@ -364,8 +364,8 @@ probe_unmap(struct probe *p)
 static void
 judge(struct lun_verdict *v)
 {
-    v->lockop = v->caw ? LUN_LOCKOP_CAW : v->reserve6 ? LUN_LOCKOP_RESERVE6 : LUN_LOCKOP_NONE;
-    v->fence = v->caw && v->pr_type ? LUN_FENCE_PR : LUN_FENCE_TIME;
+    v->lockop = v->caw ? LUN_LOCKOP_CAW : v->pr_type ? LUN_LOCKOP_INTENT : v->reserve6 ? LUN_LOCKOP_RESERVE6 : LUN_LOCKOP_NONE;
+    v->fence = v->pr_type ? LUN_FENCE_PR : LUN_FENCE_TIME;
 }
 
 static int
@@ -382,7 +382,7 @@ run_steps(struct probe *p)
     probe_step(p, "RESERVE(6)");
     p->trouble = 0;
     p->verdict.reserve6 = reserve6_works(p);
-    if (!p->verdict.caw && !p->verdict.reserve6 && p->trouble)
+    if (!p->verdict.caw && !p->verdict.pr_type && !p->verdict.reserve6 && p->trouble)
         return probe_unfinished(p, "RESERVE(6)");
     error = probe_unmap(p);
     judge(&p->verdict);

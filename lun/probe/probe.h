@@ -25,7 +25,7 @@
 #define LUN_PROBE_HOSTS       3
 #define LUN_PROBE_HOSTS_MIN   2
 
-enum lun_lockop { LUN_LOCKOP_NONE = 0, LUN_LOCKOP_CAW = 1, LUN_LOCKOP_RESERVE6 = 2 };
+enum lun_lockop { LUN_LOCKOP_NONE = 0, LUN_LOCKOP_CAW = 1, LUN_LOCKOP_RESERVE6 = 2, LUN_LOCKOP_INTENT = 3 };
 enum lun_fence { LUN_FENCE_PR = 1, LUN_FENCE_TIME = 2 };
 
 struct lun_verdict {

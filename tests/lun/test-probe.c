@@ -293,8 +293,8 @@ false_winners(void **state)
     struct lun_verdict v = probe_liar(LIE_CAW_WINS);
     assert_false(v.caw);
     assert_non_null(strstr(v.reasons, "NOT atomic"));
-    assert_int_equal(v.lockop, LUN_LOCKOP_RESERVE6);
-    assert_int_equal(v.fence, LUN_FENCE_TIME);
+    assert_int_equal(v.lockop, LUN_LOCKOP_INTENT);
+    assert_int_equal(v.fence, LUN_FENCE_PR);
 }
 
 static void
@@ -451,8 +451,8 @@ little(void **state)
     assert_int_equal(try_options(LIE_NONE, &options, &v, why), 0);
     forget();
     assert_false(v.caw || v.unmap);
-    assert_int_equal(v.lockop, LUN_LOCKOP_RESERVE6);
-    assert_int_equal(v.fence, LUN_FENCE_TIME);
+    assert_int_equal(v.lockop, LUN_LOCKOP_INTENT);
+    assert_int_equal(v.fence, LUN_FENCE_PR);
 }
 
 /* Registrations that go with their session keep nobody out while another logs in. */

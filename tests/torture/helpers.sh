@@ -14,7 +14,7 @@ torture_up() {
     mkdir "$target"
     for volume in fast slow; do
         on h1 mkfs.botella --quiet --label $volume --zone intranet --slots 4 --no-probe \
-            --profile fast "${@:2}" "$(lun $volume)"
+            --profile fast ${LAB_NO_CAW:+--lockop intent} "${@:2}" "$(lun $volume)"
     done
 }
 

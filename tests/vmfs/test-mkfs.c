@@ -81,6 +81,15 @@ test_refusals(void **state)
     assert_int_equal(vmfs_mkfs_plan(&options, &info, &verdict, &super, why, sizeof why), BOT_EREFUSED);
     options.lockop = 0;
     assert_int_equal(vmfs_mkfs_plan(&options, &info, &verdict, &super, why, sizeof why), 0);
+    assert_true(super.lockop == LOCK_BY_INTENT && super.fence == LOCK_FENCE_PR && super.incompat & VMFS_INCOMPAT_INTENTS);
+    options.fence = LOCK_FENCE_TIME;
+    assert_int_equal(vmfs_mkfs_plan(&options, &info, &verdict, &super, why, sizeof why), 0);
+    assert_true(super.lockop == LOCK_BY_RESERVE6 && !(super.incompat & VMFS_INCOMPAT_INTENTS));
+    verdict.pr_type = 0;
+    options = (struct vmfs_mkfs_options){ .lockop = LOCK_BY_INTENT };
+    assert_int_equal(vmfs_mkfs_plan(&options, &info, &verdict, &super, why, sizeof why), BOT_EREFUSED);
+    options.lockop = 0;
+    assert_int_equal(vmfs_mkfs_plan(&options, &info, &verdict, &super, why, sizeof why), 0);
     assert_int_equal(super.lockop, LOCK_BY_RESERVE6);
     assert_int_equal(super.fence, LOCK_FENCE_TIME);
     assert_true(super.fence_wait_ms > 0);

@@ -41,6 +41,7 @@
 
 #define VMFS_SUPER0_OFFSET      (1ull * VMFS_MIB)
 #define VMFS_STATE_OFFSET       (2ull * VMFS_MIB)
+#define VMFS_INTENT_OFFSET      (VMFS_STATE_OFFSET + VMFS_MIB / 2)
 #define VMFS_BEAT_OFFSET        (3ull * VMFS_MIB)
 #define VMFS_SLOT_OFFSET        (4ull * VMFS_MIB)       /* slot roots */
 #define VMFS_CHANGES_OFFSET     (VMFS_SLOT_OFFSET + VMFS_MIB / 4)      /* which groups hosts have changed */
@@ -107,9 +108,10 @@ _Static_assert(sizeof(struct vmfs_disk_header) == 64, "header is 64 bytes");
 #define VMFS_INCOMPAT_PARTIAL_COW 0x20ull   /* extents may have a base: partial.h */
 #define VMFS_INCOMPAT_WIDE_EPOCHS 0x40ull   /* the birth of a base has 32 bits instead of 16 */
 #define VMFS_INCOMPAT_FAST_COW 0x80ull      /* shared pairs take writes (tree/pair.h), and journal records may shift bytes */
+#define VMFS_INCOMPAT_INTENTS 0x100ull      /* lockop is LOCK_BY_INTENT */
 #define VMFS_INCOMPAT_KNOWN  (VMFS_INCOMPAT_REPAIR | VMFS_INCOMPAT_GROWING | VMFS_INCOMPAT_RESIGN | VMFS_INCOMPAT_MADE_AS | \
                               VMFS_INCOMPAT_INODE_COUNT | VMFS_INCOMPAT_PARTIAL_COW | VMFS_INCOMPAT_WIDE_EPOCHS | \
-                              VMFS_INCOMPAT_FAST_COW)
+                              VMFS_INCOMPAT_FAST_COW | VMFS_INCOMPAT_INTENTS)
 #define VMFS_RO_COMPAT_KNOWN 0ull
 #define VMFS_COMPAT_KNOWN    0ull
 

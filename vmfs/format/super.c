@@ -89,9 +89,10 @@ check_locking(const struct vmfs_super *super, const char **why)
     bool pr = super->fence == LOCK_FENCE_PR;
     REQUIRE(super->slot_count >= 1 && super->slot_count <= VMFS_SLOTS_MAX, "number of slots");
     REQUIRE(super->volume_key != 0, "key of the volume");
-    REQUIRE(super->lockop == LOCK_BY_CAW || super->lockop == LOCK_BY_RESERVE6, "lockop");
+    REQUIRE(super->lockop >= LOCK_BY_CAW && super->lockop <= LOCK_BY_INTENT, "lockop");
+    REQUIRE((super->lockop == LOCK_BY_INTENT) == !!(super->incompat & VMFS_INCOMPAT_INTENTS), "lockop");
     REQUIRE(pr || super->fence == LOCK_FENCE_TIME, "fence");
-    REQUIRE(!pr || super->lockop == LOCK_BY_CAW, "fence");
+    REQUIRE(super->lockop != (pr ? LOCK_BY_RESERVE6 : LOCK_BY_INTENT), "fence");
     REQUIRE(!pr || super->pr_type == LUN_PR_WRITE_EXCLUSIVE_REGISTRANTS_ONLY
             || super->pr_type == LUN_PR_WRITE_EXCLUSIVE_ALL_REGISTRANTS, "type of reservation");
     REQUIRE(pr || super->pr_type == 0, "type of reservation");
@@ -221,7 +222,7 @@ vmfs_super_geometry(const struct vmfs_super *super, struct lock_geometry *ret_ge
     struct lock_geometry geometry = {
         .volume_key = super->volume_key, .slot_count = super->slot_count,
         .state_offset = VMFS_STATE_OFFSET, .beat_offset = VMFS_BEAT_OFFSET, .scratch_offset = VMFS_SCRATCH_OFFSET,
-        .lockop = super->lockop, .fence = super->fence, .pr_type = super->pr_type,
+        .intent_offset = VMFS_INTENT_OFFSET, .lockop = super->lockop, .fence = super->fence, .pr_type = super->pr_type,
         .fence_needs_reset = super->fence_needs_reset, .fence_wait_ms = super->fence_wait_ms,
         .beat_interval_ms = super->beat_interval_ms, .lease_ms = super->lease_ms, .suspect_ms = super->suspect_ms,
     };

@@ -6,6 +6,7 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "lock/paths.h"
+#include "lock/timeouts.h"
 #include "vmfs/core.h"
 #include "vmfs/pool.h"
 
@@ -167,7 +168,7 @@ vmfs_json_status(struct vmfs_volume *vol, const struct vmfs_ctl_options *options
                              "pid", (int)getpid(), "now_ns", (json_int_t)clock_now_ns());
     json_object_set_new(json, "supervisor", vmfs_ctl_is_supervised(options) ? json_integer(options->supervisor) : json_null());
     json_object_set_new(json, "size_bytes", json_integer((json_int_t)super->size_bytes));
-    json_object_set_new(json, "lockop", json_string(super->lockop == LOCK_BY_CAW ? "caw" : "reserve6"));
+    json_object_set_new(json, "lockop", json_string(lock_op_name(super->lockop)));
     json_object_set_new(json, "fence", json_string(super->fence == LOCK_FENCE_PR ? "pr" : "time"));
     if (options->watchdog)
         json_object_set_new(json, "watchdog", json_string(options->watchdog));

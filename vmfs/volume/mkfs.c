@@ -191,12 +191,19 @@ plan_layout(const struct vmfs_mkfs_options *options, const struct lun_info *info
     return 0;
 }
 
+static enum lock_op_kind
+choose_lockop(const struct vmfs_mkfs_options *options, const struct vmfs_mkfs_verdict *verdict)
+{
+    bool fences = verdict->pr_type && (options->fence ? options->fence == LOCK_FENCE_PR : verdict->probed);
+    return options->lockop ? options->lockop : verdict->caw ? LOCK_BY_CAW : fences ? LOCK_BY_INTENT : LOCK_BY_RESERVE6;
+}
+
 static int
 plan_locking(const struct vmfs_mkfs_options *options, const struct lun_info *info, const struct vmfs_mkfs_verdict *verdict,
              struct vmfs_super *super, char *why, size_t why_size)
 {
-    enum lock_op_kind lockop = options->lockop ? options->lockop : verdict->caw ? LOCK_BY_CAW : LOCK_BY_RESERVE6;
-    bool can_pr = verdict->pr_type != 0 && lockop == LOCK_BY_CAW;
+    enum lock_op_kind lockop = choose_lockop(options, verdict);
+    bool can_pr = verdict->pr_type != 0 && lockop != LOCK_BY_RESERVE6;
     enum lock_fence_kind fence = options->fence ? options->fence : can_pr ? LOCK_FENCE_PR : LOCK_FENCE_TIME;
     const char *found = verdict->probed ? "the probe found" : "the LUN says";
     if (lockop == LOCK_BY_CAW && !verdict->caw)
@@ -205,8 +212,11 @@ plan_locking(const struct vmfs_mkfs_options *options, const struct lun_info *inf
         return fail(BOT_EREFUSED, why, why_size, "%s that there is neither COMPARE AND WRITE nor RESERVE(6): locks cannot be "
                     "kept on it", found);
     if (fence == LOCK_FENCE_PR && lockop == LOCK_BY_RESERVE6)
-        return fail(-EINVAL, why, why_size, "--fence pr needs --lockop caw: RESERVE(6) and persistent reservations exclude "
+        return fail(-EINVAL, why, why_size, "--fence pr needs --lockop caw or intent: RESERVE(6) and persistent reservations exclude "
                     "each other");
+    if (fence != LOCK_FENCE_PR && lockop == LOCK_BY_INTENT)
+        return fail(options->fence ? -EINVAL : BOT_EREFUSED, why, why_size, "--lockop intent needs --fence pr, and a LUN whose "
+                    "persistent reservations can fence");
     if (fence == LOCK_FENCE_PR && verdict->registrations_end)
         return fail(BOT_EREFUSED, why, why_size, "--fence pr: %s that registrations of this array end with the session that made "
                     "them, so that a host that was fenced could write while another one logs in: use --fence time, or a LUN of "
@@ -217,6 +227,7 @@ plan_locking(const struct vmfs_mkfs_options *options, const struct lun_info *inf
         return fail(BOT_EREFUSED, why, why_size, "fencing by time needs writes that complete in bounded time, and the kernel may hold those of a "
                     "block device back for minutes: reach the LUN by iscsi://..., or use --fence pr");
     super->lockop = lockop;
+    super->incompat |= lockop == LOCK_BY_INTENT ? VMFS_INCOMPAT_INTENTS : 0;
     super->fence = fence;
     super->pr_type = fence == LOCK_FENCE_PR ? verdict->pr_type : 0;
     super->fence_needs_reset = fence == LOCK_FENCE_PR && verdict->fence_needs_reset;

@@ -70,7 +70,7 @@ static const char usage[] =
     "      --disable partial-cow  make a volume that release 0.1.0 can mount\n"
     "      --disable wide-epochs  make a volume that releases 0.2.0 and 0.3.0 can mount\n"
     "  -s, --slots N           how many hosts may have it mounted at once, 1 to 64 (16)\n"
-    "      --lockop caw|reserve6   how locks change (what the LUN can do best)\n"
+    "      --lockop METHOD         caw, intent or reserve6 (what the LUN can do best)\n"
     "      --fence pr|time     how dead hosts are fenced (what the LUN can do best)\n"
     "      --profile safe|fast how soon a silent host is declared dead (safe)\n"
     "      --lease TIME        instead of the profile's lease, up to 45s; with --fence time, the longest outage that guests survive\n"
@@ -125,7 +125,8 @@ read_word(const char *option, const char *value, const char *const *words, int c
     for (int i = 0; i < count; i++)
         if (!strcmp(value, words[i]))
             return i + 1;
-    fprintf(stderr, "mkfs.botella: %s: '%s' is not %s or %s\n", option, value, words[0], words[1]);
+    fprintf(stderr, "mkfs.botella: %s: '%s' is not %s or %s%s%s\n", option, value, words[0], words[1], count > 2 ? " or " : "",
+            count > 2 ? words[2] : "");
     return -EINVAL;
 }
 
@@ -175,7 +176,7 @@ read_feature(const char *value, bool enable, struct mkfs_arguments *a)
 static int
 read_option(int option, const char *value, struct mkfs_arguments *a)
 {
-    static const char *const lockops[] = { "caw", "reserve6" }, *const fences[] = { "pr", "time" };
+    static const char *const lockops[] = { "caw", "reserve6", "intent" }, *const fences[] = { "pr", "time" };
     uint64_t number;
     int word, err = 0;
     switch (option) {
@@ -190,7 +191,7 @@ read_option(int option, const char *value, struct mkfs_arguments *a)
         a->options.slots = err ? 0 : (unsigned)number;
         return err;
     case OPT_LOCKOP:
-        word = read_word("--lockop", value, lockops, 2);
+        word = read_word("--lockop", value, lockops, 3);
         a->options.lockop = word < 0 ? 0 : (enum lock_op_kind)word;
         return word < 0 ? word : 0;
     case OPT_FENCE:
@@ -254,12 +255,6 @@ read_arguments(int argc, char **argv, struct mkfs_arguments *a)
 /* --- telling ---------------------------------------------------------------------------------------------------------------- */
 
 static const char *
-lockop_name(enum lock_op_kind lockop)
-{
-    return lockop == LOCK_BY_CAW ? "caw" : "reserve6";
-}
-
-static const char *
 fence_name(enum lock_fence_kind fence)
 {
     return fence == LOCK_FENCE_PR ? "pr" : "time";
@@ -282,7 +277,7 @@ put_plan(json_t *root, const struct mkfs_outcome *outcome)
         "uuid", uuid, "label", super->label, "zone", super->zone, "size_bytes", (json_int_t)super->size_bytes,
         "cluster_bytes", (json_int_t)1 << super->cluster_shift, "groups", (json_int_t)super->group_count,
         "group_bytes", (json_int_t)group_bytes(super), "slots", super->slot_count, "block_bytes", (int)super->block_bytes,
-        "journal_bytes", (json_int_t)super->journal_bytes, "lockop", lockop_name(super->lockop),
+        "journal_bytes", (json_int_t)super->journal_bytes, "lockop", lock_op_name(super->lockop),
         "fence", fence_name(super->fence), "pr_type", super->pr_type, "fence_needs_reset", super->fence_needs_reset,
         "fence_wait_ms", (int)super->fence_wait_ms, "profile", lock_profile_name(outcome->arguments->options.profile),
         "beat_interval_ms", (int)super->beat_interval_ms, "suspect_ms", (int)super->suspect_ms,
@@ -324,7 +319,8 @@ print_locking(const struct vmfs_super *super, const struct vmfs_mkfs_verdict *ve
 {
     struct lock_geometry geometry;
     vmfs_super_geometry(super, &geometry);
-    printf("  locks by %s, dead hosts fenced by %s", super->lockop == LOCK_BY_CAW ? "compare-and-write" : "RESERVE(6)",
+    printf("  locks by %s, dead hosts fenced by %s", super->lockop == LOCK_BY_CAW ? "compare-and-write"
+           : super->lockop == LOCK_BY_INTENT ? "intents" : "RESERVE(6)",
            super->fence == LOCK_FENCE_PR ? "persistent reservation" : "time");
     if (super->fence == LOCK_FENCE_PR)
         printf(" (type %d%s)", super->pr_type, super->fence_needs_reset ? ", with a LUN reset" : "");

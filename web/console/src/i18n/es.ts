@@ -910,6 +910,7 @@ export const es = {
   'Rolling maintenance': 'Mantenimiento por turnos',
   'Restore a zone': 'Restaurar una zona',
   'SCSI COMPARE AND WRITE (ATS)': 'SCSI COMPARE AND WRITE (ATS)',
+  'Intents (reads and writes)': 'Intenciones (lecturas y escrituras)',
   'SCSI-2 reservations': 'Reservas SCSI-2',
   'SCSI-3 persistent reservations': 'Reservas persistentes SCSI-3',
   'Lease expiry and host watchdog': 'Caducidad de la concesión y watchdog del host',

@@ -136,6 +136,7 @@ const WORDS: Record<string, Text> = {
   migration: 'Migration',
   backup: 'Backup',
   caw: 'SCSI COMPARE AND WRITE (ATS)',
+  intent: 'Intents (reads and writes)',
   reserve6: 'SCSI-2 reservations',
   pr: 'SCSI-3 persistent reservations',
   time: 'Lease expiry and host watchdog',
