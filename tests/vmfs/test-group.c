@@ -394,6 +394,7 @@ test_array_rests(void **state)
         assert_int_equal(vmfs_freeq_step(&host.vol), 0);
         assert_int_equal(vmfs_freeq_entries(&host.vol), round == 1);
         assert_int_equal(vmfs_freeq_drain(&host.vol, 20000), 0);        /* unmounting does not wait for it */
+        assert_true(freeq->owed_until_ms <= clock_now_ms() + 10000);    /* however long the UNMAPs took */
         assert_int_equal(vmfs_freeq_entries(&host.vol), 0);
     }
     host_down(&host);

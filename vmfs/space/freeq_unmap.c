@@ -29,6 +29,7 @@
 #define MIB_PER_MS      1u              /* unmapped at most */
 #define SHARE           4u              /* at most this part of the time is spent with unmapping */
 #define OWED_MAX_MS     200u            /* more is worked off first */
+#define REST_MAX_MS     10000u          /* an UNMAP may have waited for an outage */
 
 /* The array's granule: as it says, else as mkfs.botella has found by trying; 0: not known. */
 static uint64_t
@@ -67,6 +68,7 @@ vmfs_freeq_unmap(struct vmfs_freeq *freeq, const struct vmfs_disk_run *run)
     uint64_t now_ms = clock_now_ms();
     uint64_t cost_ms = MAX_OF(vmfs_pace_rest_ns(freeq->vol, (now_ms - began_ms) * NS_PER_MS, SHARE) / NS_PER_MS, bytes / VMFS_MIB / MIB_PER_MS);
     freeq->owed_until_ms = MAX_OF(freeq->owed_until_ms, now_ms) + cost_ms;
+    freeq->owed_until_ms = MIN_OF(freeq->owed_until_ms, now_ms + REST_MAX_MS);
     return err == BOT_EUNKNOWN ? err : 0;
 }
 
