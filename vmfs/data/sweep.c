@@ -113,14 +113,14 @@ vmfs_folds_drain(struct vmfs_volume *vol, uint64_t timeout_ms)
 /* A lock that was only released for another host's reader is taken again.  A host that keeps the
  * file writes to it, and so sweeps it itself.  After errors, the next write starts a sweep. */
 static void
-step(struct vmfs_volume *vol, struct fold_sweep *sweep, bool has_reminder)
+step(struct vmfs_volume *vol, struct fold_sweep *sweep)
 {
     struct vmfs_inode *inode;
     if (vmfs_inode_get(vol, sweep->inode, sweep->generation, &inode)) {
         sweep->cluster = UINT64_MAX;
         return;
     }
-    if (sweep->failures && has_reminder && !vmfs_lock_begin(vol, inode->lock, VMFS_LOCK_WRITE, 0))
+    if (sweep->failures && !vmfs_lock_begin(vol, inode->lock, VMFS_LOCK_WRITE, 0))
         vmfs_lock_close(vol, inode->lock, VMFS_LOCK_WRITE);
     int err = vmfs_fold_sweep_step(inode, &sweep->cluster, &sweep->epoch);
     sweep->failures = err ? sweep->failures + 1 : 0;
@@ -194,10 +194,10 @@ await_next(struct vmfs_folds *folds)
 }
 
 static void
-take_turn(struct vmfs_folds *folds, struct fold_sweep *sweep, bool has_reminder)
+take_turn(struct vmfs_folds *folds, struct fold_sweep *sweep)
 {
     uint64_t began_ns = clock_now_ns();
-    step(folds->vol, sweep, has_reminder);
+    step(folds->vol, sweep);
     uint64_t reminder = requeue(folds, sweep);
     if (reminder)
         vmfs_orphan_ready(folds->vol, reminder);
@@ -211,10 +211,9 @@ run(void *arg)
     pthread_mutex_lock(&folds->mutex);
     while (!folds->quit) {
         struct fold_sweep *sweep = await_next(folds);
-        bool has_reminder = sweep && sweep->reminder;
         pthread_mutex_unlock(&folds->mutex);
         if (sweep)
-            take_turn(folds, sweep, has_reminder);
+            take_turn(folds, sweep);
         if (folds->doubtful && folds->doubt_ends_ms <= clock_now_ms())
             end_doubt(folds);
         pthread_mutex_lock(&folds->mutex);
