@@ -117,6 +117,7 @@ costs_at(uint64_t extents)
 
     /* Only the first sweep passes through the whole map; the next finds what is new. */
     assert_true(sweep(&w) > extents / 256);
+    assert_true(vmfs_space_look(w.host.vol)); /* without a group, a write copies its cluster */
     put(&w, 900, VMFS_BLOCK_BYTES);
     assert_int_equal(vmfs_snapshot_take(w.file, "next", &w.epoch), 0);
     assert_int_equal(vmfs_snapshot_delete(w.file, "base"), 0);
