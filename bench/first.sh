@@ -73,6 +73,7 @@ first_botella() {
     [[ $1 != iscsi ]] || source=$target/0
     [[ $1 != delay ]] || options="debug-filter=delay-us:500;trace:$work/trace"
     [[ $2 != copy ]] || features=(--disable partial-cow)
+    [[ $2 != intent ]] || features=(--lockop intent)
     "$BENCH_BUILD/mkfs.botella" -q -f -L first --slots 4 "${features[@]}" "$source"
     # istgt writes into the page cache, whose pages must not be new either.
     [[ $1 != iscsi ]] ||

@@ -125,7 +125,7 @@ array_lio_start() {
     local dir=$LAB_DIR/array kver image drives=()
     kver=$(kernel_version)
     for image in "$LAB_DATA"/lun?.img; do
-        drives+=(-drive "file=$image,format=raw,if=virtio,cache=unsafe,discard=unmap")
+        drives+=(-drive "file=$image,format=raw,if=virtio,cache=${LAB_ARRAY_CACHE:-unsafe},discard=unmap")
     done
     [[ ! -e $LAB_DATA/state.img ]] || drives+=(-drive "file=$LAB_DATA/state.img,format=raw,if=none,id=state,cache=unsafe"
         -device "virtio-blk-pci,drive=state,serial=state")
@@ -168,7 +168,7 @@ array_lio_initramfs() {
         array_initramfs "$1"
 }
 
-# array_initramfs DIR <MODULE-FILES
+# array_initramfs DIR [INIT] <MODULE-FILES
 array_initramfs() {
     local dir=$1 root=$1/initramfs module
     rm -rf "$root"
@@ -178,7 +178,7 @@ array_initramfs() {
         cp "$module" "$root/modules/"
         basename "$module" >>"$root/modules/order"
     done
-    sed -e "s|@IQN@|$TARGET_IQN|g" "$lab_top/lab/array-init.sh" >"$root/init"
+    sed -e "s|@IQN@|$TARGET_IQN|g" "${2:-$lab_top/lab/array-init.sh}" >"$root/init"
     chmod +x "$root/init"
     (cd "$root" && find . | cpio --quiet -o -H newc -R 0:0 | gzip -1) >"$dir/initramfs.gz"
     rm -rf "$root"

@@ -37,12 +37,12 @@ def retry(action: Callable[[], Any], seconds: float = 90) -> Any:
 
 
 class Cluster:
-    def __init__(self, build: Path, directory: Path, totals: Counter) -> None:
+    def __init__(self, build: Path, array: str, directory: Path, totals: Counter) -> None:
         self.build, self.directory, self.totals = build, directory, totals
         self.media, self.luns = directory / "media", directory / "luns"
         self.environment = dict(os.environ, LAB_DIR=str(STATE), LAB_DATA=str(DATA),
                                 LAB_BUILD=str(build), TORTURE_LUNS=str(self.luns),
-                                PATH=f"{STATE}/bin:{os.environ['PATH']}")
+                                TORTURE_ARRAY=array, PATH=f"{STATE}/bin:{os.environ['PATH']}")
         self.journal = (directory / "steps.log").open("w", buffering=1)
         self.array: subprocess.Popen | None = None
         self.alive = list(HOSTS)
@@ -60,12 +60,13 @@ class Cluster:
             raise Failure(f"no result in {TIMEOUT_S} s: {' '.join(map(str, words))}")
         return done
 
-    def helper(self, *words: object) -> None:
+    def helper(self, *words: object) -> str:
         self.log(" ".join(map(str, words)))
         done = self.execute("bash", "-c", '. "$0"; "$@"', Path(__file__).with_name("helpers.sh"),
                             *words)
         if done.returncode:
             raise Failure(f"{' '.join(map(str, words))}: {done.stdout}{done.stderr}")
+        return done.stdout.strip()
 
     def pid(self, host: str) -> str:
         return (STATE / host / "pid").read_text().strip()
@@ -137,7 +138,9 @@ class Cluster:
             keys.unlink()
 
     def grow(self, host: str, mib: int) -> None:
-        os.truncate(self.media / SMALL, (self.media / SMALL).stat().st_size + mib * MIB)
+        size = (self.media / SMALL).stat().st_size + mib * MIB
+        os.truncate(self.media / SMALL, size)
+        self.helper("grow_lun", size)
         self.botella(host, "volume", "grow", SMALL)
 
     def kill_mount(self, dice: Random) -> None:
@@ -169,6 +172,7 @@ class Cluster:
         self.crashes += 1
         self.power_off()
         self.power_on(dice)
+        self.helper("power_cycle_array")
 
     def recover(self) -> None:
         dead = [host for host in HOSTS if host not in self.alive]

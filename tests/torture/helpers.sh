@@ -4,14 +4,36 @@
 # shellcheck source=/dev/null
 . "$(dirname "${BASH_SOURCE[0]}")/../model-based/helpers.sh"
 
-lun() { echo "$TORTURE_LUNS/$1"; }
+declare -A units=([fast]=0 [slow]=1)
+is_on_lio() { [[ $TORTURE_ARRAY == lio ]]; }
+lun() { if is_on_lio; then array_source "${units[$1]}"; else echo "$TORTURE_LUNS/$1"; fi; }
+
+# LIO serves the same files, and passes flushes on to them.
+power_cycle_array() {
+    local volume
+    is_on_lio || return 0
+    "$lab_sh" array off
+    for volume in fast slow; do
+        ln -sf "$TORTURE_LUNS/$volume" "$LAB_DATA/lun${units[$volume]}.img"
+    done
+    LAB_ARRAY_CACHE=writeback "$lab_sh" array on
+}
+
+# grow_lun BYTES
+grow_lun() {
+    is_on_lio || return 0
+    jq -nc "{execute: \"qmp_capabilities\"},
+        {execute: \"block_resize\", arguments: {device: \"virtio0\", size: $1}}" |
+        socat -t 3 - "UNIX:$LAB_DIR/array/qmp.sock,shut-none" || : # it may be dead
+}
 
 # torture_up PID MKFS-OPTION...
 torture_up() {
     local volume
-    "$lab_sh" up --array tgt --size 16M --profile fast
+    "$lab_sh" up --array "${TORTURE_ARRAY/file/tgt}" --luns 2 --size 16M --profile fast
     echo "$1 $(lab_started "$1")" >"$LAB_DIR/owner"
     mkdir "$target"
+    power_cycle_array
     for volume in fast slow; do
         on h1 mkfs.botella --quiet --label $volume --zone intranet --slots 4 --no-probe \
             --profile fast ${LAB_NO_CAW:+--lockop intent} "${@:2}" "$(lun $volume)"

@@ -37,6 +37,8 @@ def parse_arguments() -> argparse.Namespace:
         help=f"the first seed (default: random); each has {ROUNDS} rounds on a new volume")
     add("--build", type=Path, metavar="DIR", default=Path(__file__).parents[2] / "build",
         help="test the programs in this build directory")
+    add("--array", choices=("file", "lio"), default="file",
+        help="use the LUNs as files (default), or over iSCSI from the Linux target")
     add("--keep-going", action="store_true", help="after a failure, continue with the next seed")
     add("--only-check", action="store_true", help=argparse.SUPPRESS)
     return parser.parse_args()
@@ -46,9 +48,9 @@ def say(text: str) -> None:
     print(f"torture: {text}", flush=True)
 
 
-def run_seed(build: Path, seed: int, deadline: float, totals: Counter) -> bool:
+def run_seed(build: Path, array: str, seed: int, deadline: float, totals: Counter) -> bool:
     directory = Path(tempfile.mkdtemp(prefix=f"botella-torture-{seed}."))
-    cluster, dice, number = Cluster(build, directory, totals), random.Random(seed), 0
+    cluster, dice, number = Cluster(build, array, directory, totals), random.Random(seed), 0
     cluster.helper("lab_in_use")
     say(f"seed {seed}: starting the lab")
     try:
@@ -82,8 +84,8 @@ def main() -> int:
     deadline = began + 60 * options.minutes
     try:
         while time.monotonic() < deadline and (all(results) or options.keep_going):
-            results.append(run_seed(options.build.resolve(), options.seed + len(results), deadline,
-                                    totals))
+            results.append(run_seed(options.build.resolve(), options.array,
+                                    options.seed + len(results), deadline, totals))
     except (KeyboardInterrupt, Failure) as error:
         say(str(error) or "interrupted")
         results.append(False)

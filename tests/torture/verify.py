@@ -135,7 +135,8 @@ def check_volumes(cluster: Cluster) -> None:
         retry(lambda: free_space(cluster))
     for volume in SMALL, SPARE:
         cluster.helper("unmount_volume", volume)
-        report = json.loads(cluster.run("h1", "fsck.botella", "--json", cluster.luns / volume))
+        source = cluster.helper("lun", volume)
+        report = json.loads(cluster.run("h1", "fsck.botella", "--json", source))
         require(not report["errors"] and not report["leaks"], f"fsck of {volume}: {report}")
         with (cluster.luns / volume).open("r+b") as lun:
             os.fsync(lun)

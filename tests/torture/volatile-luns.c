@@ -209,6 +209,13 @@ on_signal(int number)
     cut_requested = 1;
 }
 
+static int
+on_truncate(const char *path, off_t size, struct fuse_file_info *info)
+{
+    (void)info;
+    return truncate(path + 1, size) ? -errno : 0;
+}
+
 int
 main(int argc, char **argv)
 {
@@ -221,6 +228,7 @@ main(int argc, char **argv)
         .write = on_write,
         .fallocate = on_fallocate,
         .fsync = on_fsync,
+        .truncate = on_truncate,
     };
     uint64_t number;
     if (argc != 4 || text_u64(argv[3], &number) < 0)
