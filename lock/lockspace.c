@@ -232,6 +232,16 @@ own_is(const struct lockspace *ls, const struct slot_state *now)
     return now->state == LOCK_SLOT_ACTIVE && now->generation == ls->self.generation && now->incarnation == ls->incarnation;
 }
 
+int
+ls_confirm_slot(struct lockspace *ls)
+{
+    struct slot_state state;
+    int r = ls_read_state(ls, ls->self.slot, &state);
+    if (slot_is_damaged(r))             /* such a slot is neither recovered nor joined */
+        return 0;
+    return r == 0 && !own_is(ls, &state) ? BOT_ERESERVED : r;
+}
+
 static int
 own_write(struct lockspace *ls, struct slot_state state)
 {

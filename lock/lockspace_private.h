@@ -291,6 +291,8 @@ void ls_wait(struct lockspace *ls, pthread_cond_t *cond, uint64_t ms);
 int ls_keep_key(struct lockspace *ls, bool keeps_key) BOT_CHECK_RESULT;
 /* Changes only the token of our STATE: 0 proves that the slot is ours, and that the array takes our writes. */
 int ls_touch_state(struct lockspace *ls) BOT_CHECK_RESULT;
+/* Reads our STATE.  BOT_ERESERVED: another host or daemon has taken the slot over. */
+int ls_confirm_slot(struct lockspace *ls) BOT_CHECK_RESULT;
 /* Sleeps; ends early when stopped or lost. */
 void ls_sleep(struct lockspace *ls, uint64_t ms);
 /* Before others may have what a lock of ours protects: waits until nothing lands any more whose outcome is unknown by now. */

@@ -107,6 +107,17 @@ recovery_may(struct lockspace *ls, const struct slot_state *state)
     return beat_may_recover_now(&ls->beat, state, clock_now_ns());
 }
 
+/* A key does not prove membership: we may have registered again just before our own recoverer was elected, and must not fence it. */
+static int
+recovery_confirm(struct lockspace *ls)
+{
+    int r = ls_confirm_slot(ls);
+    if (r != BOT_ERESERVED)
+        return r;
+    ls_lose(ls, BOT_EFENCED, "this host was fenced: its slot was taken over");
+    return BOT_EFENCED;
+}
+
 /* What fencing this victim asks of us is written into our STATE first.  That may take seconds: if it beats again by then, and nothing was done
  * to it yet, it is spared (BOT_EREFUSED). */
 static int
@@ -115,7 +126,9 @@ recovery_prepare(struct lockspace *ls, const struct recover_state *s)
     const struct slot_state *victim = &s->state;
     uint32_t *fenced = &ls->fenced[victim->slot].generation;
     bool first = !s->elected && *fenced != victim->generation;
-    int r = ls_fence_inherit(ls, victim);
+    int r = recovery_confirm(ls);
+    if (r == 0)
+        r = ls_fence_inherit(ls, victim);
     if (r == 0 && slot_key_keeps(s->preempting, victim->volume_key)) {      /* so must ours, then */
         ls->keep_keys = true;
         r = ls_keep_key(ls, true);
@@ -173,6 +186,8 @@ recovery_do(struct lockspace *ls, struct recover_state *s, const struct recover_
             r = ls_fence_inherit(ls, &s->state);        /* its key may have been gone already */
         if (r == 0 && s->phase == RECOVER_ELECT && ls->fence_was_late)
             r = ls_caw_look(ls, false);
+        if (r == 0 && s->phase == RECOVER_ELECT && s->fence == LOCK_FENCE_PR)
+            r = recovery_confirm(ls);
         if (r == 0)
             r = ls_caw_usable(ls);
         event = (struct recover_event){ .kind = RECOVER_EVENT_CAW,

@@ -194,6 +194,50 @@ an_idle_host_rewrites_its_damaged_intents(void **state)
     hosts_close(&hosts);
 }
 
+static _Atomic unsigned preempts;
+static _Atomic bool is_losing;
+
+/* Slot 1 wins the election over slot 0 just as that begins to fence it. */
+static void
+lose_election(struct filter *filter, struct filter_io *io)
+{
+    uint8_t block[SLOT_BLOCK_BYTES];
+    (void)filter;
+    preempts += io->lower.op == LUN_PR_PREEMPT || io->lower.op == LUN_PR_PREEMPT_ABORT;
+    if (io->lower.op == LUN_PR_RESERVE && atomic_exchange(&is_losing, false)) {
+        struct slot_state own = hosts.host[0].ls->own;
+        own = slot_state_recovering(&own, hosts.host[1].ls->self, own.token + 1);
+        slot_state_encode(&own, block);
+        memory_store_poke(hosts.store, HOSTS_STATE_AT, block, sizeof block);
+    }
+    filter_pass(io);
+}
+
+static struct lun *
+losing(struct lun *lower)
+{
+    static const struct filter_ops ops = { .name = "losing", .submit = lose_election };
+    return hosts_filter(&ops, lower);
+}
+
+static void
+by_neither_method_does_a_host_fence_its_recoverer(void **state)
+{
+    (void)state;
+    for (int by_intents = 0; by_intents < 2; by_intents++) {
+        hosts_open(&hosts, by_intents ? LOCK_BY_INTENT : LOCK_BY_CAW, 1);
+        hosts.wrap = losing;
+        struct host *host = host_join(&hosts, 0), *winner = host_join(&hosts, 1);
+        preempts = 0;
+        is_losing = true;
+        host_freeze(winner);
+        host_silent(winner, true);
+        wait_for(&host->lost, 1);
+        assert_int_equal(preempts, 0);
+        hosts_close(&hosts);
+    }
+}
+
 int
 main(void)
 {
@@ -206,6 +250,7 @@ main(void)
         cmocka_unit_test(hosts_that_died_while_electing_each_other_are_recovered),
         cmocka_unit_test(a_joining_host_fences_the_dead_member_that_blocks_it),
         cmocka_unit_test(an_idle_host_rewrites_its_damaged_intents),
+        cmocka_unit_test(by_neither_method_does_a_host_fence_its_recoverer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

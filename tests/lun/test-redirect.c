@@ -93,6 +93,20 @@ test_redirect_to_another_portal_group(void **unused)
 }
 
 static void
+test_a_lost_single_attempt_stays_in_doubt(void **unused)
+{
+    (void)unused;
+    static uint8_t block[4096];
+    struct iovec iov = { block, sizeof block };
+    struct lun_io io = { .op = LUN_WRITE, .once = true, .iov = &iov, .iovcnt = 1 };
+    redirect_to("127.0.0.1", 1, 0x0101);
+    open_lun();
+    rig.tag_after_write = 2;
+    assert_int_equal(lun_run(rig.queue, &io), BOT_EUNKNOWN);
+    assert_true(lun_has_doubts(rig.queue));
+}
+
+static void
 test_a_redirected_login_does_not_fence(void **unused)
 {
     (void)unused;
@@ -153,6 +167,7 @@ main(void)
         RIG_TEST(test_redirects_are_followed),
         RIG_TEST(test_bad_redirects),
         RIG_TEST(test_redirect_to_another_portal_group),
+        RIG_TEST(test_a_lost_single_attempt_stays_in_doubt),
         RIG_TEST(test_a_redirected_login_does_not_fence),
         RIG_TEST(test_a_session_limit_is_explained),
     };
