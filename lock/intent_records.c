@@ -139,6 +139,8 @@ intent_change_record(struct intent_change *change)
         if (!r) {
             WITNESS_CHANGE(change->address, change->expected, change->desired);
             r = write_block(ls, change->address, change->desired);
+            if (ls_fence_may_try_again(r)) /* perhaps only its flush, or a second attempt, failed */
+                r = BOT_EUNKNOWN;
         }
         withdraw(ls, change->address);
         if (r != -EAGAIN)
