@@ -41,9 +41,9 @@ static const struct api_shape shape_interface_change = TYPE("InterfaceChange",
     INCLUDE(shape_tasked));
 
 static const struct api_shape shape_initiator = TYPE("Initiator", "a name to register at the array",
-    KEY("name", "an IQN or a WWPN", STRING),
+    KEY("name", "an IQN, a WWPN or an NQN", STRING),
     KEY("transport", "iscsi is for iscsi:// sources, the others are for block devices",
-        ENUM("iscsi", "open-iscsi", "fc")),
+        ENUM("iscsi", "open-iscsi", "fc", "nvme")),
     OPT("portal", "needed only for sources with at least this many portals", INTEGER));
 
 static const struct api_shape shape_host_facts = TYPE("HostFacts", "what a host is made of",
@@ -73,7 +73,7 @@ static const struct api_shape shape_host_facts = TYPE("HostFacts", "what a host 
         KEY("volume", "label of the volume", STRING),
         KEY("volume_uuid", "its UUID", STRING),
         KEY("source", "the LUN", STRING),
-        KEY("transport", "how it is reached", ENUM("iscsi", "multipath", "block", "file")),
+        KEY("transport", "how it is reached", ENUM("iscsi", "multipath", "block", "file", "nvme")),
         KEY("paths", "the paths to it", ARRAY(OBJECT(
             KEY("path", "a portal, device or file", STRING),
             KEY("state", "its state", ENUM("up", "down", "unknown")))))))));

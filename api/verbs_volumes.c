@@ -56,7 +56,7 @@ const struct api_verb api_volumes_verbs[] = {
         .name = "ls",
         .call = "lun.list",
         .summary = "list the LUNs that a host can reach, and what is on them",
-        .help = "Without an argument: its SCSI disks and multipath devices, and the places in\n"
+        .help = "Without an argument: its SCSI, multipath and NVMe disks, and the places in\n"
                 "\"scan\" of its botella.conf.  Writes nothing.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,

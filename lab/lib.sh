@@ -168,13 +168,13 @@ lab_spawn() {
     disown
 }
 
-# lab_wait SECONDS WHAT COMMAND...: until COMMAND succeeds.
+# lab_wait SECONDS WHAT COMMAND...: until COMMAND succeeds.  Emulated hosts multiply the times by lab_slowness, up to 9.
 lab_wait() {
-    local deadline=$((SECONDS + $1)) what=$2
+    local deadline=$((SECONDS + $1 * ${lab_slowness:-1})) what=$2
     shift 2
     until "$@"; do
         ((SECONDS < deadline)) || { echo "lab: gave up waiting for $what" >&2; return 1; }
-        sleep 0.1
+        sleep "0.${lab_slowness:-1}"
     done
 }
 

@@ -44,14 +44,15 @@ begin_write(const struct intent_attempt *attempt)
     return own->is_writing;
 }
 
-/* Returns whether a new login has ended the write in doubt.  Nothing ends one in a kernel. */
+/* Returns whether the write in doubt has ended.  Nothing ends one on a kernel's SCSI disk. */
 static bool
 await_certainty(struct lockspace *ls)
 {
     uint64_t since_ns = clock_now_ns(), lease_ns = ls->geometry.lease_ms * NS_PER_MS;
+    bool is_endless = ls->lun->info.io_unbounded && !ls->lun->info.is_nvme;
     while (lun_has_doubts(ls->beat_queue)) {
         uint64_t until_ns = ls_outage_since_ns(ls, since_ns) + lease_ns;
-        if (ls->lun->info.io_unbounded || lockspace_check(ls) || clock_now_ns() > until_ns)
+        if (is_endless || lockspace_check(ls) || clock_now_ns() > until_ns)
             return false;
         clock_sleep_ms(POLL_MS);
     }
@@ -90,14 +91,8 @@ static int
 confirm_slot(struct intent_attempt *attempt)
 {
     struct lockspace *ls = attempt->change.ls;
-    struct slot_state state;
     uint64_t registrations = ls->intents.registrations;
-    int r = ls_fence_comes_late(ls) ? BOT_EATTENTION : ls_read_state(ls, ls->self.slot, &state);
-    if (slot_is_damaged(r)) /* such a slot is neither recovered nor joined */
-        r = 0;
-    else if (!r && (state.state != LOCK_SLOT_ACTIVE || state.generation != ls->self.generation ||
-                    state.incarnation != ls->incarnation))
-        r = BOT_ERESERVED;
+    int r = ls_fence_comes_late(ls) ? BOT_EATTENTION : ls_confirm_slot(ls);
     if (!r)
         attempt->registrations = registrations;
     return r;

@@ -53,6 +53,8 @@ int intent_scan(const struct intent_change *change, enum intent_area area, uint1
                 intent_found *found, void *arg) BOT_CHECK_RESULT;
 /* 0, BOT_EMISCOMPARE, or why the block cannot be read. */
 int intent_compare(const struct intent_change *change, enum intent_area area) BOT_CHECK_RESULT;
+/* How long a host may wait, with its flag up, for the commands of another to end. */
+uint32_t intent_drain_ms(const struct lockspace *ls);
 /* Sleeps, longer each time.  BOT_EATTENTION: a dead rival would have been fenced by now. */
 int intent_pause(struct intent_change *change) BOT_CHECK_RESULT;
 /* Our flag has to stay up until another host has fenced us. */

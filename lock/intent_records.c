@@ -23,12 +23,14 @@ static int
 write_block(struct lockspace *ls, uint64_t offset, const uint8_t *bytes)
 {
     _Alignas(LOCK_PLACE_BYTES) uint8_t block[LOCK_PLACE_BYTES] = { 0 };
-    memcpy(block, bytes, SLOT_BLOCK_BYTES);
-    int r = lun_write(guard_queue(ls->guard), offset, block, ls->block_bytes,
-                      ls->lun->info.volatile_cache);
+    struct iovec iov = { memcpy(block, bytes, SLOT_BLOCK_BYTES), ls->block_bytes };
+    struct lun_io io = { .op = LUN_WRITE, .offset = offset, .iov = &iov, .iovcnt = 1 };
+    io.fua = ls->lun->info.volatile_cache;
+    io.ordered = true;
+    int r = lun_run(guard_queue(ls->guard), &io);
     if (r == BOT_EUNKNOWN)
         return intent_give_up(ls, "the outcome of a lock write is unknown");
-    return r;
+    return MIN_OF(r, 0);
 }
 
 /* With the mutex, which is released meanwhile: writes the intent as it is now, or a later one. */

@@ -30,7 +30,7 @@ static int
 drain(struct lockspace *ls)
 {
     int r = -EIO;
-    for (unsigned i = 0; r && i < TRIES; i++)
+    for (unsigned i = 0; r && r != -EOPNOTSUPP && i < TRIES; i++)
         r = ls_fence_reset(ls);
     if (r && r != -EOPNOTSUPP)
         return r;

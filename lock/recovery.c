@@ -184,6 +184,8 @@ recovery_do(struct lockspace *ls, struct recover_state *s, const struct recover_
         int r = lockspace_check(ls);
         if (r == 0 && s->phase == RECOVER_ELECT)
             r = ls_fence_inherit(ls, &s->state);        /* its key may have been gone already */
+        if (r == 0 && s->phase == RECOVER_ELECT && ls->lun->info.is_nvme)
+            r = ls_fence_reset(ls);                     /* lets the host win that has preempted it, and need not wait */
         if (r == 0 && s->phase == RECOVER_ELECT && ls->fence_was_late)
             r = ls_caw_look(ls, false);
         if (r == 0 && s->phase == RECOVER_ELECT && s->fence == LOCK_FENCE_PR)

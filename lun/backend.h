@@ -16,7 +16,8 @@ int lun_file_open(const char *source, const struct lun_options *options, struct 
 int lun_block_open(const char *source, const struct lun_options *options, struct lun **ret_lun, char *why,
                    size_t why_size) BOT_CHECK_RESULT;
 /* Opens the first paths of the multipath device 'source', 'count' at most, each as a lun of its own: to the array they are different
- * initiators.  Leaves the rest of 'ret_luns' as it is.  BOT_EREFUSED if there are fewer than 'least'.  For the probe. */
+ * initiators.  Leaves the rest of 'ret_luns' as it is.  BOT_EREFUSED if there are fewer than 'least'.
+ * A namespace is one initiator.  For the probe. */
 int lun_block_open_paths(const char *source, const struct lun_options *options, struct lun **ret_luns, unsigned least, unsigned count,
                          char *why, size_t why_size) BOT_CHECK_RESULT;
 int lun_iscsi_open(const char *source, const struct lun_options *options, struct lun **ret_lun, char *why,

@@ -135,6 +135,7 @@ lun_initiators_list(const struct lun_options *options, unsigned portals)
                                               "transport", "iscsi", "portal", (int)(n / 2 + 1)));
     add_kernel_names(list, "open-iscsi", "/etc/iscsi/initiatorname.iscsi", "InitiatorName=");
     add_kernel_names(list, "fc", "/sys/class/fc_host/host*/port_name", "0x");
+    add_kernel_names(list, "nvme", "/etc/nvme/hostnqn", "");
     return list;
 }
 

@@ -19,6 +19,9 @@ lun_liblun_a_SOURCES = \
 	lun/block/block_watch.c \
 	lun/block/bypass.c lun/block/bypass.h \
 	lun/block/multipath.c lun/block/multipath.h \
+	lun/block/nvme_io.c lun/block/nvme_look.c \
+	lun/block/nvme_paths.c lun/block/nvme_paths.h \
+	lun/block/nvme_step.c lun/block/nvme_step.h \
 	lun/block/workers.c lun/block/workers.h \
 	lun/emulated/file.c \
 	lun/emulated/reservation.c lun/emulated/reservation.h \
@@ -52,6 +55,7 @@ lun_liblun_a_SOURCES = \
 	lun/probe/caw_check.c lun/probe/caw_check.h \
 	lun/probe/probe.c lun/probe/probe.h \
 	lun/probe/probe_copy.c \
+	lun/probe/probe_nvme.c \
 	lun/probe/probe_private.h \
 	lun/probe/probe_reserve.c
 LUN_LIBS = lun/liblun.a $(ISCSI_LIBS) $(URING_LIBS) $(DEVMAPPER_LIBS)

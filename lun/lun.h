@@ -25,7 +25,8 @@
  *      BOT_EATTENTION   a unit attention was reported instead of carrying it out (SPC-4, 5.14); event() has told which.  On a
  *                       plain write or flush (block devices): the kernel took a path over which this host is not registered, or not
  *                       yet, and it was not carried out; event() has told of PATH_BACK.  On a plain UNMAP (the same): no path may carry it
- *                       before lun_path_allow(), and it was not carried out, or not all of it
+ *                       before lun_path_allow(), and it was not carried out, or not all of it.  On NVMe also after one of these
+ *                       or an 'ordered' write was lost with its path and cannot land any more: it is to be sent again
  *      BOT_EUNKNOWN     it may have been carried out, may still be, or not at all: time-out, lost path.  Never reported as
  *                       another failure; never retried over another path unless the first attempt can no longer land
  *      BOT_EMEDIUM      READ: the array cannot read this block any more (medium error).  Of a read nothing else says so: any
@@ -67,7 +68,7 @@ enum lun_op {
     LUN_PR_PREEMPT_ABORT,   /* same, and aborts the victim's commands */
     LUN_RESERVE6,
     LUN_RELEASE6,
-    LUN_RESET,              /* LOGICAL UNIT RESET task management */
+    LUN_RESET,              /* LOGICAL UNIT RESET task management.  NVMe: waits until hosts without a key have no commands left */
     LUN_NOTHING,            /* nothing but done(), with 0: runs something on the queue's thread */
 };
 
@@ -108,6 +109,7 @@ struct lun_io {
     bool fua;               /* WRITE: on stable storage when done */
     bool once;              /* no retries inside lun/: a unit attention gives BOT_EATTENTION on reads and writes too (what is
                              * written between RESERVE(6) and RELEASE(6) must not land after the reservation was broken) */
+    bool ordered;           /* WRITE on NVMe: no attempt lands after it has ended, also when a path fails.  Slower */
     uint32_t timeout_ms;    /* 0: the queue's default; afterwards BOT_EUNKNOWN */
     uint64_t offset;        /* bytes, a multiple of the block size */
     uint64_t length;        /* UNMAP: bytes; READ/WRITE: sum of iov, filled in by lun_submit() */
@@ -159,11 +161,20 @@ struct lun_info {
     uint16_t id_length;             /* identity from VPD page 83h (NAA, EUI-64 or T10), for files device and inode */
     uint8_t id[LUN_ID_MAX];
     uint8_t path_count;
+    bool is_nvme;                   /* its paths share one registration, and count as one in 'path_count' */
+    uint8_t nvme_path_count;
     enum lun_reach reach;
     bool io_unbounded;              /* a write that was given up may land whenever the kernel pleases: time fences nobody here */
     bool io_outlives_session;       /* a write of a session that is over may land after another has taken its place */
     char vendor[9], product[17];
 };
+
+/* The number of paths that an administrator sees. */
+static inline int
+lun_physical_paths(const struct lun_info *info)
+{
+    return info->is_nvme ? info->nvme_path_count : info->path_count;
+}
 
 /* A file descriptor of the caller's that a queue's thread looks after beside its own: lun_queue_watch(). */
 struct lun_watch {

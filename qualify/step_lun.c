@@ -110,7 +110,7 @@ step_inspect(struct step *step)
     json_object_set_new(step->op.result, "host",
                         json_pack("{s:s, s:s, s:s, s:i}", "name", step->host, "version",
                                   PACKAGE_VERSION, "kernel", system.release, "paths",
-                                  (int)info->path_count));
+                                  lun_physical_paths(info)));
     bool ours = has_test_volume(step, &super);
     if (ours)
         note_uuid(step, &super);

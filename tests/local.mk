@@ -28,6 +28,7 @@ include tests/snapshots/local.mk
 include tests/bin/local.mk
 include tests/import/local.mk
 include tests/xen/local.mk
+include tests/nvme/local.mk
 include tests/backup/local.mk
 include tests/jobs/local.mk
 include tests/sites/local.mk

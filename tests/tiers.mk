@@ -53,7 +53,7 @@ PARALLEL_TESTS = $(filter-out $(SERIAL_TESTS),$(TESTS))
 # one that is nearly idle, beside those that need all cores or compare the machine before and after.
 STAGE1_LANE1 = tests/lab/test-lab-outage.sh
 STAGE1_LANE2 = tests/lab/test-demo.sh $(HOSTS_TESTS) tests/lab/test-lab-clean.sh \
-	tests/xen/test-xen.sh $(KVM_TESTS) tests/lab/test-demo-quick.sh
+	tests/xen/test-xen.sh tests/nvme/test-nvme.sh $(KVM_TESTS) tests/lab/test-demo-quick.sh
 # Then those that use the lab or only storage, beside those that start guests outside of the lab.
 stage2_tests = $(filter-out $(STAGE1_LANE1) $(STAGE1_LANE2),$(SYSTEM_TESTS))
 STAGE2_LANE1 = $(filter tests/lab/% tests/lun/% tests/lock/% tests/vmfs/% \

@@ -25,6 +25,7 @@
 
 #define EXPIRES_SOON_S (PKI_ALARM_DAYS * PKI_DAY_S)
 #define PATH_NOTICE_MAX_S 6     /* with the next, well within the lease of the profile "safe" */
+#define NVME_KEEP_ALIVE_S 3u
 #define PATH_FAIL_MAX_S   5
 
 enum verdict { OK, WARN, FAIL };
@@ -141,6 +142,24 @@ check_path_timeouts(struct findings *findings, const struct multipath *map)
 }
 
 static void
+check_namespace(struct findings *findings, const struct multipath *map)
+{
+    char rule[600];
+    unsigned alive_s = map->nvme.keep_alive_s == MULTIPATH_NEVER ? NVME_KEEP_ALIVE_S : MAX_OF(map->nvme.keep_alive_s, NVME_KEEP_ALIVE_S);
+    if (map->nvme.gives_up)
+        find(findings, WARN, "multipath", "%s: the kernel removes it in a long outage; switch ctrl_loss_tmo off", map->name);
+    snprintf(rule, sizeof rule, "# Apply with: udevadm control --reload; udevadm trigger -s nvme\n"
+             "ACTION!=\"remove\", SUBSYSTEM==\"nvme\", ATTR{subsysnqn}==\"%.*s\", \\\n"
+             "  ATTR{ctrl_loss_tmo}=\"-1\", ATTR{fast_io_fail_tmo}=\"1\", ATTR{reconnect_delay}=\"%u\"\n",
+             (int)strcspn(map->nvme.subsystem, "\"\\"), map->nvme.subsystem, 2 * alive_s + 1);
+    if (map->nvme.gives_up || multipath_is_unsafe(map, NULL, 0))
+        advise(findings, "/etc/udev/rules.d/90-botella-nvme.rules", rule);
+    if (map->nvme.keep_alive_s > NVME_KEEP_ALIVE_S)
+        find(findings, WARN, "multipath", "%s: a silent path may block locks for longer than a lease; connect with --keep-alive-tmo %u",
+             map->name, NVME_KEEP_ALIVE_S);
+}
+
+static void
 check_map(struct findings *findings, const struct multipath *map, bool mounted)
 {
     char text[MULTIPATH_WHY_SIZE];
@@ -151,8 +170,8 @@ check_map(struct findings *findings, const struct multipath *map, bool mounted)
         snprintf(text, sizeof text, "multipaths {\n    multipath {\n        wwid \"%s\"\n        no_path_retry fail\n    }\n}\n", map->wwid);
         advise(findings, MULTIPATH_CONF, text);
     }
-    check_path_timeouts(findings, map);
-    find(findings, working < 2 || map->failed_count ? WARN : OK, "multipath", "%s: %u of %u paths work", map->name, working,
+    (map->is_nvme ? check_namespace : check_path_timeouts)(findings, map);
+    find(findings, multipath_is_degraded(map) ? WARN : OK, "multipath", "%s: %u of %u paths work", map->name, working,
          map->path_count);
 }
 
@@ -185,11 +204,11 @@ check_multipath(struct command *command, struct findings *findings, const struct
 {
     glob_t nodes = { 0 };
     json_t *volumes = NULL;
-    size_t count = glob("/dev/dm-*", 0, NULL, &nodes) ? 0 : nodes.gl_pathc;
+    size_t count = glob("/dev/{dm-,nvme}*", GLOB_BRACE, NULL, &nodes) ? 0 : nodes.gl_pathc;
     for (size_t i = 0; i < count; i++) {
         const char *node = nodes.gl_pathv[i];
         struct multipath map;
-        if (multipath_read(node, &map, NULL, 0))
+        if (multipath_read(node, &map, NULL, 0) || (map.is_nvme && !map.nvme.host_id[0]))
             continue;
         if (!volumes)
             volumes = volumes_here(command, host);

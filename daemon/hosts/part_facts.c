@@ -61,8 +61,9 @@ add_multipath(json_t *paths, const struct multipath *map)
     for (unsigned i = 0; i < map->path_count; i++) {
         snprintf(link, sizeof link, "/sys/dev/block/%u:%u", major(map->paths[i]),
                  minor(map->paths[i]));
-        json_array_append_new(paths, path_item(basename(realpath(link, target) ? target : link),
-                                               map->failed[i] ? "down" : "up"));
+        const char *name = map->is_nvme ? map->nvme.names[i]
+                                        : basename(realpath(link, target) ? target : link);
+        json_array_append_new(paths, path_item(name, map->failed[i] ? "down" : "up"));
     }
 }
 
@@ -86,7 +87,7 @@ survey_lun(json_t *lun)
         for (unsigned i = 0; i < iscsi.path_count; i++)
             json_array_append_new(paths, path_item(iscsi.portals[i], state_of(status, i)));
     } else if (is_device && multipath_read(source, &map, NULL, 0) == 0) {
-        transport = "multipath";
+        transport = map.is_nvme ? "nvme" : "multipath";
         add_multipath(paths, &map);
     } else {
         transport = is_device ? "block" : transport;

@@ -112,7 +112,7 @@ add_status(void *self, json_t *status)
         if (multipath_is_unsafe(&device->map, why, sizeof why))
             alarm_raise(status, ALARM_MULTIPATH_UNSAFE, subject_volume(volume->uuid), "volume",
                         volume->label, "why", why);
-        if (device->map.failed_count || device->map.path_count < 2)
+        if (multipath_is_degraded(&device->map))
             alarm_raise(status, ALARM_PATHS_DEGRADED, subject_volume(volume->uuid), "volume",
                         volume->label, "device", device->map.name);
     }

@@ -38,6 +38,7 @@ nav:
   - Storage:
       - guide/storage.md
       - guide/san.md
+      - guide/nvme.md
       - guide/arrays.md
       - guide/qualify.md
       - guide/outages.md

@@ -30,7 +30,9 @@ begin(void *arg, struct lun_io *io)
         error = -EOPNOTSUPP;
     if (error < 0 || io->op == LUN_NOTHING)
         io->done(io, error);
-    else if ((io->op == LUN_READ || io->op == LUN_WRITE || io->op == LUN_FLUSH) && !io->once)
+    else if (io->ordered && q->queue.lun->info.is_nvme)
+        block_scsi_begin(q, io);
+    else if ((io->op == LUN_READ || io->op == LUN_WRITE) && !io->once)
         block_data_begin(q, io);
     else if (io->op == LUN_FLUSH)
         block_data_begin(q, io);
@@ -88,6 +90,15 @@ static uint32_t
 block_late_keys(struct lun_queue *queue)
 {
     return block_path_late_keys((struct block_queue *)queue);
+}
+
+/* Only NVMe limits how long a lost command may run. */
+static bool
+block_has_doubts(struct lun_queue *queue)
+{
+    const struct block_queue *q = (const struct block_queue *)queue;
+    const struct block_lun *lun = (const struct block_lun *)queue->lun;
+    return !lun->found.nvme || q->abandoned > 0 || (q->lost_ns && clock_now_ns() < q->lost_ns + lun->nvme.lost_ms * NS_PER_MS);
 }
 
 static void
@@ -196,7 +207,7 @@ look(struct block_lun *lun, struct lun_info *ret_info, char *why, size_t why_siz
     struct lun_info info;
     int error = block_find(lun->node, lun->any, &lun->found, why, why_size);
     if (error == 0)
-        error = block_look(lun, &info, why, why_size);
+        error = (lun->found.nvme ? block_nvme_look : block_look)(lun, &info, why, why_size);
     if (error < 0)
         return error;
     CLEANUP_CLOSE int fd = open(lun->node, O_RDONLY | O_CLOEXEC);
@@ -212,7 +223,8 @@ static int
 block_info(struct lun *base, struct lun_info *ret_info)
 {
     /* of a copy: queues look at what was found when it was opened */
-    struct block_lun again = *(const struct block_lun *)base;
+    const struct block_lun *lun = (const struct block_lun *)base;
+    struct block_lun again = { .lun.device = base->device, .node = lun->node, .any = lun->any };
     return look(&again, ret_info, NULL, 0);
 }
 
@@ -225,7 +237,7 @@ block_close(struct lun *base)
 }
 
 static const struct lun_ops block_ops = {
-    .name = "block", .info = block_info, .queue_open = block_queue_open, .submit = block_submit,
+    .name = "block", .info = block_info, .queue_open = block_queue_open, .submit = block_submit, .has_doubts = block_has_doubts,
     .path_allow = block_path_allow, .late_keys = block_late_keys, .watch = block_watch, .queue_close = block_queue_close, .close = block_close,
 };
 
@@ -273,7 +285,7 @@ lun_block_open_paths(const char *source, const struct lun_options *options, stru
         return error;
     struct block_paths found = ((struct block_lun *)whole)->found;
     lun_close(whole);
-    if (found.count < least)
+    if (found.count < least && !found.nvme)
         error = lun_why(why, why_size, BOT_EREFUSED, "%s has %u path%s, and the probe needs %u that the array takes for different hosts: "
                         "probe the LUN over iSCSI, or do without (--no-probe --lockop caw --fence pr)", source, found.count,
                         found.count == 1 ? "" : "s", least);

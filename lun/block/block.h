@@ -11,6 +11,7 @@
  *      block_sg.c       one SCSI command, through SG_IO
  *      block_watch.c    paths that fail, come back, appear
  *      multipath.c      the table and the settings of a multipath device
+ *      nvme_*.c         what differs for an NVMe namespace, which counts as a disk with one path
  *      workers.c        threads for what blocks
  *
  *                 reads, writes, flushes                       compare-and-write, reservations, unmap, reset
@@ -25,6 +26,7 @@
 
 #include "lun/cdb.h"
 #include "lun/block/multipath.h"
+#include "lun/block/nvme_step.h"
 #include "lun/block/workers.h"
 
 #include <pthread.h>
@@ -41,10 +43,20 @@ struct block_paths {
     unsigned count;
     dev_t devices[BLOCK_PATHS_MAX];
     char nodes[BLOCK_PATHS_MAX][64];    /* /dev/sdb */
-    bool multipath;
+    bool multipath, nvme;
 };
 
 #define BLOCK_LATE_MAX 32
+
+struct block_nvme {
+    uint32_t nsid;
+    uint8_t capabilities;           /* RESCAP */
+    uint32_t quiesce_ms;            /* the controller ends a lost host's commands within this */
+    uint32_t drain_ms;              /* and those that another host aborts */
+    _Atomic uint32_t lost_ms;       /* for so long a command may run after the kernel has given it up */
+    _Atomic bool has_short_ids;     /* host IDs of 64 bits */
+    struct nvme_changes changes;    /* with the mutex in nvme_io.c */
+};
 
 struct block_lun {
     struct lun lun;
@@ -52,6 +64,7 @@ struct block_lun {
     bool any;                       /* also a single path of a multipath device: for the probe */
     struct block_paths found;       /* as of opening */
     uint32_t unmap_max_blocks;
+    struct block_nvme nvme;
     _Atomic uint64_t late_keys[BLOCK_LATE_MAX];     /* devices over which the kernel has a registration (lun_late_keys()); 0: free */
 };
 
@@ -91,6 +104,8 @@ struct block_queue {
     struct workers *watcher;        /* more of them, for looking at the paths */
     int fd;                         /* for data */
     bool copies;                    /* data is copied, so that an I/O can be given up in time (role "beat") */
+    _Atomic unsigned abandoned;     /* writes that were given up, and have not ended */
+    _Atomic uint64_t lost_ns;       /* when the kernel last failed a write with an unknown outcome */
 
     pthread_mutex_t mutex;          /* guards the paths */
     pthread_cond_t changed;         /* one was given back, is up, or may carry writes */
@@ -118,7 +133,7 @@ struct block_queue {
 
 /* Finds the disk or the paths behind 'node'.  Refuses (with a sentence in 'why') what must not be used: partitions, paths of a
  * multipath device, other mapped devices.  'any': also a single path of a
- * multipath device.  Errors: -EINVAL, -EOPNOTSUPP (no SCSI disk), BOT_EREFUSED, of the system calls. */
+ * multipath device.  Errors: -EINVAL, -EOPNOTSUPP (neither SCSI nor NVMe), BOT_EREFUSED, of the system calls. */
 int block_find(const char *node, bool any, struct block_paths *ret_paths, char *why, size_t why_size) BOT_CHECK_RESULT;
 /* Whether the kernel gives the disk a durable write as one command. */
 bool block_find_has_fua(dev_t device);
@@ -145,6 +160,11 @@ void block_scsi_begin(struct block_queue *q, struct lun_io *io);
 uint64_t block_scsi_tick(struct block_queue *q, uint64_t now_ns);
 /* On a worker: which registrations are there over some path.  1: our key is; 0: it is not; or an error. */
 int block_scsi_find_key(struct block_queue *q, uint32_t timeout_ms) BOT_CHECK_RESULT;
+
+/* For a namespace: block_look(); whether a path is usable; and an I/O of block_scsi_begin() with one buffer, on a worker. */
+int block_nvme_look(struct block_lun *lun, struct lun_info *ret_info, char *why, size_t why_size) BOT_CHECK_RESULT;
+bool block_nvme_is_accessible(struct block_lun *lun);
+int block_nvme_run(struct block_queue *q, const struct lun_io *io, uint64_t deadline_ns) BOT_CHECK_RESULT;
 
 /* --- block_path.c ------------------------------------------------------------------------------------------------------- */
 

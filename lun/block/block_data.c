@@ -69,6 +69,10 @@ data_end(struct block_data *d, int result)
     struct lun_io *io = d->io;
     if (io && result >= 0 && d->op == LUN_READ && d->bounce)
         iov_copy_in(io->iov, io->iovcnt, 0, d->bounce, d->length);
+    if (d->op == LUN_WRITE && result == BOT_EUNKNOWN)
+        d->queue->lost_ns = clock_now_ns();
+    if (d->op == LUN_WRITE && !io)
+        d->queue->abandoned--;
     data_free(d);
     if (io)
         lane_finish(io, result);
@@ -282,6 +286,7 @@ block_data_tick(struct block_queue *q, uint64_t now_ns)
             continue;
         struct lun_io *io = d->io;
         d->io = NULL;
+        q->abandoned += d->op == LUN_WRITE;
         io->done(io, BOT_EUNKNOWN);
     }
     return wake;

@@ -5,7 +5,8 @@
  *      /dev/sdb                    itself, if it is a SCSI disk and no path of a multipath device
  *      /dev/mapper/mpatha          the devices beneath it, from its table in the kernel (libdevmapper)
  *      partition, dm-linear, ...   refused: compare-and-write would hit another place of the disk than writes do
- *      loop, nvme, virtio          refused: no SCSI
+ *      /dev/nvme0n1                itself, whichever controllers lead to it
+ *      loop, virtio                refused: no reservations
  */
 #include "lun/block/block.h"
 
@@ -122,6 +123,8 @@ find_paths(const char *node, struct block_paths *paths, char *why, size_t why_si
         return error;
     paths->multipath = true;
     for (unsigned i = 0; i < map.path_count; i++) {
+        if (sys_has(map.paths[i], "nsid"))
+            return lun_why(why, why_size, BOT_EREFUSED, "%s is dm-multipath over NVMe: use native multipath (nvme_core.multipath=Y)", node);
         if (find_node(map.paths[i], paths->nodes[paths->count], sizeof paths->nodes[0]) < 0)
             continue;       /* it is just going */
         paths->devices[paths->count++] = map.paths[i];
@@ -138,7 +141,7 @@ refuse_others(const char *node, dev_t device, char *why, size_t why_size)
         return lun_why(why, why_size, BOT_EREFUSED, "%s is a partition: use the whole disk", node);
     if (sys_has(device, "loop"))
         return lun_why(why, why_size, -EOPNOTSUPP, "%s is a loop device, which knows no reservations: use the file behind it", node);
-    return lun_why(why, why_size, -EOPNOTSUPP, "%s is no SCSI disk: it knows neither compare-and-write nor reservations", node);
+    return lun_why(why, why_size, -EOPNOTSUPP, "%s is no SCSI disk or NVMe namespace: it knows neither compare-and-write nor reservations", node);
 }
 
 /* The kernel has a folder scsi_disk for a disk that it drives by SCSI commands. */
@@ -146,7 +149,8 @@ static int
 find_disk(const char *node, dev_t device, bool any, struct block_paths *paths, char *why, size_t why_size)
 {
     char map[160];
-    if (sys_has(device, "partition") || !sys_has(device, "device/scsi_disk"))
+    paths->nvme = sys_has(device, "nsid");
+    if (sys_has(device, "partition") || !(paths->nvme || sys_has(device, "device/scsi_disk")))
         return refuse_others(node, device, why, why_size);
     if (!any && find_map_above(device, map, sizeof map))
         return lun_why(why, why_size, BOT_EREFUSED, "%s is a path of the multipath device %s: use /dev/mapper/%s", node, map, map);

@@ -481,6 +481,15 @@ run_other(struct block_scsi *s)
     return n < 0 ? n : 0;
 }
 
+static int
+run_nvme(struct block_scsi *s)
+{
+    struct iovec iov = { s->data, s->data_bytes };
+    const struct lun_io io = { .op = s->op, .fua = s->fua, .once = s->once, .offset = s->offset, .length = s->length, .iov = &iov, .pr = &s->pr };
+    s->pr.keys = s->keys;
+    return block_nvme_run(s->queue, &io, s->deadline_ns);
+}
+
 static void
 work(struct worker_job *job)
 {
@@ -489,6 +498,10 @@ work(struct worker_job *job)
     s->begun = true;
     if (s->cancelled)
         return;
+    if (s->queue->queue.lun->info.is_nvme) {
+        s->result = run_nvme(s);
+        return;
+    }
     switch (s->op) {
     case LUN_READ: case LUN_WRITE:
         s->result = run_transfer(s);
@@ -521,7 +534,7 @@ block_scsi_find_key(struct block_queue *q, uint32_t timeout_ms)
     CLEANUP_FREE uint64_t *keys = calloc(LUN_PR_KEYS_MAX, sizeof *keys);
     struct block_scsi s = { .queue = q, .op = LUN_PR_READ_KEYS, .data = data, .keys = keys, .path = -1,
                             .deadline_ns = clock_now_ns() + timeout_ms * NS_PER_MS };
-    int error = data && keys ? run_pr_in(&s) : -ENOMEM;
+    int error = !data || !keys ? -ENOMEM : q->queue.lun->info.is_nvme ? run_nvme(&s) : run_pr_in(&s);
     give_back_path(&s);
     if (error < 0)
         return error;
@@ -566,6 +579,7 @@ scsi_done(struct worker_job *job)
     struct lun_io *io = s->io;
     int result = s->result;
     q->busy--;
+    q->abandoned -= !io && lun_op_writes(s->op);
     block_queue_tell_all(q, s->events, s->event_path);
     if (io) {
         give_back(s);
@@ -648,13 +662,16 @@ block_scsi_tick(struct block_queue *q, uint64_t now_ns)
     for (struct block_scsi *s = q->first, *next; s; s = next) {
         next = s->next;
         note_late(s, now_ns);
-        if (now_ns < s->deadline_ns + SCAN_NS)      /* the worker may be just through with it */
+        /* These end within a known time, and their end is the proof that the caller needs. */
+        bool is_awaited = q->queue.lun->info.is_nvme && (s->op == LUN_RESET || (lun_op_writes(s->op) && !s->once));
+        if (is_awaited || now_ns < s->deadline_ns + SCAN_NS)        /* the worker may be just through with it */
             continue;
         struct lun_io *io = s->io;
         s->cancelled = true;
         int result = s->begun ? BOT_EUNKNOWN : -ETIMEDOUT;
         unlink_scsi(s);
         s->io = NULL;
+        q->abandoned += lun_op_writes(s->op);
         io->done(io, result);
     }
     return q->first ? now_ns + SCAN_NS : UINT64_MAX;

@@ -60,6 +60,8 @@ static bool
 answers(struct block_queue *q, unsigned path, int fd, dev_t device, unsigned *events)
 {
     struct cdb ready = cdb_test_unit_ready();
+    if (fd >= 0 && q->queue.lun->info.is_nvme)
+        return block_nvme_is_accessible((struct block_lun *)q->queue.lun);
     if (fd < 0 || !block_find_is_running(device))
         return false;
     for (unsigned i = 0; i < ATTENTIONS_MAX; i++) {

@@ -4,6 +4,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "lun/backend.h"
+#include "lun/block/nvme_paths.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -161,7 +162,7 @@ multipath_read(const char *node, struct multipath *ret_map, char *why, size_t wh
         return -ENOTBLK;
     snprintf(path, sizeof path, "/sys/dev/block/%u:%u/dm", major(st.st_rdev), minor(st.st_rdev));
     if (access(path, F_OK))
-        return -ENOTBLK;
+        return nvme_paths_read(st.st_rdev, ret_map);
     SCOPED_LOCK(&dm_mutex);
     int error = read_table(node, st.st_rdev, &map, why, why_size);
     if (!error)
@@ -213,8 +214,16 @@ multipath_timeouts(const struct multipath *map)
 }
 
 bool
+multipath_is_degraded(const struct multipath *map)
+{
+    return map->failed_count || map->path_count < (map->is_nvme && !map->nvme.host_id[0] ? 1 : 2);
+}
+
+bool
 multipath_is_unsafe(const struct multipath *map, char *why, size_t why_size)
 {
+    if (map->is_nvme)
+        return nvme_paths_are_unsafe(map, why, why_size);
     if (map->queues)
         (void)lun_why(why, why_size, 0,
                       "/dev/mapper/%s has queue_if_no_path, which holds writes back past this "

@@ -375,7 +375,7 @@ run_steps(struct probe *p)
     if (error == 0)
         error = probe_caw(p);
     if (error == 0)
-        error = probe_reservations(p);
+        error = p->luns[0]->info.is_nvme ? probe_nvme(p) : probe_reservations(p);
     probe_unregister(p);
     if (error < 0)
         return error;
@@ -408,6 +408,7 @@ lun_probe_luns(struct lun *luns[LUN_PROBE_HOSTS], const struct lun_probe_options
         return -ENOMEM;
     *p = (struct probe){ .options = options, .hosts = luns[LUN_PROBE_HOSTS - 1] ? LUN_PROBE_HOSTS : LUN_PROBE_HOSTS_MIN,
                          .why = why, .why_size = why_size };
+    p->hosts = luns[0]->info.is_nvme ? 1 : p->hosts;
     int error = 0;
     unsigned opened = 0;
     for (; opened < p->hosts && error == 0; opened++) {

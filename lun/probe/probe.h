@@ -39,6 +39,7 @@ struct lun_verdict {
     bool fence_needs_reset;         /* a LUN RESET must follow PREEMPT AND ABORT */
     uint32_t fence_wait_ms;         /* and so long must be waited; 0: not */
     bool aptpl;                     /* registrations are said to survive a loss of power */
+    bool one_host;                  /* NVMe: no fence was tried */
     bool xcopy;                     /* EXTENDED COPY may be used */
     bool unmap;                     /* works */
     bool zero_after_unmap;          /* reads gave zeros */
@@ -64,7 +65,7 @@ struct lun_probe_options {
 int lun_probe(const char *source, const struct lun_options *options, const struct lun_probe_options *probe,
               struct lun_verdict *ret_verdict, char *why, size_t why_size) BOT_CHECK_RESULT;
 
-/* The same on 'luns' that are open already, each as another host; the last may be NULL. */
+/* The same on 'luns' that are open already, each as another host; the last may be NULL.  A namespace needs only the first. */
 int lun_probe_luns(struct lun *luns[LUN_PROBE_HOSTS], const struct lun_probe_options *probe,
                    struct lun_verdict *ret_verdict, char *why, size_t why_size) BOT_CHECK_RESULT;
 

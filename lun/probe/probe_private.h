@@ -10,7 +10,7 @@
 
 struct probe {
     const struct lun_probe_options *options;
-    unsigned hosts;                 /* that there are: LUN_PROBE_HOSTS, or LUN_PROBE_HOSTS_MIN */
+    unsigned hosts;                 /* that there are: LUN_PROBE_HOSTS, LUN_PROBE_HOSTS_MIN, or 1 for NVMe */
     struct lun *luns[LUN_PROBE_HOSTS];
     struct lun_queue *queues[LUN_PROBE_HOSTS];
     struct lun_verdict verdict;
@@ -39,6 +39,8 @@ int probe_write(struct probe *p, unsigned host, uint64_t offset, uint8_t value);
 
 /* Steps 3 and 4, probe_reserve.c.  0, or an error that ends the probe. */
 int probe_reservations(struct probe *p) BOT_CHECK_RESULT;
+/* In their place for a namespace, probe_nvme.c. */
+int probe_nvme(struct probe *p) BOT_CHECK_RESULT;
 /* Unregisters all hosts of the probe. */
 void probe_unregister(struct probe *p);
 /* Step 7, probe_copy.c, once the verdict has its fence.  0, or an error that ends the probe. */

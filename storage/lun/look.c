@@ -155,7 +155,7 @@ describe(struct step *step)
     json_t *lun = json_pack("{s:o, s:s, s:o, s:o, s:I, s:i}", "source", rpc_json_text(step->source),
                             "id", step->id, "vendor", rpc_json_text(info->vendor), "product",
                             rpc_json_text(info->product), "size_bytes",
-                            (json_int_t)info->size_bytes, "paths", (int)info->path_count);
+                            (json_int_t)info->size_bytes, "paths", lun_physical_paths(info));
     const char *content = "botella";
     if (step_find_volume(step, &super)) {
         content = judge_content(step, detail, sizeof detail);

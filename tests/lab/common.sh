@@ -68,7 +68,7 @@ lab() { timeout -k 5 240 "$lab_sh" "$@"; }
 on() { timeout -k 5 "$2" "$lab_sh" exec "$1" "${@:3}"; }
 
 # until_true SECONDS WHAT COMMAND...
-until_true() { lab_wait "$@" || test_fail "$2: not within $1 seconds"; }
+until_true() { lab_wait "$@" || test_fail "$2: not within $(($1 * ${lab_slowness:-1})) seconds"; }
 
 # refused STATUS PATTERN COMMAND...: ends with this status and says something that matches.
 refused() {
@@ -233,6 +233,9 @@ migrate_ended() {
 
 # --- the judge ----------------------------------------------------------------------------------------------------------------------
 
+# our_time HOST COLUMN...: a filter for hosts with a clock of their own.  These have ours.
+our_time() { cat; }
+
 # When each host let the guest's CPUs run, in lab/demo-check's words.  They stand still at STOP, at the end of QEMU, when the host
 # dies and while it is frozen.
 test_cpus() {
@@ -242,7 +245,7 @@ test_cpus() {
             jq -rR --arg host "$host" --arg guest "$GUEST" 'fromjson? | select(.now_ns and .guest == $guest) |
                 if .event == "guest.cpus" then "\($host) \(.what) \(.now_ns)"
                 elif .event == "guest.state" and (.state == "stopped" or .state == "crashed") then "\($host) STOP \(.now_ns)"
-                else empty end'
+                else empty end' | our_time "$host" 3
         awk -v host="$host" '$1 == host { print host, "STOP", $2 }' "$LAB_DIR/kills" 2>/dev/null || :
     done | sort -n -k 3
 }
@@ -258,11 +261,12 @@ judge() {
     for host in $(lab_hosts); do
         # A copy, as a host removes the empty log of a prestarted guest at the unmount.
         cp "$(console "$host")" "$LAB_DIR/$host.console" 2>/dev/null || : >"$LAB_DIR/$host.console"
-        arguments+=(--console "$host=$LAB_DIR/$host.console" --writes "$(writes_of "$host")")
+        arguments+=(--console "$host=$LAB_DIR/$host.console" --writes "$LAB_DIR/$host.writes")
         lab_alive "$host" || continue
         on "$host" 60 umount "$VOLUME" || test_fail "umount on $host"
         until_true 20 "mount.botella on $host to end" gone "$host" " $VOLUME"
     done
+    for host in $(lab_hosts); do our_time "$host" 1 2 <"$(writes_of "$host")" >"$LAB_DIR/$host.writes"; done
     on "$1" 60 fsck.botella "$(array_source "$UNIT")" || test_fail "fsck.botella found something"
     "$LAB_BUILD/lab/demo-check" --faults --disk "$LAB_DIR/disk" --cpus "$LAB_DIR/cpus" "${arguments[@]}" >"$LAB_DIR/verdict.json" || verdict=$?
     jq -c 'del(.hosts)' "$LAB_DIR/verdict.json" | sed 's/^/   /'

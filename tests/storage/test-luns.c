@@ -78,7 +78,7 @@ collect(void *arg, const char *source)
 }
 
 static void
-test_only_whole_scsi_disks_and_multipath_devices_are_offered(void **state)
+test_only_whole_disks_and_multipath_devices_are_offered(void **state)
 {
     static const char *const files[][3] = {
         { "dm-0/dm", "uuid", "mpath-36001\n" }, { "dm-0/dm", "name", "mpatha\n" },
@@ -87,10 +87,11 @@ test_only_whole_scsi_disks_and_multipath_devices_are_offered(void **state)
         { "sda/holders", "dm-1", "" },          { "sdb/device", "scsi_disk", "" },
         { "sdb/holders", "dm-0", "" },          { "sdc/device", "scsi_disk", "" },
         { "sdd/device", "scsi_disk", "" },      { "sdd", "size", "0\n" },
+        { "nvme0n1", "nsid", "1\n" },           { "nvme0c0n1", "nsid", "1\n" },
+        { "nvme0c0n1", "hidden", "1\n" },
     };
-    static const char *const sized[] = {
-        "dm-0", "dm-1", "dm-2", "sda", "sda1", "sdb", "sdc", "vda"
-    };
+    static const char *const sized[] = { "dm-0", "dm-1", "dm-2", "sda",     "sda1",
+                                         "sdb",  "sdc",  "vda",  "nvme0n1", "nvme0c0n1" };
     struct rig *rig = *state;
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
         add_file(rig, files[i][0], files[i][1], files[i][2]);
@@ -98,7 +99,7 @@ test_only_whole_scsi_disks_and_multipath_devices_are_offered(void **state)
         add_file(rig, sized[i], "size", "2048\n");
     assert_int_equal(vmfs_find_disks(&(struct vmfs_find){ .arg = rig, .unit = collect }, rig->dir),
                      0);
-    assert_string_equal(rig->found, "/dev/mapper/mpatha /dev/sda /dev/sdc ");
+    assert_string_equal(rig->found, "/dev/mapper/mpatha /dev/nvme0n1 /dev/sda /dev/sdc ");
 }
 
 static void
@@ -186,8 +187,8 @@ main(void)
         cmocka_unit_test_setup_teardown(test_a_claim_lasts_as_long_as_its_process, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_claim_puts_foreign_data_back, setup, teardown),
         cmocka_unit_test_setup_teardown(test_one_byte_anywhere_is_data, setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            test_only_whole_scsi_disks_and_multipath_devices_are_offered, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_only_whole_disks_and_multipath_devices_are_offered,
+                                        setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -152,7 +152,9 @@ is_lone_disk(const char *class, const char *name)
 {
     char path[1024];
     snprintf(path, sizeof path, "%s/%s/device/scsi_disk", class, name);
-    bool alone = access(path, F_OK) == 0;
+    char text[256];
+    bool is_namespace = *attribute(class, name, "nsid", text) && *attribute(class, name, "hidden", text) != '1';
+    bool alone = is_namespace || access(path, F_OK) == 0;
     snprintf(path, sizeof path, "%s/%s/holders", class, name);
     DIR *holders = opendir(path);
     for (const struct dirent *entry; holders && (entry = readdir(holders));)

@@ -61,7 +61,7 @@ vmfs_mkfs_claims(struct lun *lun, struct lun_queue *queue, struct vmfs_mkfs_verd
 {
     struct lun_pr pr = { 0 };
     struct lun_io io = { .op = LUN_PR_CAPABILITIES, .pr = &pr };
-    struct vmfs_mkfs_verdict verdict = { .caw = lun->info.can_caw, .reserve6 = true };
+    struct vmfs_mkfs_verdict verdict = { .caw = lun->info.can_caw, .reserve6 = !lun->info.is_nvme };
     int err = lun_run(queue, &io);
     if (err >= 0 && pr.types & 1u << LUN_PR_WRITE_EXCLUSIVE_ALL_REGISTRANTS)
         verdict.pr_type = LUN_PR_WRITE_EXCLUSIVE_ALL_REGISTRANTS;
@@ -81,7 +81,7 @@ vmfs_mkfs_probed(const struct lun_verdict *found)
 {
     return (struct vmfs_mkfs_verdict){
         .probed = true, .caw = found->caw, .reserve6 = found->reserve6, .pr_type = found->pr_type,
-        .registrations_end = found->registrations_end, .xcopy = found->xcopy,
+        .registrations_end = found->registrations_end, .xcopy = found->xcopy, .one_host = found->one_host, .aptpl = found->aptpl,
         .fence_needs_reset = found->fence_needs_reset, .fence_wait_ms = found->fence_wait_ms,
         .unmap_granule_bytes = found->unmap_granule_bytes,
     };
@@ -208,6 +208,9 @@ plan_locking(const struct vmfs_mkfs_options *options, const struct lun_info *inf
     const char *found = verdict->probed ? "the probe found" : "the LUN says";
     if (lockop == LOCK_BY_CAW && !verdict->caw)
         return fail(BOT_EREFUSED, why, why_size, "--lockop caw: %s that there is no (atomic) COMPARE AND WRITE", found);
+    if (lockop == LOCK_BY_RESERVE6 && info->is_nvme)
+        return fail(BOT_EREFUSED, why, why_size, "%s", verdict->pr_type ? "an NVMe namespace needs --lockop intent and --fence pr"
+                    : "the namespace has no usable NVMe reservations: enable them on the array");
     if (lockop == LOCK_BY_RESERVE6 && !verdict->reserve6)
         return fail(BOT_EREFUSED, why, why_size, "%s that there is neither COMPARE AND WRITE nor RESERVE(6): locks cannot be "
                     "kept on it", found);

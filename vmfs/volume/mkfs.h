@@ -30,6 +30,7 @@ struct vmfs_mkfs_options {
 /* What the LUN can do, as found by the probe or as it claims. */
 struct vmfs_mkfs_verdict {
     bool probed;                        /* tried, not only claimed */
+    bool one_host, aptpl;               /* as in struct lun_verdict */
     bool caw;                           /* COMPARE AND WRITE is there (probed: and atomic) */
     bool reserve6;
     uint8_t pr_type;                    /* enum lun_pr_type to use: 7 or 5; 0: persistent reservations cannot fence */

@@ -324,9 +324,12 @@ print_locking(const struct vmfs_super *super, const struct vmfs_mkfs_verdict *ve
            super->fence == LOCK_FENCE_PR ? "persistent reservation" : "time");
     if (super->fence == LOCK_FENCE_PR)
         printf(" (type %d%s)", super->pr_type, super->fence_needs_reset ? ", with a LUN reset" : "");
-    printf("%s\n", verdict->probed ? "; verified by the probe" : "; as reported by the LUN, not probed");
+    printf("%s\n", verdict->one_host ? "; test the fencing with botella qualify"
+           : verdict->probed ? "; verified by the probe" : "; as reported by the LUN, not probed");
     printf("  heartbeat every %u ms; a host is suspected after %u ms, and its lease expires %u ms after its last heartbeat\n",
            super->beat_interval_ms, super->suspect_ms, super->lease_ms);
+    if (verdict->one_host && !verdict->aptpl)
+        puts("  WARNING: this array forgets reservations when it restarts. Switch a frozen host off before you start the array.");
     if (super->fence == LOCK_FENCE_TIME)
         printf("  WARNING: this LUN cannot fence a host. A dead host's guests start elsewhere only after %u s, and a host\n"
                "  that froze and thaws could still write once unless a watchdog resets it: mount with -o watchdog=/dev/watchdog.\n",
@@ -369,8 +372,10 @@ print_outcome(const struct mkfs_outcome *outcome)
            text_format_size(1ull << super->cluster_shift, cluster, sizeof cluster), super->slot_count,
            text_format_size(super->journal_bytes, journal, sizeof journal));
     print_locking(super, &outcome->verdict);
-    if (!a->dry_run)
-        print_mount_lines(a->source, super);
+    char tag[UUID_STR_LEN + 8];
+    snprintf(tag, sizeof tag, "uuid:%s", uuid);
+    if (!a->dry_run)                    /* the kernel numbers namespaces anew at each boot */
+        print_mount_lines(outcome->verdict.one_host ? tag : a->source, super);
 }
 
 static void

@@ -775,8 +775,8 @@ export const es = {
     'Asígnela al host en la cabina. Su nombre de iniciador iSCSI es {name}.',
   Paths: 'Rutas',
   'iSCSI portals': 'Portales iSCSI',
-  'Separated by commas. Without any, the SCSI disks and multipath devices are listed.':
-    'Separados por comas. Si no hay ninguno, se muestran los discos SCSI y los dispositivos multipath.',
+  'Separated by commas. Without any, the SCSI, multipath and NVMe disks are listed.':
+    'Separados por comas. Si no hay ninguno, se muestran los discos SCSI, multipath y NVMe.',
   'Enter the CHAP secret below.': 'Introduzca el secreto CHAP más abajo.',
   'Initiator name': 'Nombre del iniciador',
   'CHAP user': 'Usuario CHAP',

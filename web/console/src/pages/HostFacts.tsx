@@ -10,7 +10,13 @@ import { DataTable } from '../ui/DataTable';
 import { Card, Facts, State } from '../ui/parts';
 import { Empty, Loaded } from '../ui/states';
 
-const TRANSPORTS = { iscsi: 'iSCSI', multipath: 'dm-multipath', block: 'SCSI', file: undefined };
+const TRANSPORTS = {
+  iscsi: 'iSCSI',
+  multipath: 'dm-multipath',
+  block: 'SCSI',
+  nvme: 'NVMe',
+  file: undefined,
+};
 
 function Machine({ facts: { hardware, versions, certificate_expires_s } }: { facts: HostFacts }) {
   return (
@@ -96,7 +102,7 @@ function Initiators({ names }: { names: NonNullable<HostFacts['initiators']> }) 
 
 function usedFor({ transport, portal }: { transport: string; portal?: number }) {
   if (portal) return `iSCSI, portal ${portal}`;
-  return transport === 'fc' ? 'Fibre Channel' : transport;
+  return { fc: 'Fibre Channel', nvme: 'NVMe' }[transport] ?? transport;
 }
 
 export function HostHardware({ host }: { host: string }) {

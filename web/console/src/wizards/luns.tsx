@@ -261,7 +261,7 @@ const searchFields = ({ hosts }: Inventory, typed: Values): Field[] => [
   {
     key: 'places',
     label: t('iSCSI portals'),
-    help: t('Separated by commas. Without any, the SCSI disks and multipath devices are listed.'),
+    help: t('Separated by commas. Without any, the SCSI, multipath and NVMe disks are listed.'),
     check: (value) => (value.includes('@') ? t('Enter the CHAP secret below.') : undefined),
   },
   {

@@ -1,0 +1,286 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The commands of block_scsi.c for an NVMe namespace, through the kernel's passthrough, which
+ * never resends one (docs/internals/lun.md, "NVMe").  All of this runs on a worker.
+ */
+#include "lun/block/block.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "lun/backend.h"
+#include "lun/block/bypass.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <linux/nvme_ioctl.h>
+#include <nvme/types.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+
+#define RETRY_MS 20
+#define CHUNK_BYTES (32U << 10)
+#define UNMAP_BYTES (1U << 30)
+#define IGNORE_KEY (1U << 3)
+
+struct job {
+    struct block_queue *queue;
+    struct block_nvme *nvme;
+    const struct lun_io *io;
+    uint64_t deadline_ns;
+};
+
+static pthread_mutex_t changes_mutex = PTHREAD_MUTEX_INITIALIZER;
+
+/* A write that must wait for a path goes back to its caller, whose lease may end meanwhile. */
+static enum block_use
+use_of(const struct lun_io *io)
+{
+    return !lun_op_writes(io->op) ? BLOCK_ASK : io->once ? BLOCK_CHANGE : BLOCK_CHANGE_NOW;
+}
+
+static struct scsi_outcome
+send_once(const struct job *job, struct nvme_passthru_cmd *command)
+{
+    struct block_queue *q = job->queue;
+    int path = clock_now_ns() < job->deadline_ns
+                   ? block_path_take(q, -1, use_of(job->io), job->deadline_ns)
+                   : -ETIMEDOUT;
+    if (path < 0)
+        return (struct scsi_outcome){ SCSI_FAILED, path == -EAGAIN ? BOT_EATTENTION : path };
+    /* With no timeout of ours, as the kernel resets a controller when one expires. */
+    int status = ioctl(q->fd, NVME_IOCTL_IO_CMD, command);
+    struct scsi_outcome o = nvme_outcome_of(job->io->op, status < 0 ? -errno : status);
+    block_path_note(q, 0, o.error != -ENODEV);
+    block_path_give_back(q, 0);
+    return o;
+}
+
+/* When it returns, the command cannot take effect any more. */
+static int
+run(const struct job *job, struct nvme_passthru_cmd command, void *data, size_t size)
+{
+    bool only_reads = command.opcode == nvme_cmd_read || command.opcode == nvme_cmd_resv_report;
+    bool is_plain_write = use_of(job->io) == BLOCK_CHANGE_NOW, was_aborted = false;
+    command.nsid = job->nvme->nsid;
+    command.addr = (uintptr_t)data;
+    command.data_len = (uint32_t)size;
+    for (;; clock_sleep_ms(RETRY_MS)) {
+        struct scsi_outcome o = send_once(job, &command);
+        if (o.kind == SCSI_LOST && !only_reads) {
+            clock_sleep_ms(job->nvme->lost_ms);
+            return is_plain_write ? BOT_EATTENTION : BOT_EUNKNOWN;
+        }
+        was_aborted |= o.kind == SCSI_ABORTED && !only_reads;
+        if (was_aborted && (!is_plain_write || o.error == -ETIMEDOUT))
+            return BOT_EUNKNOWN;
+        if (o.kind == SCSI_DONE || (o.kind == SCSI_FAILED && o.error != -ENODEV))
+            return o.error;
+    }
+}
+
+/* --- blocks ----------------------------------------------------------------------------------- */
+
+static int
+transfer(const struct job *job)
+{
+    const struct lun_io *io = job->io;
+    uint32_t block = job->queue->queue.lun->info.block_bytes;
+    int error = 0;
+    for (uint64_t at = 0; !error && at < io->length; at += CHUNK_BYTES) {
+        uint32_t size = (uint32_t)MIN_OF(io->length - at, (uint64_t)CHUNK_BYTES);
+        uint64_t first = (io->offset + at) / block;
+        const struct nvme_passthru_cmd command = {
+            .opcode = io->op == LUN_READ ? nvme_cmd_read : nvme_cmd_write,
+            .cdw10 = (uint32_t)first,
+            .cdw11 = (uint32_t)(first >> 32),
+            .cdw12 = (size / block - 1) | (io->fua ? NVME_IO_FUA << 16 : 0),
+        };
+        error = run(job, command, (uint8_t *)io->iov->iov_base + at, size);
+    }
+    return error ? error : (int)io->length;
+}
+
+static int
+deallocate(const struct job *job)
+{
+    const struct nvme_passthru_cmd command = { .opcode = nvme_cmd_dsm, .cdw11 = NVME_DSMGMT_AD };
+    const struct lun_io *io = job->io;
+    uint32_t block = job->queue->queue.lun->info.block_bytes;
+    int error = 0;
+    for (uint64_t at = 0; !error && at < io->length; at += UNMAP_BYTES) {
+        struct nvme_dsm_range range = {
+            .nlb = htole32((uint32_t)(MIN_OF(io->length - at, (uint64_t)UNMAP_BYTES) / block)),
+            .slba = htole64((io->offset + at) / block),
+        };
+        error = run(job, command, &range, sizeof range);
+    }
+    return error;
+}
+
+/* --- reports ---------------------------------------------------------------------------------- */
+
+static struct nvme_changes
+changes_now(const struct job *job)
+{
+    SCOPED_LOCK(&changes_mutex);
+    return job->nvme->changes;
+}
+
+static int
+report_as(const struct job *job, bool is_extended, uint32_t size, struct lun_pr *pr)
+{
+    const struct nvme_passthru_cmd command = { .opcode = nvme_cmd_resv_report,
+                                               .cdw10 = size / 4 - 1,
+                                               .cdw11 = is_extended };
+    CLEANUP_FREE uint8_t *data = calloc(1, size);
+    int error = data ? run(job, command, data, size) : -ENOMEM;
+    return error ? error : nvme_decode_report(data, size, is_extended, pr);
+}
+
+/* Returns 1 if no change of ours overlapped it, else 0 or an error. */
+static int
+report(const struct job *job, struct lun_pr *pr)
+{
+    const struct nvme_changes before = changes_now(job);
+    bool is_extended = !job->nvme->has_short_ids;
+    int error = report_as(job, is_extended, NVME_PAGE_BYTES, pr);
+    if (error == -EINVAL) {
+        job->nvme->has_short_ids = is_extended;
+        is_extended = !is_extended;
+        error = report_as(job, is_extended, NVME_PAGE_BYTES, pr);
+    }
+    if (error == -EOVERFLOW)
+        error = report_as(job, is_extended, NVME_REPORT_MAX, pr);
+    if (error)
+        return error;
+    pr->aptpl_capable = job->nvme->capabilities & NVME_NS_RESCAP_PTPL;
+    /* Only this type: under the others, the Linux target ignores a preempt by the holder. */
+    if (job->nvme->capabilities & NVME_NS_RESCAP_WEAR)
+        pr->types = 1U << LUN_PR_WRITE_EXCLUSIVE_ALL_REGISTRANTS;
+    SCOPED_LOCK(&changes_mutex);
+    return nvme_changes_note(&job->nvme->changes, &before, pr->generation, clock_now_ns());
+}
+
+/* In place of LUN RESET: waits until no command is left of a host that has no key. */
+static int
+drain(const struct job *job)
+{
+    struct lun_pr pr = { 0 };
+    int r;
+    while ((r = report(job, &pr)) == 0)
+        clock_sleep_ms(RETRY_MS);
+    uint64_t until_ns = changes_now(job).foreign_ns + job->nvme->drain_ms * NS_PER_MS;
+    while (r > 0 && clock_now_ns() < until_ns)
+        clock_sleep_ms(RETRY_MS);
+    return MIN_OF(r, 0);
+}
+
+/* --- changes of reservations ------------------------------------------------------------------ */
+
+static int
+send_keys(const struct job *job, uint8_t opcode, uint32_t action, uint64_t own, uint64_t other)
+{
+    uint64_t keys[] = { htole64(own), htole64(other) };
+    return run(job, (struct nvme_passthru_cmd){ .opcode = opcode, .cdw10 = action }, keys,
+               opcode == nvme_cmd_resv_release ? sizeof keys[0] : sizeof keys);
+}
+
+static int
+send_counted(const struct job *job, uint8_t opcode, uint32_t action, uint64_t own, uint64_t other)
+{
+    struct nvme_changes *changes = &job->nvme->changes;
+    pthread_mutex_lock(&changes_mutex);
+    changes->begun++;
+    pthread_mutex_unlock(&changes_mutex);
+    int error = send_keys(job, opcode, action, own, other);
+    SCOPED_LOCK(&changes_mutex);
+    changes->ended++;
+    changes->succeeded += !error;
+    return error;
+}
+
+/* Persistence is never switched off: it applies to the keys of all hosts. */
+static int
+send_register(const struct job *job, uint32_t action)
+{
+    const struct lun_pr *pr = job->io->pr;
+    if (pr->aptpl && job->nvme->capabilities & NVME_NS_RESCAP_PTPL)
+        action |= (uint32_t)NVME_RESERVATION_CPTPL_PERSIST << 30;
+    return send_counted(job, nvme_cmd_resv_register, action, pr->old_key, pr->new_key);
+}
+
+/* Register fails if this host has another key, and on some targets Replace fails if it has none. */
+static int
+add_key(const struct job *job)
+{
+    int error = bypass_off_all(job->queue->queue.lun->device);
+    int opening = error ? error : block_path_opens(job->queue, 0);
+    if (opening < 0)
+        return opening;
+    error = send_register(job, NVME_RESERVATION_RREGA_REGISTER_KEY);
+    if (error == BOT_ERESERVED)
+        error = send_register(job, NVME_RESERVATION_RREGA_REPLACE_KEY | IGNORE_KEY);
+    if (error == BOT_ERESERVED) /* preempted between the two */
+        error = send_register(job, NVME_RESERVATION_RREGA_REGISTER_KEY);
+    block_path_opened(job->queue, opening);
+    return error;
+}
+
+static int
+change_key(const struct job *job)
+{
+    const struct lun_pr *pr = job->io->pr;
+    if (pr->new_key)
+        return pr->old_key ? send_register(job, NVME_RESERVATION_RREGA_REPLACE_KEY) : add_key(job);
+    int error = send_register(job, NVME_RESERVATION_RREGA_UNREGISTER_KEY |
+                                       (pr->old_key ? 0 : IGNORE_KEY));
+    return error == BOT_ERESERVED && !pr->old_key ? 0 : error;
+}
+
+static int
+reserve(const struct job *job)
+{
+    struct lun_pr *pr = job->io->pr;
+    uint32_t type = nvme_type_of(pr->type) << 8;
+    int r;
+    switch (job->io->op) {
+    case LUN_PR_REGISTER:
+        r = change_key(job);
+        pthread_mutex_lock(&job->queue->mutex);
+        job->queue->key = r ? job->queue->key : pr->new_key;
+        pthread_mutex_unlock(&job->queue->mutex);
+        return r;
+    case LUN_PR_RESERVE:
+        return send_keys(job, nvme_cmd_resv_acquire, type, pr->key, 0);
+    case LUN_PR_RELEASE:
+        return send_keys(job, nvme_cmd_resv_release, type, pr->key, 0);
+    case LUN_PR_CLEAR:
+        return send_keys(job, nvme_cmd_resv_release, NVME_RESERVATION_RRELA_CLEAR, pr->key, 0);
+    case LUN_PR_PREEMPT: /* with abort too, as nothing else can end the victim's commands later */
+    case LUN_PR_PREEMPT_ABORT:
+        type |= pr->victim == pr->key ? NVME_RESERVATION_RACQA_PREEMPT
+                                      : NVME_RESERVATION_RACQA_PREEMPT_AND_ABORT;
+        return send_counted(job, nvme_cmd_resv_acquire, type, pr->key, pr->victim);
+    default:
+        r = report(job, pr);
+        return MIN_OF(r, 0);
+    }
+}
+
+int
+block_nvme_run(struct block_queue *q, const struct lun_io *io, uint64_t deadline_ns)
+{
+    struct block_lun *lun = (struct block_lun *)q->queue.lun;
+    const struct job job = { q, &lun->nvme, io, deadline_ns };
+    bool can_reserve = lun->nvme.capabilities & ~(NVME_NS_RESCAP_PTPL | NVME_NS_RESCAP_IEK_13);
+    if (io->op == LUN_READ || io->op == LUN_WRITE)
+        return transfer(&job);
+    if (io->op == LUN_UNMAP)
+        return deallocate(&job);
+    if (io->op == LUN_CHECK)
+        return block_nvme_is_accessible(lun) ? 0 : -ENODEV;
+    if (io->op == LUN_RESET && can_reserve)
+        return drain(&job);
+    return lun_op_is_pr(io->op) && can_reserve ? reserve(&job) : -EOPNOTSUPP;
+}
