@@ -48,10 +48,11 @@ begin_write(const struct intent_attempt *attempt)
 static bool
 await_certainty(struct lockspace *ls)
 {
-    uint64_t since_ns = clock_now_ns(), lease_ns = ls->geometry.lease_ms * NS_PER_MS;
+    uint64_t since_ns = clock_now_ns();
+    uint32_t most_ms = ls->lun->info.is_nvme ? LOCK_GUEST_PATIENCE_MS / 2 : ls->geometry.lease_ms;
     bool is_endless = ls->lun->info.io_unbounded && !ls->lun->info.is_nvme;
     while (lun_has_doubts(ls->beat_queue)) {
-        uint64_t until_ns = ls_outage_since_ns(ls, since_ns) + lease_ns;
+        uint64_t until_ns = ls_outage_since_ns(ls, since_ns) + most_ms * NS_PER_MS;
         if (is_endless || lockspace_check(ls) || clock_now_ns() > until_ns)
             return false;
         clock_sleep_ms(POLL_MS);

@@ -27,16 +27,6 @@ reach_differs(const struct lockspace *ls, const struct slot_state *state)
         && state->reach != ours && memcmp(state->host_uuid, ls->host_uuid, 16) != 0;
 }
 
-/* Hosts that were cloned with their /etc/nvme/hostid share one registration. */
-static bool
-reach_is_shared(struct lockspace *ls, const struct slot_state *state)
-{
-    struct lun_pr pr = { .old_key = state->key, .new_key = state->key };
-    struct lun_io io = { .op = LUN_PR_REGISTER, .pr = &pr };
-    return ls->lun->info.is_nvme && state->key && state->state == LOCK_SLOT_ACTIVE && memcmp(state->host_uuid, ls->host_uuid, 16) != 0
-        && lun_run(ls->beat_queue, &io) == 0;
-}
-
 /* Looks at the BEAT of 'state' until it has moved twice (1: the last one of a dead host may have been on its way), or has stood
  * still for D (0); or an error. */
 static int
@@ -73,23 +63,48 @@ reach_text(enum lun_reach reach)
     return texts[reach];
 }
 
+static bool
+reach_is_tool(const char *name)
+{
+    return strcmp(name, "fsck") == 0 || strcmp(name, "resign") == 0;
+}
+
+/* Hosts that were cloned with their /etc/nvme/hostid share one registration, and ours would let the other in, even if it is only frozen.
+ * Tools have a UUID of their own on the same machine, so for them only a heartbeat counts. */
+static int
+reach_check_host_id(struct lockspace *ls, const struct slot_state *state, char *why, size_t why_size)
+{
+    struct lun_pr pr = { .old_key = state->key, .new_key = state->key };
+    struct lun_io io = { .op = LUN_PR_REGISTER, .pr = &pr };
+    if (state->state == LOCK_SLOT_FREE || !state->key || memcmp(state->host_uuid, ls->host_uuid, 16) == 0)
+        return 0;
+    int r = lun_run(ls->beat_queue, &io);
+    if (r < 0)
+        return r == BOT_ERESERVED ? 0 : r;
+    r = reach_is_tool(state->host_name) || reach_is_tool(ls->host_name) ? reach_watch(ls, state) : 1;
+    if (r > 0 && why)
+        snprintf(why, why_size, "host '%s' has the same NVMe host ID and could not be fenced: give this host its own /etc/nvme/hostid and "
+                 "hostnqn. If it is this host before a reinstallation, run fsck.botella -p", state->host_name);
+    return r > 0 ? BOT_EREFUSED : r;
+}
+
 int
 ls_reach_check(struct lockspace *ls, const struct slot_state *states, const bool *valid, uint64_t *still, char *why, size_t why_size)
 {
     for (unsigned slot = 0; slot < ls->geometry.slot_count; slot++) {
-        if (!valid[slot] || still[slot] == states[slot].token || !(reach_differs(ls, &states[slot]) || reach_is_shared(ls, &states[slot])))
+        int r = valid[slot] && ls->lun->info.is_nvme && !ls->read_only ? reach_check_host_id(ls, &states[slot], why, why_size) : 0;
+        if (r < 0)
+            return r;
+        if (!valid[slot] || !reach_differs(ls, &states[slot]) || still[slot] == states[slot].token)
             continue;
-        int r = reach_watch(ls, &states[slot]);
+        r = reach_watch(ls, &states[slot]);
         if (r < 0)
             return r;
         if (r == 0) {
             still[slot] = states[slot].token;
             continue;
         }
-        if (why && why_size > 0 && !reach_differs(ls, &states[slot]))
-            snprintf(why, why_size, "host '%s' has the same NVMe host ID, so neither could be fenced: give this host its own "
-                     "/etc/nvme/hostid and hostnqn, and connect again", states[slot].host_name);
-        else if (why && why_size > 0)
+        if (why && why_size > 0)
             snprintf(why, why_size, "host '%s' (slot %u) reaches the volume %s, and this host would %s: all hosts must reach it in the "
                      "same way, or fencing one may cost the others their compare-and-writes; mount it here %s",
                      states[slot].host_name, slot, reach_text(states[slot].reach), reach_text(ls->lun->info.reach),

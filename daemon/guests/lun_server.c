@@ -157,6 +157,10 @@ open_lun(struct server *server)
     int error = lun_open(source, &options, &server->lun, server->why, sizeof server->why);
     if (error)
         return error;
+    if (server->lun->info.is_nvme) {
+        snprintf(server->why, sizeof server->why, "an NVMe namespace can only hold a volume");
+        return -EOPNOTSUPP;
+    }
     error = take_lock(server);
     if (error || server->lun->info.reach != LUN_REACH_BLOCK)
         return error;

@@ -71,10 +71,12 @@ run(const struct job *job, struct nvme_passthru_cmd command, void *data, size_t 
             clock_sleep_ms(job->nvme->lost_ms);
             return is_plain_write ? BOT_EATTENTION : BOT_EUNKNOWN;
         }
-        was_aborted |= o.kind == SCSI_ABORTED && !only_reads;
-        if (was_aborted && (!is_plain_write || o.error == -ETIMEDOUT))
+        if (o.kind == SCSI_ABORTED && !only_reads && !is_plain_write)
             return BOT_EUNKNOWN;
-        if (o.kind == SCSI_DONE || (o.kind == SCSI_FAILED && o.error != -ENODEV))
+        was_aborted |= o.kind == SCSI_ABORTED;
+        if (was_aborted && o.error == -ETIMEDOUT)
+            return -EIO;
+        if (o.kind == SCSI_DONE || (o.error && o.error != -ENODEV))
             return o.error;
     }
 }
@@ -159,7 +161,7 @@ report(const struct job *job, struct lun_pr *pr)
     if (job->nvme->capabilities & NVME_NS_RESCAP_WEAR)
         pr->types = 1U << LUN_PR_WRITE_EXCLUSIVE_ALL_REGISTRANTS;
     SCOPED_LOCK(&changes_mutex);
-    return nvme_changes_note(&job->nvme->changes, &before, pr->generation, clock_now_ns());
+    return nvme_changes_note(&job->nvme->changes, &before, pr, clock_now_ns());
 }
 
 /* In place of LUN RESET: waits until no command is left of a host that has no key. */
@@ -197,6 +199,7 @@ send_counted(const struct job *job, uint8_t opcode, uint32_t action, uint64_t ow
     SCOPED_LOCK(&changes_mutex);
     changes->ended++;
     changes->succeeded += !error;
+    changes->preempted += !error && opcode == nvme_cmd_resv_acquire;
     return error;
 }
 

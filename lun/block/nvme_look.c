@@ -18,8 +18,7 @@
 #define TRANSFER_MAX (16U << 20)
 #define QUIESCE_TIME_AT 386 /* CQT of Identify Controller, which libnvme 1.3 lacks */
 #define KEEP_ALIVES 3       /* until a controller has noticed that its host is gone */
-#define KEEP_ALIVE_MAX_S 3600U
-#define DRAIN_MS 15000 /* lock/timeouts.h, 10 */
+#define DRAIN_MS 15000      /* lock/timeouts.h, 10 */
 
 static int
 identify(int fd, uint32_t nsid, enum nvme_identify_cns what, void *to)
@@ -120,7 +119,8 @@ block_nvme_is_accessible(struct block_lun *lun)
     struct multipath map;
     if (nvme_paths_read(lun->lun.device, &map))
         return false;
-    uint32_t ms = KEEP_ALIVES * 1000 * MIN_OF(map.nvme.keep_alive_s, KEEP_ALIVE_MAX_S);
+    bool is_bounded = map.nvme.keep_alive_s != MULTIPATH_NEVER; /* else there is an alarm */
+    uint32_t ms = is_bounded ? KEEP_ALIVES * 1000 * map.nvme.keep_alive_s : 0;
     if (lun->nvme.lost_ms < ms + lun->nvme.quiesce_ms)
         lun->nvme.lost_ms = ms + lun->nvme.quiesce_ms;
     return map.nvme.is_accessible;

@@ -47,7 +47,7 @@ nvme_outcome_of(enum lun_op op, int status)
     if (code < 0 || code >> NVME_SCT_SHIFT == NVME_SCT_PATH)
         return (struct scsi_outcome){ SCSI_LOST };
     if (code >> NVME_SCT_SHIFT != NVME_SCT_MEDIA)
-        return (struct scsi_outcome){ SCSI_ABORTED };
+        return (struct scsi_outcome){ SCSI_ABORTED, status & NVME_SC_DNR ? -EIO : 0 };
     bool is_unreadable = op == LUN_READ && code == MEDIA(NVME_SC_READ_ERROR);
     return (struct scsi_outcome){ SCSI_FAILED, is_unreadable ? BOT_EMEDIUM : -EIO };
 }
@@ -155,9 +155,10 @@ nvme_decode_identity(const uint8_t *data, size_t size, struct lun_info *info)
 
 bool
 nvme_changes_note(struct nvme_changes *changes, const struct nvme_changes *before,
-                  uint32_t generation, uint64_t now_ns)
+                  const struct lun_pr *report, uint64_t now_ns)
 {
-    uint32_t foreign = generation - changes->succeeded;
+    uint64_t foreign = (uint64_t)(report->generation - changes->succeeded) << 32 |
+                       (report->key_count + changes->preempted);
     if (changes->begun != before->ended)
         return false;
     if (!changes->foreign_ns || foreign != changes->foreign)

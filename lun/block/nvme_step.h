@@ -8,7 +8,8 @@
 #define NVME_PAGE_BYTES 4096U
 #define NVME_REPORT_MAX (64U * (LUN_PR_KEYS_MAX + 1))
 
-/* 'status' is the result of the kernel's passthrough ioctl, or a negative errno. */
+/* 'status' is the result of the kernel's passthrough ioctl, or a negative errno.  SCSI_ABORTED
+ * has an error if a retry is useless. */
 struct scsi_outcome nvme_outcome_of(enum lun_op op, int status);
 
 /* NVMe's number of a reservation type, or 0. */
@@ -25,18 +26,20 @@ int nvme_decode_identity(const uint8_t *data, size_t size, struct lun_info *info
 
 /*
  * When another host may last have removed a registration.  Its abort may still be running while
- * the key is already gone, unlike one of ours that has returned.  The report's generation counts
- * all changes, so what we have not caused is another host's.
+ * the key is already gone, unlike one of ours that has returned.  What we have not caused of the
+ * report's generation is another host's.  That may rise only after the abort, so the number of keys
+ * is watched too.
  */
 struct nvme_changes {
     uint32_t begun, ended, succeeded; /* our commands that raise the generation */
-    uint32_t foreign;
+    uint32_t preempted;
+    uint64_t foreign;
     uint64_t foreign_ns; /* 0: no report yet */
 };
 
 /* 'before' is a copy from when the report was requested.  Returns false if a command of ours
  * overlapped it, so that it tells nothing. */
 bool nvme_changes_note(struct nvme_changes *changes, const struct nvme_changes *before,
-                       uint32_t generation, uint64_t now_ns);
+                       const struct lun_pr *report, uint64_t now_ns);
 
 #endif

@@ -30,7 +30,7 @@ static struct unit {
     uint32_t generation;
     uint8_t type;
     bool persists, ignores_keys;
-    unsigned writes, aborts;
+    unsigned others, writes, aborts;
     int next_status;
 } unit;
 static struct lun *lun;
@@ -45,7 +45,8 @@ report(const struct nvme_passthru_cmd *command, struct nvme_resv_status *status)
     status->ptpls = unit.persists;
     status->regctl[0] = unit.key ? CONTROLLERS : 0;
     for (size_t n = 1; n <= CONTROLLERS && n < command->data_len / sizeof *entries; n++)
-        entries[n] = (struct nvme_registered_ctrl){ .hostid = 1, .rkey = unit.key };
+        entries[n] = (struct nvme_registered_ctrl){ .hostid = n <= unit.others ? n : 0,
+                                                    .rkey = unit.key };
     return command->cdw11 ? NVME_SC_HOSTID_FORMAT : 0;
 }
 
@@ -76,9 +77,10 @@ execute(const struct nvme_passthru_cmd *command)
         return report(command, (void *)data);
     if (command->opcode == nvme_cmd_resv_register)
         return change_key(command->cdw10, data);
-    if (data[0] != unit.key)
+    if (data[0] != unit.key || (data[1] && !unit.others))
         return CONFLICT;
     unit.type = (uint8_t)(command->cdw10 >> 8);
+    unit.others -= data[1] != 0;
     unit.generation += (command->cdw10 & 7) != 0;
     unit.aborts += (command->cdw10 & 7) == NVME_RESERVATION_RACQA_PREEMPT_AND_ABORT;
     return 0;
@@ -206,10 +208,11 @@ only_a_refused_write_is_sent_again(void **state)
     assert_int_equal(write_with(NVME_SC_CAP_EXCEEDED, false, 0), -ENOSPC);
     assert_int_equal(write_with(CONFLICT, false, 0), BOT_ERESERVED);
     assert_int_equal(write_with(NVME_SC_INTERNAL, true, 0), BOT_EUNKNOWN);
+    assert_int_equal(write_with(NVME_SC_INTERNAL | NVME_SC_DNR, false, 0), -EIO);
     uint64_t began_ms = clock_now_ms();
     assert_int_equal(write_with(LOST, false, 0), BOT_EATTENTION);
     assert_true(clock_now_ms() - began_ms >= WAIT_MS);
-    assert_int_equal(unit.writes, 6);
+    assert_int_equal(unit.writes, 7);
 }
 
 /* On a busy machine a command may time out before it is sent. */
@@ -238,7 +241,11 @@ a_reset_waits_only_for_the_preempts_of_others(void **state)
     const struct nvme_changes *changes = &((struct block_lun *)lun)->nvme.changes;
     const struct lun_pr pr = { .key = 1, .new_key = 1, .victim = 2 };
     (void)state;
-    for (int round = 0; round < 2; round++, unit.generation++) {
+    unit.key = 1;
+    unit.others = 4;
+    for (int round = 0; round < 3; round++) {
+        unit.generation += round == 1;
+        unit.others -= round == 2; /* by an abort that is not counted yet */
         uint64_t began_ms = clock_now_ms();
         assert_int_equal(run(LUN_RESET, pr, 0), 0);
         assert_true(clock_now_ms() - began_ms >= WAIT_MS);
@@ -248,7 +255,7 @@ a_reset_waits_only_for_the_preempts_of_others(void **state)
         assert_int_equal(run(LUN_RESET, pr, 0), 0);
         assert_int_equal(changes->foreign_ns, foreign_ns);
     }
-    assert_int_equal(unit.aborts, 2);
+    assert_int_equal(unit.aborts, 3);
 }
 
 /* A report, a change of ours and changes of others interleave at random. */
@@ -256,7 +263,8 @@ static void
 no_foreign_change_hides_behind_ours(void **state)
 {
     struct nvme_changes changes = { 0 }, before = { 0 };
-    uint32_t generation = UINT32_MAX - 99, reported = 0;
+    uint32_t generation = UINT32_MAX - 99;
+    struct lun_pr reported = { 0 };
     uint64_t foreign_ns = 0, reported_ns = 0;
     unsigned seed = 1, own = 0, asking = 0, counted = 0;
     (void)state;
@@ -273,9 +281,9 @@ no_foreign_change_hides_behind_ours(void **state)
         } else if (++asking % 3 == 1) {
             before = changes;
         } else if (asking % 3 == 2) {
-            reported = generation;
+            reported.generation = generation;
             reported_ns = foreign_ns;
-        } else if (nvme_changes_note(&changes, &before, reported, now_ns)) {
+        } else if (nvme_changes_note(&changes, &before, &reported, now_ns)) {
             assert_true(changes.foreign_ns >= reported_ns);
             counted++;
         }

@@ -69,7 +69,9 @@ vmfs_mkfs_claims(struct lun *lun, struct lun_queue *queue, struct vmfs_mkfs_verd
         verdict.pr_type = LUN_PR_WRITE_EXCLUSIVE_REGISTRANTS_ONLY;
     else if (err < 0 && err != -EOPNOTSUPP)
         return err;
-    verdict.fence_needs_reset = verdict.pr_type != 0;
+    verdict.one_host = lun->info.is_nvme;
+    verdict.aptpl = pr.aptpl_capable;
+    verdict.fence_needs_reset = verdict.pr_type != 0 && !lun->info.is_nvme;
     if (lun->info.can_unmap && lun->info.unmap_granule_bytes <= UINT32_MAX)
         verdict.unmap_granule_bytes = (uint32_t)lun->info.unmap_granule_bytes;
     *ret_verdict = verdict;
