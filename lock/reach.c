@@ -84,7 +84,7 @@ reach_check_host_id(struct lockspace *ls, const struct slot_state *state, char *
     r = reach_is_tool(state->host_name) || reach_is_tool(ls->host_name) ? reach_watch(ls, state) : 1;
     if (r > 0 && why)
         snprintf(why, why_size, "host '%s' has the same NVMe host ID and could not be fenced: give this host its own /etc/nvme/hostid and "
-                 "hostnqn. If it is this host before a reinstallation, run fsck.botella -p", state->host_name);
+                 "hostnqn. If that host is gone for good, run botella volume reservations --clear", state->host_name);
     return r > 0 ? BOT_EREFUSED : r;
 }
 
