@@ -26,7 +26,7 @@ intent_register(struct lockspace *ls, struct lun_queue *queue, struct lun_io *io
     own->registering += may;
     pthread_mutex_unlock(&ls->mutex);
     if (!may)
-        return -EBUSY;
+        return BOT_EATTENTION;
     int r = run(ls, queue, io);
     SCOPED_LOCK(&ls->mutex);
     own->registering--;

@@ -80,7 +80,7 @@ void intent_lower(struct intent_attempt *attempt);
 /* Durably; after BOT_EUNKNOWN it cannot land any more. */
 int intent_write(struct intent_attempt *attempt, uint64_t offset,
                  const uint8_t *bytes) BOT_CHECK_RESULT;
-/* Runs a REGISTER that may add a key.  -EBUSY: a write of the above is in flight. */
+/* Runs a REGISTER that may add a key.  BOT_EATTENTION: a write of the above is in flight. */
 int intent_register(struct lockspace *ls, struct lun_queue *queue, struct lun_io *io,
                     ls_runner *run) BOT_CHECK_RESULT;
 

@@ -404,11 +404,11 @@ array_apply_event(void *arg, uint64_t serial)
         array_apply(task);
 }
 
-/* 'task' goes on after 'delay_ns'.  In worlds of late replies who waits for it may give up before. */
+/* 'task' goes on after 'delay_ns'.  Who waits may time out before: in worlds of late replies, and for a STATE that is written by intents. */
 static void
 array_takes(struct array_task *task, uint64_t delay_ns)
 {
-    if (sim.config.tardy && task->command)
+    if (task->command && (sim.config.tardy || queue_is_intent_write(task->command)))
         queue_nothing_comes(task->command, task->command_serial);
     fiber_at(fiber_now_ns() + delay_ns, FIBER_NO_HOST, array_apply_event, task, task->serial);
 }

@@ -314,6 +314,12 @@ queue_nothing_comes(struct queue_command *command, uint32_t serial)
                  command, serial);
 }
 
+bool
+queue_is_intent_write(const struct queue_command *command)
+{
+    return sim.config.geometry.lockop == LOCK_BY_INTENT && command->io->once;
+}
+
 void
 queue_attention(struct queue_command *command, enum lun_event event)
 {

@@ -31,6 +31,7 @@ bool queue_nexus_is_used(unsigned nexus);
 void queue_replied(struct queue_command *command, uint32_t serial, int result);
 /* No reply will come: time runs out. */
 void queue_nothing_comes(struct queue_command *command, uint32_t serial);
+bool queue_is_intent_write(const struct queue_command *command);
 void queue_attention(struct queue_command *command, enum lun_event event);
 void queue_pr_answer(struct queue_command *command, const struct lun_pr *pr);
 
