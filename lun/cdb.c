@@ -386,6 +386,12 @@ cdb_decode_limits(const uint8_t *data, size_t size, struct cdb_limits *ret_limit
     return 0;
 }
 
+bool
+cdb_is_lio(const struct lun_info *info)
+{
+    return strcmp(info->vendor, "LIO-ORG") == 0 || strcmp(info->vendor, "SYNOLOGY") == 0 || strcmp(info->vendor, "QNAP") == 0;
+}
+
 int
 cdb_decode_caching(const uint8_t *data, size_t size, bool *ret_write_cache, bool *ret_fua)
 {

@@ -131,6 +131,12 @@ struct block_queue {
     uint64_t down_since_ns;         /* no path up since; 0: some is */
 };
 
+static inline bool
+block_needs_flush(const struct block_queue *q, const struct lun_io *io)
+{
+    return io->op == LUN_WRITE && io->fua && q->queue.lun->info.volatile_cache && !q->queue.lun->info.fua_works;
+}
+
 /* Finds the disk or the paths behind 'node'.  Refuses (with a sentence in 'why') what must not be used: partitions, paths of a
  * multipath device, other mapped devices.  'any': also a single path of a
  * multipath device.  Errors: -EINVAL, -EOPNOTSUPP (neither SCSI nor NVMe), BOT_EREFUSED, of the system calls. */

@@ -44,6 +44,7 @@ struct block_data {
     void *bounce;
     struct iovec bounce_iov;
     struct iovec *rest;             /* what a short transfer left */
+    bool needs_flush, flushing;     /* a durable write without FUA */
     uint64_t deadline_ns;
     enum conflict conflict;         /* whether the question about it was asked */
 };
@@ -176,7 +177,7 @@ data_conflict(struct block_data *d)
 static void
 tell_lost(struct block_data *d, int error)
 {
-    if (d->op == LUN_FLUSH && (error == -ENODATA || error == -EREMOTEIO || error == -ENOSPC))
+    if (d->flushing && (error == -ENODATA || error == -EREMOTEIO || error == -ENOSPC))
         block_queue_tell(d->queue, LUN_EVENT_WRITES_LOST, 0);
 }
 
@@ -191,13 +192,14 @@ data_done(struct engine_request *request, int result)
     } else if (result < 0) {
         tell_lost(d, result);
         data_end(d, result_of(d->op, result));
-    } else if (d->op == LUN_FLUSH) {
-        data_end(d, d->queue->writes_lost ? -EIO : 0);
+    } else if (d->flushing) {
+        data_end(d, d->queue->writes_lost ? -EIO : (int)d->length);
     } else if (result == 0) {
         data_end(d, -EIO);      /* the device has become shorter */
     } else {
         d->finished += (uint64_t)result;
-        if (d->finished >= d->length)
+        d->flushing = d->finished >= d->length && d->needs_flush;
+        if (d->finished >= d->length && !d->flushing)
             data_end(d, (int)d->length);
         else if (!d->io && !d->bounce)
             data_end(d, BOT_EUNKNOWN);
@@ -212,12 +214,12 @@ data_start(struct block_data *d)
 {
     struct engine_request *r = &d->request;
     struct block_queue *q = d->queue;
-    *r = (struct engine_request){ .fd = q->fd, .done = data_done, .offset = d->offset + d->finished };
-    r->op = d->op == LUN_READ ? ENGINE_READ : d->op == LUN_WRITE ? ENGINE_WRITE : ENGINE_SYNC;
-    if (d->op != LUN_FLUSH) {
+    *r = (struct engine_request){ .fd = q->fd, .done = data_done, .offset = d->flushing ? 0 : d->offset + d->finished };
+    r->op = d->flushing ? ENGINE_SYNC : d->op == LUN_READ ? ENGINE_READ : ENGINE_WRITE;
+    if (!d->flushing) {
         struct iovec *from = d->bounce ? &d->bounce_iov : d->io->iov;
         int count = d->bounce ? 1 : d->io->iovcnt;
-        r->durable = d->op == LUN_WRITE && d->io && d->io->fua;
+        r->durable = d->op == LUN_WRITE && d->io && d->io->fua && !d->needs_flush;
         r->iov = from;
         r->iovcnt = count;
         if (d->finished > 0) {
@@ -258,6 +260,8 @@ block_data_begin(struct block_queue *q, struct lun_io *io)
     d->queue = q;
     d->io = io;
     d->op = io->op;
+    d->flushing = io->op == LUN_FLUSH;
+    d->needs_flush = block_needs_flush(q, io);
     d->offset = io->op == LUN_FLUSH ? 0 : io->offset;
     d->length = io->op == LUN_FLUSH ? 0 : io->length;
     d->deadline_ns = clock_now_ns() + (io->timeout_ms ? io->timeout_ms : q->timeout_ms) * NS_PER_MS;

@@ -82,7 +82,7 @@ ask_abilities(struct look *look, struct block_lun *lun, struct lun_info *info)
     if (n < 0 || cdb_decode_caching(look->data, (size_t)n, &cache, &fua) < 0)
         cache = true;       /* who does not say is not trusted with what was not flushed */
     info->volatile_cache = cache;
-    info->fua_works = n >= 0 && fua && block_find_has_fua(lun->lun.device);
+    info->fua_works = n >= 0 && fua && !cdb_is_lio(info) && block_find_has_fua(lun->lun.device);
     return 0;
 }
 

@@ -56,7 +56,7 @@ struct block_scsi {
     int path;                       /* taken; -1: none */
     bool shut;                      /* none could be, before one is let in */
     enum lun_op op;
-    bool once, fua;
+    bool once, fua, needs_flush;
     uint64_t offset, length;
     struct lun_pr pr;
     uint64_t *keys;                 /* READ KEYS */
@@ -443,7 +443,7 @@ run_transfer(struct block_scsi *s)
             return -EIO;
         at += now;
     }
-    return (int)s->length;
+    return s->needs_flush && run_flush(s) < 0 ? BOT_EUNKNOWN : (int)s->length;
 }
 
 static int
@@ -623,7 +623,8 @@ block_scsi_begin(struct block_queue *q, struct lun_io *io)
     s->io = io;
     s->op = io->op;
     s->once = io->once;
-    s->fua = io->fua;
+    s->needs_flush = block_needs_flush(q, io);
+    s->fua = io->fua && !s->needs_flush;
     s->offset = io->offset;
     s->length = io->length;
     s->pr = io->pr && lun_op_is_pr(io->op) ? *io->pr : (struct lun_pr){ 0 };

@@ -163,7 +163,7 @@ ask_all(struct look *look, unsigned path, struct iscsi_lun *lun, struct lun_info
         fua = false;
     }
     info->volatile_cache = cache;
-    info->fua_works = fua;
+    info->fua_works = fua && !cdb_is_lio(info);
     return n == -ECONNABORTED || n == -ETIMEDOUT ? n : 0;
 }
 

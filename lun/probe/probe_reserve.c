@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "lun/backend.h"
+#include "lun/cdb.h"
 #include "lun/probe/probe_private.h"
 
 #include <errno.h>
@@ -378,8 +379,7 @@ count_late(struct probe *p, enum lun_pr_type type, bool reset)
 static bool
 is_known_for_late_writes(const struct probe *p)
 {
-    const char *vendor = p->luns[0]->info.vendor;
-    return p->acts_like_lio || strcmp(vendor, "LIO-ORG") == 0 || strcmp(vendor, "SYNOLOGY") == 0 || strcmp(vendor, "QNAP") == 0;
+    return p->acts_like_lio || cdb_is_lio(&p->luns[0]->info);
 }
 
 static int

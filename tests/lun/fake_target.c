@@ -160,6 +160,8 @@ inquire(const struct fake_array *array, struct session *s, uint32_t tag, const u
     uint8_t name[24] = { 0, 0x83, 0, 20, 1, 3, 0, 8, 0x60, 1, 2, 3, 4, 5, 6, 7, 1, 0x15, 0, 4, 0, 0, 1, (uint8_t)s->portal };
     static const uint8_t limits[64] = { 0, 0xb0, 0, 60, 0, 1 };
     plain[5] = array->alua ? 0x10 : 0;
+    if (array->vendor)
+        memcpy(plain + 8, array->vendor, 8);
     if (!(cdb[1] & 1))
         answer_data(s, tag, plain, sizeof plain, wanted);
     else if (cdb[2] == 0x83)
@@ -192,6 +194,8 @@ carry_out(struct fake_target *t, struct session *s, uint32_t tag, const uint8_t 
         inquire(&t->array, s, tag, cdb, wanted);
         break;
     case 0x1a:                      /* MODE SENSE */
+        caching[2] = t->array.vendor ? 0x10 : 0;
+        caching[6] = t->array.vendor ? 0x04 : 0;
         answer_data(s, tag, caching, sizeof caching, wanted);
         break;
     case 0x9e:                      /* READ CAPACITY */

@@ -42,6 +42,7 @@ struct fake_login {
 /* What sets an array apart from the plain one, which has all zeros. */
 struct fake_array {
     bool (*login)(void *arg, struct fake_login *login);     /* on the target's thread; true: it has answered */
+    const char *vendor;             /* 8 characters; with it, the unit claims a write cache and FUA */
     bool two_targets;               /* portal 1 has a target name of its own, FAKE_IQN "-b" */
     uint16_t lun;                   /* the first two bytes of the unit's address */
     bool alua;                      /* each portal is a target port group ... */
