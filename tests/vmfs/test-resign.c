@@ -280,10 +280,40 @@ a_cut_anywhere_is_made_good_by_the_next_try(void **state)
     mount_lun_free(copied);
 }
 
+static void
+a_full_copy_stays_a_copy(void **state)
+{
+    static uint8_t mib[VMFS_MIB] __attribute__((aligned(4096)));
+    struct world w = { .ram = mount_lun(256 * VMFS_MIB, true) };
+    struct vmfs_super original, super;
+    char why[512];
+    (void)state;
+    set_id(w.ram, 1);
+    assert_int_equal(vmfs_resign_same(&w.ram->lun, NULL, &original, why, sizeof why), 0);
+    mount_up(&w.a, w.ram, 0);
+    w.disk = mount_make(w.a.root, "all", S_IFREG | 0600);
+    memset(mib, 1, sizeof mib);
+    for (uint64_t at = 0; vmfs_write(w.disk, at, mib, sizeof mib) > 0;)
+        at += sizeof mib;
+    assert_int_equal(vmfs_fsync(w.disk, false), 0);
+    vmfs_inode_put(w.disk);
+    mount_down(&w.a);
+    mount_up(&w.a, w.ram, 0);           /* it has the only journal, but no locks */
+    struct ram_lun *copied = copy(&w, 2);
+    mount_down(&w.a);
+    assert_int_equal(vmfs_resign(&copied->lun, &(struct vmfs_resign_options){ .by = "resign" }, &super, why, sizeof why), -ENOSPC);
+    assert_int_equal(try_mount(copied), BOT_EIDENTITY);
+    assert_int_equal(vmfs_resign_same(&copied->lun, NULL, &super, why, sizeof why), 0);
+    assert_memory_equal(super.uuid, original.uuid, sizeof super.uuid);
+    mount_lun_free(copied);
+    mount_lun_free(w.ram);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_full_copy_stays_a_copy),
         cmocka_unit_test(is_used_beside_its_original),
         cmocka_unit_test(a_cut_anywhere_is_made_good_by_the_next_try),
     };

@@ -110,7 +110,8 @@ has_no_registrations(struct lun_queue *queue)
 
 /* One that was interrupted goes on with what it has; and writes nothing here, as the LUN may be reserved by whoever was interrupted. */
 static int
-begin(struct lun *lun, const struct vmfs_resign_options *options, bool *ret_unused_copy, char *why, size_t why_size)
+begin(struct lun *lun, const struct vmfs_resign_options *options, bool *ret_unused_copy, struct vmfs_super *ret_before, char *why,
+      size_t why_size)
 {
     struct lun_queue *queue;
     struct vmfs_super super;
@@ -120,11 +121,25 @@ begin(struct lun *lun, const struct vmfs_resign_options *options, bool *ret_unus
     err = find(lun, queue, &super, why, why_size);
     *ret_unused_copy = !err && !has_identity(&super, &lun->info) && has_no_registrations(queue);
     if (!err && (!(super.incompat & VMFS_INCOMPAT_RESIGN) || !has_identity(&super, &lun->info))) {
+        *ret_before = super;
         set_uuid(&super);
         set_identity(&super, &lun->info);
         set_label(&super, options->label);
         err = vmfs_super_write(queue, &super);
+        ret_before->sequence = super.sequence;
     }
+    lun_queue_close(queue);
+    return err;
+}
+
+/* The replayed journals can take the room that vmfs_resign_check_room() saw.  It is a copy again, and can still replace its original. */
+static int
+undo(struct lun *lun, struct vmfs_super *before)
+{
+    struct lun_queue *queue = NULL;
+    int err = lun_queue_open(lun, &(struct lun_queue_options){ .role = "tool" }, &queue);
+    if (!err)
+        err = vmfs_super_write(queue, before);
     lun_queue_close(queue);
     return err;
 }
@@ -275,12 +290,15 @@ vmfs_resign(struct lun *lun, const struct vmfs_resign_options *options, struct v
 {
     struct vmfs_mount_options mount = { .host_name = "resign", .resigns = true };
     struct renewing renewing = { .options = options, .why = why, .why_size = why_size };
+    struct vmfs_super before = { 0 };
     bool unused_copy = false;
     if (uuid_parse(VMFS_RESIGN_HOST_ID, mount.host_uuid))
         return -EINVAL;
-    int err = begin(lun, options, &unused_copy, why, why_size);
+    int err = begin(lun, options, &unused_copy, &before, why, why_size);
     if (!err)
         err = vmfs_mount(lun, &mount, &renewing.vol, why, why_size);
+    if (err == -ENOSPC && before.sequence && undo(lun, &before))
+        snprintf(why, why_size, "the copy is full, and its resignature could not be undone: make a new copy");
     if (err)
         return err;
     err = vmfs_recover_all(vmfs_lockspace(renewing.vol), vmfs_super(renewing.vol), why, why_size);
