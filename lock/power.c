@@ -42,7 +42,7 @@
  *
  * A device of the kernel tells of no reset that the kernel itself has met.  So there each good flush is kept until a look behind it has found
  * nothing (proof.c), and so is a lock that was changed (ls_settle()); the keys are read before each command that makes PRGENERATION grow; each
- * round looks whether a BEAT knows of more losses than we; and a loss that is found so counts as a reset.
+ * round looks whether a BEAT knows of more losses than we.  On every backend, a loss that is found counts as a reset.
  *
  * What stays open: a deferred error that the kernel's own command has met, as that leaves no trace, or that the array forgets with the
  * session; a registration that was sent before the loss and carried out after it, because another command had met the unit attention of its
@@ -444,8 +444,8 @@ ls_power_look(struct lockspace *ls, const struct lun_pr *keys)
     int r = power_read(ls, ls_beat_run, &look);
     if (r < 0 && doubted)
         ls_power_doubt(ls);
-    if (r == 0 && look.now.losses != before.losses && ls_power_is_silent(ls)) {
-        ls_reset_seen(ls);              /* nobody has told; what was told may have been an earlier one, and locks have changed since */
+    if (r == 0 && look.now.losses != before.losses) {
+        ls_reset_seen(ls);              /* its unit attention may have gone to the kernel, or been lost with a session */
         resets++;
     }
     if (r < 0 || (!look.registered && !power_took_key(ls)))

@@ -25,6 +25,8 @@ oracle_check_held(unsigned host, bool good, uint64_t since_ns)
     const struct lockspace *ls = lease->ls ? *lease->ls : NULL;
     uint64_t beat_ns = 2 * sim.config.geometry.beat_interval_ms * SIM_MS;
     bool held = good && ls && ls->registering && !queue_changes_something(host);
+    if (held && ls_fence_comes_late(ls))        /* a registration is under way, in the kernel */
+        return;
     lease->held_ns = held ? lease->held_ns + MIN_OF(since_ns, beat_ns) : 0;
     if (lease->held_ns > 2 * sim.config.geometry.lease_ms * SIM_MS)
         sim_fail("host %u writes its heartbeats, and has let nothing else through for two leases", host);
