@@ -72,6 +72,7 @@ machine_on() {
             -nodefaults -display none -no-reboot "${nics[@]}" "${@:3}" \
             -kernel "$kernel/vmlinuz" -initrd "$LAB_DATA/initramfs.gz" -append "console=ttyS0 \
             loglevel=5 no_timer_check panic=-1 norandmaps $GUEST_FRUGAL name=$1 lab=$LAB_DIR \
+            transparent_hugepage=never \
             kernel=$kernel lan=$LAN_PREFIX.$n san=$2" -serial "file:$LAB_DIR/$1/log/kernel.log" \
             -virtfs local,path=/,mount_tag=root,security_model=none,readonly=on,multidevs=remap \
             -virtfs "local,path=$LAB_DIR,mount_tag=lab,security_model=none"
@@ -107,9 +108,10 @@ target_on() {
 }
 
 # host_on HOST: its kernel provides KVM.  Its clock is sampled beside ours, for the judge.
+# Without AES, migrations use ChaCha20, which is cheaper to emulate.
 host_on() {
     local theirs ours
-    machine_on "$1" "$SAN_PREFIX.$(machine_number "$1")" -cpu EPYC,+svm,+npt,+vgif
+    machine_on "$1" "$SAN_PREFIX.$(machine_number "$1")" -cpu EPYC,+svm,+npt,+vgif,-aes
     at "$1" 'modprobe -a nvme-tcp kvm_amd fuse tun vhost_net'
     lab_net_on net nsenter -t "$(lab_pid net)" -p socat -u "TCP:$(cluster_address "$1"):8002" - |
         while read -r theirs && read -r ours _ </proc/uptime; do

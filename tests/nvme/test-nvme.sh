@@ -112,7 +112,8 @@ writes_on() {
 step_migrate() {
     refused 1 'can only hold a volume' \
         at h1 'botella create raw memory=32M disk.0.lun=/dev/ns3; botella start raw --on h1'
-    make_guest h1 memory=128M "boot.append=console=ttyS0 quiet no_timer_check panic=-1 \
+    make_guest h1 memory=128M migrate.bandwidth=2M \
+        "boot.append=console=ttyS0 quiet no_timer_check panic=-1 \
         $GUEST_FRUGAL guest.ip=$GUEST_IP guest.pause_ms=100"
     boot=$(last_boot)
     on h1 120 botella migrate web h2
