@@ -444,7 +444,7 @@ ls_power_look(struct lockspace *ls, const struct lun_pr *keys)
     int r = power_read(ls, ls_beat_run, &look);
     if (r < 0 && doubted)
         ls_power_doubt(ls);
-    if (r == 0 && look.now.losses != before.losses) {
+    if (r == 0 && look.now.losses != before.losses && !MUTATE(RESETS_HEARD)) {
         ls_reset_seen(ls);              /* its unit attention may have gone to the kernel, or been lost with a session */
         resets++;
     }
