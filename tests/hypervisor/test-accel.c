@@ -61,7 +61,7 @@ the_verdict_is_true_and_kept(void **state)
         assert_string_equal(second.why, first.why);
         assert_true(second.accel == ACCEL_KVM && second.took_ms == 0);
     }
-    assert_int_equal(access(path, F_OK) == 0, second.accel == ACCEL_KVM);
+    assert_int_equal(access(path, F_OK) == 0, second.accel == ACCEL_KVM || first.conclusive || second.conclusive);
     /* A verdict of another boot counts for nothing. */
     FILE *file = fopen(path, "w");
     fputs("{\"accel\": \"kvm\", \"why\": \"old\", \"depends_on\": \"another kernel\"}\n", file);
