@@ -59,6 +59,14 @@ umount_reports_a_busy_mount() {
     umount "$work/a"
 }
 
+umount_waits_for_a_brief_user() {
+    up a
+    { sleep 1 & } 8>"$work/a/file"
+    umount "$work/a" 2>"$work/error"
+    [[ ! -s $work/error ]]
+    is_unmounted
+}
+
 is_unmounted() { ! grep -q " $work/a " /proc/self/mountinfo; }
 
 umount_reports_a_killed_daemon() {
@@ -106,6 +114,7 @@ all_tests() {
     try other_fuse_filesystems_are_not_accessed
     try umount_of_a_bind_mount_syncs
     try umount_reports_a_busy_mount
+    try umount_waits_for_a_brief_user
     try umount_reports_a_killed_daemon
     try mount_waits_for_the_previous_daemon
     try lazy_umount_does_not_wait

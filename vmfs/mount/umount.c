@@ -9,6 +9,7 @@
  */
 #include "vmfs/mount/umount.h"
 
+#include "base/clock.h"
 #include "vmfs/mount/exit_file.h"
 #include "vmfs/mount/fuse.h"
 #include "vmfs/mount/mount_options.h"
@@ -29,6 +30,8 @@
 
 #define NAME "umount.fuse.botella"
 #define UMOUNT "/bin/umount"
+#define BUSY_MS 3000
+#define POLL_MS 100
 #define USAGE "Usage: " NAME " DIR [-flnrv] [-N NAMESPACE] [-t TYPE]\n"
 
 enum mounted { NOTHING, BOTELLA, OTHER };
@@ -130,16 +133,21 @@ prepare_in_namespace(struct unmount *u)
     return err;
 }
 
-/* Returns the exit code of umount(8), which prints its own errors. */
+/* Returns the exit code of umount(8), which prints its own errors unless 'quiet'. */
 static int
-run_umount(struct unmount *u)
+run_umount(struct unmount *u, bool quiet)
 {
     char name[] = "umount", n[] = "-N", end[] = "--";
     char *plain[] = { name, u->flags, end, u->dir, NULL };
     char *elsewhere[] = { name, u->flags, n, u->namespace, end, u->dir, NULL };
     pid_t pid;
     int status;
-    int error = posix_spawn(&pid, UMOUNT, NULL, NULL, u->namespace ? elsewhere : plain, environ);
+    posix_spawn_file_actions_t files;
+    posix_spawn_file_actions_init(&files);
+    if (quiet)
+        posix_spawn_file_actions_addopen(&files, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
+    int error = posix_spawn(&pid, UMOUNT, &files, NULL, u->namespace ? elsewhere : plain, environ);
+    posix_spawn_file_actions_destroy(&files);
     if (error) {
         fprintf(stderr, NAME ": cannot run " UMOUNT ": %s\n", strerror(error));
         return MOUNT_SYSTEM;
@@ -148,6 +156,22 @@ run_umount(struct unmount *u)
         if (errno != EINTR)
             return MOUNT_SYSTEM;
     return WIFEXITED(status) ? WEXITSTATUS(status) : MOUNT_SYSTEM;
+}
+
+/* botellad opens files on each volume at any time, which makes it busy for a moment. */
+static int
+unmount_when_idle(struct unmount *u)
+{
+    uint64_t until_ms = clock_now_ms() + BUSY_MS;
+    bool retries = u->exit_file >= 0 && !strchr(u->flags, 'r'); /* -r remounts if it is busy */
+    for (; retries && clock_now_ms() < until_ms; clock_sleep_ms(POLL_MS)) {
+        if (run_umount(u, true) != MOUNT_OK)
+            continue;
+        if (strchr(u->flags, 'v'))
+            fprintf(stderr, NAME ": %s is unmounted\n", u->dir);
+        return MOUNT_OK;
+    }
+    return run_umount(u, false);
 }
 
 static bool
@@ -196,7 +220,7 @@ vmfs_umount_main(int argc, char **argv)
     }
     if (mounted_on(u.dir) != NOTHING)
         u.flags[strlen(u.flags)] = 'c'; /* umount(8) need not access the path either */
-    int code = err ? MOUNT_SYSTEM : run_umount(&u);
+    int code = err ? MOUNT_SYSTEM : unmount_when_idle(&u);
     if (code == MOUNT_OK)
         code = wait_for_daemon(&u);
     if (u.exit_file >= 0)
