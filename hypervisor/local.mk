@@ -67,7 +67,6 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/host/lun_share.c hypervisor/host/lun_share.h \
 	hypervisor/host/lun_vhost.c hypervisor/host/lun_vhost.h \
 	hypervisor/host/share_state.c hypervisor/host/share_state.h \
-	hypervisor/host/sysfs.c hypervisor/host/sysfs.h \
 	hypervisor/host/vfio.c hypervisor/host/vfio.h \
 	hypervisor/host/logs.c hypervisor/host/logs.h \
 	hypervisor/net/netgate.c hypervisor/net/netgate.h \

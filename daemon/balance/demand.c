@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
-#include "hypervisor/host/sysfs.h"
+#include "base/sysfs.h"
 
 #include <dirent.h>
 #include <fcntl.h>

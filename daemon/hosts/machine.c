@@ -4,8 +4,8 @@
 #include "base/process.h"
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "base/sysfs.h"
 #include "base/text.h"
-#include "hypervisor/host/sysfs.h"
 #include "hypervisor/qemu/qemu.h"
 
 #include <limits.h>

@@ -3,8 +3,8 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "base/sysfs.h"
 #include "base/table.h"
-#include "hypervisor/host/sysfs.h"
 
 #include <errno.h>
 #include <glob.h>

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/runner.h"
 #include "base/scope.h"
+#include "base/sysfs.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/interfaces/ifupdown.h"
@@ -13,7 +14,6 @@
 #include "daemon/inventory/inventory.h"
 #include "daemon/settings/settings.h"
 #include "daemon/zones/zones.h"
-#include "hypervisor/host/sysfs.h"
 #include "hypervisor/net/links.h"
 #include "lun/iscsi/iscsi_source.h"
 

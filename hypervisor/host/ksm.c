@@ -2,7 +2,7 @@
 #include "hypervisor/host/ksm.h"
 
 #include "base/scope.h"
-#include "hypervisor/host/sysfs.h"
+#include "base/sysfs.h"
 
 #include <errno.h>
 #include <fcntl.h>

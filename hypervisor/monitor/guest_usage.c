@@ -3,10 +3,10 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "base/sysfs.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/devices/guest_export.h"
-#include "hypervisor/host/sysfs.h"
 #include "hypervisor/qemu/qmp_reply.h"
 
 #include <errno.h>

@@ -11,6 +11,7 @@
 #include "lun/block/block.h"
 
 #include "base/scope.h"
+#include "base/sysfs.h"
 #include "lun/backend.h"
 
 #include <dirent.h>
@@ -37,26 +38,12 @@ sys_has(dev_t device, const char *name)
     return access(path, F_OK) == 0;
 }
 
-/* Reads the first line of an attribute; "" if there is none. */
-static void
-sys_read(const char *path, char *to, size_t size)
-{
-    to[0] = '\0';
-    FILE *file = fopen(path, "re");
-    if (!file)
-        return;
-    if (!fgets(to, (int)size, file))
-        to[0] = '\0';
-    to[strcspn(to, "\n")] = '\0';
-    fclose(file);
-}
-
 bool
 block_find_is_running(dev_t device)
 {
     char path[128], state[32];
-    sys_path(path, sizeof path, device, "device/state");
-    sys_read(path, state, sizeof state);
+    sys_path(path, sizeof path, device, "device");
+    sysfs_text(path, "state", state, sizeof state);
     return strcmp(state, "running") == 0;
 }
 
@@ -64,8 +51,8 @@ bool
 block_find_has_fua(dev_t device)
 {
     char path[128], fua[8];
-    sys_path(path, sizeof path, device, "queue/fua");
-    sys_read(path, fua, sizeof fua);
+    sys_path(path, sizeof path, device, "queue");
+    sysfs_text(path, "fua", fua, sizeof fua);
     return strcmp(fua, "1") == 0;
 }
 
@@ -99,13 +86,11 @@ find_map_above(dev_t device, char *to, size_t size)
     bool found = false;
     for (struct dirent *entry; holders && !found && (entry = readdir(holders));) {
         char uuid[160];
-        snprintf(path, sizeof path, "/sys/block/%s/dm/uuid", entry->d_name);
-        sys_read(path, uuid, sizeof uuid);
+        snprintf(path, sizeof path, "/sys/block/%s/dm", entry->d_name);
+        sysfs_text(path, "uuid", uuid, sizeof uuid);
         found = strncmp(uuid, "mpath-", strlen("mpath-")) == 0;
-        if (found) {
-            snprintf(path, sizeof path, "/sys/block/%s/dm/name", entry->d_name);
-            sys_read(path, to, size);
-        }
+        if (found)
+            sysfs_text(path, "name", to, size);
     }
     if (holders)
         closedir(holders);

@@ -3,6 +3,7 @@
 #include "lun/block/nvme_paths.h"
 
 #include "base/scope.h"
+#include "base/sysfs.h"
 #include "base/text.h"
 #include "lun/backend.h"
 
@@ -15,25 +16,11 @@
 
 #define TEXT_SIZE 224 /* an NQN */
 
-static const char *
-attribute(const char *folder, const char *name, char to[TEXT_SIZE])
-{
-    char path[PATH_MAX + 32];
-    snprintf(path, sizeof path, "%s/%s", folder, name);
-    FILE *file = fopen(path, "re");
-    if (!file || !fgets(to, TEXT_SIZE, file))
-        to[0] = '\0';
-    if (file)
-        fclose(file);
-    to[strcspn(to, "\n")] = '\0';
-    return to;
-}
-
 static bool
 says(const char *folder, const char *name, const char *value)
 {
     char text[TEXT_SIZE];
-    return strcmp(attribute(folder, name, text), value) == 0;
+    return strcmp(sysfs_text(folder, name, text, sizeof text), value) == 0;
 }
 
 static unsigned
@@ -41,7 +28,7 @@ seconds(const char *folder, const char *name)
 {
     char text[TEXT_SIZE];
     uint64_t value;
-    return text_u64(attribute(folder, name, text), &value) ? MULTIPATH_NEVER : (unsigned)value;
+    return text_u64(sysfs_text(folder, name, text, sizeof text), &value) ? MULTIPATH_NEVER : (unsigned)value;
 }
 
 /* A path's folder is in that of its controller. */
@@ -51,7 +38,7 @@ add_settings(const char *path, struct multipath_nvme *all)
     char host[TEXT_SIZE];
     unsigned alive = seconds(path, "../kato"), fail = seconds(path, "../fast_io_fail_tmo");
     unsigned delay = seconds(path, "../reconnect_delay"), loss = seconds(path, "../ctrl_loss_tmo");
-    if (!*attribute(path, "../hostid", host)) /* PCI Express, or deleted meanwhile */
+    if (!*sysfs_text(path, "../hostid", host, sizeof host)) /* PCI Express, or deleted meanwhile */
         return;
     all->has_two_hosts |= all->host_id[0] && strcmp(all->host_id, host) != 0;
     text_copy(all->host_id, host);
@@ -82,10 +69,10 @@ nvme_paths_read_at(const char *folder, struct multipath *ret_map)
     struct multipath map = { .is_nvme = true, .nvme.reconnect_s = MULTIPATH_NEVER };
     char disk[PATH_MAX], pattern[2 * PATH_MAX];
     glob_t paths = { 0 };
-    if (!*attribute(folder, "nsid", pattern) || !realpath(folder, disk))
+    if (!*sysfs_text(folder, "nsid", pattern, sizeof pattern) || !realpath(folder, disk))
         return -ENOTBLK;
     text_copy(map.name, basename(disk));
-    attribute(disk, "../subsysnqn", map.nvme.subsystem);
+    sysfs_text(disk, "../subsysnqn", map.nvme.subsystem, sizeof map.nvme.subsystem);
     /* The paths of nvme0n2 are nvme0c0n2, nvme0c1n2 and so on. */
     snprintf(pattern, sizeof pattern, "%s/../nvme*/nvme*c*%s", disk, strrchr(disk, 'n'));
     if (!says(disk, "../transport", ""))

@@ -3,6 +3,7 @@
 
 #include "base/conf.h"
 #include "base/scope.h"
+#include "base/sysfs.h"
 #include "base/text.h"
 #include "base/volume_name.h"
 #include "lun/iscsi/discover.h"
@@ -130,14 +131,8 @@ static const char *
 attribute(const char *class, const char *name, const char *file, char to[256])
 {
     char path[1024];
-    snprintf(path, sizeof path, "%s/%s/%s", class, name, file);
-    FILE *from = fopen(path, "re");
-    if (!from || !fgets(to, 256, from))
-        to[0] = '\0';
-    if (from)
-        fclose(from);
-    to[strcspn(to, "\n")] = '\0';
-    return to;
+    snprintf(path, sizeof path, "%s/%s", class, name);
+    return sysfs_text(path, file, to, 256);
 }
 
 static bool

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Counters in /sys and /proc. */
-#ifndef BOTELLA_HYPERVISOR_HOST_SYSFS_H
-#define BOTELLA_HYPERVISOR_HOST_SYSFS_H
+#ifndef BOTELLA_BASE_SYSFS_H
+#define BOTELLA_BASE_SYSFS_H
 
 #include <stddef.h>
 #include <stdint.h>

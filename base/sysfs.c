@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "hypervisor/host/sysfs.h"
+#include "base/sysfs.h"
 
 #include "base/scope.h"
 #include "base/text.h"
