@@ -61,11 +61,14 @@ step_settings() {
 step_format() {
     local host
     at h1 'mkfs.botella --label fast --zone intranet /dev/ns1'
-    mount_options=,rejoin mount_volume h1
+    mount_volume h1
     connect h3 h1
     follow_advice h3
     refused 32 "'h1' has the same NVMe host ID" mount_volume h3
+    at h1 'pkill -STOP -f "^[^ ]*mount.botella "; pkill -KILL -f "^[^ ]*mount.botella "'
+    refused 32 "'h1' has the same NVMe host ID" mount_volume h3 # also without heartbeats
     at h3 'nvme disconnect-all'
+    mount_options=,rejoin remount h1
     connect h3
     follow_advice h3
     for host in h2 h3; do mount_volume $host; done
