@@ -103,6 +103,19 @@ step_full_namespace() {
     at h1 'botella volume retire thin --yes && fsck.botella /dev/ns2'
 }
 
+pve() {
+    on h3 60 env BOTELLA_ROOT= STORAGE_CFG=/tmp/storage.cfg \
+        perl -T -I"$srcdir/tests/pve/stand-in" "$srcdir/tests/pve/call.pl" "$@"
+}
+
+step_proxmox() {
+    at h3 "cp -r ${srcdir@Q}/integrations/pve/{Botella,PVE} /usr/share/perl5; : >/tmp/storage.cfg"
+    pve add san source label:thin path /mnt/san content images
+    at h3 "echo data 1<>$(pve path "$(pve vdisk_alloc san 100 raw - 1024)"); umount /mnt/san"
+    pve storage_info | jq -e '.san.active == 1'
+    at h3 'grep -qa data /mnt/san/images/100/*.raw; umount /mnt/san'
+}
+
 # writes_on HOST same|new: the guest goes on there, in the same boot as before or in a new one.
 writes_on() {
     local now=same
@@ -192,8 +205,8 @@ exec </dev/null
 test_requires
 command -v nvme >/dev/null || test_skip "needs nvme-cli"
 trap test_ended EXIT INT TERM
-for step in boot settings format qualify full_namespace migrate paths freeze kill target_restart \
-    verdict; do
+for step in boot settings format qualify full_namespace proxmox migrate paths freeze kill \
+    target_restart verdict; do
     test_say "$step"
     "step_$step"
 done
