@@ -19,6 +19,7 @@ tests_lun_block_paths_SOURCES = tests/lun/block-paths.c $(LUN_HOSTS)
 tests_lun_block_paths_LDADD = $(LUN_TEST_LIBS)
 FAKE_SG = tests/lun/fake_sg.c tests/lun/fake_sg.h
 tests_lun_test_block_SOURCES = tests/lun/test-block.c $(FAKE_SG)
+tests_lun_test_block_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=engine_start
 tests_lun_test_block_LDADD = $(LUN_TEST_LIBS)
 tests_lun_conform_SOURCES = tests/lun/conform.c $(LUN_HOSTS)
 tests_lun_conform_LDADD = $(LUN_TEST_LIBS)

@@ -11,6 +11,7 @@
 #include "base/scope.h"
 #include "lun/backend.h"
 #include "lun/block/block.h"
+#include "lun/engine.h"
 #include "tests/lun/fake_sg.h"
 
 #include <dirent.h>
@@ -428,6 +429,34 @@ a_durable_caw_falls_back_to_the_short_flush(void **state)
     assert_int_equal(look_at(&unit.flushes), before + 1);
 }
 
+static _Atomic unsigned syncs;
+
+void __real_engine_start(struct engine *engine, struct engine_request *request);
+void __wrap_engine_start(struct engine *engine, struct engine_request *request);
+
+void
+__wrap_engine_start(struct engine *engine, struct engine_request *request)
+{
+    syncs += request->op == ENGINE_SYNC;
+    __real_engine_start(engine, request);
+}
+
+static void
+a_durable_write_is_flushed_where_fua_does_not_work(void **state)
+{
+    (void)state;
+    uint8_t zero[BLOCK] = { 0 };
+    syncs = 0;
+    lun->info.volatile_cache = true;
+    assert_int_equal(lun_write(queue, 0, zero, BLOCK, false), 0);
+    assert_int_equal(syncs, 0);
+    assert_int_equal(lun_write(queue, 0, zero, BLOCK, true), 0);
+    assert_int_equal(syncs, 1);
+    lun->info.fua_works = true;
+    assert_int_equal(lun_write(queue, 0, zero, BLOCK, true), 0);
+    assert_int_equal(syncs, 1);
+}
+
 int
 main(void)
 {
@@ -442,6 +471,7 @@ main(void)
         cmocka_unit_test_setup_teardown(a_path_is_removed, open_two_paths, close_paths),
         cmocka_unit_test_setup_teardown(a_reset_does_not_escalate, open_two_paths, close_paths),
         cmocka_unit_test_setup_teardown(a_durable_caw_falls_back_to_the_short_flush, open_two_paths, close_paths),
+        cmocka_unit_test_setup_teardown(a_durable_write_is_flushed_where_fua_does_not_work, open_two_paths, close_paths),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
