@@ -52,7 +52,8 @@ expect 2 "must not contain" on a file ls web $fs/../.. "${snap[@]}"
 expect 1 "has no snapshot sunday" on a file ls web --snapshot sunday
 expect 2 "invalid name" on a file ls web --snapshot ../../other
 expect 1 "no guest nobody" on a file ls nobody "${snap[@]}"
-expect 2 "either --from or --snapshot" on a file ls web
+expect 2 "no backup target" on a file ls web
+expect 2 "either --from or --snapshot" on a file ls web "${snap[@]}" --from "$dir/backups"
 expect 2 "need --from" on a file ls web "${snap[@]}" --at 2026
 
 echo "# every odd name is printable, and leads to its file"
