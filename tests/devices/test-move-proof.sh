@@ -50,7 +50,8 @@ keeps() {
     wait_until was_told "$2"
 }
 
-case_clone() {
+# First in the alphabet: what other cases delete is freed in the background, after the filler.
+case_a_clone() {
     expect 0 "" a clone "$g" linked
     is $((8 << 20)) "$(get .bytes a move linked two --dry-run)"
     is $((8 << 20)) "$(get .bytes a disk move linked 0 two --dry-run)"
