@@ -55,9 +55,11 @@ case_a_clone() {
     expect 0 "" a clone "$g" linked
     is $((8 << 20)) "$(get .bytes a move linked two --dry-run)"
     is $((8 << 20)) "$(get .bytes a disk move linked 0 two --dry-run)"
-    fallocate -l $(($(stat -f -c '%a * %S' "$dir/a-two") - (4 << 20))) "$dir/a-two/filler"
+    for left in 64 4; do # the first file on a new volume also takes space for metadata
+        fallocate -l $(($(stat -f -c '%a * %S' "$dir/a-two") - (left << 20))) "$dir/a-two/fill$left"
+    done
     expect 3 "are needed" a move linked two
-    rm "$dir/a-two/filler"
+    rm "$dir"/a-two/fill{64,4}
     wait_until a move linked two --dry-run
     is $((8 << 20)) "$(get .bytes a move linked two)"
     has_data "$dir/b-two/vms/linked/disk0.img"
