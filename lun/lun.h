@@ -260,6 +260,8 @@ struct lun_queue_options {
     /* Tells of an event; on the queue's thread; must not block.  May be NULL: then no LUN_FLUSH is good after WRITES_LOST. */
     void (*event)(void *arg, enum lun_event event, unsigned path);
     void *arg;
+    char *why;                      /* may be NULL; if the login fails, lun_queue_open() puts the target's reason here */
+    size_t why_size;
 };
 
 /*

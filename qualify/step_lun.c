@@ -25,8 +25,8 @@ static _Alignas(4096) char buffer[VMFS_MIB];
 static bool
 open_lun(struct step *step)
 {
-    const struct lun_queue_options tool = { .role = "tool" };
     char why[500] = "";
+    const struct lun_queue_options tool = { .role = "tool", .why = why, .why_size = sizeof why };
     int error = lun_open(step->source, &step->options, &step->lun, why, sizeof why);
     if (!error)
         error = lun_queue_open(step->lun, &tool, &step->queue);

@@ -459,7 +459,8 @@ wait_settled(struct iscsi_queue *q)
     for (unsigned n = 0; n < q->path_count; n++)
         if (q->paths[n].ever_up)
             return 0;
-    return q->paths[0].session.error ? q->paths[0].session.error : -ETIMEDOUT;
+    const struct iscsi_session *first = &q->paths[0].session;
+    return first->error ? lun_why(q->options.why, q->options.why_size, first->error, "%s", first->why) : -ETIMEDOUT;
 }
 
 static int

@@ -40,12 +40,16 @@ step_close(struct step *step)
 int
 step_open(struct step *step, const char *source)
 {
+    const struct lun_queue_options tool = {
+        .role = "tool",
+        .why = step->why,
+        .why_size = sizeof step->why,
+    };
     step_close(step);
     step->why[0] = '\0';
     int error = lun_open(source, &step->options, &step->lun, step->why, sizeof step->why);
     if (!error)
-        error = lun_queue_open(step->lun, &(struct lun_queue_options){ .role = "tool" },
-                               &step->queue);
+        error = lun_queue_open(step->lun, &tool, &step->queue);
     if (error) {
         if (!step->why[0])
             text_copy(step->why, bot_strerror(error));

@@ -156,7 +156,10 @@ test_a_session_limit_is_explained(void **unused)
     logins_left = 100;
     open_lun();
     logins_left = 0;
-    int error = lun_queue_open(rig.lun, &(struct lun_queue_options){ .role = "beat" }, &second);
+    char why[400] = "";
+    const struct lun_queue_options beat = { .role = "beat", .why = why, .why_size = sizeof why };
+    int error = lun_queue_open(rig.lun, &beat, &second);
+    assert_non_null(strstr(why, "Out of resources"));
     assert_non_null(strstr(bot_strerror(error), "allow multiple sessions on the target"));
 }
 
