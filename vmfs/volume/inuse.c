@@ -155,8 +155,11 @@ vmfs_inuse_read(struct lun_queue *queue, uint64_t offset, uint64_t length, uint6
     end = MIN_OF(end, offset + length);
     for (; offset < end; offset += READ_BYTES) {
         size_t size = MIN_OF(end - offset, READ_BYTES);
-        int err = lun_read(queue, offset, data, size);
-        if (err)
+        /* A timeout for each MiB, as all hosts may read a slow LUN at once. */
+        struct lun_io io = { .op = LUN_READ, .offset = offset, .iov = &(struct iovec){ data, size }, .iovcnt = 1,
+                             .timeout_ms = queue->lun->timeout_ms * (uint32_t)MAX_OF(size / VMFS_MIB, 1u) };
+        int err = lun_run(queue, &io);
+        if (err < 0)
             return err;
         for (size_t at = 0; at < size; at += VMFS_MIB)
             if (data[at] || memcmp(data + at, data + at + 1, MIN_OF(size - at, (size_t)VMFS_MIB) - 1)) {
