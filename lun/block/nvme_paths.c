@@ -28,7 +28,8 @@ seconds(const char *folder, const char *name)
 {
     char text[TEXT_SIZE];
     uint64_t value;
-    return text_u64(sysfs_text(folder, name, text, sizeof text), &value) ? MULTIPATH_NEVER : (unsigned)value;
+    sysfs_text(folder, name, text, sizeof text);
+    return text_u64(text, &value) ? MULTIPATH_NEVER : (unsigned)value;
 }
 
 /* A path's folder is in that of its controller. */
