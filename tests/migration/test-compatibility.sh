@@ -25,11 +25,11 @@ step() {
 
 verbs_and_options() {
     local verb
-    on h1 --help | sed -nE 's/^  ([a-z][a-z-]*( [a-z]+)?)( .*)?$/\1/p' | while read -r verb; do
+    while read -r verb; do
         # shellcheck disable=SC2086 # one or two words
         on h1 $verb --help | sed -nE "s/^ +(--[a-z0-9-]+).*/option: $verb \1/p"
         echo "verb: $verb"
-    done
+    done < <(on h1 --help --all | sed -nE 's/^  ([a-z][a-z-]*( [a-z]+)?)( .*)?$/\1/p')
 }
 
 socket_calls() {
