@@ -21,7 +21,7 @@ is_planned() { on h1 failover plan --json | jq -e 'any(.. | objects; .to == "h2"
 # make_early GUEST KEY=VALUE...: without the keys that a cluster of only this build would give it.
 make_early() {
     expect 0 "" on h1 create "$@" memory=32M display=none --disk 4M
-    sed -i -E '/^(hardware|machine\.version|genid) =/d' \
+    sed -i -E '/^(hardware|machine\.version|genid|cdrom\.0\.[a-z]+) =/d' \
         "$dir/h1/here/vms/$1/guest.conf"
     expect 0 "" on h1 start "$1"
 }
@@ -50,6 +50,11 @@ echo "a guest that the release has started"
 make_guest h2 old
 moves h2 h1 old
 moves h1 h2 old
+
+echo "a guest that this build has created beside the release"
+make_guest h1 mixed
+moves h1 h2 mixed
+expect 0 "" on h2 stop mixed
 
 echo "a guest that this build has started"
 expect 0 "" on h1 start early
