@@ -107,7 +107,8 @@ sed s/br7/br0/ "$dir/a-fast/vms/db/guest.conf" >"$dir/db.conf"
 expect 0 "no network or bridge br8" a edit db --file "$dir/db.conf"
 expect 0 "there is no host c;" a set db failover.hosts=a,c
 expect 0 "does not know staf:" a set db owner=staf
-expect 0 "" a set db nic.0.network=br0 owner=root failover.hosts=b
+expect 0 "allows only host b" a set db failover.hosts=b
+expect 0 "" a set db nic.0.network=br0 owner=root failover.hosts=a,b
 is_quiet
 expect 0 "there is no bridge br1 on a, b" a network add lan --bridge br1
 expect 0 "does not know user:rot:" a grant add user:rot viewer --cluster
