@@ -72,7 +72,7 @@ expect 2 "there is no verb frobnicate; see botella --help" a frobnicate
 expect 2 "host has no verb guest" a host guest
 expect 2 "unknown option: --frob" a list --frob
 expect 2 "needs a value: --limit" "$bin/botella" events --limit
-expect 2 "too many arguments: y" a start x y
+expect 2 "too many arguments: y" a show x y
 expect 2 "arguments are missing" a migrate
 says "Usage: botella migrate GUEST [HOST]"
 expect 2 "GUEST is not valid UTF-8" a start $'\377'
