@@ -59,12 +59,19 @@ umount_reports_a_busy_mount() {
     umount "$work/a"
 }
 
+umount_while_in_use() {
+    { { sleep 1 && echo late && sleep 0.5; } & } >"$work/b/late"
+    umount "$work/b" 2>"$work/error"
+}
+
 umount_waits_for_a_brief_user() {
     up a
-    { sleep 1 & } 8>"$work/a/file"
-    umount "$work/a" 2>"$work/error"
+    mount --bind "$work/a" "$work/b"
+    write_then_kill_after umount_while_in_use
     [[ ! -s $work/error ]]
-    is_unmounted
+    umount "$work/a"
+    up a
+    [[ $(<"$work/a/late") == late ]]
 }
 
 is_unmounted() { ! grep -q " $work/a " /proc/self/mountinfo; }

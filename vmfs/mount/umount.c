@@ -163,13 +163,19 @@ static int
 unmount_when_idle(struct unmount *u)
 {
     uint64_t until_ms = clock_now_ms() + BUSY_MS;
-    bool retries = u->exit_file >= 0 && !strchr(u->flags, 'r'); /* -r remounts if it is busy */
-    for (; retries && clock_now_ms() < until_ms; clock_sleep_ms(POLL_MS)) {
-        if (run_umount(u, true) != MOUNT_OK)
-            continue;
-        if (strchr(u->flags, 'v'))
-            fprintf(stderr, NAME ": %s is unmounted\n", u->dir);
-        return MOUNT_OK;
+    bool retries = u->exit_file >= 0 && !u->namespace && !strchr(u->flags, 'r');
+    while (retries && clock_now_ms() < until_ms) {
+        if (run_umount(u, true) == MOUNT_OK) {
+            if (strchr(u->flags, 'v'))
+                fprintf(stderr, NAME ": %s is unmounted\n", u->dir);
+            return MOUNT_OK;
+        }
+        clock_sleep_ms(POLL_MS);
+        if (getxattr(u->dir, VMFS_XATTR_SYNC, NULL, 0) < 0) { /* its user may have written */
+            fprintf(stderr, NAME ": %s was busy, and cannot be synced: %s\n", u->dir,
+                    strerror(errno));
+            return MOUNT_FAILED;
+        }
     }
     return run_umount(u, false);
 }
