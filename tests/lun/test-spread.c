@@ -117,8 +117,9 @@ static void
 a_flush_follows_the_writes(void **unused)
 {
     (void)unused;
+    fake_target_set(rig.target, &(struct fake_array){ .vendor = "CACHING " });
     open_two_paths(2);
-    rig.lun->info.volatile_cache = true;
+    assert_true(rig.lun->info.volatile_cache);
     burst(2);
     assert_int_equal(lun_flush(rig.queue), 0);
     assert_int_equal(lun_flush(rig.queue), 0);
