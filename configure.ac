@@ -1,6 +1,6 @@
 dnl SPDX-License-Identifier: GPL-2.0-or-later
 AC_PREREQ([2.71])
-AC_INIT([botella], [0.4.0], [https://botella.invalid/issues], [botella], [https://botella.invalid/])
+AC_INIT([botella], [0.5.0], [https://botella.invalid/issues], [botella], [https://botella.invalid/])
 AC_CONFIG_SRCDIR([lun/lun.h])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_HEADERS([config.h])
@@ -67,6 +67,7 @@ AS_IF([test "x$with_sanitizers" != xno],
 AS_IF([test "x$enable_coverage" = xyes], [SAN_CFLAGS="$SAN_CFLAGS --coverage -fprofile-update=atomic"])
 AC_SUBST([SAN_CFLAGS])
 AM_CONDITIONAL([SANITIZED], [test "x$with_sanitizers" != xno])
+AM_CONDITIONAL([COVERAGE], [test "x$enable_coverage" = xyes])
 AM_CONDITIONAL([YIELDS], [test "x$enable_yields" = xyes])
 
 dnl The simulator runs as many schedules as it can: its files are optimized as one program.
