@@ -36,7 +36,7 @@ struct command {
     struct command *next;
     struct qmp *qmp;
     uint64_t id;
-    bool sent;
+    bool sent, takes_fd;
     char *text;                 /* until sent */
     uint64_t until_ms;          /* in array time; 0: a short query, whose timer is not extended */
     qb_loop_timer_handle timer;
@@ -249,17 +249,20 @@ flush_out(struct qmp *qmp)
         (void)qb_loop_poll_mod(qmp->loop, QB_LOOP_MED, qmp->fd, POLLIN | (qmp->out.used ? POLLOUT : 0), qmp, on_socket);
 }
 
+/* No byte follows getfd, not even its newline, until it is answered or has timed out.  With each byte, QEMU's monitor thread reads
+ * the list of received descriptors, which getfd frees on the main thread without a lock: QEMU would crash. */
 static void
 send_waiting(struct qmp *qmp)
 {
     int error = 0;
     for (struct command *command = qmp->commands; command && !error; command = command->next) {
-        if (command->sent)
-            continue;
-        error = buffer_add(&qmp->out, command->text, strlen(command->text), OUT_MAX);
+        if (!command->sent)
+            error = buffer_add(&qmp->out, command->text, strlen(command->text) - command->takes_fd, OUT_MAX);
         command->sent = true;
         free(command->text);
         command->text = NULL;
+        if (command->takes_fd)
+            break;
     }
     if (error)
         end(qmp, error, "the send queue to QEMU is full");
@@ -278,6 +281,8 @@ on_command_deadline(void *arg)
     command->timer = 0;
     enter(qmp);
     finish_command(command, command->sent ? BOT_EUNKNOWN : -ECANCELED, NULL, "QEMU did not respond in time");
+    if (!qmp->ended && qmp->ready)
+        send_waiting(qmp);
     leave(qmp);
 }
 
@@ -311,6 +316,7 @@ add_command(struct qmp *qmp, const char *verb, const char *name, json_t *argumen
         return qmp->ended ? -ENOTCONN : -ENOMEM;
     }
     *command = (struct command){ .qmp = qmp, .id = qmp->next_id, .text = text, .done = done, .arg = arg };
+    command->takes_fd = !strcmp(name, "getfd");
     uint64_t ms = timeout_ms ? timeout_ms : QMP_TIMEOUT_MS;
     command->until_ms = ms >= QMP_TIMEOUT_MS ? array_time_ms() + ms : 0;
     if (qb_loop_timer_add(qmp->loop, QB_LOOP_MED, ms * NS_PER_MS, command, on_command_deadline, &command->timer)) {

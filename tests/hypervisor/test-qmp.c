@@ -23,8 +23,8 @@
 
 /* What the peer does, one after the other. */
 struct step {
-    enum { END, SAY, SAY_BYTEWISE, HEAR, PAUSE_MS } what;
-    const char *text;   /* HEAR: must be part of the next line */
+    enum { END, SAY, SAY_BYTEWISE, HEAR, HEAR_ONLY, PAUSE_MS } what;
+    const char *text;   /* HEAR: must be part of the next line; HEAR_ONLY: all that has come */
     unsigned ms;
     size_t size;        /* SAY: 0 = all of it */
 };
@@ -49,6 +49,14 @@ peer_hear(struct peer *peer, int fd, const char *expected)
         peer->heard_other = true;
 }
 
+static void
+peer_hear_only(struct peer *peer, int fd, const char *expected)
+{
+    char text[256] = "";
+    if (recv(fd, text, sizeof text - 1, 0) <= 0 || strcmp(text, expected))
+        peer->heard_other = true;
+}
+
 static void *
 peer_run(void *arg)
 {
@@ -64,6 +72,8 @@ peer_run(void *arg)
         }
         if (step->what == HEAR)
             peer_hear(peer, fd, step->text);
+        if (step->what == HEAR_ONLY)
+            peer_hear_only(peer, fd, step->text);
         if (step->what == PAUSE_MS)
             usleep(step->ms * 1000);
     }
@@ -431,6 +441,28 @@ a_command_goes_past_those_that_wait(void **state)
     }
 }
 
+/* A byte that arrives while QEMU executes getfd can crash it. */
+static void
+nothing_follows_getfd_before_its_answer(void **state)
+{
+    static const struct step steps[] = {
+        { SAY, GREETING }, { HEAR, "qmp_capabilities" }, { SAY, AGREED }, { PAUSE_MS, .ms = 60 },
+        { HEAR_ONLY, "{\"execute\":\"getfd\",\"id\":2,\"arguments\":{\"fdname\":\"x\"}}" }, { SAY, AGREED2 },
+        { HEAR, "query-status" }, { SAY, "{\"return\": {}, \"id\": 3}\r\n" }, { END },
+    };
+    struct heard heard = { 0 };
+    struct peer peer;
+    peer_start(&peer, steps);
+    assert_int_equal(qmp_open(*state, peer.path, GUARD_MS, &ops, &heard, &heard.qmp), 0);
+    assert_true(wait_until(*state, wait_flag, &heard.ready, GUARD_MS));
+    assert_int_equal(qmp_send_fd(heard.qmp, "x", STDOUT_FILENO, NULL, NULL), 0);
+    assert_int_equal(qmp_send(heard.qmp, "query-status", NULL, 0, on_done, &heard), 0);
+    assert_true(wait_until(*state, wait_flag, &heard.done, GUARD_MS));
+    assert_int_equal(heard.error, 0);
+    qmp_close(heard.qmp);
+    peer_stop(&peer);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make_loop, drop_loop)
 
 int
@@ -442,6 +474,7 @@ main(void)
         TEST(what_is_not_qmp_ends_the_connection), TEST(a_line_without_end_is_refused),
         TEST(silence_and_absence_end_in_time), TEST(may_be_closed_in_callbacks), TEST(a_long_command_arrives),
         TEST(a_command_goes_past_those_that_wait),
+        TEST(nothing_follows_getfd_before_its_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
