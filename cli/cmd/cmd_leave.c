@@ -10,9 +10,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/un.h>
 #include <time.h>
 
 #define EXIT_WAIT_MS 60000
@@ -27,6 +31,27 @@ botellad_runs(const struct host *host)
         return false;
     rpc_client_close(client);
     return true;
+}
+
+/* Returns a pidfd, or -1.  botellad still writes its state after it has closed its socket. */
+static int
+open_botellad(const struct host *host)
+{
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
+    struct ucred peer;
+    socklen_t size = sizeof peer;
+    CLEANUP_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    host_path(host->run_dir, "botellad.sock", address.sun_path, sizeof address.sun_path);
+    if (fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof address) ||
+        getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size))
+        return -1;
+    return (int)syscall(SYS_pidfd_open, peer.pid, 0);
+}
+
+static bool
+is_alive(int pidfd)
+{
+    return pidfd >= 0 && poll(&(struct pollfd){ pidfd, POLLIN }, 1, 0) != 1;
 }
 
 /* Grants, jobs and history must not follow the host into another cluster. */
@@ -87,14 +112,15 @@ show_left(const json_t *result)
 }
 
 static int
-stop_services(struct command *command, const struct host *host)
+stop_services(struct command *command, const struct host *host, int botellad)
 {
     static const char *const disable[] = {
         "systemctl", "-q", "disable", "--now", "botella-guests", "botellad", "corosync", NULL,
     };
     if (systemd_runs(command) && !run_program(disable, STDERR_FILENO))
         fprintf(stderr, "botella: warning: stop and disable botellad and corosync by hand\n");
-    for (uint64_t until_ms = clock_now_ms() + EXIT_WAIT_MS; botellad_runs(host); clock_sleep_ms(50))
+    uint64_t until_ms = clock_now_ms() + EXIT_WAIT_MS;
+    for (; is_alive(botellad) || botellad_runs(host); clock_sleep_ms(50))
         if (clock_now_ms() > until_ms)
             return command_fail(command, -ETIMEDOUT,
                                 "botellad still runs: stop it, then run botella leave --force");
@@ -106,11 +132,12 @@ leave(struct command *command, const struct host *host)
 {
     json_t *told = NULL;
     char archive[64];
+    CLEANUP_CLOSE int botellad = open_botellad(host);
     bool alone = command_has(command, "force") && !botellad_runs(host);
     int code = alone ? run_confirm(command, command->verb->confirm) : run_request(command, &told);
     bool removed = json_is_true(json_object_get(told, "removed"));
     json_decref(told);
-    if (code || (code = stop_services(command, host)))
+    if (code || (code = stop_services(command, host, botellad)))
         return code;
     snprintf(archive, sizeof archive, ARCHIVE_PREFIX "%s", host->uuid);
     int error = clear_host(host, archive);
