@@ -88,10 +88,10 @@ lab_up() {
     lab_claim
     mkdir -p "$LAB_DATA" "$LAB_CACHE"
     cluster_programs_link
-    node_dirs_make
     [[ $kind == tgt ]] || kernel_fetch
     [[ $kind != uml ]] || uml_fetch
     node_net_start
+    node_dirs_make
     lab_say "array ($kind, $size)"
     array_start "$kind" "$size" "$luns" "$masked"
     [[ -z $like ]] || like_start "$like"

@@ -19,7 +19,8 @@
 lab_top=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 : "${LAB_BUILD:=$lab_top/build}"
 
-readonly LAB_DIRS_MADE=/run/botella-lab.dirs    # folders to mount on that labs have made
+readonly LAB_DIRS_MADE=/var/cache/botella-lab.dirs  # folders to mount on that labs have made
+readonly LAB_IN_USE=/var/cache                      # each lab holds a shared lock on it
 readonly LAN_PREFIX=10.77.2 SAN_PREFIX=10.77.1
 readonly LAN_OBSERVER=$LAN_PREFIX.1 SAN_OBSERVER=$SAN_PREFIX.254 ARRAY_ADDRESS=$SAN_PREFIX.1 GUEST_ADDRESS=$LAN_PREFIX.100
 readonly TARGET_IQN=iqn.2026-11.lab:array
@@ -46,19 +47,8 @@ lab_cgroup_v1_trees() {
     done
 }
 
-# Whether there is a lab with another state folder: it has processes, or is being made.
-lab_others_run() {
-    local root events owner
-    root=$(lab_cgroup_root)
-    for events in "${root%/*}"/botella-*/cgroup.events; do
-        [[ $events != "$root/cgroup.events" ]] || continue
-        ! grep -qx 'populated 1' "$events" 2>/dev/null || return 0
-    done
-    for owner in /run/botella-*/owner; do
-        [[ $owner == "$LAB_DIR/owner" ]] || ! lab_owner_lives "$owner" || return 0
-    done
-    return 1
-}
+# With this lab down: whether another one runs, also in a test's sandbox, which hides its state folder and cgroups.
+lab_others_run() { ! flock --nonblock "$LAB_IN_USE" true; }
 
 # When a process began, in ticks: with its id that is nobody else.
 lab_started() { sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | cut -d ' ' -f 20; }

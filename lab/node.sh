@@ -15,6 +15,7 @@ node_start() {
     (
         lab_close_inherited
         echo "$BASHPID" >"$cgroup/cgroup.procs"
+        [[ $node != net ]] || { exec 3<"$LAB_IN_USE" && flock --shared 3; }
         # The holder's process id as seen from here: it stays the child of unshare --fork.
         exec unshare --mount --net --uts --ipc --pid --fork --kill-child --mount-proc --propagation private \
             bash -c "$node_holder" "lab-$node" </dev/null >/dev/null 2>&1

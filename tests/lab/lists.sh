@@ -37,7 +37,8 @@ list_files() {
     find /tmp /var/tmp -maxdepth 1 \( -name "$LAB_NAME" -o -name 'botella-demo.*' -o -name 'vl.*' \) 2>/dev/null || :
 }
 # What labs mount on, on every host; the last lab takes it away.
-list_folders() {
+list_folders() { lab_locked /etc list_folders_alone; }
+list_folders_alone() {
     if lab_others_run; then
         echo "another lab runs"
     else
@@ -69,6 +70,7 @@ lists_take() {
 lists_begin() {
     until_true 60 "the end of the last lab's processes" no_processes
     lists_take "$1"
+    ! grep -qxF "$LAB_DIRS_MADE" "$1/folders" || echo "another lab runs" >"$1/folders"     # it is just ending
 }
 no_processes() { [[ -z $(list_processes) ]]; }
 
