@@ -5,9 +5,18 @@ builddir=$(cd "${builddir:-.}" && pwd)
 port=$((20000 + $$ % 20000))                    # for botellads, where others may run
 export BOTELLA_ACCEL=${BOTELLA_ACCEL:-tcg} # the same on every machine, and no alarm
 declare -A running                              # processes that end with the test
+declare -A vital                                # those of them that must not end by themselves
 
 skip() { echo "SKIP: $*"; exit 77; }
-fail() { echo "FAILED: $*"; exit 1; }
+# fail TEXT: with the files and lines that lead here, and the case.
+fail() {
+    local depth where=''
+    for ((depth = 1; depth < ${#BASH_SOURCE[@]}; depth++)); do
+        [[ ${BASH_SOURCE[depth]} =~ /(rig/[a-z]*|cli/common)\.sh$ ]] || where+="${BASH_SOURCE[depth]##*/}:${BASH_LINENO[depth - 1]}: "
+    done
+    echo "FAILED: $where${rig_case:+case $rig_case: }$*" >&2
+    exit 1
+}
 need() { local program; for program; do command -v "$program" >/dev/null || skip "needs $program"; done; }
 
 # begin NAME: a temporary folder in $dir.  It is gone at exit, with all that is mounted in it; after a failure its logs are shown.
@@ -18,14 +27,44 @@ begin() {
 }
 at_end() { :; }                                 # a test may have more to take away, and says so by one of its own
 
+mounts_below() { awk -v dir="$1/" 'index($5, dir) == 1 { print $5 }' /proc/self/mountinfo | tac; }
+
+# all_alive: false, and says so, if a vital process has ended.  A subshell cannot know which were ended on purpose.
+all_alive() {
+    local name
+    for name in "${!vital[@]}"; do
+        [[ $BASHPID != "$$" || -e /proc/${running[$name]:-self} ]] || { echo "FAILED: process $name has ended unexpectedly" >&2; return 1; }
+    done
+}
+
+# stop_cleanly NAME: that process must exit with 0 after SIGTERM.
+stop_cleanly() {
+    local pid=${running[$1]} until=$((SECONDS + 240)) status=0
+    unset "running[$1]"
+    { kill -CONT "$pid" && kill "$pid"; } 2>/dev/null || :
+    while [[ -e /proc/$pid ]]; do
+        ((SECONDS < until)) || { kill -9 "$pid"; break; }
+        sleep 0.05
+    done
+    wait "$pid" || status=$?
+    ((status == 0)) || echo "FAILED: process $1 has exited with status $status after SIGTERM" >&2
+    return $status
+}
+
+# A test has passed only if its daemons also exit cleanly, and no sanitizer has reported anything.
 end() {
     local status=$? one
     set +e
+    ((status != 0)) || all_alive || status=1
     at_end
+    for one in "${!running[@]}"; do
+        ((status != 0)) || ! grep -sqxE 'botella(d|-web)' "/proc/${running[$one]}/comm" || stop_cleanly "$one" || status=1
+    done
     for one in "${running[@]}"; do kill -9 "$one" 2>/dev/null; done
     for one in "${running[@]}"; do wait "$one" 2>/dev/null; done       # all are dead: none waits for another one
-    for one in $(awk -v dir="$dir/" 'index($5, dir) == 1 { print $5 }' /proc/self/mountinfo | tac); do umount -l "$one"; done
-    ((status == 0 || status == 77)) || tail -n 40 "$dir"/last.* "$dir"/*.log 2>/dev/null
+    for one in $(mounts_below "$dir"); do umount -l "$(printf %b "$one")"; done
+    ! grep -ash -A 60 -E '(ERROR|WARNING): [A-Za-z]*Sanitizer|runtime error: ' /dev/null "$dir"/*.log | grep . || status=1
+    ((status == 0 || status == 77)) || tail -n 40 "$dir"/last.* "$dir"/*.log "$dir"/*/var/lib/botella/log/*.log 2>/dev/null
     rm -rf "$dir"
     exit "$status"
 }
@@ -33,12 +72,13 @@ end() {
 # kill_hard NAME: that process, now.
 kill_hard() { kill -9 "${running[$1]}" 2>/dev/null || true; wait "${running[$1]}" 2>/dev/null || true; unset "running[$1]"; }
 
-# wait_until COMMAND ...: a hang guard, not a promise.
+# wait_until COMMAND ...: a hang guard, not a promise.  A long wait polls less often, to save CPU time.
 wait_until() {
-    local until=$((SECONDS + 240))
+    local until=$((SECONDS + 240)) wait_tries=0
     until "$@" >/dev/null 2>&1; do
+        all_alive || fail "while waiting for: $*"
         ((SECONDS < until)) || fail "never: $*"
-        sleep 0.1
+        sleep "0.$((++wait_tries < 15 ? 1 : 4))"
     done
 }
 

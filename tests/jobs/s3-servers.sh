@@ -9,7 +9,7 @@ endpoint=http://127.0.0.1:9000
 s3_region=eu-south-2
 : "${s3_server:=minio}"
 
-# Debian lacks these, or their S3.  To be called before isolate, which leaves no network.
+# Debian lacks these, or their S3.
 install_s3_server() {
     local prefix=/var/cache/botella/$s3_server program packages
     case $s3_server in
@@ -22,8 +22,9 @@ install_s3_server() {
     [[ ! -x $prefix/bin/$program ]] || return 0
     command -v micromamba >/dev/null || skip "needs micromamba to install $s3_server"
     mkdir -p "${prefix%/*}"
-    flock "$prefix.lock" sh -c "[ -x $prefix/bin/$program ] || micromamba create -q -y -p $prefix \
-        --override-channels -c conda-forge $packages" || fail "cannot install $s3_server"
+    "${BOTELLA_ONLINE:-env}" flock "$prefix.lock" sh -c "[ -x $prefix/bin/$program ] ||
+        micromamba create -q -y -p $prefix --override-channels -c conda-forge $packages" ||
+        fail "cannot install $s3_server"
 }
 
 # [as=ACCESS_KEY] s3 CURL_ARGUMENT...: a request, by default with the server's root key.

@@ -7,21 +7,16 @@
 # shellcheck disable=SC2016 # characters that a parser might take for syntax
 password='p#ss "w=rd\ $x'
 
-# isolate ARGUMENT...: runs the test again in new namespaces.  All its processes end with it.
+# Runs the test again in a sandbox, unless it is in one.
 isolate() {
-    [[ -z ${BOTELLA_TEST_ISOLATED:-} ]] || return 0
-    [[ $(id -u) == 0 ]] || skip "needs root"
-    unshare --net --mount --pid --fork true || skip "needs namespaces"
-    BOTELLA_TEST_ISOLATED=1 exec unshare --net --mount --pid --fork --kill-child --mount-proc \
-        bash "$0" "$@"
+    [[ -v BOTELLA_SANDBOX ]] || exec "$(dirname "${BASH_SOURCE[0]}")/../sandbox.sh" bash "$0" "$@"
+    [[ $BOTELLA_SANDBOX ]] || skip "needs root, namespaces and cgroup version 2"
 }
 
-# Gives the namespace its addresses, its own /run and the user "store".
+# Gives the sandbox its addresses and the user "store".
 prepare_servers() {
     local file
-    ip link set lo up
     ip address add 127.0.0.2/8 dev lo # getaddrinfo() with AI_ADDRCONFIG ignores 127.0.0.1
-    mount -t tmpfs tmpfs /run
     mkdir /run/sshd /run/rpcbind /run/empty /run/samba
     chmod 755 "$dir"
     data=$dir/data credentials=$dir/credentials

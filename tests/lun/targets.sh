@@ -16,8 +16,8 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 : "${LAB_CACHE:=/var/cache/botella}"
 target_pids=()
 
-skip() { echo "SKIP: $*"; exit 77; }
-need() { command -v "$1" >/dev/null || skip "$1 is not installed"; }
+declare -F skip >/dev/null || skip() { echo "SKIP: $*"; exit 77; }
+declare -F need >/dev/null || need() { command -v "$1" >/dev/null || skip "$1 is not installed"; }
 
 targets_begin() {
     dir=$(mktemp -d "${TMPDIR:-/tmp}/botella-target.XXXXXX")
@@ -60,9 +60,9 @@ tool_fetch() {
     if [[ ! -e $to ]]; then
         rm -rf "$to.new"
         mkdir -p "$to.new"
-        apt-cache show "$1" >/dev/null 2>&1 || apt-get update -qq >&2
-        (cd "$to.new" && apt-get -qq -o APT::Sandbox::User=root download "$@" && for package in *.deb; do dpkg-deb -x "$package" .; done &&
-            rm -- *.deb) >&2 || return 1
+        apt-cache show "$1" >/dev/null 2>&1 || "${BOTELLA_ONLINE:-env}" apt-get update -qq >&2
+        (cd "$to.new" && "${BOTELLA_ONLINE:-env}" apt-get -qq -o APT::Sandbox::User=root download "$@" &&
+            for package in *.deb; do dpkg-deb -x "$package" .; done && rm -- *.deb) >&2 || return 1
         mv "$to.new" "$to"
     fi
     echo "$to"

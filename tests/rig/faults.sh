@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+# shellcheck shell=bash disable=SC2154 # rig.sh sets the shared variables
+# Faults of hosts, networks and files.  `kill_hard HOST` kills only its botellad.
+
+# power_off HOST: all its processes die at once, and it loses its mounts and its run directory.
+power_off() {
+    local name point
+    echo 1 >"$BOTELLA_SANDBOX/$1/cgroup.kill"
+    for name in "${!running[@]}"; do
+        [[ ! $name =~ ^((corosync-|namespaces-)?$1|mount-$1-.*)$ ]] || kill_hard "$name"
+    done 2>/dev/null
+    wait_until grep -x 'populated 0' "$BOTELLA_SANDBOX/$1/cgroup.events"
+    for point in $(mounts_below "$dir/$1"); do umount -l "$point"; done
+    rm -rf "${dir:?}/$1"/run/botella/*
+}
+
+# shut_down HOST: the same, after botellad has stopped and the volumes are unmounted.
+shut_down() {
+    local point
+    stop_daemon "$1"
+    for point in $(mounts_below "$dir/$1"); do wait_until umount "$point"; done
+    wait_until grep -x 'populated 0' "$BOTELLA_SANDBOX/$1/daemons/cgroup.events"
+    power_off "$1"
+}
+
+# power_on HOST [LABEL...]
+power_on() {
+    local label
+    start_daemon "$1"
+    for label in "${@:2}"; do mount_volume "$1" "$label"; done
+}
+
+# kill_daemons HOST LABEL: its botellad and its mount of that volume die; its guests live on.
+kill_daemons() {
+    local pids
+    pids=$(get '.supervisor, .pid | select(. > 0)' on "$1" volume show "$2")
+    kill_hard "$1"
+    # shellcheck disable=SC2086 # one or two numbers
+    kill -9 $pids
+}
+
+# is_halted HOST: its botellad has got SIGSTOP, for example at a place that debug-stop names.
+is_halted() { grep -q '^State:.T' "/proc/${running[$1]}/status"; }
+
+# block_migration HOST drop|reject
+block_migration() {
+    nft "table ip blocked { chain input { type filter hook input priority 0;
+        ip daddr ${address_of[$1]} tcp dport $((port + 1))-$((port + 32)) $2; }; }"
+}
+unblock_migration() { nft delete table ip blocked; }
+
+# flip FILE OFFSET: one bit.
+flip() {
+    local byte
+    byte=$(od -An -tu1 -j "$2" -N1 "$1")
+    printf '%b' "\\x$(printf %02x $((byte ^ 1)))" |
+        dd of="$1" bs=1 seek="$2" conv=notrunc status=none
+}
+
+# with_clock OFFSET COMMAND...: a launcher for a wall clock that is wrong, for example by +40d.
+with_clock() {
+    LD_PRELOAD=$(faketime -m -f +0 printenv LD_PRELOAD) FAKETIME=$1 NO_FAKE_STAT=1 \
+        FAKETIME_DONT_FAKE_MONOTONIC=1 exec "${@:2}"
+}
