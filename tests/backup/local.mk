@@ -17,9 +17,8 @@ backup_scripts = tests/backup/test-backup.sh tests/backup/test-backup-faults.sh 
 	tests/backup/test-backup-hosts.sh tests/backup/test-restore-live.sh \
 	tests/backup/test-backup-disks.sh tests/backup/test-backup-trust.sh
 SYSTEM_TESTS += $(backup_scripts)
-QUICK_SYSTEM_TESTS += tests/backup/test-backup.sh
 dist_check_SCRIPTS += $(backup_scripts)
-EXTRA_DIST += tests/backup/common.sh tests/backup/corpus tests/backup/format-1
+EXTRA_DIST += tests/backup/points.sh tests/backup/corpus tests/backup/format-1
 
 check_PROGRAMS += tests/backup/fuzz-bundle
 TESTS += tests/backup/fuzz-bundle

@@ -3,17 +3,11 @@
 # What can go wrong with a target, a host or a guest.  Each time the message names the cause, the
 # earlier restore points stay whole, and no snapshot is left but the base.  In the end the zone is
 # restored to a new cluster.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir
-set -euo pipefail
-# shellcheck source=tests/backup/common.sh
-source "$(dirname "$0")/common.sh"
-need qemu-system-x86_64 pgrep
-begin backup-faults
-chmod 755 "$dir" # QEMU runs as another user
-new_cluster a 127.0.85.1 dmz
-new_volume fast dmz
-mount_volume a fast dmz
-cd "$dir"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
+need pgrep
+cluster bottle a --zone dmz --profile fast
+volume fast a
 web=$dir/a/fast/vms/web
 disk=$web/disk0.img
 mkdir nas
@@ -26,13 +20,13 @@ good_backup() {
 }
 is_unharmed() {
     expect 0 "" a backup ls web --from nas --json
-    is '[.points[] | [.point, .state]]' "$points"
+    result_is '[.points[] | [.point, .state]]' "$points"
     wait_until has_snapshots web 1
     restores_as web good.img --from nas
 }
 # A restore changes only the generation ID, which tells the guest that it went back in time.
 is_restored() {
-    same <(grep -v ^genid "$1") <(grep -v ^genid "$2")
+    same_file <(grep -v ^genid "$1") <(grep -v ^genid "$2")
     [[ $(grep ^genid "$1") == genid*-* && $(grep ^genid "$1") != "$(grep ^genid "$2")" ]] ||
         fail "$1 has no new generation ID"
 }
@@ -90,10 +84,9 @@ is_unharmed
 
 echo "# botellad is restarted"
 slow_backup
-kill -TERM "${running[a]}"
-wait "${running[a]}" || fail "botellad has not exited cleanly"
+stop_daemon a
 start_daemon a
-wait_until knows_volume a fast
+wait_until has_volume a a fast
 expect 4 "restart" a task wait "$task"
 is_unharmed
 
@@ -108,7 +101,7 @@ pkill -9 -P "${running[mount-a-fast]}" || true
 kill_hard mount-a-fast
 umount -l a/fast
 start_daemon a
-mount_volume a fast dmz
+mount_volume a fast
 is_unharmed
 good_backup incremental
 [[ -z $(find nas -name 'lock-*') && $(find nas/default/*/data/* -type d | wc -l) == 2 ]] ||
@@ -143,7 +136,7 @@ echo "# --replace brings back the guest's identity and content"
 scribble "$disk" 0 64
 cp "$web/guest.conf" good.conf
 expect 0 "" a restore web --from nas --replace
-same "$disk" good.img
+same_file "$disk" good.img
 is_restored "$web/guest.conf" good.conf
 good_backup full --keep 1
 
@@ -235,14 +228,12 @@ sed -i /^disk.1/d a/fast/vms/tiny/guest.conf
 expect 0 "" a delete tiny --all --yes
 
 echo "# a host without the volume passes the guest on"
-b join "$(a join --token --zone dmz 2>/dev/null)" --name b --address 127.0.85.2 \
-    --listen 127.0.85.2 >/dev/null
-start_daemon b
+add_host b
 wait_until b show web
 expect 0 "" a create db memory=64M --disk 8M
 scribble a/fast/vms/db/disk0.img 64 64
 expect 0 "" b backup run --zone dmz --to nas --json
-is '.guests | map([.guest, .host, .ok])' '[["db","a",true],["web","a",true]]'
+result_is '.guests | map([.guest, .host, .ok])' '[["db","a",true],["web","a",true]]'
 scribble "$disk" 0 6144
 touch mark
 task=$(b backup run web --to nas --bwlimit 64K --no-wait --json | jq -r .task)
@@ -255,22 +246,20 @@ wait_until has_snapshots web 2 # the bases of two sessions
 good_backup incremental
 
 echo "# zone restore, on a new cluster with a new LUN"
-new_cluster c 127.0.85.3 dmz
+cluster bottle c --zone dmz --profile fast
 expect 0 "(no volume)" on c zone restore dmz --from nas --dry-run
 expect 1 "volume fast of zone dmz is not mounted" on c zone restore dmz --from nas
-new_volume fresh dmz
-mount_volume c fresh dmz
+volume fresh c
 expect 1 "no restore point of zone lab" on c zone restore lab --from nas
 expect 0 "web: restored to volume fresh" on c zone restore dmz --from nas
 for guest in web db; do
-    same {c/fresh,a/fast}/vms/$guest/disk0.img
+    same_file {c/fresh,a/fast}/vms/$guest/disk0.img
     is_restored {c/fresh,a/fast}/vms/$guest/guest.conf
 done
 expect 0 "db: exists, skipped" on c zone restore dmz --from nas
 
 echo "# never into another zone"
-new_cluster d 127.0.85.4 lab
-new_volume foreign lab
-mount_volume d foreign lab
+cluster bottle d --zone lab --profile fast
+volume foreign d
 expect 3 "backup is from zone dmz, but volume foreign is in" \
     on d restore web --from nas --volume foreign

@@ -2,30 +2,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Two hosts on one volume: the guest runs on the other host, migrates during a backup, and its host
 # dies during one.  It only halts; the test writes to its disk on the host that runs it.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and port
-set -euo pipefail
-# shellcheck source=tests/backup/common.sh
-source "$(dirname "$0")/common.sh"
-need qemu-system-x86_64 pgrep
-begin backup-hosts
-chmod 755 "$dir" # QEMU runs as another user
-cd "$dir"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
+need pgrep
 mkdir -m 755 nas b
-new_cluster a 127.0.85.1 dmz
-new_volume fast dmz
-mount_volume a fast dmz
-b join "$(a join --token --zone dmz 2>/dev/null)" --name b --address 127.0.85.2 \
-    --listen 127.0.85.2 >/dev/null
-start_daemon b
-mount_volume b fast dmz
+cluster bottle a --zone dmz --profile fast
+volume fast a
+add_host b
+mount_volume b fast
 disk=fast/vms/web/disk0.img
 
-kill_qemu() {
-    local pid
-    pid=$(jq .pid "$dir/$1/run/botella/guests/web/state.json" 2>/dev/null) || return 0
-    ((pid <= 1)) || kill -9 "$pid" 2>/dev/null || true
-}
-at_end() { kill -9 "${running[a]-}" "${running[b]-}" 2>/dev/null; kill_qemu a; kill_qemu b; }
 has_new_pack() { [[ $(find nas -name '*.pack' -newer mark) ]]; }
 # change HOST MIB
 change() {
@@ -46,7 +32,6 @@ finish_backup() {
     restores_as web good.img --from nas
     has_snapshots web 1 || fail "a snapshot is left"
 }
-runs_on() { a list --json | jq -e --arg host "$1" '.[0] | .state == "running" and .host == $host'; }
 
 echo "# it runs on the other host"
 expect 0 "" a create web memory=64M --disk 96M
@@ -74,11 +59,8 @@ echo "# its host dies during a run"
 change b 64
 hold_backup
 scribble "b/$disk" 60000 512
-kill_hard b
-pkill -9 -P "${running[mount-b-fast]}" || true
-kill_hard mount-b-fast
-kill_qemu b
-wait_until runs_on a
+power_off b
+wait_until state_is a web running a
 finish_backup
 expect 0 "incremental" a backup run web --to nas
 restores_as web "a/$disk" --from nas

@@ -2,18 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Backups meet damage, copies, renames and newer disks: nothing is lost without a word.
 # CASES="copy rename" runs only those.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir
 # shellcheck disable=SC2317 # the cases are called by name
-set -euo pipefail
-# shellcheck source=tests/backup/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
 need nbdkit qemu-img pgrep flock
-begin backup-trust
-cd "$dir"
-new_cluster a 127.0.85.1 dmz
+cluster bottle a --zone dmz --profile fast
 for volume in fast slow; do
-    new_volume $volume dmz
-    mount_volume a $volume dmz
+    volume $volume a
 done
 vms=a/fast/vms
 
@@ -36,7 +31,7 @@ back_up() { expect 0 "" a backup run "$@" --to "$nas"; }
 nth() { find "$nas" -name "$1" | sort | sed -n "$2p"; }
 has_states() {
     expect 0 "" a backup ls --from "$nas" --json
-    is '[.points[].state] | join(" ")' "\"$*\""
+    result_is '[.points[].state] | join(" ")' "\"$*\""
 }
 said() { grep -qF -- "$1" last.out last.err || fail "no \"$1\" in the output"; }
 # prune_refuses WORDS
@@ -95,7 +90,7 @@ case_copy() {
     copy_guest c slow c
     for session in default first; do
         expect 1 "" a backup run --tag "$nas" --to "$nas" --session $session --keep 1 --json
-        is '[.failed, (.guests[] | select(.ok) | .guest, .volume)]' '[2,"c","fast"]'
+        result_is '[.failed, (.guests[] | select(.ok) | .guest, .volume)]' '[2,"c","fast"]'
     done
     restores_as c c.img --from "$nas"
     rm -r a/slow/vms/c
@@ -122,7 +117,7 @@ case_rename() {
     back_up n o
     expect 0 "" a rename n n2
     expect 0 "" a backup ls n2 --from "$nas" --json
-    is '[.points[].guest]' '["n2"]'
+    result_is '[.points[].guest]' '["n2"]'
     restores_as n2 n.img --from "$nas"
     expect 0 "" a rename o n
     expect 0 "" a rename n2 o
@@ -131,14 +126,14 @@ case_rename() {
     # shellcheck disable=SC2016 # nbdkit sets uri
     expect 0 "" a backup export o --from "$dir/$nas" \
         --run 'qemu-img convert -f raw "$uri" exported.img'
-    same exported.img n.img
+    same_file exported.img n.img
     mkdir site2
     expect 0 "" a backup copy o --from "$nas" --to site2
     restores_as o n.img --from site2
     scribble $vms/o/disk0.img 0 64
     expect 0 "" a restore o --from "$nas" --replace
-    same $vms/o/disk0.img n.img
-    same $vms/n/disk0.img o.img
+    same_file $vms/o/disk0.img n.img
+    same_file $vms/n/disk0.img o.img
 }
 
 case_reuse() {
@@ -153,7 +148,7 @@ case_reuse() {
     restores_as e first.img --from "$nas"
     back_up e
     expect 0 "" a backup ls e --from "$nas" --json
-    is '.points | length' 1
+    result_is '.points | length' 1
 }
 
 case_undo() {
@@ -211,7 +206,7 @@ case_new_disk() {
     expect 3 "disk.1" a restore r --from "$nas" --replace --live
     expect 0 "" a disk move r 1 slow
     expect 3 "disk.1" a restore r --from "$nas" --replace
-    same a/slow/disks/*/disk1.img new.img
+    same_file a/slow/disks/*/disk1.img new.img
     expect 0 "" a disk remove r 1
     expect 0 "file disk1.img is not in the backup" a restore r --from "$nas" --replace
 }
@@ -227,12 +222,13 @@ case_replace() {
     expect 0 "snapshot mine" a restore s --from "$nas" --replace --json
     said "file notes"
     entry=$(jq -r .bin last.out)
-    same $vms/s/disk0.img s.img
+    same_file $vms/s/disk0.img s.img
     expect 0 "" a list --json
-    is '.[] | select(.name == "s") | [.tags, .owner, .memory_bytes]' '["new","present",67108864]'
+    result_is '.[] | select(.name == "s") | [.tags, .owner, .memory_bytes]' \
+        '["new","present",67108864]'
     expect 0 "" a delete s --all --yes
     expect 0 "" a undelete "$entry"
-    same $vms/s/disk0.img old.img
+    same_file $vms/s/disk0.img old.img
     expect 0 "mine" a snapshot ls s
 }
 
@@ -273,14 +269,14 @@ case_taken_back() {
     rm -r a/fast/.staging/*/
     kill -CONT "$worker"
     expect 1 "guest y is unchanged" a task wait "$(grep -o 'a:[0-9]*$' last.out)"
-    same $vms/y/disk0.img old.img
+    same_file $vms/y/disk0.img old.img
 }
 
 case_crash() {
     stop_after_deleting x
     kill -9 "$worker"
     wait_until grep -q 'guest x: undeleted' a.log
-    same $vms/x/disk0.img old.img
+    same_file $vms/x/disk0.img old.img
 }
 
 # salvages NAME OFFSET_MIB LENGTH_MIB WHY: of guest f, by the command and by the script.
@@ -289,9 +285,9 @@ salvages() {
     cp f.img expected.img
     fallocate -p -o "$2M" -l "$3M" expected.img
     expect 1 "$line" a restore f --from "$nas" --as "$1" --salvage
-    same "$vms/$1/disk0.img" expected.img
+    same_file "$vms/$1/disk0.img" expected.img
     expect 1 "$line" bash "$(nth restore.sh 1)" --extract "$1" --salvage
-    same "$1/disk0.img" expected.img
+    same_file "$1/disk0.img" expected.img
 }
 
 case_salvage() {
@@ -303,9 +299,9 @@ case_salvage() {
     expect 1 "--salvage" bash "$(nth restore.sh 1)" --extract plain
     salvages flipped 1 1 data
     expect 1 "" a restore f --from "$nas" --as json --salvage --json
-    is '[.lost_bytes, .lost[][]]' '[1048576,"disk0.img",1048576,1048576,"data"]'
+    result_is '[.lost_bytes, .lost[][]]' '[1048576,"disk0.img",1048576,1048576,"data"]'
     expect 3 "does not replace" a restore f --from "$nas" --replace --salvage
-    same $vms/f/disk0.img f.img
+    same_file $vms/f/disk0.img f.img
     expect 2 "--live" a restore f --from "$nas" --as live --salvage --live
     flip "$pack" 1500000
     restores_as f f.img --from "$nas" --salvage
@@ -328,7 +324,7 @@ case_shared_index() {
     rm "$(nth '*.pack' 2)"
     expect 1 "--salvage" bash "$(nth restore.sh 1)" --extract twin
     expect 0 "Done" bash "$(nth restore.sh 1)" --extract by-twin --salvage
-    same by-twin/disk0.img $vms/wide/disk0.img
+    same_file by-twin/disk0.img $vms/wide/disk0.img
     restores_as wide $vms/wide/disk0.img --from "$nas" --salvage
     back_up wide --keep 1
     restores_as wide $vms/wide/disk0.img --from "$nas"
@@ -344,7 +340,7 @@ case_namesake() {
     new_guest z
     back_up z
     expect 0 "" a zone restore dmz --from "$nas" --json
-    is .warnings '[]'
+    result_is .warnings '[]'
     for guest in z z-old; do expect 0 "" a delete $guest --yes; done
     expect 0 "botella restore $uuid" a zone restore dmz --from "$nas"
     cmp z.img $vms/z/disk0.img
@@ -366,12 +362,6 @@ case_absent_original() {
     has_states ok ok
 }
 
-failed=()
-for nas in ${CASES:-retention unverified unreadable copy rename reuse undo retry new_disk replace \
-    in_use crash taken_back salvage shared_index namesake dead_lock absent_original}; do
-    echo "# $nas"
-    mkdir "$nas"
-    "case_$nas" &
-    wait $! || { failed+=("$nas"); cat last.out last.err; }
-done
-((${#failed[@]} == 0)) || fail "${failed[*]}"
+before_case() { nas=$1 && mkdir "$nas"; }
+run_cases retention unverified unreadable copy rename reuse undo retry new_disk replace \
+    in_use crash taken_back salvage shared_index namesake dead_lock absent_original

@@ -1,15 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # backup run, ls, verify, prune and copy, restore and the recovery script, on one host.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir
-set -euo pipefail
-# shellcheck source=tests/backup/common.sh
-source "$(dirname "$0")/common.sh"
-here=$(cd "$(dirname "$0")" && pwd)
-begin backup
-new_cluster a 127.0.85.1 dmz
-new_volume fast dmz
-mount_volume a fast dmz
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
+cluster bottle a --zone dmz --profile fast
+volume fast a
 nas=$dir/nas web=$dir/a/fast/vms/web
 mkdir "$nas" "$dir/site2"
 
@@ -25,16 +20,16 @@ echo state >"$web/$odd"
 scribble "$web/disk0.img" 1024 2048
 scribble "$web/disk1.img" 0 64
 expect 0 "" a backup run --tag prod --to "$nas" --json
-is '.guests | map([.guest, .kind, .consistency, .left_out[0].disk])' \
+result_is '.guests | map([.guest, .kind, .consistency, .left_out[0].disk])' \
     '[["web","full","stopped","disk.1"]]'
-is '.guests[0].read_bytes / 65536 | floor' 32
+result_is '.guests[0].read_bytes / 65536 | floor' 32
 first=$(jq -r '.guests[0].point' "$dir/last.out")
 cp "$web/disk0.img" "$dir/first.img"
 scribble "$web/disk0.img" 1100 4
 scribble "$web/disk0.img" 8192 64
 fallocate -p -o 2M -l 128K "$web/disk0.img"
 expect 0 "" a backup run --all --to "$nas" --json
-is '.guests | map([.guest, .kind, (.read_bytes / 65536 | floor)])' \
+result_is '.guests | map([.guest, .kind, (.read_bytes / 65536 | floor)])' \
     '[["bare","full",0],["web","incremental",2]]'
 has_snapshots web 1 || fail "one snapshot stays as the base"
 expect 0 "incremental" a backup ls web --from "$nas"
@@ -45,9 +40,9 @@ echo "# restore"
 expect 1 "--as" a restore web --from "$nas"
 expect 0 "disk.1 is not in the backup" a restore web --from "$nas" --as twin
 twin=$dir/a/fast/vms/twin
-same "$twin/disk0.img" "$web/disk0.img"
-same "$twin/$odd" "$web/$odd"
-same "$twin/disk1.img" <(head -c 4M /dev/zero)
+same_file "$twin/disk0.img" "$web/disk0.img"
+same_file "$twin/$odd" "$web/$odd"
+same_file "$twin/disk1.img" <(head -c 4M /dev/zero)
 (($(stat -c %b "$twin/disk0.img") * 512 < 3 << 20)) || fail "the restored disk is thin"
 ! grep -qF -e "$(grep ^uuid "$web/guest.conf")" -e 52:54:00:00:00:01 "$twin/guest.conf" ||
     fail "a new UUID and new MAC addresses"
@@ -59,15 +54,14 @@ before=$(grep ^uuid "$dir/a/fast/vms/bare/guest.conf")
 expect 0 "" a set bare memory=128M
 expect 0 "" a restore bare --from "$nas" --replace
 expect 0 "" a show bare --json
-is '[.memory_bytes, "uuid = " + .uuid]' "[67108864,\"$before\"]"
+result_is '[.memory_bytes, "uuid = " + .uuid]' "[67108864,\"$before\"]"
 
 echo "# the recovery script"
 script=$(echo "$nas"/default/web.*/"$first"/restore.sh)
-cd "$dir"
 expect 0 "--at $first" bash "$script"
 expect 0 "Done" bash "$script" --extract out
-same out/disk0.img first.img
-same "out/$odd" "$web/$odd"
+same_file out/disk0.img first.img
+same_file "out/$odd" "$web/$odd"
 [[ ! -e gotcha ]] || fail "a name was executed"
 expect 1 "exists already" bash "$script" --extract out disk0.img
 
@@ -84,7 +78,7 @@ expect 3 "use --key-file" a backup run web --to nas --session safe
 restores_as web "$web/disk0.img" --from nas --key-file key
 expect 1 "wrong key" bash nas/safe/web.*/2*/restore.sh --key-file wrong --extract safe
 expect 0 "Done" bash nas/safe/web.*/2*/restore.sh --key-file key --extract safe
-same safe/disk0.img "$web/disk0.img"
+same_file safe/disk0.img "$web/disk0.img"
 
 echo "# copy and prune"
 expect 0 "4 restore points are at the destination" a backup copy --from nas --to site2
@@ -95,8 +89,8 @@ expect 0 "deleted $first" a backup prune --from site2 --keep 1
 restores_as web "$web/disk0.img" --from site2 --session default
 
 echo "# an encrypted, incremental point that was stored when the format was new"
-expect 0 "" a restore old --from "$here/format-1" --key-file key
-same a/fast/vms/old/disk0.img <(printf '%-65536s%-65536s' two one; head -c 128K /dev/zero)
+expect 0 "" a restore old --from "$srcdir/tests/backup/format-1" --key-file key
+same_file a/fast/vms/old/disk0.img <(printf '%-65536s%-65536s' two one; head -c 128K /dev/zero)
 
 echo "# hooks"
 cat >hook <<'HOOK'
@@ -117,10 +111,8 @@ echo "# a volume without a zone or a label"
 truncate -s 2G plain.lun
 "$builddir/mkfs.botella" -q --profile fast --slots 4 plain.lun
 mkdir a/plain
-"$builddir/mount.botella" "$dir/plain.lun" "$dir/a/plain" -F \
-    -o "host=a,run-dir=$dir/a/run/botella" \
-    -o "hostid=$(sed -n 's/^uuid = //p' a/etc/botella/botella.conf)" 2>>mount-a.log &
-running[mount-plain]=$!
+zone_of['plain']=''
+mount_lun a plain
 wait_until a create loose memory=32M --disk 1M --volume "$dir/a/plain"
 scribble a/plain/vms/loose/disk0.img 0 64
 expect 0 "" a backup run loose --to nas

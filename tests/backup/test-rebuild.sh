@@ -1,24 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The runbook of docs/guide/rebuild.md: all hosts and one volume are lost; a paired site stays.
-# shellcheck disable=SC2154,SC2034 # variables of common.sh
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/common.sh"
-begin rebuild
-chmod 755 "$dir"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
 mkdir "$dir/target" "$dir/copy"
 (umask 077 && openssl rand -base64 32 >"$dir/key" && openssl rand -base64 32 >"$dir/wrong")
 to=(--to "$dir/target" --key-file "$dir/key")
 from=(--from "$dir/target" --key-file "$dir/key")
 etc=$dir/a/etc/botella
 
-join_b() {
-    mkdir -m 755 "$dir/b"
-    b join "$(a join --token --zone dmz 2>/dev/null)" --name b --address 127.0.86.2 \
-        --listen 127.0.86.2 >/dev/null
-    start_daemon b
-}
 restore_a() { a cluster restore --name a --address 127.0.86.1 --listen 127.0.86.1 "$@"; }
 configuration() {
     local noun
@@ -26,15 +16,11 @@ configuration() {
     a network ls --json | jq -c '[.. | objects | {network, name, zone, vlan} | select(.zone)]'
     a job show nightly --json | jq -S '.settings | del(.enabled)'
 }
-sees_b() { a status --json | jq -e '.cluster_volumes[] | select(.label == "edge") | .hosts[0]'; }
 
-new_cluster a 127.0.86.1 inner
-join_b
-new_volume fast inner
-new_volume edge dmz
-mount_volume a fast inner
-mount_volume b edge dmz
-wait_until sees_b
+cluster bottle a --zone inner --profile fast
+add_host b --zone dmz
+volume fast a
+volume edge b --zone dmz
 expect 0 "" a create db memory=64M --disk 16M
 expect 0 "" b create web memory=64M --disk 16M
 scribble "$dir/a/fast/vms/db/disk0.img" 0 2048
@@ -44,9 +30,8 @@ cp "$dir/b/edge/vms/web/disk0.img" "$dir/web.img"
 expect 0 "" a grant add users operator --zone dmz
 expect 0 "" a network add public --zone dmz --bridge br7
 expect 0 "" a token create monitor --role viewer
-new_cluster c 127.0.87.1 inner
-new_volume far inner
-mount_volume c far inner
+cluster bottle c --zone inner --profile fast
+volume far c
 on c site invite east --volume far 2>/dev/null | a site pair west >/dev/null
 is_paired() { a site ls --json | jq -e '.sites[0].state == "connected"'; }
 wait_until is_paired
@@ -62,7 +47,7 @@ expect 2 "needs --key-file" a backup run --all --cluster-config --to "$dir/targe
 expect 2 "needs key-file" a job create bad schedule=manual all=yes "to=$dir/target" \
     cluster-config=yes
 expect 1 "holds the CA" b backup run web --cluster-config "${to[@]}" --json
-is '[.guests[0].ok, .cluster_config.ok]' '[true,false]'
+result_is '[.guests[0].ok, .cluster_config.ok]' '[true,false]'
 expect 1 "only with --cluster-config" a cluster restore "${from[@]}" --dry-run
 mv "$etc/pki/ca.key" "$dir/ca.key"
 cp "$etc/pki/host.key" "$etc/pki/ca.key"
@@ -76,7 +61,7 @@ expect 0 "Configuration @cluster" a job run nightly
 expect 0 "" a zone manager b on
 wait_until b backup run --cluster-config "${to[@]}" --keep 2
 expect 0 "" a backup ls @cluster --from "$dir/target" --json
-is '[.points[] | .encrypted]' '[true,true]'
+result_is '[.points[] | .encrypted]' '[true,true]'
 older=$(jq -r '.points[0].point' "$dir/last.out")
 newest=$(jq -r '.points[1].point' "$dir/last.out")
 expect 0 "@cluster $newest: ok" a backup verify "${from[@]}"
@@ -89,30 +74,21 @@ expect 0 "" bash "$dir"/target/default/@cluster.*/"$newest"/restore.sh --key-fil
     --extract "$dir/extracted"
 expect 0 "" jq '.files | keys | map(select(test("host.key|cluster.key")))' \
     "$dir/extracted/cluster.json"
-is . '[]'
+result_is . '[]'
 jq -r '.files["state/settings.json"].base64' "$dir/extracted/cluster.json" | base64 -d |
     cmp - "$dir/a/var/lib/botella/settings.json"
 expect 0 "can be restored from $newest" a cluster restore "${from[@]}" --dry-run
 expect 3 "already" restore_a "${from[@]}"
 configuration >"$dir/before"
 expect 0 "" b start web
-web_runs() {
-    running[web]=$(jq -e '.pid | select(. > 0)' "$dir/b/run/botella/guests/web/state.json")
-}
-web_runs
+qemu_of b web
 
 echo "# all hosts are lost, and the volume fast"
-lost=(a b mount-a-fast mount-b-edge web)
-for name in "${lost[@]}"; do kill -STOP "${running[$name]}"; done
-for name in "${lost[@]}"; do
-    for child in $(pgrep -P "${running[$name]}"); do kill -9 "$child"; done
-    kill_hard "$name"
-done
-umount -l "$dir/a/fast" "$dir/b/edge"
+power_off a
+power_off b
 mv "$dir/a" "$dir/former-a"
 mv "$dir/b" "$dir/former-b"
 rm "$dir"/fast.lun*
-mkdir -m 755 "$dir/a"
 
 echo "# mistakes and damage create no cluster"
 expect 3 "wrong key" restore_a --from "$dir/target" --key-file "$dir/wrong"
@@ -135,11 +111,11 @@ mkdir "$etc/cluster.conf"
 expect 1 "cannot write the configuration" restore_a "${from[@]}"
 rmdir "$etc/cluster.conf"
 expect 0 "" restore_a "${from[@]}" --json
-is '[.cluster, .point, .disabled_jobs, (.former_hosts | map(.host, .zones))]' \
+result_is '[.cluster, .point, .disabled_jobs, (.former_hosts | map(.host, .zones))]' \
     "[\"bottle\",\"$newest\",[\"nightly\"],[\"a\",\"inner\",\"b\",\"dmz\"]]"
-is '.warnings | length' 1
+result_is '.warnings | length' 1
 for file in pki/ca.key pki/ca.crt private/nas hook; do
-    same "$etc/$file" "$dir/former-a/etc/botella/$file"
+    same_file "$etc/$file" "$dir/former-a/etc/botella/$file"
 done
 expect 0 "600 600 755" echo "$(stat -c %a "$etc"/{pki/ca.key,private/nas,hook} | xargs)"
 expect 0 "the new one" cat "$etc/notes"
@@ -148,32 +124,30 @@ expect 0 "$etc/pki/ca.key" find "$dir/a" -name ca.key
 [[ $(wc -l <"$dir/last.out") == 1 ]] || fail "a copy of the CA's key is left"
 expect 1 "" cmp "$etc/cluster.key" "$dir/former-a/etc/botella/cluster.key"
 start_daemon a
-join_b
+via=a add_host b --zone dmz
 configuration | diff "$dir/before" -
 has_grant() { b grant ls | grep users; }
 wait_until has_grant
 expect 0 "" a job show nightly --json
-is .enabled false
+result_is .enabled false
 for host in a b; do
     uuid=$(sed -n 's/^uuid = //p' "$dir/former-$host/etc/botella/botella.conf")
     expect 0 "removed.$uuid = $host" cat "$dir/b/etc/botella/cluster.conf"
 done
 
 echo "# the volumes and the guests"
-mount_volume b edge dmz
-wait_until sees_b
-wait_until web_runs
+mount_volume b edge
+wait_until has_volume a b edge
+wait_until qemu_of b web
 web_is_listed() { b show web --json | jq -e '.state == "running"'; }
 wait_until web_is_listed
 expect 0 "" b stop web
-unset 'running[web]'
-same "$dir/b/edge/vms/web/disk0.img" "$dir/web.img"
+same_file "$dir/b/edge/vms/web/disk0.img" "$dir/web.img"
 expect 0 "db" a zone restore inner "${from[@]}" --dry-run
-new_volume fast inner
-mount_volume a fast inner
+volume fast a
 expect 0 "" a volume forget fast --yes
 expect 0 "db: restored" a zone restore inner "${from[@]}"
-same "$dir/a/fast/vms/db/disk0.img" "$dir/db.img"
+same_file "$dir/a/fast/vms/db/disk0.img" "$dir/db.img"
 wait_until is_paired
 expect 0 "" a site protect west db
 expect 0 "" a site sync west db
@@ -182,5 +156,5 @@ expect 0 "can write" a job test nightly
 expect 0 "" a job set nightly enabled=yes
 expect 0 "2 of 2 guests" a job run nightly
 expect 0 "" a backup ls @cluster --from "$dir/target" --json
-is '[(.points | length), (.points | map(.uuid) | unique | length), .points[0].point]' \
+result_is '[(.points | length), (.points | map(.uuid) | unique | length), .points[0].point]' \
     "[2,1,\"$newest\"]"

@@ -2,33 +2,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # restore --live with a guest that counts its starts near the end of its disk, and then keeps
 # writing the next sector.  Everything that can end is ended while the restore is in progress.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and port
-set -euo pipefail
-# shellcheck source=tests/backup/common.sh
-source "$(dirname "$0")/common.sh"
-need qemu-system-x86_64 pgrep
-begin restore-live
-chmod 755 "$dir" # QEMU runs as another user
-cd "$dir"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
+need pgrep
 mkdir -m 755 nas site2 b
-new_cluster a 127.0.85.1 dmz
-b join "$(a join --token --zone dmz 2>/dev/null)" --name b --address 127.0.85.2 \
-    --listen 127.0.85.2 >/dev/null
-start_daemon b
+cluster bottle a b --zone dmz --profile fast
 for volume in fast slow; do
-    new_volume $volume dmz
-    mount_volume a $volume dmz
+    volume $volume a
 done
-mount_volume b fast dmz
+mount_volume b fast
 counter=$((0xf001 * 512))
 
-qemu_of() { jq .pid "$dir/$1/run/botella/guests/live/state.json" 2>/dev/null; }
-kill_qemu() {
-    local pid
-    pid=$(qemu_of "$1") || return 0
-    ((pid <= 1)) || kill -9 "$pid" 2>/dev/null || true
-}
-at_end() { kill -9 "${running[a]-}" "${running[b]-}" 2>/dev/null; kill_qemu a; kill_qemu b; }
 server_of() { pgrep -f -- "--serve-restore $dir/$1/fast/vms/live disk0.img"; }
 is_in() { a show live --json | jq -e --arg s "$1" --arg h "$2" '.state == $s and .host == $h'; }
 byte_at() { od -An -tu1 -j "$2" -N1 "$1" | tr -d ' '; }
@@ -85,7 +69,7 @@ expect 0 "started after" restore a --live
 wait_until is_in running a
 keeps_writing a/fast/vms/live/disk0.img
 is_restored a/fast/vms/live/disk0.img 1
-same a/fast/vms/{web,live}/disk1.img
+same_file a/fast/vms/{web,live}/disk1.img
 has_no_server() { ! server_of "$1"; }
 wait_until has_no_server a
 expect 0 "full, crash-consistent" a backup run live --to nas
@@ -104,23 +88,23 @@ for command in "migrate live b" "snapshot create live now" "clone live twin" \
     expect 3 "live restore is not complete" a $command
 done
 expect 0 "" a show live --json
-is '[.restoring, .disks[0].restoring, .disks[0].size_bytes]' '[true,true,41943040]'
+result_is '[.restoring, .disks[0].restoring, .disks[0].size_bytes]' '[true,true,41943040]'
 
 echo "# it does not depend on its task or on botellad"
 expect 0 "" a task cancel "$task"
-qemu=$(qemu_of a)
+qemu=$(qemu_of a live)
 kill_hard a
 keeps_writing a/fast/vms/live/.restore-data.disk0.img
 start_daemon a
 wait_until is_in running a
 expect 3 "live restore is not complete" a migrate live b
-[[ $(qemu_of a) == "$qemu" ]] || fail "the guest was restarted"
+[[ $(qemu_of a live) == "$qemu" ]] || fail "the guest was restarted"
 
 echo "# the server dies, then QEMU; the guest is stopped and started"
 kill -9 "$(server_of a)"
 wait_until has_started a 2
 wait_until is_in running a
-kill_qemu a
+kill -9 "$(qemu_of a live)"
 wait_until has_started a 3
 wait_until is_in running a
 restore_slowly a
@@ -133,15 +117,10 @@ expect 0 "" b start live
 wait_until has_started b 4
 
 echo "# its host dies"
-kill_hard b
-pkill -9 -P "${running[mount-b-fast]}" || true
-kill_hard mount-b-fast
-kill_qemu b
+power_off b
 wait_until is_in running a
 wait_until has_started a 5
-umount -l b/fast
-start_daemon b
-mount_volume b fast dmz
+power_on b fast
 
 echo "# the backup is damaged, and the restore goes on from a copy"
 pack=$(find nas/default/web.* -name '*.pack' -size +8M)
@@ -164,7 +143,7 @@ expect 3 "live restore is not complete" a snapshot create live now
 expect 0 "restored" restore b
 is_restored a/fast/vms/live/disk0.img 1
 expect 0 "" a show live --json
-is .state '"stopped"'
+result_is .state '"stopped"'
 discard
 
 echo "# the bin holds a replaced guest meanwhile; a salvage keeps what the new one has written"

@@ -1,16 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Files and values as people save and type them, from the command to the result, on one host.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir
-set -euo pipefail
-# shellcheck source=tests/backup/common.sh
-source "$(dirname "$0")/../backup/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 need ssh-keygen iconv
-begin input
-new_cluster a 127.0.0.1 dmz
+cluster bottle a --zone dmz --profile fast
 for label in fast slow; do
-    new_volume "$label" dmz
-    mount_volume a "$label" dmz
+    volume "$label" a
 done
 for guest in web gold; do
     expect 0 "" a create "$guest" memory=64M display=none --disk 1M --volume fast
@@ -53,7 +48,7 @@ for name in LABEL=slow label=slow "UUID=$uuid" "${uuid^^}" "$dir/a/slow/"; do
     expect 3 "is mounted on host a" a volume forget "$name" --yes
     expect 0 "" a site invite other --volume "$name" --replace
     expect 0 "" a site set other "volume=$name" --json
-    is .settings.volume '"slow"'
+    result_is .settings.volume '"slow"'
 done
 for name in UUID=slow "LABEL=$uuid"; do # as in 0.3.0
     for verb in show df; do expect 0 "slow ($uuid)" a volume "$verb" "$name"; done
@@ -66,7 +61,7 @@ silent a job create nightly 'schedule=every 1d' guests=web "to=$nas" \
 warns "bwlimit=100Mb means bytes per second, not bits (100.0 MiB/s" a job set nightly bwlimit=100Mb
 warns "schedule=every 1M means minutes" a job set nightly 'schedule=every 1M' enabled=no
 warns "snapshot-age=3M means minutes (3 min)" a alarm set snapshot-age=3M --json
-is '.name_warnings | length' 1
+result_is '.name_warnings | length' 1
 silent a alarm set snapshot-age=14d snapshot-size=50GB
 warns "--expires 90 has no unit, so it means seconds" a token create t --role viewer --expires 90
 warns "time 1M means minutes" a bin retention 1M
@@ -74,7 +69,7 @@ warns "--since 3m means minutes" a audit --since 3m
 warns "migrate.max-downtime=30 has no unit" a set web migrate.max-downtime=30 start.delay=2m
 warns "--disk 20480 has no unit" a create tiny memory=64M --disk 20480 --volume fast
 warns "--retry-for 90 has no unit" a backup run tiny --to "$nas" --retry-for 90 --no-wait --json
-is '.name_warnings | length' 1
+result_is '.name_warnings | length' 1
 expect 0 "" a task wait "$(jq -r .task "$dir/last.out")"
 silent a snapshot create tiny one --freeze-timeout 1min
 expect 0 "warning: suspend=3M means minutes" "$builddir/mount.botella" -o suspend=3M --help
@@ -98,7 +93,7 @@ for pair in plain:marked marked:plain plain:spaced spaced:plain plain:wide; do
     expect 0 "" a backup verify tiny --from "$nas" "${where[@]}" "$first"
     points=("$nas/$session"/tiny.*/2*)
     expect 0 "Done" bash "${points[-1]}/restore.sh" --key-file "$second" --extract "$dir/$session"
-    same "$dir/$session/disk0.img" "$dir/a/fast/vms/tiny/disk0.img"
+    same_file "$dir/$session/disk0.img" "$dir/a/fast/vms/tiny/disk0.img"
 done
 save wrong "${key^}"
 expect 3 "wrong key" a backup run tiny --to "$nas" "${where[@]}" "$dir/wrong"
@@ -106,9 +101,8 @@ expect 3 "wrong key" a backup run tiny --to "$nas" "${where[@]}" "$dir/wrong"
 echo "# tokens"
 token=$(a token create windows --role viewer 2>/dev/null | tail -n 1)
 BOTELLA_TOKEN=$bom$token$'\r' expect 0 "windows" a whoami
-new_cluster b 127.0.0.2 dmz
-new_volume far dmz
-mount_volume b far dmz
+cluster bottle b --zone dmz --profile fast
+volume far b
 for encoding in UTF-8 UTF-16LE; do
     save invitation "$bom$(a site invite other --replace 2>/dev/null)"$'\r\n' "$encoding"
     wait_until eval "b site pair home --replace <'$dir/invitation'"
@@ -140,14 +134,12 @@ save domain.xml "<domain><name>d</name><memory>65536</memory><devices>
     <disk><source file='/system.img'/><target dev='vdb'/><boot order='2'/></disk>
     <disk><source file='/log.img'/><target dev='vdc'/><boot order='3'/></disk></devices></domain>"
 expect 0 "" a import "$dir/domain.xml" --inspect --json
-is '[.disks[].file]' '["/system.img","/data.img","/log.img"]'
+result_is '[.disks[].file]' '["/system.img","/data.img","/log.img"]'
 save large.cfg "$(printf 'memory = 512\n#%0300000d' 0)"
 expect 1 "at most 256 KiB" a import "$dir/large.cfg" --inspect
 
 echo "# days are stored only when every host is known to read them"
-mkdir -m 755 "$dir/c"
-on c join "$(a join --token --zone lab 2>/dev/null)" --name c --address 127.0.0.3 \
-    --listen 127.0.0.3 >/dev/null
+via=a join_host c --zone lab
 expect 3 "host c is older or has not reported" a job set nightly max-age=2d
 expect 3 "give it in hours" a set web shutdown.timeout=1d
 silent a job set nightly max-age=48h

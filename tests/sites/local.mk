@@ -23,4 +23,4 @@ SYSTEM_TESTS += $(site_scripts)
 dist_check_SCRIPTS += $(site_scripts)
 SYSTEM_TESTS += tests/sites/test-full-verbs.sh tests/sites/test-full-pool.sh
 dist_check_SCRIPTS += tests/sites/test-full-verbs.sh tests/sites/test-full-pool.sh
-EXTRA_DIST += tests/sites/common.sh tests/sites/corpus
+EXTRA_DIST += tests/sites/corpus

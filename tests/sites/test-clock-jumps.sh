@@ -1,29 +1,18 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A clock that jumps and returns deletes no point and stops no retention.
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/sites.sh"
 need faketime openssl
-two_sites clock-jumps
+two_sites
 pair_sites
 new_guest web 1M
 mkdir target
-# shellcheck disable=SC2016
-library=$(faketime -m now sh -c 'echo "$LD_PRELOAD"')
 
-# with_clock OFFSET COMMAND...
-with_clock() {
-    ASAN_OPTIONS=verify_asan_link_order=0 FAKETIME=$1 FAKETIME_DONT_FAKE_MONOTONIC=1 \
-        NO_FAKE_STAT=1 LD_PRELOAD=$library exec "${@:2}"
-}
 # set_clock HOST OFFSET: of its botellad and the workers.
 set_clock() {
     kill_hard "$1"
-    BOTELLA_CGROUP=$own_cgroup/$1 with_clock "$2" "$builddir/daemon/botellad" --root "$dir/$1" \
-        --stderr >>"$1.log" 2>&1 &
-    running[$1]=$!
-    wait_until on "$1" list
+    start_daemon "$1" with_clock "$2"
 }
 # still_has EARLIER LISTER
 still_has() {
@@ -75,13 +64,8 @@ for day in 3 4 5; do back_up +${day}d; done
 echo "a snapshot job"
 taken() { a snapshot ls web --json | jq -r '.[] | select(.job) | .snapshot'; }
 take() {
-    local id
-    id=$(sed -n 's/^uuid = //p' a/etc/botella/botella.conf)
-    wait_until umount a/fast
-    wait "${running[mount-a-fast]}"
-    with_clock "$1" "$builddir/mount.botella" "$dir/fast.lun" "$dir/a/fast" -F \
-        -o "host=a,hostid=$id,zone=dmz,run-dir=$dir/a/run/botella" 2>>mount-a.log &
-    running["mount-a-fast"]=$!
+    unmount_volume a fast
+    mount_lun a fast with_clock "$1"
     set_clock a "$1"
     wait_until state_is a web stopped
     expect 0 "" a job run often

@@ -1,18 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Snapshots, backups, moves and the second site, when volumes are full and disks are old.
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
+source "$srcdir/tests/rig/sites.sh"
 need perl fallocate
-two_sites full-and-old
+two_sites
 
 # small_volume HOST LABEL SIZE [OPTION...]: in memory, where a sparse file can have any size.
 small_volume() {
-    truncate -s "$3" "memory/$2.lun"
     ln -s "memory/$2.lun" "$2.lun"
-    "$builddir/mkfs.botella" -q -L "$2" --zone dmz --profile fast --slots 4 "${@:4}" "$2.lun"
-    mount_volume "$1" "$2" dmz
+    volume "$2" "$1" --size "${@:3}"
 }
 # guest_on VOLUME NAME SIZE: sets 'disk'.
 guest_on() {
@@ -47,11 +45,6 @@ many() {
 }
 mkdir memory
 mount -t tmpfs -o size=2G none memory
-eval "sites_$(declare -f at_end)"
-at_end() {
-    sites_at_end
-    umount -l "$dir/memory"
-}
 
 echo "a rollback without room changes nothing, and says what it needs"
 small_volume a tight 256M
@@ -64,12 +57,12 @@ cp "$disk" now.img
 expect 0 "" a snapshot create back second
 expect 1 "needs 121 MiB on volume tight" a rollback back first --dry-run
 expect 1 "needs 121 MiB on volume tight" a rollback back first --yes
-same "$disk" now.img
+same_file "$disk" now.img
 expect 0 "" a clone back saved --snapshot first
-same a/tight/vms/saved/disk0.img then.img
+same_file a/tight/vms/saved/disk0.img then.img
 expect 0 "" a snapshot delete back second
 expect 0 "" a rollback back first --yes # the newest snapshot needs no room
-same "$disk" then.img
+same_file "$disk" then.img
 
 echo "a full volume still stores definitions, and lets a guest move away"
 guest_on tight small 4M
@@ -77,12 +70,12 @@ scribble "$disk" 0 4096
 cp "$disk" small.img
 fill_up a/tight
 expect 0 "" a snapshot create small full --json
-is .definition true
+result_is .definition true
 expect 0 "" a set small memory=64M
 expect 0 "" a rollback small full --yes
 check grep -i '^memory *= *32M' a/tight/vms/small/guest.conf
 expect 0 "" a move small fast
-same a/fast/vms/small/disk0.img small.img
+same_file a/fast/vms/small/disk0.img small.img
 expect 0 "" a delete small --all --yes
 
 echo "a cycle that does not fit gives its space back"
@@ -110,7 +103,7 @@ expect 0 "" a site sync west quiet
 echo "a full site fails over"
 fill_up b/brim
 expect 0 "" b site failover east --all --force --yes
-for name in quiet busy; do same b/brim/vms/$name/disk0.img $name.img; done
+for name in quiet busy; do same_file b/brim/vms/$name/disk0.img $name.img; done
 
 echo "a snapshot's number can exceed what a node ID has room for"
 small_volume a vast 512P --cluster 256K
@@ -119,7 +112,7 @@ scribble "$disk" 0 1024
 many vast old 1100 cycle
 scribble "$disk" 0 64
 expect 0 "" a snapshot create old last
-same a/vast/vms/old/.snapshots/last/disk0.img "$disk"
+same_file a/vast/vms/old/.snapshots/last/disk0.img "$disk"
 mkdir target
 expect 0 "" a backup run old --to "$dir/target"
 
@@ -140,7 +133,7 @@ expect 0 "" a set wide "${keys[@]}"
 many fast wide 400
 expect 0 "" a snapshot delete wide n1
 expect 0 "" a snapshot ls wide --json
-is length 399
+result_is length 399
 
 echo "pruned points leave no index"
 guest_on fast indexed 3G

@@ -2,21 +2,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The pool below a thin LUN fills up during a verb.  The verb may wait for room; if it fails, the
 # guest is as before, or a repetition completes it.
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
-begin full-pool
-cd "$dir"
-new_cluster a 127.0.86.1 dmz
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/sites.sh"
+cluster bottle a --zone dmz --profile fast
 mkdir pool target
 mount -t tmpfs -o size=256M none pool
 ln -s pool/thin.lun thin.lun
 for volume in fast thin; do
-    new_volume $volume dmz
-    mount_volume a $volume dmz
+    volume $volume a
 done
 
-refusals() { grep -c 'writes wait until its pool is extended' mount-a.log || true; }
+refusals() { grep -c 'writes wait until its pool is extended' mount-a-thin.log || true; }
 has_ended_or_waits() { ! kill -0 "$1" || (($(refusals) > $2)); }
 # squeezed VERB...: the pool has 1 MiB left, until the verb ends or the volume waits for room.
 squeezed() {
@@ -40,14 +36,14 @@ expect 0 "" a backup run g --to "$dir/target"
 disk=a/thin/vms/g/disk0.img
 
 if ! squeezed move g thin; then
-    same a/fast/vms/g/disk0.img old.img
+    same_file a/fast/vms/g/disk0.img old.img
     check test ! -e a/thin/vms/g
     expect 0 "" a move g thin
 fi
-same $disk old.img
+same_file $disk old.img
 
 if squeezed restore g --from "$dir/target" --as copy --volume thin; then
-    same a/thin/vms/copy/disk0.img old.img
+    same_file a/thin/vms/copy/disk0.img old.img
 else
     check test ! -e a/thin/vms/copy
 fi
@@ -55,7 +51,7 @@ fi
 expect 0 "" a snapshot create g old
 fallocate -p -l 16M $disk
 squeezed rollback g old --yes || fail "a rollback to the newest snapshot needs no data written"
-same $disk old.img
+same_file $disk old.img
 
 fallocate -p -l 16M $disk
 expect 0 "" a snapshot create g empty
@@ -63,11 +59,10 @@ if ! squeezed rollback g old --yes; then
     check cmp -n 16M $disk /dev/zero
     expect 0 "" a rollback g old --yes
 fi
-same $disk old.img
+same_file $disk old.img
 
 squeezed snapshot delete g empty || fail "a snapshot cannot be deleted"
 squeezed move g fast || fail "the guest cannot leave"
-same a/fast/vms/g/disk0.img old.img
-wait_until umount a/thin
-wait "${running[mount-a-thin]}"
+same_file a/fast/vms/g/disk0.img old.img
+unmount_volume a thin
 expect 0 "" "$builddir/fsck.botella" -n thin.lun

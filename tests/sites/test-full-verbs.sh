@@ -3,15 +3,14 @@
 # On a full volume, each verb that writes either completes, or changes nothing and says how much it
 # needs; its dry run agrees.  The table runs twice: on volumes that are full of data, and on volumes
 # where small and empty files have also taken all that they can get.
-set -euo pipefail
 if [[ -z ${FULL_OF:-} ]]; then
-    FULL_OF=data "$0"
+    FULL_OF=data "$(dirname "$0")/../sandbox.sh" "$0" || exit
     FULL_OF=files exec "$0"
 fi
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/sites.sh"
 need fallocate qemu-img
-two_sites full-verbs
+two_sites
 
 # The outcome when it is full of data and of files, the site, and the command.  After "done+", the
 # space that has come back is filled again.
@@ -71,9 +70,7 @@ TABLE
 }
 
 small_volume() {
-    truncate -s 512M "$2.lun"
-    "$builddir/mkfs.botella" -q -L "$2" --zone dmz --profile fast --slots 4 "$2.lun"
-    mount_volume "$1" "$2" dmz
+    volume "$2" "$1" --size 512M
     mkdir "$1/$2/fill"
     touch "$1/$2/fill/large"
 }
@@ -157,8 +154,8 @@ while read -r -u 3 -a row; do
     [[ $FULL_OF == data ]] || row[0]=${row[1]}
     try "${row[0]}" "${row[@]:2}"
 done 3< <(table)
-same a/fast/vms/idle/disk0.img idle.img
-same b/brim/vms/outside/disk0.img outside.img
+same_file a/fast/vms/idle/disk0.img idle.img
+same_file b/brim/vms/outside/disk0.img outside.img
 check state_is b outside running
 expect 0 "" b stop outside
 

@@ -1,47 +1,39 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The rows of docs/reference/maximums.md: at the limit, and beyond it.  CASES chooses some.
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
+source "$srcdir/tests/rig/sites.sh"
 need perl
-two_sites maximums
+two_sites
 pair_sites
 mkdir memory target
 mount -t tmpfs -o size=3G none memory # where a sparse file can have any size
-eval "sites_$(declare -f at_end)"
-at_end() {
-    sites_at_end
-    umount -l "$dir"/slots/* "$dir/memory" 2>/dev/null
-}
 
 # format LABEL SIZE [OPTION...]
 format() {
-    truncate -s "$2" "memory/$1.lun"
     ln -sf "memory/$1.lun" "$1.lun"
-    "$builddir/mkfs.botella" -q -L "$1" --zone dmz --profile fast --slots 4 "${@:3}" "$1.lun"
+    volume "$1" --size "${@:2}"
 }
 # set_up LABEL SIZE DISK [OPTION...]: a volume with a guest of the same name; sets 'disk'.
 set_up() {
     format "$1" "$2" "${@:4}"
-    mount_volume a "$1" dmz
+    mount_volume a "$1"
     expect 0 "" a create "$1" memory=32M --disk "$3" --volume "$1"
     disk=a/$1/vms/$1/disk0.img
 }
 unmount() {
-    wait_until umount "a/$1"
-    wait "${running[mount-a-$1]}"
-    unset "running[mount-a-$1]"
+    unmount_volume a "$1"
     expect 0 "" "$builddir/fsck.botella" "$1.lun"
 }
 replicate() {
     wait_until a site protect west "$1" --rpo 24h
     wait_until a site sync west "$1"
 }
-same_end() { same <(tail -c 1M "$1") <(tail -c 1M "$2"); }
+same_end() { same_file <(tail -c 1M "$1") <(tail -c 1M "$2"); }
 folders() { seq -f "$1" "$2" | xargs mkdir; }
 
-volume_size() {
+case_volume_size() {
     expect 1 "at most 1 EiB" format over $(((1 << 60) + (1 << 20)))
     set_up vast 256T 16M
     scribble "$disk" 0 1024
@@ -50,7 +42,7 @@ volume_size() {
     truncate -s 16P memory/vast.lun
     expect 0 "" a volume grow vast
     (($(stat -f -c '%b * %S' a/vast) > 15 << 50)) || fail "it has not grown"
-    same - "$disk" <&"$held"
+    same_file - "$disk" <&"$held"
     exec {held}<&-
     expect 0 "" a backup run vast --to "$dir/target"
     truncate -s 1025P memory/vast.lun
@@ -63,7 +55,7 @@ volume_size() {
     unmount utmost
 }
 
-disk_size() {
+case_disk_size() {
     local size
     set_up large 256T 1T
     for size in 62 1024; do
@@ -86,7 +78,7 @@ disk_size() {
     expect 2 "at most 1 PiB" a create larger memory=32M --disk 1025T --volume large
 }
 
-disks() {
+case_disks() {
     local n keys=()
     set_up wide 1G 1M
     for n in {1..59}; do
@@ -98,11 +90,11 @@ disks() {
     expect 0 "" a backup run wide --to "$dir/target"
     expect 0 "" a stop wide
     replicate wide
-    same a/wide/vms/wide/disk59.img "$(newest b wide disk59.img)"
+    same_file a/wide/vms/wide/disk59.img "$(newest b wide disk59.img)"
     expect 3 "60 disks, the limit" a disk add wide 1M
 }
 
-snapshots_at_once() {
+case_snapshots_at_once() {
     set_up many 256T 1M
     scribble "$disk" 0 64
     perl -MIO::Socket::UNIX -e '
@@ -115,7 +107,7 @@ snapshots_at_once() {
     expect 0 "" a snapshot create many last
     expect 3 "at most 4096 snapshots" a snapshot create many more
     expect 0 "" a snapshot ls many --json
-    is length 4096
+    result_is length 4096
     expect 0 "" a backup run many --to "$dir/target"
     replicate many
     expect 0 "" a rollback many n1 --yes
@@ -129,20 +121,20 @@ preset() {
     unmount old
     "$builddir/tests/vmfs/exercise" epoch old.lun "$inode" "$1"
     [[ -z ${2-} ]] || expect 0 "is enabled" "$builddir/fsck.botella" -p --enable "$2" old.lun
-    mount_volume a old dmz
+    mount_volume a old
 }
 cycles() {
     scribble "$disk" 0 1024
     for _ in 1 2; do
         replicate old
-        same "$disk" "$(newest b old)"
+        same_file "$disk" "$(newest b old)"
         scribble "$disk" $((RANDOM % 256 * 4)) 4
         expect 0 "" a backup run old --to "$dir/target"
     done
     restores_as old "$disk" --from "$dir/target" --volume fast
 }
 # At an objective of 5 s, a cycle starts every 2.5 s.
-snapshots_in_a_lifetime() {
+case_snapshots_in_a_lifetime() {
     set_up old 256T 4M --disable wide-epochs
     preset 65534
     cycles
@@ -150,7 +142,7 @@ snapshots_in_a_lifetime() {
     cycles
     preset $(((1 << 32) - 2))
     expect 0 "" a snapshot create old last
-    same "$disk" a/old/vms/old/.snapshots/last/disk0.img
+    same_file "$disk" a/old/vms/old/.snapshots/last/disk0.img
     expect 1 "maximum of 4294967294 snapshots" a snapshot create old more
     expect 0 "" a snapshot delete old last
     expect 0 "" a move old fast
@@ -158,7 +150,7 @@ snapshots_in_a_lifetime() {
 }
 
 lists() { a list --json | jq -e "map(select(.name | startswith(\"crowd\"))) | length == $1"; }
-guests() {
+case_guests() {
     set_up crowd 4G 1M
     perl -e 'for my $n (1 .. 4094) {
         mkdir "a/crowd/vms/crowd$n" and open my $f, ">", "a/crowd/vms/crowd$n/guest.conf" or die $!;
@@ -170,7 +162,7 @@ guests() {
     unmount crowd
 }
 
-replicas() {
+case_replicas() {
     local pattern=b/far/.replicas/east/00000000-0000-4000-8000-%012g count
     new_guest first 1M
     new_guest last 1M
@@ -190,21 +182,21 @@ take_slot() {
     "$builddir/mount.botella" "$dir/shared.lun" "slots/$1" -o \
         "host=h$1,hostid=$(</proc/sys/kernel/random/uuid),zone=dmz,run-dir=$dir/run$1"
 }
-hosts() {
+case_hosts() {
     local n
     format shared 256T --slots 64 --profile safe
     for n in {1..64}; do take_slot "$n"; done
     echo last >slots/64/file
-    same slots/64/file slots/1/file
+    same_file slots/64/file slots/1/file
     expect 32 "in use" take_slot 65
     umount slots/{1..64}
 }
 
 cached_inodes() { cut -f 1 /proc/sys/fs/inode-nr; }
-cached_files() {
+case_cached_files() {
     local before
     format files 8G
-    mount_volume a files dmz
+    mount_volume a files
     seq -f a/files/%g 140000 | xargs touch
     before=$(cached_inodes)
     mount -i -o remount a/files # drops what is still cached of this mount
@@ -213,8 +205,5 @@ cached_files() {
     rm memory/files.lun
 }
 
-for case in ${CASES:-volume_size disk_size disks snapshots_at_once snapshots_in_a_lifetime replicas
-    hosts cached_files guests}; do
-    echo "$case"
-    "$case"
-done
+run_cases volume_size disk_size disks snapshots_at_once snapshots_in_a_lifetime replicas \
+    hosts cached_files guests

@@ -2,12 +2,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A switchover finds its obstacles before it shuts a guest down, its dry run finds the same ones,
 # and both sites show whether a replica could start.
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
-two_sites site-checks
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/sites.sh"
+two_sites
 pair_sites
-ip link add lan up type bridge
+add_bridges lan
 
 qemus() { cat {a,b}/run/botella/guests/*/state.json 2>/dev/null | jq -s 'map(.pid) | sort'; }
 # refused CODE TEXT HOST COMMAND...: with and without --dry-run, and no guest is shut down.
@@ -82,8 +81,7 @@ wait_until no_alarm a site.cannot_start
 expect 0 "" b site failback east --yes
 
 echo "# what stayed at home is missing on the return"
-new_volume slow dmz
-mount_volume a slow dmz
+volume slow a
 truncate -s 1M cd.iso
 expect 0 "" a disk add ledger 1M --on slow
 expect 0 "" a set ledger disk.1.backup=no "cdrom.0.file=$dir/cd.iso"
@@ -104,9 +102,7 @@ wait_until verdict_is portal no "paths=DIR"
 expect 0 "" a set portal boot.kernel=
 
 echo "# on several hosts, each guest starts where it was found to fit"
-mkdir -m 755 b2
-on b2 join "$(b join --token --zone dmz 2>/dev/null)" --name b2 --address 127.0.87.2 \
-    --listen 127.0.87.2 >/dev/null
+join_host b2
 power_on b2 far
 expect 0 "" b host capacity b 80M
 expect 0 "" b host capacity b2 40M
@@ -115,5 +111,5 @@ expect 0 "" a start portal
 wait_until a site switchover west ledger portal --dry-run
 expect 0 "" a site switchover west ledger portal --force --yes
 expect 0 "" b list --json
-is 'map([.name, .host]) | sort' '[["ledger","b2"],["portal","b"]]'
+result_is 'map([.name, .host]) | sort' '[["ledger","b2"],["portal","b"]]'
 echo ok

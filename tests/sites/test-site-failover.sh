@@ -1,12 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Switchover, failover, the return of the first site with and without a link, and failback.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and port
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/sites.sh"
 need nft
-two_sites site-failover
+two_sites
 pair_sites
 here=a/fast/vms/shop/disk0.img
 there=b/far/vms/shop/disk0.img
@@ -36,8 +34,8 @@ echo "# a switchover loses nothing, and the guests are replicated back"
 scribble "$here" 2048 256
 cp "$here" good.img
 expect 0 "" a site switchover west --all --force --yes --json
-is '[.guests[] | [.guest, .started]] | sort' '[["cold",false],["mysql",true],["shop",true]]'
-same "$there" good.img
+result_is '[.guests[] | [.guest, .started]] | sort' '[["cold",false],["mysql",true],["shop",true]]'
+same_file "$there" good.img
 check state_is b shop running
 check state_is b cold stopped
 check is_no_guest a shop
@@ -50,8 +48,8 @@ echo "# failback"
 scribble "$there" 8192 128
 cp "$there" good.img
 expect 0 "" b site failback east --force --yes --json
-is '[.guests[].sent_bytes] | add < 262144' true
-same "$here" good.img
+result_is '[.guests[].sent_bytes] | add < 262144' true
+same_file "$here" good.img
 check state_is a shop running
 check is_no_guest b shop
 grep -q qemu.args a/fast/vms/shop/guest.conf || fail "qemu.args did not come back"
@@ -63,11 +61,11 @@ expect 0 "" a site sync west mysql
 cut_link
 scribble "$here" 12288 512
 cp "$here" diverged.img
-power_off a fast
+power_off a
 mend_link
 expect 0 "" b site failover east --all --yes --json
-is '[.guests[] | [.guest, .started]]' '[["cold",null],["mysql",true],["shop",true]]'
-same "$there" good.img
+result_is '[.guests[] | [.guest, .started]]' '[["cold",null],["mysql",true],["shop",true]]'
+same_file "$there" good.img
 scribble "$there" 12544 512
 
 echo "# it returns: its copies do not start, and what they had is kept"
@@ -80,11 +78,11 @@ grep -q site.demoted a.log || fail "no event"
 wait_until has_arrived a shop "$there"
 kept=$(a site replicas west shop --json |
     jq -r '.replicas[0].points[] | select(.kind == "kept") | .snapshot')
-same "$(replica a shop)/.snapshots/$kept/disk0.img" diverged.img
+same_file "$(replica a shop)/.snapshots/$kept/disk0.img" diverged.img
 cp "$there" good.img
 expect 0 "" b site failback east --force --yes
-same "$here" good.img
-same "a/fast/vms/shop/.snapshots/$kept/disk0.img" diverged.img
+same_file "$here" good.img
+same_file "a/fast/vms/shop/.snapshots/$kept/disk0.img" diverged.img
 check state_is a shop running
 
 echo "# a failover to an earlier point, while the sites cannot talk"
@@ -95,12 +93,12 @@ expect 0 "" a site sync west shop
 cut_link
 expect 1 "has no point" b site failover east shop --at nope --yes
 expect 0 "running" b site failover east shop --at "$point" --yes
-same "$there" good.img
+same_file "$there" good.img
 mend_link
 wait_until has_alarm a site.superseded
 check state_is a shop running
 check no_alarm b site.superseded
-same "$there" good.img
+same_file "$there" good.img
 expect 0 "" a stop shop
 ! a start shop || fail "a superseded guest was started"
 wait_until is_no_guest a shop
@@ -128,6 +126,6 @@ expect 0 "" a site protect west --all --rpo 5s
 
 echo "# without an answer, protected guests start after a wait"
 cut_link
-power_off a fast
+power_off a
 power_on a fast
 wait_until state_is a mysql running

@@ -2,11 +2,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The link and each process fail in the middle of a cycle: the replica keeps its last point, and the
 # next cycle sends only the rest.  Then a migration, a host failover, and a full volume.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir, port and running
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
-two_sites site-faults
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
+source "$srcdir/tests/rig/sites.sh"
+two_sites
 pair_sites
 disk=a/fast/vms/mail/disk0.img
 new_guest mail 64M
@@ -26,12 +25,12 @@ begin_cycle() {
 cycle_fails() { ! wait "$cycle" || fail "the cycle has succeeded"; }
 # resumes [MIB]: with at most that much data.
 resumes() {
-    same "$(newest b mail)" good.img
+    same_file "$(newest b mail)" good.img
     expect 0 "" a site set west bwlimit=
     wait_until is_connected a
     expect 0 "" a site sync west mail --json
-    is ".changed_bytes <= $((${1:-6} << 20))" true
-    same "$(newest b mail)" "$disk"
+    result_is ".changed_bytes <= $((${1:-6} << 20))" true
+    same_file "$(newest b mail)" "$disk"
     has_snapshots mail 1 || fail "snapshots are left: $(snapshots mail)"
 }
 workers_of() { pgrep -P "$1" botella-backup; }
@@ -66,22 +65,20 @@ done
 
 echo "# each host, with its mount"
 begin_cycle
-power_off b far
+power_off b
 cycle_fails
 power_on b far
 wait_until b site replicas east mail
 wait_until b site test east mail
 resumes 8 # what it had received was not synced
 begin_cycle
-power_off a fast
+power_off a
 cycle_fails
 power_on a fast
 resumes
 
 echo "# a migration and a failover within the first site"
-mkdir -m 755 a2
-on a2 join "$(a join --token --zone dmz 2>/dev/null)" --name a2 --address 127.0.86.2 \
-    --listen 127.0.86.2 >/dev/null
+via=a join_host a2
 power_on a2 fast
 expect 0 "" a start mail
 expect 0 "" a site sync west mail
@@ -89,12 +86,12 @@ scribble "$disk" 1024 64
 expect 0 "" a migrate mail a2
 scribble a2/fast/vms/mail/disk0.img 2048 64
 expect 0 "" a site sync west mail --json
-is '[.host, .changed_bytes, .compared_bytes]' "[\"a2\",$((128 << 10)),0]"
+result_is '[.host, .changed_bytes, .compared_bytes]' "[\"a2\",$((128 << 10)),0]"
 expect 0 "" a site protect west mail --rpo 5s
 scribble a2/fast/vms/mail/disk0.img 3072 64
 cp a2/fast/vms/mail/disk0.img good.img
 wait_until has_arrived b mail good.img
-power_off a2 fast
+power_off a2
 runs_on_a() { a list --json | jq -e '.[0] | .state == "running" and .host == "a"'; }
 wait_until runs_on_a
 scribble "$disk" 4096 64
@@ -107,15 +104,15 @@ fallocate -l $(($(stat -f -c '%a * %S' b/far) - (8 << 20))) b/far/filler
 scribble "$disk" 16384 1024
 scribble a/fast/vms/mail/large 0 $((200 << 10)) # more than expiring points can free
 expect 1 "No space left" a site sync west mail
-same "$(newest b mail)" good.img
+same_file "$(newest b mail)" good.img
 rm b/far/filler
 wait_until a site sync west mail
-same "$(newest b mail)" "$disk"
+same_file "$(newest b mail)" "$disk"
 
 echo "# a failover in the middle of a cycle"
 begin_cycle
 expect 0 "" b site failover east mail --force --yes
 cycle_fails
-same b/far/vms/mail/disk0.img good.img
+same_file b/far/vms/mail/disk0.img good.img
 expect 1 "it is a guest, not a replica" a site sync west mail
-same b/far/vms/mail/disk0.img good.img
+same_file b/far/vms/mail/disk0.img good.img

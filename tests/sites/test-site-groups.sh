@@ -1,12 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The guests of a group share each point, and fail over to one that all of them have.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and running
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
+source "$srcdir/tests/rig/sites.sh"
 need socat
-two_sites site-groups
+two_sites
 pair_sites
 
 # count FOLDER...: on the disk of each in turn.
@@ -37,7 +36,7 @@ expect 0 "protects group app" a site protect west --tag app --group --rpo 24h
 is_ok() { a site status --json | jq -e '[.guests[] | .state + .group] == ["okapp", "okapp"]'; }
 wait_until is_ok
 expect 0 "" a site sync west front --json
-is .idle true
+result_is .idle true
 
 echo "# one instant"
 count a/fast/vms/{front,store} &
@@ -50,13 +49,9 @@ done
 
 echo "# also on several hosts and volumes"
 kill_hard count
-mkdir -m 755 a2
-on a2 join "$(a join --token --zone dmz 2>/dev/null)" --name a2 --address 127.0.86.2 \
-    --listen 127.0.86.2 >/dev/null
+via=a join_host a2
 power_on a2 fast
-new_volume slow dmz
-mount_volume a slow dmz
-mount_volume a2 slow dmz
+volume slow a a2
 new_guest log 8M
 expect 0 "" a move log slow
 expect 0 "" a set log tags=app
@@ -73,14 +68,14 @@ done
 kill_hard count
 expect 0 "" a site sync west store
 expect 0 "" a site sync west store --json
-is .idle true
+result_is .idle true
 expect 0 "" a disk grow front 0 16M
 expect 0 "" a migrate store a2
 expect 0 "" a site sync west log --json
-is '[.idle, .changed_bytes, .compared_bytes]' '[false,0,0]'
-same "$(newest b front)" a2/fast/vms/front/disk0.img
+result_is '[.idle, .changed_bytes, .compared_bytes]' '[false,0,0]'
+same_file "$(newest b front)" a2/fast/vms/front/disk0.img
 expect 0 "" on a2 snapshot ls front --json
-is length 1
+result_is length 1
 expect 0 "" a migrate store a
 
 echo "# a hold ends by itself, and says so"
@@ -106,12 +101,12 @@ has_snapshots store 2 || fail "snapshots pile up: $(snapshots store)"
 kill_hard count
 # The replica of the deleted guest neither hinders the others nor draws them back.
 b site test east --tag app --json >last.out || true
-is '[.guests[] | select(.replica == "front" or .replica == "store") | [.ok, .point]]' \
+result_is '[.guests[] | select(.replica == "front" or .replica == "store") | [.ok, .point]]' \
     "[[true,\"$shared\"],[true,\"$shared\"]]"
 expect 0 "" b site remove east log --yes
 expect 0 "" b site test east front --newest --json
-is .guests[0].point "\"$(point_of front)\""
-power_off a fast
+result_is .guests[0].point "\"$(point_of front)\""
+power_off a
 expect 0 "which the rest of its group lacks" b site failover east --tag app --yes
 in_step b/far/vms/front/disk0.img b/far/vms/store/disk0.img
 check state_is b store running

@@ -2,12 +2,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The link and each botellad fail while a switchover hands its guests over.  Then networks are
 # mapped, and the other site claims a takeover.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and running
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/sites.sh"
 need flock
-two_sites site-handover
+two_sites
 pair_sites
 expect 0 "" b site set east switchover=yes
 expect 0 "" a site set west switchover=yes
@@ -29,7 +27,7 @@ begin_handover() {
 has_moved() {
     wait_until state_is b shop running
     check is_no_guest a shop
-    same "$there" good.img
+    same_file "$there" good.img
     scribble "$there" 2048 64
     wait_until has_arrived a shop "$there"
 }
@@ -81,7 +79,7 @@ start_daemon a
 wait_until state_is a stock stopped
 check is_no_guest a shop
 check is_no_guest b shop
-same "$(newest a shop)" good.img
+same_file "$(newest a shop)" good.img
 expect 0 "running" b site failover east shop --start-all --yes
 has_moved
 
@@ -121,7 +119,7 @@ running[squatter]=$!
 groups=()
 for root in /sys/fs/cgroup /sys/fs/cgroup/{cpu,memory,pids,unified}; do
     [[ -e $root/cgroup.procs ]] || continue
-    groups+=("$root/$own_cgroup/b/twin")
+    groups+=("$root/b/guests/twin")
     mkdir -p "${groups[-1]}"
     echo "${running[squatter]}" >"${groups[-1]}/cgroup.procs"
 done
@@ -146,4 +144,4 @@ scribble b/far/vms/web/disk0.img 0 1024
 expect 0 "" b site sync east web
 kept=$(a site replicas west web --json |
     jq -r '.replicas[0].points[] | select(.kind == "kept") | .snapshot')
-same "$(replica a web)/.snapshots/$kept/disk0.img" good.img
+same_file "$(replica a web)/.snapshots/$kept/disk0.img" good.img

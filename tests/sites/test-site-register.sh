@@ -2,14 +2,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A guest that is away or in the recycle bin keeps its UUID and what its definition names, and a
 # replica knows when its guest was deleted.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and port
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
-two_sites site-register
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/sites.sh"
+two_sites
 for volume in slow old; do
-    new_volume $volume dmz
-    mount_volume a $volume dmz
+    volume $volume a
 done
 pair_sites
 expect 0 "" a site set west switchover=yes volume=fast
@@ -65,7 +62,7 @@ expect 0 "" a site protect west --tag prod --rpo 5s
 expect 0 "" a site switchover west away --yes
 for job in named tagged; do
     expect 0 "" a job run $job --json
-    is '[.deleted, (.away[] | .name, .site, .backed_up), (.warnings | length)]' \
+    result_is '[.deleted, (.away[] | .name, .site, .backed_up), (.warnings | length)]' \
         '[[],"away","west",false,1]'
 done
 expect 3 "guest away (at site west)" a iso rm tools.iso
@@ -160,14 +157,14 @@ new_guest mail 1M tags=prod
 second=$(uuid_of a mail)
 wait_until replica_has b east "$second" .current_ms
 expect 3 "more than one" b site remove east web --yes
-power_off a fast
+power_off a
 record=b/far/.replicas/east/$first.json
 jq 'del(.deleted_ms)' "$record" >edited.json
 cp edited.json "$record"
 expect 0 "" b site failover east web --yes
 check test "$(uuid_of b web)" = "$new"
 expect 0 "" b site failover east --all --yes --json
-is '[.left_out[].uuid] | sort' "$(jq -nc --arg a "$old" --arg b "$first" '[$a, $b] | sort')"
+result_is '[.left_out[].uuid] | sort' "$(jq -nc --arg a "$old" --arg b "$first" '[$a, $b] | sort')"
 check test "$(uuid_of b mail)" = "$second"
 
 echo "# it raises no alarm, and can still be recovered"

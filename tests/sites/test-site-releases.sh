@@ -1,23 +1,16 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# A pairing and replicas of release 0.3.0 go on without a full copy: while one site is upgraded, in
+# A pairing and replicas of a release go on without a full copy: while one site is upgraded, in
 # both directions, and when both are.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and running
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
-BOTELLA_RELEASE=a8387056
-# shellcheck source=tests/migration/released.sh
-source "$(dirname "$0")/../migration/released.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/sites.sh"
+releases=(a8387056 f44f36dd)
+source "$srcdir/tests/rig/released.sh"
 
 # Each site runs the programs of its own release.
-declare -A build_of=([a]=$release_build [b]=$release_build)
-on() { "${build_of[$1]}/cli/botella" "${@:2}" --root "$dir/$1"; }
-present_build=$builddir
-builddir=$release_build
-two_sites site-releases
-new_volume slow dmz
-mount_volume a slow dmz
+build_of=([a]=$release_build [b]=$release_build)
+two_sites
+volume slow a
 pair_sites
 expect 0 "" b site set east switchover=yes
 expect 0 "" a site set west switchover=yes volume=fast
@@ -26,10 +19,9 @@ declare -A volume_of=([a]=fast [b]=far) other=([a]=b [b]=a) name_of=([a]=east [b
 disk() { echo "$1/${volume_of[$1]}/vms/$2/disk0.img"; }
 # upgrade HOST: its volumes stay mounted, as after a package upgrade.
 upgrade() {
-    kill "${running[$1]}"
-    wait "${running[$1]}" || true
-    build_of[$1]=$present_build
-    builddir=$present_build start_daemon "$1"
+    stop_daemon "$1"
+    unset "build_of[$1]"
+    start_daemon "$1"
     wait_until is_connected a
     wait_until is_connected b
 }
@@ -39,8 +31,8 @@ goes_on() {
     wait_until on "$1" site sync "${name_of[$to]}" "$2" --json
     scribble "$(disk "$1" "$2")" 1024 64
     expect 0 "" on "$1" site sync "${name_of[$to]}" "$2" --json
-    is '[.changed_bytes, .compared_bytes]' '[65536,0]'
-    same "$(newest "$to" "$2")" "$(disk "$1" "$2")"
+    result_is '[.changed_bytes, .compared_bytes]' '[65536,0]'
+    same_file "$(newest "$to" "$2")" "$(disk "$1" "$2")"
 }
 # moves HOST GUEST VERB...: the running guest changes sites with its latest writes.
 moves() {
@@ -48,10 +40,10 @@ moves() {
     scribble "$(disk "$1" "$2")" 2048 64
     cp "$(disk "$1" "$2")" good.img
     expect 0 "" on "$1" site "${@:3}" --force --yes --json
-    is '[.guests[] | [.guest, .sent_bytes < 500000]]' "[[\"$2\",true]]"
+    result_is '[.guests[] | [.guest, .sent_bytes < 500000]]' "[[\"$2\",true]]"
     check state_is "$to" "$2" running
     check is_no_guest "$1" "$2"
-    same "$(disk "$to" "$2")" good.img
+    same_file "$(disk "$to" "$2")" good.img
 }
 # travels HOST GUEST
 travels() {
@@ -88,11 +80,13 @@ moves b web failback east
 travels a web
 travels b mail
 
-echo "# disks on several volumes need the upgrade at both sites"
-expect 0 "" a set web disk.1.backup=yes
-expect 3 "needs release 0.4.0 at site west" a site sync west web
-expect 0 "" a set web disk.1.backup=no
-goes_on a web
+if [[ $release == a8387056 ]]; then
+    echo "# disks on several volumes need the upgrade at both sites"
+    expect 0 "" a set web disk.1.backup=yes
+    expect 3 "needs release 0.4.0 at site west" a site sync west web
+    expect 0 "" a set web disk.1.backup=no
+    goes_on a web
+fi
 
 echo "# both are upgraded"
 upgrade b
@@ -101,4 +95,4 @@ travels b mail
 (($(traffic) - seeded < 8 << 20)) || fail "a disk was copied again: $(($(traffic) - seeded)) bytes"
 expect 0 "" a set web disk.1.backup=yes
 goes_on a web
-same "$(newest b web disk1.img)" a/slow/disks/*/disk1.img
+same_file "$(newest b web disk1.img)" a/slow/disks/*/disk1.img

@@ -3,15 +3,11 @@
 # A guest that returns has the files of its point and the disks that stayed, and nothing else.
 # What an earlier stay has left is listed and can be freed.  A point is the same guest whether it is
 # activated, rolled back to or cloned.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
-two_sites site-return
-new_volume slow dmz
-mount_volume a slow dmz
-new_volume deep dmz
-mount_volume b deep dmz
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/sites.sh"
+two_sites
+volume slow a
+volume deep b
 pair_sites
 expect 0 "" b site set east switchover=yes
 expect 0 "" a site set west switchover=yes
@@ -54,18 +50,18 @@ leave del
 has_files $there/del disk0.img guest.conf
 old=$(points b del replica- | sed -n 1p)
 expect 0 "" b clone del older --snapshot "$old"
-same $there/older/disk1.img deleted.img
+same_file $there/older/disk1.img deleted.img
 has_files $there/older disk0.img disk1.img guest.conf uefi-vars.fd
 come_back del
 has_files $here/del disk0.img guest.conf
 expect 0 "" b site test east del --at "$old" --keep
-same $there/del-test/disk1.img deleted.img
+same_file $there/del-test/disk1.img deleted.img
 leave del
 has_files $there/del disk0.img guest.conf
 expect 0 "disk1-2.img" b disk add del 4M --json
 expect 0 "" b move del deep
 expect 0 "" b rollback del "$old" --yes
-same b/deep/vms/del/disk1.img deleted.img
+same_file b/deep/vms/del/disk1.img deleted.img
 check grep 'disk.1.file = disk1.img' b/deep/vms/del/guest.conf
 check none_aside b/deep/vms/del
 
@@ -100,20 +96,20 @@ scribble $there/both/disk1.img 0 64
 cp $there/both/disk1.img added.img
 echo 'disk.1.file = disk1.img' >>$there/both/guest.conf
 come_back both "is disk.2 now"
-same $here/both/disk1.img added.img
+same_file $here/both/disk1.img added.img
 has_files "$apart" disk2.img
-same "$apart/disk2.img" apart.img
+same_file "$apart/disk2.img" apart.img
 expect 0 "" a snapshot create both after
 scribble "$apart/disk2.img" 0 64
 expect 0 "" a rollback both before --yes
 check grep 'disk.1.file = disk2.img' $here/both/guest.conf
-same "$apart/disk2.img" apart.img
+same_file "$apart/disk2.img" apart.img
 
 echo "what stayed is listed and can be freed"
 leave both
 expect 0 "" a site replicas west both --json
-is '[.replicas[0].snapshots[].snapshot] | sort' '["after","before"]'
-is '.replicas[0].disks | map([.volume, .file])' '[["slow","disk2.img"]]'
+result_is '[.replicas[0].snapshots[].snapshot] | sort' '["after","before"]'
+result_is '.replicas[0].disks | map([.volume, .file])' '[["slow","disk2.img"]]'
 expect 1 "no point or snapshot" a site remove west both --at nothing --yes
 expect 0 "" a site remove west both --at before --yes
 check test ! -e "$apart/.snapshots/before/disk2.img"
@@ -131,11 +127,11 @@ new_guest kept 4M
 exclude kept
 leave kept
 expect 0 "is its only copy" a site remove west kept --yes
-same "$apart/disk1.img" apart.img
+same_file "$apart/disk1.img" apart.img
 
 echo "memory that was saved before a failover is not resumed with newer disks"
-ip link add lan up type bridge
-ip link add lan2 up type bridge
+add_bridges lan
+add_bridges lan2
 expect 0 "" b site set east networks=lan:lan2
 expect 0 "" a site set west networks=lan2:lan
 new_guest nap 4M nic.0.network=lan
@@ -158,7 +154,7 @@ scribble $there/nap/disk0.img 1024 64
 cp $there/nap/disk0.img good.img
 come_back nap "memory that was saved"
 check state_is a nap running
-same $here/nap/disk0.img good.img
+same_file $here/nap/disk0.img good.img
 [[ -z $(points a nap botella-) ]] || fail "the snapshot of the suspended guest is left"
 
 echo "a clone of a point lacks the excluded disk, and a rollback keeps it"
@@ -167,7 +163,7 @@ has_files $here/look disk0.img guest.conf
 expect 0 "" a stop nap
 expect 0 "" a rollback nap "$(points a nap replica- | sed -n 1p)" --yes
 check grep -x 'disk.1.volume = slow' $here/nap/guest.conf
-same "$apart/disk1.img" apart.img
+same_file "$apart/disk1.img" apart.img
 
 echo "a template is tested like any guest"
 new_guest gold 4M

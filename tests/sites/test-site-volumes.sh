@@ -1,14 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A guest with disks on several volumes: a has fast and slow, and b has far and cold.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and running
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
-two_sites site-volumes
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/sites.sh"
+two_sites
 for place in a:slow b:cold; do
-    new_volume "${place#*:}" dmz
-    mount_volume "${place%:*}" "${place#*:}" dmz
+    volume "${place#*:}"
+    mount_volume "${place%:*}" "${place#*:}"
 done
 pair_sites
 expect 0 "" b site set east switchover=yes
@@ -20,7 +18,7 @@ uuid_of() { on "$1" show "$2" --json | jq -r .uuid; }
 # disks_are HOST GUEST 'VOLUME/FILE ...': in the order of their numbers; "-" is its folder.
 disks_are() {
     expect 0 "" on "$1" show "$2" --json
-    is '[.disks[] | (.volume // "-") + "/" + .file] | join(" ")' "\"$3\""
+    result_is '[.disks[] | (.volume // "-") + "/" + .file] | join(" ")' "\"$3\""
 }
 point() { b site replicas east "$1" --json | jq -r '.replicas[0].points[0].snapshot'; }
 # received GUEST FILE: on cold, in its newest point.
@@ -52,21 +50,21 @@ cp "$home/disk2.img" excluded.img
 
 echo "# cycles"
 sync_db
-same "$(received db disk1.img)" "$home/disk1.img"
+same_file "$(received db disk1.img)" "$home/disk1.img"
 [[ ! -e $away && $(ls "$stored") == disk1.img ]] || fail "cold has: $(find b/cold -type f)"
 expect 0 "disk1.img is on volume cold" b site replicas east
 sync_db
-is .idle true
+result_is .idle true
 scribble "$home/disk1.img" 1024 64
 sync_db
-is '[.idle, .changed_bytes, .compared_bytes]' '[false,65536,0]'
+result_is '[.idle, .changed_bytes, .compared_bytes]' '[false,65536,0]'
 scribble "$stored/disk1.img" 2048 64 # as a cycle that broke off leaves it
 scribble "$home/disk1.img" 0 64
 sync_db
-is '[.changed_bytes, .compared_bytes]' '[131072,65536]'
+result_is '[.changed_bytes, .compared_bytes]' '[131072,65536]'
 sync_db --compare
-is '[.changed_bytes, .compared_bytes > 8000000]' '[0,true]'
-same "$(received db disk1.img)" "$home/disk1.img"
+result_is '[.changed_bytes, .compared_bytes > 8000000]' '[0,true]'
+same_file "$(received db disk1.img)" "$home/disk1.img"
 
 echo "# one instant, and retention on each volume"
 # Writes 1, 2, 3, ... to disks that the seed chooses.
@@ -96,22 +94,22 @@ has_turned() { (($(turn "$home/disk1.img") > 0)); }
 wait_until has_turned
 for _ in {1..8}; do
     sync_db
-    is .idle false
+    result_is .idle false
     is_one_instant "$(newest b db)" "$(received db disk1.img)"
 done
 kill_hard turns
 sync_db
 expect 0 "" b site replicas east db --json
-is '[.replicas[0].points[].snapshot] | sort' \
+result_is '[.replicas[0].points[].snapshot] | sort' \
     "$(cd "$stored/.snapshots" && jq -cn '$ARGS.positional' --args -- *)"
-is '.replicas[0].point_count < 9' true
+result_is '.replicas[0].point_count < 9' true
 [[ $(find "$home/.snapshots" -type f | wc -l) == 1 ]] || fail "slow has: $(ls "$home/.snapshots")"
 
 echo "# a test"
 expect 0 "" b site test east db --keep
 disks_are b db-test "-/disk0.img cold/disk1.img"
 clone=b/cold/disks/$(uuid_of b db-test)
-same "$clone/disk1.img" "$home/disk1.img"
+same_file "$clone/disk1.img" "$home/disk1.img"
 expect 0 "" b site test east db
 [[ -z $(find b/cold/disks -type f) ]] || fail "a test has left: $(find b/cold/disks -type f)"
 
@@ -120,16 +118,16 @@ cp "$home/disk1.img" good.img
 expect 0 "" a site switchover west db --force --yes
 disks_are b db "-/disk0.img cold/disk1.img"
 check state_is b db running
-same "$away/disk1.img" good.img
+same_file "$away/disk1.img" good.img
 [[ ! -e $stored && $(ls "$home") == disk2.img ]] || fail "a disk is in the wrong place"
 scribble "$away/disk1.img" 4096 128
 cp "$away/disk1.img" good.img
 expect 0 "" b site failback east --force --yes --json
-is '.guests[0].sent_bytes < 500000' true
+result_is '.guests[0].sent_bytes < 500000' true
 disks_are a db "-/disk0.img slow/disk1.img slow/disk2.img"
 check state_is a db running
-same "$home/disk1.img" good.img
-same "$home/disk2.img" excluded.img
+same_file "$home/disk1.img" good.img
+same_file "$home/disk2.img" excluded.img
 expect 0 "" a stop db
 
 echo "# a volume that is not mounted"
@@ -141,7 +139,7 @@ wait_until is_refused a site sync west db
 check is_refused b site failover east db --force --yes
 check is_refused b site remove east db --yes
 [[ ! -e $(replica b db)/disk1.img ]] || fail "the disk was copied again"
-mount_volume b cold dmz
+mount_volume b cold
 wait_until a site sync west db
 
 echo "# a failover replaces no file, and survives a crash"
@@ -158,9 +156,9 @@ for place in site.moving site.moved; do
     check is_no_guest b db
     scribble "$home/disk1.img" 0 64
     sync_db
-    is '.changed_bytes < 500000' true
+    result_is '.changed_bytes < 500000' true
     [[ ! -e $away/disk1.img ]] || fail "a cycle has written to $away"
-    same "$(received db disk1.img)" "$home/disk1.img"
+    same_file "$(received db disk1.img)" "$home/disk1.img"
     earlier=$(point db)
 done
 cp "$home/disk1.img" good.img
@@ -170,16 +168,16 @@ later=$(point db)
 cp "$home/disk1.img" later.img
 crashes_at b site.moved site failover east db --force --yes
 expect 0 "" b site failover east db --at "$earlier" --force --no-start --yes
-same "$away/disk1.img" good.img
+same_file "$away/disk1.img" good.img
 
 echo "# its points are snapshots"
 expect 0 "" b clone db look --snapshot "$later"
 disks_are b look "-/disk0.img cold/disk1.img"
-same "b/cold/disks/$(uuid_of b look)/disk1.img" later.img
+same_file "b/cold/disks/$(uuid_of b look)/disk1.img" later.img
 expect 0 "" b delete look --all --purge --yes
 expect 0 "" b rollback db "$later" --yes
 disks_are b db "-/disk0.img cold/disk1.img"
-same "$away/disk1.img" later.img
+same_file "$away/disk1.img" later.img
 
 echo "# a demotion survives a crash, and keeps what the other site lacks"
 expect 0 "" a disk add db 4M --on slow
@@ -192,7 +190,7 @@ disks_are a db "-/disk0.img slow/disk1.img slow/disk2.img"
 [[ ! -e $home/disk3.img ]] || fail "a disk of the kept state is back"
 kept=$(a snapshot ls db --json | jq -r '[.[].snapshot | select(startswith("kept-"))][-1]')
 expect 0 "" a clone db look --snapshot "$kept"
-same "a/slow/disks/$(uuid_of a look)/disk3.img" kept.img
+same_file "a/slow/disks/$(uuid_of a look)/disk3.img" kept.img
 expect 0 "" a delete look --all --purge --yes
 expect 0 "" a site switchover west db --yes
 expect 0 "" a site remove west db --at "$kept" --yes
@@ -206,23 +204,23 @@ cp "$away/disk5.img" added.img
 expect 0 "" b disk move db 1 far
 expect 0 "" b site failback east --yes
 disks_are a db "-/disk0.img slow/disk1.img slow/disk2.img -/disk5.img"
-same a/fast/vms/db/disk5.img added.img
-same "$home/disk1.img" later.img
+same_file a/fast/vms/db/disk5.img added.img
+same_file "$home/disk1.img" later.img
 expect 0 "" a set db disk.1.backup=no disk.2.backup=yes
 expect 0 "" b site set east volumes=
 expect 0 "" a site switchover west db --yes
 disks_are b db "-/disk0.img -/disk2.img cold/disk5.img"
-same b/far/vms/db/disk2.img excluded.img
+same_file b/far/vms/db/disk2.img excluded.img
 expect 0 "" b set db disk.5.backup=no
 expect 0 "disk.5 is not taken" b site failback east --yes
 disks_are a db "-/disk0.img slow/disk1.img slow/disk2.img"
-same "$home/disk1.img" later.img
+same_file "$home/disk1.img" later.img
 expect 0 "" a site switchover west db --yes
 disks_are b db "-/disk0.img -/disk2.img cold/disk5.img"
-same "$away/disk5.img" added.img
+same_file "$away/disk5.img" added.img
 expect 0 "" b set db disk.5.backup=yes
 expect 0 "" b site failback east --yes
-same a/fast/vms/db/disk5.img added.img
+same_file a/fast/vms/db/disk5.img added.img
 
 echo "# a removed replica leaves nothing"
 expect 0 "" b site remove east db --yes
@@ -233,7 +231,7 @@ expect 0 "" b site set east volumes=slow:cold
 mkdir -p "$away"
 echo precious >"$away/disk2.img"
 sync_db
-same "$(newest b db disk2.img)" excluded.img
+same_file "$(newest b db disk2.img)" excluded.img
 [[ $(<"$away/disk2.img") == precious ]] || fail "the file was replaced"
 
 echo "# the guest's own volume is mapped too"
@@ -241,7 +239,7 @@ new_guest archive 8M
 expect 0 "" a move archive slow
 expect 0 "" a site sync west archive
 expect 0 "" b site replicas east archive --json
-is .replicas[0].volume '"cold"'
+result_is .replicas[0].volume '"cold"'
 
 echo "# a disk that only earlier points have moves with its guest"
 new_guest old 8M
@@ -256,7 +254,7 @@ disks_are b old -/disk0.img
 expect 0 "" b move old cold
 expect 0 "" b rollback old "$earlier" --yes
 disks_are b old "-/disk0.img -/disk1.img"
-same b/cold/vms/old/disk1.img good.img
+same_file b/cold/vms/old/disk1.img good.img
 
 echo "# seeding"
 new_guest shop 8M tags=app
@@ -269,15 +267,13 @@ expect 0 "" b restore shop --from "$dir/carried" --keep-identity --volume far
 expect 0 "" b disk move shop 1 cold
 expect 0 "" b site demote east shop --yes
 expect 0 "" a site sync west shop --json
-is '[.changed_bytes, .compared_bytes > 4000000]' '[0,true]'
-same "$(received shop disk1.img)" "$shop"
+result_is '[.changed_bytes, .compared_bytes > 4000000]' '[0,true]'
+same_file "$(received shop disk1.img)" "$shop"
 
 echo "# a group whose member runs on another host"
-mkdir -m 755 a2
-on a2 join "$(a join --token --zone dmz 2>/dev/null)" --name a2 --address 127.0.86.2 \
-    --listen 127.0.86.2 >/dev/null
+via=a join_host a2
 power_on a2 fast
-mount_volume a2 slow dmz
+mount_volume a2 slow
 new_guest front 8M tags=app
 wait_until a start front --on a
 wait_until a start shop --on a2
@@ -286,13 +282,13 @@ wait_until a site sync west front
 for _ in 1 2; do
     scribble "a2/${shop#a/}" 0 64
     expect 0 "" a site sync west front
-    same "$(received shop disk1.img)" "a2/${shop#a/}"
+    same_file "$(received shop disk1.img)" "a2/${shop#a/}"
     [[ $(point shop) == "$(point front)" ]] || fail "the points differ"
 done
 snapshots=("$(dirname "a2/${shop#a/}")"/.snapshots/*)
 ((${#snapshots[@]} <= 2)) || fail "snapshots pile up: ${snapshots[*]}" # with that of the backup
 expect 0 "" a site sync west front --json
-is .idle true
+result_is .idle true
 
 echo "# a lost volume"
 wait_until umount b/cold # a watch or a cycle may have a file open
@@ -301,4 +297,4 @@ wait_until b volume forget cold --yes
 expect 0 "" b site set east volumes=
 has_synced() { a site sync west front >last.out 2>&1; }
 wait_until has_synced
-same "$(newest b shop disk1.img)" "a2/${shop#a/}"
+same_file "$(newest b shop disk1.img)" "a2/${shop#a/}"

@@ -1,19 +1,18 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Pairing, cycles through all kinds of changes at the source, the objective, tests and seeds.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and port
-set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
-two_sites sites
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
+source "$srcdir/tests/rig/sites.sh"
+two_sites
 disk=a/fast/vms/wiki/disk0.img
 
 pair_with() { a site pair "${@:2}" <"$1"; }
 # sends KIB [OPTION...]: a cycle sends that much, and the replica is then equal.
 sends() {
     expect 0 "" a site sync west wiki --json "${@:2}"
-    is .changed_bytes $(($1 << 10))
-    same "$(newest b wiki)" "$disk"
+    result_is .changed_bytes $(($1 << 10))
+    same_file "$(newest b wiki)" "$disk"
 }
 
 echo "# pairing"
@@ -50,16 +49,16 @@ scribble "$disk" 1024 4096
 expect 3 "no volume is set for new replicas" a site sync west wiki
 expect 0 "volume = far" b site set east volume=far
 expect 0 "" a site sync west wiki
-same "$(newest b wiki)" "$disk"
+same_file "$(newest b wiki)" "$disk"
 expect 1 "" b start wiki
 check is_no_guest b wiki
 expect 0 "" a start wiki
 scribble "$disk" 2048 1024
 sends 1024
-is '.sent_bytes < 1.01 * .changed_bytes + 8192' true
+result_is '.sent_bytes < 1.01 * .changed_bytes + 8192' true
 before=$(snapshots wiki)
 sends 0
-is .idle true
+result_is .idle true
 [[ $(snapshots wiki) == "$before" ]] || fail "an idle guest got a snapshot"
 
 echo "# holes, growth, a rollback, a new disk, and one that is removed"
@@ -81,7 +80,7 @@ sends 0
 expect 0 "" a disk add wiki 8M
 scribble a/fast/vms/wiki/disk1.img 0 64
 sends 64
-same "$(newest b wiki disk1.img)" a/fast/vms/wiki/disk1.img
+same_file "$(newest b wiki disk1.img)" a/fast/vms/wiki/disk1.img
 kept=$(newest b wiki disk1.img)
 expect 0 "" a disk remove wiki 1 --delete
 sends 0
@@ -91,7 +90,7 @@ echo "# without a base, or for a new file with an old name, checksums are compar
 expect 0 "" a snapshot delete wiki "$(snapshots wiki)"
 scribble "$disk" 8192 64
 sends 64
-is '.compared_bytes > 0' true
+result_is '.compared_bytes > 0' true
 expect 0 "" a disk add wiki 8M
 scribble a/fast/vms/wiki/disk1.img 64 64
 sends 64
@@ -99,8 +98,8 @@ expect 0 "" a disk remove wiki 1 --delete
 expect 0 "" a disk add wiki 8M
 scribble a/fast/vms/wiki/odd 0 99
 sends 99
-same "$(newest b wiki disk1.img)" a/fast/vms/wiki/disk1.img
-same "$(newest b wiki odd)" a/fast/vms/wiki/odd
+same_file "$(newest b wiki disk1.img)" a/fast/vms/wiki/disk1.img
+same_file "$(newest b wiki odd)" a/fast/vms/wiki/odd
 sends 0 --compare
 
 echo "# a rename, and a move to another volume"
@@ -109,19 +108,18 @@ scribble a/fast/vms/draft/disk0.img 1024 1024
 expect 0 "" a site sync west draft
 expect 0 "" a rename draft final
 expect 0 "" a site sync west final --json
-is '[.changed_bytes, .compared_bytes]' '[0,0]'
-new_volume slow dmz
-mount_volume a slow dmz
+result_is '[.changed_bytes, .compared_bytes]' '[0,0]'
+volume slow a
 expect 0 "" a move final slow
 scribble a/slow/vms/final/disk0.img 1024 64
 expect 0 "" a site sync west final --json
-is '[.changed_bytes, .compared_bytes]' "[$((64 << 10)),0]"
-same "$(newest b final)" a/slow/vms/final/disk0.img
+result_is '[.changed_bytes, .compared_bytes]' "[$((64 << 10)),0]"
+same_file "$(newest b final)" a/slow/vms/final/disk0.img
 expect 0 "deleted" b site remove east final --yes
 
 echo "# many cycles displace no old point, and the source keeps one snapshot"
 expect 0 "" b site replicas east wiki --json
-is '.replicas[0].point_count | . >= 4 and . <= 6' true
+result_is '.replicas[0].point_count | . >= 4 and . <= 6' true
 first=$(jq -r '.replicas[0].points[-1].snapshot' last.out)
 [[ $(stat -c %s "$(replica b wiki)/.snapshots/$first/disk0.img") == $((64 << 20)) ]] ||
     fail "the first point is gone"
@@ -154,8 +152,8 @@ rm -r a/fast/vms/copy
 
 echo "# a test boots clones"
 expect 0 "" b site test east --all --json
-is '[.guests[] | [.guest, .boot.sign]]' '[["erp-test","console"],["wiki-test","console"]]'
-is '.guests[1].warnings' '["qemu.args is not taken from the other site"]'
+result_is '[.guests[] | [.guest, .boot.sign]]' '[["erp-test","console"],["wiki-test","console"]]'
+result_is '.guests[1].warnings' '["qemu.args is not taken from the other site"]'
 check is_no_guest b wiki-test
 expect 1 "did not boot" b site test east erp --expect never --timeout 2s --keep
 check state_is b erp-test running
@@ -176,20 +174,20 @@ expect 1 "it is a guest, not a replica" a site sync west big
 expect 0 "is a replica" b site demote east big --yes
 check is_no_guest b big
 expect 0 "" a site sync west big --json
-is .changed_bytes $((128 << 10))
-same "$(newest b big)" a/fast/vms/big/disk0.img
+result_is .changed_bytes $((128 << 10))
+same_file "$(newest b big)" a/fast/vms/big/disk0.img
 
 echo "# removal"
 seed=$(b site replicas east big --json | jq -r '.replicas[0].points[1].point')
 expect 0 "deleted" b site remove east big --at "$seed" --yes
-same "$(newest b big)" a/fast/vms/big/disk0.img
+same_file "$(newest b big)" a/fast/vms/big/disk0.img
 folder=$(replica b big)
 expect 0 "deleted" b site remove east big --yes
 [[ ! -e $folder ]] || fail "the replica is left"
 expect 1 "no rule names erp" a site unprotect west erp
 expect 0 "" a site unprotect west --tag prod
 expect 0 "" a site status --json
-is '[.guests[].guest]' '["wiki"]'
+result_is '[.guests[].guest]' '["wiki"]'
 
 echo "# a new pairing continues with the replicas"
 expect 0 "" b site unpair east --yes
@@ -198,4 +196,4 @@ expect 0 "" b site invite east --volume far
 cp last.out token
 expect 0 "" pair_with token west --replace
 sends 0
-is .compared_bytes 0
+result_is .compared_bytes 0
