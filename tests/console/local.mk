@@ -11,8 +11,7 @@ console_tests += tests/console/test-admin.sh tests/console/test-manual.sh
 EXTRA_DIST += $(addprefix tests/console/,admin.mjs manual.mjs provider.mjs provider/package.json \
 	provider/package-lock.json)
 SYSTEM_TESTS += $(console_tests)
-QUICK_SYSTEM_TESTS += tests/console/test-console.sh
-EXTRA_DIST += $(console_tests) $(addprefix tests/console/,bench.sh common.sh hosts.sh echo.s \
+EXTRA_DIST += $(console_tests) $(addprefix tests/console/,bench.sh common.sh ministry.sh echo.s \
 	balance.mjs \
 	bench.mjs browser.mjs console.mjs files.mjs pages.mjs sites.mjs story.mjs units.mjs)
 EXTRA_DIST += tests/console/first-day.mjs

@@ -2,22 +2,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Single sign-on against oidc-provider, one-time codes, named targets, and alarms after a host
 # failure, in Chromium and with axe-core.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck disable=SC2154 # the variables of tests/cli/common.sh
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/console/ministry.sh"
+
 export PROVIDER_WORK=$builddir/tests/console/provider
-here=$(dirname "$0")
-# Before the test has a network of its own.
-if ! cmp -s "$here/provider/package-lock.json" "$PROVIDER_WORK/installed"; then
-    install -D -m 644 -t "$PROVIDER_WORK" "$here"/provider/package*.json
-    npm ci --prefix "$PROVIDER_WORK" --ignore-scripts --no-audit --no-fund
-    cp "$here/provider/package-lock.json" "$PROVIDER_WORK/installed"
+if ! cmp -s "$srcdir/tests/console/provider/package-lock.json" "$PROVIDER_WORK/installed"; then
+    install -D -m 644 -t "$PROVIDER_WORK" "$srcdir/tests/console"/provider/package*.json
+    "$BOTELLA_ONLINE" npm ci --prefix "$PROVIDER_WORK" --ignore-scripts --no-audit --no-fund
+    cp "$srcdir/tests/console/provider/package-lock.json" "$PROVIDER_WORK/installed"
 fi
-# shellcheck source=/dev/null
-. "$here/hosts.sh"
 need oathtool openssl
 
-start_cluster 2
+ministry h1 h2
 on h1 create 'web#' --from echo --count 2 tags=web nic.0.network=br0
 on h1 start web1
 on h1 start web2 --on h2
@@ -26,6 +22,7 @@ openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=provider -days 1 \
     -out "$CONSOLE_DATA/provider.pem" 2>/dev/null
 
 qemu=$(on h1 show web2 | jq .process.pid)
-# shellcheck disable=SC2154 # of tests/cli/common.sh
-CONSOLE_PROVIDER=https://127.0.87.9:9443 CONSOLE_H2="${running[h2]} ${running[mount-h2]} $qemu" \
+CONSOLE_PROVIDER=https://127.0.87.9:9443 \
+    CONSOLE_H2="${running[h2]} ${running[mount-h2-fast]} $qemu" \
     in_browser admin
+unset "running[h2]" # admin.mjs has killed it

@@ -1,22 +1,16 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Single files by REST and in the console, with a stand-in for libguestfs.
-# shellcheck disable=SC2154 # variables of the sourced files
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=/dev/null
-. "$here/hosts.sh"
-# shellcheck source=/dev/null
-. "$here/../files/stand-in.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/console/ministry.sh"
+source "$srcdir/tests/files/stand-in.sh"
 need curl
 
-before_hosts() { use_stand_in; }
-start_cluster 1
-cd "$dir"
+use_stand_in
+ministry h1
 on h1 create web --from echo tags=web
 head -c 4M /dev/urandom >expected
-dd if=expected of=h1/volume/vms/web/disk0.img conv=notrunc,fsync status=none
+dd if=expected of=h1/fast/vms/web/disk0.img conv=notrunc,fsync status=none
 on h1 snapshot create web monday
 mkdir backups
 on h1 job create nightly "to=$dir/backups" guests=web schedule=manual
@@ -32,7 +26,7 @@ open_view() {
 }
 
 echo "# the guide's example"
-guide=$here/../../docs/guide/single-files.md
+guide=$srcdir/tests/console/../../docs/guide/single-files.md
 eval "$(sed -n '/^    api snapshot/,/^$/{s/fstab/hostname/g;p}' "$guide")"
 cmp hostname tree/etc/hostname
 

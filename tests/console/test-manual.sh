@@ -1,10 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The HTML manual as botella-web serves it, in Chromium and with axe-core.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/console/ministry.sh"
 
-start_cluster 1
+ministry h1
 in_browser manual

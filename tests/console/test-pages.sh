@@ -2,12 +2,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Every page and dialog of the console in Chromium, on two hosts.  It leaves a screenshot of each in
 # tests/console/screenshots of the build directory.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/console/ministry.sh"
 
-start_cluster 2
+ministry h1 h2
 on h1 create 'web#' --from echo --count 2 tags=web nic.0.network=br0
 on h1 create db1 --from echo tags=database,production
 on h1 start web1

@@ -3,12 +3,9 @@
 # axe-core on every page, menu and dialog of the console: as an administrator and as the owner of
 # one guest, in both languages and both themes.  It leaves the screenshots in
 # tests/console/screenshots/walk of the build directory.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/console/ministry.sh"
 
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir
 fill_cluster() {
     on h1 network add front --bridge br0
     on h1 create web1 --from echo tags=web nic.0.network=front 'description=Web shop'
@@ -26,6 +23,6 @@ fill_cluster() {
     on h1 token create prometheus --role viewer >/dev/null
 }
 
-start_cluster 2
+ministry h1 h2
 fill_cluster
 in_browser walk
