@@ -1,21 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The page Storage on two hosts that have no volume yet.
-# shellcheck disable=SC2154,SC2034 # variables of the sourced files
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/../cli/mounts.sh"
-# shellcheck source=/dev/null
-. "$(dirname "$0")/common.sh"
-# shellcheck source=/dev/null
-. "$(dirname "$0")/../storage/rig.sh"
-need jq ip mke2fs pgrep qemu-img
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/console/common.sh"
+source "$srcdir/tests/rig/array.sh"
+need mke2fs pgrep qemu-img
 console_requires
-own_network
-begin storage-page
-chmod 755 "$dir"
-ip link add br0 up type bridge || skip "needs bridges"
+add_bridges br0
 
 start_array
 require_chap hosts secret-of-chap
@@ -37,8 +28,7 @@ for name in erp mail shop; do
 done
 "$builddir/tests/import/make-datastore" 6 4 "$dir/tree" "$dir/vmfs.img" >/dev/null
 
-first_host
-add_host 2 intranet
+cluster ministry h1 h2 --zone intranet
 for user in admin alice; do pam_account "$dir/h1/etc/botella" $user secret; done
 on h1 grant add user:admin administrator --cluster
 on h1 grant add user:alice viewer --zone intranet

@@ -2,7 +2,7 @@
 volume_tests = tests/storage/test-browse.sh tests/storage/test-mkfs-race.sh \
 	tests/storage/test-volumes.sh
 SYSTEM_TESTS += $(volume_tests)
-EXTRA_DIST += $(volume_tests) tests/storage/rig.sh
+EXTRA_DIST += $(volume_tests)
 
 check_PROGRAMS += tests/storage/test-luns
 TESTS += tests/storage/test-luns

@@ -1,17 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # volume files and register.
-# shellcheck disable=SC2154 # variables of the sourced files
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/cli/mounts.sh
-source "$(dirname "$0")/../cli/mounts.sh"
-# shellcheck source=tests/storage/rig.sh
-source "$(dirname "$0")/rig.sh"
-need jq pgrep
-own_network
-begin browse
-first_host
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/array.sh"
+need pgrep
+cluster ministry h1 --zone intranet
 truncate -s 1G "$dir/lun"
 on h1 volume create fast "$dir/lun"
 top=$dir/h1/vmfs/fast
@@ -26,16 +19,16 @@ ln -s "$dir/outside" "$top/out"
 ln -s ../vms "$top/incoming/in"
 touch "$top/incoming/"$'a\e[2J\xff'
 expect 0 "" on h1 volume files fast /vms//./ --json
-holds '.path == "vms" and (.entries | map([.name, .type, .guest]) == [["web", "directory", true]])'
+result '.path == "vms" and (.entries | map([.name, .type, .guest]) == [["web", "directory", true]])'
 expect 0 "" on h1 volume files fast vms/web --json
-holds '.entries[] | select(.name == "disk0.img") | .size_bytes == 16777216 and .used_bytes < 2e6'
+result '.entries[] | select(.name == "disk0.img") | .size_bytes == 16777216 and .used_bytes < 2e6'
 expect 0 "in -> ../vms" on h1 volume files fast incoming
 ! grep -q $'\e' "$dir/last.out" || fail "a name reaches the terminal as it is"
 (cd "$top/many" && seq -w 1003 | xargs touch)
 expect 0 "" on h1 volume files fast many --json
-holds '.total == 1003 and .next == "1001" and (.entries | length == 1000)'
+result '.total == 1003 and .next == "1001" and (.entries | length == 1000)'
 expect 0 "" on h1 volume files fast many --from 1001 --json
-holds '[.entries[].name] == ["1001", "1002", "1003"] and .next == null'
+result '[.entries[].name] == ["1001", "1002", "1003"] and .next == null'
 
 echo "# nothing leads out of the volume"
 mount -t tmpfs tmpfs "$top/other"
@@ -76,8 +69,8 @@ expect 0 "" on h1 register fast incoming/web --name two --new-identity
 cp -a "$top/vms/web" "$top/vms/three"
 expect 0 "" on h1 register fast vms/three --new-identity
 expect 0 "" on h1 list --json
-holds 'map(.name) == ["three", "two", "web"] and (map(.uuid) | unique | length == 3)'
-holds 'all(.errors == null)'
+result 'map(.name) == ["three", "two", "web"] and (map(.uuid) | unique | length == 3)'
+result 'all(.errors == null)'
 ! grep 52:54:00:00:00:01 "$top"/vms/{two,three}/guest.conf || fail "a copy has kept the MAC"
 cmp "$top"/vms/{web,two}/disk0.img
 
@@ -86,6 +79,6 @@ on h1 delete web --all --purge --yes
 cp -a "$dir/outside/web" "$copy"
 expect 0 "" on h1 register fast incoming/web
 expect 0 "" on h1 show web --json
-holds ".uuid == \"$uuid\" and .state == \"stopped\""
+result ".uuid == \"$uuid\" and .state == \"stopped\""
 [[ ! -e $copy ]] || fail "the folder was copied"
 echo ok

@@ -1,16 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Of several mkfs.botella at once on one LUN, one wins, the others say why, and the LUN is usable.
-# shellcheck disable=SC2154 # variables of the sourced files
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/cli/mounts.sh
-source "$(dirname "$0")/../cli/mounts.sh"
-# shellcheck source=tests/storage/rig.sh
-source "$(dirname "$0")/rig.sh"
-need jq pgrep
-own_network
-begin mkfs-race
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/array.sh"
+need pgrep
 start_array
 
 # race SOURCE DELAY [OPTION]: each rival starts that much after the one before.
@@ -31,7 +24,7 @@ race() {
     done
     ((${#winners[@]} == 1)) || fail "${#winners[@]} winners on $1"
     expect 0 "" "$builddir/cli/botella" volume id "$1" --json
-    holds ".label == \"${winners[0]}\""
+    result ".label == \"${winners[0]}\""
     expect 0 "" "$builddir/fsck.botella" -n "$1"
     expect 0 "" "$builddir/mkfs.botella" -q -f --no-probe --lockop reserve6 --fence time "$1"
 }

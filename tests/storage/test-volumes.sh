@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # From an empty LUN to a retired volume, with CHAP, hosts that come and go, and a second zone.
-# shellcheck disable=SC2154 # variables of the sourced files
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/cli/mounts.sh
-source "$(dirname "$0")/../cli/mounts.sh"
-# shellcheck source=tests/storage/rig.sh
-source "$(dirname "$0")/rig.sh"
-need jq mke2fs pgrep
-own_network
-begin volumes
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/array.sh"
+need mke2fs pgrep
+
+launcher_of=([h1]=with_debug [h2]=with_debug [h3]=with_debug) # no log may have a secret
+is_down() { ! has_channel h1 "$1"; }
+# has_hosts VOLUME COUNT
+has_hosts() {
+    holds "[.cluster_volumes[] | select(.label == \"$1\").hosts[]] | length == $2" on h1 status
+}
 secret=canary-of-chap
 (umask 077 && echo "hosts:$secret" >"$dir/chap")
 chap=(--secret-file "$dir/chap")
@@ -23,7 +23,7 @@ mke2fs -q -t ext4 "$dir/lun2"
 printf x | dd of="$dir/lun3" bs=1 seek=$((301 << 20 | 100000)) conv=notrunc status=none
 printf x | dd of="$dir/file3" bs=1 seek=$((301 << 20 | 100000)) conv=notrunc status=none
 for n in 1 2 3 4; do add_lun $n; done
-first_host
+cluster ministry h1 --zone intranet
 
 # refused WORDS N ARGUMENT...: LUN N is refused, and stays as it is.
 refused() {
@@ -31,16 +31,14 @@ refused() {
     expect 3 "$1" on h1 volume create new "$(lun "$2")" --zone intranet "${chap[@]}" "${@:3}"
     cmp "$dir/before" "$dir/lun$2" || fail "a refused LUN was changed"
 }
-has_alarm() { on h1 status --json | jq -e "any(.alarm_details[]; .kind == \"$1\")"; }
-has_no_alarm() { ! has_alarm "$1"; }
 
 echo "# finding LUNs"
 expect 0 "" on h1 lun ls $portal "${chap[@]}" --json
-holds '[.luns[].content] == ["empty", "data", "empty", "empty"]'
-holds '(.luns[1].detail | test("ext4")) and ([.luns[].id] | unique | length == 4)'
+result '[.luns[].content] == ["empty", "data", "empty", "empty"]'
+result '(.luns[1].detail | test("ext4")) and ([.luns[].id] | unique | length == 4)'
 other_id=$(jq -r '.luns[3].id' "$dir/last.out")
 expect 0 "" on h1 lun ls $portal --json
-holds '.luns == [] and (.warnings | length == 1)'
+result '.luns == [] and (.warnings | length == 1)'
 expect 2 "--secret-file" on h1 lun ls "hosts%$secret@$portal"
 
 echo "# a LUN with data is refused"
@@ -55,20 +53,20 @@ cmp "$dir/file1" "$dir/lun1" || fail "a dry run has written"
 
 echo "# the first volume of a cluster"
 expect 0 "" on h1 volume create fast "$(lun 1)" --watchdog off "${chap[@]}" --json
-holds '.hosts == [{host: "h1", state: "mounted", source: .lun.source}] and (.probe | length > 0)'
+result '.hosts == [{host: "h1", state: "mounted", source: .lun.source}] and (.probe | length > 0)'
 expect 0 "" on h1 create web memory=32M --disk 16M
 expect 3 "Botella volume fast" on h1 volume create new "$(lun 1)" "${chap[@]}"
 expect 1 "already has a volume fast" on h1 volume create fast "$dir/file1"
 expect 3 "a file on a volume" on h1 volume create new "$dir/h1/vmfs/fast/vms/web/disk0.img"
 
 echo "# a host that joins gets it, and one of another zone does not"
-add_host 2 intranet
+add_host h2
 wait_until has_hosts fast 2
-add_host 3 dmz
+add_host h3 --zone dmz
 expect 2 "several zones" on h1 volume create new "$dir/file1"
 expect 3 "manages only its own zone" on h3 volume create new "$dir/file1" --zone dmz
 expect 0 "" on h1 volume create outer "$dir/file4" --zone dmz --no-probe --json
-holds '[.hosts[] | .host, .state] == ["h3", "mounted"]'
+result '[.hosts[] | .host, .state] == ["h3", "mounted"]'
 expect 1 "not mounted on any reachable host" on h3 volume files fast
 [[ ! -e $dir/h3/vmfs/fast && ! -e $dir/h1/vmfs/outer ]] || fail "a mount has crossed zones"
 ! grep -rq $secret "$dir/h3" --exclude-dir=vmfs || fail "another zone has the secret"
@@ -82,34 +80,34 @@ for name in "iscsi://$portal/$iqn/4" "naa.${other_id:2}" "${other_id:1}"; do
 done
 
 echo "# a host that was down gets it, and keeps the others"
-power_off h2
+shut_down h2
 wait_until is_down h2
 expect 0 "" on h1 volume create slow "$dir/file1" --zone intranet --json
-holds '[.hosts[].state] == ["mounted", "down"]'
+result '[.hosts[].state] == ["mounted", "down"]'
 expect 3 "host h2 does not respond" on h1 volume retire slow --yes
-boot h2
+start_daemon h2
 wait_until has_hosts fast 2
 wait_until has_hosts slow 2
 
 echo "# another LUN at the same address is not mounted"
-power_off h2
+shut_down h2
 mv "$dir/file1" "$dir/away"
 cp --sparse=always "$dir/away" "$dir/file1"
-boot h2
-wait_until has_alarm volume.mount_failed
+start_daemon h2
+wait_until has_alarm h1 volume.mount_failed
 ! mountpoint -q "$dir/h2/vmfs/slow" || fail "the copy is mounted"
 mv "$dir/away" "$dir/file1"
 wait_until has_hosts slow 2
-wait_until has_no_alarm volume.mount_failed
+wait_until no_alarm h1 volume.mount_failed
 
 echo "# an unmount lasts until volume mount"
 wait_until umount "$dir/h2/vmfs/slow"
 wait_until has_hosts slow 1
 kill_hard h2
-boot h2
+start_daemon h2
 sleep 4
 ! mountpoint -q "$dir/h2/vmfs/slow" || fail "it was mounted again"
-wait_until is_up h2
+wait_until has_channel h1 h2
 expect 0 "" on h1 volume mount slow
 mountpoint -q "$dir/h2/vmfs/slow" || fail "it is not mounted"
 
@@ -121,7 +119,7 @@ expect 0 "Pending on h" on h1 volume mount slow --watchdog off
 echo "# no secret in a log, a task, the audit log or a command line"
 found=$(grep -rl $secret "$dir"/h? "$dir"/h?.log --exclude-dir=vmfs | xargs stat -c '%a %n')
 ! grep -Ev '^600 .*/(settings.json|chap-[-0-9a-f]+)$' <<<"$found" || fail "the secret has leaked"
-for pid in $(daemons) "${running[@]}"; do
+for pid in $(cat "$BOTELLA_SANDBOX"/h?/daemons/cgroup.procs) "${running[@]}"; do
     ! grep -qs $secret "/proc/$pid/cmdline" || fail "process $pid shows the secret"
 done
 
@@ -157,11 +155,11 @@ echo "# it erases nothing"
 printf '%s\n' "/dev/x / ext4 defaults 0 1" "$dir/file1 $dir/h2/vmfs/slow botella nofail 0 0" \
     >"$dir/h2/etc/fstab"
 expect 0 "" on h1 volume retire slow --keep-files --yes --json
-holds '.hosts == ["h1", "h2"] and .files == ["notes.iso"] and .fstab == ["h2"]'
+result '.hosts == ["h1", "h2"] and .files == ["notes.iso"] and .fstab == ["h2"]'
 [[ $(cut -c 1-10 "$dir/h2/etc/fstab") == $'/dev/x / e\n# retired:' ]] || fail "fstab is wrong"
 has_hosts slow 0
-power_off h2
-boot h2
+shut_down h2
+start_daemon h2
 wait_until has_hosts fast 2
 ! mountpoint -q "$dir/h2/vmfs/slow" || fail "a retired volume is mounted"
 "$builddir/fsck.botella" -n "$dir/file1"
