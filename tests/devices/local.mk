@@ -14,10 +14,8 @@ devices_scripts = tests/devices/test-devices.sh tests/devices/test-hotplug.sh \
 	tests/devices/test-spread.sh tests/devices/test-spread-running.sh \
 	tests/devices/test-move-snapshots.sh
 SYSTEM_TESTS += $(devices_scripts)
-QUICK_SYSTEM_TESTS += tests/devices/test-devices.sh
 dist_check_SCRIPTS += $(devices_scripts)
 EXTRA_DIST += tests/devices/common.sh tests/devices/tiers.sh tests/devices/corpus
 
 dist_check_SCRIPTS += tests/devices/test-mirror-race.sh
 SYSTEM_TESTS += tests/devices/test-mirror-race.sh
-QUICK_SYSTEM_TESTS += tests/devices/test-mirror-race.sh

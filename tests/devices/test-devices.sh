@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Device changes and moves on one host, with a QEMU that has no operating system.
-# shellcheck disable=SC2154 # common.sh sets dir
-# shellcheck source=/dev/null
-source "$(dirname "$0")/common.sh"
-begin_cluster devices a
-one=$dir/a-one two=$dir/a-two
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/devices/common.sh"
+cluster bottle a
+volume one a --size 1G
+volume two a --size 1G
+one=$dir/a/one two=$dir/a/two
 web=$one/vms/web
-pending() { field '[.pending[].key] | join(" ")'; }
+pending() { shown '[.pending[].key] | join(" ")'; }
 expect 0 "" a create web --volume one memory=64M memory.max=1G cpu.max=2 --disk 1G
 expect 0 "" a cdrom eject web
 expect 0 "" a set web cdrom.0.file=
@@ -15,7 +16,7 @@ echo "# kept" >>"$web/guest.conf"
 head -c 300K /dev/urandom >"$dir/data"
 dd if="$dir/data" of="$web/disk0.img" bs=1M seek=500 conv=notrunc status=none
 head -c 6K /dev/urandom | tee "$web/a.iso" >"$web/b.iso"
-uuid=$(field .uuid)
+uuid=$(shown .uuid)
 # has_data FILE: it is the first disk, and still thin.
 has_data() {
     cmp -n 300K -i 500M:0 "$1" "$dir/data" || fail "$1 has other data"
@@ -59,14 +60,14 @@ cmp "$web/guest.conf" "$dir/before" || fail "guest.conf has changed"
 echo "# a stopped guest"
 applies saved a disk add web 8M
 applies saved a disk grow web 1 +8M
-is 16777216 "$(field '.disks[1].size_bytes')"
+is "$(shown '.disks[1].size_bytes')" 16777216
 applies saved a disk remove web 1
 # A new disk never gets the name of a detached image, whichever volume that is on.
 applies saved a disk add web 1M --on two
-is disk1-2.img "$(field '.disks[1].file')"
+is "$(shown '.disks[1].file')" disk1-2.img
 applies saved a disk remove web 1
 applies saved a disk add web 1M
-is disk1-3.img "$(field '.disks[1].file')"
+is "$(shown '.disks[1].file')" disk1-3.img
 applies saved a disk remove web 1 --delete
 rm "$two/disks/$uuid/disk1-2.img"
 applies saved a disk add web --file disk1.img
@@ -78,38 +79,38 @@ has_data "$two/disks/$uuid/disk0.img"
 [[ ! -e $web/disk0.img ]] || fail "the original is still there"
 applies saved a move web two
 has_data "$two/vms/web/disk0.img"
-is "" "$(find "$one" "$two/disks" -type f)"
+is "$(find "$one" "$two/disks" -type f)" ""
 applies saved a move web one
 grep -q "# kept" "$web/guest.conf" || fail "the comment is lost"
 
 echo "# a running guest"
 expect 0 "" a start web
-pid=$(field .process.pid)
+pid=$(shown .process.pid)
 applies live a disk add web 8M --on two
 applies live a disk add web 8M --bus scsi
 applies live a disk grow web 0 2G
 applies live a cdrom insert web b.iso
 applies live a nic add web br0
 applies live a nic set web 0 --network br1 --link down
-is br1 "$(ip -j link show "$(field '.nics[0].interface')" | jq -r '.[0].master')"
+is "$(ip -j link show "$(shown '.nics[0].interface')" | jq -r '.[0].master')" br1
 applies live a resize web --memory 192M --cpus 2
 applies live a disk remove web 2 --delete
 expect 1 "there is no bridge" a nic add web none
-is "[2,1,201326592,2]" "$(field '[(.disks, .nics | length), .memory_bytes, .cpus]')"
-is "" "$(pending)"
+is "$(shown '[(.disks, .nics | length), .memory_bytes, .cpus]')" "[2,1,201326592,2]"
+is "$(pending)" ""
 
 echo "# moves, and their cancel"
 task=$(a disk move web 0 two --bandwidth 64K --no-wait --json | jq -r .task)
 expect 3 "a move is in progress" a disk grow web 0 3G
 expect 0 "was cancelled" a task cancel "$task"
-is "$two/disks/$uuid/disk1.img" "$(find "$two" -type f)"
+is "$(find "$two" -type f)" "$two/disks/$uuid/disk1.img"
 applies live a disk move web 0 two
 has_data "$two/disks/$uuid/disk0.img"
 applies live a disk move web 0 one
 applies live a move web two
 has_data "$two/vms/web/disk0.img"
-is "" "$(find "$one" "$two/disks" -type f)"
-is "[\"running\",$pid,\"$two\"]" "$(field '[.state, .process.pid, .volume]')"
+is "$(find "$one" "$two/disks" -type f)" ""
+is "$(shown '[.state, .process.pid, .volume]')" "[\"running\",$pid,\"$two\"]"
 ! rm "$two/vms/web/disk0.img" 2>/dev/null || fail "the disk is not protected"
 applies live a cdrom eject web
 
@@ -118,17 +119,17 @@ applies pending a disk add web 8M --bus sata
 applies pending a resize web --memory 128M
 applies pending a nic remove web 0 --timeout 0
 expect 0 "" a set web rng=no
-is "disk.2 memory nic.0 rng" "$(field '[.pending[].key] | sort | join(" ")')"
+is "$(shown '[.pending[].key] | sort | join(" ")')" "disk.2 memory nic.0 rng"
 expect 0 "" a stop web
 expect 0 "" a start web
-is "" "$(pending)"
-is "[3,0,134217728]" "$(field '[(.disks, .nics | length), .memory_bytes]')"
+is "$(pending)" ""
+is "$(shown '[(.disks, .nics | length), .memory_bytes]')" "[3,0,134217728]"
 
 echo "# a stop during a move undoes it"
 task=$(a move web one --bandwidth 64K --no-wait --json | jq -r .task)
 expect 0 "" a stop web
 expect 3 "it has stopped" a task wait "$task"
-is "" "$(find "$one" -type f)"
+is "$(find "$one" -type f)" ""
 has_data "$two/vms/web/disk0.img"
 
 echo "# a stop completes a change that is already in guest.conf"
@@ -139,13 +140,13 @@ for device in nic.0 disk.1; do
     while grep -q "^$device" "$two/vms/web/guest.conf" && kill -0 $!; do sleep 0.1; done
     expect 0 "" a stop web
     wait $! || fail "$device is gone, but its removal has failed"
-    is saved "$(jq -r .applied "$dir/removal")"
+    is "$(jq -r .applied "$dir/removal")" saved
 done
 
 # guest.conf names a disk's volume by its label; an empty one would mean the guest's own.
 truncate -s 1G "$dir/bare.lun"
 "$builddir/mkfs.botella" -q "$dir/bare.lun"
 mount_lun a bare
-knows_bare() { grep -q "has no label" <(a disk add web 1M --on "$dir/a-bare" 2>&1); }
+knows_bare() { grep -q "has no label" <(a disk add web 1M --on "$dir/a/bare" 2>&1); }
 wait_until knows_bare
-expect 3 "has no label" a disk move web 0 "$dir/a-bare"
+expect 3 "has no label" a disk move web 0 "$dir/a/bare"

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Linux sees each change, and has the same machine after a migration and after a failover.
-# shellcheck disable=SC2154 # common.sh sets dir
-# shellcheck source=/dev/null
-source "$(dirname "$0")/common.sh"
-use_lab_guest
-begin_cluster hotplug a b
-web=$dir/a-one/vms/web
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/linux.sh"
+source "$srcdir/tests/devices/common.sh"
+cluster bottle a b
+volume one a b --size 1G
+volume two a b --size 1G
+web=$dir/a/one/vms/web
 
 # Its init prints: "has SECTORS-OF-EACH-DISK / NICS / CPUS / MIB / BOOT."
 make_guest() {
@@ -80,41 +81,41 @@ echo "# a restarted botellad knows the machine, and migrates it"
 kill_hard a
 start_daemon a
 wait_until has_field .state running
-wait_until knows_both a
-is '[1,true]' "$(field '.nics[0] | [.number, has("interface")]')"
+wait_until knows_mounts a 4
+is "$(shown '.nics[0] | [.number, has("interface")]')" '[1,true]'
 expect 0 "" a migrate web b
 sees b "6144 8192 10240 / 1 / 2 / 512"
-is "$boot" "$(boot_on b)"
+is "$(boot_on b)" "$boot"
 
 echo "# a device that the guest releases late"
 applies live a resize web --memory 640M --cpus 3
 applies live a disk grow web 2 6M
 expect 0 "" a pause web
 applies pending a disk remove web 3 --timeout 0
-is disk.3 "$(field '.pending[0].key')"
+is "$(shown '.pending[0].key')" disk.3
 expect 0 "" a resume web
 wait_until has_field .pending "[]"
 sees b "10240 12288 / 1 / 3 / 640"
 expect 0 "" a migrate web a
 sees a "10240 12288 / 1 / 3 / 640"
-is "$boot" "$(boot_on a)"
+is "$(boot_on a)" "$boot"
 
 echo "# failover starts it with what was applied, not with what is pending"
 applies live a disk add web 7M
 applies pending a resize web --memory 256M
-kill_host a
+power_off a
 sees b "10240 12288 14336 / 1 / 3 / 640"
 [[ $(boot_on b) != "$boot" ]] || fail "it has not booted"
 
 echo "# backend = auto: without memory hot-add, mount.botella serves the virtio disks"
 # shellcheck disable=SC2034 # for field
 asked=b
-is '"file" true' \
-    "$(field '.disks[0] | "\(.backend | tojson) \(.backend_reason | test("hot-add"))"')"
+is "$(shown '.disks[0] | "\(.backend | tojson) \(.backend_reason | test("hot-add"))"')" \
+    '"file" true'
 expect 0 "" b stop web
 expect 0 "" b set web memory.max=
 expect 0 "" b start web
-is '["vhost-user","vhost-user","file"] []' "$(field '"\([.disks[].backend]) \(.pending)"')"
+is "$(shown '"\([.disks[].backend]) \(.pending)"')" '["vhost-user","vhost-user","file"] []'
 sees b "10240 12288 14336 / 1 / 3 / 256"
 applies live b disk grow web 0 8M
 sees b "12288 14336 16384 / 1 / 3 / 256"
@@ -125,7 +126,7 @@ sees b "12288 14336 18432 / 1 / 3 / 256"
 applies live b disk remove web 1 --delete --timeout 240
 applies live b disk add web 1M
 sees b "2048 12288 18432 / 1 / 3 / 256"
-is '["vhost-user","file","file"]' "$(field '[.disks[].backend]')"
+is "$(shown '[.disks[].backend]')" '["vhost-user","file","file"]'
 applies live b disk move web 0 two
 applies live b disk grow web 0 10M
 sees b "2048 12288 20480 / 1 / 3 / 256"

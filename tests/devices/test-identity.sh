@@ -3,14 +3,14 @@
 # What is stored about a guest follows a rename, and passes neither to the next guest of its name
 # nor to a copy.  CASES selects some.
 # shellcheck disable=SC2154,SC2317 # common.sh sets dir; the cases are called by name
-# shellcheck source=/dev/null
-source "$(dirname "$0")/common.sh"
-begin_cluster identity a b
-vms=$dir/a-one/vms state=$dir/a/var/lib/botella
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/devices/common.sh"
+cluster bottle a b
+volume one a b --size 1G
+volume two a b --size 1G
+vms=$dir/a/one/vms state=$dir/a/var/lib/botella
 
 create() { expect 0 "" a create "$@" --volume one memory=32M display=none --disk 4M; }
-# get FILTER COMMAND...
-get() { "${@:2}" --json | jq -cr "$1"; }
 gives() { [[ $(get "${@:2}") == "$1" ]]; }
 token() { get .token a token create "$1" --groups "$1"; }
 as() { BOTELLA_TOKEN=$1 "${@:2}"; }
@@ -19,16 +19,16 @@ run_once() { expect 0 "" a start "$1" && expect 0 "" a stop "$1"; }
 replace() { expect 0 "" a rename "$1" "$2" && create "$1" "${@:3}"; }
 # copy GUEST NAME OWNER
 copy() {
-    cp -a "$vms/$1" "$dir/a-one/copy"
-    sed -i "s/^name = .*/name = $2/; s/^owner = .*/owner = $3/" "$dir/a-one/copy/guest.conf"
-    mv "$dir/a-one/copy" "$vms/$2"
+    cp -a "$vms/$1" "$dir/a/one/copy"
+    sed -i "s/^name = .*/name = $2/; s/^owner = .*/owner = $3/" "$dir/a/one/copy/guest.conf"
+    mv "$dir/a/one/copy" "$vms/$2"
     expect 0 "" a list --refresh
     expect 0 "" b list --refresh
 }
 restart() {
     start_daemon a
-    wait_until knows_both a
-    wait_until knows_both b
+    wait_until knows_mounts a 4
+    wait_until knows_mounts b 4
     expect 0 "" a list --refresh
 }
 # The guests of the records about a start or a move.
@@ -42,19 +42,19 @@ case_alarms() {
     copy twin twin2 twins
     wait_until gives 1 "$count" as "$ours" b alarm ls
     for word in volume host a; do create "$word" owner=others; done
-    is 1 "$(get "$count" as "$ours" b alarm ls)"
-    is 1 "$(get "$count" as "$ours" b status)"
-    is "$(get .uuid a show twin)" "$(get '.alarms[0].subjects[1].guest_uuid' as "$ours" a alarm ls)"
+    is "$(get "$count" as "$ours" b alarm ls)" 1
+    is "$(get "$count" as "$ours" b status)" 1
+    is "$(get '.alarms[0].subjects[1].guest_uuid' as "$ours" a alarm ls)" "$(get .uuid a show twin)"
     create maintenance owner=others
     expect 0 "" a host maintenance a on
-    is "[] []" "$(get '"\(.alarms) \(.alarm_details)"' as "$theirs" b status)"
-    is "[]" "$(get .alarms as "$theirs" b alarm ls)"
-    is '["guest.same_uuid"]' "$(get '[.alarm_details[].kind]' as "$ours" b status)"
+    is "$(get '"\(.alarms) \(.alarm_details)"' as "$theirs" b status)" "[] []"
+    is "$(get .alarms as "$theirs" b alarm ls)" "[]"
+    is "$(get '[.alarm_details[].kind]' as "$ours" b status)" '["guest.same_uuid"]'
     expect 0 "" a host maintenance a off
     wait_until gives 2 '.records | length' b history events --type host.maintenance
     for word in "$ours" "$theirs"; do
-        is "[]" "$(get .events as "$word" b events)"
-        is "[]" "$(get .records as "$word" b history events)"
+        is "$(get .events as "$word" b events)" "[]"
+        is "$(get .records as "$word" b history events)" "[]"
     done
     rm -r "$vms/twin2"
 }
@@ -68,14 +68,14 @@ case_deployment() {
     expect 0 "" a create cast --from mould
     wait_until gives "template mould: deployed as cast on volume one" '.records[0].text' \
         b history events --type template.deployed
-    is guest.template "$(get "$kinds" as "$owner" b events)"
-    is guest.template "$(get "$kinds" as "$owner" b history events)"
+    is "$(get "$kinds" as "$owner" b events)" guest.template
+    is "$(get "$kinds" as "$owner" b history events)" guest.template
 }
 
 # follows GUEST COMMAND...: checks a list that takes --guest.
 follows() {
-    is "$1-2" "$(get "$named" b "${@:2}" --guest "$1-2")"
-    is "" "$(get "$named" b "${@:2}" --guest "$1")"
+    is "$(get "$named" b "${@:2}" --guest "$1-2")" "$1-2"
+    is "$(get "$named" b "${@:2}" --guest "$1")" ""
 }
 # with_past GUEST: makes GUEST-2, which was GUEST, and a new GUEST; sets their owners' tokens.
 with_past() {
@@ -88,8 +88,8 @@ with_past() {
 }
 # is_private GUEST COMMAND...
 is_private() {
-    is "" "$(get "$named" as "$second" "${@:2}")"
-    is "$1-2" "$(get "$named" as "$first" "${@:2}")"
+    is "$(get "$named" as "$second" "${@:2}")" ""
+    is "$(get "$named" as "$first" "${@:2}")" "$1-2"
 }
 
 case_events() {
@@ -105,7 +105,7 @@ case_tasks() {
     with_past ta
     is_private ta b tasks
     id=$(get '.tasks[-1].id' as "$first" b tasks)
-    is ta-2 "$(get .target as "$first" b task show "$id")"
+    is "$(get .target as "$first" b task show "$id")" ta-2
     expect 3 "permission denied" as "$second" b task show "$id"
 }
 
@@ -116,7 +116,7 @@ case_history() {
     is_private hi b history events
     expect 0 "" a delete hi --yes
     create hi
-    is '["guest.create"]' "$(get '[.records[].call]' b history audit --guest hi)"
+    is "$(get '[.records[].call]' b history audit --guest hi)" '["guest.create"]'
 }
 
 case_audit() {
@@ -134,7 +134,7 @@ strip_uuids() {
     done
     rm -f "$state/first-names.json"
     restart
-    is ol "$(get "$named" as "$first" a events)"
+    is "$(get "$named" as "$first" a events)" ol
 }
 case_old_files() {
     with_past ol strip_uuids
@@ -143,7 +143,7 @@ case_old_files() {
     kill_hard a
     restart
     is_private ol a tasks
-    is ol-2 "$(get "$named" a events --guest ol-2)"
+    is "$(get "$named" a events --guest ol-2)" ol-2
 }
 
 case_copy() {
@@ -153,14 +153,14 @@ case_copy() {
     run_once co
     expect 0 "" a history events
     copy co co2 copier
-    is "" "$(get "$named" as "$theirs" b history events)"
-    is "" "$(get "$named" as "$theirs" b events)"
-    is "" "$(get "$named" b history events --guest co2)"
-    is co "$(get "$named" b history events --guest co)"
+    is "$(get "$named" as "$theirs" b history events)" ""
+    is "$(get "$named" as "$theirs" b events)" ""
+    is "$(get "$named" b history events --guest co2)" ""
+    is "$(get "$named" b history events --guest co)" co
     expect 3 "same UUID" a start co2
     rm -r "$vms/co2"
     expect 0 "" a list --refresh
-    is "[]" "$(get '[.records[] | select(.outcome == "failed")]' a history audit --guest co)"
+    is "$(get '[.records[] | select(.outcome == "failed")]' a history audit --guest co)" "[]"
 }
 
 case_logs() {
@@ -174,7 +174,7 @@ case_logs() {
     run_once lo-2
     expect 0 "" a rename lo-2 lo-3
     run_once lo-3
-    is 2 "$(grep -l private "$state"/log/lo-3.*.log | wc -l)"
+    is "$(grep -l private "$state"/log/lo-3.*.log | wc -l)" 2
 }
 
 states() { for name; do get .state a show "$name"; done | xargs; }
@@ -192,7 +192,7 @@ case_drain() {
     expect 0 "" a delete gone --yes
     create gone
     expect 0 "" a host undrain
-    is "running stopped stopped running" "$(states dr-2 dr gone older)"
+    is "$(states dr-2 dr gone older)" "running stopped stopped running"
     for name in dr-2 older; do expect 0 "" a stop "$name"; done
 }
 
@@ -205,15 +205,15 @@ pending() {
     start_daemon a
     wait_until grep -q "\"$1\"" "$dir/a/run/botella/started.json"
     kill -STOP "${running[a]}"
-    cp -a "$vms/$1" "$dir/a-one/copy"
-    sed -i "s/^uuid = .*/uuid = $(</proc/sys/kernel/random/uuid)/" "$dir/a-one/copy/guest.conf"
+    cp -a "$vms/$1" "$dir/a/one/copy"
+    sed -i "s/^uuid = .*/uuid = $(</proc/sys/kernel/random/uuid)/" "$dir/a/one/copy/guest.conf"
     sed -i "s/^name = .*/name = $1-2/" "$vms/$1/guest.conf"
     mv "$vms/$1" "$vms/$1-2"
-    mv "$dir/a-one/copy" "$vms/$1"
+    mv "$dir/a/one/copy" "$vms/$1"
 }
 starts_renamed() {
     wait_until either_runs "$1" "$1-2"
-    is "stopped running" "$(states "$1" "$1-2")"
+    is "$(states "$1" "$1-2")" "stopped running"
     expect 0 "" a stop "$1-2"
     expect 0 "" a set "$1" start=manual
     expect 0 "" a set "$1-2" start=manual
@@ -246,22 +246,19 @@ case_rehearsal() {
     mv "$dir/rehearsal.json" "$state"
     restart
     wait_until test ! -e "$state/rehearsal.json"
-    is "stopped stopped" "$(states "$clone" kept)"
+    is "$(states "$clone" kept)" "stopped stopped"
     expect 0 "" b stop re
 }
 
 case_timeline() {
     create ti
     expect 0 "" b start ti
-    kill_host b
+    power_off b
     wait_until gives "a running" '"\(.host) \(.state)"' a show ti
     expect 0 "" a stop ti
     replace ti ti-2
-    is '["ti-2"]' "$(get '[.[].guests | keys[]]' a failover history)"
+    is "$(get '[.[].guests | keys[]]' a failover history)" '["ti-2"]'
 }
 
-for one in ${CASES:-alarms events tasks history audit old_files copy logs drain autostart \
-    autostart_file deployment rehearsal timeline}; do
-    echo "# $one"
-    "case_$one"
-done
+run_cases alarms events tasks history audit old_files copy logs drain autostart \
+    autostart_file deployment rehearsal timeline

@@ -3,19 +3,19 @@
 # A move counts what it copies, and deletes no file without proof.  Host a moves a stopped guest
 # that is named after the case, and host b interferes.  CASES selects some.
 # shellcheck disable=SC2154,SC2317 # common.sh sets dir; the cases are called by name
-# shellcheck source=/dev/null
-source "$(dirname "$0")/common.sh"
-begin_cluster move-proof a b
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/devices/common.sh"
+cluster bottle a b
+volume one a b --size 1G
+volume two a b --size 1G
 head -c 8M /dev/urandom >"$dir/data"
 
-get() { "${@:2}" --json | jq -cr "$1"; }
-is_stopped() { grep -q '^State:.T' "/proc/${running[a]}/status"; }
 has_data() { cmp -n 8M "$dir/data" "$1" || fail "line ${BASH_LINENO[0]}: $1 has lost its data"; }
-scribble() { printf news | dd of="$1" bs=1M seek=9 conv=notrunc,fsync status=none; }
-has_news() { is news "$(dd if="$1" bs=1 skip=9M count=4 status=none | tr -d '\0')"; }
+change_disk() { printf news | dd of="$1" bs=1M seek=9 conv=notrunc,fsync status=none; }
+has_news() { is "$(dd if="$1" bs=1 skip=9M count=4 status=none | tr -d '\0')" news; }
 is_absent() { [[ ! -e $1 ]] || fail "line ${BASH_LINENO[0]}: $1 is left"; }
 is_settled() { [[ ! -e $journal ]]; }
-has_alarm() { [[ $(get '.alarms[]' a status) == *"guest $g has an unfinished move"*"$1"* ]]; }
+is_unfinished() { [[ $(get '.alarms[]' a status) == *"guest $g has an unfinished move"*"$1"* ]]; }
 
 # move_until PLACE [VERB...]
 move_until() {
@@ -23,7 +23,7 @@ move_until() {
     echo "move.$1" >"$dir/a/run/botella/debug-stop"
     a "${@:2}" >"$dir/move.log" 2>&1 &
     running[move]=$!
-    wait_until is_stopped
+    wait_until is_halted a
 }
 # goes_on succeeds|fails WORDS
 goes_on() {
@@ -31,14 +31,14 @@ goes_on() {
     kill -CONT "${running[a]}"
     wait "${running[move]}" || outcome=fails
     unset "running[move]"
-    is "$1" $outcome
+    is $outcome "$1"
     grep -qF -- "$2" "$dir/move.log" || fail "the move does not say: $2"
 }
 crash() {
     kill_hard a
     kill_hard move
     start_daemon a
-    wait_until knows_both a
+    wait_until knows_mounts a 4
 }
 edit_journal() { jq "$1" "$journal" >"$dir/journal" && cp "$dir/journal" "$journal"; }
 was_told() { [[ $(a events) == *"guest $g: files of its move"*"$1"* ]]; }
@@ -53,16 +53,16 @@ keeps() {
 # First in the alphabet: what other cases delete is freed in the background, after the filler.
 case_a_clone() {
     expect 0 "" a clone "$g" linked
-    is $((8 << 20)) "$(get .bytes a move linked two --dry-run)"
-    is $((8 << 20)) "$(get .bytes a disk move linked 0 two --dry-run)"
+    is "$(get .bytes a move linked two --dry-run)" $((8 << 20))
+    is "$(get .bytes a disk move linked 0 two --dry-run)" $((8 << 20))
     for left in 64 4; do # the first file on a new volume also takes space for metadata
-        fallocate -l $(($(stat -f -c '%a * %S' "$dir/a-two") - (left << 20))) "$dir/a-two/fill$left"
+        fallocate -l $(($(stat -f -c '%a * %S' "$dir/a/two") - (left << 20))) "$dir/a/two/fill$left"
     done
     expect 3 "are needed" a move linked two
-    rm "$dir"/a-two/fill{64,4}
+    rm "$dir"/a/two/fill{64,4}
     wait_until a move linked two --dry-run
-    is $((8 << 20)) "$(get .bytes a move linked two)"
-    has_data "$dir/b-two/vms/linked/disk0.img"
+    is "$(get .bytes a move linked two)" $((8 << 20))
+    has_data "$dir/b/two/vms/linked/disk0.img"
 }
 
 case_snapshot_of_a_copy() {
@@ -94,8 +94,8 @@ case_inodes_reused() {
     local n
     for n in {1..14}; do
         expect 0 "" a create "g$n" --volume one memory=32M --disk 4M
-        ((n % 2)) || echo text >"$dir/a-one/file$n"
-        echo text | dd of="$dir/b-one/vms/g$n/disk0.img" conv=notrunc,fsync status=none
+        ((n % 2)) || echo text >"$dir/a/one/file$n"
+        echo text | dd of="$dir/b/one/vms/g$n/disk0.img" conv=notrunc,fsync status=none
         expect 0 "" a move "g$n" two
     done
 }
@@ -105,13 +105,13 @@ case_twin() {
     cp -a "$old" "$old-2"
     sed -i "s/^name = .*/name = $g-2/" "$old-2/guest.conf"
     expect 3 "has the same UUID" a disk move "$g-2" 0 one
-    has_data "$dir/b-two/disks/$uuid/disk0.img"
+    has_data "$dir/b/two/disks/$uuid/disk0.img"
     rm -r "$old-2"
 }
 
 case_lent() {
     cp "$dir/data" "$old/tools.iso"
-    expect 0 "" a create borrower --volume one memory=32M "cdrom.0.file=$dir/a-one/vms/$g/tools.iso"
+    expect 0 "" a create borrower --volume one memory=32M "cdrom.0.file=$dir/a/one/vms/$g/tools.iso"
     expect 3 "guest borrower uses" a move "$g" two
 }
 
@@ -124,7 +124,7 @@ case_open() {
 
 case_written() {
     move_until copy
-    scribble "$old/disk0.img"
+    change_disk "$old/disk0.img"
     goes_on fails "disk0.img was changed during the move"
     has_news "$old/disk0.img"
     is_absent "$new"
@@ -132,7 +132,7 @@ case_written() {
 
 case_written_late() {
     move_until clean disk move "$g" 0 two
-    scribble "$old/disk0.img"
+    change_disk "$old/disk0.img"
     goes_on succeeds "kept on both sides"
     has_news "$old/disk0.img"
 }
@@ -141,7 +141,7 @@ case_opened_late() {
     move_until clean
     exec 7<>"$old/disk0.img"
     goes_on succeeds "in use on host b"
-    wait_until has_alarm "in use on host b"
+    wait_until is_unfinished "in use on host b"
     expect 3 "unfinished move" a rename "$g" other
     exec 7>&-
     wait_until is_settled
@@ -154,14 +154,14 @@ case_new_file() {
     echo text >"$old/notes"
     goes_on fails "notes was created during the move"
     expect 0 "" a move "$g" two
-    is text "$(<"$new/notes")"
+    is "$(<"$new/notes")" text
 }
 
 case_set() {
     move_until copy
     expect 0 "" b set "$g" tags=late
     goes_on succeeds moved
-    is "two late" "$(get '"\(.volume_label) \(.tags)"' a show "$g")"
+    is "$(get '"\(.volume_label) \(.tags)"' a show "$g")" "two late"
 }
 
 case_bad_copy() {
@@ -173,7 +173,7 @@ case_bad_copy() {
 
 case_copy_lost() {
     move_until committed disk move "$g" 0 two
-    rm "$dir/b-two/disks/$uuid/disk0.img"
+    rm "$dir/b/two/disks/$uuid/disk0.img"
     keeps "$old/disk0.img" "is missing"
 }
 
@@ -218,7 +218,7 @@ stays_until_repaired() {
     cp "$journal" "$dir/good"
     edit_journal "$1"
     crash
-    wait_until has_alarm "$2"
+    wait_until is_unfinished "$2"
     has_data "$old/disk0.img"
     cp "$dir/good" "$journal"
     wait_until is_settled
@@ -228,10 +228,10 @@ case_unreadable() { stays_until_repaired '.items = 7' "$g.json"; }
 case_unmounted() { stays_until_repaired '.to = "three"' "volume three is not mounted"; }
 case_other_volume() { stays_until_repaired '.to_uuid = .uuid' "is not the one of the move"; }
 
-for g in ${CASES:-$(declare -F | sed -n 's/.* case_//p')}; do
-    echo "# $g"
-    old=$dir/b-one/vms/$g new=$dir/b-two/vms/$g journal=$dir/b-one/.moves/$g.json
+before_case() {
+    g=$1
+    old=$dir/b/one/vms/$g new=$dir/b/two/vms/$g journal=$dir/b/one/.moves/$g.json
     uuid=$(get .uuid a create "$g" --volume one memory=32M --disk 16M)
     dd if="$dir/data" of="$old/disk0.img" bs=1M conv=notrunc,fsync status=none
-    "case_$g"
-done
+}
+run_cases

@@ -3,17 +3,20 @@
 # Moves of disks that have snapshots: their content, their times, the space that they share, and
 # the next backup.  CASES selects some cases, and KILL is "daemon", "host" or both.
 # shellcheck disable=SC2154,SC2317 # common.sh sets dir; the cases are called by name
-# shellcheck source=/dev/null
-source "$(dirname "$0")/tiers.sh"
-begin_cluster move-snapshots a b
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/devices/tiers.sh"
+cluster bottle a b
+volume one a b --size 1G
+volume two a b --size 1G
 read -ra kills <<<"${KILL:-daemon host}"
 mkdir "$dir/nas"
 
-# scribble N OFFSET LENGTH, in units of 64 KiB
-scribble() { dd if=/dev/urandom of="$(image "$1")" bs=64K seek="$2" count="$3" conv=notrunc,fsync \
+# change_disk N OFFSET LENGTH, in units of 64 KiB
+change_disk() { dd if=/dev/urandom of="$(image "$1")" bs=64K seek="$2" count="$3" \
+    conv=notrunc,fsync \
     iflag=fullblock status=none; }
 used() { du -k "$(image 0)" | cut -f 1; }
-beside() { [[ $(image 0) == "$dir/b-one/"* ]] && echo two || echo one; }
+beside() { [[ $(image 0) == "$dir/b/one/"* ]] && echo two || echo one; }
 state() {
     local name
     for name in "" $(listed); do cksum <"$(image 0 "$name")"; done
@@ -24,32 +27,32 @@ state() {
 # 16 MiB, and then 1 MiB more for each state; it grows, shrinks and gets a hole.
 new() {
     expect 0 "" a create "$g" --volume one memory=32M --disk 32M "$@"
-    scribble 0 0 256
+    change_disk 0 0 256
     expect 0 "" a snapshot create "$g" s1
-    scribble 0 16 16
+    change_disk 0 16 16
     fallocate -p -o 4M -l 2M "$(image 0)"
     truncate -s 40M "$(image 0)"
     expect 0 "" a snapshot create "$g" s2
     expect 0 "" a snapshot create "$g" same
     truncate -s 24M "$(image 0)"
-    scribble 0 300 16
+    change_disk 0 300 16
     expect 0 "" a snapshot create "$g" s3
-    scribble 0 8 16
+    change_disk 0 8 16
 }
 # moves COMMAND...: nothing differs afterwards, and it takes no more space.
 moves() {
     local before kib
     before=$(state) kib=$(used)
     expect 0 "with its snapshots" a "$@" --json
-    is $((19 << 20)) "$(jq .bytes "$dir/last.out")"
-    is "$before" "$(state)"
+    is "$(jq .bytes "$dir/last.out")" $((19 << 20))
+    is "$(state)" "$before"
     echo "# $*: $kib KiB before, $(used) KiB after"
     (($(used) <= kib + 256)) || fail "the snapshots no longer share their data"
 }
 # backs_up CHANGED: the backup reads that many units, and is right.
 backs_up() {
     local summary='.guests[0] | [.kind, (.read_bytes / 65536 | floor)]'
-    is "[\"incremental\",$1]" "$(get "$summary" a backup run "$g" --to "$dir/nas")"
+    is "$(get "$summary" a backup run "$g" --to "$dir/nas")" "[\"incremental\",$1]"
     expect 0 "" a restore "$g" --from "$dir/nas" --as check --volume one
     cmp "$(image 0)" "$(g=check image 0)" || fail "the backup differs from the disk"
     expect 0 "" a delete check --all --purge --yes
@@ -60,11 +63,11 @@ case_stopped() {
     moves disk move "$g" 0 two
     moves disk move "$g" 0 one
     moves move "$g" two
-    [[ ! -e $dir/b-one/vms/$g ]] || fail "files are left on the old volume"
+    [[ ! -e $dir/b/one/vms/$g ]] || fail "files are left on the old volume"
     moves disk move "$g" 0 one
     expect 0 "" b rollback "$g" s2 --yes
     cmp "$(image 0)" "$(image 0 s2)" || fail "the rollback has other data"
-    is one "$(get '.disks[0].volume' b show "$g")"
+    is "$(get '.disks[0].volume' b show "$g")" one
     expect 0 "" b clone "$g" past --snapshot s1
     cmp "$(g=past image 0)" "$(image 0 s1)" || fail "the clone has other data"
 }
@@ -80,7 +83,7 @@ running_with() {
         applies live a $words
         echo "# $1, $words: $kib KiB before, $(used) KiB after," \
             "paused for $(jq .downtime_ms "$dir/last.out") ms"
-        is "$before" "$(state)"
+        is "$(state)" "$before"
         (($(used) <= kib + 256)) || fail "the snapshots no longer share their data"
     done
     expect 0 "" a migrate "$g" b
@@ -95,10 +98,10 @@ case_backup() {
     new
     expect 0 "" a backup run "$g" --to "$dir/nas"
     for words in "disk move $g 0 two" "disk move $g 0 one" "move $g two"; do
-        scribble 0 100 2
+        change_disk 0 100 2
         # shellcheck disable=SC2086 # several words
         expect 0 "" a $words
-        scribble 0 200 1
+        change_disk 0 200 1
         backs_up 3
     done
     expect 0 "" a move "$g" one
@@ -109,41 +112,41 @@ case_backup() {
 case_backup_meanwhile() {
     new
     expect 0 "" a backup run "$g" --to "$dir/nas"
-    scribble 0 100 2
+    change_disk 0 100 2
     expect 0 "" a move "$g" two --bandwidth 2M --no-wait
-    wait_until test -e "$dir/b-two/vms/$g/disk0.img"
+    wait_until test -e "$dir/b/two/vms/$g/disk0.img"
     expect 3 "unfinished move" a snapshot create "$g" early
     expect 3 "unfinished move" a snapshot delete "$g" s1
     expect 0 "" a backup run "$g" --to "$dir/nas"
     ! is_settled || fail "the move has ended before the backup"
     wait_until is_settled
-    [[ ! -e $dir/b-one/vms/$g ]] || fail "the guest has not moved"
+    [[ ! -e $dir/b/one/vms/$g ]] || fail "the guest has not moved"
     backs_up 0
 }
 
 case_detached() {
     new
     expect 0 "" a disk add "$g" 1M --on two
-    scribble 1 0 1
+    change_disk 1 0 1
     expect 0 "" a snapshot create "$g" both
     expect 0 "" a disk remove "$g" 1
     expect 0 "" a move "$g" two
     expect 0 "" a move "$g" one
-    is "" "$(find "$dir/b-two" -path "*/$g/*" -o -path "*/$(get .uuid a show "$g")*")"
+    is "$(find "$dir/b/two" -path "*/$g/*" -o -path "*/$(get .uuid a show "$g")*")" ""
     expect 0 "" a rollback "$g" both --yes
-    is '[null,null]' "$(get '[.disks[].missing]' a show "$g")"
+    is "$(get '[.disks[].missing]' a show "$g")" '[null,null]'
 }
 
 # The copy lacks a snapshot that somebody has taken of the original after the last look.
 case_late_snapshot() {
     new
     stop_at move.paused disk move "$g" 0 two
-    expect 0 "" b snapshot create "$dir/b-one/vms/$g/disk0.img" late
+    expect 0 "" b snapshot create "$dir/b/one/vms/$g/disk0.img" late
     goes_on succeeds
     grep -q "has snapshot late" "$dir/command.log" || fail "the original is not said to be kept"
-    expect 0 "" b snapshot delete "$dir/b-one/vms/$g/disk0.img" late
+    expect 0 "" b snapshot delete "$dir/b/one/vms/$g/disk0.img" late
     wait_until is_settled
-    is "s1 s2 s3 same" "$(parts 0)"
+    is "$(parts 0)" "s1 s2 s3 same"
 }
 
 case_crashes() {
@@ -154,11 +157,11 @@ case_crashes() {
         for place in snapshot copy paused cleared committed clean dropped; do
             echo "# the $kill dies at $place of a disk"
             stop_at "move.$place" disk move "$g" 0 "$(beside)"
-            is "s1 s2 same s3" "$(listed)"
+            is "$(listed)" "s1 s2 same s3"
             crash "$kill"
             come_back "$kill"
             wait_until is_settled
-            is "$before" "$(state)"
+            is "$(state)" "$before"
         done
         [[ $(beside) == two ]] || expect 0 "" a disk move "$g" 0 one
         for place in snapshot paused committed clean; do
@@ -168,9 +171,9 @@ case_crashes() {
             come_back "$kill"
             wait_until is_settled
             expect 0 "" b list --refresh
-            is 1 "$(compgen -G "$dir/b-*/vms/$g" | wc -l)"
-            is "$before" "$(state)"
-            is true "$(get '.changes != null' a rollback "$g" s1 --dry-run)"
+            is "$(compgen -G "$dir/b/*/vms/$g" | wc -l)" 1
+            is "$(state)" "$before"
+            is "$(get '.changes != null' a rollback "$g" s1 --dry-run)" true
         done
         [[ $(beside) == two ]] || expect 0 "" a move "$g" one
     done

@@ -2,11 +2,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Moves of a guest that writes and flushes all the time, with botellad or the host killed at each
 # step.  No record that the guest has reported is lost, and no file is left over.
-# shellcheck disable=SC2154,SC2034 # common.sh sets dir and reads asked
-# shellcheck source=/dev/null
-source "$(dirname "$0")/common.sh"
-use_lab_guest
-begin_cluster move a b
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/linux.sh"
+source "$srcdir/tests/devices/common.sh"
+cluster bottle a b
+volume one a b --size 1G
+volume two a b --size 1G
 host=a other=b asked=a
 read -ra places <<<"${PLACES:-copy paused cleared committed pivot resume clean}"
 
@@ -14,24 +15,23 @@ records() { console | awk '$1 == "record" && NF == 4 && $4 + 0 == $2 + 0 { print
 last_record() { records | sort -n | tail -n 1; }
 passed() { (($(last_record) + 0 >= $1)); }
 goes_on() { wait_until passed $(($(last_record) + 10)); }
-files_named() { find "$dir/$host"-{one,two}/ -name "$1"; }
+files_named() { find "$dir/$host"/{one,two}/ -name "$1"; }
 is_settled() { [[ -z $(files_named .moves) ]] && has_field .state running; }
-volume_of() { [[ $(files_named "$1") == "$dir/$host-one/"* ]] && echo one || echo two; }
+volume_of() { [[ $(files_named "$1") == "$dir/$host/one/"* ]] && echo one || echo two; }
 beside() { [[ $(volume_of "$1") == one ]] && echo two || echo one; }
-is_stopped() { grep -q '^State:.T' "/proc/${running[$1]}/status"; }
 
 verify() {
     local count
     wait_until is_settled
     goes_on
     count=$(last_record)
-    is 1 "$(files_named disk0.img | wc -l)"
-    is 1 "$(files_named '*guest.conf*' | wc -l)"
-    is 1 "$(files_named run.json | wc -l)"
-    is "[]" "$(field .pending)"
-    is "" "$(records | sort -n | uniq -d)"
-    is "$count" "$(od -An -v -w4096 -tu8 -N $((count * 4096)) "$(files_named disk0.img)" |
-        awk '$1 != 0 && $2 == NR - 1 { n++ } END { print n }')"
+    is "$(files_named disk0.img | wc -l)" 1
+    is "$(files_named '*guest.conf*' | wc -l)" 1
+    is "$(files_named run.json | wc -l)" 1
+    is "$(shown .pending)" "[]"
+    is "$(records | sort -n | uniq -d)" ""
+    is "$(od -An -v -w4096 -tu8 -N $((count * 4096)) "$(files_named disk0.img)" |
+        awk '$1 != 0 && $2 == NR - 1 { n++ } END { print n }')" "$count"
 }
 
 # move_until PLACE disk|guest
@@ -41,16 +41,16 @@ move_until() {
     echo "move.$1" >"$dir/$host/run/botella/debug-stop"
     on "$host" "${words[@]}" >"$dir/move.log" 2>&1 &
     running[move]=$!
-    wait_until is_stopped "$host"
+    wait_until is_halted "$host"
 }
 
 expect 0 "" a create web --volume one memory=128M boot.kernel=vmlinuz boot.initrd=initrd.gz \
     "boot.append=console=ttyS0 quiet no_timer_check panic=-1 guest.pause_ms=20" failover.limit=0 \
     nic.0.network=br0 "${DISK_KEY:-disk.0.iops=100000}" --disk 256M
-guest_image_make "$dir/a-one/vms/web"
+guest_image_make "$dir/a/one/vms/web"
 expect 0 "" a start web
 verify
-is "${BACKEND:-file}" "$(field '.disks[0].backend')"
+is "$(shown '.disks[0].backend')" "${BACKEND:-file}"
 
 echo "# moves and migrations in turn"
 applies live b disk move web 0 two
@@ -78,33 +78,33 @@ verify
 for what in ${WHAT:-disk guest}; do
     for place in "${places[@]}"; do
         echo "# botellad is killed at $place of a $what"
-        pid=$(field .process.pid)
+        pid=$(shown .process.pid)
         move_until "$place" "$what"
         kill_hard "$host"
         kill_hard move
         start_daemon "$host"
         verify
-        is "$pid" "$(field .process.pid)"
+        is "$(shown .process.pid)" "$pid"
     done
 done
 
 for what in ${WHAT:-disk guest}; do
     for place in "${places[@]}"; do
         echo "# the host dies at $place of a $what"
-        wait_until knows_both "$other"
+        wait_until knows_mounts "$other" 4
         move_until "$place" "$what"
-        kill_host "$host"
+        power_off "$host"
         kill_hard move
         read -r host other <<<"$other $host"
         asked=$host
         verify
-        start_host "$other"
+        power_on "$other" one two
         on "$host" host release "$other" &>/dev/null || : # it may be quarantined
     done
 done
 
 echo "# a destination that fills up"
-to=$dir/$host-$(beside disk0.img)
+to=$dir/$host/$(beside disk0.img)
 move_until copy disk
 dd if=/dev/zero of="$to/filler" bs=1M status=none 2>/dev/null || :
 wait_until passed $(($(last_record) + 600)) # beyond what the copy has reserved
@@ -123,10 +123,10 @@ expect 0 "" on "$host" set web firmware=uefi
 expect 0 "" on "$host" start web
 expect 0 "" on "$host" pause web
 applies live on "$host" move web "$(beside guest.conf)"
-is paused "$(field .state)"
-is "" "$(find "/proc/$(field .process.pid)/fd" -lname "$dir/$host-$(beside guest.conf)/*")"
+is "$(shown .state)" paused
+is "$(find "/proc/$(shown .process.pid)/fd" -lname "$dir/$host/$(beside guest.conf)/*")" ""
 expect 0 "" on "$host" resume web
-wait_until knows_both "$host"
+wait_until knows_mounts "$host" 4
 expect 0 "" on "$host" migrate web "$other"
 
 echo "# after a paused move, QEMU before 9.0 cannot be told that a vhost-user disk has grown"

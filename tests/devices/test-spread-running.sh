@@ -2,11 +2,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A guest writes each record to a disk on one volume, and then to a disk on the other.  So in any
 # snapshot or clone of one instant, the first disk has as many records as the second, or one more.
-# shellcheck disable=SC2154,SC2034 # common.sh sets dir; tiers.sh reads g
-# shellcheck source=/dev/null
-source "$(dirname "$0")/tiers.sh"
-use_lab_guest
-begin_cluster spread-running a b
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/linux.sh"
+source "$srcdir/tests/devices/tiers.sh"
+cluster bottle a b
+volume one a b --size 1G
+volume two a b --size 1G
 g=web
 
 count() {
@@ -36,7 +37,7 @@ is_complete() {
     least=$(last_record)
     for n in 0 1; do
         file=$(image $n)
-        (($(count "$dir/a-${file#"$dir"/b-}" || :) >= least)) || fail "disk $n has lost records"
+        (($(count "$dir/a/${file#"$dir"/b-}" || :) >= least)) || fail "disk $n has lost records"
     done
 }
 
@@ -46,7 +47,7 @@ guest.second=/dev/vdb" \
     failover.limit=0 disk.0.backend=file --disk 256M
 expect 0 "" a disk add web 256M --on two
 expect 0 "" a set web disk.1.backend=vhost-user
-guest_image_make "$dir/a-one/vms/web"
+guest_image_make "$dir/a/one/vms/web"
 expect 0 "" a start web --on a
 writes
 
@@ -60,11 +61,11 @@ expect 0 "" b clone web twin
 g=twin is_instant "$least"
 expect 0 "" a pause web
 expect 0 "" a snapshot create web paused
-is paused "$(field .state)"
+is "$(shown .state)" paused
 expect 0 "" a resume web
 expect 3 "shut it down first" b rollback web s1 --yes
 
-pid=$(field .process.pid)
+pid=$(shown .process.pid)
 for place in journal paused part taken resumed end; do
     echo "# botellad is killed at $place"
     stop_at "snapshot.$place" snapshot create web half
@@ -72,7 +73,7 @@ for place in journal paused part taken resumed end; do
     come_back daemon
     wait_until is_settled
     writes
-    is "$pid s1 s2 s3 s4 s5 paused" "$(field .process.pid) $(listed)"
+    is "$(shown .process.pid) $(listed)" "$pid s1 s2 s3 s4 s5 paused"
 done
 
 echo "# moves with the snapshots, by both backends"
@@ -84,17 +85,17 @@ for words in "disk move web 0 two" "disk move web 1 one" "move web two" "disk mo
     applies live a $words
     echo "# $words: paused for $(jq .downtime_ms "$dir/last.out") ms"
     is_complete
-    is "$before" "$(sums)"
+    is "$(sums)" "$before"
 done
 for place in copy paused committed pivot; do
     echo "# botellad is killed at $place of a move"
-    [[ $(image 0) == "$dir/b-one/"* ]] && to=two || to=one
+    [[ $(image 0) == "$dir/b/one/"* ]] && to=two || to=one
     stop_at "move.$place" disk move web 0 "$to"
     crash daemon
     come_back daemon
     wait_until is_settled
     is_complete
-    is "$pid $before" "$(field .process.pid) $(sums)"
+    is "$(shown .process.pid) $(sums)" "$pid $before"
 done
 
 echo "# the host dies between two parts"
@@ -104,7 +105,7 @@ asked=b
 wait_until has_field .host b
 wait_until is_settled
 wait_until has_field .state running
-is "$before" "$(sums)"
+is "$(sums)" "$before"
 expect 0 "" b stop web
 expect 0 "" b rollback web s3 --yes
 for n in 0 1; do cmp "$(image $n)" "$(image $n s3)" || fail "disk $n was not rolled back"; done

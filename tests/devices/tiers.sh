@@ -1,12 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash disable=SC2154 # common.sh sets dir; the test sets g, the guest's name
+# shellcheck shell=bash disable=SC2154 # the rig sets the shared variables
 # For the tests of guests whose disks are on both volumes.  Host a does the work.
-# shellcheck source=/dev/null
-source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
+source "$srcdir/tests/devices/common.sh"
 
-get() { "${@:2}" --json | jq -cr "$1"; }
-is_stopped() { grep -q '^State:.T' "/proc/${running[a]}/status"; }
-is_settled() { ! compgen -G "$dir/b-*/.moves/*.json"; }
+is_settled() { ! compgen -G "$dir/b/*/.moves/*.json"; }
 listed() {
     get '[.[].snapshot | select(startswith("backup-") | not)] | join(" ")' b snapshot ls "$g"
 }
@@ -14,9 +11,9 @@ listed() {
 # image N [SNAPSHOT]: the only file of disk N of the guest, as host b sees it.
 image() {
     local uuid found
-    uuid=$(sed -n 's/^uuid = //p' "$dir"/b-*/vms/"$g"/guest.conf)
-    found=$(compgen -G "$dir/b-*/vms/$g/disk$1.img" || :)
-    found+=$(compgen -G "$dir/b-*/disks/$uuid/disk$1.img" || :)
+    uuid=$(sed -n 's/^uuid = //p' "$dir"/b/*/vms/"$g"/guest.conf)
+    found=$(compgen -G "$dir/b/*/vms/$g/disk$1.img" || :)
+    found+=$(compgen -G "$dir/b/*/disks/$uuid/disk$1.img" || :)
     [[ -f $found ]] || fail "disk $1 of $g is not exactly one file: $found"
     echo "${found%/*}${2:+/.snapshots/$2}/disk$1.img"
 }
@@ -31,7 +28,7 @@ stop_at() {
     echo "$1" >"$dir/a/run/botella/debug-stop"
     a "${@:2}" >"$dir/command.log" 2>&1 &
     running[command]=$!
-    wait_until is_stopped
+    wait_until is_halted a
 }
 # goes_on succeeds|fails
 goes_on() {
@@ -43,23 +40,16 @@ goes_on() {
 }
 # crash daemon|host
 crash() {
-    if [[ $1 == host ]]; then kill_host a; else kill_hard a; fi
+    if [[ $1 == host ]]; then power_off a; else kill_hard a; fi
     kill_hard command
 }
 # come_back daemon|host
 come_back() {
-    if [[ $1 == host ]]; then start_host a; else start_daemon a; fi
-    wait_until knows_both a
-    wait_until knows_both b
+    if [[ $1 == host ]]; then power_on a one two; else start_daemon a; fi
+    wait_until knows_mounts a 4
+    wait_until knows_mounts b 4
     b host release a &>/dev/null || : # it may be quarantined
 }
 
-# run_cases: all functions case_*, or those that CASES names, each with a guest of its own.
-run_cases() {
-    local name
-    for name in ${CASES:-$(compgen -A function case_ | cut -c 6-)}; do
-        echo "# $name"
-        g=${name//_/-}
-        "case_$name"
-    done
-}
+# Each case has a guest of its own.
+before_case() { g=${1//_/-}; }
