@@ -1,22 +1,15 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Traces the loops of three botellads: they touch no file on a disk, and wait for no program.
-# shellcheck disable=SC2154 # common.sh sets dir and builddir
-set -euo pipefail
-# shellcheck source=tests/plan/three-hosts.sh
-source "$(dirname "$0")/../plan/three-hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 need strace setpriv
 strace -o /dev/null true || skip "cannot trace"
 
-# Without -f, strace follows only the main thread.
-start_host() {
-    env -C "$dir" strace -D -y -s 0 -o "$dir/$1.trace" \
-        -e trace=%file,%desc,%process,clock_nanosleep \
-        "$builddir/daemon/botellad" --root "$dir/$1" --stderr >>"$dir/$1.log" 2>&1 &
-    running[$1]=$!
-    wait_until "$1" status
-    chmod 755 "$dir/$1"
+# Without -f, strace follows only the main thread.  $3 is the value of --root.
+traced() {
+    exec strace -D -y -s 0 -o "$3.trace" -e trace=%file,%desc,%process,clock_nanosleep "$@"
 }
+launcher_of=([a]=traced [b]=traced [c]=traced)
 
 # Prints the calls after start-up that may block.  Passing a descriptor on does not, and the
 # kernel keeps mount points and the folders above the run directory in memory.
@@ -37,8 +30,12 @@ each() {
     while read -ra words; do expect 0 "" "${words[@]}"; done
 }
 
-three_hosts loop-files here,other
-mount_volume a cold
+ip link add lan type bridge
+cluster bottle a=alpha b=beta --zone here
+add_host c=gamma --standby --zone here,other
+volume here a b c
+for host in a b c; do wait_until sees_alive $host 2; done
+volume cold a
 wait_until a volume show cold
 printf 'allow.here.bridge = %s\n' lan botella-island >"$dir/c/etc/botella/guest-policy.conf"
 install -m 600 /dev/stdin "$dir/a/etc/botella/directory.credentials" <<<$'user = u\npassword = p'
@@ -101,16 +98,16 @@ expect 1 "cannot check" a directory check
 expect 0 "" a directory rm
 
 echo "# a crash and a failover"
-wait_until runs_on a traced alpha
+wait_until state_is a traced running alpha
 pid=$(qemu_of a traced)
 kill -9 "$pid"
 wait_until jq -e ".pid > 0 and .pid != $pid and .state == \"running\"" \
     "$dir/a/run/botella/guests/traced/state.json"
 wait_until holds 'any(.hosts[].guests[]; .prestarted)' a failover plan
 pid=$(qemu_of a traced)
-kill_host a
+kill_daemons a here
 kill -9 "$pid"
-wait_until runs_on c traced gamma
+wait_until state_is c traced running gamma
 expect 0 "" c stop traced
 
 echo "# every call of the verb table, whatever its answer"

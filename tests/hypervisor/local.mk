@@ -58,7 +58,7 @@ hardware_tests = tests/hypervisor/test-firmware.sh tests/hypervisor/test-tpm.sh 
 	tests/hypervisor/test-reservations.sh
 dist_check_SCRIPTS += $(hardware_tests)
 SYSTEM_TESTS += $(hardware_tests)
-EXTRA_DIST += tests/hypervisor/two-hosts.sh tests/hypervisor/tpm-commands.sh
+EXTRA_DIST += tests/hypervisor/tpm-commands.sh
 check_PROGRAMS += tests/hypervisor/test-devices tests/hypervisor/test-lun-fence
 TESTS += tests/hypervisor/test-devices tests/hypervisor/test-lun-fence
 tests_hypervisor_test_devices_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)

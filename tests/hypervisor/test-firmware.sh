@@ -2,12 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A guest as it comes from VMware (UEFI, pvscsi, vmxnet3) with a TPM: its UEFI variables and TPM
 # state follow it through migration, snapshot, clone and failover.  Secure Boot refuses a kernel.
-set -euo pipefail
-# shellcheck source=tests/hypervisor/two-hosts.sh
-source "$(dirname "$0")/two-hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/linux.sh"
 need mformat swtpm
-two_hosts firmware
-make_guest
+ip link add lan type bridge
+cluster bottle a=alpha b=beta --zone here
+volume here a b
+make_linux
 
 variable() { echo "/sys/firmware/efi/efivars/$1-6f2a3b1c-0d4e-4f5a-8b9c-1d2e3f405162"; }
 password="00000009 40000009 0000 00 0000"
@@ -15,13 +16,13 @@ index="40000001 01500000 $password" # an NV index of four bytes, and its owner
 
 # store HOST GUEST WORD: four letters, into a UEFI variable and into the TPM.
 store() {
-    says ok "$1" "$2" "printf '\7\0\0\0$3' >$(variable "$3") && echo ok"
+    guest_says ok "$1" "$2" "printf '\7\0\0\0$3' >$(variable "$3") && echo ok"
     inside "$1" "$2" "tpm 8002 00000027 00000137 $index 0004 \$(printf $3 | xxd -p) 0000" >/dev/null
     has "$@"
 }
 has() {
-    says "$3" "$1" "$2" "tail -c 4 $(variable "$3")"
-    says "$3" "$1" "$2" "tpm 8002 00000023 0000014e $index 0004 0000; tr -dc a-z </tmp/r"
+    guest_says "$3" "$1" "$2" "tail -c 4 $(variable "$3")"
+    guest_says "$3" "$1" "$2" "tpm 8002 00000023 0000014e $index 0004 0000; tr -dc a-z </tmp/r"
 }
 
 expect 0 "" a create web memory=256M firmware=uefi tpm=yes display=none boot.order=disk \
@@ -35,16 +36,16 @@ cp "$dir/fat" "$disk"
 
 # The UEFI shell must not see our keys, which would cancel its script.
 boots() {
-    wait_until grep -aq "initrd=initrd" "$(console "$1" "$2")"
+    wait_until grep -aq "initrd=initrd" "$(console_log "$1" "$2")"
     booted "$1" "$2"
-    : >"$(console "$1" "$2")"
+    : >"$(console_log "$1" "$2")"
 }
 
 echo "# boot"
 expect 0 "web: running" a start web
 boots a web
-says vmw_pvscsi a web "cat /sys/class/scsi_host/*/proc_name"
-says vmxnet3 a web "ip link set eth0 up && readlink /sys/class/net/eth0/device/driver"
+guest_says vmw_pvscsi a web "cat /sys/class/scsi_host/*/proc_name"
+guest_says vmxnet3 a web "ip link set eth0 up && readlink /sys/class/net/eth0/device/driver"
 inside a web "tpm 8002 0000002d 0000012a 40000001 $password 0000 \
     000e 01500000 000b 00020002 0000 0004"
 store a web snap
@@ -58,13 +59,13 @@ store b web back
 expect 0 "" a migrate web alpha
 has a web back
 store a web last
-: >"$(console b web)"
+: >"$(console_log b web)"
 
 echo "# failover"
 qemu=$(qemu_of a web)
-kill_host a
+kill_daemons a here
 kill -9 "$qemu"
-wait_until runs_on b web beta
+wait_until state_is b web running beta
 boots b web
 has b web last
 
@@ -85,7 +86,7 @@ mmove -i "$dir/fat" ::vmlinuz.efi ::EFI/BOOT/BOOTX64.EFI
 cp "$dir/fat" "$twin/disk0.img"
 expect 0 "" b set twin secure-boot=yes
 expect 0 "" b start twin
-wait_until grep -aq "Access Denied" "$(console b twin)"
+wait_until grep -aq "Access Denied" "$(console_log b twin)"
 expect 0 "" b stop twin
 
 echo "# damaged variables"

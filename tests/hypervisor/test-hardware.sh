@@ -2,12 +2,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A guest with 60 disks, 12 NICs and the zone's CPU sees them all, and migrates; one of its disks is
 # on another volume.
-set -euo pipefail
-# shellcheck source=tests/hypervisor/two-hosts.sh
-source "$(dirname "$0")/two-hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/linux.sh"
 ulimit -Sn 1024 # as under systemd
-two_hosts hardware
-make_guest
+ip link add lan type bridge
+cluster bottle a=alpha b=beta --zone here
+volume here a b
+volume cold
+make_linux
 direct=("boot.kernel=$dir/vmlinuz" "boot.initrd=$dir/initrd"
     "boot.append=console=ttyS0 quiet no_timer_check")
 buses=(virtio-blk virtio-blk scsi pvscsi)
@@ -32,12 +34,12 @@ echo "# what the guest sees"
 expect 0 "x86-64-v3" a zone show here
 expect 0 "big: running" a start big
 booted a big
-says avx2 a big "grep -o avx2 /proc/cpuinfo"
-says 12 a big "ls /sys/class/net | grep -c eth"
-says 0x0005 a big "cat /sys/bus/virtio/drivers/virtio_balloon/*/device"
+guest_says avx2 a big "grep -o avx2 /proc/cpuinfo"
+guest_says 12 a big "ls /sys/class/net | grep -c eth"
+guest_says 0x0005 a big "cat /sys/bus/virtio/drivers/virtio_balloon/*/device"
 all_disks() { [[ $(inside "$1" big "ls /sys/block | grep -c '^[sv]d'") == 60 ]]; }
 wait_until all_disks a
-says cold a big "cat /sys/block/vda/serial"
+guest_says cold a big "cat /sys/block/vda/serial"
 [[ $(jq -r .machine "$dir/a/here/vms/big/run.json") == \
     "$(a zone show here --json | jq -r .machine)" ]] || fail "not the zone's machine type"
 
@@ -46,7 +48,7 @@ a migrate big beta >"$dir/last.out" 2>&1 && fail "it went to a host without its 
 grep -q "volume cold is not mounted" "$dir/last.out" || fail "no reason is given"
 mount_volume b cold
 wait_until a migrate big beta
-says ok b big "for d in /dev/[sv]d*; do echo moved >\$d || exit; done; sync; echo ok"
+guest_says ok b big "for d in /dev/[sv]d*; do echo moved >\$d || exit; done; sync; echo ok"
 for disk in "$dir"/b/cold/disks/*/disk0.img "$dir"/b/here/vms/big/disk*.img; do
     [[ $(head -c 5 "$disk") == moved ]] || fail "$disk was not written"
 done

@@ -1,17 +1,15 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Which verbs renew a guest's identity; upgrade-hardware.
-set -euo pipefail
-# shellcheck source=tests/hypervisor/two-hosts.sh
-source "$(dirname "$0")/two-hosts.sh"
-two_hosts levels
+source "$(dirname "$0")/../rig/rig.sh"
+cluster bottle a=alpha b=beta --zone here
+volume here a b
 vms=$dir/a/here/vms
 uuid=11111111-2222-4333-8444-555555555555
 newest=$(a zone show here --json | jq -r .machine)
 
-is() { [[ $1 == "$2" ]] || fail "line ${BASH_LINENO[0]}: expected <$1>, got <$2>"; }
 key() { sed -n "s/^$2 = //p" "$vms/$1/guest.conf"; }
-field() { a show "$1" --json | jq -cr "$2"; }
+shown() { a show "$1" --json | jq -cr "$2"; }
 runs_with() { grep -qaF -- "$3" "/proc/$(qemu_of "$1" "$2")/cmdline" || fail "$2 runs without $3"; }
 # fresh GUEST KEY: it has a value that has not been seen before.
 declare -A seen
@@ -41,7 +39,7 @@ expect 0 "" a rollback dc one --dry-run
 cmp "$dir/before" "$vms/dc/guest.conf"
 for turn in first second "without a saved definition"; do
     [[ $turn != without* ]] || rm "$vms/dc/.snapshot-one.json"
-    is "[]" "$(a rollback dc one --yes --json | jq -c .changes)"
+    is "$(a rollback dc one --yes --json | jq -c .changes)" "[]"
     fresh dc genid
 done
 expect 0 "" a restore dc --from "$dir/target" --replace
@@ -56,7 +54,7 @@ expect 0 "" a create new --from dc --count 2
 for guest in twin restored new-1 new-2; do
     fresh $guest genid
     fresh $guest disk.0.wwn
-    is "" "$(key $guest smbios.uuid)"
+    is "$(key $guest smbios.uuid)" ""
 done
 
 echo "# a guest without a pin keeps the machine version of its last start"
@@ -69,15 +67,15 @@ expect 0 "" a set old machine.version= hardware=
 older=$(jq 'del(.conf["machine.version"])' "$vms/old/run.json") # as 0.2.0 wrote it
 echo "$older" >"$vms/old/run.json"
 expect 0 "" a start old
-is '["pc-q35-7.0",[]]' "$(field old '[.process.machine, .pending]')"
+is "$(shown old '[.process.machine, .pending]')" '["pc-q35-7.0",[]]'
 
 echo "# upgrade-hardware"
 expect 0 "hardware: (not set) -> 2" b upgrade-hardware old --dry-run
 expect 3 "does not use Secure Boot" b upgrade-hardware old --certificates
-is "" "$(key old hardware)$(key old genid)"
+is "$(key old hardware)$(key old genid)" ""
 expect 0 "from its next start" b upgrade-hardware old
 expect 0 "up to date" a upgrade-hardware old
-is '["genid","hardware","machine.version"]' "$(field old '[.pending[].key] | sort')"
+is "$(shown old '[.pending[].key] | sort')" '["genid","hardware","machine.version"]'
 expect 0 "" a stop old
 expect 0 "" a start old
 runs_with a old "$newest"
@@ -87,9 +85,9 @@ echo "# failover keeps the generation ID"
 fresh old genid
 genid=$(key old genid)
 qemu=$(qemu_of a old)
-kill_host a
+kill_daemons a here
 kill -9 "$qemu"
-wait_until runs_on b old beta
+wait_until state_is b old running beta
 runs_with b old "$genid"
 expect 0 "" b stop old
 echo ok

@@ -1,53 +1,16 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # An administrator's mistakes on two hosts with one volume; the guests are QEMUs with empty disks.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/cli/mounts.sh
-source "$(dirname "$0")/../cli/mounts.sh"
-need jq ip python3 qemu-system-x86_64
-own_network
-begin mistakes
-chmod 755 "$dir" # QEMU is not root
+source "$(dirname "$0")/../rig/rig.sh"
+need python3
 ip link add lan type bridge || skip "no bridges"
 
-a() { "$builddir/cli/botella" "$@" --root "$dir/a"; }
-b() { "$builddir/cli/botella" "$@" --root "$dir/b"; }
-at_end() {
-    local state
-    for state in "$dir"/?/run/botella/guests/*/state.json; do
-        [[ ! -e $state ]] || jq '.pid | select(. > 0)' "$state" | xargs -r kill -9 2>/dev/null
-    done
-}
-
-# start_host FOLDER NAME
-start_host() {
-    local root=$dir/$1 uuid
-    uuid=$(sed -n 's/^uuid = //p' "$root/etc/botella/botella.conf")
-    "$builddir/daemon/botellad" --root "$root" --stderr >"$dir/$1.log" 2>&1 &
-    running[$1]=$!
-    wait_until test -S "$root/run/botella/botellad.sock"
-    mkdir -p "$root/volume"
-    chmod 755 "$root"
-    "$builddir/mount.botella" "$dir/lun" "$root/volume" -F \
-        -o "host=$2,hostid=$uuid,zone=here,run-dir=$root/run/botella" 2>"$dir/mount-$1.log" &
-    running[mount-$1]=$!
-    wait_until mountpoint -q "$root/volume"
-}
-both_up() { grep -q beta <(a volume show here) && grep -q '^Channel: *up' <(b host show alpha); }
 write_qcow2_header() { printf 'QFI\373\0\0\0\3' | dd of="$1" conv=notrunc,fsync status=none; }
 
-a init bottle --name alpha --address 127.0.85.1 --listen 127.0.85.1 --port "$port" --zone here \
-    >/dev/null
-truncate -s 1G "$dir/lun"
-"$builddir/mkfs.botella" -q -L here --zone here --profile fast "$dir/lun"
-start_host a alpha
-b join "$(a join --token --zone here 2>/dev/null)" --name beta --address 127.0.85.2 \
-    --listen 127.0.85.2 >/dev/null
-start_host b beta
-wait_until both_up
+cluster bottle a=alpha b=beta --zone here
+volume here a b --size 1G --profile fast
 wait_until a create web memory=64M nic.0.network=lan nic.0.mac=52-54-00-00-00-01 --disk "8 mb"
-web=$dir/a/volume/vms/web
+web=$dir/a/here/vms/web
 
 echo "# options as people type them"
 expect 0 "--disk 20480 has no unit, so it means bytes (20.0 KiB)" \
@@ -88,7 +51,7 @@ truncate -s 8M "$web/disk0.img"
 
 echo "# the files of a running guest"
 expect 0 "web: running" a start web
-for vms in "$dir"/{a,b}/volume/vms; do
+for vms in "$dir"/{a,b}/here/vms; do
     touch "$vms/web/new"
     for file in disk0.img run.json; do
         expect 1 "busy" rm "$vms/web/$file"
@@ -106,17 +69,15 @@ mv "$web" "$web.old"
 mv "$web.old" "$web"
 
 echo "# a copied folder"
-has_alarm() { grep -q "$2" <("$1" status); }
-has_no_alarm() { ! has_alarm "$@"; }
-copy=$dir/b/volume/vms/copy
+copy=$dir/b/here/vms/copy
 cp -a "$web" "$copy"
 sed -i 's/^name = .*/name = copy/' "$copy/guest.conf"
 expect 3 "has the same UUID as guest web on volume here" b start copy
 expect 0 "web: running" a start web
 expect 3 "has the same UUID as guest web" b start copy
-wait_until has_alarm a "guests copy on volume here and web on volume here have the same UUID"
+wait_until alarm_says a "guests copy on volume here and web on volume here have the same UUID"
 sed -i "s/^uuid = .*/uuid = $(</proc/sys/kernel/random/uuid)/" "$copy/guest.conf"
-wait_until has_no_alarm a "same UUID"
+wait_until no_alarm_says a "same UUID"
 expect 3 "52:54:00:00:00:01 is in use on network lan by guest web on host alpha" b start copy
 expect 0 "" b set copy nic.0.mac=
 expect 0 "copy: running" b start copy
@@ -125,7 +86,7 @@ expect 0 "" b delete copy --yes
 expect 0 "web: stopped" a stop web
 
 echo "# a snapshot is the whole guest"
-db=$dir/a/volume/vms/db
+db=$dir/a/here/vms/db
 expect 0 "" a create db memory=64M --disk 1M
 truncate -s 1M "$db/disk1.img"
 expect 0 "" a set db disk.1.file=disk1.img
@@ -133,8 +94,8 @@ cp "$db/guest.conf" "$dir/monday.conf"
 expect 0 "of 2 files" a snapshot create db monday
 echo new >"$db/new.img"
 expect 1 "not permitted" mv "$db/new.img" "$db/disk0.img"
-expect 1 "not permitted" rm "$dir/b/volume/vms/db/disk1.img"
-expect 1 "not permitted" mv "$db/disk1.img" "$dir/a/volume/"
+expect 1 "not permitted" rm "$dir/b/here/vms/db/disk1.img"
+expect 1 "not permitted" mv "$db/disk1.img" "$dir/a/here/"
 cp "$db/new.img" "$db/disk0.img"
 rm "$db/new.img"
 expect 0 "" a set db memory=128M disk.1.file=
@@ -160,28 +121,27 @@ truncate -s 1M "$web/one.iso" "$web/two.iso"
 expect 0 "" a set web cdrom.0.file=one.iso cdrom.1.file=two.iso
 expect 0 "web: running" a start web
 process() { jq -e .pid "$dir/$1/run/botella/guests/web/state.json"; }
-runs_on() { grep -q "^web  *running .*$2" <("$1" list); }
 rm "$web/one.iso"
-wait_until has_alarm b "guest web: CD image one.iso is missing"
+wait_until alarm_says b "guest web: CD image one.iso is missing"
 old=$(process a)
 kill -9 "$old"
-is_restarted() { [[ $(process a) != "$old" ]] && runs_on a alpha; }
+is_restarted() { [[ $(process a) != "$old" ]] && state_is a web running alpha; }
 wait_until is_restarted
 expect 0 "" a set web memory=1T nic.0.network=typo
 rm "$web/two.iso"
 echo "memroy = 1G" >>"$web/guest.conf"
 sync "$web/guest.conf"
-wait_until has_alarm b "guest web has an invalid guest.conf"
+wait_until alarm_says b "guest web has an invalid guest.conf"
 old=$(process a)
 supervisor=$(a volume show here --json | jq '.supervisor // empty, .pid')
 kill_hard a
 # shellcheck disable=SC2086 # one or two numbers
 kill -9 $supervisor "$old"
-wait_until runs_on b beta
-[[ $(jq -r '.conf | .memory, ."cdrom.1.media"' "$dir/b/volume/vms/web/run.json" | xargs) == \
+wait_until state_is b web running beta
+[[ $(jq -r '.conf | .memory, ."cdrom.1.media"' "$dir/b/here/vms/web/run.json" | xargs) == \
     "64M ejected" ]] || fail "not the definition that it ran with"
-sed -i /memroy/d "$dir/b/volume/vms/web/guest.conf"
-wait_until has_no_alarm b "invalid guest.conf"
+sed -i /memroy/d "$dir/b/here/vms/web/guest.conf"
+wait_until no_alarm_says b "invalid guest.conf"
 expect 0 "web: stopped" b stop web
 
 echo "ok"

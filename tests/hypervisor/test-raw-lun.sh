@@ -2,12 +2,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A LUN of a real iSCSI target as a guest's disk: it follows the guest, is fenced with its host, and
 # is shared only by guests that all say so.
-set -euo pipefail
-# shellcheck source=tests/hypervisor/two-hosts.sh
-source "$(dirname "$0")/two-hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/linux.sh"
 need tgtd tgtadm
-two_hosts raw-lun
-make_guest
+cluster bottle a=alpha b=beta --zone here
+volume here a b
+make_linux
 
 target() { tgtadm -C $((port % 30000)) --lld iscsi "$@"; }
 truncate -s 64M "$dir/raw.img"
@@ -25,11 +25,11 @@ define() {
 }
 # writes RESULT HOST GUEST WORD
 writes() {
-    says "$1" "$2" "$3" \
+    guest_says "$1" "$2" "$3" \
         "echo $4 | dd of=/dev/vda bs=4k conv=sync oflag=direct && echo written || echo refused"
 }
-reads() { says "$3" "$1" "$2" "dd if=/dev/vda bs=4k count=1 iflag=direct | head -n 1"; }
-holds() { [[ $(head -n 1 "$dir/raw.img") == "$1" ]] || fail "the LUN does not hold $1"; }
+reads() { guest_says "$3" "$1" "$2" "dd if=/dev/vda bs=4k count=1 iflag=direct | head -n 1"; }
+lun_holds() { [[ $(head -n 1 "$dir/raw.img") == "$1" ]] || fail "the LUN does not hold $1"; }
 
 echo "# LUNs that cannot be used"
 define wrong "disk.0.lun=$dir/here.lun"
@@ -42,27 +42,27 @@ define db "disk.0.lun=$lun"
 expect 0 "db: running" b start db
 booted b db
 writes written b db first
-holds first
+lun_holds first
 large="bs=5M count=1 conv=notrunc"
-says same b db "head -c 5242880 /dev/urandom >/tmp/a; dd if=/tmp/a of=/dev/vda $large seek=1 \
+guest_says same b db "head -c 5242880 /dev/urandom >/tmp/a; dd if=/tmp/a of=/dev/vda $large seek=1 \
     oflag=direct; dd if=/dev/vda $large skip=1 iflag=direct | cmp - /tmp/a && echo same"
 expect 0 "" a set wrong "disk.0.lun=$lun" disk.0.shared=yes
 expect 1 "in use by another guest" a start wrong
 
 echo "# a restart of botellad, a lost session, and a migration"
 kill_hard b
-start_host b
+start_daemon b
 read -r session < <(target --op show --mode conn --tid 1 | sed -n 's/^Session: //p')
 target --op delete --mode conn --tid 1 --sid "$session" --cid 0
 writes written b db again
-wait_until both_up
+wait_until shares here a b
 wait_until b migrate db alpha
 writes written a db moved
-holds moved
+lun_holds moved
 
 echo "# its host is taken for dead, but its QEMU lives on"
-kill_host a
-wait_until runs_on b db beta
+kill_daemons a here
+wait_until state_is b db running beta
 booted b db
 reads b db moved
 writes written b db rescued
@@ -70,16 +70,16 @@ writes refused a db zombie
 read -r session < <(target --op show --mode conn --tid 1 | sed -n 's/^Session: //p' | sort -n)
 target --op delete --mode conn --tid 1 --sid "$session" --cid 0
 writes refused a db zombie
-holds rescued
+lun_holds rescued
 kill -9 "$(qemu_of a db)"
 expect 0 "" b stop db
 
 echo "# two guests on two hosts"
 umount -l "$dir/a/here"
 rm -r "$dir/a/run/botella/guests/db"
-start_host a
+start_daemon a
 mount_volume a here
-wait_until both_up
+wait_until shares here a b
 define one "disk.0.lun=$lun" disk.0.shared=yes
 define two "disk.0.lun=$lun" disk.0.shared=yes
 wait_until a start one
@@ -95,5 +95,5 @@ expect 0 "" b stop two
 wait_until b start db
 expect 0 "" b stop db
 expect 0 "" b delete db --yes
-holds alone
+lun_holds alone
 echo ok

@@ -3,19 +3,18 @@
 # The keys in a guest's TPM survive migration, failover, suspend and rollback.  From version 0.8 on,
 # swtpm saves once more when its QEMU ends.  Its log shows that moment, and before a stop the guest
 # makes an older one save in the same way.  SWTPM names another swtpm than the installed one.
-set -euo pipefail
-# shellcheck source=tests/hypervisor/two-hosts.sh
-source "$(dirname "$0")/two-hosts.sh"
-# shellcheck source=tests/hypervisor/tpm-commands.sh
-source "$(dirname "$0")/tpm-commands.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/linux.sh"
+source "$srcdir/tests/hypervisor/tpm-commands.sh"
 need swtpm
 mount -t tmpfs -o mode=755 swtpm /usr/local/src # a confined guest may run what is below /usr
 cp "${SWTPM:-/usr/bin/swtpm}" /usr/local/src/swtpm
 printf '#!/bin/sh\nexec /usr/local/src/swtpm "$@" --log fd=9,level=2 9>&2\n' >/usr/local/src/wrapper
 chmod 755 /usr/local/src/*
 mount --bind /usr/local/src/wrapper /usr/bin/swtpm
-two_hosts tpm
-make_guest
+cluster bottle a=alpha b=beta --zone here
+volume here a b
+make_linux
 
 # tpm HOST COMMAND: prints the reply, which has the result in its digits 13 to 20.
 tpm() { inside "$1" web "tpm $2; xxd -p -c 256 /tmp/r"; }
@@ -69,9 +68,9 @@ has_keys b 1 2
 echo "# failover right after a migration"
 migrate b a alpha 3
 qemu=$(qemu_of a web)
-kill_host a
+kill_daemons a here
 kill -9 "$qemu"
-wait_until runs_on b web beta
+wait_until state_is b web running beta
 booted b web
 has_keys b 1 2 3
 

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Certificate renewal, the support bundle, and a host that leaves and joins again.
-# shellcheck source=tests/plan/three-hosts.sh
-source "$(dirname "$0")/../plan/three-hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 need openssl
-two_hosts lifecycle
+cluster bottle a=alpha b=beta --zone here
+volume here a b
 
 pki() { echo "$dir/$1/etc/botella/pki"; }
 lasts_a_year() { openssl x509 -in "$(pki "$1")/host.crt" -noout -checkend $((365 * 86400)); }
@@ -19,12 +19,12 @@ kill_hard a
 kill_hard b
 shorten a
 shorten b
-start_host b
-wait_until has_alarm b "the certificate of this host expires on"
+start_daemon b
+wait_until alarm_says b "the certificate of this host expires on"
 expect 1 "host alpha, which holds the CA" b host renew
-start_host a
+start_daemon a
 for host in a b; do wait_until lasts_a_year $host; done
-wait_until has_no_alarm b certificate
+wait_until no_alarm_says b certificate
 
 echo "# the CA's certificate ends soon: the same"
 ca_lasts_a_year() { openssl x509 -in "$(pki "$1")/ca.crt" -noout -checkend $((365 * 86400)); }
@@ -32,22 +32,22 @@ kill_hard a
 kill_hard b
 openssl x509 -in "$(pki a)/ca.crt" -key "$(pki a)/ca.key" -days 30 -out "$dir/short.crt"
 for host in a b; do cp "$dir/short.crt" "$(pki $host)/ca.crt"; done
-start_host b
-wait_until has_alarm b "the certificate of this host expires on"
-start_host a
+start_daemon b
+wait_until alarm_says b "the certificate of this host expires on"
+start_daemon a
 for host in a b; do wait_until ca_lasts_a_year $host; done
-wait_until has_no_alarm b certificate
+wait_until no_alarm_says b certificate
 
 echo "# a renewal by hand; the next connection uses it"
 before=$(<"$(pki b)/host.crt")
 wait_until a host renew beta
 [[ $(<"$(pki b)/host.crt") != "$before" ]] || fail "the certificate is unchanged"
 kill_hard a
-start_host a
+start_daemon a
 wait_until b host maintenance alpha off
 
 echo "# the support bundle"
-define web description=canary1 'qemu.args=-name canary2'
+stopped_guest a web description=canary1 'qemu.args=-name canary2'
 expect 0 "" a start web
 token=$(a token create monitor --role viewer --json | jq -r .token)
 echo "iscsi://user%canary3@192.0.2.1/iqn/0 /vmfs/far botella noauto 0 0" >"$dir/a/etc/fstab"
@@ -69,21 +69,22 @@ wait_until b leave --yes
 wait_until has_hosts 1
 [[ -z $(find "$dir/b/etc" -type f) ]] || fail "files are left: $(find "$dir/b/etc" -type f)"
 expect 1 "belongs to no cluster" b status
-# shellcheck disable=SC2154 # of start_host
 wait "${running[b]}"
+unset "running[b]"
 
 echo "# it joins again without its old state, and leaves while the CA is away"
-b join "$(a join --token --zone here 2>/dev/null)" --name beta --address 127.0.85.2 \
-    --listen 127.0.85.2
-start_host b
+add_host b=beta
 wait_until has_hosts 2
-same false '.maintenance == true' b host show
+reports false '.maintenance == true' b host show
 expect 0 "" a host drain --unmount
 wait_until holds '.volumes == []' a status
 expect 3 "can only leave last" a leave --yes
 kill_hard a
 ! b leave --yes || fail "it has left without telling the cluster"
 expect 0 "botella host remove beta" b leave --yes --force
+[[ ! -e /proc/${running[b]}/exe ]] || fail "its files were moved while botellad could write them"
+wait "${running[b]}"
+unset "running[b]"
 
 echo "# a report of a host whose botellad is down"
 expect 0 "" a report --output "$dir/down.tar.gz"

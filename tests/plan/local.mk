@@ -7,4 +7,3 @@ plan_system_tests = tests/plan/test-fit.sh tests/plan/test-restart.sh tests/plan
 	tests/plan/test-many-defined.sh tests/plan/test-no-zone.sh tests/plan/test-prestart.sh
 SYSTEM_TESTS += $(plan_system_tests)
 dist_check_SCRIPTS += $(plan_system_tests)
-EXTRA_DIST += tests/plan/three-hosts.sh

@@ -2,19 +2,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A failover and its retries ask the volume only about the failed host's guests, however many are
 # defined.  Counts the calls in the debug logs.
-# shellcheck source=tests/plan/three-hosts.sh
-source "$(dirname "$0")/three-hosts.sh"
-# shellcheck disable=SC2034 # for start_host
-debug=yes
-three_hosts many
+source "$(dirname "$0")/../rig/rig.sh"
+launcher_of=([a]=with_debug [b]=with_debug [c]=with_debug)
+cluster bottle a=alpha b=beta --zone here
+add_host c=gamma --standby
+volume here a b c
+for host in a b c; do wait_until sees_alive $host 2; done
 defined=100
 
 # between HOST FROM TO: the log from the first line with FROM to the first with TO.
 between() { sed -n "/$2/,\${p;/$3/q}" "$dir/$1.log"; }
 calls() { grep -c "call guest\.$1" || :; }
 
-for guest in one two three retried; do define $guest; done
-define down failover=off
+for guest in one two three retried; do stopped_guest a $guest; done
+stopped_guest a down failover=off
 for guest in one two three retried down; do expect 0 "" a start $guest; done
 wait_until a failover plan
 pids=$(for guest in one two three retried down; do qemu_of a $guest; done
@@ -52,7 +53,7 @@ asked=$(between $rescuer "as planned" "to be started on" | calls 'show [otr]')
 
 echo "# afterwards the new guests are read, and a guest that stays down costs no listing each time"
 wait_until holds "length == $defined + 5" c list
-wait_until has_alarm $rescuer "guest down is down"
+wait_until alarm_says $rescuer "guest down is down"
 echo "reads of $defined new guests by two hosts: $(cat "$dir"/[bc].log | calls 'describe idle')"
 : >"$dir/$rescuer.log"
 is_followed() { (($(calls 'show down' <"$dir/$rescuer.log") >= 5)); }
@@ -85,7 +86,7 @@ has_orphans $rescuer ^down 1 || fail "the orphan was forgotten"
 (($(calls list <"$dir/$rescuer.log") < 4)) || fail "each failed read causes a listing"
 put_record "$dir/record"
 expect 0 "" b set down failover=restart
-wait_until runs_on c down gamma
+wait_until state_is c down running gamma
 
 echo "# no listing for a host that has lost the volume, and with it its plan, and for 40 orphans"
 expect 0 "" c failover disarm # or it would free the records that are taken here
@@ -94,7 +95,7 @@ for ((n = 10; n < 50; n++)); do
     ask c set_wanted idle$n '"wanted":"running"'
 done >/dev/null
 expect 0 "" b list --refresh
-kill_hard c-here
+kill_hard mount-c-here
 wait_until holds '[.cluster_volumes[].hosts[]] | index("gamma") | not' b status
 kill_hard c
 : >"$dir/b.log"

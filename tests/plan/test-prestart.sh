@@ -2,9 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The standby's prestarted QEMUs: what they hold while they wait, their life cycle, and the guest
 # after a takeover.  The standby is in two zones, so it confines QEMU and can latch.
-# shellcheck source=tests/plan/three-hosts.sh
-source "$(dirname "$0")/three-hosts.sh"
-three_hosts prestart here,other
+source "$(dirname "$0")/../rig/rig.sh"
+ip link add lan type bridge
+cluster bottle a=alpha b=beta --zone here
+add_host c=gamma --standby --zone here,other
+volume here a b c
+for host in a b c; do wait_until sees_alive $host 2; done
+volume cold
 
 waiting() { jq -e '.pid | select(. > 0)' "$dir/c/run/botella/ready/$1/state.json"; }
 is_replaced() { waiting "$1" && [[ $(waiting "$1") != "$2" ]]; }
@@ -24,9 +28,9 @@ make_bootable() {
 args="-chardev null,id=extra -mon extra,mode=control"
 printf 'allow.here.%s\n' "bridge = lan" "qemu-args = $args" >"$dir/c/etc/botella/guest-policy.conf"
 expect 0 "" a create web memory=32M nic.0.network=lan failover.priority=900 --disk 1M
-define served disk.0.backend=vhost-user "qemu.args=$args"
-define dying
-define mapped disk.0.backend=kernel
+stopped_guest a served disk.0.backend=vhost-user "qemu.args=$args"
+stopped_guest a dying
+stopped_guest a mapped disk.0.backend=kernel
 all=(web served dying mapped)
 make_bootable web
 for guest in "${all[@]}"; do expect 0 "" a start "$guest"; done
@@ -34,7 +38,7 @@ for guest in "${all[@]}"; do expect 0 "" a start "$guest"; done
 echo "# the plan shows who has one"
 wait_until has_ready "dying served web"
 expect 0 "backend = kernel" a failover plan
-same '[3,4]' '.failover.prestart | [.ready, .planned]' c status
+reports '[3,4]' '.failover.prestart | [.ready, .planned]' c status
 
 echo "# it holds nothing of the guest, is on no network, and does not latch the standby"
 for guest in served web; do
@@ -48,8 +52,8 @@ done
 echo "waiting: $(cpu_ms "$pid") ms of CPU, $(grep RssAnon "/proc/$pid/status")"
 tap=$(jq -r '.taps[0]' "$dir/c/run/botella/ready/web/state.json")
 link() { ip -j link show "$tap"; }
-same '[null,false]' '.[0] | [.master, any(.flags[]; . == "UP")]' link
-same 0 .used_bytes c host capacity gamma
+reports '[null,false]' '.[0] | [.master, any(.flags[]; . == "UP")]' link
+reports 0 .used_bytes c host capacity gamma
 ! grep zone.latched "$dir/c.log" || fail "the standby is latched"
 
 echo "# the budget goes by priority"
@@ -63,17 +67,15 @@ expect 0 "prestart memory is used up" a failover plan
 
 echo "# none outlives botellad's stop, or its restart after a crash"
 pid=$(waiting web)
-# shellcheck disable=SC2154 # tests/cli/common.sh sets it
-kill "${running[c]}"
-wait "${running[c]}"
+stop_daemon c
 is_gone "$pid" || fail "a QEMU is left after a stop"
-start_host c
+start_daemon c
 wait_until waiting web
 pid=$(waiting web)
 kill_hard c
-start_host c
+start_daemon c
 is_gone "$pid" || fail "a QEMU is left after a crash"
-same 16777216 .prestart.budget_bytes c host capacity gamma
+reports 16777216 .prestart.budget_bytes c host capacity gamma
 wait_until has_ready web
 expect 0 "" c host capacity gamma --prestart off
 wait_until test ! -e "$dir/c/run/botella/ready/web"
@@ -94,16 +96,16 @@ web=$(waiting web) served=$(waiting served) dead=$(waiting dying)
 tap=$(jq -r '.taps[0]' "$dir/c/run/botella/ready/web/state.json")
 pids=$(for guest in "${all[@]}"; do qemu_of a "$guest"; done)
 kill -STOP "$dead"
-kill_host a
+kill_daemons a here
 # shellcheck disable=SC2086 # a list of numbers
 kill -9 $pids
 wait_until grep "dying: takes over" "$dir/c.log"
 kill -9 "$dead"
-for guest in "${all[@]}"; do wait_until runs_on c "$guest" gamma; done
+for guest in "${all[@]}"; do wait_until state_is c "$guest" running gamma; done
 [[ $(qemu_of c web) == "$web" && $(qemu_of c served) == "$served" ]] || fail "they started cold"
 ! grep "does not start" "$dir"/[bc].log || fail "a start has failed"
-wait_until grep '!' "$(console c web)"
-same '["lan",true]' '.[0] | [.master, any(.flags[]; . == "UP")]' link
+wait_until grep '!' "$(console_log c web)"
+reports '["lan",true]' '.[0] | [.master, any(.flags[]; . == "UP")]' link
 [[ -S $dir/c/run/botella/guests/web/io/vnc.sock ]] || fail "it has no display"
 grep -q zone.latched "$dir/c.log" || fail "the standby is not latched"
 
@@ -115,8 +117,8 @@ diff <(echo "$warm") <(arguments "$(qemu_of c served)") || fail "the command lin
 
 echo "# afterwards it is a guest like any other"
 kill_hard c
-start_host c
-wait_until runs_on c web gamma
+start_daemon c
+wait_until state_is c web running gamma
 [[ $(qemu_of c web) == "$web" ]] || fail "it did not survive botellad"
 expect 0 "" c disk add web 1M
 expect 0 "" c snapshot create web after

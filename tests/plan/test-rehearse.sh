@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # failover rehearse: clones boot on the standby, cut off, and are gone after every kind of end.
-# shellcheck source=tests/plan/three-hosts.sh
-source "$(dirname "$0")/three-hosts.sh"
-three_hosts rehearse
+source "$(dirname "$0")/../rig/rig.sh"
+ip link add lan type bridge
+cluster bottle a=alpha b=beta --zone here
+add_host c=gamma --standby
+volume here a b c
+for host in a b c; do wait_until sees_alive $host 2; done
 
 clones='map(select(.name | startswith("rehearsal-")))'
 clone_runs() { holds "$clones | any(.state == \"running\" and .host == \"gamma\")" c list; }
@@ -15,8 +18,8 @@ is_clean() {
 outcomes='[.guests[] | "\(.host) \(.guest) \(.outcome)"]'
 
 expect 3 "nothing to rehearse" a failover rehearse
-define web nic.0.network=lan start=auto tags=prod
-define blank
+stopped_guest a web nic.0.network=lan start=auto tags=prod
+stopped_guest a blank
 {
     printf '\xba\xf8\x03'                 # mov dx, the serial port
     printf '\xb0%s\xee' l o g i n :       # mov al, a letter; out dx, al
@@ -33,8 +36,8 @@ expect 1 "there is no host delta" a failover rehearse delta
 expect 3 "nothing to rehearse" a failover rehearse alpha --guest blank
 
 echo "# outcomes"
-same '["alpha web booted"]' "$outcomes" b failover rehearse alpha
-same '["beta blank running"]' "$outcomes" c failover rehearse --guest blank --timeout 1s
+reports '["alpha web booted"]' "$outcomes" b failover rehearse alpha
+reports '["beta blank running"]' "$outcomes" c failover rehearse --guest blank --timeout 1s
 expect 1 "failed for 2 guests" a failover rehearse --timeout 1s --expect never
 expect 0 "" a host capacity beta 40M
 expect 1 "not enough memory" a failover rehearse alpha --on beta
@@ -44,7 +47,7 @@ echo "# isolation, and cancelling"
 task=$(a failover rehearse alpha --expect never --timeout 1h --no-wait --json | jq -r .task)
 wait_until clone_runs
 clone=$(c list --json | jq -r "${clones}[0].name")
-same '["botella-island",false,"manual",""]' \
+reports '["botella-island",false,"manual",""]' \
     '[.nics[0].network, .failover.restart, .start, .tags]' c show "$clone"
 [[ $(ip -o link show master botella-island | wc -l) == 1 ]] || fail "the bridge has another port"
 [[ $(ip -o link show master lan | wc -l) == 1 ]] || fail "the clone is on the real network"
@@ -57,18 +60,18 @@ echo "# botellad of the standby crashes"
 expect 0 "" c failover rehearse alpha --expect never --timeout 1h --no-wait
 wait_until clone_runs
 kill_hard c
-start_host c
+start_daemon c
 wait_until is_clean
-wait_until knows_all c
+wait_until sees_alive c 2
 [[ $(qemu_of a web) == "$original" ]] || fail "the original was disturbed"
 
 echo "# a real failure takes the standby back"
 task=$(c failover rehearse alpha --expect never --timeout 1h --no-wait --json | jq -r .task)
 wait_until clone_runs
 blank=$(qemu_of b blank)
-kill_host b
+kill_daemons b here
 kill -9 "$blank"
 expect 1 "may need the standby" c task wait "$task"
-wait_until runs_on c blank gamma
+wait_until state_is c blank running gamma
 wait_until is_clean
 echo ok

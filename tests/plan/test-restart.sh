@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Failover follows the plan: placement, start order and delay; and start = auto is paced.
-# shellcheck source=tests/plan/three-hosts.sh
-source "$(dirname "$0")/three-hosts.sh"
-three_hosts restart
+source "$(dirname "$0")/../rig/rig.sh"
+cluster bottle a=alpha b=beta --zone here
+add_host c=gamma --standby
+volume here a b c
+for host in a b c; do wait_until sees_alive $host 2; done
+volume cold
 
 # when HOST GUEST STATE: the time at which the guest last entered that state there.
 when() {
@@ -12,16 +15,16 @@ when() {
          last.now_ns / 1e6 | floor' "$dir/$1/var/lib/botella/events.jsonl"
 }
 
-define db start.order=10 failover.priority=1
-define app start.order=20 start.delay=2s together=db
-define front start.order=30 failover.priority=900 apart=proxy
-define proxy
-define edited
-define spare failover=off
+stopped_guest a db start.order=10 failover.priority=1
+stopped_guest a app start.order=20 start.delay=2s together=db
+stopped_guest a front start.order=30 failover.priority=900 apart=proxy
+stopped_guest a proxy
+stopped_guest a edited
+stopped_guest a spare failover=off
 for guest in db app front edited spare; do expect 0 "" a start $guest; done
 expect 0 "" c start proxy
 wait_until a failover plan
-same '["db gamma","app gamma","front beta","edited gamma","spare null"]' \
+reports '["db gamma","app gamma","front beta","edited gamma","spare null"]' \
     '[.hosts[].guests[] | "\(.guest) \(.to)"]' b failover plan alpha
 
 echo "# a host fails just after an edit by hand"
@@ -32,14 +35,14 @@ echo "failover.hosts = beta" >>"$dir/b/here/vms/edited/guest.conf"
 sync "$dir/b/here/vms/edited/guest.conf"
 # shellcheck disable=SC2086 # lists of numbers
 kill -9 $volume $pids
-wait_until runs_on b edited beta
-wait_until runs_on b front beta
+wait_until state_is b edited running beta
+wait_until state_is b front running beta
 wait_until holds 'map(select(.state == "running") | "\(.name) \(.host)") ==
     ["app gamma", "db gamma", "edited beta", "front beta", "proxy gamma"]' c list
 grep -q "guests need a host, as planned" "$dir"/[bc].log || fail "the plan was not used"
 (($(when c app taking) >= $(when c db running) + 1900)) || fail "app did not wait for db and 2 s"
 (($(when b front taking) >= $(when c app running))) || fail "front did not wait for app"
-wait_until has_alarm b "guest spare is down (desired state: running): failover is off"
+wait_until alarm_says b "guest spare is down (desired state: running): failover is off"
 
 echo "# a cold start is paced"
 expect 0 "" b host maintenance beta on

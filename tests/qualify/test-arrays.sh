@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # botella qualify on real iSCSI targets: tgt cannot fence, and LIO with two paths is safe.
-# shellcheck source=tests/qualify/common.sh disable=SC2154,SC2034 # shared with the sourced files
-source "$(dirname "$0")/common.sh"
-# shellcheck source=tests/lun/targets.sh
-source "$(dirname "$0")/../lun/targets.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/qualify/common.sh"
+source "$srcdir/tests/lun/targets.sh"
 
 target_tgt 1G
 running[tgt]=$tgt_pid

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # botella qualify on a file: refusals, a check that cannot run, a lost write, and interruptions.
-# shellcheck source=tests/qualify/common.sh disable=SC2154 # it sets dir and builddir
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/qualify/common.sh"
 lun=$dir/spare.lun
 truncate -s 1G "$lun"
 
@@ -37,8 +37,8 @@ expect 0 "" a qualify "$lun" --yes --no-wait
 volume=$dir/b/run/botella/qualify/volume
 wait_until mountpoint -q "$volume"
 kill_hard a
-start_host a
-wait_until both_up
+start_daemon a
+wait_until shares here a b
 expect 3 "--clean" a qualify "$lun" --yes
 mkdir "$volume/vms/mine"
 expect 1 "it holds vms/mine" a qualify "$lun" --yes --clean

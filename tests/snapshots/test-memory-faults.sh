@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Saved memory is never used with other disks, and survives botellad.  The guests have no system.
-set -euo pipefail
-# shellcheck source=tests/snapshots/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/snapshots/common.sh"
 
 new() {
     expect 0 "" a create "$@" memory=32M --disk 4M --volume here
@@ -19,15 +18,14 @@ alter() {
     at=$(grep -abo -m 1 -- "$2" "$1" | sed -n '1s/:.*//p')
     printf %s "$3" | dd of="$1" bs=1 seek="$at" conv=notrunc,fsync status=none
 }
-is_halted() { [[ $(awk '{ print $3 }' "/proc/${running[a]}/stat") == T ]]; }
 # crash_at PLACE COMMAND...: alpha's botellad dies there, and comes back.
 crash_at() {
     echo "$1" >"$dir/a/run/botella/debug-stop"
     a "${@:2}" >/dev/null 2>&1 &
-    wait_until is_halted
+    wait_until is_halted a
     kill_hard a
     wait $! || :
-    start_host a
+    start_daemon a
 }
 
 case_two_volumes() {
@@ -234,4 +232,4 @@ case_botellad_dies() {
     done
 }
 
-run_cases memory-faults
+run_cases

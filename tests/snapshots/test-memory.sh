@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A Linux guest counts in its memory and on its disks.  Both agree after every way back.
-set -euo pipefail
-# shellcheck source=tests/snapshots/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/linux.sh"
+source "$srcdir/tests/snapshots/common.sh"
 
 # The counter goes to each disk, and is compared with it before the next round.
 # shellcheck disable=SC2016 # the guest expands it
@@ -15,7 +15,7 @@ counter='n=0; while :; do for d in /dev/vd?; do
 
 # boot GUEST KEY=VALUE...
 boot() {
-    [[ -e $dir/initrd ]] || make_guest
+    [[ -e $dir/initrd ]] || make_linux
     expect 0 "" a create "$@" memory=192M "boot.kernel=$dir/vmlinuz" "boot.initrd=$dir/initrd" \
         "boot.append=console=ttyS0 quiet no_timer_check" --disk 4M --volume here
     [[ -z ${second:-} ]] || expect 0 "" a disk add "$1" 4M --on "$second"
@@ -28,7 +28,7 @@ is_past() { (($(inside "$1" "$2" "cat /tmp/n") > $3)); }
 
 # counts_on HOST GUEST MARK
 counts_on() {
-    says "$3" "$1" "$2" "cat /tmp/mark"
+    guest_says "$3" "$1" "$2" "cat /tmp/mark"
     wait_until is_past "$1" "$2" $(($(inside "$1" "$2" "cat /tmp/n || echo 0") + 2))
     is "$(inside "$1" "$2" "cat /tmp/bad")" "" "rounds in which a disk differed from the memory"
 }
@@ -36,7 +36,7 @@ counts_on() {
 there_and_back() {
     counts_on a "$1" first
     expect 0 "of memory; it was paused for" b snapshot create "$1" s1 --memory --description "one"
-    says second a "$1" "echo second >/tmp/mark; cat /tmp/mark"
+    guest_says second a "$1" "echo second >/tmp/mark; cat /tmp/mark"
     counts_on a "$1" second
     expect 0 "suspended" b suspend "$1"
     is "$(state_of "$1")" suspended "its state"
@@ -75,4 +75,4 @@ case_two_volumes() {
     expect 3 "disk1.img has changed" a resume three
 }
 
-run_cases memory
+run_cases

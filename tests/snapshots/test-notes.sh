@@ -1,14 +1,11 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Descriptions, the tree, sizes, snapshot jobs and alarms.
-set -euo pipefail
-# shellcheck source=tests/snapshots/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/snapshots/common.sh"
 
 new() { expect 0 "" a create "$@" memory=32M --disk 16M --volume here; }
 tree() { listed "$1" '.[] | "\(.snapshot)<\(.parent // "")\(if .current then "!" else "" end)"'; }
-has_alarm() { b status --json | jq -e --arg text "$1" 'any(.alarms[]; contains($text))'; }
-lacks_alarm() { ! has_alarm "$1"; }
 
 case_tree() {
     new t
@@ -98,11 +95,11 @@ case_alarms() {
     write "$(folder big)/disk0.img" 8
     expect 2 "a size such as" a alarm set snapshot-size=5
     expect 0 "" a alarm set snapshot-age=1s snapshot-size=6M
-    wait_until has_alarm "guest big: snapshot forgotten uses 8"
-    wait_until has_alarm "guest big: snapshot forgotten is 0 days old"
+    wait_until alarm_says b "guest big: snapshot forgotten uses 8"
+    wait_until alarm_says b "guest big: snapshot forgotten is 0 days old"
     expect 0 "" b snapshot delete big forgotten
-    wait_until lacks_alarm "guest big"
+    wait_until no_alarm_says b "guest big"
     expect 0 "" a alarm set snapshot-age=off snapshot-size=
 }
 
-run_cases notes
+run_cases

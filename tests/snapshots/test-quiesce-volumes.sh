@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The real guest agent freezes filesystems on two volumes once, for all parts of a snapshot.
-set -euo pipefail
-# shellcheck source=tests/snapshots/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/linux.sh"
+source "$srcdir/tests/snapshots/common.sh"
 need qemu-ga debugfs
 
 has_agent() { a show db --json | jq -e '.agent.state == "running"'; }
@@ -21,7 +21,7 @@ echo "$1" >>/tmp/hook
 [ "$1" = freeze ] || sync
 HOOK
     chmod +x "$dir/root/hook"
-    make_guest qemu-ga
+    make_linux qemu-ga
     expect 0 "" a create db agent=yes memory=192M "boot.kernel=$dir/vmlinuz" \
         "boot.initrd=$dir/initrd" "boot.append=console=ttyS0 quiet no_timer_check" \
         --disk 4M --volume here
@@ -29,7 +29,8 @@ HOOK
     expect 0 "" a start db --on alpha
     booted a db
     for disk in vda vdb; do
-        says ok a db "mkdir /$disk; mke2fs /dev/$disk; mount -t ext4 /dev/$disk /$disk && echo ok"
+        guest_says ok a db \
+            "mkdir /$disk; mke2fs /dev/$disk; mount -t ext4 /dev/$disk /$disk && echo ok"
     done
     inside a db "PATH=/bin qemu-ga -d -p /dev/vport*p1 -t /tmp -f /tmp/pid -F/hook >/dev/null"
     wait_until has_agent
@@ -43,4 +44,4 @@ HOOK
     is "$(inside a db "cat /vda/phase /vdb/phase")" "thaw thaw" "the running guest's files"
 }
 
-run_cases quiesce-volumes
+run_cases

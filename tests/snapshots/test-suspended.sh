@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A suspended guest is moved and backed up, and still resumes.  The guests have no system.
-set -euo pipefail
-# shellcheck source=tests/snapshots/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/snapshots/common.sh"
 
 # new GUEST: suspended, with a snapshot s1 that has memory.  Its disk is a copy of $dir/GUEST.img.
 new() {
@@ -78,4 +77,4 @@ case_progress() {
     expect 0 "" a stop slow
 }
 
-run_cases suspended
+run_cases

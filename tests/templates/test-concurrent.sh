@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Changes of one definition from three hosts at once: they wait for each other, and none is lost.
-set -euo pipefail
-# shellcheck source=tests/templates/definitions.sh
-source "$(dirname "$0")/definitions.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/templates/definitions.sh"
 hosts=(a b c)
 
 # at_once COUNT FUNCTION: runs "FUNCTION HOST N" in parallel, and counts the successes in "passed".
@@ -52,7 +51,7 @@ case_mixed() {
     all_pass 8 any_change
     is "$(count m '^disk.*file') $(count m '^nic.*network') $(count m ^cdrom)" "3 2 2" devices
     for name in s3 s7; do # each has exactly the disks of its definition
-        same '[]' .unchanged a rollback m $name --dry-run
+        reports '[]' .unchanged a rollback m $name --dry-run
     done
 }
 
@@ -90,11 +89,11 @@ start_after() {
     kill -CONT "${running[a]}"
     ! wait $starter || fail "$1 has started with an outdated definition"
     grep -q "${refusal:-changed its definition}" "$dir/start.log" || fail "$(<"$dir/start.log")"
-    for host in "${hosts[@]}"; do wait_until knows_all "$host"; done
+    for host in "${hosts[@]}"; do wait_until sees_alive "$host" 2; done
 }
 case_start() {
     start_after gold template gold
-    same '"stopped"' .state a show gold
+    reports '"stopped"' .state a show gold
     start_after larger set larger memory=48M # as a rollback does
     start_after late disk add late 1M
     expect 0 "" a start late
@@ -206,11 +205,11 @@ case_z_dead_holder() {
     a set held memory=64M &
     setter=$!
     expect 0 "" a set other memory=64M
-    same $((32 << 20)) .memory_bytes a show held
-    kill_host c
+    reports $((32 << 20)) .memory_bytes a show held
+    kill_daemons c here
     wait $setter || fail "the lock of a dead host blocks"
     is "$(value held memory)" 64M memory
     kill_hard holder
 }
 
-run_cases concurrent
+run_cases

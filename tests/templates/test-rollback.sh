@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A rollback brings back the machine, keeps its administration, and says what it has changed.
-set -euo pipefail
-# shellcheck source=tests/templates/definitions.sh
-source "$(dirname "$0")/definitions.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/templates/definitions.sh"
 
 write() { printf %s "$2" | dd of="$1" conv=notrunc,fsync status=none; }
 
@@ -57,7 +56,7 @@ case_moved_and_removed() {
     expect 0 "" a disk remove p 2 --delete
     expect 0 "" a rollback p s1 --yes
     grep -q "disk.1 .* keeps its present content" "$dir/last.out" || fail "disk.1 is not mentioned"
-    same '[[0,null],[1,null]]' '[.disks[] | [.number, .missing]]' a show p
+    reports '[[0,null],[1,null]]' '[.disks[] | [.number, .missing]]' a show p
 }
 
 case_disk_in_use() {
@@ -75,4 +74,4 @@ case_disk_in_use() {
     is "$(head -qc 3 "$dir"/a/here/vms/u/disk?.img) $(value u memory)" "newnew 64M" contents
 }
 
-run_cases rollback
+run_cases

@@ -1,12 +1,11 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Placement rules stay with their guests, and keys that apply at once do so.
-set -euo pipefail
-# shellcheck source=tests/templates/definitions.sh
-source "$(dirname "$0")/definitions.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/templates/definitions.sh"
 
 # planned GUEST KEY EXPECTED
-planned() { same "$3" ".hosts[].guests[] | select(.guest == \"$1\").$2" b failover plan; }
+planned() { reports "$3" ".hosts[].guests[] | select(.guest == \"$1\").$2" b failover plan; }
 stop() { for guest; do expect 0 "" a stop "$guest"; done; }
 
 case_rename() {
@@ -16,7 +15,7 @@ case_rename() {
     expect 0 "" b rename a2 a3
     expect 3 "apart from guest a1" b start a3 --on alpha
     is "$(value a1 apart)" "$(value a3 uuid)" "the stored rule"
-    same '"a3"' .apart c show a1
+    reports '"a3"' .apart c show a1
     expect 0 "" b start a3
     planned a1 apart '"a3"'
     expect 3 "apart from guest a3" a migrate a1 beta
@@ -29,7 +28,7 @@ case_rename() {
 
 case_names_in_files() {
     new n2
-    define n1 --volume cold
+    stopped_guest a n1 --volume cold
     printf 'together = "n1, n2, later" # one rack\r\n' >>"$(conf n1 cold)"
     expect 0 "" a start n1
     expect 3 "together with guest n1" b start n2
@@ -40,7 +39,7 @@ case_names_in_files() {
     cp "$dir/valid" "$(conf n1 cold)"
     expect 0 "" b rename n2 n3
     expect 3 "together with guest n1" b start n3
-    same '"n1,n3,later"' .together c show n1
+    reports '"n1,n3,later"' .together c show n1
     grep -q '# one rack' "$(conf n1 cold)" || fail "a comment was lost"
     expect 0 "" c rename n3 n4
     stop n1
@@ -89,7 +88,7 @@ case_at_once() {
     new g
     expect 0 "" a start f
     expect 0 "" b set f failover=off failover.priority=7 tags=x start=auto
-    same '[false,7,"x","auto",[]]' \
+    reports '[false,7,"x","auto",[]]' \
         '[.failover.restart, .failover.priority, .tags, .start, .pending]' c show f
     planned f restart false
     expect 0 "" b set f apart=g
@@ -109,10 +108,10 @@ case_z_failover() {
     expect 0 "" c start z3
     qemu=$(qemu_of a z1)
     expect 0 "" b set z1 failover=restart
-    kill_host a
+    kill_daemons a here
     kill -9 "$qemu"
-    wait_until runs_on b z1 '\(beta\|gamma\)'
-    runs_on b z1 beta || fail "it was restarted beside its rival"
+    wait_until holds 'any(.name == "z1" and .state == "running" and .host != "alpha")' b list
+    state_is b z1 running beta || fail "it was restarted beside its rival"
 }
 
-run_cases rules
+run_cases
