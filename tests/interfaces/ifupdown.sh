@@ -9,7 +9,8 @@ ifupdown_fetch() (
     mkdir -p "${ifupdown_cache%/*}"
     new=$(mktemp -d "$ifupdown_cache.XXXXXX") && cd "$new" || exit
     trap 'rm -rf "$new"' EXIT
-    apt-get -qq -o APT::Sandbox::User=root download ifupdown && dpkg-deb -x ./*.deb root || exit
+    "${BOTELLA_ONLINE:-env}" apt-get -qq -o APT::Sandbox::User=root download ifupdown &&
+        dpkg-deb -x ./*.deb root || exit
     # Debian 13 has everything below /usr.
     [[ ! -d root/sbin ]] || mv root/sbin root/lib root/usr/
     mv -T root "$ifupdown_cache" || [[ -e $ifupdown_cache ]]

@@ -13,5 +13,5 @@ interfaces_system_tests = tests/interfaces/test-trial.sh tests/interfaces/test-k
 	tests/lab/test-lab-host-paths.sh
 dist_check_SCRIPTS += $(interfaces_system_tests)
 SYSTEM_TESTS += $(interfaces_system_tests)
-EXTRA_DIST += tests/interfaces/corpus tests/interfaces/hosts.sh tests/interfaces/ifupdown.sh \
+EXTRA_DIST += tests/interfaces/corpus tests/interfaces/common.sh tests/interfaces/ifupdown.sh \
 	tests/interfaces/kinds-init.sh
