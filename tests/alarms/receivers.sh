@@ -1,12 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash disable=SC2154,SC2034 # variables of tests/cli/common.sh
-# A mail server, a syslog server and a hook, in a network namespace.
+# shellcheck shell=bash disable=SC2154 # the rig sets the shared variables
+# A mail server, a syslog server and a hook.
 
-# shellcheck source=/dev/null
-. "$(dirname "${BASH_SOURCE[0]}")/../jobs/hosts.sh"
-need jq ss socat
+need ss socat
 /usr/bin/python3 -c 'import aiosmtpd' || skip "needs python3-aiosmtpd"
-own_network
 
 listens() { [[ -n $(ss -Hltun "sport = :$1") ]]; }
 
@@ -27,17 +24,6 @@ HOOK
     touch "$dir/hook.log" "$dir/syslog.log"
     start_mail
     wait_until listens 1514
-}
-
-# add_host NAME NUMBER
-add_host() {
-    local address=(--name "$1" --address "127.0.86.$2" --listen "127.0.86.$2")
-    if [[ $1 == a ]]; then
-        a init bottle "${address[@]}" --port "$port" --zone here >/dev/null
-    else
-        on "$1" join "$(a join --token --zone here 2>/dev/null)" "${address[@]}" >/dev/null
-    fi
-    start_daemon "$1"
 }
 
 configure() {

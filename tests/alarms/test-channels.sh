@@ -1,12 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Alarm settings, and delivery by syslog, e-mail and a hook, on one host.
-# shellcheck disable=SC2154,SC2034 # variables of receivers.sh
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/receivers.sh"
-begin alarm-channels
-add_host a 1
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/alarms/receivers.sh"
+cluster bottle a --zone here
 start_receivers
 
 echo "# settings"
@@ -29,8 +26,8 @@ echo "# an alarm"
 wait_until told 1 raised "no corosync"
 grep -q '^Subject: \[bottle\] ALARM: ' "$dir"/mail/new/* || fail "wrong subject"
 grep -q '^<27>1 .* ALARM: no corosync' "$dir/syslog.log" || fail "wrong level"
-is 'bottle ["a"]' "$(jq -r '"\(.cluster) \(.hosts)"' "$dir/hook.json")"
-is "corosync.down warning" "$(jq -r '"\(.kind) \(.severity)"' "$dir/hook.json")"
+is "$(jq -r '"\(.cluster) \(.hosts)"' "$dir/hook.json")" 'bottle ["a"]'
+is "$(jq -r '"\(.kind) \(.severity)"' "$dir/hook.json")" "corosync.down warning"
 mailed 1 "runbooks.md#corosync-is-down" || fail "the mail names no runbook"
 expect 0 "warning: corosync.down; see runbooks.md#" a alarm ls
 expect 0 "reported by a" a alarm ls

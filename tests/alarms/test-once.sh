@@ -1,14 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Three hosts notify of each alarm once, also when the sender or the mail server fails.
-# shellcheck disable=SC2154,SC2034 # variables of receivers.sh
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/receivers.sh"
-begin alarm-once
-add_host a 1
-add_host b 2
-add_host c 3
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/alarms/receivers.sh"
+cluster bottle a b c --zone here
 start_receivers
 sender_is() { on "$1" alarm show --json | jq -e --arg host "$2" '.sender == $host'; }
 all_report() { b alarm ls --json | jq -e '.alarms[] | select(.hosts == ["a", "b", "c"])'; }
@@ -45,12 +40,10 @@ wait_until told 1 cleared "host b: this host is in maintenance"
 wait_until told 1 cleared "host a: this host cannot send alarms by mail"
 
 echo "# fence = time without a watchdog"
-truncate -s 1G "$dir/lun"
-"$builddir/mkfs.botella" -q -L here --zone here --fence time "$dir/lun" >/dev/null
-mount_volume c
+volume here c --size 1G --fence time
 wait_until told 1 raised "host c: volume here is fenced by time"
 
 told 1 raised "no corosync" || fail "a standing alarm was repeated"
 told 0 cleared "no corosync" || fail "a standing alarm was cleared"
 told 1 raised "host a is silent" || fail "an alarm was repeated"
-is 600 "$(stat -c %a "$dir/c/var/lib/botella/settings.json")"
+is "$(stat -c %a "$dir/c/var/lib/botella/settings.json")" 600

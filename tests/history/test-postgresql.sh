@@ -1,20 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Two hosts copy their history to PostgreSQL, through an outage, a crash and a hanging server.
-# shellcheck disable=SC2154,SC2034 # variables of hosts.sh
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/../jobs/hosts.sh"
-need jq psql setpriv sqlite3
+source "$(dirname "$0")/../rig/rig.sh"
+need psql setpriv sqlite3
 bin=$(printf '%s\n' /usr/lib/postgresql/*/bin | tail -n 1)
 [[ -x $bin/initdb ]] || skip "needs postgresql"
 grep -qs "PostgreSQL Unicode" /etc/odbcinst.ini || skip "needs odbc-postgresql"
-own_network
-begin history-postgresql
-chmod 755 "$dir"
-cd "$dir"
-first_host
-second_host
+cluster bottle a b --zone here
+volume here a b --size 1G
 
 as_postgres() { setpriv --reuid postgres --regid postgres --clear-groups "$@"; }
 sql() {
@@ -25,7 +18,6 @@ start_database() {
         -o "-k $dir/pg -h 127.0.0.1" start
 }
 stop_database() { as_postgres "$bin/pg_ctl" -s -w -t 240 -D "$dir/pg" -m immediate stop; }
-at_end() { stop_database; }
 use() {
     database=$1
     a history set "connection=Driver=PostgreSQL Unicode;Servername=127.0.0.1;Database=$1" \
@@ -69,20 +61,20 @@ expect 1 "password authentication failed" a history test
 printf 'user = botella\npassword = %s\n' "$password" >"$dir/credentials"
 expect 0 "Connected to PostgreSQL" a history test --host b
 wait_until is_copied
-is "$hostile" "$(sql "SELECT guest FROM botella_audit WHERE operation = 'guest.start'")"
-is "guest.stop|failed|web" "$(sql "SELECT operation, outcome, guest FROM botella_tasks
-    WHERE guest_uuid IS NOT NULL")"
+is "$(sql "SELECT guest FROM botella_audit WHERE operation = 'guest.start'")" "$hostile"
+is "$(sql "SELECT operation, outcome, guest FROM botella_tasks
+    WHERE guest_uuid IS NOT NULL")" "guest.stop|failed|web"
 
 echo "# an outage, and a crash of botellad during it"
 stop_database
 for n in {1..20}; do b set web "memory=$((32 + n))M" >/dev/null; done
-wait_until has_alarm b "cannot write to the history database"
+wait_until alarm_says b "cannot write to the history database"
 a history events >/dev/null
 kill_hard b
 start_daemon b
 start_database
 wait_until is_copied
-is 20 "$(sql "SELECT count(*) FROM botella_audit WHERE operation = 'guest.set'")"
+is "$(sql "SELECT count(*) FROM botella_audit WHERE operation = 'guest.set'")" 20
 
 echo "# commands go on while the server hangs"
 server=$(head -n 1 "$dir/pg/postmaster.pid")
@@ -99,7 +91,7 @@ sqlite3 -cmd '.timeout 60000' "$dir/a/var/lib/botella/history.db" \
 echo "# a database that cannot store every character"
 use latin
 wait_until is_copied
-is "a|2.5|30" "$(sql "SELECT object_name, cpu_percent, samples FROM botella_metrics
-    WHERE step_s = 300 ORDER BY time_ms LIMIT 1")"
-is 1 "$(sql "SELECT count(*) FROM botella_audit WHERE guest LIKE '%DROP TABLE%?and?%'")"
+is "$(sql "SELECT object_name, cpu_percent, samples FROM botella_metrics
+    WHERE step_s = 300 ORDER BY time_ms LIMIT 1")" "a|2.5|30"
+is "$(sql "SELECT count(*) FROM botella_audit WHERE guest LIKE '%DROP TABLE%?and?%'")" 1
 ! grep -rqF "$password" "$dir"/[ab]/var "$dir"/[ab].log || fail "the password was stored"

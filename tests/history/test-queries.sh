@@ -1,15 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Stored events, tasks and audit records of two hosts: filters, rights, CSV and restarts.
-# shellcheck disable=SC2154,SC2034 # variables of hosts.sh
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/../jobs/hosts.sh"
-need jq
-own_network
-begin history-queries
-first_host
-second_host
+source "$(dirname "$0")/../rig/rig.sh"
+cluster bottle a b --zone here
+volume here a b --size 1G
 query() { on "$1" history "${@:3}" --json | jq -c "$2"; }
 
 a create web memory=32M tags=team >/dev/null
@@ -18,12 +12,12 @@ a host maintenance b on >/dev/null
 expect 2 "" a start '=1+1",x'
 
 echo "# filters"
-is '["a","b"]' "$(query b '[.records[].host]' events --type botellad.started)"
-is '["b"]' "$(query a '[.records[].host] | unique' events --type host. --host b)"
-is '["b"]' "$(query a '[.records[].host]' audit --type host.maintenance --since 1d)"
-is '["guest.create"]' "$(query a '[.records[].call]' audit --guest payroll)"
-is '[]' "$(query a .records audit --user "x' OR '1'='1")"
-is true "$(query a .more events --limit 1)"
+is "$(query b '[.records[].host]' events --type botellad.started)" '["a","b"]'
+is "$(query a '[.records[].host] | unique' events --type host. --host b)" '["b"]'
+is "$(query a '[.records[].host]' audit --type host.maintenance --since 1d)" '["b"]'
+is "$(query a '[.records[].call]' audit --guest payroll)" '["guest.create"]'
+is "$(query a .records audit --user "x' OR '1'='1")" '[]'
+is "$(query a .more events --limit 1)" true
 expect 0 "botellad.started" a history events
 expect 2 "--since takes" a history events --since yesterday
 expect 2 "--range takes" a history metrics web --range decade
@@ -37,18 +31,18 @@ expect 2 "must not contain a password" a history set 'connection=DSN=x; pwd =hun
 echo "# figures"
 has_figures() { [[ $(query a '[.series.memory_bytes[] | numbers] | max > 0' "$@") == true ]]; }
 wait_until has_figures metrics --host b --range day
-is '[366,86400]' "$(query a '[(.times_ms | length), .step_s]' metrics web --range year)"
+is "$(query a '[(.times_ms | length), .step_s]' metrics web --range year)" '[366,86400]'
 
 echo "# rights"
 expect 3 "is not running" a stop web
 expect 3 "is not running" b stop payroll
-is '["web","payroll"]' "$(query a '[.records[].target]' tasks --type guest.stop)"
+is "$(query a '[.records[].target]' tasks --type guest.stop)" '["web","payroll"]'
 a grant add team viewer --tag team >/dev/null
 token=$(a token create viewer --groups team --json | jq -r .token)
 as_team() { BOTELLA_TOKEN=$token "$@"; }
-is '["web"]' "$(as_team query b '[.records[].target] | unique' tasks)"
-is '[]' "$(as_team query a '[.records[].guest] - ["web"]' events)"
-is '[]' "$(as_team query b .unreachable metrics web)"
+is "$(as_team query b '[.records[].target] | unique' tasks)" '["web"]'
+is "$(as_team query a '[.records[].guest] - ["web"]' events)" '[]'
+is "$(as_team query b .unreachable metrics web)" '[]'
 expect 3 "needs the role viewer on guest" as_team a history metrics payroll
 expect 3 "needs the role viewer on guest" as_team a history events --guest nobody
 expect 3 "needs the role viewer on the cluster" as_team a history metrics --host a
@@ -56,8 +50,8 @@ expect 3 "" as_team a history audit
 
 echo "# a crash, and a host that is down"
 kill_hard b
-wait_until has_alarm a "no connection to host b"
-is '["b"]' "$(query a .unreachable events)"
+wait_until alarm_says a "no connection to host b"
+is "$(query a .unreachable events)" '["b"]'
 start_daemon b
-is 2 "$(query b '.records | length' events --type botellad.started --host b)"
-is 600 "$(stat -c %a "$dir/b/var/lib/botella/history.db")"
+is "$(query b '.records | length' events --type botellad.started --host b)" 2
+is "$(stat -c %a "$dir/b/var/lib/botella/history.db")" 600

@@ -30,8 +30,7 @@ jobs_system_tests = tests/jobs/test-job-run.sh tests/jobs/test-job-cluster.sh \
 	tests/jobs/test-backup-outage.sh
 SYSTEM_TESTS += $(jobs_system_tests)
 dist_check_SCRIPTS += $(jobs_system_tests)
-EXTRA_DIST += tests/jobs/hosts.sh tests/jobs/corpus
-QUICK_SYSTEM_TESTS += tests/jobs/test-target-directory.sh tests/jobs/test-job-run.sh
+EXTRA_DIST += tests/jobs/corpus
 
 check_PROGRAMS += tests/jobs/test-select tests/jobs/test-replica
 TESTS += tests/jobs/test-select tests/jobs/test-replica
@@ -56,8 +55,7 @@ TESTS += tests/jobs/test-plugin-symbols.sh
 dist_check_SCRIPTS += tests/jobs/test-plugin-symbols.sh
 
 # They run this test against their servers.
-$(target_tests:.sh=.log) $(s3_tests:.sh=.log): tests/jobs/test-target$(EXEEXT)
+$(target_tests:.sh=.needs) $(s3_tests:.sh=.needs): tests/jobs/test-target$(EXEEXT)
 
 SYSTEM_TESTS += tests/jobs/test-named-targets.sh
-QUICK_SYSTEM_TESTS += tests/jobs/test-named-targets.sh
 EXTRA_DIST += tests/jobs/test-named-targets.sh

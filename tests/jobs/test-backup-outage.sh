@@ -1,19 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Backups wait through an outage of their target; listings and job tests do not.
-# shellcheck disable=SC2154 # variables of hosts.sh and servers.sh
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/hosts.sh"
-# shellcheck source=/dev/null
-. "$(dirname "$0")/servers.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/jobs/servers.sh"
 PATH=$PATH:/usr/sbin:/sbin
-need jq ip ss pgrep openssl sshd
-isolate
-begin outage
+need ss pgrep openssl sshd
 prepare_servers
-first_host
-guests=$dir/a/volume/vms
+cluster bottle a --zone here
+volume here a --size 1G
+guests=$dir/a/here/vms
 for guest in db web; do
     a create $guest memory=64M --disk 64M >/dev/null
     dd if=/dev/urandom of="$guests/$guest/disk0.img" bs=1M count=10 conv=notrunc,fsync status=none
@@ -34,7 +29,7 @@ wait_until waits_or_has_ended 1
 start_sftp
 wait $client || fail "the run did not survive the outage"
 ! grep 'first attempt failed' "$dir/run.log" || fail "a guest was started over"
-is '' "$(find "$data" -name '*.partial')"
+is "$(find "$data" -name '*.partial')" ''
 for guest in db web; do
     expect 0 "" a restore $guest --from "${target[@]}" --as $guest-2
     cmp "$guests"/$guest{,-2}/disk0.img
@@ -50,11 +45,11 @@ expect 1 unreachable a job test nightly
 expect 1 unreachable a backup verify --from "${target[@]}" --retry-for 0
 expect 2 15min a backup run db --to "${target[@]}" --retry-for 1h
 expect 2 15min a job set nightly retry-for=soon
-is "$before" "$(retries)"
+is "$(retries)" "$before"
 
 echo "# a run waits once, not for each guest"
 expect 1 "gave up after 1 s" a backup run db web --to "${target[@]}" --retry-for 1s
-is $((before + 1)) "$(retries)"
+is "$(retries)" $((before + 1))
 
 echo "# cancel"
 before=$(retries)

@@ -1,24 +1,20 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Backup, prune, verify, restore and export through each protocol, against its real server.
-# shellcheck disable=SC2154,SC2016 # variables of hosts.sh and servers.sh; nbdkit sets $uri
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/hosts.sh"
-# shellcheck source=/dev/null
-. "$(dirname "$0")/servers.sh"
+# shellcheck disable=SC2016 # nbdkit sets $uri
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/jobs/servers.sh"
 PATH=$PATH:/usr/sbin:/sbin
-need jq ip ss pgrep openssl nbdkit nbdcopy smbd ganesha.nfsd rpcbind vsftpd sshd
-isolate
-begin network
+need ss pgrep openssl nbdkit nbdcopy smbd ganesha.nfsd rpcbind vsftpd sshd
 prepare_servers
 limit_data 200M nfs
-first_host
+cluster bottle a --zone here
+volume here a --size 1G
 a create web memory=64M --disk 64M >/dev/null
-disk=$dir/a/volume/vms/web/disk0.img
+disk=$dir/a/here/vms/web/disk0.img
 
-# scribble MIB_OFFSET MIB
-scribble() {
+# change_disk MIB_OFFSET MIB
+change_disk() {
     dd if=/dev/urandom of="$disk" bs=1M seek="$1" count="$2" conv=notrunc,fsync status=none
 }
 
@@ -27,26 +23,26 @@ for protocol in smb nfs ftp ftps sftp; do
     "start_$protocol"
     install -d -o store "$data/$protocol"
     url=$base/$protocol
-    scribble 1 6
+    change_disk 1 6
     a job create "$protocol" schedule=manual guests=web "to=$url" "credentials=$credentials" \
         keep=1 retry-for=0 >/dev/null
     expect 0 "can write" a job test "$protocol"
     expect 0 ", full, " a job run "$protocol"
-    scribble 40 1
+    change_disk 40 1
     expect 0 "Pruned:" a job run "$protocol"
     from=(--from "$url" --credentials "$credentials")
-    is '["incremental"]' "$(a backup ls "${from[@]}" --json | jq -c '[.points[].kind]')"
+    is "$(a backup ls "${from[@]}" --json | jq -c '[.points[].kind]')" '["incremental"]'
     expect 0 "" a backup verify "${from[@]}"
     expect 0 "" a restore web "${from[@]}" --as "$protocol"
-    cmp "$disk" "$dir/a/volume/vms/$protocol/disk0.img"
+    cmp "$disk" "$dir/a/here/vms/$protocol/disk0.img"
     expect 0 "" a backup export web "${from[@]}" --run "nbdcopy \"\$uri\" '$dir/copy'"
     cmp "$disk" "$dir/copy"
     rm "$dir/copy"
     if grep -q ^password "$credentials"; then
         sed 's/^password.*/&x/' "$credentials" | (umask 077 && cat >"$dir/wrong")
         expect 3 "wrong user name" a backup run web --to "$url" --credentials "$dir/wrong"
-        is 1 "$(a snapshot ls web --json |
-            jq '[.[].snapshot[:15]] | group_by(.) | map(length) | max')"
+        is "$(a snapshot ls web --json |
+            jq '[.[].snapshot[:15]] | group_by(.) | map(length) | max')" 1
     fi
     stop_server
     expect 1 "unreachable" a job run "$protocol"

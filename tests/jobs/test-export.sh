@@ -1,17 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # backup export with nbdcopy and nbdinfo, and the guide's recipe for getting one file out.
-# shellcheck disable=SC2154,SC2016 # variables of hosts.sh; nbdkit sets $uri
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/hosts.sh"
+# shellcheck disable=SC2016 # nbdkit sets $uri
+source "$(dirname "$0")/../rig/rig.sh"
 PATH=$PATH:/usr/sbin:/sbin
-need jq nbdkit nbdcopy nbdinfo nbdfuse sfdisk partx mke2fs debugfs
+need nbdkit nbdcopy nbdinfo nbdfuse sfdisk partx mke2fs debugfs
 guide=$(realpath "$(dirname "$0")/../../docs/guide/single-files.md")
-own_network
-begin export
-first_host
-cd "$dir"
+cluster bottle a --zone here
+volume here a --size 1G
+mkdir "$dir/target"
 
 mkdir -p tree/etc
 echo web.example.org >tree/etc/hostname
@@ -19,7 +16,7 @@ truncate -s 32M image
 sfdisk -q image <<<'start=2048, type=83'
 mke2fs -q -t ext4 -d tree -E offset=1048576 image 31M
 a create web memory=64M --disk 32M >/dev/null
-disks=$dir/a/volume/vms/web
+disks=$dir/a/here/vms/web
 truncate -s 16M "$disks/disk1.img"
 a set web disk.1.file=disk1.img >/dev/null
 dd if=image of="$disks/disk0.img" bs=64K conv=sparse,notrunc,fsync status=none
@@ -36,7 +33,7 @@ for source in --snapshot=monday "--from=$dir/target"; do
         nbdinfo --map --json "$second" >map && nbdinfo --list --no-content "$uri" >list'
     cmp image copy
     cmp image1 copy1
-    is '[3145728]' "$(jq -c 'map(select(.type == 0).offset)' map)"
+    is "$(jq -c 'map(select(.type == 0).offset)' map)" '[3145728]'
     grep -q 'export="disk1.img"' list || fail "disk1.img is not listed"
     expect 1 "no such export" a backup export web "$source" \
         --run 'nbdinfo "nbd+unix:///none?socket=$unixsocket"'

@@ -1,15 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A schedule runs once: with two hosts, with one, after a crash during a run, and in a partition.
-# shellcheck disable=SC2154 # variables of hosts.sh
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/hosts.sh"
-need jq nft
-own_network
-begin job-cluster
-first_host
-second_host
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
+need nft
+cluster bottle a b --zone here
+volume here a b --size 1G
+mkdir "$dir/target"
 a create web memory=64M --disk 16M >/dev/null
 
 # Each line of the file "started" is a scheduled time and its attempt.
@@ -21,7 +18,7 @@ HOOK
 # ok_runs VIEWER HOST COUNT
 ok_runs() { log_has "$1" often "map(select(.host == \"$2\" and .state == \"ok\")) | length >= $3"; }
 idle() { log_has "$1" "$2" 'all(.state != "running")'; }
-each_once() { is '' "$(sort "$dir/started" | uniq -d)"; }
+each_once() { is "$(sort "$dir/started" | uniq -d)" ''; }
 
 echo "# two hosts"
 b job create often 'schedule=every 3s' guests=web "to=$dir/target" keep=2 "pre-hook=$dir/pre" \
@@ -39,7 +36,7 @@ each_once
 echo "# it learns what it has missed"
 start_daemon a
 wait_until ok_runs a b 2
-is false "$(a job show often --json | jq .enabled)"
+is "$(a job show often --json | jq .enabled)" false
 
 echo "# a run whose host dies is repeated by the other"
 touch "$dir/hold"
@@ -52,8 +49,8 @@ rm "$dir/hold"
 wait_until log_has b once 'any(.state == "ok")'
 start_daemon a
 wait_until log_has a once 'length == 2'
-is '["a 1 interrupted","b 2 ok"]' \
-    "$(log_has a once 'map("\(.host) \(.attempt) \(.state)")' | jq -c .)"
+is "$(log_has a once 'map("\(.host) \(.attempt) \(.state)")' | jq -c .)" \
+    '["a 1 interrupted","b 2 ok"]'
 
 echo "# hosts that cannot reach each other"
 nft -f - <<'RULES'

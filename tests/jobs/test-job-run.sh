@@ -1,15 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A backup job on one host: settings, sessions, hooks, log, alarms, and mail through aiosmtpd.
-# shellcheck disable=SC2154,SC2034 # variables of hosts.sh
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/hosts.sh"
-need jq ss openssl
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
+need ss openssl
 /usr/bin/python3 -c 'import aiosmtpd' || skip "needs python3-aiosmtpd"
-own_network
-begin job-run
-first_host
+cluster bottle a --zone here
+volume here a --size 1G
+mkdir "$dir/target"
 
 # smtp_server NAME PORT OPTION...
 smtp_server() {
@@ -26,14 +24,14 @@ mail_has() {
     rm "${messages[0]}"
     for text; do grep -qF -- "$text" "$dir/last.mail" || fail "the mail lacks: $text"; done
 }
-no_mail() { is '' "$(ls "$dir/mail/new")"; }
+no_mail() { is "$(ls "$dir/mail/new")" ''; }
 
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=mail \
     -addext subjectAltName=IP:127.0.0.1 -keyout "$dir/tls.key" -out "$dir/tls.crt" 2>/dev/null
 smtp_server smtp 2525 --tlscert "$dir/tls.crt" --tlskey "$dir/tls.key" --no-requiretls
 a create web memory=64M tags=prod --disk 16M >/dev/null
 a create other memory=64M --disk 16M >/dev/null
-echo data | dd of="$dir/a/volume/vms/web/disk0.img" conv=notrunc,fsync status=none
+echo data | dd of="$dir/a/here/vms/web/disk0.img" conv=notrunc,fsync status=none
 wait_until listens 2525
 
 echo "# settings"
@@ -57,20 +55,20 @@ echo "\$BOTELLA_STATE \$(jq -r '[.guests[]?.guest] | join(",")')" >"$dir/post.ou
 HOOK
 a job set nightly "pre-hook=$dir/pre" "post-hook=$dir/post" >/dev/null
 expect 0 "OK, 1 of 1 guest " a job run nightly
-is "ok web" "$(<"$dir/post.out")"
+is "$(<"$dir/post.out")" "ok web"
 mail_has "Subject: Backup job nightly: OK, 1 of 1 guest backed up" "Guest web" "pre nightly a" \
     "  Bcc: x@example.org" "größe=41 %s"
 grep -q "Guest web" "$dir/a/var/lib/botella/jobs/nightly.log" || fail "no log"
 a job set nightly mail-on=failure >/dev/null
-is b "$(a job run nightly --json | jq -r .session)"
+is "$(a job run nightly --json | jq -r .session)" b
 no_mail
-is '["a web","b web"]' "$(a backup ls --from "$dir/target" --json |
-    jq -c '[.points[] | "\(.session) \(.guest)"] | sort')"
+is "$(a backup ls --from "$dir/target" --json |
+    jq -c '[.points[] | "\(.session) \(.guest)"] | sort')" '["a web","b web"]'
 
 echo "# failures"
 write_hook pre <<<'echo database is busy; exit 3'
 expect 1 "pre exited with status 3" a job run nightly
-is "failed " "$(<"$dir/post.out")"
+is "$(<"$dir/post.out")" "failed "
 (umask 077 && echo "ca-file = $dir/tls.crt" >"$dir/mail.credentials")
 mail_has "Subject: Backup job nightly: FAILED" "database is busy"
 a job set nightly pre-hook= "to=$dir/gone" "mail-credentials=$dir/mail.credentials" >/dev/null
@@ -95,9 +93,9 @@ wait_until test -s "$dir/pre.pid"
 expect 3 "already running on host a" a job run nightly
 a task cancel "$task" >/dev/null
 ! kill -0 "$(<"$dir/pre.pid")" 2>/dev/null || fail "the hook is still running"
-is "cancelled " "$(<"$dir/post.out")"
+is "$(<"$dir/post.out")" "cancelled "
 mail_has "nightly: cancelled"
-wait_until has_alarm a "backup job nightly: the last run failed" # cancelling does not clear it
+wait_until alarm_says a "backup job nightly: the last run failed" # cancelling does not clear it
 
 echo "# a report that cannot be sent is a warning; here the certificate is not trusted"
 printf '%s\n' user=me password=wrong >>"$dir/mail.credentials"
@@ -106,13 +104,13 @@ expect 3 "wrong user name or password" a job test nightly
 a job set nightly pre-hook= mail-on= >/dev/null
 expect 0 "cannot send mail" a job run nightly
 no_mail
-is '"a"' "$(log_has a nightly '.[-1].session')"
+is "$(log_has a nightly '.[-1].session')" '"a"'
 
 echo "# a backup that is too old"
 a job set nightly max-age=1s tag= all=yes >/dev/null
-wait_until has_alarm a "no good backup in the last 1.0 s of other, web"
-has_alarm a "the last run had warnings" || fail "no alarm for the mail"
+wait_until alarm_says a "no good backup in the last 1.0 s of other, web"
+alarm_says a "the last run had warnings" || fail "no alarm for the mail"
 expect 0 "too old" a job show nightly
 expect 0 "restore points are kept" a job delete nightly --yes
 expect 1 "there is no job nightly" a job run nightly
-wait_until no_alarm a "backup job"
+wait_until no_alarm_says a "backup job"

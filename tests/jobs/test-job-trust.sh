@@ -2,41 +2,28 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A job follows its guests, and succeeds only if it has backed up all of them.  Both hosts mount the
 # volume "here"; only b mounts "slow".  CASES selects some of the cases.
-# shellcheck disable=SC2154,SC2034,SC2016 # variables of hosts.sh and of jq
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/hosts.sh"
-need jq nft qemu-system-x86_64
-own_network
-begin job-trust
-first_host
-second_host
-vms=$dir/a/volume/vms
+# shellcheck disable=SC2016 # variables of jq
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
+need nft
+cluster bottle a b --zone here
+volume here a b --size 1G
+mkdir "$dir/target"
+vms=$dir/a/here/vms
 chmod 755 "$dir" "$dir/a" # QEMU runs as another user
-
-at_end() { timeout 60 "$builddir/cli/botella" stop "${started-none}" --root "$dir/a" &>/dev/null; }
 
 mounts_of_slow() {
     [[ $(a status --json | jq '[.cluster_volumes[] | select(.label == "slow")] | length') == "$1" ]]
 }
 mount_slow() {
-    local id
-    id=$(sed -n 's/^uuid = //p' "$dir/b/etc/botella/botella.conf")
-    "$builddir/mount.botella" "$dir/lun2" "$dir/b/slow" -F \
-        -o "host=b,hostid=$id,zone=here,run-dir=$dir/b/run/botella" 2>"$dir/mount-slow.log" &
-    running[slow]=$!
-    wait_until mountpoint -q "$dir/b/slow"
+    mount_lun b slow
     wait_until mounts_of_slow 1
 }
 unmount_slow() {
-    wait_until umount "$dir/b/slow"
-    wait "${running[slow]}"
-    unset 'running[slow]'
+    unmount_volume b slow
     wait_until mounts_of_slow 0
 }
-truncate -s 1G "$dir/lun2"
-mkdir "$dir/b/slow"
-"$builddir/mkfs.botella" -q -L slow --zone here "$dir/lun2"
+volume slow --size 1G
 mount_slow
 
 # guest NAME VOLUME [KEY=VALUE...]
@@ -47,9 +34,8 @@ guests_of() { shown "$1" '[.guests[].guest] | sort | join(" ")'; }
 # runs JOB CODE GUESTS [TEXT]: its exit code, the guests that it backs up, and a part of its result.
 runs() {
     expect "$2" "${4-}" a job run "$1" --json
-    is "$3" "$(jq -r '[.. | select(.ok? == true).guest] | sort | join(" ")' "$dir/last.out")"
+    is "$(jq -r '[.. | select(.ok? == true).guest] | sort | join(" ")' "$dir/last.out")" "$3"
 }
-stop_daemon() { kill "${running[$1]}" && wait "${running[$1]}"; }
 sees_both() {
     on "$1" status --json |
         jq -e '.cluster_volumes[] | select(.label == "here").hosts == ["a", "b"]'
@@ -63,7 +49,7 @@ case_rename() {
     runs follow 0 j2
     guest j here
     runs follow 0 j2
-    is j2 "$(shown follow .settings.guests)"
+    is "$(shown follow .settings.guests)" j2
     b move j2 slow >/dev/null
     runs follow 0 j2
 }
@@ -71,11 +57,10 @@ case_rename() {
 case_during_run() {
     guest m1 here tags=m && guest m2 slow tags=m && guest m3 here tags=m
     write_hook change <<HOOK
-a() { "$builddir/cli/botella" "\$@" --root "$dir/a"; }
 a rename m1 n1 && a rename m2 n2 && a create m2 memory=64M --volume slow && a delete m3 --yes
 HOOK
     expect 0 "" a backup run --tag m --to "$dir/target" --pre-hook "$dir/change" --json
-    is "n1 n2" "$(jq -r '[.guests[].guest] | join(" ")' "$dir/last.out")"
+    is "$(jq -r '[.guests[].guest] | join(" ")' "$dir/last.out")" "n1 n2"
 }
 
 case_deleted() {
@@ -152,7 +137,7 @@ case_stored_names() {
     start_daemon b
     connected
     runs stored 0 new
-    is new "$(b job show stored --json | jq -r .settings.guests)"
+    is "$(b job show stored --json | jq -r .settings.guests)" new
 }
 
 case_copy() {
@@ -164,7 +149,7 @@ case_copy() {
     sed -i 's/^name = .*/name = b-copy/' "$vms/b-copy/guest.conf"
     a list --refresh >/dev/null
     runs original 0 c
-    is c "$(shown tagged '.guests[] | select(.last_good_ms).guest')"
+    is "$(shown tagged '.guests[] | select(.last_good_ms).guest')" c
     rm -r "$vms/b-copy"
 }
 
@@ -180,11 +165,11 @@ case_unmounted() {
     stop_daemon a && stop_daemon b
     rm "$dir/b/var/lib/botella/catalog.json" # like a host that has joined since
     start_daemon a && start_daemon b && connected
-    is "u1 u2" "$(guests_of u)"
+    is "$(guests_of u)" "u1 u2"
     runs u 1 u1 "u2: volume slow"
     expect 1 "volume slow" b backup run --tag u --to "$dir/target"
     a job set u max-age=1s >/dev/null
-    wait_until has_alarm a "backup job u: no good backup in the last 1.0 s of u1, u2"
+    wait_until alarm_says a "backup job u: no good backup in the last 1.0 s of u1, u2"
 
     expect 3 "is mounted on host" a volume forget here --yes
     expect 1 "knows no volume" a volume forget nothing --yes
@@ -204,7 +189,7 @@ case_host_down() {
     kill_hard b
     runs h 1 h1 "h2: "
     stop_daemon a && start_daemon a
-    wait_until has_volume a
+    wait_until has_volume a a here
     runs h 1 h1 "h2: volume slow"
     start_daemon b && connected
     wait_until mounts_of_slow 1
@@ -234,7 +219,7 @@ case_invalid() {
     a list --refresh >/dev/null
     runs i 1 i1 "i2: its guest.conf is invalid"
     runs both 1 i1 "i2: its guest.conf is invalid"
-    is "i1 i2" "$(guests_of i)"
+    is "$(guests_of i)" "i1 i2"
     sed -i /memroy/d "$vms/i2/guest.conf"
     runs i 0 "i1 i2"
 }
@@ -255,12 +240,12 @@ case_damage() {
     pack=$(find "$dir/target/f" -type f -size +500k)
     printf damaged | dd of="$pack" bs=1 seek=300000 conv=notrunc status=none
     expect 1 "" b backup verify f --from "$dir/target/"
-    is true "$(shown f '.guests[0].damaged')"
-    wait_until has_alarm a "backup job f: damage was found in the newest backup of f;"
+    is "$(shown f '.guests[0].damaged')" true
+    wait_until alarm_says a "backup job f: damage was found in the newest backup of f;"
     runs f 0 f
     expect 1 "" b backup verify f --from "$dir/target"
-    is false "$(shown f '.guests[0].damaged')"
-    wait_until no_alarm a "backup job f:"
+    is "$(shown f '.guests[0].damaged')" false
+    wait_until no_alarm_says a "backup job f:"
 }
 
 # With the default delay of a minute.
@@ -270,9 +255,10 @@ case_retry() {
     wait_until log_has a again 'any(.state == "failed")'
     guest r2 here
     wait_until log_has a again 'any(.state == "ok")'
-    is '["x r1","x r2"]' "$(a backup ls --from "$dir/target" --json |
-        jq -c '[.points[] | select(.guest | test("^r")) | "\(.session) \(.guest)"] | sort')"
-    wait_until no_alarm a "backup job again"
+    is "$(a backup ls --from "$dir/target" --json |
+        jq -c '[.points[] | select(.guest | test("^r")) | "\(.session) \(.guest)"] | sort')" '["x \
+            r1","x r2"]'
+    wait_until no_alarm_says a "backup job again"
 }
 
 # Each host makes its changes while the other one is down.
@@ -288,8 +274,8 @@ case_job_settings() {
     job s all=yes
     change_apart keep=5 bwlimit=1M job set s
     job barrier-a all=yes
-    is "5 1M" "$(shown s '.settings | "\(.keep) \(.bwlimit)"')"
-    is "$(shown s .settings | jq -S .)" "$(b job show s --json | jq -S .settings)"
+    is "$(shown s '.settings | "\(.keep) \(.bwlimit)"')" "5 1M"
+    is "$(b job show s --json | jq -S .settings)" "$(shown s .settings | jq -S .)"
 }
 
 case_forms() {
@@ -310,7 +296,7 @@ race() {
     sleep 0.3
     nft delete table ip cut
     for pid in "${pids[@]}"; do ! wait "$pid" || ((++won)); done
-    is 1 "$won"
+    is "$won" 1
 }
 
 case_create_job() { race job create twice schedule=manual tag=HOST "to=$dir/target"; }
@@ -319,9 +305,6 @@ case_create_network() { race network add twice --bridge br-HOST; }
 
 case_rolling() { race host rolling HOST --no-wait; }
 
-for name in ${CASES:-rename deleted stored_names copy unmounted host_down invalid edited damage \
+run_cases rename deleted stored_names copy unmounted host_down invalid edited damage \
     during_run leftovers retry job_settings forms create_job create_token create_network \
-    undelete zone_restore many rolling}; do
-    echo "# $name"
-    "case_$name"
-done
+    undelete zone_restore many rolling
