@@ -2,11 +2,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A host whose KVM or QEMU fails says so, and recovers without a restart.  In this test's mount
 # namespace, /dev/kvm is a plain file, and QEMU a script that emulates when it is asked for KVM.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/monitor/host.sh
-source "$(dirname "$0")/../monitor/host.sh"
-start_host trouble 1G
+source "$(dirname "$0")/../rig/rig.sh"
+add_bridges br0
+cluster bottle a=alpha
+volume here a --size 1G
 unset BOTELLA_ACCEL
 qemu=/usr/bin/qemu-system-x86_64
 thp=/sys/kernel/mm/transparent_hugepage/shmem_enabled
@@ -36,38 +35,38 @@ chmod 755 "$dir/mock"
 mount --bind "$dir/mock" $qemu
 
 alarms_are() {
-    [[ $(b status --json | jq -r '[.alarm_details[].kind | select(test("emul|qemu|cpu_q|thp"))] |
+    [[ $(a status --json | jq -r '[.alarm_details[].kind | select(test("emul|qemu|cpu_q|thp"))] |
         sort | join(" ")') == "$1" ]]
 }
-set_accel() { sed -i "s/.*accel = .*/accel = $1/" "$dir/root/etc/botella/botella.conf"; }
+set_accel() { sed -i "s/.*accel = .*/accel = $1/" "$dir/a/etc/botella/botella.conf"; }
 # restart ALARMS
 restart() {
-    kill_hard botellad
-    start_botellad
-    wait_until has_volume
-    alarms_are "$1" || fail "line ${BASH_LINENO[0]}: $(b status)"
+    kill_hard a
+    start_daemon a
+    wait_until has_volume a a here
+    alarms_are "$1" || fail "$(a status)"
 }
 starts_with() {
-    expect 0 "" b start web
-    json ".process.accel == \"$1\"" show web
+    expect 0 "" a start web
+    assert ".process.accel == \"$1\"" a show web
 }
-b create web memory=32M --disk 1M
+a create web memory=32M --disk 1M
 
 echo "# the setting"
 set_accel xen
-expect 1 "none of auto, kvm, tcg" "$builddir/daemon/botellad" --stderr
+expect 1 "none of auto, kvm, tcg" "$builddir/daemon/botellad" --root "$dir/a" --stderr
 set_accel TCG
 restart ""
 set_accel kvm
 restart host.qemu_unusable
-expect 3 "/dev/kvm cannot be opened" b start web
+expect 3 "/dev/kvm cannot be opened" a start web
 set_accel auto
 restart host.emulated
 
 echo "# a trial that had a CPU and still failed is not repeated"
 touch /dev/kvm "$dir/spins"
 restart host.emulated
-wait_until test -e "$dir/root/run/botella/accel"
+wait_until test -e "$dir/a/run/botella/accel"
 rm "$dir/trials"
 restart host.emulated
 [[ ! -e $dir/trials ]] || fail "the trial was repeated"
@@ -75,21 +74,21 @@ rm "$dir/spins"
 
 echo "# a trial ends with its botellad"
 touch "$dir/slow"
-rm "$dir/root/run/botella/accel"
+rm "$dir/a/run/botella/accel"
 wait_until test -s "$dir/trials"
-kill_hard botellad
+kill_hard a
 is_dead() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
 wait_until is_dead "$(tail -n 1 "$dir/trials")"
 
 echo "# a slow trial is repeated"
-start_botellad
-wait_until has_volume
-alarms_are host.emulated || fail "no alarm: $(b status)"
-expect 0 "did not finish" b status
+start_daemon a
+wait_until has_volume a a here
+alarms_are host.emulated || fail "no alarm: $(a status)"
+expect 0 "did not finish" a status
 starts_with tcg
 rm "$dir/slow"
 wait_until alarms_are guest.emulated
-b stop web
+a stop web
 starts_with kvm
 
 if [[ -e $thp ]]; then
@@ -100,12 +99,12 @@ if [[ -e $thp ]]; then
     echo "[advise] never" >"$dir/thp"
 fi
 wait_until alarms_are ""
-b stop web
+a stop web
 
 echo "# it does not take KVM from a host that had it"
-wait_until grep '"kvm"' "$dir/root/var/lib/botella/hardware.json"
+wait_until grep '"kvm"' "$dir/a/var/lib/botella/hardware.json"
 touch "$dir/slow"
-rm "$dir/root/run/botella/accel"
+rm "$dir/a/run/botella/accel"
 restart ""
 rm "$dir/slow"
 
@@ -115,7 +114,7 @@ restart ""
 grep -q "the CPU query of .* failed: .*: a passing fault" "$dir"/*.log || fail "no cause in the log"
 
 echo "# a failed CPU query leaves the zone's model as it was"
-b set web os=rhel10
+a set web os=rhel10
 touch "$dir/fail-none"
 restart host.cpu_query_failed
 starts_with kvm
@@ -125,8 +124,8 @@ wait_until alarms_are ""
 echo "# without machine types, running guests are managed, and others wait"
 touch "$dir/fail-help"
 restart host.qemu_unusable
-expect 0 "" b stop web
-expect 3 "-machine help" b start web
+expect 0 "" a stop web
+expect 3 "-machine help" a start web
 rm "$dir/fail-help"
 wait_until alarms_are ""
 starts_with kvm

@@ -2,38 +2,36 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The Debian guest boots from each controller that an import can choose, is reached through each NIC
 # model, and sees the identity that it had.  CASES names the boots after the first.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/monitor/host.sh
-source "$(dirname "$0")/../monitor/host.sh"
-# shellcheck source=tests/import/esxi.sh
-source "$(dirname "$0")/esxi.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/import/esxi.sh"
 need socat psql qemu-img
 image=$("$(dirname "$0")/../../lab/debian/build.sh" --cached) ||
     skip "needs the Debian guest: sudo ./setup image"
-start_host boot 4G
+add_bridges br0
+cluster bottle a=alpha
+volume here a --size 4G
 ip address add 10.77.2.1/24 dev br0
 mkdir "$dir/source"
 cd "$dir/source"
 readonly MAC=00:50:56:01:02:03
 guest=a
 
-console_has() { grep -aqF -- "$1" "$dir/root/var/lib/botella/log/$guest.console.log"; }
+console_has() { grep -aqF -- "$1" "$dir/a/var/lib/botella/log/$guest.console.log"; }
 
 # prints COMMAND WORDS...: as root on the serial console.
 prints() {
     local words mark=$RANDOM
     echo "$1; echo end''$mark" |
-        socat -t 2 - "UNIX:$dir/root/run/botella/guests/$guest/serial.sock" >/dev/null
+        socat -t 2 - "UNIX:$dir/a/run/botella/guests/$guest/serial.sock" >/dev/null
     wait_until console_has "end$mark"
     for words in "${@:2}"; do
         console_has "$words" ||
-            fail "$guest: no $words: $(tail "$dir"/root/var/lib/*/log/"$guest".c*)"
+            fail "$guest: no $words: $(tail "$dir"/a/var/lib/*/log/"$guest".c*)"
     done
 }
 
-# runs_on DISK-DRIVER NIC-DRIVER
-runs_on() {
+# runs_with DISK-DRIVER NIC-DRIVER
+runs_with() {
     wait_until console_has 'lab guest ready'
     wait_until console_has root@debian
     prints 'echo /sys/block/?da /sys/class/net/eth0 | xargs -n 1 udevadm info -a | grep DRIVERS' \
@@ -43,12 +41,12 @@ runs_on() {
 
 # boots FILE DISK-DRIVER NIC-DRIVER [ARGUMENT...]: to save a copy, it gets the last guest's disk.
 boots() {
-    b stop "$guest"
-    b import "$1" --name "$2" --network br0 memory=384M "nic.0.mac=$MAC" "${@:4}"
-    mv "$dir/volume/vms/"{"$guest","$2"}/disk0.img
+    a stop "$guest"
+    a import "$1" --name "$2" --network br0 memory=384M "nic.0.mac=$MAC" "${@:4}"
+    mv "$dir/a/here/vms/"{"$guest","$2"}/disk0.img
     guest=$2
-    b start "$guest"
-    runs_on "$2" "$3"
+    a start "$guest"
+    runs_with "$2" "$3"
 }
 
 # from_vmware OS CONTROLLER NIC, then as boots()
@@ -85,10 +83,10 @@ sed -i s/pvscsi/lsisas1068/ tree/a/a.vmx
 printf '%s\n' 'virtualHW.version = 19' 'disk.EnableUUID = TRUE' 'ethernet0.present = TRUE' \
     "ethernet0.address = $MAC" 'uuid.bios = "56 4d 01 02 03 04 05 06-07 08 09 0a 0b 0c 0d 0e"' \
     'scsi0:1.present = TRUE' 'scsi0:1.fileName = second.vmdk' >>tree/a/a.vmx
-b import tree/a/a.vmx --allow "$image,." --warm --network br0 memory=384M
+a import tree/a/a.vmx --allow "$image,." --warm --network br0 memory=384M
 esxi_power_off
-json '.guests[0].started' import tree/a/a.vmx --allow "$image,." --cutover
-runs_on mptsas e1000
+assert '.guests[0].started' a import tree/a/a.vmx --allow "$image,." --cutover
+runs_with mptsas e1000
 prints 'cat /sys/class/dmi/id/product_{uuid,serial} /sys/block/sd?/device/{vpd_pg80,wwid}; lsblk' \
     02014d56-0403-0605-0708-090a0b0c0d0e 'VMware-56 4d 01 02 03 04 05 06-07 08 09 0a 0b 0c 0d 0e' \
     6000c29102030405060708090a0b0c0d naa.5000c29102030405 sdb

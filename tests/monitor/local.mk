@@ -12,5 +12,4 @@ monitor_scripts = tests/monitor/test-verbs.sh tests/monitor/test-debian-agent.sh
 	tests/monitor/test-lab-vmware.sh
 dist_check_SCRIPTS += $(monitor_scripts)
 SYSTEM_TESTS += $(monitor_scripts)
-QUICK_SYSTEM_TESTS += tests/monitor/test-verbs.sh
-EXTRA_DIST += tests/monitor/corpus tests/monitor/host.sh
+EXTRA_DIST += tests/monitor/corpus
