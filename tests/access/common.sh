@@ -1,13 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash
-# shellcheck disable=SC2154 # dir is set by tests/cli/common.sh
-# Hosts a and b in a network of their own, and ways to call them as somebody else.
-# shellcheck source=tests/templates/hosts.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../templates/hosts.sh"
-# shellcheck source=tests/access/accounts.sh
-source "$(dirname "${BASH_SOURCE[0]}")/accounts.sh"
+# shellcheck shell=bash disable=SC2154 # the rig sets the shared variables
+# Ways to call host a as somebody else.
+source "$srcdir/tests/access/accounts.sh"
 need socat setpriv
-own_network
 
 # as TOKEN COMMAND...
 as() { BOTELLA_TOKEN=$1 "${@:2}"; }

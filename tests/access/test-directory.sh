@@ -1,14 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Logins against a Samba domain controller over LDAPS.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/access/common.sh
-source "$(dirname "$0")/common.sh"
-# shellcheck source=lab/directory.sh
-source "$(dirname "$0")/../../lab/directory.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/access/common.sh"
+source "$srcdir/lab/directory.sh"
 directory_is_installed || skip "needs samba-ad-dc and samba-ad-provision"
-begin directory
 at_end() { directory_stop; }
 password='Se(r)et* ñ\1'
 
@@ -21,7 +17,7 @@ directory_group "Web Team" alice
 directory_group Operations "Web Team"
 directory_group everybody "Domain Users"
 directory_group strangers
-start_first_host
+cluster lab a
 pam_account "$dir/a/etc/botella" rescue local-secret
 
 echo "# only LDAPS, and only certificates"
@@ -69,7 +65,7 @@ expect 3 "wrong user name or password" login alice ""
 expect 3 "wrong user name or password" login alice wrong
 
 role_of() { as "$1" a whoami --json | jq -r .role; }
-check() { expect 0 "" a directory check; }
+check_directory() { expect 0 "" a directory check; }
 service_account() {
     install -m 600 <(printf 'user = o(d)d\npassword = %s\n' "$1") \
         "$dir/a/etc/botella/directory.credentials"
@@ -97,17 +93,17 @@ wait_until says "to try again, correct directory.credentials"
 service_account "$password"
 expect 0 "" a grant rm nobody --cluster
 wait_until is_checking
-check
+check_directory
 expect 0 "is now platform@ad.test" a grant ls
 expect 0 "" a grant ls --json
 is "$(field '.grants[] | select(.sid) | .group')" "operations@ad.test strangers@ad.test" SIDs
 expect 0 "" a directory rebind Operations@ad.test
-check
+check_directory
 is "$(role_of "$odd") $(role_of "$alice")" "operator none" "after rebind"
 
 echo "# open sessions follow the groups"
 directory_tool group addmembers strangers "Web Team"
-check
+check_directory
 is "$(role_of "$alice")" administrator "a new nested group"
 kept=$(as "$alice" new_token kept --role viewer)
 
@@ -117,7 +113,7 @@ open_account() {
     session=$(login gone "$password" 2>/dev/null)
     token=$(as "$session" new_token first --role administrator)
     child=$(as "$token" new_token child --role viewer)
-    check
+    check_directory
     is "$(role_of "$child")" viewer "the token of an open account"
 }
 is_closed() {
@@ -135,13 +131,13 @@ is_closed disabled
 directory_tool user enable gone
 open_account
 directory_tool user setexpiry gone --days=0
-check
+check_directory
 is_closed expired
 directory_tool user setexpiry gone --noexpiry
 open_account
 directory_tool user delete gone
 directory_user gone "$password"
-check
+check_directory
 is_closed removed
 is "$(role_of "$(login gone "$password" 2>/dev/null)")" none "a new user with the old name"
 

@@ -1,12 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Local accounts by pam_unix, sessions, API tokens and Unix groups, on one host without volumes.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/access/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/access/common.sh"
 need openssl
-begin login
 state=$dir/a/var/lib/botella
 password='pä ss"w\ord'
 
@@ -21,7 +18,7 @@ add_lines group t-staff:x:61000: t-ops:x:61005:t-ann
 printf '%s\n' "t-"{ann,bob}":$hash:19000::::::" "t-old:$hash:19000:::::1:" t-open::19000:::::: \
     >"$dir/shadow"
 mount --bind "$dir/shadow" /etc/shadow
-start_first_host
+cluster lab a
 mkdir "$dir/a/etc/botella/pam.d"
 printf '%s\n' "auth required pam_unix.so nullok nodelay" "account required pam_unix.so" \
     >"$dir/a/etc/botella/pam.d/botella"

@@ -1,15 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # One-time codes and recovery codes for `botella login`, on two hosts; oathtool is the phone.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/access/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/access/common.sh"
 need oathtool
-begin otp
-start_first_host
-b join "$(a join --token 2>/dev/null)" --name b --address 127.0.85.2 --listen 127.0.85.2 >/dev/null
-start_daemon b
+cluster lab a b
 for host in a b; do pam_account "$dir/$host/etc/botella" ann secret; done
 with_code() { "$1" login ann "${@:3}" <<<"secret"$'\n'"$2"; }
 code_at() { oathtool --totp --base32 --now "@$1" "$key"; }

@@ -1,18 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Two teams on two hosts.  Only host a has the volume, so the calls to host b are relayed.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/access/common.sh
-source "$(dirname "$0")/common.sh"
-begin rights
-at_end() { a stop db1 --volume one >/dev/null 2>&1; }
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/access/common.sh"
 
-start_first_host
-b join "$(a join --token 2>/dev/null)" --name b --address 127.0.85.2 --listen 127.0.85.2 >/dev/null
-start_daemon b
-new_volume one 1G
-mount_volume a one
+cluster lab a b
+volume one a --size 1G
 wait_until has_volume b a one
 for guest in "web1 tags=web" "web2 tags=web,prod" "db1 tags=db" "mine owner=web-team" \
     "base tags=images owner=builders" "raw tags=web qemu.args=-S"; do
@@ -58,7 +51,7 @@ for setting in qemu.args=-S disk.1.lun=/dev/none passthrough=0000:03:00.0 boot.k
     denied as "$web" b set web1 "$setting"
     denied as "$web" b create new memory=32M --volume one "$setting"
     denied as "$web" b create new --from base "$setting"
-    { grep -v "^${setting%%=*} " "$dir/a-one/vms/web1/guest.conf" && echo "$setting"; } >"$dir/edit"
+    { grep -v "^${setting%%=*} " "$dir/a/one/vms/web1/guest.conf" && echo "$setting"; } >"$dir/edit"
     denied as "$web" b edit web1 --file "$dir/edit"
 done
 denied as "$web" b cdrom insert web1 /etc/passwd
@@ -66,7 +59,7 @@ denied as "$web" b disk add web1 4M --file run.json
 denied as "$web" b clone raw copy
 expect 0 "" a template raw
 denied as "$web" b create copy --from raw
-sed 's/32M/48M/' "$dir/a-one/vms/raw/guest.conf" >"$dir/edit"
+sed 's/32M/48M/' "$dir/a/one/vms/raw/guest.conf" >"$dir/edit"
 expect 0 "" as "$web" b edit raw --file "$dir/edit"
 
 echo "# nor change who has rights"
@@ -101,8 +94,7 @@ for kind in tasks events; do
 done
 
 echo "# tasks and events"
-new_volume two 1G
-mount_volume a two
+volume two a --size 1G
 expect 3 "another guest has the name db1" as "$web" a rename web4 db1
 expect 0 "" a create db1 memory=32M tags=web --volume two --json
 own_db1=$(field .uuid)
@@ -123,7 +115,7 @@ expect 0 "" a rename web5 web6
 expect 0 "" a template web4
 wait_until grep -q guest.template.\*web4 "$dir/web.events"
 wait_until grep -q cluster.changed "$dir/web.events"
-is "$(grep -F db1 "$dir/web.events" | jq -r '.event, .data.guest_uuid' | xargs)" \
+is "$(grep -Fw db1 "$dir/web.events" | jq -r '.event, .data.guest_uuid' | xargs)" \
     "guest.deleted $own_db1" "events about the team's db1, and none about the foreign one"
 
 echo "# a grant follows its guest, and does not pass to another of the same name"

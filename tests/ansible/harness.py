@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, Callable
 
 DIR = Path(os.environ["dir"])
-VMS = DIR / "a-fast/vms"
+VMS = DIR / "a/fast/vms"
 
 
 def botella(*args: str) -> Any:

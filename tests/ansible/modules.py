@@ -62,8 +62,8 @@ class Guests(Case):
         result = self.converges("guest", name="copy", template="base", volume="slow", full=True,
                                 tags=[], first_boot={"user_data": secret})
         self.assertNotIn("hunter2", json.dumps(result))
-        self.assertIn(secret.encode(), (DIR / "a-slow/vms/copy/cloud-init.iso").read_bytes())
-        self.assertEqual((DIR / "a-slow/vms/copy/disk0.img").read_bytes()[:6], b"system")
+        self.assertIn(secret.encode(), (DIR / "a/slow/vms/copy/cloud-init.iso").read_bytes())
+        self.assertEqual((DIR / "a/slow/vms/copy/disk0.img").read_bytes()[:6], b"system")
         self.refuses("colour", "guest", check=True, name="c", template="base",
                      settings={"colour": 1})
         self.converges("guest", name="base", is_template=False)
@@ -89,11 +89,11 @@ class Guests(Case):
         self.refuses("several guests", "guest", name="twin", state="absent")
         self.converges("guest", name="twin", volume="slow", state="absent", keep_disks=True)
         self.assertEqual(botella("show", "twin")["volume_label"], "fast")
-        self.assertTrue((DIR / "a-slow/vms/twin/disk0.img").exists())
+        self.assertTrue((DIR / "a/slow/vms/twin/disk0.img").exists())
 
     def test_unmounted_is_not_absent(self) -> None:
         self.guest("away", volume="spare")
-        wait_until(lambda: subprocess.run(["umount", DIR / "a-spare"]).returncode == 0)
+        wait_until(lambda: subprocess.run(["umount", DIR / "a/spare"]).returncode == 0)
         wait_until(lambda: not botella("list", "--filter", "name=away"))
         self.refuses("not available", "guest", name="away", volume="fast", memory="32M")
         self.refuses("not available", "guest", name="away", state="absent")

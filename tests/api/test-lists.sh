@@ -1,18 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # --limit, --cursor and --filter on two hosts, for root and for a caller who sees only some guests.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and builddir
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/templates/hosts.sh
-source "$(dirname "$0")/../templates/hosts.sh"
-begin lists
-start_first_host
-b join "$(a join --token 2>/dev/null)" --name b --address 127.0.85.2 --listen 127.0.85.2 >/dev/null
-start_daemon b
-new_volume fast 1G
-mount_volume b fast
-wait_until has_volume a b fast
+source "$(dirname "$0")/../rig/rig.sh"
+cluster lab a b
+volume fast b --size 1G
 
 # pages ITEMS KEY EXPECTED COMMAND...: that key of each item, with "|" between the pages.
 pages() {
@@ -46,7 +37,7 @@ is "$(field '.[].name')" "g2 g3" "a filter without a limit"
 
 echo "# relayed, merged, and without botellad"
 pages . .snapshot 'first|second' a snapshot ls g1 --limit 1
-pages . .snapshot 'first|second' b snapshot ls "$dir/b-fast/vms/g1/disk0.img" --limit 1
+pages . .snapshot 'first|second' b snapshot ls "$dir/b/fast/vms/g1/disk0.img" --limit 1
 pages .tasks .target 'g10 g1|g9 g10|g3 g9|g2 g3|g1 g2|g1' a tasks --limit 2
 pages .tasks .target 'g10 g1|g9 g10|g1 g9|g1' shop tasks --limit 2
 pages .records .args.guest 'g9 g10|g2 g3|g1' a audit --call guest.create --limit 2

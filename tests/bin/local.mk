@@ -6,7 +6,7 @@ tests_bin_test_entries_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=renameat2,--wrap=mkdir
 	-Wl,--wrap=fsetxattr,--wrap=lsetxattr,--wrap=fsync
 tests_bin_fuzz_names_SOURCES = tests/bin/fuzz-names.c $(FUZZ_DRIVER)
 tests_bin_fuzz_names_LDADD = $(HYPERVISOR_LIBS)
-EXTRA_DIST += tests/bin/corpus tests/bin/hosts.sh
+EXTRA_DIST += tests/bin/corpus tests/bin/common.sh
 
 bin_system_tests = tests/bin/test-undelete.sh tests/bin/test-delete-proof.sh \
 	tests/bin/test-full-volume.sh

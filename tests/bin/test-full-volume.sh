@@ -1,13 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The recycle bin gives way to writes, oldest first and no further than needed.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/bin/hosts.sh
-source "$(dirname "$0")/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/bin/common.sh"
 need socat
-own_network
-begin full-volume
 start_hosts 512M
 
 # write FILE MIB
@@ -15,13 +11,13 @@ write() { dd if=/dev/zero of="$1" bs=1M count="$2" oflag=direct conv=fsync statu
 # Leaves no space for data on either host.  The bin must be empty.
 fill_volume() {
     local host
-    for host in a b; do expect 1 "No space" fallocate -l 1G "$host-$1/filler-$host"; done
+    for host in a b; do expect 1 "No space" fallocate -l 1G "$host/$1/filler-$host"; done
 }
 
 # Guests g1 to g3 of 24 MiB each, deleted from a volume that is full.
 fill_bin() {
     local name
-    rm -f a-one/filler-* a-one/new*
+    rm -f a/one/filler-* a/one/new*
     for name in g1 g2 g3; do
         new_guest "$name"
         fallocate -l 24M "$near"
@@ -35,30 +31,30 @@ fill_bin() {
 has_no_space_alarm() { ! grep -q "% full" <(a status); }
 frees_nothing() { a volume df one --json | jq -e '.[0].freeing == 0'; }
 
-oldest_first() {
+case_oldest_first() {
     fill_bin
     wait_until has_no_space_alarm
-    expect 1 "No space" fallocate -l 1G b-one/new0
+    expect 1 "No space" fallocate -l 1G b/one/new0
     is "$(in_bin)" "g1 g2 g3" "after a hopeless preallocation"
-    write b-one/new1 12
+    write b/one/new1 12
     is "$(in_bin)" "g2 g3" "after a write"
     wait_until has_event "guest g1: purged from the recycle bin, as the volume needs the space"
-    fallocate -l 24M a-one/new2
+    fallocate -l 24M a/one/new2
     is "$(in_bin)" "g3" "after a preallocation"
     wait_until frees_nothing # although the kernel still knows the purged folders
     expect 0 "" b undelete g3
     holds_data "$near"
-    expect 1 "No space" write a-one/new3 64
+    expect 1 "No space" write a/one/new3 64
     expect 0 "" b delete g3 --purge --yes
-    write a-one/new4 12
+    write a/one/new4 12
 }
 
-two_writers_without_botellad() {
+case_two_writers_without_botellad() {
     fill_bin
     kill_hard a
     kill_hard b
-    write a-one/new1 17 &
-    write b-one/new2 17
+    write a/one/new1 17 &
+    write b/one/new2 17
     wait $!
     start_daemon a
     start_daemon b
@@ -67,8 +63,8 @@ two_writers_without_botellad() {
     is "$(in_bin)" "g3" "after both writes"
 }
 
-vhost_user() {
-    truncate -s 8M b-one/served
+case_vhost_user() {
+    truncate -s 8M b/one/served
     fill_bin
     jq -nc --arg socket "$dir/disk.sock" '{id: 1, call: "disk.serve",
         args: {guest: "none", path: "served", $socket, user: 0, serial: "s", tell_errors: true}}' |
@@ -78,46 +74,46 @@ vhost_user() {
     is "$(in_bin)" "g2 g3" "after a guest's writes"
 }
 
-new_files() {
+case_new_files() {
     fill_bin
-    mkdir b-one/many
-    touch b-one/many/{1..2000} # more than the space that is kept for small files
+    mkdir b/one/many
+    touch b/one/many/{1..2000} # more than the space that is kept for small files
     is "$(in_bin)" "g2 g3" "after 2000 new files"
-    rm -r b-one/many
+    rm -r b/one/many
 }
 
-space_checks() {
+case_space_checks() {
     expect 0 "" a create mover memory=64M --disk 24M --volume two
     head -c 11M /dev/urandom | cat data - >image
-    cat image image >a-two/vms/mover/disk0.img
+    cat image image >a/two/vms/mover/disk0.img
     fill_bin
-    expect 0 "" a iso add image new.iso --volume one 7<>"$(echo b-one/.recycle/1-*/guest/d*)"
+    expect 0 "" a iso add image new.iso --volume one 7<>"$(echo b/one/.recycle/1-*/guest/d*)"
     is "$(in_bin)" "g1 g3" "with the oldest entry in use"
     expect 0 "" a move mover one
     is "$(in_bin)" "g3" "after the move"
 }
 
-half_purged() {
-    rm -f a-one/filler-*
+case_half_purged() {
+    rm -f a/one/filler-*
     new_guest half
     add_far_disk half
     fallocate -l 16M "$far"
     fill_volume two
     expect 0 "" a delete half --yes
-    write b-two/new 8
+    write b/two/new 8
     expect 3 "its files on volume two were purged" a undelete half
     expect 0 "" a bin ls --json
     is "$(field '.entries[].whole')" false "the entry"
 }
 
 # The hosts ask each other for the groups that hold the reserve.
-both_out_of_space() {
+case_both_out_of_space() {
     local host size writers=()
-    rm -f a-one/filler-* a-one/new*
+    rm -f a/one/filler-* a/one/new*
     new_guest calm
     fill_volume one
     for host in a b; do
-        (for _ in 1 2 3; do write "$host-one/new-$host" 64 2>/dev/null && exit 1; done; exit 0) &
+        (for _ in 1 2 3; do write "$host/one/new-$host" 64 2>/dev/null && exit 1; done; exit 0) &
         writers+=($!)
     done
     for size in 32 48 64; do
@@ -129,7 +125,7 @@ both_out_of_space() {
 run_cases oldest_first two_writers_without_botellad vhost_user new_files space_checks half_purged \
     both_out_of_space
 
-rm -f a-one/filler-*
+rm -f a/one/filler-*
 new_guest last
 expect 0 "" a start last
 expect 0 "" a stop last

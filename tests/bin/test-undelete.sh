@@ -1,15 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # delete, undelete and the bin verbs on two hosts.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/bin/hosts.sh
-source "$(dirname "$0")/hosts.sh"
-own_network
-begin undelete
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/bin/common.sh"
 start_hosts 1G
 
-round_trip() {
+case_round_trip() {
     new_guest web
     expect 0 "" a snapshot create web s1
     add_far_disk web
@@ -17,7 +13,7 @@ round_trip() {
     expect 3 "" b delete web --yes
     expect 0 "" a stop web
     expect 0 "recycle bin" b delete web --yes
-    [[ ! -e $far && ! -e a-one/vms/web ]] || fail "files are left"
+    [[ ! -e $far && ! -e a/one/vms/web ]] || fail "files are left"
     expect 0 whole a bin ls
     expect 0 "" a bin ls --json
     is "$(field '.entries[] | .uuid, .whole, .used_bytes >= 2097152')" "$uuid true true" "the entry"
@@ -26,47 +22,47 @@ round_trip() {
     expect 2 "cannot be a guest's name" b undelete web --as ../x
     expect 0 "old: undeleted" b undelete "$uuid" --as old
     is "$(a list --json | jq -r '.[] | select(.name == "old").uuid')" "$uuid" "its UUID"
-    holds_data a-one/vms/old/disk0.img
+    holds_data a/one/vms/old/disk0.img
     holds_data "$far"
     expect 0 s1 a snapshot ls old
     expect 0 "" a start old
     expect 0 "" a stop old
     expect 0 "" a delete old --purge --yes
     expect 1 "not in the recycle bin" a undelete old
-    is "$(find a-{one,two}/.recycle a-two/disks -mindepth 1)" "" "left after a purge"
+    is "$(find a/{one,two}/.recycle a/two/disks -mindepth 1)" "" "left after a purge"
     wait_until has_event "guest web: moved to the recycle bin"
     wait_until has_event "guest old: undeleted"
 }
 
-same_name_or_uuid() {
+case_same_name_or_uuid() {
     new_guest twice
     expect 0 "" a delete twice --yes
     new_guest twice
-    cp -a a-one/vms/twice a-one/saved
+    cp -a a/one/vms/twice a/one/saved
     expect 0 "" a delete twice --yes
     expect 3 "2 entries match" a bin purge twice --yes
     expect 2 "either" a bin purge --yes
     expect 0 "would be purged" a bin purge --all --dry-run
-    mv a-one/saved a-one/vms/twice
+    mv a/one/saved a/one/vms/twice
     expect 1 "has the same UUID" b undelete twice --as other
-    rm -r a-one/vms/twice
+    rm -r a/one/vms/twice
     expect 0 "$uuid" b undelete twice --json
 }
 
-kept_files() {
+case_kept_files() {
     new_guest kept
     expect 0 "" a delete kept --keep-disks --yes
     holds_data "$near"
     expect 0 "" a undelete kept
     expect 0 kept b list
-    echo note >a-one/vms/kept/note
+    echo note >a/one/vms/kept/note
     expect 0 "vms/kept/note" a delete kept --yes
     expect 0 "" b undelete kept
     holds_data "$near"
-    is "$(<a-one/vms/kept/note)" note "the file that was left"
+    is "$(<a/one/vms/kept/note)" note "the file that was left"
 }
 
-linked_clone() {
+case_linked_clone() {
     new_guest gold
     expect 0 "" a template gold
     expect 0 "" a create child --from gold
@@ -74,10 +70,10 @@ linked_clone() {
     expect 0 "" a volume df one --json
     is "$(field '.[0] | .bin_bytes - .bin_reclaimable_bytes')" 1048576 "kept by the clone"
     expect 0 purged b bin purge gold --yes
-    holds_data b-one/vms/child/disk0.img
+    holds_data b/one/vms/child/disk0.img
 }
 
-race() {
+case_race() {
     local round undeleted purged
     for round in 1 2 3 4; do
         new_guest "race$round"
@@ -93,7 +89,7 @@ race() {
     done
 }
 
-rights() {
+case_rights() {
     local token
     token=$(a token create user --json | jq -r .token)
     new_guest mine
@@ -115,7 +111,7 @@ rights() {
     is "$(in_bin)" "seen hidden" "after the user's purge"
 }
 
-retention() {
+case_retention() {
     local wrong
     expect 0 "volume one: 7 d" a bin ls
     for wrong in 7 1.5 soon 4000d 5ms; do expect 2 "retention time" a bin retention "$wrong"; done
@@ -128,11 +124,11 @@ retention() {
 }
 
 lacks_two() { ! has_volume b b two; }
-unmounted_volume() {
+case_unmounted_volume() {
     new_guest split
     add_far_disk split
     unmount_volume b two
-    rmdir b-two
+    rmdir b/two
     wait_until lacks_two
     expect 1 "volume two is not mounted" b delete split --yes
     expect 0 "" a delete split --yes

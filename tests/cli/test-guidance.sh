@@ -1,14 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # What the command line tells a new user: help, suggestions, warnings, and several guests at once.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/access/common.sh
-source "$(dirname "$0")/../access/common.sh"
-need script qemu-system-x86_64
-begin guidance
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/access/common.sh"
+need script
 botella=$builddir/cli/botella
-at_end() { a stop web db >/dev/null 2>&1; }
 
 echo "# the help is short, and its groups have every verb"
 (($("$botella" --help | wc -l) < 50)) || fail "--help is long"
@@ -17,10 +13,9 @@ for group in $("$botella" --help | sed -n '/^More verbs/,$s/^  \([a-z]*\) .*/\1/
 done | grep '^  ' | sort | diff - <("$botella" --help --all | grep '^  ' | sort)
 expect 0 "Usage: botella snapshot delete" "$botella" help snapshot rm
 
-start_first_host
+cluster lab a
 chmod 755 "$dir/a" # QEMU is not root
-new_volume one 2G
-mount_volume a one
+volume one a
 for guest in web db; do a create $guest memory=32M tags=shop --disk 8M >/dev/null; done
 
 echo "# synonyms and suggestions"
@@ -61,11 +56,11 @@ expect 0 "a disk of 64G" a create win os=windows-11 --disk 20G
 is "$(a show win | jq '.cpus, .memory_bytes' | xargs)" "2 $((4 << 30))" "Windows' minimums"
 
 echo "# a new guest takes a CD while it runs"
-for guest in db win; do truncate -s 1M "$dir/a-one/vms/$guest/cd.iso"; done
+for guest in db win; do truncate -s 1M "$dir/a/one/vms/$guest/cd.iso"; done
 expect 0 "" a cdrom insert db cd.iso --json
 is "$(field .applied)" live "the insertion"
 a set win cdrom.0.file=cd.iso
-! grep ejected "$dir/a-one/vms/win/guest.conf" || fail "the image is not inserted"
+! grep ejected "$dir/a/one/vms/win/guest.conf" || fail "the image is not inserted"
 expect 0 "db: stopped" a stop web db
 
 echo "# an acknowledgement lasts as long as its alarm"

@@ -1,39 +1,24 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A filesystem that hangs holds up neither the start of a program nor guests that do not use it.
-# shellcheck disable=SC2154 # common.sh sets dir, port and builddir
-set -euo pipefail
-# shellcheck source=tests/templates/hosts.sh
-source "$(dirname "$0")/../templates/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 need qemu-storage-daemon
-begin hung-mount
 
-at_end() {
-    kill -KILL "${running[server]}"
-    kill -CONT "${running[a]}"
-    umount -l "$dir/far.iso"
-    for guest in near far stopped; do a stop $guest; done
-} >/dev/null 2>&1
-qemu_of() { jq .pid "$dir/a/run/botella/guests/$1/state.json"; }
+at_end() { kill_hard server; }
 has_exited() { [[ $(ps -Lo state= -p "$1") == Z ]]; }
 has_restarted() { (($(grep -c "guest $1: QEMU [0-9]* started" "$dir/a.log") == 2)); }
 checks_again() { (($(grep -c "guest $1: checking its CD" "$dir/a.log") == 2)); }
 
-chmod 755 "$dir" # QEMU is not root
-mkdir -m 755 "$dir/a"
 truncate -s 1M "$dir"/{near,far}.iso
 qemu-storage-daemon --blockdev null-co,node-name=cd,size=1048576,read-zeroes=on \
     --export "fuse,id=cd,node-name=cd,mountpoint=$dir/far.iso,allow-other=on" &
 running[server]=$!
 wait_until grep -q "$dir/far.iso" /proc/self/mounts
 chmod 444 "$dir"/{near,far}.iso
-a init lab --name a --address 127.0.85.1 --listen 127.0.85.1 --port "$port" >/dev/null
+init_host lab a
 # Descriptor 64 stands for a file that one of its threads has open.
-"$builddir/daemon/botellad" --root "$dir/a" --stderr --debug >>"$dir/a.log" 2>&1 64<"$dir/far.iso" &
-running[a]=$!
-wait_until a list
-new_volume fast 1G
-mount_volume a fast
+start_daemon a with_debug 64<"$dir/far.iso"
+volume fast a --size 1G
 expect 0 "" a create near memory=32M "cdrom.0.file=$dir/near.iso"
 for guest in far stopped; do
     expect 0 "" a create $guest memory=32M "cdrom.0.file=$dir/far.iso"
@@ -48,7 +33,7 @@ kill -CONT "${running[server]}"
 echo "# a restart that waits for its CD image holds up no other, and can be stopped"
 kill -STOP "${running[a]}"
 for guest in far stopped; do
-    qemu=$(qemu_of $guest)
+    qemu=$(qemu_of a $guest)
     kill -KILL "$qemu"
     wait_until has_exited "$qemu" # which needs the server
 done
@@ -57,7 +42,7 @@ sleep 1.1 # the kernel caches its attributes for a second
 kill -CONT "${running[a]}"
 wait_until checks_again stopped
 expect 0 "" a stop stopped
-kill -KILL "$(qemu_of near)"
+kill -KILL "$(qemu_of a near)"
 wait_until has_restarted near
 
 echo "# in the end, it starts with an empty drive"

@@ -1,40 +1,26 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # botellad on a system disk that stalls or fails: its loop goes on, and no answer claims too much.
-# shellcheck disable=SC2154 # common.sh sets dir, port and builddir
-set -euo pipefail
-# shellcheck source=tests/templates/hosts.sh
-source "$(dirname "$0")/../templates/hosts.sh"
-begin system-disk
+source "$(dirname "$0")/../rig/rig.sh"
 state=$dir/a/var/lib/botella
 
-at_end() { rm -f "$dir"/a/stall{,-logs,-reads} && a stop stoic >/dev/null 2>&1; }
-has_alarm() { grep -q "$1" <(b alarm ls); }
-has_no_alarm() { ! has_alarm "$1"; }
+at_end() { rm -f "$dir"/a/stall{,-logs,-reads}; }
+lists_alarm() { grep -q "$1" <(b alarm ls); }
+lists_no_alarm() { ! lists_alarm "$1"; }
 has_grant() { grep -q "$1" <(b grant ls); }
 opens_logs() { (($(grep -c "stoic: opening its logs" "$dir/a.log") == $1)); }
 answers_pings() {
     b host ls --json | jq -e '.. | objects | select(.name == "a") | .network == "heard"'
 }
 
-chmod 755 "$dir" # QEMU is not root
-mkdir -m 755 "$dir/a"
-a init lab --name a --address 127.0.85.1 --listen 127.0.85.1 --port "$port" >/dev/null
-BAD_DISK=$(realpath "$dir/a") LD_PRELOAD=$builddir/tests/daemon/bad-disk.so \
-    ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0 \
-    "$builddir/daemon/botellad" --root "$dir/a" --stderr --debug >>"$dir/a.log" 2>&1 &
-running[a]=$!
-wait_until a list
+init_host lab a
+start_daemon a with_debug env "BAD_DISK=$dir/a" "LD_PRELOAD=$builddir/tests/daemon/bad-disk.so"
 
 echo "# the loop changes no file on the system disk"
 : >"$dir/a/on-loop"
-b join "$(a join --token 2>/dev/null)" --name b --address 127.0.85.2 --listen 127.0.85.2 >/dev/null
-mkdir -p "$dir/b/run/botella"
-[[ ! -e $dir/a/run/botella/accel ]] || cp "$dir"/{a,b}/run/botella/accel # saves a probe of KVM
-start_daemon b
+add_host b
 expect 0 "" a zone manager b on
-new_volume fast 1G
-mount_volume a fast
+volume fast a --size 1G
 expect 0 "" a create stoic memory=32M --disk 1M
 expect 0 "" a snapshot create stoic first
 expect 0 "" a token create robot
@@ -53,7 +39,7 @@ wait_until has_grant patient
 expect 0 "" a start stoic
 expect 0 "" a stop stoic
 expect 0 "" a rollback stoic first --yes
-wait_until has_alarm "system disk"
+wait_until lists_alarm "system disk"
 wait_until answers_pings
 kill -0 "${running[grant]}" || fail "the grant was answered before it was stored"
 ! grep -q patient "$state/settings.json" || fail "the disk does not stall"
@@ -62,7 +48,7 @@ wait "${running[grant]}" || fail "the grant has failed"
 unset "running[grant]"
 grep -q patient "$state/settings.json" || fail "the grant is not stored"
 wait_until grep -q guest.stop "$state/audit.jsonl"
-wait_until has_no_alarm "system disk"
+wait_until lists_no_alarm "system disk"
 
 echo "# while the log directory stalls, a guest stops; a start waits, and can be stopped"
 expect 0 "" a start stoic
@@ -113,14 +99,12 @@ echo "# a write that fails is reported, and repeated"
 expect 1 "cannot be stored in $state/settings.json" a grant add unlucky viewer --cluster
 for _ in 1 2; do expect 1 "cannot be stored" a host maintenance a on; done
 expect 0 "" a snapshot delete stoic first
-wait_until has_alarm "settings cannot be written"
+wait_until lists_alarm "settings cannot be written"
 rm "$dir/a/fail"
 wait_until grep -q unlucky "$state/settings.json"
 wait_until test -e "$state/maintenance"
-wait_until has_no_alarm "settings cannot be written"
+wait_until lists_no_alarm "settings cannot be written"
 is "$(sort -u "$dir/a/on-loop")" "" "written by the loop"
 
-kill "${running[a]}"
-wait "${running[a]}" || fail "botellad exited with $?"
-unset "running[a]"
+stop_daemon a
 echo ok

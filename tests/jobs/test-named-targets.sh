@@ -1,16 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Named backup targets: their secrets reach every host, and their names work in calls and jobs.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/access/common.sh
-source "$(dirname "$0")/../access/common.sh"
-begin named-targets
-start_first_host
-b join "$(a join --token 2>/dev/null)" --name b --address 127.0.85.2 --listen 127.0.85.2 >/dev/null
-start_daemon b
-new_volume one 2G
-mount_volume b one
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/access/common.sh"
+cluster lab a b
+volume one b
 b create web memory=32M --disk 8M >/dev/null
 mkdir "$dir"/{old,nas}
 for name in key other; do

@@ -8,13 +8,12 @@ TESTS += tests/templates/test-plan tests/templates/fuzz-plan
 tests_templates_test_plan_LDADD = $(TEMPLATES_LIBS) $(TEST_LIBS)
 tests_templates_fuzz_plan_SOURCES = tests/templates/fuzz-plan.c $(FUZZ_DRIVER)
 tests_templates_fuzz_plan_LDADD = $(TEMPLATES_LIBS)
-EXTRA_DIST += tests/templates/corpus tests/templates/hosts.sh
+EXTRA_DIST += tests/templates/corpus
 
 templates_system_tests = tests/templates/test-templates.sh tests/templates/test-deploy-faults.sh \
 	tests/templates/test-cloud-init.sh tests/templates/test-create.sh
 dist_check_SCRIPTS += $(templates_system_tests)
 SYSTEM_TESTS += $(templates_system_tests)
-QUICK_SYSTEM_TESTS += tests/templates/test-templates.sh
 
 check_PROGRAMS += tests/templates/test-text
 TESTS += tests/templates/test-text

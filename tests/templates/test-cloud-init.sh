@@ -1,22 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A Debian guest is deployed, and its real cloud-init applies name, addresses, user and key.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/templates/hosts.sh
-source "$(dirname "$0")/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 image=$("$(dirname "$0")/../../lab/debian/build.sh" --cached) ||
     skip "needs the Debian guest: sudo ./setup image"
-own_network
-begin cloud-init
-at_end() { a stop web_2 >/dev/null 2>&1; }
 
-ip link add lan up type bridge
-start_first_host
-new_volume one 4G
-mount_volume a one
+add_bridges lan
+cluster lab a
+volume one a --size 4G
 expect 0 "" a create debian memory=512M display=none nic.0.network=lan --disk 4M
-cp --sparse=always "$image" "$dir/a-one/vms/debian/disk0.img"
+cp --sparse=always "$image" "$dir/a/one/vms/debian/disk0.img"
 expect 0 "" a template debian
 
 key="ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI$(printf %043d 0 | tr 0 A) it's \"ops\": #1"

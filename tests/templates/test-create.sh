@@ -2,36 +2,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A new guest is complete or absent; unknown names give a warning; show has the definition of a
 # running guest; and the last event after a migration tells of it.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and builddir
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/templates/hosts.sh
-source "$(dirname "$0")/hosts.sh"
-own_network
-begin create
-at_end() {
-    local state
-    kill -CONT "${running[@]}" 2>/dev/null
-    for state in "$dir"/[ab]/run/botella/guests/*/state.json; do
-        [[ ! -e $state ]] || timeout 60 "$builddir/cli/botella" stop "$(basename "${state%/*}")" \
-            --root "$dir/a" >/dev/null 2>&1 || kill -9 "$(jq '.pid | select(. > 1)' "$state")"
-    done
-}
-ip link add br0 up type bridge || skip "needs bridges"
+source "$(dirname "$0")/../rig/rig.sh"
+add_bridges br0
 mkdir -m 755 "$dir"/{a,b} # QEMU is not root
-start_first_host
-b join "$(a join --token 2>/dev/null)" --name b --address 127.0.85.2 --listen 127.0.85.2 >/dev/null
-start_daemon b
-new_volume fast 1G
-mount_volume a fast
-mount_volume b fast
-wait_until has_volume a b fast
+cluster lab a b
+volume fast a b --size 1G
 truncate -s 1M "$dir/setup.iso"
 printf '\1CD001' | dd of="$dir/setup.iso" bs=1 seek=32768 conv=notrunc status=none
 expect 0 "" a iso add "$dir/setup.iso"
 
 nothing_is_left() {
-    is "$(ls -A "$dir/a-fast/vms" 2>/dev/null)" "" "folders of guests"
+    is "$(ls -A "$dir/a/fast/vms" 2>/dev/null)" "" "folders of guests"
     is "$(a bin ls --json | jq '.entries | length')" 0 "entries of the recycle bin"
     is "$(a list --json | jq length)" 0 guests
 }
@@ -43,7 +24,7 @@ nothing_is_left
 a create web memory=32M nic.0.network=br9 --disk 4M --start 2>"$dir/last.err" && fail "started"
 grep -q "br9.*guest web was removed again" "$dir/last.err" || fail "no reason: $(<"$dir/last.err")"
 nothing_is_left
-no_stage
+no_stage a
 expect 2 "cannot be used with --from" a create web --from other --start
 
 echo "# it is cancelled while the volume stalls"
@@ -60,14 +41,14 @@ echo "# the volume stalls for longer than a look at a guest may take"
 expect 0 "" a create web memory=32M nic.0.network=br0 --disk 4M --iso setup.iso --start \
     --no-wait --json
 task=$(field .task)
-until [[ -e $dir/a-fast/vms/web ]]; do :; done
+until [[ -e $dir/a/fast/vms/web ]]; do :; done
 kill -STOP "${running[mount-a-fast]}"
 sleep 7
 kill -CONT "${running[mount-a-fast]}"
 expect 0 "" a task wait "$task"
 expect 0 "" a show web
 is "$(field .state)" running "its state"
-grep -qx "cdrom.0.file = .*/iso/setup.iso" "$dir/a-fast/vms/web/guest.conf" || fail "no CD"
+grep -qx "cdrom.0.file = .*/iso/setup.iso" "$dir/a/fast/vms/web/guest.conf" || fail "no CD"
 from=$(field .host)
 to=$(tr ab ba <<<"$from")
 
@@ -103,7 +84,7 @@ expect 0 "no network or bridge br9 for this guest, so it will not start; known: 
     a create db memory=32M nic.0.network=br9
 expect 0 "no network or bridge br8" b nic set db 0 --network br8
 expect 0 "no network or bridge br7" b nic add db br7
-sed s/br7/br0/ "$dir/a-fast/vms/db/guest.conf" >"$dir/db.conf"
+sed s/br7/br0/ "$dir/a/fast/vms/db/guest.conf" >"$dir/db.conf"
 expect 0 "no network or bridge br8" a edit db --file "$dir/db.conf"
 expect 0 "there is no host c;" a set db failover.hosts=a,c
 expect 0 "does not know staf:" a set db owner=staf

@@ -1,17 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A deployment that is cancelled, runs out of space or loses its botellad leaves no guest.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/templates/hosts.sh
-source "$(dirname "$0")/hosts.sh"
-own_network
-begin deploy-faults
+source "$(dirname "$0")/../rig/rig.sh"
 
-start_first_host
-new_volume one 2G
-mount_volume a one
-volume=$dir/a-one
+cluster lab a
+volume one a
+volume=$dir/a/one
 expect 0 "" a create gold memory=64M --disk 64M
 head -c 1M /dev/urandom | dd of="$volume/vms/gold/disk0.img" conv=notrunc status=none
 expect 0 "" a template gold
@@ -28,8 +22,7 @@ only_the_template() {
 }
 
 echo "# another zone"
-new_volume dmz 1G --zone dmz
-mount_volume a dmz dmz
+volume dmz a --size 1G --zone dmz
 expect 3 "is not in the zone of one" a create web --from gold --volume dmz
 unmount_volume a dmz
 
@@ -38,7 +31,7 @@ deploy_many --full
 expect 0 "" a task cancel "$task"
 expect 1 "cancelled" a task wait "$task"
 only_the_template
-no_stage
+no_stage a
 
 echo "# the volume fills up meanwhile"
 deploy_many --full
@@ -47,7 +40,7 @@ wait_until fallocate -l 1500M "$volume/filler"
 expect 1 "no guest was created" a task wait "$task"
 grep -q "No space left" "$dir/last.err" || fail "the reason is missing"
 only_the_template
-no_stage
+no_stage a
 rm "$volume/filler"
 has_space() { (($(available) > 1600 << 20)); }
 wait_until has_space
@@ -61,13 +54,12 @@ expect 4 "was restarted" a task wait "$task"
 only_the_template
 compgen -G "$volume/.staging/*/new-2" >/dev/null || fail "the crash has left nothing to sweep"
 expect 0 "web: created" a create web --from gold
-no_stage
+no_stage a
 is "$(a snapshot ls gold --json | jq length)" 0 "snapshots of the template"
 
 echo "# botellad is stopped"
 deploy_many --full
-kill "${running[a]}"
-wait "${running[a]}"
+stop_daemon a
 is "$(cd "$volume/vms" && echo *)" "gold web" "folders"
 
 unmount_volume a one

@@ -1,27 +1,14 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Templates, edit, rename, start --on and the ISO library: host a has two volumes, b one of them.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/templates/hosts.sh
-source "$(dirname "$0")/hosts.sh"
-own_network
-begin templates
-at_end() { a stop runner >/dev/null 2>&1; }
+source "$(dirname "$0")/../rig/rig.sh"
 
-start_first_host
-b join "$(a join --token 2>/dev/null)" --name b --address 127.0.85.2 --listen 127.0.85.2 >/dev/null
-mkdir -p "$dir/b/run/botella"
-[[ ! -e $dir/a/run/botella/accel ]] || cp "$dir"/{a,b}/run/botella/accel # saves a probe of KVM
-start_daemon b
-new_volume one 1G
-new_volume two 1G
-mount_volume a one
-mount_volume a two
-mount_volume b one
+cluster lab a b
+volume one a b --size 1G
+volume two a --size 1G
 wait_until has_volume a b one
 wait_until has_volume b a two
-one=$dir/a-one/vms two=$dir/a-two/vms
+one=$dir/a/one/vms two=$dir/a/two/vms
 
 echo "# a template"
 expect 0 "" a create gold memory=64M nic.0.network=lan nic.0.mac=52:54:00:00:00:01 --disk 8M \
@@ -41,7 +28,7 @@ expect 0 "" a create 'n##' --from gold --count 3 --first 9 --json
 is "$(field '.guests[].name')" "n09 n10 n11" "names"
 expect 0 "(full)" a create full --from gold --full --count 2
 expect 0 "far-2: created on two" b create far --from gold --count 2 --volume two
-expect 0 "" a create big --from gold --full --volume "$dir/a-two" --disk 1T
+expect 0 "" a create big --from gold --full --volume "$dir/a/two" --disk 1T
 for guest in "$one"/{web,n09,n11,full-2} "$two"/far-{1,2}; do
     cmp "$dir/gold.img" "$guest/disk0.img"
     is "$(cd "$guest" && echo *)" "disk0.img guest.conf uefi-vars.fd" "files of $guest"
@@ -90,12 +77,12 @@ expect 2 "guest 3 would get the network or broadcast" \
 expect 1 "not enough space on volume two" a create x --from gold --full --count 900 --volume two
 expect 0 "x-2: would be created" a create x --from gold --count 2 --dry-run
 is "$(ls "$one" "$two")" "$before" "guests"
-no_stage
+no_stage a
 
 echo "# guests outlive their template"
 expect 0 "gold: is a guest" a template gold --undo
 expect 0 "" a delete gold --all --yes
-cmp "$dir/gold.img" "$dir/b-one/vms/n11/disk0.img"
+cmp "$dir/gold.img" "$dir/b/one/vms/n11/disk0.img"
 
 echo "# edit"
 export TMPDIR=$dir
@@ -126,9 +113,9 @@ printf '\1' | dd of="$dir/short.iso" bs=1 seek=$((32768 + 82)) conv=notrunc stat
 expect 2 "is truncated" b iso add "$dir/short.iso"
 expect 0 "$sum" b iso add "$dir/cd.iso" --sha256 "$sum"
 expect 1 "already exists" b iso add "$dir/cd.iso"
-cmp "$dir/cd.iso" "$dir/a-one/iso/cd.iso"
+cmp "$dir/cd.iso" "$dir/a/one/iso/cd.iso"
 expect 0 "cd.iso: good" a iso verify
-expect 0 "" a set big "cdrom.0.file=$dir/a-one/iso/cd.iso"
+expect 0 "" a set big "cdrom.0.file=$dir/a/one/iso/cd.iso"
 expect 0 "" a iso ls --json
 is "$(field '.[] | .name, .sha256, .used_by[]')" "cd.iso $sum big" "the library"
 expect 3 "eject it first from: big" a iso rm cd.iso --force
@@ -136,22 +123,22 @@ expect 3 "guests on volume two may use" b iso rm cd.iso
 expect 0 "" a set big cdrom.0.file=
 
 echo "# start --on, and what a running guest forbids"
-expect 0 "" a create runner memory=32M display=none "cdrom.0.file=$dir/b-one/iso/cd.iso" \
+expect 0 "" a create runner memory=32M display=none "cdrom.0.file=$dir/b/one/iso/cd.iso" \
     --disk 4M --volume one
 head -c 8K /dev/zero >"$one/runner/kernel" # without KVM, only a direct boot tries vhost-user
 expect 0 "" a set runner boot.kernel=kernel
 expect 0 "" a snapshot create runner first
 expect 1 "there is no host c" a start runner --on c
 expect 3 "not mounted on host b" a start big --on b
+chmod 700 "$dir/b" # QEMU's user then cannot reach a vhost-user socket
 expect 0 "runner: running on b" a start runner --on b
-# QEMU's user cannot enter $dir, so it cannot reach a vhost-user socket.
 grep -q "runner: disk.0 uses backend file.*ermission denied" "$dir/b.log"
 expect 3 "runs on host b" a rename runner walker
 expect 3 "runs on host b" a template runner
 expect 0 "" a edit runner --file <(grep -v cdrom "$one/runner/guest.conf")
 expect 3 "eject it first from: runner" a iso rm cd.iso
 expect 0 "" a stop runner
-printf x | dd of="$dir/a-one/iso/cd.iso" conv=notrunc status=none
+printf x | dd of="$dir/a/one/iso/cd.iso" conv=notrunc status=none
 expect 1 "cd.iso: damaged" b iso verify cd.iso
 expect 0 "removed" a iso rm cd.iso
 expect 1 "there is no image" a iso rm cd.iso
@@ -169,7 +156,7 @@ expect 0 "" b rename walker runner
 expect 0 "runner: running on a" b start runner --on a
 expect 0 "" b stop runner
 
-no_stage
+no_stage a
 unmount_volume b one
 for volume in one two; do
     unmount_volume a "$volume"

@@ -1,12 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash
-# shellcheck disable=SC2154 # dir, builddir and port are set by tests/cli/common.sh
-# What the tests of botella-web share, to be sourced first.
-web_tests=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-# shellcheck source=tests/templates/hosts.sh
-source "$web_tests/../templates/hosts.sh"
-# shellcheck source=tests/web/lib.sh
-source "$web_tests/lib.sh"
+# shellcheck shell=bash disable=SC2154 # the rig sets the shared variables
+# What the tests of botella-web share.
+source "$srcdir/tests/web/lib.sh"
 need curl socat
 
 start_web() {
@@ -46,7 +41,8 @@ raw() { timeout 200 socat -t0 -,ignoreeof "OPENSSL:${web_url#https://},verify=0"
 open_socket() {
     rm -f "$dir/$1".{in,out,log}
     mkfifo "$dir/$1.in"
-    perl "$web_tests/websocket.pl" "$web_url/api/v1/$2" ${token:+"Authorization: Bearer $token"} \
+    perl "$srcdir/tests/web/websocket.pl" "$web_url/api/v1/$2" \
+        ${token:+"Authorization: Bearer $token"} \
         "${@:3}" <>"$dir/$1.in" >"$dir/$1.out" 2>"$dir/$1.log" &
     running["$1"]=$!
     wait_until test -s "$dir/$1.log"

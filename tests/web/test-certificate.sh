@@ -2,16 +2,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # botella-web takes a new certificate while it runs, and botellad raises alarms about it.
 # shellcheck disable=SC2034 # variables of common.sh
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/web/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/web/common.sh"
 need openssl
-own_network
-begin web-certificate
-start_first_host
+cluster lab a
 token=$(new_token viewer --role viewer)
-cd "$dir"
 ec=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes)
 openssl req -x509 "${ec[@]}" -subj /CN=root -keyout root.key -out root.crt 2>/dev/null
 openssl req -x509 "${ec[@]}" -subj /CN=middle -CA root.crt -CAkey root.key -keyout middle.key \
@@ -26,7 +21,6 @@ issue() {
 serves() {
     openssl s_client -connect "${web_url#https://}" </dev/null 2>&1 | grep "^subject=CN *= *$1"
 }
-has_alarm() { a status --json | jq -e --arg text "$1" 'any(.alarms[]; contains($text))'; }
 
 issue first 90 "${ec[@]}" -keyout own.key
 web_conf="certificate = $dir/own.crt"$'\n'"key = $dir/own.key" start_web
@@ -37,12 +31,12 @@ echo "# a renewal for a key that only root can read"
 issue second 90 -key own.key
 kill -HUP "$web_pid"
 wait_until serves second
-! has_alarm botella-web || fail "an alarm without a reason"
+! alarm_says a botella-web || fail "an alarm without a reason"
 
 echo "# files that do not fit leave the previous certificate in use"
 issue third 90 -newkey rsa:2048 -nodes -keyout new.key
 kill -HUP "$web_pid"
-wait_until has_alarm "cannot reload its certificate"
+wait_until alarm_says a "cannot reload its certificate"
 serves second
 http 200 /api/v1/status
 
@@ -51,12 +45,12 @@ install -m 644 new.key own.key
 kill -HUP "$web_pid"
 wait_until serves third
 http 200 /api/v1/status
-! has_alarm botella-web || fail "the alarm stays"
+! alarm_says a botella-web || fail "the alarm stays"
 close_socket events
 
 echo "# the expiry"
 issue last 0 -key own.key
 kill -HUP "$web_pid"
-wait_until has_alarm "the certificate of botella-web"
+wait_until alarm_says a "the certificate of botella-web"
 stop_web
-! has_alarm botella-web || fail "an alarm about a service that is stopped"
+! alarm_says a botella-web || fail "an alarm about a service that is stopped"

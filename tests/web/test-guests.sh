@@ -2,33 +2,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # botella-web on host a, which has no volume, and real QEMUs on hosts b and c: consoles through a
 # migration, rights, uploads, metrics, and the death of the service.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and builddir
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/web/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/web/common.sh"
 need promtool
-begin web-guests
-c() { "$builddir/cli/botella" "$@" --root "$dir/c"; }
-qemu_of() { jq -e '.pid | select(. > 1)' "$dir/$1/run/botella/guests/$2/state.json" 2>/dev/null; }
-at_end() {
-    local host guest pid
-    for host in b c; do # or they would restart the guests
-        [[ -z ${running[$host]-} ]] || kill_hard $host
-    done
-    for host in b c; do
-        for guest in web dark; do pid=$(qemu_of $host $guest) && kill -9 "$pid"; done
-    done
-}
-start_first_host
-new_volume fast 1G
-number=1
+cluster lab a
+volume fast --size 1G
 for host in b c; do
-    address=127.0.85.$((++number))
     mkdir -m 755 "$dir/$host" # QEMU is not root
-    $host join "$(a join --token 2>/dev/null)" --name $host --address $address \
-        --listen $address >/dev/null
-    start_daemon $host
+    add_host $host
     mount_volume $host fast
     wait_until has_volume a $host fast
 done
@@ -40,7 +21,7 @@ token=$admin
 # interrupt if there is no byte, else read and write it.
 expect 0 "" b create web memory=32M tags=shop --disk 4M
 printf '\xba\xfd\x03\xec\xa8\x01\x75\x04\xfb\xf4\xeb\xf4\xb2\xf8\xec\xee\xeb\xee%492s\x55\xaa' '' |
-    dd of="$dir/b-fast/vms/web/disk0.img" conv=notrunc,fsync status=none
+    dd of="$dir/b/fast/vms/web/disk0.img" conv=notrunc,fsync status=none
 expect 0 "" b create dark memory=32M display=none serial=no
 refused 'close 4409 guest web is not running' guests/web/screen
 refused 'close 4404' guests/none/serial
@@ -137,7 +118,7 @@ image=$dir/image.iso
 sum=$(sha256sum <"$image" | cut -c -64)
 http 200 "/api/v1/isos/one.iso?volume=fast&sha256=$sum" -T "$image"
 is "$(field '.name, .sha256')" "one.iso $sum" "the uploaded image"
-cmp "$image" "$dir/c-fast/iso/one.iso"
+cmp "$image" "$dir/c/fast/iso/one.iso"
 http 200 '/api/v1/isos/two.iso?volume=fast' -T "$image" -H Expect:
 http 409 '/api/v1/isos/one.iso?volume=fast' -T "$image"
 says 'already exists'
@@ -157,7 +138,7 @@ kill_hard upload
 wait_until uploads 'length == 0'
 is "$(a tasks --json | jq -r '[.tasks[] | select(.call == "iso.upload")][-1].state')" cancelled \
     "an aborted upload"
-is "$(find "$dir/b-fast/"{iso,.staging} -mindepth 1 -printf '%f\n' | sort | xargs)" \
+is "$(find "$dir/b/fast/"{iso,.staging} -mindepth 1 -printf '%f\n' | sort | xargs)" \
     "one.iso two.iso" "files after the failed uploads"
 
 echo "# killing the service affects no guest and no task"

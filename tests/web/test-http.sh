@@ -1,15 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # botella-web beside a real botellad without guests: files, logins, calls, events and bad requests.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/web/common.sh
-source "$(dirname "$0")/common.sh"
-# shellcheck source=/dev/null
-source "$(dirname "$0")/../access/accounts.sh"
-begin web-http
-start_first_host
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/web/common.sh"
+source "$srcdir/tests/access/accounts.sh"
+cluster lab a
 mkdir -m 755 "$dir/console" "$dir/console/assets"
 echo '<title>console</title>' >"$dir/console/index.html"
 echo hidden | tee "$dir/console/.hidden" >"$dir/outside.txt"

@@ -1,14 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Starting botella-web with good and bad settings; slow and numerous clients.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and builddir
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/web/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/web/common.sh"
 need openssl
-begin web-limits
-start_first_host
+cluster lab a
 token=$(new_token admin --role administrator)
 
 # cannot_start MESSAGE LINE...

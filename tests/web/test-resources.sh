@@ -1,16 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The resources of the REST API: methods, statuses, pages, and the rights of their calls.
-# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and builddir
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/web/common.sh
-source "$(dirname "$0")/common.sh"
-begin web-resources
-mkdir -m 755 "$dir/a"
-start_first_host
-new_volume fast 1G
-mount_volume a fast
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/web/common.sh"
+cluster lab a
+volume fast a --size 1G
 start_web
 http 401 /api/v1/guests
 token=$(new_token admin --role administrator)
