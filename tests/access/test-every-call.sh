@@ -2,24 +2,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Sends every call to a botellad with every role on every kind of scope, inside and outside of it,
 # and compares the answers with authority.txt.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/zones/hosts.sh
-source "$(dirname "$0")/../zones/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 need socat
-own_network
-begin every-call
-is() { [[ $1 == "$2" ]] || fail "$3: got \"$1\", expected \"$2\""; }
 jq -Rn '[inputs | select(test("^[a-z]")) | split(" ") | {(.[2:][]): {role: .[0], reach: .[1]}}] |
     add' "$(dirname "$0")/authority.txt" >"$dir/authority.json"
-cd "$dir"
 
 # The calls are about the template, volume, zone and host "x".  Guest "near" is in the same zone,
 # and guest "far" in zone "y".
-add_host x x
-add_host y y
-add_volume x x x
-add_volume y y y
+cluster lab x --zone x
+add_host y --zone y
+volume x x --zone x
+volume y y --zone y
 for guest in x:x near:x far:y; do
     expect 0 "" on x create "${guest%:*}" memory=32M "tags=${guest%:*}" --volume "${guest#*:}"
 done
@@ -27,8 +20,8 @@ expect 0 "" on x template x
 "$builddir/tests/access/dump-calls" >calls.json
 is "$(jq -r '[.[].call] | sort[]' calls.json)" "$(jq -r 'keys[]' authority.json)" "the calls"
 
-# check WHO TOKEN RANK REACHES: calls of these reaches are allowed up to this rank.
-check() {
+# check_calls WHO TOKEN RANK REACHES: calls of these reaches are allowed up to this rank.
+check_calls() {
     jq -c --arg auth "$2" 'to_entries[] |
         {id: .key, call: .value.call, args: (.value.args + {$auth})}' calls.json |
         socat -t 120 - UNIX-CONNECT:x/run/botella/users.sock >last.out
@@ -47,15 +40,15 @@ check() {
 }
 
 token=$(on x token create t --json | jq -r .token)
-check "no token" "" -1 ""
-check "no role" "$token" 0 any
+check_calls "no token" "" -1 ""
+check_calls "no role" "$token" 0 any
 # No task or deleted guest is named, so only a role on the cluster reaches "task" and "bin".
 while IFS=: read -r scope reaches; do
     read -ra words <<<"$scope"
     rank=0
     for role in viewer operator owner administrator; do
         expect 0 "" on x grant add token:t "$role" "${words[@]}"
-        check "$role $scope" "$token" $((++rank)) "$reaches"
+        check_calls "$role $scope" "$token" $((++rank)) "$reaches"
     done
     expect 0 "" on x grant rm token:t "${words[@]}"
 done <<'SCOPES'

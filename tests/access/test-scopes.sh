@@ -1,18 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Where a role ends: at the standby, at a raw LUN, and at a copy of its guest.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/zones/hosts.sh
-source "$(dirname "$0")/../zones/hosts.sh"
-own_network
-begin scopes
-is() { [[ $1 == "$2" ]] || fail "$3: got \"$1\", expected \"$2\""; }
+source "$(dirname "$0")/../rig/rig.sh"
 
-add_host spare intranet,dmz --standby
-add_host edge dmz
-add_volume outer dmz edge spare
-add_volume other dmz spare
+cluster lab spare --zone intranet,dmz --standby
+add_host edge --zone dmz
+volume outer edge spare --zone dmz
+volume other spare --zone dmz
 declare -A tokens
 # holder NAME ROLE SCOPE...
 holder() {
@@ -35,7 +29,7 @@ for who in operator admin; do
     expect 3 "would reserve standby spare" as "$who" migrate www spare
     expect 3 "would reserve standby spare" as "$who" migrate www
 done
-assert spare '.serving == null' host show
+assert '.serving == null' on spare host show
 expect 0 "" as operator stop www
 expect 0 "" on spare grant add token:admin administrator --zone intranet
 expect 0 "" as admin start www --on spare
@@ -44,7 +38,7 @@ expect 0 "" as operator start www --on spare
 expect 0 "" as operator stop www
 
 echo "# a raw LUN stays as the administrator has attached it"
-conf=$dir/spare-outer/vms/raw/guest.conf
+conf=$dir/spare/outer/vms/raw/guest.conf
 expect 0 "" on edge create raw memory=32M tags=team --disk 4M
 expect 0 "" on edge set raw disk.1.lun=36001405000000000000000000000abcd
 expect 0 "" on edge snapshot create raw writable --partial
@@ -63,14 +57,14 @@ expect 3 "that has disk.1.lun" as team undelete raw
 expect 0 "" as admin undelete raw
 
 echo "# rights are decided again if the definition changes before it is locked"
-conf=$dir/spare-other/vms/racy/guest.conf
+conf=$dir/spare/other/vms/racy/guest.conf
 expect 0 "" on spare create racy memory=32M tags=team --volume other --disk 4M nic.0.network=lan
 expect 0 "" on spare snapshot create racy first
 cp "$conf" "$dir/before"
 # race LINE CODE WORDS COMMAND...: the line is added while the command waits for the lock.
 race() {
     cp "$dir/before" "$conf.new" && mv "$conf.new" "$conf" # botellad must not see it empty
-    exec 7>"$dir/spare-other/.locks/racy"
+    exec 7>"$dir/spare/other/.locks/racy"
     flock 7
     expect "$2" "$3" as team "${@:4}" 7>&- &
     sleep 1 # a command that takes longer to get there has the same outcome
@@ -96,7 +90,7 @@ for setter in "${setters[@]}"; do wait "$setter"; done
 is "$(grep -c 'network = net' "$conf")" 6 "concurrent changes"
 echo "template = yes" >>"$dir/before"
 race "qemu.args = -S" 3 "that has qemu.args" create racy2 --from racy
-[[ ! -e $dir/spare-other/vms/racy2 ]] || fail "the refused deployment has made a guest"
+[[ ! -e $dir/spare/other/vms/racy2 ]] || fail "the refused deployment has made a guest"
 
 echo "# a numbered deployment takes no foreign name"
 expect 0 "" on edge create base memory=32M tags=team --disk 4M
@@ -110,9 +104,9 @@ expect 0 "" as single move data other
 expect 0 "" as single show data --json
 wait_until jq -e "any(.. | objects; .name == \"data\" and
     .volume == $(jq .volume_uuid "$dir/last.out"))" "$dir/spare/var/lib/botella/settings.json"
-cp -a "$dir/spare-other/vms/data" "$dir/spare-outer/vms/db"
-sed -i 's/^name.*/name = db/' "$dir/spare-outer/vms/db/guest.conf"
-assert spare 'any(.name == "db")' list --refresh
+cp -a "$dir/spare/other/vms/data" "$dir/spare/outer/vms/db"
+sed -i 's/^name.*/name = db/' "$dir/spare/outer/vms/db/guest.conf"
+assert 'any(.name == "db")' on spare list --refresh
 is "$(as single list --json | jq -r '.[].name')" data "the guests of the grant"
 expect 3 "permission denied" as single show db
 BOTELLA_TOKEN=${tokens[single]} expect 3 "permission denied" on edge set db memory=48M
@@ -121,8 +115,8 @@ expect 0 "" as single set data memory=48M
 expect 3 "a copy has this guest's UUID" as single delete data --yes
 
 echo "# nor while the original's volume is not mounted, or the copy is in the recycle bin"
-umount "$dir/spare-other"
-wait_until holds spare 'all(.name != "data")' list
+umount "$dir/spare/other"
+wait_until holds 'all(.name != "data")' on spare list
 expect 3 "permission denied" as single show db
 expect 0 "" on spare delete db --yes
 expect 3 "permission denied" as single undelete db

@@ -1,35 +1,26 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Single files with a stand-in for libguestfs: the commands, odd names, rights, zones and faults.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/zones/hosts.sh
-source "$here/../zones/hosts.sh"
-# shellcheck source=tests/files/stand-in.sh
-source "$here/stand-in.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/files/stand-in.sh"
 need socat
-own_network
-begin files
-is() { [[ $1 == "$2" ]] || fail "$3: got \"$1\", expected \"$2\""; }
-cd "$dir"
 use_stand_in
 
 # Host a manages the cluster; only host b has the guest's zone and volume.
-add_host a x
-add_host b y
-add_volume y y b
+cluster lab a --zone x
+add_host b --zone y
+volume y b --zone y
 head -c 4M /dev/urandom >monday.img
 for guest in web other; do
     expect 0 "" on a create $guest memory=32M --volume y
-    cp monday.img b-y/vms/$guest/disk0.img
+    cp monday.img b/y/vms/$guest/disk0.img
     expect 0 "" on a set $guest disk.0.file=disk0.img
     expect 0 "" on a snapshot create $guest monday
 done
 mkdir backups out
 expect 0 "" on a backup run web --to backups
 head -c 4M /dev/urandom >tuesday.img
-dd if=tuesday.img of=b-y/vms/web/disk0.img conv=notrunc,fsync status=none
+dd if=tuesday.img of=b/y/vms/web/disk0.img conv=notrunc,fsync status=none
 fs=/disk0.img:1
 snap=(--snapshot monday)
 workers() { pgrep -P "${running[b]}" -x botella-backup || true; }
@@ -40,10 +31,10 @@ expect 0 'ext4' on a file ls web "${snap[@]}"
 grep -qF '<b>\x1b[2J' last.out || fail "the label"
 grep -q '^/lvm:vg:swap ' last.out || fail "the logical volume"
 expect 0 "link -> hostname" on a file ls web $fs/etc "${snap[@]}"
-assert a '.directory == "/disk0.img:1/etc" and .snapshot == "monday" and
-    (.entries | map([.name, .size, .mtime_ms])) == [["hostname", 16, 1700000000000]]' \
+assert '.directory == "/disk0.img:1/etc" and .snapshot == "monday" and
+    (.entries | map([.name, .size, .mtime_ms])) == [["hostname", 16, 1700000000000]]' on a \
     file ls web $fs/etc/hostname "${snap[@]}"
-assert a '[.entries[].name | tonumber] == [range(1; 1204)]' file ls web $fs/many "${snap[@]}"
+assert '[.entries[].name | tonumber] == [range(1; 1204)]' on a file ls web $fs/many "${snap[@]}"
 expect 1 "one of these: disk0.img:1, disk0.img:2" on a file ls web /etc "${snap[@]}"
 expect 1 "No such file" on a file ls web $fs/none "${snap[@]}"
 expect 1 "is encrypted" on a file ls web /disk0.img:2 "${snap[@]}"
@@ -89,16 +80,16 @@ jq -se --arg path $fs/etc/hostname 'any(.call == "files.open" and .args.path == 
     fail "the download is not in the audit log"
 
 echo "# a guest with disks on two volumes"
-add_volume far y b
+volume far b --zone y
 expect 0 "" on a disk move other 0 far
 expect 0 "" on a disk add other 4M
 expect 0 "" on a snapshot create other both
-dd if=tuesday.img of="$(echo b-far/disks/*/disk0.img)" conv=notrunc,fsync status=none
+dd if=tuesday.img of="$(echo b/far/disks/*/disk0.img)" conv=notrunc,fsync status=none
 for name in monday both; do
     expect 0 hostname on a file ls other $fs/etc --snapshot $name
     on a file get other $fs/disk --snapshot $name --to - | cmp - monday.img
 done
-assert a '[.entries[].name | select(endswith(":1"))] == ["disk0.img:1", "disk1.img:1"]' \
+assert '[.entries[].name | select(endswith(":1"))] == ["disk0.img:1", "disk1.img:1"]' on a \
     file ls other --snapshot both
 
 echo "# backups"
@@ -166,7 +157,7 @@ echo "# the reader has no privileges; when it dies, the view ends"
 reader=$(pgrep -P "$(workers)")
 is "$(awk '/^Cap(Prm|Amb)/ { printf "%d", $2 }' "/proc/$reader/status")" 00 capabilities
 (($(stat -c %u "/proc/$reader") > 65534)) || fail "the reader's user"
-[[ ! -e /proc/$reader/root$dir/b-y ]] || fail "the reader sees the volume"
+[[ ! -e /proc/$reader/root$dir/b/y ]] || fail "the reader sees the volume"
 is "$(find "/proc/$reader/fd" -lname '*disk0.img*')" "" "the reader's descriptors"
 kill -9 "$reader"
 call "$ana" files.readdir "$handle"

@@ -2,16 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Single files through the real libguestfs: ext4 with a journal to replay, NTFS, and XFS on a
 # logical volume that spans two disks.  It boots the appliance twice.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
-# shellcheck source=tests/zones/hosts.sh
-source "$here/../zones/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 need supermin socat sfdisk mke2fs debugfs mkfs.xfs mkntfs ntfscp lvm losetup
-own_network
-begin libguestfs
-is() { [[ $1 == "$2" ]] || fail "$3: got \"$1\", expected \"$2\""; }
-cd "$dir"
 if ! compgen -G '/boot/vmlinuz-*' >/dev/null; then # a container: use the lab's kernel
     kernel=${LAB_CACHE:-/var/cache/botella}/kernel
     [[ -e $kernel/version ]] || skip "needs a kernel in /boot, or that of the lab"
@@ -67,10 +59,10 @@ for held in "${holders[@]}"; do exec {held}<&-; done
 put xfs.img disk0.img 50 count=160
 put xfs.img disk1.img 1 skip=160
 
-add_host a x
-add_volume x x a
+cluster lab a --zone x
+volume x a --zone x
 expect 0 "" on a create web memory=32M --volume x
-guest=$dir/a-x/vms/web
+guest=$dir/a/x/vms/web
 cp --sparse=always disk0.img disk1.img "$guest"
 expect 0 "" on a set web disk.0.file=disk0.img disk.1.file=disk1.img
 expect 0 "" on a snapshot create web monday

@@ -29,9 +29,9 @@ zones_system_tests = tests/zones/test-zones.sh tests/zones/test-standby.sh \
 	tests/zones/test-links.sh tests/zones/test-uplinks.sh tests/zones/test-forged-report.sh
 dist_check_SCRIPTS += $(zones_system_tests)
 SYSTEM_TESTS += $(zones_system_tests)
-EXTRA_DIST += tests/zones/corpus tests/zones/hosts.sh tests/zones/uplinks-init.sh
+EXTRA_DIST += tests/zones/corpus tests/zones/uplinks-init.sh
 
 check_PROGRAMS += tests/zones/test-logs
 TESTS += tests/zones/test-logs
 tests_zones_test_logs_LDADD = $(HYPERVISOR_LIBS) $(BASE_LIBS) $(TEST_LIBS)
-tests/zones/test-uplinks.log: tests/zones/test-nic$(EXEEXT)
+tests/zones/test-uplinks.needs: tests/zones/test-nic$(EXEEXT)

@@ -1,17 +1,13 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A DMZ host reports the intranet's volume as its own.  The standby still refuses its calls.
-set -euo pipefail
-# shellcheck source=tests/zones/hosts.sh
-source "$(dirname "$0")/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 need openssl
-own_network
-begin forged-report
 
-add_host spare dmz,intranet --standby
-add_host edge dmz
-add_volume inner intranet spare
-add_volume outer dmz spare
+cluster lab spare --zone dmz,intranet --standby
+add_host edge --zone dmz
+volume inner spare --zone intranet
+volume outer spare --zone dmz
 expect 0 "" on spare create db memory=32M --volume inner
 expect 0 "" on spare create www memory=32M --volume outer
 uuid_of() { on spare volume show "$1" --json | jq -r .uuid; }
@@ -21,7 +17,8 @@ inner=$(uuid_of inner) outer=$(uuid_of outer)
 kill_hard edge
 pki=$dir/edge/etc/botella/pki
 coproc PEER {
-    exec openssl s_client -quiet -connect "127.0.87.1:$port" -alpn botella/1 -CAfile "$pki/ca.crt" \
+    exec openssl s_client -quiet -connect "${address_of[spare]}:$port" -alpn botella/1 -CAfile \
+        "$pki/ca.crt" \
         -cert "$pki/host.crt" -key "$pki/host.key" 2>"$dir/peer.log"
 }
 running[peer]=$!
@@ -35,12 +32,12 @@ call() {
 show() { call guest.show "{\"guest\": \"$1\", \"volume\": \"$2\"}" "$3"; }
 
 invented=11111111-2222-4333-8444-555555555555
-for key in inner "$inner" "$dir/spare-inner" "$invented"; do
+for key in inner "$inner" "$dir/spare/inner" "$invented"; do
     call gossip.push "$(jq -nc --arg key "$key" \
         '{epoch: 1, report: {volumes: {($key): {"label": "inner", zone: "dmz"}}, guests: {}}}')" \
         .result
     for name in "$key" inner; do show db "$name" '.error.message | test("does not accept")'; done
 done
-assert spare "any(.cluster_volumes[]; .uuid == \"$invented\")" status # reports do arrive
+assert "any(.cluster_volumes[]; .uuid == \"$invented\")" on spare status # reports do arrive
 show www "$outer" '.result.name == "www"'
 echo ok

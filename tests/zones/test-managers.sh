@@ -2,18 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A zone without a host makes no host of another zone a manager, and its secrets stay with the
 # managers: in a new cluster, after its last host is removed, and after `cluster restore`.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/zones/hosts.sh
-source "$(dirname "$0")/hosts.sh"
-own_network
-begin managers
+source "$(dirname "$0")/../rig/rig.sh"
 
 # is_manager HOST true|false ASKED_HOST...
 is_manager() {
     local asked
     for asked in "${@:3}"; do
-        wait_until holds "$asked" "any(.[]; .name == \"$1\" and .manager == $2)" host ls
+        wait_until holds "any(.[]; .name == \"$1\" and .manager == $2)" on "$asked" host ls
     done
 }
 settings() { echo "$dir/$1/var/lib/botella/settings.json"; }
@@ -21,18 +16,18 @@ has_secrets() { grep -qF chap-canary "$(settings "$1")" && grep -qF "$key" "$(se
 has_no_secret() { ! grep -rqF -e chap-canary -e "$key" "$dir/$1"/{etc,var}; }
 # Settings are sent in the order of their changes, so all earlier ones have arrived after this.
 catch_up() {
-    wait_until on "$first" token create "mark$((++marks))"
+    wait_until on "${ca_of[$1]}" token create "mark$((++marks))"
     wait_until grep -qF "tokens/mark$marks" "$(settings "$1")"
 }
 marks=0
 
 echo "# with one zone, every host is a manager"
-add_host ca inner
-add_host core inner
+cluster lab ca --zone inner
+add_host core --zone inner
 is_manager core true ca core
 
 echo "# a second zone ends that"
-add_host edge dmz
+add_host edge --zone dmz
 is_manager core false ca core edge
 truncate -s 2G "$dir/outer.lun"
 echo user:chap-canary-1234 >"$dir/chap"
@@ -61,7 +56,7 @@ echo "# the zone's last host is removed"
 expect 0 "" on edge host drain --unmount
 kill_hard edge
 wait_until on ca host remove edge --yes
-wait_until holds core 'length == 2' host ls
+wait_until holds 'length == 2' on core host ls
 catch_up core
 has_no_secret core || fail "core has got the secrets of dmz when its last host was removed"
 is_manager core false ca core
@@ -69,7 +64,7 @@ expect 3 "zone dmz has no host" on core zone manager core on
 
 echo "# the zone ends with its last volume and pairing"
 wait_until on ca volume forget outer --yes
-assert ca '.[1].manager | not' host ls
+assert '.[1].manager | not' on ca host ls
 expect 0 "" on ca site unpair far --yes
 is_manager core true ca core
 has_no_secret core || fail "core has deleted secrets"
@@ -77,16 +72,15 @@ has_no_secret core || fail "core has deleted secrets"
 echo "# after cluster restore, a host joins before the other zone has one"
 kill_hard ca
 kill_hard core
-first=new
-expect 0 "" on new cluster restore --from "$dir/store" --key-file "$dir/key" --name new \
-    --address 127.0.87.20 --listen 127.0.87.20
+identify new
+expect 0 "" on new cluster restore --from "$dir/store" --key-file "$dir/key" "${identity[@]}"
 start_daemon new
 has_secrets new || fail "the secrets were not restored"
-add_host early inner
+via=new add_host early --zone inner
 catch_up early
 has_no_secret early || fail "a host of inner has got the secrets of dmz"
 is_manager early false new early
-add_host late dmz
+via=new add_host late --zone dmz
 wait_until has_secrets late
 
 echo "# a host that has kept such secrets from an earlier release deletes them when it starts"

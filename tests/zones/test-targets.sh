@@ -2,13 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # No spelling of a path leads to another zone's volume, and no password in an address is recorded
 # or shown, also if an earlier release has recorded it.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/zones/hosts.sh
-source "$(dirname "$0")/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 need socat
-own_network
-begin targets
 
 # call NAME ARGS [TOKEN]: past the checks of the command.
 call() {
@@ -21,10 +16,10 @@ call() {
 gives() { [[ $(call "${@:2}") == "$1" ]] || fail "$2 $3: not $1: $(tail -n 1 "$dir/answers")"; }
 token() { on h token create "$@" --json | jq -r .token; }
 
-add_host h x,y --standby
-add_volume near x h
-add_volume far y h
-far=$dir/h-far
+cluster lab h --zone x,y --standby
+volume near h --zone x
+volume far h --zone y
+far=$dir/h/far
 mkdir "$far/store" "$dir/store"
 expect 0 "" on h create g memory=32M --disk 1M --volume near
 admin=$(token admin --role administrator) viewer=$(token viewer) keeper=$(token keeper)
@@ -33,10 +28,10 @@ expect 0 "" on h grant add token:keeper administrator --guest g
 
 echo "# paths"
 ln -s "$far/store" "$dir/link"
-ln -s ../h-far/new.ova "$dir/store/dangling.ova"
+ln -s ../h/far/new.ova "$dir/store/dangling.ova"
 ln -s "$far/store" "$dir/store/linked"
-for to in "$far/store" "file://$far/store" "FILE://$dir/h%2dfar%2Fstore" "$dir/link" \
-    "file://$dir/store/..//h-far/./store" "file://$dir/link/../store" "/proc/self/root$far"; do
+for to in "$far/store" "file://$far/store" "FILE://$dir/h/%66ar%2Fstore" "$dir/link" \
+    "file://$dir/store/..//h/far/./store" "file://$dir/link/../store" "/proc/self/root$far"; do
     expect 3 "is on volume far of zone y" on h backup run g --to "$to"
     gives BOT_EZONE backup.guest "{\"guest\": \"g\", \"to\": \"$to\"}" "$keeper"
 done
@@ -46,15 +41,15 @@ answer=$(call backup.guest "{\"guest\": \"g\", \"to\": \"$dir/bound\"}") || true
 umount "$dir/bound"
 [[ $answer == BOT_EZONE ]] || fail "a bind mount of the volume gives $answer"
 expect 3 "of zone y" on h backup run --all --to "file://$far/store"
-expect 3 "of zone y" on h backup run g --to "$dir" --session h-far
+expect 3 "of zone y" on h backup run g --to "$dir" --session h/far
 expect 3 "of zone y" on h backup run g --to "$dir/store" --session linked
 gives EINVAL backup.guest "{\"guest\": \"g\", \"to\": \"file://localhost$far/store\"}" "$keeper"
 gives BOT_EZONE guest.export "{\"guest\": \"g\", \"file\": \"$dir/store/dangling.ova\"}"
 expect 0 "" on h job create nightly schedule=manual guests=g "to=file://$dir/link"
 expect 1 "of zone y" on h job run nightly
 rm "$dir/store/linked"
-mkdir "$dir/h-near/store"
-ln -s h-near/store "$dir/own"
+mkdir "$dir/h/near/store"
+ln -s h/near/store "$dir/own"
 expect 0 "" on h backup run g --to "file://$dir/own"
 expect 3 "of zone y" on h backup copy --from "$dir/own" --to "$dir/link"
 expect 0 "" on h backup copy --from "$dir/own" --to "$dir/store"
@@ -84,8 +79,8 @@ CALLS
 gives EACCES backup.guest '{"guest": "g", "to": "ftp://bob:canary@127.0.0.1/x"}' "$viewer"
 expect 2 "--secret-file" on h volume create n iscsi://bob%canary@127.0.0.1/iqn.x/1
 expect 2 "--secret-file" on h qualify iscsi://bob%canary@127.0.0.1/iqn.x/1 --yes
-assert h ".tasks | length == $tasks" tasks
-assert h 'any(.records[]; .call == "volume.create" and .args.label == "n")' audit
+assert ".tasks | length == $tasks" on h tasks
+assert 'any(.records[]; .call == "volume.create" and .args.label == "n")' on h audit
 ! grep -ra canary "$dir"/{h/var,h/etc,h.log,answers,last.err} || fail "a password was recorded"
 
 echo "# what an earlier release has recorded"
@@ -107,10 +102,10 @@ start_daemon h
     tar -xzOf "$dir/report.tgz"
 } >"$dir/shown"
 ! grep -a canary "$dir/shown" || fail "an old password is shown"
-BOTELLA_TOKEN=$viewer assert h 'any(.events[]; .target == "s3://(omitted)@127.0.0.1/x")' events
+BOTELLA_TOKEN=$viewer assert 'any(.events[]; .target == "s3://(omitted)@127.0.0.1/x")' on h events
 tar -xzOf "$dir/report.tgz" botella-report/logs/events.jsonl >"$dir/bundled"
 grep -qF 's3://(omitted)@127.0.0.1/x' "$dir/bundled" || fail "the bundle lacks the event"
 
 echo "# a job's target keeps its volume from being retired, however it is written"
-expect 0 "" on h job set nightly "to=FILE://$dir/h%2dfar/store"
+expect 0 "" on h job set nightly "to=FILE://$dir/h/%66ar/store"
 expect 3 "job nightly" on h volume retire far --keep-files --yes
