@@ -2,12 +2,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # For transfer.sh: migrates a full guest $ROUNDS times between two hosts on the loopback interface,
 # and prints a line of JSON for each.  With $BOTELLA_RELEASE, the hosts run that release.
-set -euo pipefail
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "$0")/../tests/migration/hosts.sh"
+source "$(dirname "$0")/../tests/rig/rig.sh"
 if [[ -n ${BOTELLA_RELEASE:-} ]]; then
-    # shellcheck source=tests/migration/released.sh
-    source "$(dirname "$0")/../tests/migration/released.sh"
+    source "$srcdir/tests/rig/released.sh"
     build_of=([h1]=$release_build [h2]=$release_build)
 fi
 mib=512
@@ -32,8 +29,9 @@ fill() {
     fail "the guest's memory was not found"
 }
 
-make_hosts transfer 2 >&2
-make_guest h1 full memory=${mib}M "disk.0.backend=$BACKEND" >&2
+cluster bottle h1 h2 --zone here
+volume here h1 h2 >&2
+running_guest h1 full memory=${mib}M "disk.0.backend=$BACKEND" >&2
 fill "$(qemu_on h1)"
 for ((round = 1; round <= ROUNDS; round++)); do
     from=h$((2 - round % 2)) to=h$((1 + round % 2))

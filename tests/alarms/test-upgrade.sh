@@ -1,12 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # An alarm that stands while the hosts are upgraded is sent once, and clears under the same ID.
-set -euo pipefail
-BOTELLA_RELEASE=b048a8a # the first release with notifications
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "$0")/../migration/hosts.sh"
-# shellcheck source=tests/migration/released.sh
-source "$(dirname "$0")/../migration/released.sh"
+releases=(b048a8a) # the first release with notifications
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/released.sh"
 
 has() { on "$1" alarm "$2" --json | jq -e "$3"; }
 sent() { grep -E "^$1 .*$2" "$dir/sent"; }
@@ -30,7 +27,8 @@ sends() {
 counts() { [[ $(sent "$2" "$3" | wc -l) == "$1" ]]; }
 
 build_of[h1]=$release_build build_of[h2]=$release_build
-make_hosts alarm-upgrade 2
+cluster bottle h1 h2 --zone here
+volume here h1 h2
 cat >"$dir/hook" <<HOOK
 #!/bin/sh
 echo "\$BOTELLA_ALARM_STATE \$BOTELLA_ALARM_ID \$BOTELLA_ALARM_TEXT" >>"$dir/sent"

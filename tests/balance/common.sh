@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash
-# For the tests of load balancing, whose zone is "here"; source it first.
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../migration/hosts.sh"
+# shellcheck shell=bash disable=SC2154 # the rig sets the shared variables
+# For the tests of load balancing, whose zone is "here".
 
 # plans FILTER [HOST]: holds for the zone's plan.
 plans() { on "${2:-h2}" balance plan here --json | jq -e ".zones[0] | $1"; }
@@ -10,8 +8,6 @@ must_plan() { plans "$@" >/dev/null || fail "not true: $1: $(on h2 balance plan 
 # Looking ten times a second would be load itself.
 slowly() { "$@" || ! sleep 0.9; }
 await_plan() { wait_until slowly plans "$@"; }
-has_alarm() { on h2 status --json | jq -e --arg k "$1" 'any(.alarm_details[]; .kind == $k)'; }
-has_no_alarm() { ! has_alarm "$1"; }
 # moved: the events of balancing's migrations, as a JSON array.
 moved() {
     on h2 events --limit 500 --json | jq -c '[.events[] | select(.event == "balance.moved")]'

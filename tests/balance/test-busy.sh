@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Two hosts with one CPU each, and two busy guests on the first: one is migrated, and stays there.
-set -euo pipefail
-# shellcheck source=tests/balance/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/balance/common.sh"
 need taskset python3
 
 read -r -a cpus < <(python3 -c 'import os; print(*sorted(os.sched_getaffinity(0)))')
@@ -22,7 +21,8 @@ make_busy() {
 # The percentage of a CPU that the busy guests get.
 served() { on h1 top --json | jq '[.guests[] | .cpu_percent] | add'; }
 
-make_hosts busy 2
+cluster bottle h1 h2 --zone here
+volume here h1 h2
 expect 0 "" on h1 balance set here advise --window 10s
 make_busy one
 make_busy two
@@ -32,7 +32,7 @@ echo "advise: both guests ask for a whole CPU, although each gets half; nothing 
 await_plan '.measuring == 0 and .hosts[0].cpu_percent >= 180'
 on h2 balance plan
 must_plan '.moves | length == 1 and all(.to == "h2" and .reason == "cpu")'
-wait_until slowly has_alarm balance.advised
+wait_until slowly has_alarm h2 balance.advised
 echo "the busy guests get $(served)% of a CPU"
 has_moved 'length == 0' >/dev/null || fail "a guest was migrated in advise mode"
 
@@ -49,4 +49,4 @@ on h2 balance plan
 echo "the busy guests get $(served)% of a CPU"
 must_plan '.moves == [] and all(.hosts[]; .cpu_percent > 80 and .cpu_percent < 130)'
 has_moved 'length == 1' >/dev/null || fail "more migrations: $(moved)"
-has_no_alarm balance.advised >/dev/null || fail "the alarm still stands"
+no_alarm h2 balance.advised >/dev/null || fail "the alarm still stands"

@@ -1,20 +1,16 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Balancing idle guests on h1, h2 and the standby h3: modes, rules, maintenance, failures, starts.
-set -euo pipefail
-# shellcheck source=tests/balance/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/balance/common.sh"
 
 define() { expect 0 "" on h1 create "$1" memory=32M display=none "${@:2}" --disk 4M; }
 is_migrating() { plans '.waits_for == "migration" or .waits_for == "balancing"'; }
 
-make_hosts modes 2
-on h3 join "$(on h1 join --token --zone here --standby 2>/dev/null)" --name h3 \
-    --address "$(address h3)" --listen "$(address h3)" >/dev/null
-mkdir -p "$dir/h3/run/botella"
-cp "$dir/h1/run/botella/accel" "$dir/h3/run/botella" 2>/dev/null || :
-start_daemon h3
-mount_volume h3
+cluster bottle h1 h2 --zone here
+volume here h1 h2
+add_host h3 --standby
+mount_volume h3 here
 for host in h1 h2 h3; do wait_until is_ready $host 3; done
 for host in h1 h2 h3; do expect 0 "" on h1 host capacity $host 512M; done
 
@@ -28,28 +24,28 @@ must_plan '.mode == "off" and .window_ms == 300000 and .balancer == "h1" and .mo
 expect 0 "no migration is recommended" on h2 balance apply here
 
 echo "off: guests start where they are asked to, and a broken rule is only shown"
-for guest in a b; do make_guest h1 $guest; done
-must_run_on h1 b
+for guest in a b; do running_guest h1 $guest; done
+check runs_on h1 b
 expect 0 "" on h1 set a apart=b
 must_plan '.moves | length == 1 and all(.reason == "apart" and .to == "h2")'
 expect 0 "must be apart from" on h3 balance plan
 
 echo "a migration that fails ends the task, and is not planned again at once"
 expect 0 "" on h2 balance set here off --window 10s
-block h2 reject
+block_migration h2 reject
 for guest in a b; do expect 1 "firewall" on h2 balance apply here; done
-unblock
+unblock_migration
 must_plan '.moves == [] and .blocked[0].reason == "apart"' h1
 expect 0 "" on h1 balance set here advise
-wait_until slowly has_alarm balance.rules_broken
+wait_until slowly has_alarm h2 balance.rules_broken
 
 echo "advise: an alarm, and the plan is applied on request"
-wait_until slowly has_alarm balance.advised
+wait_until slowly has_alarm h2 balance.advised
 expect 0 "" on h2 balance apply here --json
 result '.left == [] and (.moved | length == 1 and .[0].reason == "apart")'
 [[ $(host_of a) != "$(host_of b)" ]] || fail "a and b still share a host"
-wait_until slowly has_no_alarm balance.advised
-wait_until slowly has_no_alarm balance.rules_broken
+wait_until slowly no_alarm h2 balance.advised
+wait_until slowly no_alarm h2 balance.rules_broken
 
 echo "automatic: together is repaired, with a guest that may migrate"
 expect 0 "" on h1 set a apart=
@@ -60,7 +56,7 @@ expect 0 "" on h1 start b --on h2
 expect 0 "" on h1 set b together=a
 expect 0 "" on h3 balance set here automatic
 wait_until slowly has_moved '.[-1] | .guest == "b" and .reason == "together"'
-must_run_on h1 b
+check runs_on h1 b
 
 echo "a start goes to the least loaded host, or follows a rule; never to the standby"
 define c
@@ -69,11 +65,11 @@ define e apart=c
 define f
 settle_locks
 expect 0 "h2" on h1 start c
-must_run_on h2 c
+check runs_on h2 c
 expect 0 "" on h2 start d
-must_run_on h1 d
+check runs_on h1 d
 expect 0 "" on h3 start e
-must_run_on h1 e
+check runs_on h1 e
 expect 3 "" on h2 start e
 for guest in a b c d e; do expect 0 "" on h1 stop $guest; done
 
@@ -105,15 +101,15 @@ expect 0 "" on h1 failover plan
 echo "a migration can be cancelled, and meanwhile there is no other plan"
 expect 0 "" on h1 balance set here off
 for guest in g1 g2 g3 g4; do expect 0 "" on h1 stop $guest; done
-make_guest h1 slow migrate.bandwidth=64K
-make_guest h1 other migrate=off
+running_guest h1 slow migrate.bandwidth=64K
+running_guest h1 other migrate=off
 expect 0 "" on h1 set slow apart=other
 expect 0 "" on h2 balance apply here --no-wait --json
 task=$(jq -r .task "$dir/last.out")
 wait_until is_migrating
 expect 3 "cannot be balanced now" on h1 balance apply here
 expect 0 "" on h1 task cancel "$task"
-must_run_on h1 slow
+check runs_on h1 slow
 await_plan '.waits_for == null and .moves == [] and .blocked[0].reason == "apart"'
 
 echo "the mode survives a restart, and another host takes the balancer's place"

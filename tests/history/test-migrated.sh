@@ -1,11 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The chart of a real guest has no gap where it migrated.
-set -euo pipefail
-# shellcheck source=/dev/null
-. "$(dirname "$0")/../migration/hosts.sh"
-make_hosts history-migrated 2
-make_guest h1 web
+source "$(dirname "$0")/../rig/rig.sh"
+cluster bottle h1 h2 --zone here
+volume here h1 h2
+running_guest h1 web
 
 # chart HOST FILTER
 chart() { on "$1" history metrics web --json | jq -ce "$2"; }

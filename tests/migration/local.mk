@@ -14,11 +14,11 @@ migration_scripts = tests/migration/test-evacuate.sh tests/migration/test-releas
 	tests/migration/test-rolling.sh tests/migration/test-upgrade.sh tests/migration/test-limits.sh \
 	tests/migration/test-compatibility.sh tests/migration/test-unknown-version.sh \
 	tests/migration/test-qemu-10.sh tests/migration/test-power-cut.sh
-EXTRA_DIST += tests/migration/hosts.sh tests/migration/released.sh tests/migration/soak-streams.py
+EXTRA_DIST += tests/migration/soak-streams.py
 dist_check_SCRIPTS += $(migration_scripts)
 SYSTEM_TESTS += $(migration_scripts)
 
-# released.sh keeps its builds of the releases there.
+# tests/rig/released.sh keeps its builds of the releases there.
 distclean-local: distclean-released
 .PHONY: distclean-released
 distclean-released:

@@ -3,13 +3,9 @@
 # Scripts and data of each release.  One script runs before and after a host's upgrade: no verb,
 # option, socket call, event name, route, metric or JSON key may vanish, and no type or exit code
 # may change.  What the release has stored must read the same.
-set -euo pipefail
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "$0")/hosts.sh"
-# shellcheck source=tests/migration/released.sh
-source "$(dirname "$0")/released.sh"
-# shellcheck source=tests/web/lib.sh
-source "$(dirname "$0")/../web/lib.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/released.sh"
+source "$srcdir/tests/web/lib.sh"
 need socat curl
 
 # step ARGUMENT...: prints the command's exit code, and the path and type of each member.
@@ -131,22 +127,22 @@ script() {
             select(test("^(guest|snapshot|backup|job)")) | "event: \(.)"'
 }
 
-scribble() {
+change_disk() {
     dd if=/dev/urandom of="$dir/h1/here/vms/kept/disk0.img" bs=4k conv=notrunc,fsync status=none \
         "$@"
 }
 
 store() {
     expect 0 "" on h1 create kept memory=32M display=none --disk 4M
-    scribble count=300
+    change_disk count=300
     expect 0 "" on h1 snapshot create kept first
-    scribble seek=17 count=1
+    change_disk seek=17 count=1
     ((release_protocol >= 2)) || return 0
     mkdir "$dir/backups"
     expect 0 "" on h1 create rival memory=32M display=none apart=kept --disk 1M
     expect 0 "" on h1 job create nightly schedule=manual guests=kept keep=5 "to=$dir/backups"
     expect 0 "" on h1 job run nightly
-    scribble seek=500 count=3
+    change_disk seek=500 count=3
     expect 0 "" on h1 job run nightly
     expect 0 "" on h1 grant add staff owner --guest kept
     expect 0 "" on h1 network add office --zone here --bridge br0 --vlan 10
@@ -192,19 +188,19 @@ nothing_lost() {
 }
 
 unmount() {
-    wait_until umount "$dir/h1/here"
-    wait "${running["h1-mount"]}"
+    unmount_volume h1 here
 }
 mount_again() {
-    mount_volume h1
+    mount_volume h1 here
     wait_until is_ready h1 1
 }
 
 build_of[h1]=$release_build
-make_hosts compatibility 1
+cluster bottle h1 --zone here
+volume here h1
 if ((release_protocol >= 2)); then
     unmount
-    "$release_build/fsck.botella" -p --enable partial-cow "$dir/lun"
+    "$release_build/fsck.botella" -p --enable partial-cow "$dir/here.lun"
     mount_again
 fi
 store

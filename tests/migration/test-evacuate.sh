@@ -1,9 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Dry runs, firewalls, several guests at once, and an evacuation past an unfit host.
-set -euo pipefail
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "$0")/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 
 copying() {
     on "$1" tasks --running --json |
@@ -26,10 +24,11 @@ writer_sector() {
 has_no_qemu() { ! compgen -G "$dir/$1/run/botella/guests/*/state.json"; }
 
 ip link add lan type bridge || skip "no bridges"
-make_hosts evacuate 3
-make_guest h1 a memory=160M
-make_guest h1 b
-make_guest h1 c nic.0.network=lan
+cluster bottle h1 h2 h3 --zone here
+volume here h1 h2 h3
+running_guest h1 a memory=160M
+running_guest h1 b
+running_guest h1 c nic.0.network=lan
 
 echo "a dry run forecasts"
 expect 0 "" on h3 migrate a h2 --dry-run --json
@@ -53,11 +52,11 @@ ip link set other name lan
 
 echo "a firewall is named as the reason, and the next migration works at once"
 for verdict in drop reject; do
-    block h2 $verdict
+    block_migration h2 $verdict
     expect 1 "firewall blocks TCP ports 7422-7453" on h1 migrate b h2 --dry-run
     expect 1 "firewall blocks TCP ports 7422-7453" on h1 migrate b h2
-    must_run_on h1 b
-    unblock
+    check runs_on h1 b
+    unblock_migration
     wait_until has_no_qemu h2
 done
 expect 0 "" on h1 migrate b h2 --json
@@ -69,20 +68,20 @@ expect 2 "named twice" on h1 bulk-migrate a a
 expect 2 "" on h1 bulk-migrate a --parallel 9
 expect 1 "" on h1 bulk-migrate a nix b c --to h3 --parallel 3 --json
 result '(.moved | map(.guest) | sort) == ["a", "b", "c"] and (.left | map(.guest)) == ["nix"]'
-for guest in a b c; do must_run_on h3 $guest; done
+for guest in a b c; do check runs_on h3 $guest; done
 
 echo "an evacuation goes on to the next host"
-block h1 reject
+block_migration h1 reject
 expect 0 "" on h2 evacuate h3 --json
 result '(.moved | map(.to)) == ["h2", "h2", "h2"]'
 
 echo "without any, it says why"
 expect 1 "firewall" on h2 evacuate h2
-unblock
+unblock_migration
 wait_until has_no_qemu h1
 
 echo "no more than --parallel run at once, and a cancel ends them all"
-for guest in s1 s2 s3; do make_guest h1 $guest migrate.bandwidth=100; done
+for guest in s1 s2 s3; do running_guest h1 $guest migrate.bandwidth=100; done
 expect 0 "" on h1 host maintenance h3 off
 for command in "bulk-migrate s1 s2 s3" "evacuate h1"; do
     # shellcheck disable=SC2086 # several words
@@ -90,15 +89,15 @@ for command in "bulk-migrate s1 s2 s3" "evacuate h1"; do
     wait_until copying h1 2
     expect 0 "" on h2 task cancel "$task" --json
     result '.state == "cancelled" and (.result | .moved == [] and (.left | length) == 3)'
-    for guest in s1 s2 s3; do must_run_on h1 $guest; done
+    for guest in s1 s2 s3; do check runs_on h1 $guest; done
     wait_until has_no_qemu h3
 done
 
 echo "with a migration network, memory does not go to the cluster address"
 ip address add 198.51.100.1/24 dev lan
 ip link set lan up
-block h3 reject
-expect 1 "at $(address h3) port" on h2 migrate b h3 --dry-run
+block_migration h3 reject
+expect 1 "at ${address_of[h3]} port" on h2 migrate b h3 --dry-run
 expect 0 "" on h1 network add move --zone here --role migration --subnet 198.51.100.0/24
 wait_until on h2 migrate b h3 --dry-run
 expect 0 "migrated from h2 to h3" on h2 migrate b h3

@@ -1,15 +1,14 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The time limit of a migration, the warnings of a dry run, and a guest that QEMU cannot migrate.
-set -euo pipefail
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "$0")/hosts.sh"
-lun_size=256M make_hosts limits 2
+source "$(dirname "$0")/../rig/rig.sh"
+cluster bottle h1 h2 --zone here
+volume here h1 h2 --size 256M --slots 16
 
 pid_on() { jq .pid "$dir/$1/run/botella/guests/$2/state.json"; }
 
 echo "# bad limits change nothing"
-make_guest h1 slow disk.0.backend=vhost-user migrate.bandwidth=1K migrate.max-downtime=1ms
+running_guest h1 slow disk.0.backend=vhost-user migrate.bandwidth=1K migrate.max-downtime=1ms
 pid=$(pid_on h1 slow)
 expect 2 "needs a time" on h1 migrate slow h2 --timeout soon
 expect 2 "needs a time" on h1 bulk-migrate slow --timeout 169h
@@ -27,14 +26,14 @@ echo "# at the limit: cancel"
 expect 1 "runs here as before: its memory was not copied within" on h2 migrate slow h2 --timeout 1s
 wait_until test ! -e "$dir/h2/run/botella/guests/slow/io/keys.psk"
 expect 1 "not copied within" on h2 bulk-migrate slow --timeout 1s
-must_run_on h1 slow
+check runs_on h1 slow
 [[ $(pid_on h1 slow) == "$pid" ]] || fail "its QEMU was restarted"
 wait_until test ! -e "$dir/h2/run/botella/guests/slow/io/keys.psk"
 
 echo "# at the limit: pause"
 on h2 evacuate h1 --timeout 1s --on-timeout pause --json >"$dir/last.out"
 result '.moved[0] | .timed_out and .downtime_ms > 0 and (.paused | not)'
-must_run_on h2 slow
+check runs_on h2 slow
 [[ -z $(find "$dir"/h?/run -name keys.psk) ]] || fail "a key has outlived its migration"
 expect 0 "" on h2 stop slow
 expect 0 "" on h1 host maintenance h1 off
@@ -77,5 +76,5 @@ is_refused() { [[ $(on h1 migrate old h2 --dry-run 2>&1) == *pvscsi* ]]; }
 wait_until is_refused
 rm "$dir"/h1/here/filler*
 wait_until on h1 migrate old h2 --timeout 1s --on-timeout pause
-must_run_on h2 old
+check runs_on h2 old
 ! grep -a Assertion "$dir"/h?/var/lib/botella/log/*.qemu.log || fail "a QEMU has aborted"

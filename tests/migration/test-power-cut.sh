@@ -2,9 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The power fails while run records are handed over.  h1 and h2 are back before anybody can fence
 # them, and h3 stays dead.  Every guest must run again, once.
-set -euo pipefail
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "$0")/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 need socat
 
 # Each is named PHASE-SOURCE-DESTINATION.
@@ -20,10 +18,11 @@ record() {
 
 runs_again() { runs_on h1 "$1" || runs_on h2 "$1"; }
 
-make_hosts power-cut 3
+cluster bottle h1 h2 h3 --zone here
+volume here h1 h2 h3
 for guest in "${guests[@]}"; do
     IFS=- read -r phase from to <<<"$guest"
-    make_guest "$from" "$guest"
+    running_guest "$from" "$guest"
 done
 kill -STOP "${running[h1]}" "${running[h2]}" "${running[h3]}"
 for guest in "${guests[@]}"; do
@@ -31,9 +30,9 @@ for guest in "${guests[@]}"; do
     record "$from" grant "$guest" "$(sed -n 's/^uuid = //p' "$dir/$to/etc/botella/botella.conf")"
     [[ $phase == granted ]] || record "$to" give_back "$guest"
 done
-for host in h1 h2; do power_cut $host; done
-for host in h1 h2; do mount_volume $host; done
-power_cut h3
+for host in h1 h2; do power_off $host; done
+for host in h1 h2; do mount_volume $host here; done
+power_off h3
 for host in h1 h2; do start_daemon $host; done
 
 for guest in "${guests[@]}"; do

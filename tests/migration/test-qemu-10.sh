@@ -3,16 +3,9 @@
 # Two hosts are upgraded from Debian 12 to 13, one after the other.  Their guests migrate from
 # QEMU 7.2 to 10, and back while the versions are mixed.  An upgraded host has Debian 13's /usr on
 # top of this machine's, so that botellad still finds its libraries.
-set -euo pipefail
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "$0")/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/linux.sh"
 LAB_BUILD=$builddir
-# shellcheck source=lab/lib.sh
-source "$(dirname "$0")/../../lab/lib.sh"
-# shellcheck source=lab/kernel.sh
-source "$lab_top/lab/kernel.sh"
-# shellcheck source=lab/guest.sh
-source "$lab_top/lab/guest.sh"
 need cpio python3
 trixie=$LAB_CACHE/trixie
 [[ $(qemu-system-x86_64 --version) == *' version 7.2.'* ]] || skip "needs Debian 12's QEMU"
@@ -65,7 +58,7 @@ make_guests() {
     local backend model keys n=0
     guest_image_make "$dir"
     for backend in vhost-user file; do
-        make_guest h1 linux-$backend memory=192M disk.0.backend=$backend nic.0.network=lan \
+        running_guest h1 linux-$backend memory=192M disk.0.backend=$backend nic.0.network=lan \
             "boot.kernel=$dir/vmlinuz" "boot.initrd=$dir/initrd.gz" \
             "boot.append=console=ttyS0 quiet no_timer_check $GUEST_FRUGAL guest.pause_ms=500"
         keeps_writing h1 linux-$backend
@@ -79,12 +72,13 @@ make_guests() {
         disk.1.bus=pvscsi disk.1.file=1.img disk.2.bus=lsi-sas disk.2.file=2.img
     truncate -s 1M "$dir"/h1/here/vms/devices/{1,2}.img
     expect 0 "" on h1 start devices
-    make_guest h1 old-windows os=windows-xp hardware=1 nic.0.network=lan
-    make_guest h1 new-windows os=windows-2022 memory=128M firmware=uefi secure-boot=yes
+    running_guest h1 old-windows os=windows-xp hardware=1 nic.0.network=lan
+    running_guest h1 new-windows os=windows-2022 memory=128M firmware=uefi secure-boot=yes
 }
 
 ip link add lan type bridge || skip "no bridges"
-make_hosts qemu-10 2
+cluster bottle h1 h2 --zone here
+volume here h1 h2
 make_guests
 guests=(linux-vhost-user linux-file devices old-windows new-windows)
 
@@ -98,7 +92,7 @@ for guest in "${guests[@]}"; do
 done
 
 echo "a guest that QEMU 10 starts in a mixed zone can migrate to 7.2"
-make_guest h2 late nic.0.network=lan
+running_guest h2 late nic.0.network=lan
 runs_with h2 late 10 7.2
 moves h2 h1 late 7.2
 

@@ -1,11 +1,8 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Guests migrate in both directions between this build and each release, as during an upgrade.
-set -euo pipefail
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "$0")/hosts.sh"
-# shellcheck source=tests/migration/released.sh
-source "$(dirname "$0")/released.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/released.sh"
 
 # moves FROM TO GUEST
 moves() {
@@ -27,11 +24,12 @@ make_early() {
 }
 
 build_of[h2]=$release_build
-make_hosts released 1
+cluster bottle h1 --zone here
+volume here h1
 make_early early cpu.model=qemu64 disk.0.backend=file
 make_early newer-cpu disk.0.backend=file
 add_host h2
-mount_volume h2
+mount_volume h2 here
 wait_until is_ready h1 2
 wait_until is_ready h2 2
 settle_locks
@@ -47,12 +45,12 @@ expect 0 "" on h1 stop newer-cpu
 expect 0 "" on h1 stop early
 
 echo "a guest that the release has started"
-make_guest h2 old
+running_guest h2 old
 moves h2 h1 old
 moves h1 h2 old
 
 echo "a guest that this build has created beside the release"
-make_guest h1 mixed
+running_guest h1 mixed
 moves h1 h2 mixed
 expect 0 "" on h2 stop mixed
 
@@ -64,7 +62,7 @@ if ((release_protocol < 3)); then
     expect 3 "needs protocol version 3" on h1 migrate early h2 --timeout 1min
 else
     echo "a guest of hardware level 2, also suspended"
-    make_guest h1 modern
+    running_guest h1 modern
     moves h1 h2 modern
     expect 0 "" on h2 suspend modern
     expect 0 "" on h1 start modern --on h1
@@ -75,9 +73,7 @@ fi
 
 if ((release_protocol == 2)); then
     echo "a snapshot across volumes, of which the release would see only a part"
-    truncate -s 1G "$dir/far.lun"
-    "$builddir/mkfs.botella" -q -L far --zone here "$dir/far.lun"
-    mount_volume h1 far
+    volume far h1 --size 1G
     wait_until on h1 volume show far
     expect 0 "" on h1 create wide memory=32M --disk 4M --volume here
     expect 0 "" on h1 disk add wide 4M --on far
@@ -94,7 +90,7 @@ if ((release_protocol == 1)); then
 table ip blocked {
     chain input {
         type filter hook input priority 0
-        ip daddr $(address h2) tcp flags syn tcp dport != 7421-7453 reject
+        ip daddr ${address_of[h2]} tcp flags syn tcp dport != 7421-7453 reject
     }
 }
 RULES
@@ -106,4 +102,4 @@ fi
 echo "an evacuation to the release"
 wait_until is_planned # once h1 has asked h2 for its capacity
 expect 0 "early: migrated from h1 to h2" on h1 evacuate h1
-must_run_on h2 early
+check runs_on h2 early

@@ -1,9 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Rolling maintenance: by hand and with a hook, through failures, a reboot and a takeover.
-set -euo pipefail
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "$0")/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 
 # hook HOST COMMAND: it notes that it has run, and how many guests were there.
 hook() {
@@ -21,17 +19,10 @@ has_taken_over() {
     on "$1" task show "$task" --json | jq -e '.error.message | test("h2 has taken")'
 }
 
-# power_off HOST: what is in its run directory is lost.
-power_off() {
-    kill_hard "$1"
-    umount "$dir/$1/here"
-    wait "${running[$1-mount]}"
-    find "$dir/$1/run/botella" -mindepth 1 ! -name accel -delete
-}
-
-make_hosts rolling 3
-make_guest h1 a
-make_guest h2 b
+cluster bottle h1 h2 h3 --zone here
+volume here h1 h2 h3
+running_guest h1 a
+running_guest h2 b
 
 echo "bad input"
 expect 1 "there is no host nix" on h1 host rolling nix
@@ -61,11 +52,13 @@ task=$(on h1 host rolling --resume --no-wait --json | jq -r .task)
 wait_until hooks_were "h3:0 h2:0 h2:0 h1:0"
 expect 3 "h1 is running a rolling maintenance" on h2 host rolling
 wait_until test -s "$dir/h1/var/lib/botella/maintenance-hook.status"
+kill_hard h1
+unmount_volume h1 here
 power_off h1
 start_daemon h1
 wait_until shows "waiting for its volumes"
 in_maintenance h1 || fail "h1 was reopened without its volume"
-mount_volume h1
+mount_volume h1 here
 expect 0 "" on h1 task wait "$task" --json
 result '.result | .done == ["h3", "h2", "h1"] and .left == [] and .migrations >= 2'
 hooks_were "h3:0 h2:0 h2:0 h1:0" || fail "hooks: $(xargs <"$dir/hooks")"

@@ -2,11 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A cluster of each release is upgraded host by host under a writing guest, with a failover in
 # each direction while the versions are mixed.  What the release has stored opens whole.
-set -euo pipefail
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "$0")/hosts.sh"
-# shellcheck source=tests/migration/released.sh
-source "$(dirname "$0")/released.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/released.sh"
 need busybox cpio
 
 old=$release_build
@@ -17,13 +14,13 @@ install_mount() {
     cp "${build_of[$1]:-$builddir}/mount.botella" "$dir/$1/mount.new"
     mv "$dir/$1/mount.new" "$dir/$1/mount.botella"
 }
-# mount_on HOST LUN LABEL: with a supervisor, unlike that of hosts.sh.
+# mount_on HOST LUN LABEL: with a supervisor, unlike the rig's mounts.
 mount_on() {
     mkdir -p "$dir/$1/$3"
     BOTELLA_ROOT=$dir/$1 "$dir/$1/mount.botella" "$dir/$2" "$dir/$1/$3" \
         -o "run-dir=$dir/$1/run/botella"
 }
-mount_volume() { install_mount "$1" && mount_on "$1" lun here; }
+mount_installed() { install_mount "$1" && mount_on "$1" here.lun here; }
 mount_pids() { on "$1" volume show "$2" --json | jq '.supervisor, .pid'; }
 
 upgrade() {
@@ -46,7 +43,7 @@ crash() {
 }
 revive() {
     start_daemon "$1"
-    mount_volume "$1"
+    mount_installed "$1"
     for host in h1 h2 h3; do wait_until is_ready $host 3; done
 }
 
@@ -63,25 +60,28 @@ stored() {
         here/vms/data/.snapshots/first/disk0.img)
 }
 
-make_hosts upgrade 3
+cluster bottle h1 h2 h3 --zone here
+volume here
+for host in h1 h2 h3; do mount_installed $host; done
+for host in h1 h2 h3; do wait_until is_ready $host 3; done
 mkdir "$dir/guest"
-sh "$top/tests/hypervisor/make-guest.sh" "$dir/guest" || skip "no kernel for a guest"
+sh "$srcdir/tests/hypervisor/make-guest.sh" "$dir/guest" || skip "no kernel for a guest"
 
 echo "# the release stores a guest with a snapshot, a clone, and a journal that needs a replay"
 expect 0 "" on h1 create data memory=32M description='café #1' --disk 8M
-scribble() {
+change_disk() {
     dd if=/dev/urandom of="$dir/h1/here/vms/data/disk0.img" bs=4k conv=notrunc,fsync \
         status=none "$@"
 }
-scribble count=300
+change_disk count=300
 expect 0 "" on h1 snapshot create data first
-scribble seek=250 count=100
+change_disk seek=250 count=100
 expect 0 "" on h1 clone data copy
 stored h1 >"$dir/stored"
 truncate -s 1G "$dir/dirty.lun"
 "$old/mkfs.botella" -q -L dirty --zone here "$dir/dirty.lun"
 mount_on h1 dirty.lun dirty
-cp -r "$top/lock" "$dir/h1/dirty/"
+cp -r "$srcdir/lock" "$dir/h1/dirty/"
 sync "$dir"/h1/dirty/lock/*
 # shellcheck disable=SC2046 # a list of numbers
 kill -9 $(mount_pids h1 dirty)
@@ -150,7 +150,7 @@ stored h3 | diff - "$dir/stored"
 sha256sum --quiet -c "$dir/files"
 for guest in data copy; do expect 0 "" on h3 start $guest; done
 mount_on h1 dirty.lun dirty
-diff -r "$top/lock" "$dir/h1/dirty/lock"
+diff -r "$srcdir/lock" "$dir/h1/dirty/lock"
 for guest in web data copy; do expect 0 "" on h3 stop $guest; done
 for volume in h1/dirty h{1,2,3}/here; do wait_until umount "$dir/$volume"; done
 for lun in lun dirty.lun; do wait_until "$builddir/fsck.botella" "$dir/$lun"; done

@@ -1,35 +1,34 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A drain retries a failed migration before it shuts the guest down, and keeps its deadline.
-set -euo pipefail
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "$0")/../migration/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 
-make_hosts drain-retry 2
-make_guest h1 a shutdown.timeout=1s
+cluster bottle h1 h2 --zone here
+volume here h1 h2
+running_guest h1 a shutdown.timeout=1s
 
 echo "# the destination is unreachable at first"
-block h2 reject
+block_migration h2 reject
 on h1 host drain --json >"$dir/last.out" 2>"$dir/drain.err" &
 drain=$!
 wait_until grep -q "attempt 2 of 3" "$dir/drain.err"
-unblock
+unblock_migration
 wait $drain || fail "drain: $(<"$dir/drain.err")"
 grep -q "^a: not migrated: .*firewall" "$dir/drain.err" || fail "no reason: $(<"$dir/drain.err")"
 result '.migrated == 1 and .shut_down == []'
-must_run_on h2 a
+check runs_on h2 a
 
 echo "# it stays unreachable"
 expect 0 "" on h1 host undrain
-block h1 reject
+block_migration h1 reject
 on h2 host drain --json >"$dir/last.out" 2>"$dir/drain.err" || fail "drain: $(<"$dir/drain.err")"
 result '.migrated == 0 and (.shut_down | map(.guest)) == ["a"]'
 [[ $(grep -c "^a: not migrated" "$dir/drain.err") == 3 ]] || fail "attempts: $(<"$dir/drain.err")"
 
 echo "# a migration that cannot finish is cancelled, and a guest that stays on is stopped"
-unblock
+unblock_migration
 expect 0 "" on h2 host undrain
-make_guest h2 slow migrate.bandwidth=1K migrate.max-downtime=1ms shutdown.timeout=1h
+running_guest h2 slow migrate.bandwidth=1K migrate.max-downtime=1ms shutdown.timeout=1h
 expect 2 "needs a time" on h2 host drain --timeout soon
 expect 0 "" on h2 evacuate h2 --no-wait # the drain takes over from it
 wait_until runs_on h1 a

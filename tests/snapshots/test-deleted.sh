@@ -1,12 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Another host reads a running guest's disk from the LUN, so a deletion must be written in place.
-set -euo pipefail
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "$0")/../migration/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 need socat
 
-mount_options() { echo ",debug-filter=delay:30:write"; }
+mount_options="debug-filter=delay:30:write"
 # call HOST CALL: of the volume, as botellad's own steps take long enough to hide the fault.
 call() {
     socat -t 60 - "UNIX:$dir/$1/run/botella/volume-here.sock" \
@@ -14,8 +12,9 @@ call() {
 }
 listed() { call h2 snapshot.list | jq -c '[.result[].snapshot]'; }
 
-make_hosts deleted 2
-make_guest h1 web
+cluster bottle h1 h2 --zone here
+volume here h1 h2
+running_guest h1 web
 for _ in 1 2 3; do
     expect 0 "" on h1 snapshot create web s1
     [[ $(listed) == '["s1"]' ]] || fail "the other host does not list the snapshot"

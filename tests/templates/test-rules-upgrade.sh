@@ -1,18 +1,16 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A host that knows only names in placement rules loses none, before or after its upgrade.
-set -euo pipefail
-BOTELLA_RELEASE=b048a8a # the first release with such rules
-# shellcheck source=tests/migration/hosts.sh
-source "$(dirname "$0")/../migration/hosts.sh"
-# shellcheck source=tests/migration/released.sh
-source "$(dirname "$0")/../migration/released.sh"
+releases=(b048a8a) # the first release with such rules
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/rig/released.sh"
 
 stored() { grep -qx "$1" "$dir/h2/here/vms/db1/guest.conf" || fail "guest.conf lacks: $1"; }
-stores_uuid() { on h2 set probe apart=db1 && ! grep -q db1 "$dir/h2/here/vms/probe/guest.conf"; }
+stores_uuid() { on h2 set probe apart=db1 && ! grep -qw db1 "$dir/h2/here/vms/probe/guest.conf"; }
 
 build_of[h1]=$release_build
-make_hosts rules-upgrade 2
+cluster bottle h1 h2 --zone here
+volume here h1 h2
 for guest in db1 db2 probe; do expect 0 "" on h1 create $guest memory=32M display=none; done
 uuid=$(on h2 show db2 --json | jq -r .uuid)
 expect 0 "" on h2 set db1 "apart=$uuid"

@@ -8,15 +8,12 @@
 #   TRIPS_ROUNDS    repetitions of all but the failovers (3)
 #   TRIPS_DELAY_MS  added to each command, so that parallel commands overlap in the log (10)
 #   TRIPS_KEEP      a folder that gets the commands of each operation
-set -euo pipefail
-here=$(dirname "${BASH_SOURCE[0]}")
-# shellcheck source=tests/migration/hosts.sh
-source "$here/../migration/hosts.sh"
+source "$(dirname "$0")/../rig/rig.sh"
 need python3 socat
 rounds=${TRIPS_ROUNDS:-3}
 host=h1 other=h2 # the guests run on $host
 
-mount_options() { echo ",debug-filter=delay:${TRIPS_DELAY_MS:-10}:any;trace:$dir/trace"; }
+mount_options="debug-filter=delay:${TRIPS_DELAY_MS:-10}:any;trace:$dir/trace"
 swap_hosts() { read -r host other <<<"$other $host"; }
 
 # The log's clock, without the lag of a new process.
@@ -142,7 +139,7 @@ is_planned() {
 revive_other() {
     [[ -z ${running[$other]:-} ]] || return 0
     start_daemon "$other"
-    mount_volume "$other"
+    mount_volume "$other" here
     wait_until is_ready "$other" 2
     wait_until is_ready "$host" 2
 }
@@ -154,7 +151,7 @@ failover() {
     wait_until is_planned "$1"
     quiet_down # without a commit, whose replay would be counted
     begin=$(now_ns)
-    power_cut "$host"
+    power_off "$host"
     swap_hosts
     wait_until last_event "$begin" "$1" '.event == "guest.state" and .state == "running"'
     begin=$(on "$host" failover history --json | jq -e 'map(.times.fence_begin) | max')
@@ -179,7 +176,8 @@ step_failover_1() {
 }
 
 {
-    make_hosts trips 2
+    cluster bottle h1 h2 --zone here
+    volume here h1 h2 --slots 16
     define g1
     expect 0 "" on "$host" start g1
     share
@@ -188,4 +186,5 @@ step_failover_1() {
         "step_$step"
     done
 } >&2
-python3 -S "$here/count.py" "$dir/trace" ${TRIPS_KEEP:+--keep "$TRIPS_KEEP"} <"$dir/windows"
+python3 -S "$srcdir/tests/trips/count.py" "$dir/trace" ${TRIPS_KEEP:+--keep "$TRIPS_KEEP"} \
+    <"$dir/windows"
