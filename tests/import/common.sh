@@ -1,39 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash
-# For the tests of import and export: a host with one volume, and sources to import.
-# shellcheck source=tests/cli/mounts.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../cli/mounts.sh"
-need jq qemu-img qemu-io
-own_network
-begin import
-vms=$dir/volume/vms
+# shellcheck shell=bash disable=SC2154 # the rig sets the shared variables
+# Sources to import to the volume "data" of host a.
+need qemu-img qemu-io
+vms=$dir/a/data/vms
 
-botella() { "$builddir/cli/botella" "$@" --root "$dir/host"; }
-
-daemon_up() {
-    "$builddir/daemon/botellad" --root "$dir/host" --stderr >>"$dir/botellad.log" 2>&1 &
-    running[botellad]=$!
-    wait_until botella list
-}
-
-has_volume() { grep -q '"data"' <(botella volume ls --json); }
-
-# host_up SIZE
-host_up() {
-    local id
-    botella init bottle --name alpha --address 127.0.85.1 --listen 127.0.85.1 --port "$port" \
-        --profile fast --zone here >/dev/null
-    id=$(sed -n 's/^uuid = //p' "$dir/host/etc/botella/botella.conf")
-    truncate -s "$1" "$dir/lun"
-    "$builddir/mkfs.botella" -q -L data --zone here --slots 2 "$dir/lun"
-    daemon_up
-    mkdir "$dir/volume" "$dir/source"
-    "$builddir/mount.botella" "$dir/lun" "$dir/volume" -F \
-        -o "host=alpha,hostid=$id,zone=here,run-dir=$dir/host/run/botella" 2>"$dir/mount.log" &
-    running[mount]=$!
-    wait_until botella create first memory=16M
-    cd "$dir/source" || exit
-}
+mkdir "$dir/source"
+cd "$dir/source" || exit
 
 # raw_disk FILE MIB: random data at both ends, and a hole between.
 raw_disk() {
@@ -64,11 +36,11 @@ has_keys() {
 }
 
 same_data() { cmp "$1" "$vms/$2" || fail "$2 differs from $1"; }
-stage_is_empty() { [[ -z $(ls -A "$dir/volume/.staging" 2>/dev/null) ]]; }
+stage_is_empty() { [[ -z $(ls -A "$dir/a/data/.staging" 2>/dev/null) ]]; }
 
 # refused CODE WORDS ARGUMENT...: the import fails, and leaves nothing on the volume.
 refused() {
-    expect "$1" "$2" botella import "${@:3}" --name bad
+    expect "$1" "$2" a import "${@:3}" --name bad
     [[ ! -e $vms/bad ]] || fail "a failed import has left a guest: ${*:3}"
     stage_is_empty || fail "a failed import has left files: ${*:3}"
 }

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154 # the rig sets the shared variables
 # For tests that import from datastores of make-datastore.c.
-# shellcheck source=tests/import/common.sh
-source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
+source "$srcdir/tests/import/common.sh"
 need sfdisk losetup
 [[ -c /dev/loop-control ]] || skip "no loop devices"
 make_datastore=${MAKE_DATASTORE:-$builddir/tests/import/make-datastore}
@@ -52,21 +51,11 @@ arrived() {
     rm -r "${vms:?}/$1"
 }
 
-# Runs the functions case_NAME that CASES names, or all, each in an empty folder.
-run_cases() {
-    local name names
-    read -ra names <<<"${CASES:-}"
-    ((${#names[@]})) || mapfile -t names < <(compgen -A function case_)
-    for name in "${names[@]#case_}"; do
-        echo "# $name"
-        mkdir "$dir/source/$name"
-        cd "$dir/source/$name" || exit
-        "case_$name"
-    done
-}
-
+# Each case begins in an empty folder.
 # imports FILTER ARGUMENT...: the import succeeds, and FILTER is true of its guest.
 imports() {
-    expect 0 "" botella import "${@:2}" --json
+    expect 0 "" a import "${@:2}" --json
     jq -e ".guests[0] | $1" "$dir/last.out" >/dev/null || fail "${*:2}: not $1"
 }
+
+before_case() { mkdir "$dir/source/$1" && cd "$dir/source/$1" || exit; }

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash
-# Holds an import in the middle of its work.  To be sourced before host_up.
-# shellcheck source=tests/import/datastores.sh
-source "$(dirname "${BASH_SOURCE[0]}")/datastores.sh"
+# shellcheck shell=bash disable=SC2154 # the rig sets the shared variables
+# Holds an import in the middle of its work.  To be sourced before botellad starts.
+source "$srcdir/tests/import/datastores.sh"
 need pgrep
 
 # In this test's mount namespace, qemu-img waits while the file "hold" has a word of its arguments.
@@ -23,13 +22,13 @@ chmod 755 $gate/qemu-img
 # hold WORD COMMAND...: starts it, and returns when it is about to copy that file.
 hold() {
     echo "$1" >$gate/hold
-    task=$(botella "${@:2}" --no-wait --json | jq -r .task)
+    task=$(a "${@:2}" --no-wait --json | jq -r .task)
     wait_until pgrep -f "$gate/qemu-img convert.*$dir/.*$1"
 }
 
 # then_fails CODE WORDS
 then_fails() {
     : >$gate/hold
-    expect "$1" "$2" botella task wait "$task"
+    expect "$1" "$2" a task wait "$task"
     stage_is_empty || fail "files are left in the stage"
 }

@@ -7,7 +7,6 @@ import_system_tests = tests/import/test-import.sh tests/import/test-sources.sh \
 	tests/import/test-layouts.sh tests/import/test-incomplete.sh tests/import/test-warm.sh \
 	tests/import/test-virtio.sh tests/import/test-boot.sh
 SYSTEM_TESTS += $(import_system_tests)
-QUICK_SYSTEM_TESTS += tests/import/test-import.sh
 
 import_tests = tests/import/test-definitions tests/import/fuzz-vmx tests/import/fuzz-xml \
 	tests/import/test-esx tests/import/fuzz-esx tests/import/fuzz-vmdk tests/import/fuzz-delta

@@ -3,15 +3,13 @@
 # Imports from real VMFS-5 and VMFS-6 datastores.  The samples hold no guest, so two of their files
 # are overwritten in place: one is both the .vmx file and the disk's extent, the other the disk's
 # descriptor.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/import/common.sh
-source "$(dirname "$0")/common.sh"
-# shellcheck source=tests/import/samples.sh
-source "$(dirname "$0")/samples.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/import/common.sh"
+source "$srcdir/tests/import/samples.sh"
 need sfdisk losetup
 [[ -c /dev/loop-control ]] || skip "no loop devices"
-host_up 1G
+cluster bottle a=alpha --zone here
+volume data a --size 1G --slots 2
 
 # put OFFSET: writes its input into the datastore.
 put() { dd of=vmfs.img bs=8K seek="$1" oflag=seek_bytes conv=notrunc status=none; }
@@ -35,15 +33,15 @@ try_version() {
     echo "# VMFS-$1"
     zcat "$samples/vmfs/vmfs$1.bin.gz" |
         dd of=vmfs.img bs=64K iflag=fullblock conv=sparse status=none
-    expect 0 "Guests:    0" botella import vmfs.img --inspect
+    expect 0 "Guests:    0" a import vmfs.img --inspect
     refused 1 "has no guests" vmfs.img
     add_guest "$name" "${@:2}"
-    expect 0 "directory/a.vmx" botella import vmfs.img --inspect
+    expect 0 "directory/a.vmx" a import vmfs.img --inspect
     refused 2 "--guest NAME or --all" vmfs.img
     refused 1 "has no guest other" vmfs.img --guest other
-    expect 0 "$name: imported" botella import vmfs.img --guest "$name" --name "$name"
+    expect 0 "$name: imported" a import vmfs.img --guest "$name" --name "$name"
     same_data data.raw "$name/disk0.img"
-    botella delete "$name" --yes >/dev/null
+    a delete "$name" --yes >/dev/null
 
     echo "# as the partition of a LUN"
     rm -f lun.img
@@ -52,7 +50,7 @@ try_version() {
     dd if=vmfs.img of=lun.img bs=64K seek=16 conv=sparse,notrunc status=none
     before=$(stat -c %y lun.img)
     device=$(losetup -f --show lun.img)
-    expect 0 "$name: imported" botella import "$device" --all
+    expect 0 "$name: imported" a import "$device" --all
     same_data data.raw "$name/disk0.img"
     wait_until is_released
     losetup -d "$device"
@@ -61,7 +59,7 @@ try_version() {
 
     echo "# damaged"
     truncate -s 17M vmfs.img
-    expect 1 "VMFS-$1 datastore cannot be read" botella import vmfs.img --inspect
+    expect 1 "VMFS-$1 datastore cannot be read" a import vmfs.img --inspect
 }
 
 device=
@@ -77,7 +75,7 @@ if [[ -f $samples/vmfs-cases/make-cases.py ]]; then
     names=$(python3 "$samples/vmfs-cases/make-cases.py" cases)
     for name in $names; do
         echo "# $name"
-        expect 0 "$name: imported" botella import "cases/$name.img" --all
+        expect 0 "$name: imported" a import "cases/$name.img" --all
         same_data "cases/$name.raw" "$name/disk0.img"
     done
 fi

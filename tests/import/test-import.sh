@@ -1,13 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The main paths of `botella import` and `botella export`, with the real qemu-img and volume.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/import/common.sh
-source "$(dirname "$0")/common.sh"
-# shellcheck source=tests/import/esxi.sh
-source "$(dirname "$0")/esxi.sh"
-host_up 1G
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/import/common.sh"
+source "$srcdir/tests/import/esxi.sh"
+cluster bottle a=alpha --zone here
+volume data a --size 1G --slots 2
+expect 0 "" a create first memory=16M
 
 echo "# a .vmx file with a flat disk and a snapshot chain, readable by root only"
 raw_disk one.raw 64
@@ -27,9 +26,9 @@ qemu-io -f raw -c 'write -q -P 7 1M 64k' two.raw
 chmod 600 ./*
 before=$(sha256sum ./*)
 web=Web-Server-old
-expect 0 "memory = 64M" botella import web.vmx --dry-run
+expect 0 "memory = 64M" a import web.vmx --dry-run
 [[ ! -e $vms/$web ]] || fail "a dry run has imported"
-expect 0 "sound card is not imported" botella import web.vmx --network "VM Network=lan" memory=32M
+expect 0 "sound card is not imported" a import web.vmx --network "VM Network=lan" memory=32M
 kept=("cpu.count = 2" "memory = 32M" "firmware = uefi" "disk.1.bus = pvscsi" "nic.0.network = lan"
     "nic.0.model = vmxnet3")
 has_keys $web "${kept[@]}" "nic.0.mac = 00:0c:29:00:00:01" \
@@ -38,20 +37,20 @@ has_keys $web "${kept[@]}" "nic.0.mac = 00:0c:29:00:00:01" \
 same_data one.raw $web/disk0.img
 same_data two.raw $web/disk1.img
 (($(du -k "$vms/$web/disk0.img" | cut -f1) < 16384)) || fail "the disk is not thin"
-expect 0 $web botella list
-expect 0 "guest $web: imported" botella events
+expect 0 $web a list
+expect 0 "guest $web: imported" a events
 refused 1 "use --new-identity" web.vmx
 [[ $(sha256sum ./*) == "$before" ]] || fail "the source was modified"
 
 echo "# export, and the way back"
-expect 0 "exported to $PWD/web.ova" botella export $web web.ova
-expect 1 "exists already" botella export $web web.ova
-expect 0 "copy: imported" botella import web.ova --name copy --new-identity
+expect 0 "exported to $PWD/web.ova" a export $web web.ova
+expect 1 "exists already" a export $web web.ova
+expect 0 "copy: imported" a import web.ova --name copy --new-identity
 has_keys copy "${kept[@]}"
 ! grep -q 'nic.0.mac\|smbios\|564d0001' "$vms/copy/guest.conf" || fail "the identity was kept"
 same_data one.raw copy/disk0.img
 same_data two.raw copy/disk1.img
-expect 0 "web-disk1.qcow2" botella export $web web.qcow2
+expect 0 "web-disk1.qcow2" a export $web web.qcow2
 qemu-img compare -q one.raw web.qcow2 || fail "the first qcow2 file differs"
 qemu-img compare -q two.raw web-disk1.qcow2 || fail "the second qcow2 file differs"
 
@@ -59,17 +58,17 @@ echo "# a warm import"
 raw_disk seen.raw 4
 esxi_create SESPARSE
 esxi_snapshot 500000
-expect 0 "copied up to its last snapshot" botella import tree/a/a.vmx --warm
-expect 3 "in use" botella import tree/a/a.vmx --cutover
+expect 0 "copied up to its last snapshot" a import tree/a/a.vmx --warm
+expect 3 "in use" a import tree/a/a.vmx --cutover
 [[ ! -e $vms/a ]] || fail "a partial guest is visible"
 esxi_power_off
-expect 0 "1 new, 1 from earlier passes" botella import tree/a/a.vmx --cutover --no-start --verify
+expect 0 "1 new, 1 from earlier passes" a import tree/a/a.vmx --cutover --no-start --verify
 same_data seen.raw a/disk0.img
 
 echo "# bad input"
 head -c $(($(stat -c %s web.ova) / 2)) web.ova >cut.ova
 refused 1 "truncated" cut.ova --new-identity
-vmx leak ../lun >leak.vmx
+vmx leak ../data.lun >leak.vmx
 refused 3 "leads outside" leak.vmx
 rm base-s001.vmdk
 refused 1 "the extent base-s001.vmdk is missing" web.vmx --new-identity

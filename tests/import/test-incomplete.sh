@@ -2,15 +2,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # An import succeeds only if it has read everything, and imports and exports remove only their own
 # files.  CASES names the cases to run.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/import/gate.sh
-source "$(dirname "$0")/gate.sh"
-host_up 1G
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/import/gate.sh"
+cluster bottle a=alpha --zone here
+volume data a --size 1G --slots 2
 
 # only_b_arrives WORDS
 only_b_arrives() {
-    expect 1 "$1" botella import ds.img --all
+    expect 1 "$1" a import ds.img --all
     [[ ! -e $vms/a ]] || fail "an unreadable guest was imported"
     arrived b
 }
@@ -36,7 +35,7 @@ case_lost_folder() { damaged a lock 0 "$zeros" "a: its file descriptor is damage
 
 case_lost_listing() {
     damaged a data 0 "$zeros" "a: the directory is damaged"
-    expect 0 "a: the directory is damaged" botella import ds.img --inspect
+    expect 0 "a: the directory is damaged" a import ds.img --inspect
 }
 
 case_locked() {
@@ -44,12 +43,12 @@ case_locked() {
     change a-flat.vmdk lock 0x32 '\x02\0\0\0\0\x2a'
     refused 3 "02:00:00:00:00:2a" ds.img --guest a --dry-run
     truncate -s 300M tree/a/a-flat.vmdk
-    expect 0 "last writes may be missing" botella import ds.img --guest a --ignore-locks
+    expect 0 "last writes may be missing" a import ds.img --guest a --ignore-locks
     arrived a
     change a-flat.vmdk lock 0x24 '\3'
     refused 3 "in use" ds.img --guest a
     change a-flat.vmdk lock 0x24 '\2' # read-only, as the parent of a running linked clone is
-    expect 0 "a: imported" botella import ds.img --guest a
+    expect 0 "a: imported" a import ds.img --guest a
     arrived a
     touch tree/a/a.vmx.lck
     damaged a.vmx.lck lock 0x24 '\1' "a/a.vmx.lck: in use"
@@ -60,7 +59,7 @@ case_locked_on_nfs() {
     guest a 2M 0
     touch tree/a/{a.vmx.lck,.lck-0123000000000000}
     refused 3 "a.vmx is in use" tree/a/a.vmx
-    expect 0 "a.vmx.lck exists" botella import tree/a/a.vmx --ignore-locks
+    expect 0 "a.vmx.lck exists" a import tree/a/a.vmx --ignore-locks
     arrived a
 }
 
@@ -122,7 +121,7 @@ case_short_delta() {
     descriptor 'RW 4096 VMFSSPARSE "delta"' >a.vmdk
     printf data >a.raw
     truncate -s 2M a.raw
-    expect 0 "a: imported" botella import a.vmdk
+    expect 0 "a: imported" a import a.vmdk
     arrived a a.raw
     truncate -s 2560 delta
     refused 1 "delta is truncated" a.vmdk
@@ -142,9 +141,9 @@ case_export_name_taken_meanwhile() {
     guest a 2M 0
     guest b 2M 0
     vmx two a/a.vmdk b/b.vmdk >tree/two.vmx
-    expect 0 "two: imported" botella import tree/two.vmx
+    expect 0 "two: imported" a import tree/two.vmx
     mkdir out
-    wait_until botella show two
+    wait_until a show two
     hold disk1.img export two out/two.qcow2
     echo theirs >out/two-disk1.qcow2
     then_fails 1 "two-disk1.qcow2: File exists"

@@ -1,12 +1,11 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Imports and exports that cannot finish, and the privileges of qemu-img while it works.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/import/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/import/common.sh"
 need pgrep
-host_up 256M
+cluster bottle a=alpha --zone here
+volume data a --size 256M --slots 2
 
 # The converter of this test, stopped in the middle of its work.
 freeze() {
@@ -15,7 +14,7 @@ freeze() {
     kill -STOP "$converter"
 }
 begin_task() {
-    task=$(botella "$@" --no-wait --json | jq -r .task)
+    task=$(a "$@" --no-wait --json | jq -r .task)
     freeze
 }
 is_gone() { [[ ! -e /proc/$1/root ]]; }
@@ -51,37 +50,36 @@ grep -q " $dir/source ro," "/proc/$converter/mountinfo" || fail "the source is w
 [[ ! -e $vms/slow ]] || fail "an incomplete guest is visible"
 
 echo "# a cancel"
-expect 0 "" botella task cancel "$task"
+expect 0 "" a task cancel "$task"
 left_nothing
 
 echo "# the converter dies"
 begin_task import slow.vmdk
 kill -KILL "$converter"
-expect 1 "died of signal 9" botella task wait "$task"
+expect 1 "died of signal 9" a task wait "$task"
 left_nothing
 
 for signal in TERM KILL; do
     echo "# botellad gets SIG$signal"
     begin_task import slow.vmdk
-    kill -$signal "${running[botellad]}"
-    wait "${running[botellad]}" || [[ $signal == KILL ]]
+    if [[ $signal == TERM ]]; then stop_daemon a; else kill_hard a; fi
     left_nothing
-    daemon_up
+    start_daemon a
 done
 
 echo "# the helper dies: the next import removes its files"
 begin_task import slow.vmdk
 kill -KILL "$(awk '$1 == "PPid:" { print $2 }' "/proc/$converter/status")"
-expect 4 "exited unexpectedly" botella task wait "$task"
+expect 4 "exited unexpectedly" a task wait "$task"
 wait_until is_gone "$converter"
 raw_disk part.raw 4
-expect 0 "part: imported" botella import part.raw
+expect 0 "part: imported" a import part.raw
 left_nothing
 
 echo "# an export to a full filesystem"
 mkdir out
 mount -t tmpfs -o size=64k out out
 for file in out/a.ova out/a.qcow2; do
-    expect 1 "no space left" botella export part "$file"
+    expect 1 "no space left" a export part "$file"
     [[ -z $(ls -A out) ]] || fail "a failed export has left files"
 done

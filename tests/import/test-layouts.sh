@@ -2,18 +2,18 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Imports from VMFS-5 and VMFS-6 datastores with each layout of files, partitions and extents.
 # CASES names the cases to run.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/import/datastores.sh
-source "$(dirname "$0")/datastores.sh"
-host_up 1G
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/import/datastores.sh"
+cluster bottle a=alpha --zone here
+volume data a --size 1G --slots 2
+expect 0 "" a create first memory=16M
 
 # on_both NAME [RAW]
 on_both() {
     local version
     for version in 5 6; do
         datastore $version
-        expect 0 "$1: imported" botella import ds.img --all
+        expect 0 "$1: imported" a import ds.img --all
         arrived "$@"
     done
 }
@@ -86,9 +86,9 @@ case_extents() {
         refused 1 "other.img belongs to a different" ds.img --extents b.img,other.img --guest thin
         refused 1 "places is not a VMFS extent" ds.img --extents places --guest thin
         refused 1 "none.img: No such file" ds.img --extents none.img --guest thin
-        expect 0 "thin/thin.vmx" botella import ds.img --extents b.img,c.img --inspect
+        expect 0 "thin/thin.vmx" a import ds.img --extents b.img,c.img --inspect
         device=$(losetup -f --show b.img)
-        expect 0 "thin: imported" botella import c.img --extents "$device,ds.img" --all
+        expect 0 "thin: imported" a import c.img --extents "$device,ds.img" --all
         detach
         arrived thin
     done
@@ -113,7 +113,7 @@ lun() {
 
 from_lun() {
     lun "$@"
-    expect 0 "thin: imported" botella import lun.img --all
+    expect 0 "thin: imported" a import lun.img --all
     arrived thin
 }
 

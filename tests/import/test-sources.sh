@@ -1,12 +1,12 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Every kind of source of `botella import`, and what can be wrong with each.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/import/common.sh
-source "$(dirname "$0")/common.sh"
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/import/common.sh"
 need tar gzip split
-host_up 1G
+cluster bottle a=alpha --zone here
+volume data a --size 1G --slots 2
+expect 0 "" a create first memory=16M
 raw_disk data.raw 4
 printf '<x\1' | dd of=data.raw conv=notrunc status=none # it only begins like XML
 count=0
@@ -14,7 +14,7 @@ count=0
 # imports ARGUMENT...: its first disk has the data of data.raw.
 imports() {
     guest=g$((++count))
-    expect 0 "$guest: imported" botella import "$@" --name "$guest"
+    expect 0 "$guest: imported" a import "$@" --name "$guest"
     same_data data.raw "$guest/disk0.img"
     stage_is_empty || fail "scratch files are left: $*"
 }
@@ -63,16 +63,13 @@ echo "# a size that is no multiple of 4 KiB is kept, and the guest starts"
 head -c $((2049 * 512)) /dev/urandom >odd.raw
 vmdk odd.raw odd.vmdk monolithicSparse
 vmx odd odd.vmdk >odd.vmx
-expect 0 "odd: imported" botella import odd.vmx
+expect 0 "odd: imported" a import odd.vmx
 same_data odd.raw odd/disk0.img
 if command -v qemu-system-x86_64 >/dev/null; then
-    chmod 755 "$dir" "$dir/host" # QEMU is not root
-    expect 0 "running" botella start odd
-    running[qemu]=$(jq .pid "$dir/host/run/botella/guests/odd/state.json")
-    expect 3 "shut it down, or export a clone" botella export odd odd.ova
-    expect 0 "" botella stop odd
-    unset 'running[qemu]'
-    expect 0 "exported" botella export odd odd.ova
+    expect 0 "running" a start odd
+    expect 3 "shut it down, or export a clone" a export odd odd.ova
+    expect 0 "" a stop odd
+    expect 0 "exported" a export odd odd.ova
     refused 1 "another guest has the UUID" odd.ova
 fi
 
@@ -130,7 +127,7 @@ imports far.vmx --allow /
 qemu-img create -q -f qcow2 -b "$dir/other/vm/data.raw" -F raw out.qcow2
 refused 3 "leads outside" out.qcow2
 qemu-img create -q -f qcow2 -o "data_file=$dir/other/external" external.qcow2 4M
-expect 3 "" botella import external.qcow2
+expect 3 "" a import external.qcow2
 
 echo "# paths of the old host"
 vmx far /vmfs/volumes/1234/vm/far.vmdk >far.vmx
@@ -150,9 +147,9 @@ domain() {
 domain qcow2 "file='/var/lib/libvirt/images/top.qcow2'" >kvm.xml
 imports kvm.xml
 domain raw "file='$PWD/data.qcow2'" >kvm.xml
-expect 0 "imported" botella import kvm.xml
+expect 0 "imported" a import kvm.xml
 cmp -n "$(stat -c %s data.qcow2)" data.qcow2 "$vms/kvm/disk0.img" || fail "raw was probed"
-expect 0 "" botella check kvm
+expect 0 "" a check kvm
 if device=$(losetup -f --show data.raw 2>/dev/null); then
     at_end() { losetup -d "$device"; }
     domain raw "dev='$device'" >kvm.xml
@@ -214,6 +211,6 @@ echo "# several guests: one that fails does not stop the others"
 ovf "href='disk.gz'" red first blue >vapp.ovf
 refused 2 "choose with --guest NAME or --all" vapp.ovf
 imports vapp.ovf --guest blue
-expect 1 "2 of 3 guests were imported" botella import vapp.ovf --all
+expect 1 "2 of 3 guests were imported" a import vapp.ovf --all
 same_data data.raw red/disk0.img
 same_data data.raw blue/disk0.img

@@ -2,13 +2,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # import --virtio with a stand-in for virt-v2v-in-place.
 # CASES names the cases to run.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/import/gate.sh
-source "$(dirname "$0")/gate.sh"
-# shellcheck source=tests/import/esxi.sh
-source "$(dirname "$0")/esxi.sh"
-host_up 1G
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/import/gate.sh"
+source "$srcdir/tests/import/esxi.sh"
+cluster bottle a=alpha --zone here
+volume data a --size 1G --slots 2
 a=tree/a/a.vmx
 
 # stand_in COMMANDS: they run after it has written to each disk.
@@ -48,12 +46,12 @@ case_converted() {
     printf '%s\n' 'scsi0:1.present = "TRUE"' 'scsi0:1.fileName = "b.vmdk"' >>$a
     stand_in 'say warning "no display driver"; supports virtio-blk virtio-net'
     imports '.conf["disk.1.bus"] == "virtio-blk"' $a --virtio --dry-run
-    expect 0 "virt-v2v: no display driver" botella import $a --virtio --verify
+    expect 0 "virt-v2v: no display driver" a import $a --virtio --verify
     has_keys a "disk."{0,1}".bus = virtio-blk" "nic.0.model = virtio-net"
     is_converted "$vms/a/disk0.img"
     is_converted "$vms/a/disk1.img"
-    expect 0 "" botella rollback a before-virtio --yes
-    expect 0 "" botella snapshot delete a before-virtio
+    expect 0 "" a rollback a before-virtio --yes
+    expect 0 "" a snapshot delete a before-virtio
     same_data seen.raw a/disk1.img
     is_unchanged
 }
@@ -63,7 +61,7 @@ case_no_network_driver() {
     stand_in 'supports virtio-blk rtl8139'
     imports .virtio $a --virtio
     has_keys a "disk.0.bus = virtio-blk" "nic.0.model = e1000"
-    expect 0 "" botella snapshot delete a before-virtio
+    expect 0 "" a snapshot delete a before-virtio
     rm -r "${vms:?}/a"
 }
 
@@ -71,7 +69,7 @@ case_no_network_driver() {
 fails() {
     source_guest
     stand_in "$2"
-    expect 1 "$1" botella import $a --virtio
+    expect 1 "$1" a import $a --virtio
     is_unchanged
 }
 case_error() { fails "has failed: no root device" 'say error "no root device"; echo more; exit 1'; }
@@ -80,14 +78,14 @@ case_no_report() { fails "has not reported" :; }
 
 case_interrupted_cutover() {
     source_guest
-    expect 0 "" botella import $a --warm
+    expect 0 "" a import $a --warm
     stand_in 'sleep 300'
-    task=$(botella import $a --cutover --virtio --no-wait --json | jq -r .task)
-    wait_until is_converted "$dir/volume/.warm/a.stage/a/disk0.img"
-    expect 0 "" botella task cancel "$task"
-    expect 1 "no guest" botella start a
+    task=$(a import $a --cutover --virtio --no-wait --json | jq -r .task)
+    wait_until is_converted "$dir/a/data/.warm/a.stage/a/disk0.img"
+    expect 0 "" a task cancel "$task"
+    expect 1 "no guest" a start a
     stand_in 'exit 1'
-    expect 1 "without virtio, and was not started" botella import $a --cutover --virtio --verify
+    expect 1 "without virtio, and was not started" a import $a --cutover --virtio --verify
     is_unchanged
 }
 

@@ -2,14 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # import --warm and --cutover, from a folder (as on NFS) and from VMFS.
 # CASES names the cases to run.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/import/gate.sh
-source "$(dirname "$0")/gate.sh"
-# shellcheck source=tests/import/esxi.sh
-source "$(dirname "$0")/esxi.sh"
-host_up 1G
-stage=$dir/volume/.warm/a.stage
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/import/gate.sh"
+source "$srcdir/tests/import/esxi.sh"
+cluster bottle a=alpha --zone here
+volume data a --size 1G --slots 2
+expect 0 "" a create first memory=16M
+stage=$dir/a/data/.warm/a.stage
 copy=$stage/a/disk0.img
 a=tree/a/a.vmx
 
@@ -23,16 +22,16 @@ running() {
 
 # copies KEPT NEW ARGUMENT...: so many images of the chain.
 copies() { imports ".disks[0] | .images_kept == $1 and .images_copied == $2" "${@:3}"; }
-no_copy() { [[ -z $(ls -A "$dir/volume/.warm") ]] || fail "a warm copy is left"; }
-abandon() { expect 0 "a: warm copy removed" botella import gone.vmx --abandon --name a && no_copy; }
+no_copy() { [[ -z $(ls -A "$dir/a/data/.warm") ]] || fail "a warm copy is left"; }
+abandon() { expect 0 "a: warm copy removed" a import gone.vmx --abandon --name a && no_copy; }
 
 not_startable() {
     [[ ! -e $vms/a ]] || fail "a partial guest is visible"
-    expect 1 "no guest" botella start a
+    expect 1 "no guest" a start a
 }
 
 # stops CODE WORDS ARGUMENT...
-stops() { expect "$1" "$2" botella import "${@:3}" && not_startable; }
+stops() { expect "$1" "$2" a import "${@:3}" && not_startable; }
 
 # finishes KEPT NEW ARGUMENT...
 finishes() {
@@ -47,7 +46,7 @@ case_folder() {
         running $type
         copies 0 1 $a --warm --dry-run
         no_copy
-        expect 0 "a: copied up to its last snapshot" botella import $a --warm memory=48M
+        expect 0 "a: copied up to its last snapshot" a import $a --warm memory=48M
         ! grep "not consistent" "$dir/last.out" || fail "a misleading note"
         cmp tree/a/a-0-flat.vmdk "$copy"
         not_startable
@@ -155,7 +154,7 @@ case_refusals() {
     sed 's/"a"/"other"/' $a >tree/a/other.vmx
     stops 3 "is of another guest" tree/a/other.vmx --warm --name a
     stops 0 "would be removed" $a --abandon --dry-run
-    expect 0 "its warm copy is not used" botella import $a
+    expect 0 "its warm copy is not used" a import $a
     arrived a seen.raw
     copies 1 0 $a --warm
     echo '{' >"$stage/.state.json"
@@ -220,13 +219,13 @@ case_interrupted() {
     qemu-io -f vmdk -c 'write -q -P 0 0 128k' -c 'write -q 1M 4k' tree/a/b-1.vmdk
     printf '%s\n' 'scsi0:1.present = "TRUE"' 'scsi0:1.fileName = "b-1.vmdk"' >>$a
     hold disk1.img import $a --warm
-    expect 0 "" botella task cancel "$task"
+    expect 0 "" a task cancel "$task"
     : >$gate/hold
     not_startable
     imports '[.disks[].images_kept] == [1, 0]' $a --warm
     esxi_power_off
     hold disk1.img import $a --cutover
-    kill -KILL "$(pgrep -P "${running[botellad]}" botella-convert)"
+    kill -KILL "$(pgrep -P "${running[a]}" botella-convert)"
     then_fails 4 "exited unexpectedly"
     not_startable
     # The first disk has a part of this snapshot, so it does not fit another.
@@ -257,7 +256,7 @@ case_start_fails() {
     running VMFSSPARSE
     copies 0 1 $a --warm
     esxi_power_off
-    expect 1 "a was imported, but not started" botella import $a --cutover boot.kernel=missing
+    expect 1 "a was imported, but not started" a import $a --cutover boot.kernel=missing
     arrived a seen.raw
 }
 

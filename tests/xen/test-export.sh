@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A guest is imported from an xl configuration, exported to one, and imported again.
-# shellcheck source=tests/import/common.sh
-source "$(dirname "$0")/../import/common.sh"
-host_up 1G
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/import/common.sh"
+cluster bottle a=alpha --zone here
+volume data a --size 1G --slots 2
 
 raw_disk system.img 8
 raw_disk data.raw 4
@@ -20,31 +21,31 @@ check_guest() {
     same_data system.img "$1/disk0.img"
     same_data data.raw "$1/disk1.img"
 }
-botella import web --network xenbr1=br1
+a import web --network xenbr1=br1
 check_guest web
 
-expect 0 "add script=block-botella" botella export web local --format xl
+expect 0 "add script=block-botella" a export web local --format xl
 ! grep script= local || fail "the script is used outside a volume"
 cmp system.img local-disk0.img
 (($(stat -c %b local-disk0.img) < 4096)) || fail "the exported disk is not sparse"
 
-out="$dir/volume/xen, \"new\""
+out="$dir/a/data/xen, \"new\""
 mkdir "$out"
 touch "$out/web-disk1.img"
-expect 1 "exists already" botella export web "$out/web.cfg"
+expect 1 "exists already" a export web "$out/web.cfg"
 [[ $(ls -A "$out") == web-disk1.img ]] || fail "a refused export has left files"
 rm "$out/web-disk1.img"
-botella export web "$out/web.cfg"
+a export web "$out/web.cfg"
 [[ $(grep -c script=block-botella "$out/web.cfg") == 2 ]] || fail "the disks are not locked"
 
 uuid=$(grep '^uuid' "$vms/web/guest.conf")
-botella delete web --yes
+a delete web --yes
 exec 8<>"$out/web-disk1.img"
 refused 3 "in use on host alpha" "$out/web.cfg"
 exec 8>&-
-botella import "$out/web.cfg"
+a import "$out/web.cfg"
 check_guest web
 has_keys web "$uuid"
 
-echo "memory = 64; disk = [ '$dir/lun,,xvda' ]" >outside.cfg
+echo "memory = 64; disk = [ '$dir/data.lun,,xvda' ]" >outside.cfg
 refused 3 "--allow" outside.cfg
