@@ -1,13 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # init and join leave the corosync of another cluster alone.  Needs no root and no corosync.
-set -euo pipefail
+rootless=1
 
-# shellcheck source=tests/cli/common.sh
-source "$(dirname "$0")/common.sh"
-begin foreign-corosync
-
-on() { "$builddir/cli/botella" "${@:2}" --root "$dir/$1"; }
+source "$(dirname "$0")/../rig/rig.sh"
 
 # configure HOST CLUSTER ADDRESS...: a corosync.conf with a node for each address, and a key.
 configure() {
@@ -26,9 +22,7 @@ configure a debian 127.0.0.1
 rm "$dir/a/etc/corosync/authkey"
 expect 0 "was created" on a init bottle --name a --address 127.0.83.1 --listen 127.0.83.1 \
     --port "$port"
-"$builddir/daemon/botellad" --root "$dir/a" --stderr >"$dir/a.log" 2>&1 </dev/null &
-running[a]=$!
-wait_until on a status
+start_daemon a
 token=$(on a join --token 2>/dev/null)
 
 echo "# another cluster: refused, and nothing is written"

@@ -2,21 +2,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The dispatcher's socket, on one host without volumes: limits, rights, the audit log, and files
 # that the first release has left.
-# shellcheck disable=SC2154 # common.sh sets dir, port and builddir
-set -euo pipefail
-# shellcheck source=/dev/null
-source "$(dirname "$0")/../cli/common.sh"
-need jq socat
-begin dispatch
+rootless=1
+source "$(dirname "$0")/../rig/rig.sh"
+need socat
 state=$dir/a/var/lib/botella socket=$dir/a/run/botella/botellad.sock
-declare -A running
 
-a() { "$builddir/cli/botella" "$@" --root "$dir/a"; }
-start() {
-    "$builddir/daemon/botellad" --root "$dir/a" --stderr >>"$dir/a.log" 2>&1 &
-    running[a]=$!
-    wait_until a status
-}
 # send [PREFIX...]: the lines of standard input; prints the answers.
 send() { "$@" socat -t 30 - "UNIX-CONNECT:$socket" 2>/dev/null | jq -c 'select(.progress | not)'; }
 call() { jq -nc --arg call "$1" "{id: 1, call: \$call, args: (${2:-null} // {})}" | send; }
@@ -26,19 +16,18 @@ refuses() {
     answer=$(cat)
     [[ $(jq -r .error.message <<<"$answer") == *"$1"* ]] || fail "not \"$1\": ${answer:0:300}"
 }
-is() { [[ $1 == "$2" ]] || fail "expected <$1>, got <$2>"; }
 
-a init bottle --name alpha --address 127.0.85.1 --listen 127.0.85.1 --port "$port" >/dev/null
+init_host bottle a=alpha
 mkdir -p "$state"
 echo '{"event":"host.silent","text":"old","host":"alpha","time_ms":1000,"which":"x"}' \
     >"$state/events.jsonl"
 echo '[{"host":"x","volume":"","wall_ns":5000000000,"guests":{},
     "times":{"recovered_elsewhere":3507827000000}}]' >"$state/failovers.json"
-start
+start_daemon a
 
 echo "# events and timelines without numbers are still there"
-is '["old",1]' "$(a events --json | jq -c '.events[0] | [.text, .seq]')"
-is 3507827000000 "$(a failover history --json | jq '.[0].zero_ns')"
+is "$(a events --json | jq -c '.events[0] | [.text, .seq]')" '["old",1]'
+is "$(a failover history --json | jq '.[0].zero_ns')" 3507827000000
 
 echo "# every call of the table has a handler"
 for name in $(call rpc.verbs | jq -r '.result[] | select(startswith("rpc.") | not)'); do
@@ -62,7 +51,7 @@ printf '%01048576d' 0 | send | refuses "limit of 1 MiB"
 printf '%03000d\n' 0 | tr 0 '[' | send | refuses "limit of 2048 levels"
 echo 'hello' | send | refuses "not JSON"
 call no.such.call | refuses "no verb no.such.call"
-is alpha "$(call status '{from_a_later_version: 1}' | jq -r .result.host)"
+is "$(call status '{from_a_later_version: 1}' | jq -r .result.host)" alpha
 
 echo "# changes are audited, under the caller's own name and without secrets"
 : >"$state/audit.jsonl"
@@ -71,12 +60,12 @@ a evacuate alpha --dry-run >/dev/null
 call failover.disarm '{dry_run: true, caller: {user: "ada", uid: 0, host: "h9"}}' >/dev/null
 expect 1 "there is no guest web" a set web boot.append=password=hunter2
 token=$(a join --token 2>/dev/null)
-is "failover.disarm done guest.set failed host.invite done" \
-    "$(jq -r '.call, .outcome' "$state/audit.jsonl" | xargs)"
-is true "$(jq -s 'all(.actor | endswith("@alpha"))' "$state/audit.jsonl")"
+is "$(jq -r '.call, .outcome' "$state/audit.jsonl" | xargs)" \
+    "failover.disarm done guest.set failed host.invite done"
+is "$(jq -s 'all(.actor | endswith("@alpha"))' "$state/audit.jsonl")" true
 ! grep -rF -e hunter2 -e "${token##*/}" "$state"/*.jsonl "$dir/a.log" || fail "a secret is logged"
-is "$(jq -r .actor "$state/audit.jsonl" | head -n 1)" \
-    "$(a events --json | jq -r '[.events[] | select(.event == "failover.disarmed")][-1].actor')"
+is "$(a events --json | jq -r '[.events[] | select(.event == "failover.disarmed")][-1].actor')" \
+    "$(jq -r .actor "$state/audit.jsonl" | head -n 1)"
 
 if ((EUID == 0)); then
     echo "# the socket's mode is not the only guard"
@@ -84,7 +73,7 @@ if ((EUID == 0)); then
     chmod 666 "$socket"
     echo '{"id":1,"call":"status","args":{"caller":{"uid":0}}}' |
         send setpriv --reuid 65534 --regid 65534 --clear-groups | refuses "permission denied"
-    is "denied 65534" "$(tail -n 1 "$state/audit.jsonl" | jq -r '"\(.outcome) \(.uid)"')"
+    is "$(tail -n 1 "$state/audit.jsonl" | jq -r '"\(.outcome) \(.uid)"')" "denied 65534"
 fi
 
 echo "# results outlive botellad; numbers never repeat, even if the last lines are lost"
@@ -93,8 +82,8 @@ last=$(a events --json | jq '.events[-1].seq')
 kill_hard a
 : >"$state/events.jsonl"
 echo '{"id":' >"$state/tasks/900.json"
-start
-is "done alpha" "$(a task show "$task" --json | jq -r '"\(.state) \(.result.host)"')"
+start_daemon a
+is "$(a task show "$task" --json | jq -r '"\(.state) \(.result.host)"')" "done alpha"
 (($(a events --json | jq '.events[0].seq') > last)) || fail "an event's number was used again"
 [[ $(a evacuate alpha --json | jq -r .task) != "$task" ]] || fail "a task's id was used again"
 expect 3 "too late" a task cancel "$task"
@@ -105,7 +94,6 @@ rm -r "$dir/a/run/botella"
 echo '{"id":"alpha:5000","call":"guest.migrate","state":"running",
     "host":"alpha","target":"web","owner":"root@alpha","started_ms":1000,
     "restart":{"args":{"guest":"web"},"caller":{"uid":0}}}' >"$state/tasks/5000.json"
-start
+start_daemon a
 expect 4 "the host was restarted" a task wait alpha:5000
-kill "${running[a]}"
-wait "${running[a]}" || fail "botellad does not exit cleanly"
+stop_daemon a

@@ -2,28 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A volume in fstab whose LUN is missing at boot is mounted when it appears, and only once.  It
 # survives a stall beyond its lease, unless suspend= says otherwise.
-[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-set -euo pipefail
-# shellcheck source=tests/cli/mounts.sh
-source "$(dirname "$0")/../cli/mounts.sh"
-need jq
-own_network
-begin fstab
-root=$dir/root lun=$dir/lun volume="$dir/a volume"
-# shellcheck disable=SC2317 # common.sh calls it
-at_end() { umount -l "$volume" /usr/sbin 2>/dev/null; }
+source "$(dirname "$0")/../rig/rig.sh"
+root=$dir/a lun=$dir/lun volume="$dir/a volume"
 
-botella() { "$builddir/cli/botella" "$@" --root "$root"; }
-has_alarm() { [[ $(botella status --json | jq -r '.alarms[]') == *"$1"* ]]; }
 has_event() { grep -q "\"$1\"" "$root/var/lib/botella/events.jsonl"; }
-botellad() {
-    "$builddir/daemon/botellad" --root "$root" --stderr >>"$dir/botellad.log" 2>&1 &
-    running[agent]=$!
-    wait_until botella status >/dev/null
-}
 stall() {
     local pid
-    pid=$(botella volume show here --json | jq -r .pid)
+    pid=$(a volume show here --json | jq -r .pid)
     kill -STOP "$pid"
     sleep 7
     kill -CONT "$pid"
@@ -34,8 +19,7 @@ mkdir -p "$dir/upper" "$dir/work" "$volume" "$root" "$dir/never"
 mount -t overlay -o "lowerdir=/usr/sbin,upperdir=$dir/upper,workdir=$dir/work" overlay /usr/sbin ||
     skip "no overlay mounts"
 ln -sf "$builddir/mount.botella" /usr/sbin/mount.botella
-botella init bottle --name alpha --address 127.0.83.1 --listen 127.0.83.1 --port "$port" \
-    --zone here >/dev/null
+init_host bottle a=alpha --zone here
 truncate -s 512M "$lun.away"
 "$builddir/mkfs.botella" -q -L here --zone here --profile fast "$lun.away"
 options=host=alpha,hostid=$(sed -n 's/^uuid = //p' "$root/etc/botella/botella.conf")
@@ -46,8 +30,8 @@ options+=,zone=here,run-dir=$root/run/botella
 } >"$root/etc/fstab"
 
 echo "# the LUN appears after the boot"
-botellad
-wait_until has_alarm "is in fstab but not mounted"
+start_daemon a
+wait_until alarm_says a "is in fstab but not mounted"
 mv "$lun.away" "$lun"
 wait_until has_event volume.mounted
 echo kept >"$volume/file"
@@ -57,12 +41,12 @@ stall
 wait_until has_event volume.restored
 [[ $(<"$volume/file") == kept ]] || fail "the file is gone"
 ! has_event volume.lost || fail "the volume was lost"
-! has_alarm volume || fail "an alarm stays"
+no_alarm_says a volume || fail "an alarm stays"
 
 echo "# an unmount lasts, also over a restart of botellad"
 umount "$volume"
-kill_hard agent
-botellad
+kill_hard a
+start_daemon a
 sleep 8
 ! mountpoint -q "$volume" || fail "it was mounted again"
 ! mountpoint -q "$dir/never" || fail "noauto was mounted"
@@ -70,7 +54,7 @@ sleep 8
 echo "# suspend=off"
 ! mount -t botella -o "suspend=soon,$options" "$lun" "$volume" || fail "suspend=soon is accepted"
 wait_until mount -t botella -o "suspend=off,$options" "$lun" "$volume"
-wait_until botella volume show here >/dev/null
+wait_until a volume show here >/dev/null
 stall
 wait_until has_event volume.lost
 echo ok

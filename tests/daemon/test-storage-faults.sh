@@ -2,15 +2,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The storage verbs against a scripted control socket: races with the confirmation, partial
 # effects, a volume that hangs, and a botellad that is old, hung or stopped.
-set -euo pipefail
-# shellcheck source=tests/cli/common.sh
-source "$(dirname "$0")/../cli/common.sh"
-need jq socat
-begin storage-faults
+rootless=1
+source "$(dirname "$0")/../rig/rig.sh"
+need socat
 
 run=$dir/a/run/botella
 uuid=0a0a0a0a-0000-4000-8000-000000000001
-a() { "$builddir/cli/botella" "$@" --root "$dir/a"; }
 # answer CALL EXPRESSION
 answer() { jq -n "$2" >"$dir/next" && mv "$dir/next" "$dir/$1.json"; }
 calls() { grep -c "^$1 " "$dir/calls" || true; }
@@ -25,11 +22,6 @@ rpc() {
     kill "$pid"
     wait "$pid" || true
     echo "$line"
-}
-start_daemon() {
-    "$builddir/daemon/botellad" --root "$dir/a" --stderr 2>>"$dir/a.log" &
-    running[a]=$!
-    wait_until a host ls
 }
 # slot NUMBER HOST HEARTBEAT_AGE_MS
 slot() {
@@ -87,8 +79,8 @@ grep -q "has lost the volume: fenced" "$dir/last.out" || fail "no reason"
 status '{}'
 
 echo "# only what was confirmed is changed"
-a init bottle --name alpha --address 127.0.83.1 --listen 127.0.83.1 --port "$port" >/dev/null
-start_daemon
+init_host bottle a=alpha
+start_daemon a
 recovered=$(calls host.recover)
 older="\"plan\":[\"$uuid/1/6\"]"
 expect 0 "since the confirmation" rpc host.fence "{\"host\":\"beta\",$older}"
@@ -130,8 +122,7 @@ a host fence beta --yes >"$dir/last.out" 2>&1 &
 running[client]=$!
 wait_until has_calls host.recover $((recovered + 1))
 since=$SECONDS
-kill "${running[a]}"
-wait "${running[a]}" || fail "botellad exited with $?"
+stop_daemon a
 ((SECONDS - since < 10)) || fail "botellad waited for the calls"
 code=0
 wait "${running[client]}" || code=$?

@@ -2,30 +2,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The storage verbs on a mounted volume: with and without botellad, from a host that has not
 # mounted it, in the audit log, and scrub as a task.
-set -euo pipefail
-# shellcheck source=tests/cli/mounts.sh
-source "$(dirname "$0")/../cli/mounts.sh"
-need jq ip
-own_network
-begin storage
+source "$(dirname "$0")/../rig/rig.sh"
 
 lun=$dir/lun
-a() { "$builddir/cli/botella" "$@" --root "$dir/a"; }
-b() { "$builddir/cli/botella" "$@" --root "$dir/b"; }
-is() { jq -e "$1" "$dir/last.out" >/dev/null || fail "not true: $1"; }
 audit() { cat "$dir/a/var/lib/botella/audit.jsonl"; }
 audited() { audit | jq -s "map(select(.call == \"$1\")) | length"; }
 
-start_daemon() {
-    "$builddir/daemon/botellad" --root "$dir/$1" --stderr 2>>"$dir/$1.log" &
-    running[$1]=$!
-    wait_until "$1" host ls
-}
-stop_daemon() {
-    kill "${running[$1]}"
-    wait "${running[$1]}" || fail "botellad exited with $?"
-    unset "running[$1]"
-}
 # mount_as NAME UUID ROOT
 mount_as() {
     mkdir -p "$dir/mnt-$1" "$dir/$3/run/botella"
@@ -39,7 +21,7 @@ unmount_alpha() {
     wait_until test ! -e "/proc/$pid/fd/0"
 }
 
-a init bottle --name alpha --address 127.0.0.1 --listen 127.0.0.1 >/dev/null
+init_host bottle a=alpha
 truncate -s 1G "$lun"
 "$builddir/mkfs.botella" -q -L ops --slots 4 --fence pr "$lun"
 alpha=$(sed -n 's/^uuid = //p' "$(find "$dir/a" -name botella.conf)")
@@ -103,18 +85,17 @@ expect 0 "3 of 4 slots are free" a volume show ops
 [[ $(audited host.fence) == 4 ]] || fail "fencing is not audited"
 
 echo "# from a host that has not mounted the volume"
-b join "$(a join --token 2>/dev/null)" --name beta --address 127.0.0.2 --listen 127.0.0.2 >/dev/null
-mkdir -p "$dir/b/run/botella"
+join_host b=beta
 cp "$dir/a/run/botella/accel" "$dir/b/run/botella/" || true # saves a second test of KVM
 start_daemon b
 wait_until b volume show ops
 expect 0 '"this host" below is alpha' b volume show ops --json
-is '.label == "ops" and .answered_by == "alpha"'
+result '.label == "ops" and .answered_by == "alpha"'
 expect 0 "Reserved:   yes" b volume reservations ops
 expect 3 "uses all of it" b volume grow ops
 expect 0 "none is damaged" b volume scrub ops --rate 1000
 expect 0 "" b volume ls --json
-is '. == []'
+result '. == []'
 stop_daemon b
 
 running_task() { a tasks --json | jq -er '.tasks? // . | map(select(.state == "running"))[0].id'; }
@@ -122,7 +103,7 @@ running_task() { a tasks --json | jq -er '.tasks? // . | map(select(.state == "r
 ends_as() {
     a task wait "$1" >/dev/null 2>&1 || true
     a task show "$1" --json >"$dir/last.out" || true
-    is "$2"
+    result "$2"
 }
 
 echo "# a scrub survives its client, and can be cancelled"
