@@ -4,6 +4,5 @@ tests_torture_volatile_luns_SOURCES = tests/torture/volatile-luns.c
 tests_torture_volatile_luns_LDADD = $(FUSE_LIBS) $(BASE_LIBS)
 dist_check_SCRIPTS += tests/torture/test-torture.sh
 SYSTEM_TESTS += tests/torture/test-torture.sh
-QUICK_SYSTEM_TESTS += tests/torture/test-torture.sh
 EXTRA_DIST += docs/internals/torture.md tests/torture/helpers.sh \
 	$(wildcard $(srcdir)/tests/torture/*.py)

@@ -39,6 +39,7 @@ def parse_arguments() -> argparse.Namespace:
         help="test the programs in this build directory")
     add("--array", choices=("file", "lio"), default="file",
         help="use the LUNs as files (default), or over iSCSI from the Linux target")
+    add("--once", action="store_true", help="run one round, with every kind of fault")
     add("--keep-going", action="store_true", help="after a failure, continue with the next seed")
     add("--only-check", action="store_true", help=argparse.SUPPRESS)
     return parser.parse_args()
@@ -48,18 +49,21 @@ def say(text: str) -> None:
     print(f"torture: {text}", flush=True)
 
 
-def run_seed(build: Path, array: str, seed: int, deadline: float, totals: Counter) -> bool:
+def run_seed(options: argparse.Namespace, seed: int, deadline: float, totals: Counter) -> bool:
     directory = Path(tempfile.mkdtemp(prefix=f"botella-torture-{seed}."))
-    cluster, dice, number = Cluster(build, array, directory, totals), random.Random(seed), 0
+    cluster = Cluster(options.build.resolve(), options.array, directory, totals)
+    dice, number = random.Random(seed), 0
     cluster.helper("lab_in_use")
     say(f"seed {seed}: starting the lab")
     try:
         cluster.up(dice)
         rounds = Rounds(cluster, dice)
+        if options.once:
+            rounds.deck = [("kill_mount", "kill_botellad", "kill_host", "cut_power")]
         for number in range(1, ROUNDS + 1):
             rounds.run()
             say(f"seed {seed}: round {number} passed")
-            if time.monotonic() > deadline:
+            if options.once or time.monotonic() > deadline:
                 break
     except (Failure, OSError) as error:
         cluster.log(f"FAILED: {error}")
@@ -84,8 +88,9 @@ def main() -> int:
     deadline = began + 60 * options.minutes
     try:
         while time.monotonic() < deadline and (all(results) or options.keep_going):
-            results.append(run_seed(options.build.resolve(), options.array,
-                                    options.seed + len(results), deadline, totals))
+            results.append(run_seed(options, options.seed + len(results), deadline, totals))
+            if options.once:
+                break
     except (KeyboardInterrupt, Failure) as error:
         say(str(error) or "interrupted")
         results.append(False)
