@@ -726,6 +726,15 @@ lockspace_ask(struct lockspace *ls, const struct lock_record *record, enum lock_
     pthread_cond_broadcast(&ls->world->asked);
 }
 
+/* A wait of more than two leases is one for the recovery that the real lockspace runs in the background. */
+static bool
+outlasts_owner(struct lockspace *ls, const struct lock_record *record, uint64_t timeout_ms)
+{
+    SCOPED_LOCK(&ls->world->mutex);
+    return ls->geometry.lease_ms && timeout_ms > 2ull * ls->geometry.lease_ms && record->mode == LOCK_EXCLUSIVE &&
+           record->owner.slot < LOCK_SLOTS_MAX && !ls->world->hosts[record->owner.slot];
+}
+
 int
 lockspace_take(struct lockspace *ls, uint64_t address, enum lock_mode mode, const struct lock_record *known,
                uint64_t timeout_ms, struct lock_record *ret_record)
@@ -736,6 +745,8 @@ lockspace_take(struct lockspace *ls, uint64_t address, enum lock_mode mode, cons
     assert(!recovers || timeout_ms <= RECOVERY_MS);
     while ((r = lockspace_try(ls, address, mode, known, ret_record)) == BOT_ELOCKED && clock_now_ms() < until_ms) {
         if (is_pinned(ls, ret_record))
+            break;
+        if (outlasts_owner(ls, ret_record, timeout_ms) && (r = fake_lockspace_recover(ls, ret_record->owner.slot)) < 0)
             break;
         lockspace_ask(ls, ret_record, mode);
         clock_sleep_ms(2);

@@ -3,7 +3,8 @@
  * lock/lockspace.h without heartbeats, fencing and time: several hosts in one process, for tests of what stands on it.
  *
  * STATEs and lock records are on the LUN in their real format, changed by the real take_step() under one mutex; so replay and
- * everything else that reads them there works.  Hosts die and are recovered when the test says so.
+ * everything else that reads them there works.  Hosts die and are recovered when the test says so,
+ * or when lockspace_take() would wait for more than two leases.
  *
  * fake_lockspace.c defines the lockspace_*() functions: link it instead of lock/'s.
  */

@@ -7,8 +7,9 @@
 #include "tests/test.h"
 
 #include "base/clock.h"
+#include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/inode/inode.h"
+#include "vmfs/inode/orphan_private.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -144,6 +145,15 @@ list_while_they_change(struct many *m)
 
 /* --- the test -------------------------------------------------------------------------------------------------------------- */
 
+/* Unlike vmfs_orphans_drain(), this counts those that wait for a retry, because a lock came too late. */
+static bool
+has_orphans(struct vmfs_volume *vol)
+{
+    struct vmfs_orphans *orphans = *vmfs_inodes_orphans(vol);
+    SCOPED_LOCK(&orphans->mutex);
+    return orphans->head || orphans->busy;
+}
+
 static void
 delete_all(struct many *m)
 {
@@ -154,8 +164,8 @@ delete_all(struct many *m)
     vmfs_inode_put(m->dir);
     vmfs_inode_put(m->there);
     assert_int_equal(vmfs_rmdir(m->b.root, "many"), 0);
-    vmfs_orphans_drain(m->a.vol);
-    vmfs_orphans_drain(m->b.vol);
+    while (has_orphans(m->a.vol) || has_orphans(m->b.vol))
+        clock_sleep_ms(20);
     tell(m, "given back");
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
+#include "vmfs/space/group.h"
 #include "vmfs/volume/recover.h"
 #include "vmfs/volume/resign.h"
 #include "vmfs/format/super.h"
@@ -309,10 +310,37 @@ a_full_copy_stays_a_copy(void **state)
     mount_lun_free(w.ram);
 }
 
+/* The copy has caught a host that was beginning a group, and no begun group is free for the new journal. */
+static void
+a_copy_with_the_volume_locked_is_resigned(void **state)
+{
+    struct ram_lun *ram = mount_lun(SIZE, false);
+    struct mount_host host;
+    struct lock_record record;
+    struct vmfs_super super;
+    struct vmfs_space space;
+    char why[256];
+    (void)state;
+    set_id(ram, 1);
+    assert_int_equal(vmfs_resign_same(&ram->lun, NULL, &super, why, sizeof why), 0);
+    mount_up(&host, ram, 0);
+    mount_without_timers(&host);
+    assert_int_equal(vmfs_groups_space(host.vol, &space), 0);
+    for (uint64_t n = 0; n < space.groups_begun; n++)
+        assert_int_equal(lockspace_try(host.vol->ls, vmfs_group_lock_address(&super, n), LOCK_EXCLUSIVE, NULL, &record), 0);
+    assert_int_equal(lockspace_try(host.vol->ls, VMFS_VOLUME_OFFSET, LOCK_EXCLUSIVE, NULL, &record), 0);
+    mount_crash(&host);
+    set_id(ram, 2);
+    super = resign(ram, "copy");
+    assert_string_equal(super.label, "copy");
+    mount_lun_free(ram);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_copy_with_the_volume_locked_is_resigned),
         cmocka_unit_test(a_full_copy_stays_a_copy),
         cmocka_unit_test(is_used_beside_its_original),
         cmocka_unit_test(a_cut_anywhere_is_made_good_by_the_next_try),
