@@ -17,6 +17,10 @@ unoptimized = access api cli daemon history integrations migrate qualify storage
 	backup/jobs sites backup/worker hypervisor/bin hypervisor/change hypervisor/qemu hypervisor/snapshot
 override CFLAGS += $(if $(filter $(addsuffix /%.o,$(unoptimized)),$@),-O0)
 endif
+if COVERAGE
+# The process for a connection from another site would end without writing its counters.
+AM_CPPFLAGS += $(if $(filter sites/%serve.o,$@),-D_exit=exit)
+endif
 
 BASE_LIBS = base/libbase.a $(QB_LIBS) $(JANSSON_LIBS) $(UUID_LIBS) $(ISAL_LIBS) -lm
 
@@ -35,17 +39,14 @@ LOG_DRIVER = env AM_TAP_AWK='$(AWK)' $(top_srcdir)/tests/driver.sh $(test_second
 SH_LOG_DRIVER = $(top_srcdir)/tests/driver.sh $(test_seconds) $(top_srcdir)/build-aux/test-driver
 # Shell tests, *.sh: exit status only, 77 = skipped.
 TEST_EXTENSIONS = .sh
-AM_TESTS_ENVIRONMENT = CMOCKA_MESSAGE_OUTPUT=TAP; export CMOCKA_MESSAGE_OUTPUT; \
-	MALLOC_PERTURB_=77; export MALLOC_PERTURB_; \
-	srcdir='$(abs_srcdir)'; export srcdir; builddir='$(abs_builddir)'; export builddir;
-# SYSTEM_TESTS bring up whole systems (mounts under load, lab hosts, guests): they want the machine for themselves.  THREAD_TESTS
+AM_TESTS_ENVIRONMENT = srcdir='$(abs_srcdir)'; export srcdir; builddir='$(abs_builddir)'; export builddir;
+# SYSTEM_TESTS bring up whole systems (mounts under load, lab hosts, guests).  THREAD_TESTS
 # are those of TESTS in which threads meet; the thread sanitizer runs these.
 TESTS =
 SYSTEM_TESTS =
 THREAD_TESTS =
-# Tiers: a test is quick unless it is in LONG_TESTS; one of SYSTEM_TESTS is long unless it is also in QUICK_SYSTEM_TESTS.
+# Tiers: a test is quick unless it is in LONG_TESTS (tests/tiers.mk).
 LONG_TESTS =
-QUICK_SYSTEM_TESTS =
 
 include base/local.mk
 include lun/local.mk
@@ -95,12 +96,6 @@ include lab/debian/local.mk
 include bench/local.mk
 include tests/local.mk
 TESTS += $(SYSTEM_TESTS)
-
-# Tests that watch time, by heartbeats or processes that must answer: side by side with others, on few cores, what they watch would
-# come too late.
-ALONE = tests/base/test-loop tests/base/test-rpc tests/base/test-worker tests/lun/test-file tests/lun/conform-% \
-	tests/lock/test-lockspace tests/lock/test-voice tests/lock/hammer-% tests/cluster/test-% tests/hypervisor/test-% \
-	tests/migrate/test-migration tests/cli/% tests/daemon/%.sh
 
 include tests/tiers.mk
 

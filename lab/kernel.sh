@@ -9,14 +9,15 @@ kernel_fetch() {
     [[ -e $LAB_CACHE/kernel/version ]] && return
     package=$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image-[0-9]/ { print $2; exit }')
     if [[ -z $package ]]; then
-        apt-get update -qq
+        "${BOTELLA_ONLINE:-env}" apt-get update -qq
         package=$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image-[0-9]/ { print $2; exit }')
     fi
     [[ -n $package ]] || lab_die "Debian's package linux-image-cloud-amd64 is not known to apt here"
     lab_say "downloading $package"
     rm -rf "$LAB_CACHE/kernel" "$LAB_CACHE/kernel.new"
     mkdir -p "$LAB_CACHE/kernel.new"
-    (cd "$LAB_CACHE/kernel.new" && apt-get -qq -o APT::Sandbox::User=root download "$package" && dpkg-deb -x ./*.deb . && rm ./*.deb)
+    (cd "$LAB_CACHE/kernel.new" && "${BOTELLA_ONLINE:-env}" apt-get -qq -o APT::Sandbox::User=root download "$package" &&
+        dpkg-deb -x ./*.deb . && rm ./*.deb)
     kver=${package#linux-image-}
     # Debian 13 has the modules below /usr, and compressed.
     [[ -e $LAB_CACHE/kernel.new/lib ]] || ln -s usr/lib "$LAB_CACHE/kernel.new/lib"
@@ -33,7 +34,7 @@ uml_fetch() {
     lab_say "downloading user-mode-linux"
     rm -rf "$new"
     mkdir -p "$new"
-    (cd "$new" && apt-get -qq -o APT::Sandbox::User=root download user-mode-linux && dpkg-deb -x ./*.deb . && rm ./*.deb) ||
+    (cd "$new" && "${BOTELLA_ONLINE:-env}" apt-get -qq -o APT::Sandbox::User=root download user-mode-linux && dpkg-deb -x ./*.deb . && rm ./*.deb) ||
         lab_die "Debian's package user-mode-linux cannot be downloaded: run apt-get update, or use the array lio"
     ln -s usr/lib/uml "$new/lib"
     mv "$new" "$LAB_CACHE/uml"

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Wraps an automake test driver: records the duration of the test in its .trs file, and prints one
-# line per test instead of one per test case.  A test also fails if a reply during it was not as
-# the verb table declares it (api/conform.h), or if it has not ended after SECONDS.
+# Wraps an automake test driver: runs the test in a sandbox, records its duration and CPU time in
+# its .trs file, and prints one line per test instead of one per test case.  A test also fails if a
+# reply during it was not as the verb table declares it (api/conform.h), or if it has not ended
+# after SECONDS.
 #
 #     driver.sh SECONDS DRIVER --test-name NAME --trs-file FILE ...
 set -euo pipefail
@@ -25,12 +26,16 @@ for argument; do
 done
 
 export BOTELLA_ACCEL=${BOTELLA_ACCEL:-tcg} # the same on every machine, and no alarm
+export CMOCKA_MESSAGE_OUTPUT=TAP MALLOC_PERTURB_=77
+weight=${BOTELLA_TEST_WEIGHT:-1}
+unset BOTELLA_TEST_WEIGHT BOTELLA_PASSED BOTELLA_JOBS BOTELLA_WITHOUT # a test may run the runner
 
 # Tests run commands as other users too.
 BOTELLA_RESULT_LOG=$(mktemp /tmp/result-mismatches.XXXXXX)
 export BOTELLA_RESULT_LOG
 hang=$(mktemp /tmp/test-hang.XXXXXX)
-trap 'rm -f "$BOTELLA_RESULT_LOG" "$hang"' EXIT
+cpu=$(mktemp /tmp/test-cpu.XXXXXX)
+trap 'rm -f "$BOTELLA_RESULT_LOG" "$hang" "$cpu"' EXIT
 chmod 622 "$BOTELLA_RESULT_LOG"
 
 # fail_test: overrules the driver's result, and adds standard input to the log.
@@ -42,7 +47,8 @@ fail_test() {
 }
 
 id=$$-$EPOCHREALTIME
-command=("${@:1:$#-1}" env "BOTELLA_TEST_ID=$id")
+command=("${@:1:$#-1}" "$(dirname "$0")/sandbox.sh" --cpu-file "$cpu" --weight "$weight"
+    env "BOTELLA_TEST_ID=$id")
 # cmocka 1.1.5 prints "not ok" for a skipped case, which automake counts as a failure.
 if [[ $1 == */tap-driver.sh ]]; then
     # shellcheck disable=SC2016 # the inner shell expands it
@@ -61,5 +67,7 @@ if [[ -s $BOTELLA_RESULT_LOG ]]; then
     sort -u "$BOTELLA_RESULT_LOG" | sed 's|^|FAILED: not as declared in api/: |' | fail_test
 fi
 [[ ! -s $hang ]] || fail_test <"$hang"
-echo ":duration: $seconds" >>"$trs"
-printf '%-5s %7s s  %s\n' "$(sed -n 's/^:global-test-result: //p' "$trs")" "$seconds" "$name"
+cpu_seconds=$(LC_ALL=C awk '{ printf "%.1f", $1 / 1e6 }' "$cpu")
+printf ':duration: %s\n:cpu: %s\n' "$seconds" "$cpu_seconds" >>"$trs"
+printf '%-5s %7s s %7s s CPU  %s\n' "$(sed -n 's/^:global-test-result: //p' "$trs")" "$seconds" \
+    "${cpu_seconds:--}" "$name"

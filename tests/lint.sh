@@ -5,13 +5,15 @@
 # `./setup lint` calls it.
 # Perl files go to perlcritic.
 #
-#     lint.sh TREE BUILD [--fix] [FILE...]
+#     lint.sh TREE BUILD [--fix] [--changed | --analyze-changed | FILE...]
 #
+# --changed reads paths from standard input, and checks only those files and their includers.
+# --analyze-changed checks all files, but limits clang-tidy's path analysis to those.
 # BUILD is a configured build directory.  Exit status: 0 clean, 1 findings, 2 usage.
 set -euo pipefail
 
 readonly COLUMNS_MAX=100 EXEMPT_LIST=tests/lint-exempt
-declare -A exempt typed
+declare -A exempt typed changed
 failed=0
 
 die_usage() {
@@ -55,6 +57,28 @@ read_exempt_list() {
     done <"$EXEMPT_LIST"
 }
 
+# Fills "changed" with the paths on standard input, and with the files that include or source them,
+# also indirectly.  New settings of a linter change every file.
+read_changes() {
+    local file fresh all patterns
+    mapfile -t all < <(list_tree)
+    mapfile -t fresh
+    [[ ! ${fresh[*]} =~ \.(clang-|shellcheckrc|perlcriticrc)|mypy\.ini ]] || fresh=("${all[@]}")
+    while ((${#fresh[@]})); do
+        patterns=()
+        for file in "${fresh[@]}"; do
+            [[ $file && -z ${changed[$file]:-} ]] || continue
+            changed[$file]=1
+            case $file in
+            *.[ch] | *.def) patterns+=("#include \"$file\"" "#include \"${file##*/}\"") ;;
+            *.sh) patterns+=("source=$file" "/${file#tests/}\"" ")/${file##*/}\"") ;;
+            esac
+        done
+        ((${#patterns[@]})) || break
+        mapfile -t fresh < <(printf '%s\n' "${patterns[@]}" | grep -lIFf - -- "${all[@]}")
+    done
+}
+
 # clang-format leaves long strings and very large initializers as they are.
 check_width() {
     perl -CSD -lne 'BEGIN { $max = shift }
@@ -63,14 +87,17 @@ check_width() {
 }
 
 run_clang_tidy() {
-    local options=(--quiet)
-    # clang 14 ignores the cleanup attribute and would report each such variable as a leak.
+    local options=(--quiet) nodes=20000
+    if [[ $scope == --analyze-changed && -z ${changed[$1]:-} ]]; then
+        nodes=1 # the analyzer's checks that need no paths still run
+    fi
     if grep -qE 'CLEANUP_FREE|\(cleanup\(' "$1"; then
+        # clang 14 ignores the cleanup attribute and would report each such variable as a leak.
         options+=(--checks=-clang-analyzer-unix.Malloc)
     fi
     (cd "$build" && clang-tidy "${options[@]}" "$tree/$1" -- -x c "${compiler_flags[@]}" \
         -Wreserved-identifier -fno-caret-diagnostics \
-        -Xclang -analyzer-config -Xclang max-nodes=20000)
+        -Xclang -analyzer-config -Xclang max-nodes=$nodes)
 }
 
 # Adds the nearest folder above FILE that has a mypy.ini to "typed".
@@ -108,11 +135,12 @@ lint_file() {
 }
 
 (($# >= 2)) || die_usage "usage: lint.sh TREE BUILD [--fix] [FILE...]"
-tree=$(realpath "$1") build=$(realpath "$2") fix='' files=()
+tree=$(realpath "$1") build=$(realpath "$2") fix='' scope='' files=()
 shift 2
 for argument; do
     case $argument in
     --fix) fix=1 ;;
+    --changed | --analyze-changed) scope=$argument ;;
     -*) die_usage "unknown option $argument; see ./setup --help" ;;
     *)
         [[ -f $argument ]] || die_usage "$argument: no such file"
@@ -122,7 +150,9 @@ for argument; do
     esac
 done
 cd "$tree"
+[[ -z $scope || ${#files[@]} == 0 ]] || die_usage "$scope cannot be combined with file names"
 read_exempt_list
+[[ -z $scope ]] || read_changes
 ((${#files[@]})) || mapfile -t files < <(list_tree)
 flags=$(make -C "$build" -rs --no-print-directory print-lint-flags)
 mapfile -t compiler_flags <<<"$flags"
@@ -130,6 +160,7 @@ mapfile -t compiler_flags <<<"$flags"
 # The loop waits for its oldest job, so with one job per core a slow file would leave cores idle.
 checked=0 skipped=0 running=() jobs_max=$((2 * $(nproc)))
 for file in "${files[@]}"; do
+    [[ $scope != --changed || ${changed[$file]:-} ]] || continue
     if [[ ${exempt[$file]:-} ]]; then
         skipped=$((skipped + 1))
         continue

@@ -3,12 +3,14 @@
 TEST_LIBS = $(CMOCKA_LIBS)
 FUZZ_DRIVER = tests/fuzz.c tests/fuzz.h
 tree_tests = tests/test-style.sh tests/test-manuals.sh tests/test-lint.sh tests/test-tiers.sh \
-	tests/test-runner.sh tests/test-dist-files.sh
+	tests/test-runner.sh tests/test-dist-files.sh tests/test-sandbox.sh tests/test-setup.sh
 dist_check_SCRIPTS = $(tree_tests)
 TESTS += $(tree_tests)
 EXTRA_DIST += tests/driver.sh tests/watchdog.sh tests/run.sh tests/parts.sh docs/internals/testing.md
+EXTRA_DIST += tests/sandbox.sh tests/queue.sh tests/select.sh tests/folders.txt
 EXTRA_DIST += tests/coverage.sh tests/fuzz.sh tests/test.h tests/yields.h tests/style.pl tests/manuals.pl
 EXTRA_DIST += tests/lint.sh tests/lint-exempt tests/.clang-tidy .clang-format .clang-tidy .shellcheckrc
+include tests/rig/local.mk
 include tests/base/local.mk
 include tests/lun/local.mk
 include tests/lock/local.mk

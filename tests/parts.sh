@@ -9,8 +9,13 @@ parts_idle=''
 trap 'rm -f "$parts_log" "$parts_log.idle"; [[ -z $parts_idle ]] || kill -- "-$parts_idle"' EXIT
 
 # part COMMAND...: a command that prints no totals (a linter, a broken build) counts as one test.
+# As in tests/run.sh, a part that the file BOTELLA_PASSED lists does not run again.
 part() {
     local begin=$SECONDS status=0 result=ok totals passed failed skipped causes
+    if grep -sqxF "part $*" "${BOTELLA_PASSED:-/dev/null}"; then
+        parts_table+="passed earlier  $*"$'\n'
+        return
+    fi
     echo "=== $*"
     "$@" </dev/null 2>&1 | tee "$parts_log" || status=$?
     totals=$(sed -nE '$s/^([0-9]+) passed, ([0-9]+) failed, ([0-9]+) skipped$/\1 \2 \3/p' \
@@ -21,6 +26,8 @@ part() {
         ((failed)) || failed=1
         causes=$(sed -n '/^--- FAILED: /,$p' "$parts_log")
         parts_causes+="=== $*"$'\n'"${causes:-$(tail -n 40 "$parts_log")}"$'\n'
+    else
+        echo "part $*" >>"${BOTELLA_PASSED:-/dev/null}"
     fi
     parts_passed=$((parts_passed + passed))
     parts_failed=$((parts_failed + failed))

@@ -67,6 +67,19 @@ expect 1 'base/typed.py:1:.*Incompatible types' base/typed.py
 printf '#!/usr/bin/perl\nprint 1;\n' >base/lax.pl
 expect 1 'base/lax.pl:2:.*RequireUseStrict' base/lax.pl
 
+# A change reaches the files that include it.  Only the path analysis is limited to those.
+rm base/* tests/moved.c
+: >tests/lint-exempt
+: >base/inner.h
+echo '#include "inner.h"' >base/outer.h
+printf '#include "outer.h"\n\nint\ntidy(void)\n{\n    int *p = 0;\n    return *p;\n}\n' >base/tidy.c
+expect 1 'NullDereference.*3 files checked' --changed <<<base/inner.h
+expect 0 '0 files checked' --changed <<<base/deleted.c
+expect 1 'NullDereference' --analyze-changed <<<base/inner.h
+expect 0 '3 files checked' --analyze-changed <<<README.md
+printf '#define TWICE(n) n * 2\n\nvoid\ndead(int n)\n{\n    n = 1;\n}\n' >base/other.c
+expect 1 'macro-parentheses.*DeadStores' --analyze-changed <<<README.md
+
 expect 2 'no such file' base/absent.c
 expect 2 'outside the source tree' "$srcdir/setup"
 expect 2 'unknown option --nonsense' --nonsense

@@ -24,19 +24,13 @@ make_test left.sh 'timeout 60 sh -c "echo >meeting"'
 make_test right.sh 'timeout 60 cat meeting'
 mkfifo meeting
 cat >Makefile <<'MAKEFILE'
-run = $(srcdir)/tests/driver.sh 600 $(srcdir)/build-aux/$(1) --test-name $< --log-file $@ \
-    --trs-file $*.trs -- ./$<
+abs_srcdir = $(CURDIR)
+TESTS = pass.sh fail.sh skip.sh cases crash absent.sh left.sh right.sh
+BUSY_TESTS = left.sh
+ALONE_TESTS = fail.sh
 all: ; @:
-list-TESTS: ; @echo pass.sh fail.sh skip.sh cases crash absent.sh left.sh right.sh
-list-LANE_TESTS: ; @echo left.sh right.sh skip.sh
-list-STAGE1_LANE1: ; @echo left.sh
-list-STAGE1_LANE2: ; @echo right.sh
-list-STAGE2_LANE1: ; @:
-list-STAGE2_LANE2: ; @echo skip.sh
-list-SERIAL_TESTS: ; @echo fail.sh
-list-TEST_HELPERS: ; @:
-%.log: %.sh ; @$(call run,test-driver)
-%.log: % ; @$(call run,tap-driver.sh)
+%.needs: ; @:
+named-%: ; @printf '$* %s\n' $($*)
 MAKEFILE
 
 # expect STATUS PATTERN COMMAND...: the pattern must match up to the end of the output.
@@ -50,13 +44,20 @@ expect() {
 }
 
 run=$srcdir/tests/run.sh
-expect 0 'PASS +[0-9]+\.[0-9] s  pass.sh.*1 passed, 0 failed, 0 skipped' "$run" pass.sh pass.sh
+expect 0 'PASS +[0-9]+\.[0-9] s +[-0-9.]+ s CPU  pass.sh.*1 passed, 0 failed, 0 skipped' \
+    "$run" pass.sh pass.sh
 expect 0 'skip.sh \(needs a LUN\).*1 passed, 0 failed, 1 skipped' "$run" pass.sh skip.sh
 expect 1 'FAILED: fail.sh.*the cause.*1 passed, 1 failed, 0 skipped' "$run" fail.sh pass.sh
 expect 1 '2 passed, 1 failed, 0 skipped' "$run" cases
 expect 1 '1 passed, 1 failed, 0 skipped' "$run" crash
 expect 1 '0 passed, 1 failed, 0 skipped' "$run" absent.sh
-expect 0 '2 passed, 0 failed, 0 skipped' "$run" left.sh right.sh
+if [[ ${BOTELLA_SANDBOX:-} ]]; then
+    expect 0 '2 passed, 0 failed, 0 skipped' "$run" left.sh right.sh
+    "$run" left.sh & # two runs share the machine and the build directory
+    expect 0 '1 passed, 0 failed, 0 skipped' "$run" right.sh
+    wait $!
+fi
+BOTELLA_WITHOUT=ALONE_TESTS expect 0 '1 passed, 0 failed, 0 skipped' "$run" fail.sh pass.sh
 expect 2 "unknown test 'other'.*" "$run" other
 make_test pass.sh "echo 'status: .host: missing' >>\$BOTELLA_RESULT_LOG"
 expect 1 'FAIL .*not as declared in api/: status: .host: missing.* 1 failed, 0 skipped' \
@@ -75,6 +76,16 @@ BOTELLA_TEST_SECONDS=5 expect 1 \
 make_test crash 'printf "1..2\nok 1\n"; sleep 600'
 BOTELLA_TEST_SECONDS=1 expect 1 'timed out after 1 s.* failed, 0 skipped' "$run" crash
 
+source "$srcdir/tests/queue.sh"
+queue_cores=2 queue_jobs=4
+expect 0 '' may_start alone
+expect 1 '' may_start alone light
+expect 1 '' may_start light alone
+expect 0 '' may_start busy busy light light
+expect 1 '' may_start busy busy busy
+expect 0 '' may_start light busy busy light
+expect 1 '' may_start light light light light light
+
 # parts COMMAND...: each argument is one part.
 parts() {
     local command
@@ -88,6 +99,10 @@ parts() {
 expect 0 '1 passed, 0 failed, 1 skipped' parts true "'$run' skip.sh"
 expect 1 '3 passed, 2 failed, 0 skipped' parts false "'$run' cases" true
 expect 1 '5 passed, 1 failed, 0 skipped' parts 'echo 5 passed, 0 failed, 0 skipped; exit 1'
+BOTELLA_PASSED=record expect 1 '1 passed, 1 failed, 0 skipped' parts 'mkdir once' 'test -e mended'
+touch mended
+BOTELLA_PASSED=record expect 0 'passed earlier.*1 passed, 0 failed, 0 skipped' \
+    parts 'mkdir once' 'test -e mended'
 
 # idle SCRIPT: beside a part that passes.
 idle() {

@@ -8,10 +8,8 @@ export LC_ALL=C MAKEFLAGS=''
 
 # read_lists [ASSIGNMENT...]: calls make only once, as it takes a second to start.
 read_lists() {
-    # shellcheck disable=SC2016 # make expands it
     lists=$(make -rs --no-print-directory -C "$builddir" "$@" \
-        --eval 'named-%: ; @printf "$* %s\n" $($*)' \
-        named-{TESTS,QUICK_TIER,LONG_TIER,NAMED_TESTS,LANE_TESTS,SYSTEM_TESTS})
+        named-{TESTS,QUICK_TIER,LONG_TIER,NAMED_TESTS})
 }
 list() { awk -v name="$1" '$1 == name && NF == 2 { print $2 }' <<<"$lists" | sort; }
 missing_from() { comm -13 <(echo "$1") <(echo "$2" | uniq) | sed "/^$/d; s/\$/: $3/"; }
@@ -35,7 +33,6 @@ faults() {
     missing_from "$all" "$(tests_in_tree)" "not in TESTS or SYSTEM_TESTS"
     missing_from "$tiers" "$all" "in no tier"
     missing_from "$all" "$(list NAMED_TESTS)" "listed, but not a test"
-    missing_from "$(list LANE_TESTS)" "$(list SYSTEM_TESTS)" "in no lane"
     uniq -d <<<"$tiers" | sed 's/$/: registered twice, or in both tiers/'
 }
 
@@ -52,6 +49,5 @@ grep -qx $lab <(list QUICK_TIER) || { echo "FAILED: the quick tier has no lab ru
 
 notices "tests/base/test-conf: not in TESTS" TESTS=tests/test-style.sh
 notices "tests/test-style.sh: in no tier" QUICK_TIER=
-notices "$lab: in no lane" LANE_TESTS=
 notices "tests/absent: listed, but not a test" LONG_TESTS=tests/absent
-notices "$lab: registered twice, or in both tiers" LONG_TESTS=$lab
+notices "$lab: registered twice, or in both tiers" LONG_TIER=$lab

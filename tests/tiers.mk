@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Which tests run when (docs/internals/testing.md).  tests/test-tiers.sh checks these lists.
 
-QUICK_SYSTEM_TESTS += tests/lab/test-demo-quick.sh
+# $(call scripts,FOLDER,NAME...) and $(call tests_that_source,FOLDER/NAME)
+scripts = $(patsubst %,tests/$(1)/test-%.sh,$(2))
+tests_that_source = \
+	$(shell cd $(srcdir) && grep -l '^source .*/$(1).sh' $(filter %.sh,$(SYSTEM_TESTS)))
 
 # Exhaustive searches, stress tests, and runs against slow iSCSI targets or many QEMU processes.
 LONG_TESTS += \
@@ -14,6 +17,43 @@ LONG_TESTS += \
 	tests/vmfs/test-repair tests/cluster/test-membership-corosync.sh \
 	tests/hypervisor/test-guest tests/cli/test-bad-input.sh tests/cli/test-restart.sh \
 	tests/sim/test-mutations.sh tests/models/test-models.sh
+
+# System tests that use much CPU time, or need a `long` package, an earlier release or the Debian
+# guest.  Four of the busy ones are quick all the same, as they stand for their kind.
+LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-fixed-seed.sh \
+	tests/torture/test-torture.sh tests/console/test-console.sh,$(BUSY_TESTS)) $(ALONE_TESTS) \
+	$(call tests_that_source,rig/released) tests/lock/hammer-istgt.sh tests/lock/hammer-tgt.sh \
+	$(call scripts,access,directory every-call) \
+	$(call scripts,ansible,contract modules sanity) \
+	$(call scripts,backup,backup-disks backup-faults backup-hosts backup-trust \
+		rebuild) \
+	$(call scripts,bin,full-volume) \
+	$(call scripts,cli,cluster-corosync copy full-volume input operability rejoin) \
+	$(call scripts,daemon,loop-files) \
+	$(call scripts,devices,identity move-proof move-snapshots spread) \
+	$(call scripts,files,files) \
+	$(call scripts,history,migrated postgresql) \
+	$(call scripts,hypervisor,certificates qemu-trouble) \
+	$(call scripts,import,datastore incomplete interrupted layouts samples sources \
+		warm) \
+	$(call scripts,jobs,backup-outage backup-over-network backup-rclone backup-s3 \
+		backup-seaweedfs job-trust target-ftp target-ftps target-nfs target-replies \
+		target-s3 target-seaweedfs target-servers target-sftp target-smb) \
+	$(call scripts,operations,drain-retry join-many) \
+	$(call scripts,plan,many-defined) \
+	$(call scripts,pve,recovery tpm) \
+	$(call scripts,qualify,qualify) \
+	$(call scripts,sites,clock-jumps demo-sites full-and-old full-verbs site-faults \
+		site-groups site-handover site-return site-volumes) \
+	$(call scripts,snapshots,memory-faults) \
+	$(call scripts,storage,mkfs-race volumes) \
+	$(call scripts,templates,concurrent create deploy-faults rules) \
+	$(call scripts,trips,failover-batch trips-failover) \
+	$(call scripts,vmfs,array-errors-all bad-input dumper growing in-use libvirt mount \
+		paths pause posix snapshots standalone unmap) \
+	$(call scripts,web,client guests limits) \
+	$(call scripts,xen,export hotplug-faults) \
+	$(call scripts,zones,confine links)
 
 # Quick tests that run under this sanitizer only without --quick: they mostly wait for timeouts,
 # become slow with it, or run no compiled code.
@@ -39,37 +79,46 @@ TRIXIE_TESTS = tests/access/test-directory.sh tests/hypervisor/test-firmware.sh 
 
 UNIT_TESTS = $(filter-out $(SYSTEM_TESTS),$(TESTS))
 QUICK_UNIT_TESTS = $(filter-out $(LONG_TESTS),$(UNIT_TESTS))
+QUICK_SYSTEM_TESTS = $(filter-out $(LONG_TESTS),$(SYSTEM_TESTS))
 QUICK_TIER = $(QUICK_UNIT_TESTS) $(QUICK_SYSTEM_TESTS)
-LONG_TIER = $(sort $(LONG_TESTS) $(filter-out $(QUICK_SYSTEM_TESTS),$(SYSTEM_TESTS)))
-QUICK_ASAN_TESTS = $(filter-out $(SLOW_UNDER_ASAN),$(QUICK_UNIT_TESTS))
+LONG_TIER = $(sort $(LONG_TESTS))
+RIG_TESTS = $(call tests_that_source,rig/rig)
+ASAN_TESTS = $(UNIT_TESTS) $(RIG_TESTS)
+QUICK_ASAN_TESTS = $(filter-out $(SLOW_UNDER_ASAN) $(LONG_TIER),$(ASAN_TESTS))
 QUICK_THREAD_TESTS = $(filter-out $(LONG_TESTS) $(SLOW_UNDER_TSAN),$(THREAD_TESTS))
 
 # The time limit of the test whose log is being made.  It only ends a test that hangs.
 test_seconds = $(if $(filter $(@:.log=) $(@:.log=.sh),$(LONG_TIER)),7200,900)
 
-SERIAL_TESTS = $(filter $(ALONE) $(SYSTEM_TESTS),$(TESTS))
-PARALLEL_TESTS = $(filter-out $(SERIAL_TESTS),$(TESTS))
-# Most system tests spend their time waiting, so they run in two lanes, in two stages.  First the
-# one that is nearly idle, beside those that need all cores or compare the machine before and after.
-STAGE1_LANE1 = tests/lab/test-lab-outage.sh
-STAGE1_LANE2 = tests/lab/test-demo.sh $(HOSTS_TESTS) tests/lab/test-lab-clean.sh \
-	tests/xen/test-xen.sh tests/nvme/test-nvme.sh $(KVM_TESTS) tests/lab/test-demo-quick.sh
-# Then those that use the lab or only storage, beside those that start guests outside of the lab.
-stage2_tests = $(filter-out $(STAGE1_LANE1) $(STAGE1_LANE2),$(SYSTEM_TESTS))
-STAGE2_LANE1 = $(filter tests/lab/% tests/lun/% tests/lock/% tests/vmfs/% \
-	tests/console/test-story.sh tests/console/test-first-day.sh \
-	tests/monitor/test-lab-vmware.sh tests/model-based/test-fixed-seed.sh \
-	tests/torture/test-torture.sh \
-	tests/daemon/test-cluster-view.sh tests/daemon/test-random-verbs.sh,$(stage2_tests))
-STAGE2_LANE2 = $(filter-out $(STAGE2_LANE1),$(stage2_tests))
-LANE_TESTS = $(STAGE1_LANE1) $(STAGE1_LANE2) $(STAGE2_LANE1) $(STAGE2_LANE2)
+# These boot Linux, run a browser, or compute for a long time.  One of them runs per core.
+BUSY_TESTS = $(filter tests/lab/test-demo% tests/lab/test-lab-% tests/model-based/%.sh \
+	tests/torture/%.sh tests/console/%.sh %-lio.sh,$(TESTS)) \
+	$(call tests_that_source,rig/linux) tests/lun/block-guest.sh tests/vmfs/bypass-guest.sh \
+	$(call scripts,daemon,cluster-view random-verbs) \
+	$(call scripts,monitor,debian-agent lab-vmware) \
+	tests/alarms/test-watchdog.sh tests/files/test-libguestfs.sh tests/import/test-boot.sh \
+	tests/interfaces/test-kinds.sh tests/migration/test-upgrade.sh tests/qualify/test-arrays.sh \
+	tests/templates/test-cloud-init.sh tests/zones/test-uplinks.sh tests/devices/test-move-vhost.sh
+
+# These emulate several machines, which need all cores to keep their heartbeats.
+ALONE_TESTS = $(HOSTS_TESTS) $(KVM_TESTS) tests/xen/test-xen.sh tests/nvme/test-nvme.sh
+# This one measures the load of the CPUs.
+ALONE_TESTS += tests/balance/test-busy.sh
+# These compare the whole machine before and after: its files, or its number of inodes.
+ALONE_TESTS += tests/lab/test-demo.sh tests/lab/test-lab-clean.sh tests/sites/test-maximums.sh
 
 # What tests call.  The simulator is built only for its own tests.
 TEST_HELPERS = $(filter-out $(TESTS) sim/botella-sim,$(check_PROGRAMS))
-NAMED_TESTS = $(LONG_TESTS) $(QUICK_SYSTEM_TESTS) $(THREAD_TESTS) $(SLOW_UNDER_ASAN) \
-	$(SLOW_UNDER_TSAN) $(STAGE1_LANE1) $(STAGE1_LANE2) $(TRIXIE_TESTS)
+NAMED_TESTS = $(LONG_TESTS) $(THREAD_TESTS) $(SLOW_UNDER_ASAN) \
+	$(SLOW_UNDER_TSAN) $(BUSY_TESTS) $(ALONE_TESTS) $(TRIXIE_TESTS)
 
-# `make list-VARIABLE` prints one word per line.
+# A rule for NAME.needs lists what else the script NAME.sh needs to have been built.
+%.needs:
+	@:
+
+# `make list-VARIABLE` prints one word per line; named-VARIABLE puts the name before each.
+named-%:
+	@printf '$* %s\n' $($*)
 list-%:
 	@$(if $(strip $($*)),printf '%s\n' $($*),:)
 

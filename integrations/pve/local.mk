@@ -7,7 +7,6 @@ dist_pvemodule_DATA = integrations/pve/Botella/Mount.pm integrations/pve/Botella
 
 pve_tests = tests/pve/test-plugin.sh tests/pve/test-recovery.sh tests/pve/test-tpm.sh
 SYSTEM_TESTS += $(pve_tests)
-QUICK_SYSTEM_TESTS += tests/pve/test-plugin.sh
 EXTRA_DIST += $(pve_tests) integrations/pve/packages .perlcriticrc \
 	debian/botella-pve.install debian/botella-pve.triggers \
 	tests/pve/call.pl tests/pve/nodes.sh tests/pve/cluster/PVE/Cluster.pm tests/pve/stand-in/PVE/GuestImport.pm \

@@ -20,5 +20,4 @@ EXTRA_DIST += tests/access/accounts.sh tests/access/common.sh tests/access/corpu
 	tests/access/authority.txt
 
 SYSTEM_TESTS += tests/access/test-otp.sh
-QUICK_SYSTEM_TESTS += tests/access/test-otp.sh
 EXTRA_DIST += tests/access/test-otp.sh

@@ -11,6 +11,5 @@ tests_alarms_fuzz_alarm_LDADD = $(ALARMS_LIBS)
 alarms_system_tests = tests/alarms/test-channels.sh tests/alarms/test-once.sh \
 	tests/alarms/test-upgrade.sh tests/alarms/test-watchdog.sh
 SYSTEM_TESTS += $(alarms_system_tests)
-QUICK_SYSTEM_TESTS += tests/alarms/test-channels.sh
 dist_check_SCRIPTS += $(alarms_system_tests)
 EXTRA_DIST += tests/alarms/corpus tests/alarms/receivers.sh tests/alarms/watchdog-init.sh

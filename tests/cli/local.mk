@@ -26,5 +26,4 @@ SYSTEM_TESTS += tests/cli/test-input.sh
 dist_check_SCRIPTS += tests/cli/test-input.sh
 
 SYSTEM_TESTS += tests/cli/test-guidance.sh
-QUICK_SYSTEM_TESTS += tests/cli/test-guidance.sh
 EXTRA_DIST += tests/cli/test-guidance.sh

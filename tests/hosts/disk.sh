@@ -37,7 +37,8 @@ make_machine_root() {
     printf '#!/bin/sh\nexit 101\n' | put /usr/sbin/policy-rc.d 755
     ln -sf /bin/true "$root/usr/sbin/update-tirfs" # the initramfs is the lab guest's
     # shellcheck disable=SC2016 # the inner shell expands it
-    DEBIAN_FRONTEND=noninteractive chroot "$root" sh -c 'apt-get update -qq &&
+    DEBIAN_FRONTEND=noninteractive "${BOTELLA_ONLINE:-env}" chroot "$root" sh -c '
+        apt-get update -qq &&
         apt-get satisfy -qq -y --no-install-recommends -o DPkg::Options::=--force-unsafe-io "$1" &&
         apt-get clean' sh "$(dependencies), $machine_tools"
     rm -r "$root"/{usr/sbin/policy-rc.d,var/lib/apt/lists/*_*,etc/apt/sources.list}

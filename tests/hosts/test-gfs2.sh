@@ -22,7 +22,7 @@ test_logs() {
 fetch_fence_scsi() {
     local folder=$LAB_DATA/agents
     mkdir "$folder"
-    (cd "$folder" && apt-get -qq -o APT::Sandbox::User=root download \
+    (cd "$folder" && "${BOTELLA_ONLINE:-env}" apt-get -qq -o APT::Sandbox::User=root download \
         {fence-agents,libcurl3-gnutls,python3-{pexpect,ptyprocess,pycurl}}/bookworm) ||
         test_skip "needs fence-agents of Debian 12"
     printf '%s\n' "$folder"/*.deb | xargs -I{} dpkg-deb -x {} "$folder"

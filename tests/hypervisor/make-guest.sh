@@ -16,7 +16,8 @@ if [ ! -e "$cache/kernel/version" ]; then
     [ -n "$package" ] || { echo "apt does not know linux-image-cloud-amd64" >&2; exit 77; }
     rm -rf "$cache/kernel.$$"
     mkdir -p "$cache/kernel.$$"
-    (cd "$cache/kernel.$$" && apt-get -qq -o APT::Sandbox::User=root download "$package" && dpkg-deb -x ./*.deb . && rm ./*.deb) ||
+    (cd "$cache/kernel.$$" && "${BOTELLA_ONLINE:-env}" apt-get -qq -o APT::Sandbox::User=root download "$package" &&
+        dpkg-deb -x ./*.deb . && rm ./*.deb) ||
         { rm -rf "$cache/kernel.$$"; exit 77; }
     depmod -b "$cache/kernel.$$" "${package#linux-image-}"
     echo "${package#linux-image-}" >"$cache/kernel.$$/version"

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 dist_check_SCRIPTS += tests/model-based/test-fixed-seed.sh tests/model-based/test-second-site.sh
 SYSTEM_TESTS += tests/model-based/test-fixed-seed.sh tests/model-based/test-second-site.sh
-QUICK_SYSTEM_TESTS += tests/model-based/test-fixed-seed.sh
 dist_check_SCRIPTS += tests/model-based/test-balance.sh tests/model-based/test-full-volumes.sh
 SYSTEM_TESTS += tests/model-based/test-balance.sh tests/model-based/test-full-volumes.sh
 EXTRA_DIST += docs/internals/model-test.md tests/model-based/helpers.sh \

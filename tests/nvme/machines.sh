@@ -12,16 +12,17 @@ backports_fetch() (
     rm -rf "$kernel.new"
     mkdir -p "$kernel.new/apt/partial"
     cd "$kernel.new" || exit
-    apt-get update -qq
+    "${BOTELLA_ONLINE:-env}" apt-get update -qq
     # shellcheck disable=SC2016 # apt's own variables
     apt-get indextargets --format '$(REPO_URI) trixie-backports main' 'Label: Debian' |
         sed -n '1s,^,deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] ,p' >apt.list
     options=(-o "Dir::Etc::SourceList=$PWD/apt.list" -o Dir::Etc::SourceParts=-
         -o "Dir::State::Lists=$PWD/apt" -o "Dir::Cache=$PWD/apt" -o APT::Sandbox::User=root
         -o Acquire::Check-Valid-Until=false)
-    apt-get -qq "${options[@]}" update
+    "${BOTELLA_ONLINE:-env}" apt-get -qq "${options[@]}" update
     apt-cache "${options[@]}" depends --important --recurse linux-image-amd64 |
-        grep -E '^linux-[a-z]+-[0-9]' | xargs apt-get -qq "${options[@]}" download
+        grep -E '^linux-[a-z]+-[0-9]' |
+        xargs "${BOTELLA_ONLINE:-env}" apt-get -qq "${options[@]}" download
     for package in *.deb; do
         dpkg-deb --fsys-tarfile "$package" |
             tar -x --exclude={gpu,sound,media,wireless,ethernet,scsi,staging,usb,iio,hwmon,doc}

@@ -3,7 +3,6 @@ operations_tests = tests/operations/test-drain.sh tests/operations/test-lifecycl
 	tests/operations/test-drain-retry.sh tests/operations/test-standalone.sh \
 	tests/operations/test-join-many.sh
 SYSTEM_TESTS += $(operations_tests)
-QUICK_SYSTEM_TESTS += tests/operations/test-standalone.sh
 dist_check_SCRIPTS += $(operations_tests)
 
 check_PROGRAMS += tests/operations/short-certificate

@@ -4,5 +4,4 @@ trips_scripts = tests/trips/test-trips.sh tests/trips/test-trips-failover.sh \
 dist_check_SCRIPTS += $(trips_scripts) tests/trips/test-count.sh
 TESTS += tests/trips/test-count.sh
 SYSTEM_TESTS += $(trips_scripts)
-QUICK_SYSTEM_TESTS += tests/trips/test-trips.sh
 EXTRA_DIST += tests/trips/count.py tests/trips/limits.sh tests/trips/measure.sh bench/trips.sh

@@ -119,7 +119,6 @@ EXTRA_DIST += tests/vmfs/test-in-use.sh
 vmfs_quick_mount_tests = tests/vmfs/test-file-data.sh tests/vmfs/test-image-locks.sh tests/vmfs/test-umount.sh \
 	tests/vmfs/test-read-batch.sh tests/vmfs/test-copies.sh
 SYSTEM_TESTS += $(vmfs_quick_mount_tests)
-QUICK_SYSTEM_TESTS += $(vmfs_quick_mount_tests)
 EXTRA_DIST += $(vmfs_quick_mount_tests) tests/vmfs/mounts.sh
 
 SYSTEM_TESTS += tests/vmfs/test-libvirt.sh tests/vmfs/test-standalone.sh
@@ -135,7 +134,7 @@ EXTRA_DIST += tests/vmfs/bypass-guest.sh tests/vmfs/bypass-init.sh
 TESTS += tests/vmfs/test-partial-crash.sh
 LONG_TESTS += tests/vmfs/test-partial-crash.sh tests/vmfs/test-ageing
 EXTRA_DIST += tests/vmfs/test-partial-crash.sh
-tests/vmfs/test-partial-crash.log: tests/vmfs/test-snapshot-crash$(EXEEXT) tests/vmfs/test-clone$(EXEEXT)
+tests/vmfs/test-partial-crash.needs: tests/vmfs/test-snapshot-crash$(EXEEXT) tests/vmfs/test-clone$(EXEEXT)
 
 # Errors of the array, with the real lock layer.
 check_PROGRAMS += tests/vmfs/test-array-errors

@@ -104,5 +104,4 @@ tests_vmfs_fuzz_super_SOURCES = tests/vmfs/fuzz-super.c $(FUZZ_DRIVER) $(vmfs_sa
 tests_vmfs_fuzz_super_LDADD = $(VMFS_TEST_LIBS)
 
 SYSTEM_TESTS += tests/vmfs/test-repair-mounted.sh
-QUICK_SYSTEM_TESTS += tests/vmfs/test-repair-mounted.sh
 EXTRA_DIST += tests/vmfs/test-repair-mounted.sh

@@ -11,13 +11,12 @@ web_scripts = tests/web/test-http.sh tests/web/test-limits.sh tests/web/test-gue
 	tests/web/test-certificate.sh
 dist_check_SCRIPTS += $(web_scripts)
 SYSTEM_TESTS += $(web_scripts)
-QUICK_SYSTEM_TESTS += tests/web/test-http.sh
 EXTRA_DIST += tests/web/common.sh tests/web/corpus tests/web/lib.sh tests/web/websocket.pl
 EXTRA_DIST += $(addprefix tests/web/client/,.npmrc package.json package-lock.json story.ts)
 
 # The OpenAPI validator and generator.  Without them, test-client.sh is skipped.
 web_client_work = tests/web/client-work
-tests/web/test-client.log: $(web_client_work)/node_modules/.installed
+tests/web/test-client.log tests/web/test-client.needs: $(web_client_work)/node_modules/.installed
 $(web_client_work)/node_modules/.installed: tests/web/client/package-lock.json
 	@$(MKDIR_P) $(web_client_work)
 	@cp -f $(addprefix $(srcdir)/tests/web/client/,.npmrc package*.json) $(web_client_work)

@@ -24,14 +24,15 @@ unpack_kernel() {
 xen_fetch() (
     [[ ! -e $xen ]] || exit 0
     test_say "downloading Xen and Debian's kernel"
-    [[ $(depends_on linux-image-amd64 'linux-image-[0-9]') ]] || apt-get update -qq
+    [[ $(depends_on linux-image-amd64 'linux-image-[0-9]') ]] ||
+        "${BOTELLA_ONLINE:-env}" apt-get update -qq
     rm -rf "$xen.new"
     mkdir -p "$xen.new"
     cd "$xen.new" || exit
     {
         depends_on linux-image-amd64 'linux-image-[0-9].*-amd64$'
         depends_on xen-system-amd64 'xen-(hypervisor|utils)-[0-9]|xenstore|lib(xen|yajl|nl-|lzo)'
-    } | xargs apt-get -qq -o APT::Sandbox::User=root download
+    } | xargs "${BOTELLA_ONLINE:-env}" apt-get -qq -o APT::Sandbox::User=root download
     for package in *.deb; do
         dpkg-deb --fsys-tarfile "$package" |
             tar -x --exclude={gpu,sound,media,wireless,ethernet,infiniband,scsi,staging,usb,doc}

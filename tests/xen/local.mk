@@ -2,7 +2,6 @@
 xen_system_tests = tests/xen/test-hotplug.sh tests/xen/test-hotplug-faults.sh \
 	tests/xen/test-export.sh tests/xen/test-xen.sh
 SYSTEM_TESTS += $(xen_system_tests)
-QUICK_SYSTEM_TESTS += tests/xen/test-hotplug.sh
 EXTRA_DIST += $(xen_system_tests) tests/xen/corpus tests/xen/dom0-init.sh tests/xen/dom0.sh \
 	tests/xen/mock-xen.sh tests/xen/domains.sh tests/xen/transport.sh tests/xen/packages
 

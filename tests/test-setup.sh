@@ -1,0 +1,73 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# `./setup check` selects and resumes tests, and waits for apt.  Runs on a small tree of its own.
+set -euo pipefail
+source "${srcdir:?}/tests/cli/common.sh"
+need git
+begin setup
+export MAKEFLAGS='' PATH=$dir/bin:$PATH
+mkdir -p "$dir"/{bin,tree/{build,lab/debian,sites,vmfs,tests/{sites,base}}}
+cd "$dir/tree"
+cp -r "$srcdir"/{setup,build-aux} .
+chmod -R u+w .
+cp "$srcdir"/tests/{{run,queue,driver,watchdog,sandbox,select}.sh,folders.txt} tests/
+
+script() { printf '#!/bin/sh\n%s\n' "$2" | install /dev/stdin "$1"; }
+script ../bin/dpkg-query "test -e '$dir/missing' || echo '<installed>'"
+script configure :
+script build/config.status 'echo --enable-werror'
+script lab/kernel.sh 'kernel_fetch() { :; }'
+touch Makefile.in config.h.in lab/{lib.sh,packages,debian/packages} sites/send.c
+quick=(tests/base/test-one.sh tests/sites/test-quick.sh tests/test-tree.sh)
+long=tests/sites/test-long.sh
+for test in "${quick[@]}" $long; do script "$test" "test ! -e ${test##*/}.broken"; done
+cat >build/Makefile <<MAKEFILE
+abs_srcdir = $PWD
+QUICK_TIER = ${quick[*]}
+TESTS = \$(QUICK_TIER) $long
+all check: ; @:
+$(sed -n '/^%.needs:/,/^check-unit/p' "$srcdir/tests/tiers.mk")
+MAKEFILE
+echo /build/ >.gitignore
+git init -q -b main
+commit() { git add -A && git -c user.name=test -c user.email=test@example.org commit -qm test; }
+commit
+
+# selects TESTS ARGUMENT...
+selects() {
+    expect 0 "" ./setup check --list "${@:2}"
+    [[ $(xargs <"$dir/last.out") == "$1" ]] || fail "${*:2} does not select: $1"
+}
+
+echo "# folders"
+selects "$long ${quick[1]}" sites
+selects "${quick[*]::2}" tests/sites/ base --quick
+expect 2 "unknown test or folder 'site'" ./setup check site
+
+echo "# changes"
+selects "" --changed
+rm sites/send.c
+selects "${quick[*]:1}" --changed
+echo >>$long
+commit
+selects "$long ${quick[*]:1}" --changed HEAD~1
+touch vmfs/new.c
+selects "${quick[*]}" --changed
+expect 2 "is not a commit" ./setup check --changed absent
+
+echo "# a failed run is resumed, also after another one"
+touch build/test-one.sh.broken
+expect 1 "2 passed, 1 failed" ./setup check
+expect 0 "2 passed, 0 failed" ./setup check sites
+expect 1 "0 passed, 1 failed" ./setup check --failed
+rm build/test-one.sh.broken
+expect 0 "1 passed, 0 failed" ./setup check --failed
+expect 0 "no run has failed" ./setup check --failed
+
+echo "# apt's lock is waited for, but no other error"
+script ../bin/id 'echo 0'
+script ../bin/apt-get "! mkdir '$dir'/\$1 || { echo 'E: Could not get lock x' >&2; exit 100; }"
+touch ../missing
+expect 0 "waiting up to 20 minutes" ./setup build
+script ../bin/apt-get "echo 'E: Unable to locate package' >&2; exit 100"
+expect 1 "Unable to locate" ./setup build
