@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash disable=SC2154 # the rig sets the shared variables
+# shellcheck shell=bash disable=SC2154,SC2034 # variables shared with the rig
 # A mail server, a syslog server and a hook.
 
 need ss socat

@@ -3,7 +3,7 @@
 # What the console's tests and its benchmark share.  $builddir must be set.
 console_tests=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 export CONSOLE_WORK=${CONSOLE_WORK:-${builddir:?}/web/console/work}
-# shellcheck source=/dev/null
+# shellcheck source=tests/web/lib.sh
 . "$console_tests/../web/lib.sh"
 # shellcheck source=/dev/null
 . "$console_tests/../access/accounts.sh"

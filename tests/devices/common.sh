@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash disable=SC2154 # the rig sets the shared variables
+# shellcheck shell=bash disable=SC2154,SC2034 # variables shared with the rig
 # For the tests of the devices of the guest "web".
 [[ -c /dev/net/tun ]] || skip "needs /dev/net/tun"
+supervised=1
 add_bridges br0 br1
 
 # shown FILTER

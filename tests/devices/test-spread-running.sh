@@ -37,7 +37,7 @@ is_complete() {
     least=$(last_record)
     for n in 0 1; do
         file=$(image $n)
-        (($(count "$dir/a/${file#"$dir"/b-}" || :) >= least)) || fail "disk $n has lost records"
+        (($(count "$dir/a/${file#"$dir"/b/}" || :) >= least)) || fail "disk $n has lost records"
     done
 }
 

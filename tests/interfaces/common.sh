@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash disable=SC2154 # the rig sets the shared variables
+# shellcheck shell=bash disable=SC2154,SC2034 # variables shared with the rig
 # Hosts whose networks the real ifupdown configures.  Each has its own network and mount
 # namespaces, with an overlay on /etc, so this machine's network and /etc/network are out of reach.
 # Their NICs eno1 to eno3 are cables to the bridge "switch" in the test's own network namespace.
@@ -21,7 +21,7 @@ network_of() {
 # boot HOST: up to the network.  At first, eno1 has the address 10.0.0.N.
 boot() {
     local host=$1 n
-    root_of[$host]='' address_of[$host]=10.0.0.${host#h}
+    root_of["$host"]='' address_of["$host"]=10.0.0.${host#h}
     own_namespaces "$host"
     mkdir -p "$dir/$host/var-lib"
     within "$host" mount --bind "$dir/$host/var-lib" /var/lib

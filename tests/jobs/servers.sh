@@ -134,6 +134,7 @@ start_ftps() {
 }
 
 # [subsystem=COMMAND] start_sftp [SETTING...]
+# shellcheck disable=SC2120 # the arguments are optional
 start_sftp() {
     local key
     for key in host user; do

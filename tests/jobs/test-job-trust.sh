@@ -95,7 +95,6 @@ case_leftovers() {
     for one in l1 l2 l3 l4; do
         guest $one here tags=l
         echo notes >"$vms/$one/notes.txt"
-        started=$one
         a start $one >/dev/null
         a stop $one >/dev/null
     done

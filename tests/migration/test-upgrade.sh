@@ -153,4 +153,4 @@ mount_on h1 dirty.lun dirty
 diff -r "$srcdir/lock" "$dir/h1/dirty/lock"
 for guest in web data copy; do expect 0 "" on h3 stop $guest; done
 for volume in h1/dirty h{1,2,3}/here; do wait_until umount "$dir/$volume"; done
-for lun in lun dirty.lun; do wait_until "$builddir/fsck.botella" "$dir/$lun"; done
+for lun in here.lun dirty.lun; do wait_until "$builddir/fsck.botella" "$dir/$lun"; done

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # shellcheck shell=bash disable=SC2154,SC2034 # the files of the rig share variables
 # Volumes.  The LUN is the file $dir/LABEL.lun.  A host mounts it on $dir/HOST/LABEL, with the
-# process running[mount-HOST-LABEL].  $mount_options has more options for all mounts.
+# process running[mount-HOST-LABEL].  $mount_options has more options for all mounts.  With
+# supervised=1 they run in the background, where they can be restarted, and have no such process.
 
 declare -A zone_of
 
@@ -24,12 +25,17 @@ volume() {
 
 # mount_lun HOST LABEL [LAUNCHER...]: without waiting for botellad to notice.
 mount_lun() {
-    local root=$dir/$1 options zone=${zone_of[$2]-${rig_zone:-}}
+    local root=$dir/$1 options zone=${zone_of[$2]-${rig_zone:-}} foreground=-F
+    [[ -z ${supervised:-} ]] || foreground=
     options=host=${host_name_of[$1]},run-dir=$root/run/botella${zone:+,zone=$zone}
     options+=,hostid=$(sed -n 's/^uuid = //p' "$root/etc/botella/botella.conf")
     mkdir -p "$root/$2"
     spawn "mount-$1-$2" "$1" "${@:3}" "${build_of[$1]:-$builddir}/mount.botella" "$dir/$2.lun" \
-        "$root/$2" -F -o "$options${mount_options:+,$mount_options}"
+        "$root/$2" $foreground -o "$options${mount_options:+,$mount_options}"
+    if [[ -z $foreground ]]; then
+        wait "${running[mount-$1-$2]}" || fail "host $1 cannot mount $2"
+        unset "running[mount-$1-$2]"
+    fi
     vital[mount-$1-$2]=1
     wait_until mountpoint -q "$root/$2"
     unset "vital[mount-$1-$2]"
@@ -44,6 +50,7 @@ mount_volume() {
 # unmount_volume HOST LABEL
 unmount_volume() {
     wait_until umount "$dir/$1/$2"
+    [[ ${running[mount-$1-$2]:-} ]] || return 0
     wait "${running[mount-$1-$2]}" || fail "the mount of $2 on host $1 has exited with status $?"
     unset "running[mount-$1-$2]"
 }

@@ -4,6 +4,7 @@
 
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
+#include "vmfs/format/geometry.h"
 #include "vmfs/space/group.h"
 #include "vmfs/volume/recover.h"
 #include "vmfs/volume/resign.h"
