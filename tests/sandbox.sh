@@ -103,14 +103,19 @@ clean_up() {
             sleep 0.1
         done
     done
-    rm -rf --one-file-system "$private"
+    # The demo, the model and the torture test leave their evidence in a folder.
+    if ((status == 1)) && [[ $(find "$private" -path "$private/*tmp/botella-*/*") ]]; then
+        echo "The sandbox's /tmp and /var/tmp are kept in $private" >&2
+    else
+        rm -rf --one-file-system "$private"
+    fi
 }
 
 if [[ ${1:-} == --init ]]; then
     private=$2
     init "${@:3}"
 fi
-cpu_file=/dev/null weight=1 groups=() unified=''
+cpu_file=/dev/null weight=1 groups=() unified='' status=0
 [[ ${1:-} != --cpu-file ]] || { cpu_file=$2 && shift 2; }
 [[ ${1:-} != --weight ]] || { weight=$2 && shift 2; }
 (($#)) || { echo "usage: sandbox.sh [--cpu-file FILE] [--weight N] COMMAND..." >&2 && exit 2; }
@@ -125,4 +130,5 @@ trap clean_up EXIT
 (
     for group in "${groups[@]}"; do echo "$BASHPID" >"$group/cgroup.procs"; done
     exec "${namespaces[@]}" "$BASH" "$0" --init "$private" "$@" 9</proc/self/ns/net
-)
+) || status=$?
+(exit $status)

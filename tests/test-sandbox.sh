@@ -27,6 +27,10 @@ kill $first
 ! has_daemon || fail "a daemon has survived"
 diff <(echo "$before") <(state) || fail "something is left"
 
+echo "# the evidence of a failure is kept"
+expect 1 "are kept in" "$sandbox" install -D /dev/null /absent -t /tmp/botella-x
+ls /var/tmp/sandbox.*/tmp/botella-x/null
+
 echo "# downloads use the outer network"
 expect 0 "$(readlink /proc/self/ns/net)" \
     "$sandbox" sh -c '$BOTELLA_ONLINE readlink /proc/self/ns/net'

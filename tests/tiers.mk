@@ -83,8 +83,9 @@ QUICK_SYSTEM_TESTS = $(filter-out $(LONG_TESTS),$(SYSTEM_TESTS))
 QUICK_TIER = $(QUICK_UNIT_TESTS) $(QUICK_SYSTEM_TESTS)
 LONG_TIER = $(sort $(LONG_TESTS))
 RIG_TESTS = $(call tests_that_source,rig/rig)
-ASAN_TESTS = $(UNIT_TESTS) $(RIG_TESTS)
-QUICK_ASAN_TESTS = $(filter-out $(SLOW_UNDER_ASAN) $(LONG_TIER),$(ASAN_TESTS))
+QUICK_RIG_TESTS = $(filter-out $(LONG_TESTS),$(RIG_TESTS))
+ASAN_TESTS = $(UNIT_TESTS) $(QUICK_RIG_TESTS)
+QUICK_ASAN_TESTS = $(filter-out $(SLOW_UNDER_ASAN),$(QUICK_UNIT_TESTS)) $(QUICK_RIG_TESTS)
 QUICK_THREAD_TESTS = $(filter-out $(LONG_TESTS) $(SLOW_UNDER_TSAN),$(THREAD_TESTS))
 
 # The time limit of the test whose log is being made.  It only ends a test that hangs.

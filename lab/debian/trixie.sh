@@ -96,10 +96,6 @@ enter() {
         "LAB_TEST_NAME=${LAB_TEST_NAME:-t}13" ${CFLAGS:+"CFLAGS=$CFLAGS"} ./setup "$@"
 }
 
-# A test that kills botellad leaves its table in this machine's network namespace, and Debian 12's
-# nft crashes on a table that Debian 13's has made.
-lease_table() { chroot "$root" nft "$1" table bridge botella &>/dev/null; }
-
 case ${1:-} in
 --help | -h) usage; exit ;;
 --root) ;;
@@ -109,5 +105,4 @@ mkdir -p "$LAB_CACHE"
 [[ -d $root ]] || bootstrap
 [[ $1 != --root ]] || { echo "$root"; exit; }
 copy_source
-lease_table list || trap 'lease_table delete || :' EXIT
 enter "$@"

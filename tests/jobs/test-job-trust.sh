@@ -57,6 +57,7 @@ case_rename() {
 case_during_run() {
     guest m1 here tags=m && guest m2 slow tags=m && guest m3 here tags=m
     write_hook change <<HOOK
+a() { "$builddir/cli/botella" "\$@" --root "$dir/a"; }
 a rename m1 n1 && a rename m2 n2 && a create m2 memory=64M --volume slow && a delete m3 --yes
 HOOK
     expect 0 "" a backup run --tag m --to "$dir/target" --pre-hook "$dir/change" --json
@@ -255,8 +256,8 @@ case_retry() {
     guest r2 here
     wait_until log_has a again 'any(.state == "ok")'
     is "$(a backup ls --from "$dir/target" --json |
-        jq -c '[.points[] | select(.guest | test("^r")) | "\(.session) \(.guest)"] | sort')" '["x \
-            r1","x r2"]'
+        jq -c '[.points[] | select(.guest | test("^r")) | "\(.session) \(.guest)"] | sort')" \
+        '["x r1","x r2"]'
     wait_until no_alarm_says a "backup job again"
 }
 

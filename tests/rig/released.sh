@@ -29,7 +29,7 @@ build_release() {
         unset MAKEFLAGS MAKELEVEL srcdir builddir
         cd "$release_build" && autoreconf -i .. &&
             ../configure --prefix=/usr --sysconfdir=/etc --localstatedir=/var --runstatedir=/run \
-                --disable-console CFLAGS="-Og -g0" &&
+                --disable-console CFLAGS=-O2 &&
             make -j "$(nproc)" "${programs[@]}"
     ) >"$tree/build.log" 2>&1 || fail "$release does not build: $(tail -n 20 "$tree/build.log")"
     touch "$release_build/complete"

@@ -130,7 +130,7 @@ expect 0 "" a set runner boot.kernel=kernel
 expect 0 "" a snapshot create runner first
 expect 1 "there is no host c" a start runner --on c
 expect 3 "not mounted on host b" a start big --on b
-chmod 700 "$dir/b" # QEMU's user then cannot reach a vhost-user socket
+chmod 700 "$dir/b/run" # QEMU's user then cannot reach a vhost-user socket
 expect 0 "runner: running on b" a start runner --on b
 grep -q "runner: disk.0 uses backend file.*ermission denied" "$dir/b.log"
 expect 3 "runs on host b" a rename runner walker
