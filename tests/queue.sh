@@ -36,7 +36,11 @@ run_locked() {
     local lock mode=--shared
     [[ ${class_of[$1]:-} != alone ]] || mode=--exclusive
     exec {lock}</run
-    flock $mode "$lock"
+    # A test that runs tests itself is covered by its own lock.
+    if [[ -z ${BOTELLA_TEST_ID:-} ]] && ! flock --nonblock $mode "$lock"; then
+        echo "check: $1 waits for the tests of another run"
+        flock $mode "$lock"
+    fi
     run_test "$1" {lock}<&-
 }
 
