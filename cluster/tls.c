@@ -423,9 +423,10 @@ stream_write(void *transport, const void *from, size_t size)
         stream->half_written = size;
         return -EAGAIN;
     }
-    /* A server that refuses us sends an alert and closes.  Our write can fail before we have read that alert. */
+    /* A server that refuses us sends an alert and closes.  Our write can fail before we have read that alert: with
+     * EPIPE, or with ECONNRESET, for which GnuTLS has another code. */
     char byte;
-    if (n == GNUTLS_E_PUSH_ERROR && !stream->has_read && stream_read(stream, &byte, 1) == BOT_EAUTH)
+    if (map_error(stream, (int)n, &why) == -ECONNRESET && !stream->has_read && stream_read(stream, &byte, 1) == BOT_EAUTH)
         return BOT_EAUTH;
     return map_error(stream, (int)n, &why);
 }

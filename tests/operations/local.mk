@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-operations_tests = tests/operations/test-drain.sh tests/operations/test-lifecycle.sh \
+operations_tests = tests/operations/test-removed.sh \
+	tests/operations/test-drain.sh tests/operations/test-lifecycle.sh \
 	tests/operations/test-drain-retry.sh tests/operations/test-standalone.sh \
 	tests/operations/test-join-many.sh
 SYSTEM_TESTS += $(operations_tests)
