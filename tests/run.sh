@@ -26,7 +26,7 @@ trs_of() { echo "${1%.sh}.trs"; }
 read_lists() {
     local lists list word
     lists=$(make -rs --no-print-directory named-{abs_srcdir,TESTS,LONG_TIER,TEST_HELPERS} \
-        named-{SYSTEM,BUSY,ALONE}_TESTS ${BOTELLA_WITHOUT:+"named-$BOTELLA_WITHOUT"})
+        named-{BUSY,ALONE}_TESTS ${BOTELLA_WITHOUT:+"named-$BOTELLA_WITHOUT"})
     while read -r list word; do
         [[ $word ]] || continue
         listed[$list $word]=1
@@ -60,7 +60,7 @@ in_order() {
     local test seconds rank
     for test in "${tests[@]}"; do
         seconds=$(sed -n 's/^:duration: //p' "${test%.sh}.trs" 2>/dev/null) || :
-        ! is_in SYSTEM_TESTS "$test" && ! is_in LONG_TIER "$test" || seconds=${seconds:-60}
+        [[ $test != *.sh ]] && ! is_in LONG_TIER "$test" || seconds=${seconds:-60}
         case ${class_of[$test]:-} in busy) rank=2 ;; alone) rank=0 ;; *) rank=1 ;; esac
         echo "$rank ${seconds:-0} $test"
     done | LC_ALL=C sort -s -k1,1nr -k2,2nr | cut -d' ' -f3
