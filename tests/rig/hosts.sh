@@ -10,10 +10,11 @@ declare -A address_of=() host_name_of ca_of namespaces_of
 
 # within HOST COMMAND...: in its namespaces, if it has any.
 within() { ${namespaces_of[$1]:-} "${@:2}"; }
-# on HOST ARGUMENT...: the command botella.
+# on HOST ARGUMENT...: the command botella.  A leak check would take a third of its time.
 on() {
     local root=${root_of[$1]-$dir/$1}
-    within "$1" "${build_of[$1]:-$builddir}/cli/botella" "${@:2}" ${root:+--root "$root"}
+    LSAN_OPTIONS=detect_leaks=0 \
+        within "$1" "${build_of[$1]:-$builddir}/cli/botella" "${@:2}" ${root:+--root "$root"}
 }
 a() { on a "$@"; }
 b() { on b "$@"; }
