@@ -118,7 +118,6 @@ lint_file() {
         exec 2>&1
         if [[ $1 == c ]]; then
             [[ -z $fix ]] || clang-format -i "$2" || status=1
-            clang-format --dry-run --Werror --ferror-limit=3 "$2" || status=1
             run_clang_tidy "$2" || status=1
         elif [[ $1 == python ]]; then
             flake8 --isolated --max-line-length="$COLUMNS_MAX" "$2" || status=1
@@ -158,7 +157,7 @@ flags=$(make -C "$build" -rs --no-print-directory print-lint-flags)
 mapfile -t compiler_flags <<<"$flags"
 
 # The loop waits for its oldest job, so with one job per core a slow file would leave cores idle.
-checked=0 skipped=0 running=() jobs_max=$((2 * $(nproc)))
+checked=0 skipped=0 running=() c_files=() jobs_max=$((2 * $(nproc)))
 for file in "${files[@]}"; do
     [[ $scope != --changed || ${changed[$file]:-} ]] || continue
     if [[ ${exempt[$file]:-} ]]; then
@@ -168,6 +167,7 @@ for file in "${files[@]}"; do
     language=$(language_of "$file")
     [[ $language ]] || continue
     [[ $language != python ]] || note_typed "$file"
+    [[ $language != c ]] || c_files+=("$file")
     if ((${#running[@]} >= jobs_max)); then
         wait "${running[0]}" || failed=1
         running=("${running[@]:1}")
@@ -179,6 +179,9 @@ done
 for job in "${running[@]}"; do
     wait "$job" || failed=1
 done
+# One process for all, as it takes longer to start than to check a file.
+((${#c_files[@]} == 0)) ||
+    clang-format --dry-run --Werror --ferror-limit=3 "${c_files[@]}" 2>&1 || failed=1
 for folder in "${!typed[@]}"; do
     (cd "$folder" && mypy --cache-dir=/dev/null --no-error-summary --show-absolute-path) || failed=1
 done

@@ -4,7 +4,7 @@
 # $(call scripts,FOLDER,NAME...) and $(call tests_that_source,FOLDER/NAME)
 scripts = $(patsubst %,tests/$(1)/test-%.sh,$(2))
 tests_that_source = \
-	$(shell cd $(srcdir) && grep -l '^source .*/$(1).sh' $(filter %.sh,$(SYSTEM_TESTS)))
+	$(shell cd $(srcdir) && grep -l '^source .*/$(1).sh' $(filter %.sh,$(TESTS)))
 
 # Exhaustive searches, stress tests, and runs against slow iSCSI targets or many QEMU processes.
 LONG_TESTS += \
@@ -83,9 +83,10 @@ QUICK_SYSTEM_TESTS = $(filter-out $(LONG_TESTS),$(SYSTEM_TESTS))
 QUICK_TIER = $(QUICK_UNIT_TESTS) $(QUICK_SYSTEM_TESTS)
 LONG_TIER = $(sort $(LONG_TESTS))
 RIG_TESTS = $(call tests_that_source,rig/rig)
-QUICK_RIG_TESTS = $(filter-out $(LONG_TESTS),$(RIG_TESTS))
-ASAN_TESTS = $(UNIT_TESTS) $(QUICK_RIG_TESTS)
-QUICK_ASAN_TESTS = $(filter-out $(SLOW_UNDER_ASAN),$(QUICK_UNIT_TESTS)) $(QUICK_RIG_TESTS)
+# Sanitized builds have no console.  CI runs these tests only under the address sanitizer.
+ASAN_RIG_TESTS = $(filter-out $(LONG_TESTS) tests/console/%,$(RIG_TESTS))
+ASAN_TESTS = $(sort $(UNIT_TESTS) $(ASAN_RIG_TESTS))
+QUICK_ASAN_TESTS = $(sort $(filter-out $(SLOW_UNDER_ASAN),$(QUICK_UNIT_TESTS)) $(ASAN_RIG_TESTS))
 QUICK_THREAD_TESTS = $(filter-out $(LONG_TESTS) $(SLOW_UNDER_TSAN),$(THREAD_TESTS))
 
 # The time limit of the test whose log is being made.  It only ends a test that hangs.
