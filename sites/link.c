@@ -312,6 +312,8 @@ int
 site_link_ask(struct site_link *link, json_t *message, const json_t **ret_answer)
 {
     const json_t *answer;
+    if (ret_answer)
+        *ret_answer = NULL;
     int error = site_link_send(link, message, NULL, 0);
     return error ? error : site_link_receive(link, ret_answer ? ret_answer : &answer);
 }
