@@ -428,15 +428,17 @@ int
 vmfs_space_wait(struct vmfs_volume *vol)
 {
     uint64_t began_ms = clock_now_ms(), floor = MAX_OF(floor_met, (uint64_t)GROUPS_FLOOR_CLUSTERS);
-    bool freeing = false;
+    bool freeing = false, reserved = false;
     floor_met = 0;
     for (;;) {
         freeing = freeing || somebody_is_freeing(vol);
+        /* Once is enough: a group that another host did not hand over counts as full until it is read again. */
+        reserved = reserved || has_reserve_above(vol, floor);
         bool better = wait_for_rounds(vol->groups, floor);
         int failed = atomic_load(&vol->failed);
         if (failed || better)
             return failed;
-        uint64_t patience_ms = has_reserve_above(vol, floor) ? SPACE_RESERVE_MS : freeing ? SPACE_PATIENCE_MS : SPACE_FULL_MS;
+        uint64_t patience_ms = reserved || has_reserve_above(vol, floor) ? SPACE_RESERVE_MS : freeing ? SPACE_PATIENCE_MS : SPACE_FULL_MS;
         if (clock_now_ms() - began_ms >= array_time_scale(patience_ms))
             return -ENOSPC;
         clock_sleep_ms(SPACE_LOOK_MS);
