@@ -111,6 +111,12 @@ vmfs_lock_end(struct vmfs_volume *vol, struct vmfs_lock *lock, enum vmfs_lock_wa
 }
 
 bool
+vmfs_lock_is_cached(struct vmfs_volume *vol, struct vmfs_lock *lock)
+{
+    return vmfs_lock_is_held(vol, lock);
+}
+
+bool
 vmfs_lock_is_held(struct vmfs_volume *vol, struct vmfs_lock *lock)
 {
     (void)vol, (void)lock;

@@ -150,7 +150,7 @@ ram_carry_out(struct ram_lun *ram, struct lun_io *io)
 static _Thread_local char this_thread;      /* its address identifies the thread */
 
 static void
-ram_call(struct ram_lun *ram)
+ram_call(struct ram_lun *ram, uint64_t offset)
 {
     pthread_mutex_lock(&ram->mutex);
     bool counts = !ram->call_thread || ram->call_thread == &this_thread;
@@ -159,6 +159,7 @@ ram_call(struct ram_lun *ram)
     pthread_mutex_unlock(&ram->mutex);
     if (!now)
         return;
+    ram->call_offset = offset;
     ram->call(ram->call_arg);
     SCOPED_LOCK(&ram->mutex);
     ram->calling = false;
@@ -227,7 +228,7 @@ ram_loses(struct ram_lun *ram, const struct lun_io *io)
 static int
 ram_perform(struct ram_lun *ram, struct lun_io *io)
 {
-    ram_call(ram);
+    ram_call(ram, io->offset);
     SCOPED_LOCK(&ram->mutex);
     ram->io_count++;
     if (ram_loses(ram, io))

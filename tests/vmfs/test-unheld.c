@@ -3,6 +3,7 @@
 #include "tests/test.h"
 
 #include "base/clock.h"
+#include "lock/record.h"
 #include "tests/vmfs/mount_fixture.h"
 #include "vmfs/data/unheld.h"
 
@@ -195,6 +196,49 @@ test_guest_restarts_during_reads(void **state)
         assert_int_equal(readers[i].result, BLOCK);
 }
 
+static void
+write_first_block(struct world *w, uint8_t value)
+{
+    _Alignas(BLOCK) uint8_t block[BLOCK];
+    assert_int_equal(vmfs_write(w->own_disk, 0, memset(block, value, BLOCK), BLOCK), BLOCK);
+}
+
+static void
+delete_and_overwrite(void *arg)
+{
+    struct world *w = arg;
+    struct lock_record record;
+    if (!lock_record_decode(w->ram->image + w->ram->call_offset, w->ram->call_offset, &record))
+        return; /* the fake lockspace has its mutex now */
+    assert_int_equal(vmfs_snapshot_delete(w->own_disk, "s"), 0);
+    assert_int_equal(vmfs_snapshot_reap(w->own_disk), 0);
+    write_first_block(w, 'n');
+}
+
+/* Before each command of a read in turn. */
+static void
+test_snapshot_is_deleted_during_a_read(void **state)
+{
+    struct world *w = *state;
+    struct reader *r = &readers[0];
+    unsigned failed = 0;
+    w->ram->direct = true;
+    for (uint64_t n = 1, reads = 1; n <= reads; n++) {
+        write_first_block(w, 'o');
+        assert_int_equal(vmfs_snapshot_take(w->own_disk, "s", &r->io.snapshot), 0);
+        assert_int_equal(vmfs_snapshot_settle(w->own_disk), 0);
+        ram_lun_call_in(w->ram, n, delete_and_overwrite, w);
+        uint64_t before = ram_lun_thread_reads();
+        ssize_t result = vmfs_io_run(&r->io);
+        reads = n == 1 ? ram_lun_thread_reads() - before : reads;
+        ram_lun_call_in(w->ram, 0, NULL, NULL);
+        assert_true(result == -ENOENT || (result == BLOCK && r->data[0] == 'o'));
+        failed += result < 0;
+        assert_int_equal(vmfs_snapshot_delete(w->own_disk, "s"), result < 0 ? -ENOENT : 0);
+    }
+    assert_true(failed > 2);
+}
+
 int
 main(void)
 {
@@ -203,6 +247,7 @@ main(void)
         cmocka_unit_test_setup_teardown(test_each_read_gets_its_own_length, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_failed_read_fails_no_other, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_guest_restarts_during_reads, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_snapshot_is_deleted_during_a_read, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -390,6 +390,12 @@ seek_in(const struct vmfs_tree *tree, void *arg)
     return 0;
 }
 
+static int
+seek_confirmed(const struct vmfs_tree *tree, void *arg)
+{
+    return vmfs_snap_confirm(tree, ((const struct seek *)arg)->snapshot, seek_in(tree, arg));
+}
+
 int
 vmfs_seek(struct vmfs_inode *inode, uint64_t offset, int whence, uint64_t *ret_offset)
 {
@@ -403,7 +409,7 @@ vmfs_snapshot_seek(struct vmfs_inode *inode, uint32_t epoch, uint64_t offset, in
     if (whence != SEEK_DATA && whence != SEEK_HOLE)
         return -EINVAL;
     int err;
-    while (!(err = vmfs_inode_read(inode, seek_in, &seek)) && seek.is_partial)
+    while (!(err = vmfs_inode_read(inode, seek_confirmed, &seek)) && seek.is_partial)
         seek.offset = seek.found;
     if (err == -ENXIO && !seek.data && seek.offset > offset) {          /* it was truncated meanwhile */
         seek.found = seek.offset;

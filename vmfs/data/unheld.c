@@ -84,7 +84,10 @@ read_batch(const struct vmfs_tree *tree, void *arg)
     sem_destroy(&finished);
     if (!at_end)
         vmfs_lock_loaded(tree->vol, tree->lock);
+    uint32_t confirmed = 0;
     for (read = batch->reads; read; read = read->next) {
+        if (read->io->snapshot != confirmed)
+            err = vmfs_snap_confirm(tree, confirmed = read->io->snapshot, err);
         if (!err)
             err = read->io->error;
         end_read(read->io, !err);

@@ -253,6 +253,23 @@ vmfs_inode_read(struct vmfs_inode *inode, vmfs_reader *reader, void *arg)
     return vmfs_inode_read_within(inode, reader, arg, vmfs_inodes_lock_timeout(inode->vol));
 }
 
+/* The owner writes a deletion home before it reuses anything (vmfs/inode/reclaim.c). */
+int
+vmfs_snap_confirm(const struct vmfs_tree *tree, uint32_t epoch, int result)
+{
+    struct vmfs_tree now = *tree;
+    struct vmfs_disk_snapshot snapshot;
+    uint64_t block = tree->inode->block;
+    if (!epoch || vmfs_lock_is_cached(tree->vol, tree->lock))
+        return result;
+    int err = vmfs_tree_get(tree, block, VMFS_BLOCK_INODE, block - 1, &now.inode);
+    if (err)
+        return err;
+    err = now.inode->inode->generation == tree->inode->inode->generation ? vmfs_snap_find(&now, NULL, epoch, &snapshot) : -ENOENT;
+    vmfs_buf_put(tree->vol, now.inode);
+    return err ? err : result;
+}
+
 #define SPACE_TRIES 4u
 #define ROOM_TRIES 64u      /* with a recycle bin: other writers may take the space first */
 

@@ -159,6 +159,9 @@ typedef int vmfs_changer(struct vmfs_tx *tx, const struct vmfs_tree *tree, void 
 int vmfs_inode_read(struct vmfs_inode *inode, vmfs_reader *reader, void *arg) BOT_CHECK_RESULT;
 /* The same with a time-out of its own for the lock: -EBUSY. */
 int vmfs_inode_read_within(struct vmfs_inode *inode, vmfs_reader *reader, void *arg, uint32_t timeout_ms) BOT_CHECK_RESULT;
+/* To be called after a snapshot's map or data was read, with the 'result' of that, which it returns; an 'epoch' of 0 is no snapshot.  If another
+ * host has the file, it may have deleted the snapshot and reused its space meanwhile: then -ENOENT. */
+int vmfs_snap_confirm(const struct vmfs_tree *tree, uint32_t epoch, int result) BOT_CHECK_RESULT;
 /* Runs 'changer' under a WRITE access in one transaction, which is aborted when it returns an error. */
 int vmfs_inode_change(struct vmfs_inode *inode, vmfs_changer *changer, void *arg) BOT_CHECK_RESULT;
 /* The same for who has begun the lock for WRITE himself. */

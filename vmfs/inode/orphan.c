@@ -127,18 +127,32 @@ free_block(struct vmfs_tx *tx, struct vmfs_buf *buf, __le64 *field)
     return 0;
 }
 
-/* Deletes snapshots until there is none, or only such as clones need. */
+/* '*arg' (bool): there was one. */
 static int
-shrink_snapshots(struct vmfs_tx *tx, const struct vmfs_tree *tree, bool *more)
+delete_snapshot(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *arg)
 {
     struct vmfs_disk_snapshot snapshot;
     int err = vmfs_snap_nth(tree, 0, &snapshot);
-    if (err == 0)
-        err = vmfs_snap_delete(tx, tree, le32toh(snapshot.epoch));
-    else if (err == -ENOENT)
-        return vmfs_snap_reap(tx, tree, more);
-    *more = true;
-    return err;
+    *(bool *)arg = err == 0;
+    return err == -ENOENT ? 0 : err ? err : vmfs_snap_delete(tx, tree, le32toh(snapshot.epoch));
+}
+
+static int
+has_snapshots(const struct vmfs_tree *tree, void *arg)
+{
+    *(bool *)arg = S_ISREG(le32toh(tree->inode->inode->mode)) && tree->inode->inode->snapshot_count;
+    return 0;
+}
+
+/* Other hosts must see them deleted before their space is freed (vmfs_snap_confirm()). */
+static int
+delete_snapshots(struct vmfs_inode *inode)
+{
+    bool any = false;
+    int err = vmfs_inode_read(inode, has_snapshots, &any);
+    for (bool found = any; !err && found;)
+        err = vmfs_inode_change(inode, delete_snapshot, &found);
+    return err || !any ? err : vmfs_snapshot_settle(inode);
 }
 
 /* One transaction's worth of giving back what the inode has. '*arg' (bool): there is more to do. */
@@ -154,7 +168,7 @@ shrink(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *arg)
         return -EEXIST;
     if (S_ISREG(le32toh(disk->mode))) {
         if (disk->snapshot_count)
-            err = shrink_snapshots(tx, tree, more);
+            err = vmfs_snap_reap(tx, tree, more);
         if (!err && !*more)
             err = vmfs_extents_punch(tx, tree, 0, UINT64_MAX, &left);
         *more = *more || left > 0;
@@ -211,6 +225,8 @@ destroy(struct vmfs_orphans *orphans, uint64_t number, uint32_t generation)
     vmfs_inode_close_gate(inode);
     if (!err)
         err = vmfs_inode_read(inode, look_for_more, &more);
+    if (!err && more)
+        err = delete_snapshots(inode);
     while (!err && more && !orphans->quit)
         err = vmfs_inode_change(inode, shrink, &more);
     vmfs_gate_open(&inode->gate);

@@ -78,7 +78,8 @@ reap(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *arg)
 }
 
 /* What only the file has in the end is written in place.  So it must be durable before that the snapshot was deleted: a crash would bring it
- * back with what was written since.  Another one may be deleted at any time, so this is looked after for each. */
+ * back with what was written since.  Another one may be deleted at any time, so this is looked after for each.  It must be at home too,
+ * where other hosts that read the snapshot look for it (vmfs_snap_confirm()). */
 static int
 reap_until(struct vmfs_inode *inode, const atomic_bool *quit)
 {
@@ -90,6 +91,8 @@ reap_until(struct vmfs_inode *inode, const atomic_bool *quit)
             vmfs_fold_after(inode, reaping.gone);
         if (!err && reaping.next && reaping.next != reaping.gone) {
             err = vmfs_sync(inode->vol, 0);
+            if (!err)
+                err = vmfs_snapshot_settle(inode);
             reaping.gone = reaping.next;
         }
     } while (!err && reaping.next && !(quit && *quit));

@@ -166,6 +166,13 @@ diff(const struct vmfs_tree *tree, void *arg)
     return 0;
 }
 
+static int
+diff_confirmed(const struct vmfs_tree *tree, void *arg)
+{
+    const struct diff *args = arg;
+    return vmfs_snap_confirm(tree, args->to, vmfs_snap_confirm(tree, args->from, diff(tree, arg)));
+}
+
 int
 vmfs_snapshot_diff(struct vmfs_inode *inode, uint32_t from, uint32_t to, uint64_t offset, struct vmfs_range_bytes *ranges,
                    unsigned max, unsigned *ret_count, uint64_t *ret_next)
@@ -175,7 +182,7 @@ vmfs_snapshot_diff(struct vmfs_inode *inode, uint32_t from, uint32_t to, uint64_
         return -EINVAL;
     do {
         args.before = args.now;
-        int err = vmfs_inode_read(inode, diff, &args);
+        int err = vmfs_inode_read(inode, diff_confirmed, &args);
         if (err)
             return err;
     } while (args.now.next != UINT64_MAX && !args.now.is_full);
