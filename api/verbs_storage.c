@@ -253,6 +253,8 @@ const struct api_verb api_storage_verbs[] = {
             OPT("verdict", "absent with --clean", ENUM("safe", "unsafe", "incomplete")),
             KEY("source", "the LUN, as it was named", STRING),
             KEY("time_ms", "when the test began", INTEGER),
+            OPT("fencing", "the fencing method, and the failover time that follows", STRING),
+            OPT("fence_pause_ms", "the slowest write of another host during a fence", INTEGER),
             KEY("lun", "what the LUN reports", OBJECT(
                 KEY("vendor", "of the array", STRING),
                 KEY("product", "its model", STRING),
@@ -287,7 +289,7 @@ const struct api_verb api_storage_verbs[] = {
         .params = {
             ARG("source", "SOURCE", "iSCSI URL, block device or file"),
             SWITCH("force", "even if the LUN is not empty"),
-            SWITCH("apply", "raise the unmounted volume on it from fence = time to fence = pr"),
+            SWITCH("apply", "let the unmounted volume on it fence as well as the LUN can"),
             ISCSI_OPTIONS,
         },
         .result = OBJECT(
@@ -299,7 +301,7 @@ const struct api_verb api_storage_verbs[] = {
             KEY("reserve6", "RESERVE(6) works", BOOLEAN),
             KEY("pr_type", "the persistent reservation type that works", INTEGER),
             KEY("preempt_abort", "PREEMPT AND ABORT works", BOOLEAN),
-            KEY("fence_needs_reset", "fencing needs a LUN reset", BOOLEAN),
+            KEY("fence_needs_reset", "PREEMPT AND ABORT is not enough, so a fence waits", BOOLEAN),
             KEY("fence_wait_ms", "time to wait after fencing", INTEGER),
             KEY("aptpl", "registrations survive a power loss", BOOLEAN),
             KEY("registrations_end", "registrations end with their session", BOOLEAN),

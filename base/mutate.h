@@ -25,6 +25,8 @@
     X(SAME_GENERATION, "same-generation", "a slot is freed in the same generation")                                     \
     X(TOKEN_REUSED, "token-reused", "every attempt to change a lock has the same token")                                \
     X(NO_ABORT, "no-abort", "preempted, but what the victim has under way is not ended")                                \
+    X(NO_DRAIN, "no-drain", "a fence does not wait for the commands that the array had admitted")                       \
+    X(LOST_AT_ONCE, "lost-at-once", "a write that the kernel has resent on another path completes at once")             \
     X(OLD_KEYS_STAY, "old-keys-stay", "a restarted daemon leaves the keys of its last incarnation")                     \
     X(JOINS_AS_SLOT, "joins-as-slot", "who joins registers the key of the slot that it wants")                          \
     X(NOT_ALONE, "not-alone", "a daemon begins while the kernel has writes of the last one")                             \

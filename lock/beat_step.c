@@ -2,6 +2,7 @@
 #include "lock/beat_step.h"
 
 #include "base/mutate.h"
+#include "base/scope.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -61,7 +62,14 @@ beat_has_slot(const struct beat_state *state)
     return state->config.self.slot != LOCK_SLOT_NONE;
 }
 
-/* What we saw before is worth nothing any more: everybody gets all its time again. */
+/* It has had all the time that an outage could excuse (timeouts.h, 3). */
+static bool
+beat_is_overdue(const struct beat_state *state, const struct beat_peer *peer)
+{
+    return peer->observed_ns >= state->config.dead_ns + state->config.grace_ns;
+}
+
+/* The others may have had the same trouble: they get time again. */
 static void
 beat_start_anew(struct beat_state *state, uint64_t now_ns)
 {
@@ -70,6 +78,8 @@ beat_start_anew(struct beat_state *state, uint64_t now_ns)
     state->streak_since_ns = now_ns;
     for (unsigned i = 0; i < state->config.slot_count; i++) {
         state->peers[i].still_since_ns = now_ns;
+        if (beat_is_overdue(state, &state->peers[i]))
+            continue;
         state->peers[i].due_since_ns = 0;
         if (state->peers[i].phase == BEAT_DUE)
             beat_move(&state->peers[i], BEAT_LATE);
@@ -132,7 +142,7 @@ beat_may_recover(const struct beat_state *state, unsigned slot, uint32_t generat
         return false;
     if (peer->state.state == LOCK_SLOT_RECOVERING)
         return beat_recoverer_is_over(state, &peer->state);
-    if (config->network_counts && peer->forced_generation == generation)
+    if ((config->network_counts && peer->forced_generation == generation) || beat_is_overdue(state, peer))
         return true;
     if (peer->away && now_ns - state->resumed_ns < config->grace_ns && !MUTATE(NO_GRACE))
         return false;
@@ -141,7 +151,8 @@ beat_may_recover(const struct beat_state *state, unsigned slot, uint32_t generat
     if (still_ns >= config->dead_ns && good_ns >= config->dead_ns)
         return true;
     bool silent = peer->silent && now_ns < peer->silent_until_ns;
-    return config->network_counts && silent && still_ns >= config->suspect_ns && good_ns >= config->suspect_ns;
+    bool suspect = (config->network_counts && silent) || peer->observed_ns >= config->dead_ns;
+    return suspect && still_ns >= config->suspect_ns && good_ns >= config->suspect_ns;
 }
 
 bool
@@ -177,7 +188,7 @@ beat_judge_peer(struct beat_state *state, unsigned slot, uint64_t now_ns, struct
     const struct beat_config *config = &state->config;
     uint32_t generation = peer->state.generation;
     if (peer->phase == BEAT_ALIVE) {
-        bool late = beat_still_ns(state, peer) >= config->suspect_ns;
+        bool late = beat_still_ns(state, peer) >= config->suspect_ns || beat_is_overdue(state, peer);
         if (peer->state.state != LOCK_SLOT_RECOVERING && !late)
             return;
         beat_move(peer, BEAT_LATE);
@@ -249,6 +260,7 @@ static void
 beat_on_renewed(struct beat_state *state, uint64_t start_ns, uint64_t now_ns, struct beat_out *out)
 {
     assert(start_ns <= now_ns);
+    state->renewed = true;
     if (!MUTATE(LEASE_COMES_BACK))
         beat_check_lease(state, now_ns, out);   /* a renewal that ends after the lease comes too late */
     if (!state->lost && start_ns > state->lease_start_ns)
@@ -295,7 +307,8 @@ beat_see_absent(const struct beat_state *state, struct beat_peer *peer, unsigned
 static void
 beat_see_moving(struct beat_peer *peer, unsigned slot, uint64_t now_ns, bool by_beat, struct beat_out *out)
 {
-    peer->still_since_ns = now_ns;
+    peer->still_since_ns = peer->counted_ns = now_ns;
+    peer->observed_ns = 0;
     if (by_beat)
         peer->moved_ns = now_ns;
     if (peer->state.state == LOCK_SLOT_RECOVERING)
@@ -347,7 +360,8 @@ beat_see_peer(struct beat_state *state, const struct beat_sight *sight, unsigned
     if (!same_life) {
         beat_move(peer, BEAT_ALIVE);
         peer->matches = false;
-        peer->still_since_ns = now_ns;
+        peer->still_since_ns = peer->counted_ns = now_ns;
+        peer->observed_ns = 0;
         beat_out(out, BEAT_ACT_JOINED, slot, seen->generation, 0);
     } else if (restarted) {
         peer->matches = false;
@@ -356,12 +370,31 @@ beat_see_peer(struct beat_state *state, const struct beat_sight *sight, unsigned
     beat_see_beat(peer, sight, slot, now_ns, out);
 }
 
+/* What the time from 'from_ns' to the start of a good scan counts for. */
+static uint64_t
+beat_credit_ns(const struct beat_state *state, uint64_t from_ns, uint64_t start_ns)
+{
+    return state->renewed && start_ns > from_ns ? MIN_OF(start_ns - from_ns, state->config.gap_ns) : 0;
+}
+
+static void
+beat_add_up(struct beat_state *state, uint64_t start_ns)
+{
+    state->observed_ns += beat_credit_ns(state, state->looked_ns, start_ns);
+    for (struct beat_peer *peer = state->peers; peer < state->peers + state->config.slot_count; peer++) {
+        peer->observed_ns += state->suspended_ns ? 0 : beat_credit_ns(state, peer->counted_ns, start_ns);
+        peer->counted_ns = MAX_OF(peer->counted_ns, start_ns);
+    }
+    state->renewed = false;
+}
+
 static void
 beat_on_scanned(struct beat_state *state, const struct beat_event *event, uint64_t now_ns, struct beat_out *out)
 {
     /* From the end of the scan before to the start of this one nobody looked; the scan itself may have been slow too. */
     if (state->scanned_ns == 0 || now_ns - state->scanned_ns > state->config.gap_ns)
         beat_start_anew(state, now_ns);
+    beat_add_up(state, event->start_ns);
     state->scanned_ns = now_ns;
     state->looked_ns = event->start_ns;
     bool whole = true;

@@ -55,6 +55,7 @@ struct beat_peer {
     bool matches;                       /* BEAT is of STATE's generation and incarnation */
     uint64_t sequence;                  /* the highest of this incarnation */
     uint64_t still_since_ns;            /* WE see it stand still since then, without a gap in what we see */
+    uint64_t counted_ns, observed_ns;   /* up to then we saw the same BEAT for so long in all, gaps left out */
     uint64_t moved_ns;                  /* when we saw it move; 0: never */
     bool silent;                        /* the network says so */
     uint64_t silent_until_ns;           /* and that counts so long */
@@ -72,6 +73,8 @@ struct beat_state {
     uint64_t lapsed_ns;                 /* when it did last */
     bool expired;                       /* and it was not renewed since */
     uint64_t streak_since_ns;           /* our own I/O is good since then */
+    uint64_t observed_ns;               /* and has been good for so long in all */
+    bool renewed;                       /* since the last scan */
     uint64_t scanned_ns, looked_ns;     /* end and start of the last good scan; 0: none yet */
     uint64_t whole_ns;                  /* start of the last one in which every STATE could be read; 0: none yet */
     struct beat_peer peers[LOCK_SLOTS_MAX];

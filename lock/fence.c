@@ -295,7 +295,12 @@ ls_fence_preempt(struct lockspace *ls, uint64_t victim, bool abort)
     }
     ls->preempted_since_ns = abort ? 0 : ls->expelled_ns;
     ls->fence_was_late = ls->fence_was_late || abort;       /* nothing keeps it from meeting what is under way */
-    return ls_fence_run(ls, ls->beat_queue, abort ? LUN_PR_PREEMPT_ABORT : LUN_PR_PREEMPT, &pr, ls_fence_wait);
+    if (abort && !ls->lun->info.is_lio) {
+        int r = ls_fence_run(ls, ls->beat_queue, LUN_PR_PREEMPT_ABORT, &pr, ls_fence_wait);
+        if ((r != -EINVAL && r != -EOPNOTSUPP) || lock_abort_suffices(&ls->geometry, &ls->lun->info))
+            return r;
+    }
+    return ls_fence_run(ls, ls->beat_queue, LUN_PR_PREEMPT, &pr, ls_fence_wait);
 }
 
 /* Also what is left of a join that was not finished, and of our last daemon. */
@@ -399,14 +404,6 @@ ls_fence_leave(struct lockspace *ls)
     return ls_fence_register(ls, 0, ls_fence_wait);
 }
 
-int
-ls_fence_reset(struct lockspace *ls)
-{
-    struct lun_io io = { .op = LUN_RESET };
-    int r = lun_run(ls->beat_queue, &io);
-    return r < 0 && r != BOT_EATTENTION ? r : 0;
-}
-
 static unsigned
 fence_count(const uint64_t *keys, unsigned count, uint64_t key)
 {
@@ -469,22 +466,6 @@ ls_fence_clean(struct lockspace *ls)
         failures += r < 0 || old == last;       /* the list tells */
     }
     return -EIO;
-}
-
-int
-ls_fence_end_own(struct lockspace *ls)
-{
-    const struct lock_geometry *g = &ls->geometry;
-    /* Where nothing can be taken from it, a path of our last daemon that is cut now may still hold a write of its, which no login of
-     * ours has ended: it lands within W or not at all (timeouts.h, 5). */
-    if (g->fence == LOCK_FENCE_TIME && ls->lun->info.path_count > 1)
-        ls_sleep(ls, g->fence_wait_ms);
-    if (!ls->cleaned || g->fence != LOCK_FENCE_PR)
-        return 0;
-    int r = g->fence_needs_reset ? ls_fence_reset(ls) : 0;
-    if (r == 0 && g->fence_wait_ms > 0)
-        ls_sleep(ls, g->fence_wait_ms);
-    return r;
 }
 
 /*

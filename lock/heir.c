@@ -68,21 +68,24 @@ int
 ls_heir_look(struct lockspace *ls, const struct slot_state *states, const bool *valid, struct slot_state *ret_victim)
 {
     const struct lock_geometry *g = &ls->geometry;
-    uint64_t still_ns = (lock_dead_ms(g) + (g->fence == LOCK_FENCE_TIME ? g->fence_wait_ms : 0)) * NS_PER_MS;
     uint64_t sequences[LOCK_SLOTS_MAX] = { 0 }, begun_ns = clock_now_ns(), since_ns = 0, looked_ns = 0;
     unsigned moves = 0;
     int r = MUTATE(NO_HEIR) ? BOT_ENOSLOT : heir_choose(ls, states, valid, ret_victim);
+    /* An earlier heir has no heartbeat while it waits for the array. */
+    bool waits = g->fence == LOCK_FENCE_TIME || (r == 0 && ret_victim->keeps_key && ret_victim->incarnation > 1);
+    uint64_t still_ns = (lock_dead_ms(g) + (waits ? lock_drain_ms(g, &ls->lun->info) : 0)) * NS_PER_MS, gap_ns = lock_gap_ms(g) * NS_PER_MS;
     while (r == 0) {
         uint64_t start_ns = clock_now_ns();
         r = heir_look_once(ls, states, valid, sequences);
         uint64_t end_ns = clock_now_ns();
         if (r < 0 && !(r == BOT_ERESERVED && g->lockop == LOCK_BY_RESERVE6))
             return r;
-        bool gap = looked_ns == 0 || end_ns - looked_ns > lock_gap_ms(g) * NS_PER_MS;      /* timeouts.h, 3 */
         if (r == 1 && looked_ns != 0 && ++moves == HEIR_MOVES)
             return BOT_ENOSLOT;
-        if (r >= 0 && (gap || r == 1))
+        if (r >= 0 && (looked_ns == 0 || r == 1))
             since_ns = end_ns;
+        else if (r >= 0 && end_ns - looked_ns > gap_ns)         /* timeouts.h, 3 */
+            since_ns += end_ns - looked_ns - gap_ns;
         if (r >= 0)
             looked_ns = end_ns;
         if (r >= 0 && start_ns > since_ns && start_ns - since_ns >= still_ns) {
@@ -132,38 +135,34 @@ heir_find_key(struct lockspace *ls, const struct slot_state *victim, uint64_t *r
     return count < 0 ? count : own ? 0 : BOT_EFENCED;
 }
 
-/* Ends what 'victim' has under way, once none of its keys is left; 'expelled': that is how its keys were taken. */
+/* Ends what 'victim' has under way, once none of its keys is left. */
 static int
-heir_end_commands(struct lockspace *ls, const struct slot_state *victim, bool expelled)
+heir_end_commands(struct lockspace *ls, const struct slot_state *victim)
 {
     int r = ls_recovery_expel(ls, victim);
     if (r == 0)
         return 0;
     ls->keep_keys = true;               /* its sessions are there still (fence.c); STATE says so with the next change */
-    bool aborted = r == -EOPNOTSUPP && !expelled && victim->reach != LUN_REACH_BLOCK;       /* as in recover_end_commands() */
-    r = ls->geometry.fence_needs_reset || !aborted ? ls_fence_reset(ls) : 0;
-    if (r == 0 && ls->geometry.fence_wait_ms > 0)
-        ls_sleep(ls, ls->geometry.fence_wait_ms);
-    return r < 0 ? r : ls->lost;        /* then it was not slept to the end */
+    return ls_drain(ls, NULL);
 }
 
 /* Takes all keys of the slot but ours, and ends what was under way, until a list behind that has none. */
 static int
 heir_cut(struct lockspace *ls, const struct slot_state *victim, bool expelled)
 {
-    unsigned ended = 0, enough = victim->reach == LUN_REACH_BLOCK ? 2 : 1;      /* recover_step.h, "Kernels" */
+    bool ended = false;
     for (unsigned i = 0; i < HEIR_TRIES * HEIR_TRIES; i++) {
         uint64_t key;
         int r = heir_find_key(ls, victim, &key);
-        if (r < 0 || (key == 0 && ended >= enough))
+        if (r < 0 || (key == 0 && ended))
             return r;
         if (key == 0) {
-            r = heir_end_commands(ls, victim, expelled);
-            ended = r == 0 ? ended + 1 : 0;
+            r = heir_end_commands(ls, victim);
+            ended = r == 0;
         } else {
             log_note("lock: fencing slot %u: preempting key %016llx", victim->slot, (unsigned long long)key);
             r = ls_fence_preempt(ls, key, !expelled);
-            ended = 0;
+            ended = false;
         }
         bool again = r == BOT_EUNKNOWN || r == BOT_ERESERVED || r == BOT_EATTENTION || r == -EIO;      /* the list tells */
         if (r < 0 && !again)

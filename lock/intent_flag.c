@@ -44,16 +44,16 @@ begin_write(const struct intent_attempt *attempt)
     return own->is_writing;
 }
 
-/* Returns whether the write in doubt has ended.  Nothing ends one on a kernel's SCSI disk. */
+/* Returns whether the write in doubt has ended. */
 static bool
 await_certainty(struct lockspace *ls)
 {
     uint64_t since_ns = clock_now_ns();
-    uint32_t most_ms = ls->lun->info.is_nvme ? LOCK_GUEST_PATIENCE_MS / 2 : ls->geometry.lease_ms;
-    bool is_endless = ls->lun->info.io_unbounded && !ls->lun->info.is_nvme;
+    uint32_t most_ms = ls->lun->info.io_unbounded ? LOCK_GUEST_PATIENCE_MS / 2
+                                                  : ls->geometry.lease_ms;
     while (lun_has_doubts(ls->beat_queue)) {
         uint64_t until_ns = ls_outage_since_ns(ls, since_ns) + most_ms * NS_PER_MS;
-        if (is_endless || lockspace_check(ls) || clock_now_ns() > until_ns)
+        if (lockspace_check(ls) || clock_now_ns() > until_ns)
             return false;
         clock_sleep_ms(POLL_MS);
     }
@@ -124,9 +124,8 @@ raise_key(struct intent_attempt *attempt)
     attempt->registrations = ls->intents.registrations;
     if (r || !ls->key_doubted)
         return r;
-    r = ls_fence_reset(ls); /* an earlier key may still arrive, and replace this one */
-    ls->key_doubted = r != 0;
-    return r ? r : BOT_EATTENTION;
+    ls->key_doubted = false; /* an earlier key may have arrived, and replaced this one */
+    return BOT_EATTENTION;
 }
 
 static int

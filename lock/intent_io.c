@@ -94,18 +94,12 @@ intent_compare(const struct intent_change *change, enum intent_area area)
     return differs ? BOT_EMISCOMPARE : r;
 }
 
-uint32_t
-intent_drain_ms(const struct lockspace *ls)
-{
-    return ls->lun->info.is_nvme ? LOCK_DRAIN_MS : ls->geometry.fence_wait_ms;
-}
-
 int
 intent_pause(struct intent_change *change)
 {
     struct lockspace *ls = change->ls;
     const struct lock_geometry *g = &ls->geometry;
-    uint64_t patience_ms = 2ULL * lock_dead_ms(g) + 4ULL * intent_drain_ms(ls);
+    uint64_t patience_ms = 2ULL * lock_dead_ms(g) + 4ULL * lock_drain_ms(g, &ls->lun->info);
     if (clock_now_ns() - change->began_ns > patience_ms * NS_PER_MS)
         return BOT_EATTENTION;
     change->pause_ms = MIN_OF(change->pause_ms * 2 + 1, PAUSE_MAX_MS);

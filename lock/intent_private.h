@@ -54,8 +54,6 @@ int intent_scan(const struct intent_change *change, enum intent_area area, uint1
                 intent_found *found, void *arg) BOT_CHECK_RESULT;
 /* 0, BOT_EMISCOMPARE, or why the block cannot be read. */
 int intent_compare(const struct intent_change *change, enum intent_area area) BOT_CHECK_RESULT;
-/* How long a host may wait, with its flag up, for the commands of another to end. */
-uint32_t intent_drain_ms(const struct lockspace *ls);
 /* Sleeps, longer each time.  BOT_EATTENTION: a dead rival would have been fenced by now. */
 int intent_pause(struct intent_change *change) BOT_CHECK_RESULT;
 /* Our flag has to stay up until another host has fenced us. */
@@ -63,7 +61,8 @@ int intent_give_up(struct lockspace *ls, const char *why);
 /* Rewrites our two blocks if they are damaged, or with 'also_old' not empty. */
 int intent_repair(struct lockspace *ls, bool also_old) BOT_CHECK_RESULT;
 
-/* intent_records.c and intent_states.c: the results of lun_caw(); on stable storage if 0. */
+/* intent_records.c and intent_states.c: the results of lun_caw(); on stable storage if 0.
+ * BOT_ELOCKED: another host's intent has blocked the record for S. */
 int intent_change_record(struct intent_change *change) BOT_CHECK_RESULT;
 int intent_change_state(struct lockspace *ls, const struct slot_state *old,
                         const struct slot_state *state) BOT_CHECK_RESULT;

@@ -26,7 +26,6 @@ write_block(struct lockspace *ls, uint64_t offset, const uint8_t *bytes)
     struct iovec iov = { memcpy(block, bytes, SLOT_BLOCK_BYTES), ls->block_bytes };
     struct lun_io io = { .op = LUN_WRITE, .offset = offset, .iov = &iov, .iovcnt = 1 };
     io.fua = ls->lun->info.volatile_cache;
-    io.ordered = true;
     int r = lun_run(guard_queue(ls->guard), &io);
     if (r == BOT_EUNKNOWN)
         return intent_give_up(ls, "the outcome of a lock write is unknown");
@@ -124,6 +123,8 @@ await_turn(struct intent_change *change, uint16_t below, uint16_t yield_below)
             r = intent_compare(change, INTENTS_OF_RECORDS);
         if (r || rivals.first >= below || MUTATE(INTENT_NO_WAIT))
             return r;
+        if (clock_now_ns() - change->began_ns > change->ls->geometry.suspect_ms * NS_PER_MS)
+            return BOT_ELOCKED;
         r = intent_pause(change);
         if (r)
             return r;

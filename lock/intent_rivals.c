@@ -83,7 +83,8 @@ add_key(struct survey *survey, uint64_t key)
     if (!slot_key_is_flag(key, g->volume_key) || MUTATE(INTENT_NO_KEYS))
         return 0;
     bool is_own = slot_key_is_of_join(key, g->volume_key, ls->host_uuid);
-    return add(survey, rival, 0, is_own ? 0 : g->suspect_ms + 2ULL * intent_drain_ms(ls));
+    uint64_t patience_ms = g->suspect_ms + 2ULL * lock_drain_ms(g, &ls->lun->info);
+    return add(survey, rival, 0, is_own ? 0 : patience_ms);
 }
 
 int

@@ -20,25 +20,6 @@
 #define WAIT_MS 100
 #define TRIES 8
 
-/* Twice for kernels: see recover_step.h. */
-static unsigned
-drains_needed(const struct lockspace *ls)
-{
-    return ls->lun->info.reach == LUN_REACH_BLOCK ? 2 : 1;
-}
-
-static int
-drain(struct lockspace *ls)
-{
-    int r = -EIO;
-    for (unsigned i = 0; r && r != -EOPNOTSUPP && i < TRIES; i++)
-        r = ls_fence_reset(ls);
-    if (r && r != -EOPNOTSUPP)
-        return r;
-    clock_sleep_ms(r ? LOCK_DRAIN_MS : ls->geometry.fence_wait_ms); /* timeouts.h, 10 */
-    return 0;
-}
-
 /* Without the reservation, a host needs no key to write. */
 static int
 reserve(struct lockspace *ls)
@@ -70,7 +51,7 @@ intent_before_join(struct lockspace *ls)
     int r;
     while ((r = is_listed(ls, 0)) > 0 && clock_now_ns() < until_ns)
         clock_sleep_ms(ls->geometry.beat_interval_ms / 8);
-    return r > 0 ? drain(ls) : r;
+    return r > 0 ? ls_drain(ls, NULL) : r;
 }
 
 static int
@@ -92,7 +73,9 @@ evict(struct intent_attempt *attempt, uint64_t key)
     r = -EIO;
     for (unsigned i = 0; r && i < TRIES; i++)
         r = ls_fence_preempt(ls, key, true) ? is_listed(ls, key) : 0;
-    return r || drain(ls) ? intent_give_up(ls, "a host that blocks a slot cannot be fenced") : 0;
+    return r || ls_drain(ls, NULL)
+               ? intent_give_up(ls, "a host that blocks a slot cannot be fenced")
+               : 0;
 }
 
 /* A changed block ends the wait, and nobody is evicted for it.  So does a new heartbeat of an
@@ -120,15 +103,14 @@ enter(struct intent_attempt *attempt)
     struct lockspace *ls = attempt->change.ls;
     uint64_t until_ns = clock_now_ns() + ls->geometry.beat_interval_ms * NS_PER_MS;
     uint64_t drained = 0, key;
-    for (unsigned drains = 0;;) {
+    for (bool is_drained = false;;) {
         enum intent_move move;
         uint64_t flags = 0;
         int r = look(attempt, &move, &key);
         for (unsigned i = 0; i < attempt->count; i++)
             flags += attempt->rivals[i].flag;
-        if (move != INTENT_DRAIN || flags != drained)
-            drains = 0;
-        if (r || move == INTENT_ENTER || drains == drains_needed(ls))
+        is_drained = is_drained && move == INTENT_DRAIN && flags == drained;
+        if (r || move == INTENT_ENTER || is_drained)
             return r;
         if (move == INTENT_YIELD || (move == INTENT_WAIT && clock_now_ns() > until_ns))
             return BOT_EATTENTION;
@@ -136,9 +118,9 @@ enter(struct intent_attempt *attempt)
             r = evict(attempt, key);
         if (move == INTENT_DRAIN) {
             r = reserve(ls);
-            r = r ? r : drain(ls);
+            r = r ? r : ls_drain(ls, NULL);
             drained = flags;
-            drains++;
+            is_drained = true;
         }
         if (r || (r = intent_pause(&attempt->change)))
             return r;

@@ -393,8 +393,7 @@ join_take_key(struct join *j)
     j->taken = j->taken && j->known;
     if (!j->known)
         return join_fails(j, BOT_EFENCED, "another host has recovered the slot already");
-    r = ls->key_doubted ? ls_fence_reset(ls) : 0;       /* what the array has of it would come behind the list */
-    if (r == 0 && !MUTATE(OLD_KEYS_STAY))
+    if (!MUTATE(OLD_KEYS_STAY))
         r = ls_fence_clean(ls);
     return r < 0 ? join_fails(j, r, "old keys cannot be removed") : 0;
 }
@@ -504,7 +503,7 @@ join_start(struct join *j)
     join_wait_scan(ls);
     if (ls->read_only)
         return 0;
-    r = j->restarted ? ls_fence_end_own(ls) : 0;
+    r = j->restarted ? ls_drain_predecessor(ls) : 0;
     if (r < 0)
         return join_fails(j, r, "what our last daemon has under way cannot be ended");
     r = ls->geometry.lockop == LOCK_BY_INTENT ? intent_repair(ls, true) : 0;
@@ -584,7 +583,6 @@ join_new(struct lun *lun, const struct lockspace_options *options)
     snprintf(ls->host_name, sizeof ls->host_name, "%s", options->host_name ? options->host_name : "");
     ls->claim_fd = -1;
     ls->self.slot = LOCK_SLOT_NONE;
-    ls->recovering = LOCK_SLOT_NONE;
     ls->block_bytes = lun->info.block_bytes;
     ls->lease_end_ns = UINT64_MAX;
     ls->lost_states.pause_ms = ls->lost_beats.pause_ms = 4ull * lock_dead_ms(&ls->geometry);       /* time enough to see somebody die */
@@ -624,8 +622,8 @@ join_undo(struct join *j)
     bool registered = ls->key != 0 && ls->geometry.fence == LOCK_FENCE_PR && !ls->keep_keys && !j->known;
     ls_recovery_stop(ls);
     ls_beat_stop(ls);
-    if (ls->key_doubted && ls_fence_reset(ls) < 0)      /* the next attempt knows nothing of it */
-        log_warn("lock: the array may still have a registration of ours under way, and cannot be reset");
+    if (ls->key_doubted && ls_fence_wait_for_keys(ls) < 0)      /* the next attempt knows nothing of it */
+        log_warn("lock: the array may still have a registration of ours under way");
     if (j->taken && lockspace_check(ls) == 0) {
         lockspace_leave(ls);
         return;

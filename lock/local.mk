@@ -5,6 +5,7 @@ lock_liblock_a_SOURCES = \
 	lock/beat_step.c lock/beat_step.h \
 	lock/caw_watch.c \
 	lock/faults.c \
+	lock/drain.c \
 	lock/fence.c \
 	lock/guard.c lock/guard_private.h lock/guard_retry.c \
 	lock/heir.c \

@@ -207,7 +207,7 @@ lockspace_format(struct lockspace *ls, const struct lock_record *record)
         r = lockspace_check(ls);
         if (r == 0)
             r = ls_caw(ls, guard_queue(ls->guard), record->address, found, bytes, false);
-        bool again = r == BOT_EMISCOMPARE || r == BOT_EUNKNOWN || r == BOT_EATTENTION;
+        bool again = r == BOT_EMISCOMPARE || r == BOT_EUNKNOWN || r == BOT_EATTENTION || r == BOT_ELOCKED;
         if (!again || clock_now_ns() >= until_ns)
             return r == BOT_ERESERVED ? BOT_EFENCED : r;
         ls_sleep(ls, LOCKS_POLL_MIN_MS);

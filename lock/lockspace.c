@@ -375,7 +375,7 @@ lockspace_recover(struct lockspace *ls, unsigned slot, uint32_t generation, uint
         if (ls->lost)
             return ls->lost;
         const struct beat_peer *peer = &ls->beat.peers[slot];
-        bool under_way = ls->recovering == slot || ls->recovery[slot].generation == generation
+        bool under_way = ls->recovery[slot].is_running || ls->recovery[slot].generation == generation
             || (peer->seen && peer->state.generation == generation && peer->state.state == LOCK_SLOT_RECOVERING);
         bool failed = asked && !under_way && ls->recovery[slot].result_generation == generation;
         if (failed && ls->recovery[slot].result < 0 && ls->recovery[slot].result != BOT_ELOCKED)

@@ -43,7 +43,7 @@ struct lock_geometry {
     enum lock_op_kind lockop;
     enum lock_fence_kind fence;
     uint8_t pr_type;                /* enum lun_pr_type: 7 or 5 */
-    bool fence_needs_reset;         /* after PREEMPT AND ABORT also LUN RESET */
+    bool fence_needs_reset;         /* PREEMPT AND ABORT is not shown to be enough: a fence waits.  Releases to 0.4.0 reset the LUN */
     uint32_t fence_wait_ms;         /* after fencing, wait so long for what may still land (0: nothing can) */
     uint32_t beat_interval_ms;      /* the time-outs; see lock/timeouts.h for what they mean and why they are safe */
     uint32_t lease_ms;

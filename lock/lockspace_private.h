@@ -85,6 +85,7 @@ struct ls_recovery {
     uint32_t generation;                /* 0: none */
     uint64_t not_before_ns;
     bool asked;                         /* by lockspace_recover() */
+    bool is_running;
     int result;                         /* of the last try of that generation */
     uint32_t result_generation;
     uint32_t fenced_generation;         /* the last life that we have fenced, with all that it had on its way */
@@ -248,7 +249,6 @@ struct lockspace {
     uint32_t word_generations[LOCK_SLOTS_MAX];  /* of the lives that they are about */
     uint8_t word_hosts[LOCK_SLOTS_MAX][16];     /* and whose */
     struct ls_recovery recovery[LOCK_SLOTS_MAX];
-    unsigned recovering;                /* slot under way, or LOCK_SLOT_NONE */
 
     pthread_t beat_thread, recover_thread;
     _Atomic bool beat_started;
@@ -455,17 +455,20 @@ int ls_fence_forget(struct lockspace *ls, uint64_t key, ls_runner *run) BOT_CHEC
 int ls_fence_leave(struct lockspace *ls) BOT_CHECK_RESULT;
 /* Reads the reservation. */
 int ls_fence_holder(struct lockspace *ls, bool *ret_held, enum lun_pr_type *ret_type, uint64_t *ret_key) BOT_CHECK_RESULT;
+/* Without 'abort', the victim's sessions have been ended.  With it, ls_drain() must follow unless lock_abort_suffices(). */
 int ls_fence_preempt(struct lockspace *ls, uint64_t victim, bool abort) BOT_CHECK_RESULT;
 /* Ends the sessions of the host of 'victim' at the array, where the backend can; else -EOPNOTSUPP. */
 int ls_fence_expel(struct lockspace *ls, const struct slot_state *victim) BOT_CHECK_RESULT;
-int ls_fence_reset(struct lockspace *ls) BOT_CHECK_RESULT;
+/* drain.c: waits until no command is left of the hosts that have no key now.  With 'meanwhile', that is called again and again, and an
+ * unmount ends the wait. */
+int ls_drain(struct lockspace *ls, void (*meanwhile)(struct lockspace *ls)) BOT_CHECK_RESULT;
 /* 0, or an error if our key may be gone: then nothing must be compared and written. */
 int ls_fence_look(struct lockspace *ls) BOT_CHECK_RESULT;
 /* Removes what else may let this host write: all keys of our slot but our own, that with which we joined, and, if others cannot end our sessions,
  * those of lives that are over. */
 int ls_fence_clean(struct lockspace *ls) BOT_CHECK_RESULT;
 /* If it had to: ends what our last daemon may still have under way there, as when another host is fenced. */
-int ls_fence_end_own(struct lockspace *ls) BOT_CHECK_RESULT;
+int ls_drain_predecessor(struct lockspace *ls) BOT_CHECK_RESULT;
 /* What the round's keys and reservation mean: puts right what can be, loses what cannot.  'resets': as it was before the round. */
 void ls_fence_check(struct lockspace *ls, const struct lun_pr *keys, const struct lun_pr *reservation, uint32_t resets);
 /* For the beat thread: 0 if our STATE says that nobody has recovered us, BOT_EFENCED if somebody has, or why it cannot be read. */

@@ -3,7 +3,7 @@
  * How the hosts of a volume reach its LUN: all in the same way.
  *
  * A host that has an iSCSI session of its own is fenced by ending its sessions.  One that goes through the kernel (a block device)
- * can be fenced by PREEMPT AND ABORT and LUN RESET only, and fences others so; these meet whatever is under way, of all hosts, and
+ * cannot end the sessions of others, so its preempt can meet their commands, and
  * on LIO a compare-and-write that is met costs everybody the array (docs/internals/lun.md).  So STATE says how its host reaches the LUN, and
  *
  *      joins, and another that lives reaches it in another way         refused

@@ -2,6 +2,7 @@
 #include "lock/recover_step.h"
 
 #include "base/mutate.h"
+#include "lock/timeouts.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -15,9 +16,8 @@ static const unsigned recover_moves[] = {
     [RECOVER_IDLE] = TO(READ),
     [RECOVER_READ] = TO(READ) | TO(LIST) | TO(WAIT) | TO(DONE),
     [RECOVER_LIST] = TO(READ) | TO(LIST) | TO(EXPEL) | TO(PREEMPT) | TO(ELECT) | TO(REPLAY) | TO(DONE),
-    [RECOVER_EXPEL] = TO(PREEMPT) | TO(RESET) | TO(WAIT) | TO(LIST) | TO(REPLAY) | TO(DONE),
+    [RECOVER_EXPEL] = TO(PREEMPT) | TO(WAIT) | TO(LIST) | TO(REPLAY) | TO(DONE),
     [RECOVER_PREEMPT] = TO(LIST) | TO(DONE),
-    [RECOVER_RESET] = TO(RESET) | TO(WAIT) | TO(LIST) | TO(DONE),
     [RECOVER_WAIT] = TO(LIST) | TO(ELECT) | TO(REPLAY) | TO(DONE),
     [RECOVER_ELECT] = TO(ELECT) | TO(ELECT_READ) | TO(LIST) | TO(REPLAY) | TO(DONE),
     [RECOVER_ELECT_READ] = TO(ELECT_READ) | TO(ELECT) | TO(LIST) | TO(REPLAY) | TO(DONE),
@@ -37,7 +37,7 @@ recover_invariant(const struct recover_state *s)
     assert(s->phase != RECOVER_REPLAY || (s->elected && s->cut));
     assert(s->phase != RECOVER_ELECT || s->cut == !by_pr);
     assert(s->phase != RECOVER_FREE || s->elected);
-    assert(by_pr || (s->phase < RECOVER_LIST || s->phase > RECOVER_RESET));
+    assert(by_pr || (s->phase < RECOVER_LIST || s->phase > RECOVER_PREEMPT));
     assert(!s->elected || lock_host_equal(s->state.recoverer, s->self) || s->phase == RECOVER_DONE);
 }
 
@@ -138,7 +138,7 @@ recover_on_first_read(struct recover_state *s, const struct recover_event *event
     }
     if (s->fence == LOCK_FENCE_PR)
         return recover_list(s);
-    return recover_act(s, RECOVER_WAIT, RECOVER_ACT_WAIT, s->wait_ms);
+    return recover_act(s, RECOVER_WAIT, RECOVER_ACT_WAIT, 0);
 }
 
 static struct recover_action
@@ -177,28 +177,14 @@ recover_on_free_read(struct recover_state *s, const struct recover_event *event)
 
 /* --- cutting off -------------------------------------------------------------------------------------------------- */
 
-/* Expelling, with 'result', did not do it: what the probe found necessary on this array. */
-static struct recover_action
-recover_end_commands(struct recover_state *s, int result)
-{
-    /* Where nobody can expel nobody preempts without ABORT.  Elsewhere a key may have been preempted by a recoverer that could,
-     * and died before it did so again. */
-    bool aborted = result == -EOPNOTSUPP && !s->expelled;
-    if (s->state.reach == LUN_REACH_BLOCK)
-        aborted = false;        /* recover_step.h, "Kernels" */
-    if (s->needs_reset || !aborted)
-        return recover_act(s, RECOVER_RESET, RECOVER_ACT_RESET, 0);
-    if (s->wait_ms > 0)
-        return recover_act(s, RECOVER_WAIT, RECOVER_ACT_WAIT, s->wait_ms);
-    return recover_cut(s);      /* PREEMPT AND ABORT is enough on this array */
-}
-
 /* No key of the victim is registered. */
 static struct recover_action
 recover_no_key_left(struct recover_state *s)
 {
+    uint32_t defer_ms = s->state.keeps_sessions && s->state.state == LOCK_SLOT_ACTIVE && !s->aborts ? s->defer_ms : 0;
+    s->defer_ms = 0;
     if (!s->elected)
-        return recover_elect(s);
+        return defer_ms ? recover_act(s, RECOVER_LIST, RECOVER_ACT_LIST, defer_ms) : recover_elect(s);
     if (s->cut)
         return recover_cut(s);
     s->preempting = 0;
@@ -214,7 +200,7 @@ recover_on_expelled(struct recover_state *s, const struct recover_event *event)
     }
     s->stands = event->result != 0;
     if (s->stands)
-        return recover_end_commands(s, event->result);
+        return s->aborts && !s->expelled ? recover_cut(s) : recover_act(s, RECOVER_WAIT, RECOVER_ACT_WAIT, 0);
     s->cut = true;
     return recover_list(s);     /* a key may have been registered while that took its time */
 }
@@ -234,24 +220,30 @@ recover_on_listed(struct recover_state *s, const struct recover_event *event)
     if (event->result != 0)
         return recover_again(s, RECOVER_LIST, RECOVER_ACT_LIST, event->result);
     bool own = false;
-    uint64_t found = 0;
+    uint64_t found = 0, later = 0;
     for (uint32_t i = 0; i < event->key_count; i++) {
         own = own || event->keys[i] == s->own_key;
-        if (recover_is_victims(s, event->keys[i]))
-            found = event->keys[i];
+        if (!recover_is_victims(s, event->keys[i]))
+            continue;
+        /* The key in STATE goes first, so while it is listed no recoverer has begun. */
+        found = found == s->state.key ? found : event->keys[i];
+        later = slot_key_incarnation(event->keys[i]) > s->state.incarnation ? event->keys[i] : later;
     }
+    if (s->preempts == 0)
+        s->generation = event->generation;
+    s->aborts = s->aborts && event->generation == s->generation + s->preempts && found == (s->preempts ? 0 : s->state.key);
     if (!own)
         return recover_done(s, BOT_EFENCED);
     if (!s->elected && !s->expel_tried && !event->may)
         return recover_done(s, BOT_EREFUSED);       /* nothing was done to it yet, and we may have stood still ourselves */
     if (found == 0)
         return recover_no_key_left(s);
-    if (!s->elected && s->doubted != found && slot_key_incarnation(found) > s->state.incarnation) {
+    if (!s->elected && later && s->doubted != later) {
         /* A restarted daemon is not fenced because its last life was slow to be recovered; it may be about to write STATE. */
-        s->doubted = found;
+        s->doubted = later;
         return recover_act(s, RECOVER_READ, RECOVER_ACT_READ, RECOVER_JOIN_MS);
     }
-    s->cut = s->ended = false;
+    s->cut = false;
     s->preempting = found;
     if (!s->expel_tried) {
         s->expel_tried = true;
@@ -269,38 +261,26 @@ recover_on_preempted(struct recover_state *s, const struct recover_event *event)
         return recover_done(s, event->result);
     if (event->result != 0 && ++s->failures >= RECOVER_FAILURES_MAX)
         return recover_done(s, event->result);
-    s->doubted = 0;             /* if it is there again its owner was not through with joining */
+    if (s->preempting == s->doubted)
+        s->doubted = 0;         /* if it is there again its owner was not through with joining */
+    s->preempts++;
+    s->aborts = s->aborts && event->result == 0;
+    s->defer_ms = event->result == 0 ? 0 : s->defer_ms;
     return recover_list(s);
-}
-
-/* What the victim had under way has ended.  A key may have been registered while that took its time. */
-static struct recover_action
-recover_ended(struct recover_state *s)
-{
-    s->cut = s->ended || s->state.reach != LUN_REACH_BLOCK;
-    s->ended = true;
-    return recover_list(s);
-}
-
-static struct recover_action
-recover_on_reset(struct recover_state *s, const struct recover_event *event)
-{
-    if (event->result != 0)
-        return recover_again(s, RECOVER_RESET, RECOVER_ACT_RESET, event->result);
-    if (s->wait_ms > 0)
-        return recover_act(s, RECOVER_WAIT, RECOVER_ACT_WAIT, s->wait_ms);
-    return recover_ended(s);
 }
 
 static struct recover_action
 recover_on_waited(struct recover_state *s, const struct recover_event *event)
 {
+    if (event->result != 0)
+        return recover_done(s, event->result);
     if (s->fence == LOCK_FENCE_TIME) {
         if (!event->may)
             return recover_done(s, BOT_EREFUSED);
         return recover_cut(s);
     }
-    return recover_ended(s);
+    s->cut = true;
+    return recover_list(s);     /* a key may have been registered meanwhile */
 }
 
 /* --- changing STATE ----------------------------------------------------------------------------------------------- */
@@ -357,9 +337,6 @@ recover_step(struct recover_state *s, const struct recover_event *event, const s
     case RECOVER_EVENT_PREEMPTED:
         assert(s->phase == RECOVER_PREEMPT);
         return recover_on_preempted(s, event);
-    case RECOVER_EVENT_RESET:
-        assert(s->phase == RECOVER_RESET);
-        return recover_on_reset(s, event);
     case RECOVER_EVENT_WAITED:
         assert(s->phase == RECOVER_WAIT);
         return recover_on_waited(s, event);
@@ -381,7 +358,7 @@ recover_init(struct recover_state *s, const struct recover_config *config)
     assert(config->self.slot != config->victim.slot);
     *s = (struct recover_state){
         .phase = RECOVER_IDLE, .self = config->self, .victim = config->victim, .own_key = config->own_key,
-        .fence = g->fence, .needs_reset = g->fence == LOCK_FENCE_PR && g->fence_needs_reset,
-        .wait_ms = g->fence_wait_ms, .token = config->token,
+        .fence = g->fence, .aborts = lock_abort_suffices(g, config->info), .token = config->token,
     };
+    s->defer_ms = s->aborts && lock_drain_ms(g, config->info) > g->suspect_ms ? g->suspect_ms : 0;
 }

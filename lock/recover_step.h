@@ -10,13 +10,13 @@
  *                      |                                    |
  *                      |<---- LIST again -------------------'
  *                      |
- *                      '--> EXPEL, or RESET and WAIT, as needed --> LIST once more --> REPLAY --> FREE (generation + 1) --> DONE
+ *                      '--> EXPEL, or WAIT, as needed --> LIST once more --> REPLAY --> FREE (generation + 1) --> DONE
  *
  * What ends the victim's commands: EXPEL (lun_expel(): the array ends its sessions) where the backend can; then the preempt
- * needs no ABORT, and nobody else is disturbed.  Else PREEMPT AND ABORT, and where the probe found that this is not enough,
- * LUN RESET or a wait.
+ * needs no ABORT, and nobody else is disturbed.  Else our own PREEMPT AND ABORT, if the probe has shown that to be enough and no other
+ * registration has changed since our first list: the abort of another recoverer may still be running when the key is gone.  Else a wait.
  *
- * fence = time: no LIST, PREEMPT, RESET; WAIT, then it must still stand still, then ELECT, REPLAY, FREE.
+ * fence = time: no LIST, PREEMPT; WAIT, then it must still stand still, then ELECT, REPLAY, FREE.
  *
  * Why all that begins anew with the election: a host (or a restarted daemon of the victim, or a path that came back) may
  * register a key between our list and our compare-and-write.  Its rule is to read STATE after having registered and before
@@ -25,11 +25,8 @@
  * end by what we do after the election, and by nothing that anybody did before.  (docs/models/recovery.pml: a list after the
  * election alone is not enough, and neither is what a recoverer before us has done.)
  *
- * Kernels.  A host that reaches the LUN through its kernel may have a registration in the array that it has given up, over a path that had
- * none.  It is carried out late: after the victim has read "active" and lets its guests write, and after our list.  ABORT ends what came over
- * registered paths only, so there it is RESET.  And twice: if the key comes right before the first RESET a write may be let in behind that, and
- * another recoverer take the key before we list it, without ending the write.  After the first one no registration is left in the array; so what
- * was let in is ended by the second.  What the victim's kernel itself keeps does no harm (lun_late_keys()).  (docs/models/recovery.pml, -DKERNEL)
+ * Kernels.  A host that reaches the LUN through its kernel may lose a registration with a path, and the array may carry it out after our list.
+ * That host sends no write until it cannot (lun_late_keys(); docs/models/recovery.pml, -DKERNEL).
  * Such a registration may also be of an attempt to join that failed: so LIST looks for the victim's joining key, too, once elected.
  *
  * Idempotent throughout: whoever is interrupted anywhere can be followed by another, who begins at READ.
@@ -61,7 +58,6 @@ enum recover_phase {
     RECOVER_LIST,
     RECOVER_EXPEL,          /* before the first preempt, and once elected */
     RECOVER_PREEMPT,
-    RECOVER_RESET,
     RECOVER_WAIT,
     RECOVER_ELECT,
     RECOVER_ELECT_READ,     /* after an open outcome or a miscompare */
@@ -76,16 +72,17 @@ struct recover_state {
     struct lock_host self, victim;
     uint64_t own_key;
     enum lock_fence_kind fence;
-    bool needs_reset;
-    uint32_t wait_ms;
+    bool aborts;                    /* our PREEMPT AND ABORT is enough, as far as we have seen */
+    unsigned preempts;
+    uint32_t generation;            /* of the reservations, before the first preempt */
+    uint32_t defer_ms;              /* once, for a recoverer that has been faster and need not wait */
     uint64_t token;                 /* of the next image */
     struct slot_state state;        /* STATE as read, or as we wrote it */
     struct slot_state desired;
     uint64_t doubted;               /* a key of a later incarnation than STATE's: STATE was read again because of it */
     uint64_t preempting;            /* the key; 0: none (then EXPEL is the one after) */
     bool expel_tried, expelled;     /* before the first preempt; it worked */
-    bool ended;                     /* EXPEL, RESET, WAIT came to their end since a key was found */
-    bool cut;                       /* nothing of the victim's life can land any more: EXPEL, RESET, WAIT did it, if LIST agrees */
+    bool cut;                       /* nothing of the victim's life can land any more: EXPEL or WAIT did it, if LIST agrees */
     bool elected;
     bool stands;                    /* that was not EXPEL: its sessions are there still, and our registration has to keep them out (fence.c) */
     bool fenced_told;
@@ -96,11 +93,10 @@ struct recover_state {
 enum recover_event_kind {
     RECOVER_EVENT_BEGIN,
     RECOVER_EVENT_READ,         /* result, slot_state */
-    RECOVER_EVENT_LISTED,       /* result, keys, key_count */
+    RECOVER_EVENT_LISTED,       /* result, keys, key_count, generation */
     RECOVER_EVENT_EXPELLED,     /* result */
     RECOVER_EVENT_PREEMPTED,    /* result */
-    RECOVER_EVENT_RESET,        /* result */
-    RECOVER_EVENT_WAITED,
+    RECOVER_EVENT_WAITED,       /* result */
     RECOVER_EVENT_CAW,          /* result: of ELECT or FREE */
     RECOVER_EVENT_REPLAYED,     /* result */
 };
@@ -110,7 +106,7 @@ struct recover_event {
     int result;
     const struct slot_state *slot_state;
     const uint64_t *keys;
-    uint32_t key_count;
+    uint32_t key_count, generation;
     bool may;           /* beat_may_recover() says so, at this moment */
 };
 
@@ -119,8 +115,7 @@ enum recover_act {
     RECOVER_ACT_LIST,       /* read the keys */
     RECOVER_ACT_EXPEL,      /* lun_expel() the victim's host: state->state.host_uuid */
     RECOVER_ACT_PREEMPT,    /* PREEMPT state->preempting, AND ABORT if not state->expelled */
-    RECOVER_ACT_RESET,      /* LUN RESET */
-    RECOVER_ACT_WAIT,       /* delay_ms, then RECOVER_EVENT_WAITED */
+    RECOVER_ACT_WAIT,       /* lock_drain_ms() */
     RECOVER_ACT_CAW,        /* STATE from state->state to state->desired */
     RECOVER_ACT_REPLAY,     /* the victim is fenced and the slot is ours to recover: state->state */
     RECOVER_ACT_DONE,       /* state->result: 0, BOT_ESTALE, BOT_ELOCKED, BOT_EREFUSED (it is back), BOT_EFENCED, ... */
@@ -136,6 +131,7 @@ struct recover_config {
     struct lock_host self, victim;
     uint64_t own_key;
     const struct lock_geometry *geometry;
+    const struct lun_info *info;
     uint64_t token;         /* it and the 1023 numbers after it were never used */
 };
 

@@ -10,6 +10,7 @@
 #include "base/scope.h"
 #include "lock/intent_private.h"
 #include "lock/recover_step.h"
+#include "lock/timeouts.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -32,7 +33,7 @@ void
 ls_recovery_want(struct lockspace *ls, unsigned slot, uint32_t generation, bool asked)
 {
     struct ls_recovery *r = &ls->recovery[slot];
-    if (ls->recovering == slot || (r->generation == generation && !asked))
+    if (r->is_running || (r->generation == generation && !asked))
         return;
     if (!asked && r->result_generation == generation && clock_now_ns() < r->not_before_ns)
         return;
@@ -71,7 +72,7 @@ recovery_replay(struct lockspace *ls, const struct slot_state *state)
 
 /* Lists the keys.  That ours is not there means that we were fenced, but after a reset it is for the beat thread to say so. */
 static int
-recovery_list(struct lockspace *ls)
+recovery_list(struct lockspace *ls, struct lun_pr *pr)
 {
     char why[128] = "";
     bool own = false;
@@ -79,7 +80,8 @@ recovery_list(struct lockspace *ls)
     int count = ls_fence_reserve(ls, why, sizeof why, ls_fence_wait);
     /* Twice: stray.c takes ours away for a moment, and may be through with it before we ask for the reason. */
     for (unsigned tries = 0; tries < 2 && count >= 0 && !own; tries++) {
-        count = ls_fence_keys(ls, ls->recover_keys, ls_fence_wait);
+        count = ls_fence_read_keys(ls, pr, ls_fence_wait);
+        count = count < 0 ? count : pr->key_count <= LUN_PR_KEYS_MAX ? (int)pr->key_count : -EOVERFLOW;
         for (int i = 0; i < count; i++)
             own = own || ls->recover_keys[i] == ls->key;
     }
@@ -93,11 +95,7 @@ recovery_list(struct lockspace *ls)
 int
 ls_recovery_expel(struct lockspace *ls, const struct slot_state *victim)
 {
-    if (victim->keeps_sessions)
-        return -EOPNOTSUPP;
-    int r = ls_fence_expel(ls, victim);
-    /* We cannot, but others can, and need no ABORT when they preempt: what one of them has begun and not ended ends by a reset. */
-    return r == -EOPNOTSUPP && ls->lun->keeps_sessions ? -EACCES : r;
+    return victim->keeps_sessions ? -EOPNOTSUPP : ls_fence_expel(ls, victim);
 }
 
 static bool
@@ -155,6 +153,8 @@ recovery_prepare(struct lockspace *ls, const struct recover_state *s)
     return r;
 }
 
+static void recovery_run_next(struct lockspace *ls);
+
 /* Carries out one action and makes the event of its end. */
 static struct recover_event
 recovery_do(struct lockspace *ls, struct recover_state *s, const struct recover_action *action, struct slot_state *seen)
@@ -166,9 +166,10 @@ recovery_do(struct lockspace *ls, struct recover_state *s, const struct recover_
         event.slot_state = seen;
         break;
     case RECOVER_ACT_LIST: {
-        int count = recovery_list(ls);
+        struct lun_pr pr = { .keys = ls->recover_keys };
+        int count = recovery_list(ls, &pr);
         event = (struct recover_event){ .kind = RECOVER_EVENT_LISTED, .result = count < 0 ? count : 0, .keys = ls->recover_keys,
-                                        .key_count = count < 0 ? 0 : (uint32_t)count };
+                                        .key_count = count < 0 ? 0 : (uint32_t)count, .generation = pr.generation };
         break;
     }
     case RECOVER_ACT_EXPEL:
@@ -184,20 +185,15 @@ recovery_do(struct lockspace *ls, struct recover_state *s, const struct recover_
         else if (event.result == 0)
             event.result = ls_fence_preempt(ls, s->preempting, !s->expelled);
         break;
-    case RECOVER_ACT_RESET:
-        event = (struct recover_event){ .kind = RECOVER_EVENT_RESET, .result = ls_fence_reset(ls) };
-        if (event.result < 0)
-            log_warn("lock: LUN RESET failed: %s", bot_strerror(event.result));
-        break;
     case RECOVER_ACT_WAIT:
-        event = (struct recover_event){ .kind = RECOVER_EVENT_WAITED };
+        log_note("lock: fencing slot %u: waiting %u ms for its last commands", s->victim.slot, lock_drain_ms(&ls->geometry, &ls->lun->info));
+        /* Hosts that have died together are waited for together. */
+        event = (struct recover_event){ .kind = RECOVER_EVENT_WAITED, .result = ls_drain(ls, recovery_run_next) };
         break;
     case RECOVER_ACT_CAW: {
         int r = lockspace_check(ls);
         if (r == 0 && s->phase == RECOVER_ELECT)
             r = ls_fence_inherit(ls, &s->state);        /* its key may have been gone already */
-        if (r == 0 && s->phase == RECOVER_ELECT && ls->lun->info.is_nvme)
-            r = ls_fence_reset(ls);                     /* lets the host win that has preempted it, and need not wait */
         if (r == 0 && s->phase == RECOVER_ELECT && ls->fence_was_late)
             r = ls_caw_look(ls, false);
         if (r == 0 && s->phase == RECOVER_ELECT && s->fence == LOCK_FENCE_PR)
@@ -249,7 +245,7 @@ recovery_run(struct lockspace *ls, struct lock_host victim)
     struct recover_state s;
     struct slot_state seen;
     struct recover_config config = {
-        .self = ls->self, .victim = victim, .own_key = ls->key, .geometry = &ls->geometry, .token = ls_tokens(ls),
+        .self = ls->self, .victim = victim, .own_key = ls->key, .geometry = &ls->geometry, .info = &ls->lun->info, .token = ls_tokens(ls),
     };
     if (recovery_sees_beat(ls, victim))
         return BOT_EREFUSED;
@@ -310,7 +306,7 @@ recovery_ended(struct lockspace *ls, struct lock_host victim, int result)
     r->not_before_ns = clock_now_ns() + recovery_pause_ns(ls, r->tries);
     if (r->generation == victim.generation)
         r->generation = 0;
-    ls->recovering = LOCK_SLOT_NONE;
+    r->is_running = false;
     if (result == 0) {
         /* What we did ourselves we need not wait to see; the next scan says the same. */
         ls->view.slots[victim.slot].state = LOCK_SLOT_FREE;
@@ -331,9 +327,21 @@ static struct lock_host
 recovery_next(struct lockspace *ls)
 {
     for (uint16_t i = 0; i < ls->geometry.slot_count; i++)
-        if (ls->recovery[i].generation != 0)
+        if (ls->recovery[i].generation != 0 && !ls->recovery[i].is_running)
             return (struct lock_host){ .slot = i, .generation = ls->recovery[i].generation };
     return (struct lock_host){ .slot = LOCK_SLOT_NONE };
+}
+
+static void
+recovery_run_next(struct lockspace *ls)
+{
+    pthread_mutex_lock(&ls->mutex);
+    struct lock_host victim = recovery_next(ls);
+    if (victim.slot != LOCK_SLOT_NONE)
+        ls->recovery[victim.slot].is_running = true;
+    pthread_mutex_unlock(&ls->mutex);
+    if (victim.slot != LOCK_SLOT_NONE)
+        recovery_ended(ls, victim, recovery_run(ls, victim));
 }
 
 /* With ls->mutex, which is released meanwhile: all whom we have fenced are back, and our registration need not outlive us any more. */
@@ -405,10 +413,8 @@ recovery_thread(void *arg)
             pthread_cond_wait(&ls->recover_cond, &ls->mutex);
             continue;
         }
-        ls->recovering = victim.slot;
         pthread_mutex_unlock(&ls->mutex);
-        int result = recovery_run(ls, victim);
-        recovery_ended(ls, victim, result);
+        recovery_run_next(ls);
         pthread_mutex_lock(&ls->mutex);
     }
     pthread_mutex_unlock(&ls->mutex);

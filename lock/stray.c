@@ -15,8 +15,8 @@
  * registrations (fence.c): nothing of ours can be let in by registering again, as nothing is under way, and who fences us meanwhile is seen
  * in STATE before a write goes down.  A path that is back has ended what its last session had under way by its login.
  *
- * What the array had let in before is over when PREEMPT AND ABORT returns, or after fence_wait_ms, as the probe found.  Where it found that only
- * a LUN RESET helps there is none, as that meets what all hosts have under way: there LOCK_DRAIN_MS pass (timeouts.h, 10).
+ * What the array had let in before is over when PREEMPT AND ABORT returns, or after fence_wait_ms, as the probe found.  Where that is not
+ * enough, LOCK_DRAIN_MS pass (timeouts.h, 10).
  *
  * Failure modes: what fails is tried again with the next beat; strays wait while the volume is suspended, and end with our rights; one that gets lost
  * again and again, or for which the array does not do all that, is told to be unknown in time for who waits for it (LOCK_GUEST_PATIENCE_MS).
@@ -39,7 +39,7 @@
 static uint32_t
 stray_wait_ms(const struct lockspace *ls, bool doubt)
 {
-    return ls->geometry.fence_needs_reset || doubt ? LOCK_DRAIN_MS : ls->geometry.fence_wait_ms;
+    return ls->geometry.fence_needs_reset || ls->lun->info.is_lio || doubt ? LOCK_DRAIN_MS : ls->geometry.fence_wait_ms;
 }
 
 uint64_t
@@ -70,7 +70,7 @@ static int
 stray_preempt(struct lockspace *ls, uint64_t other)
 {
     uint64_t keys[LUN_PR_KEYS_MAX];
-    enum lun_op op = ls->geometry.fence_needs_reset ? LUN_PR_PREEMPT : LUN_PR_PREEMPT_ABORT;
+    enum lun_op op = ls->geometry.fence_needs_reset || ls->lun->info.is_lio ? LUN_PR_PREEMPT : LUN_PR_PREEMPT_ABORT;
     struct lun_pr pr = { .key = other, .victim = ls->key, .type = (enum lun_pr_type)ls->geometry.pr_type };
     for (unsigned i = 0; i < STRAY_TRIES; i++) {
         bool ours = false, others = false;

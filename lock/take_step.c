@@ -21,13 +21,16 @@
  */
 #include "lock/take_step.h"
 
+#include "base/clock.h"
 #include "base/mutate.h"
+#include "lock/timeouts.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
 
 #define TAKE_FAILURES_MAX 8
+#define TAKE_BLOCKED_NS   (LOCK_GUEST_PATIENCE_MS * NS_PER_MS)
 #define TAKE_RETRY_MS     10
 #define TAKE_CLAIM_MS     100       /* another's claim has this time to become more: a read and a write */
 
@@ -483,6 +486,10 @@ take_on_caw(struct take_state *state, const struct take_event *event, uint64_t n
         if (take_may_give_up(state) && now_ns >= state->deadline_ns)
             return take_done(state, -EIO);
         return take_write(state, TAKE_RETRY_MS);
+    case BOT_ELOCKED:                       /* by an intent, until its host continues or is fenced; only a take has a caller that waits */
+        if (take_may_give_up(state) && ((state->op == TAKE_TAKE && !state->unsure) || now_ns >= state->deadline_ns + TAKE_BLOCKED_NS))
+            return take_done(state, state->unsure ? BOT_EUNKNOWN : BOT_ELOCKED);
+        return take_read(state, TAKE_RETRY_MS);
     case BOT_ERESERVED:
         return take_done(state, BOT_EFENCED);
     case BOT_EUNKNOWN:

@@ -53,6 +53,39 @@ lock_fence_wait_min_ms(const struct lock_geometry *geometry)
     return LOCK_IO_TIMEOUT_MS * 6 / 5 + (geometry->lease_ms + 11) / 12;
 }
 
+bool
+lock_abort_suffices(const struct lock_geometry *geometry, const struct lun_info *info)
+{
+    return !geometry->fence_needs_reset && geometry->fence_wait_ms == 0 && !info->is_lio;
+}
+
+uint32_t
+lock_drain_ms(const struct lock_geometry *geometry, const struct lun_info *info)
+{
+    return geometry->fence == LOCK_FENCE_TIME || geometry->fence_wait_ms > info->drain_ms ? geometry->fence_wait_ms : info->drain_ms;
+}
+
+struct lock_fencing
+lock_fencing_of(const struct lock_geometry *geometry, const struct lun *lun)
+{
+    bool by_time = geometry->fence == LOCK_FENCE_TIME;
+    struct lock_fencing f = { by_time ? "time" : "wait", lock_drain_ms(geometry, &lun->info) };
+    char how[64];
+    snprintf(how, sizeof how, "%s and a wait of %g s", by_time ? "lease expiry" : "preempt", f.wait_ms / 1000.0);
+    if (!by_time && lun->info.reach == LUN_REACH_ISCSI && !lun->keeps_sessions) {
+        f = (struct lock_fencing){ "sessions" };
+        snprintf(how, sizeof how, "preempt and session takeover");
+    } else if (!by_time && (f.wait_ms == 0 || lock_abort_suffices(geometry, &lun->info))) {
+        f = (struct lock_fencing){ "abort" };
+        snprintf(how, sizeof how, "preempt and abort");
+    }
+    f.dead_ms = lock_dead_ms(geometry) + f.wait_ms;
+    f.failover_ms = by_time ? f.dead_ms : geometry->suspect_ms + f.wait_ms;
+    snprintf(f.text, sizeof f.text, "%s; failover begins %g s after a host dies (%g s if it is standalone or loses only the LUN)", how,
+             f.failover_ms / 1000.0, f.dead_ms / 1000.0);
+    return f;
+}
+
 uint32_t
 lock_landing_ms(const struct lock_geometry *geometry)
 {

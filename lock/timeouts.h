@@ -64,8 +64,11 @@
  *    everybody: it judges after S, or D, seconds of unbroken good I/O of its own.  G is shorter than S, so that one long gap
  *    can not make anybody late by itself; it is at least 1.5 B, so that one slow beat does not start it anew.
  *
- *    Who wants to join, finds no slot free and looks whether anybody lives (lock/heir.c) counts in the same way, to D; where time fences
- *    to D + W.
+ *    So that hiccups cannot postpone a recovery for ever, the observer also adds up the time for which it saw the same BEAT.  Each round
+ *    with a good renewal and a good scan counts for its length, at most G; so the sum is never more than the real time, and 2 holds.  With a
+ *    sum of D, S of unbroken good I/O suffice.  With D plus the grace time (6), none is needed.
+ *
+ *    Who wants to join, finds no slot free and looks whether anybody lives (lock/heir.c) adds up the same sum, to D + W.
  *
  * 4. A late host is fenced only on the network's word, or when it is dead.
  *
@@ -78,7 +81,10 @@
  * 5. What was under way when the fence came down.
  *
  *    PREEMPT AND ABORT should end what the victim has in flight; some arrays return before it has ended (found with LIO, see
- *    docs/internals/lun.md).  Then the probe's verdict says: LUN RESET after it, or wait W.  With fence = time W counts from D and
+ *    docs/internals/lun.md).  Unless the victim's sessions were ended or the abort is shown to be enough (recover_step.h), the recoverer
+ *    waits for LUN_DRAIN_MS of its own good I/O.  This assumes that an array completes a command within that time, or never.
+ *
+ *    With fence = time W counts from D and
  *    must be at least the longest I/O of a host: lun/ gives up (and closes the session, so that the target drops what it
  *    had queued) LOCK_IO_TIMEOUT_MS after it was given a request.  With a clock that is turned by
  *    1/12 its last write ends at t0 + L * 11/10 + 5 s * 11/10; by one that is turned the other way D and W seem over after
@@ -138,8 +144,8 @@
  *      host       write |-- L: no answer --|-- L/4, the others of that path --|-- preempt --|-- what the array had let in --|-- again
  *
  *    With fence = pr only.  From the preempt on the array refuses whatever comes over that path.  What it had let in before has ended if PREEMPT
- *    AND ABORT waits for it; or after fence_wait_ms; or, where only a LUN RESET would help, after LOCK_DRAIN_MS, which is what the
- *    probe gives an array that none helps.  This believes that an array has a write on its disks 15 s after it has let it in, or never.  As the
+ *    AND ABORT waits for it; or after fence_wait_ms; or, where that is not enough, after
+ *    LOCK_DRAIN_MS.  This believes that an array has a write on its disks 15 s after it has let it in, or never.  As the
  *    path has been silent for L by then, that is about a write that got through in the last moment before the preempt.  The whole is
  *    shorter than LOCK_GUEST_PATIENCE_MS, or the write ends as unknown.
  *
@@ -149,7 +155,7 @@
  *      array            '------------------------------------- lands at the latest --'
  *
  *    As in 5: what lun/ has given up lands within W or not at all.  With fence = pr most such writes are kept (10); after the rest
- *    LOCK_DRAIN_MS pass.  What that does not cover: a block device whose kernel keeps a write for longer (io_unbounded).
+ *    LOCK_DRAIN_MS pass.  A block device also holds the completion of every write in doubt (lun/block/lost_step.h).
  *
  *    For this host it is the same: what it lost may land where something else is by then.  So meanwhile it frees nothing either
  *    (vmfs/space/freeq_apply.c), and the places of writes that were lost before anything on the LUN spoke of them are nobody's
@@ -172,7 +178,7 @@
 #define LOCK_GRACE_MAX_MS       30000
 #define LOCK_REPLAY_BUDGET_MS   5000    /* fencing and replay, with room to spare (target: 1 s) */
 #ifndef LOCK_DRAIN_MS                   /* the simulator's arrays are faster */
-#define LOCK_DRAIN_MS           15000   /* an array that lets nothing more in is through with what it had let in: see 10 */
+#define LOCK_DRAIN_MS           LUN_DRAIN_MS    /* an array that lets nothing more in is through with what it had let in: see 10 */
 #endif
 
 enum lock_profile { LOCK_PROFILE_SAFE = 0, LOCK_PROFILE_FAST = 1 };
@@ -194,6 +200,20 @@ int lock_geometry_check(const struct lock_geometry *geometry, char *why, size_t 
 
 /* The shortest W with fence = time. */
 uint32_t lock_fence_wait_min_ms(const struct lock_geometry *geometry);
+
+/* Whether a host's commands have ended when PREEMPT AND ABORT returns; and how long they take to end without that: see 5. */
+bool lock_abort_suffices(const struct lock_geometry *geometry, const struct lun_info *info);
+uint32_t lock_drain_ms(const struct lock_geometry *geometry, const struct lun_info *info);
+
+/* How a host with this access to the LUN is usually fenced. */
+struct lock_fencing {
+    const char *method;     /* "sessions", "abort", "wait" or "time" */
+    uint32_t wait_ms;
+    uint32_t failover_ms;   /* from its last heartbeat until it is fenced, if it is silent on the network too */
+    uint32_t dead_ms;       /* the same if it is not, or nothing reports that */
+    char text[200];         /* all of that, for administrators */
+};
+struct lock_fencing lock_fencing_of(const struct lock_geometry *geometry, const struct lun *lun);
 
 /* How long a write may land after its outcome was reported as unknown: see 11. */
 uint32_t lock_landing_ms(const struct lock_geometry *geometry);

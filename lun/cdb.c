@@ -328,6 +328,17 @@ rank(uint8_t type)
     }
 }
 
+/* Products rename the Linux target, but keep its company ID in the NAA name, or its T10 name of the form VENDOR, PRODUCT, ':', SERIAL. */
+static bool
+is_of_lio(const uint8_t *designator, const char *product)
+{
+    size_t length = strlen(product);
+    const uint8_t *name = designator + 4;
+    if ((designator[1] & 0x0f) == 3)
+        return designator[3] == 16 && get32(name) >> 4 == 0x6001405;
+    return (designator[1] & 0x0f) == 1 && designator[3] > 8 + length && memcmp(name + 8, product, length) == 0 && name[8 + length] == ':';
+}
+
 int
 cdb_decode_identification(const uint8_t *data, size_t size, struct lun_info *info)
 {
@@ -338,6 +349,7 @@ cdb_decode_identification(const uint8_t *data, size_t size, struct lun_info *inf
     for (size_t at = 4; at + 4 <= end && at + 4 + data[at + 3] <= end; at += 4 + (size_t)data[at + 3]) {
         bool of_unit = (data[at + 1] >> 4 & 3) == 0;
         uint8_t type = data[at + 1] & 0x0f;
+        info->is_lio |= of_unit && is_of_lio(data + at, info->product);
         if (of_unit && data[at + 3] > 0 && rank(type) > (best ? rank(best[1] & 0x0f) : 0))
             best = data + at;
     }
@@ -384,12 +396,6 @@ cdb_decode_limits(const uint8_t *data, size_t size, struct cdb_limits *ret_limit
         ret_limits->unmap_alignment_blocks = alignment >> 31 ? alignment & 0x7fffffff : 0;
     }
     return 0;
-}
-
-bool
-cdb_is_lio(const struct lun_info *info)
-{
-    return strcmp(info->vendor, "LIO-ORG") == 0 || strcmp(info->vendor, "SYNOLOGY") == 0 || strcmp(info->vendor, "QNAP") == 0;
 }
 
 int

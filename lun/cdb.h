@@ -86,9 +86,6 @@ struct cdb_limits {
 };
 int cdb_decode_limits(const uint8_t *data, size_t size, struct cdb_limits *ret_limits) BOT_CHECK_RESULT;
 
-/* Whether it is the Linux target, or a product that is built on it.  That claims FUA, but drops the bit if its backing device has none. */
-bool cdb_is_lio(const struct lun_info *info);
-
 /* MODE SENSE(6) with the caching page: write cache enabled; DPO and FUA supported. */
 int cdb_decode_caching(const uint8_t *data, size_t size, bool *ret_write_cache, bool *ret_fua) BOT_CHECK_RESULT;
 

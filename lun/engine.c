@@ -96,9 +96,10 @@ take_watches(struct engine_lane *lane)
 }
 
 static void
-request_done(struct engine_lane *lane, struct engine_request *request, int result)
+request_done(struct engine_lane *lane, struct engine_request *request, int result, uint64_t ended_ns)
 {
     assert(lane->in_flight > 0);
+    request->ended_ns = ended_ns;
     lane->in_flight--;
     pthread_mutex_lock(&lane->engine->mutex);
     request->done(request, result);
@@ -176,7 +177,9 @@ static void
 ring_reap(struct engine_lane *lane)
 {
     struct io_uring_cqe *cqe;
-    for (unsigned i = 0; i < REAP_MAX && io_uring_peek_cqe(&lane->ring, &cqe) == 0; i++) {
+    unsigned ready = io_uring_peek_cqe(&lane->ring, &cqe) == 0 ? io_uring_cq_ready(&lane->ring) : 0;
+    uint64_t now_ns = clock_now_ns();
+    for (unsigned i = 0; i < ready && i < REAP_MAX && io_uring_peek_cqe(&lane->ring, &cqe) == 0; i++) {
         struct engine_request *request = io_uring_cqe_get_data(cqe);
         int result = cqe->res;
         io_uring_cqe_seen(&lane->ring, cqe);
@@ -189,7 +192,7 @@ ring_reap(struct engine_lane *lane)
             lane->armed = false;
             continue;
         }
-        request_done(lane, request, result);
+        request_done(lane, request, result, now_ns);
     }
 }
 
@@ -255,7 +258,7 @@ plain_reap(struct engine_lane *lane)
         lane->finished = request->next;
         if (!lane->finished)
             lane->finished_end = &lane->finished;
-        request_done(lane, request, request->result);
+        request_done(lane, request, request->result, clock_now_ns());
     }
     struct pollfd pfd = { .fd = lane->base.event_fd, .events = POLLIN };
     if (poll(&pfd, 1, 0) == 1 && read(lane->base.event_fd, &lane->event_value, sizeof lane->event_value) > 0)

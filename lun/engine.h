@@ -30,6 +30,7 @@ struct engine_request {
     uint64_t length;                /* PUNCH */
     /* On the engine's thread, never from within engine_start(); 'result' as of the system call: bytes, or -errno. */
     void (*done)(struct engine_request *request, int result);
+    uint64_t ended_ns;              /* for done(): the kernel had ended it by then */
     struct engine_request *next;    /* the engine's */
     int result;                     /* the engine's */
 };

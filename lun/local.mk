@@ -18,10 +18,12 @@ lun_liblun_a_SOURCES = \
 	lun/block/block_sg.c \
 	lun/block/block_watch.c \
 	lun/block/bypass.c lun/block/bypass.h \
+	lun/block/lost_step.c lun/block/lost_step.h \
 	lun/block/multipath.c lun/block/multipath.h \
 	lun/block/nvme_io.c lun/block/nvme_look.c \
 	lun/block/nvme_paths.c lun/block/nvme_paths.h \
 	lun/block/nvme_step.c lun/block/nvme_step.h \
+	lun/block/path_state.c lun/block/path_state.h \
 	lun/block/workers.c lun/block/workers.h \
 	lun/emulated/file.c \
 	lun/emulated/reservation.c lun/emulated/reservation.h \

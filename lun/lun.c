@@ -81,6 +81,7 @@ lun_init(struct lun *lun, const struct lun_ops *ops, const char *source, const s
 {
     lun->ops = ops;
     lun->read_only = options->read_only;
+    lun->trust_fua = options->trust_fua;
     lun->threads = options->threads;
     lun->timeout_ms = options->timeout_ms ? options->timeout_ms : LUN_TIMEOUT_MS_DEFAULT;
     snprintf(lun->source, sizeof lun->source, "%s", source);

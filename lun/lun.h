@@ -26,7 +26,7 @@
  *                       plain write or flush (block devices): the kernel took a path over which this host is not registered, or not
  *                       yet, and it was not carried out; event() has told of PATH_BACK.  On a plain UNMAP (the same): no path may carry it
  *                       before lun_path_allow(), and it was not carried out, or not all of it.  On NVMe also after one of these
- *                       or an 'ordered' write was lost with its path and cannot land any more: it is to be sent again
+ *                       was lost with its path and cannot land any more: it is to be sent again
  *      BOT_EUNKNOWN     it may have been carried out, may still be, or not at all: time-out, lost path.  Never reported as
  *                       another failure; never retried over another path unless the first attempt can no longer land
  *      BOT_EMEDIUM      READ: the array cannot read this block any more (medium error).  Of a read nothing else says so: any
@@ -68,7 +68,7 @@ enum lun_op {
     LUN_PR_PREEMPT_ABORT,   /* same, and aborts the victim's commands */
     LUN_RESERVE6,
     LUN_RELEASE6,
-    LUN_RESET,              /* LOGICAL UNIT RESET task management.  NVMe: waits until hosts without a key have no commands left */
+    LUN_RESET,              /* LOGICAL UNIT RESET task management: aborts the commands of all hosts */
     LUN_NOTHING,            /* nothing but done(), with 0: runs something on the queue's thread */
 };
 
@@ -109,7 +109,6 @@ struct lun_io {
     bool fua;               /* WRITE: on stable storage when done */
     bool once;              /* no retries inside lun/: a unit attention gives BOT_EATTENTION on reads and writes too (what is
                              * written between RESERVE(6) and RELEASE(6) must not land after the reservation was broken) */
-    bool ordered;           /* WRITE on NVMe: no attempt lands after it has ended, also when a path fails.  Slower */
     uint32_t timeout_ms;    /* 0: the queue's default; afterwards BOT_EUNKNOWN */
     uint64_t offset;        /* bytes, a multiple of the block size */
     uint64_t length;        /* UNMAP: bytes; READ/WRITE: sum of iov, filled in by lun_submit() */
@@ -141,6 +140,7 @@ enum lun_event {
 const char *lun_event_name(enum lun_event event);
 
 #define LUN_ID_MAX 64
+#define LUN_DRAIN_MS 15000          /* of an array: lock/timeouts.h, 5 */
 
 /* How a host reaches a LUN; these numbers stand on the disk (docs/reference/format.md, 5.2). */
 enum lun_reach { LUN_REACH_UNKNOWN = 0, LUN_REACH_FILE = 1, LUN_REACH_BLOCK = 2, LUN_REACH_ISCSI = 3 };
@@ -165,6 +165,9 @@ struct lun_info {
     uint8_t nvme_path_count;
     enum lun_reach reach;
     bool io_unbounded;              /* a write that was given up may land whenever the kernel pleases: time fences nobody here */
+    bool kernel_resends;            /* a write that is lost with a path is sent again at once (block/lost_step.h) */
+    bool is_lio;                    /* the Linux target, under any name.  Its PREEMPT AND ABORT aborts the commands of all hosts or of none */
+    uint32_t drain_ms;              /* a command that the array has admitted takes effect within this time, or never */
     bool io_outlives_session;       /* a write of a session that is over may land after another has taken its place */
     char vendor[9], product[17];
 };
@@ -223,7 +226,7 @@ struct lun {
     const struct lun_ops *ops;
     struct lun_info info;           /* as of opening */
     _Atomic uint64_t grown_bytes;   /* size as of the last lun_info_refresh(), if it had grown: lun_size() */
-    bool read_only;                 /* struct lun_options */
+    bool read_only, trust_fua;      /* struct lun_options */
     bool keeps_sessions;            /* lun_expel() of our host_id by another host would not end our sessions */
     struct lun_portals portals;     /* ours; others need them to end our sessions */
     uint32_t timeout_ms;            /* default for each I/O; not 0 */
@@ -242,6 +245,7 @@ struct lun_queue {
 
 struct lun_options {
     bool read_only;                 /* LUN_WRITE and everything that changes something fails with -EROFS */
+    bool trust_fua;                 /* no flush follows a durable write if the array claims FUA */
     const char *host_id;            /* text UUID of this host: goes into the ISID and the iSCSI initiator name; NULL: lun/initiator.h */
     const char *initiator;          /* iSCSI initiator name; NULL: iqn.2026-11.org.botella:HOST_ID; role "beat" logs in as
                                      * NAME:beat, and both on the second path with ":2" behind, on the third
@@ -308,8 +312,8 @@ int lun_path_allow(struct lun_queue *queue, unsigned path, bool allow) BOT_CHECK
  * what is written 'once' keeps to a path that is registered. */
 uint32_t lun_late_keys(struct lun_queue *queue);
 
-/* Whether a write or UNMAP that has ended with BOT_EUNKNOWN may still land.  False once new logins have ended the sessions of all of them;
- * always true where the backend cannot tell. */
+/* Whether a write or UNMAP that has ended with BOT_EUNKNOWN may still land.  False once new logins have ended the sessions of all of them,
+ * or their lifetime is over; always true where the backend cannot tell.  With 'kernel_resends' and 'alone', also of the process before. */
 bool lun_has_doubts(struct lun_queue *queue);
 
 /* For so long after its login no session that has registered a key carries a compare-and-write (lun/iscsi/iscsi_guard.c). */
@@ -321,11 +325,9 @@ bool lun_has_doubts(struct lun_queue *queue);
  * On 0 nothing that it had sent can land any more; what it sends from now on comes over new sessions and
  * meets the reservation.  To be called right before its key is preempted and again right after; if the second call has returned
  * within LUN_CAW_QUIET_MS after the first one began, no compare-and-write of the victim has met the preempt, whatever the
- * victim does, and the array's compare-and-writes are sound.  Disturbs nobody else, which LUN_RESET does: on the Linux
- * target a LUN_RESET, or PREEMPT AND ABORT, that meets a COMPARE AND WRITE under way kills the target (docs/internals/lun.md), while
- * the end of a session does not.  Blocks for seconds at most.
+ * victim does, and the array's compare-and-writes are sound.  No other host is disturbed.  Blocks for seconds at most.
  * Errors: -EOPNOTSUPP (backend; or initiator names are not ours to derive), -EACCES (it has a portal that we do not name, or one redirects),
- * -ETIMEDOUT and others: some path could not be taken over, use LUN_RESET.
+ * -ETIMEDOUT and others: some path could not be taken over.
  */
 int lun_expel(struct lun *lun, const char *host_id, const struct lun_portals *portals) BOT_CHECK_RESULT;
 

@@ -78,6 +78,12 @@ array_block(unsigned place)
     return array->current[place];
 }
 
+bool
+array_is_unreadable(unsigned place)
+{
+    return array->lost[place];
+}
+
 const struct reservation *
 array_reservation(void)
 {
@@ -333,6 +339,8 @@ array_reserve(struct array_task *task)
     static struct reservation_victims victims;
     struct lun_io io = { .op = task->op, .pr = &task->pr_in };
     bool changes = !op_is_pr_in(task->op);
+    if (task->op == LUN_RESET && sim.config.geometry.fence == LOCK_FENCE_PR)
+        sim_fail("host %d resets the LUN, which aborts the commands of healthy hosts", task->sender.host);
     if (!changes && !task->command)
         return 0;                       /* its memory may be another's */
     if (changes)
@@ -361,17 +369,14 @@ array_reserve(struct array_task *task)
 
 static void array_apply(struct array_task *task);
 
-/* How long a task can hang at most: the probe has found it, lun/ sees to it, or lock/timeouts.h believes it (10).  Not where an abort ends
- * it. */
+/* How long a task can hang at most: the probe has found it, lun/ sees to it, or lock/timeouts.h believes it (10). */
 static uint64_t
 array_most_ns(void)
 {
     const struct lock_geometry *g = &sim.config.geometry;
     if (g->fence == LOCK_FENCE_TIME)
         return 4900 * SIM_MS;
-    if (sim.config.abort == SIM_ABORT_NOT)
-        return (LOCK_DRAIN_MS - 20) * SIM_MS * 63 / 64;
-    return sim.config.abort == SIM_ABORT_LATE ? (g->fence_wait_ms - 20) * SIM_MS * 63 / 64 : UINT64_MAX;
+    return (sim_drain_ms() - 20) * SIM_MS * 63 / 64;
 }
 
 /* Until when 'task', whose time has come, hangs with all others; 0: it does not. */
@@ -380,7 +385,7 @@ array_hangs_until_ns(const struct array_task *task)
 {
     const struct lock_geometry *g = &sim.config.geometry;
     bool short_lived = g->fence == LOCK_FENCE_TIME || sim.config.abort == SIM_ABORT_LATE;
-    uint64_t most_ns = array_most_ns(), last_ns = most_ns == UINT64_MAX ? most_ns : task->admitted_ns + most_ns;
+    uint64_t last_ns = task->admitted_ns + array_most_ns();
     uint64_t until_ns = array->hang_until_ns < last_ns ? array->hang_until_ns : last_ns;
     return !short_lived && until_ns > fiber_now_ns() ? until_ns : 0;
 }
@@ -479,12 +484,6 @@ array_delay_ns(const struct array_task *task)
     return delay_ns < array_most_ns() ? delay_ns : array_most_ns();
 }
 
-static bool
-array_is_immediate(enum lun_op op)
-{
-    return op >= LUN_CHECK;
-}
-
 /* Unit attentions go first: one is told in place of carrying the task out. */
 static bool
 array_tells_attention(struct array_task *task)
@@ -527,7 +526,7 @@ array_arrives(void *arg, uint64_t serial)
         array_reply(task, ARRAY_RESULT_STANDBY - (int)path);
         return;
     }
-    int conflict = array_is_immediate(task->op) ? 0
+    int conflict = op_is_immediate(task->op) ? 0
         : reservation_check(&array->reservation, array_nexus_id(task->nexus), task->op);
     if (conflict < 0) {
         TRACE("array refuses a %s of host %d at place %u: reservation conflict", op_name(task->op),
@@ -541,7 +540,7 @@ array_arrives(void *arg, uint64_t serial)
     }
     task->admitted = true;
     task->admitted_ns = fiber_now_ns();
-    uint64_t delay_ns = array_is_immediate(task->op) ? 0 : array_delay_ns(task);
+    uint64_t delay_ns = op_is_immediate(task->op) ? 0 : array_delay_ns(task);
     if (delay_ns == 0) {
         array_apply(task);
         return;

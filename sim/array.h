@@ -92,6 +92,7 @@ bool array_is_up(void);
 
 /* For oracle.c and tests of progress: what readers would see now. */
 const uint8_t *array_block(unsigned place);
+bool array_is_unreadable(unsigned place);
 const struct reservation *array_reservation(void);
 uint32_t array_order(void);
 

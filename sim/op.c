@@ -32,6 +32,12 @@ op_writes(enum lun_op op)
 }
 
 bool
+op_is_immediate(enum lun_op op)
+{
+    return op >= LUN_CHECK;
+}
+
+bool
 op_is_pr_in(enum lun_op op)
 {
     return op == LUN_PR_READ_KEYS || op == LUN_PR_READ_RESERVATION || op == LUN_PR_CAPABILITIES;

@@ -10,6 +10,8 @@ const char *event_name(enum lun_event event);
 bool op_writes(enum lun_op op);
 /* PERSISTENT RESERVE IN. */
 bool op_is_pr_in(enum lun_op op);
+/* The array carries it out as it arrives. */
+bool op_is_immediate(enum lun_op op);
 /* It changes nothing. */
 bool op_is_question(enum lun_op op);
 /* It goes over a session that is not registered yet.  Of a kernel's that is all but what lun/block/block_scsi.c keeps back. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "sim/oracle_private.h"
 
+#include "lock/intent.h"
 #include "sim/verdict.h"
 
 #include <string.h>
@@ -426,6 +427,18 @@ oracle_check_sender(const struct array_task *task, unsigned place)
                  sender->self.generation);
 }
 
+/* Notes the locks that the intent of 'slot' names at this moment. */
+static void
+oracle_see_intent(uint16_t slot)
+{
+    struct intent intent;
+    unsigned place = SIM_PLACE_INTENT + LOCK_SLOTS_MAX + slot;
+    (void)intent_decode(array_block(place), slot, sim.config.geometry.volume_key, &intent);
+    for (unsigned lock = 0; lock < SIM_LOCKS_MAX; lock++)
+        if (array_is_unreadable(place) || intent_names(&intent, (uint64_t)(SIM_PLACE_LOCK + lock) * LOCK_PLACE_BYTES))
+            oracle->intended_ns[lock][slot] = fiber_now_ns();
+}
+
 void
 oracle_write(const struct array_task *task, unsigned place, const uint8_t *old, const uint8_t *data)
 {
@@ -444,6 +457,8 @@ oracle_write(const struct array_task *task, unsigned place, const uint8_t *old, 
         oracle_lock_written(task, place - SIM_PLACE_LOCK, data);
     else if (place < SIM_PLACE_JOURNAL)
         oracle_home_written(task, place, old, data);
+    else if (place >= SIM_PLACE_INTENT + LOCK_SLOTS_MAX)
+        oracle_see_intent((uint16_t)(place - SIM_PLACE_INTENT - LOCK_SLOTS_MAX));
 }
 
 void
@@ -544,7 +559,12 @@ oracle_changed(const struct oracle_call *call, unsigned host, const char *what, 
 void
 oracle_refused(const struct oracle_call *call, unsigned host)
 {
-    if (oracle->free_since_ns[call->lock] <= call->at_ns)
+    bool blocked = false;
+    for (uint16_t slot = 0; sim.config.geometry.lockop == LOCK_BY_INTENT && slot < sim.config.geometry.slot_count; slot++) {
+        oracle_see_intent(slot);
+        blocked |= slot != oracle_self(host).slot && oracle->intended_ns[call->lock][slot] >= call->at_ns;
+    }
+    if (!blocked && oracle->free_since_ns[call->lock] <= call->at_ns)
         sim_fail("host %u was told that lock %u is another's, and it was free all the time", host, call->lock);
 }
 

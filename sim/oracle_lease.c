@@ -27,6 +27,8 @@ oracle_check_held(unsigned host, bool good, uint64_t since_ns)
     bool held = good && ls && ls->registering && !queue_changes_something(host);
     if (held && ls_fence_comes_late(ls))        /* a registration is under way, in the kernel */
         return;
+    if (held && sim.config.kernel && ls->intents.is_writing && lun_has_doubts(ls->beat_queue))      /* or a lost write of a STATE */
+        return;
     lease->held_ns = held ? lease->held_ns + MIN_OF(since_ns, beat_ns) : 0;
     if (lease->held_ns > 2 * sim.config.geometry.lease_ms * SIM_MS)
         sim_fail("host %u writes its heartbeats, and has let nothing else through for two leases", host);
@@ -107,15 +109,18 @@ oracle_fences(unsigned host, unsigned slot)
     uint64_t now_ns = fiber_now_ns(), since_ns = lease->streak_ns;
     uint64_t least_ns = g->suspect_ms * SIM_MS / 2;        /* what it knows is older than what we see by up to a round */
     oracle->condemned[slot] = sim.healing ? 0 : oracle->slots[slot].generation;
+    /* A peer is overdue once it was silent for so long, whatever gaps the observer had (lock/timeouts.h, 3). */
+    uint64_t overdue_ns = (lock_dead_ms(g) + lock_grace_ms(g)) * SIM_MS * 63 / 64;
+    bool overdue = verdict_silence_ns(host, slot) >= overdue_ns;
     /* What failed a moment ago it may not have taken in yet: a round ends when its last part does. */
     if (now_ns - since_ns < (lock_gap_ms(g) + lock_beat_timeout_ms(g)) * SIM_MS * 65 / 64)
         since_ns = lease->last_streak_ns;
-    if (oracle->slots[slot].state == LOCK_SLOT_ACTIVE && now_ns - since_ns < least_ns)
+    if (oracle->slots[slot].state == LOCK_SLOT_ACTIVE && now_ns - since_ns < least_ns && !overdue)
         sim_fail("host %u begins to fence slot %u after looking at it for %.1f ms", host, slot, (double)(now_ns - since_ns) / 1e6);
     if (oracle->slots[slot].state != LOCK_SLOT_ACTIVE)
         return;
     bool grace = lease->resumed_ns && now_ns - lease->resumed_ns < lock_grace_ms(g) * SIM_MS * 3 / 4;
-    if (grace && !lease->suspended && verdict_last_life_ns(slot) < lease->suspended_ns)
+    if (grace && !overdue && !lease->suspended && verdict_last_life_ns(slot) < lease->suspended_ns)
         sim_fail("host %u begins to fence slot %u, which had the same outage, %.1f ms after it has resumed", host, slot,
                  (double)(now_ns - lease->resumed_ns) / 1e6);
     verdict_fences(host, &oracle->slots[slot]);

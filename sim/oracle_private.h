@@ -38,6 +38,7 @@ struct oracle {
     struct slot_state slots[SIM_SLOTS_MAX];
     struct lock_record locks[SIM_LOCKS_MAX];
     uint64_t free_since_ns[SIM_LOCKS_MAX];      /* UINT64_MAX: is not */
+    uint64_t intended_ns[SIM_LOCKS_MAX][SIM_SLOTS_MAX];     /* when the intent of that slot last named it */
     uint64_t told_sequence[SIM_LOCKS_MAX];
     uint64_t durable[SIM_LOCKS_MAX];            /* the highest sequence of a confirmed change that must stay */
     struct { uint64_t sequence, version; } committed[SIM_LOCKS_MAX];

@@ -117,6 +117,37 @@ queue_thread(void *arg)
     return NULL;
 }
 
+static void
+command_is_due(void *arg, uint64_t serial)
+{
+    struct queue_command *command = arg;
+    if (command->used && command->serial == (uint32_t)serial)
+        queue_tell(command->queue, (struct queue_news){ .command = command });
+}
+
+/* A lost command is on the wire, and then in the array. */
+static uint32_t
+queue_lost_ms(void)
+{
+    return sim_drain_ms() + sim.config.latency_us / 1000 + 1;
+}
+
+/* As lun/block/block_data.c and block_scsi.c.  0: at once. */
+static uint64_t
+command_due_ns(const struct queue_command *command)
+{
+    struct sim_queue *q = command->queue;
+    bool is_answered = command->result != BOT_EUNKNOWN;
+    if (!sim.config.kernel || command->io->op != LUN_WRITE)
+        return 0;
+    if (command->io->once && !is_answered)
+        (void)lost_command(&q->lost, queue_lost_ms(), fiber_now_ns());
+    if (command->io->once || q->role == SIM_BEAT)
+        return 0;
+    queue_sample(q);
+    return lost_write(&q->lost, command->failures, is_answered, queue_lost_ms(), fiber_now_ns());
+}
+
 void
 command_ends(struct queue_command *command, int result)
 {
@@ -129,7 +160,11 @@ command_ends(struct queue_command *command, int result)
     if (result < 0 && result != BOT_EMISCOMPARE)
         TRACE("host %u: %s at place %llu ends with %s", command->queue->host, op_name(command->io->op),
               (unsigned long long)(command->io->offset / LOCK_PLACE_BYTES), bot_errname(result));
-    queue_tell(command->queue, (struct queue_news){ .command = command });
+    uint64_t due_ns = command_due_ns(command);
+    if (due_ns)
+        fiber_at(due_ns, (int)command->queue->host, command_is_due, command, command->serial);
+    else
+        command_is_due(command, command->serial);
 }
 
 /* --- sending ---------------------------------------------------------------------------------------------------------- */
@@ -274,8 +309,9 @@ queue_submit(struct lun_queue *queue, struct lun_io *io)
     assert(at < COMMANDS_MAX);
     struct queue_command *command = &commands[at];
     uint64_t timeout_ns = (io->timeout_ms ? io->timeout_ms : luns[fiber_context()][q->host].timeout_ms) * SIM_MS;
+    queue_sample(q);
     *command = (struct queue_command){
-        .used = true, .serial = ++next_serial, .queue = q, .io = io, .only_path = -1,
+        .used = true, .serial = ++next_serial, .queue = q, .io = io, .only_path = -1, .failures = q->lost.failures,
         .deadline_ns = fiber_now_ns() + sim_global_ns(host, timeout_ns),
     };
     q->commands++;
@@ -516,7 +552,9 @@ static bool
 queue_has_doubts(struct lun_queue *queue)
 {
     const struct sim_queue *q = (const struct sim_queue *)queue;
-    bool doubts = sim.config.kernel;
+    if (sim.config.kernel)
+        return fiber_now_ns() < q->lost.until_ns;
+    bool doubts = false;
     for (unsigned path = 0; path < sim.config.paths; path++)
         doubts = doubts || (q->paths[path].doubt_life && q->paths[path].doubt_life == q->paths[path].life);
     return doubts;
@@ -559,6 +597,7 @@ queue_lun(unsigned host)
         .size_bytes = SIM_PLACES * LOCK_PLACE_BYTES, .block_bytes = SIM_BLOCK, .volatile_cache = sim.config.volatile_cache,
         .fua_works = sim.config.fua_works, .can_caw = sim.config.geometry.lockop == LOCK_BY_CAW,
         .path_count = (uint8_t)sim.config.paths, .reach = reach, .io_unbounded = sim.config.kernel,
+        .kernel_resends = sim.config.kernel, .drain_ms = sim_drain_ms(),
     };
     return lun;
 }

@@ -3,6 +3,7 @@
 #ifndef BOTELLA_SIM_QUEUE_PRIVATE_H
 #define BOTELLA_SIM_QUEUE_PRIVATE_H
 
+#include "lun/block/lost_step.h"
 #include "sim/queue.h"
 #include "sim/standin.h"
 
@@ -21,6 +22,7 @@ struct queue_command {
     uint64_t lost_life;             /* of a write: it was lost with this life of only_path; 0: it was not */
     unsigned paths;                 /* bit: a task of it went over that path */
     unsigned left;                  /* tasks without an answer */
+    uint32_t failures;              /* of the paths, when it was submitted */
     int result;
 };
 
@@ -50,6 +52,7 @@ struct sim_queue {
         struct lun_pr pr;
     } late_keys[SIM_PATHS_MAX];
     unsigned next_path, commands;
+    struct lost lost;
     struct fiber *thread;
     struct sim_standin standin;
     unsigned first, last;
@@ -75,6 +78,8 @@ void queue_dispatch_waiting(struct sim_queue *q);
 
 /* --- queue_session.c ---------------------------------------------------------------------------------------------- */
 
+/* Tells lost_step.c of the paths. */
+void queue_sample(struct sim_queue *q);
 /* Whether what 'command' was lost with is over. */
 bool command_has_ended(const struct queue_command *command);
 /* Returns the session, or 0.  'first': while the queue is opened; a kernel may have one. */

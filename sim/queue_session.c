@@ -110,6 +110,17 @@ queue_sends_key(struct sim_queue *q, unsigned path)
 /* --- sessions that are lost, and come back ------------------------------------------------------------------------------ */
 
 void
+queue_sample(struct sim_queue *q)
+{
+    if (!sim.config.kernel)
+        return;
+    struct lost_sample sample = { sim.config.paths };
+    for (unsigned path = 0; path < sim.config.paths; path++)
+        sample.paths[path] = (struct lost_path){ path, (uint32_t)q->paths[path].life, q->paths[path].up };
+    lost_see(&q->lost, &sample, fiber_now_ns());
+}
+
+void
 queue_session_lost(struct sim_queue *q, unsigned path)
 {
     if (!q->paths[path].up)
@@ -129,7 +140,7 @@ queue_session_lost(struct sim_queue *q, unsigned path)
             continue;
         }
         command->maybe_done = command->maybe_done || op_writes(command_op(command));
-        if (op_writes(command_op(command)) && !MUTATE(RETRY_ANY_PATH))
+        if (op_writes(command_op(command)) && !MUTATE(RETRY_ANY_PATH) && !op_is_the_kernels(command->io))
             command_waits_for(command, path);
         queue_dispatch(command);
     }
@@ -143,6 +154,7 @@ queue_path_up(struct sim_queue *q, unsigned path, uint32_t session, bool first)
     q->paths[path].up = true;
     q->paths[path].session = session;
     q->paths[path].life++;
+    queue_sample(q);
     q->paths[path].allowed = first || !q->options.event;
     if (!first)
         queue_tell_event(q, LUN_EVENT_PATH_BACK, path);

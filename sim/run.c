@@ -19,6 +19,7 @@
 #include "sim/queue.h"
 #include "sim/verdict.h"
 
+#include "base/scope.h"
 #include "lock/timeouts.h"
 
 #include <assert.h>
@@ -123,6 +124,13 @@ sim_global_ns(const struct sim_host *host, uint64_t local_ns)
     assert(local_ns < UINT64_MAX / 1000000);        /* five hours */
     uint64_t rest;
     return divide(local_ns * 1000000, (uint64_t)(1000000 + host->ppm), &rest) + 1;
+}
+
+uint32_t
+sim_drain_ms(void)
+{
+    const struct lock_geometry *g = &sim.config.geometry;
+    return g->fence_wait_ms ? g->fence_wait_ms : MIN_OF(3 * g->lease_ms, (uint32_t)LOCK_DRAIN_MS);
 }
 
 uint64_t
@@ -251,7 +259,7 @@ run_tell_world(void)
     const struct lock_geometry *g = &c->geometry;
     TRACE("seed %" PRIu64 ": %u hosts, %u volumes, %u locks, %u paths; %s, fenced by %s type %u%s, wait %u ms; heartbeat %u ms, late %u ms, "
           "lease %u ms", sim.seed, c->hosts, c->volumes, c->locks, c->paths, lock_op_name(g->lockop),
-          g->fence == LOCK_FENCE_PR ? "reservations" : "time", g->pr_type, g->fence_needs_reset ? " and LUN RESET" : "",
+          g->fence == LOCK_FENCE_PR ? "reservations" : "time", g->pr_type, g->fence_needs_reset ? " and a drain" : "",
           g->fence_wait_ms, g->beat_interval_ms, g->suspect_ms, g->lease_ms);
     TRACE("array: %s, %s, abort %s, expel %s, cache %s, APTPL %s, attention at login %s%s; %u us, "
           "late %u, lost %u, replies late %u; preempt %u",
@@ -335,7 +343,7 @@ static uint64_t healed_local_ns[SIM_HOSTS_MAX];
 static bool
 run_recovers(const struct lockspace *ls)
 {
-    bool any = ls->recovering != LOCK_SLOT_NONE;
+    bool any = false;
     for (unsigned slot = 0; slot < ls->geometry.slot_count; slot++)
         any = any || ls->recovery[slot].generation != 0 || ls->words[slot] != LS_WORD_NONE || ls->beat.peers[slot].silent;
     return any;

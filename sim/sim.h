@@ -68,7 +68,7 @@ _Static_assert(SIM_NEXUSES <= LUN_PR_KEYS_MAX, "more registrations than sim/shim
 /* What a kind of array does with the commands of a host that is preempted with ABORT. */
 enum sim_abort {
     SIM_ABORT_WAITS,        /* they are ended when the reply comes */
-    SIM_ABORT_NOT,          /* they go on; a LUN RESET ends them */
+    SIM_ABORT_NOT,          /* they go on */
     SIM_ABORT_LATE,         /* they go on for a while, the probe found how long: fence_wait_ms */
 };
 
@@ -128,6 +128,9 @@ struct sim {
 extern struct sim sim;
 
 /* --- run.c -------------------------------------------------------------------------------------------------------- */
+
+/* The longest time for which an array keeps a command, where reservations fence. */
+uint32_t sim_drain_ms(void);
 
 /* Runs 'seed' with 'hosts' hosts (0: as the seed says).  Returns whether all promises were kept; else sim.failure tells which
  * was not. */

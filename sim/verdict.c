@@ -109,6 +109,13 @@ verdict_last_life_ns(unsigned slot)
     return landed_before_ns(slot, UINT64_MAX);
 }
 
+uint64_t
+verdict_silence_ns(unsigned host, unsigned slot)
+{
+    uint64_t landed_ns = landed_before_ns(slot, verdict.looks[fiber_context()][host].taken_ns);
+    return landed_ns == UINT64_MAX ? 0 : fiber_now_ns() - landed_ns;
+}
+
 /* --- what follows ------------------------------------------------------------------------------------------------------ */
 
 /* Whether what the ring of 'at' says of 'about' is "heard", and has been known there for longer than 'slack_ns'. */

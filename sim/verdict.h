@@ -22,6 +22,8 @@ void verdict_reset(void);
 void verdict_life(unsigned slot);
 /* When that slot last showed a sign of life; UINT64_MAX: not known. */
 uint64_t verdict_last_life_ns(unsigned slot);
+/* The time since the last one that 'host' can have seen. */
+uint64_t verdict_silence_ns(unsigned host, unsigned slot);
 /* A BEAT lands in the slot whose STATE is 'state'. */
 void verdict_beat(const struct slot_state *state, const uint8_t *block);
 /* The array lost its power.  'state_is_back': the STATE of 'slot' is an older one; 'block' is the BEAT that is left. */

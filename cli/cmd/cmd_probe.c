@@ -152,12 +152,10 @@ show_verdict(const json_t *verdict)
     printf("Verdict: locks by %s, fencing by %s", json_text(verdict, "lockop"), json_text(verdict, "fence"));
     if (json_number(verdict, "pr_type"))
         printf(" (reservation type %lld%s)", json_number(verdict, "pr_type"),
-               json_is_true(json_object_get(verdict, "fence_needs_reset")) ? ", LUN RESET after each preempt" : "");
-    if (json_number(verdict, "fence_wait_ms"))
-        printf(", waiting %lld ms after it", json_number(verdict, "fence_wait_ms"));
+               json_is_true(json_object_get(verdict, "fence_needs_reset")) ? "; a host whose sessions cannot be ended is waited for" : "");
     printf(".\n");
     if (json_object_get(verdict, "applied"))
-        puts(json_is_true(json_object_get(verdict, "applied")) ? "The volume now fences by persistent reservations. Mount it again."
+        puts(json_is_true(json_object_get(verdict, "applied")) ? "The volume now fences by persistent reservations, as probed. Mount it again."
                                                                : "The volume already fences by persistent reservations.");
     if (json_is_true(json_object_get(verdict, "applied")) && json_says(verdict, "lockop", "intent"))
         puts("It locks by intents: upgrade hosts with a release before 0.4.0, which cannot mount it.");

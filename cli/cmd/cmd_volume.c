@@ -197,6 +197,8 @@ show_volume(const json_t *volume)
     if (json_is_object(space))
         printf(", %s free", text_format_size((uint64_t)json_number(space, "free_bytes"), text, sizeof text));
     printf("\nLocks:      %s, fencing by %s\n", json_text(volume, "lockop"), json_text(volume, "fence"));
+    if (json_object_get(volume, "fencing"))
+        printf("Fencing:    %s\n", json_text(volume, "fencing"));
     printf("Times:      heartbeat every %lld ms, suspected after %lld ms, lease %lld ms\n",
            json_number(volume, "beat_interval_ms"), json_number(volume, "suspect_ms"), json_number(volume, "lease_ms"));
     bool read_only = json_is_true(json_object_get(volume, "read_only"));

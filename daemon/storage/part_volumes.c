@@ -44,6 +44,9 @@ objection(const json_t *args)
         return "an initiator name cannot contain a comma or a blank";
     if (watchdog && (strchr(watchdog, ',') || (*watchdog != '/' && strcmp(watchdog, "off") != 0)))
         return "--watchdog takes a device or off";
+    if (rpc_args_text(args, "trust_fua") && !json_says(args, "trust_fua", "yes") &&
+        !json_says(args, "trust_fua", "no"))
+        return "--trust-fua takes yes or no";
     if (profile && strcmp(profile, "safe") != 0 && strcmp(profile, "fast") != 0)
         return "--profile takes safe or fast";
     return NULL;

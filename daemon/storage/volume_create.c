@@ -261,7 +261,7 @@ store(struct run *run, void *arg)
                                    (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS));
     copy_members(entry, job->common,
                  (const char *const[]){ "label", "uuid", "zone", "source", "id", "initiator",
-                                        "chap", "watchdog", NULL });
+                                        "chap", "watchdog", "trust_fua", NULL });
     /* The catalog first, so that `volume forget` finds every entry. */
     int error = settings_set(agent->settings, CATALOG_SECTION, common(job, "uuid"),
                              json_pack("{s:s, s:s}", "zone", common(job, "zone"), "label", label));
@@ -329,7 +329,8 @@ finish(struct volume_job *job)
     return error;
 }
 
-static const char *const lun_keys[] = { "source", "id", "initiator", "chap", "watchdog", NULL };
+static const char *const lun_keys[] = { "source",   "id",        "initiator", "chap",
+                                        "watchdog", "trust_fua", NULL };
 
 int
 volume_create(struct volume_job *job)

@@ -2,7 +2,7 @@
 /*
  * The volumes that every host of a zone mounts.  They are cluster settings, keyed by label:
  *
- *      { label, uuid, zone, source, id, since_ms, initiator?, chap?, watchdog? }
+ *      { label, uuid, zone, source, id, since_ms, initiator?, chap?, watchdog?, trust_fua? }
  *
  * "id" is the identity of the LUN.  A new "since_ms" makes hosts mount a volume that they have
  * unmounted.  part_fstab.c mounts them.

@@ -10,8 +10,8 @@
  *                  itself (if it is not dead it goes on, without a key)
  *      late        a compare-and-write whose reply was lost lands later, or never
  *
- * A write of the victim is on the wire, then admitted (the array has looked at its registration), then landed.  There is no
- * time in here: with fence = pr nothing may depend on it.
+ * A write of the victim is on the wire, then admitted (the array has looked at its registration), then landed.  A wait
+ * is one step that ends what was admitted; nothing else depends on time.
  */
 mtype = { ACTIVE, RECOVERING, FREE };
 
@@ -25,7 +25,6 @@ byte mine = 1;                  /* incarnation of its daemon */
 bool lost, open = true;         /* its guard: its rights are gone; it lets writes through */
 
 byte late_key;                  /* -DKERNEL: a registration without an answer: 0, or the victim's incarnation */
-bool let_go;                    /* its kernel has let go of it; the array has it still */
 
 bool rkey[3] = true;            /* recoverers 1 and 2: its key is registered */
 bool gone[3];                   /* its slot was recovered */
@@ -93,9 +92,8 @@ end:
             stage = 0 }
     :: d_step { late[1].tok != 0 && rkey[1] -> land(1) }
 #ifdef KERNEL
-    :: d_step { late_key != 0 -> session = true; key = late_key; late_key = 0; let_go = false }
-    :: d_step { late_key != 0 -> late_key = 0; let_go = false }
-    :: d_step { late_key != 0 && !let_go -> let_go = true }
+    :: d_step { late_key != 0 -> session = true; key = late_key; late_key = 0 }
+    :: d_step { late_key != 0 -> late_key = 0 }
 #endif
     :: d_step { !gone[1] && !gone[2] -> recovered(1) }
     :: d_step { !gone[1] && !gone[2] -> recovered(2) }
@@ -134,16 +132,16 @@ end:
         d_step { lost = !ours; open = true; ours = false }
 #ifdef KERNEL
     :: !lost && late_key == 0 ->
-        /* The same, and the path falls silent: the kernel keeps the registration (lun_late_keys()). */
+        /* The same, and the path falls silent: the registration may still take effect (lun_late_keys()). */
         d_step { stage == 0 -> open = false };
         late_key = mine;
 #ifndef MUTANT_LATE_KEY
-        (late_key == 0 || let_go);
+        (late_key == 0);
 #endif
         ours = (state.st == ACTIVE && state.inc == mine);
         d_step { lost = !ours; open = true; ours = false }
 #endif
-    :: mine == 1 && (late_key == 0 || let_go) ->
+    :: mine == 1 && (late_key == 0) ->
         /* The daemon ends, in the middle of anything, and another joins.  Its login ends the session of the same name. */
         d_step { session = true; stage = 0; open = false; lost = false; mine = 2 };
         ours = (state.st == ACTIVE && state.inc == 1);
@@ -200,8 +198,8 @@ inline caw()
     fi
 }
 
-/* What ends the victim's commands: EXPEL (its sessions), RESET (the LUN, where ABORT is not enough), or ABORT. */
-#ifdef RESET
+/* What ends the victim's commands: EXPEL (its sessions), WAIT (for the array, where ABORT is not enough), or ABORT. */
+#ifdef WAIT
 #define ABORT_IS_NOT_ENOUGH true
 #else
 #define ABORT_IS_NOT_ENOUGH false
@@ -215,7 +213,7 @@ inline caw()
 proctype recoverer(byte self)
 {
     byte result, tries, found, t;
-    bool expelled, expel_tried, cut, elected, late_used, reset;
+    bool expelled, expel_tried, cut, elected, late_used;
 
 again:
     tries++;
@@ -226,7 +224,7 @@ again:
 list:
     if
     :: !rkey[self] -> goto done             /* our own key is missing: fenced */
-    :: atomic { rkey[self] && key != 0 -> found = key; cut = false; reset = false }
+    :: atomic { rkey[self] && key != 0 -> found = key; cut = false }
     :: atomic { rkey[self] && key == 0 && !elected -> ELECT_NEXT }
     :: atomic { rkey[self] && key == 0 && elected && !cut -> goto end_commands }
     :: atomic { rkey[self] && key == 0 && elected && cut -> goto replay }
@@ -256,14 +254,8 @@ end_commands:                               /* no key is left, and the slot is o
 #ifdef EXPEL
     expel();
 #endif
-#if defined(RESET) || (defined(KERNEL) && !defined(MUTANT_ABORT_MEETS_ALL))
-    atomic { stage = (stage == 2 -> 0 : stage); late_key = (let_go -> 0 : late_key); let_go = false };
-#endif
-#if defined(RESET) && defined(KERNEL) && !defined(MUTANT_RESET_ONCE)
-    if
-    :: !reset -> reset = true; goto list    /* another recoverer may take a key that came just before, and end nothing */
-    :: else
-    fi;
+#ifdef WAIT
+    atomic { stage = (stage == 2 -> 0 : stage) };
 #endif
     cut = true;
     goto list;
@@ -294,7 +286,7 @@ elected_now:
 #ifdef EXPEL
     expel();
 #endif
-#ifdef RESET
+#ifdef WAIT
     atomic { stage = (stage == 2 -> 0 : stage) };
 #endif
     goto replay;
@@ -331,7 +323,7 @@ free_again:
 done:
     atomic {
         from[self].tok = 0; to[self].tok = 0; from[self].inc = 0; to[self].inc = 0; from[self].st = 0; to[self].st = 0;
-        to[self].rec = 0; from[self].rec = 0; result = 0; expelled = false; expel_tried = false; cut = false; reset = false; elected = false
+        to[self].rec = 0; from[self].rec = 0; result = 0; expelled = false; expel_tried = false; cut = false; elected = false
     };
     if
     :: tries < 2 && self == 2 && rkey[self] -> goto again     /* tried again later */

@@ -30,8 +30,6 @@ begin(void *arg, struct lun_io *io)
         error = -EOPNOTSUPP;
     if (error < 0 || io->op == LUN_NOTHING)
         io->done(io, error);
-    else if (io->ordered && q->queue.lun->info.is_nvme)
-        block_scsi_begin(q, io);
     else if ((io->op == LUN_READ || io->op == LUN_WRITE) && !io->once)
         block_data_begin(q, io);
     else if (io->op == LUN_FLUSH)
@@ -92,13 +90,11 @@ block_late_keys(struct lun_queue *queue)
     return block_path_late_keys((struct block_queue *)queue);
 }
 
-/* Only NVMe limits how long a lost command may run. */
 static bool
 block_has_doubts(struct lun_queue *queue)
 {
     const struct block_queue *q = (const struct block_queue *)queue;
-    const struct block_lun *lun = (const struct block_lun *)queue->lun;
-    return !lun->found.nvme || q->abandoned > 0 || (q->lost_ns && clock_now_ns() < q->lost_ns + lun->nvme.lost_ms * NS_PER_MS);
+    return q->abandoned > 0 || clock_now_ns() < q->lost.until_ns;
 }
 
 static void
@@ -106,6 +102,7 @@ queue_free(struct block_queue *q)
 {
     workers_close(q->workers);
     workers_close(q->watcher);
+    path_state_close(q->path_state);
     for (unsigned path = 0; path < q->path_count; path++)
         if (q->paths[path].fd >= 0)
             close(q->paths[path].fd);
@@ -191,8 +188,10 @@ block_queue_open(struct lun *base, const struct lun_queue_options *options, stru
     if (error == 0) {
         (void)block_path_set(q, &((const struct block_lun *)base)->found);
         block_watch_first(q);
-        error = open_threads(q);
+        error = block_data_open(q);
     }
+    if (error == 0)
+        error = open_threads(q);
     if (error < 0) {
         queue_free(q);
         return error;
@@ -288,7 +287,7 @@ lun_block_open_paths(const char *source, const struct lun_options *options, stru
     lun_close(whole);
     if (found.count < least && !found.nvme)
         error = lun_why(why, why_size, BOT_EREFUSED, "%s has %u path%s, and the probe needs %u that the array takes for different hosts: "
-                        "probe the LUN over iSCSI, or do without (--no-probe --lockop caw --fence pr)", source, found.count,
+                        "add a path, use an iscsi:// source, or do without (--no-probe --lockop caw --fence pr)", source, found.count,
                         found.count == 1 ? "" : "s", least);
     unsigned opened = 0;
     for (; opened < MIN_OF(count, found.count) && error == 0; opened += error == 0)

@@ -10,6 +10,7 @@
  *      block_scsi.c     I/O that has to be a SCSI command of its own: which path, guards, retries
  *      block_sg.c       one SCSI command, through SG_IO
  *      block_watch.c    paths that fail, come back, appear
+ *      lost_step.c      when a write may complete that was in flight while a path failed; path_state.c finds such failures
  *      multipath.c      the table and the settings of a multipath device
  *      nvme_*.c         what differs for an NVMe namespace, which counts as a disk with one path
  *      workers.c        threads for what blocks
@@ -27,6 +28,7 @@
 #include "lun/cdb.h"
 #include "lun/block/multipath.h"
 #include "lun/block/nvme_step.h"
+#include "lun/block/path_state.h"
 #include "lun/block/workers.h"
 
 #include <pthread.h>
@@ -51,11 +53,8 @@ struct block_paths {
 struct block_nvme {
     uint32_t nsid;
     uint8_t capabilities;           /* RESCAP */
-    uint32_t quiesce_ms;            /* the controller ends a lost host's commands within this */
-    uint32_t drain_ms;              /* and those that another host aborts */
-    _Atomic uint32_t lost_ms;       /* for so long a command may run after the kernel has given it up */
+    struct nvme_times times;
     _Atomic bool has_short_ids;     /* host IDs of 64 bits */
-    struct nvme_changes changes;    /* with the mutex in nvme_io.c */
 };
 
 struct block_lun {
@@ -65,7 +64,10 @@ struct block_lun {
     struct block_paths found;       /* as of opening */
     uint32_t unmap_max_blocks;
     struct block_nvme nvme;
-    _Atomic uint64_t late_keys[BLOCK_LATE_MAX];     /* devices over which the kernel has a registration (lun_late_keys()); 0: free */
+    _Atomic uint32_t lost_ms;       /* for so long a command may run after the kernel has given it up */
+    struct {
+        _Atomic uint64_t device, until_ns;
+    } late_keys[BLOCK_LATE_MAX];    /* registrations that may still take effect (lun_late_keys()) */
 };
 
 struct block_path {
@@ -105,7 +107,8 @@ struct block_queue {
     int fd;                         /* for data */
     bool copies;                    /* data is copied, so that an I/O can be given up in time (role "beat") */
     _Atomic unsigned abandoned;     /* writes that were given up, and have not ended */
-    _Atomic uint64_t lost_ns;       /* when the kernel last failed a write with an unknown outcome */
+    struct lost lost;
+    struct path_state *path_state;  /* NULL: no write is resent, or that does no harm */
 
     pthread_mutex_t mutex;          /* guards the paths */
     pthread_cond_t changed;         /* one was given back, is up, or may carry writes */
@@ -117,6 +120,7 @@ struct block_queue {
     /* the engine's thread only */
     struct block_scsi *first;       /* commands under way */
     struct block_data *data;        /* data under way */
+    unsigned held;                  /* of that: writes that wait until a lost copy cannot land */
     unsigned busy;                  /* both, abandoned ones, and looking at the paths */
     struct worker_job question;     /* whether our key is still there, after a conflict */
     bool asking;
@@ -130,6 +134,12 @@ struct block_queue {
     bool told_up[BLOCK_PATHS_MAX];  /* PATH_LOST and PATH_BACK, as last told */
     uint64_t down_since_ns;         /* no path up since; 0: some is */
 };
+
+static inline uint32_t
+block_lost_ms(const struct block_queue *q)
+{
+    return ((const struct block_lun *)q->queue.lun)->lost_ms;
+}
 
 static inline bool
 block_needs_flush(const struct block_queue *q, const struct lun_io *io)
@@ -157,6 +167,8 @@ int block_sg_reset(int fd) BOT_CHECK_RESULT;
 
 /* Begins 'io', which is a READ, WRITE or FLUSH, through io_uring; on the engine's thread. */
 void block_data_begin(struct block_queue *q, struct lun_io *io);
+/* Begins to watch for resent writes, once the paths are known. */
+int block_data_open(struct block_queue *q) BOT_CHECK_RESULT;
 /* Gives up what takes too long and can be; returns when to call again at the latest. */
 uint64_t block_data_tick(struct block_queue *q, uint64_t now_ns);
 
@@ -186,7 +198,7 @@ void block_path_give_back(struct block_queue *q, unsigned path);
 /* A registration goes to the kernel over 'path' which will let writes in there.  Returns a number for block_path_opened(), to be called when the
  * kernel has let go of it, or -EBUSY: it has too many. */
 int block_path_opens(struct block_queue *q, unsigned path) BOT_CHECK_RESULT;
-void block_path_opened(struct block_queue *q, int number);
+void block_path_opened(struct block_queue *q, int number, bool is_lost);
 /* See lun_late_keys(). */
 uint32_t block_path_late_keys(struct block_queue *q);
 /* 'path' did not answer, or did. */

@@ -9,6 +9,9 @@
  *      ENOSPC, EINVAL, ENODEV, ...     the same
  *      EIO, ENOLINK, ETIMEDOUT         lost on the way, or aborted: BOT_EUNKNOWN (reads: -EIO)
  *
+ * A write that may have been lost with a path completes only when it cannot land any more (lost_step.h).  Heartbeats do not wait: an old one
+ * that lands late is ignored.
+ *
  * A conflict means that this host was fenced, if its key is gone.  If the key is still there the write took a path over which
  * this host is not registered (new in the multipath device, or back): the paths are told to be back, so that whoever owns the
  * registration registers there, and the write is given back at once with BOT_EATTENTION, as nothing may be under way then.  One question
@@ -21,6 +24,7 @@
 #include "lun/block/block.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/scope.h"
 #include "lun/engine.h"
 #include "lun/iov.h"
@@ -46,6 +50,9 @@ struct block_data {
     struct iovec *rest;             /* what a short transfer left */
     bool needs_flush, flushing;     /* a durable write without FUA */
     uint64_t deadline_ns;
+    uint32_t failures;              /* of the paths, when it was sent */
+    uint64_t held_until_ns;         /* 0: the kernel has it */
+    int held_result;
     enum conflict conflict;         /* whether the question about it was asked */
 };
 
@@ -70,8 +77,6 @@ data_end(struct block_data *d, int result)
     struct lun_io *io = d->io;
     if (io && result >= 0 && d->op == LUN_READ && d->bounce)
         iov_copy_in(io->iov, io->iovcnt, 0, d->bounce, d->length);
-    if (d->op == LUN_WRITE && result == BOT_EUNKNOWN)
-        d->queue->lost_ns = clock_now_ns();
     if (d->op == LUN_WRITE && !io)
         d->queue->abandoned--;
     data_free(d);
@@ -184,9 +189,8 @@ tell_lost(struct block_data *d, int error)
 /* --- requests -------------------------------------------------------------------------------------------------------------- */
 
 static void
-data_done(struct engine_request *request, int result)
+data_continue(struct block_data *d, int result)
 {
-    struct block_data *d = (struct block_data *)request;
     if (result == -EBADE) {
         data_conflict(d);
     } else if (result < 0) {
@@ -206,6 +210,34 @@ data_done(struct engine_request *request, int result)
         else
             data_start(d);
     }
+}
+
+/* Samples the paths, unless that was done after 'since_ns'. */
+static void
+sample_paths(struct block_queue *q, uint64_t since_ns)
+{
+    if (!q->path_state || q->lost.sampled_ns > since_ns)
+        return;
+    uint64_t now_ns = clock_now_ns();
+    lost_see(&q->lost, path_state_read(q->path_state, now_ns), now_ns);
+}
+
+static void
+data_done(struct engine_request *request, int result)
+{
+    struct block_data *d = (struct block_data *)request;
+    struct block_queue *q = d->queue;
+    if (request->op == ENGINE_WRITE && !q->copies) {
+        bool is_answered = result >= 0 || result == -EBADE || result_of(d->op, result) != BOT_EUNKNOWN;
+        sample_paths(q, request->ended_ns);
+        d->held_until_ns = lost_write(&q->lost, d->failures, is_answered, block_lost_ms(q), request->ended_ns);
+        d->held_result = result;
+    }
+    if (!d->held_until_ns)
+        data_continue(d, result);
+    else if (q->held++ == 0)
+        log_warn("%s: a path has failed during a write; it completes in %u ms, when the array cannot execute a lost copy any more",
+                 q->queue.lun->source, block_lost_ms(q));
 }
 
 /* Starts what is not finished yet. */
@@ -233,6 +265,9 @@ data_start(struct block_data *d)
             r->iovcnt = iov_slice(from, count, d->finished, d->length - d->finished, d->rest);
         }
     }
+    if (r->op == ENGINE_WRITE)
+        sample_paths(q, clock_now_ns() - SCAN_NS);
+    d->failures = q->lost.failures;
     engine_start(q->engine, r);
 }
 
@@ -277,12 +312,36 @@ block_data_begin(struct block_queue *q, struct lun_io *io)
         data_start(d);
 }
 
+int
+block_data_open(struct block_queue *q)
+{
+    const struct lun *lun = q->queue.lun;
+    if (!lun->info.kernel_resends || lun->read_only || q->copies)
+        return 0;
+    int error = path_state_open(lun->device, lun->info.is_nvme, &q->path_state);
+    if (error < 0)
+        return error;
+    sample_paths(q, 0);
+    /* The process before may have lost a write.  A new SCSI session ends the commands of the old one; a new NVMe controller does not. */
+    if (q->options.alone && (lun->info.is_nvme || lost_has_path_down(&q->lost)))
+        (void)lost_command(&q->lost, block_lost_ms(q), clock_now_ns());
+    return 0;
+}
+
 uint64_t
 block_data_tick(struct block_queue *q, uint64_t now_ns)
 {
     uint64_t wake = UINT64_MAX;
+    if (q->data)
+        sample_paths(q, now_ns - SCAN_NS);
     for (struct block_data *d = q->data, *next; d; d = next) {
         next = d->next;
+        if (d->held_until_ns && now_ns >= d->held_until_ns) {
+            d->held_until_ns = 0;
+            q->held--;
+            data_continue(d, d->held_result);
+            continue;
+        }
         if (!q->copies || !d->io)
             continue;
         wake = MIN_OF(wake, now_ns + SCAN_NS);

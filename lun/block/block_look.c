@@ -82,7 +82,7 @@ ask_abilities(struct look *look, struct block_lun *lun, struct lun_info *info)
     if (n < 0 || cdb_decode_caching(look->data, (size_t)n, &cache, &fua) < 0)
         cache = true;       /* who does not say is not trusted with what was not flushed */
     info->volatile_cache = cache;
-    info->fua_works = n >= 0 && fua && !cdb_is_lio(info) && block_find_has_fua(lun->lun.device);
+    info->fua_works = n >= 0 && fua && (!cache || lun->lun.trust_fua) && block_find_has_fua(lun->lun.device);
     return 0;
 }
 
@@ -128,6 +128,8 @@ block_look(struct block_lun *lun, struct lun_info *ret_info, char *why, size_t w
         return error;
     info.path_count = (uint8_t)lun->found.count;
     info.io_unbounded = true;
+    info.kernel_resends = lun->found.multipath;
+    info.drain_ms = lun->lost_ms = LUN_DRAIN_MS;        /* SCSI reports no such time */
     info.reach = LUN_REACH_BLOCK;
     *ret_info = info;
     return 0;

@@ -34,17 +34,19 @@ block_path_opens(struct block_queue *q, unsigned path)
     struct block_lun *lun = (struct block_lun *)q->queue.lun;
     SCOPED_LOCK(&q->mutex);
     for (int number = 0; number < BLOCK_LATE_MAX; number++) {
-        uint64_t none = 0;
-        if (atomic_compare_exchange_strong(&lun->late_keys[number], &none, q->paths[path].device))
+        uint64_t until_ns = lun->late_keys[number].until_ns;
+        if (until_ns <= clock_now_ns() && atomic_compare_exchange_strong(&lun->late_keys[number].until_ns, &until_ns, UINT64_MAX)) {
+            lun->late_keys[number].device = q->paths[path].device;
             return number;
+        }
     }
     return -EBUSY;
 }
 
 void
-block_path_opened(struct block_queue *q, int number)
+block_path_opened(struct block_queue *q, int number, bool is_lost)
 {
-    atomic_store(&((struct block_lun *)q->queue.lun)->late_keys[number], 0);
+    ((struct block_lun *)q->queue.lun)->late_keys[number].until_ns = is_lost ? lost_command(&q->lost, block_lost_ms(q), clock_now_ns()) : 0;
 }
 
 static bool
@@ -53,7 +55,7 @@ is_opened_late(const struct block_queue *q, const struct block_path *p)
     const struct block_lun *lun = (const struct block_lun *)q->queue.lun;
     bool late = false;
     for (unsigned number = 0; number < BLOCK_LATE_MAX; number++)
-        late = late || atomic_load(&lun->late_keys[number]) == p->device;
+        late = late || (lun->late_keys[number].device == p->device && lun->late_keys[number].until_ns > clock_now_ns());
     return late && block_path_is_there(p);
 }
 
@@ -253,7 +255,7 @@ drop(struct block_queue *q, const struct block_paths *found, int fds[BLOCK_PATHS
     uint32_t dropped = 0;
     for (unsigned path = 0; path < q->path_count; path++) {
         struct block_path *p = &q->paths[path];
-        if (!block_path_is_there(p) || p->up || p->commands > 0 || p->tested || has(found, p->device))
+        if (!block_path_is_there(p) || p->up || p->commands > 0 || p->tested || is_opened_late(q, p) || has(found, p->device))
             continue;
         fds[path] = p->fd;
         *p = (struct block_path){ .fd = -1 };

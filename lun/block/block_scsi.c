@@ -13,15 +13,14 @@
  *      aborted         again                   again               BOT_EUNKNOWN
  *      lost            next path               BOT_EUNKNOWN        BOT_EUNKNOWN        (the kernel may still deliver it)
  *      too late        BOT_EUNKNOWN if a worker has begun with it, else -ETIMEDOUT; what it was copied to lives on, and so does the
- *                      command, as the kernel lets go of none in less than 7 s (block_path.c)
+ *                      command, as the kernel lets go of none in less than 7 s (block_path.c).  An UNMAP is never given up
  *
  * REGISTER and CHECK go over every path; one that does not answer is left out, for PATH_BACK will tell.  Before a key is registered all
  * bypasses to the LUN are switched off, as it would let them in (bypass.h).  Who gives up waiting for that is told as long as the kernel has it
  * (lun_late_keys()).
  *
  * Before a compare-and-write a TEST UNIT READY fetches a unit attention, and the registration must be known to stand: the Linux
- * target loses the atomicity of all compare-and-writes after one that it refused (iscsi_guard.c).  The kernel's session can
- * not be ended by others as an iSCSI session of ours is (lun_expel()), so whoever fences this host resets the LUN.
+ * target loses the atomicity of all compare-and-writes after one that it refused (iscsi_guard.c).
  */
 #include "lun/block/block.h"
 
@@ -133,6 +132,8 @@ run_on(struct block_scsi *s, const struct cdb *cdb, void *data)
     int fd = begin_asking(s);
     struct scsi_outcome o = block_sg_run(fd, s->op, cdb, data, left_ms(s));
     end_asking(s, o.kind == SCSI_FAILED && o.error == BOT_ERESERVED);
+    if (o.kind == SCSI_LOST && lun_op_writes(s->op))
+        (void)lost_command(&q->lost, block_lost_ms(q), clock_now_ns());
     bool gone = o.kind == SCSI_FAILED && o.error == -ENODEV;
     block_path_note(q, path, o.kind != SCSI_LOST && !gone);
     block_path_heard(q, path, cdb, &o);
@@ -247,7 +248,7 @@ run_there(struct block_scsi *s, const struct cdb *cdb, void *data)
         o = run_on(s, cdb, data);
     } while (o.kind == SCSI_BUSY && pause_busy(s, &busy_ms));
     if (opening >= 0)
-        block_path_opened(q, opening);
+        block_path_opened(q, opening, o.kind == SCSI_LOST);
     if (o.kind == SCSI_LOST && s->op != LUN_PR_REGISTER)
         return -ENODEV;
     if (o.kind == SCSI_STANDBY && s->op == LUN_CHECK)
@@ -485,7 +486,8 @@ static int
 run_nvme(struct block_scsi *s)
 {
     struct iovec iov = { s->data, s->data_bytes };
-    const struct lun_io io = { .op = s->op, .fua = s->fua, .once = s->once, .offset = s->offset, .length = s->length, .iov = &iov, .pr = &s->pr };
+    const struct lun_io io = { .op = s->op, .fua = s->fua || s->needs_flush, .once = s->once, .offset = s->offset, .length = s->length,
+                               .iov = &iov, .pr = &s->pr };
     s->pr.keys = s->keys;
     return block_nvme_run(s->queue, &io, s->deadline_ns);
 }
@@ -663,9 +665,8 @@ block_scsi_tick(struct block_queue *q, uint64_t now_ns)
     for (struct block_scsi *s = q->first, *next; s; s = next) {
         next = s->next;
         note_late(s, now_ns);
-        /* These end within a known time, and their end is the proof that the caller needs. */
-        bool is_awaited = q->queue.lun->info.is_nvme && (s->op == LUN_RESET || (lun_op_writes(s->op) && !s->once));
-        if (is_awaited || now_ns < s->deadline_ns + SCAN_NS)        /* the worker may be just through with it */
+        /* The lifetime of a lost UNMAP, for which its space stays unused, begins only when the kernel ends it. */
+        if (s->op == LUN_UNMAP || now_ns < s->deadline_ns + SCAN_NS)        /* the worker may be just through with it */
             continue;
         struct lun_io *io = s->io;
         s->cancelled = true;

@@ -30,8 +30,6 @@ struct job {
     uint64_t deadline_ns;
 };
 
-static pthread_mutex_t changes_mutex = PTHREAD_MUTEX_INITIALIZER;
-
 /* A write that must wait for a path goes back to its caller, whose lease may end meanwhile. */
 static enum block_use
 use_of(const struct lun_io *io)
@@ -68,7 +66,7 @@ run(const struct job *job, struct nvme_passthru_cmd command, void *data, size_t 
     for (;; clock_sleep_ms(RETRY_MS)) {
         struct scsi_outcome o = send_once(job, &command);
         if (o.kind == SCSI_LOST && !only_reads) {
-            clock_sleep_ms(job->nvme->lost_ms);
+            clock_sleep_ms(block_lost_ms(job->queue));
             return is_plain_write ? BOT_EATTENTION : BOT_EUNKNOWN;
         }
         if (o.kind == SCSI_ABORTED && !only_reads && !is_plain_write)
@@ -100,6 +98,9 @@ transfer(const struct job *job)
         };
         error = run(job, command, (uint8_t *)io->iov->iov_base + at, size);
     }
+    if (!error && block_needs_flush(job->queue, io) &&
+        run(job, (struct nvme_passthru_cmd){ .opcode = nvme_cmd_flush }, NULL, 0))
+        return BOT_EUNKNOWN;
     return error ? error : (int)io->length;
 }
 
@@ -122,13 +123,6 @@ deallocate(const struct job *job)
 
 /* --- reports ---------------------------------------------------------------------------------- */
 
-static struct nvme_changes
-changes_now(const struct job *job)
-{
-    SCOPED_LOCK(&changes_mutex);
-    return job->nvme->changes;
-}
-
 static int
 report_as(const struct job *job, bool is_extended, uint32_t size, struct lun_pr *pr)
 {
@@ -140,11 +134,9 @@ report_as(const struct job *job, bool is_extended, uint32_t size, struct lun_pr 
     return error ? error : nvme_decode_report(data, size, is_extended, pr);
 }
 
-/* Returns 1 if no change of ours overlapped it, else 0 or an error. */
 static int
 report(const struct job *job, struct lun_pr *pr)
 {
-    const struct nvme_changes before = changes_now(job);
     bool is_extended = !job->nvme->has_short_ids;
     int error = report_as(job, is_extended, NVME_PAGE_BYTES, pr);
     if (error == -EINVAL) {
@@ -160,22 +152,7 @@ report(const struct job *job, struct lun_pr *pr)
     /* Only this type: under the others, the Linux target ignores a preempt by the holder. */
     if (job->nvme->capabilities & NVME_NS_RESCAP_WEAR)
         pr->types = 1U << LUN_PR_WRITE_EXCLUSIVE_ALL_REGISTRANTS;
-    SCOPED_LOCK(&changes_mutex);
-    return nvme_changes_note(&job->nvme->changes, &before, pr, clock_now_ns());
-}
-
-/* In place of LUN RESET: waits until no command is left of a host that has no key. */
-static int
-drain(const struct job *job)
-{
-    struct lun_pr pr = { 0 };
-    int r;
-    while ((r = report(job, &pr)) == 0)
-        clock_sleep_ms(RETRY_MS);
-    uint64_t until_ns = changes_now(job).foreign_ns + job->nvme->drain_ms * NS_PER_MS;
-    while (r > 0 && clock_now_ns() < until_ns)
-        clock_sleep_ms(RETRY_MS);
-    return MIN_OF(r, 0);
+    return 0;
 }
 
 /* --- changes of reservations ------------------------------------------------------------------ */
@@ -188,21 +165,6 @@ send_keys(const struct job *job, uint8_t opcode, uint32_t action, uint64_t own, 
                opcode == nvme_cmd_resv_release ? sizeof keys[0] : sizeof keys);
 }
 
-static int
-send_counted(const struct job *job, uint8_t opcode, uint32_t action, uint64_t own, uint64_t other)
-{
-    struct nvme_changes *changes = &job->nvme->changes;
-    pthread_mutex_lock(&changes_mutex);
-    changes->begun++;
-    pthread_mutex_unlock(&changes_mutex);
-    int error = send_keys(job, opcode, action, own, other);
-    SCOPED_LOCK(&changes_mutex);
-    changes->ended++;
-    changes->succeeded += !error;
-    changes->preempted += !error && opcode == nvme_cmd_resv_acquire;
-    return error;
-}
-
 /* Persistence is never switched off: it applies to the keys of all hosts. */
 static int
 send_register(const struct job *job, uint32_t action)
@@ -210,7 +172,7 @@ send_register(const struct job *job, uint32_t action)
     const struct lun_pr *pr = job->io->pr;
     if (pr->aptpl && job->nvme->capabilities & NVME_NS_RESCAP_PTPL)
         action |= (uint32_t)NVME_RESERVATION_CPTPL_PERSIST << 30;
-    return send_counted(job, nvme_cmd_resv_register, action, pr->old_key, pr->new_key);
+    return send_keys(job, nvme_cmd_resv_register, action, pr->old_key, pr->new_key);
 }
 
 /* Register fails if this host has another key, and on some targets Replace fails if it has none. */
@@ -226,7 +188,7 @@ add_key(const struct job *job)
         error = send_register(job, NVME_RESERVATION_RREGA_REPLACE_KEY | IGNORE_KEY);
     if (error == BOT_ERESERVED) /* preempted between the two */
         error = send_register(job, NVME_RESERVATION_RREGA_REGISTER_KEY);
-    block_path_opened(job->queue, opening);
+    block_path_opened(job->queue, opening, false); /* run() has waited */
     return error;
 }
 
@@ -260,14 +222,13 @@ reserve(const struct job *job)
         return send_keys(job, nvme_cmd_resv_release, type, pr->key, 0);
     case LUN_PR_CLEAR:
         return send_keys(job, nvme_cmd_resv_release, NVME_RESERVATION_RRELA_CLEAR, pr->key, 0);
-    case LUN_PR_PREEMPT: /* with abort too, as nothing else can end the victim's commands later */
+    case LUN_PR_PREEMPT:
     case LUN_PR_PREEMPT_ABORT:
-        type |= pr->victim == pr->key ? NVME_RESERVATION_RACQA_PREEMPT
-                                      : NVME_RESERVATION_RACQA_PREEMPT_AND_ABORT;
-        return send_counted(job, nvme_cmd_resv_acquire, type, pr->key, pr->victim);
+        type |= job->io->op == LUN_PR_PREEMPT ? NVME_RESERVATION_RACQA_PREEMPT
+                                              : NVME_RESERVATION_RACQA_PREEMPT_AND_ABORT;
+        return send_keys(job, nvme_cmd_resv_acquire, type, pr->key, pr->victim);
     default:
-        r = report(job, pr);
-        return MIN_OF(r, 0);
+        return report(job, pr);
     }
 }
 
@@ -283,7 +244,5 @@ block_nvme_run(struct block_queue *q, const struct lun_io *io, uint64_t deadline
         return deallocate(&job);
     if (io->op == LUN_CHECK)
         return block_nvme_is_accessible(lun) ? 0 : -ENODEV;
-    if (io->op == LUN_RESET && can_reserve)
-        return drain(&job);
     return lun_op_is_pr(io->op) && can_reserve ? reserve(&job) : -EOPNOTSUPP;
 }

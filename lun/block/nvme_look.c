@@ -17,8 +17,15 @@
 
 #define TRANSFER_MAX (16U << 20)
 #define QUIESCE_TIME_AT 386 /* CQT of Identify Controller, which libnvme 1.3 lacks */
-#define KEEP_ALIVES 3       /* until a controller has noticed that its host is gone */
-#define DRAIN_MS 15000      /* lock/timeouts.h, 10 */
+#define KAS_UNIT_MS 100
+
+static int
+ask(int fd, struct nvme_passthru_cmd *command)
+{
+    int status = ioctl(fd, NVME_IOCTL_ADMIN_CMD, command);
+    struct scsi_outcome o = nvme_outcome_of(LUN_CHECK, status < 0 ? -errno : status);
+    return o.kind == SCSI_DONE || o.kind == SCSI_FAILED ? o.error : -ECONNABORTED;
+}
 
 static int
 identify(int fd, uint32_t nsid, enum nvme_identify_cns what, void *to)
@@ -28,9 +35,17 @@ identify(int fd, uint32_t nsid, enum nvme_identify_cns what, void *to)
                                          .cdw10 = what };
     command.addr = (uintptr_t)memset(to, 0, NVME_PAGE_BYTES);
     command.data_len = NVME_PAGE_BYTES;
-    int status = ioctl(fd, NVME_IOCTL_ADMIN_CMD, &command);
-    struct scsi_outcome o = nvme_outcome_of(LUN_CHECK, status < 0 ? -errno : status);
-    return o.kind == SCSI_DONE || o.kind == SCSI_FAILED ? o.error : -ECONNABORTED;
+    return ask(fd, &command);
+}
+
+static int
+ask_keep_alive(int fd, struct nvme_times *times)
+{
+    struct nvme_passthru_cmd command = { .opcode = nvme_admin_get_features,
+                                         .cdw10 = NVME_FEAT_FID_KATO };
+    int error = ask(fd, &command);
+    times->keep_alive_ms = error ? 0 : command.result;
+    return error == -EINVAL || error == -EOPNOTSUPP ? 0 : error;
 }
 
 static int
@@ -45,8 +60,11 @@ ask_controller(int fd, struct block_nvme *nvme, struct lun_info *info)
         info->product[n - 1] = '\0';
     info->volatile_cache = controller.vwc & NVME_CTRL_VWC_PRESENT;
     info->can_unmap = le16toh(controller.oncs) & NVME_CTRL_ONCS_DSM;
-    nvme->quiesce_ms = quiesce[0] | (uint32_t)quiesce[1] << 8;
-    return error;
+    nvme->times.quiesce_ms = quiesce[0] | (uint32_t)quiesce[1] << 8;
+    nvme->times.granularity_ms = le16toh(controller.kas) * KAS_UNIT_MS;
+    if (!error && !info->id_length)
+        error = nvme_make_identity((const uint8_t *)&controller, nvme->nsid, info);
+    return error || !controller.kas ? error : ask_keep_alive(fd, &nvme->times);
 }
 
 /* Before NVMe 1.3 there is no list of descriptors. */
@@ -95,20 +113,23 @@ block_nvme_look(struct block_lun *lun, struct lun_info *ret_info, char *why, siz
     int error = fd < 0 ? -errno : nvme_paths_read(lun->lun.device, &map);
     if (fd >= 0 && !error) {
         info.nvme_path_count = (uint8_t)map.path_count;
+        info.kernel_resends = map.nvme.host_id[0]; /* PCI Express stops the controller first */
         error = ask_namespace(fd, &lun->nvme, &info);
     }
-    if (!error)
+    if (!error || error == BOT_EIDENTITY)
         error = ask_controller(fd, &lun->nvme, &info);
     if (error)
         return lun_why(why, why_size, error, "%s: %s", lun->node,
-                       error == BOT_EIDENTITY ? "the namespace has no NGUID, UUID or EUI-64"
+                       error == BOT_EIDENTITY
+                           ? "the namespace has no NGUID, UUID, EUI-64 or serial number"
                        : error == BOT_EBLOCKSIZE
                            ? "its blocks must have 512 or 4096 bytes, and no metadata"
                        : error == -ENODEV ? "no path is usable; see nvme list-subsys"
                                           : bot_strerror(error));
-    info.fua_works = info.io_unbounded = true;
+    info.fua_works = !info.volatile_cache || lun->lun.trust_fua;
+    info.io_unbounded = true;
     info.transfer_max_bytes = TRANSFER_MAX;
-    lun->nvme.drain_ms = DRAIN_MS;
+    info.drain_ms = LUN_DRAIN_MS;
     *ret_info = info;
     return 0;
 }
@@ -120,8 +141,8 @@ block_nvme_is_accessible(struct block_lun *lun)
     if (nvme_paths_read(lun->lun.device, &map))
         return false;
     bool is_bounded = map.nvme.keep_alive_s != MULTIPATH_NEVER; /* else there is an alarm */
-    uint32_t ms = is_bounded ? KEEP_ALIVES * 1000 * map.nvme.keep_alive_s : 0;
-    if (lun->nvme.lost_ms < ms + lun->nvme.quiesce_ms)
-        lun->nvme.lost_ms = ms + lun->nvme.quiesce_ms;
+    uint32_t ms = nvme_lost_ms(&lun->nvme.times, is_bounded ? 1000 * map.nvme.keep_alive_s : 0);
+    if (lun->lost_ms < ms)
+        lun->lost_ms = ms;
     return map.nvme.is_accessible;
 }

@@ -2,12 +2,14 @@
 #include "lun/block/nvme_step.h"
 
 #include "base/scope.h"
+#include "base/siphash.h"
 
 #include <endian.h>
 #include <errno.h>
 #include <nvme/types.h>
 #include <string.h>
 
+#define KEEP_ALIVES 3 /* until a controller has noticed that its host is gone */
 #define STATUS_MASK 0x7ff
 #define MEDIA(code) (NVME_SCT_MEDIA << NVME_SCT_SHIFT | (code))
 #define PATH(code) (NVME_SCT_PATH << NVME_SCT_SHIFT | (code))
@@ -153,16 +155,29 @@ nvme_decode_identity(const uint8_t *data, size_t size, struct lun_info *info)
     return BOT_EIDENTITY;
 }
 
-bool
-nvme_changes_note(struct nvme_changes *changes, const struct nvme_changes *before,
-                  const struct lun_pr *report, uint64_t now_ns)
+int
+nvme_make_identity(const uint8_t *controller, uint32_t nsid, struct lun_info *info)
 {
-    uint64_t foreign = (uint64_t)(report->generation - changes->succeeded) << 32 |
-                       (report->key_count + changes->preempted);
-    if (changes->begun != before->ended)
-        return false;
-    if (!changes->foreign_ns || foreign != changes->foreign)
-        changes->foreign_ns = now_ns;
-    changes->foreign = foreign;
-    return true;
+    static const uint8_t key[16] = "botella nvme id";
+    const size_t serial = offsetof(struct nvme_id_ctrl, sn),
+                 model = offsetof(struct nvme_id_ctrl, mn);
+    const size_t length = model - serial;
+    uint64_t rest[] = { htole64(siphash24(key, controller + model, 40)),
+                        htole64((uint64_t)nsid << 16 | controller[1] << 8 | controller[0]) };
+    bool has_serial = false;
+    for (size_t at = serial; at < model; at++)
+        has_serial |= controller[at] > '0';
+    info->id[0] = 0; /* vendor specific */
+    memcpy(info->id + 1, controller + serial, length);
+    memcpy(info->id + 1 + length, rest, sizeof rest);
+    info->id_length = 1 + length + sizeof rest;
+    return has_serial ? 0 : BOT_EIDENTITY;
+}
+
+uint32_t
+nvme_lost_ms(const struct nvme_times *times, uint32_t requested_ms)
+{
+    uint64_t step = MAX_OF(times->granularity_ms, 1U);
+    uint64_t ms = MAX_OF((requested_ms + step - 1) / step * step, (uint64_t)times->keep_alive_ms);
+    return (uint32_t)MIN_OF(KEEP_ALIVES * ms + times->quiesce_ms, (uint64_t)UINT32_MAX);
 }

@@ -24,22 +24,20 @@ int nvme_decode_report(const uint8_t *data, size_t size, bool is_extended,
  * the EUI-64.  BOT_EIDENTITY: there is none. */
 int nvme_decode_identity(const uint8_t *data, size_t size, struct lun_info *info) BOT_CHECK_RESULT;
 
-/*
- * When another host may last have removed a registration.  Its abort may still be running while
- * the key is already gone, unlike one of ours that has returned.  What we have not caused of the
- * report's generation is another host's.  That may rise only after the abort, so the number of keys
- * is watched too.
- */
-struct nvme_changes {
-    uint32_t begun, ended, succeeded; /* our commands that raise the generation */
-    uint32_t preempted;
-    uint64_t foreign;
-    uint64_t foreign_ns; /* 0: no report yet */
+/* For a namespace without those, as Linux does: from Identify Controller's vendor ID, serial number
+ * and model, and the NSID.  BOT_EIDENTITY: it has no serial number. */
+int nvme_make_identity(const uint8_t *controller, uint32_t nsid,
+                       struct lun_info *info) BOT_CHECK_RESULT;
+
+/* What a controller reports; 0 where it does not. */
+struct nvme_times {
+    uint32_t keep_alive_ms;  /* its Keep Alive Timer feature */
+    uint32_t granularity_ms; /* KAS, to which it rounds a timeout up */
+    uint32_t quiesce_ms;     /* CQT */
 };
 
-/* 'before' is a copy from when the report was requested.  Returns false if a command of ours
- * overlapped it, so that it tells nothing. */
-bool nvme_changes_note(struct nvme_changes *changes, const struct nvme_changes *before,
-                       const struct lun_pr *report, uint64_t now_ns);
+/* How long a command may run after its host has lost the connection (TP4129).  'requested_ms' is
+ * the longest keep-alive timeout that the host has asked any controller for. */
+uint32_t nvme_lost_ms(const struct nvme_times *times, uint32_t requested_ms);
 
 #endif

@@ -163,7 +163,7 @@ ask_all(struct look *look, unsigned path, struct iscsi_lun *lun, struct lun_info
         fua = false;
     }
     info->volatile_cache = cache;
-    info->fua_works = fua && !cdb_is_lio(info);
+    info->fua_works = fua && (!cache || lun->lun.trust_fua);
     return n == -ECONNABORTED || n == -ETIMEDOUT ? n : 0;
 }
 
@@ -237,6 +237,7 @@ look_around(struct look *look, struct iscsi_lun *lun, struct lun_info *ret_info,
                        bot_strerror(error));
     info.path_count = (uint8_t)lun->source.path_count;
     info.reach = LUN_REACH_ISCSI;
+    info.drain_ms = LUN_DRAIN_MS;
     lun->answers = path;
     lun->redirects = any_redirected(look);
     lun->silent = silent_paths(look);

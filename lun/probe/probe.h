@@ -9,7 +9,7 @@
  *      3  persistent reservations, type 7, then type 5: registrants write, others do not; a preempt removes the victim's
  *         key and no other, twice in a row, and each host still has its own rights afterwards; a key that is registered stays
  *         when the session ends that registered it
- *      4  preempt and abort with the victim's writes in flight: does any land later?  Then the same with LUN RESET behind it
+ *      4  preempt and abort with the victim's writes in flight: does any land later?
  *      5  RESERVE(6): shuts out others, comes back, is broken by LUN RESET
  *      6  UNMAP: what it takes, what is read afterwards
  *      7  EXTENDED COPY under the reservation: copies in time, and not for a host that is not registered
@@ -36,8 +36,8 @@ struct lun_verdict {
     uint8_t pr_type;                /* enum lun_pr_type to use: 7 or 5; 0: reservations cannot fence here */
     bool registrations_end;         /* with the session that made them: that alone keeps them from fencing */
     bool preempt_abort;             /* PREEMPT AND ABORT is there */
-    bool fence_needs_reset;         /* a LUN RESET must follow PREEMPT AND ABORT */
-    uint32_t fence_wait_ms;         /* and so long must be waited; 0: not */
+    bool fence_needs_reset;         /* PREEMPT AND ABORT is not enough: a fence waits (struct lock_geometry) */
+    uint32_t fence_wait_ms;         /* at least so long, also in releases that reset the LUN */
     bool aptpl;                     /* registrations are said to survive a loss of power */
     bool one_host;                  /* NVMe: no fence was tried */
     bool xcopy;                     /* EXTENDED COPY may be used */

@@ -6,6 +6,8 @@
 #include "base/scope.h"
 #include "lun/probe/probe_private.h"
 
+#include <errno.h>
+
 #define TYPE LUN_PR_WRITE_EXCLUSIVE_ALL_REGISTRANTS
 #define FIRST PROBE_KEY(1, 0)
 #define SECOND PROBE_KEY(2, 0)
@@ -65,12 +67,19 @@ static bool
 passes(struct probe *p, const struct trial *trial, struct lun_pr *seen)
 {
     struct lun_pr pr = trial->pr;
-    uint32_t generation = seen->generation + trial->generations;
+    uint32_t before = seen->generation;
+    bool replaces = seen->key_count && trial->pr.new_key; /* SPDK does not count those */
     pr.type = TYPE;
     pr.aptpl = true;
     int result = probe_pr(p, 0, trial->op, &pr);
+    if (trial->op == LUN_PR_PREEMPT_ABORT && (result == -EINVAL || result == -EOPNOTSUPP)) {
+        p->verdict.fence_needs_reset = true;
+        result = probe_pr(p, 0, LUN_PR_PREEMPT, &pr);
+    }
     bool is_right = result == trial->result && !probe_pr(p, 0, LUN_PR_READ_KEYS, seen) &&
-                    seen->key_count == (trial->key != 0) && seen->generation == generation &&
+                    seen->key_count == (trial->key != 0) &&
+                    (seen->generation == before + trial->generations ||
+                     (replaces && seen->generation == before)) &&
                     (!trial->key || seen->keys[0] == trial->key) &&
                     seen->type == (trial->held ? TYPE : 0) && !probe_write(p, 0, 0, 1);
     if (!is_right)
@@ -94,7 +103,10 @@ probe_nvme(struct probe *p)
     if (!works)
         return p->trouble ? probe_unfinished(p, "NVMe reservations") : 0;
     p->verdict.pr_type = TYPE;
-    p->verdict.preempt_abort = p->verdict.one_host = true;
+    p->verdict.one_host = true;
+    p->verdict.preempt_abort = !p->verdict.fence_needs_reset;
+    if (!p->verdict.preempt_abort)
+        probe_note(p, "NVMe reservations: there is no Preempt and Abort, so a fence waits");
     probe_note(p, "NVMe reservations: they work for this host, and %s through a power loss",
                p->verdict.aptpl ? "persist" : "do NOT persist");
     probe_note(p, "fencing: one host cannot test it; botella qualify does");

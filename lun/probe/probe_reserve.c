@@ -6,13 +6,11 @@
  * preempt has returned the area is read, and again a while later: whatever has changed in between landed late.  Tried with
  * the preemptor holding the reservation and with the victim holding it, because targets differ there.
  *
- * A target that is known to let late writes through is not given the benefit of the doubt when none was seen.  Nor is any over a block
- * device: what is aborted gets no answer, for which the kernel waits long, so it is tried twice only, with the LUN RESET.
+ * A target that is known to let late writes through is not given the benefit of the doubt when none was seen.
  */
 #include "base/clock.h"
 #include "base/scope.h"
 #include "lun/backend.h"
-#include "lun/cdb.h"
 #include "lun/probe/probe_private.h"
 
 #include <errno.h>
@@ -22,7 +20,6 @@
 #include <string.h>
 
 #define ROUNDS_DEFAULT  6
-#define ROUNDS_KERNEL   2           /* over block devices: each can take as long as the kernel waits for a command, 30 s */
 #define FLIGHTS         24
 #define FLIGHT_BYTES    (32u << 10)
 #define AREA_BYTES      (FLIGHTS * FLIGHT_BYTES)
@@ -30,7 +27,6 @@
 #define LATE_WAIT_MS    250
 #define END_WAIT_MS     600         /* for a target that forgets registrations a moment after the session */
 #define END_STEP_MS     100
-#define FENCE_WAIT_MS   15000       /* for a target that lets writes land even after a LUN RESET */
 
 _Static_assert(AREA_BYTES <= LUN_PROBE_SCRATCH_MIN, "the area fits the least scratch area");
 
@@ -321,7 +317,7 @@ stream_stop(struct stream *s)
 
 /* Host 1 preempts host 2, which is writing.  Returns the number of blocks that came late, or an error. */
 static int
-one_fence(struct probe *p, enum lun_pr_type type, unsigned holder, bool reset, struct stream *s, uint8_t *before, uint8_t *after)
+one_fence(struct probe *p, enum lun_pr_type type, unsigned holder, struct stream *s, uint8_t *before, uint8_t *after)
 {
     int error = reserve(p, type, holder);
     if (error < 0)
@@ -330,8 +326,6 @@ one_fence(struct probe *p, enum lun_pr_type type, unsigned holder, bool reset, s
     s->done = 0;
     stream_start(s);
     error = preempt(p, 0, 1, type);
-    if (error == 0 && reset)
-        error = probe_run(p, 0, LUN_RESET);
     if (error == 0)
         error = lun_read(p->queues[0], p->options->offset, before, AREA_BYTES);
     if (error == 0)
@@ -350,10 +344,9 @@ one_fence(struct probe *p, enum lun_pr_type type, unsigned holder, bool reset, s
 
 /* Returns the blocks that came late in all rounds, or an error. */
 static int
-count_late(struct probe *p, enum lun_pr_type type, bool reset)
+count_late(struct probe *p, enum lun_pr_type type)
 {
-    unsigned rounds = p->options->fence_rounds ? p->options->fence_rounds
-                    : p->luns[0]->info.io_unbounded ? ROUNDS_KERNEL : ROUNDS_DEFAULT;
+    unsigned rounds = p->options->fence_rounds ? p->options->fence_rounds : ROUNDS_DEFAULT;
     struct stream *s = calloc(1, sizeof *s);
     uint8_t *memory = aligned_alloc(4096, 3 * AREA_BYTES);
     int total = s && memory ? 0 : -ENOMEM;
@@ -363,7 +356,7 @@ count_late(struct probe *p, enum lun_pr_type type, bool reset)
         pthread_mutex_init(&s->mutex, NULL);
         pthread_cond_init(&s->cond, NULL);
         for (unsigned round = 0; round < rounds && total >= 0; round++) {
-            int late = one_fence(p, type, round % 2, reset, s, memory + AREA_BYTES, memory + 2 * AREA_BYTES);
+            int late = one_fence(p, type, round % 2, s, memory + AREA_BYTES, memory + 2 * AREA_BYTES);
             total = late < 0 ? late : total + late;
         }
         pthread_mutex_destroy(&s->mutex);
@@ -374,44 +367,26 @@ count_late(struct probe *p, enum lun_pr_type type, bool reset)
     return total;
 }
 
-/* Known not to wait in PREEMPT AND ABORT for what is in flight when the preemptor holds the reservation, though it takes luck to
- * see it: LIO, and the products that are built on it. */
-static bool
-is_known_for_late_writes(const struct probe *p)
-{
-    return p->acts_like_lio || cdb_is_lio(&p->luns[0]->info);
-}
-
 static int
 probe_fencing(struct probe *p, enum lun_pr_type type)
 {
-    probe_step(p, "preempting with writes in flight");
-    bool kernel = p->luns[0]->info.io_unbounded, known = kernel || is_known_for_late_writes(p);
-    int late = kernel ? 0 : count_late(p, type, false);
-    if (late < 0)
-        return late;
-    p->verdict.late_writes = (unsigned)late;
-    if (late == 0 && !known) {
-        probe_note(p, "fencing: nothing landed after PREEMPT AND ABORT");
+    /* It takes luck to see LIO's late writes, and the attempt can hang it. */
+    if (p->acts_like_lio || p->luns[0]->info.is_lio) {
+        probe_note(p, "fencing: this target is known to let writes land after PREEMPT AND ABORT");
+        p->verdict.fence_needs_reset = true;
         return 0;
     }
-    if (late > 0)
-        probe_note(p, "fencing: %d blocks landed after PREEMPT AND ABORT had returned", late);
-    else if (kernel)
-        probe_note(p, "fencing: whether writes land after PREEMPT AND ABORT is not tried over a block device: a LUN RESET follows it");
-    else
-        probe_note(p, "fencing: this target is known to let writes land after PREEMPT AND ABORT");
+    probe_step(p, "preempting with writes in flight");
+    int late = count_late(p, type);
+    if (late == 0)
+        probe_note(p, "fencing: nothing landed after PREEMPT AND ABORT");
+    if (late <= 0)
+        return late;
+    probe_note(p, "fencing: %d blocks landed after PREEMPT AND ABORT had returned", late);
+    p->verdict.late_writes = (unsigned)late;
     p->verdict.fence_needs_reset = true;
-    int after_reset = count_late(p, type, true);
-    if (after_reset == -EOPNOTSUPP || after_reset > 0) {
-        p->verdict.fence_wait_ms = FENCE_WAIT_MS;
-        p->verdict.fence_needs_reset = after_reset > 0;
-        probe_note(p, "fencing: LUN RESET %s: %d s must be waited", after_reset > 0 ? "does not help" : "is not there",
-                   FENCE_WAIT_MS / 1000);
-    } else if (after_reset == 0) {
-        probe_note(p, "fencing: nothing landed after a LUN RESET behind it");
-    }
-    return after_reset < 0 && after_reset != -EOPNOTSUPP ? after_reset : 0;
+    p->verdict.fence_wait_ms = LUN_DRAIN_MS;
+    return 0;
 }
 
 /* --- the steps ------------------------------------------------------------------------------------------------------------------------- */

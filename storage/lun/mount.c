@@ -207,11 +207,12 @@ step_mount(struct step *step)
     if (error)
         return step_error(step, "cannot create %s: %s", *path ? path : dir, bot_strerror(error));
     json_auto_t *options =
-        json_sprintf("rejoin,host=%s,hostid=%s,zone=%s,run-dir=%s%s%s%s%s%s%s",
+        json_sprintf("rejoin,host=%s,hostid=%s,zone=%s,run-dir=%s%s%s%s%s%s%s%s",
                      json_text(args, "host"), json_text(args, "host_uuid"), json_text(args, "zone"),
                      json_text(args, "run_dir"), is_named ? ",initiator=" : "",
                      is_named ? step->initiator : "", secret ? ",secret-file=" : "", path,
-                     watchdog ? ",watchdog=" : "", watchdog ? watchdog : "");
+                     watchdog ? ",watchdog=" : "", watchdog ? watchdog : "",
+                     json_says(args, "trust_fua", "yes") ? ",trust-fua" : "");
     const char *argv[] = {
         "mount.botella", step->source, dir, "-o", json_string_value(options), NULL,
     };

@@ -5,7 +5,7 @@
  *      hammer [-t TAKES] [-k KILLS] [-p PROCESSES] [-o caw|intent|reserve6] [-f pr|time] [-y TYPE] [-r] [-w MS] [-v] [-s] SOURCE
  *
  *          -t  takes in all (2000)            -y  type of the reservation (7)
- *          -k  processes to kill (8)          -r  a LUN RESET is part of fencing
+ *          -k  processes to kill (8)          -r  PREEMPT AND ABORT is not enough
  *          -p  processes (8: two hosts        -w  wait after fencing, ms
  *              with four each)                -v  tell what happens
  *                                             -s  they join one after the other

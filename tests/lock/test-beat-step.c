@@ -65,6 +65,7 @@ world_make(uint16_t self)
     struct beat_config config = {
         .slot_count = SLOTS, .self = { .slot = self, .generation = 7 }, .incarnation = 1, .beat_ns = BEAT * MS,
         .suspect_ns = SUSPECT * MS, .lease_ns = LEASE * MS, .dead_ns = DEAD * MS, .gap_ns = GAP * MS, .network_counts = true,
+        .grace_ns = 3 * LEASE * MS,
     };
     w->now = 10000;
     beat_init(&w->state, &config, w->now * MS);
@@ -115,6 +116,43 @@ expect(struct world *w, const char *said)
     if (strcmp(w->said, said) != 0)
         fail_msg("said '%s', not '%s'", w->said, said);
     w->said[0] = 0;
+}
+
+/* The observer pauses for 0.7 s after each 'run_ms'.  Slot 1 is dead, and slot 2 lives. */
+static void
+test_hiccups_postpone_no_recovery_for_ever(void **unused)
+{
+    (void)unused;
+    for (uint64_t run_ms = BEAT; run_ms < DEAD; run_ms += 3 * BEAT) {
+        struct world *w = world_make(3);
+        put_active(w, 1, 3);
+        put_active(w, 2, 3);
+        scan(w);
+        uint64_t since_ms = w->now, limit_ms = 2 * (run_ms > SUSPECT + BEAT ? DEAD : DEAD + 3 * LEASE);
+        for (uint64_t ran_ms = 0; !strstr(w->said, "recover 1") && w->now < since_ms + limit_ms; ran_ms += BEAT) {
+            w->now += ran_ms % run_ms ? 0 : 700;
+            run_until(w, w->now + BEAT, 4);
+        }
+        assert_in_range(w->now - since_ms, DEAD, limit_ms - 1);
+        assert_null(strstr(w->said, "late 2"));
+        free(w);
+    }
+}
+
+/* While our own heartbeats fail, those of the others may fail too. */
+static void
+test_time_without_renewals_does_not_add_up(void **unused)
+{
+    (void)unused;
+    struct world *w = world_make(0);
+    put_active(w, 1, 3);
+    for (; w->now < 10000 + LEASE - 2 * BEAT; w->now += BEAT) {
+        feed(w, (struct beat_event){ .kind = BEAT_EVENT_RENEW_FAILED });
+        scan(w);
+    }
+    run_until(w, w->now + DEAD - 3 * BEAT, 0);
+    assert_true(strstr(w->said, "late 1") && !strstr(w->said, "recover"));
+    free(w);
 }
 
 static void
@@ -699,6 +737,8 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_late_back_and_due),
+        cmocka_unit_test(test_hiccups_postpone_no_recovery_for_ever),
+        cmocka_unit_test(test_time_without_renewals_does_not_add_up),
         cmocka_unit_test(test_silent_on_the_network_is_sooner),
         cmocka_unit_test(test_a_word_with_an_end),
         cmocka_unit_test(test_voice),

@@ -683,85 +683,6 @@ test_keys_that_do_not_fit(void **unused)
     hosts_close(&hosts);
 }
 
-/* A host whose sessions others can end is recovered by one that cannot: somebody who could may have preempted its key without
- * ABORT and died, so what it had on its way must be ended by a reset. */
-static _Atomic unsigned resets_seen, hosts_opened;
-
-static struct lun *
-mixed_open(struct lun *lower)
-{
-    lower->keeps_sessions = ++hosts_opened == 1;
-    return trap_open(lower);
-}
-
-static bool
-count_resets(struct filter_io *io)
-{
-    resets_seen += io->lower.op == LUN_RESET;
-    return false;
-}
-
-static void
-test_recoverer_that_cannot_expel(void **unused)
-{
-    (void)unused;
-    struct hosts hosts;
-    hosts_open(&hosts, LOCK_BY_CAW, 1);
-    trap_set(&hosts);
-    trap.on_submit = count_resets;
-    hosts.wrap = mixed_open;
-    resets_seen = hosts_opened = 0;
-    struct host *a = host_join(&hosts, 0), *b = host_join(&hosts, 1);
-    struct lock_host was = lockspace_self(b->ls);
-    wait_for(&a->joined, 1);
-    host_freeze(b);
-    host_silent(b, true);
-    assert_true(wait_slot_gone(a, was, HOSTS_GUARD_MS));
-    assert_true(resets_seen > 0);
-    assert_int_equal(a->lost, 0);
-    hosts_close(&hosts);
-}
-
-/* A daemon is restarted while a path is away over which its last life has a write under way: the session there is not replaced, its key
- * is only preempted, and where that ends nothing a reset does, before the journal is replayed. */
-static _Atomic unsigned resets_at_replay;
-
-static int
-remember_resets(void *arg, unsigned slot, const struct lock_slot_info *info)
-{
-    (void)arg, (void)slot, (void)info;
-    resets_at_replay = resets_seen;
-    return 0;
-}
-
-static void
-test_restart_with_a_path_away(void **unused)
-{
-    (void)unused;
-    struct hosts hosts;
-    hosts_open(&hosts, LOCK_BY_CAW, 1);
-    hosts.geometry.fence_needs_reset = true;
-    trap_set(&hosts);
-    trap.on_submit = count_resets;
-    struct host *a = host_join(&hosts, 0);
-    struct lun *lun;
-    struct lun_queue *queue;
-    assert_int_equal(memory_lun_open(hosts.store, &(struct lun_options){ .host_id = "the other path" }, &lun), 0);
-    assert_int_equal(lun_queue_open(lun, NULL, &queue), 0);
-    struct lun_pr pr = { .new_key = a->ls->key, .aptpl = true };
-    struct lun_io io = { .op = LUN_PR_REGISTER, .pr = &pr };
-    assert_int_equal(lun_run(queue, &io), 0);
-    host_abandon(a);
-    resets_seen = resets_at_replay = 0;
-    hosts.on_replay = remember_resets;
-    host_join(&hosts, 0);
-    assert_int_equal(lockspace_incarnation(a->ls), 2);
-    assert_int_equal(resets_at_replay, 1);
-    lun_queue_close(queue);
-    lun_close(lun);
-    hosts_close(&hosts);
-}
-
 /* Who has recovered a slot once hears of its next life's recovery by another host. */
 static void
 test_news_of_the_next_recovery(void **unused)
@@ -973,8 +894,6 @@ main(void)
         cmocka_unit_test(test_reset_in_a_recovery),
         cmocka_unit_test(test_path_comes_back_without_aptpl),
         cmocka_unit_test(test_keys_that_do_not_fit),
-        cmocka_unit_test(test_recoverer_that_cannot_expel),
-        cmocka_unit_test(test_restart_with_a_path_away),
         cmocka_unit_test(test_news_of_the_next_recovery),
         cmocka_unit_test(test_recover_a_life_that_never_was),
         cmocka_unit_test(test_more_waiters_than_requests),

@@ -145,6 +145,9 @@ a_frozen_host_blocks_one_record_until_it_is_fenced(void **state)
     assert_int_equal(take(host, 1, &record), 0);
     assert_int_equal(host_write(host, 1), 0);
     assert_int_equal(host_state(host, 0).state, LOCK_SLOT_ACTIVE);
+    int tried = lockspace_try(host->ls, HOSTS_LOCK(0), LOCK_EXCLUSIVE, NULL, &record);
+    if (tried || host_state(host, 0).state == LOCK_SLOT_ACTIVE)
+        assert_int_equal(tried, BOT_ELOCKED);
     assert_int_equal(take(host, 0, &record), 0);
     assert_int_not_equal(host_state(host, 0).state, LOCK_SLOT_ACTIVE);
     hosts_close(&hosts);
@@ -162,7 +165,7 @@ hosts_that_died_while_electing_each_other_are_recovered(void **state)
     freeze_with_intent(&hosts.host[0], INTENTS_OF_STATES, HOSTS_STATE_AT + LOCK_PLACE_BYTES);
     freeze_with_intent(&hosts.host[1], INTENTS_OF_STATES, HOSTS_STATE_AT);
     wait_for(&hosts.host[2].recovered, 2);
-    assert_true(resets > 0);
+    assert_int_equal(resets, 0);
     hosts_close(&hosts);
 }
 

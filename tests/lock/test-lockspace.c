@@ -540,7 +540,7 @@ static void
 test_death_at_every_operation_of_a_recovery(void **unused)
 {
     (void)unused;
-    const unsigned ops = FILTER_OP(LUN_CAW) | FILTER_OP(LUN_PR_PREEMPT_ABORT) | FILTER_OP(LUN_RESET);
+    const unsigned ops = FILTER_OP(LUN_CAW) | FILTER_OP(LUN_PR_PREEMPT_ABORT);
     for (uint64_t n = 1; n <= 5; n++) {
         struct hosts hosts;
         hosts_open(&hosts, LOCK_BY_CAW, 1);

@@ -320,7 +320,7 @@ test_reset_is_no_loss_of_power(void **unused)
     struct host *a = host_join(&hosts, 0), *b = host_join(&hosts, 1);
     for (unsigned i = 1; i <= 20; i++) {
         assert_int_equal(guarded_write(a, (uint8_t)i, false), 0);
-        assert_int_equal(ls_fence_reset(b->ls), 0);
+        assert_int_equal(lun_run(b->ls->beat_queue, &(struct lun_io){ .op = LUN_RESET }), 0);
         assert_int_equal(guarded_flush(a), 0);
         assert_int_equal(data_byte(b), i);
     }

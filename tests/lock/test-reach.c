@@ -133,12 +133,12 @@ one_of_two_yields(void **unused)
 static struct lun_ops portal_ops;
 static void (*memory_submit)(struct lun_queue *queue, struct lun_io *io);
 static _Atomic uint32_t hosts_opened, expelled_mark;
-static _Atomic unsigned resets;
+static _Atomic unsigned aborts;
 
 static void
-count_resets(struct lun_queue *queue, struct lun_io *io)
+count_aborts(struct lun_queue *queue, struct lun_io *io)
 {
-    resets += io->op == LUN_RESET;
+    aborts += io->op == LUN_PR_PREEMPT_ABORT;
     memory_submit(queue, io);
 }
 
@@ -156,7 +156,7 @@ with_a_portal(struct lun *memory)
     if (!memory_submit) {               /* the first host: nobody uses them yet */
         memory_submit = memory->ops->submit;
         portal_ops = *memory->ops;
-        portal_ops.submit = count_resets;
+        portal_ops.submit = count_aborts;
         portal_ops.expel = expel_known;
     }
     memory->ops = &portal_ops;
@@ -164,7 +164,7 @@ with_a_portal(struct lun *memory)
     return memory;
 }
 
-/* Who fences a host goes by the portals that the victim names; where it cannot end what comes through them a reset does. */
+/* Who fences a host goes by the portals that the victim names; where it cannot end what comes through them an abort does. */
 static void
 the_victims_portals_count(void **unused)
 {
@@ -175,12 +175,12 @@ the_victims_portals_count(void **unused)
     struct host *a = host_join(&hosts, 0), *b = host_join(&hosts, 1);
     struct lock_host was = lockspace_self(b->ls);
     wait_for(&a->joined, 1);
-    resets = 0;
+    aborts = 0;
     host_freeze(b);
     host_silent(b, true);
     assert_true(wait_slot_gone(a, was, HOSTS_GUARD_MS));
     assert_int_equal(expelled_mark, 2);
-    assert_true(resets > 0);
+    assert_true(aborts > 0);
     assert_int_equal(a->lost, 0);
     hosts_close(&hosts);
 }

@@ -20,6 +20,7 @@ struct world {
     struct lock_view view;
     uint64_t keys[16];
     unsigned key_count;
+    uint32_t generation;
     bool may;
     bool landing;               /* a write of the victim is still under way */
     bool writing;               /* the victim has read "active" after it registered, and has its session */
@@ -35,11 +36,12 @@ struct recoverer {
     struct slot_state seen;
     uint64_t keys[16];
     bool done, dead;
+    bool aborting;              /* the key is gone, but its PREEMPT AND ABORT has not returned yet */
     int result;
 };
 
 static struct lock_geometry geometry = {
-    .volume_key = VOLUME, .slot_count = 4, .lockop = LOCK_BY_CAW, .fence = LOCK_FENCE_PR, .pr_type = 7,
+    .volume_key = VOLUME, .slot_count = 4, .lockop = LOCK_BY_CAW, .fence = LOCK_FENCE_PR, .pr_type = 7, .suspect_ms = 1000,
 };
 
 static void
@@ -77,7 +79,7 @@ recoverer_init(struct recoverer *r, uint16_t slot, uint64_t token)
 {
     struct recover_config config = {
         .self = { .slot = slot, .generation = 3 }, .victim = victim, .own_key = slot_key(VOLUME, slot, 3, 1),
-        .geometry = &geometry, .token = token,
+        .geometry = &geometry, .info = &(struct lun_info){ .drain_ms = LUN_DRAIN_MS }, .token = token,
     };
     memset(r, 0, sizeof *r);
     recover_init(&r->step, &config);
@@ -143,8 +145,8 @@ world_preempt(struct world *w, struct recoverer *r)
         return;
     }
     remove_keys(w, s->preempting);
-    if (!s->expelled && !geometry.fence_needs_reset && geometry.fence_wait_ms == 0)
-        w->landing = false;
+    w->generation++;
+    r->aborting = !s->expelled && !geometry.fence_needs_reset && geometry.fence_wait_ms == 0;
 }
 
 /* Carries the action out and makes the event of its end.  'how': 0 good; 1 done, but the outcome is unknown; 2 not done and
@@ -155,6 +157,8 @@ world_do(struct world *w, struct recoverer *r, const struct recover_action *acti
     int fault = how == 0 ? 0 : how == 3 ? BOT_EATTENTION : BOT_EUNKNOWN;
     bool carried_out = how < 2;
     struct recover_state *s = &r->step;
+    w->landing = w->landing && !r->aborting;
+    r->aborting = false;
     r->event = (struct recover_event){ .result = fault, .may = w->may };
     switch (action->act) {
     case RECOVER_ACT_READ:
@@ -169,6 +173,7 @@ world_do(struct world *w, struct recoverer *r, const struct recover_action *acti
         r->event.kind = RECOVER_EVENT_LISTED;
         r->event.keys = r->keys;
         r->event.key_count = w->key_count;
+        r->event.generation = w->generation;
         break;
     case RECOVER_ACT_EXPEL:
         say(w, "expel");
@@ -183,12 +188,6 @@ world_do(struct world *w, struct recoverer *r, const struct recover_action *acti
         r->event.kind = RECOVER_EVENT_PREEMPTED;
         if (carried_out)
             world_preempt(w, r);
-        break;
-    case RECOVER_ACT_RESET:
-        say(w, "reset");
-        r->event.kind = RECOVER_EVENT_RESET;
-        if (carried_out && (geometry.fence_wait_ms == 0 || s->expelled))
-            w->landing = false;
         break;
     case RECOVER_ACT_WAIT:
         say(w, "wait");
@@ -263,7 +262,7 @@ test_the_straight_way(void **unused)
     w->keys[w->key_count++] = slot_key(VOLUME, VICTIM, 3, 2);       /* of another incarnation */
     recoverer_init(&r, 0, 1000);
     assert_int_equal(run(w, &r), 0);
-    expect_said(w, "read list read list expel abort list abort list elect list expel reset list replay free");
+    expect_said(w, "read list read list expel abort list abort list elect list expel wait list replay free");
     free(w);
 
     w = world_make();
@@ -271,7 +270,7 @@ test_the_straight_way(void **unused)
     geometry.fence_wait_ms = 100;
     recoverer_init(&r, 0, 1000);
     assert_int_equal(run(w, &r), 0);
-    expect_said(w, "read list expel abort list elect list expel reset wait list replay free");
+    expect_said(w, "read list expel abort list elect list expel wait list replay free");
     free(w);
 
     w = world_make();
@@ -281,6 +280,25 @@ test_the_straight_way(void **unused)
     assert_int_equal(run(w, &r), 0);
     expect_said(w, "read wait elect replay free");
     free(w);
+}
+
+/* On a block device too.  A host that finds the key gone lets the one that has preempted it win, as only that one need not wait. */
+static void
+test_only_our_own_abort_saves_the_wait(void **unused)
+{
+    (void)unused;
+    for (unsigned preempted = 0; preempted < 2; preempted++) {
+        struct world *w = world_make();
+        struct recoverer r;
+        w->state.reach = LUN_REACH_BLOCK;
+        w->state.keeps_sessions = true;
+        remove_keys(w, preempted ? w->state.key : 0);
+        recoverer_init(&r, 0, 1000);
+        assert_int_equal(run(w, &r), 0);
+        expect_said(w, preempted ? "read list list elect list expel wait list replay free"
+                                 : "read list expel abort list elect list expel replay free");
+        free(w);
+    }
 }
 
 static void
@@ -308,7 +326,7 @@ test_not_ours_to_recover(void **unused)
     w->said[0] = 0;
     recoverer_init(&r, 0, 1000);
     assert_int_equal(run(w, &r), 0);
-    expect_said(w, "read list elect list expel replay free");
+    expect_said(w, "read list elect list expel wait list replay free");
     free(w);
 
     w = world_make();
@@ -447,6 +465,7 @@ one_schedule(uint64_t seed)
         struct recover_action action = recover_step(&r[i].step, &r[i].event, &w->view);
         world_do(w, &r[i], &action, RANDOM(4) ? 0 : (int)RANDOM(4));
         if (RANDOM(4) == 0) {                       /* its path is back: it registers, and reads STATE */
+            w->generation++;
             if (!victim_has_key(w))
                 w->keys[w->key_count++] = slot_key(VOLUME, VICTIM, 3, 1);
             w->writing = w->state.state == LOCK_SLOT_ACTIVE;
@@ -490,6 +509,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_straight_way),
+        cmocka_unit_test(test_only_our_own_abort_saves_the_wait),
         cmocka_unit_test(test_not_ours_to_recover),
         cmocka_unit_test(test_time_looks_again_after_the_wait),
         cmocka_unit_test(test_restart_of_the_victim_at_any_moment),

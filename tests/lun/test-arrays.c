@@ -57,16 +57,16 @@ test_short_flush(void **unused)
 }
 
 static void
-test_the_fua_of_lio_is_not_trusted(void **unused)
+test_fua_is_trusted_only_on_request(void **unused)
 {
     static const uint8_t block[4096];
     (void)unused;
-    for (unsigned is_lio = 0; is_lio < 2; is_lio++) {
-        const struct fake_array array = { .vendor = is_lio ? "LIO-ORG " : "ANOTHER " };
-        fake_target_set(rig.target, &array);
+    fake_target_set(rig.target, &(struct fake_array){ .vendor = "ANY NAME" });
+    for (unsigned flushes = 0; flushes < 2; flushes++) {
+        rig.options.trust_fua = !flushes;
         open_lun();
         assert_int_equal(lun_write(rig.queue, 0, block, sizeof block, true), 0);
-        assert_int_equal(rig.commands[0][FLUSH16], is_lio);
+        assert_int_equal(rig.commands[0][FLUSH16], flushes);
         close_lun();
     }
 }
@@ -217,7 +217,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         RIG_TEST(test_keepalive),
         RIG_TEST(test_short_flush),
-        RIG_TEST(test_the_fua_of_lio_is_not_trusted),
+        RIG_TEST(test_fua_is_trusted_only_on_request),
         RIG_TEST(test_flat_lun),
         RIG_TEST(test_nop_in_during_a_write),
         RIG_TEST(test_a_target_name_per_controller),

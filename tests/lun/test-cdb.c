@@ -212,6 +212,13 @@ geometry(void **state)
     assert_int_equal(cdb_decode_inquiry(inquiry, 36, &info), 0);
     assert_string_equal(info.vendor, "LIO-ORG");
     assert_string_equal(info.product, "PRODUCT NAME  X");
+    uint8_t t10[] = "\0\x83\0\x1d\2\1\0\x19" "RENAMED PRODUCT NAME  X:1", naa[24] = { 0, 0x83, 0, 20, 1, 3, 0, 16, 0x60, 0x01, 0x40, 0x5b };
+    for (int is_lio = 1; is_lio >= 0; is_lio--, t10[31] = ' ', naa[11] = 0x6b) {
+        struct lun_info by_t10 = info, by_naa = info;
+        by_t10.is_lio = by_naa.is_lio = false;
+        assert_true(cdb_decode_identification(t10, sizeof t10, &by_t10) == 0 && by_t10.is_lio == is_lio);
+        assert_true(cdb_decode_identification(naa, sizeof naa, &by_naa) == 0 && by_naa.is_lio == is_lio);
+    }
     inquiry[0] = 0x7f;
     assert_int_equal(cdb_decode_inquiry(inquiry, 36, &info), -ENODEV);
     inquiry[0] = 5;

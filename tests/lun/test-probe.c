@@ -267,7 +267,7 @@ two_paths(void **state)
     by_kernel = true;
     struct lun_verdict v = probe_liar(LIE_NONE);
     assert_true(v.caw && v.reserve6 && v.preempt_abort && v.aptpl && v.unmap && !v.registrations_end);
-    assert_true(v.fence_needs_reset && v.fence_wait_ms == 0);
+    assert_true(!v.fence_needs_reset && v.fence_wait_ms == 0);
     assert_int_equal(v.fence, LUN_FENCE_PR);
     assert_int_equal(v.pr_type, 7);
     assert_non_null(strstr(v.reasons, "among 2 hosts"));
@@ -427,7 +427,7 @@ late_writes(void **state)
     assert_int_equal(v.pr_type, 7);
     assert_true(v.late_writes > 0);
     assert_true(v.fence_needs_reset);
-    assert_true(v.fence_wait_ms > 0);       /* this one does not care for LUN RESET either */
+    assert_true(v.fence_wait_ms > 0);
     assert_non_null(strstr(v.reasons, "landed after PREEMPT AND ABORT"));
 }
 

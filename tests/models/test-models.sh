@@ -44,20 +44,17 @@ expect() {
     fi
 }
 
-for array in EXPEL RESET ABORT; do
+for array in EXPEL WAIT ABORT; do
     expect holds recovery -D$array
 done
-for array in RESET ABORT; do
+for array in WAIT ABORT; do
     expect holds recovery -D$array -DKERNEL
 done
-for mutant in LATE_KEY RESET_ONCE; do
-    expect violated recovery -DRESET -DKERNEL -DMUTANT_$mutant
-done
-expect violated recovery -DABORT -DKERNEL -DMUTANT_ABORT_MEETS_ALL
+expect violated recovery -DWAIT -DKERNEL -DMUTANT_LATE_KEY
 for mutant in END_BEFORE_ELECTION REGISTER_WITH_WRITES REGISTER_BLINDLY REPLAY_FIRST RECOVERER_NOT_FENCED HEARTBEAT_IN_STATE; do
     expect violated recovery -DEXPEL -DMUTANT_$mutant
 done
-expect violated recovery -DRESET -DMUTANT_LIST_ONCE
+expect violated recovery -DWAIT -DMUTANT_LIST_ONCE
 expect violated recovery -DABORT -DMUTANT_NO_ABORT
 for place in 1 2 3; do
     expect violated recovery -DEXPEL -DREACH=$place

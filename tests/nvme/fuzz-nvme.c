@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Fuzz target for the replies of an NVMe controller. */
+/* Fuzz target for the replies of an NVMe controller, and the status line of dm-multipath. */
 #include "tests/fuzz.h"
 
+#include "base/scope.h"
 #include "lun/block/nvme_step.h"
+#include "lun/block/path_state.h"
 
 #include <assert.h>
+#include <string.h>
 
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -18,6 +21,10 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     if (nvme_decode_identity(data, size, &info) == 0)
         assert(info.id_length == 9 || info.id_length == 17);
+    struct lost_sample sample;
+    CLEANUP_FREE char *status = strndup(size ? (const char *)data : "", size);
+    if (path_state_parse(status, &sample))
+        assert(sample.count <= LOST_PATHS_MAX);
     return 0;
 }
 

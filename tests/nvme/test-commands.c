@@ -29,8 +29,9 @@ static struct unit {
     uint64_t key;
     uint32_t generation;
     uint8_t type;
-    bool persists, ignores_keys;
-    unsigned others, writes, aborts;
+    bool persists, ignores_keys, skips_replaces, lacks_abort;
+    _Atomic bool reconnects;
+    unsigned writes;
     int next_status;
 } unit;
 static struct lun *lun;
@@ -45,8 +46,7 @@ report(const struct nvme_passthru_cmd *command, struct nvme_resv_status *status)
     status->ptpls = unit.persists;
     status->regctl[0] = unit.key ? CONTROLLERS : 0;
     for (size_t n = 1; n <= CONTROLLERS && n < command->data_len / sizeof *entries; n++)
-        entries[n] = (struct nvme_registered_ctrl){ .hostid = n <= unit.others ? n : 0,
-                                                    .rkey = unit.key };
+        entries[n] = (struct nvme_registered_ctrl){ .rkey = unit.key };
     return command->cdw11 ? NVME_SC_HOSTID_FORMAT : 0;
 }
 
@@ -59,7 +59,7 @@ change_key(uint32_t word, const uint64_t *keys)
     unit.key = keys[1];
     unit.type = unit.key ? unit.type : 0;
     unit.persists = word >> 30 ? word >> 30 == NVME_RESERVATION_CPTPL_PERSIST : unit.persists;
-    unit.generation++;
+    unit.generation += !unit.skips_replaces || (word & 7) != NVME_RESERVATION_RREGA_REPLACE_KEY;
     return 0;
 }
 
@@ -70,23 +70,22 @@ execute(const struct nvme_passthru_cmd *command)
     int status = unit.next_status;
     memcpy(&data, &command->addr, sizeof data);
     unit.next_status = 0;
-    unit.writes += command->opcode == nvme_cmd_write;
+    unit.writes += command->opcode == nvme_cmd_write || command->opcode == nvme_cmd_dsm;
     if (status || command->opcode < nvme_cmd_resv_register)
         return status;
     if (command->opcode == nvme_cmd_resv_report)
         return report(command, (void *)data);
     if (command->opcode == nvme_cmd_resv_register)
         return change_key(command->cdw10, data);
-    if (data[0] != unit.key || (data[1] && !unit.others))
+    if (unit.lacks_abort && (command->cdw10 & 7) == NVME_RESERVATION_RACQA_PREEMPT_AND_ABORT)
+        return NVME_SC_INVALID_FIELD;
+    if (data[0] != unit.key || data[1])
         return CONFLICT;
     unit.type = (uint8_t)(command->cdw10 >> 8);
-    unit.others -= data[1] != 0;
-    unit.generation += (command->cdw10 & 7) != 0;
-    unit.aborts += (command->cdw10 & 7) == NVME_RESERVATION_RACQA_PREEMPT_AND_ABORT;
     return 0;
 }
 
-/* --- in place of the kernel, block_find.c and nvme_look.c ------------------------------------- */
+/* --- in place of the kernel, block_find.c, nvme_look.c and path_state.c ----------------------- */
 
 int
 ioctl(int fd, unsigned long request, ...)
@@ -127,16 +126,40 @@ int
 block_nvme_look(struct block_lun *block, struct lun_info *ret_info, char *why, size_t why_size)
 {
     block->nvme.capabilities = NVME_NS_RESCAP_PTPL | NVME_NS_RESCAP_WEAR;
-    block->nvme.drain_ms = WAIT_MS;
-    *ret_info = (struct lun_info){ BYTES, 4096, .path_count = 1, .is_nvme = true };
+    *ret_info = (struct lun_info){
+        BYTES, 4096, .can_unmap = true, .kernel_resends = true, .path_count = 1, .is_nvme = true
+    };
     return lun_why(why, why_size, 0, "found");
 }
 
 bool
 block_nvme_is_accessible(struct block_lun *block)
 {
-    block->nvme.lost_ms = WAIT_MS;
+    block->lost_ms = WAIT_MS;
     return true;
+}
+
+int
+path_state_open(dev_t device, bool is_nvme, struct path_state **ret_reader)
+{
+    (void)device, (void)is_nvme;
+    *ret_reader = calloc(1, sizeof(struct lost_sample));
+    return 0;
+}
+
+const struct lost_sample *
+path_state_read(struct path_state *reader, uint64_t now_ns)
+{
+    struct lost_sample *sample = (struct lost_sample *)reader;
+    (void)now_ns;
+    *sample = (struct lost_sample){ 1, { { 1, sample->paths[0].life + unit.reconnects, true } } };
+    return sample;
+}
+
+void
+path_state_close(struct path_state *reader)
+{
+    free(reader);
 }
 
 /* --- the tests -------------------------------------------------------------------------------- */
@@ -175,9 +198,9 @@ write_with(int status, bool once, uint32_t timeout_ms)
     static uint8_t block[4096];
     struct iovec iov = { block, sizeof block };
     unit.next_status = status;
-    return lun_run(queue, &(struct lun_io){ .op = LUN_WRITE,
+    return lun_run(queue, &(struct lun_io){ .op = once ? LUN_WRITE : LUN_UNMAP,
+                                            .length = sizeof block,
                                             .once = once,
-                                            .ordered = !once,
                                             .iov = &iov,
                                             .iovcnt = 1,
                                             .timeout_ms = timeout_ms });
@@ -236,59 +259,34 @@ a_lost_command_stays_in_doubt_past_its_timeout(void **state)
 }
 
 static void
-a_reset_waits_only_for_the_preempts_of_others(void **state)
+the_probe_accepts_uncounted_replaces_and_a_plain_preempt(void **state)
 {
-    const struct nvme_changes *changes = &((struct block_lun *)lun)->nvme.changes;
-    const struct lun_pr pr = { .key = 1, .new_key = 1, .victim = 2 };
+    const struct lun_probe_options options = { 0, LUN_PROBE_SCRATCH_MIN };
+    struct lun *luns[LUN_PROBE_HOSTS] = { lun };
+    struct lun_verdict verdict;
     (void)state;
-    unit.key = 1;
-    unit.others = 4;
-    for (int round = 0; round < 3; round++) {
-        unit.generation += round == 1;
-        unit.others -= round == 2; /* by an abort that is not counted yet */
-        uint64_t began_ms = clock_now_ms();
-        assert_int_equal(run(LUN_RESET, pr, 0), 0);
-        assert_true(clock_now_ms() - began_ms >= WAIT_MS);
-        uint64_t foreign_ns = changes->foreign_ns;
-        assert_int_equal(run(LUN_PR_REGISTER, pr, 0), 0);
-        assert_int_equal(run(LUN_PR_PREEMPT, pr, 0), 0);
-        assert_int_equal(run(LUN_RESET, pr, 0), 0);
-        assert_int_equal(changes->foreign_ns, foreign_ns);
+    for (int round = 0; round < 2; round++) {
+        unit.skips_replaces = round == 0;
+        unit.lacks_abort = round == 1;
+        assert_int_equal(lun_probe_luns(luns, &options, &verdict, NULL, 0), 0);
+        assert_int_equal(verdict.lockop, LUN_LOCKOP_INTENT);
+        assert_int_equal(verdict.fence_needs_reset, unit.lacks_abort);
     }
-    assert_int_equal(unit.aborts, 3);
 }
 
-/* A report, a change of ours and changes of others interleave at random. */
+/* The controller fails after the write was sent, and the kernel reports a success. */
 static void
-no_foreign_change_hides_behind_ours(void **state)
+a_write_during_a_path_failure_is_held(void **state)
 {
-    struct nvme_changes changes = { 0 }, before = { 0 };
-    uint32_t generation = UINT32_MAX - 99;
-    struct lun_pr reported = { 0 };
-    uint64_t foreign_ns = 0, reported_ns = 0;
-    unsigned seed = 1, own = 0, asking = 0, counted = 0;
+    static uint8_t block[4096];
+    const struct lost *lost = &((struct block_queue *)queue)->lost;
     (void)state;
-    for (uint64_t now_ns = 1; now_ns < 100000; now_ns++) {
-        int dice = rand_r(&seed) % 8;
-        if (dice == 0) {
-            generation++;
-            foreign_ns = now_ns;
-        } else if (dice < 4) {
-            changes.begun += own == 0;
-            generation += own == 1;
-            changes.succeeded = changes.ended += own == 2;
-            own = (own + 1) % 3;
-        } else if (++asking % 3 == 1) {
-            before = changes;
-        } else if (asking % 3 == 2) {
-            reported.generation = generation;
-            reported_ns = foreign_ns;
-        } else if (nvme_changes_note(&changes, &before, &reported, now_ns)) {
-            assert_true(changes.foreign_ns >= reported_ns);
-            counted++;
-        }
-    }
-    assert_true(counted > 1000);
+    assert_int_equal(lun_write(queue, 0, block, sizeof block, false), 0);
+    assert_int_equal(lost->until_ns, 0);
+    unit.reconnects = true;
+    uint64_t began_ms = clock_now_ms();
+    assert_int_equal(lun_write(queue, 0, block, sizeof block, false), 0);
+    assert_true(clock_now_ms() - began_ms >= WAIT_MS && !lun_has_doubts(queue));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -300,8 +298,8 @@ main(void)
         TEST(the_probe_accepts_only_correct_reservations),
         TEST(only_a_refused_write_is_sent_again),
         TEST(a_lost_command_stays_in_doubt_past_its_timeout),
-        TEST(a_reset_waits_only_for_the_preempts_of_others),
-        cmocka_unit_test(no_foreign_change_hides_behind_ours),
+        TEST(the_probe_accepts_uncounted_replaces_and_a_plain_preempt),
+        TEST(a_write_during_a_path_failure_is_held),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -50,4 +50,4 @@ sed 's/^/# /' "$dir/qemu.log"
 tr -d '\r' <"$dir/machine.log" | grep -v -e '^TAP' | tail -200 | sed 's/^/# /'
 tr -d '\r' <"$dir/machine.log" | sed -n 's/^TAP //p' | awk '
     { n++; bad += /^not /; sub(/ok - /, "ok " n " - "); print }
-    END { print "1.." n; exit bad || n != 15 }'
+    END { print "1.." n; exit bad || n != 14 }'

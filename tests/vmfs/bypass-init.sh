@@ -218,21 +218,13 @@ fenced() {
 result "who was fenced writes nothing more, though its host has joined again" fenced
 result "it can be unmounted" until_true 20 umount /a
 
-# The same over a multipath device, as most real hosts have it.
-lun=/dev/mapper/mp past=mp
-path_away() {
+# A multipath device resends a lost write at once, so its disks stay with the mount.
+lun=/dev/mapper/mp
+two_paths() {
     dmsetup create mp --uuid mpath-test --table "0 $(cat /sys/block/sda/size) multipath 0 0 1 1 round-robin 0 2 1 8:0 1 8:32 1" || return 1
-    up || return 1
-    begin load
-    until_true 30 is_on && leads_to $past || return 1
-    echo offline >/sys/block/sdc/device/state
-    until_true 30 leads_to loop || return 1
-    echo running >/sys/block/sdc/device/state
-    dmsetup message mp 0 "reinstate_path 8:32"
-    until_true 30 is_on && end
+    up && bypass-use hold $sock /a/disk disk true | grep "resends writes"
 }
-result "two paths: it is off while one of them is away, and nothing is lost" path_away
-result "two paths: who was fenced writes nothing more, though its host has joined again" fenced
+result "two paths: a disk gets none" two_paths
 umount /a
 dmesg | tail -5
 echo BYPASS-DONE

@@ -216,6 +216,14 @@ vmfs_super_made_as(const struct vmfs_super *super)
     return super->incompat & VMFS_INCOMPAT_MADE_AS ? super->made_as : super->uuid;
 }
 
+struct lock_fencing
+vmfs_super_fencing(const struct vmfs_super *super, const struct lun *lun)
+{
+    struct lock_geometry geometry;
+    vmfs_super_geometry(super, &geometry);
+    return lock_fencing_of(&geometry, lun);
+}
+
 void
 vmfs_super_geometry(const struct vmfs_super *super, struct lock_geometry *ret_geometry)
 {

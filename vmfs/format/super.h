@@ -5,6 +5,7 @@
 #ifndef BOTELLA_VMFS_FORMAT_SUPER_H
 #define BOTELLA_VMFS_FORMAT_SUPER_H
 
+#include "lock/timeouts.h"
 #include "vmfs/core.h"
 
 #define VMFS_SUPER_COPIES 3
@@ -41,5 +42,8 @@ int vmfs_super_find(struct lun_queue *queue, uint64_t lun_bytes, struct vmfs_sup
 /* Whether 'super' can be used on the LUN that 'info' describes; errors and arguments as of vmfs_super_read(). */
 int vmfs_super_judge(const struct vmfs_super *super, const struct lun_info *info, bool *ret_read_only, char *why,
                      size_t why_size) BOT_CHECK_RESULT;
+
+/* How a host that has opened 'lun' is fenced. */
+struct lock_fencing vmfs_super_fencing(const struct vmfs_super *super, const struct lun *lun);
 
 #endif

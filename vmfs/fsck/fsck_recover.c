@@ -141,7 +141,7 @@ wait_for_unknown(struct fsck_host *host, struct lun_queue *queue, uint64_t slots
         error = look_at_beats(host, queue, slots, beats, false);
         uint64_t now_ms = clock_now_ms();
         if (now_ms > last_ms + lock_gap_ms(&geometry))
-            since_ms = now_ms;          /* we saw nothing for too long: nor may the host have been able to write */
+            since_ms += now_ms - last_ms - lock_gap_ms(&geometry);      /* the host may not have been able to write either */
         last_ms = now_ms;
     }
     return error;

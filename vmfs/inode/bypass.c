@@ -334,6 +334,8 @@ vmfs_bypass_why(const struct vmfs_volume *vol)
         return "the volume is fenced by time: direct writes could not be stopped";
     if (!lockspace_shuts_out(vol->ls))
         return "the array does not keep a fenced host out after a power loss, or when other hosts leave";
+    if (vol->lun->info.kernel_resends)
+        return "the kernel resends writes after a path failure: the lost copy could overwrite later data";
     if (vol->lun->info.volatile_cache)
         return "the array has a volatile cache: a flush would not report a power loss";
     return vol->read_only ? "the volume is mounted read-only" : NULL;

@@ -8,6 +8,7 @@
 #include "lock/paths.h"
 #include "lock/timeouts.h"
 #include "vmfs/core.h"
+#include "vmfs/format/super.h"
 #include "vmfs/pool.h"
 
 #include <errno.h>
@@ -170,6 +171,10 @@ vmfs_json_status(struct vmfs_volume *vol, const struct vmfs_ctl_options *options
     json_object_set_new(json, "size_bytes", json_integer((json_int_t)super->size_bytes));
     json_object_set_new(json, "lockop", json_string(lock_op_name(super->lockop)));
     json_object_set_new(json, "fence", json_string(super->fence == LOCK_FENCE_PR ? "pr" : "time"));
+    const struct lock_fencing fencing = vmfs_super_fencing(super, vol->lun);
+    json_object_update_new(json, json_pack("{s:s, s:s, s:I, s:s}", "fence_method", fencing.method, "fencing", fencing.text,
+                                           "failover_ms", (json_int_t)fencing.failover_ms, "durable_writes",
+                                           !vol->lun->info.volatile_cache ? "plain" : vol->lun->info.fua_works ? "fua" : "flush"));
     if (options->watchdog)
         json_object_set_new(json, "watchdog", json_string(options->watchdog));
     json_object_set_new(json, "beat_interval_ms", json_integer(super->beat_interval_ms));

@@ -272,7 +272,7 @@ open_lun(struct daemon *d, char *why, size_t why_size)
     const struct mount_options *o = &d->options;
     struct lun_options options = { .read_only = o->read_only, .host_id = o->host_id, .initiator = o->initiator,
                                    .threads = o->data_threads ? o->data_threads : LUN_THREADS_AUTO,
-                                   .secret_file = o->secret_file, .timeout_ms = o->timeout_ms };
+                                   .secret_file = o->secret_file, .timeout_ms = o->timeout_ms, .trust_fua = o->trust_fua };
     int err = lun_open(o->source, &options, &d->lun, why, why_size);
     if (!err && o->no_xcopy)
         d->lun->info.can_copy = false;

@@ -133,6 +133,8 @@ take_word(struct mount_options *options, const char *word)
         options->range_locks = true;
     else if (strcmp(word, "local-locks") == 0)
         options->local_locks = true;
+    else if (strcmp(word, "trust-fua") == 0)
+        options->trust_fua = true;
     else if (strcmp(word, "no-xcopy") == 0)
         options->no_xcopy = true;
     else if (is_in(for_kernel, ARRAY_SIZE(for_kernel), word)) {
@@ -245,7 +247,7 @@ mount_options_usage(void)
          "  -n, -t TYPE, -N NAMESPACE  accepted from mount(8), without effect\n"
          "  --resume=NUMBERS  internal: passed by the supervisor (botella-keeper) to a restarted daemon\n"
          "  --rejoin=MOUNT    internal: passed by the supervisor to replace a lost mount\n"
-         "  --help, --version\nOptions: ro, rejoin, standalone, range-locks, local-locks, no-xcopy, fg, debug, data-threads=N,\n"
+         "  --help, --version\nOptions: ro, rejoin, standalone, range-locks, local-locks, no-xcopy, trust-fua, fg, debug, data-threads=N,\n"
          "         zone=NAME, host=NAME, hostid=UUID, ctl=PATH, run-dir=DIR, watchdog=DEVICE, suspend=TIME, timeout=MS,\n"
          "         initiator=IQN, secret-file=PATH, debug-filter=SPEC, nosuid, nodev, nosymfollow, noexec, sync, dirsync, remount");
 }

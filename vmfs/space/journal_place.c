@@ -19,6 +19,7 @@
 
 #include "base/log.h"
 #include "base/scope.h"
+#include "vmfs/format/super.h"
 
 #include <assert.h>
 #include <endian.h>
@@ -126,7 +127,7 @@ place_in(struct vmfs_volume *vol, uint64_t number, uint8_t *head, uint64_t *ret_
 static uint64_t
 patience_ms(const struct vmfs_volume *vol)
 {
-    return PLACE_TIMEOUT_MS + 2 * (uint64_t)vol->super.lease_ms;
+    return PLACE_TIMEOUT_MS + 2 * (uint64_t)vol->super.lease_ms + vmfs_super_fencing(&vol->super, vol->lun).wait_ms;
 }
 
 /* Takes the group's lock if nobody holds it, or with 'timeout_ms' asks for it, and tries. */

@@ -212,7 +212,7 @@ plan_locking(const struct vmfs_mkfs_options *options, const struct lun_info *inf
         return fail(BOT_EREFUSED, why, why_size, "--lockop caw: %s that there is no (atomic) COMPARE AND WRITE", found);
     if (lockop == LOCK_BY_RESERVE6 && info->is_nvme)
         return fail(BOT_EREFUSED, why, why_size, "%s", verdict->pr_type ? "an NVMe namespace needs --lockop intent and --fence pr"
-                    : "the namespace has no usable NVMe reservations: enable them on the array");
+                    : "the namespace has no usable NVMe reservations: enable them on the array, or use a LUN over iSCSI or Fibre Channel");
     if (lockop == LOCK_BY_RESERVE6 && !verdict->reserve6)
         return fail(BOT_EREFUSED, why, why_size, "%s that there is neither COMPARE AND WRITE nor RESERVE(6): locks cannot be "
                     "kept on it", found);

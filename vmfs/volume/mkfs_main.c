@@ -323,7 +323,7 @@ print_locking(const struct vmfs_super *super, const struct vmfs_mkfs_verdict *ve
            : super->lockop == LOCK_BY_INTENT ? "intents" : "RESERVE(6)",
            super->fence == LOCK_FENCE_PR ? "persistent reservation" : "time");
     if (super->fence == LOCK_FENCE_PR)
-        printf(" (type %d%s)", super->pr_type, super->fence_needs_reset ? ", with a LUN reset" : "");
+        printf(" (type %d)", super->pr_type);
     printf("%s\n", verdict->one_host ? "; test the fencing with botella qualify"
            : verdict->probed ? "; verified by the probe" : "; as reported by the LUN, not probed");
     printf("  heartbeat every %u ms; a host is suspected after %u ms, and its lease expires %u ms after its last heartbeat\n",

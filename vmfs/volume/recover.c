@@ -2,6 +2,7 @@
 #include "vmfs/volume/recover.h"
 
 #include "base/clock.h"
+#include "lock/timeouts.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -14,7 +15,7 @@ recover_slot(struct lockspace *ls, const struct vmfs_super *super, unsigned slot
     uint64_t end_ms = clock_now_ms() + 4 * (uint64_t)super->lease_ms + 2 * (uint64_t)super->suspect_ms + 10000;
     struct lock_slot_info now[LOCK_SLOTS_MAX];
     int error;
-    while ((error = lockspace_recover(ls, slot, info->generation, 10000)) == BOT_EREFUSED && clock_now_ms() < end_ms) {
+    while ((error = lockspace_recover(ls, slot, info->generation, LOCK_GUEST_PATIENCE_MS)) == BOT_EREFUSED && clock_now_ms() < end_ms) {
         (void)lockspace_slots(ls, now, LOCK_SLOTS_MAX);
         if (now[slot].beat_sequence != info->beat_sequence)
             break;

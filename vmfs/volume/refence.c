@@ -54,14 +54,28 @@ vmfs_refence_check(struct lun_queue *queue, struct vmfs_super *ret_super, char *
                        why_size);
 }
 
+/* Only whether a fence waits.  A host that mounts meanwhile fences as before. */
+static int
+update_wait(struct lun_queue *queue, struct vmfs_super *super, const struct lun_verdict *found)
+{
+    if (found->pr_type != super->pr_type || found->fence_needs_reset == super->fence_needs_reset ||
+        super->fence_wait_ms) /* an earlier probe has seen late writes */
+        return 0;
+    super->fence_needs_reset = found->fence_needs_reset;
+    int error = vmfs_super_write(queue, super);
+    return error ? error : 1;
+}
+
 int
 vmfs_refence(struct lun_queue *queue, const struct lun_verdict *found, char *why, size_t why_size)
 {
     const struct vmfs_mkfs_verdict verdict = vmfs_mkfs_probed(found);
     struct vmfs_super super;
     int error = vmfs_refence_check(queue, &super, why, why_size);
-    if (error || super.fence == LOCK_FENCE_PR)
+    if (error)
         return error;
+    if (super.fence == LOCK_FENCE_PR)
+        return update_wait(queue, &super, found);
     if (found->fence != LUN_FENCE_PR) {
         snprintf(why, why_size, "this LUN cannot fence by reservations; the volume is unchanged");
         return BOT_EREFUSED;

@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "vmfs/format/super.h"
 #include "vmfs/inode/bypass.h"
 #include "vmfs/flock/flock.h"
 #include "vmfs/data/data.h"
@@ -420,7 +421,8 @@ open_parts(struct vmfs_mounted *m, const struct vmfs_mount_options *options)
     if (!err && !vol->read_only)
         err = vmfs_folds_open(vol);
     if (!err)
-        err = vmfs_inodes_open(vol, options->lock_timeout_ms ? options->lock_timeout_ms : LOCK_TIMEOUT_MS);
+        err = vmfs_inodes_open(vol, options->lock_timeout_ms ? options->lock_timeout_ms
+                                                             : LOCK_TIMEOUT_MS + vmfs_super_fencing(&vol->super, vol->lun).wait_ms);
     if (!err)
         err = vmfs_flocks_open(vol);
     if (!err && !vol->read_only) {
