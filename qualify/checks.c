@@ -14,7 +14,8 @@
 
 #define WAIT_MS 90000
 #define POLL_MS 500
-#define GUEST_RECORDS 10 /* on each host */
+#define PAUSE_MAX_MS 15000 /* a command that a fence has aborted silently takes longer */
+#define GUEST_RECORDS 10   /* on each host */
 
 int
 check_probe(struct qualify *q, size_t host)
@@ -25,6 +26,8 @@ check_probe(struct qualify *q, size_t host)
     if (outcome)
         return outcome;
     snprintf(q->uuid, sizeof q->uuid, "%s", json_text(made, "uuid"));
+    json_object_set(q->op.result, "fencing", json_object_get(made, "fencing"));
+    q->by_cable = json_number(made, "nvme");
     q->by_intents = json_number(made, "intents");
     return op_reword(&q->op, 0, "%s, and persistent reservations of type %lld; %s",
                      q->by_intents ? "Locks by intents" : "COMPARE AND WRITE",
@@ -87,15 +90,17 @@ confirm_writes(struct qualify *q, size_t host, const json_t *written, const json
     if (outcome)
         return outcome;
     const char *fault = judge_records(acknowledged, json_object_get(seen, "rings"));
-    if (earlier && !json_equal(earlier, seen))
+    if (earlier && !json_equal(json_object_get(earlier, "rings"), json_object_get(seen, "rings")))
         fault = "a write reached the LUN after the host was fenced";
     if (fault)
         return op_reword(&q->op, UNSAFE, "%s", fault);
     for (size_t i = 0; i < json_array_size(acknowledged); i++)
         sum += json_integer_value(json_array_get(acknowledged, i));
     if (earlier)
-        return op_reword(&q->op, 0, "fenced by %s after %lld writes: none lost, none late",
-                         qualify_host(q, host + 1), sum);
+        return op_reword(&q->op, 0,
+                         "fenced by %s after %lld writes: none lost, none late; "
+                         "the other hosts' slowest write took %lld ms",
+                         qualify_host(q, host + 1), sum, json_number(earlier, "slowest_ms"));
     if (json_number(written, "slowest_ms") > LOCK_GUEST_PATIENCE_MS)
         return op_reword(&q->op, UNSAFE, "a write took %lld ms",
                          json_number(written, "slowest_ms"));
@@ -104,16 +109,35 @@ confirm_writes(struct qualify *q, size_t host, const json_t *written, const json
                      json_number(written, "paths"), sum, json_number(written, "slowest_ms"));
 }
 
+/* Leaves the slowest write of both survivors in the result of the first. */
+static int
+judge_survivors(struct qualify *q, json_t *fencer, const json_t *bystander)
+{
+    long long ms = MAX_OF(json_number(fencer, "slowest_ms"), json_number(bystander, "slowest_ms"));
+    json_object_set_new(fencer, "slowest_ms", json_integer(ms));
+    json_object_set_new(q->op.result, "fence_pause_ms",
+                        json_integer(MAX_OF(ms, json_number(q->op.result, "fence_pause_ms"))));
+    return ms <= PAUSE_MAX_MS
+               ? 0
+               : op_reword(&q->op, UNSAFE,
+                           "the fence stalled a write of a healthy host for %lld ms", ms);
+}
+
 int
 check_fencing(struct qualify *q, size_t host)
 {
     json_auto_t *results = NULL, *victim = json_pack("{s:s}", "victim", qualify_host(q, host));
-    int outcome = mount_on(q, host, 2, false);
+    bool has_bystander = json_array_size(q->hosts) > 2;
+    int outcome = mount_on(q, host, 2 + has_bystander, false);
     if (outcome)
         return outcome;
     json_t *calls = json_pack("[o, o]", qualify_call(q, host + 1, "fence", json_incref(victim)),
                               qualify_call(q, host, "be-fenced", json_incref(victim)));
+    if (has_bystander)
+        json_array_append_new(calls, qualify_call(q, host + 2, "stand-by", json_incref(victim)));
     outcome = qualify_together(q, calls, &results);
+    if (!outcome)
+        outcome = judge_survivors(q, json_array_get(results, 0), json_array_get(results, 2));
     const json_t *written = json_array_get(results, 1);
     if (!outcome && !json_is_true(json_object_get(written, "stopped")))
         return op_reword(&q->op, UNSAFE, "it went on writing after it was fenced");
@@ -126,7 +150,10 @@ int
 check_paths(struct qualify *q, size_t host)
 {
     json_auto_t *written = NULL;
+    if (q->is_unattended)
+        return op_reword(&q->op, -ECANCELED, "the cables of an earlier host were not pulled");
     int outcome = qualify_step(q, host, "cut-paths", NULL, &written);
+    q->is_unattended = q->by_cable && outcome < 0;
     if (!outcome)
         outcome = mount_on(q, host + 1, 1, false);
     return outcome ? outcome : confirm_writes(q, host, written, NULL);

@@ -63,7 +63,8 @@ write_records(void *arg)
         }
         writer->acknowledged++;
         uint64_t took_ms = clock_now_ms() - began_ms;
-        writer->slowest_ms = MAX_OF(writer->slowest_ms, took_ms);
+        if (took_ms > writer->slowest_ms && writer->acknowledged > 1) /* the first one allocates */
+            writer->slowest_ms = took_ms;
     }
     return NULL;
 }

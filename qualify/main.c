@@ -72,6 +72,7 @@ dispatch(struct step *step)
         { "count-flock", step_count_flock },
         { "fence", step_fence },
         { "be-fenced", step_be_fenced },
+        { "stand-by", step_stand_by },
         { "write-fenced", step_write_fenced },
         { "read", step_read },
         { "cut-paths", step_cut_paths },

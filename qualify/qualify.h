@@ -22,8 +22,9 @@ struct qualify {
     void (*call)(struct qualify *qualify, json_t *calls);
 
     bool by_intents;
-    char uuid[40]; /* of the test volume; "": none was made */
-    bool shared;   /* botellad has seen that volume */
+    bool by_cable, is_unattended; /* the administrator fails the paths; and has not done so */
+    char uuid[40];                /* of the test volume; "": none was made */
+    bool shared;                  /* botellad has seen that volume */
 };
 
 /* Blocks.  Returns 0 with a report, whatever its verdict, or a negative error with 'why'. */

@@ -62,9 +62,11 @@ bool step_count_flock(struct step *step);
 /* step_fence.c */
 bool step_fence(struct step *step);
 bool step_be_fenced(struct step *step);
+bool step_stand_by(struct step *step);
 
 /* step_paths.c */
 bool step_cut_paths(struct step *step);
+void step_restore_paths(struct step *step); /* after an interrupted qualification */
 
 /* step_guest.c */
 bool step_install_guest(struct step *step);

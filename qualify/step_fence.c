@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* One host fences another while both write.  They signal each other by folders on the volume. */
+/* One host fences another while they and a third one write.  They signal each other by folders on
+ * the volume. */
 #include "qualify/step.h"
 
 #include "base/clock.h"
@@ -55,6 +56,29 @@ step_be_fenced(struct step *step)
     return good;
 }
 
+/* Stops the load of a host that must not have noticed the fence. */
+static bool
+has_survived(struct step *step, struct load *load, bool good)
+{
+    if (good && !load_advances(load, STEP_WAIT_MS))
+        good = step_unsafe(step, "it cannot write after %s was fenced",
+                           json_text(step->op.args, "victim"));
+    good = load_stop(step, load) && good;
+    load_report(step, load);
+    return good;
+}
+
+bool
+step_stand_by(struct step *step)
+{
+    struct load load;
+    bool good = load_start(step, "bystander", &load) &&
+                (send_signal(step, "watching") || step_error(step, "cannot create a folder: %m"));
+    if (good && !await_signal(step, "over", &load, 3ULL * STEP_WAIT_MS) && !load.error)
+        good = step_error(step, "the fence has not ended in time");
+    return has_survived(step, &load, good);
+}
+
 static void
 ignore_progress(void *data, json_t *body)
 {
@@ -81,10 +105,11 @@ step_fence(struct step *step)
     bool good = load_start(step, "survivor", &load) &&
                 (await_signal(step, "writing", &load, STEP_WAIT_MS) ||
                  step_error(step, "%s has not begun to write", victim)) &&
+                (json_number(step->op.args, "count") < 3 ||
+                 await_signal(step, "watching", &load, STEP_WAIT_MS) ||
+                 step_error(step, "the third host has not begun to write")) &&
                 fence(step, victim) && load_read(step, load_name("victim", victim, file));
-    if (good && !load_advances(&load, STEP_WAIT_MS))
-        good = step_unsafe(step, "it cannot write after it has fenced %s", victim);
-    good = load_stop(step, &load) && good;
+    good = has_survived(step, &load, good);
     clock_sleep_ms(LATE_MS);
     (void)send_signal(step, "over");
     return good;

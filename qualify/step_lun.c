@@ -158,6 +158,8 @@ make_volume(struct step *step, const struct lun_verdict *found)
     note_uuid(step, &super);
     step_number(step, "intents", found->lockop == LUN_LOCKOP_INTENT);
     step_number(step, "pr_type", found->pr_type);
+    step_number(step, "nvme", step->lun->info.is_nvme);
+    step_note(step, "fencing", "%s", vmfs_super_fencing(&super, step->lun).text);
     step_number(step, "xcopy", found->xcopy);
     return true;
 }

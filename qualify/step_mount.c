@@ -23,6 +23,8 @@ step_claim(struct step *step)
     if (mkdir(step->folder, 0755) && (errno != EEXIST || !op_has(&step->op, "clean")))
         return step_error(step, "cannot create %s: %m", step->folder);
     (void)mkdir(step->mount_point, 0755);
+    if (op_has(&step->op, "clean"))
+        step_restore_paths(step);
     return true;
 }
 

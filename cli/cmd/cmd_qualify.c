@@ -54,6 +54,8 @@ show(const json_t *report)
         table_row(table, "%s|%s|%s|%s", json_text(item, "check"), json_text(item, "host"),
                   json_text(item, "outcome"), json_text(item, "detail"));
     table_print(table);
+    if (rpc_args_text(report, "fencing"))
+        printf("\nFencing: %s.\n", json_text(report, "fencing"));
     printf("\nVerdict: %s. %s\n", verdict->name, verdict->meaning);
 }
 

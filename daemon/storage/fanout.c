@@ -30,13 +30,25 @@ on_answer(void *data, const struct rpc_answer *answer)
         run_reply(pending->fanout->run, 0);
 }
 
+/* What a step asks the administrator to do. */
+static void
+on_progress(void *data, json_t *progress)
+{
+    const struct fanout_pending *pending = data;
+    if (rpc_args_text(progress, "ask"))
+        rpc_request_progress(pending->fanout->request,
+                             json_pack("{s:s}", "text", json_text(progress, "ask")));
+}
+
 static void
 send_call(struct fanout_pending *pending)
 {
     const struct fanout *fanout = pending->fanout;
     struct agent *agent = fanout->agent;
     const struct rpc_peer *caller = rpc_request_peer(fanout->request);
-    const struct rpc_callback callback = { .done = on_answer, .data = pending };
+    const struct rpc_callback callback = { .progress = on_progress,
+                                           .done = on_answer,
+                                           .data = pending };
     const char *host = rpc_args_text(pending->call, "host");
     json_t *args = json_deep_copy(json_object_get(pending->call, "args"));
     if (!host)

@@ -77,10 +77,25 @@ step_format() {
         '.luns[0] | .transport == "nvme" and [.paths[].state] == ["up", "up"]'
 }
 
+# The administrator, who pulls and reconnects the cables that qualify asks for.
+tend_cables() {
+    local line address action
+    while read -r line; do
+        echo "   $line"
+        [[ $line =~ on\ (h.),\ ([a-z]+)\ the\ cable\ of\ path\ ([a-z0-9]+) ]] || continue
+        set -- "${BASH_REMATCH[@]:1}"
+        [[ $2 == pull ]] && action=add || action=delete
+        address=$(at "$1" "grep -oP '^traddr=\\K[0-9.]+' /sys/block/$3/device/address" </dev/null)
+        at "$1" "ip route $action blackhole $address" </dev/null
+    done
+}
+
 step_qualify() {
-    refused 4 'paths of a block device cannot be cut' \
-        on h1 120 botella qualify /dev/ns2 h1 h2 --yes --output "$LAB_DIR/report"
-    jq -e '[.checks[] | select(.outcome != "passed").check] == ["paths", "paths"]' "$LAB_DIR/report"
+    local log=$LAB_DIR/h1/log/qualify.log
+    : >"$log"
+    on h1 200 sh -c "botella qualify /dev/ns2 h1 h2 --yes --output $LAB_DIR/report >>$log 2>&1" &
+    tail -n +1 -f --pid $! "$log" | tend_cables
+    jq -e '.verdict == "safe" and (.fencing | test("and abort"))' "$LAB_DIR/report"
 }
 
 pool_mib() { at array 'du -m /pool/2' | cut -f 1; }

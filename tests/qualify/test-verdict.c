@@ -13,9 +13,9 @@
 #include <string.h>
 
 #define GOOD                                                                                  \
-    "{'lun': {}, 'uuid': 'u', 'increments': 5, 'counter': 10, 'acknowledged': [7], 'run': 1," \
+    "{'lun': {}, 'uuid': 'u', 'increments': 5, 'counter': 15, 'acknowledged': [7], 'run': 1," \
     " 'rings': [{'last': 7, 'whole': true}], 'stopped': true, 'whole': true,"                 \
-    " 'cluster_volumes': [{'uuid': 'u', 'hosts': [1, 2]}]}"
+    " 'cluster_volumes': [{'uuid': 'u', 'hosts': [1, 2, 3]}]}"
 
 static struct fault {
     const char *step, *change; /* of its result; NULL: it fails */
@@ -66,7 +66,7 @@ answer(struct qualify *qualify, json_t *calls)
 static void
 assert_verdict(struct fault given)
 {
-    json_auto_t *args = json_object(), *hosts = parse("['a', 'b']");
+    json_auto_t *args = json_object(), *hosts = parse("['a', 'b', 'c']");
     struct qualify qualify = { { .args = args }, hosts, answer };
     fault = given;
     assert_int_equal(qualify_run(&qualify), 0);
@@ -81,7 +81,7 @@ only_a_complete_run_is_safe(void **state)
         "format",       "count-caw",     "mount",       "count-flock", "fence",
         "be-fenced",    "write-fenced",  "read",        "cut-paths",   "status",
         "guest.create", "install-guest", "guest.start", "read-guest",  "guest.migrate",
-        "guest.stop",   "unmount",       "fsck",
+        "guest.stop",   "unmount",       "fsck",        "stand-by",
     };
     (void)state;
     assert_verdict((struct fault){ "none", NULL, "safe" });
@@ -95,11 +95,13 @@ static void
 evidence_of_other_hosts_decides(void **state)
 {
     static const char *const faults[][2] = {
-        { "count-caw", "{'counter': 9}" },
-        { "count-flock", "{'counter': 11}" },
+        { "count-caw", "{'counter': 14}" },
+        { "count-flock", "{'counter': 16}" },
         { "be-fenced", "{'stopped': false}" },
         { "be-fenced", "{'acknowledged': [8]}" },
         { "fence", "{'rings': [{'last': 6, 'whole': true}]}" },
+        { "fence", "{'slowest_ms': 30000}" },
+        { "stand-by", "{'slowest_ms': 30000}" },
         { "cut-paths", "{'acknowledged': [8]}" },
         { "cut-paths", "{'acknowledged': []}" },
         { "read-guest", "{'whole': false}" },
