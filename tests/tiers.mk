@@ -103,7 +103,8 @@ BUSY_TESTS = $(filter tests/lab/test-demo% tests/lab/test-lab-% tests/model-base
 	tests/templates/test-cloud-init.sh tests/zones/test-uplinks.sh tests/devices/test-move-vhost.sh
 
 # These emulate several machines, which need all cores to keep their heartbeats.
-ALONE_TESTS = $(HOSTS_TESTS) $(KVM_TESTS) tests/xen/test-xen.sh tests/nvme/test-nvme.sh
+ALONE_TESTS = $(HOSTS_TESTS) $(KVM_TESTS) tests/xen/test-xen.sh tests/nvme/test-nvme.sh \
+	tests/lab/test-transports.sh tests/qualify/test-multipath.sh
 # This one measures the load of the CPUs.
 ALONE_TESTS += tests/balance/test-busy.sh
 # These compare the whole machine before and after: its files, or its number of inodes.

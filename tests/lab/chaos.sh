@@ -8,7 +8,7 @@
 
 chaos_usage() {
     cat <<'HELP'
-Usage: sudo ./setup chaos [--minutes M] [--seed S] [--case NAME]... [--all] [--list]
+Usage: sudo ./setup chaos [--minutes M] [--seed S] [--case NAME]... [--all] [--list] [--transport WAY]
 Breaks a cluster on this machine in all the ways that docs/reference/faults.md has a line for, while a guest writes.
 
   --minutes M     at random; none begins when M minutes (5) are over
@@ -17,13 +17,15 @@ Breaks a cluster on this machine in all the ways that docs/reference/faults.md h
   --all           each one once
   --for SECONDS   with --case or --all: begin no case later than that
   --list          their names, and what must happen
-It prints one line a case: what was done, what must happen, the guest's downtime; then "chaos: ok", or "chaos: FAILED" with the
-case, at which it ends.  The cluster is taken away in any event.
+  --transport WAY the storage faults instead, without guests, on hosts that reach the LUN by iscsi, multipath or nvme
+It prints one line a case: what was done, what must happen, the guest's downtime and the other hosts' longest pause; then
+"chaos: ok", or "chaos: FAILED" with the case, at which it ends.  The cluster is taken away in any event.
 HELP
 }
 
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/chaos-combined.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/chaos-writers.sh"
 
 # NAME | what is done | what must happen
 chaos_table() {
@@ -387,20 +389,35 @@ chaos_judge() {
     test_fail "promises are broken"
 }
 
+# The hosts that a case must not harm.  They write meanwhile, as the guest does on h1.
+chaos_survivors() {
+    case $1 in
+    two-cut) echo h2 ;;
+    two-winners) echo h3 ;;
+    recoverer-* | array-restart*) ;;        # these can hit any host
+    *) echo h2 h3 ;;
+    esac
+}
+
 chaos_case() {
-    local what must
+    local what must survivors
+    survivors=$(chaos_survivors "$1")
     chaos_name=$1
     IFS='|' read -r _ what must <<<"$(chaos_row "$1")"
     test_say "$chaos_name: $what"
+    writers_start $survivors
     chaos_boot=$(boot_id h1) chaos_began=$(now_ms) chaos_began_wall=$(date +%s%3N)
     chaos_sample_begin
     "case_$chaos_name"
     chaos_sample_end
     chaos_ms=$(longest_pause)
+    writers_stop $survivors
     chaos_heal
     chaos_judge h1
+    writers_verify h1 $survivors
     printf 'case|%s|%s|%s|downtime %d.%d s%s\n' "$chaos_name" "$what" "$must" $((chaos_ms / 1000)) $((chaos_ms % 1000 / 100)) \
-        "$([[ $(boot_id h1) == "$chaos_boot" ]] && echo ', same boot' || echo ', new boot')"
+        "$([[ $(boot_id h1) == "$chaos_boot" ]] && echo ', same boot' || echo ', new boot')${survivors:+, survivors paused for $(
+            writers_pause $survivors)}"
     chaos_name=''
     chaos_count=$((chaos_count + 1))
 }
@@ -441,21 +458,27 @@ chaos_named() { # SECONDS NAME...
 }
 
 chaos_main() {
-    local minutes=5 seed=$RANDOM cases=() all='' name for=1000000
+    local minutes=5 seed=$RANDOM cases=() all='' name for=1000000 list=''
     while (($#)); do
         case $1 in
-        --minutes | --seed | --case | --for) (($# > 1)) || { chaos_usage >&2; return 2; } ;;&
+        --minutes | --seed | --case | --for | --transport) (($# > 1)) || { chaos_usage >&2; return 2; } ;;&
         --minutes) minutes=$2; shift ;;
         --seed) seed=$2; shift ;;
         --case) cases+=("$2"); shift ;;
         --all) all=yes ;;
         --for) for=$2; shift ;;
-        --list) chaos_table | awk -F '|' '{ printf "%-24s %s: %s\n", $1, $2, $3 }'; return ;;
+        --list) list=yes ;;
+        --transport)
+            [[ $2 =~ ^(iscsi|multipath|nvme)$ ]] || { chaos_usage >&2; return 2; }
+            transport=$2
+            . "$srcdir/tests/lab/chaos-storage.sh"
+            shift ;;
         --help | -h) chaos_usage; return ;;
         *) chaos_usage >&2; return 2 ;;
         esac
         shift
     done
+    [[ -z $list ]] || { chaos_table | awk -F '|' '{ printf "%-24s %s: %s\n", $1, $2, $3 }'; return; }
     [[ "$minutes $seed $for" =~ ^[0-9]+\ [0-9]+\ [0-9]+$ ]] || { chaos_usage >&2; return 2; }
     for name in "${cases[@]}"; do
         [[ -n $(chaos_row "$name") ]] || { echo "chaos: there is no case $name: see --list" >&2; return 2; }

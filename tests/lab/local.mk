@@ -7,6 +7,9 @@ LAB_TESTS = tests/lab/test-lab-guest.sh tests/lab/test-lab-orphans.sh tests/lab/
 	tests/lab/test-lab-pool.sh tests/lab/test-lab-power.sh tests/lab/test-lab-vhost.sh tests/lab/test-lab-evacuate.sh \
 	tests/lab/test-lab-outage.sh tests/lab/test-lab-slow.sh tests/lab/test-lab-like.sh tests/lab/test-lab-masked.sh
 EXTRA_DIST += tests/lab/common.sh tests/lab/chaos.sh tests/lab/chaos-combined.sh
+EXTRA_DIST += tests/lab/chaos-storage.sh tests/lab/chaos-writers.sh tests/lab/late_relay.py tests/lab/transports.sh tests/lab/writer.pl
+dist_check_SCRIPTS += tests/lab/test-transports.sh
+SYSTEM_TESTS += tests/lab/test-transports.sh
 dist_check_SCRIPTS += $(LAB_TESTS)
 SYSTEM_TESTS += $(LAB_TESTS)
 # What chaos.sh runs, and the demo's judge, need none of that.

@@ -18,6 +18,7 @@ if [[ ${1:-} == --try ]]; then
     make_guest() { try_records=0; }
     judge() { echo "judged"; }
     chaos_heal() { :; }
+    chaos_survivors() { :; }
     chaos_judge() { SECONDS=$((SECONDS + 60)) try_records=$((try_records + 15000)); }
     test_ended() { local status=$?; trap - EXIT; echo "taken away"; exit "$status"; }
     if [[ -z ${TRY_REAL:-} ]]; then
@@ -90,7 +91,7 @@ TRY_REAL=yes try 0 "chaos: ok cases=$(wc -l <<<"$all")" --all
 TRY_REAL=yes TRY_LOSES=h3 try 1 "chaos: FAILED case=saturated after=0" --case saturated
 grep -q "^FAILED: a host has lost its lease" "$dir/out" || fail "a lease that was lost is not told"
 
-for bad in "--case nix" --seed "--seed x" "--minutes -1" --frob; do
+for bad in "--case nix" --seed "--seed x" "--minutes -1" "--transport fc" --frob; do
     # shellcheck disable=SC2086
     try 2 "" $bad
     ! grep -q '^lab' "$dir/out" || fail "a cluster for $bad"

@@ -7,9 +7,9 @@ kernel=$LAB_CACHE/backports lab_slowness=8
 readonly NQN=nqn.2026-11.lab:array PORTS=("$ARRAY_ADDRESS" "$SAN_PREFIX.2")
 
 backports_fetch() (
-    [[ ! -e $kernel ]] || exit 0
+    ! compgen -G "$kernel/lib/modules/*/kernel/drivers/scsi" >/dev/null || exit 0
     test_say "downloading the kernel of trixie-backports"
-    rm -rf "$kernel.new"
+    rm -rf "$kernel"{,.new}
     mkdir -p "$kernel.new/apt/partial"
     cd "$kernel.new" || exit
     "${BOTELLA_ONLINE:-env}" apt-get update -qq
@@ -25,7 +25,7 @@ backports_fetch() (
         xargs "${BOTELLA_ONLINE:-env}" apt-get -qq "${options[@]}" download
     for package in *.deb; do
         dpkg-deb --fsys-tarfile "$package" |
-            tar -x --exclude={gpu,sound,media,wireless,ethernet,scsi,staging,usb,iio,hwmon,doc}
+            tar -x --exclude={gpu,sound,media,wireless,ethernet,staging,usb,iio,hwmon,doc}
     done
     ln -s usr/lib lib
     find . -name '*.ko.xz' -exec unxz {} +
@@ -60,9 +60,8 @@ machine_on() {
     mkdir -p "$LAB_DIR/$1"/{log,var-lib-botella}
     unreplaced node_start "$1"
     for net in lan san; do
-        if lab_net_on net ip tuntap add "$1-${net}0" mode tap 2>/dev/null; then
-            lab_net_on net ip link set "$1-${net}0" master "btl-$net" up
-        fi
+        lab_net_on net ip tuntap add "$1-${net}0" mode tap 2>/dev/null || :
+        lab_net_on net ip link set "$1-${net}0" master "btl-$net" up
         nics+=(-netdev "tap,id=$net,ifname=$1-${net}0,script=no,downscript=no"
             -device "virtio-net-pci,netdev=$net,romfile=,mac=52:54:00:77:0$((i++)):$n")
     done

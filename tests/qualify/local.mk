@@ -3,7 +3,8 @@ check_PROGRAMS += tests/qualify/test-verdict
 TESTS += tests/qualify/test-verdict
 tests_qualify_test_verdict_LDADD = $(QUALIFY_LIBS) $(TEST_LIBS)
 tests_qualify_test_verdict_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=clock_sleep_ms
-qualify_tests = tests/qualify/test-qualify.sh tests/qualify/test-arrays.sh
+qualify_tests = tests/qualify/test-qualify.sh tests/qualify/test-arrays.sh \
+	tests/qualify/test-multipath.sh
 dist_check_SCRIPTS += $(qualify_tests)
 SYSTEM_TESTS += $(qualify_tests)
 EXTRA_DIST += tests/qualify/common.sh
