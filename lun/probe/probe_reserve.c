@@ -27,6 +27,7 @@
 #define LATE_WAIT_MS    250
 #define END_WAIT_MS     600         /* for a target that forgets registrations a moment after the session */
 #define END_STEP_MS     100
+#define RECOVERY_MS     120000
 
 _Static_assert(AREA_BYTES <= LUN_PROBE_SCRATCH_MIN, "the area fits the least scratch area");
 
@@ -315,6 +316,18 @@ stream_stop(struct stream *s)
     pthread_mutex_unlock(&s->mutex);
 }
 
+/* Aborted commands may get no answer (TAS=0).  A kernel then sends nothing over that path until it has recovered it. */
+static int
+await_victim(struct probe *p)
+{
+    for (unsigned ms = 0; ms < RECOVERY_MS; ms += END_STEP_MS) {
+        if (!lun_has_doubts(p->queues[1]))
+            return 0;
+        clock_sleep_ms(END_STEP_MS);
+    }
+    return -ETIMEDOUT;
+}
+
 /* Host 1 preempts host 2, which is writing.  Returns the number of blocks that came late, or an error. */
 static int
 one_fence(struct probe *p, enum lun_pr_type type, unsigned holder, struct stream *s, uint8_t *before, uint8_t *after)
@@ -336,6 +349,8 @@ one_fence(struct probe *p, enum lun_pr_type type, unsigned holder, struct stream
     int late = 0;
     for (unsigned at = 0; error == 0 && at < AREA_BYTES; at += 4096)
         late += memcmp(before + at, after + at, 4096) != 0;
+    if (error == 0 && p->luns[1]->info.reach == LUN_REACH_BLOCK)
+        error = await_victim(p);
     /* An answer that never came has cost host 2 its session.  REGISTER goes over the paths that are there: so waits for one. */
     if (error == 0)
         error = lun_read(p->queues[1], p->options->offset, before, FLIGHT_BYTES);
