@@ -53,7 +53,9 @@ lost_has_path_down(const struct lost *lost)
 uint64_t
 lost_command(struct lost *lost, uint32_t lifetime_ms, uint64_t now_ns)
 {
-    return lost->until_ns = now_ns + lifetime_ms * NS_PER_MS;
+    uint64_t until_ns = now_ns + lifetime_ms * NS_PER_MS;
+    lost->until_ns = until_ns;
+    return until_ns;
 }
 
 uint64_t

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash disable=SC2154,SC2016,SC2317,SC2034 # chaos.sh has and calls the rest
+# shellcheck shell=bash disable=SC2154,SC2016,SC2317,SC2034,SC2119 # chaos.sh has the rest
 # ./setup chaos --transport: the storage faults, with three standalone hosts that all write.  It
 # replaces the table and the cases of chaos.sh.  h1 is the victim.  It mounts first, because LIO
 # treats the host that has made the reservation differently.

@@ -139,18 +139,22 @@ block_nvme_is_accessible(struct block_lun *block)
     return true;
 }
 
+struct path_state {
+    struct lost_sample sample;
+};
+
 int
 path_state_open(dev_t device, bool is_nvme, struct path_state **ret_reader)
 {
     (void)device, (void)is_nvme;
-    *ret_reader = calloc(1, sizeof(struct lost_sample));
+    *ret_reader = calloc(1, sizeof **ret_reader);
     return 0;
 }
 
 const struct lost_sample *
 path_state_read(struct path_state *reader, uint64_t now_ns)
 {
-    struct lost_sample *sample = (struct lost_sample *)reader;
+    struct lost_sample *sample = &reader->sample;
     (void)now_ns;
     *sample = (struct lost_sample){ 1, { { 1, sample->paths[0].life + unit.reconnects, true } } };
     return sample;
