@@ -68,6 +68,7 @@ mount_on h1 label:v
 mount_on h2 "$source"
 has_data h1
 holds '.reserved' volume reservations v
+holds '.fence_method == "sessions"' volume show v
 
 test_say "a repair refuses a mounted volume, and does not disturb the mount"
 refused 8 "mounted" on h1 120 fsck.botella -y "$source"

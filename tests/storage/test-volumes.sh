@@ -116,6 +116,15 @@ expect 3 "load its driver" on h1 volume mount slow --watchdog /dev/no-such-devic
 expect 3 "not a watchdog device" on h1 volume mount slow --watchdog /dev/null
 expect 0 "Pending on h" on h1 volume mount slow --watchdog off
 
+echo "# FUA is trusted only on request"
+trusts_fua() { pgrep -f "$dir/h2/vmfs/slow .*,trust-fua" >/dev/null; }
+! trusts_fua || fail "FUA is trusted by default"
+expect 2 "yes or no" on h1 volume mount slow --trust-fua perhaps
+wait_until umount "$dir/h2/vmfs/slow"
+wait_until has_hosts slow 1
+expect 0 "Pending on h1" on h1 volume mount slow --trust-fua yes
+trusts_fua || fail "the option has not reached the mount"
+
 echo "# no secret in a log, a task, the audit log or a command line"
 found=$(grep -rl $secret "$dir"/h? "$dir"/h?.log --exclude-dir=vmfs | xargs stat -c '%a %n')
 ! grep -Ev '^600 .*/(settings.json|chap-[-0-9a-f]+)$' <<<"$found" || fail "the secret has leaked"

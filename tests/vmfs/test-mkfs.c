@@ -6,9 +6,11 @@
 #include "base/scope.h"
 #include "base/siphash.h"
 #include "lock/slot.h"
+#include "lun/probe/probe.h"
 #include "vmfs/format/geometry.h"
 #include "vmfs/volume/inuse.h"
 #include "vmfs/volume/mkfs.h"
+#include "vmfs/volume/refence.h"
 #include "vmfs/format/super.h"
 
 #include <dirent.h>
@@ -344,6 +346,32 @@ test_in_use(void **state)
     ram_lun_free(ram);
 }
 
+static void
+test_probe_updates_wait(void **state)
+{
+    (void)state;
+    struct ram_lun *ram = ram_lun_new(256ull << 20, false);
+    struct vmfs_super super;
+    assert_int_equal(make(ram, 0, &super), 0);
+    struct lun_queue *queue;
+    assert_int_equal(lun_queue_open(&ram->lun, &(struct lun_queue_options){ .role = "tool" }, &queue), 0);
+    static const struct {
+        uint8_t pr_type;
+        bool found, changed, waits;
+    } probes[] = {
+        { 7, false, false, false }, { 7, true, true, true },   { 7, true, false, true },
+        { 5, false, false, true },  { 0, false, false, true }, { 7, false, true, false },
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(probes); i++) {
+        struct lun_verdict found = { .pr_type = probes[i].pr_type, .fence_needs_reset = probes[i].found };
+        assert_int_equal(vmfs_refence(queue, &found, why, sizeof why), probes[i].changed);
+        assert_int_equal(find(ram, &super), 0);
+        assert_int_equal(super.fence_needs_reset, probes[i].waits);
+    }
+    lun_queue_close(queue);
+    ram_lun_free(ram);
+}
+
 int
 main(void)
 {
@@ -354,6 +382,7 @@ main(void)
         cmocka_unit_test(test_cut_anywhere),
         cmocka_unit_test(test_failing_io),
         cmocka_unit_test(test_in_use),
+        cmocka_unit_test(test_probe_updates_wait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

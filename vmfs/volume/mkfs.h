@@ -44,7 +44,7 @@ struct vmfs_mkfs_verdict {
 struct lun_verdict;
 struct vmfs_mkfs_verdict vmfs_mkfs_probed(const struct lun_verdict *found);
 
-/* Asks the LUN what it claims: '*ret_verdict' errs on the safe side (a fence is followed by a LUN RESET).  Changes nothing. */
+/* Asks the LUN what it claims: '*ret_verdict' errs on the safe side (a fence does not trust the abort).  Changes nothing. */
 int vmfs_mkfs_claims(struct lun *lun, struct lun_queue *queue, struct vmfs_mkfs_verdict *ret_verdict) BOT_CHECK_RESULT;
 
 /*
