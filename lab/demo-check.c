@@ -25,7 +25,8 @@
  *      too few       fewer records than wanted
  *
  * Which writes are the guest's is found by content: a record's checksum is found again among the writes; from then on every write
- * to that place of the LUN counts, whatever it holds.  Of records with the same checksum it is the one whose neighbour was written beside it.
+ * to that place of the LUN counts, whatever it holds.  A checksum also matches by chance, that of another record or of unrelated data,
+ * so the match counts whose neighbour was written beside it, if there is one.
  *
  * A write of which nobody knows whether it landed, and when, counts when it began: had it landed later, over what another host
  * wrote, then a record would be lost.  So does one whose answer took longer than any I/O may take (the lease of the profile "fast"): the
@@ -59,6 +60,7 @@
 /* One block of the guest's disk, where record number "index" belongs. */
 struct place {
     bool valid, lost, doubled;
+    bool in_row;                /* it was written beside its neighbour */
     uint32_t crc;
     char boot[40];
     int printer;                /* host on whose console it was seen first; -1: on none */
@@ -95,6 +97,7 @@ static struct spans runs, writes;
 static uint64_t *by_crc, *by_offset;    /* place + 1, open addressing */
 static uint64_t table_size;
 static json_t *broken;
+static json_t *matches;                 /* a set: where a write had the checksum of which record */
 static bool faults;
 
 static void __attribute__((noreturn))
@@ -288,31 +291,46 @@ find_record(const struct seen *seen)
     return seen->length == RECORD_BYTES && seen->done ? *slot_of(by_crc, seen->crc, 'c') : 0;
 }
 
-static void
-find_by_content(const struct seen *seen)
+static const char *
+match_key(uint64_t found, uint64_t lun_offset)
 {
-    uint64_t found = find_record(seen);
-    if (found && !places[found - 1].same)
-        take_record(found, seen);
+    static char key[48];
+    snprintf(key, sizeof key, "%" PRIu64 " %" PRIu64, found, lun_offset);
+    return key;
 }
 
 static bool
-was_written_at(uint64_t number, uint64_t lun_offset)
+has_neighbour(uint64_t found, const struct seen *seen)
 {
-    return number < place_count && places[number].writer >= 0 && places[number].lun_offset == lun_offset;
+    return json_object_get(matches, match_key(found - 1, seen->offset - RECORD_BYTES)) ||
+           json_object_get(matches, match_key(found + 1, seen->offset + RECORD_BYTES));
 }
 
 static void
-find_among_same(const struct seen *seen)
+note_matches(const struct seen *seen)
 {
-    uint64_t found = find_record(seen);
-    if (!found || !places[found - 1].same)
-        return;
-    for (; found; found = places[found - 1].same)
-        if (was_written_at(found - 2, seen->offset - RECORD_BYTES) || was_written_at(found, seen->offset + RECORD_BYTES)) {
+    for (uint64_t found = find_record(seen); found; found = places[found - 1].same)
+        if (json_object_set_new(matches, match_key(found, seen->offset), json_true()) < 0)
+            die("memory");
+}
+
+static void
+find_by_neighbour(const struct seen *seen)
+{
+    for (uint64_t found = find_record(seen); found; found = places[found - 1].same)
+        if (has_neighbour(found, seen)) {
+            places[found - 1].in_row = true;
             take_record(found, seen);
             return;
         }
+}
+
+static void
+find_single(const struct seen *seen)
+{
+    uint64_t found = find_record(seen);
+    if (found && !places[found - 1].same && !places[found - 1].in_row)
+        take_record(found, seen);
 }
 
 static void
@@ -338,9 +356,10 @@ find_by_place(const struct seen *seen)
 static void
 read_writes(char **paths, int count)
 {
-    static void (*const passes[3])(const struct seen *seen) = { find_by_content, find_among_same, find_by_place };
+    static void (*const passes[4])(const struct seen *seen) = { note_matches, find_by_neighbour, find_single, find_by_place };
     char line[512];
     struct seen seen;
+    matches = json_object();
     table_size = 1024;
     while (table_size < 4 * place_count)
         table_size *= 2;
@@ -354,7 +373,7 @@ read_writes(char **paths, int count)
             places[i].same = *slot;
             *slot = i + 1;
         }
-    for (int i = 0; i < 3 * count; i++) {
+    for (int i = 0; i < 4 * count; i++) {
         FILE *file = fopen(paths[i % count], "re");
         if (!file)
             die(paths[i % count]);

@@ -421,6 +421,21 @@ reads_lines_in_two_parts(void **state)
     assert_int_equal(number_of("printed"), RECORDS + 1);
 }
 
+/* One write with a record's checksum elsewhere is chance.  Two in a row are a second copy of the disk. */
+static void
+tells_chance_from_a_copy(void **state)
+{
+    (void)state;
+    uint8_t block[RECORD_BYTES];
+    for (unsigned n = 800; n < 802; n++) {
+        record_make(block, n, boot_of(n));
+        add_line("writes", "%llu %llu h2 write %u %u %08x ok\n", 2000 * MS, 2001 * MS, n * RECORD_BYTES, RECORD_BYTES,
+                 crc32c(block, sizeof block));
+        assert_int_equal(judge(""), n == 801);
+    }
+    assert_int_equal(number_of("double"), 2);
+}
+
 static void
 cannot_look(void **state)
 {
@@ -445,7 +460,7 @@ main(void)
         TEST(finds_a_host_that_did_not_die), TEST(finds_two_writing), TEST(finds_other_writes_in_that_place),
         TEST(finds_a_write_while_another_runs), TEST(follows_a_guest_that_comes_back), TEST(finds_gaps_of_the_witness),
         TEST(lets_a_killed_host_have_one_write_under_way), TEST(lets_no_other_host_have_one), TEST(finds_too_few),
-        TEST(reads_lines_in_two_parts), TEST(cannot_look),
+        TEST(reads_lines_in_two_parts), TEST(tells_chance_from_a_copy), TEST(cannot_look),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
