@@ -143,12 +143,14 @@ await_turn(struct intent_attempt *attempt)
 }
 
 static int
-try_once(struct intent_attempt *attempt)
+try_once(struct intent_attempt *attempt, bool leaves)
 {
     const struct intent_change *change = &attempt->change;
     int r = intent_raise(attempt, change->address);
     if (!r)
         r = enter(attempt);
+    if (!r && leaves) /* not earlier: waiting for a dead rival can take longer than a lease */
+        ls_stop_renewing(change->ls);
     if (!r) {
         WITNESS_CHANGE(change->address, change->expected, change->desired);
         change->ls->intents.entered_ns = clock_now_ns();
@@ -177,6 +179,7 @@ intent_change_state(struct lockspace *ls, const struct slot_state *old,
     uint64_t address = ls->geometry.state_offset + (uint64_t)old->slot * LOCK_PLACE_BYTES;
     bool succeeds = !ls->intents.is_member && old->state == LOCK_SLOT_ACTIVE;
     bool is_foreign = memcmp(state->host_uuid, ls->host_uuid, sizeof ls->host_uuid) != 0;
+    bool leaves = old->slot == ls->self.slot && state->state == LOCK_SLOT_FREE;
     slot_state_encode(old, expected);
     slot_state_encode(state, desired);
     set_changing(ls, true);
@@ -187,7 +190,7 @@ intent_change_state(struct lockspace *ls, const struct slot_state *old,
         .inherits = succeeds && is_foreign ? old : NULL,
     };
     int r = ls->lost;
-    while (!r && (r = try_once(&attempt)) == BOT_EATTENTION)
+    while (!r && (r = try_once(&attempt, leaves)) == BOT_EATTENTION)
         r = await_turn(&attempt);
     set_changing(ls, false);
     return r;

@@ -671,9 +671,7 @@ join_once(struct lun *lun, const struct lockspace_options *options, struct locks
 static int
 join_free_inherited(struct lockspace **ls)
 {
-    ls_beat_stop(*ls);
-    int r = (*ls)->lost;            /* that was told, and would be taken for the word about our own life */
-    lockspace_leave(*ls);
+    int r = ls_end(*ls, true);      /* a loss that was told would be taken for the word about our own life */
     *ls = NULL;
     return r;
 }

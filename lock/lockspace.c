@@ -438,7 +438,14 @@ ls_leave_slot(struct lockspace *ls)
     }
 }
 
-static void
+void
+ls_stop_renewing(struct lockspace *ls)
+{
+    ls_beat_stop(ls);
+    ls_outage_close(ls);
+}
+
+int
 ls_end(struct lockspace *ls, bool leave_slot)
 {
     assert(ls->magic == LS_MAGIC);
@@ -446,10 +453,12 @@ ls_end(struct lockspace *ls, bool leave_slot)
     if (leave_slot && !ls->read_only && ls->guard)
         ls_wait_landed(ls);             /* while the heartbeat goes on */
     ls_recovery_stop(ls);
-    ls_beat_stop(ls);
-    ls_outage_close(ls);
+    if (ls->geometry.lockop != LOCK_BY_INTENT)      /* intent_states.c does it just before its write */
+        ls_stop_renewing(ls);
     if (leave_slot && !ls->read_only && ls->self.slot != LOCK_SLOT_NONE && !ls->lost)
         ls_leave_slot(ls);
+    ls_stop_renewing(ls);
+    int reported = ls->lost_told ? ls->lost : 0;
     guard_close(ls->guard);
     if (ls->beat_queue != ls->data)
         lun_queue_close(ls->beat_queue);
@@ -469,6 +478,7 @@ ls_end(struct lockspace *ls, bool leave_slot)
     free(ls->seen);
     ls->magic = 0;
     free(ls);
+    return reported;
 }
 
 void

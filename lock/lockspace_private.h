@@ -347,6 +347,10 @@ void ls_scan_again(struct ls_lost *lost, unsigned place);
 
 int ls_beat_start(struct lockspace *ls) BOT_CHECK_RESULT;
 void ls_beat_stop(struct lockspace *ls);
+/* lockspace.c: no heartbeat is written after this. */
+void ls_stop_renewing(struct lockspace *ls);
+/* lockspace.c: frees 'ls'.  Returns the loss of the lease if that was reported as an event, or 0. */
+int ls_end(struct lockspace *ls, bool leave_slot);
 /* For the beat thread: feeds the step and does what it says. */
 void ls_beat_feed(struct lockspace *ls, const struct beat_event *event);
 /* A round now. */
