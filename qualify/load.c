@@ -63,7 +63,7 @@ write_records(void *arg)
         }
         writer->acknowledged++;
         uint64_t took_ms = clock_now_ms() - began_ms;
-        if (took_ms > writer->slowest_ms && writer->acknowledged > 1) /* the first one allocates */
+        if (took_ms > writer->slowest_ms)
             writer->slowest_ms = took_ms;
     }
     return NULL;
@@ -86,13 +86,22 @@ load_advances(struct load *load, uint64_t ms)
     return true;
 }
 
+/* The load measures the array, so no write may wait for space that another host has locked. */
+static bool
+allocate(int fd)
+{
+    static _Alignas(4096) char zeros[LOAD_WRITERS * RING_BYTES];
+    errno = ENOSPC;
+    return pwrite(fd, zeros, sizeof zeros, 0) == sizeof zeros && !fsync(fd);
+}
+
 bool
 load_start(struct step *step, const char *purpose, struct load *load)
 {
     *load = (struct load){ .fd = -1 };
     load_name(purpose, step->host, load->file);
     load->fd = step_open_file(step, load->file, O_RDWR | O_CREAT | O_EXCL);
-    if (load->fd < 0 || ftruncate(load->fd, LOAD_WRITERS * RING_BYTES) || fsync(load->fd))
+    if (load->fd < 0 || !allocate(load->fd))
         return step_error(step, "cannot create %s: %m", load->file);
     for (; load->count < LOAD_WRITERS; load->count++) {
         struct load_writer *writer = &load->writers[load->count];
