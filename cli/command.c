@@ -155,7 +155,7 @@ on_progress(void *data, json_t *progress)
     }
     if (!json_object_get(progress, "text") && (json_object_get(progress, "task") || json_object_get(progress, "begun")))
         return;
-    if (now_ms - command->progress_ms < (tty ? PROGRESS_TTY_MS : PROGRESS_LINE_MS))
+    if (!json_object_get(progress, "ask") && now_ms - command->progress_ms < (tty ? PROGRESS_TTY_MS : PROGRESS_LINE_MS))
         return;
     command->progress_ms = now_ms;
     char line[200];

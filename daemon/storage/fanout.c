@@ -35,9 +35,10 @@ static void
 on_progress(void *data, json_t *progress)
 {
     const struct fanout_pending *pending = data;
-    if (rpc_args_text(progress, "ask"))
+    const char *text = rpc_args_text(progress, "ask");
+    if (text)
         rpc_request_progress(pending->fanout->request,
-                             json_pack("{s:s}", "text", json_text(progress, "ask")));
+                             json_pack("{s:s, s:b}", "text", text, "ask", true));
 }
 
 static void
