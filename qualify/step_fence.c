@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 
 #define LATE_MS 3000 /* for writes that the array may still hold */
+#define QUIET_MS 15000
 
 static const char *
 signal_path(const struct step *step, const char *signal, char to[PATH_MAX])
@@ -45,7 +46,13 @@ step_be_fenced(struct step *step)
 {
     struct load load;
     bool good = load_start(step, "victim", &load) &&
+                (json_number(step->op.args, "count") < 3 ||
+                 await_signal(step, "watching", &load, STEP_WAIT_MS) ||
+                 step_error(step, "the third host has not begun to write")) &&
                 (send_signal(step, "writing") || step_error(step, "cannot create a folder: %m"));
+    /* Reading a signal takes a lock, and LIO breaks if a COMPARE AND WRITE meets the preempt. */
+    for (unsigned ms = 0; good && !load.error && ms < QUIET_MS; ms += STEP_POLL_MS)
+        clock_sleep_ms(STEP_POLL_MS);
     if (good && !await_signal(step, "over", &load, 3ULL * STEP_WAIT_MS) && !load.error)
         good = step_error(step, "it was not fenced in time");
     good = load_stop(step, &load) && good;
@@ -105,9 +112,6 @@ step_fence(struct step *step)
     bool good = load_start(step, "survivor", &load) &&
                 (await_signal(step, "writing", &load, STEP_WAIT_MS) ||
                  step_error(step, "%s has not begun to write", victim)) &&
-                (json_number(step->op.args, "count") < 3 ||
-                 await_signal(step, "watching", &load, STEP_WAIT_MS) ||
-                 step_error(step, "the third host has not begun to write")) &&
                 fence(step, victim) && load_read(step, load_name("victim", victim, file));
     good = has_survived(step, &load, good);
     clock_sleep_ms(LATE_MS);
