@@ -208,7 +208,10 @@ delete_and_overwrite(void *arg)
 {
     struct world *w = arg;
     struct lock_record record;
-    if (!lock_record_decode(w->ram->image + w->ram->call_offset, w->ram->call_offset, &record))
+    uint64_t offset = w->ram->call_offset;
+    bool is_state = offset >= VMFS_STATE_OFFSET &&
+                    offset < VMFS_STATE_OFFSET + (uint64_t)LOCK_SLOTS_MAX * LOCK_PLACE_BYTES;
+    if (is_state || !lock_record_decode(w->ram->image + offset, offset, &record))
         return; /* the fake lockspace has its mutex now */
     assert_int_equal(vmfs_snapshot_delete(w->own_disk, "s"), 0);
     assert_int_equal(vmfs_snapshot_reap(w->own_disk), 0);
