@@ -6,7 +6,7 @@
  *
  *          -h  hosts that want the one lock (1)        -o  how locks change (caw)
  *          -n  takes of a single host (1000)           -f  how the dead are fenced (pr)
- *          -t  seconds of several hosts (5)            -r  a LUN RESET is part of fencing
+ *          -t  seconds of several hosts (5)            -r  a fence does not trust the abort
  *          -c  the LUN is taken to have no volatile cache, as most arrays say of theirs
  *          -i  the first of them takes the lock, the others only beat and watch each other
  *
