@@ -18,6 +18,9 @@
 #include <string.h>
 
 #define WAIT_MS 100
+/* A rival needs about two scans to yield, however slow the array is.  Hosts that gave up sooner
+ * would keep announcing anew, and none would get the record. */
+#define SCANS_MIN 8
 
 static int
 write_block(struct lockspace *ls, uint64_t offset, const uint8_t *bytes)
@@ -114,7 +117,7 @@ note_rival(void *arg, const struct intent *intent, const struct slot_state *stat
 static int
 await_turn(struct intent_change *change, uint16_t below, uint16_t yield_below)
 {
-    for (;;) {
+    for (unsigned scans = 1;; scans++) {
         struct rivals rivals = { change->ls, LOCK_SLOT_NONE };
         int r = intent_scan(change, INTENTS_OF_RECORDS, LOCK_SLOT_NONE, note_rival, &rivals);
         if (!r && rivals.first < yield_below)
@@ -123,7 +126,8 @@ await_turn(struct intent_change *change, uint16_t below, uint16_t yield_below)
             r = intent_compare(change, INTENTS_OF_RECORDS);
         if (r || rivals.first >= below || MUTATE(INTENT_NO_WAIT))
             return r;
-        if (clock_now_ns() - change->began_ns > change->ls->geometry.suspect_ms * NS_PER_MS)
+        if (scans >= SCANS_MIN &&
+            clock_now_ns() - change->began_ns > change->ls->geometry.suspect_ms * NS_PER_MS)
             return BOT_ELOCKED;
         r = intent_pause(change);
         if (r)
