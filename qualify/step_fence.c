@@ -7,10 +7,13 @@
 #include "qualify/load.h"
 #include "storage/calls.h"
 
+#include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <syslog.h>
 
 #define LATE_MS 3000 /* for writes that the array may still hold */
+#define SIGNAL_POLL_MS 1000
 #define QUIET_MS 15000
 
 static const char *
@@ -29,6 +32,19 @@ send_signal(const struct step *step, const char *signal)
     return mkdir(signal_path(step, signal, path), 0700) == 0;
 }
 
+/* The hosts that poll for it compete for the lock of the folder. */
+static bool
+deliver_signal(struct step *step, const char *signal)
+{
+    for (uint64_t until = clock_now_ms() + STEP_WAIT_MS; !send_signal(step, signal);) {
+        if (clock_now_ms() >= until)
+            return step_error(step, "cannot create a folder: %m");
+        syslog(LOG_WARNING, "qualify: cannot create a folder yet: %m");
+        clock_sleep_ms(SIGNAL_POLL_MS);
+    }
+    return true;
+}
+
 static bool
 await_signal(const struct step *step, const char *signal, const struct load *load, uint64_t ms)
 {
@@ -36,7 +52,9 @@ await_signal(const struct step *step, const char *signal, const struct load *loa
     for (uint64_t until = clock_now_ms() + ms; !load->error && clock_now_ms() < until;) {
         if (access(signal_path(step, signal, path), F_OK) == 0)
             return true;
-        clock_sleep_ms(STEP_POLL_MS);
+        if (errno != ENOENT)
+            syslog(LOG_WARNING, "qualify: cannot look for a folder: %m");
+        clock_sleep_ms(SIGNAL_POLL_MS);
     }
     return false;
 }
@@ -49,7 +67,7 @@ step_be_fenced(struct step *step)
                 (json_number(step->op.args, "count") < 3 ||
                  await_signal(step, "watching", &load, STEP_WAIT_MS) ||
                  step_error(step, "the third host has not begun to write")) &&
-                (send_signal(step, "writing") || step_error(step, "cannot create a folder: %m"));
+                deliver_signal(step, "writing");
     /* Reading a signal takes a lock, and LIO breaks if a COMPARE AND WRITE meets the preempt. */
     for (unsigned ms = 0; good && !load.error && ms < QUIET_MS; ms += STEP_POLL_MS)
         clock_sleep_ms(STEP_POLL_MS);
@@ -79,8 +97,7 @@ bool
 step_stand_by(struct step *step)
 {
     struct load load;
-    bool good = load_start(step, "bystander", &load) &&
-                (send_signal(step, "watching") || step_error(step, "cannot create a folder: %m"));
+    bool good = load_start(step, "bystander", &load) && deliver_signal(step, "watching");
     if (good && !await_signal(step, "over", &load, 3ULL * STEP_WAIT_MS) && !load.error)
         good = step_error(step, "the fence has not ended in time");
     return has_survived(step, &load, good);
@@ -115,6 +132,7 @@ step_fence(struct step *step)
                 fence(step, victim) && load_read(step, load_name("victim", victim, file));
     good = has_survived(step, &load, good);
     clock_sleep_ms(LATE_MS);
-    (void)send_signal(step, "over");
-    return good;
+    if (!good)
+        (void)send_signal(step, "over");
+    return good && deliver_signal(step, "over");
 }
