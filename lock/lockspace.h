@@ -179,6 +179,8 @@ void lockspace_wait_resumed(struct lockspace *ls);
 uint64_t lockspace_deadline_ms(const struct lockspace *ls, uint64_t since_ms, uint64_t timeout_ms);
 /* Ends our rights; 'error' and 'why', which must outlive 'ls', go to ops->lost(). */
 void lockspace_give_up(struct lockspace *ls, int error, const char *why);
+/* This host is to be fenced although it has a heartbeat.  As if that were late, its compare-and-writes wait, for 'ms'. */
+void lockspace_expect_fence(struct lockspace *ls, uint32_t ms);
 
 #define LOCKSPACE_FAULT_MS 60000    /* longer than a paused guest takes to try again */
 

@@ -173,6 +173,7 @@ struct lockspace {
     uint64_t confirmations;             /* of who joins, then the beat thread's */
 
     _Atomic uint64_t lease_end_ns;      /* we write before this */
+    _Atomic uint64_t fence_expected_ns; /* lockspace_expect_fence(): until then */
     _Atomic int lost;                   /* 0, or why we may not any more */
     _Atomic bool stop;                  /* all that waits ends soon; the heartbeat goes on while the recovery thread ends its replay */
     _Atomic bool beat_stop;

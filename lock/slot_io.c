@@ -143,13 +143,20 @@ caw_wait_for_beat(struct lockspace *ls)
 {
     uint64_t rest_ns = (ls->geometry.lease_ms - ls->geometry.suspect_ms / 2) * NS_PER_MS;
     int r = 0;
-    while (ls->geometry.fence == LOCK_FENCE_PR && ls->beat_started && !ls->stop && clock_now_ns() + rest_ns > ls->lease_end_ns) {
+    while (ls->geometry.fence == LOCK_FENCE_PR && ls->beat_started && !ls->stop &&
+           (clock_now_ns() + rest_ns > ls->lease_end_ns || (ls->fence_expected_ns && clock_now_ns() < ls->fence_expected_ns))) {
         r = lockspace_check(ls);
         if (r < 0)
             break;
         ls_sleep(ls, PLACE_RETRY_MS);
     }
     return r < 0 ? r : ls->beat_started ? ls->lost : 0;
+}
+
+void
+lockspace_expect_fence(struct lockspace *ls, uint32_t ms)
+{
+    ls->fence_expected_ns = clock_now_ns() + ms * NS_PER_MS;
 }
 
 int

@@ -4,17 +4,16 @@
 #include "qualify/step.h"
 
 #include "base/clock.h"
+#include "base/rpc.h"
 #include "qualify/load.h"
 #include "storage/calls.h"
 
-#include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <syslog.h>
 
 #define LATE_MS 3000 /* for writes that the array may still hold */
 #define SIGNAL_POLL_MS 1000
-#define QUIET_MS 15000
+#define QUIET_MS 6000 /* for the victim to see the signal "ready" */
 
 static const char *
 signal_path(const struct step *step, const char *signal, char to[PATH_MAX])
@@ -32,17 +31,11 @@ send_signal(const struct step *step, const char *signal)
     return mkdir(signal_path(step, signal, path), 0700) == 0;
 }
 
-/* The hosts that poll for it compete for the lock of the folder. */
 static bool
 deliver_signal(struct step *step, const char *signal)
 {
-    for (uint64_t until = clock_now_ms() + STEP_WAIT_MS; !send_signal(step, signal);) {
-        if (clock_now_ms() >= until)
-            return step_error(step, "cannot create a folder: %m");
-        syslog(LOG_WARNING, "qualify: cannot create a folder yet: %m");
-        clock_sleep_ms(SIGNAL_POLL_MS);
-    }
-    return true;
+    return send_signal(step, signal) ||
+           step_error(step, "cannot create a folder: %m; see the log of mount.botella");
 }
 
 static bool
@@ -52,11 +45,26 @@ await_signal(const struct step *step, const char *signal, const struct load *loa
     for (uint64_t until = clock_now_ms() + ms; !load->error && clock_now_ms() < until;) {
         if (access(signal_path(step, signal, path), F_OK) == 0)
             return true;
-        if (errno != ENOENT)
-            syslog(LOG_WARNING, "qualify: cannot look for a folder: %m");
         clock_sleep_ms(SIGNAL_POLL_MS);
     }
     return false;
+}
+
+/* LIO breaks if a COMPARE AND WRITE meets the preempt.  In a real failure none does, as a host
+ * whose heartbeat is late sends none. */
+static bool
+expect_fence(struct step *step)
+{
+    char path[PATH_MAX];
+    struct rpc_client *client;
+    json_auto_t *result = NULL;
+    snprintf(path, sizeof path, "%s/volume-" QUALIFY_NAME ".sock", step->folder);
+    int error = rpc_client_open(path, &client);
+    if (!error) {
+        error = rpc_client_call(client, "volume.expect_fence", NULL, STEP_WAIT_MS, NULL, &result);
+        rpc_client_close(client);
+    }
+    return !error || step_error(step, "its mount does not respond: %s", bot_strerror(error));
 }
 
 bool
@@ -68,9 +76,8 @@ step_be_fenced(struct step *step)
                  await_signal(step, "watching", &load, STEP_WAIT_MS) ||
                  step_error(step, "the third host has not begun to write")) &&
                 deliver_signal(step, "writing");
-    /* Reading a signal takes a lock, and LIO breaks if a COMPARE AND WRITE meets the preempt. */
-    for (unsigned ms = 0; good && !load.error && ms < QUIET_MS; ms += STEP_POLL_MS)
-        clock_sleep_ms(STEP_POLL_MS);
+    if (good && await_signal(step, "ready", &load, STEP_WAIT_MS))
+        good = expect_fence(step);
     if (good && !await_signal(step, "over", &load, 3ULL * STEP_WAIT_MS) && !load.error)
         good = step_error(step, "it was not fenced in time");
     good = load_stop(step, &load) && good;
@@ -113,6 +120,7 @@ ignore_progress(void *data, json_t *body)
 static bool
 fence(struct step *step, const char *victim)
 {
+    clock_sleep_ms(QUIET_MS);
     struct storage_op op = { .run_dir = step->folder, step->folder, -1, ignore_progress };
     json_auto_t *args = json_pack("{s:s, s:b}", "host", victim, "force", true), *result = NULL;
     bool fenced = !storage_host_fence(&op, args, &result) || step_error(step, "%s", op.op.why);
@@ -129,7 +137,8 @@ step_fence(struct step *step)
     bool good = load_start(step, "survivor", &load) &&
                 (await_signal(step, "writing", &load, STEP_WAIT_MS) ||
                  step_error(step, "%s has not begun to write", victim)) &&
-                fence(step, victim) && load_read(step, load_name("victim", victim, file));
+                deliver_signal(step, "ready") && fence(step, victim) &&
+                load_read(step, load_name("victim", victim, file));
     good = has_survived(step, &load, good);
     clock_sleep_ms(LATE_MS);
     if (!good)

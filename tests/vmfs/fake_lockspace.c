@@ -463,6 +463,12 @@ lockspace_deadline_ms(const struct lockspace *ls, uint64_t since_ms, uint64_t ti
 }
 
 void
+lockspace_expect_fence(struct lockspace *ls, uint32_t ms)
+{
+    (void)ls, (void)ms;
+}
+
+void
 lockspace_give_up(struct lockspace *ls, int error, const char *why)
 {
     (void)why;

@@ -283,6 +283,7 @@ VOLUME_CALL(run_registrations, vmfs_ctl_registrations)
 VOLUME_CALL(run_forget_key, vmfs_ctl_forget_key)
 VOLUME_CALL(run_force, vmfs_ctl_force)
 VOLUME_CALL(run_fenced, vmfs_ctl_fenced)
+VOLUME_CALL(run_expect_fence, vmfs_ctl_expect_fence)
 VOLUME_CALL(run_snapshot_create, vmfs_ctl_snapshot_create)
 VOLUME_CALL(run_snapshot_release, vmfs_ctl_snapshot_release)
 VOLUME_CALL(run_snapshot_list, vmfs_ctl_snapshot_list)
@@ -316,6 +317,7 @@ static const struct verb verbs[] = {
     { "volume.usage", run_usage },
     { "volume.grow", run_grow },
     { "volume.fenced", run_fenced, .no_io = true },
+    { "volume.expect_fence", run_expect_fence },
     { "bypass.expect", run_bypass },
     { "bypass.list", run_bypass_list },
     { "guest.prepare", run_prepare },

@@ -60,6 +60,7 @@ int vmfs_ctl_forget_key(struct vmfs_volume *vol, const json_t *args, json_t **re
 int vmfs_ctl_force(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 /* volume.fenced: another host says that it has recovered us while we are suspended. */
 int vmfs_ctl_fenced(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
+int vmfs_ctl_expect_fence(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 
 /* --- ctl_snapshots.c: the same ------------------------------------------------------------------------------------------ */
 

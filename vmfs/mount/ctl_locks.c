@@ -246,3 +246,15 @@ vmfs_ctl_fenced(struct vmfs_volume *vol, const json_t *args, json_t **ret_result
     lockspace_give_up(ls, BOT_EFENCED, "another host reports that it has recovered this host's slot");
     return 0;
 }
+
+#define EXPECT_FENCE_MS 30000
+
+int
+vmfs_ctl_expect_fence(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
+{
+    (void)args, (void)ret_result;
+    if (!vmfs_lockspace(vol))
+        return -EROFS;
+    lockspace_expect_fence(vmfs_lockspace(vol), EXPECT_FENCE_MS);
+    return 0;
+}
