@@ -14,12 +14,6 @@
 #define UUID_LENGTH 36
 
 bool
-backup_id_matches(const char *id, const char *at)
-{
-    return !at || strncmp(id, at, strlen(at)) == 0;
-}
-
-bool
 backup_folder_is_cluster(const struct backup_folder *folder)
 {
     return strcmp(folder->guest, BACKUP_CLUSTER_NAME) == 0;
@@ -59,10 +53,11 @@ describe(struct backup_store *store, const char *at, struct backup_folder *folde
     for (size_t i = json_array_size(ids); !error && i-- > 0 && !(is_named && folder->newest[0]);) {
         const char *id = backup_ids_at(ids, i);
         struct backup_point *point = NULL;
-        if (is_named && !backup_id_matches(id, at))
+        /* No id is behind its point's time. */
+        if (is_named && at && (backup_is_id(at) ? strcmp(id, at) != 0 : strcmp(id, at) < 0))
             continue;
         error = backup_point_peek(store, folder->path, id, &point, why);
-        if (error != -ENOENT && !folder->newest[0] && backup_id_matches(id, at)) {
+        if (error != -ENOENT && !folder->newest[0] && backup_id_matches(id, point, at)) {
             text_copy(folder->newest, id);
             folder->time_ms = point ? json_number(point->manifest, "time_ms") : 0;
         }

@@ -38,8 +38,6 @@ struct backup_folders {
     size_t count;
 };
 
-/* Whether the point 'id' matches 'at', which may be NULL. */
-bool backup_id_matches(const char *id, const char *at);
 bool backup_folder_is_cluster(const struct backup_folder *folder);
 /* Lists the folders that match the query's guest and session. */
 int backup_folders(struct backup_store *store, const struct backup_query *query,

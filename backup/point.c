@@ -9,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#define ID_AHEAD_S 60 /* points within one second are named a little ahead, too */
 #define ID_TIME "%Y-%m-%dT%H%M%SZ"
 
 void
@@ -63,6 +64,21 @@ backup_id_time_ms(const char *id)
 {
     struct tm utc = { 0 };
     return strptime(id, ID_TIME, &utc) ? (int64_t)timegm(&utc) * 1000 : 0;
+}
+
+bool
+backup_id_matches(const char *id, const struct backup_point *point, const char *at)
+{
+    char taken[BACKUP_ID_SIZE];
+    struct tm utc;
+    if (!at || strncmp(id, at, strlen(at)) == 0)
+        return true;
+    time_t seconds =
+        point ? (time_t)(json_integer_value(json_object_get(point->manifest, "time_ms")) / 1000)
+              : 0;
+    return seconds && backup_id_time_ms(id) / 1000 - ID_AHEAD_S > seconds &&
+           gmtime_r(&seconds, &utc) && strftime(taken, sizeof taken, ID_TIME, &utc) &&
+           strncmp(taken, at, strlen(at)) == 0;
 }
 
 void

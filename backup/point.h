@@ -123,4 +123,8 @@ size_t backup_page_format(const struct backup_point *point, uint64_t number,
 uint32_t backup_block_length(const struct backup_block *block);
 bool backup_frame_equal(const struct backup_frame *a, const struct backup_frame *b);
 
+/* Whether 'at' (NULL matches) is the beginning of 'id', or of the time when 'point' (may be NULL)
+ * was taken.  Ids only grow, so after a backup under a wrong clock they are ahead of that time. */
+bool backup_id_matches(const char *id, const struct backup_point *point, const char *at);
+
 #endif

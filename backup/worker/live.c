@@ -58,7 +58,9 @@ is_asked_for(const struct backup_job *job, const struct live_guest *guest, const
 {
     const char *uuid = strrchr(json_str(source, "folder"), '.');
     return uuid && json_says_uuid(guest->point->manifest, "uuid", uuid + 1) &&
-           backup_id_matches(json_text(source, "point"), backup_job_text(job, "at"));
+           backup_id_matches(json_text(source, "point"),
+                             json_says(source, "point", guest->point->id) ? guest->point : NULL,
+                             backup_job_text(job, "at"));
 }
 
 int

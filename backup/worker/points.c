@@ -98,7 +98,8 @@ report_entry(struct tour *tour, const struct backup_folder *folder,
 static bool
 is_selected(const struct tour *tour, const struct backup_entry *entry)
 {
-    return entry->state != BACKUP_INCOMPLETE && backup_id_matches(entry->id, tour->query.at);
+    return entry->state != BACKUP_INCOMPLETE &&
+           backup_id_matches(entry->id, entry->point, tour->query.at);
 }
 
 static void
