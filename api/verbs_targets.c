@@ -75,7 +75,9 @@ const struct api_verb api_targets_verbs[] = {
         .noun = "target",
         .name = "test",
         .call = "target.test",
-        .summary = "write, read and delete a file on a backup target",
+        .summary = "check that all hosts can use a backup target, and its key",
+        .help = "One host writes a file, which the other hosts of the target's zone must be able\n"
+                "to read.  With a passphrase, each guest's newest restore point must open.",
         .right = API_RIGHT_ADMIN,
         .flags = API_AUDITED,
         .route = API_ROUTE_HOST,
@@ -83,8 +85,12 @@ const struct api_verb api_targets_verbs[] = {
             ARG("to", "TARGET", "a target's name, a directory or a URL"),
             OPTION("host", "HOST", "test from this host (default: this one)"),
             OPTION("credentials", "FILE", "with a URL: the login (mode 0600)"),
+            OPTION("key_file", "FILE", "with a URL: the passphrase (mode 0600)"),
+            { "expect", API_TEXT, .help = "between hosts: the test file to be read" },
         },
         .result = OBJECT(
+            OPT("read_by", "the other hosts that have read the file", ARRAY(STRING)),
+            OPT("untested", "hosts that could not be asked", ARRAY(STRING)),
             KEY("target", "its directory or URL", STRING),
             KEY("host", "the host that has tested it", STRING)),
     },

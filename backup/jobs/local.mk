@@ -18,7 +18,7 @@ backup_botella_backup_SOURCES += \
 	backup/jobs/hook.c backup/jobs/hook.h \
 	backup/jobs/mail.c backup/jobs/mail.h \
 	backup/jobs/snapshots.c backup/jobs/snapshots.h \
-	backup/jobs/work.c backup/jobs/work.h \
+	backup/jobs/target_test.c backup/jobs/work.c backup/jobs/work.h \
 	backup/worker/select.c backup/worker/select.h
 backup_botella_backup_LDADD += $(JOBS_LIBS)
 daemon_botellad_SOURCES += daemon/jobs/jobs_calls.c daemon/jobs/jobs_private.h daemon/jobs/jobs_run.c \

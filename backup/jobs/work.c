@@ -209,52 +209,12 @@ run_job(struct backup_job *job)
     return 0;
 }
 
-/* 'target' is closed. */
-static int
-try_target(struct backup_job *job, struct target *target)
-{
-    static const char text[] = "botella target test";
-    const struct backup_path path = backup_path("@jobs/@test.%s", backup_job_host(job));
-    char copy[sizeof text] = "";
-    int error = target_mkdir(target, "@jobs", &job->why);
-    if (!error)
-        error = target_put(target, path.text, text, strlen(text), &job->why);
-    if (!error)
-        error = target_get(target, path.text, 0, copy, strlen(text), &job->why);
-    if (!error && strcmp(copy, text) != 0)
-        error = backup_fail(&job->why, -EIO, "a file that was written has other content");
-    if (!error)
-        error = target_remove(target, path.text, &job->why);
-    target_close(target);
-    return error;
-}
-
-static int
-test_target(struct backup_job *job)
-{
-    struct target *target = NULL;
-    int error = open_target(job, "0", &target);
-    if (error || !job_text(settings_of(job), "lock-for") || target_can_retain(target))
-        return error ? error : try_target(job, target);
-    target_close(target);
-    return backup_fail(&job->why, BOT_ECONFIG, "lock-for needs an S3 bucket with Object Lock");
-}
-
-int
-job_test_target(struct backup_job *job)
-{
-    json_object_set_new(job->op.args, "settings", json_copy(job->op.args));
-    set_text(job, "target", json_str(job->op.args, "to"));
-    set_text(job, "host", backup_job_host(job));
-    return test_target(job);
-}
-
 static int
 test_job(struct backup_job *job)
 {
     const char *name = json_text(job->op.args, "job"), *to = job_text(settings_of(job), "mail-to");
     char text[300];
-    int error = job_takes_snapshots(settings_of(job)) ? 0 : test_target(job);
+    int error = job_takes_snapshots(settings_of(job)) ? 0 : job_try_target(job, settings_of(job));
     set_text(job, "host", backup_job_host(job));
     if (error || !to)
         return error;

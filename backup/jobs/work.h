@@ -16,4 +16,7 @@ backup_handler job_work;
 /* target.test */
 backup_handler job_test_target;
 
+/* Writes and reads a file on the target of a job, from this host only. */
+int job_try_target(struct backup_job *job, const json_t *settings) BOT_CHECK_RESULT;
+
 #endif

@@ -136,6 +136,11 @@ show_tested(const json_t *result)
 {
     printf("Host %s can write, read and delete on %s.\n", json_text(result, "host"),
            json_text(result, "target"));
+    char hosts[2048];
+    if (json_array_size(json_object_get(result, "read_by")))
+        printf("Its file was read by: %s\n", json_list(result, "read_by", hosts, sizeof hosts));
+    if (json_array_size(json_object_get(result, "untested")))
+        printf("Not tested from: %s\n", json_list(result, "untested", hosts, sizeof hosts));
 }
 
 static void

@@ -220,6 +220,23 @@ check(const json_t *target, const json_t *old, struct target_error *why)
     return 0;
 }
 
+/* A new login that does not mention SMB encryption must not switch it off. */
+static void
+keep_encryption(json_t *target, const json_t *old)
+{
+    CLEANUP_FREE char *before = strdup(json_str(old, "login"));
+    const char *login = json_str(target, "login");
+    struct credentials parsed;
+    struct target_error why;
+    if (!*login || !before || credentials_parse("login", before, strlen(before), &parsed, &why) ||
+        !parsed.encrypt)
+        return;
+    for (const char *line = login; *(line += strspn(line, " \t\r\n")); line += strcspn(line, "\n"))
+        if (!strncmp(line, "encrypt", strlen("encrypt")))
+            return;
+    json_object_set_new(target, "login", json_pack("s+", login, "\nencrypt = yes"));
+}
+
 /* 'old' is NULL for a new one. */
 static void
 store(struct agent *agent, struct rpc_request *request, const json_t *args, const json_t *old)
@@ -239,6 +256,7 @@ store(struct agent *agent, struct rpc_request *request, const json_t *args, cons
             error = target_fail(&why, -EINVAL, "its %s is too large, or no text",
                                 attachments[i].key);
     }
+    keep_encryption(target, old);
     if (error || (error = check(target, old, &why)))
         rpc_request_error(request, error, "%s", why.text);
     else if ((error = settings_set(agent->settings, SETTINGS_TARGETS, name, json_incref(target))))

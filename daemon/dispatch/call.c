@@ -40,6 +40,10 @@ void
 call_keep_outcome(struct call *call, const struct rpc_answer *outcome)
 {
     call->error = outcome->error;
+    /* To a user who is logged in, BOT_EAUTH would say that the session has ended. */
+    if (call->error == BOT_EAUTH && call->viewer.identity &&
+        !(call->verb->flags & (API_NO_LOGIN | API_NO_ROLE)))
+        call->error = BOT_EREFUSED;
     snprintf(call->message, sizeof call->message, "%s", outcome->message);
     redact_text(call->message, sizeof call->message);
     json_decref(call->result);

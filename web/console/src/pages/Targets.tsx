@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Named backup targets, whose secrets the cluster stores.
 import { DatabaseBackup, FlaskConical, Pencil, Plus, Trash2 } from 'lucide-react';
-import { attempt, change, forEach, notifyDone } from '../api/actions';
+import { attempt, change, notifyDone } from '../api/actions';
 import { call } from '../api/client';
 import { hostState, type Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
@@ -22,11 +22,11 @@ async function test({ target, zone }: Target, inventory: Inventory) {
   const hosts = inventory.hosts.filter(
     (host) => hostState(host) === 'alive' && (!zone || host.zones.includes(zone)),
   );
-  await forEach(hosts, ({ name }) => call('target.test', { to: target, host: name }));
+  const { host, read_by = [] } = await call('target.test', { to: target, host: hosts[0]?.name });
   notifyDone(
     t('{name} can be written and read by: {hosts}', {
       name: target,
-      hosts: list(hosts.map(({ name }) => name)),
+      hosts: list([host, ...read_by]),
     }),
   );
 }
