@@ -32,7 +32,7 @@ struct event {
     json_int_t time_ms, seq;
     uint64_t change; /* its place in the order of arrival */
     bool has_guest;
-    char host[ROSTER_NAME_SIZE];
+    char host[ROSTER_NAME_SIZE], which[ROSTER_NAME_SIZE];
     char line[]; /* as JSON */
 };
 
@@ -86,6 +86,10 @@ keep(struct agent_events *events, const json_t *json)
         return false;
     event->time_ms = json_number(json, "time_ms");
     event->seq = json_number(json, "seq");
+    /* A host cannot report its own failure. */
+    bool is_failure = json_says(json, "state", "suspect") || json_says(json, "state", "dead") ||
+                      json_says(json, "what", "fenced") || json_says(json, "what", "recovered");
+    snprintf(event->which, sizeof event->which, "%s", is_failure ? json_str(json, "which") : "");
     event->has_guest = json_object_get(json, "guest");
     snprintf(event->host, sizeof event->host, "%s", host);
     while (at && compare(events->kept[at - 1], event) > 0)
@@ -242,7 +246,8 @@ agent_events_last(const struct agent_events *events, size_t limit, json_int_t be
     json_t *list = json_array();
     for (size_t i = events->count; list && i-- > 0 && json_array_size(list) < limit;) {
         if ((before_ms && events->kept[i]->time_ms >= before_ms) ||
-            (host && strcmp(events->kept[i]->host, host) != 0) ||
+            (host && strcmp(events->kept[i]->host, host) != 0 &&
+             strcmp(events->kept[i]->which, host) != 0) ||
             (guest && !events->kept[i]->has_guest))
             continue;
         json_t *event = json_loads(events->kept[i]->line, 0, NULL);

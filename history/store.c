@@ -178,7 +178,10 @@ history_records(struct history_store *store, const json_t *input)
         store,
         "SELECT detail, time_ms, guest, guest_uuid FROM records WHERE kind = :kind"
         " AND time_ms >= coalesce(:since_ms, 0) AND time_ms < coalesce(:before_ms, 1 << 62)"
-        " AND (:host IS NULL OR host = :host)"
+        " AND (:host IS NULL OR host = :host"
+        "      OR (operation IN ('host.state', 'volume.host') AND detail ->> 'which' = :host"
+        "          AND coalesce(detail ->> 'state', detail ->> 'what')"
+        "              IN ('suspect', 'fenced', 'recovered', 'dead')))"
         " AND (:user IS NULL OR actor = :user OR instr(actor, :user || '@') = 1)"
         " AND (:type IS NULL OR operation = :type"
         "      OR (substr(:type, -1) = '.' AND instr(operation, :type) = 1))"
