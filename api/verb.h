@@ -134,7 +134,7 @@ enum api_verb_flags {
     API_MUTATES = 1 << 0,        /* audited; answered once the other hosts know of the change */
     API_TASK = 1 << 1,           /* runs as a task: has an id, and outlives its caller */
     API_RESUMES = 1 << 2,        /* after a restart of botellad its handler gets "resumed": true */
-    API_ANY_HOST = 1 << 3,       /* API_ROUTE_OWNER: tried elsewhere if the owner is unreachable */
+    API_ANY_HOST = 1 << 3,       /* handled elsewhere if the owner or host is unreachable */
     API_SHOWS = 1 << 4,          /* the result is a guest; the inventory adds where it runs */
     API_NO_DAEMON = 1 << 5,      /* for root it also works while botellad is not running */
     API_FILTERS = 1 << 6,        /* a role on anything is enough: the result is filtered */

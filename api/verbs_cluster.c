@@ -110,7 +110,7 @@ const struct api_verb api_cluster_verbs[] = {
             CLIENT_SWITCH("follow", "keep printing new events"),
             { "limit", API_INT, API_OPTION, "N",
               "the last N events (default: 50)", .min = 1, .max = 1000 },
-            OPTION("host", "HOST", "only events reported by this host"),
+            OPTION("host", "HOST", "only events reported by this host, or about its failure"),
             OPTION("guest", "GUEST", "only events about the guest of this name"),
             { "before_ms", API_INT, .help = "only events older than this", .min = 1,
               .max = INT64_MAX },
@@ -175,11 +175,12 @@ const struct api_verb api_cluster_verbs[] = {
         .call = "host.maintenance",
         .summary = "turn maintenance mode of a host on or off",
         .help = "No guest starts on or migrates to a host in maintenance; those that run\n"
-                "there stay.  The mode survives a reboot.",
+                "there stay.  The mode survives a reboot.  A host that is down enters it\n"
+                "when it reconnects.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_HOST,
-        .flags = API_MUTATES,
+        .flags = API_MUTATES | API_ANY_HOST,
         .params = {
             HOST_ARG,
             { "mode", API_TEXT, API_ARG | API_REQUIRED | API_CLIENT, "on|off", "the new mode" },
@@ -188,6 +189,7 @@ const struct api_verb api_cluster_verbs[] = {
         .result = OBJECT(
             KEY("host", "name of the host", STRING),
             KEY("on", "it is in maintenance now", BOOLEAN),
+            OPT("pending", "it cannot be reached, and will learn of this later", BOOLEAN),
             KEY("was", "it was before", BOOLEAN)),
     },
     {

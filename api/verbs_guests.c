@@ -208,6 +208,7 @@ const struct api_verb api_guest_verbs[] = {
             VOLUME_OPTION,
             NO_WAIT_SWITCH,
             SWITCH("force", "stop it if it does not power off in time"),
+            { "drain", API_BOOL, .help = "host undrain will start it: later orders wait for it" },
         },
         .result = &shape_guest_state,
     },
@@ -220,7 +221,12 @@ const struct api_verb api_guest_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES | API_TASK,
-        .params = { GUESTS_OR_TAG, VOLUME_OPTION, NO_WAIT_SWITCH },
+        .params = {
+            GUESTS_OR_TAG,
+            VOLUME_OPTION,
+            NO_WAIT_SWITCH,
+            { "drain", API_BOOL, .help = "host undrain will start it: later orders wait for it" },
+        },
         .result = &shape_guest_state,
     },
     {

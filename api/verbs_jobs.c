@@ -78,6 +78,8 @@ const struct api_verb api_jobs_verbs[] = {
         .flags = API_TARGETS,
         .params = { PAGE_OPTIONS },
         .result = OBJECT(
+            OPT("uncovered", "the first guests that no enabled backup job covers", ARRAY(STRING)),
+            OPT("uncovered_total", "the number of all such guests", INTEGER),
             KEY("jobs", "the jobs", ARRAY(&shape_job))),
         .list = LIST("jobs", { "job" }),
     },

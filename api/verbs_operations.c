@@ -54,6 +54,35 @@ const struct api_verb api_operations_verbs[] = {
             KEY("started", "guests that were started again", ARRAY(&shape_drained_guest))),
     },
     {
+        .noun = "cluster",
+        .name = "shutdown",
+        .call = "cluster.shutdown",
+        .summary = "shut down all guests and power all hosts off",
+        .help = "For a UPS hook.  Guests are shut down in reverse start order, and stopped if\n"
+                "the time runs out.  They return in start order when the hosts boot.  The call\n"
+                "returns at once; the command waits.  Run this on a manager.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_ALL,
+        .flags = API_MUTATES,
+        .params = {
+            OPTION("timeout", "TIME", "all guests are off within TIME (default: 5min)"),
+            SWITCH("keep_hosts", "leave the hosts on"),
+            SWITCH("cancel", "end a shutdown, and start its guests again"),
+            YES_SWITCH,
+        },
+        .result = OBJECT(
+            KEY("cancelled", "the shutdown has been cancelled", BOOLEAN),
+            KEY("hosts", "the hosts that take part", ARRAY(OBJECT(
+                KEY("host", "its name", STRING),
+                KEY("shut_down", "number of guests that were told to shut down", INTEGER),
+                KEY("forced", "guests that were stopped at the deadline", ARRAY(STRING)),
+                KEY("running", "guests that still run", ARRAY(STRING)),
+                KEY("power_off", "it powers off afterwards", BOOLEAN)))),
+            INCLUDE(shape_warned),
+            INCLUDE(shape_merged)),
+    },
+    {
         .name = "leave",
         .call = "host.leave",
         .summary = "take this host out of its cluster",

@@ -72,6 +72,23 @@ const struct api_verb api_zones_verbs[] = {
             KEY("appointed", "it has been appointed to do so", BOOLEAN)),
     },
     {
+        .noun = "zone",
+        .name = "uplink",
+        .call = "zone.uplink",
+        .summary = "show or set whether guests leave a host whose uplink is down",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES,
+        .params = {
+            ARG("zone", "ZONE", "name of the zone"),
+            OPTIONAL_ARG("mode", "MODE", "migrate (the default) or stay"),
+        },
+        .result = OBJECT(
+            KEY("zone", "name of the zone", STRING),
+            KEY("mode", "what its guests do", ENUM("migrate", "stay"))),
+    },
+    {
         .noun = "network",
         .name = "ls",
         .call = "network.list",

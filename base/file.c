@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/uio.h>
 
 #define STALE_TRIES 100
@@ -189,4 +190,13 @@ file_make_folder(const char *path, mode_t mode)
     if (stat(path, &st))
         return -errno;
     return S_ISDIR(st.st_mode) ? 0 : -ENOTDIR;
+}
+
+int
+file_check_writable(const char *path)
+{
+    struct statvfs disk;
+    if (statvfs(path, &disk) || access(path, W_OK))
+        return -errno;
+    return (disk.f_blocks && !disk.f_bavail) || (disk.f_files && !disk.f_favail) ? -ENOSPC : 0;
 }

@@ -36,4 +36,7 @@ int file_sync_folder_of(const char *path) BOT_CHECK_RESULT;
  * error. */
 int file_make_folder(const char *path, mode_t mode) BOT_CHECK_RESULT;
 
+/* Returns 0, or why nothing could be written at 'path', such as -EROFS or -ENOSPC. */
+int file_check_writable(const char *path) BOT_CHECK_RESULT;
+
 #endif

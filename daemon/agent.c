@@ -297,7 +297,7 @@ start_channel(struct agent *agent)
     };
     char why[256];
     int error = channel_open(&config, &agent->channel);
-    if (pki_check(pki, agent->host.name, agent->host.uuid, time(NULL), why, sizeof why))
+    if (error && pki_check(pki, agent->host.name, agent->host.uuid, time(NULL), why, sizeof why))
         alarm_raise(agent->start_alarms, ALARM_KEYS_INVALID, NULL, "why", why);
     else if (error)
         alarm_raise(agent->start_alarms, ALARM_KEYS_INVALID, NULL, "folder", pki,

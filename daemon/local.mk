@@ -30,6 +30,10 @@ daemon_botellad_SOURCES = \
 	daemon/history/part_history.c \
 	daemon/access/part_access.c \
 	daemon/alarms/part_alarms.c \
+	daemon/health/compare.c daemon/health/compare.h daemon/health/part_health.c \
+	daemon/health/restarts.c daemon/health/restarts.h \
+	daemon/health/uplinks.c daemon/health/uplinks.h \
+	daemon/operations/shutdown.c \
 	daemon/zones/part_zones.c \
 	daemon/migration/part_migration.c \
 	daemon/plan/part_plan.c \
@@ -83,6 +87,8 @@ daemon_botellad_SOURCES = \
 	daemon/inventory/private.h \
 	daemon/inventory/reader.c daemon/inventory/reader.h \
 	daemon/inventory/decode.c daemon/inventory/decode.h \
+	daemon/inventory/start_order.c daemon/inventory/start_order.h \
+	daemon/inventory/witness.c daemon/inventory/witness.h \
 	daemon/inventory/table.c daemon/inventory/table.h \
 	daemon/inventory/view.c daemon/inventory/view.h \
 	daemon/inventory/waits.c \

@@ -34,6 +34,10 @@ const struct agent_part *const agent_parts[] = {
     &part_qualify,
     &part_migration,
     &part_balance,
+    &part_uplinks,
+    &part_restarts,
+    &part_shutdown,
+    &part_health, /* after those whose alarms explain a difference */
     &part_alarms,
     &part_access,
     &part_history,

@@ -161,9 +161,19 @@ step_once(struct guest *guest, enum guest_event event)
         guest->discards_memory = false;
     if (guest->machine.ran || guest->machine.state == GUEST_INCOMING)
         guest->rescuing = false;
+    if (step.actions & GUEST_DO_TELL_CRASH && !guest->crashed_ms)
+        guest->crashed_ms = clock_now_ms();
     guest_perform(guest, step.actions);
     guest_tell_wanted(guest);
     const struct guest_host_config *config = &guest->host->config;
+    bool is_up = guest->machine.state == GUEST_RUNNING || guest->machine.state == GUEST_PAUSED;
+    if (is_up && (guest->was_orphan || guest->crashed_ms) && config->ops && config->ops->restarted)
+        config->ops->restarted(config->context, guest, guest->crashed_ms);
+    if (is_up || guest_is_down(guest)) {
+        guest->was_orphan = false;
+        guest->crashed_ms = 0;
+    }
+    guest->autostart_failed &= !is_up;
     if (before != guest->machine.state && config->ops && config->ops->changed)
         config->ops->changed(config->context, guest, before);
     return step;
@@ -327,6 +337,10 @@ wish(struct guest *guest, enum guest_event event, bool rescue, const char *by, g
         guest_set_by(guest, by);
     if (start || event == GUEST_EV_STOP || event == GUEST_EV_SHUTDOWN || event == GUEST_EV_SHUTDOWN_FORCE)
         guest->rescuing = rescue;
+    if (event == GUEST_EV_STOP)
+        guest->crashed_ms = 0;
+    if (run_record_is_parked(by_before) != run_record_is_parked(guest->by))
+        guest->told = false;
     error = ask(guest, event, goal_of(event), done, arg);
     if (error) {
         guest->rescuing = before;
@@ -367,6 +381,8 @@ guest_open_incoming(struct guest *guest, const struct qemu_config *config, bool 
     if (error)
         return error;
     if (guest_is_down(guest)) {
+        if (run_record_is_parked(guest->by))
+            guest_set_by(guest, "");
         if (!guest->resolved && !(guest->resolved = malloc(sizeof *guest->resolved)))
             return -ENOMEM;
         *guest->resolved = *config;

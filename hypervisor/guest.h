@@ -73,6 +73,12 @@ struct guest_host_ops {
     void (*changed)(void *context, struct guest *guest, enum guest_state before);
     /* QEMU died; 'again': it is started again. */
     void (*crashed)(void *context, struct guest *guest, bool again, const char *how);
+    /* It runs again after a failure: of its QEMU at 'crashed_ms', or else (0) of its host or volume. */
+    void (*restarted)(void *context, struct guest *guest, uint64_t crashed_ms);
+    /* Whether an automatic start of this guest has to wait, as for a guest with a lower start.order on any host. */
+    bool (*must_wait)(void *context, const char *volume, const char *name);
+    /* Whether no host has outlasted the failure that stopped this guest. */
+    bool (*is_cold)(void *context, const char *volume, const char *name);
     /* Something came from QEMU; after this file has seen it. */
     void (*vm_event)(void *context, struct guest *guest, const struct vm_event *event);
     /* Somebody wants something of a guest that does not run here: answers 'request'.  'args' are the request's, borrowed. */
@@ -128,6 +134,10 @@ int guest_host_adopt(struct guest_host *host) BOT_CHECK_RESULT;
 
 /* Whether this host takes guests that are not its own yet: 0, or BOT_EREFUSED with 'why' (ops->closed). */
 int guest_host_is_open(const struct guest_host *host, char *why, size_t why_size) BOT_CHECK_RESULT;
+
+/* As in guest_host_ops; false without them. */
+bool guest_host_must_wait(const struct guest_host *host, const char *volume, const char *name);
+bool guest_host_is_cold(const struct guest_host *host, const char *volume, const char *name);
 
 /* A volume is mounted at 'mountpoint'.  Guests that ended when it was lost and are still wanted are started again
  * within a second, unless another host has them by now, or had them and they were stopped there. */
@@ -250,6 +260,14 @@ const struct qemu_config *guest_resolved(const struct guest *guest);
 pid_t guest_pid(const struct guest *guest);
 /* What went wrong last; empty: nothing. */
 const char *guest_why(const struct guest *guest);
+/* Whether its QEMU has not answered for GUEST_HUNG_MS. */
+#define GUEST_HUNG_MS 15000
+bool guest_is_hung(const struct guest *guest);
+/* Whether it is left to start by itself; and why that has failed for good, or NULL. */
+bool guest_autostart_is_pending(const struct guest *guest);
+const char *guest_autostart_failure(const struct guest *guest);
+/* A user wants it to stay down. */
+void guest_autostart_dismiss(struct guest *guest);
 /* Writes paths of its consoles into 'to'. */
 const char *guest_serial_path(const struct guest *guest, char *to, size_t size);
 const char *guest_vnc_path(const struct guest *guest, char *to, size_t size);

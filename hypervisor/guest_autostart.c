@@ -114,6 +114,9 @@ autostart_failed(struct guest *guest, int error, const char *why)
         guest->autostart_ms = clock_now_ms() + RETRY_MS;
     } else if (error != BOT_ERUNNING) {
         log_err("guest %s cannot be started automatically: %s", guest->name, why);
+        guest->autostart_failed = error != -ECANCELED;
+        if (why != guest->why)
+            snprintf(guest->why, sizeof guest->why, "%s", why);
     }
     guest_autostart_due(guest->host);
 }
@@ -237,7 +240,7 @@ waits_for_person(const struct guest *guest, const struct run_record_state *state
     uint64_t limit = guest->conf.failover_limit;
     if (state->copied)
         return "it is on a copy of a volume, and the original guest may be running";
-    if (state->given_up || (limit && state->deaths > limit))
+    if (state->given_up || (limit && state->deaths > limit && !guest_host_is_cold(guest->host, guest->volume, guest->name)))
         return "too many hosts died soon after they had started it; investigate the cause first";
     return NULL;
 }
@@ -298,6 +301,27 @@ guest_autostart_at(struct guest *guest, uint64_t at_ms, bool again)
     guest->autostart_again = again;
 }
 
+bool
+guest_autostart_is_pending(const struct guest *guest)
+{
+    return guest->autostarting;
+}
+
+const char *
+guest_autostart_failure(const struct guest *guest)
+{
+    return guest->autostart_failed && !guest->gone ? guest->why : NULL;
+}
+
+void
+guest_autostart_dismiss(struct guest *guest)
+{
+    if (guest->autostart_ms)
+        set_autostarting(guest, false);
+    guest->autostart_ms = 0;
+    guest->autostart_failed = false;
+}
+
 /* --- pacing ---------------------------------------------------------------------------------------------------------- */
 
 /* Returns false if 'guest' has no part in it. */
@@ -308,7 +332,8 @@ describe(struct guest *guest, uint64_t now_ms, struct pace_item *ret_item)
     *ret_item = (struct pace_item){ .name = guest->name, .host = "", .order = (unsigned)guest->conf.start_order, .cold = true,
                                     .priority = (unsigned)guest->conf.failover_priority, .since_ms = machine->entered_ms };
     if (guest->autostart_ms)
-        return now_ms >= guest->autostart_ms && guest_host_has_volume(guest->host, guest->volume);
+        return now_ms >= guest->autostart_ms && guest_host_has_volume(guest->host, guest->volume) &&
+               !guest_host_must_wait(guest->host, guest->volume, guest->name);
     ret_item->state = guest->autostarting ? PACE_STARTING : PACE_STARTED;
     if (guest->autostarting && guest_is_down(guest))
         ret_item->since_ms = now_ms;
@@ -320,9 +345,8 @@ next_due(struct guest_host *host)
 {
     uint64_t now_ms = clock_now_ms();
     size_t count = 0;
-    struct pace_item item;
-    for (struct guest *guest = host->guests; guest; guest = guest->next)
-        count += describe(guest, now_ms, &item);
+    for (const struct guest *guest = host->guests; guest; guest = guest->next)
+        count++;
     CLEANUP_FREE struct pace_item *items = count ? calloc(count + 1, sizeof *items) : NULL;
     if (!items)
         return NULL;

@@ -176,6 +176,7 @@ tick_guest(struct guest *guest, bool trim)
     }
     if (trim && guest->machine.qemu)
         guest_logs_trim(guest);
+    guest_ping(guest);
     if (!down) {
         guest_machine_postpone(&guest->machine, TICK_MS - TICK_MS / array_time_scale(1), clock_now_ms());
         guest->machine.refused_briefly = guest_has_bypass(guest);
@@ -270,6 +271,20 @@ guest_host_add_volume(struct guest_host *host, const char *mountpoint)
             guest->machine.wanted == GUEST_WANT_RUNNING)
             guest_autostart_at(guest, clock_now_ms(), guest->told && !guest->wanted_call);
     return 0;
+}
+
+bool
+guest_host_must_wait(const struct guest_host *host, const char *volume, const char *name)
+{
+    const struct guest_host_ops *ops = host->config.ops;
+    return ops && ops->must_wait && ops->must_wait(host->config.context, volume, name);
+}
+
+bool
+guest_host_is_cold(const struct guest_host *host, const char *volume, const char *name)
+{
+    const struct guest_host_ops *ops = host->config.ops;
+    return ops && ops->is_cold && ops->is_cold(host->config.context, volume, name);
 }
 
 bool

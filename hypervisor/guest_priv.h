@@ -72,6 +72,10 @@ struct guest {
     bool editing;                       /* the record is taken while its files are changed: guest_take_record() */
     char by[36];                        /* who wants it */
     bool rescuing;                      /* failover starts it: until it has run, or a person stops it, it stays wanted */
+    bool was_orphan;                    /* this start has found it wanted, and not parked */
+    uint64_t crashed_ms;                /* its QEMU died then, and it has not run since; 0: not so */
+    uint64_t pinged_ms;                 /* QEMU was last asked for a sign of life then */
+    bool ping_is_open;
     enum qemu_aio aio;
     off_t log_offset;                   /* where this QEMU's messages begin */
     char taps[GUEST_NICS_MAX][IFNAMSIZ];
@@ -109,6 +113,7 @@ struct guest {
     char autostart_uuid[37];            /* of the guest that is meant, which may be renamed meanwhile */
     uint64_t autostart_ms;              /* start it then; 0: no */
     unsigned autostart_tries;
+    bool autostart_failed;              /* for good; see 'why' */
     bool autostart_again;               /* only if it is still wanted: its volume was lost and is back */
     bool gone;                          /* its definition was deleted: to be forgotten */
 };
@@ -230,6 +235,8 @@ void guest_disconnect(struct guest *guest);
 void guest_cont(struct guest *guest);
 void guest_stop_cpus(struct guest *guest);
 void guest_look(struct guest *guest);
+/* With each tick, for guest_is_hung(). */
+void guest_ping(struct guest *guest);
 /* Sends a command without arguments whose answer matters to nobody but the log. */
 void guest_command(struct guest *guest, struct qmp_command command);
 

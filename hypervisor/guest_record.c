@@ -96,6 +96,7 @@ on_wish_read(void *arg, int error, const struct run_record_state *state, const c
         guest_say(guest, BOT_ESTALE, "it was stopped in the meantime");
         guest_feed(guest, GUEST_EV_STOP);
     }
+    guest->was_orphan = state->wanted && !state->parked;
     guest->rescuing = guest->rescuing || (state->wanted && guest->machine.wanted == GUEST_WANT_RUNNING);
     guest_feed(guest, GUEST_EV_TAKEN);
 }
@@ -265,6 +266,19 @@ on_wanted(void *arg, int error, const struct run_record_state *state, const char
         guest_release(guest);
 }
 
+static const char *
+wanted_by(const struct guest *guest)
+{
+    bool runs = guest->machine.wanted == GUEST_WANT_RUNNING;
+    if (run_record_is_parked(guest->by))
+        return guest->by;
+    if (!runs && guest->crashed_ms)
+        return RUN_RECORD_CRASHED;
+    if (runs && guest->was_orphan && guest_host_is_cold(guest->host, guest->volume, guest->name))
+        return RUN_RECORD_COLD_START;
+    return guest->by[0] ? guest->by : "botellad";
+}
+
 void
 guest_tell_wanted(struct guest *guest)
 {
@@ -282,8 +296,8 @@ guest_tell_wanted(struct guest *guest)
     guest->wanted_call = call;
     guest->told = true;
     guest->told_wanted = machine->wanted;
-    RECORD(guest)->set_wanted(CONTEXT(guest), guest->volume, guest->name, machine->wanted == GUEST_WANT_RUNNING,
-                              guest->by[0] ? guest->by : "botellad", on_wanted, call);
+    RECORD(guest)->set_wanted(CONTEXT(guest), guest->volume, guest->name,
+                              machine->wanted == GUEST_WANT_RUNNING || run_record_is_parked(guest->by), wanted_by(guest), on_wanted, call);
 }
 
 /* --- what it runs with -------------------------------------------------------------------------------------------- */

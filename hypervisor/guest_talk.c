@@ -7,6 +7,7 @@
  */
 #include "hypervisor/guest_priv.h"
 
+#include "base/array_time.h"
 #include "base/log.h"
 #include "hypervisor/conf/guest_time.h"
 #include "hypervisor/monitor/guest_agent.h"
@@ -235,4 +236,32 @@ void
 guest_look(struct guest *guest)
 {
     send_command(guest, qmp_query_status(), 0, on_status);
+}
+
+#define PING_MS 5000
+
+static void
+on_ping(void *arg, int error, json_t *result, const char *why)
+{
+    (void)result, (void)why;
+    ((struct guest *)arg)->ping_is_open = error == BOT_EUNKNOWN;
+}
+
+void
+guest_ping(struct guest *guest)
+{
+    struct qmp *qmp = guest_qmp(guest);
+    bool is_asked = qmp && guest->machine.ran && !guest->switching;     /* saving memory blocks the monitor */
+    guest->ping_is_open = guest->ping_is_open && is_asked && qmp_backlog(qmp);
+    if (!is_asked || guest->ping_is_open || array_time_ms() - guest->pinged_ms < PING_MS)
+        return;
+    guest->pinged_ms = array_time_ms();
+    guest->ping_is_open = true;
+    send_command(guest, qmp_query_status(), 0, on_ping);
+}
+
+bool
+guest_is_hung(const struct guest *guest)
+{
+    return guest->ping_is_open && array_time_ms() - guest->pinged_ms >= GUEST_HUNG_MS;
 }

@@ -4,6 +4,7 @@
 #include "base/scope.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 static const char *const names[] = { "free", "held", "granted", "returned" };
@@ -23,4 +24,23 @@ run_record_phase_parse(const char *name, enum run_record_phase *ret_phase)
             return 0;
         }
     return -EINVAL;
+}
+
+bool
+run_record_is_parked(const char *by)
+{
+    return by && !strncmp(by, RUN_RECORD_PARKED, strlen(RUN_RECORD_PARKED));
+}
+
+const char *
+run_record_parked_on(const char *host, char to[RUN_RECORD_BY_SIZE])
+{
+    snprintf(to, RUN_RECORD_BY_SIZE, RUN_RECORD_PARKED "%.22s", host);
+    return to;
+}
+
+bool
+run_record_is_failure(const char *by)
+{
+    return !strcmp(by, RUN_RECORD_GIVEN_UP) || !strcmp(by, RUN_RECORD_CRASHED);
 }

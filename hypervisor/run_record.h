@@ -30,6 +30,21 @@
 /* Who has stopped the guests of a copy of a volume: others than those of the original, which may run. */
 #define RUN_RECORD_COPIED "volume resign"
 
+/* Who has stopped a guest that could not be started again after a crash; and one that `host undrain` is to start. */
+#define RUN_RECORD_CRASHED "botellad: it crashed"
+#define RUN_RECORD_DRAINED "host drain"
+
+/* Who starts a guest after a failure of all hosts.  Like a user's start, that resets its count of host failures. */
+#define RUN_RECORD_COLD_START "cold start"
+
+/* `cluster shutdown` parks guests: they stay wanted, by this text and the name of their host. */
+#define RUN_RECORD_PARKED "shutdown on "
+#define RUN_RECORD_BY_SIZE 36
+bool run_record_is_parked(const char *by);
+const char *run_record_parked_on(const char *host, char to[RUN_RECORD_BY_SIZE]);
+/* Whether a guest that 'by' has stopped is down by a failure, and not by a user. */
+bool run_record_is_failure(const char *by);
+
 enum run_record_phase {
     RUN_RECORD_FREE,            /* nobody's */
     RUN_RECORD_HELD,            /* 'owner' runs the guest */
@@ -45,6 +60,7 @@ struct run_record_state {
     char other[64];
     bool wanted, stopped;       /* somebody wants it to run, to be stopped; neither: nobody has said yet */
     bool given_up;              /* failover has stopped it for good (RUN_RECORD_GIVEN_UP) */
+    bool parked;                /* RUN_RECORD_PARKED */
     bool copied;                /* it came with a copy of a volume, and nobody has started it since (RUN_RECORD_COPIED) */
     unsigned deaths;            /* hosts in a row that died soon after its start, once it is taken from the last of them */
     uint64_t sequence;          /* changes whenever the record does; 0: not said */

@@ -56,6 +56,7 @@ run_record_from_json(const json_t *json, const char *host_uuid, struct run_recor
     if (!phase || run_record_phase_parse(phase, &state.phase))
         return BOT_EPROTO;
     state.sequence = (uint64_t)json_integer_value(json_object_get(json, "sequence"));
+    state.parked = run_record_is_parked(rpc_args_text(json, "wanted_by"));
     state.deaths = (unsigned)json_integer_value(json_object_get(json, "deaths_next"));
     const char *wanted = rpc_args_text(json, "wanted"), *by = rpc_args_text(json, "wanted_by");
     state.wanted = wanted && strcmp(wanted, "running") == 0;

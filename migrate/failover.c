@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/scope.h"
 #include "migrate/timeline.h"
 
 #include <errno.h>
@@ -258,6 +259,13 @@ failover_lost(struct failover *failover, const char *host)
             rescue_host_failing(failover->rescue, host, volume);
 }
 
+uint64_t
+failover_last_beat_ns(struct failover *failover, const char *host)
+{
+    const struct peer *peer = failover_peer(failover, host);
+    return peer ? peer->last_beat_ns : 0;
+}
+
 bool
 failover_is_busy(const struct failover *failover)
 {
@@ -306,6 +314,7 @@ on_recovered(struct peer *peer, struct volume *volume, unsigned slot, bool by_us
     if (!peer->entry)
         peer->entry = timeline_begin(peer->failover->timeline, peer->name, "");
     stamp(peer, by_us ? "recovered" : "recovered_elsewhere", now_ns);
+    peer->judge.unwitnessed = MAX_OF(peer->last_beat_ns, peer->joined_ns) <= volume->known_ns;
     feed(peer, by_us ? JUDGE_EV_RECOVERED : JUDGE_EV_RECOVERED_ELSEWHERE, now_ns);
 }
 
@@ -349,6 +358,7 @@ failover_volume_event(struct failover *failover, struct volume *volume, const ch
         peer->late_ns = now_ns;
         peer->last_beat_ns = now_ns - age_ms * NS_PER_MS;
     } else if (strcmp(what, "joined") == 0) {
+        peer->joined_ns = clock_now_ns();
         feed(peer, JUDGE_EV_JOINED, now_ns);
     } else if (strcmp(what, "left") == 0) {
         if (!is_member_elsewhere(peer, volume))

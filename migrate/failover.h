@@ -66,6 +66,8 @@ void failover_close(struct failover *failover);
 void failover_network(struct failover *failover, const char *host, const char *host_uuid, bool silent, uint64_t now_ns);
 /* The connection to 'host' has ended, so its failover may follow. */
 void failover_lost(struct failover *failover, const char *host);
+/* The last heartbeat of 'host' before it was last late; 0: not known. */
+uint64_t failover_last_beat_ns(struct failover *failover, const char *host);
 /* Whether some volume is failing_over. */
 bool failover_is_busy(const struct failover *failover);
 /* Another host can be called now: it is asked for its memory. */

@@ -17,7 +17,7 @@ struct peer {
     struct failover *failover;
     char name[64], uuid[37];
     struct judge judge;
-    uint64_t silent_ns, late_ns, last_beat_ns;
+    uint64_t silent_ns, late_ns, last_beat_ns, joined_ns;
     uint64_t lost_ns;               /* background work last began to wait for its failover then */
     uint64_t memory_bytes, used_bytes;
     bool maintenance;

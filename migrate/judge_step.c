@@ -60,7 +60,7 @@ static unsigned
 died(struct judge *judge, bool by_us, uint64_t now_ns)
 {
     unsigned actions = enter(judge, JUDGE_DEAD, now_ns);
-    if (actions)
+    if (actions && !judge->unwitnessed)
         count_death(judge, now_ns);
     judge->orphans_due = !by_us;
     return actions | (by_us ? JUDGE_DO_TAKE_GUESTS : 0);

@@ -59,6 +59,7 @@ struct judge_self {             /* about us and the party we are in; may change 
 struct judge {
     enum judge_state state;
     bool beat_late, net_silent;
+    bool unwitnessed;           /* in: it was already down when this host came up, which does not count against it */
     bool quarantined;
     bool orphans_due;           /* recovered elsewhere: look after its guests later */
     uint64_t since_ns;          /* of this state */

@@ -108,8 +108,12 @@ static bool
 is_due(const struct rescue *rescue, const struct orphan *orphan, const struct volume *volume)
 {
     struct judge_self self = rescue->config.who(rescue->config.context);
-    return strcmp(orphan->step.volume, volume->uuid) == 0 && !orphan->settled && rescue_due(&orphan->step, &self, clock_now_ns()) &&
-           (orphan->step.ours || !rescue->config.is_busy_elsewhere(rescue->config.context, volume->uuid));
+    if (strcmp(orphan->step.volume, volume->uuid) != 0 || orphan->settled)
+        return false;
+    if (!orphan->undo && !orphan->unwanted && guest_host_must_wait(rescue->config.guests, volume->mount_point, orphan->step.guest))
+        return false;
+    return rescue_due(&orphan->step, &self, clock_now_ns()) &&
+           (orphan->step.ours || orphan->step.home || !rescue->config.is_busy_elsewhere(rescue->config.context, volume->uuid));
 }
 
 /* Says once why a guest stays down. */
@@ -122,6 +126,7 @@ stays_down(struct rescue *rescue, struct orphan *orphan, const char *reason)
                             json_pack("{s:s, s:s, s:b, s:s}", "guest", orphan->step.guest, "volume_uuid", orphan->step.volume,
                                       "started", false, "why", reason));
     }
+    (void)rescue->config.times(rescue->config.context, orphan->host, orphan->step.volume, orphan->step.guest);    /* lists it */
     snprintf(orphan->reason, sizeof orphan->reason, "%s", reason);
     rescue_failed(&orphan->step, NULL, clock_now_ns());
 }
@@ -212,8 +217,10 @@ gather(struct rescue *rescue, struct volume *volume)
         } else if (rescue_is_too_often(&orphan->step, (uint64_t)json_integer_value(json_object_get(spec, "limit")))) {
             give_up(rescue, volume, orphan);
         } else {
-            if (orphan->step.ours)
+            if (orphan->step.ours || (orphan->step.home && (!orphan->step.tries || !json_flag(spec, "restart"))))
                 json_object_set_new(spec, "hosts", json_string(rescue->config.self));
+            if (orphan->step.home)
+                json_object_set_new(spec, "restart", json_true());
             if (orphan->step.avoid[0])
                 json_object_set_new(spec, "avoid", json_string(orphan->step.avoid));
             json_array_append(specs, spec);
@@ -384,7 +391,14 @@ note_record(const struct listing *listing, const struct volume *volume, const js
     orphan->step.ours = ours;
     orphan->undo = undo;
     orphan->unwanted = !is_wanted(item);
-    orphan->step.deaths = (unsigned)json_integer_value(json_object_get(item, "deaths_next"));
+    orphan->step.deaths = rescue_deaths(rescue, orphan, item);
+    char by[RUN_RECORD_BY_SIZE], why[GUEST_WHY_SIZE];
+    orphan->step.parked = run_record_is_parked(rpc_args_text(item, "wanted_by"));
+    orphan->step.home = json_says(item, "wanted_by", run_record_parked_on(rescue->config.self, by)) &&
+                        !guest_host_is_open(rescue->config.guests, why, sizeof why);
+    orphan->waits = volume && guest_host_must_wait(rescue->config.guests, volume->mount_point, orphan->step.guest);
+    if (orphan->waits && orphan->step.parked && !orphan->step.home)     /* when its turn comes, its own host goes first */
+        orphan->step.next_ns = now_ns + 2 * JUDGE_ORPHANS_MS * NS_PER_MS;
     mark_urgent(rescue, orphan, json_object_get(item, "owner"), now_ns);
 }
 
@@ -678,11 +692,12 @@ rescue_status(const struct rescue *rescue, uint64_t now_ns)
     json_t *array = json_array();
     for (const struct orphan *orphan = rescue->orphans; orphan; orphan = orphan->next)
         if (!orphan->unwanted && !orphan->settled)
-            json_array_append_new(array, json_pack("{s:s, s:s, s:b, s:I, s:i, s:b, s:o}", "guest", orphan->step.guest, "volume",
+            json_array_append_new(array, json_pack("{s:b, s:s, s:s, s:b, s:I, s:i, s:b, s:o}", "waits", orphan->waits,
+                                                   "guest", orphan->step.guest, "volume",
                                                    orphan->step.volume, "urgent", orphan->step.urgent, "since_ms",
                                                    (json_int_t)((now_ns - orphan->step.since_ns) / NS_PER_MS), "tries",
                                                    (int)orphan->step.tries, "starting", orphan->step.starting, "reason",
-                                                   rpc_json_text(orphan->reason)));
+                                                   rpc_json_text(orphan->reason[0] ? orphan->reason : orphan->failure)));
     return array;
 }
 

@@ -15,9 +15,11 @@ struct orphan {
     struct rescue_orphan step;
     bool unwanted;              /* it is not to be started: only its record is to be freed */
     const char *undo;           /* the volume's call that ends its abandoned hand-over, or NULL */
+    bool waits;                 /* for its start order, as of the last read of its record */
     bool settled;               /* it has been started, or needs no start: no listing says so yet */
     char host[RESCUE_NAME_MAX]; /* that it ran on, if that was recovered by us; empty: not known */
-    char reason[RESCUE_REASON_SIZE]; /* why it stays down; empty: not said yet */
+    char reason[RESCUE_REASON_SIZE];  /* why it stays down; empty: not said yet */
+    char failure[RESCUE_REASON_SIZE]; /* of its last start; empty: none */
     enum { CHECK_NONE, CHECK_QUEUED, CHECK_SENT } check; /* the read of its record */
     uint64_t checked_ns;                                 /* the last one began then */
 };
@@ -58,7 +60,11 @@ struct orphan *rescue_find_orphan(struct rescue *rescue, const char *volume, con
  * The host 'dead' does not count as one. */
 bool rescue_needs_host(const json_t *record, const char *dead);
 
-/* rescue_queue.c: queues the start of a guest that has been placed.  'unread': its run record has
+/* rescue_queue.c: returns the host failures in 'record' that count against the guest. */
+unsigned rescue_deaths(const struct rescue *rescue, const struct orphan *orphan,
+                       const json_t *record);
+
+/* Queues the start of a guest that has been placed.  'unread': its run record has
  * to be read first, as it was not found by a listing. */
 void rescue_enqueue(struct rescue *rescue, struct orphan *orphan, json_t *spec, bool unread);
 /* Begins the starts that are due. */

@@ -58,6 +58,8 @@ check_keys(const struct local_start *local, const struct volume *volume, char *w
         return 0;
     const struct orphan *orphan = volume ? rescue_find_orphan(rescue, volume->uuid, local->guest)
                                          : NULL;
+    if (orphan && orphan->step.home)
+        return 0;
     const char *hosts = orphan && orphan->step.ours ? "" : look->conf.failover_hosts;
     if (look->conf.failover != GUEST_FAILOVER_RESTART)
         snprintf(why, why_size, "failover is off for it");
@@ -231,6 +233,10 @@ start_ended(void *arg, int error, const char *why)
             orphan->step.started_ns = clock_now_ns();
         orphan->step.starting = false;
         orphan->settled = !error;
+        orphan->reason[0] = orphan->failure[0] = '\0';
+        if (error && !taken && error != BOT_ESTALE)
+            snprintf(orphan->failure, sizeof orphan->failure, "it did not start on host %s: %.300s",
+                     to, why);
     }
     config->tell(config->context, "failover.guest",
                  json_pack("{s:s, s:s, s:s, s:b, s:o}", "guest", guest, "volume_uuid",
@@ -272,6 +278,15 @@ order(struct start *start)
         start_ended(start, error, bot_strerror(error));
 }
 
+unsigned
+rescue_deaths(const struct rescue *rescue, const struct orphan *orphan, const json_t *record)
+{
+    const struct volume *volume = volumes_find(rescue->config.volumes, orphan->step.volume);
+    bool is_cold = volume && guest_host_is_cold(rescue->config.guests, volume->mount_point,
+                                                orphan->step.guest);
+    return is_cold ? 0 : (unsigned)json_number(record, "deaths_next");
+}
+
 static void
 on_record(void *data, const struct rpc_answer *answer)
 {
@@ -282,7 +297,7 @@ on_record(void *data, const struct rpc_answer *answer)
     struct orphan *orphan = answer->error ? NULL : orphan_of(start);
     bool needed = orphan && rescue_needs_host(answer->result, start->from);
     if (needed)
-        orphan->step.deaths = (unsigned)json_number(answer->result, "deaths_next");
+        orphan->step.deaths = rescue_deaths(rescue, orphan, answer->result);
     if (needed &&
         !rescue_is_too_often(&orphan->step, (uint64_t)json_number(start->spec, "limit"))) {
         start->unread = false;

@@ -15,6 +15,8 @@ rescue_due(const struct rescue_orphan *orphan, const struct judge_self *self, ui
     if (MUTATE(ONLY_URGENT) && !orphan->urgent)
         return false;
     uint64_t patience_ms = orphan->urgent ? 0 : JUDGE_ORPHANS_MS + (orphan->ours ? 0 : judge_turn_ms(self));
+    if (orphan->parked && !orphan->ours)
+        patience_ms = orphan->home ? JUDGE_ORPHANS_MS : RESCUE_HOME_MS + judge_turn_ms(self);
     return now_ns - orphan->since_ns >= patience_ms * NS_PER_MS;
 }
 

@@ -27,6 +27,7 @@
 
 #define RESCUE_RETRY_MIN_MS 2000
 #define RESCUE_RETRY_MAX_MS 60000
+#define RESCUE_HOME_MS      60000   /* for how long a parked guest is left to the host that it ran on */
 #define RESCUE_NAME_MAX 64
 
 struct rescue_orphan {
@@ -34,6 +35,8 @@ struct rescue_orphan {
     char volume[37];                /* UUID */
     bool urgent;                    /* we recovered its host */
     bool ours;                      /* its record names this life of this host, which does not run it: nobody else can until it is freed */
+    bool parked;                    /* by `cluster shutdown` */
+    bool home;                      /* it is parked, ran on this host, and may start here */
     bool starting;                  /* a start is under way */
     bool seen;                      /* by the listing under way */
     uint64_t since_ns;              /* orphan since then, as we saw it */

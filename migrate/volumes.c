@@ -98,6 +98,10 @@ take_status(struct volume *volume, const json_t *status)
     volume->array_error_is_space = code && strcmp(code, bot_errname(-ENOSPC)) == 0;
     volume->self_slot = self ? (int)json_integer_value(json_object_get(self, "slot")) : -1;
     volume->self_generation = self ? (uint32_t)json_integer_value(json_object_get(self, "generation")) : 0;
+    const json_t *path;
+    volume->paths_down = 0;
+    json_array_foreach(json_object_get(status, "paths_down"), i, path)
+        volume->paths_down |= 1u << (json_integer_value(path) & 31);
     json_array_foreach(slots, i, slot)
         take_slot(volume, slot);
     if (volume->volumes->ops->set_zone && volume->mount_point[0])
@@ -168,6 +172,7 @@ status_done(void *data, const struct rpc_answer *answer)
     const json_t *lost = json_object_get(answer->result, "lost");
     if (!volume->known && volume->mount_point[0]) {
         volume->known = true;
+        volume->known_ns = clock_now_ns();
         if (!json_is_object(lost))
             volume->volumes->ops->added(volume->volumes->context, volume);
     }

@@ -37,6 +37,8 @@ struct volume {
     char path[VOLUME_PATH_SIZE];           /* of the socket */
     struct rpc_conn *conn;
     bool known;                     /* volume.status was answered */
+    uint64_t known_ns;              /* since then */
+    uint32_t paths_down;            /* a bit for each portal of an iscsi:// source */
     bool lost;                      /* this host has lost its rights on it */
     uint64_t lost_ns;               /* when we heard so */
     char lost_why[256];

@@ -118,9 +118,13 @@ check_network(json_t *findings, const json_t *links, const json_t *network,
              !subnet_contains(subnet, host->address[1]))
         snprintf(problem, sizeof problem, "cluster traffic uses %s, which is not in %s",
                  host->address[0], subnet);
-    if (problem[0])
-        wiring_add(findings, "error", "network", "%s network %s of zone %s: %s", role,
-                   json_text(network, "name"), json_text(network, "zone"), problem);
+    if (!problem[0])
+        return;
+    wiring_add(findings, "error", "network", "%s network %s of zone %s: %s", role,
+               json_text(network, "name"), json_text(network, "zone"), problem);
+    json_object_update_new(json_array_get(findings, json_array_size(findings) - 1),
+                           json_pack("{s:s, s:s}", "network", json_text(network, "name"), "zone",
+                                     json_text(network, "zone")));
 }
 
 json_t *
@@ -143,4 +147,22 @@ wiring_check(const json_t *links, const json_t *networks, const struct roster_ho
         if (links && host && roster_zones_have(&host->zones, json_text(item, "zone")))
             check_network(findings, links, item, host);
     return findings;
+}
+
+json_t *
+wiring_uplinks(const json_t *links, const json_t *before)
+{
+    json_t *uplinks = json_object(), *bridge, *link;
+    const char *name, *port;
+    json_object_foreach((json_t *)links, name, bridge) {
+        bool has_one = json_object_get(before, name), works = false;
+        json_object_foreach(is_kind(bridge, "bridge") ? (json_t *)links : NULL, port, link) {
+            bool is_uplink = is_port_of(link, bridge) && !is_kind(link, "tun");
+            has_one |= is_uplink;
+            works |= is_uplink && json_flag(link, "carrier") && json_flag(bridge, "up");
+        }
+        if (has_one)
+            json_object_set_new(uplinks, name, json_boolean(works));
+    }
+    return uplinks;
 }

@@ -15,4 +15,8 @@ void wiring_add(json_t *findings, const char *level, const char *what, const cha
 /* Returns the host's first address in 'subnet', or NULL. */
 const char *wiring_address(const json_t *links, const char *subnet);
 
+/* Returns { BRIDGE: whether a port that is no guest's has a carrier }.  A bridge without such ports
+ * is left out, unless it is in the last result, 'before' (may be NULL). */
+json_t *wiring_uplinks(const json_t *links, const json_t *before);
+
 #endif

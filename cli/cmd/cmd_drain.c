@@ -10,7 +10,7 @@
  *
  * With --timeout, its phases are planned backwards from the deadline:
  *
- *      migrate | shut down: the longest shutdown.timeout, at most half | stop, unmount
+ *      migrate | shut down: the longest timeout for each order, at most half | stop, unmount
  */
 #include "cli/cmd/cmd_operations.h"
 
@@ -22,6 +22,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "cli/cmd/volumes_here.h"
+#include "hypervisor/launch/start_pace.h"
 
 #include <errno.h>
 #include <glob.h>
@@ -294,19 +295,35 @@ bring_down(struct drain *drain, const json_t *guest, json_t *asked)
     }
     if (is_in_state(guest, "stopping") || is_in_state(guest, "releasing"))
         return;
+    json_auto_t *args = reference_to(guest);
+    if (json_object_get(guest, "start_order")) /* else botellad is of an older release */
+        json_object_set_new(args, "drain", json_true());
     if (clock_now_ms() >= drain->stop_ms) {
         fprintf(stderr, "%s: stopping it, as the drain's time is running out\n", name);
-        (void)order(drain, "guest.stop", reference_to(guest), NULL);
+        (void)order(drain, "guest.stop", json_incref(args), NULL);
     } else if (first || is_in_state(guest, "running") || is_in_state(guest, "paused")) {
-        (void)order(drain, "guest.shutdown", reference_to(guest), "force");
+        (void)order(drain, "guest.shutdown", json_incref(args), "force");
     }
 }
 
-/* All at once.  Counts in 'result' which guests of 'before' now run elsewhere. */
+static json_t *
+orders_here(const json_t *guests)
+{
+    json_t *orders = json_array(), *guest;
+    size_t i;
+    json_array_foreach(guests, i, guest)
+        if (runs_here(guest) && !json_array_has(orders, json_object_get(guest, "start_order")))
+            json_array_append(orders, json_object_get(guest, "start_order"));
+    return orders;
+}
+
+/* In reverse start order.  Counts in 'result' which guests of 'before' now run elsewhere. */
 static int
 shut_down(struct drain *drain, const json_t *before, json_t *result)
 {
     json_t *asked = json_object_get(result, "shut_down");
+    json_auto_t *all = NULL;
+    uint64_t began_ms = clock_now_ms(), total_ms = time_until(drain->stop_ms, SHUTDOWN_MS);
     size_t left = 0;
     for (; clock_now_ms() < drain->end_ms; clock_sleep_ms(POLL_MS)) {
         json_t *guests = list_guests(drain), *guest;
@@ -314,13 +331,16 @@ shut_down(struct drain *drain, const json_t *before, json_t *result)
         size_t i;
         if (!guests) /* no answer does not mean no guests */
             continue;
+        json_auto_t *running = orders_here(guests);
+        all = all ? all : json_incref(running);
         left = 0;
         json_array_foreach(guests, i, guest) {
             left += runs_here(guest);
-            if (runs_here(guest))
+            if (!runs_here(guest))
+                migrated += !is_off(guest) && is_among(before, guest) && !is_among(asked, guest);
+            else if (pace_may_shut_down(all, running, json_number(guest, "start_order"),
+                                        clock_now_ms() - began_ms, total_ms))
                 bring_down(drain, guest, asked);
-            else if (!is_off(guest) && is_among(before, guest) && !is_among(asked, guest))
-                migrated++;
         }
         json_decref(guests);
         json_object_set_new(result, "migrated", json_integer(migrated));
@@ -412,8 +432,9 @@ survey(const struct drain *drain, json_t *here)
         longest_ms = MAX_OF(longest_ms, ms);
         json_array_append_new(here, reference_to(guest));
     }
+    json_auto_t *orders = orders_here(guests);
     json_decref(guests);
-    return longest_ms + CANCEL_MS;
+    return longest_ms * MAX_OF(json_array_size(orders), (size_t)1) + CANCEL_MS;
 }
 
 static int
@@ -529,7 +550,7 @@ start_noted(const struct drain *drain, const json_t *guests, json_t *noted, json
                             "guest %s is not started: several guests have its UUID %s",
                             json_text(noted, "guest"), json_text(noted, "uuid"));
     if (error || strcmp(json_text(guest, "state"), "unknown") == 0 ||
-        json_is_true(json_object_get(guest, "stale")))
+        json_flag(guest, "awaits_turn") || json_is_true(json_object_get(guest, "stale")))
         return -EAGAIN;
     for (size_t i = 0; i < json_array_size(started); i++)
         if (has_same_uuid(json_array_get(started, i), guest))
@@ -579,6 +600,7 @@ undrain_host(struct drain *drain)
                                &drain->status))
             drain->status = NULL;
         json_t *guests = list_guests(drain);
+        in_service |= json_flag(drain->status, "maintenance_ordered");
         if (guests && !in_service)
             in_service = !call(drain, "host.maintenance",
                                json_pack("{s:s, s:b}", "host", drain->host.name, "on", false));

@@ -284,6 +284,8 @@ orphan_reason(const json_t *orphan)
 {
     if (json_is_true(json_object_get(orphan, "starting")))
         return "it is being started";
+    if (json_flag(orphan, "waits"))
+        return "it waits for its turn in the start order, or for the end of a cluster shutdown";
     const char *reason = rpc_args_text(orphan, "reason");
     return reason && reason[0] ? reason : "it will be started";
 }

@@ -38,7 +38,10 @@ show_guests(const json_t *guests, long long zero_ns)
             if (!first || strcmp(name, first) < 0)
                 first = name;
         times = json_object_get(left, first);
-        printf("  guest %s, to %s\n", first, json_text(times, "to"));
+        if (json_object_get(times, "to"))
+            printf("  guest %s, to %s\n", first, json_text(times, "to"));
+        else
+            printf("  guest %s: not restarted\n", first);
         show_times("    ", times, zero_ns);
         json_object_del(left, first);
     }

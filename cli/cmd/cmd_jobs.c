@@ -25,12 +25,22 @@ next_run_of(const json_t *job, char to[FIELDS_DATE_SIZE])
 }
 
 static void
+show_uncovered(const json_t *result)
+{
+    char names[8192];
+    if (json_number(result, "uncovered_total"))
+        printf("Guests without a backup job (%lld): %s\n", json_number(result, "uncovered_total"),
+               json_list(result, "uncovered", names, sizeof names));
+}
+
+static void
 show_list(const json_t *result)
 {
     const json_t *jobs = json_object_get(result, "jobs"), *job;
     size_t i;
     if (!json_array_size(jobs)) {
         printf("No jobs; see botella job create --help.\n");
+        show_uncovered(result);
         return;
     }
     struct table *table = table_new("JOB|SCHEDULE|NEXT RUN|LAST RUN|RESULT|TARGET");
@@ -45,6 +55,7 @@ show_list(const json_t *result)
                                                         : json_text(settings, "to"));
     }
     table_print(table);
+    show_uncovered(result);
 }
 
 static void

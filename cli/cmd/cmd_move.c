@@ -95,7 +95,9 @@ static void
 show_maintenance(const json_t *result)
 {
     const char *host = json_text(result, "host");
-    if (json_is_true(json_object_get(result, "on")))
+    if (json_flag(result, "pending"))
+        printf("Host %s cannot be reached. It will %senter maintenance when it reconnects.\n", host, json_flag(result, "on") ? "" : "not ");
+    else if (json_is_true(json_object_get(result, "on")))
         printf("Host %s is in maintenance: it accepts no guests until: botella host maintenance %s off\n"
                "Its running guests stay; to migrate them: botella evacuate %s\n", host, host, host);
     else

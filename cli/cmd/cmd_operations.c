@@ -95,6 +95,7 @@ const struct verb_code operations_codes[] = {
     { "host", "renew", .show = show_renewed },
     { "host", "drain", cmd_drain },
     { "host", "undrain", cmd_undrain },
+    { "cluster", "shutdown", cmd_cluster_shutdown },
     { NULL, "leave", cmd_leave },
     { NULL, "report", cmd_report },
     { 0 },

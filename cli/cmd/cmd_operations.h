@@ -7,6 +7,7 @@
 
 int cmd_drain(struct command *command);
 int cmd_undrain(struct command *command);
+int cmd_cluster_shutdown(struct command *command);
 int cmd_leave(struct command *command);
 
 /* Whether systemd runs below the command's root. */

@@ -66,7 +66,8 @@ show_plan(const json_t *result)
     if (down)
         printf("%zu guest%s could not be restarted.\n", down, down == 1 ? "" : "s");
     else
-        puts("Every guest listed with failover = restart can be restarted.");
+        puts("Every guest listed with failover = restart can be restarted.\n"
+             "Guests that are down now are not listed; see botella failover status.");
 }
 
 /* Fails unless the result is "ok". */

@@ -197,7 +197,15 @@ show_removed(const json_t *network)
            json_text(network, "zone"));
 }
 
+static void
+show_uplink(const json_t *result)
+{
+    printf("Zone %s: guests %s a host whose uplink is down.\n", json_text(result, "zone"),
+           json_says(result, "mode", "stay") ? "stay on" : "migrate off");
+}
+
 const struct verb_code zones_codes[] = {
+    { "zone", "uplink", .show = show_uplink },
     { "zone", "report", run_zone_report, show_report },
     { "zone", "check", run_zone_check, show_check },
     { "zone", "release", .show = show_release },

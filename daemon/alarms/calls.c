@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "daemon/alarms/seen.h"
 #include "daemon/gossip.h"
 #include "daemon/settings/settings.h"
 
@@ -15,7 +16,6 @@
 
 #define LIST_MAX 1000
 #define COMMENT_MAX 500
-#define ACKS "alarm-acks" /* settings, by ID: {user, time_ms, comment, hosts} */
 
 struct trial {
     struct rpc_request *request;
@@ -35,8 +35,8 @@ list_item(const struct alarms *alarms, const json_t *alarm)
     json_t *item = json_object();
     for (const char *const *key = keys; *key; key++)
         json_object_set(item, *key, json_object_get(alarm, *key));
-    const json_t *ack = settings_get(alarms->agent->settings, ACKS, json_str(alarm, "id"));
-    if (ack)
+    const json_t *ack = settings_get(alarms->agent->settings, ALARM_ACKS, json_str(alarm, "id"));
+    if (ack && !alarm_is_worse(alarm, ack))
         json_object_set_new(item, "acknowledged",
                             json_pack("{s:s, s:I, s:s}", "user", json_str(ack, "user"), "time_ms",
                                       json_number(ack, "time_ms"), "comment",
@@ -110,7 +110,10 @@ on_ack(struct rpc_request *request, json_t *args, void *data)
                                      (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS), "comment",
                                      json_str(args, "comment"), "hosts",
                                      json_deep_copy(json_object_get(alarm, "hosts")));
-        int error = settings_set(alarms->agent->settings, ACKS, id,
+        alarm_keep_extent(alarm, ack);
+        if (alarm_is_notice(alarm))
+            json_object_set_new(ack, "notice", json_true());
+        int error = settings_set(alarms->agent->settings, ALARM_ACKS, id,
                                  json_flag(args, "undo") ? NULL : json_incref(ack));
         if (error) {
             rpc_request_error(request, error, "cannot store it: %s", settings_strerror(error));
@@ -125,7 +128,7 @@ on_ack(struct rpc_request *request, json_t *args, void *data)
 void
 alarms_drop_acks(struct alarms *alarms, const json_t *away)
 {
-    json_auto_t *acks = settings_list(alarms->agent->settings, ACKS);
+    json_auto_t *acks = settings_list(alarms->agent->settings, ALARM_ACKS);
     const char *id;
     json_t *ack, *host;
     size_t i;
@@ -133,8 +136,8 @@ alarms_drop_acks(struct alarms *alarms, const json_t *away)
         bool may_last = json_object_get(alarms->seen, id);
         json_array_foreach(json_object_get(ack, "hosts"), i, host)
             may_last |= json_object_get(away, json_string_value(host)) != NULL;
-        if (!may_last)
-            (void)!settings_note(alarms->agent->settings, ACKS, id, NULL);
+        if (!may_last || alarm_is_worse(json_object_get(alarms->seen, id), ack))
+            (void)!settings_note(alarms->agent->settings, ALARM_ACKS, id, NULL);
     }
 }
 

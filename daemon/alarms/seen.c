@@ -2,6 +2,7 @@
 #include "daemon/alarms/seen.h"
 
 #include "base/rpc.h"
+#include "base/scope.h"
 #include "base/table.h"
 #include "daemon/alarms/legacy.h"
 
@@ -109,4 +110,53 @@ alarms_observe(json_t *seen, const json_t *reports, const struct alarm_time *tim
         if (!json_array_size(json_object_get(alarm, "hosts")) &&
             time->now_ms - json_number(alarm, "last_ms") >= time->delay_ms)
             json_object_del(seen, id);
+}
+
+/* Returns [LEVEL, GUEST...], or NULL. */
+static json_t *
+extent_of(const json_t *alarm)
+{
+    static const int percents[] = { 90, 95, 97, 99, 100 };
+    const struct notice_kind *kind = alarm_kind_find(rpc_args_text(alarm, "kind"));
+    const json_t *values = json_object_get(alarm, "values"), *subject;
+    json_int_t level = json_number(values, "count");
+    size_t i;
+    if (!kind || kind->severity == NOTICE_INFO ||
+        (!json_object_get(values, "count") && !json_object_get(values, "used_percent") &&
+         !(kind->subjects & NOTICE_VARYING)))
+        return NULL;
+    for (i = 0; i < ARRAY_SIZE(percents); i++)
+        level += json_number(values, "used_percent") >= percents[i];
+    json_t *extent = json_pack("[I]", level);
+    if (kind->subjects & NOTICE_VARYING && !alarm_is_notice(alarm))
+        json_array_foreach(json_object_get(alarm, "subjects"), i, subject)
+            json_array_append(extent, json_object_get(subject, "guest"));
+    return extent;
+}
+
+void
+alarm_keep_extent(const json_t *alarm, json_t *record)
+{
+    json_object_set_new(record, "extent", extent_of(alarm));
+}
+
+bool
+alarm_is_worse(const json_t *alarm, const json_t *record)
+{
+    const json_t *before = json_object_get(record, "extent");
+    json_auto_t *now = before ? extent_of(alarm) : NULL;
+    json_int_t level = json_integer_value(json_array_get(now, 0)),
+               was = json_integer_value(json_array_get(before, 0));
+    /* If only some guests were named, another may be named because one of those has recovered. */
+    bool may_move_up = level < was && was >= (json_int_t)json_array_size(before);
+    for (size_t i = 1; !may_move_up && i < json_array_size(now); i++)
+        if (!json_array_has(before, json_array_get(now, i)))
+            return true;
+    return level > was;
+}
+
+bool
+alarm_is_notice(const json_t *alarm)
+{
+    return json_says(alarm, "kind", alarm_kinds[ALARM_GUEST_RESTARTED].name);
 }

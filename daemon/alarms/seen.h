@@ -25,4 +25,14 @@ struct alarm_time {
 /* 'reports' is { HOST: REPORT }, see api/alarm.h.  Drops alarms that were absent for the delay. */
 void alarms_observe(json_t *seen, const json_t *reports, const struct alarm_time *time);
 
+#define ALARM_ACKS \
+    "alarm-acks" /* settings, by ID: {user, time_ms, comment, hosts, extent?, notice?} */
+
+/* Adds "extent" to 'record': how bad 'alarm' { kind, subjects, values } is, if that can change. */
+void alarm_keep_extent(const json_t *alarm, json_t *record);
+/* Whether it has since got a higher count, a fuller volume or another guest. */
+bool alarm_is_worse(const json_t *alarm, const json_t *record);
+/* Whether it tells of something past, and lasts until it is acknowledged. */
+bool alarm_is_notice(const json_t *alarm);
+
 #endif

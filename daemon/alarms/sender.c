@@ -353,7 +353,7 @@ observe(struct alarms *alarms, const struct inventory_table *table, json_t *away
         const char *name = roster->hosts[i].name;
         const struct inventory_host *host = inventory_table_host(table, name);
         json_t *texts = host && host->reachable ? host->reported.alarms : NULL;
-        if (texts)
+        if (json_is_array(texts)) /* a botellad that has just started knows none yet */
             json_object_set(reports, name, host->report);
         else
             json_object_set_new(away, name, json_true());

@@ -90,14 +90,25 @@ raise_alarm(json_t *state, const char *id, const json_t *alarm, size_t *used)
         link_entry(entry, id, alarm);
         *used += bytes_of(entry);
     }
+    if (entry && used && alarm_is_worse(alarm, entry)) {
+        *used -= bytes_of(entry);
+        set_bits(entry, "raised", 0);
+        alarm_keep_extent(alarm, entry);
+        if (*used < TOLD_BYTES_MAX)
+            json_object_set(entry, "text", json_object_get(alarm, "text"));
+        *used += bytes_of(entry);
+    }
     if (entry)
         return true;
     entry = json_pack("{s:s, s:O, s:O*, s:I, s:i, s:i}", "text", json_text(alarm, "text"), "hosts",
                       json_object_get(alarm, "hosts"), "host", json_object_get(alarm, "host"),
                       "raised_ms", json_number(alarm, "since_ms"), "raised", 0, "cleared", 0);
     link_entry(entry, id, alarm);
+    alarm_keep_extent(alarm, entry);
     size_t needed = bytes_of(entry) + ALARM_ID_SIZE + 4;
-    if (used && !make_room(state, needed, used)) {
+    /* Notices that nobody acknowledges must leave room for what is broken now. */
+    if (used &&
+        !make_room(state, needed + (alarm_is_notice(alarm) ? TOLD_BYTES_MAX / 2 : 0), used)) {
         json_decref(entry);
         return false;
     }
@@ -175,8 +186,10 @@ void
 told_confirm(json_t *state, unsigned channel, const json_t *notice)
 {
     json_t *entry = json_object_get(state, json_str(notice, "id"));
+    bool is_current = json_says(notice, "text",
+                                json_text(entry, "text")); /* else it got worse meanwhile */
     if (json_says(notice, "state", "raised"))
-        set_bits(entry, "raised", bits(entry, "raised") | channel);
+        set_bits(entry, "raised", bits(entry, "raised") | (is_current ? channel : 0));
     else if (has_cleared(entry))
         set_bits(entry, "cleared", bits(entry, "cleared") | channel);
     else /* it came back while the notice was being sent */

@@ -2,10 +2,11 @@
 /*
  * Which channel has been told of which alarm.  No I/O, no clock.  The state is an object
  *
- *      ID: { text, hosts, host?, raised_ms, cleared_ms?, raised, cleared, kind?, alarm? }
+ *      ID: { text, hosts, host?, raised_ms, cleared_ms?, raised, cleared, kind?, alarm?, extent? }
  *
  * 'raised' and 'cleared' have a bit for each channel that has been told so.  An entry stays until
- * all channels know that it has cleared, so a channel that was down catches up.
+ * all channels know that it has cleared, so a channel that was down catches up.  An alarm that gets
+ * worse is raised again.
  *
  * An alarm that is raised under its legacy ID (legacy.h) clears under it; 'alarm' is its own ID.
  *

@@ -305,7 +305,7 @@ advice_on_plan(struct rpc_request *request, json_t *args, void *data)
 {
     struct balancer *balancer = data;
     const char *zone = rpc_args_text(args, "zone");
-    if (zone && !policy_check_zone(balancer->agent, request, zone))
+    if (zone && !zones_check_name(balancer->agent, request, zone))
         return;
     json_auto_t *zones = zone ? json_pack("[s]", zone) : reached_zones(balancer->agent);
     int error = advice_make(balancer, zones, SURVEY_SHOW, on_planned, request);

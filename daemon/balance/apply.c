@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/table.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/zones/zones.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -279,7 +280,7 @@ apply_on_call(struct rpc_request *request, json_t *args, void *data)
 {
     struct balancer *balancer = data;
     const char *zone = json_text(args, "zone");
-    if (!policy_check_zone(balancer->agent, request, zone))
+    if (!zones_check_name(balancer->agent, request, zone))
         return;
     for (const struct applying *other = balancer->applyings; other; other = other->next)
         if (strcmp(other->zone, zone) == 0) {

@@ -59,24 +59,6 @@ policy_zone_of(struct agent *agent, const char *host)
     return zones_served(agent, host, zones) ? zones[0] : "";
 }
 
-bool
-policy_check_zone(struct agent *agent, struct rpc_request *request, const char *zone)
-{
-    const struct roster *roster = agent->host.roster;
-    bool exists = false;
-    char why[400];
-    for (unsigned i = 0; i < roster->host_count; i++)
-        exists = exists || roster_zones_have(&roster->hosts[i].zones, zone);
-    if (!exists)
-        rpc_request_error(request, -ENOENT, "there is no zone %.64s; see botella zone ls", zone);
-    else if (!zones_reaches(agent, agent->host.name, zone) &&
-             zones_check_manager(agent, why, sizeof why))
-        rpc_request_error(request, BOT_EZONE, "%s", why);
-    else
-        return true;
-    return false;
-}
-
 void
 policy_on_set(struct rpc_request *request, json_t *args, void *data)
 {
@@ -95,7 +77,7 @@ policy_on_set(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -EINVAL, "--window takes a time from 10s to 1h, such as 5min");
         return;
     }
-    if (!policy_check_zone(agent, request, zone))
+    if (!zones_check_name(agent, request, zone))
         return;
     if (zones_check_manager(agent, why, sizeof why)) {
         rpc_request_error(request, BOT_EZONE, "%s", why);

@@ -49,8 +49,6 @@ const char *policy_mode_name(enum balance_mode mode);
 uint64_t policy_window_ms(const struct agent *agent, const char *zone);
 /* The zone that balances the guests of 'host' whose volume has none; "" for an unknown host. */
 const char *policy_zone_of(struct agent *agent, const char *host);
-/* Returns false after answering 'request' if this host does not know or reach 'zone'. */
-bool policy_check_zone(struct agent *agent, struct rpc_request *request, const char *zone);
 void policy_on_set(struct rpc_request *request, json_t *args, void *balancer);
 
 /* --- gauges.c: the load of this host's guests ------------------------------------------------- */

@@ -349,6 +349,9 @@ route_host(struct routing *routing, const char *host)
         refuse(routing, -ENOENT, "there is no host %.64s in the cluster", host);
     else if (routing->hops && strcmp(host, routing->agent->host.name) != 0)
         refuse(routing, BOT_EREFUSED, "this is host %s, not %s", routing->agent->host.name, host);
+    else if (routing->verb->flags & API_ANY_HOST &&
+             (!agent_is_connected(routing->agent, host) || agent_is_silent(routing->agent, host)))
+        send_to(routing, NULL);
     else
         send_to(routing, host);
 }

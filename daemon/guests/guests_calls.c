@@ -6,7 +6,9 @@
 
 #include "base/scope.h"
 #include "daemon/dispatch/dispatch.h"
+#include "daemon/inventory/inventory.h"
 #include "daemon/plan/standby.h"
+#include "daemon/settings/settings.h"
 #include "hypervisor/guest_rpc.h"
 #include "migrate/failover.h"
 #include "migrate/history.h"
@@ -14,6 +16,8 @@
 
 #include <errno.h>
 #include <string.h>
+
+#define ORDERS "maintenance-orders"     /* settings: { HOST UUID: true } */
 
 /* host.plan: where the guests of this host would go. */
 static void
@@ -42,11 +46,52 @@ guests_set_maintenance(struct guests *guests, struct rpc_request *request, bool 
         rpc_request_error(request, error, "%s cannot be %s: %s", guests->maintenance.path, on ? "written" : "removed", bot_strerror(error));
         return false;
     }
+    guests->maintenance_ordered &= on;
     if (!on)
         guests_start_waiting(guests);
     if (on != was)
         agent_event(guests->agent, EVENT_HOST_MAINTENANCE, notice_values("on", on));
     return true;
+}
+
+static void
+on_order(void *data, const char *section, const char *uuid, json_t *order)
+{
+    struct guests *guests = data;
+    (void)section;
+    if (!order || strcmp(uuid, guests->agent->host.uuid) != 0 || guests->maintenance_ordered || maintenance_set(&guests->maintenance, true))
+        return;
+    guests->maintenance_ordered = true;
+    agent_event(guests->agent, EVENT_HOST_MAINTENANCE, notice_values("on", (bool)true));
+}
+
+void
+guests_follow_orders(struct guests *guests)
+{
+    struct agent *agent = guests->agent;
+    for (unsigned i = 0; agent->settings && i < agent->host.roster->host_count; i++) {
+        const struct roster_host *host = &agent->host.roster->hosts[i];
+        const struct inventory_host *known = inventory_table_host(inventory_known(agent->inventory), host->name);
+        json_t *order = settings_get(agent->settings, ORDERS, host->uuid);
+        if (order && known && known->reachable && json_flag(known->report, "maintenance_ordered"))
+            (void)!settings_note(agent->settings, ORDERS, host->uuid, NULL);
+        else
+            on_order(guests, ORDERS, host->uuid, order);
+    }
+}
+
+/* For a host that cannot be reached. */
+static void
+order_maintenance(struct agent *agent, struct rpc_request *request, const struct roster_host *host, bool on)
+{
+    bool was = agent->settings && settings_get(agent->settings, ORDERS, host->uuid);
+    int error;
+    if (!agent->settings || (!on && !was))
+        rpc_request_error(request, -ENOTCONN, "host %s cannot be reached; try again when it is up", host->name);
+    else if ((error = settings_set(agent->settings, ORDERS, host->uuid, on ? json_true() : NULL)))
+        rpc_request_error(request, error, "host %s cannot be reached, and the order cannot be stored: %s", host->name, settings_strerror(error));
+    else
+        rpc_request_result(request, json_pack("{s:s, s:b, s:b, s:b}", "host", host->name, "on", on, "was", was, "pending", true));
 }
 
 /* host.maintenance {host, on}. */
@@ -55,7 +100,10 @@ on_maintenance(struct rpc_request *request, json_t *args, void *data)
 {
     struct guests *guests = data;
     bool on = json_is_true(json_object_get(args, "on")), was = maintenance_is_on(&guests->maintenance);
-    if (guests_set_maintenance(guests, request, on))
+    const struct roster_host *host = roster_find(guests->agent->host.roster, json_str(args, "host"));
+    if (host && host != guests->agent->host.self)
+        order_maintenance(guests->agent, request, host, on);
+    else if (guests_set_maintenance(guests, request, on))
         rpc_request_result(request, json_pack("{s:s, s:b, s:b}", "host", guests->agent->host.name, "on", on, "was", was));
 }
 
@@ -149,6 +197,8 @@ guests_add_verbs(struct guests *guests)
         error = dispatch_add_merged(agent->dispatcher, "failover.history", on_failover_history, guests, merge_histories);
     if (!error)
         error = dispatch_add_merged(agent->dispatcher, "host.release", on_release, guests, merge_releases);
+    if (!error && agent->settings)
+        error = settings_watch(agent->settings, ORDERS, on_order, guests);
     if (!error)
         error = migrations_add_peer_verbs(guests->migrations, agent->peer_verbs);
     return error ? error : failover_add_peer_verbs(guests->failover, agent->peer_verbs);

@@ -6,14 +6,18 @@
  */
 #include "daemon/guests/guests_private.h"
 
+#include "base/clock.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/inventory/inventory.h"
 #include "daemon/snapshots/snapshots.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define DISMISS_MS 3000 /* for each host to see it at a tick */
 
 struct down {
     struct guests *guests;
@@ -94,6 +98,23 @@ set_unwanted(struct down *down)
         on_unwanted(down, &(struct rpc_answer){ error, "its volume does not respond", NULL });
 }
 
+/* Has all hosts drop their automatic start of the guest, or its failure.  Returns whether any had
+ * one. */
+static bool
+dismiss(const struct down *down)
+{
+    const struct inventory_table *table = inventory_table(down->guests->agent->inventory);
+    const struct inventory_entry *entry = inventory_table_find(table, down->volume, down->guest);
+    char key[INVENTORY_KEY_SIZE];
+    if (!entry ||
+        !(inventory_down(table, entry, "failed") || inventory_down(table, entry, "pending") ||
+          run_record_is_failure(entry->guest.record.by)))
+        return false;
+    json_object_set_new(down->guests->dismissed, inventory_key(entry, key),
+                        json_integer((json_int_t)clock_now_ms() + DISMISS_MS));
+    return true;
+}
+
 static void
 on_record(void *data, const struct rpc_answer *answer)
 {
@@ -103,6 +124,7 @@ on_record(void *data, const struct rpc_answer *answer)
     bool stops = strcmp(verb, "guest.stop") == 0 || strcmp(verb, "guest.shutdown") == 0;
     if (stops && stop_if_starting(down))
         return;
+    bool was_pending = stops && dismiss(down);
     if (!json_is_true(json_object_get(owner, "alive")))
         owner = json_object_get(answer->result, "other"); /* its source died in a hand-over */
     if (answer->error && answer->error != -ENOENT) {
@@ -112,8 +134,13 @@ on_record(void *data, const struct rpc_answer *answer)
                !json_is_true(json_object_get(answer->result, "mine"))) {
         rpc_request_error(down->request, -EBUSY, "host %s has just taken guest %s; try again",
                           json_text(owner, "host"), down->guest);
-    } else if (stops && json_says(answer->result, "wanted", "running")) {
+    } else if (stops &&
+               ((was_pending && !answer->error) || json_says(answer->result, "wanted", "running") ||
+                run_record_is_failure(json_str(answer->result, "wanted_by")))) {
         set_unwanted(down);
+        return;
+    } else if (was_pending) {
+        on_unwanted(down, &(struct rpc_answer){ 0 });
         return;
     } else if (strcmp(verb, "guest.resume") == 0) {
         snapshots_resume(down->guests->agent, down->request, down->args, down->volume);

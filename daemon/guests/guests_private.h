@@ -23,6 +23,9 @@ struct guests {
     struct plan *plan;                  /* plan/plan.h */
     bool memory_is_set;                 /* by `host capacity` */
     bool may_overcommit;                /* plan/capacity.h */
+    bool shutting_down;                 /* operations/shutdown.c */
+    bool maintenance_ordered;           /* while this host was down */
+    json_t *dismissed;                  /* guests_down.c: { inventory key: until when that is reported } */
     bool rehearsing;                    /* plan/rehearse.h */
     struct guests_watch *watch;
     struct guests_qemu *qemu;
@@ -52,6 +55,9 @@ void guests_close_moves(struct guests *guests);
 void guests_close_evacuation(struct guests *guests);
 /* Returns false if it has failed, and has answered 'request'. */
 bool guests_set_maintenance(struct guests *guests, struct rpc_request *request, bool on);
+
+/* Enters the maintenance that was ordered while this host was down, and removes the orders that are carried out. */
+void guests_follow_orders(struct guests *guests);
 
 /* guests_report.c: the hooks 'report' and 'inventory' of the part, and what follows a change of a guest's state. */
 void guests_add_report(void *guests, json_t *report);

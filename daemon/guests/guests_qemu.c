@@ -9,6 +9,7 @@
 #include "base/worker.h"
 #include "daemon/guests/zone_hardware.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/plan/fit.h"
 #include "hypervisor/files/guest_nvram.h"
 #include "hypervisor/host/hugepages.h"
 #include "hypervisor/qemu/qemu.h"
@@ -39,6 +40,7 @@ struct guests_qemu {
     struct worker *worker; /* during an attempt */
     uint64_t due_ms;
     unsigned delay_ms;
+    bool is_replaced; /* the program has changed since the last attempt began */
 };
 
 /* --- an attempt ------------------------------------------------------------------------------- */
@@ -222,16 +224,28 @@ lacks_something(const struct guests_qemu *qemu)
 }
 
 void
+guests_qemu_replaced(struct guests_qemu *qemu)
+{
+    qemu->is_replaced = true;
+    fit_forget_cpus(qemu->guests->fit);
+}
+
+void
 guests_qemu_tick(struct guests_qemu *qemu)
 {
     if (qemu->finished)
         end_attempt(qemu);
-    if (qemu->worker || clock_now_ms() < qemu->due_ms || !lacks_something(qemu))
+    if (qemu->worker ||
+        (!qemu->is_replaced && (clock_now_ms() < qemu->due_ms || !lacks_something(qemu))))
         return;
     struct survey *survey = malloc(sizeof *survey);
     if (!survey)
         return;
     *survey = qemu->known;
+    if (qemu->is_replaced) {
+        survey->facts.machine_q35[0] = '\0';
+        survey->has_offered = qemu->is_replaced = false;
+    }
     if (!worker_open(qemu->guests->agent->loop, &qemu->worker) &&
         !worker_submit(qemu->worker, attempt, attempted, drop, survey))
         return;

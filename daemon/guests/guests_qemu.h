@@ -21,4 +21,7 @@ int guests_qemu_can_run(const struct guests_qemu *qemu, const struct guest_conf 
                         size_t why_size) BOT_CHECK_RESULT;
 void guests_qemu_alarms(const struct guests_qemu *qemu, json_t *status);
 
+/* Another QEMU has been installed: it is queried anew. */
+void guests_qemu_replaced(struct guests_qemu *qemu);
+
 #endif

@@ -2,7 +2,9 @@
 /* Between this host's guests and the inventory. */
 #include "daemon/guests/guests_private.h"
 
+#include "base/clock.h"
 #include "base/table.h"
+#include "daemon/health/compare.h"
 #include "daemon/inventory/inventory.h"
 #include "hypervisor/guest_rpc.h"
 #include "migrate/failover.h"
@@ -14,6 +16,7 @@ struct reporting {
     struct guests *guests;
     json_t *running;
     uint64_t used_bytes;
+    json_t *report;
 };
 
 struct tidying {
@@ -38,18 +41,47 @@ report_guest(void *arg, struct guest *guest)
 {
     struct reporting *reporting = arg;
     char key[INVENTORY_KEY_SIZE];
-    if (guest_machine(guest)->state == GUEST_STOPPED)
-        return;
     const struct volume *volume = guests_volume_of(reporting->guests, guest);
-    json_t *told = volume ? guest_to_json(guest, false) : NULL;
+    if (!volume)
+        return;
+    snprintf(key, sizeof key, "%s/%s", volume->uuid, guest_name(guest));
+    if (guest_autostart_is_pending(guest))
+        inventory_report_down(reporting->report, key, "pending", json_true());
+    if (guest_autostart_failure(guest)) {
+        inventory_report_down(reporting->report, key, "failed", json_true());
+        inventory_report_down(reporting->report, key, "why",
+                              rpc_json_text(guest_autostart_failure(guest)));
+    }
+    json_t *told = guest_machine(guest)->state == GUEST_STOPPED ? NULL
+                                                                : guest_to_json(guest, false);
     if (!told)
         return;
+    if (guest_is_hung(guest))
+        json_object_set_new(told, "hung", json_true());
     json_object_del(told, "name");
     json_object_del(told, "volume");
     if (!guest_is_down(guest))
         reporting->used_bytes += (uint64_t)json_number(told, "memory_bytes");
-    snprintf(key, sizeof key, "%s/%s", volume->uuid, guest_name(guest));
     json_object_set_new(reporting->running, key, told);
+}
+
+static void
+report_orphans(const struct guests *guests, json_t *report)
+{
+    json_auto_t *orphans = failover_orphans(guests->failover);
+    char key[INVENTORY_KEY_SIZE];
+    const json_t *orphan;
+    size_t i;
+    json_array_foreach(orphans, i, orphan) {
+        const char *volume = json_str(orphan, "volume"), *reason = json_str(orphan, "reason");
+        snprintf(key, sizeof key, "%s/%s", volume, json_str(orphan, "guest"));
+        if (i >= COMPARE_GUESTS_MAX || !volumes_find(guests->agent->volumes, volume))
+            continue;
+        if (*reason)
+            inventory_report_down(report, key, "why", json_string(reason));
+        if (json_flag(orphan, "waits"))
+            inventory_report_down(report, key, "waits", json_true());
+    }
 }
 
 void
@@ -57,12 +89,23 @@ guests_add_report(void *self, json_t *report)
 {
     struct guests *guests = self;
     const struct roster *roster = guests->agent->host.roster;
-    struct reporting reporting = { guests, json_object(), 0 };
+    struct reporting reporting = { guests, json_object(), 0, report };
     json_t *quarantined = json_array();
     guest_host_each(guests->host, report_guest, &reporting);
     for (unsigned i = 0; i < roster->host_count; i++)
         if (failover_quarantined_ns(guests->failover, roster->hosts[i].name))
             json_array_append_new(quarantined, json_string(roster->hosts[i].name));
+    report_orphans(guests, report);
+    const char *key;
+    json_t *until;
+    void *next;
+    json_object_foreach_safe(guests->dismissed, next, key, until)
+        if ((json_int_t)clock_now_ms() < json_integer_value(until))
+            inventory_report_down(report, key, "dismissed", json_true());
+        else
+            json_object_del(guests->dismissed, key);
+    json_object_set_new(report, "shutting_down", json_boolean(guests->shutting_down));
+    json_object_set_new(report, "maintenance_ordered", json_boolean(guests->maintenance_ordered));
     json_object_set_new(report, "guests", reporting.running);
     json_object_set_new(report, "used_bytes", json_integer((json_int_t)reporting.used_bytes));
     json_object_set_new(report, "quarantined", quarantined);
@@ -90,18 +133,22 @@ tidy_guest(void *arg, struct guest *guest)
     const struct tidying *tidying = arg;
     const json_t *migration;
     size_t i;
+    const struct volume *volume = guests_volume_of(tidying->guests, guest);
+    const struct inventory_entry *entry =
+        volume ? inventory_table_find(tidying->table, volume->uuid, guest_name(guest)) : NULL;
+    bool dismissed = entry && inventory_down(tidying->table, entry, "dismissed");
+    if (dismissed)
+        guest_autostart_dismiss(guest);
     if (!guest_is_idle(guest))
         return;
     json_array_foreach(tidying->migrations, i, migration)
         if (json_says(migration, "guest", guest_name(guest)))
             return; /* it may yet be started from the definition that came with it */
-    const struct volume *volume = guests_volume_of(tidying->guests, guest);
-    const struct inventory_entry *entry =
-        volume ? inventory_table_find(tidying->table, volume->uuid, guest_name(guest)) : NULL;
     bool outdated = entry && entry->version &&
                     (!inventory_shows(tidying->table, entry) ||
                      inventory_owner(tidying->table, entry));
-    if (outdated || (guest_machine(guest)->state == GUEST_STOPPED && !guest_why(guest)[0]))
+    if (outdated || dismissed ||
+        (guest_machine(guest)->state == GUEST_STOPPED && !guest_why(guest)[0]))
         guest_forget(guest);
 }
 

@@ -35,23 +35,6 @@ guests_subject(const struct agent *agent, const struct guest *guest)
     return inventory_subject(inventory_known(agent->inventory), guest_volume(guest), guest_name(guest));
 }
 
-struct walk {
-    const struct agent *agent;
-    json_t *status;
-};
-
-static void
-alarm_guest(void *arg, struct guest *guest)
-{
-    const struct walk *walk = arg;
-    const char *cause = guests_pause_cause(guest);
-    if (cause)
-        alarm_raise(walk->status, ALARM_GUEST_PAUSED, guests_subject(walk->agent, guest),
-                    "cause", cause);
-    if (guest_machine(guest)->state == GUEST_CRASHED)
-        alarm_raise(walk->status, ALARM_GUEST_CRASHED, guests_subject(walk->agent, guest));
-}
-
 /* What is wrong, since when, and the way back. */
 static void
 add_alarms(struct guests *guests, json_t *status)
@@ -68,21 +51,6 @@ add_alarms(struct guests *guests, json_t *status)
         if (json_is_true(json_object_get(host, "quarantined")))
             alarm_raise(status, ALARM_HOST_QUARANTINED, NULL, "which", json_text(host, "host"),
                         "age_ms", json_number(host, "quarantined_ms"));
-}
-
-/* Guests that stay down though they are wanted. */
-static void
-alarm_orphans(const struct inventory_table *table, json_t *status, const json_t *orphans)
-{
-    const json_t *orphan;
-    size_t i;
-    json_array_foreach(orphans, i, orphan) {
-        const char *reason = rpc_args_text(orphan, "reason");
-        if (reason && reason[0] && !json_is_true(json_object_get(orphan, "starting")))
-            alarm_raise(status, ALARM_GUEST_DOWN,
-                        inventory_subject(table, json_text(orphan, "volume"), json_text(orphan, "guest")),
-                        "why", reason);
-    }
 }
 
 static json_t *
@@ -122,6 +90,8 @@ add_maintenance(const struct guests *guests, json_t *status)
     json_array_foreach(json_object_get(status, "hosts"), i, host)
         if (json_is_true(json_object_get(host, "self")))
             json_object_set_new(host, "maintenance", json_boolean(on));
+    if (guests->maintenance_ordered)
+        json_object_set_new(status, "maintenance_ordered", json_true());
     if (on)
         alarm_raise(status, ALARM_HOST_MAINTENANCE, NULL, "which", guests->agent->host.name,
                     "age_ms", maintenance_age_ms(&guests->maintenance));
@@ -152,14 +122,12 @@ guests_add_status(void *self, json_t *status)
     json_object_set_new(json_object_get(status, "failover"), "prestart", standby_status(guests));
     const struct inventory_table *table = inventory_known(guests->agent->inventory);
     update_maintenance(table, status);
-    alarm_orphans(table, status, orphans);
     alarm_unseen(table, status, unseen);
     plan_add_alarms(guests->plan, status);
     capacity_add_alarm(guests, 0, status);
     net_lease_status(guests->net_lease, status);
     if (!failover_is_armed(guests->failover))
         alarm_raise(status, ALARM_FAILOVER_DISARMED, NULL);
-    guest_host_each(guests->host, alarm_guest, &(struct walk){ guests->agent, status });
     guests_watch_alarms(guests->watch, guests->agent, status);
     guests_identity_alarms(guests, status);
     guests_qemu_alarms(guests->qemu, status);

@@ -10,6 +10,8 @@
  */
 #include "base/table.h"
 #include "daemon/dispatch/dispatch.h"
+#include "daemon/health/restarts.h"
+#include "daemon/inventory/witness.h"
 #include "daemon/parts.h"
 
 #include "daemon/bin/part_bin.h"
@@ -20,6 +22,7 @@
 #include "daemon/guests/net_lease.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/plan/plan.h"
+#include "daemon/settings/settings.h"
 #include "daemon/sites/sites.h"
 #include "daemon/storage/rejoin.h"
 #include "daemon/zones/zones.h"
@@ -86,7 +89,7 @@ static bool
 in_maintenance(void *context)
 {
     const struct guests *guests = context;
-    return maintenance_is_on(&guests->maintenance);
+    return maintenance_is_on(&guests->maintenance) || guests->shutting_down;
 }
 
 static bool
@@ -211,7 +214,26 @@ closed(void *context, char *why, size_t why_size)
     const struct guests *guests = context;
     const char *self = guests->agent->host.name;
     snprintf(why, why_size, "host %s is in maintenance; to let it accept guests again: botella host maintenance %s off", self, self);
-    return maintenance_is_on(&guests->maintenance);
+    if (guests->shutting_down)
+        snprintf(why, why_size, "the cluster is shutting down; to end that: botella cluster shutdown --cancel");
+    return in_maintenance(context);
+}
+
+static bool
+must_wait(void *context, const char *mount_point, const char *name)
+{
+    const struct guests *guests = context;
+    const struct volume *volume = guests->agent->volumes ? volumes_find(guests->agent->volumes, mount_point) : NULL;
+    return guests->shutting_down || (volume && inventory_awaits(guests->agent->inventory, volume->uuid, name));
+}
+
+static bool
+is_cold(void *context, const char *mount_point, const char *name)
+{
+    const struct agent *agent = ((const struct guests *)context)->agent;
+    const struct volume *volume = agent->volumes ? volumes_find(agent->volumes, mount_point) : NULL;
+    const struct inventory_table *table = inventory_known(agent->inventory);
+    return volume && witness_is_cold(table, inventory_table_find(table, volume->uuid, name));
 }
 
 static void
@@ -320,6 +342,7 @@ static const struct guest_host_ops guest_ops = {
     .may_start = may_start, .changed = changed, .crashed = crashed, .vm_event = vm_event_seen,
     .elsewhere = guests_not_running, .is_unique = guests_identity_check, .has_room = fit_has_room, .zone = guests_zone,
     .network = find_network, .confine = confine, .survey = survey, .deleted = deleted,
+    .restarted = restarts_note, .must_wait = must_wait, .is_cold = is_cold,
 };
 
 static struct rpc_conn *
@@ -514,6 +537,8 @@ close_part(void *self)
 {
     struct guests *guests = self;
     /* First those who would act stop; then what they have asked for ends, which calls them back; then they go. */
+    if (guests->agent->settings)
+        settings_unwatch(guests->agent->settings, guests);
     fit_stop(guests->fit);
     migrations_stop(guests->migrations);
     failover_stop(guests->failover);
@@ -533,6 +558,7 @@ close_part(void *self)
     rejoin_close(guests->rejoin);
     net_lease_close(guests->net_lease);
     guests_qemu_close(guests->qemu);
+    json_decref(guests->dismissed);
     free(guests);
 }
 
@@ -603,6 +629,7 @@ open_part(struct agent *agent, void **ret_self)
     if (!guests)
         return -ENOMEM;
     guests->agent = agent;
+    guests->dismissed = json_object();
     maintenance_open(&guests->maintenance, agent->host.state_dir);
     int error = net_lease_open(agent, &guests->net_lease);
     if (!error)
@@ -664,6 +691,7 @@ on_inventory(void *self, const struct inventory_table *table)
 {
     struct guests *guests = self;
     guests_tidy(guests, table);
+    guests_follow_orders(guests);
     guests_qemu_tick(guests->qemu);
     plan_tick(guests->plan, table);
     size_t running = 0;

@@ -13,6 +13,7 @@
 #include "daemon/settings/settings.h"
 #include "daemon/storage/zone_mounts.h"
 #include "daemon/zones/zones.h"
+#include "hypervisor/run_record.h"
 
 #include <errno.h>
 #include <string.h>
@@ -82,7 +83,7 @@ note(struct catalog *catalog, json_t *object, const char *key, json_t *value)
 }
 
 static void
-note_volumes(struct catalog *catalog, const struct inventory_host *host)
+note_volumes(struct catalog *catalog, const struct inventory_host *host, const char *self)
 {
     host_report_foreach_volume(host->reported, told) {
         const char *uuid = told->uuid;
@@ -95,6 +96,8 @@ note_volumes(struct catalog *catalog, const struct inventory_host *host)
         json_t *volume = json_object_get(catalog->volumes, uuid);
         json_auto_t *label = json_string(told->label), *zone = json_string(told->zone);
         note(catalog, volume, "label", label);
+        json_auto_t *mount_point = strcmp(host->name, self) ? NULL : json_string(told->mount_point);
+        note(catalog, volume, "mount_point", mount_point);
         if (told->zone[0] != ZONES_DISPUTED)
             note(catalog, volume, "zone", zone);
     }
@@ -107,6 +110,14 @@ note_guest(struct catalog *catalog, const struct inventory_entry *entry)
     json_t *guests = json_object_get(json_object_get(catalog->volumes, entry->volume), "guests");
     json_auto_t *guest = json_pack("{s:s, s:s*}", "uuid", entry->guest.uuid, "tags",
                                    entry->guest.tags);
+    const struct guest_facts *facts = &entry->guest;
+    json_object_set(guest, "order", json_object_get(facts->placement, "order"));
+    json_object_set(guest, "delay_ms", json_object_get(facts->placement, "delay_ms"));
+    if (facts->starts_itself)
+        json_object_set_new(guest, "auto", json_true());
+    if (run_record_is_parked(facts->record.by) || !strcmp(facts->record.by, RUN_RECORD_DRAINED) ||
+        (!strcmp(facts->record.wanted, "running") && json_flag(facts->placement, "restart")))
+        json_object_set_new(guest, "expected", json_true());
     if (entry->facts)
         note(catalog, guests, entry->name, guest);
     else
@@ -120,7 +131,7 @@ note_table(struct inventory *inventory)
     struct catalog *catalog = inventory->catalog;
     const struct inventory_table *table = &inventory->table;
     for (size_t i = 0; i < table->host_count; i++)
-        note_volumes(catalog, &table->hosts[i]);
+        note_volumes(catalog, &table->hosts[i], table->self);
     for (size_t i = 0; catalog->changes != table->changes && i < table->count; i++)
         if (table->entries[i]->change > catalog->changes)
             note_guest(catalog, table->entries[i]);
@@ -172,6 +183,29 @@ prune(struct inventory *inventory, const char *uuid, json_t *guests)
             inventory->catalog->dirty |= json_object_del(guests, name) == 0;
 }
 
+/* The guests of a volume that has failed to mount since the boot are listed, as unknown. */
+static void
+recall(struct inventory_table *table, const char *uuid, json_t *guests)
+{
+    const struct reported_volume *own =
+        inventory_host_volume(inventory_table_host(table, table->self), uuid);
+    const char *name;
+    json_t *guest;
+    json_object_foreach(own && own->lost ? guests : NULL, name, guest) {
+        struct inventory_entry *entry = inventory_table_get(table, uuid, name);
+        if (entry && !entry->version) {
+            entry->unread = true;
+            entry->due = INVENTORY_DUE_LATER;
+        }
+    }
+}
+
+json_t *
+catalog_seen(const struct inventory *inventory)
+{
+    return inventory->catalog->volumes;
+}
+
 void
 catalog_tick(struct inventory *inventory)
 {
@@ -186,6 +220,8 @@ catalog_tick(struct inventory *inventory)
             prune(inventory, uuid, json_object_get(volume, "guests"));
         } else if (is_forgotten(entered(inventory->agent, uuid))) {
             catalog->dirty |= json_object_del(catalog->volumes, uuid) == 0;
+        } else {
+            recall(&inventory->table, uuid, json_object_get(volume, "guests"));
         }
     }
     save(catalog);

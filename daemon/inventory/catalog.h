@@ -4,9 +4,10 @@
  *
  * Managers enter each volume that some host mounts in the cluster settings, as { zone, label }.  It
  * stays until `volume forget` makes that { zone, forgotten }.  Each host also keeps what it has
- * seen itself in catalog.json, which only serves to name what is missing:
+ * seen itself in catalog.json, which serves to name and await what is missing:
  *
- *      { version: 1, volumes: { UUID: { label, zone, guests: { NAME: { uuid, tags } } } } }
+ *      { version: 1, volumes: { UUID: { label, zone, guests: { NAME: GUEST }, mount_point? } } }
+ *      GUEST: { uuid, tags, order, delay_ms, expected?, auto? }; see start_order.h
  */
 #ifndef BOTELLA_DAEMON_INVENTORY_CATALOG_H
 #define BOTELLA_DAEMON_INVENTORY_CATALOG_H
@@ -21,6 +22,9 @@ json_t *catalog_view(struct inventory *inventory, const json_t *checks);
 
 /* Returns { UUID: { label?, zone, guests? } } of the volumes that are not retired. */
 json_t *catalog_volumes(struct inventory *inventory);
+
+/* Returns the volumes of catalog.json, borrowed. */
+json_t *catalog_seen(const struct inventory *inventory);
 
 /* Has 'changed' (NULL: nothing) called after the facts of guests have changed. */
 void catalog_watch(struct inventory *inventory, void (*changed)(void *arg, const json_t *names),

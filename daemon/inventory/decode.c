@@ -41,6 +41,9 @@ host_report_decode(const json_t *json, struct host_report *ret_report)
         .serving = rpc_args_text(json, "serving"),
         .volumes = calloc(json_object_size(volumes) + 1, sizeof *ret_report->volumes),
         .guests = json_object_get(json, "guests"),
+        .down = json_object_get(json, "down"),
+        .uplinks = json_object_get(json, "uplinks"),
+        .shutting_down = json_flag(json, "shutting_down"),
         .restarting = json_object_get(json, "restarting"),
         .quarantined = json_object_get(json, "quarantined"),
         .alarms = json_object_get(json, "alarms"),
@@ -72,6 +75,8 @@ guest_facts_decode(const json_t *json)
         .record.phase = rpc_args_text(record, "phase"),
         .record.owner = rpc_args_text(record, "owner"),
         .record.wanted = json_str(record, "wanted"),
+        .record.by = json_str(record, "by"),
+        .starts_itself = json_flag(json, "auto"),
         .record.alive = json_flag(record, "alive"),
     };
 }

@@ -21,13 +21,16 @@ struct host_report {
     json_int_t epoch, serial; /* of its botellad, and within that */
     json_int_t protocol, used_bytes;
     json_int_t notifier; /* the host with the highest value sends the alarms */
-    bool maintenance, standby;
+    bool maintenance, standby, shutting_down;
     bool plans, reads_days; /* what its release can do */
     const char *serving;    /* the zone that a standby has taken over */
     struct reported_volume *volumes;
     size_t volume_count;
     /* { "UUID/NAME": { uuid, state, held, wanted, paused_by, memory_bytes, cpus } } */
     json_t *guests;
+    /* { "UUID/NAME": { why?, waits?, pending?, failed?, dismissed?, witnessed? } } */
+    json_t *down;
+    json_t *uplinks;                    /* { BRIDGE: whether its uplink works } */
     json_t *restarting;                 /* by the UUID of a volume whose daemon restarts */
     json_t *quarantined;                /* [HOST] */
     json_t *alarms;                     /* [TEXT] */
@@ -37,13 +40,14 @@ struct host_report {
 };
 
 struct guest_facts {
-    bool defined, is_template, suspended;
+    bool defined, is_template, suspended, starts_itself;
     const char *uuid, *tags, *owner;
     json_t *placement; /* placing_policy() */
     struct {
         const char *phase; /* NULL: it cannot be read */
         const char *owner;
         const char *wanted; /* never NULL */
+        const char *by;     /* one of the RUN_RECORD_ texts, or "" */
         bool alive;
     } record;
 };

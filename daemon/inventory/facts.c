@@ -2,9 +2,11 @@
 /* From what mount.botella says about a guest to the facts of the inventory. */
 #include "daemon/inventory/reader.h"
 
+#include "base/json_member.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_conf.h"
 #include "hypervisor/qemu/qemu_config.h"
+#include "hypervisor/run_record.h"
 #include "migrate/placing.h"
 
 #include <stdio.h>
@@ -20,7 +22,10 @@ record_facts(const json_t *record)
     const char *wanted = rpc_args_text(record, "wanted"), *error = rpc_args_text(record, "error");
     if (error)
         return json_pack("{s:s}", "error", error);
-    return json_pack("{s:s, s:s, s:b, s:s}", "phase",
+    const char *by = json_str(record, "wanted_by");
+    bool matters = run_record_is_failure(by) || run_record_is_parked(by) ||
+                   !strcmp(by, RUN_RECORD_DRAINED);
+    return json_pack("{s:s*, s:s, s:s, s:b, s:s}", "by", matters ? by : NULL, "phase",
                      json_is_object(owner) && phase ? phase : "free", "owner", host ? host : "",
                      "alive", host && json_is_true(json_object_get(owner, "alive")), "wanted",
                      wanted ? wanted : "nothing");
@@ -81,6 +86,8 @@ add_definition(json_t *facts, const char *name, const char *hex, const char *rea
         json_object_set_new(facts, "nic_words", nic_words(conf));
         if (conf->owner[0])
             json_object_set_new(facts, "owner", rpc_json_text(conf->owner));
+        if (conf->start == GUEST_START_AUTO)
+            json_object_set_new(facts, "auto", json_true());
         if (conf->is_template)
             json_object_set_new(facts, "template", json_true());
         if (strcmp(conf->name, name) != 0)

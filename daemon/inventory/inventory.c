@@ -8,12 +8,15 @@
 #include "daemon/gossip.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/inventory/selection.h"
+#include "daemon/inventory/witness.h"
+#include "hypervisor/run_record.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #define TICK_MS 1000
+#define ORDER_MS 250
 #define WAIT_POLL_MS 50
 #define AGE_EVERY_TICKS 10
 #define AGE_LIMIT 60         /* ten minutes */
@@ -56,6 +59,13 @@ report_volumes(const struct inventory *inventory)
     return volumes;
 }
 
+void
+inventory_report_down(json_t *report, const char *key, const char *what, json_t *value)
+{
+    json_auto_t *more = json_pack("{s:{s:{s:o}}}", "down", key, what, value);
+    json_object_update_recursive(report, more);
+}
+
 static void
 update_report(struct inventory *inventory)
 {
@@ -63,6 +73,10 @@ update_report(struct inventory *inventory)
     json_t *report = json_pack("{s:o, s:n, s:b}", "volumes", report_volumes(inventory), "alarms",
                                "standby", agent->host.self && agent->host.self->standby);
     json_object_update(report, inventory->alarms);
+    const char *key;
+    json_t *value;
+    json_object_foreach(inventory->witnessed, key, value)
+        inventory_report_down(report, key, "witnessed", json_true());
     if (report)
         AGENT_FOR_PARTS(agent, report, report);
     if (!report || json_equal(report, inventory->report)) {
@@ -138,8 +152,10 @@ apply_report(void *self, const char *from, json_t *report, bool all)
 {
     struct inventory *inventory = self;
     (void)all;
-    if (strcmp(from, inventory->table.self) != 0)
-        inventory_table_report(&inventory->table, from, report);
+    if (strcmp(from, inventory->table.self) == 0)
+        return;
+    inventory_table_report(&inventory->table, from, report);
+    witness_report(&inventory->table, from, clock_now_ms());
 }
 
 static uint64_t
@@ -217,6 +233,9 @@ on_tick(void *data)
     if (++inventory->ticks % AGE_EVERY_TICKS == 0)
         inventory_table_age(&inventory->table, AGE_LIMIT);
     first_names_save(inventory);
+    (void)inventory_table(inventory);
+    json_decref(inventory->witnessed);
+    inventory->witnessed = witness_step(&inventory->table, clock_now_ms());
     inventory_take_alarms(inventory);
     AGENT_FOR_PARTS(inventory->agent, inventory, inventory_table(inventory));
     catalog_tick(inventory);
@@ -294,6 +313,23 @@ inventory_guests_of(struct inventory *inventory, const char *host, const char *v
     return json_array_size(names) ? json_incref(names) : NULL;
 }
 
+const char *
+inventory_awaits(struct inventory *inventory, const char *uuid, const char *name)
+{
+    const struct inventory_table *table = &inventory->table;
+    const struct inventory_entry *entry = inventory_table_find(table, uuid, name);
+    const json_t *volume = json_object_get(catalog_seen(inventory), uuid);
+    const json_t *guest = json_object_get(json_object_get(volume, "guests"), name);
+    if (!witness_is_cold(table, entry) || (entry && inventory_is_up(inventory_told(table, entry))))
+        return NULL;
+    if (clock_now_ms() - inventory->order.now_ms >= ORDER_MS)
+        start_order_step(&inventory->order, inventory_table(inventory), catalog_seen(inventory),
+                         clock_now_ms());
+    return start_order_awaits(&inventory->order, json_str(volume, "zone"),
+                              json_number(guest, "order"),
+                              (uint64_t)json_number(guest, "delay_ms"));
+}
+
 /* --- answers ---------------------------------------------------------------------------------- */
 
 json_t *
@@ -344,6 +380,23 @@ struct listing {
     json_t *args;
 };
 
+/* `host undrain` starts them when their turn has come. */
+static json_t *
+with_turns(struct inventory *inventory, json_t *guests)
+{
+    json_t *guest;
+    size_t i;
+    json_array_foreach(guests, i, guest) {
+        const struct inventory_entry *entry = inventory_table_find(&inventory->table,
+                                                                   json_str(guest, "volume_uuid"),
+                                                                   json_str(guest, "name"));
+        if (entry && !strcmp(entry->guest.record.by, RUN_RECORD_DRAINED) &&
+            inventory_awaits(inventory, entry->volume, entry->name))
+            json_object_set_new(guest, "awaits_turn", json_true());
+    }
+    return guests;
+}
+
 static void
 list_settled(void *arg)
 {
@@ -357,8 +410,10 @@ list_settled(void *arg)
     if (error)
         rpc_request_error(listing->request, error, "%s", why);
     else
-        rpc_request_result(listing->request, inventory_list(table, name ? volume : NULL, offset,
-                                                            limit ? limit : SIZE_MAX, NULL));
+        rpc_request_result(listing->request,
+                           with_turns(listing->inventory,
+                                      inventory_list(table, name ? volume : NULL, offset,
+                                                     limit ? limit : SIZE_MAX, NULL)));
 }
 
 static void
@@ -429,6 +484,8 @@ inventory_close(struct inventory *inventory)
         return;
     catalog_close(inventory->catalog);
     json_decref(inventory->pages);
+    json_decref(inventory->witnessed);
+    json_decref(inventory->order.guests);
     readers_clear(&inventory->readers);
     json_decref(inventory->table.first_names);
     inventory_table_clear(&inventory->table);

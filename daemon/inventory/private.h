@@ -5,6 +5,7 @@
 
 #include "daemon/inventory/inventory.h"
 #include "daemon/inventory/reader.h"
+#include "daemon/inventory/start_order.h"
 
 struct inventory {
     struct agent *agent;
@@ -15,6 +16,8 @@ struct inventory {
     json_t *alarms;  /* this host's, as of the last tick or published change */
     uint64_t serial; /* of the report */
     struct catalog *catalog;
+    json_t *witnessed; /* by witness_step() */
+    struct start_order order;
     json_t *pages; /* selection.c: the rest of long answers */
     qb_loop_timer_handle tick, soon;
     unsigned ticks;

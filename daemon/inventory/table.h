@@ -47,6 +47,10 @@ struct inventory_entry {
     bool unread;         /* the last read failed, or it was listed and has not been read */
     bool missing;        /* the last listing of the volume did not have it */
     unsigned idle_ticks; /* for how long nothing has referred to it */
+    /* witness.h */
+    bool witnessed;
+    uint64_t confirmed_ms; /* 0: never */
+    char confirmed_by[ROSTER_NAME_SIZE];
 };
 
 struct inventory_host {

@@ -88,6 +88,34 @@ inventory_owner(const struct inventory_table *table, const struct inventory_entr
     return place_of(table, entry).host;
 }
 
+const json_t *
+inventory_told(const struct inventory_table *table, const struct inventory_entry *entry)
+{
+    struct place place = place_of(table, entry);
+    return place.stale ? NULL : place.told;
+}
+
+bool
+inventory_is_up(const json_t *told)
+{
+    return json_says(told, "state", "running") || json_says(told, "state", "paused") ||
+           json_says(told, "state", "migrating") || json_says(told, "state", "shutting-down");
+}
+
+json_t *
+inventory_down(const struct inventory_table *table, const struct inventory_entry *entry,
+               const char *what)
+{
+    char key[INVENTORY_KEY_SIZE];
+    json_t *found = NULL;
+    for (size_t i = 0; !found && i < table->host_count; i++) {
+        const json_t *down = table->hosts[i].reported.down;
+        if (table->hosts[i].reachable && json_object_size(down))
+            found = json_object_get(json_object_get(down, inventory_key(entry, key)), what);
+    }
+    return found;
+}
+
 bool
 inventory_holds(const struct inventory_table *table, const struct inventory_entry *entry,
                 const char *host)
@@ -122,8 +150,8 @@ volume_of(const struct inventory_table *table, const char *volume)
     return found;
 }
 
-static bool
-is_readable(const struct inventory_table *table, const char *volume)
+bool
+inventory_is_readable(const struct inventory_table *table, const char *volume)
 {
     for (size_t i = 0; i < table->host_count; i++)
         if (table->hosts[i].reachable && inventory_host_reads(&table->hosts[i], volume))
@@ -184,7 +212,9 @@ mark_stale(json_t *view, const struct inventory_table *table, const struct inven
     char why[200] = "";
     if (place->stale && place->host)
         snprintf(why, sizeof why, "host %.64s does not respond", place->host);
-    else if (!is_readable(table, entry->volume))
+    else if (json_flag(place->told, "hung"))
+        snprintf(why, sizeof why, "its QEMU does not respond");
+    else if (!inventory_is_readable(table, entry->volume))
         snprintf(why, sizeof why, "no reachable host can read its volume");
     else if (entry->unread)
         snprintf(why, sizeof why, "its folder on the volume could not be read yet");
@@ -237,6 +267,8 @@ inventory_view(const struct inventory_table *table, const struct inventory_entry
     copy(view, "cpus", running, facts, json_integer(0));
     copy(view, "paused_by", running, NULL, json_array());
     copy(view, "shutdown_timeout_ms", running, NULL, NULL);
+    if (running)
+        json_object_set(view, "start_order", json_object_get(entry->guest.placement, "order"));
     copy(view, "tags", facts, NULL, json_string(""));
     copy(view, "owner", facts, NULL, NULL);
     copy(view, "template", facts, NULL, NULL);
@@ -285,7 +317,7 @@ volume_item(const struct inventory_table *table, json_t *list, const struct repo
             at = i + 1;
     }
     item = json_pack("{s:s, s:s, s:s, s:[], s:b}", "uuid", uuid, "label", label, "zone", told->zone,
-                     "hosts", "stale", !is_readable(table, uuid));
+                     "hosts", "stale", !inventory_is_readable(table, uuid));
     return json_array_insert_new(list, at, item) ? NULL : item;
 }
 

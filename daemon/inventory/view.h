@@ -19,6 +19,18 @@ json_t *inventory_list_volumes(const struct inventory_table *table);
 /* Returns the host that holds the guest as far as is known, or NULL. */
 const char *inventory_owner(const struct inventory_table *table,
                             const struct inventory_entry *entry);
+/* Returns what that host, or the one where it has crashed, reports of it; NULL if that host does
+ * not respond. */
+const json_t *inventory_told(const struct inventory_table *table,
+                             const struct inventory_entry *entry);
+/* Whether such a report is of a guest that has started and is not ending. */
+bool inventory_is_up(const json_t *told);
+/* Returns the member 'what' that some reachable host reports for the guest under "down", or NULL.
+ */
+json_t *inventory_down(const struct inventory_table *table, const struct inventory_entry *entry,
+                       const char *what);
+/* Whether a reachable host can read the volume with this UUID. */
+bool inventory_is_readable(const struct inventory_table *table, const char *volume);
 /* Whether 'host' reports that it holds the guest. */
 bool inventory_holds(const struct inventory_table *table, const struct inventory_entry *entry,
                      const char *host);

@@ -313,7 +313,9 @@ on_list(struct rpc_request *request, json_t *args, void *data)
     json_array_foreach(names, i, name)
         json_array_append_new(list, jobs_describe(jobs, json_string_value(name), view, false));
     json_decref(names);
-    rpc_request_result(request, json_pack("{s:o}", "jobs", list));
+    json_t *result = jobs_uncovered(jobs, view);
+    json_object_set_new(result, "jobs", list);
+    rpc_request_result(request, result);
 }
 
 static void

@@ -211,6 +211,65 @@ jobs_describe(const struct jobs *jobs, const char *name, const json_t *view, boo
     return result;
 }
 
+/* Whether a job would select the guest but for the case of its tag. */
+static bool
+misses_by_case(const json_t *selector, const json_t *guest)
+{
+    json_auto_t *tags = job_words(rpc_args_text(guest, "tags"));
+    const char *tag = json_str(selector, "tag");
+    for (size_t i = 0; !json_array_has_text(tags, tag) && i < json_array_size(tags); i++)
+        if (!strcasecmp(json_string_value(json_array_get(tags, i)), tag))
+            return true;
+    return false;
+}
+
+json_t *
+jobs_uncovered(const struct jobs *jobs, const json_t *view)
+{
+    json_auto_t *names = ledger_names(&jobs->ledger), *selectors = json_array();
+    json_t *uncovered = json_array(), *item, *selector;
+    size_t i, n, total = 0;
+    json_array_foreach(names, i, item) {
+        const json_t *job = ledger_job(&jobs->ledger, json_string_value(item)),
+                     *settings = json_object_get(job, "settings");
+        if (job_flag(settings, "enabled") && !job_takes_snapshots(settings))
+            json_array_append_new(selectors, jobs_selector(job));
+    }
+    json_array_foreach(json_object_get(view, "guests"), i, item) {
+        const json_t *volume = json_object_get(json_object_get(view, "volumes"),
+                                               json_str(item, "volume_uuid"));
+        bool is_covered = false;
+        json_array_foreach(selectors, n, selector)
+            is_covered = is_covered ||
+                         select_matches(selector, json_str(item, "name"),
+                                        rpc_args_text(item, "uuid"), rpc_args_text(item, "tags"),
+                                        rpc_args_text(volume, "zone"));
+        if (!is_covered && total++ < GUESTS_SHOWN_MAX)
+            json_array_append(uncovered, json_object_get(item, "name"));
+    }
+    return notice_values("uncovered", uncovered, "uncovered_total", total);
+}
+
+static void
+add_case_alarm(json_t *alarms, const char *name, const json_t *job, const json_t *view)
+{
+    json_auto_t *selector = jobs_selector(job), *missed = json_array();
+    const char *zone = rpc_args_text(selector, "zone");
+    const json_t *guest;
+    size_t i;
+    json_array_foreach(rpc_args_text(selector, "tag") ? json_object_get(view, "guests") : NULL, i,
+                       guest) {
+        const json_t *volume = json_object_get(json_object_get(view, "volumes"),
+                                               json_str(guest, "volume_uuid"));
+        if (json_array_size(missed) < ALARM_NAMES_MAX &&
+            (!zone || json_says(volume, "zone", zone)) && misses_by_case(selector, guest))
+            json_array_append(missed, json_object_get(guest, "name"));
+    }
+    if (json_array_size(missed))
+        alarm_raise(alarms, ALARM_JOB_TAG_CASE, subject_job(name, jobs_zone(job)), "job", name,
+                    "guests", json_incref(missed));
+}
+
 /* Names the guests that have 'flag', a few in each alarm. */
 static void
 add_guest_alarms(json_t *alarms, const char *name, const json_t *guests, const char *flag,
@@ -277,6 +336,7 @@ jobs_add_alarms(const struct jobs *jobs, const char *name, const json_t *view, j
                     "snapshots", snapshots);
     if (!snapshots && job_flag(json_object_get(job, "settings"), "enabled"))
         add_away_alarm(alarms, name, job, json_object_get(coverage, "away"));
+    add_case_alarm(alarms, name, job, view);
     int64_t max_age_ms = age_limit_ms(jobs, name);
     add_guest_alarms(alarms, name, guests, "too_old", ALARM_BACKUP_OVERDUE, max_age_ms, snapshots);
     add_guest_alarms(alarms, name, guests, "damaged", ALARM_BACKUP_DAMAGED, max_age_ms, snapshots);

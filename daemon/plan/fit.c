@@ -352,3 +352,9 @@ fit_is_stopped(const struct fit *fit)
 {
     return fit->stopped;
 }
+
+void
+fit_forget_cpus(struct fit *fit)
+{
+    json_object_clear(fit->cpus);
+}

@@ -36,6 +36,8 @@ int fit_open(struct guests *guests, struct fit **ret_fit) BOT_CHECK_RESULT;
 void fit_stop(struct fit *fit);
 void fit_close(struct fit *fit);
 bool fit_is_stopped(const struct fit *fit);
+/* Forgets which CPU models QEMU has run. */
+void fit_forget_cpus(struct fit *fit);
 
 /* Describes a guest for fit_ask().  'running' is NULL unless it keeps the machine that it has.  If
  * its folder does not exist yet, add "files": the names of those that will be put in place. */
@@ -61,7 +63,7 @@ int fit_refusal(const json_t *reasons, const char *guest, const char *host, char
 /* Adds the names of the other hosts of 'zone' ("": of the cluster) to 'hosts', once each. */
 void fit_add_candidates(const struct fit *fit, const char *zone, json_t *hosts);
 
-/* guest_host_ops.has_room: memory, apart and together, at the moment of a start. */
+/* guest_host_ops.has_room: memory, uplinks, apart and together, at the moment of a start. */
 int fit_has_room(void *guests, const char *volume, const struct guest_conf *conf, bool placed,
                  char *why, size_t why_size) BOT_CHECK_RESULT;
 

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "base/worker.h"
 #include "daemon/guests/guests_qemu.h"
+#include "daemon/health/uplinks.h"
 #include "daemon/plan/capacity.h"
 #include "daemon/plan/plan.h"
 #include "daemon/zones/zones.h"
@@ -22,6 +23,7 @@
 #include "hypervisor/guest_files.h"
 #include "hypervisor/host/hugepages.h"
 #include "hypervisor/host/vfio.h"
+#include "hypervisor/qemu/qemu.h"
 #include "migrate/failover.h"
 #include "migrate/placing.h"
 
@@ -115,6 +117,8 @@ fit_has_room(void *context, const char *mount_point, const struct guest_conf *co
     struct guests *guests = context;
     const struct volume *volume = volumes_find(guests->agent->volumes, mount_point);
     int error = volume ? check_memory(guests, volume, conf, why, why_size) : 0;
+    if (!error && volume)
+        error = uplinks_check(guests->agent, volume, conf, why, why_size);
     return error || !volume ? error : check_rules(guests, volume, conf, placed, why, why_size);
 }
 
@@ -168,9 +172,10 @@ check_cpu(const struct subject *subject, const struct qemu_zone *zone)
 static void
 check_networks(const struct subject *subject)
 {
+    char why[GUEST_WHY_SIZE];
+    size_t before = json_array_size(subject->reasons);
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
         const struct guest_nic *nic = &subject->conf.nics[n];
-        char why[GUEST_WHY_SIZE];
         int error = nic->present
                         ? zones_check_network(subject->guests->agent, subject->volume->zone,
                                               nic->network, why, sizeof why)
@@ -179,6 +184,9 @@ check_networks(const struct subject *subject)
             fit_add_reason(subject->reasons, "network", error, "nic.%u (network %s): %s", n,
                            nic->network, why);
     }
+    if (json_array_size(subject->reasons) == before &&
+        uplinks_check(subject->guests->agent, subject->volume, &subject->conf, why, sizeof why))
+        fit_add_reason(subject->reasons, "network", BOT_EREFUSED, "%s", why);
 }
 
 static void
@@ -195,9 +203,28 @@ check_devices(const struct subject *subject)
     for (char *rest = *list ? list : NULL; rest;)
         if (vfio_group(VFIO_DEVICES, strsep(&rest, ","), why, sizeof why) < 0)
             fit_add_reason(subject->reasons, "device", -ENODEV, "%s", why);
+    if (conf->firmware == GUEST_FIRMWARE_UEFI)
+        add_probe(subject, "boot", "firmware = uefi needs the package ovmf",
+                  json_pack("{s:s}", "path", qemu_firmware(conf)));
     if (conf->tpm)
         add_probe(subject, "device", "tpm = yes needs the package swtpm: " SWTPM_PROGRAM,
                   json_pack("{s:s}", "path", SWTPM_PROGRAM));
+}
+
+/* What a start would find out by itself. */
+static void
+check_host(const struct subject *subject)
+{
+    const struct agent *agent = subject->guests->agent;
+    bool has_nic = false;
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
+        has_nic |= subject->conf.nics[n].present;
+    const char *const paths[] = { agent->host.run_dir, has_nic ? "/dev/net/tun" : NULL,
+                                  json_says(agent->offer, "accel", "kvm") ? "/dev/kvm" : NULL };
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
+        if (paths[i])
+            add_probe(subject, "device", paths[i],
+                      json_pack("{s:s, s:b}", "path", paths[i], "write", true));
 }
 
 /* --- files ------------------------------------------------------------------------------------ */
@@ -304,6 +331,8 @@ check_guest(const struct subject *subject)
         check_cpu(subject, &zone);
     check_networks(subject);
     check_devices(subject);
+    if (purpose == FIT_FAILOVER)
+        check_host(subject);
     check_files(subject);
     if (check_memory(guests, subject->volume, conf, why, sizeof why))
         fit_add_reason(subject->reasons, "memory", BOT_EREFUSED, "%s", why);

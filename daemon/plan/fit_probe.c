@@ -2,6 +2,7 @@
 /* The parts of the feasibility check that may block: files, and whether QEMU runs a CPU model. */
 #include "daemon/plan/fit_private.h"
 
+#include "base/file.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "hypervisor/qemu/qemu_offer.h"
@@ -30,6 +31,11 @@ fit_probe(const json_t *probe, char *why, size_t why_size)
     if (!path)
         return qemu_offer_try_cpu(json_text(probe, "cpu"), json_text(probe, "accel"),
                                   json_is_true(json_object_get(probe, "confined")), why, why_size);
+    if (json_flag(probe, "write")) {
+        int error = file_check_writable(path);
+        snprintf(why, why_size, "%s", bot_strerror(error));
+        return error;
+    }
     if (access(path, F_OK) == 0)
         return 0;
     if (errno != ENOENT && errno != ENOTDIR)

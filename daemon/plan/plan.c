@@ -370,10 +370,13 @@ survey_hosts(struct survey *survey)
     json_t *hosts = json_object();
     for (size_t i = 0; i < survey->table->host_count; i++) {
         const struct inventory_host *host = &survey->table->hosts[i];
-        json_int_t volumes = (json_int_t)host->reported.volume_count;
+        json_int_t volumes = 0;
+        host_report_foreach_volume(host->reported, volume)
+            volumes += !volume->lost;
         json_object_set_new(hosts, host->name,
-                            json_pack("[I, s?, I]", host->reported.epoch, host->reported.serving,
-                                      volumes));
+                            json_pack("[I, s?, I, O?, O?]", host->reported.epoch,
+                                      host->reported.serving, volumes, host->reported.uplinks,
+                                      host->reported.offer));
         if (host->reachable && json_object_size(host->reported.restarting))
             survey->starting = true;
     }
@@ -497,7 +500,8 @@ plan_add_alarms(const struct plan *plan, json_t *status)
     size_t count = count_down(plan), named = 0, i;
     char names[ALARM_GUESTS * (GUEST_NAME_SIZE + 2) + 8] = "";
     const json_t *spec, *first = NULL;
-    if (!count || self->roster->host_count < 2 || clock_now_ms() - plan->gap_ms < ALARM_MS)
+    if (!count || plan->guests->shutting_down || self->roster->host_count < 2 ||
+        clock_now_ms() - plan->gap_ms < ALARM_MS)
         return;
     const struct inventory_table *table = inventory_known(plan->guests->agent->inventory);
     json_t *subjects = json_array();

@@ -285,22 +285,25 @@ on_inventory(void *self, const struct inventory_table *table)
     }
 }
 
-static void
-add_status(void *self, json_t *status)
+json_t *
+fstab_wanted(struct agent *agent)
 {
-    const struct fstab *fstab = self;
-    for (const struct entry *entry = fstab->first; entry; entry = entry->next) {
-        if (entry->done || !entry->why[0])
+    const struct fstab *fstab = agent_part_self(agent, &part_fstab);
+    json_t *mounts = json_object();
+    for (const struct entry *entry = fstab ? fstab->first : NULL; entry; entry = entry->next) {
+        const json_t *now = entry->wanted ? settings_get(agent->settings, ZONE_MOUNTS_SECTION,
+                                                         json_text(entry->wanted, "label"))
+                                          : NULL;
+        if (entry->wanted ? !json_equal(now, entry->wanted) || !is_ours(agent, now)
+                          : (agent->volumes && volumes_find(agent->volumes, entry->dir)) ||
+                                !lists(fstab->table, NULL, entry->dir))
             continue;
-        if (entry->wanted)
-            alarm_raise(status, ALARM_VOLUME_MOUNT_FAILED,
-                        subject_volume(json_text(entry->wanted, "uuid")), "volume",
-                        json_text(entry->wanted, "label"), "mount_point", entry->dir, "why",
-                        entry->why);
-        else
-            alarm_raise(status, ALARM_VOLUME_UNMOUNTED, subject_volume(NULL), "mount_point",
-                        entry->dir, "why", entry->why);
+        json_t *mount = entry->wanted ? json_copy(entry->wanted)
+                                      : json_pack("{s:b}", "in_fstab", true);
+        json_object_set_new(mount, "why", rpc_json_text(entry->done ? "" : entry->why));
+        json_object_set_new(mounts, entry->dir, mount);
     }
+    return mounts;
 }
 
 static int
@@ -358,6 +361,5 @@ const struct agent_part part_fstab = {
     .name = "fstab",
     .open = open_part,
     .close = close_part,
-    .status = add_status,
     .inventory = on_inventory,
 };

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Alarms for the multipath devices of mounted volumes: unsafe settings and failed paths. */
+/* Reports the "paths" of each mounted volume: { degraded, failed, device or portals, unsafe? }. */
 #include "daemon/parts.h"
 
 #include "api/alarm.h"
@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "base/worker.h"
 #include "lun/block/multipath.h"
+#include "lun/iscsi/iscsi_source.h"
 #include "migrate/volumes.h"
 
 #include <errno.h>
@@ -99,23 +100,40 @@ on_tick(void *self, const struct inventory_table *table)
         free(survey);
 }
 
-static void
-add_status(void *self, json_t *status)
+static json_t *
+paths_of(const struct watch *watch, const struct volume *volume)
 {
-    const struct watch *watch = self;
     char why[MULTIPATH_WHY_SIZE];
+    struct iscsi_source iscsi;
     for (size_t i = 0; watch->last && i < watch->last->count; i++) {
         const struct device *device = &watch->last->devices[i];
-        const struct volume *volume = volumes_find(watch->agent->volumes, device->volume);
-        if (!device->is_multipath || !volume || strcmp(volume->source, device->node) != 0)
-            continue;
-        if (multipath_is_unsafe(&device->map, why, sizeof why))
-            alarm_raise(status, ALARM_MULTIPATH_UNSAFE, subject_volume(volume->uuid), "volume",
-                        volume->label, "why", why);
-        if (multipath_is_degraded(&device->map))
-            alarm_raise(status, ALARM_PATHS_DEGRADED, subject_volume(volume->uuid), "volume",
-                        volume->label, "device", device->map.name);
+        const struct multipath *map = &device->map;
+        if (device->is_multipath && !strcmp(volume->uuid, device->volume) &&
+            !strcmp(volume->source, device->node))
+            return notice_values("degraded", multipath_is_degraded(map), "failed",
+                                 map->failed_count, "device", map->name, "unsafe",
+                                 multipath_is_unsafe(map, why, sizeof why) ? why : NULL);
     }
+    if (!volume->paths_down || iscsi_source_parse(volume->source, &iscsi, why, sizeof why))
+        return NULL;
+    json_t *portals = json_array();
+    for (unsigned i = 0; i < iscsi.path_count; i++)
+        if (volume->paths_down & 1U << i)
+            json_array_append_new(portals, rpc_json_text(iscsi.portals[i]));
+    return notice_values("degraded", (bool)true, "failed", json_array_size(portals), "portals",
+                         portals);
+}
+
+static void
+add_report(void *self, json_t *report)
+{
+    const struct watch *watch = self;
+    struct volumes *volumes = watch->agent->volumes;
+    for (const struct volume *volume = volumes ? volumes_first(volumes) : NULL; volume;
+         volume = volume->next)
+        if (volume_is(volume, VOLUME_MOUNTED))
+            json_object_set_new(json_object_get(json_object_get(report, "volumes"), volume->uuid),
+                                "paths", paths_of(watch, volume));
 }
 
 static int
@@ -142,6 +160,6 @@ const struct agent_part part_multipath = {
     .name = "multipath",
     .open = open_part,
     .close = close_part,
-    .status = add_status,
+    .report = add_report,
     .inventory = on_tick,
 };

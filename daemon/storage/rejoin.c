@@ -32,6 +32,7 @@ struct entry {
     bool lost;                      /* and it has ended with the volume */
     bool wanted;                    /* it is gone and shall come back */
     bool busy;                      /* the thread is at it */
+    char why[WHY_SIZE];             /* the last try has failed */
     bool told;                      /* that it does not succeed */
     uint64_t wait_ms, at_ms;        /* after a failure: the next try */
     struct worker *worker;
@@ -115,6 +116,7 @@ attempt_done(void *arg)
         if (!entry->told)
             tell(entry, attempt);
         entry->told = true;
+        text_copy(entry->why, attempt->why);
     }
     free(attempt);
 }
@@ -174,6 +176,15 @@ find(const struct rejoin *rejoin, const char *mount_point)
     while (entry && strcmp(entry->mount_point, mount_point))
         entry = entry->next;
     return entry;
+}
+
+const char *
+rejoin_failure(const struct rejoin *rejoin, const char *mount_point)
+{
+    const struct entry *entry = find(rejoin, mount_point);
+    if (!entry || !entry->wanted)
+        return NULL;
+    return entry->told && entry->why[0] ? entry->why : "this host has lost it";
 }
 
 void

@@ -29,4 +29,7 @@ void rejoin_volume_added(struct rejoin *rejoin, const struct volume *volume);
 /* It is 'lost', or its daemon has ended; one that was unmounted stays so. */
 void rejoin_volume_gone(struct rejoin *rejoin, const struct volume *volume, bool lost);
 
+/* Returns why the volume is not back yet; NULL if none is expected there. */
+const char *rejoin_failure(const struct rejoin *rejoin, const char *mount_point);
+
 #endif

@@ -60,6 +60,22 @@ zones_check_network(struct agent *agent, const char *zone, const char *network, 
     return -ENODEV;
 }
 
+bool
+zones_is_cut_off(struct agent *agent, const char *zone, const struct guest_conf *conf,
+                 struct tap_port *ret_port)
+{
+    const struct zones *zones = agent->zones;
+    char why[ZONES_WHY_SIZE];
+    for (unsigned n = 0; zones && zones->links && n < GUEST_NICS_MAX; n++)
+        if (conf->nics[n].present &&
+            !zones_find_network(agent, zone, conf->nics[n].network, ret_port, why, sizeof why) &&
+            (json_is_false(json_object_get(zones->uplinks, ret_port->bridge)) ||
+             (!json_object_get(zones->links, ret_port->bridge) &&
+              !if_nametoindex(ret_port->bridge))))
+            return true;
+    return false;
+}
+
 /* --- addresses -------------------------------------------------------------------------------- */
 
 static json_t *
@@ -83,6 +99,7 @@ void
 networks_add_report(struct zones *zones, json_t *report)
 {
     json_object_set_new(report, "addresses", own_addresses(zones));
+    json_object_set(report, "uplinks", zones->uplinks);
 }
 
 /* The second link is used while only it works. */
@@ -140,6 +157,8 @@ watched(void *arg)
     if (watch->links) {
         json_decref(zones->links);
         zones->links = json_incref(watch->links);
+        json_auto_t *before = zones->uplinks;
+        zones->uplinks = wiring_uplinks(zones->links, before);
     }
     drop_watch(watch);
 }

@@ -21,6 +21,7 @@ close_part(void *self)
     peers_close(zones);
     worker_close(zones->watcher);
     json_decref(zones->links);
+    json_decref(zones->uplinks);
     zones->agent->zones = NULL;
     free(zones);
 }

@@ -151,6 +151,24 @@ zones_check_manager(struct agent *agent, char *why, size_t why_size)
     return BOT_EZONE;
 }
 
+bool
+zones_check_name(struct agent *agent, struct rpc_request *request, const char *zone)
+{
+    const struct roster *roster = agent->host.roster;
+    bool exists = false;
+    char why[400];
+    for (unsigned i = 0; i < roster->host_count; i++)
+        exists = exists || roster_zones_have(&roster->hosts[i].zones, zone);
+    if (!exists)
+        rpc_request_error(request, -ENOENT, "there is no zone %.64s; see botella zone ls", zone);
+    else if (!zones_reaches(agent, agent->host.name, zone) &&
+             zones_check_manager(agent, why, sizeof why))
+        rpc_request_error(request, BOT_EZONE, "%s", why);
+    else
+        return true;
+    return false;
+}
+
 /* --- calls ------------------------------------------------------------------------------------ */
 
 static json_t *
@@ -303,6 +321,12 @@ may_receive(void *data, const char *host, const char *section, const char *key)
         const char *zone = json_str(settings_get(agent->settings, section, key), "zone");
         return !*zone || zones_reaches(agent, host, zone);
     }
+    /* The host that keeps a notice must learn that it was acknowledged. */
+    const json_t *ack = settings_get(agent->settings, section, key);
+    if (!strcmp(section, "alarm-acks") &&
+        (!ack ||
+         (json_flag(ack, "notice") && json_array_has_text(json_object_get(ack, "hosts"), host))))
+        return true;
     bool of_managers = !strcmp(section, "alarm-state") || !strcmp(section, "alarm-acks") ||
                        !strcmp(section, SETTINGS_OTP_SECRETS);
     return !of_managers || zones_reaches_all(agent, host);

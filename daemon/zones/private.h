@@ -24,7 +24,8 @@ struct zones {
     struct worker *watcher;
     bool watching;
     unsigned ticks;
-    json_t *links; /* as links_list(); NULL: not known yet */
+    json_t *links;   /* as links_list(); NULL: not known yet */
+    json_t *uplinks; /* as wiring_uplinks() */
     struct confine *confine;
     /* review.c */
     json_t *reviews; /* { inventory key: record } */

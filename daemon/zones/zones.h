@@ -89,4 +89,12 @@ json_t *zones_filter_gossip(struct agent *agent, const char *host, const char *s
 /* Adds "zone" to an event of this host that names a guest or a volume. */
 void zones_mark_event(struct agent *agent, json_t *event);
 
+/* Whether a NIC of the guest is on a bridge of this host whose uplink is down: that of 'ret_port'.
+ */
+bool zones_is_cut_off(struct agent *agent, const char *zone, const struct guest_conf *conf,
+                      struct tap_port *ret_port);
+
+/* Returns false after answering 'request' if this host does not know or reach 'zone'. */
+bool zones_check_name(struct agent *agent, struct rpc_request *request, const char *zone);
+
 #endif

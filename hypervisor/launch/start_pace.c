@@ -47,3 +47,20 @@ pace_next(const struct pace_item *items, size_t count, uint64_t now_ms)
             best = (int)i;
     return best;
 }
+
+static size_t
+count_above(const json_t *orders, json_int_t order)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(orders); i++)
+        count += json_integer_value(json_array_get(orders, i)) > order;
+    return count;
+}
+
+bool
+pace_may_shut_down(const json_t *all, const json_t *running, json_int_t order, uint64_t elapsed_ms,
+                   uint64_t total_ms)
+{
+    return !count_above(running, order) ||
+           elapsed_ms * json_array_size(all) >= total_ms * count_above(all, order);
+}

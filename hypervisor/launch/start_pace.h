@@ -9,6 +9,7 @@
 #ifndef BOTELLA_HYPERVISOR_LAUNCH_START_PACE_H
 #define BOTELLA_HYPERVISOR_LAUNCH_START_PACE_H
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -38,5 +39,10 @@ struct pace_item {
 int pace_next(const struct pace_item *items, size_t count, uint64_t now_ms);
 /* Negative if 'a' starts before 'b'. */
 int pace_compare(const struct pace_item *a, const struct pace_item *b);
+
+/* The reverse: a guest is shut down once no higher order is 'running', or those have had their
+ * time. Each of 'all' gets an equal share.  Both are arrays of distinct orders. */
+bool pace_may_shut_down(const json_t *all, const json_t *running, json_int_t order,
+                        uint64_t elapsed_ms, uint64_t total_ms);
 
 #endif

@@ -51,6 +51,10 @@ static int
 open_log(struct job *job, const char *kind)
 {
     int fd = open(path_of(job, kind), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd < 0) {
+        log_warn("guest %s runs without the log %s: %m", job->name, job->path);
+        fd = open("/dev/null", O_WRONLY | O_APPEND | O_CLOEXEC);
+    }
     if (fd < 0)
         job->error = -errno;
     return fd;

@@ -386,7 +386,7 @@ add_firmware(struct builder *builder)
         return;
     add_json(builder, "-blockdev",
              json_pack("{s:s, s:s, s:s, s:b}", "driver", "file", "node-name", "uefi-code", "filename",
-                       conf->secure_boot ? QEMU_OVMF_SECURE_CODE : QEMU_OVMF_CODE, "read-only", true));
+                       qemu_firmware(conf), "read-only", true));
     guest_path(builder, conf->secure_boot ? GUEST_UEFI_SECURE_VARS_NAME : GUEST_UEFI_VARS_NAME, path,
                sizeof path);
     add_file_node(builder, "uefi-vars", path, false);
@@ -705,4 +705,10 @@ qemu_aio_here(void)
         return QEMU_AIO_THREADS;
     io_uring_queue_exit(&ring);
     return QEMU_AIO_IO_URING;
+}
+
+const char *
+qemu_firmware(const struct guest_conf *conf)
+{
+    return conf->secure_boot ? QEMU_OVMF_SECURE_CODE : QEMU_OVMF_CODE;
 }

@@ -68,4 +68,7 @@ void qemu_command_free(struct qemu_command *command);
 /* Whether this process may use io_uring (the kernel may have it switched off). */
 enum qemu_aio qemu_aio_here(void);
 
+/* The file with the code of a guest with firmware = uefi. */
+const char *qemu_firmware(const struct guest_conf *conf);
+
 #endif

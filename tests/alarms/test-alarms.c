@@ -90,7 +90,7 @@ free_world(struct world *world)
         json_decref(world->standing[i]);
 }
 
-/* Raising and clearing must alternate. */
+/* Raising and clearing must alternate, unless an alarm gets worse. */
 static void
 receive(struct world *world, unsigned channel)
 {
@@ -167,7 +167,7 @@ test_random_alarms_outages_and_handovers(void **state)
         for (unsigned step = 0; step < 150; step++) {
             present ^= 1u << rand_r(&seed) % (2 * ALARMS);
             working ^= 1u << rand_r(&seed) % 12;
-            json_t *report = report_of(present, step), *old = world.state;
+            json_t *report = report_of(present, step % 90), *old = world.state;
             world.has_older_hosts = step < first * 3;
             tick(&world,
                  world.has_older_hosts && rand_r(&seed) % 2 ? of_older_host(report) : report,

@@ -7,8 +7,7 @@
  *      job_done() <------------ inbox ---------- answer
  *      rpc_server_event() <---- inbox ------------------------------------ news
  *
- * Failure modes: without memory or threads a call is answered with the error; an event that cannot be passed is lost, as for a
- * client that does not read.
+ * Without memory or threads, a call fails.  An event that cannot be passed on is lost, as for a client that does not read.
  */
 #include "vmfs/mount/ctl.h"
 

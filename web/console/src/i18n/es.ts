@@ -399,6 +399,8 @@ export const es = {
   'Guest in the datastore or vApp': 'Máquina del almacén de datos o vApp',
   Guests: 'Máquinas',
   'Guests running': 'Máquinas en ejecución',
+  'Guests that are down: {names}': 'Máquinas caídas: {names}',
+  'Guests without a backup job: {names}': 'Máquinas sin trabajo de copia: {names}',
   Hardware: 'Hardware',
   'Heartbeat age': 'Último latido hace',
   'History database': 'Base de datos del historial',

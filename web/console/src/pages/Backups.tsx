@@ -18,11 +18,11 @@ import { isAdministrator } from '../api/rights';
 import type { Job } from '../api/types';
 import { t } from '../i18n';
 import { stateLabel } from '../i18n/labels';
-import { duration, NONE, number } from '../lib/format';
+import { duration, list, NONE, number } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
 import { dialogsAbout } from '../ui/dialogs';
 import { Card, IconTool, Page, PageTabs, State, Tool } from '../ui/parts';
-import { Empty, Loaded } from '../ui/states';
+import { Empty, Loaded, Notice } from '../ui/states';
 import { openJob } from '../wizards/backup';
 import { RestorePoints } from './RestorePoints';
 import { Sites } from './Sites';
@@ -109,6 +109,8 @@ function selection({ settings: { tag, zone, guests } }: Job) {
 
 function Jobs({ inventory }: { inventory: Inventory }) {
   const admin = isAdministrator();
+  const all = useCall('job.list', {});
+  const uncovered = all.data?.uncovered ?? [];
   return (
     <Card
       title={t('Jobs')}
@@ -116,7 +118,10 @@ function Jobs({ inventory }: { inventory: Inventory }) {
         admin && <Tool icon={Plus} label={t('New job')} onClick={() => openJob(inventory)} />
       }
     >
-      <Loaded from={useCall('job.list', {})}>
+      {uncovered.length > 0 && (
+        <Notice>{t('Guests without a backup job: {names}', { names: list(uncovered) })}</Notice>
+      )}
+      <Loaded from={all}>
         {({ jobs }) => (
           <DataTable
             rows={jobs}

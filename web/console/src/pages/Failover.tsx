@@ -5,7 +5,7 @@ import { isDown, type Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
 import type { PlannedGuest } from '../api/types';
 import { t } from '../i18n';
-import { number } from '../lib/format';
+import { list, number } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
 import { Card, HostLink, Page, PageTabs } from '../ui/parts';
 import { Empty, Loaded, Notice, Unreachable } from '../ui/states';
@@ -32,13 +32,17 @@ function reasons({ unfit = {}, why }: PlannedGuest) {
 }
 
 /** What would happen if a host failed now: each host, or the given one. */
-export function Plan({ host }: { host?: string }) {
+export function Plan({ host, inventory }: { host?: string; inventory: Inventory }) {
+  const down = inventory.guests.filter(isDown).map(({ name }) => name);
   return (
     <Loaded from={useCall('failover.plan', { host }, { costly: true, every: 15_000 })}>
       {({ ok, hosts, unreachable }) => (
         <>
           <Unreachable hosts={unreachable} />
-          {ok && (
+          {down.length > 0 && (
+            <Notice>{t('Guests that are down: {names}', { names: list(down) })}</Notice>
+          )}
+          {ok && down.length === 0 && (
             <Card>
               <div className="alarm">
                 <CircleCheck size={17} color="var(--good)" />
@@ -111,7 +115,7 @@ export function FailoverPage({ inventory }: { inventory: Inventory }) {
     <Page icon={LifeBuoy} title={t('Failover')}>
       <PageTabs
         tabs={[
-          { id: 'plan', label: t('Failover plan'), content: <Plan /> },
+          { id: 'plan', label: t('Failover plan'), content: <Plan inventory={inventory} /> },
           { id: 'timelines', label: t('Timelines'), content: <History inventory={inventory} /> },
         ]}
       />

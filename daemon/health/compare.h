@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Compares what should be with what is, and raises an alarm for each difference that lasts, whether
+ * or not its cause is known.  No I/O and no clock.
+ *
+ * Each host judges its own mounts and settings, and all guests and volumes that it may see, so a
+ * host that has failed is judged by the others.
+ */
+#ifndef BOTELLA_DAEMON_HEALTH_COMPARE_H
+#define BOTELLA_DAEMON_HEALTH_COMPARE_H
+
+#include "daemon/inventory/table.h"
+
+#define COMPARE_GRACE_MS 20000 /* for a difference without a known cause */
+#define COMPARE_GUESTS_MAX 500 /* a report must fit into a message */
+
+struct compare_input {
+    const struct inventory_table *table;
+    json_t *volumes; /* those of the cluster, as catalog_seen() */
+    /* What this host should mount: { MOUNT POINT: { uuid?, label?, why?, in_fstab? } }.  "why" is
+     * the error of the last attempt. */
+    json_t *mounts;
+    json_t *settings; /* { NAME: { why, zone } } of those that are not in effect here */
+    uint64_t now_ms;
+};
+
+/* '*since' (NULL at first) has when each difference began.  The alarms that 'status' already has
+ * explain some. */
+void compare_step(json_t **since, const struct compare_input *input, json_t *status);
+
+#endif

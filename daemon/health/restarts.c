@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/health/restarts.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/writer.h"
+#include "daemon/alarms/seen.h"
+#include "daemon/guests/guests_private.h"
+#include "daemon/inventory/inventory.h"
+#include "daemon/parts.h"
+#include "daemon/settings/settings.h"
+#include "migrate/failover.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define NOTICES_MAX 32
+#define GUESTS_BYTES 160 /* a notification's text is limited */
+#define TOGETHER_MS 8000
+#define SAME_FAILURE_MS 30000 /* between a host's last heartbeat and its last report */
+
+struct restarts {
+    struct agent *agent;
+    char path[HOST_PATH_SIZE + 16];
+    json_t *notices;
+    bool dirty;
+};
+
+/* Without a witness, this host knows only a part of the downtime. */
+static json_t *
+with_downtime(struct guests *guests, const struct volume *volume, const char *name,
+              uint64_t crashed_ms)
+{
+    const struct inventory_entry *entry =
+        inventory_table_find(inventory_known(guests->agent->inventory), volume->uuid, name);
+    uint64_t since_ms = entry && entry->confirmed_ms ? entry->confirmed_ms
+                                                     : guests->agent->started_ms;
+    bool is_exact = entry && entry->witnessed;
+    uint64_t beat_ms =
+        is_exact ? failover_last_beat_ns(guests->failover, entry->confirmed_by) / NS_PER_MS : 0;
+    if (crashed_ms)
+        since_ms = crashed_ms;
+    else if (beat_ms && beat_ms + SAME_FAILURE_MS > since_ms &&
+             beat_ms < since_ms + SAME_FAILURE_MS)
+        since_ms = beat_ms;
+    return json_sprintf("%s (%s%.1f s)", name, is_exact || crashed_ms ? "" : "> ",
+                        (double)(clock_now_ms() - since_ms) / 1000);
+}
+
+static json_t *
+notice_for(json_t *notices, const char *cause, const char *volume)
+{
+    json_int_t wall_ms = clock_wall_ns() / (int64_t)NS_PER_MS;
+    json_t *notice;
+    size_t i;
+    json_array_foreach(notices, i, notice) {
+        if (json_says(notice, "cause", cause) && json_says(notice, "volume_uuid", volume) &&
+            llabs(wall_ms - json_number(notice, "started_ms")) < TOGETHER_MS &&
+            json_dumpb(json_object_get(notice, "guests"), NULL, 0, JSON_COMPACT) < GUESTS_BYTES)
+            return notice;
+        wall_ms += wall_ms == json_number(notice, "started_ms"); /* it identifies the notice */
+    }
+    if (json_array_size(notices) >= NOTICES_MAX)
+        json_array_remove(notices, 0);
+    notice = notice_values("cause", cause, "started_ms", wall_ms, "volume_uuid", volume, "subjects",
+                           json_array(), "guests", json_array());
+    return json_array_append_new(notices, notice) ? NULL : notice;
+}
+
+void
+restarts_note(void *context, struct guest *guest, uint64_t crashed_ms)
+{
+    struct guests *guests = context;
+    struct restarts *restarts = agent_part_self(guests->agent, &part_restarts);
+    const struct volume *volume = guests_volume_of(guests, guest);
+    if (!restarts || !volume)
+        return;
+    json_t *notice = notice_for(restarts->notices, crashed_ms ? "crash" : "failover", volume->uuid);
+    json_array_append_new(json_object_get(notice, "subjects"),
+                          subject_guest(guest_conf(guest)->uuid, volume->uuid, guest_name(guest)));
+    json_array_append_new(json_object_get(notice, "guests"),
+                          with_downtime(guests, volume, guest_name(guest), crashed_ms));
+    restarts->dirty = true;
+}
+
+static void
+raise_notice(json_t *status, const json_t *notice)
+{
+    const json_t *guests = json_object_get(notice, "guests");
+    char date[32] = "";
+    struct tm utc;
+    if (gmtime_r(&(time_t){ json_number(notice, "started_ms") / 1000 }, &utc))
+        strftime(date, sizeof date, "%F %R UTC", &utc);
+    alarm_raise(status, ALARM_GUEST_RESTARTED, json_deep_copy(json_object_get(notice, "subjects")),
+                "cause", json_str(notice, "cause"), "started_ms", json_number(notice, "started_ms"),
+                "date", date, "guests", json_deep_copy(guests), "count", json_array_size(guests));
+}
+
+static void
+add_status(void *self, json_t *status)
+{
+    const struct restarts *restarts = self;
+    for (size_t i = 0; i < json_array_size(restarts->notices); i++)
+        raise_notice(status, json_array_get(restarts->notices, i));
+}
+
+static bool
+is_acknowledged(const struct agent *agent, const json_t *notice)
+{
+    json_auto_t *status = json_object();
+    char id[ALARM_ID_SIZE];
+    raise_notice(status, notice);
+    alarm_id(agent->host.name, alarm_details(status, 0), id);
+    const json_t *ack = agent->settings ? settings_get(agent->settings, ALARM_ACKS, id) : NULL;
+    return ack && !alarm_is_worse(alarm_details(status, 0), ack);
+}
+
+static void
+on_tick(void *self, const struct inventory_table *table)
+{
+    struct restarts *restarts = self;
+    (void)table;
+    for (size_t i = json_array_size(restarts->notices); i-- > 0;)
+        if (is_acknowledged(restarts->agent, json_array_get(restarts->notices, i)))
+            restarts->dirty |= !json_array_remove(restarts->notices, i);
+    CLEANUP_FREE char *text = restarts->dirty ? json_dumps(restarts->notices, JSON_COMPACT) : NULL;
+    if (text)
+        restarts->dirty = writer_replace(restarts->path, text, 0600, WRITER_SYNCED) != 0;
+}
+
+static int
+open_part(struct agent *agent, void **ret_self)
+{
+    struct restarts *restarts = malloc(sizeof *restarts);
+    if (!restarts)
+        return -ENOMEM;
+    *restarts = (struct restarts){ agent, .notices = json_array() };
+    json_auto_t *stored = json_load_file(host_path(agent->host.state_dir, "restarts.json",
+                                                   restarts->path, sizeof restarts->path),
+                                         0, NULL);
+    json_array_extend(restarts->notices, stored);
+    *ret_self = restarts;
+    return 0;
+}
+
+static void
+close_part(void *self)
+{
+    struct restarts *restarts = self;
+    on_tick(restarts, NULL);
+    json_decref(restarts->notices);
+    free(restarts);
+}
+
+const struct agent_part part_restarts = {
+    .name = "restarts",
+    .open = open_part,
+    .close = close_part,
+    .status = add_status,
+    .inventory = on_tick,
+};

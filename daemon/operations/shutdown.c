@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The call cluster.shutdown.  Each host shuts down its own guests, in the reverse start order of
+ * their zone, and then powers off; it needs neither the caller nor another host for that.
+ *
+ * The guests are parked (hypervisor/run_record.h), so they return as they do after a power cut.
+ * RUNDIR/shutdown.json, which a reboot removes, keeps this host from starting any until then:
+ *
+ *      { began_ms, stop_ms, power_off, orders: [start.order], guests: { NAME: it was forced } }
+ */
+#include "daemon/parts.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "base/worker.h"
+#include "base/writer.h"
+#include "daemon/dispatch/dispatch.h"
+#include "daemon/guests/guests_private.h"
+#include "daemon/inventory/inventory.h"
+#include "daemon/storage/mounts.h"
+#include "daemon/zones/zones.h"
+#include "hypervisor/launch/start_pace.h"
+#include "migrate/migration.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define TIMEOUT_MS 300000
+#define TIMEOUT_MIN_MS 10000
+#define TIMEOUT_MAX_MS 86400000
+#define FINISH_MS UINT64_C(30000) /* to stop the last guests; at most a third of the time */
+#define LINGER_TICKS 4            /* for the caller to get its result */
+
+struct shutdown {
+    struct guests *guests;
+    char path[HOST_PATH_SIZE + 16];
+    json_t *state; /* NULL: there is no shutdown */
+    bool has_systemd;
+    unsigned idle_ticks;
+    struct worker *worker; /* it powers the host off */
+};
+
+static void
+save(struct shutdown *it)
+{
+    CLEANUP_FREE char *text = json_dumps(it->state, JSON_COMPACT);
+    it->guests->shutting_down = it->state != NULL;
+    if (it->state)
+        writer_replace(it->path, text, 0600, WRITER_UNSYNCED);
+    else
+        writer_remove(it->path, WRITER_UNSYNCED);
+}
+
+/* Returns the start orders of the guests that still run in 'zone' (NULL: anywhere), once each. */
+static json_t *
+running_orders(const struct inventory_table *table, const char *zone)
+{
+    json_t *orders = json_array(), *told;
+    const char *key;
+    for (const struct inventory_host *host = table->hosts; host < table->hosts + table->host_count;
+         host++)
+        json_object_foreach(host->reachable ? host->reported.guests : NULL, key, told) {
+            const json_t *plan = json_object_get(told, "plan");
+            json_t *order = json_object_get(plan, "order");
+            if ((!zone || json_says(plan, "zone", zone)) && !json_array_has(orders, order))
+                json_array_append(orders, order);
+        }
+    return orders;
+}
+
+static bool
+is_its_turn(const struct shutdown *it, const struct volume *volume, const char *name)
+{
+    const struct inventory_table *table = inventory_known(it->guests->agent->inventory);
+    const struct inventory_entry *entry = inventory_table_find(table, volume->uuid, name);
+    json_int_t own = json_number(entry ? entry->guest.placement : NULL, "order");
+    json_auto_t *running = running_orders(table, volume->claimed_zone);
+    uint64_t began_ms = (uint64_t)json_number(it->state, "began_ms");
+    uint64_t total_ms = (uint64_t)json_number(it->state, "stop_ms") - began_ms;
+    return pace_may_shut_down(json_object_get(it->state, "orders"), running, own,
+                              clock_now_ms() - began_ms, total_ms);
+}
+
+/* A guest that a user is already shutting down stays down. */
+static void
+bring_down(void *arg, struct guest *guest)
+{
+    struct shutdown *it = arg;
+    const struct guest_machine *machine = guest_machine(guest);
+    const struct volume *volume = guests_volume_of(it->guests, guest);
+    const char *name = guest_name(guest);
+    char by[RUN_RECORD_BY_SIZE], why[GUEST_WHY_SIZE];
+    bool is_wanted = machine->wanted == GUEST_WANT_RUNNING;
+    bool is_late = (json_int_t)clock_now_ms() >= json_number(it->state, "stop_ms");
+    json_t *guests = json_object_get(it->state, "guests");
+    if (machine->state == GUEST_MIGRATING)
+        (void)!migrations_cancel(it->guests->migrations, name, NULL);
+    if (guest_is_down(guest) || !volume ||
+        (!is_late && (!is_wanted || !is_its_turn(it, volume, name))))
+        return;
+    if (guest_wish_by(guest, is_late ? GUEST_EV_STOP : GUEST_EV_SHUTDOWN_FORCE,
+                      is_wanted ? run_record_parked_on(it->guests->agent->host.name, by) : NULL,
+                      NULL, NULL, why, sizeof why))
+        return; /* the next tick tries again */
+    json_object_set_new(guests, name, json_boolean(is_late));
+    save(it);
+}
+
+static void
+power_off(void *arg)
+{
+    char program[] = "/bin/systemctl", verb[] = "poweroff", why[200];
+    (void)arg;
+    if (mounts_run((char *const[]){ program, verb, NULL }, why, sizeof why))
+        log_err("cannot power this host off: %s", why);
+}
+
+static void
+on_tick(void *self, const struct inventory_table *table)
+{
+    struct shutdown *it = self;
+    if (!it->state)
+        return;
+    guest_host_each(it->guests->host, bring_down, it);
+    json_auto_t *running = running_orders(table, NULL);
+    bool is_over = !json_array_size(running) ||
+                   (json_int_t)clock_now_ms() >= json_number(it->state, "stop_ms");
+    it->idle_ticks = is_over ? it->idle_ticks + 1 : 0;
+    if (it->idle_ticks >= LINGER_TICKS && json_flag(it->state, "power_off") && !it->worker &&
+        (worker_open(it->guests->agent->loop, &it->worker) ||
+         worker_submit(it->worker, power_off, free, free, NULL)))
+        log_err("cannot power this host off: out of memory");
+}
+
+/* --- the call --------------------------------------------------------------------------------- */
+
+/* A repeated call can only bring the deadline forward. */
+static void
+begin(struct shutdown *it, uint64_t timeout_ms, bool powers_off)
+{
+    json_int_t stop_ms =
+        (json_int_t)(clock_now_ms() + timeout_ms - MIN_OF(timeout_ms / 3, FINISH_MS));
+    if (!it->state)
+        it->state =
+            notice_values("began_ms", clock_now_ms(), "stop_ms", stop_ms, "guests", json_object(),
+                          "orders",
+                          running_orders(inventory_table(it->guests->agent->inventory), NULL));
+    json_object_set_new(it->state, "stop_ms",
+                        json_integer(MIN_OF(stop_ms, json_number(it->state, "stop_ms"))));
+    json_object_set_new(it->state, "power_off", json_boolean(powers_off));
+}
+
+static void
+add_running(void *names, struct guest *guest)
+{
+    if (!guest_is_down(guest))
+        json_array_append_new(names, json_string(guest_name(guest)));
+}
+
+static void
+on_call(struct rpc_request *request, json_t *args, void *data)
+{
+    struct shutdown *it = data;
+    struct agent *agent = it->guests->agent;
+    const char *timeout = rpc_args_text(args, "timeout"), *name;
+    uint64_t timeout_ms = TIMEOUT_MS;
+    char why[600];
+    if (timeout && (text_time(timeout, &timeout_ms) || timeout_ms < TIMEOUT_MIN_MS ||
+                    timeout_ms > TIMEOUT_MAX_MS)) {
+        rpc_request_error(request, -EINVAL, "--timeout needs a time from 10s to 24h, such as 5min");
+        return;
+    }
+    if (rpc_request_peer(request)->kind == RPC_PEER_LOCAL &&
+        zones_check_manager(agent, why, sizeof why)) {
+        rpc_request_error(request, BOT_EZONE, "%s", why);
+        return;
+    }
+    if (json_flag(args, "cancel"))
+        json_decrefp(&it->state);
+    else
+        begin(it, timeout_ms, it->has_systemd && !json_flag(args, "keep_hosts"));
+    save(it);
+    json_t *forced = json_array(), *running = json_array(),
+           *guests = json_object_get(it->state, "guests"), *was_forced;
+    json_object_foreach(guests, name, was_forced)
+        if (json_is_true(was_forced))
+            json_array_append_new(forced, json_string(name));
+    guest_host_each(it->guests->host, add_running, running);
+    rpc_request_result(request,
+                       notice_values("host", agent->host.name, "shut_down",
+                                     json_object_size(guests), "forced", forced, "running", running,
+                                     "power_off", json_flag(it->state, "power_off")));
+}
+
+static json_t *
+merge(json_t *parts, json_t *unreachable, const json_t *args)
+{
+    json_t *hosts = json_array(), *part;
+    const char *host;
+    json_object_foreach(parts, host, part)
+        json_array_append(hosts, part);
+    return notice_values("cancelled", json_flag(args, "cancel"), "hosts", hosts, "unreachable",
+                         json_incref(unreachable));
+}
+
+static void
+add_status(void *self, json_t *status)
+{
+    const struct shutdown *it = self;
+    const struct inventory_table *table = inventory_known(it->guests->agent->inventory);
+    unsigned count = 0;
+    const char *key;
+    json_t *told;
+    for (size_t i = 0; it->state && i < table->host_count; i++)
+        json_object_foreach(table->hosts[i].reachable ? table->hosts[i].reported.guests : NULL, key,
+                            told)
+            count += !json_says(told, "state", "crashed");
+    if (it->state)
+        alarm_raise(status, ALARM_CLUSTER_SHUTDOWN, NULL, "waiting", count);
+}
+
+static void
+close_part(void *self)
+{
+    struct shutdown *it = self;
+    worker_close(it->worker);
+    json_decref(it->state);
+    free(it);
+}
+
+static int
+open_part(struct agent *agent, void **ret_self)
+{
+    struct guests *guests = agent_part_self(agent, &part_guests);
+    struct shutdown *it = guests ? calloc(1, sizeof *it) : NULL;
+    char systemd[HOST_PATH_SIZE + 32];
+    int error = it ? dispatch_add_merged(agent->dispatcher, "cluster.shutdown", on_call, it, merge)
+                   : -ENOENT;
+    if (error) {
+        free(it);
+        return error;
+    }
+    it->guests = guests;
+    /* Neither a host of a lab nor one under --root may switch the machine off. */
+    it->has_systemd =
+        getppid() == 1 && getenv("INVOCATION_ID") &&
+        !access(host_path(agent->host.run_dir, "../systemd/system", systemd, sizeof systemd), F_OK);
+    it->state =
+        json_load_file(host_path(agent->host.run_dir, "shutdown.json", it->path, sizeof it->path),
+                       0, NULL);
+    guests->shutting_down = it->state != NULL;
+    *ret_self = it;
+    return 0;
+}
+
+const struct agent_part part_shutdown = {
+    .name = "shutdown",
+    .open = open_part,
+    .close = close_part,
+    .status = add_status,
+    .inventory = on_tick,
+};
