@@ -39,6 +39,7 @@ include tests/plan/local.mk
 include tests/balance/local.mk
 include tests/migration/local.mk
 include tests/alarms/local.mk
+include tests/health/local.mk
 include tests/access/local.mk
 include tests/history/local.mk
 include tests/operations/local.mk

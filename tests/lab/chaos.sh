@@ -26,6 +26,8 @@ HELP
 . "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/chaos-combined.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/chaos-writers.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../told.sh"
+told_dir=$LAB_DIR
 
 # NAME | what is done | what must happen
 chaos_table() {
@@ -399,6 +401,22 @@ chaos_survivors() {
     esac
 }
 
+chaos_watch_alarms() { on h1 20 botella alarm set delay=1s "$(told_hook)" >/dev/null; }
+
+# What the administrator must be told of a case, besides each new boot.  Short faults need no alarm.
+chaos_alarms() {
+    case $1 in
+    botellad-stop-60) told_of 'host.silent host h1' "guest.unresponsive guest $GUEST" ;;
+    corosync-stop-60) told_of 'corosync' ;;
+    host-freeze-60 | cut-both) told_of 'host.silent host h1' ;;
+    mount-stop-60 | cut-san) told_of 'volume[.].*h1' ;;
+    san-all-10) told_of 'volume.suspended' ;;
+    esac || return
+    [[ $(boot_id h1) == "$chaos_boot" ]] || told_of "guest.restarted .* $GUEST [(]" || return
+    on h1 20 botella alarm ack guest.restarted &>/dev/null || :
+    told_all_clear
+}
+
 chaos_case() {
     local what must survivors
     survivors=$(chaos_survivors "$1")
@@ -407,12 +425,14 @@ chaos_case() {
     test_say "$chaos_name: $what"
     writers_start $survivors
     chaos_boot=$(boot_id h1) chaos_began=$(now_ms) chaos_began_wall=$(date +%s%3N)
+    told_mark
     chaos_sample_begin
     "case_$chaos_name"
     chaos_sample_end
     chaos_ms=$(longest_pause)
     writers_stop $survivors
     chaos_heal
+    chaos_alarms "$1" || test_fail "the alarms are wrong"
     chaos_judge h1
     writers_verify h1 $survivors
     printf 'case|%s|%s|%s|downtime %d.%d s%s\n' "$chaos_name" "$what" "$must" $((chaos_ms / 1000)) $((chaos_ms % 1000 / 100)) \
@@ -429,6 +449,7 @@ chaos_up() {
     mount_options=,rejoin
     make_volume h1 h2 h3
     make_guest h1
+    chaos_watch_alarms
 }
 # The guest's disk has room for 65536 records, at most a hundred a second.  Before it is full the cluster is judged as at the end, and a
 # new one takes its place.

@@ -7,7 +7,7 @@ set -euo pipefail
 # goes as it should with the hosts that they break; but TRY_LOSES is one that loses its volume.
 if [[ ${1:-} == --try ]]; then
     . "$(dirname "$0")/chaos.sh"
-    LAB_DIR=$TRY_DIR try_records=0
+    LAB_DIR=$TRY_DIR told_dir=$TRY_DIR try_records=0
     last_of_all() { echo "$try_records"; }
     now_ms() { echo 0; }
     boot_id() { echo boot; }
@@ -18,6 +18,8 @@ if [[ ${1:-} == --try ]]; then
     make_guest() { try_records=0; }
     judge() { echo "judged"; }
     chaos_heal() { :; }
+    chaos_watch_alarms() { :; }
+    chaos_alarms() { :; }
     chaos_survivors() { :; }
     chaos_judge() { SECONDS=$((SECONDS + 60)) try_records=$((try_records + 15000)); }
     test_ended() { local status=$?; trap - EXIT; echo "taken away"; exit "$status"; }

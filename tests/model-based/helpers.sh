@@ -7,6 +7,11 @@ export LAB_DIR LAB_DATA LAB_BUILD LAB_QUIET=yes
 lab_sh=$(dirname "${BASH_SOURCE[0]}")/../../lab/lab.sh
 # shellcheck source=/dev/null
 . "$lab_sh"
+# shellcheck source=tests/told.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../told.sh"
+told_dir=$LAB_DIR
+# shellcheck source=tests/model-based/faults.sh
+. "$(dirname "${BASH_SOURCE[0]}")/faults.sh"
 declare -A lun_of=([fast]=0 [slow]=1 [near]=2 [deep]=3)
 main_hosts=(h1 h2 h3) far_hosts=(f1 f2)
 target=$LAB_DATA/backup
@@ -54,6 +59,8 @@ model_up() {
             "${methods[@]}" "$(lun $volume)"
         mount_volume $volume h1 h2 h3
     done
+    ! on h1 botella cluster shutdown --help &>/dev/null ||
+        on h1 botella alarm set delay=1s "$(told_hook)" >/dev/null
 }
 
 far_host_start() {
@@ -256,6 +263,15 @@ has_failed_over() {
 
 # await_failover SURVIVOR DEAD GUEST...
 await_failover() { lab_wait 120 "the guests of $2 to fail over" has_failed_over "$@"; }
+
+# await_notices SURVIVOR GUEST...: of their restart.  Only the first site has a hook, from 0.5.0 on.
+await_notices() {
+    local name
+    [[ $1 == h* && -e $told_dir/told-hook ]] || return 0
+    for name in "${@:2}"; do told_of "guest.restarted .* $name [(]" || return; done
+    on "$1" botella alarm ack guest.restarted || :
+    told_mark
+}
 
 sees_all_alive() {
     on "$1" botella host ls --json | jq -e 'all(.self or .state == "alive")' >/dev/null

@@ -30,8 +30,8 @@ FAR = Site("far", ("f1", "f2"), ("near", "deep"), "br1", f"{TARGET}-far")
 
 
 class Lab:
-    def __init__(self, build: Path, array: str) -> None:
-        self.script = Script(build, array, TARGET)
+    def __init__(self, build: Path, array: str, up: str) -> None:
+        self.script = Script(build, array, TARGET, up)
         self.environment = dict(os.environ, LAB_DIR=str(STATE), LAB_DATA=str(DATA),
                                 LAB_BUILD=str(build), MODEL_ARRAY=array,
                                 PATH=f"{STATE}/bin:{os.environ['PATH']}")

@@ -12,12 +12,14 @@ import time
 from pathlib import Path
 
 import checks
+from faults import FAULTS, Faults
 from lab import Lab
 from operations import OPERATIONS
 from script import HELPERS, Mismatch
 from sequence import Sequence, Totals
 
 STEPS = 400
+NAMES = [*OPERATIONS, *FAULTS]
 CHECKS = [*checks.CHECKS, *checks.SITE_CHECKS]
 
 
@@ -28,15 +30,15 @@ def positive(text: str) -> int:
 
 
 def family(noun: str) -> set[str]:
-    return {name for name in OPERATIONS if name.startswith(f"{noun}-")}
+    return {name for name in NAMES if name.startswith(f"{noun}-")}
 
 
 def names(text: str) -> set[str]:
     found = set()
     for name in text.split(","):
-        if name not in OPERATIONS and name not in CHECKS and not family(name):
+        if name not in NAMES and name not in CHECKS and not family(name):
             raise argparse.ArgumentTypeError(f"{name} is neither an operation nor a check")
-        found |= {name} if name in OPERATIONS or name in CHECKS else family(name)
+        found |= {name} if name in NAMES or name in CHECKS else family(name)
     return found
 
 
@@ -48,7 +50,7 @@ def weights(text: str) -> dict[str, int]:
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="./setup model", description=__doc__, allow_abbrev=False,
-        epilog=f"Operations: {', '.join(OPERATIONS)}. Checks: {', '.join(CHECKS)}. "
+        epilog=f"Operations: {', '.join(NAMES)}. Checks: {', '.join(CHECKS)}. "
                "Exit status: 0 passed, 1 failed, 2 usage, 3 not root.")
     add = parser.add_argument
     add("--seed", type=positive, metavar="N", default=random.randrange(1, 1 << 31),
@@ -64,15 +66,19 @@ def parse_arguments() -> argparse.Namespace:
     add("--without", type=names, metavar="NAME,...", default=set(),
         help="leave out these operations and checks, to look past a known fault; "
              "site stands for all of site-*")
-    add("--only", type=names, metavar="NAME,...", default=set(OPERATIONS),
+    add("--only", type=names, metavar="NAME,...", default=set(NAMES),
         help="use only these operations")
     add("--weights", type=weights, metavar="NAME=N,...", default={},
         help="have these operations N times in the deck")
+    add("--faults", action="store_true",
+        help="run the operations fault-* instead, and check the alarms and the start order")
     add("--keep-going", action="store_true", help="with --minutes: continue after a failure")
     add("--only-check", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if not options.only_check and not (options.build / "daemon/botellad").exists():
         parser.error(f"{options.build} has no daemon/botellad: name a build directory")
+    if options.faults and not options.only & set(FAULTS) - options.without:
+        parser.error("--faults needs one of the operations fault-*")
     return options
 
 
@@ -93,19 +99,22 @@ def report(lab: Lab, seed: int, steps: int, mismatch: Mismatch) -> None:
 
 
 def run_sequence(options: argparse.Namespace, seed: int, deadline: float, totals: Totals) -> bool:
-    lab, sequence = Lab(options.build.resolve(), options.array), None
+    up = "faults_up" if options.faults else "model_up"
+    lab = Lab(options.build.resolve(), options.array, up)
+    sequence: Sequence | Faults | None = None
     lab.helper("lab_in_use", record=False)
     say(f"seed {seed}: starting the lab")
     try:
-        lab.helper("model_up", os.getpid(), record=False)
-        without = options.without | (set(OPERATIONS) - options.only)
+        lab.helper(up, os.getpid(), record=False)
+        without = options.without | (set(NAMES) - options.only)
         if lab.query("h1", "site", "sync", "--help").status:  # a release before 0.3.0
             without |= family("site") | family("file") | {"cluster-config"}
-        sequence = Sequence(lab, seed, options.weights, without, totals)
+        sequence = (Faults(lab, seed, without, totals) if options.faults
+                    else Sequence(lab, seed, options.weights, without, totals))
         sequence.step()
         while sequence.steps < options.steps and time.monotonic() < deadline:
             sequence.step()
-            if sequence.steps % 50 == 0:
+            if sequence.steps % 50 == 0 or options.faults:
                 say(f"seed {seed}: step {sequence.steps}")
         sequence.finish()
         say(f"seed {seed}: passed {sequence.steps} steps")
@@ -117,12 +126,12 @@ def run_sequence(options: argparse.Namespace, seed: int, deadline: float, totals
         lab.helper("model_down", record=False)
 
 
-def check_totals(totals: Totals) -> bool:
+def check_totals(totals: Totals, faults: bool) -> bool:
     """Refusals alone prove nothing, so an operation that is tried ten times must succeed once."""
     print(f"{'OPERATION':20} {'SUCCEEDED':>9} {'REFUSED':>8}")
-    for name in OPERATIONS:
+    for name in FAULTS if faults else OPERATIONS:
         print(f"{name:20} {totals[name, True]:9} {totals[name, False]:8}")
-    futile = [name for name in OPERATIONS if totals[name, False] >= 10 and not totals[name, True]]
+    futile = [name for name in NAMES if totals[name, False] >= 10 and not totals[name, True]]
     if futile:
         say(f"FAILED: always refused: {', '.join(futile)}")
     return not futile and any(succeeded for _, succeeded in totals)
@@ -146,7 +155,7 @@ def main() -> int:
     except (KeyboardInterrupt, Mismatch) as error:
         say(str(error) or "interrupted")
         results.append(False)
-    meaningful = check_totals(totals)
+    meaningful = check_totals(totals, options.faults)
     say(f"{sum(results)} of {len(results)} sequences passed in {time.monotonic() - began:.0f} s")
     return 0 if all(results) and meaningful else 1
 

@@ -172,6 +172,7 @@ def recover(model: Model, dice: Dice, lab: Lab, dead: str) -> None:
     """The guests of a killed host must fail over, and obey their rules.  Then it comes back."""
     victims, survivor = victims_of(model, dead), dice.host(other_than=dead)
     lab.helper("await_failover", survivor, dead, *(guest.name for guest in victims))
+    lab.helper("await_notices", survivor, *(guest.name for guest in victims))
     reply = lab.query(survivor, "list")
     for guest in victims:
         reply.expect([{"name": guest.name}, "state"], ["running"])

@@ -16,14 +16,14 @@ class Mismatch(Exception):
 
 
 class Script:
-    def __init__(self, build: Path, array: str, target: str) -> None:
+    def __init__(self, build: Path, array: str, target: str, up: str) -> None:
         self.variables = {target: "target"}
         self.lines = [
             "#!/usr/bin/env bash",
             f"LAB_BUILD=${{LAB_BUILD:-{shlex.quote(str(build))}}}",
             f"MODEL_ARRAY={array}",
             f". {shlex.quote(str(HELPERS))}",
-            "model_up $$",
+            f"{up} $$",
             '[[ ${KEEP_LAB:-} ]] || trap model_down EXIT',
         ]
 

@@ -62,3 +62,10 @@ with_clock() {
     LD_PRELOAD=$(faketime -m -f +0 printenv LD_PRELOAD) FAKETIME=$1 NO_FAKE_STAT=1 \
         FAKETIME_DONT_FAKE_MONOTONIC=1 exec "${@:2}"
 }
+
+# watch_alarms HOST: for the checks of tests/told.sh.  The rig has no corosync, and no time limits.
+# shellcheck disable=SC2034
+watch_alarms() {
+    told_dir=$dir told_seconds=240 told_ignored+='|^corosync[.]down '
+    expect 0 "" on "$1" alarm set delay=1s "$(told_hook)"
+}

@@ -29,6 +29,7 @@ source "$srcdir/tests/rig/hosts.sh"
 source "$srcdir/tests/rig/volumes.sh"
 source "$srcdir/tests/rig/guests.sh"
 source "$srcdir/tests/rig/faults.sh"
+source "$srcdir/tests/told.sh"
 
 # run_cases [NAME...]: the functions case_NAME, by default all in alphabetical order.  CASES in the
 # environment selects others.  A test may define before_case and after_case, which get the name.

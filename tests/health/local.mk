@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+check_PROGRAMS += tests/health/test-compare
+TESTS += tests/health/test-compare
+tests_health_test_compare_SOURCES = tests/health/test-compare.c $(inventory_sources) \
+	daemon/health/compare.c daemon/inventory/start_order.c daemon/inventory/witness.c
+tests_health_test_compare_LDADD = $(ALARMS_LIBS) $(HYPERVISOR_LIBS) $(TEST_LIBS)
+
+health_scripts = tests/health/test-backups.sh tests/health/test-guests.sh \
+	tests/health/test-host.sh tests/health/test-power.sh tests/health/test-uplinks.sh
+SYSTEM_TESTS += $(health_scripts)
+dist_check_SCRIPTS += $(health_scripts)
+EXTRA_DIST += tests/told.sh

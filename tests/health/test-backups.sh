@@ -1,0 +1,62 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Backups do not look safer than they are.
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/web/common.sh"
+need faketime socat
+
+cluster c a b --zone z
+volume v a b
+stopped_guest a web tags=production
+stopped_guest a db tags=Production
+mkdir shared local
+(umask 077 && echo first-passphrase >key && echo other-passphrase >other)
+
+echo "# the key must open what is there"
+expect 0 "" a target add t "$dir/shared" --key-file "$dir/key"
+expect 0 "" a backup run web --to t
+assert '.read_by == ["b"]' a target test t
+expect 0 "" a target add wrong "$dir/shared/" --key-file "$dir/other"
+expect 3 "guest web cannot be restored: wrong key" a target test wrong
+
+echo "# over HTTP, that refusal is not the end of the session"
+start_web
+token=$(new_token admin --role administrator) post 409 target/test '{"to": "wrong"}'
+token=expired post 401 target/test '{"to": "wrong"}'
+
+echo "# guests without a job"
+expect 0 "" a job create j schedule=manual tag=production to=t
+assert '.uncovered == ["db"]' a job ls
+wait_until alarm_says a "upper and lower case: db"
+
+echo "# the console's login keeps SMB encryption, and a file decides for itself"
+login() { (umask 077 && printf '%s\n' "user = u" "$@" >login); }
+login "password = old" "encrypt = yes"
+expect 0 "" a target add nas smb://127.0.0.1/share --credentials "$dir/login"
+jq -nc '{id: 1, call: "target.set", args: {target: "nas", login: "user = u\npassword = encrypt"}}' |
+    socat -t 60 - UNIX:a/run/botella/botellad.sock
+wait_until grep -x "password = encrypt" a/run/botella/target.nas.login
+check grep -x "encrypt = yes" a/run/botella/target.nas.login
+login "password = new" "encrypt = no"
+expect 0 "" a target set nas --credentials "$dir/login"
+is "$(grep encrypt a/run/botella/target.nas.login)" "encrypt = no"
+
+echo "# --at finds a point that follows one of a wrong clock"
+for offset in +2y +0; do
+    stop_daemon a
+    start_daemon a with_clock $offset
+    wait_until shares v a b
+    expect 0 "" a backup run db --to t
+done
+day=$(get '[.points[].time_ms] | min / 1000 | strftime("%F")' a backup ls db --from t)
+expect 0 "" a restore db --from t --at "$day" --as copy
+
+echo "# a directory that each host has for itself"
+# shellcheck disable=SC2016
+with_own_folder() { exec unshare -m sh -c 'mount -t tmpfs own "$0" && exec "$@"' "$dir/local" "$@"; }
+stop_daemon b
+start_daemon b with_own_folder
+wait_until shares v a b
+wait_until sees_alive a 1
+expect 1 "same shared storage" a target test "$dir/local"
+is "$(ls local/@jobs)" ""

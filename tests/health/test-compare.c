@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The pure steps behind alarms and cold starts, with seeded random clusters. */
+#include "daemon/health/compare.h"
+
+#include "base/table.h"
+#include "daemon/alarms/seen.h"
+#include "daemon/inventory/start_order.h"
+#include "daemon/inventory/witness.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define VOLUME "00000000-0000-4000-8000-000000000001"
+#define GUESTS 8
+
+struct world {
+    struct inventory_table table;
+    json_t *volumes, *running;
+};
+
+static const char *const names[GUESTS] = { "g0", "g1", "g2", "g3", "g4", "g5", "g6", "g7" };
+
+/* Host a looks on, and b runs the guests. */
+static void
+report(struct world *world, const char *host, bool has_volume)
+{
+    json_auto_t *told = json_pack("{s:{s:{s:s, s:b, s:b}}, s:o*}", "volumes", VOLUME, "label", "v",
+                                  "ok", has_volume, "lost", !has_volume, "guests",
+                                  *host == 'b' ? json_copy(world->running) : NULL);
+    inventory_table_report(&world->table, host, told);
+}
+
+static void
+open_world(struct world *world)
+{
+    inventory_table_init(&world->table, "a");
+    world->volumes = json_pack("{s:{s:s, s:s, s:{}}}", VOLUME, "label", "v", "zone", "z", "guests");
+    world->running = json_object();
+    report(world, "a", true);
+    report(world, "b", true);
+    world->table.hosts[1].reachable = true;
+}
+
+static void
+close_world(struct world *world)
+{
+    inventory_table_clear(&world->table);
+    json_decref(world->volumes);
+    json_decref(world->running);
+}
+
+static struct inventory_entry *
+set_guest(struct world *world, unsigned n, bool wanted, bool runs, int order)
+{
+    struct inventory_entry *entry = inventory_table_get(&world->table, VOLUME, names[n]);
+    char key[INVENTORY_KEY_SIZE];
+    json_auto_t *facts = json_pack("{s:b, s:{s:s, s:s, s:b, s:s}}", "defined", true, "record",
+                                   "phase", "held", "owner", "b", "alive", runs, "wanted",
+                                   wanted ? "running" : "stopped");
+    inventory_table_read(&world->table, entry, inventory_table_ticket(&world->table), facts, true);
+    json_object_set_new(json_object_get(json_object_get(world->volumes, VOLUME), "guests"),
+                        names[n], json_pack("{s:i, s:b}", "order", order, "expected", wanted));
+    if (runs)
+        json_object_set_new(world->running, inventory_key(entry, key),
+                            json_pack("{s:s, s:b}", "state", "running", "held", true));
+    report(world, "b", true);
+    return entry;
+}
+
+/* Returns a bit for each guest that an alarm names. */
+static unsigned
+named(const struct world *world, json_t **since, uint64_t now_ms)
+{
+    json_auto_t *status = json_object();
+    const json_t *alarm;
+    unsigned bits = 0;
+    size_t i;
+    compare_step(since, &(struct compare_input){ &world->table, world->volumes, .now_ms = now_ms },
+                 status);
+    json_array_foreach(json_object_get(status, "alarm_details"), i, alarm)
+        bits |= 1U << (json_str(json_object_get(alarm, "values"), "guest")[1] - '0');
+    return bits;
+}
+
+static void
+test_exactly_the_unconfirmed_guests_are_named(void **state)
+{
+    (void)state;
+    for (unsigned seed = 1, round = 0; round < 300; round++) {
+        unsigned wanted = (unsigned)rand_r(&seed) & 255, runs = (unsigned)rand_r(&seed) & wanted;
+        json_auto_t *since = NULL;
+        struct world world;
+        open_world(&world);
+        for (unsigned n = 0; n < GUESTS; n++)
+            set_guest(&world, n, wanted >> n & 1, runs >> n & 1, 0);
+        world.table.hosts[1].reachable = round % 2;
+        assert_int_equal(named(&world, &since, 1), 0);
+        assert_int_equal(named(&world, &since, COMPARE_GRACE_MS), 0);
+        assert_int_equal(named(&world, &since, COMPARE_GRACE_MS + 1),
+                         round % 2 ? wanted & ~runs : wanted);
+        world.table.hosts[1].reachable = true;
+        for (unsigned n = 0; n < GUESTS; n++)
+            set_guest(&world, n, wanted >> n & 1, wanted >> n & 1, 0);
+        assert_int_equal(named(&world, &since, COMPARE_GRACE_MS + 2), 0);
+        close_world(&world);
+    }
+}
+
+static void
+test_order_holds_and_each_wait_ends(void **state)
+{
+    (void)state;
+    for (unsigned seed = 1, round = 0; round < 100; round++) {
+        unsigned broken = round % 2 ? (unsigned)rand_r(&seed) & 255 : 0, started = 0;
+        uint64_t limit_ms = broken ? 4 * (START_ORDER_PATIENCE_MS + 5000) : 4 * 5000;
+        struct start_order order = { 0 };
+        int orders[GUESTS], last = 0;
+        struct world world;
+        open_world(&world);
+        for (unsigned n = 0; n < GUESTS; n++)
+            set_guest(&world, n, true, false, orders[n] = rand_r(&seed) % 4);
+        for (uint64_t now_ms = 5000; now_ms <= limit_ms; now_ms += 5000) {
+            start_order_step(&order, &world.table, world.volumes, now_ms);
+            assert_null(start_order_awaits(&order, "another zone", 9, 0));
+            for (unsigned n = 0; n < GUESTS; n++) {
+                if ((started | broken) >> n & 1 || start_order_awaits(&order, "z", orders[n], 0))
+                    continue;
+                assert_true(orders[n] >= last);
+                set_guest(&world, n, true, true, last = orders[n]);
+                started |= 1U << n;
+            }
+        }
+        assert_int_equal(started | broken, 255);
+        json_decref(order.guests);
+        close_world(&world);
+    }
+}
+
+static void
+test_a_witness_has_kept_the_volume(void **state)
+{
+    struct world world;
+    (void)state;
+    open_world(&world);
+    const struct inventory_entry *entry = set_guest(&world, 0, true, true, 0);
+    assert_true(witness_is_cold(&world.table, entry));
+    json_decref(witness_step(&world.table, 1));
+    world.table.hosts[1].reachable = false;
+    json_decref(witness_step(&world.table, 2));
+    assert_false(witness_is_cold(&world.table, entry));
+    report(&world, "a", false);
+    json_decref(witness_step(&world.table, 3));
+    report(&world, "a", true);
+    assert_true(witness_is_cold(&world.table, entry));
+    close_world(&world);
+}
+
+static void
+test_a_fuller_volume_is_worse(void **state)
+{
+    json_auto_t *ack = json_object();
+    (void)state;
+    for (int percent = 91; percent <= 100; percent++) {
+        json_auto_t *alarm = json_pack("{s:s, s:{s:i}}", "kind", "volume.space", "values",
+                                       "used_percent", percent);
+        assert_int_equal(alarm_is_worse(alarm, ack),
+                         percent == 95 || percent == 97 || percent >= 99);
+        alarm_keep_extent(alarm, ack);
+    }
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_exactly_the_unconfirmed_guests_are_named),
+        cmocka_unit_test(test_order_holds_and_each_wait_ends),
+        cmocka_unit_test(test_a_witness_has_kept_the_volume),
+        cmocka_unit_test(test_a_fuller_volume_is_worse),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
