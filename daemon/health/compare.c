@@ -204,6 +204,7 @@ compare_step(json_t **since, const struct compare_input *input, json_t *status)
                            status };
     const char *key;
     json_t *item;
+    size_t n;
     *since = round.since;
     if (!round.self)
         return;
@@ -216,6 +217,12 @@ compare_step(json_t **since, const struct compare_input *input, json_t *status)
     json_object_foreach(round.self->reported.uplinks, key, item)
         if (json_is_false(item))
             alarm_raise(status, ALARM_UPLINK_DOWN, NULL, "bridge", key);
+    /* A corosync that hangs cannot tell its own host. */
+    json_array_foreach(json_flag(status, "corosync") ? json_object_get(status, "hosts") : NULL, n,
+                       item)
+        if (json_says(item, "network", "heard") && !json_flag(item, "in_ring") &&
+            lasts(&round, json_str(item, "uuid")))
+            alarm_raise(status, ALARM_COROSYNC_MISSING, NULL, "which", json_str(item, "name"));
     json_object_foreach(input->settings, key, item)
         if (lasts(&round, key))
             alarm_raise(status, ALARM_SETTING_PENDING, subject_zone(json_str(item, "zone")), "what",
