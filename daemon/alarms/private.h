@@ -34,7 +34,7 @@ struct alarms {
     struct alarm_route routes[CHANNEL_COUNT];
     char sender[ROSTER_NAME_SIZE]; /* "": none yet */
     uint64_t ready_ms;             /* when the other hosts had connected, or were given up */
-    uint64_t sender_seen_ms;
+    uint64_t sender_seen_ms, taken_ms;
     int rank;
     bool adopted; /* 'told' is the cluster's state, not only this host's */
 };

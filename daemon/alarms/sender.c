@@ -21,6 +21,7 @@
 #define STATE_SECTION "alarm-state"
 #define WAIT_FOR_HOSTS_MS 20000
 #define WAIT_FOR_STATE_MS 2000
+#define SETTLE_MS 3000 /* later versions of an adopted state may still be on their way */
 #define TAKEOVER_MS 8000
 #define DELAY_MAX_MS 3600000
 #define RETRY_MIN_MS 2000
@@ -210,7 +211,7 @@ save(struct alarms *alarms)
     if (states && (stored ? !json_equal(stored, alarms->told) : json_object_size(alarms->told)))
         error = settings_note(settings, STATE_SECTION, self, json_incref(alarms->told));
     json_object_foreach(states, host, state)
-        if (!error && strcmp(host, self) != 0 &&
+        if (!error && strcmp(host, self) != 0 && clock_now_ms() - alarms->taken_ms >= SETTLE_MS &&
             json_equal(state, json_object_get(alarms->taken, host)))
             error = settings_note(settings, STATE_SECTION, host, NULL);
     json_decref(states);
@@ -335,8 +336,10 @@ adopt(struct alarms *alarms)
     const char *host;
     json_object_foreach(states, host, state) {
         bool is_own = strcmp(host, alarms->agent->host.name) == 0;
-        if (is_own ? !alarms->adopted : !json_equal(state, json_object_get(alarms->taken, host)))
+        if (is_own ? !alarms->adopted : !json_equal(state, json_object_get(alarms->taken, host))) {
             told_adopt(alarms->told, state);
+            alarms->taken_ms = clock_now_ms();
+        }
     }
     json_decref(alarms->taken);
     alarms->taken = states;
