@@ -251,7 +251,7 @@ void
 guest_ping(struct guest *guest)
 {
     struct qmp *qmp = guest_qmp(guest);
-    bool is_asked = qmp && guest->machine.ran && !guest->switching;     /* saving memory blocks the monitor */
+    bool is_asked = qmp && guest->machine.ran && !guest->switching && !guest->machine.suspended;     /* these two block the monitor */
     guest->ping_is_open = guest->ping_is_open && is_asked && qmp_backlog(qmp);
     if (!is_asked || guest->ping_is_open || array_time_ms() - guest->pinged_ms < PING_MS)
         return;
