@@ -38,7 +38,7 @@ PARAMETERS = {
                            "cloud_init= address= gateway= dns= user= ssh_keys= user_data= "
                            "unattend=",
     },
-    "guest_power": {"guest.start": "on=host", "guest.shutdown": "", "guest.stop": "",
+    "guest_power": {"guest.start": "on=host", "guest.shutdown": "drain=", "guest.stop": "drain=",
                     "guest.pause": "", "guest.resume": "on=", "guest.suspend": "",
                     "guest.reboot": "", "guest.reset": ""},
     "guest_disk": {"disk.add": "on=disk_volume", "disk.grow": "disk=", "disk.remove": "disk=",

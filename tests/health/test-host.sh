@@ -14,10 +14,10 @@ volume w a
 stopped_guest a auto --volume w start=auto memory=1G
 running_guest a web --volume v memory=128M firmware=uefi
 expect 0 "" a pause web
+unmount_volume a w
 stop_daemon b
 start_daemon b with_own_mounts
 watch_alarms a
-unmount_volume a w
 
 wait_until a failover plan
 in_b mount -t tmpfs none /usr/share/OVMF

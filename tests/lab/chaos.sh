@@ -237,6 +237,8 @@ case_cut-lan() {
 case_cut-san() {
     node_cut h1 san down
     until_true 40 "h1 to end the guest" lab_has_no_guest h1
+    # Its CPUs stop with the suspension, but QEMU reports that only when its disk requests have failed.
+    case_events 'select(.host == "h1" and .what == "lun_suspended") | "h1 \(.now_ns)"' >>"$LAB_DIR/kills"
     sleep 10
     node_cut h1 san up
     chaos_stood_still 120
@@ -407,10 +409,10 @@ chaos_watch_alarms() { on h1 20 botella alarm set delay=1s "$(told_hook)" >/dev/
 chaos_alarms() {
     case $1 in
     botellad-stop-60) told_of 'host.silent host h1' "guest.unresponsive guest $GUEST" ;;
-    corosync-stop-60) told_of 'corosync' ;;
+    corosync-stop-60) told_of 'corosync.missing host h1' ;;
     host-freeze-60 | cut-both) told_of 'host.silent host h1' ;;
-    mount-stop-60 | cut-san) told_of 'volume[.].*h1' ;;
-    san-all-10) told_of 'volume.suspended' ;;
+    mount-stop-60) told_of 'host h1' ;;
+    cut-san | san-all-10) told_of 'volume.suspended' ;;
     esac || return
     [[ $(boot_id h1) == "$chaos_boot" ]] || told_of "guest.restarted .* $GUEST [(]" || return
     on h1 20 botella alarm ack guest.restarted &>/dev/null || :

@@ -239,7 +239,7 @@ kill_hard h1
 start_daemon h1
 wait_until is_ready h1 1
 expect 0 "" on h1 start big1
-[[ ! -s $dir/last.err ]] || fail "a warning without overcommitment"
+! grep -v '^Waiting; the array is slow' "$dir/last.err" || fail "a warning without overcommitment"
 if ((release_protocol == 1)); then
     expect 0 "memory is overcommitted" on h1 start big2
     expect 0 "not enforced" on h1 host capacity h1
