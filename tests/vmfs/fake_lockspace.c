@@ -741,10 +741,24 @@ outlasts_owner(struct lockspace *ls, const struct lock_record *record, uint64_t 
            record->owner.slot < LOCK_SLOTS_MAX && !ls->world->hosts[record->owner.slot];
 }
 
+static _Thread_local void (*before_take)(void *arg);
+static _Thread_local void *before_take_arg;
+
+void
+fake_lockspace_before_take(void (*call)(void *arg), void *arg)
+{
+    before_take = call;
+    before_take_arg = arg;
+}
+
 int
 lockspace_take(struct lockspace *ls, uint64_t address, enum lock_mode mode, const struct lock_record *known,
                uint64_t timeout_ms, struct lock_record *ret_record)
 {
+    void (*call)(void *arg) = before_take;
+    before_take = NULL;
+    if (call)
+        call(before_take_arg);
     uint64_t until_ms = clock_now_ms() + timeout_ms;
     int r;
 

@@ -33,6 +33,8 @@ int fake_lockspace_recover(struct lockspace *by, unsigned slot) BOT_CHECK_RESULT
 /* The next lockspace_look() of the host finds that 'slot' was recovered meanwhile. */
 void fake_lockspace_recover_at_look(struct lockspace *ls, unsigned slot);
 
+/* The calling thread's next lockspace_take() calls 'call' first. */
+void fake_lockspace_before_take(void (*call)(void *arg), void *arg);
 /* A path of the host was away, and is back: lockspace_confirmed() is another number. */
 void fake_lockspace_path_was_away(struct lockspace *ls);
 /* A write of host 'ls' was lost (for ram_lun_lose()): lockspace_has_landed() says so until it has landed. */

@@ -93,6 +93,35 @@ show(struct mount_host *host)
 }
 
 static void
+delete_record(void *dir)
+{
+    assert_int_equal(vmfs_unlink(dir, "run.json"), 0);
+}
+
+/* Another host deletes the record between the lookup and the lock. */
+static void
+test_deleted_record_is_not_taken(void **state)
+{
+    struct world w;
+    (void)state;
+    up(&w);
+    for (unsigned is_open = 0; is_open < 2; is_open++) { /* open, it is not freed at once */
+        assert_int_equal(vmfs_guest_prepare(w.a.vol, "vm2", uuid, NULL, 0), 0);
+        struct vmfs_inode *dir = mount_walk(&w.a, "vms/vm2");
+        struct vmfs_inode *run = mount_walk(&w.a, "vms/vm2/run.json");
+        if (is_open)
+            assert_int_equal(vmfs_open(run, false), 0);
+        fake_lockspace_before_take(delete_record, dir);
+        assert_int_equal(vmfs_guest_take(w.b.vol, "vm2"), -ENOENT);
+        if (is_open)
+            vmfs_close(run);
+        vmfs_inode_put(run);
+        vmfs_inode_put(dir);
+    }
+    down(&w);
+}
+
+static void
 test_taken_guest_is_refused_elsewhere(void **state)
 {
     struct world w;
@@ -750,6 +779,7 @@ main(void)
         cmocka_unit_test(test_running_guest_keeps_its_names),
         cmocka_unit_test(test_place_of_a_deleted_disk),
         cmocka_unit_test(test_taken_guest_is_refused_elsewhere),
+        cmocka_unit_test(test_deleted_record_is_not_taken),
         cmocka_unit_test(test_hand_over),
         cmocka_unit_test(test_read_ahead_is_never_behind),
         cmocka_unit_test(test_only_a_running_guests_disk_is_found_in_the_cache),
