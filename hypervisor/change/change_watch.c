@@ -117,6 +117,15 @@ recover_running(struct change *change)
     return error ? error : change_sync(change);
 }
 
+/* A move releases the run record before its last step, but keeps the name locked. */
+static bool
+is_under_way(const char *volume, const char *name)
+{
+    CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
+    char why[1];
+    return guest_try_lock(volume, name, &lock, why, sizeof why) == -EBUSY;
+}
+
 /* For a guest that does not run here; args has the volume of the journal. */
 static int
 recover_stopped(struct change *change)
@@ -129,6 +138,8 @@ recover_stopped(struct change *change)
         return error;
     if (state.phase != RUN_RECORD_FREE || state.wanted)
         return 0; /* the host that runs it, or is going to, settles it */
+    if (is_under_way(home, change->name))
+        return BOT_ELOCKED;
     error = change_acquire(change);
     bool is_gone = error == -ENOENT;
     if ((error && !is_gone) || change->live)

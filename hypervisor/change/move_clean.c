@@ -76,6 +76,7 @@ release_record(struct change *change)
     change->lock = NULL;
     change_release(change);
     change->lock = lock;
+    move_reached(change, "move.released");
 }
 
 /* What file_replace() leaves if its host dies. */

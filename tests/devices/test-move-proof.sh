@@ -224,6 +224,17 @@ stays_until_repaired() {
     wait_until is_settled
     is_absent "$old"
 }
+# Its run record is free before the old folder goes, which must not look like an interruption.
+case_last_step() {
+    move_until released
+    sleep 11 # b looks for journals every 5 s
+    [[ -e $old/run.json && -e $journal ]] || fail "b has settled a move that is under way"
+    goes_on succeeds two
+    is_absent "$journal"
+    is_absent "$old"
+    has_data "$new/disk0.img"
+}
+
 case_unreadable() { stays_until_repaired '.items = 7' "$g.json"; }
 case_unmounted() { stays_until_repaired '.to = "three"' "volume three is not mounted"; }
 case_other_volume() { stays_until_repaired '.to_uuid = .uuid' "is not the one of the move"; }
