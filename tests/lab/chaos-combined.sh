@@ -92,6 +92,7 @@ second_down() {
     done
     # A host that has left one volume is still a member of the other.
     until_true 30 "h2 to call h1 alive" state_is h2 h1 alive
+    until_true 30 "the second volume to be forgotten" on h1 20 botella volume forget slow --yes
 }
 second_is_gone() { [[ -z $(mount_of "$1" /vmfs/slow) ]]; }
 
