@@ -152,6 +152,8 @@ step_crossings() {
 steps_run() {
     local zone guests
     step_migrations
+    { b "$STANDBY" status --json || :; } |
+        jq -r '"   Alarms before the first fault: \(.alarms | length)", "   \(.alarms[])"'
     step_evacuation
     for zone in "${ZONES[@]}"; do step_kill "$zone"; done
     step_stall "$1"
