@@ -30,7 +30,8 @@ told_of() {
     local pattern until=$((SECONDS + ${told_seconds:-60}))
     for pattern; do
         until grep -Eq -- "$pattern" <<<"$(told_new)"; do
-            ((SECONDS < until)) || { echo "no alarm matches $pattern: $(told_new)" >&2 && return 1; }
+            ((SECONDS < until)) ||
+                { echo "no alarm matches $pattern: $(told_new)" >&2 && return 1; }
             sleep 0.5
         done
     done

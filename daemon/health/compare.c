@@ -139,9 +139,11 @@ cause_of(const struct inventory_table *table, const struct inventory_entry *entr
 {
     const char *why = json_string_value(inventory_down(table, entry, "why"));
     if (!strcmp(entry->guest.record.by, RUN_RECORD_GIVEN_UP))
-        return "failover.limit was reached: that many hosts in a row failed soon after starting it; investigate, then run botella start";
+        return "failover.limit was reached: that many hosts in a row failed soon after starting "
+               "it; investigate, then run botella start";
     if (!strcmp(entry->guest.record.by, RUN_RECORD_CRASHED))
-        return "its QEMU crashed and could not be restarted; see botella events, then run botella start";
+        return "its QEMU crashed and could not be restarted; see botella events, then run "
+               "botella start";
     return why;
 }
 

@@ -53,7 +53,9 @@ expect 0 "" a restore db --from t --at "$day" --as copy
 
 echo "# a directory that each host has for itself"
 # shellcheck disable=SC2016
-with_own_folder() { exec unshare -m sh -c 'mount -t tmpfs own "$0" && exec "$@"' "$dir/local" "$@"; }
+with_own_folder() {
+    exec unshare -m sh -c 'mount -t tmpfs own "$0" && exec "$@"' "$dir/local" "$@"
+}
 stop_daemon b
 start_daemon b with_own_folder
 wait_until shares v a b

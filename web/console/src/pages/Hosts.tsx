@@ -205,7 +205,11 @@ export function HostPage({ host: listed, inventory }: Props) {
             label: t('Charts'),
             content: <Charts of={{ host: host.name }} />,
           },
-          { id: 'plan', label: t('Failover plan'), content: <Plan inventory={inventory} host={host.name} /> },
+          {
+            id: 'plan',
+            label: t('Failover plan'),
+            content: <Plan inventory={inventory} host={host.name} />,
+          },
           { id: 'events', label: t('Events'), content: <Events of={{ host: host.name }} /> },
         ]}
       />
