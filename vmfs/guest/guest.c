@@ -336,25 +336,11 @@ count_death(struct vmfs_inode *run)
     return vmfs_lock_set_app(run->vol, run->lock, bytes); /* even if unchanged: a fenced host fails */
 }
 
-/* Another host may have deleted the record since it was found.  Records are released by name, so
- * it would stay pinned. */
-static int
-check_linked(struct vmfs_inode *run)
-{
-    struct vmfs_access access;
-    int err = vmfs_access_map(&access, run, false);
-    if (err)
-        return err == -ESTALE ? -ENOENT : err;
-    err = access.tree.inode->inode->nlink ? 0 : -ENOENT;
-    vmfs_access_unmap(&access);
-    return err;
-}
-
 /* Its lock is begun. */
 static int
 take_run(struct vmfs_inode *run, bool changing)
 {
-    int err = check_linked(run);
+    int err = vmfs_guest_check_linked(run);
     if (!err)
         err = vmfs_inode_take_guest(run, changing);     /* another call may have been faster */
     if (err)

@@ -7,6 +7,7 @@
 #include "vmfs/guest/guest_app.h"
 #include "vmfs/inode/name.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -76,6 +77,18 @@ int
 vmfs_guest_find(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_run)
 {
     return vmfs_guest_find_in_batch(vol, name, 0, ret_run);
+}
+
+int
+vmfs_guest_check_linked(struct vmfs_inode *run)
+{
+    struct vmfs_access access;
+    int err = vmfs_access_map(&access, run, false);
+    if (err)
+        return err == -ESTALE ? -ENOENT : err;
+    err = access.tree.inode->inode->nlink ? 0 : -ENOENT;
+    vmfs_access_unmap(&access);
+    return err;
 }
 
 static bool

@@ -33,4 +33,8 @@ struct vmfs_inode *vmfs_guest_running_disk(struct vmfs_volume *vol, const char *
 int vmfs_guest_prepare_existing(struct vmfs_volume *vol, const char *name, const uint8_t uuid[16],
                                 const char *const *disks, unsigned disk_count) BOT_CHECK_RESULT;
 
+/* Returns -ENOENT if another host has deleted 'run' since it was found.  Its lock is begun.
+ * Records are released by name, so a deleted one must not be pinned. */
+int vmfs_guest_check_linked(struct vmfs_inode *run) BOT_CHECK_RESULT;
+
 #endif
