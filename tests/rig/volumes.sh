@@ -18,7 +18,7 @@ volume() {
     [[ ! $* =~ --zone\ ([^ ]+) ]] || zone_of[$label]=${BASH_REMATCH[1]}
     for user in "${build_of[@]}"; do build=$user; done # an older release must be able to mount it
     truncate -s "$size" "$dir/$label.lun"
-    "$build/mkfs.botella" -q -L "$label" "$@" "$dir/$label.lun"
+    "$build/mkfs.botella" -q -L "$label" "$@" "$dir/$label.lun" || return
     for user in "${users[@]}"; do mount_volume "$user" "$label"; done
     wait_until shares "$label" "${users[@]}"
 }
