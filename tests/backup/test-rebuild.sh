@@ -64,6 +64,7 @@ expect 0 "" a backup ls @cluster --from "$dir/target" --json
 result_is '[.points[] | .encrypted]' '[true,true]'
 older=$(jq -r '.points[0].point' "$dir/last.out")
 newest=$(jq -r '.points[1].point' "$dir/last.out")
+cp "$dir/a/var/lib/botella/settings.json" "$dir/saved.json" # a verification is recorded there
 expect 0 "@cluster $newest: ok" a backup verify "${from[@]}"
 expect 0 "@cluster $newest: copied" a backup copy --from "$dir/target" --to "$dir/copy"
 expect 1 "no restore point" a restore @cluster "${from[@]}" --as thief
@@ -76,7 +77,7 @@ expect 0 "" jq '.files | keys | map(select(test("host.key|cluster.key")))' \
     "$dir/extracted/cluster.json"
 result_is . '[]'
 jq -r '.files["state/settings.json"].base64' "$dir/extracted/cluster.json" | base64 -d |
-    cmp - "$dir/a/var/lib/botella/settings.json"
+    cmp - "$dir/saved.json"
 expect 0 "can be restored from $newest" a cluster restore "${from[@]}" --dry-run
 expect 3 "already" restore_a "${from[@]}"
 configuration >"$dir/before"

@@ -64,7 +64,8 @@ await runSteps({
     await row(main(visitor), 'web1').waitFor();
     assert.equal(visitor.url(), `${url}/guests`);
     const { user, role, groups } = await (await visitor.request.get('/api/v1/session')).json();
-    assert.deepEqual([user, role, groups], ['root@sso', 'none', ['web-team@sso']]);
+    assert.deepEqual([user, role], ['root@sso', 'none']);
+    assert.deepEqual(groups, ['web-team@sso', 'user%3aadmin@sso']);
     const post = async (name, args) =>
       (await visitor.request.post(`/api/v1/session/${name}`, { data: args })).json();
     const used = request.postDataJSON();
