@@ -65,7 +65,8 @@ check_bond(json_t *findings, const json_t *links, const char *name, const json_t
         json_object_update_new(json_array_get(findings, json_array_size(findings) - 1),
                                json_pack("{s:s, s:s}", "port", port, "bond", name));
     }
-    if (ports == 1)
+    /* The console gives each storage path a bond of one port; multipath is their redundancy. */
+    if (ports == 1 && strncmp(name, "storage", strlen("storage")) != 0)
         wiring_add(findings, "warning", "bond", "bond %s has only one link", name);
     if (ports && !json_number(bond, "miimon") && !json_number(bond, "arp_interval"))
         wiring_add(findings, "warning", "bond",

@@ -107,6 +107,7 @@ wiring(void **state)
         "bridge br0 runs STP, which mutes a migrated or restarted guest for 30 s",
         "link eth1 of bond bond0 on this host is down",
         "bond bond0 does not monitor",
+        "bond bond1 has only one link",
         "no uplink of bridge trunk carries VLAN 10",
         "there is no bridge mgmt",
     };
@@ -117,6 +118,10 @@ wiring(void **state)
                "'vlan_filtering':1},"
                "'bond0':{'index':3,'kind':'bond','master':2,'vlans':[[1,1],[11,20]]},"
                "'eth0':{'index':4,'master':3,'carrier':true},'eth1':{'index':5,'master':3},"
+               "'bond1':{'index':7,'kind':'bond','miimon':100},"
+               "'storage1':{'index':8,'kind':'bond','miimon':100},"
+               "'eth2':{'index':9,'master':7,'carrier':true},"
+               "'eth3':{'index':10,'master':8,'carrier':true},"
                "'guest0':{'index':6,'kind':'tun','master':2,'vlans':[[10,10]]}}");
     json_t *findings = wiring_check(links, networks, &roster.hosts[0]);
     (void)state;
