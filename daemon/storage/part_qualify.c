@@ -92,7 +92,8 @@ done(struct op *op, int error)
         if (host)
             proofs_note(agent, "qualify", host->uuid,
                         json_pack("{s:s, s:s++}", "verdict", verdict, "array",
-                                  json_str(lun, "vendor"), " ", json_str(lun, "product")));
+                                  json_str(lun, "vendor"), *json_str(lun, "product") ? " " : "",
+                                  json_str(lun, "product")));
     }
     op_answer(op, error);
 }
