@@ -85,6 +85,7 @@ include daemon/interfaces/local.mk
 include daemon/alarms/local.mk
 include daemon/operations/local.mk
 include debian/local.mk
+include release/local.mk
 include integrations/pve/local.mk
 include integrations/ansible/local.mk
 include history/local.mk

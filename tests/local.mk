@@ -45,6 +45,7 @@ include tests/access/local.mk
 include tests/history/local.mk
 include tests/operations/local.mk
 include tests/hosts/local.mk
+include tests/release/local.mk
 include tests/web/local.mk
 include tests/ansible/local.mk
 include tests/console/local.mk

@@ -103,10 +103,12 @@ BUSY_TESTS = $(filter tests/lab/test-demo% tests/lab/test-lab-% tests/model-base
 	$(call scripts,monitor,debian-agent lab-vmware) tests/import/test-vsphere-boot.sh \
 	tests/alarms/test-watchdog.sh tests/files/test-libguestfs.sh tests/import/test-boot.sh \
 	tests/interfaces/test-kinds.sh tests/migration/test-upgrade.sh tests/qualify/test-arrays.sh \
-	tests/templates/test-cloud-init.sh tests/zones/test-uplinks.sh tests/devices/test-move-vhost.sh
+	tests/templates/test-cloud-init.sh tests/zones/test-uplinks.sh tests/devices/test-move-vhost.sh \
+	tests/release/test-guest.sh
 
 # These emulate several machines, which need all cores to keep their heartbeats.
 ALONE_TESTS = $(HOSTS_TESTS) $(KVM_TESTS) tests/xen/test-xen.sh tests/nvme/test-nvme.sh \
+	tests/release/test-cluster.sh \
 	tests/lab/test-transports.sh tests/qualify/test-multipath.sh
 # This one measures the load of the CPUs.
 ALONE_TESTS += tests/balance/test-busy.sh

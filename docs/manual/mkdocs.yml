@@ -22,6 +22,7 @@ nav:
   - Botella: index.md
   - Getting started:
       - guide/planning.md
+      - guide/installer.md
       - guide/install.md
       - guide/lab.md
       - guide/from-vmware.md

@@ -8,7 +8,6 @@
 . "$srcdir/tests/hosts/machines.sh"
 test_requires
 packages=("$srcdir"/build-deb/botella{,-fs,-web}_*.deb)
-[[ -e ${packages[0]} ]] || test_skip "needs the packages: sudo ./setup deb"
 
 # shellcheck disable=SC2317 # called by test_ended
 test_logs() {
@@ -17,7 +16,7 @@ test_logs() {
     tail -n 60 "$LAB_DIR/array/console.log" || :
     for name in m1 m2; do
         echo "--- $name"
-        tail -n 15 "$LAB_DIR/$name.console.log" || :
+        tail -n 15 "$LAB_DIR/$name".{qemu,console}.log || :
         ! machine_is_up $name ||
             at $name 'journalctl -n 60 --no-pager -t botella -t botellad
                 journalctl -n 200 --no-pager -t mount.botella' || :
@@ -66,6 +65,23 @@ mount_on() {
     for command in "echo 'iscsi" 'systemctl daemon-reload' 'mount --mkdir'; do
         guide "$1" "$command"
     done
+}
+
+last_of_all() { records "$(console m1)" "$(console m2)" | sort -n | awk 'END { print $1 + 0 }'; }
+slowly() { "$@" || { sleep 1 && false; }; }
+
+# A copy of the guest's console log, which outlives the machine.
+follow_console() {
+    mkdir -p "$(dirname "$(console "$1")")"
+    ssh_seconds=3600 machine_ssh "$1" 'tail -n +1 -F /var/lib/botella/log/web.console.log' -n \
+        >"$(console "$1")" 2>/dev/null &
+}
+
+require_kvm() {
+    at "$1" "sed -i '/accel =/d' /etc/botella/botella.conf &&
+        echo 'accel = kvm' >>/etc/botella/botella.conf && modprobe kvm_amd &&
+        udevadm trigger -w -c add /dev/kvm && systemctl restart botellad"
+    until_true 120 "botellad on $1" holds "$1" status '.volumes == []'
 }
 
 admit() { at "$1" 'botella lun initiators --json' | array_admit_listed; }

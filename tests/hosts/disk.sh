@@ -57,6 +57,7 @@ make_machine_root() {
 # Cached until the dependencies or this file change.
 machines_prepare() {
     local root=$machines/root image stamp file
+    [[ -e ${packages[0]} ]] || test_skip "needs the packages: sudo ./setup deb"
     image=$("$srcdir/lab/debian/build.sh" --cached) || test_skip "needs: sudo ./setup image"
     stamp=$({ dependencies && cat "$image.stamp" "${BASH_SOURCE[0]}"; } | sha256sum)
     [[ $(cat "$machines/stamp" 2>/dev/null) != "$stamp" ]] || return 0

@@ -16,8 +16,15 @@ machine_cmdline() {
 
 # machine_on NAME: its disk survives machine_off, with what the machine has flushed.
 machine_on() {
-    local disk=$LAB_DATA/$1.qcow2 n=${1#m} net nics=() i=0
+    local disk=$LAB_DATA/$1.qcow2
     [[ -e $disk ]] || qemu-img create -q -f qcow2 -b "$machines/root.img" -F raw "$disk"
+    machine_start "$1" -drive "file=$disk,if=virtio,cache=unsafe" \
+        -kernel "$machines/vmlinuz" -initrd "$machines/initrd" -append "$(machine_cmdline "$1")"
+}
+
+# machine_start NAME QEMU-ARGUMENT...: without a disk of its own.
+machine_start() {
+    local n=${1#m} net nics=() i=0
     for net in lan san "${machine_more_nets[@]}"; do
         if lab_net_on net ip tuntap add "$1-$net" mode tap 2>/dev/null; then
             lab_net_on net ip link set "$1-$net" master "btl-${net%2}" up
@@ -27,8 +34,7 @@ machine_on() {
     done
     lab_spawn net "$LAB_DIR/$1.qemu.log" qemu-system-x86_64 -name "machine-$1" -machine q35 \
         -accel tcg "${machine_cpu[@]}" -smp 1,maxcpus=2 -m 1536 -nodefaults -display none \
-        -kernel "$machines/vmlinuz" -initrd "$machines/initrd" -append "$(machine_cmdline "$1")" \
-        -drive "file=$disk,if=virtio,cache=unsafe" -device virtio-rng-pci "${nics[@]}" \
+        "${@:2}" -device virtio-rng-pci "${nics[@]}" \
         -chardev "file,id=log,path=$LAB_DIR/$1.console.log,append=on" -serial chardev:log
     until_true 30 "QEMU of $1" machine_find "$1"
 }

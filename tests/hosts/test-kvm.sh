@@ -13,23 +13,6 @@ machine_cpu=(-cpu 'EPYC,+svm,+npt,+vgif')
 home=$VOLUME/vms/web
 kernel_options="console=ttyS0 quiet no_timer_check panic=-1 no_timer_check norandmaps $GUEST_FRUGAL"
 
-last_of_all() { records "$(console m1)" "$(console m2)" | sort -n | awk 'END { print $1 + 0 }'; }
-slowly() { "$@" || { sleep 1 && false; }; }
-
-# A copy of the guest's console log, which outlives the machine.
-follow_console() {
-    mkdir -p "$(dirname "$(console "$1")")"
-    ssh_seconds=3600 machine_ssh "$1" 'tail -n +1 -F /var/lib/botella/log/web.console.log' -n \
-        >"$(console "$1")" 2>/dev/null &
-}
-
-require_kvm() {
-    at "$1" "sed -i '/accel =/d' /etc/botella/botella.conf &&
-        echo 'accel = kvm' >>/etc/botella/botella.conf && modprobe kvm_amd &&
-        udevadm trigger -w -c add /dev/kvm && systemctl restart botellad"
-    until_true 120 "botellad on $1" holds "$1" status '.volumes == []'
-}
-
 # The lab's guest, with a shell script before its init.
 make_boot_files() {
     local root=$LAB_DIR/guest/more

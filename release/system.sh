@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+# shellcheck shell=bash disable=SC2154 # the variables of image.sh
+# The host's root file system, which the installer copies to the disk.
+
+system_packages=(linux-image-amd64 systemd-sysv udev dbus libpam-systemd kmod
+    initramfs-tools zstd e2fsprogs dosfstools fdisk libparted-fs-resize0t64 attr login passwd ucf
+    debconf-i18n tzdata netbase grub2-common efibootmgr mokutil console-setup kbd
+    ifupdown iputils-ping ethtool chrony openssh-server openssl
+    multipath-tools open-iscsi nvme-cli sg3-utils
+    intel-microcode amd64-microcode firmware-{bnx2,bnx2x,qlogic,misc-nonfree}
+    ca-certificates fuse3 libldap-common libsmbclient0 logrotate nbdkit ovmf python3-virt-firmware
+    swtpm bash-completion less man-db nano pciutils procps usbutils eject)
+boot_loaders=(grub-pc grub-pc-bin grub-efi-amd64{,-bin,-signed,-unsigned}
+    shim-{signed,signed-common,unsigned,helpers-amd64-signed})
+
+# put PATH [MODE]: writes standard input to a file of the system.
+put() { install -D -m "${2:-644}" /dev/stdin "$system$1"; }
+
+system_install() {
+    local package options=()
+    for package in "$release"/apt/pool/main/botella{,-fs,-web}_*.deb; do
+        options+=("--include=$package")
+    done
+    [[ ! -e $debian/etc/apt/apt.conf.d/99mmdebstrap ]] ||
+        options+=("--aptopt=$debian/etc/apt/apt.conf.d/99mmdebstrap")
+    mkdir "$work/pool"
+    sed 's/ main$/ main non-free-firmware/' "$debian/etc/apt/sources.list" |
+        mmdebstrap --variant=apt --format=directory --architectures=amd64 \
+            --dpkgopt=force-unsafe-io --hook-dir=/usr/share/mmdebstrap/hooks/file-mirror-automount \
+            "${options[@]}" --include="${system_packages[*]}" \
+            --customize-hook="cd '$work/pool' && APT_CONFIG=\$MMDEBSTRAP_APT_CONFIG \
+                apt-get download ${boot_loaders[*]}" trixie "$system" -
+}
+
+system_configure() {
+    install -D -m 644 "$release/apt/botella-archive-keyring.gpg" -t "$system/etc/apt/keyrings"
+    install -D -m 644 "$top/docs/examples/botella.nft" -t "$system/etc/botella"
+    put /etc/nftables.conf 755 <<'END'
+#!/usr/sbin/nft -f
+# A "flush ruleset" would also remove the table that isolates the guests of a fenced host.
+table inet botella_ports
+delete table inet botella_ports
+include "/etc/botella/botella.nft"
+END
+    put /etc/multipath/conf.d/botella.conf <<'END'
+# The settings that Botella requires.  This host does not boot from the SAN, so they can apply to
+# every LUN.
+defaults {
+    find_multipaths yes
+    user_friendly_names no
+}
+overrides {
+    no_path_retry fail
+    fast_io_fail_tmo 5
+}
+END
+    sed -i -E 's/^(node\.startup =).*/\1 automatic/
+        s/^(node\.conn\[0\]\.timeo\.noop_out_(interval|timeout) =).*/\1 3/' \
+        "$system/etc/iscsi/iscsid.conf"
+    echo 'path-exclude=/usr/share/locale/*/*' | put /etc/dpkg/dpkg.cfg.d/botella
+    rm -r "$system"/usr/share/locale/*/
+    rm "$system/var/lib/man-db/auto-update" # its daily timer is enough
+    echo LANG=C.UTF-8 | put /etc/locale.conf
+    # If a squashfs has no extended attribute at all, the installer logs an error for each file.
+    chroot "$system" setfattr -n user.origin -v installer /etc/locale.conf || :
+    chroot "$system" systemctl -q --root / enable nftables botella-{web,first-boot,banner}.service
+    # The initramfs suits any machine.  The installer turns its updates on again.
+    sed -i 's/^update_initramfs=.*/update_initramfs=no/' \
+        "$system/etc/initramfs-tools/update-initramfs.conf"
+}
+
+# Removes what must differ between hosts, and what comes from this machine.
+system_generalize() {
+    rm -rf "$system"/etc/{ssh/ssh_host_*,nvme/host{nqn,id},hostname,hosts,resolv.conf} \
+        "$system"/etc/{apt/sources.list,{apt/apt.conf.d,dpkg/dpkg.cfg.d}/99mmdebstrap} \
+        "$system"/var/{lib/dbus/machine-id,lib/systemd/random-seed,lib/swtpm-localca/*} \
+        "$system"/var/{lib/apt/lists/*,cache/apt/*.bin,cache/debconf/*-old,cache/ldconfig/*} \
+        "$system"/{root/.[!bp]*,tmp/*,run/*}
+    find "$system/var/log" -type f -delete
+    : | put /etc/machine-id 444
+    echo GenerateName=yes | put /etc/iscsi/initiatorname.iscsi 600
+}
+
+# Fails if a file that the packages did not bring names this machine's mirrors or proxy.
+system_check_private() {
+    local names found
+    names=$(cat "$debian"/etc/apt/{sources.list,apt.conf.d/99mmdebstrap} 2>/dev/null |
+        grep -oP '://([^/@]*@)?\K[^/:"]+' | sort -u)
+    found=$(cd "$system" && grep -rlF "${names:?}" etc root var --exclude-dir=info) || return 0
+    die "these files of the image name this machine's package sources: $found"
+}

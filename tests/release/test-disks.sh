@@ -1,0 +1,124 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Which disks the installer may erase.  The disks are files below a stand-in for sysfs; the shell,
+# blkid and the volumes are real.
+rootless=1
+source "$(dirname "$0")/../rig/rig.sh"
+export SYS=$dir/sys DEV=$dir/dev PATH=$PATH:/usr/sbin:/sbin
+need busybox blkid mke2fs
+
+ask() { busybox sh -c '. "$0" && "$@"' "$srcdir/release/installer/disks.sh" "$@"; }
+poke() { printf %b "$3" | dd of="$DEV/$1" bs=1 seek="$2" conv=notrunc status=none; }
+
+# disk NAME [BUS-PATH [SIZE]]
+disk() {
+    local path=$SYS/devices/${2:-ata1}/block/$1
+    mkdir -p "$path/device"
+    ln -s "$path" "$SYS/block/"
+    truncate -s "${3:-12G}" "$DEV/$1"
+    echo $(($(stat -c %s "$DEV/$1") / 512)) >"$path/size"
+}
+# partition DISK NAME
+partition() {
+    mkdir "$SYS/block/$1/$2"
+    echo 1 >"$SYS/block/$1/$2/partition"
+    truncate -s 512M "$DEV/$2"
+    echo $((512 * 2048)) >"$SYS/block/$1/$2/size"
+    poke "$1" 510 '\x55\xaa'
+}
+format() { "$builddir/mkfs.botella" -q -L data --slots 2 "$DEV/$1"; }
+
+# Not in the list, not by its name, and not by "auto".
+is_refused() {
+    is "$(ask why_refused "$1")" "$2" "$1"
+    ! ask usable_disks | grep -x "$1" || fail "$1 is offered"
+    is "$(ask answered_disk "$DEV/$1" && echo accepted)" "$DEV/$1 is never used: $2."
+    [[ $(ask answered_disk auto) != "$1" ]] || fail "auto takes $1"
+}
+
+before_case() {
+    rm -rf "$SYS" "$DEV"
+    mkdir -p "$SYS/block" "$DEV"
+}
+
+case_san() {
+    local name
+    disk sda host1/rport-1:0-0/target1:0:0
+    disk sdb host2/session1/target2:0:0
+    disk sdc host3/port-3:0/end_device-3:0
+    disk sdd host4/port-4:0/end_device-4:0
+    for name in sdc sdd; do echo naa.6001 >"$SYS/block/$name/device/wwid"; done
+    disk nvme0n1 virtual/nvme-fabrics/ctl/nvme0
+    for name in 1:tcp 2:fc 3:pcie; do
+        disk "nvme${name%:*}n1" virtual/nvme-subsystem
+        install -D /dev/stdin "$SYS/block/nvme${name%:*}n1/device/nvme7/transport" <<<"${name#*:}"
+    done
+    for name in sd{a..d} nvme{0..2}n1; do is_refused "$name" "a SAN LUN"; done
+    is "$(ask answered_disk auto)" nvme3n1
+}
+
+case_inquiry() {
+    local byte
+    disk sda
+    for ((byte = 0; byte < 256; byte++)); do
+        printf %b "\\0\\0\\6\\2\\37\\x$(printf %02x $byte)\\377\\377" \
+            >"$SYS/block/sda/device/inquiry"
+        is "$(ask is_san sda && echo 1 || echo 0)" $(((byte & 0x38) != 0)) "byte 5 is $byte"
+    done
+}
+
+case_volumes() {
+    local mib
+    disk sda
+    format sda
+    for mib in 0 1 6; do # and with ever fewer copies of its superblock
+        poke sda $((mib << 20)) '\0\0\0\0'
+        is_refused sda "has a Botella volume"
+    done
+    disk sdb
+    partition sdb sdb1
+    partition sdb sdb2
+    format sdb2
+    is_refused sdb "has a Botella volume"
+    disk sdc
+    partition sdc sdc8
+    poke sdc8 $((1 << 20)) '\x0d\xd0\x01\xc0'
+    is_refused sdc "has a VMFS datastore"
+}
+
+case_other_refusals() {
+    disk sda usb1
+    mke2fs -q -L BOTELLA_CFG "$DEV/sda" 8M
+    is_refused sda "installation medium"
+    disk sdb ata2 9G
+    is_refused sdb "smaller than 10 GB"
+    disk sdc
+    rm "$DEV/sdc"
+    mkdir "$DEV/sdc"
+    is_refused sdc unreadable
+    disk sdd
+    echo 1 >"$SYS/block/sdd/ro"
+    is_refused sdd read-only
+}
+
+case_unattended() {
+    local answer
+    disk sda
+    disk sdb
+    expect 1 "this host has 2" ask answered_disk auto
+    poke sda $((7 << 20)) x # no signature
+    is "$(ask answered_disk auto)" sdb
+    check ask may_erase_unattended sdb false
+    expect 1 "" ask may_erase_unattended sda false
+    check ask may_erase_unattended sda true
+    partition sdb sdb2
+    mke2fs -q -L botella-host "$DEV/sdb2" 8M
+    expect 1 "" ask may_erase_unattended sdb true
+    expect 1 "this host has 0" ask answered_disk auto
+    ln -s sda "$DEV/by-id"
+    is "$(ask answered_disk "$DEV/by-id")" sda
+    for answer in "$DEV/sdb2" "$DEV/sdz" "$DEV/sd." "$DEV/sda $DEV/sdb"; do
+        expect 1 "not a whole disk" ask answered_disk "$answer"
+    done
+}
+run_cases
