@@ -49,7 +49,7 @@ answer "IP address:" 192.0.2.10/24
 answer "Gateway:" ""
 answer "Name server addresses:" ""
 answer "Hostname:" "\025fresh"
-answer "Root password:" sesame
+answer "Show Password" sesame
 answer "Re-enter password" sesame
 answer "Cluster of this host:" ""
 answer "Name of the cluster:" "\025no good"
