@@ -11,7 +11,7 @@ seen=0
 screen() { tail -c +$((seen + 1)) "$(console_log a deb)" | sed 's/\x1b[[(][0-9;?]*[A-Za-z]/ /g'; }
 shows() { screen | tr -s ' ' | grep -aF -- "$1" >/dev/null; }
 
-# await TEXT: until the guest has printed it, since the last keys.
+# await TEXT: until the guest has printed one of its lines, since the last keys.
 await() {
     local deadline=$((SECONDS + 3000))
     echo "# ${SECONDS} s: $1"
@@ -65,11 +65,14 @@ answer "Erase this disk" "$LEFT"
 answer "Installation complete" ""
 
 await "https://192.0.2.10:8443/"
-answer "fresh login:" root
-answer "Password:" sesame
-answer "root@fresh" "botella host ls; sshd -T | grep -i permitroot; cat /etc/debian_version"
+until shows root@fresh; do # while the emulated host starts its services, a login can time out
+    answer "fresh login:" root
+    answer "Password:" sesame
+    await $'root@fresh\ntimed out'
+done
+answer "root@fresh" "botella host ls; sshd -T | grep -i permitroot; grep CODE /etc/os-release"
 await "fresh 192.0.2.10 default alive"
 await "permitrootlogin yes"
-await "13."
+await "VERSION_CODENAME=trixie"
 expect 0 "" a shutdown deb
 expect 0 "" qemu-img compare -f raw -F raw "$dir/volume.img" "$dir/a/fast/vms/deb/disk1.img"
