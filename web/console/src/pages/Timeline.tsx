@@ -86,7 +86,11 @@ export function Timeline({ failover, down }: { failover: Failover; down: Guest[]
         {lanes.map((lane) => (
           <Fragment key={lane.label}>
             <span className="message">{lane.label}</span>
-            <div className="lane" role="img" aria-label={lane.phases.map(describe).join(', ')}>
+            <div
+              className="lane"
+              role="img"
+              aria-label={lane.phases.map(describe).join(', ') || lane.label}
+            >
               {lane.phases.map((phase) => (
                 <span
                   key={phase.label}
