@@ -61,7 +61,7 @@ await runSteps({
       visitor.waitForRequest('**/session/sso'),
       button(visitor, 'Continue').click(),
     ]);
-    await row(main(visitor), 'web1').waitFor();
+    await main(visitor).getByLabel('Select web1').waitFor();
     assert.equal(visitor.url(), `${url}/guests`);
     const { user, role, groups } = await (await visitor.request.get('/api/v1/session')).json();
     assert.deepEqual([user, role], ['root@sso', 'none']);
