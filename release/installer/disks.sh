@@ -77,12 +77,14 @@ has_botella_volume() {
 
 # Prints why the disk is never used, or nothing.
 why_refused() {
-    local part
+    local part type
     ! is_san "$1" || { echo "a SAN LUN" && return; }
     dd if="$DEV/$1" of=/dev/null bs=1048576 count=8 2>/dev/null || { echo unreadable && return; }
     for part in $(parts_of "$1"); do
         ! has_botella_volume "$part" || { echo "has a Botella volume" && return; }
-        case $(probe "$part" TYPE) in
+        type=$(probe "$part" TYPE)
+        [ $? != 8 ] || { echo "has conflicting signatures" && return; } # blkid names none then
+        case $type in
         VMFS*) echo "has a VMFS datastore" && return ;;
         gfs* | ocfs*) echo "has a cluster filesystem" && return ;;
         esac

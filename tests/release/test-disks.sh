@@ -84,6 +84,10 @@ case_volumes() {
     partition sdc sdc8
     poke sdc8 $((1 << 20)) '\x0d\xd0\x01\xc0'
     is_refused sdc "has a VMFS datastore"
+    disk sdd
+    mke2fs -q "$DEV/sdd" 8M
+    poke sdd 8192 OCFSV2 # with two signatures, blkid names neither
+    is_refused sdd "has conflicting signatures"
 }
 
 case_other_refusals() {
