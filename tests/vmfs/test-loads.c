@@ -153,6 +153,27 @@ test_a_log_changes_the_map_rarely(void **state)
     assert_int_equal(changes, 2 + 2 + 4 + 1); /* only preallocated clusters go one by one */
 }
 
+/* The files share a table of where their writes have ended, and are enough to collide in it. */
+static void
+test_a_log_does_not_continue_in_another_file(void **state)
+{
+    const struct vmfs_setattr size = { .set = VMFS_SET_SIZE, .size = SIZE };
+    (void)state;
+    for (unsigned i = 0; i < 1200; i++) {
+        char name[16];
+        uint64_t at = i < 600 ? CLUSTER - UNIT : CLUSTER, hole;
+        snprintf(name, sizeof name, "%u", i);
+        struct vmfs_inode *file = mount_make(w.host.root, name, S_IFREG | 0600);
+        assert_int_equal(vmfs_setattr(file, &size), 0);
+        if (at == CLUSTER)
+            assert_int_equal(vmfs_fsync(file, true), 0);
+        assert_int_equal(vmfs_write(file, at, w.model, UNIT), UNIT);
+        assert_int_equal(vmfs_seek(file, at, SEEK_HOLE, &hole), 0);
+        vmfs_inode_put(file);
+        assert_int_equal(hole, at + UNIT);
+    }
+}
+
 static void
 set_unreadable(uint64_t at)
 {
@@ -404,6 +425,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         ON_DISK(test_a_misaligned_write_in_pieces_copies_only_its_edges),
         ON_DISK(test_a_log_changes_the_map_rarely),
+        ON_DISK(test_a_log_does_not_continue_in_another_file),
         ON_DISK(test_a_log_is_not_failed_by_what_it_copies_ahead),
         ON_DISK(test_lost_padding_keeps_only_its_cluster),
         ON_DISK(test_no_request_holds_the_disk),

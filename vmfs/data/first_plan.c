@@ -48,6 +48,19 @@ stream_of(const struct vmfs_inode *inode, uint64_t at)
     return &inode->vol->firsts->streams[(key * 0x9e3779b97f4a7c15ull >> 40) % FIRST_STREAMS];
 }
 
+/* Combined with an entry by XOR, so that another file does not take it for its own. */
+static uint64_t
+stream_tag(const struct vmfs_inode *inode)
+{
+    return (inode->number << 20 ^ inode->generation) * 0x9e3779b97f4a7c15ull * UNIT;
+}
+
+static uint64_t
+stream_entry(const struct vmfs_inode *inode, uint64_t at)
+{
+    return (at + inode->fsyncs % UNIT) ^ stream_tag(inode);
+}
+
 void
 first_find_stream(struct vmfs_first *first)
 {
@@ -57,7 +70,7 @@ first_find_stream(struct vmfs_first *first)
     bool has_filled = false;
     first->goal.is_scattered = io->size <= VMFS_SMALL_BYTES;
     for (unsigned i = 0; i < ARRAY_SIZE(ends); i++) {
-        uint64_t stream = *stream_of(io->inode, ends[i]), at = ROUND_DOWN(stream, UNIT);
+        uint64_t stream = *stream_of(io->inode, ends[i]) ^ stream_tag(io->inode), at = ROUND_DOWN(stream, UNIT);
         if (!at || at < ends[0] || at > ends[1])
             continue;
         first->goal.is_scattered = false;
@@ -72,7 +85,7 @@ first_find_stream(struct vmfs_first *first)
 void
 first_note_follower(const struct vmfs_io *io)
 {
-    uint64_t at = ROUND_UP(io->offset, UNIT), unflushed = at + io->inode->fsyncs % UNIT;
+    uint64_t at = ROUND_UP(io->offset, UNIT), unflushed = stream_entry(io->inode, at);
     if (io->size <= vmfs_cluster_bytes(io->inode->vol) / 4)
         atomic_compare_exchange_strong(stream_of(io->inode, at), &unflushed, unflushed ^ UNIT / 2);
 }
@@ -86,7 +99,7 @@ note_stream(const struct vmfs_first *first)
     if (first->stream)
         *first->stream = 0;
     if (io->size <= VMFS_SMALL_BYTES)
-        atomic_store_explicit(stream_of(io->inode, at), at + io->inode->fsyncs % UNIT, memory_order_relaxed);
+        atomic_store_explicit(stream_of(io->inode, at), stream_entry(io->inode, at), memory_order_relaxed);
 }
 
 /* The units that are written beyond those of the data.  A log gets the rest of its cluster at once: each later change of the mask would
