@@ -277,6 +277,7 @@ const struct api_verb api_storage_verbs[] = {
             CLIENT_OPTION("public", "FILE", "write a report without names or addresses there"),
             OPTION("initiator", "NAME", "iSCSI initiator name; %h stands for each host's name"),
             OPTION("secret_file", "FILE", "CHAP: file with user:password, on each host"),
+            { "chap", API_TEXT, API_PRIVATE, NULL, "CHAP: the text of such a file, in its place" },
             SWITCH("force", "overwrite data of an unknown format"),
             SWITCH("clean", "only remove what an interrupted qualification has left"),
             YES_SWITCH,

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <stdarg.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #define LINE_BYTES_MAX 16384
 
@@ -112,6 +113,21 @@ is_whole_line(const char *data, size_t size)
     if (!wide)
         return size && data[size - 1] == '\n';
     return size % 2 == 0 && memcmp(data + size - 2, strstr(wide, "LE") ? "\n" : "\0\n", 2) == 0;
+}
+
+int
+secret_file_hold(const char *text, char *path, size_t path_size)
+{
+    int fd = memfd_create("secret", MFD_CLOEXEC);
+    if (fd < 0)
+        return -errno;
+    if (fchmod(fd, 0600) || dprintf(fd, "%s", text) < 0) {
+        int error = -errno;
+        close(fd);
+        return error;
+    }
+    snprintf(path, path_size, "/proc/%d/fd/%d", (int)getpid(), fd);
+    return 0;
 }
 
 void

@@ -41,6 +41,9 @@ int secret_file_decode(const struct secret_kind *kind, const char *path, const c
                        size_t size, struct secret_file *ret_file, char *why,
                        size_t why_size) BOT_CHECK_RESULT;
 
+/* Puts 'text' into a file in memory that lasts as long as this process, and names it in 'path'. */
+int secret_file_hold(const char *text, char *path, size_t path_size) BOT_CHECK_RESULT;
+
 /* Reads one line, without its end, into 'to'.  It is empty at the end of the input, and if the line
  * is too long or invalid. */
 void secret_read_line(FILE *from, char *to, size_t size);

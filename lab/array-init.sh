@@ -39,6 +39,7 @@ nic=eth0 disks=/dev/vd?
 for word in $(cat /proc/cmdline); do
     case $word in
     array.ip=*) ip=${word#*=} ;;
+    array.chap=*) chap=${word#*=} ;;
     array.masked) masked=yes ;;
     array.uml) nic=vec0 disks=/dev/ubd? ;;
     array.run_to_block) run_to_block=yes ;;
@@ -108,6 +109,11 @@ for tag in 1 2; do
         n=$((n + 1))
     done
     echo 0 >"$group/attrib/authentication"
+    if [ -n "$chap" ]; then
+        printf %s "${chap%%:*}" >"$group/auth/userid"
+        printf %s "${chap#*:}" >"$group/auth/password"
+        echo 1 >"$group/attrib/authentication"
+    fi
     if [ -z "$masked" ]; then
         echo 1 >"$group/attrib/generate_node_acls"
         echo 1 >"$group/attrib/cache_dynamic_acls"

@@ -6,6 +6,7 @@
 #include "base/op_serve.h"
 #include "base/process.h"
 #include "base/scope.h"
+#include "base/secret_file.h"
 #include "lun/initiator.h"
 #include "qualify/load.h"
 
@@ -88,6 +89,13 @@ dispatch(struct step *step)
     if (strchr(json_str(step->op.args, "initiator"), ',') ||
         strchr(json_str(step->op.args, "secret_file"), ','))
         return step_error(step, "--initiator and --secret-file cannot contain a comma");
+    const char *secret = rpc_args_text(step->op.args, "chap");
+    if (secret) {
+        int error = secret_file_hold(secret, step->secret_file, sizeof step->secret_file);
+        if (error)
+            return step_error(step, "cannot hold the CHAP secret: %s", bot_strerror(error));
+        step->options.secret_file = step->secret_file;
+    }
     for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
         if (json_says(step->op.args, "step", steps[i].name))
             return steps[i].run(step);

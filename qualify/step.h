@@ -19,6 +19,7 @@ struct step {
     const char *source, *host;
     struct lun_options options;
     char initiator[512];    /* the name that its mounts log in with */
+    char secret_file[64];   /* holds the argument "chap" during this step */
     char folder[1024];      /* RUN-DIR/qualify, which exists during a qualification */
     char mount_point[1100]; /* in that folder */
     struct lun *lun;

@@ -3,6 +3,7 @@
 #include "qualify/step.h"
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/scope.h"
 #include "vmfs/mount/exit_file.h"
 
@@ -50,6 +51,15 @@ step_mount_from(struct step *step, const char *source)
     const char *name = step->options.initiator, *secret = step->options.secret_file;
     const char *run = op_has(&step->op, "shared") ? json_text(step->op.args, "run_dir")
                                                   : step->folder;
+    const char *chap = rpc_args_text(step->op.args, "chap");
+    char kept[PATH_MAX];
+    if (chap) { /* the mount outlasts this step */
+        snprintf(kept, sizeof kept, "%s/chap", step->folder);
+        int error = file_replace(kept, chap, strlen(chap), 0600);
+        if (error)
+            return step_error(step, "cannot write %s: %s", kept, bot_strerror(error));
+        secret = kept;
+    }
     json_auto_t *options =
         json_sprintf("host=%s,hostid=%s,run-dir=%s,nosuid,nodev,suspend=60s%s%s%s%s", step->host,
                      step->options.host_id, run, name ? ",initiator=" : "", name ? name : "",

@@ -4,11 +4,11 @@
 #include "base/log.h"
 #include "base/op_serve.h"
 #include "base/scope.h"
+#include "base/secret_file.h"
 #include "lun/initiator.h"
 
 #include <stdarg.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 
 void
@@ -32,17 +32,15 @@ step_volume(const struct step *step, const char *uuid)
     return NULL;
 }
 
-/* The secret is a file in memory for as long as this process lives. */
 static bool
 set_secret(struct step *step)
 {
     const char *secret = rpc_args_text(step->op.args, "chap");
     if (!secret)
         return true;
-    int fd = memfd_create("chap", MFD_CLOEXEC);
-    if (fd < 0 || fchmod(fd, 0600) || write(fd, secret, strlen(secret)) != (ssize_t)strlen(secret))
-        return step_error(step, "cannot hold the CHAP secret: %m");
-    snprintf(step->secret_file, sizeof step->secret_file, "/proc/%d/fd/%d", (int)getpid(), fd);
+    int error = secret_file_hold(secret, step->secret_file, sizeof step->secret_file);
+    if (error)
+        return step_error(step, "cannot hold the CHAP secret: %s", bot_strerror(error));
     step->options.secret_file = step->secret_file;
     return true;
 }

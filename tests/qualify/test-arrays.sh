@@ -5,6 +5,11 @@ source "$(dirname "$0")/../rig/rig.sh"
 source "$srcdir/tests/qualify/common.sh"
 source "$srcdir/tests/lun/targets.sh"
 
+password_is_hidden() {
+    ! grep -rqs chap-secret "$dir"/last.* "$dir"/?.log "$dir"/?/{run,var} ||
+        fail "the password is disclosed"
+}
+
 target_tgt 1G
 running[tgt]=$tgt_pid
 tgt() { tgtadm -C $((tgt_port % 30000 + 100)) --lld iscsi --mode account --user host "$@"; }
@@ -15,14 +20,22 @@ expect 1 "cannot open the LUN" a qualify "$source" --yes
 expect 1 "cannot fence" a qualify "$source" --yes --json --secret-file "$dir/chap" \
     --initiator iqn.2026-11.lab:%h
 outcomes unsafe failed untested{,,,,,,,}
-! grep -r chap-secret "$dir"/last.* "$dir"/?.log "$dir"/?/var || fail "the password is disclosed"
+password_is_hidden
 nothing_is_left
 
-target_lio 1G
+lio_options=array.chap=$(<"$dir/chap") target_lio 1G
 running[lio]=$lio_pid
-expect 0 "" a qualify "$source" --yes --json
+expect 1 "cannot open the LUN" a qualify "$source" --yes
+echo "# the secret is in the call, as the console sends it"
+task=$(jq -Rc --arg source "$source" \
+    '{id: 1, call: "volume.qualify", args: {$source, chap: ., no_wait: true}}' "$dir/chap" |
+    socat -t 120 - "UNIX-CONNECT:$dir/a/run/botella/botellad.sock" | jq -r '.result.task // empty')
+expect 0 "" a task wait "$task" --json
+password_is_hidden
+cp last.out task.json
+expect 0 "" jq .result task.json
 outcomes safe passed{,,,,,,,,}
 reports '"done"' '.rows[] | select(.id == "qualified") | .state' a checklist
-expect 1 "" a volume id "$source"
+expect 1 "" a volume id "$source" --secret-file "$dir/chap"
 nothing_is_left
 echo ok

@@ -12,7 +12,6 @@ export const es = {
     'Un directorio, o una URL smb, nfs, ftp, ftps, sftp o s3',
   'A failed host is fenced': 'Un host que falla queda aislado',
   'A failover has worked': 'Ha funcionado una conmutación por error',
-  'A file with user:password on each host': 'Un archivo con usuario:contraseña en cada host',
   'A guest is measured only while it runs.': 'Una máquina solo se mide mientras está en ejecución.',
   'A guest is not running': 'Una máquina no está en ejecución',
   'A guest of this name exists already.': 'Ya existe una máquina con este nombre.',
@@ -138,7 +137,6 @@ export const es = {
   'Keep together with': 'Mantener junto a',
   'Last backup by a job': 'Última copia de un trabajo',
   'Lease expiry, without a host watchdog': 'Caducidad de la concesión, sin watchdog en el host',
-  'CHAP file': 'Archivo CHAP',
   Logins: 'Inicio de sesión',
   Manual: 'Manual',
   'Needed to rebuild the cluster. The backups must be encrypted.':

@@ -79,13 +79,6 @@ export function openQualify(lun: Lun, { initiator, chap }: { initiator?: string;
       label: t('Hosts'),
       help: t('Separated by commas. By default, all in the zones of the host of this console.'),
     },
-    {
-      key: 'secret_file',
-      label: t('CHAP file'),
-      help: t('A file with user:password on each host'),
-      required: true,
-      hidden: !chap,
-    },
   ];
   openDialog(
     t('Qualify array'),
@@ -98,9 +91,9 @@ export function openQualify(lun: Lun, { initiator, chap }: { initiator?: string;
           {t('This LUN is overwritten, and the array is stressed for about a minute per path.')}
         </Notice>
       )}
-      submit={({ hosts, secret_file }) =>
+      submit={({ hosts }) =>
         startTask('volume.qualify', {
-          ...{ source: lun.source, initiator, secret_file },
+          ...{ source: lun.source, initiator, chap },
           hosts: hosts?.split(/[\s,]+/).filter(Boolean),
         })
       }
