@@ -31,7 +31,7 @@ run_cases() {
     for each; do
         [[ $each =~ ${ONLY:-.} ]] || continue
         status=0
-        TARGET_CASE=$each bash "$0" || status=$?
+        TARGET_CASE=$each "$here/../sandbox.sh" bash "$0" || status=$?
         case $status in
         0) echo "PASSED: $each" && ran=1 ;;
         77) echo "SKIPPED: $each" ;;
