@@ -96,23 +96,27 @@ look(struct intent_attempt *attempt, enum intent_move *ret_move, uint64_t *ret_k
 }
 
 /* With our flag up: 0 when the block is as expected, and no other host can write it.  The flag does
- * not stay up for a rival that may be dead, or we would be taken for dead too. */
+ * not stay up for a rival that may be dead, or we would be taken for dead too.  But a live one
+ * needs time to raise its flag, look, and lower it: at most twice what we took from 'began_ns'. */
 static int
-enter(struct intent_attempt *attempt)
+enter(struct intent_attempt *attempt, uint64_t began_ns)
 {
     struct lockspace *ls = attempt->change.ls;
     uint64_t until_ns = clock_now_ns() + ls->geometry.beat_interval_ms * NS_PER_MS;
     uint64_t drained = 0, key;
-    for (bool is_drained = false;;) {
+    for (bool is_drained = false, is_first = true;; is_first = false) {
         enum intent_move move;
         uint64_t flags = 0;
         int r = look(attempt, &move, &key);
+        uint64_t now_ns = clock_now_ns();
+        if (is_first)
+            until_ns = MAX_OF(until_ns, now_ns + 2 * (now_ns - began_ns));
         for (unsigned i = 0; i < attempt->count; i++)
             flags += attempt->rivals[i].flag;
         is_drained = is_drained && move == INTENT_DRAIN && flags == drained;
         if (r || move == INTENT_ENTER || is_drained)
             return r;
-        if (move == INTENT_YIELD || (move == INTENT_WAIT && clock_now_ns() > until_ns))
+        if (move == INTENT_YIELD || (move == INTENT_WAIT && now_ns > until_ns))
             return BOT_EATTENTION;
         if (move == INTENT_EVICT)
             r = evict(attempt, key);
@@ -146,9 +150,10 @@ static int
 try_once(struct intent_attempt *attempt, bool leaves)
 {
     const struct intent_change *change = &attempt->change;
+    uint64_t began_ns = clock_now_ns();
     int r = intent_raise(attempt, change->address);
     if (!r)
-        r = enter(attempt);
+        r = enter(attempt, began_ns);
     if (!r && leaves) /* not earlier: waiting for a dead rival can take longer than a lease */
         ls_stop_renewing(change->ls);
     if (!r) {
