@@ -382,6 +382,7 @@ failover_volume_added(struct failover *failover, struct volume *volume)
     for (unsigned i = 0; i < VOLUME_SLOTS_MAX; i++)
         if (volume->slots[i].active)
             (void)get_peer(failover, volume->slots[i].host, volume->slots[i].host_uuid);
+    failover_words_clear_unknown(failover, volume);
     /* The daemon does not know yet what the network said before it came. */
     for (struct peer *peer = failover->peers; peer; peer = peer->next) {
         failover_words_added(peer, volume, clock_now_ns());

@@ -61,6 +61,8 @@ void failover_words(struct peer *peer, uint64_t now_ns);
 void failover_words_ask(struct peer *peer, uint64_t now_ns);
 /* A connection to 'volume' that was told nothing yet, by us. */
 void failover_words_added(struct peer *peer, struct volume *volume, uint64_t now_ns);
+/* Takes back what an earlier botellad has told 'volume' about hosts that this one does not know yet. */
+void failover_words_clear_unknown(struct failover *failover, struct volume *volume);
 
 /* The host of that name; NULL: not heard of yet. */
 struct peer *failover_peer(struct failover *failover, const char *name);

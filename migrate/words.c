@@ -47,17 +47,24 @@ answered(void *data, const struct rpc_answer *answer)
 }
 
 /* Tells 'volume' that the host is silent until 'until_ns'; 0: that it is not. */
+static bool
+send_word(struct volume *volume, const char *host, const char *host_uuid, uint64_t until_ns)
+{
+    const struct rpc_callback callback = { .done = answered };
+    json_t *word = json_pack("{s:s, s:b}", "host_uuid", host_uuid, "silent", until_ns != 0);
+    if (until_ns != 0 && until_ns != ARBITER_ALWAYS)
+        json_object_set_new(word, "until_ns", json_integer((json_int_t)until_ns));
+    int error = volume_call(volume, "network", word, FAILOVER_CALL_MS, &callback);
+    if (error)
+        log_warn("volume %s cannot be told that %s is %s", volume->label, host, until_ns ? "silent" : "heard");
+    return !error;
+}
+
 static void
 tell_volume(struct peer *peer, struct volume *volume, uint64_t until_ns)
 {
-    const struct rpc_callback callback = { .done = answered };
-    json_t *word = json_pack("{s:s, s:b}", "host_uuid", peer->uuid, "silent", until_ns != 0);
-    if (until_ns != 0 && until_ns != ARBITER_ALWAYS)
-        json_object_set_new(word, "until_ns", json_integer((json_int_t)until_ns));
-    if (volume_call(volume, "network", word, FAILOVER_CALL_MS, &callback)) {
-        log_warn("volume %s cannot be told that %s is %s", volume->label, peer->name, until_ns ? "silent" : "heard");
+    if (!send_word(volume, peer->name, peer->uuid, until_ns))
         return;                     /* tried again at the next look */
-    }
     forget(peer, volume);
     if (until_ns == 0)
         return;
@@ -167,6 +174,18 @@ failover_words_added(struct peer *peer, struct volume *volume, uint64_t now_ns)
     /* The botellad before us may have said otherwise, and nobody would ever take that back. */
     if (peer->uuid[0] && told_at(peer, volume->uuid) < 0)
         tell_volume(peer, volume, 0);
+}
+
+/* A slot that is being recovered becomes active again if the array loses that write.  The volume ignores free slots. */
+void
+failover_words_clear_unknown(struct failover *failover, struct volume *volume)
+{
+    for (unsigned i = 0; i < VOLUME_SLOTS_MAX; i++) {
+        const char *host = volume->slots[i].host, *uuid = volume->slots[i].host_uuid;
+        const struct peer *peer = failover_peer(failover, host);
+        if (!volume->slots[i].active && host[0] && uuid[0] && strcmp(host, failover->self) != 0 && !(peer && peer->uuid[0]))
+            (void)send_word(volume, host, uuid, 0);
+    }
 }
 
 void

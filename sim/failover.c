@@ -349,6 +349,11 @@ keeper_volume_added(struct keeper *k, unsigned volume)
         if (k->volumes[volume].slots[i].active)
             (void)keeper_peer(k, k->volumes[volume].slots[i].host);
     }
+    for (unsigned i = 0; ls && i < sim.config.geometry.slot_count; i++) {       /* as failover_words_clear_unknown() */
+        unsigned host = (unsigned)k->volumes[volume].slots[i].host;
+        if (ls->beat.peers[i].state.state == LOCK_SLOT_RECOVERING && host != k->host && !k->peers[host].known)
+            (void)calls_network(k->host, host, 0);
+    }
     if (ls)
         k->volumes[volume].self_slot = ls->self.slot;
     (void)fiber_enter(from);

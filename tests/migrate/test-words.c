@@ -28,6 +28,12 @@ volumes_first(struct volumes *volumes)
     return &first;
 }
 
+struct peer *
+failover_peer(struct failover *failover, const char *name)
+{
+    return failover->peers && strcmp(failover->peers->name, name) == 0 ? failover->peers : NULL;
+}
+
 int
 volume_slot_of(const struct volume *volume, const char *host_uuid)
 {
@@ -120,11 +126,27 @@ a_win_is_confirmed_again_and_again(void **state)
     expect("first:heard ");
 }
 
+static void
+a_new_botellad_clears_a_host_that_is_being_recovered(void **state)
+{
+    (void)state;
+    static struct failover failover;
+    static struct peer peer = { .failover = &failover, .name = "h2", .uuid = PEER };
+    static struct volume volume = { .known = true, .label = "third" };
+    put(&volume, 3, 1, false);
+    failover_words_clear_unknown(&failover, &volume);
+    expect("third:heard ");
+    failover.peers = &peer;                         /* it may be silent: failover_words_added() decides */
+    failover_words_clear_unknown(&failover, &volume);
+    expect("");
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_win_is_confirmed_again_and_again),
+        cmocka_unit_test(a_new_botellad_clears_a_host_that_is_being_recovered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
