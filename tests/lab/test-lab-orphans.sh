@@ -68,6 +68,7 @@ on_again() {
     mount_volume "$1" || test_fail "mount on $1"
     until_true 30 "botellad on $1 to see the volume" volume_seen "$1"
 }
+sees_it_run() { on "$1" 20 botella list --json | jq -e 'any(.state == "running")' >/dev/null; }
 gave_up() { has_event h1 'select(.event == "failover.guest" and (.why | test("failover.limit"))) | .why'; }
 on h1 20 botella set $GUEST failover.limit=1 start=auto || test_fail "botella set"
 on h1 60 botella start $GUEST || test_fail "botella start"
@@ -77,6 +78,9 @@ lab kill h1
 until_true 120 "the guest on h2" passed h2 $((before + 20))
 on_again h1
 until_true 30 "h1 and h2 to see each other" cluster_is_whole h1 h2
+# The limit counts a failure only if a survivor has seen the guest run (daemon/inventory/witness.h).
+until_true 30 "h1 to see the guest run" sees_it_run h1
+sleep 3
 ! gave_up || test_fail "it was given up too early"
 lab kill h2
 until_true 60 "h1 to give it up" gave_up
