@@ -79,6 +79,8 @@ TRIXIE_TESTS = tests/access/test-directory.sh tests/hypervisor/test-firmware.sh 
 	tests/vmfs/bypass-guest.sh tests/lun/block-guest.sh tests/devices/test-hotplug.sh \
 	tests/ansible/test-sanity.sh tests/import/test-virtio.sh tests/cli/test-copy.sh \
 	$(addprefix tests/jobs/test-,backup-s3.sh target-s3.sh target-nfs.sh target-replies.sh)
+# Most of this one needs a package that Debian 12 lacks.
+TRIXIE_TESTS += tests/hypervisor/test-certificates.sh
 
 UNIT_TESTS = $(filter-out $(SYSTEM_TESTS),$(TESTS))
 QUICK_UNIT_TESTS = $(filter-out $(LONG_TESTS),$(UNIT_TESTS))

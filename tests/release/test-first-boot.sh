@@ -3,6 +3,7 @@
 # The first boot of an installed host, and what its screen says.  systemd and agetty are stand-ins.
 source "$(dirname "$0")/../rig/rig.sh"
 state=/var/lib/botella-first-boot
+[[ :$srcdir:$builddir != *:/var/lib/* ]] || skip "the sources are in /var/lib, which the test hides"
 
 mkdir bin etc
 mount -t tmpfs tmpfs etc
