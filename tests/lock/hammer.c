@@ -69,6 +69,7 @@ _Static_assert(sizeof(struct block) == 512, "one logical block");
 struct event {
     unsigned client, number, life;
     bool is_release;
+    bool is_blocked;                            /* the lock was free, but a rival's intent stayed for the suspect time */
     int result;                                 /* 0, BOT_ELOCKED; else open, as it is while it is under way */
     uint64_t invoke_ns, end_ns, sequence;
 };
@@ -248,6 +249,9 @@ member_take(struct member *m, const struct lock_record *known, bool wait, struct
     struct event *event = history_begin(m, false);
     int r = wait ? lockspace_take(m->ls, LOCK_AT, LOCK_EXCLUSIVE, known, TAKE_MS, ret_record)
                  : lockspace_try(m->ls, LOCK_AT, LOCK_EXCLUSIVE, known, ret_record);
+    const struct lock_geometry *g = &m->hammer->geometry;
+    event->is_blocked = r == BOT_ELOCKED && g->lockop == LOCK_BY_INTENT && ret_record->mode == LOCK_FREE
+        && clock_now_ns() - event->invoke_ns > g->suspect_ms * NS_PER_MS;
     return history_end(event, r, r == 0 ? ret_record->sequence : 0);
 }
 
@@ -500,7 +504,7 @@ history_write_client(const struct hammer *h, FILE *file, unsigned client)
             fprintf(file, "- open 0\n");
             continue;
         }
-        fprintf(file, "%llu %s %llu\n", (unsigned long long)e->end_ns, e->result == 0 ? "ok" : "locked",
+        fprintf(file, "%llu %s %llu\n", (unsigned long long)e->end_ns, e->result == 0 ? "ok" : e->is_blocked ? "blocked" : "locked",
                 (unsigned long long)e->sequence);
         last_ns = e->end_ns;
     }
@@ -515,10 +519,11 @@ static bool
 history_check(const struct hammer *h)
 {
     const char *tmp = getenv("TMPDIR");
-    char path[4096];
-    snprintf(path, sizeof path, "%s/botella-history.XXXXXX", tmp && tmp[0] ? tmp : "/tmp");
-    int fd = mkstemp(path);
-    FILE *file = fd < 0 ? NULL : fdopen(fd, "w");
+    char folder[4000], path[4096];      /* tests/sandbox.sh keeps only folders */
+    snprintf(folder, sizeof folder, "%s/botella-history.XXXXXX", tmp && tmp[0] ? tmp : "/tmp");
+    bool made = mkdtemp(folder) != NULL;
+    snprintf(path, sizeof path, "%s/history", folder);
+    FILE *file = made ? fopen(path, "w") : NULL;
     if (!file) {
         printf("# %s: %s\n", path, strerror(errno));
         return false;
@@ -537,9 +542,7 @@ history_check(const struct hammer *h)
         _exit(127);
     }
     bool good = pid > 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status) && WEXITSTATUS(status) == 0;
-    if (good)
-        unlink(path);
-    else
+    if (!good || unlink(path) != 0 || rmdir(folder) != 0)
         printf("# the history is in %s\n", path);
     return good;
 }

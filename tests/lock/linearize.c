@@ -8,6 +8,7 @@
  *      client NAME HOST                    a process, and the host whose life it is part of: whoever comes next on the same host in the
  *                                          same life has what it had
  *      take NAME INVOKE RETURN ok|locked SEQUENCE
+ *      take NAME INVOKE RETURN blocked 0   refused because of an intent: another host's operation must overlap it
  *      release NAME INVOKE RETURN ok SEQUENCE
  *      take|release NAME INVOKE - open 0   no reply came, or one that tells nothing; must be the client's last
  *      end NAME TIME                       it was killed, or may have been fenced, at TIME or later: what it holds may
@@ -36,7 +37,7 @@
 enum result { OK, LOCKED, OPEN };
 
 struct op {
-    bool is_release;
+    bool is_release, is_blocked;
     enum result result;
     uint64_t invoke, end, sequence;
 };
@@ -97,7 +98,8 @@ add_op(struct search *s, const char *line, bool is_release)
     if (sscanf(line, "%*s %31s %" SCNu64 " %31s %15s %" SCNu64, name, &op.invoke, end, result, &op.sequence) != 5)
         return false;
     unsigned i = find(s, name);
-    op.result = strcmp(result, "ok") == 0 ? OK : strcmp(result, "locked") == 0 ? LOCKED : OPEN;
+    op.is_blocked = strcmp(result, "blocked") == 0;
+    op.result = strcmp(result, "ok") == 0 ? OK : strcmp(result, "locked") == 0 || op.is_blocked ? LOCKED : OPEN;
     op.end = op.result == OPEN ? OPEN_END : strtoull(end, NULL, 10);
     if (i == NOBODY || op.end < op.invoke || (op.result == OPEN) != (strcmp(end, "-") == 0) || (is_release && op.result == LOCKED))
         return false;
@@ -260,6 +262,18 @@ is_too_late(const struct search *s)
     return false;
 }
 
+static bool
+has_rival(const struct search *s, unsigned i, const struct op *op)
+{
+    for (unsigned other = 0; other < s->client_count; other++) {
+        const struct client *c = &s->clients[other];
+        for (size_t k = 0; k < c->count && c->ops[k].invoke < op->end; k++)
+            if (c->ops[k].end > op->invoke && !same_host(s, other, i))
+                return true;
+    }
+    return false;
+}
+
 /* Whether 'op' of client 'i' may come now; then 'ret_sequence' is that of the record after it. */
 static bool
 allows(const struct search *s, unsigned i, const struct op *op, uint64_t end, uint64_t *ret_sequence)
@@ -270,7 +284,7 @@ allows(const struct search *s, unsigned i, const struct op *op, uint64_t end, ui
         return s->holder == i && (op->result == OPEN || op->sequence >= *ret_sequence);
     if (op->result == LOCKED) {
         *ret_sequence = s->sequence;
-        return held && !same_host(s, s->holder, i);
+        return op->is_blocked ? has_rival(s, i, op) : held && !same_host(s, s->holder, i);
     }
     if (held && same_host(s, s->holder, i) && (op->result == OPEN || op->sequence == s->sequence)) {
         *ret_sequence = s->sequence;    /* what a life of a daemon before had */

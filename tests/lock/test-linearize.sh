@@ -46,6 +46,17 @@ judge 0 'refused while the other has it' <<<"$begin
 take a 1 2 ok 11
 take b 3 4 locked 11
 release a 5 6 ok 12"
+judge 0 'blocked by the intent of a rival that never gets it' <<<"$begin
+take a 1 - open 0
+take b 3 4 blocked 0
+take c 5 6 ok 11"
+judge 1 'the same without intents' <<<"$begin
+take a 1 - open 0
+take b 3 4 locked 0
+take c 5 6 ok 11"
+judge 1 'blocked without a rival' <<<"$begin
+take b 3 4 blocked 0
+take c 5 6 ok 11"
 judge 1 'refused though nobody has it' <<<"$begin
 take a 1 2 ok 11
 release a 3 4 ok 12
