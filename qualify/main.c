@@ -90,6 +90,8 @@ dispatch(struct step *step)
         strchr(json_str(step->op.args, "secret_file"), ','))
         return step_error(step, "--initiator and --secret-file cannot contain a comma");
     const char *secret = rpc_args_text(step->op.args, "chap");
+    if (secret && rpc_args_text(step->op.args, "secret_file"))
+        return step_error(step, "give the CHAP secret either as text or as a file, not both");
     if (secret) {
         int error = secret_file_hold(secret, step->secret_file, sizeof step->secret_file);
         if (error)

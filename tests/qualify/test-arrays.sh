@@ -10,6 +10,14 @@ password_is_hidden() {
         fail "the password is disclosed"
 }
 
+# start_with_secret [--arg NAME VALUE]...: prints the task's ID.
+start_with_secret() {
+    jq -Rc --arg source "$source" "$@" \
+        '{id: 1, call: "volume.qualify", args: ($ARGS.named + {chap: ., no_wait: true})}' \
+        "$dir/chap" | socat -t 120 - "UNIX-CONNECT:$dir/a/run/botella/botellad.sock" |
+        jq -r '.result.task // empty'
+}
+
 target_tgt 1G
 running[tgt]=$tgt_pid
 tgt() { tgtadm -C $((tgt_port % 30000 + 100)) --lld iscsi --mode account --user host "$@"; }
@@ -27,10 +35,8 @@ lio_options=array.chap=$(<"$dir/chap") target_lio 1G
 running[lio]=$lio_pid
 expect 1 "cannot open the LUN" a qualify "$source" --yes
 echo "# the secret is in the call, as the console sends it"
-task=$(jq -Rc --arg source "$source" \
-    '{id: 1, call: "volume.qualify", args: {$source, chap: ., no_wait: true}}' "$dir/chap" |
-    socat -t 120 - "UNIX-CONNECT:$dir/a/run/botella/botellad.sock" | jq -r '.result.task // empty')
-expect 0 "" a task wait "$task" --json
+expect 1 "not both" a task wait "$(start_with_secret --arg secret_file "$dir/chap")"
+expect 0 "" a task wait "$(start_with_secret)" --json
 password_is_hidden
 cp last.out task.json
 expect 0 "" jq .result task.json
