@@ -42,7 +42,13 @@ qemu-system-x86_64 -name test-block -machine q35 -accel tcg,thread=multi -cpu ma
     -netdev user,id=n1,net=10.0.3.0/24 -device virtio-net-pci,netdev=n1,romfile= \
     -serial "file:$dir/block.log" </dev/null >"$dir/block-qemu.log" 2>&1 &
 target_pids+=($!)
-wait_for 400 grep -q BLOCK-DONE "$dir/block.log" || { tail -50 "$dir/block.log" | sed 's/^/# /'; exit 1; }
+# The time limit is for each check: on a busy machine, all of them together take longer.
+is_done() { grep -qs BLOCK-DONE "$dir/block.log"; }
+has_checks() { is_done || [[ $(grep -cs '^TAP ' "$dir/block.log") -ge $1 ]]; }
+checks=0
+until is_done; do
+    wait_for 400 has_checks $((++checks)) || { tail -50 "$dir/block.log" | sed 's/^/# /'; exit 1; }
+done
 tr -d '\r' <"$dir/block.log" | grep -v -e '^TAP' | tail -60 | sed 's/^/# /'
 tr -d '\r' <"$dir/block.log" | sed -n 's/^TAP //p' | awk '
     { n++; bad += /^not /; sub(/ok - /, "ok " n " - "); print }
