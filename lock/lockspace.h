@@ -248,6 +248,7 @@ void lockspace_record_renew(struct lockspace *ls, struct lock_record *record);
  * record as it now is: ours on 0, the other's on BOT_ELOCKED (also: phase GRANTED to us -- use lockspace_accept()).  One that has
  * a parent is ours only as long as the parent is, which another thread may have released meanwhile.
  * If the owner's lease has run out its recovery is started and BOT_ELOCKED returned.
+ * With intents, a free lock also gives BOT_ELOCKED if another host's intent stays for the suspect time.
  */
 int lockspace_try(struct lockspace *ls, uint64_t address, enum lock_mode mode, const struct lock_record *known,
                   struct lock_record *ret_record) BOT_CHECK_RESULT;
