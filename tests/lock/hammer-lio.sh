@@ -4,6 +4,7 @@
 [[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
 # Two hosts with four processes each take one lock on the iSCSI target lio; some are killed.  BOTELLA_HAMMER_TAKES=100000: the
 # long run.
+# The emulated array needs its core.  With a fifth of one, heartbeats and logins time out, and no take succeeds until it has more.
 set -euo pipefail
 . "$(dirname "$0")/../lun/targets.sh"
 targets_begin

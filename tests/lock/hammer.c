@@ -90,7 +90,7 @@ struct hammer {
     const char *source;
     uint64_t goal, kills;
     unsigned processes;
-    bool verbose, serial;
+    bool verbose, serial, is_stalled;
     int turn_fd;                                /* take_turn() */
     struct lock_geometry geometry;
     struct shared *shared;
@@ -452,8 +452,9 @@ hammer_run(struct hammer *h)
         }
         told = takes;
         if (now_ms - stuck_ms > 2 * TAKE_MS) {
-            printf("# nothing moves any more\n");
-            h->shared->broken++;
+            printf("# no take has succeeded for %d s; -v shows the recoveries and the timeouts\n", 2 * TAKE_MS / 1000);
+            h->is_stalled = true;
+            break;
         }
         if (killed >= h->kills || takes < h->goal * (killed + 1) / (h->kills + 1) || takes >= h->goal)
             continue;
@@ -565,7 +566,7 @@ hammer_check(struct hammer *h, struct lun_queue *queue)
     check(h, r == 0 && sum == block.total, "the counts give the total");
     check(h, none_lost, "no addition that was acknowledged is missing");
     check(h, none_twice, "no addition is there twice");
-    check(h, h->shared->takes >= h->goal, "all takes were made");
+    check(h, h->shared->takes >= h->goal && !h->is_stalled, "all takes were made, and all processes ended");
     check(h, history_check(h), "the history of takes and releases is linearizable");
 }
 
