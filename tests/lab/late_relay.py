@@ -32,6 +32,11 @@ async def deliver_late(path, data, source, target, answered):
     broken.clear()
 
 
+async def until_mended(path):
+    while path in broken:
+        await asyncio.sleep(0.1)
+
+
 async def to_target(path, source, target, answered):
     with contextlib.suppress(OSError):
         while data := await source.read(1 << 16):
@@ -39,8 +44,7 @@ async def to_target(path, source, target, answered):
                 await deliver_late(path, data, source, target, answered)
                 break
             target.write(data)
-    while path in broken:  # the target must not notice
-        await asyncio.sleep(0.1)
+    await until_mended(path)  # the target must not notice
     target.close()
 
 
@@ -57,11 +61,12 @@ async def serve(address, source, host):
     path, answered = (host.get_extra_info("peername")[0], address), asyncio.Event()
     tasks.add(asyncio.current_task())
     with contextlib.closing(host), contextlib.suppress(OSError):
-        if path not in broken:
-            replies, target = await asyncio.open_connection(*address.split(":"))
-            connections.setdefault(path, []).append(host)
-            await asyncio.gather(to_target(path, source, target, answered),
-                                 to_host(replies, host, answered))
+        # Closing it instead can make open-iscsi before 2.1.9 retry for ever (its issue 387).
+        await until_mended(path)
+        replies, target = await asyncio.open_connection(*address.split(":"))
+        connections.setdefault(path, []).append(host)
+        await asyncio.gather(to_target(path, source, target, answered),
+                             to_host(replies, host, answered))
 
 
 async def main():
