@@ -10,6 +10,7 @@
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
 #include "vmfs/inode/orphan_private.h"
+#include "vmfs/space/freeq.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -166,6 +167,9 @@ delete_all(struct many *m)
     assert_int_equal(vmfs_rmdir(m->b.root, "many"), 0);
     while (has_orphans(m->a.vol) || has_orphans(m->b.vol))
         clock_sleep_ms(20);
+    /* An unmount waits only briefly for the free queue, and fsck counts the inodes that stay in it. */
+    assert_int_equal(vmfs_freeq_drain(m->b.vol, 240000), 0);
+    assert_int_equal(vmfs_freeq_drain(m->a.vol, 240000), 0);
     tell(m, "given back");
 }
 
