@@ -379,6 +379,7 @@ finish_many(struct ram_lun *ram, struct mount_host *host)
 {
     while (orphans_of(host) > 0)
         clock_sleep_ms(10);
+    assert_int_equal(vmfs_freeq_drain(host->vol, 240000), 0);
     mount_down(host);
     assert_int_equal(mount_lun_check_and_free(ram).inodes, 2);
 }
