@@ -22,6 +22,20 @@ const struct api_verb api_operations_verbs[] = {
     },
     {
         .noun = "host",
+        .name = "require-kvm",
+        .call = "host.require_kvm",
+        .summary = "keep a host from falling back to emulation",
+        .help = "Sets accel = kvm in its botella.conf, without a restart.  The host must be\n"
+                "using KVM.  To undo this, edit that file and restart botellad.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES,
+        .params = { OPTIONAL_ARG("host", "HOST", "name or UUID of the host (default: this one)") },
+        .result = OBJECT(KEY("host", "name of the host", STRING)),
+    },
+    {
+        .noun = "host",
         .name = "drain",
         .summary = "prepare this host for a reboot",
         .help = "Evacuates it, and shuts down the guests that cannot migrate.  systemd runs\n"
@@ -185,7 +199,7 @@ const struct api_verb api_operations_verbs[] = {
                 KEY("text", "description", STRING),
                 OPT("file", "a file to change", STRING),
                 OPT("lines", "what to add to it", STRING)))),
-            KEY("accel", "that key of botella.conf, when botellad started", STRING),
+            KEY("accel", "that key of botella.conf, as botellad applies it", STRING),
             OPT("firewall", "an input chain has the policy drop; absent if unknown", BOOLEAN),
             KEY("volumes", "its mounted volumes", ARRAY(OBJECT(
                 KEY("label", "its label", STRING),

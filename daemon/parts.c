@@ -46,6 +46,7 @@ const struct agent_part *const agent_parts[] = {
     &part_history,
     &part_operations,
     &part_inspect,
+    &part_accel,
     &part_checklist,
     NULL,
 };

@@ -41,6 +41,12 @@ show_renewed(const json_t *result)
 }
 
 static void
+show_required(const json_t *result)
+{
+    printf("Host %s now starts guests only with KVM.\n", json_text(result, "host"));
+}
+
+static void
 show_report(const json_t *result)
 {
     printf("%s\n", json_text(result, "file"));
@@ -115,6 +121,7 @@ const struct verb_code operations_codes[] = {
     { "host", "set", .show = show_address },
     { "cluster", "accept", .show = show_accepted },
     { "host", "renew", .show = show_renewed },
+    { "host", "require-kvm", .show = show_required },
     { "host", "drain", cmd_drain },
     { "host", "undrain", cmd_undrain },
     { "cluster", "shutdown", cmd_cluster_shutdown },

@@ -373,7 +373,7 @@ static const struct item {
     { "alarms", row_alarms, "No alarm is active",
       "Follow their runbooks, and acknowledge notices: botella alarm ls" },
     { "kvm", row_kvm, "No host can fall back to emulation",
-      "Set accel = kvm in /etc/botella/botella.conf, and restart botellad." },
+      "Run botella host require-kvm HOST for each of these hosts." },
     { "qualified", row_qualified, "The array is qualified",
       "Run botella qualify on a spare LUN, with all of its paths." },
     { "fencing", row_fencing, "A failed host is fenced",

@@ -32,7 +32,6 @@ struct inspector {
     struct agent *agent;
     struct runner checks, reports;
     struct place place;
-    char accel[8]; /* a change of botella.conf needs a restart */
 };
 
 struct inspection {
@@ -151,8 +150,8 @@ on_check(struct rpc_request *request, json_t *args, void *data)
                                   json_pack("{s:s, s:s*}", "label", volume->label, "watchdog",
                                             volume->watchdog[0] ? volume->watchdog : NULL));
     start(self, &class, &self->checks, request,
-          json_pack("{s:s, s:s, s:o}", "host", agent->host.name, "accel", self->accel, "volumes",
-                    volumes));
+          json_pack("{s:s, s:s, s:o}", "host", agent->host.name, "accel",
+                    agent->host.accel[0] ? agent->host.accel : "auto", "volumes", volumes));
 }
 
 static void
@@ -180,7 +179,6 @@ open_part(struct agent *agent, void **ret_self)
     snprintf(self->place.root, sizeof self->place.root, "%.*s",
              (int)(strlen(host->conf_dir) - strlen(plain.conf_dir)), host->conf_dir);
     text_copy(self->place.run_dir, host->run_dir);
-    text_copy(self->accel, host->accel[0] ? host->accel : "auto");
     error = rpc_verbs_add(agent->verbs, "host.check", on_check, self);
     if (!error)
         error = rpc_verbs_add(agent->verbs, "host.report", on_report, self);

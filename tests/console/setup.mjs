@@ -213,6 +213,16 @@ await runSteps({
     await spanish.close();
   },
 
+  async 'hosts that emulate refuse to require KVM, and each is named'() {
+    await button(page, 'Require KVM').click();
+    const question = page.getByRole('dialog');
+    await button(question, 'Require KVM').click();
+    for (const host of ['h1', 'h2', 'h3']) await sees(question, `host ${host} does not use KVM`);
+    await audit(page, 'setup-require-kvm');
+    await button(question, 'Cancel').click();
+    await has(item('No host can fall back'), 'To do');
+  },
+
   async 'the support bundle of another host is downloaded'() {
     await open(page, 'h2');
     await button(page, 'Support bundle').click();

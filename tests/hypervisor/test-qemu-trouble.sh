@@ -38,7 +38,9 @@ alarms_are() {
     [[ $(a status --json | jq -r '[.alarm_details[].kind | select(test("emul|qemu|cpu_q|thp"))] |
         sort | join(" ")') == "$1" ]]
 }
-set_accel() { sed -i "s/.*accel = .*/accel = $1/" "$dir/a/etc/botella/botella.conf"; }
+conf=$dir/a/etc/botella/botella.conf
+set_accel() { sed -i "s/.*accel = .*/accel = $1/" "$conf"; }
+kvm_row_is() { holds ".rows[] | select(.id == \"kvm\") | .state == \"$1\"" a checklist; }
 # restart ALARMS
 restart() {
     kill_hard a
@@ -62,6 +64,8 @@ restart host.qemu_unusable
 expect 3 "/dev/kvm cannot be opened" a start web
 set_accel auto
 restart host.emulated
+expect 3 "alpha does not use KVM" a host require-kvm
+check grep -qx "accel = auto" "$conf"
 
 echo "# a trial that had a CPU and still failed is not repeated"
 touch /dev/kvm "$dir/spins"
@@ -129,4 +133,29 @@ expect 3 "-machine help" a start web
 rm "$dir/fail-help"
 wait_until alarms_are ""
 starts_with kvm
+a stop web
+
+echo "# require-kvm changes nothing if the file is invalid or read-only"
+cp "$conf" "$dir/kept.conf"
+echo nonsense >>"$conf"
+expect 1 "botella.conf:$(wc -l <"$conf")" a host require-kvm
+check grep -qx "accel = auto" "$conf"
+mkdir "$dir/managed"
+echo "scan = 127.0.0.1:9 # added since the start" >>"$dir/kept.conf"
+install -m 640 "$dir/kept.conf" "$dir/managed/botella.conf"
+ln -sf "$dir/managed/botella.conf" "$conf"
+mount --bind -o ro "$dir/managed" "$dir/managed"
+expect 1 "only file system" a host require-kvm
+umount "$dir/managed"
+check kvm_row_is open
+
+echo "# it changes one line, also if repeated, and the host then never emulates"
+expect 0 "only with KVM" a host require-kvm
+expect 0 "only with KVM" a host require-kvm alpha
+is "$(<"$dir/managed/botella.conf")" "$(sed 's/^accel = auto/accel = kvm/' "$dir/kept.conf")"
+is "$(stat -Lc %a "$conf")" 640
+check kvm_row_is "done"
+rm /dev/kvm
+restart host.qemu_unusable
+expect 3 "does not use KVM" a host require-kvm
 echo ok

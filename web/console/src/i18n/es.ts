@@ -167,6 +167,7 @@ export const es = {
   'Remove the target {name}? Its backups stay.':
     '¿Quitar el destino {name}? Sus copias se conservan.',
   'Repeat the passphrase': 'Repita la frase',
+  'Require KVM': 'Exigir KVM',
   'Required with every password': 'Obligatorio con toda contraseña',
   'Restart only on these hosts': 'Reiniciar solo en estos hosts',
   Runbook: 'Procedimiento',
@@ -812,8 +813,8 @@ export const es = {
     'El cambio se revierte si el host pierde el contacto con los demás hosts, con su almacenamiento o con esta página.',
   'The clone is ready at once, and uses space only for its changes.':
     'El clon está listo al instante y solo ocupa espacio con sus cambios.',
-  'Set accel = kvm in /etc/botella/botella.conf, and restart botellad.':
-    'Ponga accel = kvm en /etc/botella/botella.conf y reinicie botellad.',
+  'Require KVM on all hosts. A host that loses it then starts no guests.':
+    'Exija KVM en todos los hosts. Un host que lo pierda no arrancará máquinas.',
   'The guest is not running': 'La máquina no está en ejecución',
   'Set up backups': 'Configurar las copias',
   'Set up networks': 'Configurar las redes',

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The go-live checklist, as botellad computes it.
 import { Text } from '@mantine/core';
-import { RotateCw } from 'lucide-react';
+import { Cpu, RotateCw } from 'lucide-react';
 import { Link } from 'wouter';
+import { change, forEach } from '../api/actions';
 import { useCall } from '../api/queries';
-import type { Results } from '../api/types';
+import type { Host, Results } from '../api/types';
 import { t, type Text as Known } from '../i18n';
+import { dialogsAbout } from '../ui/dialogs';
 import { Card, ManualLink, State, Tool } from '../ui/parts';
 import { Loaded, Unreachable } from '../ui/states';
 
@@ -19,7 +21,7 @@ const ROWS: Record<string, [Known, Known, string]> = {
   alarms: ['No alarm is active', 'Follow their runbooks, and acknowledge notices.', '/alarms'],
   kvm: [
     'No host can fall back to emulation',
-    'Set accel = kvm in /etc/botella/botella.conf, and restart botellad.',
+    'Require KVM on all hosts. A host that loses it then starts no guests.',
     'hardware.md#kvm-and-emulation',
   ],
   qualified: [
@@ -66,7 +68,14 @@ const ROWS: Record<string, [Known, Known, string]> = {
   ],
 };
 
-function Item({ row }: { row: Row }) {
+const requireKvm = (hosts: Host[]) =>
+  dialogsAbout('hardware.md#kvm-and-emulation').confirm(
+    t('Require KVM'),
+    t('Require KVM on all hosts. A host that loses it then starts no guests.'),
+    () => forEach(hosts, ({ name }) => change('host.require_kvm', { host: name })),
+  );
+
+function Item({ row, hosts }: { row: Row; hosts: Host[] }) {
   const [title, advice, place] = ROWS[row.id] ?? [];
   const needsWork = row.state === 'open' || row.state === 'manual';
   return (
@@ -84,13 +93,16 @@ function Item({ row }: { row: Row }) {
             </Text>
           ))}
       </div>
+      {needsWork && row.id === 'kvm' && (
+        <Tool icon={Cpu} label={t('Require KVM')} onClick={() => requireKvm(hosts)} />
+      )}
       {needsWork && place?.startsWith('/') && <Link href={place}>{t('Go there')}</Link>}
       {needsWork && place?.includes('.md') && <ManualLink section={place} label={t('Manual')} />}
     </li>
   );
 }
 
-export function Checklist() {
+export function Checklist({ hosts }: { hosts: Host[] }) {
   const query = useChecklist();
   const rows = query.data?.rows ?? [];
   const count = rows.filter((row) => row.state === 'done').length;
@@ -107,7 +119,7 @@ export function Checklist() {
             <Unreachable hosts={unreachable} />
             <ul className="steps">
               {rows.map((row) => (
-                <Item key={row.id} row={row} />
+                <Item key={row.id} row={row} hosts={hosts} />
               ))}
             </ul>
           </>

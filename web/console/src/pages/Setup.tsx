@@ -182,7 +182,11 @@ export function SetupPage({ inventory }: { inventory: Inventory }) {
       <PageTabs
         tabs={[
           { id: 'steps', label: t('First steps'), content: <Steps inventory={inventory} /> },
-          { id: 'checklist', label: t('Go-live checklist'), content: <Checklist /> },
+          {
+            id: 'checklist',
+            label: t('Go-live checklist'),
+            content: <Checklist hosts={inventory.hosts} />,
+          },
         ]}
       />
     </Page>
