@@ -193,6 +193,13 @@ file_make_folder(const char *path, mode_t mode)
 }
 
 int
+file_make_shared_folder(const char *path, mode_t mode)
+{
+    bool failed = mkdir(path, mode) ? errno != EEXIST : chmod(path, mode) != 0;
+    return failed ? -errno : 0;
+}
+
+int
 file_check_writable(const char *path)
 {
     struct statvfs disk;

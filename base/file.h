@@ -36,6 +36,10 @@ int file_sync_folder_of(const char *path) BOT_CHECK_RESULT;
  * error. */
 int file_make_folder(const char *path, mode_t mode) BOT_CHECK_RESULT;
 
+/* Makes one folder with exactly 'mode', for other users to enter: helper processes have a strict umask.  One that exists
+ * is left as it is.  Returns 0 or a negative error. */
+int file_make_shared_folder(const char *path, mode_t mode) BOT_CHECK_RESULT;
+
 /* Returns 0, or why nothing could be written at 'path', such as -EROFS or -ENOSPC. */
 int file_check_writable(const char *path) BOT_CHECK_RESULT;
 

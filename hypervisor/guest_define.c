@@ -201,7 +201,7 @@ guest_define(const char *volume, const char *name, json_t *conf, json_t *disks, 
     if (error)      /* of what the caller gave, not of a file */
         return complain(error == BOT_ECONFIG ? -EINVAL : error, why, why_size, "%s", said);
     snprintf(path, sizeof path, "%s/vms", volume);
-    error = file_make_folder(path, 0755);
+    error = file_make_shared_folder(path, 0755);
     if (error)
         return complain(error, why, why_size, "%s: %s", path, bot_strerror(error));
     CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;

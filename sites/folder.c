@@ -107,7 +107,8 @@ site_folder_make(const struct site_folder *part)
 {
     char above[PATH_MAX];
     tree_path(above, "%.*s", (int)(strrchr(part->path, '/') - part->path), part->path);
-    int error = file_make_folder(above, is_guest(part) ? 0755 : 0700);
+    int error = is_guest(part) ? file_make_shared_folder(above, 0755)
+                               : file_make_folder(above, 0700);
     return site_fail_at(part->site, error ? error : file_make_folder(part->path, 0711), part->path);
 }
 

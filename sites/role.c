@@ -570,7 +570,7 @@ claim(struct site_replica *replica, const char *name, struct uuid_lock *identity
     if (!error)
         error = check_name(replica, name);
     tree_path(path, "%s/vms", mount_point);
-    return error ? error : site_fail_at(site, file_make_folder(path, 0755), path);
+    return error ? error : site_fail_at(site, file_make_shared_folder(path, 0755), path);
 }
 
 static int

@@ -185,8 +185,9 @@ store(struct work *work, struct guest_stage *stage, const char *from, const char
     if (error)
         return op_fail_at(&work->op, error, path);
     snprintf(folder, sizeof folder, "%s/" ISO_FOLDER, work->volume->mount_point);
-    if (mkdir(folder, 0755) ? errno != EEXIST : chmod(folder, 0755))
-        return op_fail_at(&work->op, -errno, folder);
+    error = file_make_shared_folder(folder, 0755);
+    if (error)
+        return op_fail_at(&work->op, error, folder);
     if (renameat2(AT_FDCWD, path, AT_FDCWD, to, RENAME_NOREPLACE))
         return errno == EEXIST ? refuse_taken(work, to) : op_fail_at(&work->op, -errno, to);
     error = file_sync_folder_of(to);

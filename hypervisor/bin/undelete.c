@@ -104,8 +104,7 @@ merge(const char *from, const char *to, const char *skip, bool dry_run, char why
 static int
 make_folder(const char *path, mode_t mode, char why[BIN_WHY_SIZE])
 {
-    bool failed = mkdir(path, mode) ? errno != EEXIST : chmod(path, mode) != 0;
-    return failed ? bin_fail_at(why, -errno, path) : 0;
+    return bin_fail_at(why, file_make_shared_folder(path, mode), path);
 }
 
 static int

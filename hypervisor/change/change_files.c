@@ -7,6 +7,7 @@
 #include "base/room.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/files/guest_snapshot.h"
 #include "hypervisor/launch/guest_confine.h"
 
@@ -60,6 +61,25 @@ publish_step(struct change *change, void *arg)
     return CHANGE_LATER;
 }
 
+/* For a file in MOUNT/disks/UUID, QEMU must enter both folders, as at a start (guest_own.c). */
+static int
+lend_foreign_folders(const struct change *change, const char *path)
+{
+    char inside[CHANGE_PATH_SIZE], mount[CHANGE_PATH_SIZE];
+    snprintf(inside, sizeof inside, "/" GUEST_DISKS_FOLDER "/%s/", change->running.conf.uuid);
+    const char *end = strstr(path, inside), *const folders[] = { GUEST_DISKS_FOLDER, inside + 1 };
+    if (!end)
+        return 0;
+    snprintf(mount, sizeof mount, "%.*s", (int)(end - path), path);
+    CLEANUP_CLOSE int volume = file_rights_open_folder(mount);
+    int result = volume;
+    for (size_t i = 0; result >= 0 && i < ARRAY_SIZE(folders); i++) {
+        CLEANUP_CLOSE int folder = file_rights_open(volume, folders[i]);
+        result = folder < 0 ? 0 : file_rights_lend(folder, &change->user, 1); /* not via a link */
+    }
+    return result;
+}
+
 int
 change_let_qemu(struct change *change, const char *path, bool writes)
 {
@@ -69,7 +89,9 @@ change_let_qemu(struct change *change, const char *path, bool writes)
     snprintf(above, sizeof above, "%s", path);
     CLEANUP_CLOSE int folder = file_rights_open_folder(dirname(above));
     CLEANUP_CLOSE int fd = folder < 0 ? folder : file_rights_open(folder, strrchr(path, '/') + 1);
-    int result = fd < 0 ? fd : file_rights_lend(folder, &change->user, 1);
+    int result = fd < 0 ? fd : lend_foreign_folders(change, path);
+    if (result >= 0)
+        result = file_rights_lend(folder, &change->user, 1);
     if (result >= 0)
         result = writes ? file_rights_give(fd, &change->user)
                         : file_rights_lend(fd, &change->user, 4);

@@ -344,8 +344,9 @@ guest_stage_move(struct guest_stage *stage, const char *name, char *why, size_t 
 {
     char from[PATH_SIZE], to[PATH_SIZE];
     snprintf(to, sizeof to, "%s/vms", stage->volume);
-    if (mkdir(to, 0755) && errno != EEXIST)
-        return complain(-errno, to, why, why_size);
+    int error = file_make_shared_folder(to, 0755);
+    if (error)
+        return complain(error, to, why, why_size);
     snprintf(from, sizeof from, "%s/%s", stage->path, name);
     snprintf(to, sizeof to, "%s/vms/%s", stage->volume, name);
     if (!renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE))

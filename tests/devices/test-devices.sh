@@ -86,6 +86,9 @@ grep -q "# kept" "$web/guest.conf" || fail "the comment is lost"
 echo "# a running guest"
 expect 0 "" a start web
 pid=$(shown .process.pid)
+# A switchover of an earlier release has created disks/ like this.
+close_disks() { chown 0:0 "$two/disks" && chmod 700 "$two/disks"; }
+close_disks
 applies live a disk add web 8M --on two
 applies live a disk add web 8M --bus scsi
 applies live a disk grow web 0 2G
@@ -104,7 +107,9 @@ task=$(a disk move web 0 two --bandwidth 64K --no-wait --json | jq -r .task)
 expect 3 "a move is in progress" a disk grow web 0 3G
 expect 0 "was cancelled" a task cancel "$task"
 is "$(find "$two" -type f ! -path '*/.cluster/*')" "$two/disks/$uuid/disk1.img"
+close_disks
 applies live a disk move web 0 two
+is "$(stat -c %a "$two/disks")" 710
 has_data "$two/disks/$uuid/disk0.img"
 applies live a disk move web 0 one
 applies live a move web two

@@ -108,6 +108,7 @@ result_is '.replicas[0].point_count < 9' true
 echo "# a test"
 expect 0 "" b site test east db --keep
 disks_are b db-test "-/disk0.img cold/disk1.img"
+is "$(stat -c %a b/cold/disks)" 755
 clone=b/cold/disks/$(uuid_of b db-test)
 same_file "$clone/disk1.img" "$home/disk1.img"
 expect 0 "" b site test east db

@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -107,6 +108,22 @@ bad_input_leaves_nothing(void **state)
 }
 
 static void
+qemu_can_enter_a_new_vms_under_any_umask(void **state)
+{
+    struct guest_stage *stage = stage_web();
+    struct stat st;
+    (void)state;
+    assert_false(exists("vms"));
+    mode_t before = umask(077);
+    int error = guest_stage_publish(stage, "web", CONF, why, sizeof why);
+    umask(before);
+    guest_stage_close(stage);
+    assert_int_equal(error, 0);
+    assert_int_equal(stat(below(volume, "vms"), &st), 0);
+    assert_int_equal(st.st_mode & 0777, 0755);
+}
+
+static void
 a_name_taken_meanwhile_is_kept(void **state)
 {
     struct guest_stage *stage = stage_web();
@@ -144,6 +161,8 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_guest_appears_when_published, set_up, tear_down),
         cmocka_unit_test_setup_teardown(bad_input_leaves_nothing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(qemu_can_enter_a_new_vms_under_any_umask, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(a_name_taken_meanwhile_is_kept, set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_abandoned_stages_are_swept, set_up, tear_down),
     };
