@@ -1,6 +1,6 @@
 dnl SPDX-License-Identifier: GPL-2.0-or-later
 AC_PREREQ([2.71])
-AC_INIT([botella], [0.5.0], [https://botella.invalid/issues], [botella], [https://botella.invalid/])
+AC_INIT([botella], [0.6.0], [https://botella.invalid/issues], [botella], [https://botella.invalid/])
 AC_CONFIG_SRCDIR([lun/lun.h])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_HEADERS([config.h])
