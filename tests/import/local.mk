@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += tests/import/common.sh tests/import/samples.sh tests/import/datastores.sh \
 	tests/import/esxi.sh tests/import/gate.sh tests/import/make-delta.pl \
+	tests/import/fetch-samples.sh tests/import/samples/sources.tsv \
+	tests/import/samples/definitions.tsv \
 	tests/import/vcsim.go tests/import/vcsim.sh $(import_system_tests)
 import_system_tests = tests/import/test-import.sh tests/import/test-sources.sh \
 	tests/import/test-interrupted.sh tests/import/test-samples.sh tests/import/test-datastore.sh \

@@ -8,18 +8,20 @@ cluster bottle a=alpha --zone here
 volume data a --size 2G --slots 2
 
 echo "# definitions"
-while IFS=$'\t' read -r file vcpus memory firmware disks nics macs _; do
+while read -r file vcpus memory firmware disks nics macs; do
+    [[ $file != '#' ]] || continue
     a import "$samples/$file" --inspect --json >inspected.json
     got=$(jq -r '"\(.vcpus) \(.memory_mib) \(.firmware) \(.disks | length) \(.nics | length)"' \
         inspected.json)
     [[ $got == "$vcpus $memory $firmware $disks $nics" ]] || fail "$file: $got"
     got=$(jq -r '[.nics[].mac] | join(",")' inspected.json)
     [[ $macs == - || $got == "$macs" ]] || fail "$file: $got"
-done < <(tail -n +2 "$samples/expected.tsv")
+done <"$srcdir/tests/import/samples/definitions.tsv"
 
 echo "# disks"
 cp "$samples"/disks/* .
-gunzip ./*.gz
+gunzip sesparse.vmdk.gz
+# These digests of the raw content are from vmdk-rs, the source of the disks.
 while read -r name digest; do
     expect 0 "imported" a import "$name.vmdk"
     [[ $(sha1sum <"$vms/$name/disk0.img") == "$digest  -" ]] || fail "the content of $name"
@@ -32,6 +34,8 @@ vmfs_thick 17eaf058191c5f2639d8f983ca7633e4f47087d1
 DIGESTS
 head -c 16M /dev/zero | tr '\0' a >a.raw
 truncate -s 512M a.raw
+printf '%s\n' '# Disk DescriptorFile' version=1 CID=fffffffe parentCID=ffffffff \
+    'createType="seSparse"' 'RW 1048576 SESPARSE "sesparse.vmdk"' >sesparse-descriptor.vmdk
 expect 0 "imported" a import sesparse-descriptor.vmdk
 same_data a.raw sesparse-descriptor/disk0.img
 raw_disk base.raw 512
