@@ -4,3 +4,7 @@ SYSTEM_TESTS += tests/release/test-cluster.sh tests/release/test-guest.sh \
 	tests/release/test-first-boot.sh
 dist_check_SCRIPTS += tests/release/test-disks.sh tests/release/test-repository.sh \
 	tests/release/test-cluster.sh tests/release/test-guest.sh tests/release/test-first-boot.sh
+
+TESTS += tests/release/test-answers.sh
+dist_check_SCRIPTS += tests/release/test-answers.sh
+EXTRA_DIST += tests/release/answers-0.5.0.cfg
