@@ -14,8 +14,9 @@ need_module() { "$python" -c "import $1" 2>/dev/null || skip "needs python3-$1";
 fault() { printf '%s\n' "$@" >"$dir/faults"; }
 
 # run_cases CASE...: each in namespaces of its own.  ONLY=PATTERN selects some.
+# If a case lacks its server, the others still run, and the test is skipped unless one fails.
 run_cases() {
-    local each status failed=0 ran=0
+    local each status failed=0 passed=0 skipped=''
     need ip ss pgrep openssl setpriv
     if [[ -n ${TARGET_CASE:-} ]]; then
         isolate
@@ -31,14 +32,22 @@ run_cases() {
     for each; do
         [[ $each =~ ${ONLY:-.} ]] || continue
         status=0
-        TARGET_CASE=$each "$here/../sandbox.sh" bash "$0" || status=$?
+        # The runner reports the first SKIP line, which must be the one that names all cases.
+        (
+            set -o pipefail
+            TARGET_CASE=$each "$here/../sandbox.sh" bash "$0" | sed -u "s/^SKIP: /$each: /"
+        ) || status=$?
         case $status in
-        0) echo "PASSED: $each" && ran=1 ;;
-        77) echo "SKIPPED: $each" ;;
+        0) echo "PASSED: $each" && passed=1 ;;
+        77) echo "SKIPPED: $each" && skipped+="${skipped:+, }$each" ;;
         *) echo "NOT PASSED: $each" && failed=1 ;;
         esac
     done
-    exit $((failed ? 1 : ran ? 0 : 77))
+
+    ((failed == 0)) || exit 1
+    [[ -z $skipped ]] || skip "these cases could not run: $skipped"
+    ((passed)) || fail "no case matches ONLY=${ONLY:-}"
+    exit 0
 }
 
 use_ftp() {
