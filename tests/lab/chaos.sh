@@ -234,15 +234,31 @@ case_cut-lan() {
     same_boot
     nobody_fenced
 }
+# last_ran HOST: waits for the end of its QEMU, and prints when the guest last ran there.
+# QEMU's own STOP event is of no use: it is sent only once the disk requests have failed.
+last_ran() { timeout 40 perl "$srcdir/tests/lab/last-ran.pl" "$(lab_guests "$1" "$GUEST")"; }
+# stopped_first HOST NS: by then no other host had recovered it, and so none could start the guest.
+# A comparison with the actual start would pass a guest that is never paused, if that start is slow.
+stopped_first() {
+    local recovered_ns
+    recovered_ns=$(case_events 'select(.what == "recovered") | .now_ns' | sort -n | sed -n 1p)
+    [[ -n $recovered_ns ]] || test_fail "no host has recovered $1"
+
+    test_say "the guest last ran on $1 after $(($2 / 1000000 - chaos_began)) ms;" \
+        "$1 was recovered after $((recovered_ns / 1000000 - chaos_began)) ms"
+    (($2 < recovered_ns)) || test_fail "the guest still ran on $1 when others could start it"
+    echo "$1 $2" >>"$LAB_DIR/kills"
+}
 case_cut-san() {
+    local stopped_ns
     node_cut h1 san down
-    until_true 40 "h1 to end the guest" lab_has_no_guest h1
-    # Its CPUs stop with the suspension, but QEMU reports that only when its disk requests have failed.
-    case_events 'select(.host == "h1" and .what == "lun_suspended") | "h1 \(.now_ns)"' >>"$LAB_DIR/kills"
+    stopped_ns=$(last_ran h1) || test_fail "the guest on h1 was not seen to run and then to end"
     sleep 10
     node_cut h1 san up
     chaos_stood_still 120
     new_boot
+    only_fenced h1
+    stopped_first h1 "$stopped_ns"
 }
 case_cut-both() {
     cut_off h1
@@ -411,8 +427,9 @@ chaos_alarms() {
     botellad-stop-60) told_of 'host.silent host h1' "guest.unresponsive guest $GUEST" ;;
     corosync-stop-60) told_of 'corosync.missing host h1' ;;
     host-freeze-60 | cut-both) told_of 'host.silent host h1' ;;
-    mount-stop-60) told_of 'host h1' ;;
-    cut-san | san-all-10) told_of 'volume.suspended' ;;
+    mount-stop-60) told_of '^volume.missing volume fast cannot be read on host h1' ;;
+    cut-san) told_of '^volume.suspended volume fast ' '^volume.mount_failed host h1: volume fast ' ;;
+    san-all-10) told_of 'volume.suspended' ;;
     esac || return
     [[ $(boot_id h1) == "$chaos_boot" ]] || told_of "guest.restarted .* $GUEST [(]" || return
     on h1 20 botella alarm ack guest.restarted &>/dev/null || :
@@ -450,7 +467,7 @@ chaos_up() {
     lab up --hosts 3 --array lio --luns 2 --size 2G
     mount_options=,rejoin
     make_volume h1 h2 h3
-    make_guest h1
+    guest_append=nohz=off make_guest h1 # for last-ran.pl
     chaos_watch_alarms
 }
 # The guest's disk has room for 65536 records, at most a hundred a second.  Before it is full the cluster is judged as at the end, and a

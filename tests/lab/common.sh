@@ -292,13 +292,13 @@ make_volume() {
     done
 }
 
-# make_guest HOST [KEY=VALUE or option...]: defines and starts it there.
+# [guest_append=KERNEL-OPTIONS] make_guest HOST [KEY=VALUE or option...]: defines and starts it there.
 make_guest() {
     mkdir -p "$LAB_DIR/guest"
     guest_image_make "$LAB_DIR/guest"
     on "$1" 60 botella create $GUEST memory=192M boot.kernel=vmlinuz boot.initrd=initrd.gz \
-        "boot.append=console=ttyS0 quiet no_timer_check panic=-1 mitigations=off guest.ip=$GUEST_IP" nic.0.network=br0 \
-        migrate.bandwidth=96M failover.limit=0 "${@:2}" --disk 256M || test_fail "botella create"
+        "boot.append=console=ttyS0 quiet no_timer_check panic=-1 mitigations=off guest.ip=$GUEST_IP${guest_append:+ $guest_append}" \
+        nic.0.network=br0 migrate.bandwidth=96M failover.limit=0 "${@:2}" --disk 256M || test_fail "botella create"
     on "$1" 60 cp "$LAB_DIR/guest/vmlinuz" "$LAB_DIR/guest/initrd.gz" "$VOLUME/vms/$GUEST/" || test_fail "the kernel"
     on "$1" 60 botella start $GUEST || test_fail "botella start"
     goes_on "$1" 60

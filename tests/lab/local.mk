@@ -7,7 +7,7 @@ LAB_TESTS = tests/lab/test-lab-guest.sh tests/lab/test-lab-orphans.sh tests/lab/
 	tests/lab/test-lab-pool.sh tests/lab/test-lab-power.sh tests/lab/test-lab-vhost.sh tests/lab/test-lab-evacuate.sh \
 	tests/lab/test-lab-portals.sh \
 	tests/lab/test-lab-outage.sh tests/lab/test-lab-slow.sh tests/lab/test-lab-like.sh tests/lab/test-lab-masked.sh
-EXTRA_DIST += tests/lab/common.sh tests/lab/chaos.sh tests/lab/chaos-combined.sh
+EXTRA_DIST += tests/lab/common.sh tests/lab/chaos.sh tests/lab/chaos-combined.sh tests/lab/last-ran.pl
 EXTRA_DIST += tests/lab/chaos-storage.sh tests/lab/chaos-writers.sh tests/lab/late_relay.py tests/lab/transports.sh tests/lab/writer.pl
 dist_check_SCRIPTS += tests/lab/test-transports.sh
 SYSTEM_TESTS += tests/lab/test-transports.sh

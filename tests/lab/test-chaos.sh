@@ -39,7 +39,7 @@ if [[ ${1:-} == --try ]]; then
         kill() { :; }
         for name in chaos_sample_begin chaos_sample_end chaos_stood_still same_boot new_boot fenced only_fenced nobody_fenced lab_on lab_net_on \
             lab_spawn node_cut node_freeze node_thaw node_kill kill_host cut_off remount mount_volume umount array_source array_remembers \
-            array_forgets cpus_stop is_suspended; do
+            array_forgets cpus_stop is_suspended last_ran stopped_first; do
             eval "$name() { :; }"
         done
         longest_pause() { echo 0; }
