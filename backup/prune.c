@@ -2,6 +2,7 @@
 #include "backup/upkeep.h"
 
 #include "backup/ids.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
 
@@ -73,6 +74,9 @@ choose(struct prune *prune, struct target_error *why)
 static int
 check_listing(const struct backup_survey *survey, struct target_error *why)
 {
+    if (MUTATE(PRUNE_ANY_LISTING))
+        return 0;
+
     if (survey->doubt.text[0])
         return backup_fail(why, -EIO, "%s", survey->doubt.text);
     if (!survey->count && survey->pack_count)
@@ -131,6 +135,9 @@ flag_shared(struct prune *prune)
 static int
 verify_successors(struct prune *prune, struct target_error *why)
 {
+    if (MUTATE(PRUNE_UNVERIFIED))
+        return 0;
+
     bool displaces = false;
     int error = 0;
     flag_shared(prune);

@@ -16,6 +16,7 @@ base_libbase_a_SOURCES = \
 	base/json_member.c base/json_member.h \
 	base/loop.c base/loop.h \
 	base/mirror.c base/mirror.h \
+	base/mutate.h \
 	base/process.c base/process.h \
 	base/quantity.c base/quantity.h \
 	base/read_batch.h \

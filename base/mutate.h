@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Rules that can be broken on purpose, so that the simulator (docs/internals/simulator.md) can show that it would notice.  Only there: it
- * compiles the code a second time, with BOTELLA_MUTATIONS.  Everywhere else MUTATE() is false and leaves nothing behind.
+ * Rules that can be broken on purpose, to show that a test would notice (docs/internals/mutations.md).  The simulator's are listed here, and
+ * the guards of the real programs in tests/guards/mutations.txt.  In an ordinary build, MUTATE() is false and leaves nothing behind.
  */
 #ifndef BOTELLA_BASE_MUTATE_H
 #define BOTELLA_BASE_MUTATE_H
@@ -75,7 +75,20 @@ void oracle_witness(uint64_t address, const uint8_t *expected, const uint8_t *de
 #define WITNESS_CHANGE oracle_witness
 #else
 #define WITNESS_CHANGE(address, expected, desired) ((void)0)
+#ifdef BOTELLA_GUARD_MUTATIONS
+#include <stdlib.h>
+#include <string.h>
+/* The environment names the rule, so that it is broken in every process of a test. */
+static inline bool
+mutation_is(const char *name)
+{
+    const char *chosen = getenv("BOTELLA_MUTATION");
+    return chosen && strcmp(chosen, name) == 0;
+}
+#define MUTATE(name) mutation_is(#name)
+#else
 #define MUTATE(name) false
+#endif
 #endif
 
 #endif

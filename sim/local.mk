@@ -3,7 +3,7 @@
 # broken.  Its objects have names of their own; nothing of it is in any other program.
 check_PROGRAMS += sim/botella-sim
 sim_botella_sim_SOURCES = \
-	base/crc32c.c base/mutate.h base/wire.c \
+	base/crc32c.c base/wire.c \
 	sim/array.c sim/array.h \
 	sim/calls.c sim/calls.h \
 	sim/client.c sim/client.h \

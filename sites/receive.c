@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/json_member.h"
+#include "base/mutate.h"
 #include "base/recycle.h"
 #include "base/room.h"
 #include "base/scope.h"
@@ -258,7 +259,7 @@ prepare_folder(struct receiving *it)
     struct site_replica *replica = &it->replica;
     const char *path = replica->folder.path;
     if (replica->exists) {
-        int error = site_folder_check_unused(&replica->folder);
+        int error = MUTATE(CYCLE_IN_USE) ? 0 : site_folder_check_unused(&replica->folder);
         return error ? error : site_finish_rollback(replica);
     }
     int error = note(it, 0);

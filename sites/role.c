@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/json_member.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/bin/tree.h"
@@ -179,6 +180,8 @@ keep_state(const struct site_folder *folder, const char *conf, bool running, boo
     if (!error && json_says(newest, "conf", conf) &&
         (!for_good || site_point_kind(newest) == SITE_KEPT))
         error = site_point_is_current(folder, newest, &current);
+    if (newest && MUTATE(DEMOTE_LOSES_STATE))
+        current = true;
     if (current)
         *ret_point = json_incref(newest);
     if (error || current || (error = site_folder_files(folder, &files)))
@@ -253,6 +256,9 @@ site_foresee_demotion(const struct site_replica *replica, const struct site_fold
 static int
 confirm_unused(const struct site_folder *folder, const json_t *point)
 {
+    if (MUTATE(DEMOTE_IN_USE) || MUTATE(DEMOTE_LOSES_STATE))
+        return 0;
+
     bool current = false;
     int error = site_folder_check_unused(folder);
     if (!error)
@@ -292,9 +298,9 @@ site_demote(struct site_replica *replica, const char *name, bool claims, struct 
         error = check_demotable(replica, &folder, conf);
     if (!error)
         error = site_fail_at(site, guest_lock_bar_starts(lock), folder.path);
-    if (!error)
+    if (!error && !MUTATE(DEMOTE_RUNNING))
         error = retire(&folder, name, &wanted);
-    if (!error)
+    if (!error && !MUTATE(DEMOTE_IN_USE))
         error = site_folder_check_unused(&folder);
     if (!error)
         error = keep_state(&folder, conf, wanted, claims, report, &point);

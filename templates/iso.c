@@ -5,6 +5,7 @@
 #include "api/notice.h"
 #include "base/file.h"
 #include "base/file_use.h"
+#include "base/mutate.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -324,11 +325,13 @@ check_removal(struct work *work, json_t *images)
                        "here; run this on a host that has it, or use --force",
                        work->unseen, name);
     json_auto_t *paths = json_pack("[O]", json_object_get(image, "path"));
-    error = survey_check_paths(&work->survey, NULL, "",
-                               op_has(&work->op, "force") ? SURVEY_HERE : SURVEY_ANY, paths,
-                               work->op.why);
-    return error ? error
-                 : file_check_unused(json_text(image, "path"), work->op.why, sizeof work->op.why);
+    if (!MUTATE(ISO_NAMED))
+        error = survey_check_paths(&work->survey, NULL, "",
+                                   op_has(&work->op, "force") ? SURVEY_HERE : SURVEY_ANY, paths,
+                                   work->op.why);
+    if (error || MUTATE(ISO_IN_USE))
+        return error;
+    return file_check_unused(json_text(image, "path"), work->op.why, sizeof work->op.why);
 }
 
 int

@@ -41,6 +41,7 @@ include tests/migration/local.mk
 include tests/alarms/local.mk
 include tests/health/local.mk
 include tests/members/local.mk
+include tests/guards/local.mk
 include tests/access/local.mk
 include tests/history/local.mk
 include tests/operations/local.mk

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "zones/sections.h"
 
+#include "base/mutate.h"
 #include "base/redact.h"
 #include "base/table.h"
 
@@ -56,6 +57,9 @@ section_find(const char *name)
 int
 section_remove_files(const struct section *section, const char *run_dir)
 {
+    if (MUTATE(SECRET_FILES_STAY))
+        return 0;
+
     DIR *dir = section->files ? opendir(run_dir) : NULL;
     int error = 0;
     if (!dir)
@@ -70,6 +74,9 @@ section_remove_files(const struct section *section, const char *run_dir)
 void
 sections_redact(json_t *file)
 {
+    if (MUTATE(SECRET_UNREDACTED))
+        return;
+
     const char *field;
     json_t *entry, *content;
     size_t i;

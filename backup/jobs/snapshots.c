@@ -9,6 +9,7 @@
 #include "backup/jobs/settings.h"
 #include "backup/retention.h"
 #include "backup/worker/select.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 
 #include <errno.h>
@@ -85,7 +86,7 @@ static json_t *
 own_snapshots(const struct taking *it, const json_t *list)
 {
     json_auto_t *own = json_array(), *by_name = json_object();
-    bool has_new = false;
+    bool has_new = MUTATE(JOB_NO_NEWER);
     json_t *snapshot;
     size_t i;
     json_array_foreach(list, i, snapshot)
@@ -155,7 +156,7 @@ take(struct backup_job *job, const json_t *guest, const char *name)
     int error = backup_selected_error(job, guest);
     if (!error)
         error = create(&it);
-    if (!error && job_text(settings_of(job), "keep"))
+    if ((!error || MUTATE(JOB_NO_NEWER)) && job_text(settings_of(job), "keep"))
         error = prune(&it);
     json_object_set_new(it.report, "duration_ms", json_integer(backup_wall_ms() - began_ms));
     backup_job_outcome(job, it.report, error);

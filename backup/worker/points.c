@@ -4,6 +4,7 @@
 
 #include "backup/immutable.h"
 #include "backup/worker/origin.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 
 #include <errno.h>
@@ -262,7 +263,7 @@ admit_copy(struct tour *tour, const struct backup_folder *folder, struct backup_
     if (backup_job_admit(job, backup_folder_is_cluster(folder) ? NULL
                                                                : json_str(point->manifest, "zone")))
         return BOT_EREFUSED;
-    if (!tour->destination->passphrase ||
+    if (!tour->destination->passphrase || MUTATE(COPY_ANY_KEY) ||
         (point->encrypted && !backup_point_unlock(tour->destination, point, &job->why)))
         return 0;
     return backup_fail(

@@ -2,6 +2,7 @@
 #include "backup/worker/replace.h"
 
 #include "base/file.h"
+#include "base/mutate.h"
 #include "base/recycle.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -64,6 +65,9 @@ is_left_out(const struct replacement *it, const char *disk)
 static int
 check_disks(const struct replacement *it, const struct guest_conf *conf)
 {
+    if (MUTATE(REPLACE_LOSES_DISK))
+        return 0;
+
     bool taken[BACKUP_FILES_MAX] = { false };
     char name[GUEST_PATH_SIZE + 32];
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
@@ -228,7 +232,7 @@ replace_commit(const struct replacement *it, struct guest_stage *stage, char **t
     struct backup_job *job = it->job;
     CLEANUP_FREE char *merged = NULL;
     json_auto_t *deleted = NULL;
-    if (json_array_size(it->point->lost))
+    if (json_array_size(it->point->lost) && !MUTATE(REPLACE_BY_DAMAGED))
         return backup_fail(&job->why, BOT_EREFUSED,
                            "the backup is damaged, so it does not replace guest %s; use --salvage "
                            "with --as",

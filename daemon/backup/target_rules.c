@@ -2,6 +2,7 @@
 #include "daemon/backup/targets.h"
 
 #include "backup/find.h"
+#include "base/mutate.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/jobs/jobs.h"
@@ -42,16 +43,18 @@ targets_objection(struct agent *agent, const char *name, const char *zone)
                                 ? NULL
                                 : shared_with(agent, host->name,
                                               json_object_get(target, "passphrase"));
-        if (twin)
+        if (twin && !MUTATE(KEY_SHARED))
             return json_sprintf("host %s has the key of target %s through target %s: give it its "
                                 "own with botella target set --key-file",
                                 host->name, name, json_string_value(twin));
-        if (holds && !zone && !zones_reaches_all(agent, host->name))
+        if (holds && !zone && !zones_reaches_all(agent, host->name) &&
+            !MUTATE(CONFIG_TO_ANY_TARGET))
             return json_sprintf("host %s holds target %s, but must not read the cluster's "
                                 "configuration: use a target that was added with --managers",
                                 host->name, name);
-        if (zone && (holds ? !zones_reaches(agent, host->name, zone)
-                           : roster_zones_have(&host->zones, zone)))
+        if (zone && !MUTATE(GUEST_TO_ANY_TARGET) &&
+            (holds ? !zones_reaches(agent, host->name, zone)
+                   : roster_zones_have(&host->zones, zone)))
             return json_sprintf("host %s %s target %s, but %s the guests of zone %s: use a target "
                                 "that was added with --zone %s",
                                 host->name, holds ? "holds" : "lacks", name,
@@ -76,11 +79,11 @@ refusal_of(struct agent *agent, const json_t *args, const char *zone)
         if (*key || !json_says(access, "url", json_str(args, "to")))
             continue;
         json_decrefp(&refusal);
-        if (members_lacks(agent, SETTINGS_TARGETS))
+        if (members_lacks(agent, SETTINGS_TARGETS) && !MUTATE(STALE_IN_CLEAR))
             return json_sprintf("host %s has missed a change of the targets, which may have given "
                                 "%s a key; see botella alarm ls",
                                 agent->host.name, name);
-        if (is_exempt)
+        if (is_exempt || MUTATE(URL_IN_CLEAR))
             return NULL;
         refusal = json_object_get(access, "key_file")
                       ? json_sprintf("target %s there has a key: use its name instead of the URL",
@@ -130,6 +133,9 @@ targets_check_known(const struct agent *agent, const char *to, char *why, size_t
 int
 targets_confine(struct agent *agent, const struct roster_zones *zones)
 {
+    if (MUTATE(KEY_TO_NEW_ZONE))
+        return 0;
+
     const char *sole = agent->settings ? zones_sole(agent) : NULL, *name;
     if (!sole || (zones->count == 1 && roster_zones_have(zones, sole)))
         return 0;

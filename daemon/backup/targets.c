@@ -3,6 +3,7 @@
 
 #include "backup/store.h"
 #include "backup/target/url.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -232,7 +233,7 @@ check_holders(struct agent *agent, const json_t *target, const json_t *old, cons
          *json_str(old, "passphrase") && !json_flag(args, "force") && i < roster->host_count; i++) {
         const char *host = roster->hosts[i].name;
         if (zones_reaches(agent, host, json_str(target, "zone")) &&
-            !zones_reaches(agent, host, json_str(old, "zone")))
+            !zones_reaches(agent, host, json_str(old, "zone")) && !MUTATE(HOLDERS_WIDENED))
             return target_fail(
                 why, BOT_EREFUSED,
                 "host %s could then read all of its backups: add another target, or use --force",

@@ -6,6 +6,7 @@
 #include "api/args.h"
 #include "base/clock.h"
 #include "base/json_member.h"
+#include "base/mutate.h"
 #include "base/text.h"
 #include "base/writer.h"
 #include "daemon/members/members.h"
@@ -77,7 +78,7 @@ durable_add_alarms(const struct agent *agent, const struct audit *audit, json_t 
 {
     if (writer_error(audit->path))
         alarm_raise(status, ALARM_AUDIT_UNWRITABLE, NULL, "file", audit->path);
-    if (writer_delay_ms() >= STALLED_MS)
+    if (writer_delay_ms() >= STALLED_MS && !MUTATE(BLIND_TO_SYSTEM_DISK))
         alarm_raise(status, ALARM_DISK_STALLED, NULL, "folder", agent->host.state_dir);
 }
 

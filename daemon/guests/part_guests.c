@@ -8,6 +8,7 @@
  *
  * What people ask is in guests_calls.c, what `botella status` says in guests_status.c.
  */
+#include "base/mutate.h"
 #include "base/table.h"
 #include "daemon/dispatch/dispatch.h"
 #include "daemon/health/notices.h"
@@ -90,7 +91,7 @@ static bool
 in_maintenance(void *context)
 {
     const struct guests *guests = context;
-    return maintenance_is_on(&guests->maintenance) || guests->shutting_down || !guests->agent->host.self;
+    return maintenance_is_on(&guests->maintenance) || guests->shutting_down || (!guests->agent->host.self && !MUTATE(REMOVED_STARTS));
 }
 
 static bool
@@ -227,7 +228,7 @@ must_wait(void *context, const char *mount_point, const char *name)
 {
     const struct guests *guests = context;
     const struct volume *volume = guests->agent->volumes ? volumes_find(guests->agent->volumes, mount_point) : NULL;
-    return guests->shutting_down || !guests->agent->host.self ||
+    return guests->shutting_down || (!guests->agent->host.self && !MUTATE(REMOVED_STARTS)) ||
            (volume && (members_awaits(guests->agent, volume) || inventory_awaits(guests->agent->inventory, volume->uuid, name)));
 }
 

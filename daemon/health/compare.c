@@ -3,6 +3,7 @@
 
 #include "api/alarm.h"
 #include "base/clock.h"
+#include "base/mutate.h"
 #include "base/rpc.h"
 #include "base/table.h"
 #include "daemon/inventory/view.h"
@@ -96,6 +97,9 @@ compare_users(const struct round *round, const struct volume *volume)
 static void
 compare_mount(const struct round *round, const char *mount_point, const json_t *mount)
 {
+    if (MUTATE(BLIND_TO_UNMOUNTED))
+        return;
+
     const char *uuid = json_str(mount, "uuid"), *label = json_str(mount, "label"),
                *why = json_str(mount, "why");
     const struct reported_volume *own = inventory_host_volume(round->self, uuid);
@@ -118,21 +122,25 @@ compare_mounted(const struct round *round, const struct reported_volume *volume)
         json_object_get(json_object_get(round->self->report, "volumes"), volume->uuid), "paths");
     if (volume->lost)
         return;
-    if (rpc_args_text(paths, "unsafe"))
+    if (rpc_args_text(paths, "unsafe") && !MUTATE(BLIND_TO_MULTIPATH))
         alarm_raise(round->status, ALARM_MULTIPATH_UNSAFE, subject_volume(volume->uuid), "volume",
                     volume->label, "why", json_str(paths, "unsafe"));
-    if (json_flag(paths, "degraded"))
+    if (json_flag(paths, "degraded") && !MUTATE(BLIND_TO_PATHS))
         alarm_raise(round->status, ALARM_PATHS_DEGRADED, subject_volume(volume->uuid), "volume",
                     volume->label, "device", rpc_args_text(paths, "device"), "portals",
                     json_incref(json_object_get(paths, "portals")), "count",
                     json_number(paths, "failed"));
-    if (!volume->ok && !volume->suspended && lasts(round, volume->uuid))
+    if (!volume->ok && !volume->suspended && lasts(round, volume->uuid) &&
+        !MUTATE(BLIND_TO_UNREADABLE))
         raise_missing(round, volume->uuid, volume->label, "unreadable");
 }
 
 static void
 compare_volume(const struct round *round, const char *uuid, const json_t *volume)
 {
+    if (MUTATE(BLIND_TO_NOWHERE))
+        return;
+
     const struct inventory_table *table = round->input->table;
     for (size_t i = 0; i < table->host_count; i++)
         if (table->hosts[i].reachable && inventory_host_volume(&table->hosts[i], uuid))
@@ -163,13 +171,13 @@ compare_own(struct round *round, const struct inventory_entry *entry, const json
                                                               : NULL;
     bool by_error = json_array_has_text(paused, "io-error"),
          by_space = json_array_has_text(paused, "no-space");
-    if (rpc_args_text(told, "cut_off"))
+    if (rpc_args_text(told, "cut_off") && !MUTATE(BLIND_TO_CUT_OFF))
         raise_guest(round, entry, ALARM_GUEST_NO_UPLINK, "bridge", json_str(told, "cut_off"));
-    if (json_says(told, "state", "crashed"))
+    if (json_says(told, "state", "crashed") && !MUTATE(BLIND_TO_CRASHED))
         raise_guest(round, entry, ALARM_GUEST_CRASHED, "why", NULL);
-    else if (json_flag(told, "hung"))
+    else if (json_flag(told, "hung") && !MUTATE(BLIND_TO_HUNG))
         raise_guest(round, entry, ALARM_GUEST_UNRESPONSIVE, "which", NULL);
-    else if (!paused || json_array_has_text(paused, "admin"))
+    else if (!paused || json_array_has_text(paused, "admin") || MUTATE(BLIND_TO_PAUSED))
         return true;
     else if (by_error || by_space)
         raise_guest(round, entry, ALARM_GUEST_PAUSED, "cause", by_error ? "io-error" : "space");
@@ -196,6 +204,9 @@ static void
 compare_down(struct round *round, const struct inventory_entry *entry, const char *key,
              const json_t *told)
 {
+    if (MUTATE(BLIND_TO_DOWN))
+        return;
+
     const struct inventory_table *table = round->input->table;
     const struct inventory_host *host =
         inventory_table_host(table, text_or_dash(inventory_owner(table, entry)));
@@ -274,6 +285,9 @@ name_some(json_t *guests, const char *volume_key, size_t most)
 static void
 compare_plan(const struct round *round)
 {
+    if (MUTATE(BLIND_TO_PLAN_GAP))
+        return;
+
     json_auto_t *exposed = json_array();
     json_t *spec;
     size_t i;
@@ -312,13 +326,14 @@ compare_points(json_t *status, const json_t *protection)
     json_t *guest;
     size_t i;
     json_array_foreach(json_object_get(protection, "guests"), i, guest) {
-        bool is_late = compare_is_late(json_number(guest, "age_ms"), max_age_ms);
+        bool is_late = compare_is_late(json_number(guest, "age_ms"), max_age_ms) &&
+                       !MUTATE(BLIND_TO_OLD_POINTS);
         if (is_late && site)
             alarm_raise(status, ALARM_SITE_RPO_MISSED, subject_of(guest, "volume_uuid"), "site",
                         site, "rpo_ms", max_age_ms, "why", rpc_args_text(protection, "why"));
         else if (is_late)
             json_array_append(late, guest);
-        if (json_flag(guest, "damaged"))
+        if (json_flag(guest, "damaged") && !MUTATE(BLIND_TO_DAMAGED))
             json_array_append(damaged, guest);
     }
     raise_points(status, ALARM_BACKUP_OVERDUE, protection, late);
@@ -337,9 +352,9 @@ compare_step(json_t **since, const struct compare_input *input, json_t *status)
     size_t n;
     *since = round.since;
     for (const struct volume *volume = input->mounted; volume; volume = volume->next) {
-        if (volume->known)
+        if (volume->known && !MUTATE(BLIND_TO_ACCESS))
             compare_access(&round, volume);
-        if (volume->known && !volume->lost && input->roster)
+        if (volume->known && !volume->lost && input->roster && !MUTATE(BLIND_TO_STRANGER))
             compare_users(&round, volume);
     }
     json_array_foreach(input->protections, n, item)
@@ -354,21 +369,21 @@ compare_step(json_t **since, const struct compare_input *input, json_t *status)
     json_object_foreach(input->volumes, key, item)
         compare_volume(&round, key, item);
     json_object_foreach(round.self->reported.uplinks, key, item)
-        if (json_is_false(item))
+        if (json_is_false(item) && !MUTATE(BLIND_TO_UPLINK))
             alarm_raise(status, ALARM_UPLINK_DOWN, NULL, "bridge", key);
     /* A corosync that hangs cannot tell its own host. */
     json_array_foreach(json_flag(status, "corosync") ? json_object_get(status, "hosts") : NULL, n,
                        item)
         if (json_says(item, "network", "heard") && !json_flag(item, "in_ring") &&
-            lasts(&round, json_str(item, "uuid")))
+            lasts(&round, json_str(item, "uuid")) && !MUTATE(BLIND_TO_RING))
             alarm_raise(status, ALARM_COROSYNC_MISSING, NULL, "which", json_str(item, "name"));
     json_object_foreach(input->settings, key, item)
-        if (lasts(&round, key))
+        if (lasts(&round, key) && !MUTATE(BLIND_TO_SETTING))
             alarm_raise(status, ALARM_SETTING_PENDING, subject_zone(json_str(item, "zone")), "what",
                         key, "why", json_str(item, "why"));
     for (size_t i = 0; i < table->count; i++)
         compare_guest(&round, table->entries[i]);
-    if (round.guest_alarms > COMPARE_GUESTS_MAX)
+    if (round.guest_alarms > COMPARE_GUESTS_MAX && !MUTATE(BLIND_TO_UNLISTED))
         alarm_raise(status, ALARM_GUESTS_UNLISTED, NULL, "count",
                     round.guest_alarms - COMPARE_GUESTS_MAX);
 }

@@ -8,6 +8,7 @@
 #include "daemon/members/members.h"
 
 #include "base/clock.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -139,6 +140,9 @@ end_round(void *arg, const struct rpc_answer *answer)
 static bool
 is_stored(const struct host *host)
 {
+    if (MUTATE(RECORDS_UNSTORED))
+        return true;
+
     char path[HOST_PATH_SIZE + 16];
     return !writer_is_pending(host_path(host->state_dir, "settings.json", path, sizeof path)) &&
            !writer_is_pending(host_path(host->state_dir, "jobs.json", path, sizeof path));
@@ -274,7 +278,7 @@ members_check(struct agent *agent, members_done *done, void *arg)
     struct members *members = agent_part_self(agent, &part_members);
     if (members)
         members->round++;
-    await(members, clock_now_ms() + CHECK_MS, done, arg);
+    await(members, MUTATE(PRUNES_UNREAD) ? 0 : clock_now_ms() + CHECK_MS, done, arg);
 }
 
 void
@@ -285,6 +289,8 @@ members_flush(struct agent *agent, members_done *done, void *arg)
         refresh(members);
     json_auto_t *absent = members ? gossip_unreachable(agent->gossip) : NULL;
     uint64_t wait_ms = json_array_size(absent) ? CHECK_MS : FLUSH_MS;
+    if (MUTATE(ANSWERS_UNRECORDED))
+        wait_ms = 0;
     await(members, members ? members->changed_ms + wait_ms : 0, done, arg);
 }
 
@@ -293,6 +299,9 @@ members_flush(struct agent *agent, members_done *done, void *arg)
 bool
 members_awaits(const struct agent *agent, const struct volume *volume)
 {
+    if (MUTATE(STARTS_UNREAD))
+        return false;
+
     const struct members *members = agent_part_self(agent, &part_members);
     const struct copy *copy = members ? find_copy(members, volume) : NULL;
     return members && (!copy || copy->read_ns != volume->known_ns) &&
@@ -338,6 +347,9 @@ describe_missing(const struct members *members)
 static bool
 is_witnessed(const struct members *members, const struct roster_host *manager)
 {
+    if (MUTATE(UNWITNESSED_PRUNES))
+        return true;
+
     for (const struct copy *copy = members->copies; copy; copy = copy->next) {
         const struct volume *volume = copy->proves ? volume_of(copy) : NULL;
         if (volume && (!volume->zone[0] || roster_zones_have(&manager->zones, volume->zone)))
@@ -354,7 +366,7 @@ members_doubt(struct agent *agent)
     if (!members || !agent->host.self)
         return json_string("this host is no working member of the cluster");
     refresh(members);
-    json_t *doubt = describe_missing(members);
+    json_t *doubt = MUTATE(STALE_PRUNES) ? NULL : describe_missing(members);
     for (const struct roster_host *host = roster->hosts;
          !doubt && host < roster->hosts + roster->host_count; host++)
         if (host != agent->host.self && zones_reaches_all(agent, host->name) &&
@@ -466,11 +478,12 @@ add_status(void *self, json_t *status)
     json_auto_t *missing = describe_missing(members);
     uint64_t now_ms = clock_now_ms();
     if (missing && members->behind_ms && now_ms - members->behind_ms >= POLL_MS &&
-        members->agent->host.self)
+        members->agent->host.self && !MUTATE(STALE_SILENTLY))
         alarm_raise(status, ALARM_SETTINGS_BEHIND, NULL, "why", json_incref(missing));
     for (const struct copy *copy = members->copies; copy; copy = copy->next) {
         const struct volume *volume = volume_of(copy);
-        if (volume && copy->failing_ms && now_ms - copy->failing_ms >= COMPARE_GRACE_MS)
+        if (volume && copy->failing_ms && now_ms - copy->failing_ms >= COMPARE_GRACE_MS &&
+            !MUTATE(RECORD_FAILS_SILENTLY))
             alarm_raise(status, ALARM_RECORD_FAILED, subject_volume(copy->uuid), "volume",
                         volume->label, "why", copy->why);
     }

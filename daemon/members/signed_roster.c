@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/members/signed_roster.h"
 
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/writer.h"
@@ -43,7 +44,8 @@ signed_roster_open(const struct agent *agent, const json_t *offer)
     struct conf_error ignored;
     struct roster *roster;
     host_path(agent->host.conf_dir, "pki", folder, sizeof folder);
-    if (!ca_signature_is_good(folder, text, rpc_args_text(offer, "signature")))
+    if (!ca_signature_is_good(folder, text, rpc_args_text(offer, "signature")) &&
+        !MUTATE(ROSTER_UNSIGNED))
         return NULL;
     return roster_parse("roster", text, strlen(text), &roster, &ignored) ? NULL : roster;
 }

@@ -2,6 +2,7 @@
 #include "daemon/parts.h"
 
 #include "base/clock.h"
+#include "base/mutate.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/backup/backup_worker.h"
@@ -243,7 +244,7 @@ sites_pairing(const struct sites *sites, const char *name)
     json_object_set_new(pairing, "name", json_string(name));
     add_volumes(sites, pairing);
     json_auto_t *doubt = members_doubt(sites->agent);
-    if (doubt) /* the longest that any rule can say */
+    if (doubt && !MUTATE(STALE_EXPIRES_POINTS)) /* the longest that any rule can say */
         json_object_set_new(pairing, "keep", json_string("90d"));
     add_hosts(sites, pairing);
     return pairing;

@@ -9,6 +9,7 @@
 
 #include "api/args.h"
 #include "base/clock.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -175,6 +176,9 @@ check_unused(struct volume_job *job)
 static int
 read_all(struct volume_job *job)
 {
+    if (MUTATE(CREATE_ON_DATA))
+        return 0;
+
     json_int_t size = json_number(job->common, "size_bytes");
     for (json_int_t offset = 0; offset < size;) {
         json_auto_t *told = NULL;

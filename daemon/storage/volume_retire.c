@@ -10,6 +10,7 @@
 
 #include "backup/target/url.h"
 #include "base/clock.h"
+#include "base/mutate.h"
 #include "base/table.h"
 #include "base/volume_name.h"
 #include "zones/path.h"
@@ -50,6 +51,9 @@ find_volume(struct volume_job *job)
 static int
 check_hosts(struct volume_job *job)
 {
+    if (MUTATE(RETIRE_HOST_DOWN))
+        return 0;
+
     const char *zone = json_string_value(json_object_get(the_volume(job), "zone"));
     json_auto_t *down = volume_job_hosts(job, zone, false);
     const json_t *failing = json_array_get(json_object_get(the_volume(job), "others"), 0);
@@ -72,6 +76,9 @@ is_ours(const struct volume_job *job, const char *name)
 static int
 check_slots(struct volume_job *job)
 {
+    if (MUTATE(RETIRE_WITH_STRANGER))
+        return 0;
+
     json_auto_t *shown = NULL;
     const json_t *slot;
     size_t i;
@@ -111,6 +118,9 @@ static int
 check_settings(struct volume_job *job, const json_t *calls, const char *kind, const char *verb,
                const char *list)
 {
+    if (MUTATE(RETIRE_IN_SETTINGS))
+        return 0;
+
     json_auto_t *cursor = NULL;
     do {
         json_auto_t *page = NULL;

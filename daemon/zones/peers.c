@@ -4,6 +4,7 @@
 
 #include "api/args.h"
 #include "base/log.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/volume_name.h"
@@ -322,6 +323,9 @@ zones_may_hold(struct agent *agent, const char *host, const char *section, const
 static bool
 may_receive(void *agent, const char *host, const char *name, const char *key)
 {
+    if (MUTATE(SECRET_SENT))
+        return true;
+
     const struct section *section = section_find(name);
     return zones_may_hold(agent, host, name, key) &&
            (!section->secrets[0] || protocol_knows_release(agent, host, section->since));

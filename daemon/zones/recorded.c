@@ -8,6 +8,7 @@
 #include "daemon/zones/private.h"
 
 #include "base/log.h"
+#include "base/mutate.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/settings/settings.h"
@@ -55,6 +56,9 @@ publish(struct settings *settings, json_t *names)
 static void
 drop_secrets(struct agent *agent, const struct section *section, const json_t *published)
 {
+    if (MUTATE(SECRET_KEPT))
+        return;
+
     json_auto_t *entries = settings_list(agent->settings, section->name);
     const char *key;
     json_t *value;

@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/file_use.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -19,6 +20,9 @@
 int
 guest_delete_check(struct guest_deletion *deletion)
 {
+    if (MUTATE(DELETE_IN_USE))
+        return 0;
+
     int error = 0;
     for (size_t i = 0; !error && i < deletion->count; i++)
         error = file_check_unused(deletion->items[i].path, deletion->why, sizeof deletion->why);
@@ -61,6 +65,8 @@ fill_entry(struct guest_deletion *deletion)
         const struct guest_delete_item *item = &deletion->items[i];
         error = move_in(deletion, item->path, item->part, item->place);
     }
+    if (MUTATE(DELETE_IN_USE))
+        return error;
     /* Somebody may have opened a file before it moved. */
     return error ? error : bin_check_unused(entry, deletion->why);
 }
@@ -105,15 +111,15 @@ static int
 commit_entry(struct guest_deletion *deletion, const char *run_record)
 {
     struct bin_entry *entry = &deletion->entry;
+    bool holds = deletion->hold && !MUTATE(REPLACE_NOT_HELD);
     /* The disks' locks refer to the run record, so it stays with them. */
     int error = move_in(deletion, run_record, 0, BIN_GUEST "/" BIN_RUN_RECORD);
     error = error == -ENOENT ? 0 : error;
     for (unsigned n = 0; !error && !deletion->purge && n < entry->count; n++)
         error = note_contents(entry, n, deletion->why);
     if (!error)
-        error = deletion->purge
-                    ? bin_set_state(entry, 0, BIN_GONE, deletion->why)
-                    : bin_keep(entry, deletion->hold ? BIN_HELD : BIN_KEPT, deletion->why);
+        error = deletion->purge ? bin_set_state(entry, 0, BIN_GONE, deletion->why)
+                                : bin_keep(entry, holds ? BIN_HELD : BIN_KEPT, deletion->why);
     if (error && entry->parts[0].state == BIN_OPEN)
         return undo(deletion, error);
     if (!deletion->purge)

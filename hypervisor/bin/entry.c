@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/file_use.h"
 #include "base/log.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -239,6 +240,8 @@ bin_set_state(struct bin_entry *entry, unsigned n, enum bin_state state, char wh
     CLEANUP_CLOSE int fd = open(bin_path(entry, n, RECYCLE_SUFFIX, path),
                                 O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     int flags = part->state == BIN_KEPT || part->state == BIN_GONE ? XATTR_CREATE : 0;
+    if (MUTATE(PURGE_UNCLAIMED))
+        flags = 0;
     if (fd < 0 || (state == BIN_KEPT
                        ? fremovexattr(fd, RECYCLE_CLAIM)
                        : fsetxattr(fd, RECYCLE_CLAIM, claims[state], RECYCLE_CLAIM_SIZE, flags))) {
@@ -450,7 +453,7 @@ return_disks(const struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
 int
 bin_purge(struct bin_entry *entry, char why[BIN_WHY_SIZE])
 {
-    int error = bin_check_unused(entry, why);
+    int error = MUTATE(PURGE_IN_USE) ? 0 : bin_check_unused(entry, why);
     for (unsigned n = 0; !error && n < entry->count; n++)
         error = return_disks(entry, n, why);
     for (unsigned n = 0; !error && n < entry->count; n++) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/bin/survey.h"
 
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -365,6 +366,9 @@ int
 survey_check_paths(const struct bin_survey *survey, const struct volume_ref *home, const char *name,
                    unsigned states, const json_t *paths, char why[BIN_WHY_SIZE])
 {
+    if (MUTATE(DELETE_NAMED))
+        return 0;
+
     return register_each(survey, home, states, check_paths,
                          &(struct scan){ survey, home, name, NULL, why, paths }, why);
 }

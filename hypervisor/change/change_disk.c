@@ -6,6 +6,7 @@
 #include "base/file_use.h"
 #include "base/log.h"
 #include "base/maximums.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -460,7 +461,7 @@ check_deletion(struct change *change, unsigned n, bool is_foreign, const char *p
     CLEANUP_JSON json_t *paths = json_pack("[o]", rpc_json_text(path));
     char why[BIN_WHY_SIZE];
     int error = change_check_others(change, "", paths, is_foreign, why);
-    if (!error && !runs_with(change, n))
+    if (!error && !runs_with(change, n) && !MUTATE(DISK_REMOVE_IN_USE))
         error = file_check_unused(path, why, sizeof why);
     return error ? op_fail(&change->op, error, "disk.%u can be removed only without --delete: %s",
                            n, why)

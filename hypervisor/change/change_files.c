@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/mutate.h"
 #include "base/room.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -168,6 +169,9 @@ int
 change_check_others(struct change *change, const char *except, const json_t *paths, bool is_foreign,
                     char why[BIN_WHY_SIZE])
 {
+    if (MUTATE(DISK_REMOVE_NAMED))
+        return 0;
+
     CLEANUP_SURVEY struct bin_survey survey = change_survey(change);
     const struct volume_ref *home = survey_volume(&survey, change->volume);
     if (!home)

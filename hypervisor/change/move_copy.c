@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "hypervisor/files/guest_snapshot.h"
 
@@ -274,6 +275,9 @@ move_copy(struct change *change, const struct move *move, unsigned i, struct mov
 int
 move_flush(struct change *change, const struct move *move, unsigned i)
 {
+    if (MUTATE(MOVE_UNFLUSHED))
+        return 0;
+
     PAIR(pair);
     int error = pair_open(change, move, i, false, &pair);
     if (!error && (fchown(pair.out, pair.st.st_uid, pair.st.st_gid) ||

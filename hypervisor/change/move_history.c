@@ -8,6 +8,7 @@
  */
 #include "hypervisor/change/move.h"
 
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -341,6 +342,9 @@ move_history_finish(struct change *change, struct move *move, struct move_meter 
 int
 move_history_prove(struct change *change, const struct move *move, unsigned i, bool copy)
 {
+    if (MUTATE(MOVE_LOSES_SNAPSHOT))
+        return 0;
+
     CLEANUP_JSON json_t *spare = NULL, *kept = NULL;
     const json_t *snapshot;
     size_t n;

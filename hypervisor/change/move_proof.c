@@ -3,6 +3,7 @@
 #include "hypervisor/change/move.h"
 
 #include "base/file_use.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
 
@@ -71,6 +72,9 @@ check_unchanged(struct change *change, const struct file *file, bool exactly)
 static int
 check_volume(struct change *change, const char *label, const char *uuid)
 {
+    if (MUTATE(MOVE_ANY_VOLUME))
+        return 0;
+
     char above[CHANGE_PATH_SIZE];
     struct stat root, parent;
     const char *mount = move_mount(change, label);
@@ -102,6 +106,9 @@ move_check_volumes(struct change *change, const struct move *move)
 static int
 check_no_writer(struct change *change, const char *path)
 {
+    if (MUTATE(MOVE_IN_USE))
+        return 0;
+
     char why[sizeof change->op.why];
     int error = file_check_unused(path, why, sizeof why);
     return error ? op_fail(&change->op, error, "%s", why) : 0;
@@ -133,6 +140,9 @@ move_check_unused(struct change *change, const struct move *move)
 int
 move_check_equal(struct change *change, const struct move *move)
 {
+    if (MUTATE(MOVE_UNEQUAL))
+        return 0;
+
     struct file original, copy;
     for (unsigned i = 0; i < move->count; i++) {
         int error = examine(change, move, i, false, &original);
@@ -201,6 +211,9 @@ check_own_copy(struct change *change, const struct move *move, const struct file
 static int
 compare(struct change *change, const struct move *move, unsigned i)
 {
+    if (MUTATE(MOVE_COPY_LOST))
+        return 0;
+
     bool done = move->phase == MOVE_DONE;
     struct file kept, spare;
     int error = examine(change, move, i, done, &kept);

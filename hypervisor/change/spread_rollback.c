@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/file_use.h"
 #include "base/log.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -20,6 +21,9 @@
 static int
 check_unused(struct change *change, const json_t *files)
 {
+    if (MUTATE(ROLLBACK_FAR_IN_USE))
+        return 0;
+
     char path[PATH_MAX], why[sizeof change->op.why];
     const json_t *file;
     size_t i;
@@ -54,6 +58,9 @@ check_names(struct change *change, const json_t *files)
 static int
 check_room(struct change *change, const char *snapshot, const json_t *files, bool reserve)
 {
+    if (MUTATE(ROLLBACK_FAR_NO_ROOM))
+        return 0;
+
     CLEANUP_JSON json_t *volumes = json_object();
     const json_t *file;
     const char *label;

@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/mutate.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -448,11 +449,11 @@ load_saved(const struct guest_snapshot *snapshot, struct loading *loading, bool 
                                         : lost_file(saved, loading->files);
     if (!error)
         error = guest_conf_parse(then, strlen(then), GUEST_CONF_NAME, NULL, &loading->then);
-    if (lost) {
+    if (lost && !MUTATE(ROLLBACK_INCOMPLETE)) {
         snprintf(why, why_size, "snapshot %s is incomplete: %s is missing from it", snapshot->name,
                  lost);
         error = BOT_EREFUSED;
-    } else if (error == -ENOENT) {
+    } else if (error == -ENOENT || (error && MUTATE(ROLLBACK_INVALID))) {
         error = 0;
     } else if (error) {
         snprintf(why, why_size, "%s: %s; remove it to keep the present " GUEST_CONF_NAME,

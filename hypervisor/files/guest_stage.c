@@ -4,6 +4,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/maximums.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_conf.h"
@@ -84,7 +85,7 @@ sweep_one(const char *staging, const char *lock_name)
         return false;
     snprintf(path, sizeof path, "%s/%.*s" LOCK_SUFFIX, staging, ID_LENGTH, lock_name);
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB))
+    if (fd < 0 || (flock(fd, LOCK_EX | LOCK_NB) && !MUTATE(SWEEP_LOCKED_STAGE)))
         return false;
     path[strlen(path) - strlen(LOCK_SUFFIX)] = '\0';
     if (!remove_stage(path))

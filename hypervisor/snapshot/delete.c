@@ -3,6 +3,7 @@
 #include "hypervisor/snapshot/steps.h"
 
 #include "base/log.h"
+#include "base/mutate.h"
 
 #include <errno.h>
 #include <string.h>
@@ -75,7 +76,7 @@ snapshot_delete(struct snapshot_op *s)
         op_forget(&s->change.op);
     if (!error || error == -ENOSPC)
         error = snapshot_prepare(s, "snapshot.delete", s->name);
-    if (!error && job)
+    if (!error && job && !MUTATE(JOB_ANY_SNAPSHOT))
         error = check_job(s, job);
     if (error || (error = snapshot_need(s, s->name)))
         return error;

@@ -3,6 +3,7 @@
 #include "storage/lun/step.h"
 
 #include "base/clock.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "lun/iscsi/iscsi_source.h"
@@ -141,6 +142,9 @@ judge_content(struct step *step, char *detail, size_t size)
 bool
 step_check_empty(struct step *step)
 {
+    if (MUTATE(CREATE_ON_VOLUME))
+        return true;
+
     struct vmfs_super super;
     char detail[300];
     if (!step_find_volume(step, &super))

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/helper.h"
+#include "base/mutate.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "hypervisor/bin/tree.h"
@@ -230,7 +231,7 @@ step_mount(struct step *step)
     char path[PATH_MAX] = "";
     if (!step_locate(step) || !check_volume(step) || !check_mount_point(step, "error"))
         return false;
-    if (op_has(&step->op, "unless_removed") && finds_removal(step))
+    if (op_has(&step->op, "unless_removed") && finds_removal(step) && !MUTATE(REMOVED_MOUNTS))
         return true;
     step_close(step);
     int error = file_make_folder(dir, 0755);

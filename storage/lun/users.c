@@ -2,6 +2,7 @@
 /* The steps that prove that nothing needs a LUN or a volume.  They read the volumes themselves. */
 #include "storage/lun/step.h"
 
+#include "base/mutate.h"
 #include "base/recycle.h"
 #include "base/scope.h"
 #include "hypervisor/bin/register.h"
@@ -98,6 +99,9 @@ is_the_lun(struct step *step, const char *name)
 bool
 step_check_guests(struct step *step)
 {
+    if (MUTATE(CREATE_ON_RAW_LUN))
+        return true;
+
     struct walk walk = { step, NULL, "disk.*.lun", is_the_lun, "the LUN" };
     const json_t *uuid;
     size_t i;
@@ -117,6 +121,9 @@ step_check_guests(struct step *step)
 static int
 refuse_guest(void *arg, const struct registered *guest)
 {
+    if (MUTATE(RETIRE_WITH_GUEST))
+        return 0;
+
     const struct walk *walk = arg;
     step_note(walk->step, "refused", "it holds %s: move or delete that first", guest->title);
     return STOP;
@@ -125,6 +132,9 @@ refuse_guest(void *arg, const struct registered *guest)
 static int
 refuse_deleted(void *arg, int folder, const struct dirent *entry)
 {
+    if (MUTATE(RETIRE_WITH_BIN))
+        return 0;
+
     const struct walk *walk = arg;
     char id[RECYCLE_ID_SIZE];
     (void)folder;
@@ -138,6 +148,9 @@ refuse_deleted(void *arg, int folder, const struct dirent *entry)
 static int
 check_top(void *arg, int folder, const struct dirent *entry)
 {
+    if (MUTATE(RETIRE_WITH_FILES))
+        return 0;
+
     static const struct {
         const char *name, *holds; /* NULL: nothing of value */
     } known[] = {
@@ -183,6 +196,9 @@ check_top(void *arg, int folder, const struct dirent *entry)
 static bool
 has_no_replicas(const struct walk *walk)
 {
+    if (MUTATE(RETIRE_WITH_REPLICAS))
+        return true;
+
     char why[BIN_WHY_SIZE];
     bool has = false;
     return was_read(walk, register_has_replicas(walk->volume, &has, why), why) &&
@@ -243,7 +259,8 @@ step_check_needs(struct step *step)
         !step_check_contents(step) || !each_neighbour(&walk, home, SURVEY_HERE, check_definition))
         return false;
     json_auto_t *paths = json_pack("[s]", home->mount_point);
-    if (survey_check_paths(&step->survey, home, "", SURVEY_ANY, paths, why))
+    if (survey_check_paths(&step->survey, home, "", SURVEY_ANY, paths, why) &&
+        !MUTATE(RETIRE_NAMED))
         return step_refuse(step, "%.800s", why);
     step_note(step, "directory", "%s", home->mount_point);
     return true;

@@ -74,7 +74,7 @@ kill_hard() { kill -9 "${running[$1]}" 2>/dev/null || true; wait "${running[$1]}
 
 # wait_until COMMAND ...: a hang guard, not a promise.  A long wait polls less often, to save CPU time.
 wait_until() {
-    local until=$((SECONDS + 240)) wait_tries=0
+    local until=$((SECONDS + ${BOTELLA_WAIT_SECONDS:-240})) wait_tries=0
     until "$@" >/dev/null 2>&1; do
         all_alive || fail "while waiting for: $*"
         ((SECONDS < until)) || fail "never: $*"

@@ -6,6 +6,7 @@
  *      $BAD_DISK/stall-logs  while it exists, opening a guest's log for writing blocks
  *      $BAD_DISK/stall-reads while it exists, open() for reading blocks
  *      $BAD_DISK/fail        while it exists, they fail with EIO
+ *      $BAD_DISK/fail-images while it exists, so does fsync() of any disk image that has data
  *      $BAD_DISK/on-loop     if it exists, it gets the paths that the main thread changes
  */
 #undef _FORTIFY_SOURCE /* it defines open() */
@@ -74,10 +75,26 @@ open(const char *file, int oflag, ...)
     return openat(AT_FDCWD, file, oflag, mode);
 }
 
+static bool
+image_fails(int fd)
+{
+    char link[40], text[PATH_MAX], path[PATH_MAX] = "";
+    if (access(below("fail-images", text), F_OK))
+        return false;
+
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    if (readlink(link, path, sizeof path - 1) < 0 || !strstr(path, ".img") ||
+        lseek(fd, 0, SEEK_DATA) < 0)
+        return false;
+
+    errno = EIO;
+    return true;
+}
+
 int
 fsync(int fd)
 {
-    return fd_fails(fd) ? -1 : (int)syscall(SYS_fsync, fd);
+    return fd_fails(fd) || image_fails(fd) ? -1 : (int)syscall(SYS_fsync, fd);
 }
 
 int

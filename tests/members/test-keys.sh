@@ -3,6 +3,7 @@
 # Data goes only where all holders of the key may read it, and a key can be added and replaced.
 source "$(dirname "$0")/../rig/rig.sh"
 cluster lab a --zone inner
+check a target add early "$dir/early" --key-file "$(secret_file key passphrase-early)"
 add_host b --zone outer
 volume fast a
 stopped_guest a pay
@@ -14,6 +15,8 @@ echo "# zones"
 wait_until a target add dmz "$dir/dmz" --zone outer --key-file "$(key dmz)"
 check a target add wide "$dir/wide" --all-hosts --key-file "$(key wide)"
 check a target add config "$dir/config" --managers --key-file "$(key dmz)"
+wait_until grep passphrase-wide b/var/lib/botella/settings.json
+expect 1 "" grep passphrase-early b/var/lib/botella/settings.json
 for name in dmz wide; do
     expect 3 "host b holds target $name" a backup run pay --to $name
     expect 2 "--zone inner" a job create j schedule=manual guests=pay to=$name

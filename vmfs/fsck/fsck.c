@@ -3,6 +3,7 @@
 #include "vmfs/fsck/fsck.h"
 
 #include "base/clock.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "vmfs/fsck/fsck_beat.h"
 #include "vmfs/fsck/fsck_overlay.h"
@@ -371,7 +372,7 @@ check_slots(struct fsck *fsck)
             continue;
         fsck_tell(fsck, FSCK_NOTE, "in-use", 0, 0, "host %s has the volume mounted (slot %u)",
                   fsck->state_valid[i] ? fsck->states[i].host_name : "(its STATE cannot be read)", i);
-        if (!fsck->options->even_in_use)
+        if (!fsck->options->even_in_use && !MUTATE(FSCK_MOUNTED))
             return -EBUSY;
     }
     return fsck->error;

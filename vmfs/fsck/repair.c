@@ -31,6 +31,7 @@
  */
 #include "vmfs/fsck/repair.h"
 
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "vmfs/fsck/fsck_overlay.h"
 #include "vmfs/fsck/repair_private.h"
@@ -180,6 +181,9 @@ is_whole_now(struct repair *r, const struct fsck_note *note)
 static void
 look_again(struct repair *r)
 {
+    if (MUTATE(FSCK_READS_ONCE))
+        return;
+
     struct fsck *fsck = r->fsck;
     for (size_t i = 0; i < fsck->notes.count && !fsck->error; i++) {
         const struct fsck_note *note = repair_note(r, i);
@@ -309,6 +313,9 @@ write_block(void *arg, uint64_t block, const void *data)
 static int
 check_no_mount(struct repair *r)
 {
+    if (MUTATE(FSCK_MOUNTED_SINCE))
+        return 0;
+
     uint8_t place[LOCK_PLACE_BYTES] __attribute__((aligned(4096)));
     const struct fsck_options *check = &r->options->check;
     for (unsigned slot = 0; slot < r->fsck->super.slot_count; slot++) {

@@ -7,6 +7,7 @@
 #include "vmfs/mount/ctl.h"
 
 #include "base/file_use.h"
+#include "base/mutate.h"
 #include "base/room.h"
 #include "base/rpc.h"
 #include "base/scope.h"
@@ -410,7 +411,7 @@ check_room(struct vmfs_volume *vol, struct vmfs_files *files, const char *snapsh
         err = vmfs_rollback_space(files->inodes[i], snapshot, &bytes);
         sum += MAX_OF(bytes, (int64_t)0);       /* space is taken before any is freed */
     }
-    if (!err && sum > 0)
+    if (!err && sum > 0 && !MUTATE(ROLLBACK_NO_ROOM))
         err = vmfs_is_read_only(vol) ? -EROFS : vmfs_recycle_check_room(vol, (uint64_t)sum, &available);
     if (err == -ENOSPC)
         *ret_message = json_sprintf("the rollback needs %llu MiB on volume %s, which has %llu MiB available, so it was not begun; "

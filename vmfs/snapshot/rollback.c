@@ -18,6 +18,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/mutate.h"
 #include "base/scope.h"
 #include "vmfs/inode/bypass.h"
 #include "vmfs/meta/journal.h"
@@ -367,7 +368,7 @@ mark_all(struct back *backs, unsigned count)
     unsigned marked = 0;
     int err = 0;
     for (unsigned i = 0; !err && i < count; i++) {
-        err = vmfs_await_unused(backs[i].inode, &user);
+        err = MUTATE(ROLLBACK_IN_USE) ? 0 : vmfs_await_unused(backs[i].inode, &user);
         for (unsigned ms = 0; !err && ms < CLOSE_MS && vmfs_inode_is_open(backs[i].inode); ms += 10)
             clock_sleep_ms(10);
     }
@@ -377,7 +378,8 @@ mark_all(struct back *backs, unsigned count)
         if (err)
             break;
         marked++;
-        err = vmfs_inode_is_open(back->inode) ? -EBUSY : vmfs_check_unused(back->inode, &user);
+        if (!MUTATE(ROLLBACK_IN_USE))
+            err = vmfs_inode_is_open(back->inode) ? -EBUSY : vmfs_check_unused(back->inode, &user);
     }
     int undone = err ? unmark_all(backs, marked) : 0;
     return undone ? undone : err;

@@ -4,6 +4,7 @@
 #include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/mutate.h"
 #include "base/recycle.h"
 #include "vmfs/inode/inode.h"
 #include "vmfs/snapshot/unused.h"
@@ -273,7 +274,7 @@ static int
 check_file(struct vmfs_inode *inode, struct vmfs_recycle_usage *usage)
 {
     struct vmfs_user user;
-    int err = vmfs_check_unused(inode, &user);
+    int err = MUTATE(RECLAIM_IN_USE) ? 0 : vmfs_check_unused(inode, &user);
     return err ? err : measure_file(inode, usage);
 }
 
