@@ -206,10 +206,16 @@ await runSteps({
     await item('Every guest can fail over').scrollIntoViewIfNeeded();
     await shot(page, 'guide-checklist');
     await spanish.addInitScript(() => localStorage.setItem('botella-language', 'es'));
-    await spanish.setViewportSize({ width: 1440, height: 900 });
     await spanish.goto('/setup/checklist');
     await sees(spanish, 'Homológuela en un LUN libre');
     await audit(spanish, 'setup-checklist-es');
+    const links = spanish.locator('header nav a');
+    const tops = await links.evaluateAll((all) => all.map((link) => link.offsetTop));
+    assert.equal(new Set(tops).size, 1, 'the main pages fit on one line');
+    for (const width of [1024, 768]) {
+      await spanish.setViewportSize({ width, height: 800 });
+      await audit(spanish, `setup-checklist-es-${width}`);
+    }
     await spanish.close();
   },
 
