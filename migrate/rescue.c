@@ -356,7 +356,8 @@ static void
 keep_unseen(struct rescue *rescue, struct looked *looked, const struct volume *volume, const struct rpc_answer *answer)
 {
     json_t *unseen = unseen_in(volume->label, answer);
-    bool again = looked->left_out;
+    bool again = looked->left_out && looked->unseen_mount_ns == volume->known_ns;
+    looked->unseen_mount_ns = volume->known_ns;
     looked->left_out = unseen != NULL;
     if (!again) {
         json_decref(unseen);
@@ -705,8 +706,15 @@ json_t *
 rescue_unseen(const struct rescue *rescue)
 {
     json_t *array = json_array();
-    for (size_t i = 0; i < ARRAY_SIZE(rescue->looked); i++)
-        if (rescue->looked[i].unseen && volumes_find(rescue->config.volumes, rescue->looked[i].volume))
-            json_array_append(array, rescue->looked[i].unseen);
+    for (size_t i = 0; i < ARRAY_SIZE(rescue->looked); i++) {
+        const struct looked *looked = &rescue->looked[i];
+        if (!looked->unseen)
+            continue;
+
+        /* The errors of a mount that was lost say nothing about the next one. */
+        const struct volume *volume = volumes_find(rescue->config.volumes, looked->volume);
+        if (volume && volume->known_ns == looked->unseen_mount_ns)
+            json_array_append(array, looked->unseen);
+    }
     return array;
 }

@@ -42,6 +42,8 @@ struct rescue {
         unsigned checking; /* such reads in progress */
         bool left_out;     /* the last list did not show all guests */
         json_t *unseen;    /* what it left out, if the one before did so, too (unseen.h), or NULL */
+
+        uint64_t unseen_mount_ns; /* known_ns of the mount that was listed */
     } looked[VOLUME_SLOTS_MAX];
     /* Slots that we have recovered: their guests are urgent.  Without a plan they are looked for
      * more than once, as a record's owner counts as alive until the volume's daemon has read the

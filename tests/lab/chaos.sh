@@ -421,13 +421,26 @@ chaos_survivors() {
 
 chaos_watch_alarms() { on h1 20 botella alarm set delay=1s "$(told_hook)" >/dev/null; }
 
+# Once h1 has its volume again, the errors of the lost mount must not come back as an alarm.
+# An error of the new mount is no false alarm, and has an event of its own.
+no_alarm_after_rejoin() {
+    local mounted_ms failed_ms late
+    mounted_ms=$(case_events 'select(.host == "h1" and .event == "volume.mounted") | .time_ms' | sort -n | sed -n 1p)
+    failed_ms=$(case_events 'select(.host == "h1" and .event == "failover.unseen") | .time_ms' |
+        sort -n | awk -v since="$mounted_ms" '$1 >= since && !seen++')
+    late=$(jq -r --argjson since "$mounted_ms" --argjson until "${failed_ms:-null}" '
+        select(.state == "raised" and .kind == "failover.unseen" and .hosts == ["h1"])
+        | select(.time_ms >= $since and .time_ms < ($until // infinite)) | .text' "$told_dir/told.jsonl") || return
+    [[ -z $late ]] || { echo "false alarm: $late" >&2; return 1; }
+}
+
 # What the administrator must be told of a case, besides each new boot.  Short faults need no alarm.
 chaos_alarms() {
     case $1 in
     botellad-stop-60) told_of 'host.silent host h1' "guest.unresponsive guest $GUEST" ;;
     corosync-stop-60) told_of 'corosync.missing host h1' ;;
     host-freeze-60 | cut-both) told_of 'host.silent host h1' ;;
-    mount-stop-60) told_of '^volume.missing volume fast cannot be read on host h1' ;;
+    mount-stop-60) told_of '^volume.missing volume fast cannot be read on host h1' && no_alarm_after_rejoin ;;
     cut-san) told_of '^volume.suspended volume fast ' '^volume.mount_failed host h1: volume fast ' ;;
     san-all-10) told_of 'volume.suspended' ;;
     esac || return
