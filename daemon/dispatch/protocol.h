@@ -11,7 +11,7 @@
 #include "daemon/agent.h"
 
 #define PROTOCOL_VERSION 4
-#define PROTOCOL_RELEASE 5 /* N of 0.N.0: several releases have the same protocol version */
+#define PROTOCOL_RELEASE 6 /* N of 0.N.0: several releases have the same protocol version */
 
 /* The version that 'host' last announced; 0 if none is known. */
 unsigned protocol_of(struct agent *agent, const char *host);
