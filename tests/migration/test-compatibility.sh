@@ -94,6 +94,15 @@ script_of_protocol_3() {
     step site ls
 }
 
+script_of_protocol_4() {
+    step credentials set script --credentials "$(secret_file login "user = script")"
+    step credentials ls
+    step credentials rm script
+    step target ls
+    step zone uplink here
+    may_fail=1 step checklist
+}
+
 script() {
     local verb since_ms=$((${EPOCHREALTIME//[!0-9]/} / 1000))
     verbs_and_options
@@ -119,6 +128,7 @@ script() {
     step failover status
     ((release_protocol < 2)) || script_of_protocol_2
     ((release_protocol < 3)) || script_of_protocol_3
+    ((release_protocol < 4)) || script_of_protocol_4
     step delete two --dry-run
     step delete two --yes
     step delete one --all --yes
@@ -156,6 +166,10 @@ store() {
     expect 0 "" on h1 start sleeper
     expect 0 "" on h1 snapshot create sleeper awake --memory --description "with notes"
     expect 0 "" on h1 suspend sleeper
+    ((release_protocol >= 4)) || return 0
+    expect 0 "" on h1 credentials set mail --credentials "$(secret_file login "user = mail")"
+    expect 0 "" on h1 target add nas "$dir/nas" --key-file "$(secret_file key a-long-passphrase)"
+    expect 0 "" on h1 zone uplink here stay
 }
 
 # values ARGUMENT...: prints each value of the result with its path.
@@ -179,6 +193,10 @@ stored() {
     ((release_protocol >= 3)) || return 0
     values bin ls
     values snapshot ls sleeper
+    ((release_protocol >= 4)) || return 0
+    values credentials ls
+    values target ls
+    values zone uplink here
 }
 
 # nothing_lost NAME: each line of NAME.before is in NAME.after.

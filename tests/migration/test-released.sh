@@ -71,6 +71,21 @@ else
     expect 0 "" on h2 stop modern
 fi
 
+if ((release_protocol >= 4)); then
+    echo "a guest of hardware level 3 with a NIC in VMware's slot, also suspended"
+    add_bridges br0
+    running_guest h2 ports hardware=3 nic.0.network=br0 nic.0.slot=192
+    moves h2 h1 ports
+    expect 0 "" on h1 stop ports
+    expect 0 "" on h1 start ports --on h1
+    moves h1 h2 ports
+    expect 0 "" on h2 suspend ports
+    expect 0 "loading its memory" on h1 start ports --on h1
+    expect 0 "" on h1 suspend ports
+    expect 0 "loading its memory" on h2 start ports --on h2
+    expect 0 "" on h2 stop ports
+fi
+
 if ((release_protocol == 2)); then
     echo "a snapshot across volumes, of which the release would see only a part"
     volume far h1 --size 1G

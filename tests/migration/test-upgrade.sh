@@ -112,9 +112,12 @@ if ((release_protocol < 3)); then
     expect 3 "protocol version 3" on h1 upgrade-hardware data
     expect 3 "protocol version 3" on h1 set data hardware=2
 fi
-expect 3 "protocol version 4" on h1 set data hardware=3
+if ((release_protocol < 4)); then
+    expect 3 "protocol version 4" on h1 set data hardware=3
+fi
 ((release_protocol < 3)) || expect 0 "Botella:" on h1 host facts h2
 expect 0 "" on h1 create plain memory=32M tpm=no --disk 1M --volume here
+((release_protocol < 4)) || expect 0 "" on h1 set plain hardware=3
 expect 0 "" on h2 start plain
 expect 0 "" on h2 stop plain
 if ((release_protocol >= 2)); then

@@ -3,7 +3,7 @@
 # Source it after rig.sh.  It runs the test once for each commit in the array "releases", by default
 # all, or only for that in BOTELLA_RELEASE.  It sets release, release_protocol, and release_build to
 # a build from git history below BUILDDIR/released.
-declare -A protocol_of_release=([dc0ca66]=1 [b048a8a]=2 [a8387056]=3 [f44f36dd]=3)
+declare -A protocol_of_release=([dc0ca66]=1 [b048a8a]=2 [a8387056]=3 [f44f36dd]=3 [e90ead74]=4)
 
 if [[ -z ${BOTELLA_RELEASE:-} ]]; then
     for release in "${releases[@]:-${!protocol_of_release[@]}}"; do
@@ -14,6 +14,7 @@ if [[ -z ${BOTELLA_RELEASE:-} ]]; then
 fi
 release=$BOTELLA_RELEASE
 release_protocol=${protocol_of_release[$release]:?is no release}
+[[ " ${releases[*]:-$release} " == *" $release "* ]] || skip "it applies only to ${releases[*]}"
 release_build=$builddir/released/$release/build
 
 build_release() {
