@@ -4,7 +4,7 @@
 # both directions, and when both are.
 source "$(dirname "$0")/../rig/rig.sh"
 source "$srcdir/tests/rig/sites.sh"
-releases=(a8387056 f44f36dd)
+releases=(a8387056 f44f36dd e90ead74)
 source "$srcdir/tests/rig/released.sh"
 
 # Each site runs the programs of its own release.
