@@ -8,7 +8,8 @@ import_system_tests = tests/import/test-import.sh tests/import/test-sources.sh \
 	tests/import/test-interrupted.sh tests/import/test-samples.sh tests/import/test-datastore.sh \
 	tests/import/test-layouts.sh tests/import/test-incomplete.sh tests/import/test-warm.sh \
 	tests/import/test-virtio.sh tests/import/test-boot.sh tests/import/test-vsphere.sh \
-	tests/import/test-vsphere-batch.sh tests/import/test-vsphere-boot.sh
+	tests/import/test-vsphere-batch.sh tests/import/test-vsphere-boot.sh \
+	tests/import/test-vsphere-upgrade.sh
 SYSTEM_TESTS += $(import_system_tests)
 
 import_tests = tests/import/test-definitions tests/import/fuzz-vmx tests/import/fuzz-xml \

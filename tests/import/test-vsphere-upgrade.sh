@@ -1,0 +1,52 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Moves from vSphere that a release has begun are finished or undone from its journals.
+source "$(dirname "$0")/../rig/rig.sh"
+releases=(e90ead74) # the first release that imports from vSphere
+source "$srcdir/tests/rig/released.sh"
+source "$srcdir/tests/import/vcsim.sh"
+
+for key in warm unwanted imported moved; do vc_guest $key; done
+start_vsphere vcenter
+add_bridges br0
+build_of=([a]=$release_build)
+cluster lab a
+volume data a
+check a credentials set vc --credentials "$vc/login"
+vsphere[-1]=vc
+
+echo "# the release leaves journals in three states"
+expect 0 "" move --guest warm --warm --network br0 description=remembered
+expect 0 "" move --guest unwanted --warm --network br0
+expect 1 "" move --guest imported --cutover --network br0 cpu.model=none
+expect 0 "" move --guest moved --cutover --network br0
+is "$(jq -r '"\(.name):\(.state)"' a/data/.vsphere/*.json | sort | xargs)" \
+    "imported:imported moved:moved unwanted:copying warm:copying" "the journals"
+
+stop_daemon a
+build_of=()
+start_daemon a
+wait_until has_volume a a data
+
+echo "# a warm copy is cut over with its stored options, and another is abandoned"
+expect 0 "" move --guest warm --cutover --verify
+has_arrived warm
+assert '.state == "running" and .description == "remembered" and .nics[0].network == "br0"' \
+    a show warm
+in_vmware warm "poweredOff false"
+expect 0 "" move --guest unwanted --abandon
+in_vmware unwanted "poweredOn true"
+check is_no_guest a unwanted
+
+echo "# a guest that did not start is started"
+check a set imported cpu.model=
+expect 0 "" move --guest imported --cutover
+has_arrived imported
+check runs_on a imported
+
+echo "# a finished move is recognized, and reverted"
+expect 0 "an earlier run" move --guest moved --cutover
+in_vmware moved "poweredOff false"
+check a stop moved
+expect 0 "back in VMware" move --guest moved --revert
+in_vmware moved "poweredOn true"
