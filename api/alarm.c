@@ -61,7 +61,7 @@ alarm_raise_with(json_t *status, enum alarm_kind which, json_t *subjects, json_t
     char buffer[ALARM_TEXT_SIZE];
     values = redact_json(values);
     json_object_set(values, "guest", json_object_get(subjects, "guest"));
-    conform_log_alarm(kind->name, values);
+    conform_log_alarm(which, values);
     if (!json_is_array(subjects))
         subjects = json_pack("[o*]", subjects);
     /* With the wrong subjects it is still raised, but only for those who see everything. */

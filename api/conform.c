@@ -6,6 +6,7 @@
 #include "base/table.h"
 
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -216,20 +217,29 @@ log_path(void)
     return path && *path ? path : NULL;
 }
 
-/* Takes over 'mismatches'.  One write per line, as all processes of a test share the file. */
+/* Takes over 'line'.  It is one write, as all processes of a test share the file. */
+static void
+append_line(const char *path, json_t *line)
+{
+    int fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
+
+    if (fd >= 0) {
+        if (line && write(fd, json_string_value(line), json_string_length(line)) < 0)
+            perror("cannot write to $BOTELLA_RESULT_LOG");
+        close(fd);
+    }
+    json_decref(line);
+}
+
+/* Takes over 'mismatches'. */
 static void
 append(const char *path, const char *name, const char *note, json_t *mismatches)
 {
-    int fd = json_object_size(mismatches) ? open(path, O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
     const char *mismatch;
     json_t *item;
-    if (fd >= 0) {
-        json_object_foreach(mismatches, mismatch, item) {
-            json_auto_t *line = json_sprintf("%s%s: %s\n", name, note, mismatch);
-            if (line && write(fd, json_string_value(line), json_string_length(line)) < 0)
-                perror("cannot write to $BOTELLA_RESULT_LOG");
-        }
-        close(fd);
+
+    json_object_foreach(mismatches, mismatch, item) {
+        append_line(path, json_sprintf("%s%s: %s\n", name, note, mismatch));
     }
     json_decref(mismatches);
 }
@@ -250,11 +260,18 @@ conform_log(const struct api_verb *verb, json_t *result, unsigned flags)
 }
 
 void
-conform_log_alarm(const char *kind, json_t *values)
+conform_log_alarm(enum alarm_kind which, json_t *values)
 {
+    static atomic_bool was_raised[ALARM_KINDS];
+    const char *kind = alarm_kinds[which].name;
     const char *path = log_path();
-    if (path)
-        append(path, kind, " (alarm)", conform_check(&shape_alarm_values, values, 0));
+
+    if (!path)
+        return;
+
+    if (!atomic_exchange(&was_raised[which], true))
+        append_line(path, json_sprintf("raised %s\n", kind));
+    append(path, kind, " (alarm)", conform_check(&shape_alarm_values, values, 0));
 }
 
 void

@@ -3,6 +3,7 @@
 #ifndef BOTELLA_API_CONFORM_H
 #define BOTELLA_API_CONFORM_H
 
+#include "api/notice.h"
 #include "api/shape.h"
 #include "api/verb.h"
 
@@ -19,8 +20,9 @@ json_t *conform_check(const struct api_shape *shape, json_t *value, unsigned fla
 
 /* If $BOTELLA_RESULT_LOG names an existing file, appends a line to it for each mismatch. */
 void conform_log(const struct api_verb *verb, json_t *result, unsigned flags);
-/* Likewise when an alarm or event is raised, as a test may never list it. */
-void conform_log_alarm(const char *kind, json_t *values);
+/* Likewise when an alarm or event is raised, as a test may never list it.  The first alarm of a
+ * kind also appends "raised KIND", for tests/unraised-alarms.sh. */
+void conform_log_alarm(enum alarm_kind which, json_t *values);
 void conform_log_event(const char *kind, json_t *event);
 
 #endif

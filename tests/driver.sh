@@ -3,7 +3,7 @@
 # Wraps an automake test driver: runs the test in a sandbox, records its duration and CPU time in
 # its .trs file, and prints one line per test instead of one per test case.  A test also fails if a
 # reply during it was not as the verb table declares it (api/conform.h), or if it has not ended
-# after SECONDS.
+# after SECONDS.  If BOTELLA_ALLOWED_SKIPS names a list, so does a skip that is not in it.
 #
 #     driver.sh SECONDS DRIVER --test-name NAME --trs-file FILE ...
 set -euo pipefail
@@ -28,7 +28,9 @@ done
 export BOTELLA_ACCEL=${BOTELLA_ACCEL:-tcg} # the same on every machine, and no alarm
 export CMOCKA_MESSAGE_OUTPUT=TAP MALLOC_PERTURB_=77
 weight=${BOTELLA_TEST_WEIGHT:-1}
-unset BOTELLA_TEST_WEIGHT BOTELLA_PASSED BOTELLA_JOBS BOTELLA_WITHOUT # a test may run the runner
+allowed_skips=${BOTELLA_ALLOWED_SKIPS:-}
+# A test may run the runner.
+unset BOTELLA_TEST_WEIGHT BOTELLA_PASSED BOTELLA_JOBS BOTELLA_WITHOUT BOTELLA_ALLOWED_SKIPS
 
 # Tests run commands as other users too.
 BOTELLA_RESULT_LOG=$(mktemp /tmp/result-mismatches.XXXXXX)
@@ -44,6 +46,24 @@ fail_test() {
     sed -i -E 's/^(:global-test-result:).*/\1 FAIL/
         s/^(:recheck:|:copy-in-global-log:).*/\1 yes/' "$trs"
     echo ":test-result: FAIL" >>"$trs"
+}
+
+# Prints the skips in the log that no row of the list allows.
+unlisted_skips() {
+    local skip
+    { grep -a '^SKIP: ' "$log" || echo "SKIP: it gives no reason"; } |
+        while IFS= read -r skip; do
+            SKIP=$skip awk -F ' *[|] *' -v test="$name" '
+                $1 == test && $2 != "" && $3 != "" && index(ENVIRON["SKIP"], $2) { allowed = 1 }
+                END { exit !allowed }' "$allowed_skips" || echo "$skip"
+        done
+}
+
+# fail_on PREFIX: fails the test if standard input has lines.
+fail_on() {
+    local lines
+    lines=$(awk -v prefix="FAILED: $1" '{ print prefix $0 }')
+    [[ -z $lines ]] || fail_test <<<"$lines"
 }
 
 id=$$-$EPOCHREALTIME
@@ -63,10 +83,16 @@ tenths=$(((${EPOCHREALTIME//[!0-9]/} - begin) / 100000))
 seconds=$((tenths / 10)).$((tenths % 10))
 exec {running}>&-
 wait $watchdog
-if [[ -s $BOTELLA_RESULT_LOG ]]; then
-    sort -u "$BOTELLA_RESULT_LOG" | sed 's|^|FAILED: not as declared in api/: |' | fail_test
+
+sed '/^raised /d' "$BOTELLA_RESULT_LOG" | sort -u | fail_on "not as declared in api/: "
+if [[ $allowed_skips ]] && grep -q '^:test-result: SKIP' "$trs"; then
+    unlisted_skips | fail_on "not in ${allowed_skips##*/}: "
 fi
 [[ ! -s $hang ]] || fail_test <"$hang"
+
+if grep -q '^:global-test-result: PASS' "$trs"; then
+    sed -n 's/^raised /:alarm: /p' "$BOTELLA_RESULT_LOG" | sort -u >>"$trs"
+fi
 cpu_seconds=$(LC_ALL=C awk '{ printf "%.1f", $1 / 1e6 }' "$cpu")
 printf ':duration: %s\n:cpu: %s\n' "$seconds" "$cpu_seconds" >>"$trs"
 printf '%-5s %7s s %7s s CPU  %s\n' "$(sed -n 's/^:global-test-result: //p' "$trs")" "$seconds" \

@@ -58,6 +58,26 @@ if [[ ${BOTELLA_SANDBOX:-} ]]; then
     wait $!
 fi
 BOTELLA_WITHOUT=ALONE_TESTS expect 0 '1 passed, 0 failed, 0 skipped' "$run" fail.sh pass.sh
+
+# A skip needs a row with its test, its words and a reason.
+strict() { echo "$1" >allowed && BOTELLA_ALLOWED_SKIPS=$PWD/allowed "$run" "$2"; }
+expect 0 '0 passed, 0 failed, 1 skipped' strict 'skip.sh | a LUN | CI has none' skip.sh
+for row in '' 'skip.sh | a LUN |' 'skip.sh | root | why' 'pass.sh | a LUN | why'; do
+    expect 1 'not in allowed: SKIP: needs a LUN.* 1 failed, 1 skipped' strict "$row" skip.sh
+done
+make_test crash 'printf "1..2\nnot ok 1 # SKIP first\nnot ok 2 # SKIP second\n"'
+expect 1 'not in allowed: [^:]*: crash 2 .* 1 failed, 2 skipped' strict 'crash | first | why' crash
+make_test pass.sh 'exit 77'
+expect 1 'it gives no reason.* 1 failed, 1 skipped' strict '' pass.sh
+
+# An alarm counts as raised only in a test that passes.
+make_test pass.sh "echo raised host.silent >>\$BOTELLA_RESULT_LOG"
+make_test fail.sh "echo raised guest.down >>\$BOTELLA_RESULT_LOG; exit 1"
+expect 1 '1 passed, 1 failed, 0 skipped' "$run" pass.sh fail.sh
+"$srcdir/tests/unraised-alarms.sh" . >unraised
+expect 0 '' grep -x ' *guest.down' unraised
+expect 1 '' grep -x ' *host.silent' unraised
+
 expect 2 "unknown test 'other'.*" "$run" other
 make_test pass.sh "echo 'status: .host: missing' >>\$BOTELLA_RESULT_LOG"
 expect 1 'FAIL .*not as declared in api/: status: .host: missing.* 1 failed, 0 skipped' \

@@ -172,6 +172,7 @@ mismatches_are_logged_only_on_request(void **state)
     close(fd);
     assert_string_equal(text, "failover.arm: .armed: undeclared \"integer\"\n"
                               "botella failover arm: .armed: unexpected \"integer\"\n"
+                              "raised host.silent\n"
                               "host.silent (alarm): .herd: undeclared \"integer\"\n"
                               "link.up (event): .link: unexpected \"string\"\n");
 }
