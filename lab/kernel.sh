@@ -4,15 +4,20 @@
 
 kernel_version() { cat "$LAB_CACHE/kernel/version"; }
 
+# Prints nothing if apt does not know it.
+kernel_package() {
+    { apt-cache depends linux-image-cloud-amd64 2>/dev/null || :; } | awk '/Depends: linux-image-[0-9]/ && !seen++ { print $2 }'
+}
+
 kernel_fetch() {
     local package kver
     [[ -e $LAB_CACHE/kernel/version ]] && return
-    package=$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image-[0-9]/ { print $2; exit }')
+    package=$(kernel_package)
     if [[ -z $package ]]; then
         "${BOTELLA_ONLINE:-env}" apt-get update -qq
-        package=$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image-[0-9]/ { print $2; exit }')
+        package=$(kernel_package)
     fi
-    [[ -n $package ]] || lab_die "Debian's package linux-image-cloud-amd64 is not known to apt here"
+    [[ -n $package ]] || lab_die "Debian's package linux-image-cloud-amd64 is not known to apt here: add Debian's \"main\" to apt's sources"
     lab_say "downloading $package"
     rm -rf "$LAB_CACHE/kernel" "$LAB_CACHE/kernel.new"
     mkdir -p "$LAB_CACHE/kernel.new"

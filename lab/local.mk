@@ -2,6 +2,7 @@
 EXTRA_DIST += lab/lab.sh lab/lib.sh lab/node.sh lab/array.sh lab/array-init.sh lab/kernel.sh lab/guest.sh lab/cluster.sh lab/demo.sh \
 	lab/demo-evidence.sh lab/demo-sabotage.sh lab/mec.sh lab/mec-site.sh lab/mec-steps.sh lab/mec-evidence.sh lab/mec-timeline.awk
 EXTRA_DIST += lab/like/arrays.ini lab/like/like.sh lab/like/mypy.ini lab/like/relay.py
+EXTRA_DIST += lab/apt.sh lab/preflight.sh
 EXTRA_DIST += lab/sites.sh lab/demo-sites.sh lab/demo-sites.awk
 noinst_PROGRAMS += lab/guest-init lab/demo-check lab/demo-witness lab/delay-line
 lab_guest_init_SOURCES = lab/guest-init.c lab/record.h

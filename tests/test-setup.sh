@@ -13,7 +13,9 @@ chmod -R u+w .
 cp "$srcdir"/tests/{{run,queue,driver,watchdog,sandbox,select}.sh,folders.txt} tests/
 
 script() { printf '#!/bin/sh\n%s\n' "$2" | install /dev/stdin "$1"; }
-script ../bin/dpkg-query "test -e '$dir/missing' || echo '<installed>'"
+script ../bin/dpkg-query "test -e '$dir/missing' || printf '<%s installed>' \"\$@\""
+cp "$srcdir/lab/apt.sh" lab/
+script lab/preflight.sh "test ! -e '$dir/unfit'"
 script configure :
 script build/config.status 'echo --enable-werror'
 script lab/kernel.sh 'kernel_fetch() { :; }'
@@ -23,6 +25,7 @@ long=tests/sites/test-long.sh
 for test in "${quick[@]}" $long; do script "$test" "test ! -e ${test##*/}.broken"; done
 cat >build/Makefile <<MAKEFILE
 abs_srcdir = $PWD
+BASIC_TIER = ${quick[0]}
 QUICK_TIER = ${quick[*]}
 TESTS = \$(QUICK_TIER) $long
 all check: ; @:
@@ -38,6 +41,10 @@ selects() {
     expect 0 "" ./setup check --list "${@:2}"
     [[ $(xargs <"$dir/last.out") == "$1" ]] || fail "${*:2} does not select: $1"
 }
+
+echo "# tiers"
+selects "${quick[0]}"
+selects "${quick[*]}" --quick
 
 echo "# folders"
 selects "$long ${quick[1]}" sites
@@ -57,17 +64,33 @@ expect 2 "is not a commit" ./setup check --changed absent
 
 echo "# a failed run is resumed, also after another one"
 touch build/test-one.sh.broken
-expect 1 "2 passed, 1 failed" ./setup check
+expect 1 "2 passed, 1 failed" ./setup check --quick
 expect 0 "2 passed, 0 failed" ./setup check sites
 expect 1 "0 passed, 1 failed" ./setup check --failed
 rm build/test-one.sh.broken
 expect 0 "1 passed, 0 failed" ./setup check --failed
 expect 0 "no run has failed" ./setup check --failed
 
+echo "# nothing is installed on an unfit machine"
+[[ ${BOTELLA_SANDBOX:-} ]] || skip "needs root and a sandbox for the cases that install"
+mount -t tmpfs tmpfs /var/cache
+script ../bin/apt-get "echo \"\$*\" >>'$dir/apt.calls'"
+script lab/demo.sh :
+touch ../missing ../unfit
+for verb in demo check build preflight; do expect 1 "" ./setup $verb; done
+[[ ! -e ../apt.calls ]] || fail "apt has run"
+rm ../unfit
+
+echo "# the README's commands need no browser, npm, Go or linter"
+(cd "$srcdir" && cp --parents ./*/packages ./*/*/packages "$dir/tree")
+expect 0 "installing these Debian packages" ./setup demo
+expect 0 "1 passed" ./setup check
+expect 1 "" grep -E 'chromium|npm|mkdocs|golang|clang|shellcheck' ../apt.calls
+expect 0 "chromium" ./setup check --quick
+
 echo "# apt's lock is waited for, but no other error"
-script ../bin/id 'echo 0'
-script ../bin/apt-get "! mkdir '$dir'/\$1 || { echo 'E: Could not get lock x' >&2; exit 100; }"
-touch ../missing
+script ../bin/apt-get "case \$* in *-qq*) ;; *) exit ;; esac
+    ! mkdir '$dir'/\$1 || { echo 'E: Could not get lock x' >&2; exit 100; }"
 expect 0 "waiting up to 20 minutes" ./setup build
 script ../bin/apt-get "echo 'E: Unable to locate package' >&2; exit 100"
 expect 1 "Unable to locate" ./setup build

@@ -9,7 +9,7 @@ export LC_ALL=C MAKEFLAGS=''
 # read_lists [ASSIGNMENT...]: calls make only once, as it takes a second to start.
 read_lists() {
     lists=$(make -rs --no-print-directory -C "$builddir" "$@" \
-        named-{TESTS,QUICK_TIER,LONG_TIER,NAMED_TESTS})
+        named-{TESTS,BASIC_TIER,QUICK_TIER,LONG_TIER,NAMED_TESTS})
 }
 list() { awk -v name="$1" '$1 == name && NF == 2 { print $2 }' <<<"$lists" | sort; }
 missing_from() { comm -13 <(echo "$1") <(echo "$2" | uniq) | sed "/^$/d; s/\$/: $3/"; }
@@ -33,6 +33,7 @@ faults() {
     missing_from "$all" "$(tests_in_tree)" "not in TESTS or SYSTEM_TESTS"
     missing_from "$tiers" "$all" "in no tier"
     missing_from "$all" "$(list NAMED_TESTS)" "listed, but not a test"
+    missing_from "$(list QUICK_TIER)" "$(list BASIC_TIER)" "basic, but not quick"
     uniq -d <<<"$tiers" | sed 's/$/: registered twice, or in both tiers/'
 }
 
@@ -45,7 +46,7 @@ found=$(faults)
 [[ -z $found ]] || { printf 'FAILED:\n%s\n' "$found"; exit 1; }
 lab=tests/lab/test-demo-quick.sh
 read_lists
-grep -qx $lab <(list QUICK_TIER) || { echo "FAILED: the quick tier has no lab run"; exit 1; }
+grep -qx $lab <(list BASIC_TIER) || { echo "FAILED: the basic tests have no lab run"; exit 1; }
 
 notices "tests/base/test-conf: not in TESTS" TESTS=tests/test-style.sh
 notices "tests/test-style.sh: in no tier" QUICK_TIER=

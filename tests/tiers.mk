@@ -94,6 +94,18 @@ ASAN_TESTS = $(sort $(UNIT_TESTS) $(ASAN_RIG_TESTS))
 QUICK_ASAN_TESTS = $(sort $(filter-out $(SLOW_UNDER_ASAN),$(QUICK_UNIT_TESTS)) $(ASAN_RIG_TESTS))
 QUICK_THREAD_TESTS = $(filter-out $(LONG_TESTS) $(SLOW_UNDER_TSAN),$(THREAD_TESTS))
 
+# The README's `./setup check`: a part of the quick tier that needs only the `basic` packages, and
+# at most 480 s of CPU time.  The demo formats, mounts, migrates and fails over.
+BASIC_SYSTEM_TESTS = tests/lab/test-demo-quick.sh tests/vmfs/test-file-data.sh \
+	tests/backup/test-backup.sh
+# These need other packages, check the tree rather than the product, or take long.
+NOT_BASIC = $(tree_tests) tests/test-wording.sh tests/guards/test-table.sh tests/release/% \
+	tests/sim/% tests/lab/test-chaos.sh tests/cli/test-botella.sh tests/daemon/test-dispatch.sh \
+	tests/cluster/fuzz-roster tests/vmfs/fuzz-tree
+BASIC_TIER = $(filter-out $(NOT_BASIC),$(QUICK_UNIT_TESTS)) $(BASIC_SYSTEM_TESTS)
+# CI runs these before or after the plain build's quick tier.
+CI_RUNS_ELSEWHERE = $(BASIC_TIER) $(ASAN_RIG_TESTS)
+
 # The time limit of the test whose log is being made.  It only ends a test that hangs.
 test_seconds = $(if $(filter $(@:.log=) $(@:.log=.sh),$(LONG_TIER)),7200,900)
 
@@ -120,7 +132,7 @@ ALONE_TESTS += tests/lab/test-demo.sh tests/lab/test-lab-clean.sh tests/sites/te
 # What tests call.  The simulator is built only for its own tests.
 TEST_HELPERS = $(filter-out $(TESTS) sim/botella-sim,$(check_PROGRAMS))
 NAMED_TESTS = $(LONG_TESTS) $(THREAD_TESTS) $(SLOW_UNDER_ASAN) \
-	$(SLOW_UNDER_TSAN) $(BUSY_TESTS) $(ALONE_TESTS) $(TRIXIE_TESTS)
+	$(SLOW_UNDER_TSAN) $(BUSY_TESTS) $(ALONE_TESTS) $(TRIXIE_TESTS) $(BASIC_SYSTEM_TESTS)
 
 # A rule for NAME.needs lists what else the script NAME.sh needs to have been built.
 %.needs:

@@ -1,17 +1,21 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Runs ./setup in a Debian 13 root directory, on a copy of this source tree.
+# Runs ./setup in another Debian root directory, on a copy of this source tree.  That is Debian 13,
+# or with --bare this machine's release with next to nothing installed.
 set -euo pipefail
 # shellcheck source=lab/lib.sh
 . "$(dirname "$0")/../lib.sh"
 
 root=$LAB_CACHE/trixie
+suite=trixie
+preinstalled=qemu-system-x86,ovmf,python3-virt-firmware,ca-certificates,git,mount,netbase
 readonly SOURCE=/usr/src/botella
 
 usage() {
     cat <<END
 Usage: ./setup trixie VERB [ARGUMENT...]
        ./setup trixie --root
+       ./setup bare VERB [ARGUMENT...]
 Runs "./setup VERB ARGUMENT..." on Debian 13 (trixie), with its compiler, libraries and QEMU 10,
 but on this machine's kernel.  For example: sudo ./setup trixie check
 The first run installs Debian 13 into $root; remove that to start afresh.
@@ -19,6 +23,8 @@ Each run updates the copy of this git checkout in $SOURCE there, uncommitted cha
 included.  Build directories and test logs stay in that copy.  It shares this machine's
 micromamba, S3 servers and Debian guest, and downloads Debian 13's kernels.
   --root  only install Debian 13 with QEMU, and print the directory's path
+"bare" uses this machine's release instead, with only apt, mount and ca-certificates, so it
+shows what the package lists lack.  Each run installs it anew into $LAB_CACHE/bare.
 END
 }
 
@@ -27,7 +33,7 @@ sources() {
     # shellcheck disable=SC2016 # apt's own variables
     apt-get indextargets --format 'deb $(REPO_URI) $(RELEASE) main' \
         'Origin: Debian' 'Created-By: Packages' 'Component: main' |
-        sed -nE 's/ (bookworm|trixie)(-updates|-security)? main$/ trixie\2 main/p' | sort -u
+        sed -nE "s/ (bookworm|trixie)(-updates|-security)? main\$/ $suite\\2 main/p" | sort -u
 }
 
 bootstrap() {
@@ -36,14 +42,12 @@ bootstrap() {
     [[ -n $(sources) ]] || lab_die "apt has no source for Debian 12 or 13 on this machine"
     eval "$(apt-config shell proxy Acquire::http::Proxy)"
     [[ -z $proxy ]] || options+=("--aptopt=Acquire::http::Proxy \"$proxy\"")
-    lab_say "installing Debian 13; log: $root.log"
+    lab_say "installing Debian $suite; log: $root.log"
     rm -rf --one-file-system "$root.new"
     sources | mmdebstrap --variant=apt --format=directory "${options[@]}" \
         --aptopt='Acquire::Check-Valid-Until "false"' --dpkgopt=force-unsafe-io \
-        --include=qemu-system-x86,ovmf,python3-virt-firmware,ca-certificates,git,mount,netbase \
-        trixie "$root.new" - >"$root.log" 2>&1 ||
-        lab_die "cannot install Debian 13: $(tail -n 5 "$root.log")"
-    printf '#!/bin/sh\nexit 101\n' | install -m 755 /dev/stdin "$root.new/usr/sbin/policy-rc.d"
+        "--include=$preinstalled" "$suite" "$root.new" - >"$root.log" 2>&1 ||
+        lab_die "cannot install Debian $suite: $(tail -n 5 "$root.log")"
     if [[ -d /usr/local/share/ca-certificates ]]; then # those of a proxy, for npm
         cp -r /usr/local/share/ca-certificates "$root.new/usr/local/share/"
         chroot "$root.new" update-ca-certificates >>"$root.log" 2>&1
@@ -93,8 +97,18 @@ enter() {
         exec env -i "$@"' sh "$root" "$SOURCE" \
         PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 "TERM=${TERM:-dumb}" \
         NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt \
-        "LAB_TEST_NAME=${LAB_TEST_NAME:-t}13" ${CFLAGS:+"CFLAGS=$CFLAGS"} ./setup "$@"
+        "LAB_TEST_NAME=${LAB_TEST_NAME:-t}13" ${CFLAGS:+"CFLAGS=$CFLAGS"} \
+        ${bare:+"BOTELLA_ALLOWED_SKIPS=$SOURCE/tests/allowed-skips.txt"} ./setup "$@"
 }
+
+bare=''
+if [[ ${1:-} == --bare ]]; then
+    bare=1
+    root=$LAB_CACHE/bare
+    suite=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
+    preinstalled=ca-certificates,mount
+    shift
+fi
 
 case ${1:-} in
 --help | -h) usage; exit ;;
@@ -102,6 +116,11 @@ case ${1:-} in
 '' | -*) usage >&2; exit 2 ;;
 esac
 mkdir -p "$LAB_CACHE"
+if [[ $bare ]]; then
+    exec 8>"$root.lock"
+    flock --nonblock 8 || lab_die "another run is using $root; wait until it has ended"
+    rm -rf --one-file-system "$root"
+fi
 [[ -d $root ]] || bootstrap
 [[ $1 != --root ]] || { echo "$root"; exit; }
 copy_source

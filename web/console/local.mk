@@ -35,7 +35,7 @@ clean-console:
 .PHONY: console lint-console install-console uninstall-console clean-console
 
 if CONSOLE
-all-local: console manual
+all-local: $(if $(BOTELLA_WITHOUT_CONSOLE),,console manual)
 install-data-local: install-console
 endif
 uninstall-local: uninstall-console
