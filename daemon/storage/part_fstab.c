@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mirror.h"
+#include "base/mutate.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "base/worker.h"
@@ -333,7 +334,7 @@ on_inventory(void *self, const struct inventory_table *table)
     json_object_foreach(all, label, wanted)
         (void)entry_of(fstab, wanted);
     for (struct entry *entry = fstab->first; entry; entry = entry->next) {
-        if (!fstab->agent->host.self)
+        if (!fstab->agent->host.self && !MUTATE(REMOVED_KEEPS_VOLUMES))
             release(entry, table);
         if (entry->done || entry->busy || !fstab->agent->host.self)
             continue;

@@ -328,7 +328,8 @@ may_receive(void *agent, const char *host, const char *name, const char *key)
 
     const struct section *section = section_find(name);
     return zones_may_hold(agent, host, name, key) &&
-           (!section->secrets[0] || protocol_knows_release(agent, host, section->since));
+           (!section->secrets[0] || protocol_knows_release(agent, host, section->since) ||
+            MUTATE(SECRET_TO_OLD_RELEASE));
 }
 
 void

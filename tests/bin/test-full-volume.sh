@@ -3,7 +3,7 @@
 # The recycle bin gives way to writes, oldest first and no further than needed.
 source "$(dirname "$0")/../rig/rig.sh"
 source "$srcdir/tests/bin/common.sh"
-need socat
+need socat setfattr
 start_hosts 512M
 
 # write FILE MIB
@@ -93,6 +93,25 @@ case_space_checks() {
     is "$(in_bin)" "g3" "after the move"
 }
 
+# An undelete has claimed the oldest entry.  No botellad runs, as it would complete that.
+case_claimed() {
+    local entry
+    fill_bin
+    stop_daemon a
+    stop_daemon b
+    entry=$(printf '%s\n' a/one/.recycle/*.entry | sort -V | sed -n 1p)
+    setfattr -n user.botella.claim -v open "$entry"
+
+    write b/one/new1 12
+    check test -e "${entry%.entry}/guest/disk0.img"
+
+    setfattr -x user.botella.claim "$entry"
+    start_daemon a
+    start_daemon b
+    wait_until shares one a b
+    is "$(in_bin)" "g1 g3" "with the oldest entry claimed"
+}
+
 case_half_purged() {
     rm -f a/one/filler-*
     new_guest half
@@ -123,7 +142,7 @@ case_both_out_of_space() {
 }
 
 run_cases oldest_first two_writers_without_botellad vhost_user new_files space_checks half_purged \
-    both_out_of_space
+    claimed both_out_of_space
 
 rm -f a/one/filler-*
 new_guest last

@@ -116,7 +116,7 @@ mode=
 for argument; do
     case $argument in
     --help | -h) usage && exit ;;
-    --list | --build-only) mode=$argument ;;
+    --list | --build-only) mode=${mode:-$argument} ;;
     *)
         [[ $argument && ${control_of[$argument]:-} ]] ||
             die_usage "there is no mutation '$argument'; see tests/guards/mutations.txt"

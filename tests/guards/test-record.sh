@@ -121,6 +121,20 @@ case_unreadable() {
     reunite b
 }
 
+# Host c has mounted the volume by the cluster's setting, and then hears of its removal.
+case_removed_while_mounted() {
+    add_host c
+    truncate -s 256M kept.lun
+    expect 0 "" a volume create kept "$dir/kept.lun" --no-probe --watchdog off --profile fast
+    wait_until mountpoint c/vmfs/kept
+
+    check a host remove c --yes
+    wait_until has_alarm c host.removed
+    wait_until has_no_mounts c
+    stop_daemon c
+}
+has_no_mounts() { [[ -z $(mounts_below "$dir/$1") ]]; }
+
 # It leaves host b removed, and host a stopped.
 case_removed() {
     truncate -s 256M shared.lun
@@ -141,4 +155,4 @@ case_removed() {
 }
 
 run_cases read_before_pruning recorded_before_answer stored_before_recorded missed_key unsigned \
-    unreadable removed
+    unreadable removed_while_mounted removed

@@ -305,7 +305,7 @@ purge(struct request *request, struct entry *entry)
     struct vmfs_volume *vol = request->vol;
     struct walk checking = { check_file }, removing = { 0 };
     int err = walk_tree(&checking, entry->bin, entry->id, DT_DIR, 0);
-    if (!err && !entry->is_gone)
+    if (!err && !entry->is_gone && !MUTATE(RECLAIM_UNCLAIMED))
         err = claim(vmfs_mounted_of(vol), entry);
     if (!err)
         err = walk_tree(&removing, entry->bin, entry->id, DT_DIR, 0);
@@ -322,7 +322,7 @@ static bool
 give_way(struct entry *entry, void *arg)
 {
     struct request *request = arg;
-    if (!entry->is_kept && !entry->is_gone)
+    if (!entry->is_kept && !entry->is_gone && !MUTATE(RECLAIM_UNCLAIMED))
         return true;
     if (request->room == VMFS_ROOM_NONE && await_space(request->vol)) {
         request->room = VMFS_ROOM_FOUND;
