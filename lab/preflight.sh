@@ -74,7 +74,7 @@ check_cgroups() {
 
 # check_device NAME PATH MODULE
 check_device() {
-    [[ -c $2 ]] && { : <"$2"; } 2>/dev/null ||
+    { [[ -c $2 ]] && : <"$2"; } 2>/dev/null ||
         missing "$1 is not available: $2 cannot be opened." "Run: modprobe $3. $IN_CONTAINER"
 }
 
