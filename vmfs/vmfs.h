@@ -23,6 +23,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/queue.h>
+#include <sys/queue.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/types.h>
@@ -326,6 +327,8 @@ struct vmfs_io {
     bool is_counted;            /* in reads.h, on this side: */
     unsigned side;
     bool in_pair;               /* counted in the inode's 'pair_writes' */
+    bool is_listed;             /* among the gate's 'writes', by this entry: */
+    LIST_ENTRY(vmfs_io) in_gate;
     size_t flow_bytes;          /* flow.h; 0: it is not counted there */
     struct vmfs_io *next;       /* waits after it there */
     struct vmfs_first *first;   /* first.h; NULL: it is none */

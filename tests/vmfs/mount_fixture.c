@@ -15,6 +15,12 @@
 struct ram_lun *
 mount_lun(uint64_t size, bool volatile_cache)
 {
+    return mount_lun_with(size, volatile_cache, 512);
+}
+
+struct ram_lun *
+mount_lun_with(uint64_t size, bool volatile_cache, uint32_t block_bytes)
+{
     struct vmfs_mkfs_options options = { .label = "test", .zone = "red", .slots = 16, .lockop = LOCK_BY_CAW,
                                          .fence = LOCK_FENCE_PR };
     struct vmfs_mkfs_verdict verdict = { .probed = true, .caw = true, .pr_type = 7, .xcopy = true };
@@ -22,6 +28,7 @@ mount_lun(uint64_t size, bool volatile_cache)
     struct vmfs_super super;
     struct lun_queue *queue;
     char why[256] = "";
+    ram->lun.info.block_bytes = block_bytes;
     options.uuid[0] = 9;
     options.partial_cow = getenv("BOTELLA_TEST_PARTIAL_COW");
     assert_int_equal(vmfs_mkfs_plan(&options, &ram->lun.info, &verdict, &super, why, sizeof why), 0);

@@ -19,6 +19,8 @@ struct mount_host {
 
 /* Makes a LUN of 'size' bytes with an empty volume on it. */
 struct ram_lun *mount_lun(uint64_t size, bool volatile_cache);
+/* The same, with logical sectors of 'block_bytes' instead of 512. */
+struct ram_lun *mount_lun_with(uint64_t size, bool volatile_cache, uint32_t block_bytes);
 /* Checks it as fsck.botella does (no host has it mounted any more): fails the test if anything is wrong. */
 struct fsck_result mount_lun_check(struct ram_lun *ram);
 /* The same, and frees it. */

@@ -169,6 +169,33 @@ is_refused(void **state)
 }
 
 static void
+note_is_on(void *ret_on)
+{
+    *(bool *)ret_on = is_on();
+}
+
+/* The rest of the sector is read and written back, which would undo a write past us. */
+static void
+is_off_for_part_of_a_sector(void **state)
+{
+    struct world w;
+    bool was_on = true;
+    (void)state;
+    up(&w);
+    make_whole(w.disk);
+    assert_int_equal(vmfs_bypass_expect(w.disk, kernel.id), 0);
+    wait_on(true);
+
+    w.ram->direct = true;
+    ram_lun_call_in(w.ram, 1, note_is_on, &was_on);
+    assert_int_equal(vmfs_write(w.disk, 7, "x", 1), 1);
+    assert_false(was_on);
+
+    wait_on(true);
+    down(&w);
+}
+
+static void
 volatile_cache(void **state)
 {
     struct mount_host host;
@@ -448,6 +475,7 @@ main(void)
         cmocka_unit_test(is_refused),
         cmocka_unit_test(volatile_cache),
         cmocka_unit_test(goes_off),
+        cmocka_unit_test(is_off_for_part_of_a_sector),
         cmocka_unit_test(path_was_away),
         cmocka_unit_test(out_of_sight),
         cmocka_unit_test(flush_past_the_mount),

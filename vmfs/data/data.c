@@ -217,7 +217,7 @@ vmfs_data_answer(struct vmfs_io *io)
     if (io->write)
         note_written(inode, error != 0);
     io_release(io);
-    vmfs_gate_leave(&inode->gate);
+    vmfs_gate_leave_io(&inode->gate, io);
     int end = vmfs_lock_end(inode->vol, inode->lock, io->write ? VMFS_LOCK_WRITE : VMFS_LOCK_READ);
     if (!error)
         error = end;
@@ -415,6 +415,8 @@ map_write(struct vmfs_io *io)
     io_count(io);
     err = plan_write(io, &access.tree);
     vmfs_access_unmap(&access);
+    if (!err && !vmfs_gate_list_write(&io->inode->gate, io))
+        err = 1;                    /* as a first write, it waits for the patch's range */
     if (err)
         io_release(io);
     return err;
@@ -523,7 +525,7 @@ io_init(struct vmfs_io *io)
     io->wait = NULL;
     io->from = NULL;
     io->first = NULL;
-    io->is_counted = io->in_pair = false;
+    io->is_counted = io->in_pair = io->is_listed = false;
 }
 
 /* Inside the gate, the lock begun: plans 'io' with what is in memory.  0; 1: the map must change; or it needs more. */
@@ -560,7 +562,7 @@ vmfs_io_try(struct vmfs_io *io)
         !is_aligned(vol, io->offset, io->size) || vmfs_check(vol) || vmfs_lock_begin_held(vol, inode->lock, want))
         return false;
     int err = -EAGAIN;
-    if (vmfs_gate_try_enter(&inode->gate)) {
+    if (vmfs_gate_try_enter_io(&inode->gate, io)) {
         io_count(io);
         err = plan_cached(io);
         if (err == 0 && io->iov)
@@ -572,7 +574,7 @@ vmfs_io_try(struct vmfs_io *io)
         io_release(io);
         if (err == 1 && vmfs_first_begin(io, false))
             return true;
-        vmfs_gate_leave(&inode->gate);
+        vmfs_gate_leave_io(&inode->gate, io);
     }
     vmfs_lock_close(vol, inode->lock, want);
     return err == 1 && vmfs_first_follow(io);

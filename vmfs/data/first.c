@@ -3,8 +3,53 @@
 
 #include "lun/iov.h"
 #include "vmfs/data/flow.h"
+#include "vmfs/inode/bypass.h"
 
+#include <assert.h>
 #include <errno.h>
+
+/* --- keeping other writes out --------------------------------------------------------------------------------------------------- */
+
+static bool
+has_partial_block(const struct vmfs_io *io)
+{
+    return (io->offset | io->size) & (io->inode->vol->super.block_bytes - 1);
+}
+
+/* False if it would have to wait, and may not. */
+static bool
+lock_range(struct vmfs_first *first, bool wait)
+{
+    const struct vmfs_io *io = first->io;
+    struct vmfs_inode *inode = io->inode;
+    if (!wait) {
+        assert(!has_partial_block(io));
+        return vmfs_ranges_try_lock(&inode->ranges, &first->range, first->range.from, first->range.to);
+    }
+
+    assert(!io->is_listed);
+    vmfs_ranges_lock(&inode->ranges, &first->range, first->range.from, first->range.to);
+    if (!has_partial_block(io))
+        return true;
+
+    /* Also for a shared cluster: its snapshot may be deleted meanwhile, and then others write it in place. */
+    uint64_t block = inode->vol->super.block_bytes;
+    first->patch.from = ROUND_DOWN(io->offset, block);
+    first->patch.to = ROUND_UP(io->offset + io->size, block);
+    vmfs_bypass_off(inode);
+    vmfs_gate_begin_patch(&inode->gate, &first->patch);
+    return true;
+}
+
+/* Returns the writes that have followed it. */
+static struct vmfs_io *
+unlock_range(struct vmfs_first *first)
+{
+    struct vmfs_inode *inode = first->io->inode;
+    if (has_partial_block(first->io))
+        vmfs_gate_end_patch(&inode->gate, &first->patch);
+    return vmfs_ranges_unlock(&inode->ranges, &first->range);
+}
 
 /* --- moving the data ------------------------------------------------------------------------------------------------------------ */
 
@@ -33,7 +78,7 @@ first_finish(struct vmfs_first *first, int error)
 {
     struct vmfs_io *io = first->io;
     struct vmfs_firsts *firsts = io->inode->vol->firsts;
-    struct vmfs_io *followers = vmfs_ranges_unlock(&io->inode->ranges, &first->range);
+    struct vmfs_io *followers = unlock_range(first);
     if (error && first->is_log && !first->lost && first->runs[first->count - 1].pad)
         error = FIRST_AGAIN;            /* without what it wanted to fill ahead, which may be what has failed */
     first_free(first);
@@ -41,7 +86,7 @@ first_finish(struct vmfs_first *first, int error)
     io->length = io->size;
     if (error == FIRST_AGAIN && !io->wait) {
         io->inode->unflushed.written = true;
-        vmfs_gate_leave(&io->inode->gate);
+        vmfs_gate_leave_io(&io->inode->gate, io);
         vmfs_lock_close(firsts->vol, io->inode->lock, VMFS_LOCK_WRITE);
         io->next = followers;
         followers = io;
@@ -189,7 +234,7 @@ withdraw(struct vmfs_first *first)
 {
     struct vmfs_inode *inode = first->io->inode;
     struct vmfs_firsts *firsts = inode->vol->firsts;
-    struct vmfs_io *followers = vmfs_ranges_unlock(&inode->ranges, &first->range);
+    struct vmfs_io *followers = unlock_range(first);
     first_free(first);
     go_on(firsts, followers);
     leave(firsts);
@@ -211,9 +256,7 @@ first_start(struct vmfs_first *first, bool wait)
     struct vmfs_inode *inode = io->inode;
     struct vmfs_firsts *firsts = inode->vol->firsts;
     first_find_stream(first);
-    if (wait) {
-        vmfs_ranges_lock(&inode->ranges, &first->range, first->range.from, first->range.to);
-    } else if (!vmfs_ranges_try_lock(&inode->ranges, &first->range, first->range.from, first->range.to)) {
+    if (!lock_range(first, wait)) {
         free(first);
         return -EAGAIN;
     }
@@ -235,7 +278,7 @@ first_start(struct vmfs_first *first, bool wait)
 bool
 vmfs_first_begin(struct vmfs_io *io, bool wait)
 {
-    if ((io->flags & VMFS_IO_APPEND) || (io->offset | io->size) % io->inode->vol->super.block_bytes)
+    if ((io->flags & VMFS_IO_APPEND) || has_partial_block(io))
         return false;
     struct vmfs_first *first = first_new(io);
     return first && first_start(first, wait) == 0;

@@ -4,7 +4,7 @@
  * whatever else it copies.  Each unit comes from the old cluster, from its base, or is zero.
  *
  * A unit that is written already is padded only to whole blocks, as others may be writing the rest
- * of it in place without holding a range.
+ * of it in place without holding a range.  A patch keeps them out of those blocks (inode/gate.h).
  */
 #include "vmfs/data/first_private.h"
 

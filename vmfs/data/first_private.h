@@ -49,6 +49,7 @@ struct vmfs_first {
     struct vmfs_io *io;
     struct vmfs_first *next;
     struct vmfs_range range;
+    struct vmfs_patch patch;            /* held with the range, if it writes part of a block */
     unsigned flags;                     /* VMFS_FIRST_* */
     struct vmfs_goal goal;              /* what is the same for all runs */
     enum vmfs_use use;

@@ -13,12 +13,15 @@ vmfs_gate_init(struct vmfs_gate *gate)
     pthread_cond_init(&gate->changed, NULL);
     gate->inside = 0;
     gate->closed = 0;
+    LIST_INIT(&gate->writes);
+    LIST_INIT(&gate->patches);
 }
 
 void
 vmfs_gate_destroy(struct vmfs_gate *gate)
 {
     assert(gate->inside == 0 && gate->closed == 0);
+    assert(LIST_EMPTY(&gate->writes) && LIST_EMPTY(&gate->patches));
     pthread_cond_destroy(&gate->changed);
     pthread_mutex_destroy(&gate->mutex);
 }
@@ -40,6 +43,47 @@ vmfs_gate_try_enter(struct vmfs_gate *gate)
     return !gate->closed;
 }
 
+static bool
+overlaps(const struct vmfs_patch *patch, const struct vmfs_io *io)
+{
+    return io->offset < patch->to && patch->from < io->offset + io->size;
+}
+
+/* Under the mutex. */
+static inline bool
+list_write(struct vmfs_gate *gate, struct vmfs_io *io)
+{
+    const struct vmfs_patch *patch;
+    LIST_FOREACH(patch, &gate->patches, in_gate)
+        if (overlaps(patch, io))
+            return false;
+
+    LIST_INSERT_HEAD(&gate->writes, io, in_gate);
+    io->is_listed = true;
+    return true;
+}
+
+bool
+vmfs_gate_try_enter_io(struct vmfs_gate *gate, struct vmfs_io *io)
+{
+    SCOPED_LOCK(&gate->mutex);
+    if (gate->closed)
+        return false;
+    if (io->write && !list_write(gate, io))
+        return false;
+
+    gate->inside++;
+    return true;
+}
+
+bool
+vmfs_gate_list_write(struct vmfs_gate *gate, struct vmfs_io *io)
+{
+    SCOPED_LOCK(&gate->mutex);
+    assert(gate->inside > 0 && !io->is_listed);
+    return list_write(gate, io);
+}
+
 bool
 vmfs_gate_is_used(struct vmfs_gate *gate)
 {
@@ -47,12 +91,33 @@ vmfs_gate_is_used(struct vmfs_gate *gate)
     return gate->inside > 0;
 }
 
+/* Under the mutex. */
+static inline void
+leave(struct vmfs_gate *gate)
+{
+    assert(gate->inside > 0);
+    if (--gate->inside == 0 && gate->closed)
+        pthread_cond_broadcast(&gate->changed);
+}
+
 void
 vmfs_gate_leave(struct vmfs_gate *gate)
 {
     SCOPED_LOCK(&gate->mutex);
-    assert(gate->inside > 0);
-    if (--gate->inside == 0 && gate->closed)
+    leave(gate);
+}
+
+void
+vmfs_gate_leave_io(struct vmfs_gate *gate, struct vmfs_io *io)
+{
+    SCOPED_LOCK(&gate->mutex);
+    leave(gate);
+    if (!io->is_listed)
+        return;
+
+    LIST_REMOVE(io, in_gate);
+    io->is_listed = false;
+    if (!LIST_EMPTY(&gate->patches))
         pthread_cond_broadcast(&gate->changed);
 }
 
@@ -74,6 +139,34 @@ vmfs_gate_open(struct vmfs_gate *gate)
     assert(gate->closed == 1 && gate->inside == 0);
     gate->closed = 0;
     pthread_cond_broadcast(&gate->changed);
+}
+
+/* Under the mutex. */
+static bool
+is_being_written(const struct vmfs_gate *gate, const struct vmfs_patch *patch)
+{
+    const struct vmfs_io *io;
+    LIST_FOREACH(io, &gate->writes, in_gate)
+        if (overlaps(patch, io))
+            return true;
+    return false;
+}
+
+void
+vmfs_gate_begin_patch(struct vmfs_gate *gate, struct vmfs_patch *patch)
+{
+    assert(patch->from < patch->to);
+    SCOPED_LOCK(&gate->mutex);
+    LIST_INSERT_HEAD(&gate->patches, patch, in_gate);
+    while (is_being_written(gate, patch))
+        pthread_cond_wait(&gate->changed, &gate->mutex);
+}
+
+void
+vmfs_gate_end_patch(struct vmfs_gate *gate, struct vmfs_patch *patch)
+{
+    SCOPED_LOCK(&gate->mutex);
+    LIST_REMOVE(patch, in_gate);
 }
 
 void
