@@ -14,7 +14,7 @@ from pathlib import Path
 from random import Random
 from typing import Any, Callable
 
-from reference import MIB, Failure
+from reference import MIB, SECTOR, Failure
 
 HOSTS = ("h1", "h2", "h3")
 SMALL, SPARE = "fast", "slow"  # the second one takes moves and restores, and never fills up
@@ -37,12 +37,15 @@ def retry(action: Callable[[], Any], seconds: float = 90) -> Any:
 
 
 class Cluster:
-    def __init__(self, build: Path, array: str, directory: Path, totals: Counter) -> None:
+    def __init__(self, build: Path, array: str, block: int, directory: Path,
+                 totals: Counter) -> None:
+        self.blocks = {SMALL: block, SPARE: SECTOR}  # the LUNs' logical sectors, in bytes
         self.build, self.directory, self.totals = build, directory, totals
         self.media, self.luns = directory / "media", directory / "luns"
         self.environment = dict(os.environ, LAB_DIR=str(STATE), LAB_DATA=str(DATA),
                                 LAB_BUILD=str(build), TORTURE_LUNS=str(self.luns),
-                                TORTURE_ARRAY=array, PATH=f"{STATE}/bin:{os.environ['PATH']}")
+                                TORTURE_ARRAY=array, TORTURE_BLOCK=str(block),
+                                PATH=f"{STATE}/bin:{os.environ['PATH']}")
         self.journal = (directory / "steps.log").open("w", buffering=1)
         self.array: subprocess.Popen | None = None
         self.alive = list(HOSTS)

@@ -8,26 +8,46 @@ import os
 import select
 import socket
 import struct
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack
 from pathlib import Path
 
-from reference import MIB, SECTOR, Failure
+from reference import MIB, SECTOR, Failure, Write
 
 LIBC = ctypes.CDLL(None, use_errno=True)
 PUNCH_HOLE = 3
 TIMEOUT_S = 120
+DEPTH = 4  # requests in flight
 
 
 class MountDisk:
-    def __init__(self, stack: ExitStack, path: Path) -> None:
+    def __init__(self, stack: ExitStack, path: Path, block: int) -> None:
+        self.block = block
         self.fd = os.open(path, os.O_RDWR | os.O_DIRECT)
         stack.callback(os.close, self.fd)
+        self.unaligned_fd = os.open(path, os.O_RDWR)  # O_DIRECT takes only whole blocks of the LUN
+        stack.callback(os.close, self.unaligned_fd)
+        self.threads = stack.enter_context(ThreadPoolExecutor(DEPTH))
+
+    def change(self, writes: list[Write]) -> None:
+        """Has all of them in flight at once."""
+        futures = [self.threads.submit(self.change_one, write) for write in writes]
+        wait(futures)
+        for future in futures:
+            future.result()
+
+    def change_one(self, write: Write) -> None:
+        if write.discards:
+            self.discard(write.offset, len(write.data))
+        else:
+            self.write(write.offset, write.data)
 
     def write(self, offset: int, data: bytes) -> None:
+        fd = self.unaligned_fd if (offset | len(data)) % self.block else self.fd
         aligned, done = memoryview(mmap.mmap(-1, len(data))), 0
         aligned[:] = data
         while done < len(data):
-            done += os.pwrite(self.fd, aligned[done:], offset + done)
+            done += os.pwrite(fd, aligned[done:], offset + done)
 
     def discard(self, offset: int, length: int) -> None:
         if LIBC.fallocate(self.fd, PUNCH_HOLE, ctypes.c_int64(offset), ctypes.c_int64(length)):
@@ -42,9 +62,9 @@ class VhostError(OSError):
 
 
 class VhostDisk:
-    """One request at a time.  Guest and front end both see the memory at address BASE."""
-    BASE, RING, AVAIL, USED, HEADER, STATUS, DATA = MIB, 4, 256, 512, 1024, 2048, 4096
-    SIZE = DATA + 4 * MIB
+    """Guest and front end both see the memory at address BASE."""
+    BASE, RING, AVAIL, USED, HEADER, STATUS, DATA = MIB, 16, 256, 512, 1024, 2048, 4096
+    SIZE = DATA + DEPTH * MIB
     FEATURES = 1 << 32 | 1 << 30 | 1 << 14 | 1 << 13 | 1 << 9  # with zeroing, discard and flush
 
     def __init__(self, stack: ExitStack, path: Path) -> None:
@@ -70,14 +90,23 @@ class VhostDisk:
         message = struct.pack(f"<III{len(words)}Q", call, 1, 8 * len(words), *words)
         socket.send_fds(self.socket, [message], fds)
 
-    def request(self, kind: int, offset: int, data: bytes) -> None:
-        struct.pack_into("<QQ", self.memory, self.HEADER, kind, offset // SECTOR)
-        self.memory[self.DATA:self.DATA + len(data)] = data
-        self.memory[self.STATUS] = 0xff
-        parts = (self.HEADER, 16, 1), (self.DATA, len(data), 1), (self.STATUS, 1, 2)
-        for n, (at, length, flags) in enumerate(part for part in parts if part[1]):
+    def prepare(self, slot: int, kind: int, offset: int, data: bytes) -> None:
+        """Puts a request into the ring.  Each slot has its own buffers and three descriptors."""
+        header, status, buffer = self.HEADER + 16 * slot, self.STATUS + slot, self.DATA + MIB * slot
+        assert slot < DEPTH and len(data) <= MIB
+        struct.pack_into("<QQ", self.memory, header, kind, offset // SECTOR)
+        self.memory[buffer:buffer + len(data)] = data
+        self.memory[status] = 0xff
+
+        head = 3 * slot
+        parts = (header, 16, 1), (buffer, len(data), 1), (status, 1, 2)
+        for n, (at, length, flags) in enumerate((part for part in parts if part[1]), head):
             struct.pack_into("<QIHH", self.memory, 16 * n, self.BASE + at, length, flags, n + 1)
+        struct.pack_into("<H", self.memory, self.AVAIL + 4 + 2 * (self.count % self.RING), head)
         self.count += 1
+
+    def run(self, slots: int) -> None:
+        """Submits the prepared requests, and waits for all of them."""
         self.memory[self.AVAIL + 2] = self.count  # one byte, so that the store is atomic
         os.eventfd_write(self.kick, 1)
         while self.memory[self.USED + 2] != self.count:
@@ -87,15 +116,20 @@ class VhostDisk:
             if self.call not in ready:
                 raise OSError(errno.ECONNRESET, "the vhost-user connection was closed")
             os.eventfd_read(self.call)
-        if self.memory[self.STATUS]:
-            raise VhostError(errno.EIO, f"vhost-user request {kind} failed")
+        if any(self.memory[self.STATUS:self.STATUS + slots]):
+            raise VhostError(errno.EIO, "a vhost-user request failed")
 
-    def write(self, offset: int, data: bytes) -> None:
-        self.request(1, offset, data)
-
-    def discard(self, offset: int, length: int) -> None:
-        """WRITE ZEROES with the unmap flag, after which the content is defined."""
-        self.request(13, 0, struct.pack("<QII", offset // SECTOR, length // SECTOR, 1))
+    def change(self, writes: list[Write]) -> None:
+        """Has all of them in flight at once."""
+        for slot, write in enumerate(writes):
+            if write.discards:
+                # WRITE ZEROES with the unmap flag, after which the content is defined.
+                sectors = struct.pack("<QII", write.offset // SECTOR, len(write.data) // SECTOR, 1)
+                self.prepare(slot, 13, 0, sectors)
+            else:
+                self.prepare(slot, 1, write.offset, write.data)
+        self.run(len(writes))
 
     def flush(self) -> None:
-        self.request(4, 0, b"")
+        self.prepare(0, 4, 0, b"")
+        self.run(1)

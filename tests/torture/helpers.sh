@@ -6,7 +6,16 @@
 
 declare -A units=([fast]=0 [slow]=1)
 is_on_lio() { [[ $TORTURE_ARRAY == lio ]]; }
-lun() { if is_on_lio; then array_source "${units[$1]}"; else echo "$TORTURE_LUNS/$1"; fi; }
+
+lun() {
+    if is_on_lio; then
+        array_source "${units[$1]}"
+    elif [[ $1 == fast ]]; then
+        echo "$TORTURE_LUNS/$1?block=$TORTURE_BLOCK"
+    else
+        echo "$TORTURE_LUNS/$1"
+    fi
+}
 
 # LIO serves the same files, and passes flushes on to them.
 power_cycle_array() {

@@ -14,7 +14,7 @@ from collections import Counter
 from pathlib import Path
 
 from cluster import Cluster
-from reference import Failure
+from reference import SECTOR, Failure
 from rounds import Rounds
 
 ROUNDS = 14
@@ -51,10 +51,11 @@ def say(text: str) -> None:
 
 def run_seed(options: argparse.Namespace, seed: int, deadline: float, totals: Counter) -> bool:
     directory = Path(tempfile.mkdtemp(prefix=f"botella-torture-{seed}."))
-    cluster = Cluster(options.build.resolve(), options.array, directory, totals)
+    block = 4096 if seed % 2 and options.array == "file" else SECTOR
+    cluster = Cluster(options.build.resolve(), options.array, block, directory, totals)
     dice, number = random.Random(seed), 0
     cluster.helper("lab_in_use")
-    say(f"seed {seed}: starting the lab")
+    say(f"seed {seed}: starting the lab, with sectors of {block} bytes")
     try:
         cluster.up(dice)
         rounds = Rounds(cluster, dice)

@@ -32,6 +32,8 @@ class Write:
     data: bytes
     crashes: int | None = None  # once it is acknowledged: Cluster.crashes when it began
     flushed: bool = False
+    discards: bool = False
+    concurrent: bool = False  # it was in flight with the previous one, so either may be the last
 
     def is_certain(self, crashes: int) -> bool:
         return self.flushed or self.crashes == crashes and crashes % 2 == 0
@@ -50,12 +52,13 @@ class Image:
             for n, write in enumerate(self.writes)])
 
     def allowed(self, at: int, crashes: int) -> list[bytes]:
-        versions = []
+        versions, settled = [], False
         for write in reversed(self.writes):
             if write.offset <= at < write.offset + len(write.data):
                 versions.append(write.data[at - write.offset:at - write.offset + SECTOR])
-                if write.is_certain(crashes):
-                    return versions
+                settled = settled or write.is_certain(crashes)
+            if settled and not write.concurrent:
+                return versions
         return versions + [self.base[at:at + SECTOR]]
 
     def difference(self, found: bytes, crashes: int) -> str | None:

@@ -12,7 +12,7 @@ from random import Random
 from typing import Any, Callable
 
 from cluster import SMALL, SPARE, TARGET, Cluster
-from disks import MountDisk, VhostDisk, VhostError
+from disks import DEPTH, MountDisk, VhostDisk, VhostError
 from reference import MIB, SECTOR, Failure, Image, Write, pattern
 
 GUESTS, SNAPSHOTS, POINTS = 3, 4, 2
@@ -93,7 +93,8 @@ class Worker:
 
     def open_disk(self, stack: ExitStack, guest: Guest, host: str) -> MountDisk | VhostDisk:
         if self.dice.random() < 0.5:
-            return MountDisk(stack, guest.path(self.cluster, host))
+            block = self.cluster.blocks[guest.volume]
+            return MountDisk(stack, guest.path(self.cluster, host), block)
         socket = f"/run/botella/torture-{guest.name}.sock"
         stack.callback(self.cluster.call, host, guest.volume, "disk.end", socket=socket)
         self.cluster.call(host, guest.volume, "disk.serve", guest=f"torture-{guest.name}", user=0,
@@ -101,26 +102,52 @@ class Worker:
                           tell_errors=True)
         return VhostDisk(stack, self.cluster.path(host, socket))
 
-    def change(self, guest: Guest, disk: MountDisk | VhostDisk, host: str) -> Write:
-        dice, size, crashes = self.dice, len(guest.image.base), self.cluster.crashes
+    def place(self, guest: Guest) -> tuple[int, int]:
+        """The offset and length of a request."""
+        dice, size = self.dice, len(guest.image.base)
         unit = dice.choice((SECTOR, 4096, 4096, 4096, 65536))
         length = unit * dice.choice((1, 1, 1, 2, 3, 9, 16))
         offset = dice.randrange(0, dice.choice((size, size, 2 * MIB)) - length + 1, unit)
         last = guest.image.writes[-1] if guest.image.writes else Write(0, b"")
         # Also as in a partition at sector 63, or appended as to a log.
         offset = dice.choice((offset, offset, offset + 63 * SECTOR, last.offset + len(last.data)))
-        offset = min(offset, size - length)
-        tag = next(serial) if dice.random() < 0.85 else 0
-        write = Write(offset, pattern(tag, offset, length) if tag else bytes(length))
-        self.cluster.log(f"{host}: {guest.name}: write {tag} at {offset}+{length}, "
-                         f"{type(disk).__name__}")
-        guest.image.writes.append(write)
-        if tag:
-            disk.write(offset, write.data)
-        else:
-            disk.discard(offset, length)
-        write.crashes = crashes
-        return write
+        return min(offset, size - length), length
+
+    def overlapping_places(self, guest: Guest) -> list[tuple[int, int]]:
+        """Whole blocks of 4 KiB, and a few sectors that begin inside them, in a random order."""
+        dice, size = self.dice, len(guest.image.base)
+        length = 4096 * dice.choice((1, 1, 2, 16))
+        # Where the disk was just written, the blocks are overwritten in place.
+        near = guest.image.writes[-1].offset if guest.image.writes else 0
+        offset = min(near - near % 4096, size - length)
+
+        places = [(offset, length)]
+        for _ in range(dice.randrange(1, DEPTH)):
+            at = dice.randrange(offset, offset + length, SECTOR)
+            places.append((at, min(SECTOR * dice.choice((1, 1, 3, 8)), size - at)))
+        dice.shuffle(places)
+        return places
+
+    def change(self, guest: Guest, disk: MountDisk | VhostDisk, host: str) -> list[Write]:
+        crashes, overlaps = self.cluster.crashes, self.dice.random() < 0.3
+        writes: list[Write] = []
+        for offset, length in self.overlapping_places(guest) if overlaps else [self.place(guest)]:
+            tag = next(serial) if self.dice.random() < 0.85 else 0
+            data = pattern(tag, offset, length) if tag else bytes(length)
+            self.cluster.log(f"{host}: {guest.name}: write {tag} at {offset}+{length}, "
+                             f"{type(disk).__name__}{', with the previous one' if writes else ''}")
+            writes.append(Write(offset, data, discards=not tag, concurrent=bool(writes)))
+
+        guest.image.writes += writes
+        disk.change(writes)
+        for write in writes:
+            write.crashes = crashes
+
+        self.cluster.totals[f"requests to a {type(disk).__name__}"] += len(writes)
+        if overlaps:
+            block = self.cluster.blocks[guest.volume]
+            self.cluster.totals[f"overlapping requests on sectors of {block} bytes"] += len(writes)
+        return writes
 
     def write(self, guest: Guest) -> None:
         host, unflushed = guest.host or self.host(), []
@@ -128,12 +155,11 @@ class Worker:
             disk = self.open_disk(stack, guest, host)
             for _ in range(self.dice.randint(1, 40)):
                 try:
-                    unflushed.append(self.change(guest, disk, host))
+                    unflushed += self.change(guest, disk, host)
                 except VhostError as error:
                     if guest.volume == SMALL:  # only the mount would tell the cause
                         error.errno = errno.ENOSPC
                     raise
-                self.cluster.totals[f"requests to a {type(disk).__name__}"] += 1
                 if self.dice.random() < 0.15:
                     disk.flush()
                     self.cluster.log(f"{host}: {guest.name}: flushed")
