@@ -67,6 +67,14 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/fsck/repair_space.c \
 	vmfs/fsck/repair_split.c \
 	vmfs/fsck/repair_safe.c vmfs/fsck/repair_safe.h \
+	vmfs/fsck/salvage.h \
+	vmfs/fsck/salvage_hold.c \
+	vmfs/fsck/salvage_inode.c \
+	vmfs/fsck/salvage_origin.c \
+	vmfs/fsck/salvage_places.c \
+	vmfs/fsck/salvage_report.c \
+	vmfs/fsck/salvage_survey.c \
+	vmfs/fsck/salvage_tree.c \
 	vmfs/fsck/scrub.c vmfs/fsck/scrub.h \
 	vmfs/fsck/scrub_group.c \
 	vmfs/fsck/scrub_judge.c \
@@ -178,7 +186,7 @@ mkfs_botella_SOURCES = vmfs/volume/mkfs_main.c
 mkfs_botella_LDADD = $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(BASE_LIBS) $(BLKID_LIBS)
 sbin_PROGRAMS += fsck.botella
 fsck_botella_SOURCES = vmfs/fsck/fsck_main.c vmfs/fsck/fsck_recover.c vmfs/fsck/fsck_recover.h
-fsck_botella_LDADD = $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(BASE_LIBS)
+fsck_botella_LDADD = $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(BASE_LIBS) $(BLKID_LIBS)
 sbin_PROGRAMS += mount.botella
 mount_botella_SOURCES = \
 	vmfs/mount/ctl.c vmfs/mount/ctl.h \

@@ -12,6 +12,7 @@
 #include "lock/slot.h"
 #include "tests/vmfs/repair_fixture.h"
 #include "vmfs/fsck/fsck_recover.h"
+#include "vmfs/format/geometry.h"
 #include "vmfs/format/super.h"
 
 #include <endian.h>
@@ -508,7 +509,7 @@ test_a_snapshot_is_not_lost_silently(void **state)
 
 #define SNAPSHOTS 60u           /* three blocks */
 
-/* Of many snapshots only those go that the damaged block of the table held. */
+/* Of many snapshots only those lose their names that the damaged block of the table held. */
 static void
 test_snapshots_in_other_blocks_stay(void **state)
 {
@@ -537,13 +538,24 @@ test_snapshots_in_other_blocks_stay(void **state)
     memset(table, 0, sizeof *table);
     assert_true(repair(ram, &report, true).losses > 0);
     assert_int_equal(findings(ram), 0);
-    assert_int_equal(le32toh(ram_inode(ram, number)->snapshot_count), SNAPSHOTS - held);
+    assert_int_equal(le32toh(ram_inode(ram, number)->snapshot_count), SNAPSHOTS);
+    mount_up(&host, ram, 0);
+    inode = mount_walk(&host, "file");
+    for (unsigned i = 0; i < SNAPSHOTS; i++) {
+        struct vmfs_snapshot_info info;
+        snprintf(name, sizeof name, i < held ? "salvaged-%u" : "snapshot %u", i + (i < held));
+        assert_int_equal(vmfs_snapshot_find(inode, name, 0, &info), 0);
+        assert_int_equal(info.epoch, i + 1);
+    }
+    vmfs_inode_put(inode);
+    mount_down(&host);
+    fake_lockspace_detach(&ram->lun);
     ram_lun_free(ram);
 }
 
-/* A file that is only there for its clone, which is lost: it goes, too. */
+/* A file that is only there for its clone, which is lost: it has the clone's data, and stays until it is deleted. */
 static void
-test_what_only_a_lost_clone_needed_is_freed(void **state)
+test_what_only_a_lost_clone_needed_is_kept(void **state)
 {
     struct report report = { .tell = getenv("VERBOSE") != NULL };
     struct ram_lun *ram;
@@ -560,10 +572,88 @@ test_what_only_a_lost_clone_needed_is_freed(void **state)
     assert_true(repair(ram, &report, true).done);
     assert_int_equal(findings(ram), 0);
     free(list_volume(ram));
+    assert_int_not_equal(ram_inode(ram, origin)->mode, 0);
+    mount_up(&host, ram, 0);
+    struct vmfs_inode *found = mount_walk(&host, "lost+found");
+    char name[32];
+    snprintf(name, sizeof name, "%lu", (unsigned long)origin);
+    assert_int_equal(vmfs_unlink(found, name), 0);
+    vmfs_inode_put(found);
+    mount_down(&host);
+    fake_lockspace_detach(&ram->lun);
     assert_int_equal(findings(ram), 0);
     assert_int_equal(ram_inode(ram, origin)->mode, 0);
     free(before);
     ram_lun_free(ram);
+}
+
+/* Writes 'byte' to each of the first 'end' clusters. */
+static void
+write_clusters(struct vmfs_inode *inode, int byte, uint64_t end)
+{
+    uint8_t data[4096] __attribute__((aligned(4096)));
+    memset(data, byte, sizeof data);
+    for (uint64_t n = 0; n < end; n++)
+        assert_int_equal(vmfs_write(inode, n * 65536, data, sizeof data), sizeof data);
+}
+
+/* Leaves what an earlier file in inode 'number' would: a younger leaf at 'logical' in a chunk, whose header and group head are lost. */
+static void
+plant_stale_leaf(struct ram_lun *ram, uint64_t number, uint64_t group, uint64_t logical)
+{
+    struct vmfs_super super;
+    vmfs_super_decode(ram->image + VMFS_SUPER0_OFFSET, &super);
+    uint64_t chunk = vmfs_group_first_cluster(&super, group) + 1, block = vmfs_chunk_item_block(&super, chunk, VMFS_CHUNK_NODES, 3);
+    struct vmfs_disk_node *leaf = (struct vmfs_disk_node *)ram_block(ram, block);
+    memset(ram_block(ram, vmfs_group_block(&super, group, 0)), 0, 2 * 65536);
+    memset(ram->image + (chunk + 1) * 65536, 'o', 65536);
+
+    vmfs_block_init(&super, leaf, block, VMFS_BLOCK_EXTENTS, number);
+    leaf->header.birth = htole32(5);
+    leaf->count = htole16(1);
+    *(struct vmfs_disk_extent *)leaf->body = (struct vmfs_disk_extent){ .logical = htole64(logical), .physical = htole64(chunk + 1),
+                                                                        .length = htole32(1), .birth = htole32(5), .mask = htole64(1) };
+    vmfs_block_seal(leaf);
+}
+
+static void
+lose_reused_inode(uint64_t extents)
+{
+    struct ram_lun *ram = mount_lun(SAMPLES_LUN_BYTES, false);
+    struct mount_host host;
+    ram->direct = true;
+    mount_up(&host, ram, 0);
+    struct vmfs_inode *inode = mount_make(host.root, "file", S_IFREG | 0600);
+    uint64_t number = vmfs_inode_number(inode);
+    write_clusters(inode, 'n', extents);
+    assert_int_equal(vmfs_setattr(inode, &(struct vmfs_setattr){ .set = VMFS_SET_SIZE, .size = extents * 65536 }), 0);
+    vmfs_inode_put(inode);
+    mount_down(&host);
+    fake_lockspace_detach(&ram->lun);
+    struct listing *before = list_volume(ram);
+
+    plant_stale_leaf(ram, number, 10, 2);
+    plant_stale_leaf(ram, number, 11, 500);
+    memset(ram_inode(ram, number), 0, 512);
+    assert_true(repair(ram, &(struct report){ .tell = getenv("VERBOSE") != NULL }, true).done);
+    assert_int_equal(findings(ram), 0);
+
+    struct listing *after = list_volume(ram);
+    const struct file *file = find_file(after, "/file", 0);
+    assert_int_equal(file != NULL, extents > VMFS_INLINE_EXTENTS_MAX);
+    assert_true(!file || file->sum == find_file(before, "/file", 0)->sum);
+    free(before);
+    free(after);
+    ram_lun_free(ram);
+}
+
+/* Nothing contradicts the leaves of a deleted file if their bitmap is lost.  They get neither the data nor the name of the next one. */
+static void
+test_a_reused_inode_gets_no_stale_leaves(void **state)
+{
+    (void)state;
+    lose_reused_inode(10);
+    lose_reused_inode(200);
 }
 
 /* Whatever single field is wrong, under a right checksum: there is a plan after which nothing is found any more. */
@@ -620,7 +710,8 @@ main(void)
         cmocka_unit_test(test_snapshots_in_other_blocks_stay),
         cmocka_unit_test(test_a_name_does_not_lead_to_another_file),
         cmocka_unit_test(test_a_snapshot_is_not_lost_silently),
-        cmocka_unit_test(test_what_only_a_lost_clone_needed_is_freed),
+        cmocka_unit_test(test_what_only_a_lost_clone_needed_is_kept),
+        cmocka_unit_test(test_a_reused_inode_gets_no_stale_leaves),
         cmocka_unit_test(test_any_field_can_be_mended),
     };
     cmocka_set_test_filter(getenv("VMFS_TEST_FILTER"));

@@ -160,6 +160,36 @@ fsck_inode_find(const struct fsck *fsck, uint64_t number)
     return bsearch(&key, fsck->inodes.items, fsck->inodes.count, sizeof key, by_number);
 }
 
+static int
+by_epoch(const void *a, const void *b)
+{
+    const struct fsck_clone *x = a, *y = b;
+    return (x->epoch > y->epoch) - (x->epoch < y->epoch);
+}
+
+void
+fsck_origins_first(struct fsck *fsck, void (*each)(void *arg, struct fsck_inode *inode), void *arg)
+{
+    struct fsck_inode *inodes = fsck->inodes.items;
+    for (size_t i = 0; i < fsck->inodes.count && !fsck->error; i++)
+        if (!inodes[i].origin)
+            each(arg, &inodes[i]);
+
+    size_t count = fsck->clones.count;
+    if (!count)
+        return;
+    CLEANUP_FREE struct fsck_clone *clones = calloc(count, sizeof *clones);
+    if (!clones) {
+        fsck->error = -ENOMEM;
+        return;
+    }
+
+    memcpy(clones, fsck->clones.items, count * sizeof *clones);
+    qsort(clones, count, sizeof *clones, by_epoch);
+    for (size_t i = 0; i < count && !fsck->error; i++)
+        each(arg, clones[i].inode);
+}
+
 void
 fsck_claim(struct fsck *fsck, const struct fsck_claim *claim)
 {
@@ -209,9 +239,27 @@ make_room(struct fsck_blocks *blocks)
 }
 
 bool
+fsck_blocks_has(const struct fsck_blocks *blocks, uint64_t block)
+{
+    return blocks->count && blocks->table[place_in(blocks, block)];
+}
+
+void
+fsck_blocks_clear(struct fsck_blocks *blocks)
+{
+    free(blocks->table);
+    *blocks = (struct fsck_blocks){ 0 };
+}
+
+bool
 fsck_is_new(struct fsck *fsck, uint64_t block)
 {
-    struct fsck_blocks *blocks = &fsck->walked;
+    return fsck_blocks_add(fsck, &fsck->walked, block);
+}
+
+bool
+fsck_blocks_add(struct fsck *fsck, struct fsck_blocks *blocks, uint64_t block)
+{
     if (2 * blocks->count >= blocks->room && make_room(blocks)) {
         fsck->error = -ENOMEM;
         return false;
@@ -408,7 +456,9 @@ replay_journals(struct fsck *fsck)
         if (!vmfs_replay_whole(fsck->queue, &fsck->super, i, &info, &whole) && !whole)
             fsck_tell(fsck, FSCK_ERROR, "journal-damaged", state->journal_offset >> VMFS_BLOCK_SHIFT, 0,
                       "journal of slot %u (host %s) is damaged in the middle: later changes are lost", i, state->host_name);
-        int error = vmfs_replay_trusting(fsck->queue, &fsck->super, i, &info, VMFS_TRUST_END, &report, why, sizeof why);
+        /* A repair replays only journals that have lost their STATE, and the same damage may have hit their locks. */
+        unsigned trust = VMFS_TRUST_END | (fsck->repairing ? VMFS_TRUST_LOCKS : 0);
+        int error = vmfs_replay_trusting(fsck->queue, &fsck->super, i, &info, trust, &report, why, sizeof why);
         if (error) {
             tell_journal(fsck, state, error, why);
             continue;
@@ -437,6 +487,7 @@ fsck_release(struct fsck *fsck)
     free(fsck->bitmaps);
     free(fsck->chunkmaps);
     free(fsck->inodes.items);
+    free(fsck->inode_chunks.items);
     free(fsck->clones.items);
     free(fsck->epochs.items);
     free(fsck->nodes.items);

@@ -98,7 +98,7 @@ note_broken(struct walk *walk, uint64_t block, uint64_t parent, unsigned level, 
     struct fsck_broken *broken = fsck_array_add(walk->fsck, &walk->fsck->broken, sizeof *broken);
     if (broken)
         *broken = (struct fsck_broken){ .block = block, .parent = parent, .inode = walk->inode->number, .low = low, .high = high,
-                                        .birth = birth, .epoch_max = walk->epoch_max, .level = (uint8_t)level };
+                                        .birth = birth, .epoch_max = walk->epoch_max, .level = (uint8_t)level, .head = walk->head };
 }
 
 /* False after telling what is wrong with it. */
@@ -681,6 +681,15 @@ read_again(struct fsck *fsck, const struct fsck_inode *inode, struct vmfs_disk_i
            fsck_block(fsck, inode->number + 1, VMFS_BLOCK_INODE, inode->number, inode->number, disk);
 }
 
+static void
+check_again(void *arg, struct fsck_inode *inode)
+{
+    struct vmfs_disk_inode disk __attribute__((aligned(4096)));
+    struct walk *walk = arg;
+    if (read_again(walk->fsck, inode, &disk))
+        check_inode(walk, inode, &disk);
+}
+
 void
 fsck_inodes(struct fsck *fsck)
 {
@@ -698,9 +707,7 @@ fsck_inodes(struct fsck *fsck)
     for (size_t i = 0; i < fsck->inodes.count && !fsck->error; i++)
         if (read_again(fsck, &inodes[i], &disk))
             find_epochs(fsck, &inodes[i], le64toh(disk.snapshots));
-    for (size_t i = 0; i < fsck->inodes.count && !fsck->error; i++)
-        if (read_again(fsck, &inodes[i], &disk))
-            check_inode(&walk, &inodes[i], &disk);
+    fsck_origins_first(fsck, check_again, &walk);
     for (size_t i = 0; i < fsck->inodes.count; i++) {
         const struct fsck_inode *clone = &inodes[i];
         if (clone->origin && !clone->origin_seen)

@@ -38,7 +38,13 @@ struct settings {
     bool json, quiet, force, verbose;
     const char *feature;        /* --enable */
     bool progress;              /* on a terminal */
-    json_t *findings, *changes;
+    bool free_unattributed;
+    bool overwritten;           /* metadata was destroyed, so guest data may be, too */
+    struct fsck_host *host;     /* during a repair */
+    struct lun_queue *queue;
+    int admit_error;
+    uint64_t unattributed_bytes;
+    json_t *findings, *changes, *affected;
     unsigned pass;
 };
 
@@ -55,6 +61,7 @@ static const char usage_text[] =
     "  -v          verbose output\n"
     "  --json      print what was found and changed as JSON\n"
     "  --enable FEATURE       with -p or -y: turn on partial-cow, wide-epochs or fast-cow; older releases cannot mount it then\n"
+    "  --free-unattributed    free data whose map is lost, instead of keeping it in /lost+found\n"
     "  --initiator NAME   iSCSI initiator name\n"
     "  --secret-file FILE CHAP: file (mode 0600) with user:password\n"
     "  --help, --version\n"
@@ -73,6 +80,9 @@ print_finding(void *arg, const struct fsck_finding *finding)
 {
     struct settings *settings = arg;
     static const char *const severities[] = { "note", "leak", "error" };
+    static const char *const destroyed[] = { "block-damaged", "block-unreadable", "lock-damaged", "slot-damaged", "journal-damaged" };
+    for (size_t i = 0; i < ARRAY_SIZE(destroyed); i++)
+        settings->overwritten |= !strcmp(finding->code, destroyed[i]);
     if (settings->json) {
         json_array_append_new(settings->findings,
                               json_pack("{s:s, s:s, s:I, s:I, s:s}", "severity", severities[finding->severity], "code",
@@ -106,7 +116,7 @@ parse(int argc, char **argv, struct settings *settings)
     static const struct option options[] = {
         { "json", no_argument, NULL, 'j' }, { "help", no_argument, NULL, 'h' }, { "version", no_argument, NULL, 'V' },
         { "initiator", required_argument, NULL, 'I' }, { "secret-file", required_argument, NULL, 'S' },
-        { "enable", required_argument, NULL, 'E' }, { 0 },
+        { "enable", required_argument, NULL, 'E' }, { "free-unattributed", no_argument, NULL, 'U' }, { 0 },
     };
     const char *feature = NULL;
     for (int c; (c = getopt_long(argc, argv, "napyfqvCTt:", options, NULL)) != -1;) {
@@ -120,6 +130,7 @@ parse(int argc, char **argv, struct settings *settings)
         case 'v': settings->verbose = true; break;
         case 'j': settings->json = true; break;
         case 'E': feature = optarg; break;
+        case 'U': settings->free_unattributed = true; break;
         case 'I': settings->initiator = optarg; break;
         case 'S': settings->secret = optarg; break;
         case 'h': fputs(usage_text, stdout); exit(EXIT_CLEAN);
@@ -146,11 +157,35 @@ static void
 print_change(void *arg, const struct repair_change *change)
 {
     struct settings *settings = arg;
+    settings->overwritten |= !strcmp(change->code, "superblock") || !strcmp(change->code, "journal");
     if (settings->json)
         json_array_append_new(settings->changes, json_pack("{s:b, s:s, s:I, s:s}", "loses", change->loses, "code", change->code,
                                                            "inode", (json_int_t)change->inode, "text", change->text));
     else if (!settings->quiet)
         printf("%s: %s: %s\n", change->loses ? "loss" : "repair", change->code, change->text);
+}
+
+static void
+print_loss(void *arg, const struct repair_loss *loss)
+{
+    struct settings *settings = arg;
+    if (settings->json) {
+        json_t *length = loss->length ? json_integer((json_int_t)loss->length) : json_null();
+        json_array_append_new(settings->affected,
+                              json_pack("{s:s, s:s?, s:s?, s:I, s:I, s:o}", "state", loss->state, "guest", loss->guest, "path", loss->path,
+                                        "inode", (json_int_t)loss->inode, "offset", (json_int_t)loss->offset, "length", length));
+        return;
+    }
+
+    printf("affected: %s: ", loss->state);
+    if (loss->guest)
+        printf("guest %s: ", loss->guest);
+    printf("%s (inode %llu)", loss->path ? loss->path : "a file without a name", (unsigned long long)loss->inode);
+    if (loss->length)
+        printf(", bytes %llu to %llu", (unsigned long long)loss->offset, (unsigned long long)(loss->offset + loss->length - 1));
+    else if (loss->offset)
+        printf(", from byte %llu to its end", (unsigned long long)loss->offset);
+    putchar('\n');
 }
 
 static bool
@@ -166,12 +201,17 @@ ask(const struct repair_result *plan)
 static bool
 agree(void *arg, const struct repair_result *plan)
 {
-    const struct settings *settings = arg;
+    struct settings *settings = arg;
+    settings->unattributed_bytes = plan->unattributed_bytes;
     bool yes = settings->mode == MODE_ALL || (settings->mode == MODE_SAFE && !plan->losses) ||
                (settings->mode == MODE_ASK && ask(plan));
     if (settings->mode == MODE_SAFE && !yes)
-        fprintf(stderr, "fsck.botella: %s: the repair would lose data: review it with -n, then use -y\n",
+        fprintf(stderr, "fsck.botella: %s: the repair would lose data: review this plan, then use -y\n",
                 settings->source);
+    if (yes)
+        settings->admit_error = fsck_host_admit(settings->host, settings->queue);
+    if (settings->admit_error)
+        return false;
     if (yes) {
         signal(SIGINT, SIG_IGN);
         signal(SIGTERM, SIG_IGN);
@@ -194,11 +234,17 @@ print_result(const struct settings *settings, const struct fsck_result *result, 
                                    "clusters_used", (json_int_t)result->clusters_used, "journals_replayed",
                                    (int)result->journals_replayed, "findings", settings->findings, "changes", settings->changes,
                                    "repaired", repaired);
+        json_object_set(object, "affected", settings->affected);
+        json_object_set_new(object, "unattributed_bytes", json_integer((json_int_t)settings->unattributed_bytes));
+        json_object_set_new(object, "guest_data_in_doubt", json_boolean(settings->overwritten));
         json_dumpf(object, stdout, JSON_INDENT(2));
         putchar('\n');
         json_decref(object);
         return;
     }
+    if (settings->overwritten)
+        puts("warning: parts of the LUN were overwritten or are unreadable.  Guest data has no checksums, so fsck.botella cannot vouch for "
+             "it, even in files that it does not list.  Check every guest of this volume, or restore it from a backup.");
     snprintf(used, sizeof used, "%llu", (unsigned long long)result->clusters_used);
     snprintf(all, sizeof all, "%llu", (unsigned long long)result->clusters);
     printf("%s: %s: %llu errors, %llu leaks; %llu inodes (%llu files, %llu directories), %s of %s initialized clusters used\n",
@@ -219,6 +265,9 @@ print_error(const struct settings *settings, int error, const struct repair_resu
     else if (result->broken_off)
         fprintf(stderr, "fsck.botella: %s: the repair was aborted: %s.  The volume cannot be mounted until fsck.botella has been run "
                 "again\n", settings->source, bot_strerror(error));
+    else if (error == -ENOSPC)
+        fprintf(stderr, "fsck.botella: %s: the volume has no room for the repair, and nothing was repaired.  Copy the LUN, then try "
+                "--free-unattributed, which needs less room but gives up data whose map is lost\n", settings->source);
     else if (*why)
         fprintf(stderr, "fsck.botella: %s: the check could not be finished, and nothing was repaired: %s.  Check that the array and all "
                 "paths to it work, then run it again\n", settings->source, why);
@@ -267,16 +316,17 @@ enable_feature(const struct settings *settings, struct lun *lun, struct lun_queu
 }
 
 static int
-repair(const struct settings *settings, struct lun *lun, struct lun_queue *queue, const struct fsck_options *check,
+repair(struct settings *settings, struct lun *lun, struct lun_queue *queue, const struct fsck_options *check,
        struct repair_result *ret_result)
 {
-    struct repair_options options = { .check = *check, .change = print_change, .agree = agree };
+    struct repair_options options = { .check = *check, .change = print_change, .agree = agree, .loss = print_loss,
+                                      .free_unattributed = settings->free_unattributed };
     struct fsck_host host = { .name = settings->host_name[0] ? settings->host_name : NULL, .id = settings->host_id,
                               .leave_out = settings->mode == MODE_ALL };
     int error = fsck_host_join(&host, lun, queue);
     if (*host.why)
         fprintf(stderr, "fsck.botella: %s: %s%s\n", settings->source, host.why,
-                error == BOT_ECORRUPT || error == BOT_EMEDIUM ? " (-y continues with the usable part of that journal)"
+                (error == BOT_ECORRUPT || error == BOT_EMEDIUM) && !host.leave_out ? " (-y continues with the usable part of that journal)"
                 : host.left_out ? "; the journal is skipped" : "");
     if (error)
         return error;
@@ -285,7 +335,13 @@ repair(const struct settings *settings, struct lun *lun, struct lun_queue *queue
         options.check.slot = lockspace_self(host.ls).slot;
         queue = lockspace_queue(host.ls);
     }
+    options.lost_journals = host.lost_journals;
+    settings->host = &host;
+    settings->queue = queue;
     error = vmfs_repair(lun, queue, &options, ret_result);
+    settings->host = NULL;
+    if (!error)
+        error = settings->admit_error;
     ret_result->done = ret_result->done || (!error && (host.left_out || host.cut_short));
     if (!error && settings->feature)
         error = enable_feature(settings, lun, queue, ret_result->done ? &ret_result->after : &ret_result->before);
@@ -351,10 +407,12 @@ main(int argc, char **argv)
     if (settings.json) {
         settings.findings = json_array();
         settings.changes = json_array();
+        settings.affected = json_array();
     }
     CLEANUP_FREE char *found = NULL;
     int status = find_source(&settings, &found) ? EXIT_OPERATIONAL : run(&settings);
     json_decref(settings.findings);
     json_decref(settings.changes);
+    json_decref(settings.affected);
     return status;
 }

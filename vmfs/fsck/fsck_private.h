@@ -45,7 +45,7 @@ struct fsck_inode {
     bool readable;              /* its block passed the checks */
     bool checked;               /* as soon as it was read */
     bool family_known;
-    bool placed, rebuilt;       /* directories, by the repair in this round: it has its entry; its tree is new */
+    bool placed, rebuilt;       /* directories, by the repair in this round: it has its entry; its tree (files: snapshot table) is new */
     uint8_t hangs;              /* directories: enum fsck_hangs */
     bool orphan;                /* found in a slot's chain */
     bool origin_seen;           /* clones: their origin has the snapshot */
@@ -100,6 +100,7 @@ struct fsck_broken {
     uint64_t low, high;         /* keys */
     uint32_t birth, epoch_max;
     uint8_t level;
+    bool head;                  /* found in the present tree, not in a snapshot */
 };
 
 struct fsck {
@@ -117,6 +118,7 @@ struct fsck {
     uint8_t **bitmaps;          /* [groups_begun]: bits as read, NULL where unreadable */
     uint8_t **chunkmaps;
     struct fsck_array inodes;   /* struct fsck_inode, by number */
+    struct fsck_array inode_chunks;     /* uint64_t: their clusters */
     struct fsck_array clones;   /* struct fsck_clone, by origin and epoch */
     struct fsck_array epochs;   /* struct fsck_epoch, by inode and epoch */
     struct fsck_array nodes;    /* struct fsck_item: node items marked as used */
@@ -177,9 +179,16 @@ bool fsck_clusters_in_range(const struct fsck *fsck, uint64_t start, uint64_t le
 bool fsck_item_in_range(const struct fsck *fsck, uint64_t block);
 
 struct fsck_inode *fsck_inode_find(const struct fsck *fsck, uint64_t number);
+/* Calls 'each' for all inodes, for an origin before its clones: shared nodes are walked once, and must be counted for their owner. */
+void fsck_origins_first(struct fsck *fsck, void (*each)(void *arg, struct fsck_inode *inode), void *arg);
 void fsck_claim(struct fsck *fsck, const struct fsck_claim *claim);
 void fsck_dangling(struct fsck *fsck, uint64_t number, uint64_t inode);
 void fsck_refer(struct fsck *fsck, uint64_t block, uint64_t inode, enum fsck_claim_kind kind);
+
+/* Adds 'block', which is not 0, to a set.  False if it was there, or without memory. */
+bool fsck_blocks_add(struct fsck *fsck, struct fsck_blocks *blocks, uint64_t block);
+bool fsck_blocks_has(const struct fsck_blocks *blocks, uint64_t block);
+void fsck_blocks_clear(struct fsck_blocks *blocks);
 
 /* Whether 'block', of a list or of a directory, is seen for the first time: else who goes on walks through the same again and again. */
 bool fsck_is_new(struct fsck *fsck, uint64_t block);

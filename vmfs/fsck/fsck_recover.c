@@ -6,6 +6,7 @@
 #include "lock/slot.h"
 #include "lock/timeouts.h"
 #include "vmfs/fsck/fsck_beat.h"
+#include "vmfs/volume/inuse.h"
 #include "vmfs/volume/recover.h"
 #include "vmfs/meta/replay.h"
 #include "vmfs/format/super.h"
@@ -22,6 +23,17 @@ is_damage(int error)
     return error == BOT_ECORRUPT || error == BOT_EMEDIUM;
 }
 
+/* A journal that was overwritten from its start looks empty to a replay. */
+static bool
+anchor_is_lost(struct fsck_host *host, const struct lock_slot_info *info)
+{
+    uint8_t data[VMFS_BLOCK_BYTES] __attribute__((aligned(4096)));
+    int error = lun_read(lockspace_queue(host->ls), info->journal_offset, data, sizeof data);
+    if (error)
+        return is_damage(error);
+    return vmfs_block_check(&host->super, data, info->journal_offset >> VMFS_BLOCK_SHIFT, VMFS_BLOCK_JOURNAL, NULL);
+}
+
 static int
 replay(void *arg, unsigned slot, const struct lock_slot_info *info)
 {
@@ -30,6 +42,13 @@ replay(void *arg, unsigned slot, const struct lock_slot_info *info)
     bool whole = true;
     if (!info->journal_offset)
         return 0;
+    if (anchor_is_lost(host, info)) {
+        snprintf(host->why, sizeof host->why, "the journal of slot %u (host %s) is damaged at its start: changes may be lost", slot,
+                 info->host_name);
+        if (!host->leave_out)
+            return BOT_ECORRUPT;
+        host->lost_journals |= 1ull << slot;
+    }
     if (!vmfs_replay_whole(lockspace_queue(host->ls), &host->super, slot, info, &whole) && !whole) {
         snprintf(host->why, sizeof host->why,
                  "the journal of slot %u (host %s) is damaged in the middle: later changes are lost",
@@ -37,16 +56,18 @@ replay(void *arg, unsigned slot, const struct lock_slot_info *info)
         if (!host->leave_out)
             return BOT_ECORRUPT;
         host->cut_short = true;
-        return vmfs_replay_trusting(lockspace_queue(host->ls), &host->super, slot, info, VMFS_TRUST_END, &report, NULL, 0);
     }
-    int error = vmfs_replay(lockspace_queue(host->ls), &host->super, slot, info, &report, host->why, sizeof host->why);
+    int error = whole ? vmfs_replay(lockspace_queue(host->ls), &host->super, slot, info, &report, host->why, sizeof host->why)
+                      : BOT_ECORRUPT;
     if (!is_damage(error) || !host->leave_out)
         return error;
     /* What was found stays in 'why': it is told. */
-    bool lost = error == BOT_EMEDIUM;
+    bool lost = error == BOT_EMEDIUM || !whole;
     error = vmfs_replay_trusting(lockspace_queue(host->ls), &host->super, slot, info, VMFS_TRUST_LOCKS | (lost ? VMFS_TRUST_END : 0),
                                  &report, NULL, 0);
     host->cut_short = host->cut_short || (lost && !error);
+    if (lost || is_damage(error))
+        host->lost_journals |= 1ull << slot;
     if (!is_damage(error))
         return error;
     host->left_out |= 1ull << slot;
@@ -126,14 +147,14 @@ look_at_beats(struct fsck_host *host, struct lun_queue *queue, uint64_t slots, s
 /* A host whose STATE was lost goes on with what it has, and nobody can fence it.  So the BEATs of 'slots', of which no STATE can be read, must
  * stand still for as long as it takes to call a host dead (lock/timeouts.h, 2, 3 and 5). */
 static int
-wait_for_unknown(struct fsck_host *host, struct lun_queue *queue, uint64_t slots)
+wait_for_unknown(struct fsck_host *host, struct lun_queue *queue, uint64_t slots, bool even_unused)
 {
     struct fsck_beat beats[VMFS_SLOTS_MAX] = { 0 };
     struct lock_geometry geometry;
     int error = look_at_beats(host, queue, slots, beats, true);
     vmfs_super_geometry(&host->super, &geometry);
     for (unsigned slot = 0; slot < host->super.slot_count; slot++)
-        if (!beats[slot].used)
+        if (!beats[slot].used && !even_unused)
             slots &= ~(1ull << slot);
     uint64_t since_ms = clock_now_ms(), last_ms = since_ms, dead_ms = lock_dead_ms(&geometry) + geometry.fence_wait_ms;
     while (!error && slots && last_ms < since_ms + dead_ms) {
@@ -162,11 +183,13 @@ fsck_host_join(struct fsck_host *host, struct lun *lun, struct lun_queue *queue)
         return known ? 0 : error;
     }
     error = any_taken(queue, &host->super, &taken, &unknown);
+    /* Damage that has hit the last STATE may have gone on to erase the BEATs, until their hosts write them again. */
     if (!error)
-        error = wait_for_unknown(host, queue, unknown);
+        error = wait_for_unknown(host, queue, unknown, unknown >> (host->super.slot_count - 1));
     if (!error)
         error = is_reserved(queue, &reserved);
-    if (error || (!taken && !reserved))
+    host->locked_out = !error && reserved && (unsigned)__builtin_popcountll(unknown) == host->super.slot_count;
+    if (error || host->locked_out || (!taken && !reserved))
         return error;
     vmfs_super_geometry(&host->super, &options.geometry);
     if (uuid_parse(host->id ? host->id : FSCK_HOST_ID, options.host_uuid))
@@ -183,6 +206,17 @@ fsck_host_join(struct fsck_host *host, struct lun *lun, struct lun_queue *queue)
     if (error)
         fsck_host_leave(host);
     return error;
+}
+
+int
+fsck_host_admit(struct fsck_host *host, struct lun_queue *queue)
+{
+    if (!host->locked_out)
+        return 0;
+
+    /* The plan may have waited long for consent. */
+    int error = wait_for_unknown(host, queue, UINT64_MAX, true);
+    return error ? error : vmfs_inuse_clear(queue);
 }
 
 void

@@ -17,6 +17,8 @@ struct fsck_host {
     bool leave_out;             /* set by the caller: journals that are damaged are left out, not an error */
     uint64_t left_out;          /* bit n: that of slot n was */
     bool cut_short;             /* one was replayed up to where it is damaged */
+    uint64_t lost_journals;     /* bit n: changes in that of slot n may be lost */
+    bool locked_out;            /* the LUN is reserved, and no STATE is left by which to join */
     char why[512];              /* a sentence when something went wrong */
 };
 
@@ -26,6 +28,8 @@ struct fsck_host {
  * damaged. A volume without a usable superblock is left to the repair: 0.
  */
 int fsck_host_join(struct fsck_host *host, struct lun *lun, struct lun_queue *queue) BOT_CHECK_RESULT;
+/* Before the first write: a host that is 'locked_out' removes the reservation, and the keys of the hosts that have gone silent. */
+int fsck_host_admit(struct fsck_host *host, struct lun_queue *queue) BOT_CHECK_RESULT;
 void fsck_host_leave(struct fsck_host *host);
 
 #endif

@@ -99,6 +99,9 @@ check_chunk(struct fsck *fsck, uint64_t group, const struct vmfs_io_item *item, 
     *(inodes ? &found->inode_free : &found->node_free) += items_free(chunk);
     found->inode_chunks += inodes;
     fsck->result->inode_chunks += inodes;
+    uint64_t *noted = inodes ? fsck_array_add(fsck, &fsck->inode_chunks, sizeof *noted) : NULL;
+    if (noted)
+        *noted = cluster;
 }
 
 /* Reads the chunks of a group; counts them and their free items. */

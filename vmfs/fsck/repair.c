@@ -15,13 +15,13 @@
  * What each step rests on:
  *
  *      superblock            the copies vote
- *      bitmap                what is referred to is in use; what is not, is free
+ *      bitmap                what is referred to is in use; the rest is free, unless a map was lost (salvage_hold.c)
  *      chunk map, chunks     metadata blocks know their place, type and owner: chunks are found again among clusters that are
  *                            marked but nothing refers to (a guest's imitation would have to know the volume's uuid and its place)
  *      locks, STATEs         made anew, free, with a sequence (generation) above any that is named anywhere
  *      free queues           dropped: what was queued is a leak then, and freed as such
- *      inode                 lost, its names go; if clones live on its snapshots, a hidden inode that holds them takes its place
- *      extent node           the nodes below are found by owner and level; without any the range becomes a hole
+ *      inode                 rebuilt from its nodes (salvage_inode.c); without any it is lost, and its names go
+ *      extent node           the nodes below are found by owner and age (salvage_tree.c); without any the range becomes a hole
  *      directory             built anew from all of its leaves; inodes left without a name go to /lost+found
  *
  * Carrying out.  All copies of the superblock get the feature bit VMFS_INCOMPAT_REPAIR first, so that nobody mounts half a repair;
@@ -36,6 +36,7 @@
 #include "vmfs/fsck/fsck_overlay.h"
 #include "vmfs/fsck/repair_private.h"
 #include "vmfs/fsck/repair_safe.h"
+#include "vmfs/fsck/salvage.h"
 #include "vmfs/format/super.h"
 
 #include <endian.h>
@@ -62,6 +63,8 @@ repair_did(struct repair *r, bool loses, const char *code, uint64_t inode, const
     va_end(args);
     r->result->changes++;
     r->result->losses += loses;
+    if (loses)
+        salvage_note_loss(r, code, inode);
     if (r->options->change)
         r->options->change(r->options->check.arg, &change);
 }
@@ -200,13 +203,17 @@ static bool
 mend(struct repair *r)
 {
     static void (*const steps[])(struct repair *) = {
-        repair_volume, repair_states, repair_slots, repair_locks, repair_groups, repair_chunks, repair_found_again, repair_marks,
-        repair_inodes, repair_epochs, repair_clones, repair_snapshots, repair_rollbacks, repair_queues,
-        repair_dead_lists, repair_extents, repair_claims, repair_directories, repair_lost, repair_counts, repair_leaks, repair_summaries,
+        repair_volume, repair_states, repair_slots, repair_groups, repair_chunks, repair_found_again, salvage_journals, repair_locks,
+        repair_marks, salvage_room, salvage_inodes, repair_inodes, repair_epochs, repair_clones, repair_snapshots, repair_rollbacks,
+        repair_queues, repair_dead_lists, repair_extents, salvage_snapshots, repair_claims, repair_directories, repair_lost,
+        repair_counts, salvage_unchecked, salvage_hold, repair_leaks, repair_summaries,
     };
     uint64_t before = r->result->changes;
+    bool clean = !r->fsck->notes.count && !before && !r->lost_journals;
     look_again(r);
-    for (size_t i = 0; i < ARRAY_SIZE(steps) && !r->error && !r->fsck->error && r->result->changes == before; i++)
+    if (clean)
+        salvage_unchecked(r);
+    for (size_t i = 0; i < ARRAY_SIZE(steps) && !clean && !r->error && !r->fsck->error && r->result->changes == before; i++)
         steps[i](r);
     r->error = r->fsck->error ? r->fsck->error : r->error;
     return !r->error && r->result->changes != before;
@@ -252,15 +259,18 @@ plan(struct repair *r)
     for (unsigned round = 0, idle = 0; idle < IDLE_MAX; round++, idle++) {
         error = look(r, round);
         uint64_t findings = r->result->after.errors + r->result->after.leaks;
-        bool clean = !findings && all_slots_free(r->fsck);
         if (findings < least) {
             least = findings;
             idle = 0;
         }
-        if (error || clean || !mend(r))
+        if (error || !mend(r))  /* even without findings: some steps have work that the check does not see */
             break;
     }
-    return error ? error : r->error;
+    if (error || r->error)
+        return error ? error : r->error;
+
+    salvage_report(r);
+    return r->fsck->error;
 }
 
 /* --- carrying out ------------------------------------------------------------------------------------------------------------- */
@@ -272,11 +282,18 @@ static unsigned
 turn_of(const struct vmfs_super *super, uint64_t block, const void *data)
 {
     const struct vmfs_disk_header *header = data;
+    if (block == (VMFS_VOLUME_OFFSET >> VMFS_BLOCK_SHIFT) + 1)
+        return TURN_DATA;       /* nothing may point into a group before it counts */
     if (block < VMFS_GROUPS_OFFSET >> VMFS_BLOCK_SHIFT)
         return TURN_FIXED;
+    /* New locks, and the commit that ends a replay, make a journal void: its blocks must be at home first. */
+    struct lock_record record;
+    if (!lock_record_decode(data, block << VMFS_BLOCK_SHIFT, &record))
+        return TURN_FIXED;
     if (vmfs_block_check(super, data, block, 0, NULL))
-        return TURN_DATA;       /* or locks */
+        return TURN_DATA;
     switch (le16toh(header->type)) {
+    case VMFS_BLOCK_JOURNAL: return TURN_FIXED;
     case VMFS_BLOCK_EXTENTS: return TURN_NODES + le16toh(((const struct vmfs_disk_node *)data)->level);
     case VMFS_BLOCK_SNAPSHOTS: return TURN_SNAPSHOTS;
     case VMFS_BLOCK_INODE: return TURN_INODES;
@@ -394,7 +411,7 @@ vmfs_repair(struct lun *lun, struct lun_queue *queue, const struct repair_option
     struct fsck fsck = { .options = &options->check, .result = &ret_result->after };
     /* Locks and blocks change far less than 2^20 times a second: no sequence that counted up from 1 comes near this one. */
     struct repair r = { .options = options, .result = ret_result, .fsck = &fsck, .lower = queue,
-                        .sequence = (uint64_t)time(NULL) << 20 | 1 };
+                        .sequence = (uint64_t)time(NULL) << 20 | 1, .lost_journals = options->lost_journals };
     memset(ret_result, 0, sizeof *ret_result);
     int error = overlay_open(lun, queue, &fsck.lun, &fsck.queue);
     if (error)
@@ -408,6 +425,11 @@ vmfs_repair(struct lun *lun, struct lun_queue *queue, const struct repair_option
     }
     fsck_release(&fsck);
     repair_forget_nodes(&r);
+    fsck_blocks_clear(&r.rebuilt_chunks);
+    fsck_blocks_clear(&r.outdated_lists);
+    fsck_blocks_clear(&r.lost_snapshots);
+    free(r.losses.items);
+    free(r.names.items);
     overlay_close(fsck.lun, fsck.queue);
     return error;
 }

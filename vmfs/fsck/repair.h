@@ -13,6 +13,15 @@ struct repair_change {
     char text[320];             /* a sentence */
 };
 
+/* A file, or a range of one, that is not as it was, or may not be. */
+struct repair_loss {
+    const char *state;          /* "lost", "in-doubt", "name-lost", "snapshots-lost" or "attributes-lost"; static */
+    uint64_t inode;
+    const char *path;           /* NULL: unknown */
+    const char *guest;          /* its name, or its uuid if it is defined on another volume; NULL: unknown, or none */
+    uint64_t offset, length;    /* bytes; a length of 0 means up to the end */
+};
+
 struct repair_result {
     uint64_t changes, losses;   /* planned; losses are those that lose something */
     bool done;                  /* carried out */
@@ -20,6 +29,7 @@ struct repair_result {
     bool outdated;              /* not carried out: the volume was used after the first check began */
     struct fsck_result before;  /* of the first check */
     struct fsck_result after;   /* of the volume as the changes leave it, or would */
+    uint64_t unattributed_bytes;        /* kept in a file in /lost+found */
 };
 
 struct repair_options {
@@ -27,6 +37,9 @@ struct repair_options {
     void (*change)(void *arg, const struct repair_change *change);      /* told while planning */
     /* Asked when the plan is complete and has changes: whether to carry it out. */
     bool (*agree)(void *arg, const struct repair_result *plan);
+    void (*loss)(void *arg, const struct repair_loss *loss);            /* told before 'agree'; may be NULL */
+    uint64_t lost_journals;     /* bit n: the caller could not replay all of slot n's journal */
+    bool free_unattributed;     /* instead of keeping it */
 };
 
 /*

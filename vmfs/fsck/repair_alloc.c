@@ -95,6 +95,9 @@ find_item(struct repair *r, uint64_t cluster, uint32_t kind)
     uint8_t now[VMFS_BLOCK_BYTES] __attribute__((aligned(4096))), before[VMFS_BLOCK_BYTES] __attribute__((aligned(4096)));
     const struct vmfs_disk_chunk *chunk = (const struct vmfs_disk_chunk *)now, *old = (const struct vmfs_disk_chunk *)before;
     uint64_t block = cluster * r->fsck->cluster_blocks;
+    /* A tree that is yet to be found may lead to any item of a chunk that has lost its header. */
+    if (fsck_blocks_has(&r->rebuilt_chunks, cluster))
+        return 0;
     if (!repair_get(r, block, VMFS_BLOCK_CHUNK, now) || le32toh(chunk->kind) != kind)
         return 0;
     uint64_t used = le64toh(chunk->used);

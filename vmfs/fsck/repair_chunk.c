@@ -83,7 +83,7 @@ make_header(struct repair *r, uint64_t cluster, bool known)
     unsigned locks, nodes;
     uint64_t inode_items = used_items(r, cluster, VMFS_CHUNK_INODES, &locks);
     uint64_t node_items = used_items(r, cluster, VMFS_CHUNK_NODES, &nodes);
-    bool inodes = known ? locks > 0 : inode_items != 0;
+    bool inodes = inode_items != 0 || (known && locks > 0);
     if (!inodes && !nodes)
         return false;
     uint32_t kind = inodes ? VMFS_CHUNK_INODES : VMFS_CHUNK_NODES;
@@ -92,6 +92,7 @@ make_header(struct repair *r, uint64_t cluster, bool known)
     chunk->items = htole32(vmfs_chunk_items(super, kind));
     chunk->used = htole64(inodes ? inode_items : node_items);
     repair_put(r, block, data);
+    (void)fsck_blocks_add(r->fsck, &r->rebuilt_chunks, cluster);
     repair_did(r, false, "chunk", 0, "the header of chunk %llu is rebuilt from its contents", (unsigned long long)cluster);
     return true;
 }
@@ -162,6 +163,17 @@ void
 repair_find_chunks(struct repair *r, uint64_t group, uint8_t *map)
 {
     for_each_unused(r, group, note_chunk, map);
+
+    /* The damage may have ended inside a chunk, which has items but no header then. */
+    const struct fsck *fsck = r->fsck;
+    uint8_t data[VMFS_BLOCK_BYTES] __attribute__((aligned(4096)));
+    for (uint32_t n = 1; n < fsck->super.group_clusters && !fsck->error; n++) {
+        uint64_t cluster = vmfs_group_first_cluster(&fsck->super, group) + n;
+        if (repair_bit(map, n) || repair_bit(fsck->seen[group], n) || (fsck->bitmaps[group] && !repair_bit(fsck->bitmaps[group], n)))
+            continue;
+        if (!fsck_read(r->fsck, (cluster + 1) * fsck->cluster_blocks - 1, data) && make_header(r, cluster, false))
+            repair_set_bit(map, n, true);
+    }
 }
 
 static void
@@ -225,9 +237,12 @@ revive_inodes(struct repair *r)
 void
 repair_found_again(struct repair *r)
 {
-    for (uint64_t group = 0; group < r->fsck->groups_begun && !r->error; group++)
+    /* This reads a block of every cluster of the lost files, so it is not repeated in each round. */
+    uint64_t changes = r->result->changes;
+    for (uint64_t group = 0; group < r->fsck->groups_begun && !r->error && !r->leaks_searched; group++)
         if (r->fsck->bitmaps[group])
             for_each_unused(r, group, look_into_leak, NULL);
+    r->leaks_searched = r->result->changes == changes;
     follow_all(r);
     revive_inodes(r);
 }

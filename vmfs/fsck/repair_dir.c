@@ -8,6 +8,7 @@
 #include "vmfs/fsck/repair_private.h"
 
 #include "base/scope.h"
+#include "vmfs/fsck/salvage.h"
 #include "base/siphash.h"
 
 #include <dirent.h>
@@ -32,7 +33,8 @@ read_entries(struct repair *r, const uint8_t *at, size_t bytes, bool exact, stru
         const struct vmfs_disk_dirent *disk = (const struct vmfs_disk_dirent *)at;
         const struct fsck_inode *inode = fsck_inode_find(r->fsck, le64toh(disk->inode));
         at += sizeof *disk + disk->name_length;
-        if (exact && (!inode || inode->generation != le32toh(disk->generation)))
+        bool salvaged = inode && inode->generation == (uint32_t)r->sequence && !inode->entries;
+        if (exact && !salvaged && (!inode || inode->generation != le32toh(disk->generation)))
             continue;
         struct repair_entry *entry = fsck_array_add(r->fsck, entries, sizeof *entry);
         if (!entry)
@@ -248,12 +250,14 @@ keep_entry(struct repair *r, uint64_t dir, struct repair_entry *entry)
 {
     struct fsck_inode *inode = fsck_inode_find(r->fsck, entry->inode);
     if (!inode) {
+        salvage_note_name(r, dir, entry);
         repair_did(r, true, "name", entry->inode, "directory %llu: \"%.*s\" is removed: its inode %llu is lost",
                    (unsigned long long)dir,
                    entry->length, (const char *)entry->name, (unsigned long long)entry->inode);
         return false;
     }
-    if (inode->readable && entry->generation != inode->generation && inode->meant) {
+    if (inode->readable && entry->generation != inode->generation && !salvage_may_name(r, inode, entry->type)) {
+        salvage_note_name(r, dir, entry);
         repair_did(r, true, "name", entry->inode, "directory %llu: \"%.*s\" is removed: its file is gone, and inode %llu is another one's",
                    (unsigned long long)dir, entry->length, (const char *)entry->name, (unsigned long long)entry->inode);
         return false;

@@ -3,13 +3,14 @@
  * Repair of extent trees.
  *
  * A node is always mended where it is, or what leads to it is made to lead elsewhere: trees of snapshots and clones that share it
- * see the same.  Nodes of a tree that a damaged one led to are found again as those that are marked as in use, name the file as
- * owner and are referred to by nothing.  A node without entries is not allowed: where nothing is left a leaf gets a cluster that
+ * see the same.  Nodes of a tree that a damaged one led to are found again by salvage_tree.c.
+ * A node without entries is not allowed: where nothing is left a leaf gets a cluster that
  * reads as zeros.
  */
 #include "vmfs/fsck/repair_private.h"
 
 #include "base/scope.h"
+#include "vmfs/fsck/salvage.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -17,19 +18,6 @@
 #include <string.h>
 
 #define MENDS_MAX 1000u         /* in a round */
-
-/* A node that was found again. */
-struct piece {
-    uint64_t low, block;
-    uint32_t birth;
-};
-
-static int
-by_low(const void *a, const void *b)
-{
-    const struct piece *x = a, *y = b;
-    return (x->low > y->low) - (x->low < y->low);
-}
 
 /* The first key below 'block'; false if a node on the way to it is not whole. */
 static bool
@@ -62,25 +50,17 @@ owner_of(const struct repair *r, const struct fsck_broken *broken)
     return inode ? inode->number : broken->inode;
 }
 
-/* Collects the nodes of 'level' for the keys of 'broken' that nothing leads to, in order. */
-static void
-find_pieces(struct repair *r, const struct fsck_broken *broken, unsigned level, struct fsck_array *pieces)
+/* The node that a wrong pointer was meant to lead to, or NULL. */
+static const struct repair_node *
+find_meant(struct repair *r, const struct fsck_broken *broken)
 {
-    struct vmfs_disk_node node __attribute__((aligned(4096)));
     size_t count;
-    const struct repair_node *nodes = repair_nodes_of(r, owner_of(r, broken), &count);
-    uint64_t low;
-    for (size_t i = 0; i < count; i++) {
-        if (nodes[i].referred || nodes[i].type != VMFS_BLOCK_EXTENTS || nodes[i].level != level ||
-            !repair_get(r, nodes[i].block, VMFS_BLOCK_EXTENTS, &node) || !low_key(r, nodes[i].block, &low) || low < broken->low ||
-            low >= broken->high)
-            continue;
-        struct piece *piece = fsck_array_add(r->fsck, pieces, sizeof *piece);
-        if (piece)
-            *piece = (struct piece){ .low = low, .block = nodes[i].block, .birth = le32toh(node.header.birth) };
-    }
-    if (pieces->count)
-        qsort(pieces->items, pieces->count, sizeof(struct piece), by_low);
+    const struct repair_node *nodes = salvage_nodes_of(r, owner_of(r, broken), &count);
+    for (size_t i = 0; i < count; i++)
+        if (!nodes[i].referred && nodes[i].is_intact && !nodes[i].is_doubtful && nodes[i].level == broken->level &&
+            nodes[i].birth == broken->birth && nodes[i].low >= broken->low && nodes[i].low < broken->high)
+            return &nodes[i];
+    return NULL;
 }
 
 static bool
@@ -184,7 +164,7 @@ make_node(struct repair *r, const struct fsck_broken *broken, uint64_t block, un
 {
     struct vmfs_disk_node node __attribute__((aligned(4096)));
     struct vmfs_disk_branch *branches = (struct vmfs_disk_branch *)node.body;
-    const struct piece *items = pieces->items;
+    const struct repair_node *items = pieces->items;
     size_t count = MIN_OF(pieces->count, (size_t)VMFS_BRANCHES_MAX);
     repair_new(r, block, VMFS_BLOCK_EXTENTS, owner_of(r, broken), &node);
     node.header.birth = htole32(broken->birth);
@@ -322,12 +302,65 @@ mend_whole(struct repair *r, const struct fsck_broken *broken, struct vmfs_disk_
                (unsigned long long)broken->block);
 }
 
-/* Whether something else has its place at 'block': then it is what leads there that is wrong. */
-static bool
-is_of_another(struct repair *r, const struct fsck_broken *broken)
+/* The youngest epoch of what the lost node of 'broken' led to: it has not changed since the next snapshot of its owner. */
+static uint32_t
+last_epoch_below(const struct repair *r, const struct fsck_broken *broken, uint64_t owner)
 {
-    struct vmfs_disk_header header[VMFS_BLOCK_BYTES / sizeof(struct vmfs_disk_header)] __attribute__((aligned(4096)));
-    return !fsck_item_in_range(r->fsck, broken->block) || repair_get(r, broken->block, 0, header);
+    const struct fsck_epoch *epochs = r->fsck->epochs.items;
+    for (size_t i = 0; i < r->fsck->epochs.count; i++)
+        if (epochs[i].inode == owner && epochs[i].epoch >= broken->birth)
+            return MIN_OF(epochs[i].epoch, broken->epoch_max);
+    return broken->epoch_max;
+}
+
+/* Whether the file's count of clusters proves that the pieces are all that was missing. */
+static bool
+is_complete(struct repair *r, const struct salvage_tree *tree)
+{
+    struct vmfs_disk_inode inode __attribute__((aligned(4096)));
+    if (!repair_get(r, tree->owner + 1, VMFS_BLOCK_INODE, &inode) || inode.shared_epoch)
+        return false;
+
+    const struct repair_node *pieces = tree->pieces.items;
+    uint64_t clusters = fsck_inode_find(r->fsck, tree->owner)->clusters_found;
+    for (size_t i = 0; i < tree->pieces.count; i++)
+        clusters += pieces[i].is_doubtful ? 0 : pieces[i].clusters;
+    return clusters == le64toh(inode.clusters);
+}
+
+/* Makes a lost node anew.  True if nodes below it were found. */
+static bool
+rebuild_node(struct repair *r, const struct fsck_broken *broken)
+{
+    uint8_t data[VMFS_BLOCK_BYTES] __attribute__((aligned(4096)));
+    uint64_t owner = owner_of(r, broken), block = broken->block;
+    struct salvage_tree tree = { .owner = owner, .low = broken->low, .high = broken->high, .epoch = last_epoch_below(r, broken, owner),
+                                 .birth = broken->birth, .levels = broken->level, .is_head = broken->head && owner == broken->inode };
+
+    /* If something else has its place, it is the pointer that is wrong. */
+    if (repair_get(r, block, 0, data) || !salvage_place(r, block, VMFS_CHUNK_NODES)) {
+        block = repair_take_item(r, VMFS_CHUNK_NODES);
+        repoint(r, broken, block, broken->birth);
+    }
+
+    if (broken->level)
+        salvage_find_pieces(r, &tree);
+    size_t found = tree.pieces.count;
+    bool complete = found && is_complete(r, &tree);
+    if (found)
+        salvage_raise_pieces(r, &tree, broken->level - 1u);
+    make_node(r, broken, block, broken->level, &tree.pieces);
+    free(tree.pieces.items);
+
+    if (found)
+        repair_did(r, !complete, "node", broken->inode, "inode %llu: node %llu is rebuilt, over %zu nodes that were found again%s",
+                   (unsigned long long)broken->inode, (unsigned long long)block, found,
+                   complete ? "" : "; parts of its range may be missing or older");
+    else
+        tell_hole(r, broken);
+    if (!complete)
+        salvage_note_range(r, broken, owner);
+    return found;
 }
 
 /* True if nodes were found again for it. */
@@ -335,10 +368,8 @@ static bool
 mend_node(struct repair *r, const struct fsck_broken *broken)
 {
     struct vmfs_disk_node node __attribute__((aligned(4096)));
-    struct fsck_array pieces = { 0 };
     uint64_t block = broken->block, low = 0;
-    find_pieces(r, broken, broken->level, &pieces);
-    const struct piece *piece = pieces.items;
+    const struct repair_node *meant = find_meant(r, broken);
     bool whole = repair_get(r, block, VMFS_BLOCK_EXTENTS, &node) && same_family(r, le64toh(node.header.owner), broken->inode) &&
                  le16toh(node.level) == broken->level && node.count && low_key(r, block, &low);
     bool in_place = whole && low >= broken->low && low < broken->high;
@@ -346,29 +377,18 @@ mend_node(struct repair *r, const struct fsck_broken *broken)
     if (twin) {
         repoint(r, broken, twin, broken->birth);
         repair_did(r, false, "node", broken->inode, "inode %llu: its root is found again", (unsigned long long)broken->inode);
-    } else if (in_place) {
-        mend_whole(r, broken, &node);
-    } else if (pieces.count) {
-        repoint(r, broken, piece->block, piece->birth);
-        repair_did(r, false, "node", broken->inode, "inode %llu: node %llu is found again", (unsigned long long)broken->inode,
-                   (unsigned long long)piece->block);
-    } else if (whole) {
-        mend_whole(r, broken, &node);
-    } else {
-        if (broken->level)
-            find_pieces(r, broken, broken->level - 1u, &pieces);
-        if (is_of_another(r, broken) && (block = repair_take_item(r, VMFS_CHUNK_NODES)))
-            repoint(r, broken, block, broken->birth);
-        if (block)
-            make_node(r, broken, block, broken->level, &pieces);
-        if (pieces.count)
-            repair_did(r, false, "node", broken->inode, "inode %llu: node %llu is rebuilt, over %zu nodes that were found again",
-                       (unsigned long long)broken->inode, (unsigned long long)block, pieces.count);
-        else
-            tell_hole(r, broken);
+        return true;
     }
-    free(pieces.items);
-    return twin || (pieces.count && !in_place);
+    if (meant && !in_place) {
+        repoint(r, broken, meant->block, meant->birth);
+        repair_did(r, false, "node", broken->inode, "inode %llu: node %llu is found again", (unsigned long long)broken->inode,
+                   (unsigned long long)meant->block);
+        return true;
+    }
+    if (!whole)
+        return rebuild_node(r, broken);
+    mend_whole(r, broken, &node);
+    return false;
 }
 
 static bool

@@ -82,6 +82,8 @@ repair_super(struct repair *r, struct lun *lun, struct lun_queue *queue)
     else
         repair_did(r, false, "superblock", 0, "all copies of the superblock are made equal: what %u of them say", best->votes);
     r->unfinished = unfinished;
+    if (unfinished)
+        r->lost_journals = UINT64_MAX;          /* only the interrupted repair knew which */
     return unfinished ? repair_restore_torn(r, &super, queue) : 0;
 }
 
@@ -121,8 +123,10 @@ repair_volume(struct repair *r)
         begun = le64toh(volume->groups_begun);
     while (whole && begun < fsck->super.group_count && whole_blocks(r, begun) == 3)
         begun++;
-    while (begun > 1 && !is_begun(r, begun - 1))
+    while (!whole && begun > 0 && !is_begun(r, begun - 1))
         begun--;
+    if (!begun)                 /* no head is left, so any group may hold data */
+        begun = vmfs_groups_usable(&fsck->super);
     if (whole && begun == le64toh(volume->groups_begun))
         return;
     if (!whole)
@@ -157,6 +161,7 @@ make_state(struct repair *r, unsigned slot)
     state.generation = slot_generation_next(slot_generation_next(generation));
     state.token = r->sequence;
     put_state(r, &state);
+    r->lost_journals |= 1ull << slot;           /* until it is found and replayed */
     repair_did(r, false, "slot-state", 0, "STATE of slot %u is rebuilt, free", slot);
 }
 
@@ -201,13 +206,24 @@ repair_beats(struct repair *r)
     }
 }
 
+/* The repair has joined by a STATE whose record is whole, so only the rest of its place is damaged. */
+static void
+clean_own_state(struct repair *r, unsigned slot)
+{
+    put_state(r, &r->fsck->states[slot]);
+    repair_did(r, false, "slot-state", 0, "the unused part of the STATE of slot %u is cleared", slot);
+}
+
 void
 repair_states(struct repair *r)
 {
     const struct fsck *fsck = r->fsck;
     repair_beats(r);
     for (unsigned i = 0; i < fsck->super.slot_count; i++) {
-        if (!fsck->state_valid[i]) {
+        bool own = fsck->options->joined && fsck->options->slot == i && fsck->states[i].state == LOCK_SLOT_ACTIVE;
+        if (!fsck->state_valid[i] && own) {
+            clean_own_state(r, i);
+        } else if (!fsck->state_valid[i]) {
             make_state(r, i);
         } else if (fsck_slot_is_taken(fsck, i)) {
             /* By repair_journal(): the check has just replayed it. */
@@ -215,6 +231,8 @@ repair_states(struct repair *r)
             state.generation = MAX_OF(state.generation, slot_generation_next(fsck->generations[i]));
             put_state(r, &state);
             bool lost = repair_found(r, "journal-damaged", 0);
+            if (!lost)
+                r->lost_journals &= ~(1ull << i);
             repair_did(r, lost, "journal", 0, lost ? "the journal of slot %u, which cannot be read, is skipped"
                                                    : "the journal of slot %u is replayed", i);
         } else if (fsck->states[i].state == LOCK_SLOT_FREE && journal_misplaced(r, &fsck->states[i])) {

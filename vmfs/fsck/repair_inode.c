@@ -2,12 +2,13 @@
 /*
  * Repair of inodes: lost ones, tables of snapshots, dead lists, and the counters that every inode has.
  *
- * A clone lives on a snapshot of its origin.  Where that snapshot (or the whole origin) is lost, a deleted snapshot takes its
+ * A clone lives on a snapshot of its origin.  Where that snapshot is lost, a deleted snapshot takes its
  * place: it keeps the epoch, so that nobody writes in place or frees what the clone has.
  */
 #include "vmfs/fsck/repair_private.h"
 
 #include "base/scope.h"
+#include "vmfs/fsck/salvage.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -18,43 +19,24 @@
 
 /* --- lost inodes -------------------------------------------------------------------------------------------------------------- */
 
-/* Generation by which clones name 'number' as their origin; 0: none does. */
-static uint32_t
-cloned_generation(const struct repair *r, uint64_t number)
+uint32_t
+repair_cloned_generation(const struct repair *r, uint64_t number)
 {
     const struct fsck_clone *clones = r->fsck->clones.items;
     size_t i = fsck_clones_find(r->fsck, number, 0);
     return i < r->fsck->clones.count && clones[i].origin == number ? clones[i].inode->origin_generation : 0;
 }
 
-/* A file that nobody sees: its snapshots, made anew in the next round, hold what clones have from it. */
-static void
-make_hidden(struct repair *r, uint64_t number, uint32_t generation)
-{
-    struct vmfs_disk_inode inode __attribute__((aligned(4096)));
-    repair_new(r, number + 1, VMFS_BLOCK_INODE, number, &inode);
-    inode.generation = htole32(generation);
-    inode.mode = htole32(S_IFREG | 0600);
-    inode.flags = htole32(VMFS_INODE_HIDDEN);
-    inode.epoch = htole32(1);
-    repair_put(r, number + 1, &inode);
-    repair_did(r, true, "inode", number, "inode %llu is lost with its data; what its clones have from it stays",
-               (unsigned long long)number);
-}
-
 static void
 lose_inode(struct repair *r, uint64_t number)
 {
     uint8_t data[VMFS_BLOCK_BYTES] __attribute__((aligned(4096))) = { 0 };
-    uint32_t generation = cloned_generation(r, number);
     if (number == r->fsck->super.root_inode) {
         repair_make_directory(r, number, 1, 0755, data);
         repair_did(r, true, "root", number, "the root directory is rebuilt");
-    } else if (generation) {
-        make_hidden(r, number, generation);
     } else if (repair_mark_item(r, number, false)) {
         repair_write(r, (number + 1) << VMFS_BLOCK_SHIFT, data, sizeof data);
-        repair_did(r, true, "inode", number, "inode %llu is lost with its data", (unsigned long long)number);
+        repair_did(r, true, "inode", number, "inode %llu is lost, with the map of its data", (unsigned long long)number);
     }
 }
 
@@ -87,6 +69,7 @@ repair_inodes(struct repair *r)
     /* Its place is known, so nothing can be left there: it would have been found again. */
     if (!fsck_inode_find(r->fsck, root) && !repair_mark_item(r, root, true)) {
         repair_make_chunk(r, vmfs_cluster_of_block(&r->fsck->super, root), VMFS_CHUNK_INODES);
+        (void)fsck_blocks_add(r->fsck, &r->rebuilt_chunks, vmfs_cluster_of_block(&r->fsck->super, root));
         (void)repair_mark_item(r, root, true);
     }
     lose_inode(r, root);
@@ -99,9 +82,9 @@ static void
 for_each_table(struct repair *r, uint64_t number, void (*each)(struct repair *, uint64_t block, void *), void *arg)
 {
     size_t count;
-    const struct repair_node *nodes = repair_nodes_of(r, number, &count);
+    const struct repair_node *nodes = salvage_nodes_of(r, number, &count);
     for (size_t i = 0; i < count; i++)
-        if (nodes[i].type == VMFS_BLOCK_SNAPSHOTS)
+        if (nodes[i].type == VMFS_BLOCK_SNAPSHOTS && !nodes[i].is_stale)
             each(r, nodes[i].block, arg);
 }
 
@@ -115,6 +98,12 @@ read_table(struct repair *r, uint64_t block, void *snapshots)
         if (snapshot)
             *snapshot = table.entry[i];
     }
+}
+
+void
+repair_read_snapshots(struct repair *r, uint64_t number, struct fsck_array *snapshots)
+{
+    for_each_table(r, number, read_table, snapshots);
 }
 
 static void
@@ -212,8 +201,44 @@ write_snapshots(struct repair *r, uint64_t number, const struct fsck_array *snap
     return next;
 }
 
+/* A deleted snapshot whose last clone is lost has that clone's data, and the next mount would free it. */
 static void
-rebuild_snapshots(struct repair *r, uint64_t number)
+keep_for_lost_clones(struct repair *r, uint64_t number, struct vmfs_disk_inode *inode, struct fsck_array *snapshots)
+{
+    struct vmfs_disk_snapshot *items = snapshots->items;
+    for (size_t i = 0; i < snapshots->count && !r->options->free_unattributed; i++) {
+        uint32_t epoch = le32toh(items[i].epoch);
+        bool has_clones = fsck_clones_find(r->fsck, number, epoch) != fsck_clones_find(r->fsck, number, epoch + 1);
+        if (!items[i].flags || !items[i].clones || has_clones)
+            continue;
+
+        items[i].flags = 0;
+        memset(items[i].name, 0, sizeof items[i].name);
+        snprintf((char *)items[i].name, sizeof items[i].name, "salvaged-%u", epoch);
+        if (le32toh(inode->flags) & VMFS_INODE_HIDDEN) {
+            inode->flags &= ~htole32(VMFS_INODE_HIDDEN);
+            inode->nlink = htole32(1);
+        }
+        repair_did(r, false, "snapshots", number, "inode %llu: what a lost clone had from it is now snapshot %s",
+                   (unsigned long long)number, (const char *)items[i].name);
+    }
+}
+
+static void
+add_snapshot(struct repair *r, struct fsck_array *snapshots, const struct vmfs_disk_snapshot *added)
+{
+    struct vmfs_disk_snapshot *items = snapshots->items;
+    size_t i = 0;
+    while (i < snapshots->count && items[i].epoch != added->epoch)
+        i++;
+
+    struct vmfs_disk_snapshot *to = i < snapshots->count ? &items[i] : fsck_array_add(r->fsck, snapshots, sizeof *to);
+    if (to)
+        *to = *added;
+}
+
+void
+repair_rebuild_snapshots(struct repair *r, uint64_t number, const struct fsck_array *added)
 {
     struct vmfs_disk_inode inode __attribute__((aligned(4096)));
     struct fsck_array snapshots = { 0 };
@@ -223,6 +248,9 @@ rebuild_snapshots(struct repair *r, uint64_t number)
     for_each_table(r, number, read_table, &snapshots);
     size_t lost = before > snapshots.count ? before - snapshots.count : 0;
     mend_newest(&inode, &snapshots);
+    keep_for_lost_clones(r, number, &inode, &snapshots);
+    for (size_t i = 0; added && i < added->count; i++)
+        add_snapshot(r, &snapshots, (const struct vmfs_disk_snapshot *)added->items + i);
     fit_clones(r, number, &snapshots);
     size_t found = snapshots.count;
     uint32_t last = drop_impossible(&inode, &snapshots);
@@ -232,8 +260,10 @@ rebuild_snapshots(struct repair *r, uint64_t number)
     inode.snapshot_count = htole32((uint32_t)snapshots.count);
     inode.shared_epoch = htole32(last);
     inode.epoch = htole32(MAX_OF(le32toh(inode.epoch), last + 1));
-    if (lost)                   /* what only the lost ones had is a leak now */
-        memset(&inode.dead, 0, sizeof inode.dead);
+    if (lost) {
+        (void)fsck_blocks_add(r->fsck, &r->outdated_lists, number);
+        (void)fsck_blocks_add(r->fsck, &r->lost_snapshots, number);
+    }
     if (!r->error && !r->fsck->error)
         repair_put(r, number + 1, &inode);
     free(snapshots.items);
@@ -292,7 +322,10 @@ repair_clones(struct repair *r)
         if (!clone)
             continue;
         bool missing = !strcmp(note->code, "origin-missing");
-        if (!missing && find_snapshot_of(r, clone))
+        /* After a loss, the snapshot that misses a clone more likely misses a lost one. */
+        bool table_is_whole = !r->maps_lost && !repair_found(r, "snapshots-count", clone->origin) &&
+                              !repair_found(r, "inode-shared", clone->origin);
+        if (!missing && table_is_whole && find_snapshot_of(r, clone))
             return;
         /* Nothing says then what of its tree is its own. */
         if (missing || !clone->origin_epoch) {
@@ -305,11 +338,12 @@ repair_clones(struct repair *r)
 void
 repair_snapshots(struct repair *r)
 {
-    uint64_t last = 0;
     for (size_t i = 0; i < r->fsck->notes.count && !r->error; i++) {
-        uint64_t number = table_of(r, repair_note(r, i));
-        if (number && number != last)
-            rebuild_snapshots(r, last = number);
+        struct fsck_inode *inode = fsck_inode_find(r->fsck, table_of(r, repair_note(r, i)));
+        if (!inode || inode->rebuilt)
+            continue;
+        inode->rebuilt = S_ISREG(inode->mode);
+        repair_rebuild_snapshots(r, inode->number, NULL);
     }
 }
 
@@ -404,6 +438,12 @@ repair_dead_lists(struct repair *r)
     struct fsck_array broken = { 0 };
     const struct fsck_claim *a, *b;
     uint64_t last = 0;
+    const struct fsck_inode *inodes = r->fsck->inodes.items;
+    for (size_t i = 0; i < r->fsck->inodes.count; i++)
+        if (fsck_blocks_has(&r->outdated_lists, inodes[i].number))
+            drop_dead_lists(r, inodes[i].number);
+    fsck_blocks_clear(&r->outdated_lists);
+
     find_broken(r, &broken);
     /* Dead clusters that another structure, another file or another list has too. */
     if (repair_conflict(r, &a, &b) && (a->kind == FSCK_CLAIM_DEAD || b->kind == FSCK_CLAIM_DEAD))
@@ -442,7 +482,7 @@ fit_inode(const struct repair *r, const struct fsck_inode *found, struct vmfs_di
         inode->size = S_ISLNK(found->mode) ? inode->size : 0;
     }
     if (linked || !found->nlink)
-        inode->flags &= ~htole32(linked || !cloned_generation(r, found->number) ? VMFS_INODE_HIDDEN : 0);
+        inode->flags &= ~htole32(linked || !repair_cloned_generation(r, found->number) ? VMFS_INODE_HIDDEN : 0);
 }
 
 void

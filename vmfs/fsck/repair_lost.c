@@ -110,8 +110,8 @@ make_lost_found(struct repair *r, struct fsck_array *root)
 }
 
 /* The directory of guests: mkfs puts it behind the root, so it is known without its name. */
-static uint64_t
-guests_directory(const struct vmfs_super *super)
+uint64_t
+repair_guests_directory(const struct vmfs_super *super)
 {
     uint64_t cluster = vmfs_group_first_cluster(super, 0) + 1;
     bool one_chunk = vmfs_chunk_items(super, VMFS_CHUNK_INODES) >= 2;
@@ -131,7 +131,7 @@ is_lost(const struct lost *lost, uint64_t number)
     return bsearch(&number, lost->inodes, lost->count, sizeof *lost->inodes, by_number);
 }
 
-#define NAME_BYTES 24
+#define NAME_BYTES 40
 
 static void
 name_of(uint64_t number, char name[NAME_BYTES])
@@ -156,6 +156,13 @@ static void
 give_name(struct repair *r, const struct fsck_inode *inode, struct fsck_array *entries)
 {
     char name[NAME_BYTES];
+    if (inode->number == r->hold) {
+        snprintf(name, sizeof name, "unattributed-%llu", (unsigned long long)inode->number);
+        repair_add_entry(r, entries, name, inode);
+        repair_did(r, false, "unattributed", inode->number, "they are in /lost+found/%s; deleting that file frees them", name);
+        return;
+    }
+
     name_of(inode->number, name);
     repair_add_entry(r, entries, name, inode);
     repair_did(r, true, lost_found, inode->number, "%s inode %llu has lost its name: it is /lost+found/%s now",
@@ -167,7 +174,7 @@ give_name(struct repair *r, const struct fsck_inode *inode, struct fsck_array *e
 static bool
 bring_back(struct repair *r, const struct lost *lost, struct fsck_array *root)
 {
-    uint64_t root_inode = r->fsck->super.root_inode, guests = guests_directory(&r->fsck->super), home = find_name(root, lost_found);
+    uint64_t root_inode = r->fsck->super.root_inode, guests = repair_guests_directory(&r->fsck->super), home = find_name(root, lost_found);
     const struct fsck_inode *inode = is_lost(lost, guests) && !find_name(root, "vms") ? fsck_inode_find(r->fsck, guests) : NULL;
     if (inode && S_ISDIR(inode->mode)) {
         repair_add_entry(r, root, "vms", inode);

@@ -36,7 +36,8 @@ look_through(struct repair *r)
         struct repair_node *to = !freed && repair_get(r, items[i].block, 0, &node) ? fsck_array_add(r->fsck, &r->nodes, sizeof *to) : NULL;
         if (to)
             *to = (struct repair_node){ .owner = le64toh(node.header.owner), .block = items[i].block, .referred = referred,
-                                        .type = le16toh(node.header.type), .level = (uint8_t)le16toh(node.level) };
+                                        .type = le16toh(node.header.type), .level = (uint8_t)le16toh(node.level),
+                                        .birth = le32toh(node.header.birth) };
     }
     if (r->nodes.count)
         qsort(r->nodes.items, r->nodes.count, sizeof(struct repair_node), by_owner);
@@ -66,5 +67,7 @@ repair_forget_nodes(struct repair *r)
 {
     free(r->nodes.items);
     r->nodes = (struct fsck_array){ 0 };
-    r->nodes_known = false;
+    free(r->uses.items);
+    r->uses = (struct fsck_array){ 0 };
+    r->nodes_known = r->nodes_surveyed = false;
 }

@@ -15,7 +15,16 @@ struct repair {
     uint64_t sequence;          /* for locks and blocks that are made anew: above any other */
     uint64_t cut;               /* directory whose name is to go, as it leads to itself */
     struct fsck_array nodes;    /* struct repair_node, by owner; of this round: repair_nodes_of() */
-    bool nodes_known;
+    bool nodes_known, nodes_surveyed;
+    struct fsck_array uses;     /* struct salvage_use, by start; of this round's survey */
+    struct fsck_blocks rebuilt_chunks;  /* clusters: it is not known which of their items were in use */
+    struct fsck_blocks outdated_lists;  /* inodes whose dead lists are to be dropped */
+    struct fsck_blocks lost_snapshots;  /* inodes that may have nodes of lost snapshots */
+    struct fsck_array losses, names;    /* for salvage_report() */
+    uint64_t lost_journals;     /* a bit for each slot, until salvage_journals() */
+    uint64_t hold;              /* the inode that salvage_hold() has made */
+    bool maps_lost;             /* clusters that nothing uses may hold data */
+    bool leaks_searched;        /* no metadata is left among those clusters */
     bool unfinished;            /* the previous repair was interrupted */
     uint64_t tokens[VMFS_SLOTS_MAX];    /* of the slots' STATEs before the first check; 0: damaged */
     uint64_t cluster_hint;      /* group that the last clusters were taken from */
@@ -69,6 +78,12 @@ void repair_summaries(struct repair *r);
 void repair_chunks(struct repair *r);           /* repair_chunk.c */
 void repair_found_again(struct repair *r);
 void repair_inodes(struct repair *r);           /* repair_inode.c */
+/* Generation by which clones name 'number' as their origin; 0: none does. */
+uint32_t repair_cloned_generation(const struct repair *r, uint64_t number);
+/* Appends what is left of the table of 'number' to 'snapshots' (struct vmfs_disk_snapshot). */
+void repair_read_snapshots(struct repair *r, uint64_t number, struct fsck_array *snapshots);
+/* Writes a new table.  Those in 'added', which may be NULL, replace any of the same epoch. */
+void repair_rebuild_snapshots(struct repair *r, uint64_t number, const struct fsck_array *added);
 void repair_epochs(struct repair *r);
 void repair_clones(struct repair *r);
 void repair_snapshots(struct repair *r);
@@ -90,6 +105,17 @@ struct repair_node {
     uint16_t type;
     uint8_t level;
     bool referred;              /* something leads to it */
+    uint32_t birth;
+
+    /* From the survey (salvage.h). */
+    bool is_doubtful;           /* nothing leads to it and its chunk header was lost, so it may have been free */
+    bool is_isolated;           /* doubtful, and nothing connects it with a node that is not */
+    bool is_stale;              /* it was free: what it points to contradicts it */
+    bool is_dead;               /* it is on a dead list */
+    bool is_intact;             /* it is the top of a complete subtree of extents, which has: */
+    uint32_t youngest;          /* the highest birth */
+    uint64_t low, high;         /* the keys */
+    uint64_t clusters;
 };
 
 /* Those of 'owner', by block. */
@@ -124,6 +150,8 @@ void repair_add_entry(struct repair *r, struct fsck_array *entries, const char *
 
 /* Writes an empty directory at inode 'number' (repair_lost.c); 'data' is room for a block. */
 void repair_make_directory(struct repair *r, uint64_t number, uint32_t generation, uint32_t mode, void *data);
+/* The inode that mkfs gives to /vms. */
+uint64_t repair_guests_directory(const struct vmfs_super *super);
 
 /* --- chunks (repair_chunk.c) -------------------------------------------------------------------------------------------------- */
 

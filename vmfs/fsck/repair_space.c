@@ -3,6 +3,7 @@
 #include "vmfs/fsck/repair_private.h"
 
 #include "base/scope.h"
+#include "vmfs/fsck/salvage.h"
 
 #include <endian.h>
 #include <stdlib.h>
@@ -10,7 +11,7 @@
 
 /* --- blocks of a group -------------------------------------------------------------------------------------------------------- */
 
-/* Empty ones take the place of what is damaged: the next round marks what is in use.  Only chunks are looked for at once: what is in
+/* A lost bitmap is replaced by a full one, until the last rounds know what is free.  Only chunks are looked for at once: what is in
  * use is known by what is in them. */
 void
 repair_groups(struct repair *r)
@@ -24,7 +25,7 @@ repair_groups(struct repair *r)
             continue;
         repair_new(r, note->block, note->type, group, data);
         if (note->type == VMFS_BLOCK_BITMAP)
-            ((struct vmfs_disk_bitmap *)data)->bits[0] = 1;
+            salvage_fill_bitmap(r, group, (struct vmfs_disk_bitmap *)data);
         if (note->type == VMFS_BLOCK_SUMMARY)
             ((struct vmfs_disk_summary *)data)->clusters = htole32(super->group_clusters);
         if (note->type == VMFS_BLOCK_CHUNKMAP)
