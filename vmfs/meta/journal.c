@@ -137,6 +137,21 @@ journal_alloc(struct vmfs_volume *vol, const struct journal_place *place, struct
     return 0;
 }
 
+/* Writing makes sectors that the array has lost readable again. */
+static int
+journal_erase(struct vmfs_journal *journal)
+{
+    CLEANUP_FREE uint8_t *zeros = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_MIB);
+    if (!zeros)
+        return -ENOMEM;
+    memset(zeros, 0, VMFS_MIB);
+
+    int r = 0;
+    for (uint64_t at = 0; at < journal->place.bytes && r == 0; at += VMFS_MIB)
+        r = lun_write(journal->vol->queue, journal->place.offset + at, zeros, MIN_OF(journal->place.bytes - at, (uint64_t)VMFS_MIB), false);
+    return r;
+}
+
 /* Goes on after what an earlier incarnation of this life has written, which counts no more. */
 static int
 journal_begin(struct vmfs_journal *journal)
@@ -144,6 +159,9 @@ journal_begin(struct vmfs_journal *journal)
     struct journal_end end;
     int r = journal_scan_end(journal->vol->queue, &journal->place, NULL, &end);
 
+    /* The first incarnation has nothing in its journal yet. */
+    if (r == BOT_EMEDIUM && lockspace_incarnation(journal->vol->ls) == 1 && journal_erase(journal) == 0)
+        r = journal_scan_end(journal->vol->queue, &journal->place, NULL, &end);
     if (r < 0)
         return r;
     journal->head_position = end.next_position;
