@@ -250,6 +250,8 @@ join_slot(struct lockspace *ls, const struct lockspace_options *options, bool *r
     for (unsigned i = 0; i < ls->geometry.slot_count; i++) {
         int r = state_read(ls->base, &ls->geometry, i, &state);
 
+        if (r < 0 && slot_is_damaged(r))
+            continue;
         if (r < 0)
             return r;
         if (state.state == LOCK_SLOT_ACTIVE && !memcmp(state.host_uuid, options->host_uuid, 16)) {
@@ -900,8 +902,10 @@ lockspace_slots(struct lockspace *ls, struct lock_slot_info *ret_info, unsigned 
         struct slot_state state;
         int r = state_read(ls->base, &ls->geometry, i, &state);
 
-        if (r < 0)
+        if (r < 0 && !slot_is_damaged(r))
             return r;
+        if (r < 0)
+            slot_state_init(&state, (uint16_t)i, ls->geometry.volume_key);
         state_to_info(&state, &ret_info[i]);
         ret_info[i].mine = i == ls->self.slot;
     }

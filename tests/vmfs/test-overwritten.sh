@@ -1,0 +1,179 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Other systems' tools write to a LUN in a file. Follows "An overwritten LUN" in runbooks.md.
+# shellcheck disable=SC2317 # try calls the functions
+: "${builddir:?}"
+for tool in wipefs sgdisk pvcreate mkfs.ntfs mkfs.ext4 jq python3; do
+    command -v "$tool" >/dev/null || { echo "SKIP: no $tool"; exit 77; }
+done
+
+# disks write|survey|judge: six disks of 200 extents, in which every 4 KiB is unique. The survey
+# searches the LUN for the data and the leaves that a tool has spared.
+disks() {
+    python3 - "$1" "$work" <<'PYTHON'
+import json, os, pathlib, struct, sys
+
+verb, work = sys.argv[1], pathlib.Path(sys.argv[2])
+def unit(disk: int, at: int) -> bytes:
+    return struct.pack("<4sIQ", b"unit", disk, at) * 256
+
+if verb == "write":
+    for disk in range(6):
+        with open(work / f"b/vms/g{disk}/disk", "r+b") as f:
+            for at in range(0, 200 << 16, 1 << 16):
+                os.pwrite(f.fileno(), unit(disk, at), at)
+            os.fsync(f)
+elif verb == "survey":
+    spared, mapped, place = [], set(), 0
+    with open(work / "lun", "rb", buffering=0) as f:
+        while place < 1023 << 20:
+            place = os.lseek(f.fileno(), place, os.SEEK_DATA)
+            block = f.read(4096)
+            _, disk, at = struct.unpack_from("<4sIQ", block)
+            if block == unit(disk, at):
+                spared.append((disk, at, place))
+            if block[:6] == b"VMfs\x09\0" and block[64] == 0:
+                for n in range(block[66]):
+                    mapped.add(struct.unpack_from("<Q", block, 80 + 32 * n)[0])
+            place += 4096
+    assert len(spared) > 600, len(spared)
+    (work / "spared").write_text(json.dumps([(*s, s[2] >> 16 in mapped) for s in spared]))
+else:
+    paths = [p for top in ("vms", "lost+found") for p in (work / "a" / top).rglob("*")]
+    files = [os.open(p, os.O_RDONLY) for p in paths if p.is_file()]
+    for disk, at, place, has_leaf in json.loads((work / "spared").read_text()):
+        offsets = [at] if has_leaf else [at, place]
+        assert any(os.pread(f, 4096, o) == unit(disk, at) for o in offsets for f in files), place
+PYTHON
+}
+
+# Leaves host a mounted.
+make_guests() {
+    up a
+    up b
+    mkdir "$work"/a/vms/g{0..5}
+    truncate -s 64M "$work"/a/vms/g{0..5}/disk
+    disks write
+    umount "$work/b"
+}
+
+# repair STATUS OPTION...: the exit status must match the pattern.
+repair() {
+    local status=0
+    "$builddir/fsck.botella" "${@:2}" "$lun" >"$work/said" || status=$?
+    [[ $status =~ ^$1$ ]] || { tail -n 20 "$work/said"; echo "exit status $status"; return 1; }
+}
+
+zero() { dd if=/dev/zero of="$lun" bs="$1" seek="$2" count="$3" conv=notrunc status=none; }
+
+by_dd() { zero 1M 0 10; }
+by_noise_after_the_first_state() {
+    dd if=/dev/urandom of="$lun" bs=512 seek=4097 count=64 conv=notrunc status=none
+}
+by_sgdisk() { sgdisk --zap-all "$lun" && sgdisk --new 1:0:0 "$lun"; }
+by_ntfs() { mkfs.ntfs --quick --force --quiet "$lun"; }
+by_ext4() { mkfs.ext4 -q -F -E nodiscard "$lun"; }
+by_wipefs() { by_sgdisk && wipefs --all --force "$lun"; }
+by_pvcreate() {
+    local device status=0
+    device=$(losetup --find --show "$lun")
+    pvcreate -ff --yes --devices "$device" --metadatasize 9m --pvmetadatacopies 2 "$device" ||
+        status=$?
+    losetup --detach "$device"
+    return "$status"
+}
+
+is_closed() { ! grep -q ":$(stat -c %i "$lun") " /proc/locks; }
+
+# overwritten TOOL mounted|unmounted|crashed
+overwritten() {
+    make_guests
+    case $2 in
+    unmounted) umount "$work/a" ;;
+    crashed)
+        remove_mounts
+        wait_for is_closed
+        ;;
+    esac
+    "$1"
+    remove_mounts
+    disks survey
+
+    repair '[01]' -y --json
+    jq -e '.guest_data_in_doubt == .repaired' "$work/said"
+    up a
+    disks judge
+
+    rm -f "$work"/a/lost+found/unattributed-*
+    umount "$work/a"
+    repair 0 -n --json
+    jq -e '.leaks == 0' "$work/said"
+}
+
+a_live_host_stops_the_repair() {
+    up a
+    zero 1M 0 4
+    repair 8 -y
+}
+
+the_runbook_restores_guests() {
+    make_guests
+    echo precious >"$work/a/vms/g1/small"
+    local disk small folder sums root leaf used
+    read -r disk small folder root \
+        < <(stat --printf '%i ' "$work"/a/vms/{g0/disk,g1/small,g2,g3/disk}; echo)
+    sums=$(cksum "$work"/a/vms/g{0,2}/disk)
+    umount "$work/a"
+
+    root=$(od -An -tu8 -N8 -j $(((root + 1) * 4096 + 272)) "$lun")
+    leaf=$(od -An -tu8 -N8 -j $((root * 4096 + 80)) "$lun")
+    for block in $((disk + 1)) $((small + 1)) $((folder + 1)) $((leaf)); do
+        zero 512 $((block * 8)) 1
+    done
+
+    repair 4 -p
+    grep 'cannot vouch' "$work/said"
+    grep '^affected: in-doubt: guest g0: /vms/g0/disk ' "$work/said"
+    grep '^affected: lost: guest g1: /vms/g1/small ' "$work/said"
+    grep '^affected: lost: guest g2: /vms/g2 ' "$work/said"
+    grep '^affected: lost: guest g3: /vms/g3/disk .*, bytes 0 to ' "$work/said"
+    repair 4 -p --json --free-unattributed
+    jq -e '.unattributed_bytes == 0' "$work/said"
+
+    repair 1 -y --json
+    jq -e '[.affected[].guest | values] | unique == ["g0", "g1", "g2", "g3"]' "$work/said"
+    jq -e '.unattributed_bytes == 65536 + (.affected[] | select(.guest == "g3").length)' \
+        "$work/said"
+    used=$(jq .clusters_used "$work/said")
+    repair 0 -y
+
+    up a
+    truncate -s '>64M' "$work/a/vms/g0/disk"
+    mkdir "$work/a/vms/g2"
+    mv "$work"/a/lost+found/[0-9]* "$work/a/vms/g2/disk"
+    [[ $(cksum "$work"/a/vms/g{0,2}/disk) == "$sums" ]]
+    grep -qz precious "$work"/a/lost+found/unattributed-*
+
+    rm "$work"/a/lost+found/unattributed-*
+    umount "$work/a"
+    repair 0 -n --json
+    jq -e ".leaks == 0 and .clusters_used < $used" "$work/said"
+}
+
+all_tests() {
+    try the_runbook_restores_guests
+    try a_live_host_stops_the_repair
+    for tool in dd noise_after_the_first_state wipefs sgdisk pvcreate; do
+        try overwritten "by_$tool" unmounted
+        try overwritten "by_$tool" mounted
+    done
+
+    # These two refuse a file that is mounted on the same machine.
+    for tool in ntfs ext4; do
+        try overwritten "by_$tool" unmounted
+        try overwritten "by_$tool" crashed
+    done
+}
+
+# shellcheck source=tests/vmfs/mounts.sh
+source "$(dirname "$0")/mounts.sh"

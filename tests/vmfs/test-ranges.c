@@ -1,0 +1,236 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Damage to one range of a LUN, from a sector to 1 GiB, and what is left after the repair.
+ *
+ *      test-ranges [--full] [--verbose] [FIRST COUNT]
+ *
+ * By default a seed must keep the promise for volumes with one copy of their metadata (repair.md).
+ * With --full, every byte outside the damage must be under its name.
+ *
+ * Consecutive seeds share a volume, and each runs in a child process on its own copy.  Every second
+ * volume was mounted by a host that has died, and every fourth repair is first cut short.
+ */
+#include "tests/test.h"
+#include "tests/vmfs/ranges.h"
+
+#include "base/scope.h"
+#include "vmfs/fsck/fsck_recover.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define SEEDS_PER_VOLUME 25U
+
+static const char *const failure_names[] = {
+    "the full promise", "mapped data", "kept data", "the report", "foreign data", "the repair",
+};
+
+static bool is_full, is_verbose;
+static unsigned failures[ARRAY_SIZE(failure_names)], failed_seeds;
+static struct outcome outcome;
+
+static void
+on_finding(void *arg, const struct fsck_finding *finding)
+{
+    (void)arg;
+    (void)finding;
+}
+
+static void
+on_change(void *arg, const struct repair_change *change)
+{
+    (void)arg;
+    if (is_verbose)
+        printf("    %s: %s\n", change->code, change->text);
+}
+
+static void
+on_loss(void *arg, const struct repair_loss *loss)
+{
+    (void)arg;
+    assert_true(outcome.loss_count < RANGES_LOSSES);
+    outcome.losses[outcome.loss_count++] = *loss;
+}
+
+static bool
+agree(void *arg, const struct repair_result *plan)
+{
+    (void)plan;
+    ranges_cut_power(*(unsigned *)arg);
+    return true;
+}
+
+/* Adds what the fake lockspace lacks: taking the place of a dead host, and the first BEAT. */
+static void
+join(struct fsck_host *host, struct ram_lun *ram, struct lun_queue *queue)
+{
+    static const uint8_t beat[LOCK_PLACE_BYTES];
+    int error = fsck_host_join(host, &ram->lun, queue);
+    if (error == BOT_ENOSLOT) {
+        host->id = "01010101-0101-0101-0101-010101010101";
+        error = fsck_host_join(host, &ram->lun, queue);
+    }
+    assert_int_equal(error, 0);
+    if (!host->ls)
+        return;
+
+    uint64_t offset = VMFS_BEAT_OFFSET + lockspace_self(host->ls).slot * sizeof beat;
+    assert_int_equal(lun_write(queue, offset, beat, sizeof beat, false), 0);
+}
+
+/* Does what fsck.botella -y does.  The power fails at write 'cut' of the plan, unless that is 0. */
+static void
+repair(struct ram_lun *ram, unsigned cut)
+{
+    struct fsck_host host = { .leave_out = true };
+    struct lun_queue *queue;
+    assert_int_equal(lun_queue_open(&ram->lun, &(struct lun_queue_options){ 0 }, &queue), 0);
+    join(&host, ram, queue);
+    outcome.journal_is_reported |= host.lost_journals != 0;
+
+    /* Until the superblock is marked, only this process knows of a lost journal (repair.md). */
+    if (cut && host.lost_journals)
+        cut += 1 + 3;
+
+    struct repair_options options = {
+        .check = { .finding = on_finding, .arg = &cut, .joined = host.ls },
+        .change = on_change,
+        .agree = agree,
+        .loss = on_loss,
+        .lost_journals = host.lost_journals,
+    };
+    if (host.ls)
+        options.check.slot = lockspace_self(host.ls).slot;
+
+    struct repair_result result;
+    int error = vmfs_repair(&ram->lun, host.ls ? lockspace_queue(host.ls) : queue, &options,
+                            &result);
+    if (error && !(cut && result.broken_off))
+        fail_msg("the repair ends with: %s", bot_strerror(error));
+
+    ranges_cut_power(0);
+    fsck_host_leave(&host);
+    lun_queue_close(queue);
+    fake_lockspace_detach(&ram->lun);
+}
+
+/* A range that starts at, ends at or surrounds a sector of some kind of metadata. */
+static struct damage
+choose_damage(const struct census *census, uint64_t *dice)
+{
+    unsigned kind;
+    do
+        kind = (unsigned)(ram_random(dice) % TARGET_KINDS);
+    while (!census->target_count[kind]);
+
+    uint64_t target = census->targets[kind][ram_random(dice) % census->target_count[kind]] * 8;
+    if (ram_random(dice) % 2)
+        target += ram_random(dice) % 8;
+
+    uint64_t most = 1ULL << ram_random(dice) % 22;
+    uint64_t sectors = most - ram_random(dice) % ((most + 1) / 2);
+    uint64_t leads[] = { 0, sectors - 1, ram_random(dice) % sectors };
+    uint64_t lead = leads[ram_random(dice) % ARRAY_SIZE(leads)];
+    uint64_t first = target - MIN_OF(lead, target);
+    uint64_t end = MIN_OF(target + sectors - lead, (uint64_t)(RANGES_LUN_BYTES / RANGES_SECTOR));
+    return (struct damage){ first * RANGES_SECTOR, (end - first) * RANGES_SECTOR,
+                            (enum fill)(ram_random(dice) % FILLS) };
+}
+
+static void
+run_seed(struct ram_lun *ram, const struct census *census, uint64_t seed)
+{
+    static const char *const fills[] = { "zeroes", "noise", "unreadable" };
+    uint64_t dice = seed;
+    struct damage damage = choose_damage(census, &dice);
+    unsigned cut = seed % 4 == 3 ? 1 + (unsigned)(ram_random(&dice) % 60) : 0;
+
+    pid_t child = fork();
+    assert_true(child >= 0);
+    if (child == 0) {
+        ranges_damage(&damage);
+        if (cut)
+            repair(ram, cut);
+        repair(ram, 0);
+        _exit((int)(ranges_judge(ram, census, &outcome) << 1)); /* sanitizers exit with 1 */
+    }
+
+    int status;
+    assert_int_equal(waitpid(child, &status, 0), child);
+    unsigned result = FAILS_REPAIR;
+    if (WIFEXITED(status) && WEXITSTATUS(status) % 2 == 0)
+        result = (unsigned)WEXITSTATUS(status) >> 1;
+    if (result)
+        result |= FAILS_FULL;
+
+    for (size_t i = 0; i < ARRAY_SIZE(failures); i++)
+        failures[i] += result >> i & 1;
+    if (result == 0 || (result == FAILS_FULL && !is_full))
+        return;
+
+    failed_seeds++;
+    printf("seed %" PRIu64 " fails: blocks %" PRIu64 " to %" PRIu64 ", %s, %s, power cut %u\n",
+           seed, damage.offset / VMFS_BLOCK_BYTES,
+           (damage.offset + damage.length - 1) / VMFS_BLOCK_BYTES, fills[damage.fill],
+           outcome.mounted ? "mounted" : "unmounted", cut);
+}
+
+static void
+run_volume(uint64_t volume, uint64_t first, uint64_t end)
+{
+    outcome.mounted = volume % 2;
+    struct ram_lun *ram = ranges_volume(volume, outcome.mounted, volume % 40 == 38);
+
+    /* The truth is the volume with its journal replayed. */
+    ranges_mark();
+    repair(ram, 0);
+    assert_int_equal(outcome.loss_count, 0);
+    struct census *census = census_take(ram);
+    assert_true(census->unit_count > 1000);
+    ranges_undo(ram);
+
+    for (uint64_t seed = first; seed < end; seed++)
+        run_seed(ram, census, seed);
+    census_free(census);
+    ram_lun_free(ram);
+}
+
+int
+main(int argc, char **argv)
+{
+    uint64_t numbers[] = { 0, 2ULL * SEEDS_PER_VOLUME };
+    size_t given = 0;
+    for (int i = 1; i < argc; i++) {
+        char *rest = argv[i];
+        if (strcmp(argv[i], "--full") == 0) {
+            is_full = true;
+        } else if (strcmp(argv[i], "--verbose") == 0) {
+            is_verbose = true;
+        } else {
+            if (given < ARRAY_SIZE(numbers))
+                numbers[given++] = strtoull(argv[i], &rest, 10);
+            if (*rest) {
+                fputs("usage: test-ranges [--full] [--verbose] [FIRST COUNT]\n", stderr);
+                return 2;
+            }
+        }
+    }
+
+    setvbuf(stdout, NULL, _IONBF, 0);
+    setenv("CMOCKA_TEST_ABORT", "1", true); /* or assertions outside a test fail silently */
+    uint64_t end = numbers[0] + numbers[1];
+    for (uint64_t seed = numbers[0]; seed < end;) {
+        uint64_t volume = seed / SEEDS_PER_VOLUME;
+        uint64_t next = MIN_OF((volume + 1) * SEEDS_PER_VOLUME, end);
+        run_volume(volume, seed, next);
+        seed = next;
+    }
+
+    for (size_t i = 0; i < ARRAY_SIZE(failures); i++)
+        printf("%s: %u failures\n", failure_names[i], failures[i]);
+    printf("%u of %" PRIu64 " seeds fail\n", failed_seeds, numbers[1]);
+    return failed_seeds != 0;
+}
