@@ -79,7 +79,7 @@ void salvage_unchecked(struct repair *r);
 /* --- salvage_hold.c --- */
 
 /* Marks the clusters that may be in use in a group whose bitmap is lost. */
-void salvage_fill_bitmap(const struct repair *r, uint64_t group, struct vmfs_disk_bitmap *bitmap);
+void salvage_fill_bitmap(struct repair *r, uint64_t group, struct vmfs_disk_bitmap *bitmap);
 void salvage_journals(struct repair *r);
 void salvage_hold(struct repair *r);
 

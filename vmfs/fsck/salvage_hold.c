@@ -14,35 +14,37 @@
 #include <sys/stat.h>
 
 static bool
-all_groups_are_lost(const struct fsck *fsck)
+read_lock(struct repair *r, uint64_t address, struct lock_record *ret_record)
 {
-    for (uint64_t group = 0; group < fsck->groups_begun; group++)
-        if (fsck->bitmaps[group] || fsck->chunkmaps[group])
+    uint8_t place[LOCK_PLACE_BYTES] __attribute__((aligned(4096)));
+    repair_read(r, address >> VMFS_BLOCK_SHIFT, place);
+    return !lock_record_decode(place, address, ret_record);
+}
+
+/* Judged by their locks, which an interrupted repair writes only after all bitmaps. */
+static bool
+all_groups_are_lost(struct repair *r)
+{
+    struct lock_record record;
+    for (uint64_t group = 1; group < r->fsck->groups_begun; group++)
+        if (read_lock(r, vmfs_group_lock_address(&r->fsck->super, group), &record))
             return false;
-    return fsck->groups_begun > 1;
+    return r->fsck->groups_begun > 1;
 }
 
 void
-salvage_fill_bitmap(const struct repair *r, uint64_t group, struct vmfs_disk_bitmap *bitmap)
+salvage_fill_bitmap(struct repair *r, uint64_t group, struct vmfs_disk_bitmap *bitmap)
 {
     uint32_t end = r->fsck->super.group_clusters;
 
     /* The repair needs some room, and damage that reaches every group covers those that mkfs
      * has initialized, except the last. */
     uint64_t initial = MIN_OF(r->fsck->groups_begun, (uint64_t)r->fsck->super.slot_count);
-    if ((group == 0 || group + 1 < initial) && all_groups_are_lost(r->fsck))
+    if ((group == 0 || group + 1 < initial) && all_groups_are_lost(r))
         end /= 2;
 
     for (uint32_t n = 0; n < end; n++)
         bits_set(bitmap->bits, n, true);
-}
-
-static bool
-read_lock(struct repair *r, uint64_t address, struct lock_record *ret_record)
-{
-    uint8_t place[LOCK_PLACE_BYTES] __attribute__((aligned(4096)));
-    repair_read(r, address >> VMFS_BLOCK_SHIFT, place);
-    return !lock_record_decode(place, address, ret_record);
 }
 
 /* Whether a lost journal may have had changes under the lock at 'address'. */
