@@ -112,6 +112,8 @@ const struct api_shape shape_mounted_volume = TYPE("MountedVolume",
         KEY("generation", "counts its owners", INTEGER),
         KEY("incarnation", "counts restarts of the mount daemon", INTEGER))),
     OPT("slots", "all slots", ARRAY(&shape_slot)),
+    OPT("damaged_slots", "the slots that heartbeats find damaged", ARRAY(INTEGER)),
+    OPT("damaged_inode", "the last inode that an operation has found damaged", NULLABLE(INTEGER)),
     OPT("scrubbed", "the last scrub", NULLABLE(OBJECT(
         INCLUDE(shape_scrubbed)))),
     INCLUDE(shape_paged));

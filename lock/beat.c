@@ -424,6 +424,7 @@ beat_decode_scan(struct lockspace *ls, unsigned count, struct beat_sight *sights
             if (sights[i].state_valid && sights[i].state.state == LOCK_SLOT_ACTIVE)
                 ls_scan_again(&ls->lost_beats, i);
         }
+        sights[i].state_damaged = !sights[i].state_valid || !ls_is_padded(ls, state);
         if (beat_is_new(seen->beat, beat))
             sights[i].beat_valid = slot_beat_decode(beat, i, key, &beats[i]) == 0;
         if (sights[i].beat_valid) {

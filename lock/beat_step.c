@@ -389,6 +389,28 @@ beat_add_up(struct beat_state *state, uint64_t start_ns)
 }
 
 static void
+beat_see_damage(struct beat_peer *peer, const struct beat_sight *sight, uint64_t now_ns)
+{
+    if (sight->state_damaged) {
+        if (!peer->damaged_ns)
+            peer->damaged_ns = now_ns;
+        peer->damaged_for_ns = now_ns - peer->damaged_ns;
+    } else if (sight->state_valid) {
+        peer->damaged_ns = peer->damaged_for_ns = 0;
+    }
+}
+
+uint64_t
+beat_damaged_slots(const struct beat_state *state)
+{
+    uint64_t slots = 0;
+    for (unsigned i = 0; i < state->config.slot_count; i++)
+        if (state->peers[i].damaged_for_ns >= state->config.suspect_ns)
+            slots |= 1ull << i;
+    return slots;
+}
+
+static void
 beat_on_scanned(struct beat_state *state, const struct beat_event *event, uint64_t now_ns, struct beat_out *out)
 {
     /* From the end of the scan before to the start of this one nobody looked; the scan itself may have been slow too. */
@@ -400,6 +422,7 @@ beat_on_scanned(struct beat_state *state, const struct beat_event *event, uint64
     bool whole = true;
     for (unsigned i = 0; i < state->config.slot_count; i++) {
         whole = whole && event->sights[i].state_valid;
+        beat_see_damage(&state->peers[i], &event->sights[i], now_ns);
         if (beat_has_slot(state) && i == state->config.self.slot)
             beat_see_self(state, &event->sights[i], out);
         else

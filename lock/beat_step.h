@@ -41,6 +41,7 @@ struct beat_config {
 /* What one scan saw of a slot. */
 struct beat_sight {
     bool state_valid, beat_valid;       /* could be read and decoded */
+    bool state_damaged;                 /* the scan included it, and its block is invalid or unreadable */
     struct slot_state state;
     uint32_t beat_generation, beat_incarnation;
     uint64_t beat_sequence;
@@ -61,6 +62,7 @@ struct beat_peer {
     uint64_t silent_until_ns;           /* and that counts so long */
     uint64_t due_since_ns;
     unsigned away;                      /* after our lease expired: its BEAT must move so often until it counts as back */
+    uint64_t damaged_ns, damaged_for_ns;    /* since when scans find STATE damaged (0: they do not), and for how long */
     uint32_t forced_generation;         /* an administrator wants this life to end; 0: none */
 };
 
@@ -151,6 +153,9 @@ bool beat_may_recover(const struct beat_state *state, unsigned slot, uint32_t ge
 /* The same for a STATE that was just read: if it is of a later incarnation than the one that stands still in our eyes, its
  * daemon was restarted, and lives. */
 bool beat_may_recover_now(const struct beat_state *state, const struct slot_state *seen, uint64_t now_ns);
+
+/* A bit for each slot whose STATE has been damaged for S.  A single bad read proves nothing. */
+uint64_t beat_damaged_slots(const struct beat_state *state);
 
 /* What lock_view_life() wants. */
 void beat_view(const struct beat_state *state, struct lock_view *ret_view);

@@ -4,6 +4,7 @@ lock_liblock_a_SOURCES = \
 	lock/beat.c \
 	lock/beat_step.c lock/beat_step.h \
 	lock/caw_watch.c \
+	lock/damage.h \
 	lock/faults.c \
 	lock/drain.c \
 	lock/fence.c \

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mutate.h"
 #include "base/scope.h"
+#include "lock/damage.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -212,6 +213,13 @@ lockspace_slots(struct lockspace *ls, struct lock_slot_info *ret_info, unsigned 
         }
     }
     return (int)count;
+}
+
+uint64_t
+lockspace_damaged_slots(struct lockspace *ls)
+{
+    SCOPED_LOCK(&ls->mutex);
+    return beat_damaged_slots(&ls->beat);
 }
 
 /* Our STATE, to be changed by nobody else until own_write(). */

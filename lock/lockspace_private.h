@@ -309,6 +309,8 @@ int ls_join_register_paths(struct lockspace *ls) BOT_CHECK_RESULT;
 /* How a command is run: the beat thread must not wait for long, as renewals wait for it. */
 typedef int ls_runner(struct lockspace *ls, struct lun_queue *queue, struct lun_io *io);
 
+/* Whether the logical block is zero after its first SLOT_BLOCK_BYTES. */
+bool ls_is_padded(const struct lockspace *ls, const uint8_t *block);
 int ls_read_state(struct lockspace *ls, unsigned slot, struct slot_state *ret_state) BOT_CHECK_RESULT;
 int ls_read_beat(struct lockspace *ls, unsigned slot, struct slot_beat *ret_beat) BOT_CHECK_RESULT;
 /* One attempt of STATE from 'old' to 'state'; results of lun_caw(). */

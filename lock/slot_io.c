@@ -90,6 +90,13 @@ place_run_patiently(struct lockspace *ls, struct lun_queue *queue, enum lun_op o
     return r;
 }
 
+bool
+ls_is_padded(const struct lockspace *ls, const uint8_t *block)
+{
+    static const uint8_t zeros[LOCK_PLACE_BYTES];
+    return memcmp(block + SLOT_BLOCK_BYTES, zeros, ls->block_bytes - SLOT_BLOCK_BYTES) == 0;
+}
+
 /* 'lost': what to say if the array has lost it. */
 static int
 place_read(struct lockspace *ls, struct lun_queue *queue, uint64_t offset, uint8_t *to, int lost)
@@ -99,9 +106,8 @@ place_read(struct lockspace *ls, struct lun_queue *queue, uint64_t offset, uint8
     int r = place_run_patiently(ls, queue, LUN_READ, offset, block);
     if (r < 0)
         return r == BOT_EMEDIUM ? lost : r;
-    for (unsigned i = SLOT_BLOCK_BYTES; i < ls->block_bytes; i++)
-        if (block[i] != 0)
-            return BOT_ECORRUPT;
+    if (!ls_is_padded(ls, block))
+        return BOT_ECORRUPT;
     memcpy(to, block, SLOT_BLOCK_BYTES);
     return 0;
 }

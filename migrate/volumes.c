@@ -71,6 +71,21 @@ take_net_lease(struct volume *volume, const json_t *json)
     return strcmp(before, volume->net_lease) != 0;
 }
 
+static struct volume_damage
+damage_of(const json_t *status)
+{
+    const json_t *scrubbed = json_object_get(status, "scrubbed"), *slot;
+    struct volume_damage damage = {
+        .blocks = (uint64_t)json_integer_value(json_object_get(scrubbed, "damaged")),
+        .inode = (uint64_t)json_integer_value(json_object_get(status, "damaged_inode")),
+    };
+    size_t i;
+
+    json_array_foreach(json_object_get(status, "damaged_slots"), i, slot)
+        damage.slots |= 1ull << (json_integer_value(slot) & (VOLUME_SLOTS_MAX - 1));
+    return damage;
+}
+
 static void
 take_status(struct volume *volume, const json_t *status)
 {
@@ -98,6 +113,7 @@ take_status(struct volume *volume, const json_t *status)
     volume->array_error_is_space = code && strcmp(code, bot_errname(-ENOSPC)) == 0;
     volume->self_slot = self ? (int)json_integer_value(json_object_get(self, "slot")) : -1;
     volume->self_generation = self ? (uint32_t)json_integer_value(json_object_get(self, "generation")) : 0;
+    volume->damage = damage_of(status);
     const json_t *path;
     volume->paths_down = 0;
     json_array_foreach(json_object_get(status, "paths_down"), i, path)

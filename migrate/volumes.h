@@ -29,6 +29,13 @@ struct volume_slot {
     char host[64], host_uuid[37];
 };
 
+/* What its mount daemon knows to be damaged.  All zero: nothing. */
+struct volume_damage {
+    uint64_t slots;                 /* a bit for each */
+    uint64_t blocks;                /* how many the last scrub has found */
+    uint64_t inode;                 /* the last one that an operation has met */
+};
+
 struct volumes;
 
 struct volume {
@@ -63,6 +70,7 @@ struct volume {
     bool pool_full;                 /* the array has no room left below it */
     char array_error[200];          /* what the array has failed lately; "": nothing */
     bool array_error_is_space;      /* that was for lack of room */
+    struct volume_damage damage;
     char watchdog[12];              /* of volume.status: "armed", "off", "missing"; "": it needs none */
     char net_lease[12], net_lease_why[128];     /* of volume.status; "": its daemon knows of none */
     struct volume_slot slots[VOLUME_SLOTS_MAX];

@@ -13,6 +13,8 @@ note_of(const json_t *guest)
 {
     if (!rpc_args_text(guest, "to"))
         return json_text(guest, "why");
+    if (rpc_args_text(guest, "risk"))
+        return json_text(guest, "risk");
     if (json_is_true(json_object_get(guest, "split")))
         return "not together with its companions";
     return rpc_args_text(guest, "cold") ? json_text(guest, "cold") : "";

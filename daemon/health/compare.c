@@ -80,6 +80,30 @@ compare_access(const struct round *round, const struct volume *v)
 }
 
 static void
+compare_damage(const struct round *round, const struct volume *volume)
+{
+    const struct volume_damage *damage = &volume->damage;
+    if (damage->blocks || damage->inode)
+        alarm_raise(round->status, ALARM_VOLUME_DAMAGED, subject_volume(volume->uuid), "volume",
+                    volume->label, "blocks", damage->blocks, "inode", damage->inode);
+    if (!damage->slots)
+        return;
+
+    /* A slot that is in use matters most. */
+    int slot = __builtin_ctzll(damage->slots);
+    const char *host = NULL;
+    for (int i = slot; i < VOLUME_SLOTS_MAX && !host; i++) {
+        if (damage->slots >> i & 1 && volume->slots[i].active) {
+            slot = i;
+            host = volume->slots[i].host;
+        }
+    }
+    alarm_raise(round->status, ALARM_SLOT_DAMAGED, subject_volume(volume->uuid), "volume",
+                volume->label, "slot", slot, "count", __builtin_popcountll(damage->slots), "which",
+                host);
+}
+
+static void
 compare_users(const struct round *round, const struct volume *volume)
 {
     char key[80];
@@ -354,6 +378,8 @@ compare_step(json_t **since, const struct compare_input *input, json_t *status)
     for (const struct volume *volume = input->mounted; volume; volume = volume->next) {
         if (volume->known && !MUTATE(BLIND_TO_ACCESS))
             compare_access(&round, volume);
+        if (volume->known && !volume->lost)
+            compare_damage(&round, volume);
         if (volume->known && !volume->lost && input->roster && !MUTATE(BLIND_TO_STRANGER))
             compare_users(&round, volume);
     }

@@ -188,14 +188,40 @@ add_spec(void *arg, struct guest *guest)
     json_array_append_new(walk->list, spec);
 }
 
+/* Recovery begins with the host's slot.  Whether it needs other damaged metadata is not known. */
+static void
+note_damage(const struct plan *plan, json_t *spec)
+{
+    const struct volume *volume = volumes_find(plan->guests->agent->volumes,
+                                               json_str(spec, "volume"));
+    if (!volume || volume->self_slot < 0 || !rpc_args_text(spec, "to"))
+        return;
+
+    if (volume->damage.slots >> volume->self_slot & 1) {
+        json_object_set_new(spec, "to", json_null());
+        json_object_set_new(spec, "why",
+                            json_sprintf("its host's slot on volume %s is damaged", volume->label));
+    } else if (volume->damage.blocks || volume->damage.inode) {
+        json_object_set_new(spec, "risk",
+                            json_sprintf("volume %s has damaged metadata", volume->label));
+    }
+}
+
 static void
 place(struct plan *plan)
 {
     struct walk walk = { plan, .list = json_array() };
+    json_t *spec;
+    size_t i;
+    int error = 0;
+
     guest_host_each(plan->guests->host, add_spec, &walk);
-    if ((json_array_size(walk.list) &&
-         failover_place(plan->guests->failover, walk.list, FAILOVER_PLACE_IF_DEAD)) ||
-        json_equal(walk.list, plan->placed)) {
+    if (json_array_size(walk.list))
+        error = failover_place(plan->guests->failover, walk.list, FAILOVER_PLACE_IF_DEAD);
+    json_array_foreach(walk.list, i, spec)
+        note_damage(plan, spec);
+
+    if (error || json_equal(walk.list, plan->placed)) {
         json_decref(walk.list);
         return;
     }

@@ -5,11 +5,13 @@
 #include "base/clock.h"
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "lock/damage.h"
 #include "lock/paths.h"
 #include "lock/timeouts.h"
 #include "vmfs/core.h"
 #include "vmfs/format/super.h"
 #include "vmfs/pool.h"
+#include "vmfs/space/metamap.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -123,6 +125,16 @@ json_slots(struct lockspace *ls)
     return array;
 }
 
+/* The numbers of the bits that are set. */
+static json_t *
+json_bits(uint64_t bits)
+{
+    json_t *array = json_array();
+    for (; bits; bits &= bits - 1)
+        json_array_append_new(array, json_integer(__builtin_ctzll(bits)));
+    return array;
+}
+
 static json_t *
 json_space(struct vmfs_volume *vol, bool pool_full)
 {
@@ -198,11 +210,11 @@ vmfs_json_status(struct vmfs_volume *vol, const struct vmfs_ctl_options *options
                                                     "generation", (json_int_t)self.generation,
                                                     "incarnation", (json_int_t)lockspace_incarnation(ls)));
         json_object_set_new(json, "slots", json_slots(ls));
-        json_t *down = json_array();
-        for (uint32_t bits = lockspace_paths_down(ls); bits; bits &= bits - 1)
-            json_array_append_new(down, json_integer(__builtin_ctz(bits)));
-        json_object_set_new(json, "paths_down", down);
+        json_object_set_new(json, "paths_down", json_bits(lockspace_paths_down(ls)));
+        json_object_set_new(json, "damaged_slots", json_bits(lockspace_damaged_slots(ls)));
     }
+    uint64_t inode = vmfs_metamap_told(vol);
+    json_object_set_new(json, "damaged_inode", inode ? json_integer((json_int_t)inode) : json_null());
     return json;
 }
 

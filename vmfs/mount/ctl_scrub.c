@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/rpc.h"
 #include "vmfs/fsck/scrub.h"
+#include "vmfs/space/metamap.h"
 
 #include <errno.h>
 
@@ -67,11 +68,14 @@ vmfs_ctl_scrub(struct vmfs_volume *vol, const json_t *args, struct vmfs_ctl_job 
     const struct vmfs_scrub_options options = { .bytes_per_s = (uint64_t)rate_mib * VMFS_MIB, .go_on = go_on,
                                                 .progress = tell_progress, .damage = add_damage, .arg = &call };
     struct vmfs_scrub_result result;
+    uint64_t suspect = vmfs_metamap_told(vol);
     int err = vmfs_scrub(vol->lun, vol->queue, &options, &result);
     if (err) {
         json_decref(call.damage);
         return err;
     }
+    if (!result.damaged && !result.undecided)
+        vmfs_metamap_retract(vol, suspect);
     *ret_result = json_pack("{s:I, s:I, s:I, s:I, s:o}", "blocks", (json_int_t)result.blocks, "damaged",
                             (json_int_t)result.damaged, "undecided", (json_int_t)result.undecided, "ended_ns",
                             (json_int_t)clock_now_ns(), "damage", call.damage);

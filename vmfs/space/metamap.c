@@ -189,3 +189,10 @@ vmfs_metamap_told(const struct vmfs_volume *vol)
 {
     return vol->metamap ? atomic_load(&vol->metamap->told) : 0;
 }
+
+void
+vmfs_metamap_retract(struct vmfs_volume *vol, uint64_t inode)
+{
+    if (vol->metamap)
+        atomic_compare_exchange_strong(&vol->metamap->told, &inode, 0);
+}

@@ -24,5 +24,7 @@ int vmfs_metamap_check(const struct vmfs_tree *tree, uint64_t start, uint64_t co
 void vmfs_metamap_damaged(struct vmfs_volume *vol, uint64_t inode, int err);
 /* The inode of which either was said last; 0: none. */
 uint64_t vmfs_metamap_told(const struct vmfs_volume *vol);
+/* Forgets 'inode' if it is still that one, so that new damage to it is reported again. */
+void vmfs_metamap_retract(struct vmfs_volume *vol, uint64_t inode);
 
 #endif

@@ -216,7 +216,7 @@ static void
 look_at_damage(struct vmfs_mounted *m)
 {
     uint64_t inode = vmfs_metamap_told(&m->vol);
-    if (inode != m->misled && m->watch.notice) {
+    if (inode && inode != m->misled && m->watch.notice) {
         json_auto_t *body = json_pack("{s:I}", "inode", (json_int_t)inode);
         m->watch.notice(m->arg, "file_misled", body);
     }

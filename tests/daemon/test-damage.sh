@@ -1,0 +1,87 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Known damage is an alarm, the failover plan shows it, and the procedure in storage.md clears it.
+source "$(dirname "$0")/../rig/rig.sh"
+
+states=512  # the block of the first STATE
+super=1536  # the second copy of the superblock
+
+# copy_block FROM BLOCK TO BLOCK
+copy_block() { dd if="$1" skip="$2" of="$3" seek="$4" bs=4096 count=1 conv=notrunc status=none; }
+zero() { copy_block /dev/zero 0 fast.lun "$1"; }
+slot_of() { get '.[0].self.slot' on "$1" volume ls; }
+plan_says() { holds ".hosts[0].guests[0] | $1" a failover plan b; }
+
+repair() {
+    unmount_volume a fast
+    unmount_volume b fast
+    expect 0 "" a volume reservations "$dir/fast.lun" --clear --yes
+    expect 1 "" "$builddir/fsck.botella" -y "$dir/fast.lun"
+    mount_volume a fast
+    mount_volume b fast
+    wait_until shares fast a b
+    expect 0 "none is damaged" a volume scrub fast
+}
+
+case_free_slot() {
+    zero $((states + 3))
+    wait_until has_alarm a volume.slot_damaged
+    check alarm_says a "slot 3"
+
+    repair
+    wait_until no_alarm a volume.slot_damaged
+}
+
+case_own_slot() {
+    echo kept >b/fast/note
+    copy_block fast.lun $((states + 3)) fast.lun $((states + $(slot_of b)))
+    wait_until has_alarm b volume.slot_damaged
+
+    repair
+    wait_until no_alarm b volume.slot_damaged
+    is "$(cat a/fast/note)" kept
+}
+
+case_plan() {
+    local block=$((states + $(slot_of b)))
+    running_guest b web
+    wait_until plan_says '.to == "a" and .risk == null'
+
+    # A misdirected write leaves the STATE of another slot, which no host overwrites.
+    copy_block fast.lun $block saved 0
+    copy_block fast.lun $((states + 3)) fast.lun $block
+    wait_until alarm_says a "host b cannot fail over"
+    wait_until plan_says '.to == null and (.why | contains("damaged"))'
+    copy_block saved 0 fast.lun $block
+    wait_until no_alarm a volume.slot_damaged
+    wait_until plan_says '.to == "a"'
+
+    zero $super
+    expect 1 "DAMAGED" b volume scrub fast
+    wait_until has_alarm b volume.damaged
+    wait_until plan_says '.to == "a" and (.risk | contains("damaged"))'
+    expect 0 "" b stop web --force
+    repair
+    wait_until no_alarm b volume.damaged
+}
+
+case_read() {
+    local block
+    echo data >a/fast/file
+    block=$(($(stat -c %i a/fast/file) + 1))
+    unmount_volume a fast
+    mount_volume a fast
+
+    copy_block fast.lun $block saved 0
+    zero $block
+    expect 1 "" cat a/fast/file
+    wait_until has_alarm a volume.damaged
+
+    copy_block saved 0 fast.lun $block
+    expect 0 "none is damaged" a volume scrub fast
+    wait_until no_alarm a volume.damaged
+}
+
+cluster lab a b
+volume fast a b
+run_cases
