@@ -56,6 +56,8 @@ const struct api_shape shape_scrubbed = GROUP(
 const struct api_shape shape_scrub = TYPE("Scrub", "the outcome of scrubbing a volume",
     KEY("label", "label of the volume", STRING),
     INCLUDE(shape_scrubbed),
+    OPT("every_s", "time between automatic scrubs; 0: never", INTEGER),
+    OPT("clean_s", "when one last found nothing, in seconds since 1970; 0: unknown", INTEGER),
     KEY("damage", "the damaged blocks", ARRAY(OBJECT(
         KEY("block", "its number", INTEGER),
         KEY("kind", "its type", STRING),

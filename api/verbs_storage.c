@@ -120,7 +120,7 @@ const struct api_verb api_storage_verbs[] = {
         .name = "scrub",
         .call = "volume.scrub",
         .summary = "check the metadata on the LUN while guests run",
-        .help = "Changes nothing.  The exit code is 1 if anything is damaged, and 4 if some\n"
+        .help = "Repairs nothing.  The exit code is 1 if anything is damaged, and 4 if some\n"
                 "blocks could not be verified.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_VOLUME,
@@ -130,6 +130,7 @@ const struct api_verb api_storage_verbs[] = {
             OPTIONAL_ARG("volume", "VOLUME", "label, UUID or mount point (default: all)"),
             { "rate", API_INT, API_OPTION, "MIB", "read limit in MiB per second (default: 32)",
               .min = 1, .max = 100000 },
+            OPTION("every", "TIME", "also repeat it automatically (at first 7d; 0: never)"),
             NO_WAIT_SWITCH,
         },
         .result = OBJECT(

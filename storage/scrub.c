@@ -2,14 +2,18 @@
 /* volume.scrub: mount.botella checks the metadata on the LUN while guests run. */
 #include "storage/calls.h"
 
+#include "base/quantity.h"
 #include "base/table.h"
 #include "storage/volumes.h"
 
 #include <errno.h>
+#include <string.h>
 
 /* A scrub that was just cancelled takes a moment to stop. */
 #define BUSY_TRIES 10
 #define BUSY_PAUSE_MS 100
+
+#define SCHEDULE_MS 10000 /* a dead host may have the lock of the root directory */
 
 static int
 ask(struct storage_op *op, const json_t *volume, const json_t *args, json_t **ret_result)
@@ -26,11 +30,45 @@ ask(struct storage_op *op, const json_t *volume, const json_t *args, json_t **re
 }
 
 static int
+set_interval(struct storage_op *op, const json_t *volume, const char *every)
+{
+    uint64_t ms = 0;
+    if (strcmp(every, "0") != 0 && (!quantity_time_with_unit(every, &ms) || ms % 1000)) {
+        storage_fail(op, -EINVAL, "--every needs a time with a unit, such as 7d, or 0 for never");
+        return -EINVAL;
+    }
+
+    json_auto_t *schedule = NULL;
+    json_t *request = json_pack("{s:I}", "every_s", (json_int_t)(ms / 1000));
+    int error = storage_volume_ask(op, volume, "volume.scrub_schedule", request, 0, &schedule);
+    if (error)
+        storage_fail(op, error,
+                     "the scrub interval of volume %s cannot be set: %s; that needs a writable "
+                     "mount that is newer than 0.5.0",
+                     json_text(volume, "label"), bot_strerror(error));
+    return error;
+}
+
+/* A mount of an older release has none. */
+static void
+add_schedule(struct storage_op *op, const json_t *volume, json_t *result)
+{
+    json_t *schedule;
+    if (!storage_volume_ask(op, volume, "volume.scrub_schedule", NULL, SCHEDULE_MS, &schedule))
+        json_object_update_new(result, schedule);
+}
+
+static int
 scrub(struct storage_op *op, const json_t *volume, const json_t *args, json_t *results)
 {
     const char *label = json_text(volume, "label");
     json_t *result;
-    int error = ask(op, volume, args, &result);
+    const char *every = json_string_value(json_object_get(args, "every"));
+    int error = every ? set_interval(op, volume, every) : 0;
+    if (error)
+        return error;
+
+    error = ask(op, volume, args, &result);
     if (error == -EBUSY) {
         storage_fail(op, error, "volume %s is being scrubbed already", label);
     } else if (error == -ECANCELED) {
@@ -40,6 +78,7 @@ scrub(struct storage_op *op, const json_t *volume, const json_t *args, json_t *r
                      bot_strerror(error));
     } else {
         json_object_set_new(result, "label", json_string(label));
+        add_schedule(op, volume, result);
         json_array_append_new(results, result);
     }
     return error;

@@ -198,6 +198,7 @@ mount_botella_SOURCES = \
 	vmfs/mount/ctl_locks.c \
 	vmfs/mount/ctl_restart.c \
 	vmfs/mount/ctl_scrub.c \
+	vmfs/mount/patrol.c vmfs/mount/patrol.h vmfs/mount/patrol_step.c vmfs/mount/patrol_step.h \
 	vmfs/mount/ctl_snapshots.c \
 	vmfs/mount/ctl_usage.c \
 	vmfs/mount/exit_file.c vmfs/mount/exit_file.h \

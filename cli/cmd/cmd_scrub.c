@@ -2,6 +2,7 @@
 /* botella volume scrub: the volume's own daemon checks its metadata on the LUN while guests run. */
 #include "cli/cmd/cmd.h"
 #include "base/table.h"
+#include "base/text.h"
 #include "cli/cmd/storage_session.h"
 #include "cli/run.h"
 
@@ -27,6 +28,17 @@ show_damage(const json_t *result)
 }
 
 static void
+show_schedule(const json_t *result)
+{
+    char text[32];
+    unsigned long long every_s = (unsigned long long)json_number(result, "every_s");
+    if (every_s)
+        printf("It is scrubbed automatically every %s.\n", text_duration(every_s * 1000, text, sizeof text));
+    else if (json_object_get(result, "every_s"))
+        printf("It is not scrubbed automatically; --every turns that on.\n");
+}
+
+static void
 show_result(const json_t *result)
 {
     long long damaged = json_number(result, "damaged"), undecided = json_number(result, "undecided");
@@ -40,6 +52,7 @@ show_result(const json_t *result)
                "botella volume show %s is LATE or recovering\n", undecided, json_text(result, "label"));
     if (damaged)
         show_damage(result);
+    show_schedule(result);
 }
 
 static void

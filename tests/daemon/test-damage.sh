@@ -60,7 +60,7 @@ case_plan() {
     expect 1 "DAMAGED" b volume scrub fast
     wait_until has_alarm b volume.damaged
     wait_until plan_says '.to == "a" and (.risk | contains("damaged"))'
-    expect 0 "" b stop web --force
+    expect 0 "" b stop web
     repair
     wait_until no_alarm b volume.damaged
 }
@@ -80,6 +80,25 @@ case_read() {
     copy_block saved 0 fast.lun $block
     expect 0 "none is damaged" a volume scrub fast
     wait_until no_alarm a volume.damaged
+}
+
+case_schedule() {
+    expect 2 "unit" a volume scrub fast --every 7
+    assert '.[0].every_s == 604800' a volume scrub fast
+    assert '.[0].every_s == 2' a volume scrub fast --every 2s
+
+    # Nobody asks for the scrubs that raise and clear this alarm.
+    copy_block fast.lun $super saved 0
+    zero $super
+    wait_until has_alarm a volume.damaged
+    copy_block saved 0 fast.lun $super
+    wait_until no_alarm a volume.damaged
+    wait_until holds '.[0].clean_s > 0' b volume scrub fast
+
+    unmount_volume a fast
+    mount_volume a fast
+    assert '.[0] | .every_s == 2 and .clean_s > 0' a volume scrub fast
+    assert '.[0].every_s == 0' a volume scrub fast --every 0
 }
 
 cluster lab a b

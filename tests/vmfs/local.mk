@@ -89,6 +89,11 @@ THREAD_TESTS += tests/vmfs/test-scrub
 tests_vmfs_test_scrub_SOURCES = tests/vmfs/test-scrub.c $(vmfs_block_samples)
 tests_vmfs_test_scrub_LDADD = $(VMFS_TEST_LIBS)
 
+check_PROGRAMS += tests/vmfs/test-patrol
+TESTS += tests/vmfs/test-patrol
+tests_vmfs_test_patrol_SOURCES = tests/vmfs/test-patrol.c vmfs/mount/patrol_step.c
+tests_vmfs_test_patrol_LDADD = $(BASE_LIBS) $(TEST_LIBS)
+
 # Fuzz targets whose corpora are run.
 vmfs_fuzz = tests/vmfs/fuzz-image tests/vmfs/fuzz-super tests/vmfs/fuzz-vhost
 check_PROGRAMS += $(vmfs_fuzz)

@@ -19,7 +19,9 @@
 #include "base/scope.h"
 #include "vmfs/core.h"
 #include "vmfs/guest/guest_find.h"
+#include "vmfs/mount/patrol.h"
 #include "vmfs/pool.h"
+#include "vmfs/space/metamap.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -28,6 +30,7 @@
 #include <string.h>
 
 #define STACK_BYTES (512u * 1024u)
+#define PATROL_RATE_MIB 8
 #define CONFIG_ARG_MAX (512u * 1024u)
 
 struct vmfs_ctl {
@@ -38,7 +41,9 @@ struct vmfs_ctl {
     struct vmfs_lost lost;
     struct vmfs_net_lease net_lease;
     json_t *scrubbed;               /* what the last scrub has found; NULL: none was done */
-    bool scrubbing;
+    struct vmfs_ctl_job *scrubbing; /* NULL: no scrub is running */
+    bool stopping;                  /* none may begin */
+    struct patrol *patrol;          /* NULL: mounted read-only */
     qb_loop_timer_handle latency_timer;
     char disks_path[PATH_MAX];
     struct vhost_server *disks;     /* those served past the kernel */
@@ -59,7 +64,7 @@ struct verb {
 
 struct vmfs_ctl_job {
     struct vmfs_ctl *ctl;
-    struct rpc_request *request;
+    struct rpc_request *request;    /* NULL: an automatic scrub */
     const json_t *args;
     const struct verb *verb;
     uint64_t began_ns;
@@ -241,6 +246,23 @@ run_snapshot_hold(struct vmfs_ctl_job *job, json_t **ret_result)
     return vmfs_ctl_snapshot_hold(job->ctl->options.vol, job->args, job, ret_result);
 }
 
+static int
+run_scrub_schedule(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result)
+{
+    const json_t *every = json_object_get(args, "every_s");
+    if (every) {
+        if (!json_is_integer(every) || json_integer_value(every) < 0)
+            return -EINVAL;
+        int err = ctl->patrol ? patrol_set_interval(ctl->patrol, (uint64_t)json_integer_value(every)) : -EROFS;
+        if (err)
+            return err;
+    }
+
+    const struct patrol_schedule schedule = patrol_read_schedule(ctl->options.vol);
+    *ret_result = json_pack("{s:I, s:I}", "every_s", (json_int_t)schedule.every_s, "clean_s", (json_int_t)schedule.clean_s);
+    return *ret_result ? 0 : -ENOMEM;
+}
+
 static const struct verb verbs[] = {
     { "volume.status", run_status, .no_io = true },
     { "volume.sync", run_sync },
@@ -248,6 +270,7 @@ static const struct verb verbs[] = {
     { "volume.reconnect", run_reconnect, .no_io = true },
     { "cluster.record", run_cluster_record },
     { "volume.scrub", .run_long = run_scrub },
+    { "volume.scrub_schedule", run_scrub_schedule },
     { "volume.usage", run_usage },
     { "volume.grow", run_grow },
     { "volume.fenced", run_fenced, .no_io = true },
@@ -553,7 +576,7 @@ progress_send(void *data)
 void
 vmfs_ctl_job_progress(struct vmfs_ctl_job *job, json_t *body)
 {
-    struct progress *progress = body ? malloc(sizeof *progress) : NULL;
+    struct progress *progress = body && job->request ? malloc(sizeof *progress) : NULL;
     if (progress)
         *progress = (struct progress){ .job = job, .body = body };
     if (!progress || loop_inbox_post(job->ctl->inbox, progress_send, progress)) {
@@ -562,14 +585,26 @@ vmfs_ctl_job_progress(struct vmfs_ctl_job *job, json_t *body)
     }
 }
 
-/* One at a time: two would read twice as much as they may. */
+/* With the mutex: ends an automatic scrub, and waits for that. */
+static void
+end_automatic_scrub(struct vmfs_ctl *ctl)
+{
+    while (ctl->scrubbing && !ctl->scrubbing->request) {
+        atomic_store(&ctl->scrubbing->is_over, true);
+        pthread_cond_wait(&ctl->changed, &ctl->mutex);
+    }
+}
+
+/* One at a time: two would read twice as much as they may.  One that was asked for goes first. */
 static int
 run_scrub(struct vmfs_ctl_job *job, json_t **ret_result)
 {
     struct vmfs_ctl *ctl = job->ctl;
     pthread_mutex_lock(&ctl->mutex);
-    int err = ctl->scrubbing ? -EBUSY : 0;
-    ctl->scrubbing = true;
+    end_automatic_scrub(ctl);
+    int err = ctl->scrubbing || ctl->stopping ? -EBUSY : 0;
+    if (!err)
+        ctl->scrubbing = job;
     pthread_mutex_unlock(&ctl->mutex);
     if (err)
         return err;
@@ -583,9 +618,31 @@ run_scrub(struct vmfs_ctl_job *job, json_t **ret_result)
         json_decref(ctl->scrubbed);
         ctl->scrubbed = copy;
     }
-    ctl->scrubbing = false;
+    ctl->scrubbing = NULL;
+    pthread_cond_broadcast(&ctl->changed);
     pthread_mutex_unlock(&ctl->mutex);
     return err;
+}
+
+static bool
+scrub_automatically(void *arg)
+{
+    json_auto_t *args = json_pack("{s:i}", "rate_mib", PATROL_RATE_MIB), *result = NULL;
+    struct vmfs_ctl_job job = { .ctl = arg, .args = args };
+
+    int err = run_scrub(&job, &result);
+    if (err && err != -ECANCELED && err != -EBUSY)
+        log_warn("volume %s: the automatic scrub has failed and will be repeated: %s", vmfs_super(job.ctl->options.vol)->label,
+                 bot_strerror(err));
+    return !err && !json_integer_value(json_object_get(result, "damaged")) && !json_integer_value(json_object_get(result, "undecided"));
+}
+
+static bool
+knows_damage(void *arg)
+{
+    struct vmfs_ctl *ctl = arg;
+    SCOPED_LOCK(&ctl->mutex);
+    return json_integer_value(json_object_get(ctl->scrubbed, "damaged")) || vmfs_metamap_told(ctl->options.vol);
 }
 
 /* --- open and close --------------------------------------------------------------------------------------------------------------- */
@@ -613,6 +670,8 @@ vmfs_ctl_open(const struct vmfs_ctl_options *options, struct vmfs_ctl **ret_ctl)
                                                                 .event = on_disk_event, .arg = ctl }, &ctl->disks);
     if (!err)
         err = rpc_server_open(options->loop, options->path, ctl->verbs, &ctl->server);
+    if (!err && !options->vol->read_only)
+        err = patrol_start(&(struct patrol_config){ options->vol, scrub_automatically, knows_damage, ctl }, &ctl->patrol);
     if (err) {
         vmfs_ctl_close(ctl);
         return err;
@@ -633,9 +692,13 @@ vmfs_ctl_stop(struct vmfs_ctl *ctl)
     if (ls)
         lockspace_network_ends(ls);     /* what is under way, and unmounting, may take long */
     pthread_mutex_lock(&ctl->mutex);
+    ctl->stopping = true;
+    end_automatic_scrub(ctl);
     while (ctl->threads)
         pthread_cond_wait(&ctl->changed, &ctl->mutex);
     pthread_mutex_unlock(&ctl->mutex);
+    patrol_stop(ctl->patrol);
+    ctl->patrol = NULL;
     vhost_server_close(ctl->disks);
     ctl->disks = NULL;
 }
