@@ -122,3 +122,4 @@ vmfs_range_scripts = tests/vmfs/test-overwritten.sh tests/vmfs/test-ranges-all.s
 SYSTEM_TESTS += $(vmfs_range_scripts)
 LONG_TESTS += $(vmfs_range_scripts)
 EXTRA_DIST += $(vmfs_range_scripts)
+tests/vmfs/test-ranges-all.needs: tests/vmfs/test-ranges$(EXEEXT)
