@@ -231,6 +231,9 @@ main(int argc, char **argv)
 
     for (size_t i = 0; i < ARRAY_SIZE(failures); i++)
         printf("%s: %u failures\n", failure_names[i], failures[i]);
-    printf("%u of %" PRIu64 " seeds fail\n", failed_seeds, numbers[1]);
+
+    puts("1..1"); /* the test driver reads TAP */
+    printf("%s 1 - %u of %" PRIu64 " seeds fail\n", failed_seeds ? "not ok" : "ok", failed_seeds,
+           numbers[1]);
     return failed_seeds != 0;
 }
