@@ -134,6 +134,7 @@ const struct api_verb api_storage_verbs[] = {
             NO_WAIT_SWITCH,
         },
         .result = OBJECT(
+            INCLUDE(shape_warned),
             KEY("volumes", "for each volume", ARRAY(&shape_scrub)),
             OPT("task", "id of the task", STRING),
             OPT("host", "with no_wait: the host that runs it", STRING),
