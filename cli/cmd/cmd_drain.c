@@ -34,6 +34,7 @@
 #define CALL_MS 60000
 #define PAGE 500
 #define EVACUATIONS 3
+#define UNMOUNT_TRIES 20
 #define RETRY_PAUSE_MS 5000
 #define CANCEL_MS 15000             /* for a cancelled migration to end */
 #define FINISH_MS UINT64_C(120000)  /* to stop guests and unmount; at most a third of the time */
@@ -353,6 +354,25 @@ shut_down(struct drain *drain, const json_t *before, json_t *result)
                         "botellad does not respond; guests may still run here");
 }
 
+/* Tries again, as a volume is busy for a moment whenever botellad's workers read it. */
+static bool
+unmount(const char *path, uint64_t end_ms)
+{
+    char seconds[24];
+    const char *const argv[] = { "timeout", "-sKILL", seconds, "umount", path, NULL };
+
+    for (unsigned tries = 1;; tries++) {
+        unsigned long long left_ms = time_until(end_ms, TIMEOUT_MAX_MS);
+        snprintf(seconds, sizeof seconds, "%llu", left_ms / 1000 + 1);
+        if (run_program(argv, STDERR_FILENO))
+            return true;
+
+        if (tries == UNMOUNT_TRIES || clock_now_ms() + POLL_MS >= end_ms)
+            return false;
+        clock_sleep_ms(POLL_MS);
+    }
+}
+
 static int
 unmount_all(const struct drain *drain)
 {
@@ -362,11 +382,8 @@ unmount_all(const struct drain *drain)
     json_array_foreach(volumes, i, volume) {
         /* A volume that hangs must leave time for the others. */
         uint64_t ms = time_until(drain->end_ms, TIMEOUT_MAX_MS) / (json_array_size(volumes) - i);
-        char seconds[24];
-        snprintf(seconds, sizeof seconds, "%llu", (unsigned long long)ms / 1000 + 1);
         const char *path = json_text(volume, "mount_point");
-        const char *const argv[] = { "timeout", "-sKILL", seconds, "umount", path, NULL };
-        if (!run_program(argv, STDERR_FILENO))
+        if (!unmount(path, clock_now_ms() + ms))
             code = command_fail(drain->command, -EBUSY, "cannot unmount %s", path);
     }
     json_decref(volumes);

@@ -13,7 +13,8 @@ stopped_guest a idle
 for guest in free pinned; do expect 0 "" a start $guest; done
 expect 0 "0 guests were started" a host undrain
 
-echo "# shutdown"
+echo "# shutdown; the volume is busy until the first unmount has failed"
+(wait_until grep '^umount: ' "$dir/last.err") 7<"$dir/a/here" &
 expect 0 "1 guests were migrated, 1 shut down" a host drain --unmount
 ! mountpoint -q "$dir/a/here" || fail "the volume is still mounted"
 wait_until holds 'any(.[]; .name == "pinned" and .state == "stopped")' b list
