@@ -50,6 +50,10 @@ case_power() {
     writers_stop h2 h3
     "${transport}_host" h1
     await_paths h1
+    if [[ $transport == multipath ]]; then
+        until_true 60 "udev to map the volume's protective partition" \
+            on h1 20 test -b "$(array_source)-part1"
+    fi
     mount_on h1
 }
 

@@ -48,8 +48,8 @@ multipath_up() {
     lio_relay
     isns=$(apt-cache depends open-iscsi | grep -o 'libisns0[a-z0-9]*')
     # shellcheck source=/dev/null
-    tools=$(. "$srcdir/tests/lun/targets.sh" && tool_fetch multipath-tools open-iscsi "$isns" \
-        libopeniscsiusr)
+    tools=$(. "$srcdir/tests/lun/targets.sh" && tool_fetch multipath-tools kpartx open-iscsi \
+        "$isns" libopeniscsiusr)
 }
 
 # With the settings of docs/guide/san.md.
