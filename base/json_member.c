@@ -10,6 +10,12 @@ json_str(const json_t *object, const char *key)
     return text ? text : "";
 }
 
+long long
+json_number(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
 bool
 json_says(const json_t *object, const char *key, const char *text)
 {

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Members of JSON objects, for decisions.  json_text() of table.h is for display: it returns "-"
- * for a missing text.  'object' may be NULL. */
+/*
+ * The accessors for members of JSON objects.  'object' may be NULL.
+ *
+ * Where a missing text must be told from an empty one, rpc_args_text() of base/rpc.h returns NULL.
+ * json_text() of base/table.h returns "-" for both, and is only for text that a person reads.
+ */
 #ifndef BOTELLA_BASE_JSON_MEMBER_H
 #define BOTELLA_BASE_JSON_MEMBER_H
 
@@ -9,6 +13,8 @@
 
 /* Returns "" for what is missing or no text. */
 const char *json_str(const json_t *object, const char *key);
+/* Returns 0 for what is missing or no integer. */
+long long json_number(const json_t *object, const char *key);
 /* Whether the member is 'text'.  One that is missing or empty equals nothing. */
 bool json_says(const json_t *object, const char *key, const char *text);
 /* The same, in either case of letters. */

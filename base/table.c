@@ -132,12 +132,6 @@ json_yes(const json_t *object, const char *key)
     return json_is_true(value) ? "yes" : json_is_false(value) ? "no" : "-";
 }
 
-long long
-json_number(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 const char *
 json_list(const json_t *object, const char *key, char *to, size_t size)
 {

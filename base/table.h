@@ -20,7 +20,6 @@ void table_print(struct table *table);
 const char *json_text(const json_t *object, const char *key);
 const char *text_or_dash(const char *text);
 const char *json_yes(const json_t *object, const char *key);
-long long json_number(const json_t *object, const char *key);
 /* Joins an array of texts with ", " into 'to'; returns 'to'. */
 const char *json_list(const json_t *object, const char *key, char *to, size_t size);
 /* Writes a duration such as "250 ms", "4.2 s", "3 min", "5 h", "12 d". */
