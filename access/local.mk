@@ -19,27 +19,6 @@ access_botella_login_SOURCES = \
 access_botella_login_LDADD = $(BASE_LIBS) $(LDAP_LIBS) $(PAM_LIBS) $(JOSE_LIBS) $(LIBCURL_LIBS)
 AM_CFLAGS += $(LDAP_CFLAGS) $(PAM_CFLAGS) $(JOSE_CFLAGS) $(OTP_CFLAGS)
 
-daemon_botellad_SOURCES += \
-	daemon/access/access.h \
-	daemon/access/accounts.c \
-	daemon/access/audit_list.c \
-	daemon/access/directory.c \
-	daemon/access/factors.c daemon/access/factors.h \
-	daemon/access/grants.c \
-	daemon/access/groups.c daemon/access/groups.h \
-	daemon/access/login.c \
-	daemon/access/originals.c daemon/access/originals.h \
-	daemon/access/review.c \
-	daemon/access/sessions.c \
-	daemon/access/sids.c \
-	daemon/access/sso.c daemon/access/sso.h \
-	daemon/access/tokens.c \
-	daemon/dispatch/authorize.c \
-	daemon/dispatch/definition.c daemon/dispatch/definition.h \
-	daemon/dispatch/filter.c \
-	daemon/dispatch/identity.c daemon/dispatch/identity.h \
-	daemon/dispatch/subscribers.c daemon/dispatch/subscribers.h \
-	daemon/dispatch/viewer.c daemon/dispatch/viewer.h
 daemon_botellad_LDADD += backup/target/libtargeturl.a $(ACCESS_LIBS)
 EXTRA_daemon_botellad_DEPENDENCIES = access/botella-login
 cli_botella_SOURCES += cli/credentials.c cli/credentials.h

@@ -58,8 +58,6 @@ backup_botella_backup_SOURCES = \
 	backup/worker/zone.c
 backup_botella_backup_LDADD = $(BACKUP_LIBS) $(API_LIBS) zones/libzones.a $(HYPERVISOR_LIBS)
 
-daemon_botellad_SOURCES += daemon/backup/backup_disk.c \
-	daemon/backup/backup_undo.c daemon/backup/backup_worker.c daemon/backup/backup_worker.h
 backup_botella_backup_LDADD += $(CLUSTER_LIBS)
 cli_botella_SOURCES += cli/cmd/cmd_cluster_restore.c cli/cmd/cmd_cluster_restore.h cli/cmd/cmd_join.h
 cli_botella_LDADD += backup/target/libtargeturl.a $(BASE_LIBS)

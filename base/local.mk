@@ -39,6 +39,7 @@ base_libbase_a_SOURCES = \
 	base/secret_file.c base/secret_file.h \
 	base/siphash.c base/siphash.h \
 	base/subject.c base/subject.h \
+	base/sequence.c base/sequence.h \
 	base/suggest.c base/suggest.h \
 	base/table.c base/table.h \
 	base/sysfs.c base/sysfs.h \

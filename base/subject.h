@@ -19,7 +19,7 @@ json_t *subject_volume(const char *uuid);
 /* The name and volume tell a copy from its original.  The UUIDs are NULL if they are unknown. */
 json_t *subject_guest(const char *uuid, const char *volume_uuid, const char *name);
 /* Whether an event, task or audit record is about the guest 'subject'; see
- * daemon/inventory/identity.h.  A subject without a UUID selects by recorded name or UUID. */
+ * daemon/state/identity.h.  A subject without a UUID selects by recorded name or UUID. */
 bool subject_selects(const json_t *subject, const json_t *record);
 
 #endif

@@ -10,8 +10,8 @@
  *      state-dir = /var/lib/botella        tokens, run time state that survives a restart
  *      corosync-dir = /etc/corosync        where corosync.conf and authkey go; empty: they are not written
  *      listen = 0.0.0.0                    address the channel and the ping listen on; default: all
- *      network-lease = on                  on, required, off: daemon/guests/net_lease.h
- *      accel = auto                        auto, kvm, tcg: daemon/guests/guests_qemu.h
+ *      network-lease = on                  on, required, off: daemon/local/net_lease.h
+ *      accel = auto                        auto, kvm, tcg: daemon/local/guests_qemu.h
  *      scan = 10.0.0.5, 10.0.1.5           where volumes are looked for, besides on block devices: vmfs/volume/find.h
  *
  * Everything can be moved: the environment variable BOTELLA_ROOT (or --root) is put before every default path, so

@@ -12,12 +12,13 @@
 #include "base/writer.h"
 #include "cluster/hint.h"
 #include "cluster/token.h"
+#include "daemon/calls/calls.h"
 #include "daemon/dispatch/dispatch.h"
-#include "daemon/gossip.h"
+#include "daemon/peers/gossip.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/peers/reach.h"
 #include "daemon/plan/capacity.h"
 #include "daemon/preload.h"
-#include "daemon/zones/zones.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -35,7 +36,7 @@ agent_event(struct agent *agent, enum event_kind kind, json_t *values)
     json_t *full = values ? redact_json(values) : json_object();
     if (!full)
         return;
-    const char *actor = dispatch_actor(agent->dispatcher, rpc_args_text(full, "guest"));
+    const char *actor = calls_actor(agent->calls, rpc_args_text(full, "guest"));
     if (actor || !rpc_args_text(full, "actor"))
         json_object_set_new(full, "actor", json_string(actor ? actor : "botellad"));
     json_object_set_new(full, "event", json_string(event));
@@ -45,7 +46,7 @@ agent_event(struct agent *agent, enum event_kind kind, json_t *values)
     log_note("%s: %s", event, text);
     json_object_set_new(full, "time_ms", json_integer(clock_wall_ns() / (json_int_t)NS_PER_MS));
     if (agent->inventory)
-        inventory_stamp_event(inventory_known(agent->inventory), full, dispatch_subject(agent->dispatcher, rpc_args_text(full, "guest")));
+        inventory_stamp_event(agent->known, full, calls_subject(agent->calls, rpc_args_text(full, "guest")));
     zones_mark_event(agent, full);
     agent_events_add(agent->events, full);
     conform_log_event(event, full);

@@ -10,7 +10,7 @@
  * How to add a part: write a struct agent_part (below) in daemon/NAME/part_NAME.c, and name it in the list in daemon/parts.c.
  * Its open() adds the handlers of calls in the verb table (api/verb.h) to agent->verbs, and calls that only botellads make to
  * agent->peer_verbs.  It takes what it needs from the agent and keeps no copies: rosters and volumes change, hooks tell when.
- * Folders below daemon/ know nothing of the agent: a part is the glue.
+ * The libraries that daemon/ uses know nothing of the agent: a part is the glue.  docs/design.md has the layers of daemon/.
  *
  * Everything runs on one loop in one thread and must not block it: pings go out from it, too.  What blocks is done in
  * base/runner.h (long calls), base/worker.h (short jobs) or base/writer.h (state files).
@@ -53,9 +53,9 @@ struct agent_part {
     void (*channel)(void *self, const char *host, bool up);
     /* Adds its members to the answer of "status", and its alarms (api/alarm.h). */
     void (*status)(void *self, json_t *status);
-    /* Adds its members to what this host reports to the inventory (daemon/inventory/table.h). */
+    /* Adds its members to what this host reports to the inventory (daemon/state/table.h). */
     void (*report)(void *self, json_t *report);
-    /* Appends to "protections" of daemon/health/compare.h. */
+    /* Appends to "protections" of daemon/state/compare.h. */
     void (*protections)(void *self, json_t *list);
     /* Once a second: what the inventory knows. */
     void (*inventory)(void *self, const struct inventory_table *table);
@@ -87,15 +87,22 @@ struct agent {
     struct agent_events *events;
     struct gossip *gossip;
     struct inventory *inventory;
+    const struct inventory_table *known;    /* its table as it is; inventory_table() brings it up to date first */
+    struct calls *calls;                /* daemon/calls/calls.h */
     struct dispatcher *dispatcher;
     struct settings *settings;          /* daemon/settings/settings.h; set by the first part */
     struct zones *zones;                /* daemon/zones/zones.h; set by the part "zones" */
+    json_t *recorded_zones;             /* as in struct reach; set by the part "zones" */
+    const struct ledger *ledger;        /* daemon/settings/job_ledger.h; set by the part "jobs" */
     struct sites *sites;                /* daemon/sites/sites.h; set by the part "sites" */
+    json_t *site_watches;               /* what each other site last said; the same */
+    struct guests *guests;              /* daemon/local/guests.h; set by the part "guests" */
+    struct guest_host *guest_host;      /* their QEMUs, from before they are adopted; see zones_attach() */
     struct balancer *balancer;          /* daemon/balance/; set by the part "balance" */
     struct volumes *volumes;            /* mounted here; set by the part "guests" */
     json_t *offer, *offers;             /* this host's and all hosts' (zone_hardware.h); freed by the part "hosts" */
-    json_t *protocols;                  /* dispatch/protocol.h; freed by the part "hosts" */
-    json_t *signed_roster;              /* daemon/members/signed_roster.h */
+    json_t *protocols;                  /* peers/protocol.h; freed by the part "hosts" */
+    json_t *signed_roster;              /* daemon/settings/signed_roster.h */
     uint64_t started_ms;
     qb_loop_timer_handle trim_timer;
     json_t *start_alarms;               /* what could not be started (api/alarm.h) */

@@ -10,12 +10,12 @@
 #include "base/file.h"
 #include "base/redact.h"
 #include "base/scope.h"
+#include "base/sequence.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "base/writer.h"
-#include "daemon/gossip.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/sequence.h"
+#include "daemon/peers/gossip.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -170,7 +170,7 @@ static void
 apply(void *self, const char *from, json_t *list, bool all)
 {
     struct agent_events *events = self;
-    const struct inventory_table *table = inventory_known(events->agent->inventory);
+    const struct inventory_table *table = events->agent->known;
     json_auto_t *redacted = redact_json(json_incref(list)); /* older hosts do not do that */
     json_t *event;
     size_t i;
@@ -251,7 +251,7 @@ agent_events_last(const struct agent_events *events, size_t limit, json_int_t be
             (guest && !events->kept[i]->has_guest))
             continue;
         json_t *event = json_loads(events->kept[i]->line, 0, NULL);
-        inventory_upgrade_record(inventory_known(events->agent->inventory), event);
+        inventory_upgrade_record(events->agent->known, event);
         if (!guest || subject_selects(guest, event))
             json_array_insert(list, 0, event);
         json_decref(event);

@@ -6,8 +6,9 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/dispatch/dispatch.h"
-#include "daemon/gossip.h"
+#include "daemon/peers/gossip.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/peers/reach.h"
 #include "daemon/zones/zones.h"
 
 #include <errno.h>

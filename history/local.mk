@@ -13,13 +13,6 @@ history_libhistory_a_SOURCES = \
 # The store also needs SQLITE_LIBS, and odbc.c needs ODBC_LIBS.
 HISTORY_LIBS = history/libhistory.a $(API_LIBS) $(BASE_LIBS)
 
-daemon_botellad_SOURCES += \
-	daemon/history/calls.c \
-	daemon/history/exporter.c \
-	daemon/history/private.h \
-	daemon/history/queue.c daemon/history/queue.h \
-	daemon/history/recorder.c \
-	daemon/history/sampler.c
 daemon_botellad_LDADD += $(HISTORY_LIBS) $(SQLITE_LIBS)
 cli_botella_LDADD += $(HISTORY_LIBS)
 

@@ -9,7 +9,6 @@ qualify_libqualify_a_SOURCES = \
 	qualify/qualify.c qualify/qualify.h
 QUALIFY_LIBS = qualify/libqualify.a $(BASE_LIBS)
 
-daemon_botellad_SOURCES += daemon/storage/part_qualify.c
 daemon_botellad_LDADD += $(QUALIFY_LIBS)
 cli_botella_SOURCES += cli/cmd/cmd_qualify.c cli/cmd/cmd_qualify.h
 

@@ -39,9 +39,5 @@ backup_botella_backup_SOURCES += \
 	sites/watch.c
 backup_botella_backup_LDADD += sites/libsite.a $(BACKUP_LIBS) cluster/libcluster.a $(HYPERVISOR_LIBS)
 
-daemon_botellad_SOURCES += daemon/sites/asks.c
-daemon_botellad_SOURCES += daemon/sites/calls.c daemon/sites/private.h daemon/sites/sites.h \
-	daemon/sites/members.c daemon/sites/streams.c daemon/sites/watches.c daemon/sites/part_sites.c
-daemon_botellad_SOURCES += daemon/sites/verdicts.c
 daemon_botellad_LDADD += sites/libsite.a $(BASE_LIBS)
 cli_botella_SOURCES += cli/cmd/cmd_sites.c

@@ -2,7 +2,6 @@
 EXTRA_DIST += templates/packages
 hypervisor_libhypervisor_a_SOURCES += hypervisor/files/guest_stage.c hypervisor/files/guest_stage.h
 hypervisor_libhypervisor_a_SOURCES += hypervisor/conf/guest_rules.c hypervisor/conf/guest_rules.h
-daemon_botellad_SOURCES += daemon/dispatch/rules.c daemon/dispatch/rules.h
 
 AM_CFLAGS += $(SEED_CFLAGS)
 noinst_LIBRARIES += templates/libtemplates.a

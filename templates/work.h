@@ -23,7 +23,7 @@ struct work {
     struct bin_survey survey;    /* hypervisor/bin/survey.h; not for an operation on a guest */
     struct access_rights rights; /* the caller's; likewise */
     const struct api_verb *verb; /* likewise */
-    json_t *originals;           /* daemon/access/originals.h; likewise */
+    json_t *originals;           /* daemon/calls/originals.h; likewise */
 
     atomic_uint_fast64_t done_bytes, total_bytes;
     atomic_uint done_steps, total_steps; /* progress, if no bytes are copied */

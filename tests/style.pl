@@ -15,6 +15,13 @@ my %rooms = (
     lun => [qw(. block|emulated|filter|iscsi|probe)],
     vmfs => [qw(. format meta space tree inode data flock snapshot guest volume vhost fsck mount)],
     hypervisor => [qw(conf bin host net qemu agent files . change snapshot)],
+    daemon => [
+        qw(state settings peers notices inventory calls tasks zones),
+        qw(members bin backup sites jobs hosts local storage plan access alarms),
+        qw(history|import|interfaces|migration|monitor|operations|snapshots|streams),
+        qw(balance|health|templates),
+        qw(guests dispatch .),
+    ],
 );
 # These are parts of a running guest, and of one layer with the folder itself.
 my $guest_parts = qr{(?<=hypervisor/)(?:devices|launch|monitor)/};
@@ -26,6 +33,9 @@ for my $folder (keys %rooms) {
 }
 # The includes that point the other way.
 my %upward = map { $_ => 1 } ('vmfs/core.h vmfs/format/format.h', map { "vmfs/format/$_.c vmfs/inode/xattr.h" } qw(format xattr_format));
+
+# Every layer of daemon/ may include these two: the struct that all share, and the names of the parts.
+my %shared = map { $_ => 1 } qw(daemon/agent.h daemon/parts.h);
 
 # What has no bound of its own, no state of its own, or no error.
 my $banned = qr/\b(strcpy|strcat|stpcpy|sprintf|vsprintf|gets|strtok|atoi|atol|atoll|alloca|tmpnam|mktemp|rand|srand)\s*\(/;
@@ -80,7 +90,8 @@ sub check_includes {
         my $room = ($file =~ s/$guest_parts//r) =~ m{^$folder/(\w+)/} ? $1 : '.';
         $other //= '.';
         tell_wrong($file, $n + 1, "$folder/$room may not include headers of $folder/$other/" =~ s{/\.(?= )}{/}r)
-            if $other ne $room && ($ranks->{$other} // 99) >= ($ranks->{$room} // 99) && !$upward{"$file $header"};
+            if $other ne $room && ($ranks->{$other} // 99) >= ($ranks->{$room} // 99) && !$upward{"$file $header"} && !$shared{$header};
+        tell_wrong($file, $n + 1, "$header is private to its folder") if $folder eq 'daemon' && $other ne $room && $header =~ /private\.h$/;
     }
 }
 
@@ -105,7 +116,7 @@ sub check_single_writer {
 
 # No decision reads a message.  These files read those of other programs, which have no codes, and legacy.c is a stored format.
 my %reads_messages = map { $_ => 1 } qw(backup/target/ftp.c backup/target/nfs.c import/image.c lun/iscsi/iscsi_login.c
-    hypervisor/guest_launch.c hypervisor/qemu/qmp_reply.c daemon/alarms/legacy.c);
+    hypervisor/guest_launch.c hypervisor/qemu/qmp_reply.c daemon/state/alarms_legacy.c);
 
 sub check_decisions {
     my ($file, $text) = @_;

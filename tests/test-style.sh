@@ -38,6 +38,8 @@ printf '%s\n#include "lock/record.h"\n' "$spdx" | complains 'lun/ may not includ
 printf '%s\n#include "tests/test.h"\n' "$spdx" | complains 'lun/ may not include headers of tests/' lun/bad.c
 printf '%s\n#include "vmfs/fsck/fsck.h"\n' "$spdx" | complains 'vmfs/ may not include headers of vmfs/fsck/' vmfs/bad.c
 printf '%s\n#include "vmfs/mount/ctl.h"\n' "$spdx" | complains 'vmfs/fsck may not include headers of vmfs/mount/' vmfs/fsck/bad.c
+printf '%s\n#include "daemon/plan/plan.h"\n' "$spdx" | complains 'daemon/local may not include headers of daemon/plan/' daemon/local/bad.c
+printf '%s\n#include "daemon/zones/private.h"\n' "$spdx" | complains 'private to its folder' daemon/plan/bad.c
 printf '%s\n/* strcpy(a, b) is bad */\nvoid a(void) { strcpy(b, "c"); }\n' "$spdx" | complains 'strcpy() is not used' lun/bad.c
 printf '%s\n#ifndef BAD_H\n#define BAD_H\n#endif\n' "$spdx" | complains 'guard should be BOTELLA_LUN_BAD_H' lun/bad.h
 printf '%s\n%s\n' "$spdx" "/* $(yes | head -200 | tr -d '\n') */" | complains 'longer than' lun/bad.c

@@ -3,8 +3,6 @@ EXTRA_DIST += web/packages bench/web.sh lab/web.sh web/botella-web.service.in
 AM_CFLAGS += $(WEBSOCKETS_CFLAGS) -DBOTELLA_CONSOLEDIR='"$(pkgdatadir)/console"'
 
 api_libapi_a_SOURCES += api/bytes.c api/bytes.h api/web_status.h
-daemon_botellad_SOURCES += daemon/streams/part_streams.c \
-	daemon/streams/console.c daemon/streams/stream.c daemon/streams/stream.h
 daemon_botellad_LDADD += $(API_LIBS) $(BASE_LIBS) $(NETTLE_LIBS)
 
 # What does no I/O.

@@ -20,6 +20,5 @@ backup_botella_backup_SOURCES += \
 	backup/files/serve.c backup/files/serve.h
 backup_botella_backup_LDADD += import/libimport.a $(FILES_LIBS)
 api_libapi_a_SOURCES += api/verbs_files.c
-daemon_botellad_SOURCES += daemon/backup/part_files.c
 cli_botella_SOURCES += cli/cmd/cmd_files.c
 cli_botella_LDADD += $(NETTLE_LIBS)

@@ -21,11 +21,6 @@ backup_botella_backup_SOURCES += \
 	backup/jobs/target_test.c backup/jobs/work.c backup/jobs/work.h \
 	backup/worker/select.c backup/worker/select.h
 backup_botella_backup_LDADD += $(JOBS_LIBS)
-daemon_botellad_SOURCES += daemon/jobs/jobs_calls.c daemon/jobs/jobs_private.h daemon/jobs/jobs_run.c \
-	daemon/jobs/jobs_guests.c daemon/jobs/jobs_view.c \
-	daemon/inventory/catalog.c daemon/inventory/catalog.h daemon/inventory/catalog_view.c \
-	daemon/inventory/select.c daemon/inventory/select.h \
-	daemon/inventory/selection.c daemon/inventory/selection.h
 daemon_botellad_LDADD += $(JOBS_LIBS)
 cli_botella_SOURCES += cli/cmd/nbd_export.c cli/cmd/nbd_export.h cli/cmd/nbd_changes.c
 cli_botella_LDADD += $(JOBS_LIBS)

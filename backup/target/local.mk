@@ -29,6 +29,4 @@ BACKUP_TARGET_LIBS = backup/target/libtarget.a backup/target/libtargeturl.a \
 dist_doc_DATA += docs/examples/s3-policy.json docs/examples/bacula-botella
 
 api_libapi_a_SOURCES += api/verbs_targets.c
-daemon_botellad_SOURCES += daemon/backup/targets.c daemon/backup/targets.h daemon/jobs/jobs.h \
-	daemon/backup/target_rules.c
 cli_botella_SOURCES += cli/cmd/cmd_targets.c

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Asks botellad which guests a selector means; daemon/inventory/select.h has the formats. */
+/* Asks botellad which guests a selector means; daemon/state/select.h has the formats. */
 #ifndef BOTELLA_BACKUP_WORKER_SELECT_H
 #define BOTELLA_BACKUP_WORKER_SELECT_H
 

@@ -11,13 +11,13 @@
  *
  * Without an answer, nothing changes.
  */
-#include "daemon/access/access.h"
+#include "daemon/access/private.h"
 
 #include "access/local_account.h"
 #include "access/login/login.h"
 #include "base/log.h"
 #include "base/table.h"
-#include "daemon/zones/zones.h"
+#include "daemon/peers/reach.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -137,7 +137,7 @@ json_t *
 accounts_queries(struct agent *agent)
 {
     json_auto_t *tokens = tokens_to_check(agent), *names = names_to_check(agent, tokens);
-    struct sessions *sessions = dispatch_sessions(agent->dispatcher);
+    struct sessions *sessions = calls_sessions(agent->calls);
     json_t *queries = json_object(), *item;
     char user[ACCESS_GROUP_SIZE];
     const char *key;
@@ -196,7 +196,7 @@ is_unchecked(struct agent *agent, const json_t *token, const json_t *answers)
 static unsigned
 apply_to_sessions(struct agent *agent, const json_t *answers, json_int_t asked_ms)
 {
-    struct sessions *sessions = dispatch_sessions(agent->dispatcher);
+    struct sessions *sessions = calls_sessions(agent->calls);
     json_auto_t *all = json_copy(sessions->all);
     char user[ACCESS_GROUP_SIZE];
     const char *digest;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* audit.list: each host reads its own log, on a thread. */
-#include "daemon/access/access.h"
+#include "daemon/access/private.h"
 
 #include "access/audit.h"
 #include "base/file.h"
@@ -135,9 +135,8 @@ int
 audit_reader_open(struct agent *agent, struct audit_reader **ret_reader)
 {
     struct audit_reader *reader = calloc(1, sizeof *reader);
-    int error = reader
-                    ? dispatch_add_merged(agent->dispatcher, "audit.list", on_list, reader, merge)
-                    : -ENOMEM;
+    int error = reader ? calls_add_merged(agent->calls, "audit.list", on_list, reader, merge)
+                       : -ENOMEM;
     if (error) {
         free(reader);
         return error;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The Active Directory domain for logins, stored as {domain, servers: [URL], ca}. */
-#include "daemon/access/access.h"
+#include "daemon/access/private.h"
 
 #include "access/account.h"
 #include "base/scope.h"

@@ -4,10 +4,10 @@
 #include "access/otp.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "daemon/access/access.h"
-#include "daemon/dispatch/caller.h"
-#include "daemon/settings/confirm.h"
-#include "daemon/zones/zones.h"
+#include "daemon/access/private.h"
+#include "daemon/calls/caller.h"
+#include "daemon/peers/confirm.h"
+#include "daemon/peers/reach.h"
 
 #include <errno.h>
 #include <string.h>
@@ -250,7 +250,7 @@ static void
 on_policy(void *data, const char *section, const char *key, json_t *value)
 {
     struct agent *agent = ((struct factors *)data)->agent;
-    struct sessions *sessions = dispatch_sessions(agent->dispatcher);
+    struct sessions *sessions = calls_sessions(agent->calls);
     json_auto_t *all = is_required(agent) ? json_copy(sessions->all) : NULL;
     const char *session;
     json_t *identity;
@@ -265,7 +265,7 @@ static void
 on_user(void *data, const char *section, const char *key, json_t *value)
 {
     struct agent *agent = ((struct factors *)data)->agent;
-    struct sessions *sessions = dispatch_sessions(agent->dispatcher);
+    struct sessions *sessions = calls_sessions(agent->calls);
     json_auto_t *all = value ? NULL : json_copy(sessions->all);
     char own[SETTINGS_KEY_MAX + 1];
     const char *session;

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* grant.add, grant.remove and grant.list.  A grant's key is SCOPE/NAME/GROUP; a guest's NAME is its
  * UUID. */
-#include "daemon/access/access.h"
+#include "daemon/access/private.h"
 
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/access/originals.h"
+#include "daemon/calls/originals.h"
 #include "daemon/inventory/inventory.h"
 
 #include <errno.h>

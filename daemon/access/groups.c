@@ -4,7 +4,7 @@
 #include "base/mirror.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "daemon/access/access.h"
+#include "daemon/access/private.h"
 #include "daemon/access/sso.h"
 
 #include <stdio.h>
@@ -52,7 +52,7 @@ known_groups(struct agent *agent)
     add_file(known, "/etc/passwd", "user:");
     json_object_foreach(sids, key, item)
         add(known, "", key, "directory");
-    json_object_foreach(dispatch_sessions(agent->dispatcher)->all, key, item) {
+    json_object_foreach(calls_sessions(agent->calls)->all, key, item) {
         json_auto_t *identity = identity_with_groups(agent, item);
         add_members(known, json_object_get(identity, "groups"), "login");
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* session.login: throttles, has the password checked, and starts a session. */
-#include "daemon/access/access.h"
+#include "daemon/access/private.h"
 
 #include "access/account.h"
 #include "access/throttle.h"
@@ -12,7 +12,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/access/factors.h"
-#include "daemon/dispatch/caller.h"
+#include "daemon/calls/caller.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -2,10 +2,10 @@
 /* The part of botellad for logins, grants, API tokens and reading the audit log. */
 #include "daemon/parts.h"
 
-#include "daemon/access/access.h"
 #include "daemon/access/groups.h"
-#include "daemon/access/originals.h"
+#include "daemon/access/private.h"
 #include "daemon/access/sso.h"
+#include "daemon/calls/originals.h"
 
 #include <errno.h>
 #include <stdlib.h>

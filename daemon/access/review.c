@@ -4,7 +4,7 @@
  * directory.check.
  * A server may lag behind the others, so what one does not find is asked of the next.
  */
-#include "daemon/access/access.h"
+#include "daemon/access/private.h"
 
 #include "access/login/login.h"
 #include "backup/target/target.h"

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* session.show, session.logout, session.list and session.revoke. */
-#include "daemon/access/access.h"
+#include "daemon/access/private.h"
 
 #include "api/args.h"
 #include "base/log.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/dispatch/caller.h"
+#include "daemon/calls/caller.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -75,8 +75,7 @@ session_start(struct agent *agent, struct rpc_request *request, json_t *identity
 {
     char token[SECRET_SIZE];
     struct viewer viewer;
-    int error = identity ? sessions_add(dispatch_sessions(agent->dispatcher), identity, token)
-                         : BOT_EPROTO;
+    int error = identity ? sessions_add(calls_sessions(agent->calls), identity, token) : BOT_EPROTO;
     if (error) {
         rpc_request_error(request, error,
                           error == -EBUSY ? "this host has reached its limit of 1024 sessions"
@@ -103,7 +102,7 @@ on_show(struct rpc_request *request, json_t *args, void *data)
 {
     const struct agent *agent = data;
     const struct rpc_peer *caller = rpc_request_peer(request);
-    json_t *result = session_describe(dispatch_viewer(agent->dispatcher, caller));
+    json_t *result = session_describe(calls_viewer(agent->calls, caller));
     (void)args;
     json_object_set_new(result, "user", rpc_json_text(caller->user));
     rpc_request_result(request, result);
@@ -113,11 +112,11 @@ static void
 on_logout(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
-    const struct viewer *viewer = dispatch_viewer(agent->dispatcher, rpc_request_peer(request));
+    const struct viewer *viewer = calls_viewer(agent->calls, rpc_request_peer(request));
     const char *session = rpc_args_text(viewer->identity, "session");
     (void)args;
     if (session)
-        (void)sessions_end(dispatch_sessions(agent->dispatcher), "session", session);
+        (void)sessions_end(calls_sessions(agent->calls), "session", session);
     rpc_request_result(request, json_object());
 }
 
@@ -125,7 +124,7 @@ static void
 on_list(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
-    struct sessions *sessions = dispatch_sessions(agent->dispatcher);
+    struct sessions *sessions = calls_sessions(agent->calls);
     json_t *list = json_array(), *identity;
     const char *digest;
     (void)args;
@@ -177,7 +176,7 @@ static void
 on_revoke(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
-    struct sessions *sessions = dispatch_sessions(agent->dispatcher);
+    struct sessions *sessions = calls_sessions(agent->calls);
     json_auto_t *all = json_copy(sessions->all), *persons = json_object();
     const char *digest, *similar = NULL;
     char user[ACCESS_GROUP_SIZE];
@@ -231,13 +230,12 @@ merge_revoked(json_t *parts, json_t *unreachable, const json_t *args)
 int
 sessions_add_verbs(struct agent *agent)
 {
-    struct dispatcher *dispatcher = agent->dispatcher;
     int error = rpc_verbs_add(agent->verbs, "session.show", on_show, agent);
     if (!error)
         error = rpc_verbs_add(agent->verbs, "session.logout", on_logout, agent);
     if (!error)
-        error = dispatch_add_merged(dispatcher, "session.list", on_list, agent, merge_lists);
+        error = calls_add_merged(agent->calls, "session.list", on_list, agent, merge_lists);
     if (!error)
-        error = dispatch_add_merged(dispatcher, "session.revoke", on_revoke, agent, merge_revoked);
+        error = calls_add_merged(agent->calls, "session.revoke", on_revoke, agent, merge_revoked);
     return error;
 }

@@ -8,13 +8,13 @@
  * A user of single sign-on is recorded likewise, as user:NAME@DOMAIN: { subject }.
  * These are sections of their own, because rewriting a grant could undo its concurrent removal.
  */
-#include "daemon/access/access.h"
+#include "daemon/access/private.h"
 
 #include "base/log.h"
 #include "base/table.h"
 #include "daemon/access/sso.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/zones/zones.h"
+#include "daemon/peers/reach.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -31,7 +31,7 @@ add_name(json_t *names, const char *group)
 json_t *
 sids_names_in_use(struct agent *agent)
 {
-    const struct inventory_table *table = inventory_known(agent->inventory);
+    const struct inventory_table *table = agent->known;
     json_auto_t *grants = settings_list(agent->settings, SETTINGS_GRANTS);
     json_t *names = json_object(), *grant;
     const char *key;

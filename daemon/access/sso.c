@@ -7,7 +7,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/url_text.h"
-#include "daemon/access/access.h"
+#include "daemon/access/private.h"
 
 #include <errno.h>
 #include <nettle/base64.h>
@@ -171,7 +171,7 @@ static void
 on_change(void *sso, const char *section, const char *key, json_t *value)
 {
     (void)section, (void)key, (void)value;
-    (void)sessions_end(dispatch_sessions(((struct sso *)sso)->agent->dispatcher), "kind", "sso");
+    (void)sessions_end(calls_sessions(((struct sso *)sso)->agent->calls), "kind", "sso");
 }
 
 /* --- logins ----------------------------------------------------------------------------------- */

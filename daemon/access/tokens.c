@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* API tokens.  Each is stored under its name as {sha256, groups, created_ms, created_by,
  * expires_ms, account}.  It is revoked with that account (accounts.c). */
-#include "daemon/access/access.h"
+#include "daemon/access/private.h"
 
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/dispatch/caller.h"
-#include "daemon/settings/confirm.h"
+#include "daemon/calls/caller.h"
+#include "daemon/peers/confirm.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -91,8 +91,7 @@ read_record(const struct agent *agent, struct rpc_request *request, const json_t
 static json_t *
 account_of(const struct agent *agent, const struct rpc_request *request)
 {
-    const json_t *identity =
-        dispatch_viewer(agent->dispatcher, rpc_request_peer(request))->identity;
+    const json_t *identity = calls_viewer(agent->calls, rpc_request_peer(request))->identity;
     if (!identity || json_is_true(json_object_get(identity, "root")))
         return json_pack("{s:b}", "root", true);
     if (!json_says(identity, "kind", "token"))

@@ -6,10 +6,10 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "daemon/alarms/seen.h"
-#include "daemon/gossip.h"
-#include "daemon/health/proofs.h"
+#include "daemon/peers/gossip.h"
+#include "daemon/settings/proofs.h"
 #include "daemon/settings/settings.h"
+#include "daemon/state/alarms_seen.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -13,14 +13,12 @@ docs/man/botella-events.7: docs/man/botella-events.7.full
 # The rules, without I/O.
 noinst_LIBRARIES += daemon/alarms/libalarms.a
 daemon_alarms_libalarms_a_SOURCES = \
-	daemon/alarms/legacy.c daemon/alarms/legacy.h \
-	daemon/alarms/seen.c daemon/alarms/seen.h \
+	daemon/state/alarms_legacy.c daemon/state/alarms_legacy.h \
+	daemon/state/alarms_seen.c daemon/state/alarms_seen.h \
 	daemon/alarms/syslog_url.c daemon/alarms/syslog_url.h \
 	daemon/alarms/told.c daemon/alarms/told.h
 ALARMS_LIBS = daemon/alarms/libalarms.a $(API_LIBS) $(BASE_LIBS)
 
-daemon_botellad_SOURCES += \
-	daemon/alarms/calls.c daemon/alarms/private.h daemon/alarms/sender.c
 daemon_botellad_LDADD += $(ALARMS_LIBS)
 
 pkglibexec_PROGRAMS += daemon/alarms/botella-notify

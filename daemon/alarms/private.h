@@ -10,7 +10,7 @@
 
 #include "base/runner.h"
 #include "daemon/agent.h"
-#include "daemon/settings/form.h"
+#include "daemon/alarms/alarms.h"
 
 /* Stored as bits: append only.  Events are on if any other channel is. */
 enum alarm_channel { CHANNEL_EVENT, CHANNEL_SYSLOG, CHANNEL_MAIL, CHANNEL_HOOK, CHANNEL_COUNT };
@@ -40,7 +40,6 @@ struct alarms {
 };
 
 /* sender.c */
-extern const struct form alarms_form;
 const char *alarms_channel_name(enum alarm_channel channel);
 bool alarms_is_configured(const struct alarms *alarms, enum alarm_channel channel);
 /* Runs botella-notify; 'notices' is taken over. */

@@ -10,9 +10,9 @@
 #include "base/text.h"
 #include "daemon/alarms/syslog_url.h"
 #include "daemon/alarms/told.h"
-#include "daemon/dispatch/protocol.h"
-#include "daemon/gossip.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/peers/gossip.h"
+#include "daemon/peers/protocol.h"
 #include "daemon/settings/settings.h"
 #include "daemon/settings/stored_login.h"
 

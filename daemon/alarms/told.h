@@ -16,7 +16,7 @@
 #ifndef BOTELLA_DAEMON_ALARMS_TOLD_H
 #define BOTELLA_DAEMON_ALARMS_TOLD_H
 
-#include "daemon/alarms/seen.h"
+#include "daemon/state/alarms_seen.h"
 
 #include <stdbool.h>
 

@@ -7,9 +7,9 @@
 #include "base/table.h"
 #include "daemon/backup/targets.h"
 #include "daemon/bin/part_bin.h"
-#include "daemon/dispatch/caller.h"
-#include "daemon/health/proofs.h"
+#include "daemon/calls/caller.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/settings/proofs.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -5,8 +5,9 @@
 #include "base/mutate.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/jobs/jobs.h"
 #include "daemon/members/members.h"
+#include "daemon/peers/reach.h"
+#include "daemon/settings/job_ledger.h"
 #include "daemon/settings/settings.h"
 #include "daemon/zones/zones.h"
 

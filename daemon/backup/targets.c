@@ -7,13 +7,13 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/dispatch/protocol.h"
-#include "daemon/jobs/jobs.h"
 #include "daemon/parts.h"
-#include "daemon/settings/confirm.h"
+#include "daemon/peers/confirm.h"
+#include "daemon/peers/protocol.h"
+#include "daemon/peers/reach.h"
+#include "daemon/settings/job_ledger.h"
 #include "daemon/settings/settings.h"
 #include "daemon/settings/stored_login.h"
-#include "daemon/zones/zones.h"
 #include "zones/sections.h"
 
 #include <string.h>

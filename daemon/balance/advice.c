@@ -6,7 +6,7 @@
 #include "base/table.h"
 #include "base/worker.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/zones/zones.h"
+#include "daemon/peers/reach.h"
 #include "migrate/placing.h"
 
 #include <errno.h>
@@ -177,10 +177,10 @@ show(struct agent *agent, const struct survey *survey, const struct balance_plan
     return json_pack("{s:s, s:s, s:I, s:s?, s:s?, s:o?, s:i, s:i, s:o, s:o, s:o}", "zone",
                      survey->name, "mode", policy_mode_name(policy_mode(agent, survey->name)),
                      "window_ms", (json_int_t)policy_window_ms(agent, survey->name), "balancer",
-                     survey_balancer(agent, inventory_known(agent->inventory), survey->name),
-                     "waits_for", survey_wait_name(survey->wait), "why", survey_wait_text(survey),
-                     "measuring", measuring, "held", held, "hosts", show_hosts(survey, plan),
-                     "moves", show_moves(survey, plan), "blocked", show_notes(survey, plan));
+                     survey_balancer(agent, agent->known, survey->name), "waits_for",
+                     survey_wait_name(survey->wait), "why", survey_wait_text(survey), "measuring",
+                     measuring, "held", held, "hosts", show_hosts(survey, plan), "moves",
+                     show_moves(survey, plan), "blocked", show_notes(survey, plan));
 }
 
 /* --- planning --------------------------------------------------------------------------------- */

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/table.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/zones/zones.h"
+#include "daemon/peers/reach.h"
 
 #include <errno.h>
 #include <stdio.h>

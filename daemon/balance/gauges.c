@@ -6,8 +6,8 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/balance/demand.h"
-#include "daemon/guests/guests_private.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/local/guests.h"
 #include "migrate/failover.h"
 
 #include <sched.h>
@@ -145,7 +145,7 @@ forget_arrivals(const struct round *round, const struct inventory_table *table)
 void
 gauges_arrived(struct balancer *balancer, const char *guest, const char *from)
 {
-    if (!is_in_maintenance(inventory_known(balancer->agent->inventory), from))
+    if (!is_in_maintenance(balancer->agent->known, from))
         json_object_set_new(balancer->arrivals, guest,
                             json_pack("{s:s, s:I}", "from", from, "at_ms",
                                       (json_int_t)clock_now_ms()));

@@ -135,7 +135,7 @@ open_part(struct agent *agent, void **ret_self)
         return -ENOMEM;
     *balancer = (struct balancer){ agent, .arrivals = json_object(), .failed = json_object(),
                                    .starting = json_object(), .advised_ms = clock_now_ms() };
-    balancer->guests = agent_part_self(agent, &part_guests);
+    balancer->guests = agent->guests;
     for (size_t i = 0; !error && i < ARRAY_SIZE(verbs); i++)
         error = rpc_verbs_add(agent->verbs, verbs[i].call, verbs[i].handler, balancer);
     if (error) {

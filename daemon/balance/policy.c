@@ -5,6 +5,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/peers/reach.h"
 #include "daemon/settings/settings.h"
 #include "daemon/zones/zones.h"
 

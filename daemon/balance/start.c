@@ -5,10 +5,10 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/balance/private.h"
-#include "daemon/guests/guests_private.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/inventory/view.h"
+#include "daemon/local/guests.h"
 #include "daemon/plan/fit.h"
+#include "daemon/state/view.h"
 #include "hypervisor/guest_files.h"
 #include "migrate/placing.h"
 
@@ -98,8 +98,7 @@ on_answers(void *arg, json_t *answers)
     int index = survey ? choose(survey, json_object_get(answers, placement->name)) : -1;
     const char *host = index >= 0 ? survey->hosts[index].place.name : NULL;
     if (host && balancer) {
-        json_int_t version = version_of(inventory_known(balancer->agent->inventory),
-                                        placement->spec);
+        json_int_t version = version_of(balancer->agent->known, placement->spec);
         snprintf(key, sizeof key, "%s/%s", placement->volume, placement->name);
         json_object_update_new(placement->spec, json_pack("{s:s, s:I}", "host", host, "at_ms",
                                                           (json_int_t)clock_now_ms()));

@@ -7,9 +7,9 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/sites/sites.h"
+#include "daemon/peers/protocol.h"
+#include "daemon/settings/pairings.h"
 #include "hypervisor/bin/sweep.h"
 #include "migrate/volumes.h"
 

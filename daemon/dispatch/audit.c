@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The audit log: who asked for which change, when, and with what outcome. */
-#include "daemon/dispatch/call.h"
+#include "daemon/dispatch/private.h"
 
 #include "api/args.h"
 #include "base/clock.h"

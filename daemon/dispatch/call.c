@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What a call holds.  Its arguments and its message are cleared of passwords as they are set. */
-#include "daemon/dispatch/call.h"
+#include "daemon/dispatch/private.h"
 
 #include "api/args.h"
 #include "base/clock.h"
 #include "base/redact.h"
+#include "base/table.h"
+#include "base/text.h"
 #include "daemon/dispatch/addresses.h"
 
 #include <stdio.h>
@@ -62,4 +64,28 @@ call_free(struct call *call, qb_loop_t *loop)
     json_decref(call->subject);
     json_decref(call->checked);
     free(call);
+}
+
+json_t *
+caller_relay(const struct call *call)
+{
+    json_t *args = json_copy(call->args), *caller = caller_to_json(&call->caller);
+    if (call->caller.uid != 0)
+        json_object_set(caller, "groups", json_object_get(call->viewer.identity, "groups"));
+    json_object_set_new(caller, "id", json_string(call->id));
+    json_object_set_new(args, "caller", caller);
+    json_object_set_new(args, "hops", json_integer(call->hops + 1));
+    return args;
+}
+
+void
+caller_note_relay(struct call *call, const struct rpc_peer *peer, const json_t *args)
+{
+    const char *id = rpc_args_text(json_object_get(args, "caller"), "id");
+    long long hops = json_number(args, "hops");
+    uuid_t parsed;
+    call->hops = hops < 1 ? 1 : hops > ROUTE_HOPS_MAX ? ROUTE_HOPS_MAX : (unsigned)hops;
+    text_copy(call->via, peer->host);
+    if (id && uuid_parse(id, parsed) == 0)
+        text_copy(call->id, id);
 }

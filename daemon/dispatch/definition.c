@@ -5,7 +5,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/sites/sites.h"
+#include "daemon/settings/pairings.h"
 #include "hypervisor/conf/guest_text.h"
 #include "sites/arrival.h"
 

@@ -10,17 +10,19 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/writer.h"
+#include "daemon/access/authorize.h"
 #include "daemon/backup/targets.h"
+#include "daemon/calls/calls.h"
+#include "daemon/calls/defer.h"
+#include "daemon/calls/rules.h"
 #include "daemon/dispatch/addresses.h"
-#include "daemon/dispatch/call.h"
 #include "daemon/dispatch/definition.h"
 #include "daemon/dispatch/gather.h"
 #include "daemon/dispatch/maximums.h"
-#include "daemon/dispatch/protocol.h"
-#include "daemon/dispatch/rules.h"
+#include "daemon/dispatch/private.h"
 #include "daemon/dispatch/subscribers.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/preload.h"
+#include "daemon/peers/protocol.h"
 #include "daemon/tasks/tasks.h"
 #include "daemon/zones/zones.h"
 #include "hypervisor/conf/guest_update.h"
@@ -30,34 +32,22 @@
 #include <string.h>
 
 #define CHECKS_MAX 16 /* of one call, while its guest.conf keeps changing */
-#define MERGES_MAX 48
 #define PATH_CHECKS_MAX 64
 #define RELAY_MS 0     /* none: it may copy a disk, and ends with the connection */
 #define RELAYS_MAX 128 /* to one host: failover and replication need the same channel */
 #define RELAY_SHOW_MS 15000
-#define YIELD_MS 1000     /* after each step of a failover */
 #define YIELD_MAX_MS 3000 /* for one call */
 
 struct dispatcher {
     struct agent *agent;
+    struct calls calls;
     struct tasks *tasks;
     struct audit audit;
-    struct sessions sessions;
     struct subscribers subscribers;
     struct worker *reader; /* of definition_read() */
     struct runner path_checks;
     int users_socket_error;
-    dispatch_observer *observer;
-    void *observer_arg;
     uint64_t last_call_id;
-    struct call *calls;
-    const struct call *current; /* whose handler is on the stack */
-    struct {
-        const char *call;
-        dispatch_merge *merge;
-    } merges[MERGES_MAX];
-    unsigned merge_count;
-    uint64_t yield_until_ms;
     bool stopped;
 };
 
@@ -69,18 +59,8 @@ new_call(struct dispatcher *dispatcher, const struct api_verb *verb, const struc
         return NULL;
     call->dispatcher = dispatcher;
     call->caller.call_id = ++dispatcher->last_call_id;
-    call->next = dispatcher->calls;
-    dispatcher->calls = call;
-    return call;
-}
-
-/* Returns the call whose handler has a request from 'caller', or NULL. */
-static struct call *
-call_of(const struct dispatcher *dispatcher, const struct rpc_peer *caller)
-{
-    struct call *call = caller->call_id ? dispatcher->calls : NULL;
-    while (call && call->caller.call_id != caller->call_id)
-        call = call->next;
+    call->next = dispatcher->calls.first;
+    dispatcher->calls.first = call;
     return call;
 }
 
@@ -92,7 +72,7 @@ static void check_definition(struct call *call);
 static void
 answer(void *arg)
 {
-    struct call *call = arg, **link = &call->dispatcher->calls;
+    struct call *call = arg, **link = &call->dispatcher->calls.first;
     struct dispatcher *dispatcher = call->dispatcher;
     bool is_list = call->verb->list && !call->error;
     if (is_list && !shown_to_caller(dispatcher->agent, call)) {
@@ -102,8 +82,8 @@ answer(void *arg)
     while (*link != call)
         link = &(*link)->next;
     *link = call->next;
-    if (dispatcher->current == call)
-        dispatcher->current = NULL;
+    if (dispatcher->calls.current == call)
+        dispatcher->calls.current = NULL;
     if (!call->error)
         shown_complete(dispatcher->agent, call);
     if (!call->subject || !call->error) /* it may have created the guest */
@@ -115,9 +95,9 @@ answer(void *arg)
         task_end(call->task, &(struct rpc_answer){ call->error, call->message, call->result });
     json_auto_t *record = audit_call(&dispatcher->audit, call, dispatcher->agent->host.name);
     if (record)
-        dispatch_notify(dispatcher, "audit", record);
+        calls_notify(&dispatcher->calls, "audit", record);
     if (!call->error && api_mutates(call->verb, call->args))
-        dispatcher->subscribers.changed = true;
+        dispatcher->calls.changed = true;
     if (call->request && !call->error && !is_list)
         (void)shown_to_caller(dispatcher->agent, call);
     if (!call->error && !call->hops)
@@ -202,7 +182,7 @@ relay(struct call *call)
     bool only_shows = call->verb->flags & API_SHOWS && !(call->verb->flags & API_MUTATES);
     char why[200];
     unsigned count = 0;
-    for (const struct call *other = call->dispatcher->calls; other; other = other->next)
+    for (const struct call *other = call->dispatcher->calls.first; other; other = other->next)
         count += strcmp(other->route.host, call->route.host) == 0;
     if (count > RELAYS_MAX) {
         snprintf(why, sizeof why,
@@ -228,12 +208,12 @@ ask_all(void *arg)
     struct call *call = arg;
     const struct dispatcher *dispatcher = call->dispatcher;
     const struct rpc_callback callback = { .done = on_outcome, .data = call };
-    for (unsigned i = 0; i < dispatcher->merge_count; i++) {
-        if (strcmp(dispatcher->merges[i].call, call->verb->call) != 0)
+    for (unsigned i = 0; i < dispatcher->calls.merge_count; i++) {
+        if (strcmp(dispatcher->calls.merges[i].call, call->verb->call) != 0)
             continue;
         json_t *args = caller_relay(call);
-        gather(dispatcher->agent, call->verb->call, args, call->result, dispatcher->merges[i].merge,
-               &callback);
+        gather(dispatcher->agent, call->verb->call, args, call->result,
+               dispatcher->calls.merges[i].merge, &callback);
         json_decref(args);
         return;
     }
@@ -323,12 +303,12 @@ run_handler(struct call *call, bool resumed)
         rpc_request_on_gone(call->request, on_caller_gone, call);
     call->running = true;
     call->mark = writer_mark();
-    dispatcher->current = call;
+    dispatcher->calls.current = call;
     rpc_verbs_call(dispatcher->agent->verbs, call->verb->call, args, &call->caller, &callback,
                    call->task ? task_request(call->task)
                    : is_query ? &call->query
                               : NULL);
-    dispatcher->current = NULL;
+    dispatcher->calls.current = NULL;
 }
 
 static void
@@ -468,7 +448,7 @@ route_or_yield(void *arg)
     struct call *call = arg;
     struct dispatcher *dispatcher = call->dispatcher;
     uint64_t now = clock_now_ms();
-    uint64_t until = MIN_OF(dispatcher->yield_until_ms, call->began_ms + YIELD_MAX_MS);
+    uint64_t until = MIN_OF(dispatcher->calls.yield_until_ms, call->began_ms + YIELD_MAX_MS);
     call->yields = api_verb_lists_guests(call->verb) && call->viewer.identity && now < until &&
                    !qb_loop_timer_add(dispatcher->agent->loop, QB_LOOP_LOW,
                                       (until - now) * NS_PER_MS, call, route_or_yield,
@@ -486,7 +466,7 @@ on_call(struct rpc_request *request, json_t *args, void *data)
 {
     struct dispatcher *dispatcher = data;
     struct agent *agent = dispatcher->agent;
-    if (preload_defer(agent, on_call, request, args, data))
+    if (calls_defer(agent, on_call, request, args, data))
         return;
     const struct rpc_peer *peer = rpc_request_peer(request);
     struct rpc_peer caller = caller_of(peer, args, agent->host.name);
@@ -499,7 +479,8 @@ on_call(struct rpc_request *request, json_t *args, void *data)
     call->request = request;
     if (peer->kind == RPC_PEER_HOST && !peer->user[0])
         caller_note_relay(call, peer, args);
-    if (authorize_identify(call, agent, &dispatcher->sessions, args, call_of(dispatcher, peer))) {
+    if (authorize_identify(call, agent, &dispatcher->calls.sessions, args,
+                           calls_find(&dispatcher->calls, peer))) {
         call->denied = api_mutates(call->verb, NULL);
         fail(call, BOT_EAUTH, IDENTITY_INVALID);
     } else if (api_validate(call->verb, args, why, sizeof why)) {
@@ -546,107 +527,6 @@ dispatch_resume(struct dispatcher *dispatcher)
     tasks_resume(dispatcher->tasks, resume, dispatcher);
 }
 
-int
-dispatch_add_merged(struct dispatcher *dispatcher, const char *call, rpc_handler *handler,
-                    void *data, dispatch_merge *merge)
-{
-    if (dispatcher->merge_count == MERGES_MAX)
-        return -ENOSPC;
-    dispatcher->merges[dispatcher->merge_count].call = call;
-    dispatcher->merges[dispatcher->merge_count++].merge = merge;
-    return rpc_verbs_add(dispatcher->agent->verbs, call, handler, data);
-}
-
-static const struct call *
-call_changing(const struct dispatcher *dispatcher, const char *guest)
-{
-    for (const struct call *call = dispatcher->calls; guest && call; call = call->next)
-        if (call->running && api_mutates(call->verb, call->args) &&
-            json_says(call->args, "guest", guest))
-            return call;
-    return NULL;
-}
-
-const char *
-dispatch_actor(const struct dispatcher *dispatcher, const char *guest)
-{
-    const struct call *call = call_changing(dispatcher, guest);
-    return call ? call->actor : dispatcher->current ? dispatcher->current->actor : NULL;
-}
-
-json_t *
-dispatch_subject(const struct dispatcher *dispatcher, const char *guest)
-{
-    const struct call *call = call_changing(dispatcher, guest);
-    return call ? call->subject : NULL;
-}
-
-const struct viewer *
-dispatch_viewer(const struct dispatcher *dispatcher, const struct rpc_peer *caller)
-{
-    static const struct viewer nobody, root = { .rights = { API_RIGHT_ADMIN, API_RIGHT_ADMIN } };
-    const struct call *call = call_of(dispatcher, caller);
-    if (call)
-        return &call->viewer;
-    return caller->user[0] && (caller->uid == 0 || caller->uid == geteuid()) ? &root : &nobody;
-}
-
-int
-dispatch_check_destination(struct dispatcher *dispatcher, const struct rpc_peer *caller,
-                           const char *host, char *why, size_t why_size)
-{
-    struct call *call = call_of(dispatcher, caller);
-    char reason[ACCESS_WHY_SIZE];
-    if (!call || !authorize_destination(call, host, reason))
-        return 0;
-    call->denied = true;
-    snprintf(why, why_size, "permission denied: %s", reason);
-    return -EACCES;
-}
-
-bool
-dispatch_sees_all(const struct dispatcher *dispatcher, const struct rpc_peer *caller)
-{
-    return dispatch_viewer(dispatcher, caller)->rights.cluster >= API_RIGHT_VIEW;
-}
-
-bool
-dispatch_sees_guest(const struct dispatcher *dispatcher, const struct rpc_peer *caller,
-                    const char *volume, const char *guest)
-{
-    return dispatch_sees_all(dispatcher, caller) ||
-           viewer_role(dispatch_viewer(dispatcher, caller),
-                       inventory_table(dispatcher->agent->inventory), volume, guest);
-}
-
-void
-dispatch_yield(struct dispatcher *dispatcher)
-{
-    dispatcher->yield_until_ms = clock_now_ms() + YIELD_MS;
-}
-
-struct sessions *
-dispatch_sessions(struct dispatcher *dispatcher)
-{
-    return &dispatcher->sessions;
-}
-
-void
-dispatch_observe(struct dispatcher *dispatcher, dispatch_observer *observer, void *arg)
-{
-    dispatcher->observer = observer;
-    dispatcher->observer_arg = arg;
-}
-
-void
-dispatch_notify(struct dispatcher *dispatcher, const char *kind, json_t *record)
-{
-    if (strcmp(kind, "task") == 0)
-        dispatcher->subscribers.changed = true;
-    if (dispatcher->observer)
-        dispatcher->observer(dispatcher->observer_arg, kind, record);
-}
-
 void
 dispatch_add_alarms(const struct dispatcher *dispatcher, json_t *status)
 {
@@ -665,13 +545,15 @@ dispatch_open(struct agent *agent, struct dispatcher **ret_dispatcher)
     if (!dispatcher)
         return -ENOMEM;
     dispatcher->agent = agent;
+    dispatcher->calls.agent = agent;
+    agent->calls = &dispatcher->calls;
     dispatcher->path_checks = (struct runner){ agent->loop, PATH_CHECKS_MAX, "checks of paths" };
     host_path(agent->host.state_dir, "audit.jsonl", dispatcher->audit.path,
               sizeof dispatcher->audit.path);
-    sessions_open(&dispatcher->sessions, &agent->host);
-    int error = tasks_open(agent, dispatcher, &dispatcher->tasks);
+    sessions_open(&dispatcher->calls.sessions, &agent->host);
+    int error = tasks_open(agent, &dispatcher->tasks);
     if (!error)
-        error = subscribers_open(&dispatcher->subscribers, agent, &dispatcher->sessions);
+        error = subscribers_open(&dispatcher->subscribers, agent, &dispatcher->calls.sessions);
     for (size_t i = 0; !error && (verb = api_verb_at(i)); i++) {
         if (!verb->call)
             continue;
@@ -707,12 +589,13 @@ dispatch_close(struct dispatcher *dispatcher)
     worker_close(dispatcher->reader);
     runner_stop(&dispatcher->path_checks);
     /* Handlers that were dropped with their threads have left their calls unanswered. */
-    while (dispatcher->calls) {
-        struct call *call = dispatcher->calls;
-        dispatcher->calls = call->next;
+    while (dispatcher->calls.first) {
+        struct call *call = dispatcher->calls.first;
+        dispatcher->calls.first = call->next;
         call_free(call, dispatcher->agent->loop);
     }
     tasks_close(dispatcher->tasks);
-    sessions_close(&dispatcher->sessions);
+    sessions_close(&dispatcher->calls.sessions);
+    dispatcher->agent->calls = NULL;
     free(dispatcher);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Holds answers back until the writer has stored what they promise. */
-#include "daemon/dispatch/call.h"
+#include "daemon/dispatch/private.h"
 
 #include "api/alarm.h"
 #include "api/args.h"

@@ -3,7 +3,7 @@
  * Cuts lists down to what a caller without a role on the cluster may see.  This happens on the host
  * that was asked, after the answers of other hosts are merged.  A page is cut out after filtering.
  */
-#include "daemon/dispatch/call.h"
+#include "daemon/dispatch/private.h"
 
 #include "base/scope.h"
 #include "base/table.h"

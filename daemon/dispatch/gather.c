@@ -17,7 +17,7 @@ struct asked {
 
 struct gathering {
     json_t *args;
-    dispatch_merge *merge;
+    calls_merge *merge;
     struct rpc_callback callback;
     unsigned open, count;
     struct asked asked[ROSTER_HOSTS_MAX + 1];
@@ -62,7 +62,7 @@ on_answer(void *data, const struct rpc_answer *answer)
 }
 
 void
-gather(struct agent *agent, const char *call, json_t *args, json_t *own, dispatch_merge *merge,
+gather(struct agent *agent, const char *call, json_t *args, json_t *own, calls_merge *merge,
        const struct rpc_callback *callback)
 {
     const struct roster *roster = agent->host.roster;

@@ -10,6 +10,6 @@ maximums_of_cluster(struct agent *agent, const struct api_verb *verb, const json
 {
     if (!(verb->flags & API_ADDS_GUESTS))
         return NULL;
-    return inventory_table_refusal(inventory_known(agent->inventory), NULL,
+    return inventory_table_refusal(agent->known, NULL,
                                    (size_t)MAX_OF(json_number(args, "count"), 1LL));
 }

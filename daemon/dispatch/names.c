@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A guest's name becomes a UUID when a call enters, and its present name when history is shown. */
-#include "daemon/dispatch/call.h"
+#include "daemon/dispatch/private.h"
 
 #include "base/scope.h"
 #include "base/table.h"
@@ -12,7 +12,7 @@
 void
 names_identify(struct agent *agent, struct call *call)
 {
-    const struct inventory_table *table = inventory_known(agent->inventory);
+    const struct inventory_table *table = agent->known;
     const char *name = rpc_args_text(call->args, "guest");
     const char *volume = call->route.volume[0] ? call->route.volume
                                                : rpc_args_text(call->args, "volume");
@@ -47,7 +47,7 @@ void
 names_update(struct agent *agent, struct call *call)
 {
     enum api_items kind = call->verb->items.kind;
-    const struct inventory_table *table = inventory_known(agent->inventory);
+    const struct inventory_table *table = agent->known;
     json_t *item;
     size_t n;
     if (call->hops)

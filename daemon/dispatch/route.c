@@ -107,7 +107,7 @@ send_to_volume(struct routing *routing)
 static bool
 may_pass_on(const struct routing *routing, const char *host)
 {
-    const struct inventory_table *table = inventory_known(routing->agent->inventory);
+    const struct inventory_table *table = routing->agent->known;
     const struct route *route = &routing->route;
     if (!routing->hops)
         return true;

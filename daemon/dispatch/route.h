@@ -10,13 +10,9 @@
 
 #include "api/verb.h"
 #include "daemon/agent.h"
+#include "daemon/calls/call.h"
 
 #define ROUTE_HOPS_MAX 4
-
-struct route {
-    char host[ROSTER_NAME_SIZE]; /* "": this one */
-    char guest[64], volume[37];  /* what the call is about, if that is known */
-};
 
 /* 'route' has what was found even with an error.  -EHOSTUNREACH: no host can be asked. */
 typedef void route_done(void *arg, int error, const char *why, const struct route *route);

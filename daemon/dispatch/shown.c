@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A handler describes a guest as its own host sees it; this makes it the cluster's view. */
-#include "daemon/dispatch/call.h"
+#include "daemon/dispatch/private.h"
 
 #include "base/redact.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/calls/rules.h"
 #include "daemon/dispatch/quantities.h"
-#include "daemon/dispatch/rules.h"
 #include "daemon/inventory/inventory.h"
 
 #include <string.h>
@@ -65,8 +65,7 @@ complete_guest(struct agent *agent, struct call *call)
         json_object_set(result, "why", json_object_get(view, "why"));
     if (!*json_str(result, "zone"))
         json_object_set_new(result, "zone",
-                            json_string(viewer_zone_of(inventory_known(agent->inventory),
-                                                       call->route.volume)));
+                            json_string(viewer_zone_of(agent->known, call->route.volume)));
     if (!json_object_get(result, "record"))
         json_object_set(result, "record", json_object_get(view, "record"));
     if (relayed) { /* these are relative to the host that the user has asked */

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/dispatch/subscribers.h"
 
-#include "daemon/dispatch/viewer.h"
+#include "daemon/calls/calls.h"
+#include "daemon/calls/viewer.h"
 #include "daemon/inventory/inventory.h"
 
 #include <errno.h>
@@ -49,9 +50,9 @@ on_tick(void *data)
     subscribers->timer = 0;
     subscribers->present = false;
     rpc_server_hint(agent->server, PROBE);
-    if (subscribers->changed || changes != subscribers->changes)
+    if (subscribers->agent->calls->changed || changes != subscribers->changes)
         rpc_server_hint(agent->server, "cluster.changed");
-    subscribers->changed = false;
+    subscribers->agent->calls->changed = false;
     subscribers->changes = changes;
     if (subscribers->present)
         agent_timer(agent, &subscribers->timer, HINT_MS, on_tick, subscribers);
@@ -92,7 +93,7 @@ on_subscribe(struct rpc_request *request, json_t *args, void *data)
     rpc_conn_subscribe(conn, json_is_true(on), context);
     if (context && !subscribers->timer) {
         subscribers->changes = inventory_table(subscribers->agent->inventory)->changes;
-        subscribers->changed = false;
+        subscribers->agent->calls->changed = false;
         agent_timer(subscribers->agent, &subscribers->timer, HINT_MS, on_tick, subscribers);
     }
     rpc_request_result(request, NULL);

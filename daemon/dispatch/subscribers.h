@@ -8,14 +8,13 @@
 #ifndef BOTELLA_DAEMON_DISPATCH_SUBSCRIBERS_H
 #define BOTELLA_DAEMON_DISPATCH_SUBSCRIBERS_H
 
-#include "daemon/dispatch/identity.h"
+#include "daemon/calls/identity.h"
 
 struct subscribers {
     struct agent *agent;
     const struct sessions *sessions;
     qb_loop_timer_handle timer; /* runs while there are subscribers */
     uint64_t changes;           /* of the inventory, at the last hint */
-    bool changed;               /* by a call, since the last hint */
     bool present;               /* the last probe has found one */
 };
 

@@ -5,7 +5,7 @@
  * It also warns of ambiguous durations and sizes, of damaged SSH keys, of a guest that could not
  * fail over, and of one that is too small for its system.
  */
-#include "daemon/dispatch/call.h"
+#include "daemon/dispatch/private.h"
 
 #include "base/scope.h"
 #include "base/table.h"
@@ -75,7 +75,7 @@ check_each(const struct review *review, const char *list,
 static json_t *
 warn_of_failover(const struct review *review, const char *list)
 {
-    const struct inventory_table *table = inventory_known(review->agent->inventory);
+    const struct inventory_table *table = review->agent->known;
     const char *zone = viewer_zone_of(table, review->call->route.volume), *name, *only = NULL;
     json_auto_t *names = access_split_tags(list);
     unsigned count = 0;
@@ -98,7 +98,7 @@ warn_of_failover(const struct review *review, const char *list)
 static json_t *
 warn_of_apart(const struct review *review, const char *list)
 {
-    const struct inventory_table *table = inventory_known(review->agent->inventory);
+    const struct inventory_table *table = review->agent->known;
     json_auto_t *names = access_split_tags(list);
     size_t hosts = 0;
     for (size_t i = 0; i < table->host_count; i++)

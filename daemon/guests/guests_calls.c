@@ -5,7 +5,7 @@
 #include "base/table.h"
 
 #include "base/scope.h"
-#include "daemon/dispatch/dispatch.h"
+#include "daemon/calls/calls.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/plan/standby.h"
 #include "daemon/settings/settings.h"
@@ -26,15 +26,6 @@ on_plan(struct rpc_request *request, json_t *args, void *data)
     struct guests *guests = data;
     (void)args;
     rpc_request_result(request, failover_plan(guests->failover, NULL));
-}
-
-/* Guests that were to start by themselves when their volume was mounted. */
-void
-guests_start_waiting(struct guests *guests)
-{
-    for (struct volume *volume = volumes_first(guests->agent->volumes); volume; volume = volume->next)
-        if (volume->starts_wait)
-            guests_autostart(guests, volume);
 }
 
 bool
@@ -71,7 +62,7 @@ guests_follow_orders(struct guests *guests)
     struct agent *agent = guests->agent;
     for (unsigned i = 0; agent->settings && i < agent->host.roster->host_count; i++) {
         const struct roster_host *host = &agent->host.roster->hosts[i];
-        const struct inventory_host *known = inventory_table_host(inventory_known(agent->inventory), host->name);
+        const struct inventory_host *known = inventory_table_host(agent->known, host->name);
         json_t *order = settings_get(agent->settings, ORDERS, host->uuid);
         if (order && known && known->reachable && json_flag(known->report, "maintenance_ordered"))
             (void)!settings_note(agent->settings, ORDERS, host->uuid, NULL);
@@ -194,9 +185,9 @@ guests_add_verbs(struct guests *guests)
     for (size_t i = 0; !error && i < ARRAY_SIZE(table); i++)
         error = rpc_verbs_add(agent->verbs, table[i].name, table[i].handler, guests);
     if (!error)
-        error = dispatch_add_merged(agent->dispatcher, "failover.history", on_failover_history, guests, merge_histories);
+        error = calls_add_merged(agent->calls, "failover.history", on_failover_history, guests, merge_histories);
     if (!error)
-        error = dispatch_add_merged(agent->dispatcher, "host.release", on_release, guests, merge_releases);
+        error = calls_add_merged(agent->calls, "host.release", on_release, guests, merge_releases);
     if (!error && agent->settings)
         error = settings_watch(agent->settings, ORDERS, on_order, guests);
     if (!error)

@@ -10,9 +10,10 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/dispatch/dispatch.h"
-#include "daemon/gossip.h"
+#include "daemon/access/authorize.h"
+#include "daemon/calls/calls.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/peers/gossip.h"
 #include "daemon/plan/plan.h"
 #include "migrate/failover.h"
 #include "migrate/migration.h"
@@ -343,8 +344,8 @@ on_planned(void *data, json_t *plan)
         refuse(move, BOT_EREFUSED, "no host can take guest %s: %s", move->guest,
                reason ? reason : "its volume is unavailable");
     } else if (guest &&
-               dispatch_check_destination(move->guests->agent->dispatcher,
-                                          rpc_request_peer(move->request), to, why, sizeof why)) {
+               authorize_destination(move->guests->agent->calls, rpc_request_peer(move->request),
+                                     to, why, sizeof why)) {
         finish(move, -EACCES, why);
     } else if (guest) {
         snprintf(move->to, sizeof move->to, "%s", to);

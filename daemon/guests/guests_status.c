@@ -2,11 +2,11 @@
 /* Guests in `botella status`: what runs, what is wrong, since when, and the way back. */
 #include "daemon/guests/guests_private.h"
 
-#include "daemon/guests/guests_identity.h"
-#include "daemon/guests/guests_qemu.h"
-#include "daemon/guests/guests_watch.h"
+#include "daemon/local/guests_identity.h"
+#include "daemon/local/guests_qemu.h"
+#include "daemon/local/guests_watch.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/guests/net_lease.h"
+#include "daemon/local/net_lease.h"
 #include "daemon/plan/capacity.h"
 #include "base/table.h"
 
@@ -25,12 +25,6 @@ guests_pause_cause(const struct guest *guest)
     if (machine->paused_by & GUEST_PAUSED_ERROR)
         return "io-error";
     return machine->paused_by & GUEST_PAUSED_SPACE ? "space" : NULL;
-}
-
-json_t *
-guests_subject(const struct agent *agent, const struct guest *guest)
-{
-    return inventory_subject(inventory_known(agent->inventory), guest_volume(guest), guest_name(guest));
 }
 
 /* What is wrong, since when, and the way back. */
@@ -112,7 +106,7 @@ guests_add_status(void *self, json_t *status)
     json_object_set_new(status, "failover", json_pack("{s:b, s:o, s:o, s:o}", "armed", failover_is_armed(guests->failover), "hosts",
                                                       failover_status(guests->failover), "orphans", orphans, "unseen", unseen));
     json_object_set_new(json_object_get(status, "failover"), "prestart", standby_status(guests));
-    const struct inventory_table *table = inventory_known(guests->agent->inventory);
+    const struct inventory_table *table = guests->agent->known;
     update_maintenance(table, status);
     alarm_unseen(table, status, unseen);
     capacity_add_alarm(guests, 0, status);

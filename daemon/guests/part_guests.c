@@ -10,22 +10,19 @@
  */
 #include "base/mutate.h"
 #include "base/table.h"
-#include "daemon/dispatch/dispatch.h"
-#include "daemon/health/notices.h"
-#include "daemon/inventory/witness.h"
+#include "daemon/state/witness.h"
 #include "daemon/members/members.h"
 #include "daemon/parts.h"
 
 #include "daemon/bin/part_bin.h"
-#include "daemon/guests/guests_identity.h"
+#include "daemon/local/guests_identity.h"
 #include "daemon/guests/guests_private.h"
-#include "daemon/guests/guests_qemu.h"
-#include "daemon/guests/guests_watch.h"
-#include "daemon/guests/net_lease.h"
+#include "daemon/local/guests_qemu.h"
+#include "daemon/local/guests_watch.h"
+#include "daemon/local/net_lease.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/plan/plan.h"
 #include "daemon/settings/settings.h"
-#include "daemon/sites/sites.h"
 #include "daemon/storage/rejoin.h"
 #include "daemon/zones/zones.h"
 
@@ -34,6 +31,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "cluster/hint.h"
+#include "daemon/calls/calls.h"
 #include "hypervisor/devices/guest_export_events.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/qemu/qemu.h"
@@ -141,7 +139,7 @@ static json_t *
 identify(void *context, const char *volume, const char *guest)
 {
     const struct guests *guests = context;
-    return inventory_selection(inventory_known(guests->agent->inventory), volume, guest);
+    return inventory_selection(guests->agent->known, volume, guest);
 }
 
 /* "host" of an event is who tells it; the host that it is about is "which". */
@@ -154,7 +152,7 @@ tell(void *context, const char *event, const json_t *body)
         json_object_set(full, "which", host);
     if (strncmp(event, "failover.", 9) == 0) {
         json_object_set_new(full, "actor", json_string("failover"));
-        dispatch_yield(guests->agent->dispatcher);
+        calls_yield(guests->agent->calls);
     }
     agent_event_named(guests->agent, event, full);
 }
@@ -167,40 +165,6 @@ reached(void *context, const char *place)
 }
 
 /* --- guests --------------------------------------------------------------------------------------------------------------------------- */
-
-/* Zones are hard: the volume's must be one of ours (a guest's zone is its volume's).  A volume without one is for every host. */
-int
-guests_may_start(struct guests *guests, const char *volume_path, const struct guest_conf *conf, char *why, size_t why_size)
-{
-    struct volume *volume = volumes_find(guests->agent->volumes, volume_path);
-    if (!volume) {
-        snprintf(why, why_size, "its volume %s is not mounted here", volume_path);
-        return -ENODEV;
-    }
-    if (conf->is_template) {
-        snprintf(why, why_size, "%s is a template: deploy it with botella create --from, or use botella template --undo", conf->name);
-        return BOT_EREFUSED;
-    }
-    int error = zones_may_run(guests->agent, volume, conf, why, why_size);
-    return error ? error : net_lease_allows(guests->net_lease, volume, conf, why, why_size);
-}
-
-static int
-may_start(void *context, const char *volume, const struct guest_conf *conf, char *why, size_t why_size)
-{
-    struct guests *guests = context;
-    int error = guests_may_start(guests, volume, conf, why, why_size);
-    if (!error)
-        error = sites_may_start(guests->agent, volumes_find(guests->agent->volumes, volume), conf, why, why_size);
-    return error ? error : guests_qemu_can_run(guests->qemu, conf, why, why_size);
-}
-
-int
-guests_admit(struct guests *guests, const char *volume, const struct guest_conf *conf, char *why, size_t why_size)
-{
-    int error = guests_identity_check(guests, volume, conf, why, why_size);
-    return error ? error : may_start(guests, volume, conf, why, why_size);
-}
 
 static int
 confine(void *context, const char *mount_point, const struct guest_conf *conf, struct guest_confinement *ret_confinement)
@@ -237,7 +201,7 @@ is_cold(void *context, const char *mount_point, const char *name)
 {
     const struct agent *agent = ((const struct guests *)context)->agent;
     const struct volume *volume = agent->volumes ? volumes_find(agent->volumes, mount_point) : NULL;
-    const struct inventory_table *table = inventory_known(agent->inventory);
+    const struct inventory_table *table = agent->known;
     return volume && witness_is_cold(table, inventory_table_find(table, volume->uuid, name));
 }
 
@@ -344,10 +308,10 @@ deleted(void *context, const char *volume, const char *name, const char *uuid, c
 
 static const struct guest_host_ops guest_ops = {
     .volume_uuid = volume_uuid, .mount_point = mount_point_of, .volume_may_come = volume_may_come, .closed = closed,
-    .may_start = may_start, .changed = changed, .crashed = crashed, .vm_event = vm_event_seen,
+    .may_start = guests_check_start, .changed = changed, .crashed = crashed, .vm_event = vm_event_seen,
     .elsewhere = guests_not_running, .is_unique = guests_identity_check, .has_room = fit_has_room, .zone = guests_zone,
     .network = find_network, .confine = confine, .survey = survey, .deleted = deleted,
-    .restarted = notices_add_restart, .must_wait = must_wait, .is_cold = is_cold, .has_no_twin = guests_identity_check_twin,
+    .restarted = guests_note_restart, .must_wait = must_wait, .is_cold = is_cold, .has_no_twin = guests_identity_check_twin,
 };
 
 static struct rpc_conn *
@@ -359,28 +323,6 @@ record_conn(void *context, const char *mount_point)
 }
 
 /* --- volumes ------------------------------------------------------------------------------------------------------------------------------ */
-
-/* Names a life of this host on the volume. */
-static const char *
-life_name(const struct volume *volume, int slot, uint32_t generation, char to[80])
-{
-    snprintf(to, 80, "%s slot %d generation %u", volume->uuid, slot, generation);
-    return to;
-}
-
-void
-guests_autostart(struct guests *guests, struct volume *volume)
-{
-    char mount[80], lost[80];
-    const char *before = volume->lost_slot < 0 ? NULL : life_name(volume, volume->lost_slot, volume->lost_generation, lost);
-    const char *serving = zones_serving(guests->agent, guests->agent->host.name);
-    if (volume->zone[0] && (zones_is_spare(guests->agent) || (serving && strcmp(serving, volume->zone) != 0)))
-        return;                         /* the order of mounts must not decide which zone a standby serves */
-    volume->starts_wait = maintenance_is_on(&guests->maintenance) || !guests_qemu_is_ready(guests->qemu);
-    if (!volume->starts_wait && !guest_host_autostart(guests->host, volume->mount_point,
-                                                      life_name(volume, volume->self_slot, volume->self_generation, mount), before))
-        log_info("volume %s: its guests with start = auto have been started before", volume->label);
-}
 
 static void
 volume_added(void *context, struct volume *volume)
@@ -474,7 +416,7 @@ volume_event(void *context, struct volume *volume, const char *name, json_t *bod
     if ((strcmp(name, "host") == 0 && !only_late) || strcmp(name, "resumed") == 0)
         inventory_volume_event(guests->agent->inventory, volume->uuid);
     if (what && (strncmp(what, "fence", 5) == 0 || strncmp(what, "recovered", 9) == 0))
-        dispatch_yield(guests->agent->dispatcher);
+        calls_yield(guests->agent->calls);
     if (strcmp(name, "hint_wanted") == 0)
         send_hint(guests, volume, body);
     else if (strcmp(name, "host") == 0)
@@ -542,6 +484,7 @@ static void
 close_part(void *self)
 {
     struct guests *guests = self;
+    guests->agent->guests = NULL;
     /* First those who would act stop; then what they have asked for ends, which calls them back; then they go. */
     if (guests->agent->settings)
         settings_unwatch(guests->agent->settings, guests);
@@ -660,6 +603,7 @@ open_part(struct agent *agent, void **ret_self)
         return error;
     }
     adopt(guests);
+    agent->guests = guests;
     *ret_self = guests;
     return 0;
 }
@@ -669,7 +613,7 @@ on_network(void *self, const struct roster_host *host, bool silent)
 {
     struct guests *guests = self;
     if (silent)
-        dispatch_yield(guests->agent->dispatcher);
+        calls_yield(guests->agent->calls);
     migrations_network(guests->migrations, host->name, silent);
     failover_network(guests->failover, host->name, host->uuid, silent, clock_now_ns());
 }

@@ -4,10 +4,10 @@
 
 #include "base/table.h"
 #include "daemon/health/checklist.h"
-#include "daemon/health/proofs.h"
+#include "daemon/peers/reach.h"
+#include "daemon/settings/proofs.h"
 #include "daemon/settings/settings.h"
 #include "daemon/storage/fanout_part.h"
-#include "daemon/zones/zones.h"
 
 #define CHECKLISTS_MAX 4
 #define HOST_MS 45000

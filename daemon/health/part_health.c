@@ -9,14 +9,14 @@
 #include "base/text.h"
 #include "base/worker.h"
 #include "cluster/pki.h"
-#include "daemon/guests/guests_private.h"
-#include "daemon/guests/guests_qemu.h"
-#include "daemon/health/compare.h"
 #include "daemon/inventory/catalog.h"
+#include "daemon/local/guests.h"
+#include "daemon/local/guests_qemu.h"
+#include "daemon/peers/reach.h"
 #include "daemon/plan/plan.h"
+#include "daemon/state/compare.h"
 #include "daemon/storage/part_fstab.h"
 #include "daemon/storage/rejoin.h"
-#include "daemon/zones/zones.h"
 #include "hypervisor/qemu/qemu.h"
 
 #include <errno.h>
@@ -60,10 +60,12 @@ probe_done(void *arg)
 {
     CLEANUP_FREE struct probe *probe = arg;
     struct health *health = probe->health;
-    const struct guests *guests = agent_part_self(health->agent, &part_guests);
+    const struct guests *guests = health->agent->guests;
     if (guests && (probe->qemu.st_ino != health->last.qemu.st_ino ||
-                   probe->qemu.st_ctime != health->last.qemu.st_ctime))
+                   probe->qemu.st_ctime != health->last.qemu.st_ctime)) {
         guests_qemu_replaced(guests->qemu);
+        fit_forget_cpus(guests->fit);
+    }
     health->last = *probe;
     health->busy = false;
 }
@@ -88,7 +90,7 @@ on_tick(void *self, const struct inventory_table *table)
 static json_t *
 wanted_mounts(struct agent *agent)
 {
-    const struct guests *guests = agent_part_self(agent, &part_guests);
+    const struct guests *guests = agent->guests;
     json_t *mounts = fstab_wanted(agent), *volume;
     const char *uuid;
     json_object_foreach(catalog_seen(agent->inventory), uuid, volume) {
@@ -177,7 +179,7 @@ add_status(void *self, json_t *status)
         if (!*json_str(volume, "zone") ||
             zones_reaches(agent, agent->host.name, json_str(volume, "zone")))
             json_object_set(volumes, uuid, volume);
-    const struct guests *guests = agent_part_self(agent, &part_guests);
+    const struct guests *guests = agent->guests;
     json_auto_t *protections = json_array();
     AGENT_FOR_PARTS(agent, protections, protections);
     const struct compare_input input = {

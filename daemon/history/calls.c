@@ -7,8 +7,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/access/access.h"
-#include "daemon/dispatch/dispatch.h"
+#include "daemon/calls/calls.h"
 #include "daemon/inventory/inventory.h"
 #include "history/metrics.h"
 #include "history/record.h"
@@ -38,14 +37,14 @@ now_ms(void)
 static bool
 sees_all(const struct history *history, const struct rpc_request *request)
 {
-    return dispatch_sees_all(history->agent->dispatcher, rpc_request_peer(request));
+    return calls_sees_all(history->agent->calls, rpc_request_peer(request));
 }
 
 static bool
 sees_guest(const struct history *history, const struct rpc_request *request, const char *volume,
            const char *name)
 {
-    return dispatch_sees_guest(history->agent->dispatcher, rpc_request_peer(request), volume, name);
+    return calls_sees_guest(history->agent->calls, rpc_request_peer(request), volume, name);
 }
 
 /* A stored task is seen by those who saw it in the live list. */
@@ -62,9 +61,9 @@ static void
 drop_copies(const struct query *query, json_t *records)
 {
     const struct history *history = query->history;
-    const struct inventory_table *table = inventory_known(history->agent->inventory);
-    const struct viewer *viewer = dispatch_viewer(history->agent->dispatcher,
-                                                  rpc_request_peer(query->request));
+    const struct inventory_table *table = history->agent->known;
+    const struct viewer *viewer = calls_viewer(history->agent->calls,
+                                               rpc_request_peer(query->request));
     for (size_t i = json_array_size(records); i-- > 0;) {
         const json_t *record = json_array_get(records, i);
         if ((query->selected && !subject_selects(query->selected, record)) ||
@@ -187,7 +186,7 @@ on_records(struct rpc_request *request, json_t *args, void *data)
         refuse(history, request, error, why);
         return;
     }
-    const struct inventory_table *table = inventory_known(history->agent->inventory);
+    const struct inventory_table *table = history->agent->known;
     const char *uuid = entry ? inventory_uuid(table, entry) : NULL;
     json_int_t since_ms = since ? now_ms() - (int64_t)MIN_OF(age_ms, (uint64_t)now_ms()) : 0;
     json_t *input = json_pack("{s:s, s:I, s:I, s:O*, s:s*, s:s*, s:s*, s:s*, s:s*, s:o*}", "kind",
@@ -269,7 +268,7 @@ on_metrics(struct rpc_request *request, json_t *args, void *data)
     json_t *input = json_pack("{s:s, s:I, s:I}", "uuid", json_text(item, "uuid"), "step_s",
                               (json_int_t)range->step_s, "from_s", (json_int_t)from_s);
     json_t *guest = subject_guest(json_text(item, "uuid"), NULL, json_text(item, "name"));
-    inventory_mark_shared(inventory_known(history->agent->inventory), guest);
+    inventory_mark_shared(history->agent->known, guest);
     if (json_object_get(guest, "uuid_shared"))
         json_object_set_new(input, "name", json_string(json_text(item, "name")));
     json_decref(guest);
@@ -417,7 +416,7 @@ history_add_verbs(struct history *history)
     static const struct {
         const char *call;
         rpc_handler *handler;
-        dispatch_merge *merge;
+        calls_merge *merge;
     } calls[] = {
         { "history.events", on_records, merge_records },
         { "history.tasks", on_records, merge_records },
@@ -432,8 +431,8 @@ history_add_verbs(struct history *history)
     int error = 0;
     for (size_t i = 0; !error && i < ARRAY_SIZE(calls); i++)
         error = calls[i].merge
-                    ? dispatch_add_merged(agent->dispatcher, calls[i].call, calls[i].handler,
-                                          history, calls[i].merge)
+                    ? calls_add_merged(agent->calls, calls[i].call, calls[i].handler, history,
+                                       calls[i].merge)
                     : rpc_verbs_add(agent->verbs, calls[i].call, calls[i].handler, history);
     return error;
 }

@@ -3,7 +3,7 @@
 #include "daemon/parts.h"
 
 #include "base/table.h"
-#include "daemon/dispatch/dispatch.h"
+#include "daemon/calls/calls.h"
 #include "daemon/history/private.h"
 #include "daemon/settings/settings.h"
 
@@ -76,7 +76,7 @@ static void
 close_part(void *self)
 {
     struct history *history = self;
-    dispatch_observe(history->agent->dispatcher, NULL, NULL);
+    calls_observe(history->agent->calls, NULL, NULL);
     settings_unwatch(history->agent->settings, history);
     sampler_close(history->sampler);
     runner_stop(&history->runner);
@@ -111,7 +111,7 @@ open_part(struct agent *agent, void **ret_self)
         return error;
     }
     recover_events(history);
-    dispatch_observe(agent->dispatcher, on_dispatched, history);
+    calls_observe(agent->calls, on_dispatched, history);
     *ret_self = history;
     return 0;
 }

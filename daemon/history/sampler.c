@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/table.h"
-#include "daemon/guests/guests_private.h"
+#include "daemon/local/guests.h"
 #include "daemon/parts.h"
 #include "history/metrics.h"
 #include "hypervisor/monitor/guest_usage.h"
@@ -27,7 +27,7 @@ struct sampler {
 static struct guest_host *
 guest_host(const struct agent *agent)
 {
-    const struct guests *guests = agent_part_self(agent, &part_guests);
+    const struct guests *guests = agent->guests;
     return guests ? guests->host : NULL;
 }
 

@@ -4,9 +4,9 @@
 
 #include "api/hosts.h"
 #include "base/table.h"
-#include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/guests/zone_hardware.h"
+#include "daemon/inventory/zone_hardware.h"
+#include "daemon/peers/protocol.h"
 #include "hypervisor/host/ksm.h"
 
 #include <errno.h>

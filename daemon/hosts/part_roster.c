@@ -27,9 +27,9 @@
 #include "cluster/corosync_conf.h"
 #include "cluster/token.h"
 #include "daemon/backup/targets.h"
-#include "daemon/members/signed_roster.h"
-#include "daemon/preload.h"
-#include "daemon/zones/zones.h"
+#include "daemon/calls/defer.h"
+#include "daemon/peers/reach.h"
+#include "daemon/settings/signed_roster.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -393,7 +393,7 @@ handle_join(struct rpc_request *request, json_t *args, void *data)
     struct roster_host host = { 0 };
     const char *pem = rpc_args_text(args, "request"), *what;
     char *certificate;
-    if (preload_defer(agent, handle_join, request, args, data))
+    if (calls_defer(agent, handle_join, request, args, data))
         return;
     if (refuse_elsewhere(agent, request) || !read_join(agent, request, args, &host))
         return;

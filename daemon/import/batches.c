@@ -7,7 +7,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "base/writer.h"
-#include "daemon/health/notices.h"
+#include "daemon/notices/notices.h"
 #include "daemon/settings/stored_login.h"
 #include "import/machine.h"
 

@@ -11,9 +11,6 @@ daemon_interfaces_libinterfaces_a_SOURCES = \
 	daemon/interfaces/wish.c daemon/interfaces/wish.h
 INTERFACES_LIBS = daemon/interfaces/libinterfaces.a $(HYPERVISOR_LIBS) $(BASE_LIBS)
 
-daemon_botellad_SOURCES += daemon/interfaces/part_interfaces.c \
-	daemon/interfaces/part_zone_bridge.c \
-	daemon/hosts/machine.c daemon/hosts/machine.h daemon/hosts/part_facts.c
 daemon_botellad_LDADD += $(INTERFACES_LIBS)
 cli_botella_SOURCES += cli/cmd/cmd_interfaces.c
 

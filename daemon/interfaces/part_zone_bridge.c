@@ -5,8 +5,8 @@
 
 #include "api/args.h"
 #include "base/table.h"
+#include "daemon/peers/reach.h"
 #include "daemon/storage/fanout_part.h"
-#include "daemon/zones/zones.h"
 
 #include <errno.h>
 

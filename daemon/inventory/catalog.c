@@ -8,11 +8,11 @@
 #include "base/text.h"
 #include "base/volume_name.h"
 #include "base/writer.h"
-#include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/private.h"
+#include "daemon/peers/protocol.h"
+#include "daemon/peers/reach.h"
 #include "daemon/settings/settings.h"
-#include "daemon/storage/zone_mounts.h"
-#include "daemon/zones/zones.h"
+#include "daemon/settings/zone_mounts.h"
 #include "hypervisor/run_record.h"
 
 #include <errno.h>

@@ -5,10 +5,10 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "daemon/gossip.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/inventory/selection.h"
-#include "daemon/inventory/witness.h"
+#include "daemon/peers/gossip.h"
+#include "daemon/state/witness.h"
 #include "hypervisor/run_record.h"
 
 #include <errno.h>
@@ -120,12 +120,6 @@ inventory_table(struct inventory *inventory)
             inventory_table_forget_host(table, i);
     }
     return table;
-}
-
-const struct inventory_table *
-inventory_known(const struct inventory *inventory)
-{
-    return &inventory->table;
 }
 
 /* --- replication ------------------------------------------------------------------------------ */
@@ -461,6 +455,7 @@ inventory_open(struct agent *agent, struct inventory **ret_inventory)
     gossip_add(agent->gossip, &facts, inventory);
     agent_timer(agent, &inventory->tick, TICK_MS, on_tick, inventory);
     inventory_kick(inventory);
+    agent->known = &inventory->table;
     *ret_inventory = inventory;
     return 0;
 }

@@ -12,7 +12,7 @@
 #ifndef BOTELLA_DAEMON_INVENTORY_INVENTORY_H
 #define BOTELLA_DAEMON_INVENTORY_INVENTORY_H
 
-#include "daemon/inventory/identity.h"
+#include "daemon/state/identity.h"
 
 struct agent;
 struct inventory;
@@ -29,10 +29,9 @@ void inventory_volume_event(struct inventory *inventory, const char *volume);
 /* Reads a guest again, in the background. */
 void inventory_refresh(struct inventory *inventory, const char *volume, const char *name);
 
-/* Returns the table, with this host's report and the reachability of the others up to date. */
+/* Returns the table, with this host's report and the reachability of the others up to date.
+ * The hooks that it calls use agent->known instead. */
 const struct inventory_table *inventory_table(struct inventory *inventory);
-/* Returns the table as it is; for the hooks that inventory_table() calls. */
-const struct inventory_table *inventory_known(const struct inventory *inventory);
 /* Returns the volumes of the cluster, as inventory_list_volumes(). */
 json_t *inventory_volumes(struct inventory *inventory);
 /* Adds what is wrong with the inventory to the alarms of a status. */

@@ -5,7 +5,7 @@
 
 #include "daemon/inventory/inventory.h"
 #include "daemon/inventory/reader.h"
-#include "daemon/inventory/start_order.h"
+#include "daemon/state/start_order.h"
 
 struct inventory {
     struct agent *agent;

@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/gossip.h"
+#include "daemon/peers/gossip.h"
 
 #include <errno.h>
 #include <stdio.h>

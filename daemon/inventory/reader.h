@@ -11,7 +11,7 @@
 #define BOTELLA_DAEMON_INVENTORY_READER_H
 
 #include "daemon/agent.h"
-#include "daemon/inventory/table.h"
+#include "daemon/state/table.h"
 
 #define READER_PERIOD_MS 2000
 #define READER_HUNG_MS 5000

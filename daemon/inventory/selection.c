@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/inventory/private.h"
-#include "daemon/inventory/select.h"
+#include "daemon/state/select.h"
 
 #include <errno.h>
 #include <stdio.h>

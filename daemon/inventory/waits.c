@@ -6,7 +6,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "daemon/gossip.h"
+#include "daemon/peers/gossip.h"
 
 #include <stdio.h>
 #include <string.h>

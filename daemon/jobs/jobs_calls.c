@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The calls that define and show backup jobs. */
-#include "daemon/jobs/jobs_private.h"
+#include "daemon/jobs/private.h"
 
 #include "backup/jobs/damage.h"
 #include "backup/jobs/settings.h"
@@ -8,13 +8,13 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/backup/targets.h"
-#include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/catalog.h"
-#include "daemon/jobs/jobs.h"
 #include "daemon/parts.h"
-#include "daemon/settings/confirm.h"
+#include "daemon/peers/confirm.h"
+#include "daemon/peers/protocol.h"
+#include "daemon/peers/reach.h"
+#include "daemon/settings/job_ledger.h"
 #include "daemon/settings/stored_login.h"
-#include "daemon/zones/zones.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -39,27 +39,6 @@ jobs_find(struct jobs *jobs, struct rpc_request *request, const json_t *args)
         rpc_request_error(request, -ENOENT, "there is no job %s; see: botella job ls",
                           json_text(args, "job"));
     return job;
-}
-
-json_t *
-jobs_all_settings(struct agent *agent)
-{
-    struct jobs *jobs = agent_part_self(agent, &part_jobs);
-    json_auto_t *names = jobs ? ledger_names(&jobs->ledger) : NULL;
-    json_t *all = json_object();
-    for (size_t i = 0; jobs && i < json_array_size(names); i++) {
-        const char *name = json_string_value(json_array_get(names, i));
-        json_object_set(all, name, json_object_get(ledger_job(&jobs->ledger, name), "settings"));
-    }
-    return all;
-}
-
-bool
-jobs_is_exempt(const struct agent *agent, const char *name)
-{
-    const struct jobs *jobs = agent_part_self(agent, &part_jobs);
-    const json_t *job = jobs ? ledger_job(&jobs->ledger, name) : NULL;
-    return job && !json_flag(job, "strict");
 }
 
 /* Whether a change sends other data to the target, or the data to another target. */

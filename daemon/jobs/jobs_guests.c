@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The setting "guests": UUIDs in the ledger, names for users. */
-#include "daemon/jobs/jobs_private.h"
+#include "daemon/jobs/private.h"
 
 #include "backup/jobs/settings.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/inventory/catalog.h"
-#include "daemon/inventory/select.h"
-#include "daemon/zones/zones.h"
+#include "daemon/peers/reach.h"
+#include "daemon/state/select.h"
 
 #include <stdio.h>
 #include <string.h>

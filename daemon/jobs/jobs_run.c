@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Runs a job in a worker process (backup/jobs/work.c), and records the run in the ledger. */
-#include "daemon/jobs/jobs_private.h"
+#include "daemon/jobs/private.h"
 
 #include "api/args.h"
 #include "backup/jobs/settings.h"

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What follows from the ledger and the inventory: a job's guests, its host and its alarms. */
-#include "daemon/jobs/jobs_private.h"
+#include "daemon/jobs/private.h"
 
 #include "backup/jobs/settings.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/backup/targets.h"
-#include "daemon/dispatch/viewer.h"
-#include "daemon/health/compare.h"
+#include "daemon/calls/viewer.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/inventory/select.h"
+#include "daemon/peers/reach.h"
 #include "daemon/sites/sites.h"
-#include "daemon/zones/zones.h"
+#include "daemon/state/compare.h"
+#include "daemon/state/select.h"
 
 #include <string.h>
 

@@ -8,12 +8,11 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/writer.h"
-#include "daemon/gossip.h"
-#include "daemon/health/notices.h"
 #include "daemon/inventory/catalog.h"
-#include "daemon/jobs/jobs.h"
-#include "daemon/jobs/jobs_private.h"
-#include "daemon/zones/zones.h"
+#include "daemon/jobs/private.h"
+#include "daemon/notices/notices.h"
+#include "daemon/peers/gossip.h"
+#include "daemon/peers/reach.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -136,27 +135,6 @@ on_lost(void *agent, const char *name, const char *host, json_t *fields)
     char key[80];
     snprintf(key, sizeof key, "jobs/%s", name);
     notices_add_conflict(agent, key, host, fields);
-}
-
-void
-jobs_add_marks(const struct agent *agent, json_t *marks)
-{
-    const struct jobs *jobs = agent_part_self(agent, &part_jobs);
-    const char *name, *host;
-    json_t *entry, *number;
-    char mark[160];
-    json_object_foreach(jobs ? jobs->ledger.map.entries : NULL, name, entry)
-        json_object_foreach(json_object_get(entry, "seen"), host, number) {
-            snprintf(mark, sizeof mark, "jobs/%s/%s", name, host);
-            json_object_set(marks, mark, number);
-        }
-}
-
-uint64_t
-jobs_changes(const struct agent *agent)
-{
-    void *jobs = agent_part_self(agent, &part_jobs);
-    return jobs ? source_changes(jobs) : 0;
 }
 
 static const struct gossip_source source = { "jobs", source_changes, .apply = source_apply,
@@ -283,6 +261,7 @@ static void
 close_part(void *self)
 {
     struct jobs *jobs = self;
+    jobs->agent->ledger = NULL;
     catalog_watch(jobs->agent->inventory, NULL, NULL);
     jobs_detach_runs(jobs);
     ledger_clear(&jobs->ledger);
@@ -314,6 +293,7 @@ open_part(struct agent *agent, void **ret_self)
     jobs_mark_interrupted(jobs);
     catalog_watch(agent->inventory, jobs_bind_names, jobs);
     gossip_add(agent->gossip, &source, jobs);
+    agent->ledger = &jobs->ledger;
     *ret_self = jobs;
     return 0;
 }

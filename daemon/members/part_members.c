@@ -13,16 +13,16 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/writer.h"
-#include "daemon/dispatch/dispatch.h"
-#include "daemon/dispatch/protocol.h"
-#include "daemon/gossip.h"
-#include "daemon/health/compare.h"
-#include "daemon/jobs/jobs.h"
-#include "daemon/members/record.h"
-#include "daemon/members/signed_roster.h"
+#include "daemon/calls/calls.h"
 #include "daemon/parts.h"
+#include "daemon/peers/gossip.h"
+#include "daemon/peers/protocol.h"
+#include "daemon/peers/reach.h"
+#include "daemon/settings/job_ledger.h"
 #include "daemon/settings/settings.h"
-#include "daemon/zones/zones.h"
+#include "daemon/settings/signed_roster.h"
+#include "daemon/state/compare.h"
+#include "daemon/state/record.h"
 
 #include <errno.h>
 #include <string.h>
@@ -514,8 +514,8 @@ open_part(struct agent *agent, void **ret_self)
     struct members *members = agent->settings ? malloc(sizeof *members) : NULL;
     int error = members ? members_add_address_verbs(agent) : -ENOMEM;
     if (!error)
-        error = dispatch_add_merged(agent->dispatcher, "cluster.accept", on_accept, members,
-                                    merge_accepted);
+        error = calls_add_merged(agent->calls, "cluster.accept", on_accept, members,
+                                 merge_accepted);
     if (error) {
         free(members);
         return error;

@@ -7,7 +7,7 @@
  *      STATE_DIR/maintenance-hook.status   its exit status, written by the shell around it
  *      RUN_DIR/maintenance-hook.pid        that shell; missing after a reboot
  */
-#include "daemon/migration/part.h"
+#include "daemon/migration/private.h"
 
 #include "base/file.h"
 #include "base/helper.h"

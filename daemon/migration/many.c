@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The call migrate.many: migrates a list of guests from wherever they run, a few at a time. */
-#include "daemon/migration/part.h"
+#include "daemon/migration/private.h"
 
 #include "api/args.h"
 #include "api/verbs_migration.h"

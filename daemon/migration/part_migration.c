@@ -3,7 +3,7 @@
 #include "daemon/parts.h"
 
 #include "base/scope.h"
-#include "daemon/migration/part.h"
+#include "daemon/migration/private.h"
 
 #include <errno.h>
 #include <stdlib.h>

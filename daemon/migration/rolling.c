@@ -4,7 +4,7 @@
  * other.  Answers are acted on from a timer, so that calls which fail because botellad is stopping
  * change nothing.
  */
-#include "daemon/migration/part.h"
+#include "daemon/migration/private.h"
 
 #include "api/args.h"
 #include "base/clock.h"
@@ -14,7 +14,7 @@
 #include "base/writer.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/migration/rolling_step.h"
-#include "daemon/settings/confirm.h"
+#include "daemon/peers/confirm.h"
 #include "daemon/settings/settings.h"
 
 #include <errno.h>

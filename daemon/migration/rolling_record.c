@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The record of a rolling maintenance: which hosts a new one takes, and who may continue one. */
-#include "daemon/migration/part.h"
+#include "daemon/migration/private.h"
 
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/peers/protocol.h"
+#include "daemon/peers/reach.h"
 #include "daemon/settings/settings.h"
-#include "daemon/zones/zones.h"
 
 #include <errno.h>
 #include <string.h>

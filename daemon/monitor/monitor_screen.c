@@ -3,12 +3,13 @@
  * guest.screenshot.  An image may exceed the size of an answer.  Then the answer has "next", and
  * the caller repeats the call with "image" and "offset" until it has all pieces.
  */
-#include "daemon/monitor/monitor.h"
+#include "daemon/monitor/private.h"
 
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/local/guests.h"
 #include "hypervisor/monitor/guest_screen.h"
 
 #include <errno.h>
@@ -137,7 +138,7 @@ monitor_on_screenshot(struct rpc_request *request, json_t *args, void *data)
         fetch(monitor, request, args);
         return;
     }
-    struct guest *guest = monitor_find_guest(monitor->agent, name, rpc_args_text(args, "volume"));
+    struct guest *guest = guests_find_active(monitor->agent, name, rpc_args_text(args, "volume"));
     if (!guest) {
         refuse_down(monitor->agent, request, args);
         return;

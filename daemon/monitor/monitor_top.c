@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* guest.top: each host samples its guests twice, and the busiest of all hosts are listed. */
-#include "daemon/monitor/monitor.h"
+#include "daemon/monitor/private.h"
 
 #include "base/scope.h"
 #include "base/table.h"

@@ -2,9 +2,9 @@
 /* The part of botellad for looking into running guests. */
 #include "daemon/parts.h"
 
-#include "daemon/dispatch/dispatch.h"
-#include "daemon/guests/guests_private.h"
-#include "daemon/monitor/monitor.h"
+#include "daemon/calls/calls.h"
+#include "daemon/local/guests.h"
+#include "daemon/monitor/private.h"
 #include "hypervisor/monitor/guest_agent.h"
 
 #include <errno.h>
@@ -13,21 +13,8 @@
 static struct guest_host *
 guest_host(const struct agent *agent)
 {
-    const struct guests *guests = agent_part_self(agent, &part_guests);
+    const struct guests *guests = agent->guests;
     return guests ? guests->host : NULL;
-}
-
-struct guest *
-monitor_find_guest(const struct agent *agent, const char *name, const char *volume)
-{
-    struct guest_host *host = guest_host(agent);
-    struct guest *guest = host && name ? guest_find(host, name) : NULL;
-    if (!guest || guest_is_down(guest))
-        return NULL;
-    if (!volume)
-        return guest;
-    const struct volume *on = volumes_find(agent->volumes, volume);
-    return on && !strcmp(on->mount_point, guest_volume(guest)) ? guest : NULL;
 }
 
 void
@@ -56,8 +43,8 @@ open_part(struct agent *agent, void **ret_self)
     *monitor = (struct monitor){ .agent = agent, .host = guest_host(agent), .references = 1 };
     int error = rpc_verbs_add(agent->verbs, "guest.screenshot", monitor_on_screenshot, monitor);
     if (!error)
-        error = dispatch_add_merged(agent->dispatcher, "guest.top", monitor_on_top, monitor,
-                                    monitor_merge_tops);
+        error = calls_add_merged(agent->calls, "guest.top", monitor_on_top, monitor,
+                                 monitor_merge_tops);
     if (error) {
         close_part(monitor);
         return error;

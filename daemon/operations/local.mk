@@ -1,9 +1,4 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-daemon_botellad_SOURCES += \
-	daemon/operations/certificate.c daemon/operations/certificate.h \
-	daemon/operations/leave.c daemon/operations/leave.h \
-	daemon/operations/part_accel.c \
-	daemon/operations/part_inspect.c
 cli_botella_SOURCES += cli/cmd/cmd_drain.c cli/cmd/cmd_leave.c cli/cmd/cmd_operations.h \
 	cli/cmd/cmd_checklist.c cli/cmd/cmd_shutdown.c
 dist_pkglibexec_SCRIPTS = cli/report.sh daemon/migration/upgrade.sh

@@ -10,7 +10,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/guests/guests_qemu.h"
+#include "daemon/local/guests_qemu.h"
 #include "hypervisor/conf/guest_text.h"
 
 #include <errno.h>
@@ -75,7 +75,7 @@ on_require(struct rpc_request *request, json_t *args, void *data)
     static const struct op_class class = { sizeof(struct change), run_change, changed };
     struct editor *self = data;
     struct host *host = &self->agent->host;
-    const struct guests *guests = agent_part_self(self->agent, &part_guests);
+    const struct guests *guests = self->agent->guests;
     (void)args;
     if (!guests || !guests_qemu_is_ready(guests->qemu) ||
         !json_says(self->agent->offer, "accel", "kvm")) {

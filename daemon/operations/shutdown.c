@@ -17,11 +17,11 @@
 #include "base/text.h"
 #include "base/worker.h"
 #include "base/writer.h"
-#include "daemon/dispatch/dispatch.h"
-#include "daemon/guests/guests_private.h"
+#include "daemon/calls/calls.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/local/guests.h"
+#include "daemon/peers/reach.h"
 #include "daemon/storage/mounts.h"
-#include "daemon/zones/zones.h"
 #include "hypervisor/launch/start_pace.h"
 #include "migrate/migration.h"
 
@@ -75,7 +75,7 @@ running_orders(const struct inventory_table *table, const char *zone)
 static bool
 is_its_turn(const struct shutdown *it, const struct volume *volume, const char *name)
 {
-    const struct inventory_table *table = inventory_known(it->guests->agent->inventory);
+    const struct inventory_table *table = it->guests->agent->known;
     const struct inventory_entry *entry = inventory_table_find(table, volume->uuid, name);
     json_int_t own = json_number(entry ? entry->guest.placement : NULL, "order");
     json_auto_t *running = running_orders(table, volume->claimed_zone);
@@ -211,7 +211,7 @@ static void
 add_status(void *self, json_t *status)
 {
     const struct shutdown *it = self;
-    const struct inventory_table *table = inventory_known(it->guests->agent->inventory);
+    const struct inventory_table *table = it->guests->agent->known;
     unsigned count = 0;
     const char *key;
     json_t *told;
@@ -235,10 +235,10 @@ close_part(void *self)
 static int
 open_part(struct agent *agent, void **ret_self)
 {
-    struct guests *guests = agent_part_self(agent, &part_guests);
+    struct guests *guests = agent->guests;
     struct shutdown *it = guests ? calloc(1, sizeof *it) : NULL;
     char systemd[HOST_PATH_SIZE + 32];
-    int error = it ? dispatch_add_merged(agent->dispatcher, "cluster.shutdown", on_call, it, merge)
+    int error = it ? calls_add_merged(agent->calls, "cluster.shutdown", on_call, it, merge)
                    : -ENOENT;
     if (error) {
         free(it);

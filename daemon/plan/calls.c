@@ -5,9 +5,9 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/dispatch/dispatch.h"
-#include "daemon/guests/guests_private.h"
+#include "daemon/calls/calls.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/local/guests.h"
 #include "daemon/plan/capacity.h"
 #include "daemon/plan/newcomers.h"
 #include "daemon/sites/sites.h"
@@ -127,9 +127,9 @@ static const char *
 advice(const struct vetting *vetting)
 {
     const json_t *question = json_array_get(vetting->questions, 0);
-    const struct inventory_entry *entry =
-        inventory_table_find(inventory_known(vetting->guests->agent->inventory),
-                             json_text(question, "volume"), json_text(question, "guest"));
+    const struct inventory_entry *entry = inventory_table_find(vetting->guests->agent->known,
+                                                               json_text(question, "volume"),
+                                                               json_text(question, "guest"));
     if (!entry || !entry->guest.suspended)
         return "";
     return ". It stays suspended: choose another host with --on, change what it needs with botella "
@@ -314,6 +314,5 @@ plan_add_verbs(struct guests *guests)
     if (!error)
         error = capacity_open(guests);
     return error ? error
-                 : dispatch_add_merged(agent->dispatcher, "failover.plan", on_plan, guests,
-                                       merge_plans);
+                 : calls_add_merged(agent->calls, "failover.plan", on_plan, guests, merge_plans);
 }

@@ -7,7 +7,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/writer.h"
-#include "daemon/guests/guests_private.h"
+#include "daemon/local/guests.h"
 #include "daemon/plan/fit_private.h"
 #include "migrate/failover.h"
 

@@ -3,7 +3,7 @@
 #ifndef BOTELLA_DAEMON_PLAN_FIT_PRIVATE_H
 #define BOTELLA_DAEMON_PLAN_FIT_PRIVATE_H
 
-#include "daemon/guests/guests_private.h"
+#include "daemon/local/guests.h"
 #include "daemon/plan/fit.h"
 #include "daemon/plan/standby.h"
 

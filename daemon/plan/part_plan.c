@@ -7,16 +7,14 @@
 static int
 open_part(struct agent *agent, void **ret_self)
 {
-    for (unsigned i = 0; i < agent->part_count; i++) {
-        if (agent->parts[i].part != &part_guests)
-            continue;
-        struct rehearsal *rehearsal = NULL;
-        int error = rehearsal_open(agent->parts[i].self, &rehearsal);
-        *ret_self = rehearsal;
-        return error;
-    }
-    *ret_self = NULL; /* this host cannot run guests, and has an alarm about that */
-    return 0;
+    *ret_self = NULL;
+    if (!agent->guests)
+        return 0; /* This host cannot run guests, and has an alarm about that. */
+
+    struct rehearsal *rehearsal = NULL;
+    int error = rehearsal_open(agent->guests, &rehearsal);
+    *ret_self = rehearsal;
+    return error;
 }
 
 static void

@@ -5,9 +5,9 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/dispatch/rules.h"
-#include "daemon/guests/guests_private.h"
+#include "daemon/calls/rules.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/local/guests.h"
 #include "daemon/plan/fit_private.h"
 #include "hypervisor/guest_files.h"
 #include "migrate/failover.h"
@@ -79,7 +79,7 @@ spec_of(const struct plan *plan, const struct guest *guest)
                           : placing_spec(guest_conf(guest), volume->uuid, volume->claimed_zone);
     uint64_t bytes = running ? running->conf.memory_bytes : guest_conf(guest)->memory_bytes;
     json_object_set_new(spec, "memory_bytes", json_integer((json_int_t)bytes));
-    return plan_freshen(inventory_known(plan->guests->agent->inventory), spec);
+    return plan_freshen(plan->guests->agent->known, spec);
 }
 
 /* Whether a start would keep the machine version in 'conf' although the guest is not pinned. */
@@ -328,7 +328,7 @@ look_at(void *arg, struct guest *guest)
         guest_host_look(plan->guests->host, guest_volume(guest), names, 1, on_look, refresh))
         return;
     json_object_set(plan->read, names[0], version);
-    const struct inventory_table *table = inventory_known(plan->guests->agent->inventory);
+    const struct inventory_table *table = plan->guests->agent->known;
     json_object_set_new(refresh->versions, names[0], json_integer(version_of(plan, table, guest)));
     refresh->looks++;
 }
@@ -585,7 +585,7 @@ plan_of_host(struct plan *plan, const char *name, const char *uuid)
 bool
 plan_is_busy_elsewhere(struct plan *plan, const char *volume)
 {
-    const struct inventory_table *table = inventory_known(plan->guests->agent->inventory);
+    const struct inventory_table *table = plan->guests->agent->known;
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
         if (json_object_get(host->reported.restarting, volume) && host->reachable &&

@@ -8,8 +8,8 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/writer.h"
-#include "daemon/guests/guests_private.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/local/guests.h"
 #include "daemon/plan/island.h"
 #include "daemon/plan/plan.h"
 #include "daemon/zones/zones.h"
@@ -505,8 +505,8 @@ choose_guests(struct guests *guests, const json_t *args, const struct roster_hos
     if (count)
         qsort(sorted, count, sizeof(json_t *), by_host_and_order);
     for (i = 0; i < count; i++) {
-        spec = inventory_subject(inventory_known(guests->agent->inventory),
-                                 json_text(sorted[i], "volume"), json_text(sorted[i], "guest"));
+        spec = inventory_subject(guests->agent->known, json_text(sorted[i], "volume"),
+                                 json_text(sorted[i], "guest"));
         json_object_update_missing(spec, sorted[i]);
         json_array_append_new(chosen, spec);
     }

@@ -5,8 +5,8 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/inventory/table.h"
 #include "daemon/plan/fit_private.h"
+#include "daemon/state/table.h"
 #include "hypervisor/launch/guest_prestart.h"
 #include "migrate/failover.h"
 

@@ -4,8 +4,8 @@
 
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/jobs/jobs.h"
 #include "daemon/parts.h"
+#include "daemon/settings/job_ledger.h"
 #include "daemon/settings/settings.h"
 #include "zones/sections.h"
 

@@ -81,7 +81,7 @@ bool settings_may_receive(const struct settings *settings, const char *host, con
  * copy has.  With a 'zone', only of the entries that all its hosts get. */
 void settings_add_marks(const struct settings *settings, const char *zone, json_t *marks);
 
-/* --- for daemon/settings/part_settings.c and tests --- */
+/* --- for daemon/part_settings.c and tests --- */
 
 struct settings_config {
     const char *path; /* NULL: in memory only */

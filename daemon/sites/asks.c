@@ -151,7 +151,7 @@ sites_ask_start(struct agent *agent, const struct volume *volume, const struct g
 {
     if (!agent->sites)
         return false;
-    json_auto_t *paired = sites_paired(agent->sites);
+    json_auto_t *paired = sites_paired(agent);
     struct site_asker asker = {
         .guest = json_pack("{s:s, s:s}", "name", conf->name, "volume_uuid", volume->uuid),
         .sites = json_object(),
@@ -173,7 +173,7 @@ sites_ask_away(struct agent *agent, sites_asked *done, void *arg)
 {
     if (!agent->sites)
         return false;
-    json_auto_t *paired = sites_paired(agent->sites);
+    json_auto_t *paired = sites_paired(agent);
     struct site_asker asker = { .sites = json_object(), .done = done, .arg = arg };
     const char *site;
     json_t *pairing;

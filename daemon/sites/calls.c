@@ -7,9 +7,9 @@
 #include "base/text.h"
 #include "base/volume_name.h"
 #include "cluster/pki.h"
-#include "daemon/dispatch/dispatch.h"
-#include "daemon/inventory/view.h"
-#include "daemon/zones/zones.h"
+#include "daemon/calls/calls.h"
+#include "daemon/peers/reach.h"
+#include "daemon/state/view.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -77,7 +77,7 @@ away_of(json_t *away, const char *site, const char *key, json_t *rule)
 static json_t *
 describe(const struct sites *sites, const char *site)
 {
-    const struct inventory_table *table = inventory_known(sites->agent->inventory);
+    const struct inventory_table *table = sites->agent->known;
     const json_t *stored = settings_get(sites->agent->settings, SITE_SECTION, site);
     json_auto_t *all = settings_list(sites->agent->settings, SITE_RULE_SECTION);
     json_auto_t *away = sites_away(sites->agent);
@@ -613,6 +613,6 @@ sites_add_verbs(struct sites *sites)
     for (size_t i = 0; !error && i < ARRAY_SIZE(works); i++)
         error = rpc_verbs_add(verbs, works[i], on_work, sites);
     return error ? error
-                 : dispatch_add_merged(sites->agent->dispatcher, "site.status", on_status, sites,
-                                       merge_status);
+                 : calls_add_merged(sites->agent->calls, "site.status", on_status, sites,
+                                    merge_status);
 }

@@ -6,12 +6,12 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/backup/backup_worker.h"
-#include "daemon/dispatch/viewer.h"
+#include "daemon/calls/viewer.h"
 #include "daemon/inventory/catalog.h"
-#include "daemon/inventory/view.h"
 #include "daemon/members/members.h"
+#include "daemon/peers/reach.h"
 #include "daemon/sites/private.h"
-#include "daemon/zones/zones.h"
+#include "daemon/state/view.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -189,7 +189,7 @@ is_mounted(const struct agent *agent, const char *uuid)
 static void
 note_absent(const struct sites *sites, json_t *pairing, const char *uuid, const json_t *volume)
 {
-    const struct inventory_table *table = inventory_known(sites->agent->inventory);
+    const struct inventory_table *table = sites->agent->known;
     bool elsewhere = false;
     if (!site_is_of_zone(pairing, json_str(volume, "zone")) || !rpc_args_text(volume, "label") ||
         is_mounted(sites->agent, uuid))
@@ -222,7 +222,7 @@ add_volumes(const struct sites *sites, json_t *pairing)
 static void
 add_hosts(const struct sites *sites, json_t *pairing)
 {
-    const struct inventory_table *table = inventory_known(sites->agent->inventory);
+    const struct inventory_table *table = sites->agent->known;
     const json_t *volume = json_array_get(json_object_get(pairing, "volumes"), 0);
     json_t *hosts = json_array();
     for (size_t i = 0; volume && i < table->host_count; i++) {
@@ -267,25 +267,6 @@ sites_former_pairing(const struct sites *sites, const char *name)
     json_t *pairing = json_pack("{s:s, s:s, s:b}", "name", name, "zone", zone, "former", true);
     add_volumes(sites, pairing);
     return pairing;
-}
-
-json_t *
-sites_paired(const struct sites *sites)
-{
-    json_t *all = settings_list(sites->agent->settings, SITE_SECTION), *pairing;
-    const char *name;
-    void *next;
-    json_object_foreach_safe(all, next, name, pairing)
-        if (json_number(pairing, "format") != SITE_FORMAT || json_number(pairing, "expires_ms"))
-            json_object_del(all, name);
-    return all;
-}
-
-json_t *
-sites_copy_pairings(const struct agent *agent)
-{
-    json_auto_t *all = agent->sites ? settings_list(agent->settings, SITE_SECTION) : NULL;
-    return json_deep_copy(all);
 }
 
 /* --- the listener ----------------------------------------------------------------------------- */
@@ -395,6 +376,7 @@ close_part(void *self)
 {
     struct sites *sites = self;
     sites->agent->sites = NULL;
+    sites->agent->site_watches = NULL;
     settings_unwatch(sites->agent->settings, sites);
     runner_stop(&sites->runner);
     asks_update(sites);
@@ -421,6 +403,7 @@ open_part(struct agent *agent, void **ret_self)
         close_part(sites);
         return error;
     }
+    agent->site_watches = sites->watches;
     *ret_self = agent->sites = sites;
     return 0;
 }

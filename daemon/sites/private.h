@@ -15,6 +15,7 @@
 
 #include "base/runner.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/settings/pairings.h"
 #include "daemon/settings/settings.h"
 #include "daemon/sites/sites.h"
 #include "sites/pairing.h"
@@ -57,8 +58,6 @@ json_t *sites_pairing(const struct sites *sites, const char *name);
 /* The same, with "former", to reach the replicas of a site that is no longer paired.  NULL unless
  * this host's volumes are of one zone. */
 json_t *sites_former_pairing(const struct sites *sites, const char *name);
-/* Returns the pairings whose token has been used, by name. */
-json_t *sites_paired(const struct sites *sites);
 int sites_port(const struct agent *agent);
 /* Returns the zone of a volume, as json_text() does; NULL if it is unknown. */
 const char *sites_zone_of(const struct inventory_table *table, const char *volume);

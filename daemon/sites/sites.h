@@ -11,8 +11,6 @@ struct guest_conf;
  * volume has appeared, until that site has been asked. */
 int sites_may_start(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
                     char *why, size_t why_size) BOT_CHECK_RESULT;
-/* Returns a copy of the pairings by name, for site_arrive_snapshot() on any thread. */
-json_t *sites_copy_pairings(const struct agent *agent);
 
 /* 'error' is 0 also if a site does not answer. */
 typedef void sites_asked(void *arg, int error, const char *why);
@@ -22,9 +20,7 @@ bool sites_ask_start(struct agent *agent, const struct volume *volume,
                      const struct guest_conf *conf, sites_asked *done, void *arg);
 /* The same, to bring sites_away() up to date. */
 bool sites_ask_away(struct agent *agent, sites_asked *done, void *arg);
-/* Returns the guests that are at other sites, as "away" of a selector (inventory/select.h). */
+/* Returns the guests that are at other sites, as "away" of a selector (state/select.h). */
 json_t *sites_away(const struct agent *agent);
-/* Returns "sites" of a survey (hypervisor/bin/survey.h). */
-json_t *sites_claims(const struct agent *agent);
 
 #endif

@@ -11,8 +11,8 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/health/compare.h"
-#include "daemon/inventory/view.h"
+#include "daemon/state/compare.h"
+#include "daemon/state/view.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -214,7 +214,7 @@ streams_members(const struct sites *sites, const char *site, const struct invent
 {
     json_auto_t *rules = settings_list(sites->agent->settings, SITE_RULE_SECTION);
     const struct inventory_entry *leader;
-    return list_members(inventory_known(sites->agent->inventory), rules, site, entry, &leader);
+    return list_members(sites->agent->known, rules, site, entry, &leader);
 }
 
 /* A guest whose definition has become invalid keeps its stream, so that the alarm is raised. */
@@ -239,8 +239,7 @@ add_stream(struct sites *sites, const struct inventory_entry *entry, const char 
     json_int_t rpo_ms = (json_int_t)site_rpo_of(rules, site, uuid, entry->guest.tags);
     json_t *pairing = settings_get(sites->agent->settings, SITE_SECTION, site), *member;
     const struct inventory_entry *leader;
-    json_auto_t *members = list_members(inventory_known(sites->agent->inventory), rules, site,
-                                        entry, &leader);
+    json_auto_t *members = list_members(sites->agent->known, rules, site, entry, &leader);
     size_t i;
     if (!rpo_ms || leader != entry)
         return;
@@ -311,7 +310,7 @@ void
 streams_update(struct sites *sites, const struct inventory_table *table)
 {
     json_auto_t *rules = settings_list(sites->agent->settings, SITE_RULE_SECTION);
-    json_auto_t *paired = sites_paired(sites);
+    json_auto_t *paired = sites_paired(sites->agent);
     json_t *next = json_object(), *pairing, *stream;
     const char *name;
     for (size_t i = 0; json_object_size(rules) && i < table->count; i++) {

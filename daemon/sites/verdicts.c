@@ -68,7 +68,7 @@ update(struct sites *sites, const char *site, json_t *state)
 void
 verdicts_update(struct sites *sites)
 {
-    json_auto_t *paired = sites_paired(sites);
+    json_auto_t *paired = sites_paired(sites->agent);
     const char *site;
     json_t *value;
     void *next;

@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/inventory/view.h"
+#include "daemon/state/view.h"
 #include "hypervisor/conf/guest_conf.h"
 
 #include <errno.h>
@@ -113,7 +113,7 @@ watches_args(const struct sites *sites, const char *site)
 static bool
 follow_guests(struct sites *sites)
 {
-    const struct inventory_table *table = inventory_known(sites->agent->inventory);
+    const struct inventory_table *table = sites->agent->known;
     uint64_t before = sites->guests_hash;
     if (sites->hashed_changes == table->changes)
         return false;
@@ -160,7 +160,7 @@ update(struct sites *sites, const char *name, json_t *watch)
 void
 watches_update(struct sites *sites)
 {
-    json_auto_t *paired = sites_paired(sites);
+    json_auto_t *paired = sites_paired(sites->agent);
     bool changed = json_object_size(paired) && follow_guests(sites);
     json_t *value;
     const char *name;
@@ -233,27 +233,9 @@ watches_add_alarms(const struct sites *sites, json_t *status)
 }
 
 json_t *
-sites_claims(const struct agent *agent)
-{
-    if (!agent->sites)
-        return json_object();
-    json_auto_t *paired = sites_paired(agent->sites);
-    json_t *claims = json_object(), *pairing;
-    const char *site;
-    json_object_foreach(paired, site, pairing) {
-        const json_t *theirs = json_object_get(json_object_get(agent->sites->watches, site),
-                                               "generations");
-        json_object_set_new(claims, site,
-                            theirs && site_allows(pairing, "takeover") ? json_deep_copy(theirs)
-                                                                       : json_object());
-    }
-    return claims;
-}
-
-json_t *
 sites_away(const struct agent *agent)
 {
-    const struct inventory_table *table = inventory_known(agent->inventory);
+    const struct inventory_table *table = agent->known;
     json_t *away = json_object(), *watch, *guest;
     const char *site, *uuid;
     char lower[37];
@@ -278,7 +260,7 @@ sites_away(const struct agent *agent)
 static bool
 is_running(struct agent *agent, const struct volume *volume, const char *name)
 {
-    const struct inventory_table *table = inventory_known(agent->inventory);
+    const struct inventory_table *table = agent->known;
     const struct inventory_entry *entry = inventory_table_find(table, volume->uuid, name);
     json_auto_t *view = entry ? inventory_view(table, entry) : NULL;
     const char *state = json_str(view, "state");
@@ -292,7 +274,7 @@ sites_may_start(struct agent *agent, const struct volume *volume, const struct g
 {
     if (!agent->sites)
         return 0;
-    json_auto_t *paired = sites_paired(agent->sites);
+    json_auto_t *paired = sites_paired(agent);
     char key[KEY_SIZE], uuid[sizeof conf->uuid];
     const char *site;
     json_t *pairing;

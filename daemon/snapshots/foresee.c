@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "daemon/guests/guests_private.h"
+#include "daemon/local/guests.h"
 #include "daemon/parts.h"
 #include "daemon/plan/fit.h"
 #include "hypervisor/conf/guest_text.h"
@@ -47,7 +47,7 @@ ask_step(struct run *run, void *arg)
 {
     struct foresight *it = arg;
     struct agent *agent = it->s->context;
-    struct guests *guests = agent->volumes ? agent_part_self(agent, &part_guests) : NULL;
+    struct guests *guests = agent->volumes ? agent->guests : NULL;
     struct volume *volume = guests ? volumes_find(agent->volumes, it->s->home->uuid) : NULL;
     const struct guest_conf *conf = it->saved ? &it->saved->conf : &it->conf;
     if (!volume)

@@ -5,7 +5,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/sites/sites.h"
+#include "daemon/settings/pairings.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/files/guest_snapshot.h"
 #include "sites/arrival.h"
@@ -80,8 +80,7 @@ holds(struct snapshot_op *s)
 static int
 admit_step(struct change *change, void *volume)
 {
-    const char *refusal = inventory_table_refusal(inventory_known(agent_of(change)->inventory),
-                                                  volume, 1);
+    const char *refusal = inventory_table_refusal(agent_of(change)->known, volume, 1);
     return refusal ? op_fail(&change->op, BOT_EREFUSED, "%s", refusal) : 0;
 }
 

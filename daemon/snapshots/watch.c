@@ -10,8 +10,8 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/alarms/private.h"
-#include "daemon/inventory/view.h"
+#include "daemon/alarms/alarms.h"
+#include "daemon/state/view.h"
 
 #include <errno.h>
 #include <string.h>

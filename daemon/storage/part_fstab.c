@@ -16,13 +16,13 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/worker.h"
-#include "daemon/gossip.h"
-#include "daemon/inventory/table.h"
-#include "daemon/members/signed_roster.h"
 #include "daemon/parts.h"
+#include "daemon/peers/gossip.h"
 #include "daemon/settings/settings.h"
+#include "daemon/settings/signed_roster.h"
+#include "daemon/settings/zone_mounts.h"
+#include "daemon/state/table.h"
 #include "daemon/storage/mounts.h"
-#include "daemon/storage/zone_mounts.h"
 
 #include <errno.h>
 #include <limits.h>

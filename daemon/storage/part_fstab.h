@@ -9,7 +9,7 @@
  * the volume, or with the reason why it has not. */
 void fstab_mount_now(struct agent *agent, const char *uuid, struct rpc_request *request);
 
-/* Returns what this host should mount, as in daemon/health/compare.h, with the settings. */
+/* Returns what this host should mount, as in daemon/state/compare.h, with the settings. */
 json_t *fstab_wanted(struct agent *agent);
 
 #endif

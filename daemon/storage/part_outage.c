@@ -9,8 +9,8 @@
 
 #include "base/log.h"
 #include "base/table.h"
-#include "daemon/guests/guests_private.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/local/guests.h"
 #include "hypervisor/guest_outage.h"
 
 #include <errno.h>
@@ -102,7 +102,7 @@ on_hint(void *self, const struct roster_host *from, const json_t *hint)
 static int
 open_part(struct agent *agent, void **ret_self)
 {
-    *ret_self = agent_part_self(agent, &part_guests);
+    *ret_self = agent->guests;
     if (!*ret_self)
         return -ENOENT;
     volumes_on_suspension(agent->volumes, on_change, *ret_self);

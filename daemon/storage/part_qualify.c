@@ -5,9 +5,9 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/health/proofs.h"
+#include "daemon/peers/reach.h"
+#include "daemon/settings/proofs.h"
 #include "daemon/storage/fanout_part.h"
-#include "daemon/zones/zones.h"
 #include "qualify/public.h"
 #include "qualify/qualify.h"
 

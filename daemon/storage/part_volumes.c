@@ -5,11 +5,11 @@
 #include "api/args.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "daemon/peers/reach.h"
+#include "daemon/settings/zone_mounts.h"
 #include "daemon/storage/fanout_part.h"
 #include "daemon/storage/part_fstab.h"
 #include "daemon/storage/volume_job.h"
-#include "daemon/storage/zone_mounts.h"
-#include "daemon/zones/zones.h"
 
 #include <errno.h>
 #include <string.h>

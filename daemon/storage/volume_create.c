@@ -14,11 +14,11 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/volume_name.h"
-#include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/catalog.h"
-#include "daemon/settings/confirm.h"
+#include "daemon/peers/confirm.h"
+#include "daemon/peers/protocol.h"
 #include "daemon/settings/settings.h"
-#include "daemon/storage/zone_mounts.h"
+#include "daemon/settings/zone_mounts.h"
 
 #include <errno.h>
 #include <string.h>

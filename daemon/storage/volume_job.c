@@ -4,7 +4,7 @@
 #include "base/table.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/settings/settings.h"
-#include "daemon/storage/zone_mounts.h"
+#include "daemon/settings/zone_mounts.h"
 
 #include <errno.h>
 #include <string.h>
@@ -45,7 +45,7 @@ static json_t *
 view_volumes(struct agent *agent)
 {
     json_auto_t *known = catalog_volumes(agent->inventory);
-    const struct inventory_table *table = inventory_known(agent->inventory);
+    const struct inventory_table *table = agent->known;
     json_t *volumes = json_object(), *volume;
     const char *uuid;
     json_object_foreach(known, uuid, volume) {

@@ -7,7 +7,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/monitor/monitor.h"
+#include "daemon/local/guests.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -84,7 +84,7 @@ console_on_open(struct rpc_request *request, json_t *args, void *data)
     const char *name = json_text(args, "guest"), *volume = rpc_args_text(args, "volume");
     const char *device = json_text(args, "device");
     enum stream_kind kind = strcmp(device, "screen") == 0 ? STREAM_SCREEN : STREAM_SERIAL;
-    const struct guest *guest = monitor_find_guest(streams->agent, name, volume);
+    const struct guest *guest = guests_find_active(streams->agent, name, volume);
     const struct qemu_config *config = guest ? guest_resolved(guest) : NULL;
     if (kind == STREAM_SERIAL && strcmp(device, "serial") != 0)
         rpc_request_error(request, -EINVAL, "\"device\" must be screen or serial");

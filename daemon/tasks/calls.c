@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "base/table.h"
-#include "daemon/dispatch/dispatch.h"
+#include "daemon/calls/calls.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -194,10 +194,10 @@ on_cancel(struct rpc_request *request, json_t *args, void *data)
 }
 
 int
-tasks_add_verbs(struct tasks *tasks, struct dispatcher *dispatcher)
+tasks_add_verbs(struct tasks *tasks)
 {
     struct rpc_verbs *verbs = tasks->agent->verbs;
-    int error = dispatch_add_merged(dispatcher, "task.list", on_list, tasks, merge_lists);
+    int error = calls_add_merged(tasks->agent->calls, "task.list", on_list, tasks, merge_lists);
     if (!error)
         error = rpc_verbs_add(verbs, "task.show", on_show, tasks);
     if (!error)

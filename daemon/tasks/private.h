@@ -4,8 +4,8 @@
 #define BOTELLA_DAEMON_TASKS_PRIVATE_H
 
 #include "base/runner.h"
+#include "base/sequence.h"
 #include "daemon/agent.h"
-#include "daemon/sequence.h"
 #include "daemon/tasks/tasks.h"
 
 struct task_waiter {
@@ -45,7 +45,7 @@ void task_unstore(const struct task *task);
 void tasks_load(struct tasks *tasks);
 
 /* calls.c */
-int tasks_add_verbs(struct tasks *tasks, struct dispatcher *dispatcher) BOT_CHECK_RESULT;
+int tasks_add_verbs(struct tasks *tasks) BOT_CHECK_RESULT;
 /* Answers everybody who waits for 'task': it has ended, or botellad is stopping. */
 void task_answer_waiters(struct task *task);
 

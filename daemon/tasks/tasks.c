@@ -9,8 +9,8 @@
 #include "base/rpc_message.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/dispatch/caller.h"
-#include "daemon/dispatch/dispatch.h"
+#include "daemon/calls/caller.h"
+#include "daemon/calls/calls.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -145,7 +145,7 @@ task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args,
     add_object(task->summary, verb, args);
     task_set_guest(task, verb, guest);
     store(task, NULL);
-    dispatch_notify(tasks->agent->dispatcher, "task", task->summary);
+    calls_notify(tasks->agent->calls, "task", task->summary);
     *ret_task = task;
     return 0;
 }
@@ -186,7 +186,7 @@ task_end(struct task *task, const struct rpc_answer *outcome)
     json_decref(task->restart);
     task->restart = NULL;
     store(task, outcome->result);
-    dispatch_notify(task->tasks->agent->dispatcher, "task", task->summary);
+    calls_notify(task->tasks->agent->calls, "task", task->summary);
     task_answer_waiters(task);
 }
 
@@ -221,7 +221,7 @@ tasks_resume(struct tasks *tasks,
 }
 
 int
-tasks_open(struct agent *agent, struct dispatcher *dispatcher, struct tasks **ret_tasks)
+tasks_open(struct agent *agent, struct tasks **ret_tasks)
 {
     char path[HOST_PATH_SIZE + 16];
     struct tasks *tasks = calloc(1, sizeof *tasks);
@@ -240,7 +240,7 @@ tasks_open(struct agent *agent, struct dispatcher *dispatcher, struct tasks **re
                   host_path(agent->host.state_dir, "tasks.seq", path, sizeof path),
                   tasks->newest ? tasks->newest->number : 0);
     *ret_tasks = tasks;
-    return tasks_add_verbs(tasks, dispatcher);
+    return tasks_add_verbs(tasks);
 }
 
 void

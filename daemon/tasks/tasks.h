@@ -15,13 +15,11 @@
 #define TASKS_KEPT 200
 
 struct agent;
-struct dispatcher;
 struct task;
 struct tasks;
 
 /* Loads the stored tasks, and adds the handlers of task.list, .show, .wait and .cancel. */
-int tasks_open(struct agent *agent, struct dispatcher *dispatcher,
-               struct tasks **ret_tasks) BOT_CHECK_RESULT;
+int tasks_open(struct agent *agent, struct tasks **ret_tasks) BOT_CHECK_RESULT;
 /* From now on a task that is cancelled stays stored as running, for the next botellad. */
 void tasks_stop(struct tasks *tasks);
 void tasks_close(struct tasks *tasks);

@@ -9,18 +9,18 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/access/originals.h"
 #include "daemon/bin/calls.h"
 #include "daemon/bin/part_bin.h"
-#include "daemon/dispatch/dispatch.h"
-#include "daemon/dispatch/rules.h"
-#include "daemon/dispatch/viewer.h"
-#include "daemon/guests/browse.h"
-#include "daemon/guests/edit.h"
-#include "daemon/guests/zone_hardware.h"
+#include "daemon/calls/calls.h"
+#include "daemon/calls/originals.h"
+#include "daemon/calls/rules.h"
+#include "daemon/calls/viewer.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/inventory/zone_hardware.h"
 #include "daemon/settings/settings.h"
 #include "daemon/streams/stream.h"
+#include "daemon/templates/browse.h"
+#include "daemon/templates/edit.h"
 #include "hypervisor/files/guest_stage.h"
 #include "templates/deploy.h"
 #include "templates/iso.h"
@@ -305,7 +305,7 @@ prepare_for_images(const struct agent *agent, struct work *work)
 static struct access_rights
 copy_rights(const struct agent *agent, struct rpc_request *request)
 {
-    const struct viewer *viewer = dispatch_viewer(agent->dispatcher, rpc_request_peer(request));
+    const struct viewer *viewer = calls_viewer(agent->calls, rpc_request_peer(request));
     return (struct access_rights){
         .cluster = viewer->rights.cluster,
         .groups = json_deep_copy(viewer->rights.groups),

@@ -9,10 +9,10 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/worker.h"
-#include "daemon/dispatch/dispatch.h"
+#include "daemon/calls/calls.h"
 #include "hypervisor/net/links.h"
-#include "lun/lun.h"
 #include "lun/initiator.h"
+#include "lun/lun.h"
 #include "vmfs/format/format.h"
 #include "vmfs/volume/find.h"
 #include "zones/wiring.h"
@@ -225,8 +225,7 @@ check_open(struct zones *zones)
 {
     int error = worker_open(zones->agent->loop, &zones->scanner);
     return error ? error
-                 : dispatch_add_merged(zones->agent->dispatcher, "zone.check", on_check, zones,
-                                       merge);
+                 : calls_add_merged(zones->agent->calls, "zone.check", on_check, zones, merge);
 }
 
 void

@@ -16,8 +16,8 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/writer.h"
-#include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/peers/protocol.h"
 #include "daemon/settings/settings.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest.h"
@@ -358,9 +358,9 @@ void
 confine_add_report(struct zones *zones, json_t *report)
 {
     int count = 0;
-    if (!zones->guests)
+    if (!zones->agent->guest_host)
         return;
-    guest_host_each(zones->guests, count_shared, &count);
+    guest_host_each(zones->agent->guest_host, count_shared, &count);
     json_object_set_new(report, REPORT_KEY, json_integer(count));
 }
 
@@ -375,8 +375,7 @@ find_shared_user(struct agent *agent, bool possibly)
         for (unsigned z = 0; z < host->zones.count; z++)
             related = related || roster_zones_have(&agent->host.self->zones, host->zones.names[z]);
         unsigned version = protocol_of(agent, host->name);
-        const struct inventory_host *known = inventory_table_host(inventory_known(agent->inventory),
-                                                                  host->name);
+        const struct inventory_host *known = inventory_table_host(agent->known, host->name);
         const json_t *count = known ? json_object_get(known->report, REPORT_KEY) : NULL;
         if (related && (json_integer_value(count) || (possibly && !count) ||
                         (version && version < ZONE_USERS_PROTOCOL)))

@@ -117,7 +117,7 @@ static json_t *
 zones_of_call(struct agent *agent, const struct api_verb *verb, const json_t *args)
 {
     const struct reach reach = peers_reach(agent, NULL);
-    const struct inventory_table *table = inventory_known(agent->inventory);
+    const struct inventory_table *table = agent->known;
     const json_t *names = json_object_get(args, "guests"), *name;
     json_t *zones = json_object();
     size_t i;

@@ -59,8 +59,8 @@ static struct census
 take_census(struct zones *zones)
 {
     struct census census = { zones, .zone = zones->serving[0] ? zones->serving : NULL };
-    if (zones->guests)
-        guest_host_each(zones->guests, count_guest, &census);
+    if (zones->agent->guest_host)
+        guest_host_each(zones->agent->guest_host, count_guest, &census);
     return census;
 }
 
@@ -91,7 +91,7 @@ void
 zones_attach(struct agent *agent, struct guest_host *guests)
 {
     if (agent->zones)
-        agent->zones->guests = guests;
+        agent->guest_host = guests;
 }
 
 void
@@ -117,8 +117,7 @@ zones_serving(struct agent *agent, const char *host)
 {
     if (strcmp(host, agent->host.name) == 0)
         return has_latch(agent) && agent->zones->serving[0] ? agent->zones->serving : NULL;
-    const struct inventory_host *known = inventory_table_host(inventory_known(agent->inventory),
-                                                              host);
+    const struct inventory_host *known = inventory_table_host(agent->known, host);
     return known ? known->reported.serving : NULL;
 }
 

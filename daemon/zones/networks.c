@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "base/worker.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/settings/confirm.h"
+#include "daemon/peers/confirm.h"
 #include "daemon/settings/settings.h"
 #include "daemon/zones/bridges.h"
 #include "hypervisor/guest.h"

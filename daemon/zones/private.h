@@ -3,20 +3,18 @@
 #ifndef BOTELLA_DAEMON_ZONES_PRIVATE_H
 #define BOTELLA_DAEMON_ZONES_PRIVATE_H
 
+#include "daemon/peers/reach.h"
 #include "daemon/zones/zones.h"
 #include "hypervisor/qemu/qemu_user.h"
 #include "zones/reach.h"
 
-#define ZONES_MANAGERS "managers" /* settings: { HOST UUID: true } */
 #define ZONES_WHY_SIZE 600
 
 struct zones {
     struct agent *agent;
     /* recorded.c */
-    json_t *recorded; /* as in struct reach */
     bool recording;
     /* latch.c */
-    struct guest_host *guests;
     char latch_path[HOST_PATH_SIZE + 16];
     char serving[ROSTER_NAME_SIZE]; /* "": not latched */
     bool committed;                 /* a QEMU has run; until then the latch ends with its guest */
@@ -40,8 +38,6 @@ void latch_open(struct zones *zones);
 void latch_add_alarms(struct zones *zones, json_t *status);
 void latch_on_release(struct rpc_request *request, json_t *args, void *agent);
 
-/* 'peer' may be NULL. */
-struct reach peers_reach(struct agent *agent, const char *peer);
 int peers_open(struct zones *zones) BOT_CHECK_RESULT;
 void peers_close(struct zones *zones);
 /* The roster or the managers have changed. */

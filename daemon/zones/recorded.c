@@ -82,20 +82,20 @@ recorded_update(struct zones *zones)
     if (zones->recording) /* for a change that is made below */
         return false;
     zones->recording = true;
-    bool had_hostless = reach_hostless_zone(roster, zones->recorded) != NULL;
-    json_decref(zones->recorded);
-    zones->recorded = zones_with_entries(agent->settings);
+    bool had_hostless = reach_hostless_zone(roster, agent->recorded_zones) != NULL;
+    json_decref(agent->recorded_zones);
+    agent->recorded_zones = zones_with_entries(agent->settings);
     if (strcmp(roster->ca_host, agent->host.name) == 0)
-        publish(agent->settings, zones->recorded);
+        publish(agent->settings, agent->recorded_zones);
     json_auto_t *published = settings_list(agent->settings, SECTION);
-    json_object_update(zones->recorded, published);
+    json_object_update(agent->recorded_zones, published);
     /* A roster that merely lacks this host may be a mistake, which must not cost the keys. */
     bool is_decided = agent->host.self || roster_is_removed(roster, agent->host.uuid);
     for (const struct section *section = sections; is_decided && section->name; section++)
         if (section->secrets[0])
             drop_secrets(agent, section, published);
     zones->recording = false;
-    return had_hostless != (reach_hostless_zone(roster, zones->recorded) != NULL);
+    return had_hostless != (reach_hostless_zone(roster, agent->recorded_zones) != NULL);
 }
 
 static void

@@ -173,12 +173,12 @@ begin_host_files(const struct reading *first, const struct volume *volume)
     reading->started = NULL;
     reading->host.files = json_deep_copy(files);
     reading->host.paths = json_deep_copy(confinement.paths);
-    reading->host.user = guest_confine_usual_user(zones->guests, &confinement);
+    reading->host.user = guest_confine_usual_user(zones->agent->guest_host, &confinement);
     text_copy(reading->host.zone, volume->zone);
     guest_confinement_clear(&confinement);
     if (!error)
-        error = guest_host_work_alone(zones->guests, volume->mount_point, check_host_files,
-                                      on_host_files, drop_reading, reading);
+        error = guest_host_work_alone(zones->agent->guest_host, volume->mount_point,
+                                      check_host_files, on_host_files, drop_reading, reading);
     if (error)
         drop_reading(reading);
     return error ? error : 1;
@@ -222,8 +222,8 @@ begin_reading(struct zones *zones, const char *key, json_t *record, const struct
              json_text(record, "guest"));
     reading->mounts = confine_mounts(zones->agent);
     reading->running = json_is_true(json_object_get(record, "running"));
-    if (guest_host_work_alone(zones->guests, volume->mount_point, read_guest, on_read, drop_reading,
-                              reading)) {
+    if (guest_host_work_alone(zones->agent->guest_host, volume->mount_point, read_guest, on_read,
+                              drop_reading, reading)) {
         drop_reading(reading);
         return;
     }
@@ -244,7 +244,7 @@ read_next(struct zones *zones)
     const char *key;
     json_t *record;
     bool starting = false;
-    guest_host_each(zones->guests, note_start, &starting);
+    guest_host_each(zones->agent->guest_host, note_start, &starting);
     json_object_foreach(starting ? NULL : zones->reviews, key, record) {
         uint64_t due_ms = (uint64_t)json_number(record, "due");
         const char *uuid = json_text(record, "volume");
@@ -274,7 +274,7 @@ void
 review_tick(struct zones *zones, const struct inventory_table *table)
 {
     struct agent *agent = zones->agent;
-    if (!zones->guests || !agent->volumes || !confine_restricts(agent)) {
+    if (!zones->agent->guest_host || !agent->volumes || !confine_restricts(agent)) {
         json_object_clear(zones->reviews);
         return;
     }
@@ -309,7 +309,7 @@ zones_refused_files(struct agent *agent, const struct volume *volume, const char
 void
 review_add_alarms(struct zones *zones, json_t *status)
 {
-    const struct inventory_table *table = inventory_known(zones->agent->inventory);
+    const struct inventory_table *table = zones->agent->known;
     const char *key;
     json_t *record;
     json_object_foreach(zones->reviews, key, record) {

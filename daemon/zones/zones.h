@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Zones in botellad: the standby's latch, named networks, and what other hosts may do here.
+ * Zones in botellad: the standby's latch, named networks, and the policy for guests.
  * The rules are in zones/.  For the loop only; docs/guide/zones.md describes the behaviour.
  */
 #ifndef BOTELLA_DAEMON_ZONES_ZONES_H
 #define BOTELLA_DAEMON_ZONES_ZONES_H
 
 #include "daemon/agent.h"
+#include "daemon/peers/reach.h"
 #include "hypervisor/net/tap.h"
 
 #define ZONES_NETWORKS "networks" /* settings: as in zones/network.h */
@@ -49,10 +50,7 @@ void zones_check_call(struct agent *agent, struct runner *runner, const struct a
 int zones_confine(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
                   struct guest_confinement *ret) BOT_CHECK_RESULT;
 bool zones_uses_landlock(struct agent *agent);
-/* Any host of a volume can rewrite its superblock.  So on a host of several zones, a volume whose
- * mount point had another zone is alone in one that begins with ZONES_DISPUTED, until the policy
- * allows the change. */
-#define ZONES_DISPUTED '('
+/* Sets the zone of a volume that has appeared; see ZONES_DISPUTED. */
 void zones_set_zone(struct agent *agent, struct volume *volume);
 /* On a restricted host, sets nosymfollow, nodev and nosuid on the volumes. */
 void zones_seal_volumes(struct agent *agent);
@@ -73,34 +71,14 @@ int zones_check_network(struct agent *agent, const char *zone, const char *netwo
 const char *zones_address(struct agent *agent, const char *host, const char *zone,
                           const char *role);
 
-/* --- peers.c: see zones/reach.h --------------------------------------------------------------- */
-
-bool zones_reaches_all(struct agent *agent, const char *host);
-/* 'zone' "" is that of a volume without one; NULL is reached by managers only. */
-bool zones_reaches(struct agent *agent, const char *host, const char *zone);
-/* Returns 0 if this host reaches all zones, else BOT_EZONE with 'why'. */
-int zones_check_manager(struct agent *agent, char *why, size_t why_size) BOT_CHECK_RESULT;
-/* Whether 'host' may have an entry of the settings, by zones/sections.h. */
-bool zones_may_hold(struct agent *agent, const char *host, const char *section, const char *key);
-/* Sends the settings again, as a host may be able to take more of them now. */
-void zones_offer_settings(struct agent *agent);
-/* Returns the cluster's zone if it has only one, also counting those without hosts; else NULL. */
-const char *zones_sole(struct agent *agent);
-/* As reach_may_write_job(). */
-bool zones_may_write_job(struct agent *agent, const char *host, const char *key, const char *zone);
-/* Returns what is left of the 'changes' (taken over) of a gossip source that go to 'host' or come
- * from it; NULL: nothing. */
-json_t *zones_filter_gossip(struct agent *agent, const char *host, const char *source,
-                            json_t *changes, bool incoming);
-/* Adds "zone" to an event of this host that names a guest or a volume. */
-void zones_mark_event(struct agent *agent, json_t *event);
-
 /* Whether a NIC of the guest is on a bridge of this host whose uplink is down: that of 'ret_port'.
  */
 bool zones_is_cut_off(struct agent *agent, const char *zone, const struct guest_conf *conf,
                       struct tap_port *ret_port);
 
-/* Returns false after answering 'request' if this host does not know or reach 'zone'. */
-bool zones_check_name(struct agent *agent, struct rpc_request *request, const char *zone);
+/* --- recorded.c ------------------------------------------------------------------------------- */
+
+/* Returns the cluster's zone if it has only one, also counting those without hosts; else NULL. */
+const char *zones_sole(struct agent *agent);
 
 #endif

@@ -10,4 +10,3 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/monitor/guest_agent.c hypervisor/monitor/guest_agent.h \
 	hypervisor/monitor/guest_screen.c hypervisor/monitor/guest_screen.h \
 	hypervisor/monitor/guest_usage.c hypervisor/monitor/guest_usage.h
-daemon_botellad_SOURCES += daemon/monitor/monitor.h daemon/monitor/monitor_screen.c daemon/monitor/monitor_top.c

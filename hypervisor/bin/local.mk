@@ -14,6 +14,4 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/bin/uuid_lock.c hypervisor/bin/uuid_lock.h \
 	hypervisor/guest_rpc_delete.c
 api_libapi_a_SOURCES += api/verbs_bin.c
-daemon_botellad_SOURCES += daemon/bin/calls.c daemon/bin/calls.h
-daemon_botellad_SOURCES += daemon/bin/part_bin.c daemon/bin/part_bin.h
 cli_botella_SOURCES += cli/cmd/cmd_bin.c

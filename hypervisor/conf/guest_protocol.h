@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Which hosts can read a line of guest.conf (daemon/dispatch/protocol.h).  No I/O. */
+/* Which hosts can read a line of guest.conf (daemon/peers/protocol.h).  No I/O. */
 #ifndef BOTELLA_HYPERVISOR_CONF_GUEST_PROTOCOL_H
 #define BOTELLA_HYPERVISOR_CONF_GUEST_PROTOCOL_H
 

@@ -5,7 +5,7 @@
 #include "api/message.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "daemon/alarms/legacy.h"
+#include "daemon/state/alarms_legacy.h"
 #include "daemon/alarms/syslog_url.h"
 #include "daemon/settings/settings.h"
 #include "tests/test.h"

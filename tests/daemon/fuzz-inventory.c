@@ -4,7 +4,7 @@
 #include "tests/fuzz.h"
 
 #include "daemon/inventory/reader.h"
-#include "daemon/inventory/view.h"
+#include "daemon/state/view.h"
 
 #include <assert.h>
 

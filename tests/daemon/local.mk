@@ -4,9 +4,9 @@ daemon_tests = tests/daemon/test-caller tests/daemon/test-history tests/daemon/t
 	tests/daemon/fuzz-inventory
 check_PROGRAMS += $(daemon_tests)
 TESTS += $(daemon_tests) tests/daemon/test-dispatch.sh
-inventory_sources = daemon/inventory/decode.c daemon/inventory/decode.h \
-	daemon/inventory/table.c daemon/inventory/view.c daemon/inventory/find.c
-tests_daemon_test_caller_SOURCES = tests/daemon/test-caller.c daemon/dispatch/caller.c
+inventory_sources = daemon/state/decode.c daemon/state/decode.h \
+	daemon/state/table.c daemon/state/view.c daemon/state/find.c
+tests_daemon_test_caller_SOURCES = tests/daemon/test-caller.c daemon/calls/caller.c
 tests_daemon_test_caller_LDADD = $(API_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_daemon_test_history_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_daemon_test_inventory_SOURCES = tests/daemon/test-inventory.c $(inventory_sources)

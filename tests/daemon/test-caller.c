@@ -2,7 +2,7 @@
 /* Who a caller is taken for, and what it may do. */
 #include "tests/test.h"
 
-#include "daemon/dispatch/caller.h"
+#include "daemon/calls/caller.h"
 
 static const struct rpc_peer other_host = { .kind = RPC_PEER_HOST, .host = "h2" };
 

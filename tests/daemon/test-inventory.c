@@ -5,7 +5,7 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "daemon/inventory/view.h"
+#include "daemon/state/view.h"
 
 #include <errno.h>
 #include <stdio.h>

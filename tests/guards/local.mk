@@ -2,8 +2,8 @@
 check_PROGRAMS += tests/guards/test-differences
 TESTS += tests/guards/test-differences tests/guards/test-table.sh
 tests_guards_test_differences_SOURCES = tests/guards/test-differences.c $(inventory_sources) \
-	daemon/health/compare.c daemon/inventory/twin.c daemon/inventory/witness.c \
-	daemon/members/record.c
+	daemon/state/compare.c daemon/state/twin.c daemon/state/witness.c \
+	daemon/state/record.c
 tests_guards_test_differences_LDADD = $(tests_health_test_compare_LDADD)
 
 guards_scripts = tests/guards/test-destruction.sh tests/guards/test-record.sh \

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Each single difference from a healthy host raises exactly its alarm (S9 in docs/design.md). */
-#include "daemon/health/compare.h"
+#include "daemon/state/compare.h"
 
 #include "base/scope.h"
 #include "base/table.h"

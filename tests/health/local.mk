@@ -2,8 +2,8 @@
 check_PROGRAMS += tests/health/test-compare
 TESTS += tests/health/test-compare
 tests_health_test_compare_SOURCES = tests/health/test-compare.c $(inventory_sources) \
-	daemon/health/compare.c daemon/inventory/start_order.c daemon/inventory/witness.c \
-	daemon/inventory/twin.c daemon/members/record.c
+	daemon/state/compare.c daemon/state/start_order.c daemon/state/witness.c \
+	daemon/state/twin.c daemon/state/record.c
 tests_health_test_compare_LDADD = $(ALARMS_LIBS) $(CLUSTER_LIBS) $(HYPERVISOR_LIBS) $(TEST_LIBS)
 
 check_PROGRAMS += tests/health/test-checklist

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The pure steps behind alarms and cold starts, with seeded random clusters. */
-#include "daemon/health/compare.h"
+#include "daemon/state/compare.h"
 
 #include "base/scope.h"
 #include "base/table.h"
-#include "daemon/alarms/seen.h"
-#include "daemon/inventory/start_order.h"
-#include "daemon/inventory/twin.h"
-#include "daemon/inventory/witness.h"
+#include "daemon/state/alarms_seen.h"
+#include "daemon/state/start_order.h"
+#include "daemon/state/twin.h"
+#include "daemon/state/witness.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

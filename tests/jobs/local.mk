@@ -34,7 +34,7 @@ EXTRA_DIST += tests/jobs/corpus
 
 check_PROGRAMS += tests/jobs/test-select tests/jobs/test-replica
 TESTS += tests/jobs/test-select tests/jobs/test-replica
-tests_jobs_test_select_SOURCES = tests/jobs/test-select.c daemon/inventory/select.c
+tests_jobs_test_select_SOURCES = tests/jobs/test-select.c daemon/state/select.c
 tests_jobs_test_select_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 tests_jobs_test_replica_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 SYSTEM_TESTS += tests/jobs/test-job-trust.sh

@@ -2,7 +2,7 @@
 /* A selection from a partly unreadable cluster, against the truth that it cannot see. */
 #include "base/scope.h"
 #include "base/table.h"
-#include "daemon/inventory/select.h"
+#include "daemon/state/select.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

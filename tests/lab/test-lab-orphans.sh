@@ -78,7 +78,7 @@ lab kill h1
 until_true 120 "the guest on h2" passed h2 $((before + 20))
 on_again h1
 until_true 30 "h1 and h2 to see each other" cluster_is_whole h1 h2
-# The limit counts a failure only if a survivor has seen the guest run (daemon/inventory/witness.h).
+# The limit counts a failure only if a survivor has seen the guest run (daemon/state/witness.h).
 until_true 30 "h1 to see the guest run" sees_it_run h1
 sleep 3
 ! gave_up || test_fail "it was given up too early"

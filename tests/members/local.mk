@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 check_PROGRAMS += tests/members/test-record
 TESTS += tests/members/test-record
-tests_members_test_record_SOURCES = tests/members/test-record.c daemon/members/record.c
+tests_members_test_record_SOURCES = tests/members/test-record.c daemon/state/record.c
 tests_members_test_record_LDADD = $(CLUSTER_LIBS) $(TEST_LIBS)
 
 members_scripts = tests/members/test-namesake.sh \

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The marks of changes: a volume tells exactly who is behind, and only a real loss is reported. */
-#include "daemon/members/record.h"
+#include "daemon/state/record.h"
 
 #include "base/replica.h"
 

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/calls/calls.h"
+
+#include "api/args.h"
+#include "base/clock.h"
+#include "base/json_member.h"
+#include "daemon/calls/call.h"
+#include "daemon/inventory/inventory.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#define YIELD_MS 1000 /* after each step of a failover */
+
+struct call *
+calls_find(const struct calls *calls, const struct rpc_peer *caller)
+{
+    struct call *call = caller->call_id ? calls->first : NULL;
+    while (call && call->caller.call_id != caller->call_id)
+        call = call->next;
+    return call;
+}
+
+int
+calls_add_merged(struct calls *calls, const char *call, rpc_handler *handler, void *data,
+                 calls_merge *merge)
+{
+    if (calls->merge_count == CALLS_MERGES_MAX)
+        return -ENOSPC;
+    calls->merges[calls->merge_count].call = call;
+    calls->merges[calls->merge_count++].merge = merge;
+    return rpc_verbs_add(calls->agent->verbs, call, handler, data);
+}
+
+static const struct call *
+call_changing(const struct calls *calls, const char *guest)
+{
+    for (const struct call *call = calls->first; guest && call; call = call->next)
+        if (call->running && api_mutates(call->verb, call->args) &&
+            json_says(call->args, "guest", guest))
+            return call;
+    return NULL;
+}
+
+const char *
+calls_actor(const struct calls *calls, const char *guest)
+{
+    const struct call *call = call_changing(calls, guest);
+    return call ? call->actor : calls->current ? calls->current->actor : NULL;
+}
+
+json_t *
+calls_subject(const struct calls *calls, const char *guest)
+{
+    const struct call *call = call_changing(calls, guest);
+    return call ? call->subject : NULL;
+}
+
+bool
+calls_sees_all(const struct calls *calls, const struct rpc_peer *caller)
+{
+    return calls_viewer(calls, caller)->rights.cluster >= API_RIGHT_VIEW;
+}
+
+bool
+calls_sees_guest(const struct calls *calls, const struct rpc_peer *caller, const char *volume,
+                 const char *guest)
+{
+    return calls_sees_all(calls, caller) ||
+           viewer_role(calls_viewer(calls, caller), inventory_table(calls->agent->inventory),
+                       volume, guest);
+}
+
+const struct viewer *
+calls_viewer(const struct calls *calls, const struct rpc_peer *caller)
+{
+    static const struct viewer nobody, root = { .rights = { API_RIGHT_ADMIN, API_RIGHT_ADMIN } };
+    const struct call *call = calls_find(calls, caller);
+    if (call)
+        return &call->viewer;
+    return caller->user[0] && (caller->uid == 0 || caller->uid == geteuid()) ? &root : &nobody;
+}
+
+struct sessions *
+calls_sessions(struct calls *calls)
+{
+    return &calls->sessions;
+}
+
+void
+calls_observe(struct calls *calls, calls_observer *observer, void *arg)
+{
+    calls->observer = observer;
+    calls->observer_arg = arg;
+}
+
+void
+calls_notify(struct calls *calls, const char *kind, json_t *record)
+{
+    if (strcmp(kind, "task") == 0)
+        calls->changed = true;
+    if (calls->observer)
+        calls->observer(calls->observer_arg, kind, record);
+}
+
+void
+calls_yield(struct calls *calls)
+{
+    calls->yield_until_ms = clock_now_ms() + YIELD_MS;
+}

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Alarms about what has happened.  Their host keeps them until they are acknowledged. */
+#ifndef BOTELLA_DAEMON_NOTICES_NOTICES_H
+#define BOTELLA_DAEMON_NOTICES_NOTICES_H
+
+#include <jansson.h>
+
+struct agent;
+
+/* A guest of 'volume' (a UUID) was restarted, for the 'cause' "crash" or "failover".  'text' has
+ * its name and downtime.  Takes over 'subject' and 'text'. */
+void notices_add_restart(struct agent *agent, const char *cause, const char *volume,
+                         json_t *subject, json_t *text);
+/* As 'lost' of struct replica, with the agent as its data. */
+void notices_add_conflict(void *data, const char *key, const char *host, json_t *fields);
+void notices_add_import(struct agent *agent, const char *source, const char *why);
+
+#endif

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/settings/signed_roster.h"
+
+#include "base/mutate.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/writer.h"
+#include "cluster/ca_signature.h"
+#include "daemon/settings/settings.h"
+#include "daemon/state/record.h"
+
+#include <string.h>
+
+#define SECTION "roster"
+#define KEY "signature"
+
+json_t *
+signed_roster_get(struct agent *agent)
+{
+    const struct host *host = &agent->host;
+    char path[HOST_PATH_SIZE + 16];
+    /* A roster leaves this host only once it is stored, or a crash could reuse its generation. */
+    if (agent->signed_roster || !agent->settings ||
+        writer_is_pending(host_path(host->conf_dir, "cluster.conf", path, sizeof path)))
+        return agent->signed_roster;
+    const char *signature = json_string_value(settings_get(agent->settings, SECTION, KEY));
+    CLEANUP_FREE char *text = roster_text(host->roster), *made = NULL;
+    host_path(host->conf_dir, "pki", path, sizeof path);
+    if (text && !ca_signature_is_good(path, text, signature))
+        signature = made = strcmp(host->roster->ca_host, host->name)
+                               ? NULL
+                               : ca_signature_make(path, text);
+    agent->signed_roster = json_pack("{s:s, s:s}", "roster", text, "signature", signature);
+    if (made)
+        (void)!settings_note(agent->settings, SECTION, KEY, json_string(made));
+    return agent->signed_roster;
+}
+
+struct roster *
+signed_roster_open(const struct agent *agent, const json_t *offer)
+{
+    const char *text = json_str(offer, "roster");
+    char folder[HOST_PATH_SIZE + 16];
+    struct conf_error ignored;
+    struct roster *roster;
+    host_path(agent->host.conf_dir, "pki", folder, sizeof folder);
+    if (!ca_signature_is_good(folder, text, rpc_args_text(offer, "signature")) &&
+        !MUTATE(ROSTER_UNSIGNED))
+        return NULL;
+    return roster_parse("roster", text, strlen(text), &roster, &ignored) ? NULL : roster;
+}
+
+void
+signed_roster_adopt(struct agent *agent, const struct roster *roster)
+{
+    struct roster *copy = roster && record_supersedes(roster, agent->host.roster, agent->host.uuid)
+                              ? roster_copy(roster)
+                              : NULL;
+    if (copy)
+        (void)agent_set_roster(agent, copy); /* it reports a failure */
+}

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/state/decode.h"
+
+#include "base/rpc.h"
+#include "base/table.h"
+
+#include <strings.h>
+
+static struct reported_volume
+decode_volume(const char *uuid, const json_t *json)
+{
+    return (struct reported_volume){
+        .uuid = uuid,
+        .label = json_str(json, "label"),
+        .zone = json_str(json, "zone"),
+        .mount_point = json_str(json, "mount_point"),
+        .ok = json_flag(json, "ok"),
+        .read_only = json_flag(json, "read_only"),
+        .lost = json_flag(json, "lost"),
+        .suspended = json_flag(json, "suspended"),
+        .old = json_flag(json, "old"),
+        .unheard = rpc_args_text(json, "unheard"),
+    };
+}
+
+bool
+host_report_decode(const json_t *json, struct host_report *ret_report)
+{
+    json_t *volumes = json_object_get(json, "volumes"), *volume;
+    const char *uuid;
+    *ret_report = (struct host_report){
+        .epoch = json_number(json, "epoch"),
+        .serial = json_number(json, "serial"),
+        .protocol = json_number(json, "protocol"),
+        .used_bytes = json_number(json, "used_bytes"),
+        .notifier = json_number(json, "notifier"),
+        .maintenance = json_flag(json, "maintenance"),
+        .standby = json_flag(json, "standby"),
+        .plans = json_flag(json, "plans"),
+        .release = json_object_get(json, "release") ? json_number(json, "release")
+                   : json_flag(json, "reads_days")  ? 4
+                                                    : json_number(json, "protocol"),
+        .serving = rpc_args_text(json, "serving"),
+        .volumes = calloc(json_object_size(volumes) + 1, sizeof *ret_report->volumes),
+        .guests = json_object_get(json, "guests"),
+        .down = json_object_get(json, "down"),
+        .uplinks = json_object_get(json, "uplinks"),
+        .shutting_down = json_flag(json, "shutting_down"),
+        .restarting = json_object_get(json, "restarting"),
+        .quarantined = json_object_get(json, "quarantined"),
+        .alarms = json_object_get(json, "alarms"),
+        .offer = json_object_get(json, "offer"),
+        .balance = json_object_get(json, "balance"),
+        .addresses = json_object_get(json, "addresses"),
+        .bridges = json_object_get(json, "bridges"),
+        .macs = json_object_get(json, "macs"),
+    };
+    if (!ret_report->volumes)
+        return false;
+    json_object_foreach(volumes, uuid, volume)
+        ret_report->volumes[ret_report->volume_count++] = decode_volume(uuid, volume);
+    return true;
+}
+
+struct guest_facts
+guest_facts_decode(const json_t *json)
+{
+    const json_t *record = json_object_get(json, "record");
+    return (struct guest_facts){
+        .defined = json_flag(json, "defined"),
+        .suspended = json_flag(json, "suspended"),
+        .is_template = json_flag(json, "template"),
+        .uuid = rpc_args_text(json, "uuid"),
+        .tags = rpc_args_text(json, "tags"),
+        .owner = rpc_args_text(json, "owner"),
+        .placement = json_object_get(json, "placement"),
+        .record.phase = rpc_args_text(record, "phase"),
+        .record.owner = rpc_args_text(record, "owner"),
+        .record.wanted = json_str(record, "wanted"),
+        .record.by = json_str(record, "by"),
+        .starts_itself = json_flag(json, "auto"),
+        .record.alive = json_flag(record, "alive"),
+    };
+}
+
+bool
+guest_facts_have_uuid(const struct guest_facts *facts, const char *uuid)
+{
+    return facts->uuid && strcasecmp(facts->uuid, uuid) == 0;
+}

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Host reports and guest facts, as botellad decides on them (table.h says what they are).  Texts
+ * and JSON are borrowed from the received object, which is kept for relaying, as newer hosts add
+ * keys.  What an object lacks is NULL, 0 or false unless noted.
+ */
+#ifndef BOTELLA_DAEMON_STATE_DECODE_H
+#define BOTELLA_DAEMON_STATE_DECODE_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+struct reported_volume {
+    const char *uuid, *label, *zone, *mount_point; /* never NULL */
+    bool ok, read_only, lost, suspended;
+    bool old;            /* its mount.botella is of an older release */
+    const char *unheard; /* a host that is on the volume, but not connected */
+};
+
+struct host_report {
+    json_int_t epoch, serial; /* of its botellad, and within that */
+    json_int_t protocol, used_bytes;
+    json_int_t notifier; /* the host with the highest value sends the alarms */
+    bool maintenance, standby, shutting_down;
+    json_int_t release;  /* N of 0.N.0 */
+    bool plans;          /* it reports a failover plan */
+    const char *serving; /* the zone that a standby has taken over */
+    struct reported_volume *volumes;
+    size_t volume_count;
+    /* { "UUID/NAME": { uuid, state, held, wanted, paused_by, memory_bytes, cpus } } */
+    json_t *guests;
+    /* { "UUID/NAME": { why?, waits?, pending?, failed?, dismissed?, witnessed? } } */
+    json_t *down;
+    json_t *uplinks;                    /* { BRIDGE: whether its uplink works } */
+    json_t *restarting;                 /* by the UUID of a volume whose daemon restarts */
+    json_t *quarantined;                /* [HOST] */
+    json_t *alarms;                     /* [TEXT] */
+    json_t *offer;                      /* the hardware that its QEMU has */
+    json_t *balance;                    /* daemon/balance/ */
+    json_t *addresses, *bridges, *macs; /* daemon/zones/ */
+};
+
+struct guest_facts {
+    bool defined, is_template, suspended, starts_itself;
+    const char *uuid, *tags, *owner;
+    json_t *placement; /* placing_policy() */
+    struct {
+        const char *phase; /* NULL: it cannot be read */
+        const char *owner;
+        const char *wanted; /* never NULL */
+        const char *by;     /* one of the RUN_RECORD_ texts, or "" */
+        bool alive;
+    } record;
+};
+
+/* Returns false without memory.  Free ret_report->volumes. */
+bool host_report_decode(const json_t *json, struct host_report *ret_report);
+/* 'json' may be NULL. */
+struct guest_facts guest_facts_decode(const json_t *json);
+/* In either case of letters. */
+bool guest_facts_have_uuid(const struct guest_facts *facts, const char *uuid);
+
+/* NOLINTBEGIN(bugprone-macro-parentheses): 'volume' is declared */
+#define host_report_foreach_volume(report, volume)                \
+    for (const struct reported_volume *volume = (report).volumes; \
+         (size_t)((volume) - (report).volumes) < (report).volume_count; (volume)++)
+/* NOLINTEND(bugprone-macro-parentheses) */
+
+#endif

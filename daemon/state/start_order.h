@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The start order of a zone, across its hosts and volumes.  No I/O and no clock.
+ *
+ * A guest waits for each guest of a lower start.order that is expected to run, and then for its
+ * start.delay.  Such a guest holds up the others for START_ORDER_PATIENCE_MS at most, counted from
+ * its own turn, or from the beginning if its volume is missing.
+ */
+#ifndef BOTELLA_DAEMON_STATE_START_ORDER_H
+#define BOTELLA_DAEMON_STATE_START_ORDER_H
+
+#include "daemon/state/view.h"
+
+#define START_ORDER_PATIENCE_MS 120000
+
+/* All zero at first. */
+struct start_order {
+    json_t *guests; /* { KEY: { name, zone, order, delay_ms, up, since_ms?, missed_ms? } } */
+    uint64_t now_ms;
+    long long lowest; /* order among them */
+};
+
+/* 'volumes' are those of catalog.h.  After a pause of ten seconds, all waits begin anew. */
+void start_order_step(struct start_order *order, const struct inventory_table *table,
+                      json_t *volumes, uint64_t now_ms);
+/* Returns the name of a guest that one with these keys has to wait for, or NULL. */
+const char *start_order_awaits(const struct start_order *order, const char *zone,
+                               long long position, uint64_t delay_ms);
+
+#endif

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Tells the failure of a guest's host from a failure of all hosts.  No I/O and no clock.
+ *
+ * A host is a witness if it has seen the guest run, and has had its volume ever since.  A guest
+ * that is down without a witness is *cold*: it waits for its start order, and failover.limit
+ * ignores it.
+ */
+#ifndef BOTELLA_DAEMON_STATE_WITNESS_H
+#define BOTELLA_DAEMON_STATE_WITNESS_H
+
+#include "daemon/state/view.h"
+
+/* Notes the guests that 'host' has just reported. */
+void witness_report(struct inventory_table *table, const char *host, uint64_t now_ms);
+/* Once a second.  Returns the keys of the witnessed guests that are down, as an object. */
+json_t *witness_step(struct inventory_table *table, uint64_t now_ms);
+bool witness_is_cold(const struct inventory_table *table, const struct inventory_entry *entry);
+
+#endif

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/zones/uplinks.h"
+
+#include "base/json_member.h"
+#include "daemon/state/table.h"
+#include "daemon/zones/zones.h"
+
+#include <stdio.h>
+#include <string.h>
+
+bool
+uplinks_has_link(const struct inventory_host *host, const char *volume, const char *bridge)
+{
+    return host && host->reachable && !host->reported.maintenance &&
+           inventory_host_reads(host, volume) && json_flag(host->reported.uplinks, bridge);
+}
+
+int
+uplinks_check(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
+              char *why, size_t why_size)
+{
+    const struct inventory_table *table = agent->known;
+    struct tap_port port;
+    if (!zones_is_cut_off(agent, volume->zone, conf, &port))
+        return 0;
+    for (const struct inventory_host *host = table->hosts; host < table->hosts + table->host_count;
+         host++) {
+        if (!strcmp(host->name, table->self) || agent_is_silent(agent, host->name) ||
+            !uplinks_has_link(host, volume->uuid, port.bridge))
+            continue;
+        snprintf(why, why_size, "the uplink of bridge %s is down on host %s; host %s has the link",
+                 port.bridge, table->self, host->name);
+        return BOT_EREFUSED;
+    }
+    return 0;
+}
