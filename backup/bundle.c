@@ -34,16 +34,21 @@ files_of(const json_t *bundle)
     return json_object_get(bundle, "files");
 }
 
+/* Whether 'path' may be in a bundle.  Unpacking such a path never leaves the directory. */
 static bool
 is_path(const char *path)
 {
-    if (strlen(path) > PATH_BYTES_MAX ||
-        (strncmp(path, "etc/", 4) && strncmp(path, "state/", 6) && strncmp(path, "former/", 7)))
+    bool has_known_top = !strncmp(path, "etc/", 4) || !strncmp(path, "state/", 6) ||
+                         !strncmp(path, "former/", 7);
+    if (strlen(path) > PATH_BYTES_MAX || !has_known_top)
         return false;
+
     for (const char *at = path; *at; at++)
         if ((unsigned char)*at < ' ')
             return false;
-    for (const char *slash = path; (slash = strchr(slash, '/')); slash++) {
+
+    /* No component is empty, "." or "..". */
+    for (const char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
         size_t length = strcspn(slash + 1, "/");
         if (length <= 2 && strspn(slash + 1, ".") == length)
             return false;
@@ -57,31 +62,38 @@ set_file(json_t *bundle, const char *path, unsigned mode, const char *data, size
 {
     size_t length = BASE64_ENCODE_RAW_LENGTH(size);
     CLEANUP_FREE char *text = malloc(length + 1);
-    if (text)
-        base64_encode_raw(text, size, (const uint8_t *)data);
-    return text && !json_object_set_new(files_of(bundle), path,
-                                        json_pack("{s:i, s:s%}", "mode", (int)mode, "base64", text,
-                                                  length));
+    if (!text)
+        return false;
+    base64_encode_raw(text, size, (const uint8_t *)data);
+
+    json_t *file = json_pack("{s:i, s:s%}", "mode", (int)mode, "base64", text, length);
+    return json_object_set_new(files_of(bundle), path, file) == 0;
 }
 
-/* Returns the content and a NUL, to be freed; NULL if there is no such file. */
+/* Returns the content and a NUL, to be freed; NULL if the file is missing or malformed. */
 static char *
 content_of(const json_t *bundle, const char *path, size_t *ret_size)
 {
     const json_t *text = json_object_get(json_object_get(files_of(bundle), path), "base64");
+    if (!json_is_string(text))
+        return NULL;
+
     size_t length = json_string_length(text);
-    char *data = json_is_string(text) ? malloc(BASE64_DECODE_LENGTH(length) + 1) : NULL;
+    char *data = malloc(BASE64_DECODE_LENGTH(length) + 1);
+    if (!data)
+        return NULL;
+
     struct base64_decode_ctx context;
     base64_decode_init(&context);
-    if (data &&
-        base64_decode_update(&context, ret_size, (uint8_t *)data, length,
-                             json_string_value(text)) &&
-        base64_decode_final(&context)) {
-        data[*ret_size] = 0;
-        return data;
+    if (!base64_decode_update(&context, ret_size, (uint8_t *)data, length,
+                              json_string_value(text)) ||
+        !base64_decode_final(&context)) {
+        free(data);
+        return NULL;
     }
-    free(data);
-    return NULL;
+
+    data[*ret_size] = 0;
+    return data;
 }
 
 /* --- collecting ------------------------------------------------------------------------------- */
@@ -89,7 +101,7 @@ content_of(const json_t *bundle, const char *path, size_t *ret_size)
 struct collection {
     json_t *bundle, *warnings;
     json_t *directories; /* [[PATH, MASK]] that are yet to be read */
-    size_t bytes;
+    size_t bytes;        /* of the files so far */
     struct target_error *why;
 };
 
@@ -100,9 +112,12 @@ add_file(struct collection *collection, const char *source, const char *path, un
     CLEANUP_FREE char *data = NULL;
     struct stat status;
     size_t size = 0;
-    int error = stat(source, &status)
-                    ? -errno
-                    : file_read(source, CONTENT_BYTES_MAX - collection->bytes, &data, &size);
+    int error;
+
+    if (stat(source, &status))
+        error = -errno;
+    else
+        error = file_read(source, CONTENT_BYTES_MAX - collection->bytes, &data, &size);
     if (error == -ENOENT)
         return 0;
     if (error == -EFBIG || json_object_size(files_of(collection->bundle)) == FILES_MAX)
@@ -112,6 +127,7 @@ add_file(struct collection *collection, const char *source, const char *path, un
     if (error)
         return backup_fail(collection->why, error, "cannot read %s: %s", source,
                            bot_strerror(error));
+
     collection->bytes += size;
     if (!set_file(collection->bundle, path, status.st_mode & mask, data, size))
         return backup_fail(collection->why, -ENOMEM, "out of memory");
@@ -132,6 +148,7 @@ add_entry(struct collection *collection, const char *conf_dir, const char *path,
     json_auto_t *text = json_string(path);
     char source[PATH_MAX];
     struct stat status;
+
     snprintf(source, sizeof source, "%s%s", conf_dir, path + strlen("etc"));
     if (is_renewed(path))
         return 0;
@@ -139,11 +156,13 @@ add_entry(struct collection *collection, const char *conf_dir, const char *path,
         return add_file(collection, source, ROSTER, mask);
     if (!strcmp(path, "etc/botella.conf"))
         return add_file(collection, source, "former/botella.conf", mask);
+
     if (stat(source, &status)) {
         if (errno == ENOENT)
             return 0;
         return backup_fail(collection->why, -errno, "cannot read %s: %m", source);
     }
+
     if (!text || !is_path(path) || !(S_ISREG(status.st_mode) || S_ISDIR(status.st_mode))) {
         struct target_error warning;
         backup_fail(&warning, 0, "%.900s is left out for its type or name", source);
@@ -151,8 +170,10 @@ add_entry(struct collection *collection, const char *conf_dir, const char *path,
             json_array_append_new(collection->warnings, rpc_json_text(warning.text));
         return 0;
     }
+
     if (S_ISREG(status.st_mode))
         return add_file(collection, source, path, mask);
+
     if (json_array_size(collection->directories) == FILES_MAX)
         return backup_fail(collection->why, -EFBIG, "%s has more than %d directories", conf_dir,
                            FILES_MAX);
@@ -166,16 +187,23 @@ add_directory(struct collection *collection, const char *conf_dir, const json_t 
 {
     const char *parent = json_string_value(json_array_get(directory, 0));
     unsigned mask = (unsigned)json_integer_value(json_array_get(directory, 1));
-    char source[PATH_MAX], path[2 * (PATH_BYTES_MAX + 1)];
+    char source[PATH_MAX];
     struct dirent **entries;
     struct stat status;
-    int error = 0;
+
     snprintf(source, sizeof source, "%s%s", conf_dir, parent + strlen("etc"));
-    int count = stat(source, &status) ? -1 : scandir(source, &entries, NULL, alphasort);
+    if (stat(source, &status))
+        return backup_fail(collection->why, -errno, "cannot read %s: %m", source);
+    int count = scandir(source, &entries, NULL, alphasort);
     if (count < 0)
         return backup_fail(collection->why, -errno, "cannot read %s: %m", source);
+
+    /* A bundle has no modes of directories, so the files of a private one become private. */
     mask &= status.st_mode & S_IXOTH ? 0777 : 0700;
+
+    int error = 0;
     for (int i = 0; i < count; i++) {
+        char path[2 * (PATH_BYTES_MAX + 1)];
         const char *name = entries[i]->d_name;
         snprintf(path, sizeof path, "%.255s/%s", parent, name);
         if (!error && strcmp(name, ".") && strcmp(name, ".."))
@@ -193,9 +221,11 @@ add_state(struct collection *collection, const char *state_dir, const char *path
     char source[PATH_MAX], aside[PATH_MAX + 16];
     snprintf(source, sizeof source, "%s%s", state_dir, path + strlen("state"));
     snprintf(aside, sizeof aside, "%s.unreadable", source);
+
     if (access(source, F_OK) && !access(aside, F_OK))
         return backup_fail(collection->why, BOT_ECORRUPT, "%s is unreadable; see botella status",
                            source);
+
     return add_file(collection, source, path, 0700);
 }
 
@@ -205,43 +235,70 @@ bundle_collect(const char *conf_dir, const char *state_dir, json_t *warnings, js
 {
     json_auto_t *bundle = json_pack("{s:i, s:{}}", "version", BUNDLE_VERSION, "files");
     json_auto_t *directories = json_pack("[[s, i]]", "etc", 0777);
-    struct collection collection = { bundle, warnings, directories, .why = why };
-    char fstab[PATH_MAX];
-    int error = 0;
-    snprintf(fstab, sizeof fstab, "%s/../fstab", conf_dir);
-    for (size_t i = 0; !error && i < json_array_size(directories); i++)
+    struct collection collection = {
+        .bundle = bundle, .warnings = warnings, .directories = directories, .why = why
+    };
+    int error;
+
+    /* The array grows while it is read. */
+    for (size_t i = 0; i < json_array_size(directories); i++) {
         error = add_directory(&collection, conf_dir, json_array_get(directories, i));
-    if (!error)
-        error = add_file(&collection, fstab, "former/fstab", 0700);
-    if (!error)
-        error = add_state(&collection, state_dir, SETTINGS);
-    if (!error)
-        error = add_state(&collection, state_dir, JOBS);
-    if (!error)
-        *ret_bundle = json_incref(bundle);
-    return error;
+        if (error)
+            return error;
+    }
+
+    char fstab[PATH_MAX];
+    snprintf(fstab, sizeof fstab, "%s/../fstab", conf_dir);
+    error = add_file(&collection, fstab, "former/fstab", 0700);
+    if (error)
+        return error;
+
+    error = add_state(&collection, state_dir, SETTINGS);
+    if (error)
+        return error;
+    error = add_state(&collection, state_dir, JOBS);
+    if (error)
+        return error;
+
+    *ret_bundle = json_incref(bundle);
+    return 0;
 }
 
 /* --- checking --------------------------------------------------------------------------------- */
 
 static bool
+is_key_of(gnutls_x509_privkey_t key, gnutls_x509_crt_t certificate)
+{
+    unsigned char certificate_id[64], key_id[64];
+    size_t certificate_size = sizeof certificate_id, key_size = sizeof key_id;
+
+    if (gnutls_x509_crt_get_key_id(certificate, 0, certificate_id, &certificate_size))
+        return false;
+    if (gnutls_x509_privkey_get_key_id(key, 0, key_id, &key_size))
+        return false;
+    return certificate_size == key_size && !memcmp(certificate_id, key_id, key_size);
+}
+
+static bool
 has_matching_ca(const json_t *bundle)
 {
-    size_t size, sizes[2] = { 64, 64 };
+    size_t size;
     CLEANUP_FREE char *key_text = content_of(bundle, "etc/pki/ca.key", &size);
     CLEANUP_FREE char *certificate_text = content_of(bundle, "etc/pki/ca.crt", &size);
-    gnutls_x509_crt_t certificate;
-    gnutls_x509_privkey_t key;
-    unsigned char ids[2][64];
-    if (!key_text || !certificate_text || pki_parse(certificate_text, &certificate))
+    if (!key_text || !certificate_text)
         return false;
-    bool matches = !pki_parse_key(key_text, &key);
-    if (matches) {
-        matches = !gnutls_x509_crt_get_key_id(certificate, 0, ids[0], &sizes[0]) &&
-                  !gnutls_x509_privkey_get_key_id(key, 0, ids[1], &sizes[1]) &&
-                  sizes[0] == sizes[1] && !memcmp(ids[0], ids[1], sizes[0]);
+
+    gnutls_x509_crt_t certificate;
+    if (pki_parse(certificate_text, &certificate))
+        return false;
+
+    gnutls_x509_privkey_t key;
+    bool matches = false;
+    if (pki_parse_key(key_text, &key) == 0) {
+        matches = is_key_of(key, certificate);
         gnutls_x509_privkey_deinit(key);
     }
+
     gnutls_x509_crt_deinit(certificate);
     return matches;
 }
@@ -262,6 +319,7 @@ check_file(const json_t *bundle, const char *path, const json_t *file, struct ta
         return backup_fail(why, BOT_ECORRUPT, "the configuration has a malformed entry");
     if (strcmp(path, SETTINGS) && strcmp(path, JOBS))
         return 0;
+
     json_auto_t *map = map_of(bundle, path);
     if (json_number(map, "version") > MAP_VERSION)
         return backup_fail(why, BOT_EVERSION, "%s needs a newer version of Botella", path);
@@ -277,18 +335,22 @@ bundle_check(const json_t *bundle, struct roster **ret_roster, struct target_err
     const char *path;
     size_t size = 0;
     json_t *file;
+
     if (json_number(bundle, "version") > BUNDLE_VERSION)
         return backup_fail(why, BOT_EVERSION, "the configuration needs a newer version of Botella");
     if (json_number(bundle, "version") < 1 || json_object_size(files_of(bundle)) > FILES_MAX)
         return backup_fail(why, BOT_ECORRUPT, "the configuration is malformed");
+
     json_object_foreach(files_of(bundle), path, file) {
         int error = check_file(bundle, path, file, why);
         if (error)
             return error;
     }
+
     if (!has_matching_ca(bundle))
         return backup_fail(why, BOT_ECONFIG,
                            "pki/ca.key is missing, or is not the key of pki/ca.crt");
+
     CLEANUP_FREE char *roster = content_of(bundle, ROSTER, &size);
     int error = roster_parse("cluster.conf", roster ? roster : "", roster ? size : 0, ret_roster,
                              &complaint);
@@ -302,18 +364,23 @@ bundle_check(const json_t *bundle, struct roster **ret_roster, struct target_err
 int
 bundle_disable_jobs(json_t *bundle, int64_t time_ms, json_t *names, struct target_error *why)
 {
-    json_auto_t *map = map_of(bundle, JOBS), *definitions = json_array();
+    json_auto_t *map = map_of(bundle, JOBS);
+    json_auto_t *definitions = json_array();
     json_auto_t *fields = json_pack("{s:s}", "settings/enabled", "no");
     struct ledger ledger;
     json_t *item;
     size_t i;
+
     if (!json_object_get(files_of(bundle), JOBS))
         return 0;
+
+    /* The keys of runs contain a slash, and those of jobs do not. */
     json_array_foreach(json_object_get(map, "entries"), i, item)
         if (!strchr(json_str(item, "key"), '/'))
             json_array_append(definitions, item);
     ledger_init(&ledger, "restore");
     ledger_merge(&ledger, definitions);
+
     json_auto_t *all = ledger_names(&ledger);
     json_array_foreach(all, i, item) {
         const char *name = json_string_value(item);
@@ -322,6 +389,7 @@ bundle_disable_jobs(json_t *bundle, int64_t time_ms, json_t *names, struct targe
         replica_change(&ledger.map, name, fields, time_ms);
         json_array_append(names, item);
     }
+
     json_object_set_new(map, "entries", replica_entries(&ledger.map));
     ledger_clear(&ledger);
     CLEANUP_FREE char *text = json_dumps(map, JSON_COMPACT);
@@ -335,10 +403,31 @@ bundle_omit_hosts(json_t *bundle, struct target_error *why)
 {
     json_auto_t *map = map_of(bundle, SETTINGS);
     sections_omit_hosts(map);
+    if (!map)
+        return 0;
+
     CLEANUP_FREE char *text = json_dumps(map, JSON_COMPACT);
-    if (map && (!text || !set_file(bundle, SETTINGS, 0600, text, strlen(text))))
+    if (!text || !set_file(bundle, SETTINGS, 0600, text, strlen(text)))
         return backup_fail(why, -ENOMEM, "out of memory");
     return 0;
+}
+
+static int
+unpack_file(const json_t *bundle, const char *path, mode_t mode, const char *directory)
+{
+    size_t size = 0;
+    CLEANUP_FREE char *data = content_of(bundle, path, &size);
+    if (!data)
+        return -ENOMEM;
+
+    char to[PATH_MAX];
+    snprintf(to, sizeof to, "%s/%.*s", directory, (int)(strrchr(path, '/') - path), path);
+    int error = file_make_folder(to, 0700);
+    if (error)
+        return error;
+
+    snprintf(to, sizeof to, "%s/%s", directory, path);
+    return file_replace(to, data, size, mode);
 }
 
 int
@@ -347,16 +436,10 @@ bundle_unpack(const json_t *bundle, const char *directory, struct target_error *
     const char *path;
     json_t *file;
     json_object_foreach(files_of(bundle), path, file) {
-        char to[PATH_MAX];
-        size_t size = 0;
-        CLEANUP_FREE char *data = content_of(bundle, path, &size);
-        snprintf(to, sizeof to, "%s/%.*s", directory, (int)(strrchr(path, '/') - path), path);
-        int error = data ? file_make_folder(to, 0700) : -ENOMEM;
-        snprintf(to, sizeof to, "%s/%s", directory, path);
-        if (!error)
-            error = file_replace(to, data, size, (mode_t)json_number(file, "mode"));
+        int error = unpack_file(bundle, path, (mode_t)json_number(file, "mode"), directory);
         if (error)
-            return backup_fail(why, error, "cannot write %s: %s", to, bot_strerror(error));
+            return backup_fail(why, error, "cannot write %s/%s: %s", directory, path,
+                               bot_strerror(error));
     }
     return 0;
 }

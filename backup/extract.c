@@ -23,12 +23,14 @@ struct extraction {
     uint64_t *done, total;
     struct backup_pool *pool;
 
-    const struct backup_page *page;
+    /* The page in progress. */
+    const struct backup_page *page; /* NULL: it has no data, or is lost */
     uint64_t page_offset;
     const struct backup_block *order[BACKUP_PAGE_BLOCKS]; /* an item has a slice of it */
-    unsigned count;
+    unsigned count;                                       /* of blocks in 'order' */
     bool is_lost[BACKUP_PAGE_BLOCKS];
 
+    /* The part of a pack that was read last. */
     uint32_t window_pack, window_at, window_size;
     uint8_t window[WINDOW_BYTES];
 };
@@ -45,12 +47,16 @@ backup_point_data_bytes(const struct backup_point *point)
 static int
 write_file(void *fd, const void *data, uint64_t size, uint64_t offset)
 {
-    for (size_t done = 0; data && done < size;) {
+    if (!data)
+        return 0; /* The file was empty, so zeros are holes already. */
+
+    for (size_t done = 0; done < size;) {
         ssize_t written = pwrite(*(const int *)fd, (const uint8_t *)data + done, size - done,
                                  (off_t)(offset + done));
         if (written < 0 && errno != EINTR)
             return -errno;
-        done += written < 0 ? 0 : (size_t)written;
+        if (written > 0)
+            done += (size_t)written;
     }
     return 0;
 }
@@ -61,6 +67,12 @@ offset_of(const struct extraction *x, const struct backup_block *block)
     return x->page_offset + (uint64_t)(block - x->page->blocks) * BACKUP_BLOCK_BYTES;
 }
 
+static bool
+sink_has(const struct extraction *x, uint64_t offset)
+{
+    return x->sink->has && x->sink->has(x->sink->arg, offset);
+}
+
 static int
 write_failed(const struct extraction *x, int error, struct target_error *why)
 {
@@ -69,11 +81,14 @@ write_failed(const struct extraction *x, int error, struct target_error *why)
                        bot_strerror(error));
 }
 
+/* Decodes a frame on a thread of the pool, and writes each run of blocks that are adjacent both in
+ * the file and in the frame.  Blocks of zeros are skipped. */
 static int
 work(void *arg, struct backup_item *item, struct backup_codec *codec, uint8_t *raw)
 {
     const struct extraction *x = arg;
     const struct backup_block *const *blocks = x->order + item->first;
+
     int error = backup_frame_decode(codec, &item->frame, item->stored, raw);
     for (unsigned i = 0; !error && i < item->count;) {
         const struct backup_block *first = blocks[i];
@@ -84,9 +99,11 @@ work(void *arg, struct backup_item *item, struct backup_codec *codec, uint8_t *r
                 break;
             length += backup_block_length(blocks[i]);
         }
-        i += !length;
+
         if (length)
             error = x->sink->write(x->sink->arg, raw + first->skip, length, offset_of(x, first));
+        else
+            i++;
     }
     return error;
 }
@@ -102,11 +119,15 @@ give_up(struct extraction *x, unsigned first, unsigned count)
 static bool
 add_lost(struct extraction *x, uint64_t offset, uint64_t length, const char *cause)
 {
-    json_t *lost = x->point->lost, *last = json_array_get(lost, json_array_size(lost) - 1);
+    json_t *lost = x->point->lost;
+    json_t *last = json_array_get(lost, json_array_size(lost) - 1);
     json_int_t before = json_number(last, "length");
-    if (last && (uint64_t)(json_number(last, "offset") + before) == offset &&
-        json_says(last, "file", x->name) && json_says(last, "why", cause))
+
+    bool continues_last = last && (uint64_t)(json_number(last, "offset") + before) == offset &&
+                          json_says(last, "file", x->name) && json_says(last, "why", cause);
+    if (continues_last)
         return !json_object_set_new(last, "length", json_integer(before + (json_int_t)length));
+
     return !json_array_append_new(lost, json_pack("{s:s, s:I, s:I, s:s}", "file", x->name, "offset",
                                                   (json_int_t)offset, "length", (json_int_t)length,
                                                   "why", cause));
@@ -117,9 +138,10 @@ static int
 map_lost(struct extraction *x, uint64_t size, struct target_error *why)
 {
     for (uint64_t at = 0, i = 0; at < size; at += BACKUP_BLOCK_BYTES, i++) {
-        if (x->page ? !x->is_lost[i]
-                    : x->sink->has && x->sink->has(x->sink->arg, x->page_offset + at))
+        bool is_lost = x->page ? x->is_lost[i] : !sink_has(x, x->page_offset + at);
+        if (!is_lost)
             continue;
+
         x->is_lost[i] = false;
         if (!add_lost(x, x->page_offset + at, MIN_OF(size - at, (uint64_t)BACKUP_BLOCK_BYTES),
                       x->page ? "data" : "index"))
@@ -133,6 +155,7 @@ finish(void *arg, const struct backup_item *item, struct target_error *why)
 {
     struct extraction *x = arg;
     bool is_damaged = item->error == BOT_ECHECKSUM || item->error == BOT_ECORRUPT;
+
     if (is_damaged && x->point->lost) {
         give_up(x, item->first, item->count);
         return backup_store_step(x->store, *x->done, x->total, why);
@@ -141,6 +164,7 @@ finish(void *arg, const struct backup_item *item, struct target_error *why)
         return backup_frame_failed(x->point, &item->frame, item->error, why);
     if (item->error)
         return write_failed(x, item->error, why);
+
     for (unsigned i = 0; i < item->count; i++)
         *x->done += backup_block_length(x->order[item->first + i]);
     return backup_store_step(x->store, *x->done, x->total, why);
@@ -167,6 +191,7 @@ fill_window(struct extraction *x, unsigned first, struct target_error *why)
     if (frame->pack == x->window_pack && frame->at >= x->window_at &&
         end <= x->window_at + x->window_size)
         return 0;
+
     for (unsigned i = first + 1; i < x->count; i++) {
         const struct backup_frame *next = &x->order[i]->frame;
         if (next->pack != frame->pack || next->at > end + GAP_MAX ||
@@ -174,6 +199,7 @@ fill_window(struct extraction *x, unsigned first, struct target_error *why)
             break;
         end = MAX_OF(end, next->at + next->stored);
     }
+
     x->window_pack = frame->pack;
     x->window_at = frame->at;
     x->window_size = end - frame->at;
@@ -184,51 +210,98 @@ fill_window(struct extraction *x, unsigned first, struct target_error *why)
         x->window_size = frame->stored;
         error = target_get(x->store->target, path.text, frame->at, x->window, x->window_size, why);
     }
+
     if (error)
         x->window_size = 0;
     return error;
 }
 
-static int
-extract_page(struct extraction *x, struct target_error *why)
+/* Fills x->order with the blocks of the page that the sink lacks, sorted by their place. */
+static void
+order_blocks(struct extraction *x)
 {
     x->count = 0;
     for (unsigned i = 0; i < BACKUP_PAGE_BLOCKS; i++) {
         const struct backup_block *block = &x->page->blocks[i];
         if (!block->frame.raw)
             continue;
-        if (x->sink->has && x->sink->has(x->sink->arg, offset_of(x, block)))
+        if (sink_has(x, offset_of(x, block)))
             *x->done += backup_block_length(block);
         else
             x->order[x->count++] = block;
     }
+
     qsort(x->order, x->count, sizeof x->order[0], compare_place);
+}
+
+/* Hands a frame to the pool.  It holds 'count' blocks of x->order, from 'first' on. */
+static int
+extract_frame(struct extraction *x, unsigned first, unsigned count, struct target_error *why)
+{
+    const struct backup_frame *frame = &x->order[first]->frame;
+
+    int error = backup_store_pace(x->store, frame->stored, why);
+    if (error)
+        return error;
+
+    error = fill_window(x, first, why);
+    if (backup_gives_up(x->point, error)) {
+        give_up(x, first, count);
+        return 0;
+    }
+    if (error)
+        return error;
+
+    struct backup_item *item;
+    error = backup_pool_next(x->pool, &item, why);
+    if (error)
+        return error;
+    *item = (struct backup_item){
+        .frame = *frame, .stored = item->stored, .first = first, .count = count
+    };
+    memcpy(item->stored, x->window + (frame->at - x->window_at), frame->stored);
+    backup_pool_submit(x->pool);
+
+    /* With a limit, progress would lag by many seconds. */
+    if (x->store->config.bwlimit && x->store->config.bwlimit < WINDOW_BYTES)
+        return backup_pool_drain(x->pool, why);
+    return 0;
+}
+
+static int
+extract_blocks(struct extraction *x, struct target_error *why)
+{
+    order_blocks(x);
+
     for (unsigned first = 0, next; first < x->count; first = next) {
         const struct backup_frame *frame = &x->order[first]->frame;
-        struct backup_item *item;
         next = first + 1;
         while (next < x->count && backup_frame_equal(&x->order[next]->frame, frame))
             next++;
-        int error = backup_store_pace(x->store, frame->stored, why);
-        if (!error)
-            error = fill_window(x, first, why);
-        if (backup_gives_up(x->point, error)) {
-            give_up(x, first, next - first);
-            continue;
-        }
-        if (!error)
-            error = backup_pool_next(x->pool, &item, why);
+
+        int error = extract_frame(x, first, next - first, why);
         if (error)
             return error;
-        *item = (struct backup_item){ *frame, item->stored, first, next - first };
-        memcpy(item->stored, x->window + (frame->at - x->window_at), frame->stored);
-        backup_pool_submit(x->pool);
-        /* With a limit, progress would lag by many seconds. */
-        if (x->store->config.bwlimit && x->store->config.bwlimit < WINDOW_BYTES &&
-            (error = backup_pool_drain(x->pool, why)))
-            return error;
     }
+
     return backup_pool_drain(x->pool, why);
+}
+
+/* Extracts the data of the page at x->page_offset, which covers 'length' bytes of the file. */
+static int
+extract_page(struct extraction *x, struct backup_reader *reader, uint64_t length,
+             struct target_error *why)
+{
+    int error = backup_reader_page(reader, x->page_offset / BACKUP_PAGE_BYTES, &x->page, why);
+    if (backup_gives_up(x->point, error))
+        return map_lost(x, length, why);
+    if (error || !x->page)
+        return error;
+
+    error = extract_blocks(x, why);
+    if (error || !x->point->lost)
+        return error;
+    return map_lost(x, length, why);
 }
 
 static int
@@ -236,17 +309,15 @@ extract_pages(struct extraction *x, struct backup_reader *reader, uint64_t size,
               struct target_error *why)
 {
     for (x->page_offset = 0; x->page_offset < size; x->page_offset += BACKUP_PAGE_BYTES) {
-        int error = backup_reader_page(reader, x->page_offset / BACKUP_PAGE_BYTES, &x->page, why);
         uint64_t length = MIN_OF(size - x->page_offset, BACKUP_PAGE_BYTES);
-        bool lacks_page = backup_gives_up(x->point, error);
-        if (!error && x->page)
-            error = extract_page(x, why);
-        if (lacks_page || (!error && x->page && x->point->lost))
-            error = map_lost(x, length, why);
+        int error = extract_page(x, reader, length, why);
         if (error)
             return error;
-        if (!x->point->lost)
-            error = x->sink->write(x->sink->arg, NULL, length, x->page_offset);
+        if (x->point->lost)
+            continue;
+
+        /* Whatever the sink still lacks of this page is zeros. */
+        error = x->sink->write(x->sink->arg, NULL, length, x->page_offset);
         if (error)
             return write_failed(x, error, why);
     }
@@ -257,14 +328,16 @@ int
 backup_extract_to(struct backup_store *store, struct backup_point *point, unsigned file,
                   const struct backup_sink *sink, uint64_t *done, struct target_error *why)
 {
-    static const struct backup_pool_ops ops = { work, finish };
+    static const struct backup_pool_ops ops = { .work = work, .finish = finish };
     CLEANUP_FREE struct extraction *x = calloc(1, sizeof *x);
-    struct backup_reader *reader;
     if (!x)
         return backup_fail(why, -ENOMEM, "out of memory");
+
+    struct backup_reader *reader;
     int error = backup_reader_open(store, point, file, &reader, why);
     if (error)
         return error;
+
     x->store = store;
     x->point = point;
     x->name = point->files[file].name;
@@ -273,8 +346,11 @@ backup_extract_to(struct backup_store *store, struct backup_point *point, unsign
     x->total = backup_point_data_bytes(point);
     x->pool = backup_pool_new(&ops, x, point->encrypted ? &point->key : NULL,
                               store->config.bwlimit);
-    error = x->pool ? extract_pages(x, reader, point->files[file].size, why)
-                    : backup_fail(why, -ENOMEM, "out of memory");
+    if (x->pool)
+        error = extract_pages(x, reader, point->files[file].size, why);
+    else
+        error = backup_fail(why, -ENOMEM, "out of memory");
+
     backup_pool_free(x->pool);
     backup_reader_close(reader);
     return error;
@@ -284,7 +360,7 @@ int
 backup_extract(struct backup_store *store, struct backup_point *point, unsigned file, int fd,
                uint64_t *done, struct target_error *why)
 {
-    const struct backup_sink sink = { write_file, NULL, &fd };
+    const struct backup_sink sink = { .write = write_file, .arg = &fd };
     if (file < point->file_count && ftruncate(fd, (off_t)point->files[file].size))
         return backup_fail(why, -errno, "cannot write %s: %s", point->files[file].name,
                            bot_strerror(-errno));

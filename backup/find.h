@@ -25,12 +25,13 @@ struct backup_query {
 struct backup_folder {
     char path[BACKUP_FOLDER_SIZE];
     char session[BACKUP_NAME_SIZE], uuid[37];
-    /* From its newest readable manifest; without one, 'zone' and 'volume' are empty. */
+    /* From its newest readable manifest.  Without one, 'zone' and 'volume' are empty; they are "-"
+     * if the manifest leaves them empty. */
     char guest[BACKUP_NAME_SIZE], zone[BACKUP_NAME_SIZE], volume[BACKUP_NAME_SIZE];
-    char source[BACKUP_NAME_SIZE];
-    char name[BACKUP_NAME_SIZE]; /* of the guest today, if it exists; else as 'guest' */
-    int64_t time_ms;
-    char newest[BACKUP_ID_SIZE]; /* of the points that match, damaged or not; "": none */
+    char source[BACKUP_NAME_SIZE]; /* tells a guest from a copy with its UUID; "": not known */
+    char name[BACKUP_NAME_SIZE];   /* of the guest today, if it exists; else as 'guest' */
+    int64_t time_ms;               /* of 'newest'; 0: not known */
+    char newest[BACKUP_ID_SIZE];   /* of the points that match, damaged or not; "": none */
 };
 
 struct backup_folders {

@@ -27,6 +27,7 @@ struct backup_codec {
     ZSTD_CCtx *compressor;
     ZSTD_DCtx *decompressor;
     size_t nonce_bytes; /* 0: no encryption */
+    /* In hexadecimal: the data key, then the nonce of the current frame. */
     char password[2 * (BACKUP_HASH_BYTES + NONCE_BYTES) + 1];
 };
 
@@ -47,18 +48,31 @@ backup_hash_matches(const void *data, size_t size, const uint8_t hash[BACKUP_HAS
     return memcmp(actual, hash, sizeof actual) == 0;
 }
 
+static int
+hex_value(char c)
+{
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    if (c >= 'a' && c <= 'f')
+        return c - 'a' + 10;
+    return -1;
+}
+
 bool
 backup_unhex(const char *text, void *ret_bytes, size_t size)
 {
     uint8_t *bytes = ret_bytes;
     if (!text)
         return false;
+
     for (size_t i = 0; i < 2 * size; i++) {
-        char c = text[i];
-        int digit = c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+        int digit = hex_value(text[i]);
         if (digit < 0)
             return false;
-        bytes[i / 2] = (uint8_t)(i % 2 ? bytes[i / 2] | digit : digit << 4);
+        if (i % 2 == 0)
+            bytes[i / 2] = (uint8_t)(digit << 4);
+        else
+            bytes[i / 2] |= (uint8_t)digit;
     }
     return text[2 * size] == '\0';
 }
@@ -111,12 +125,14 @@ backup_codec_new(const struct backup_key *key)
     struct backup_codec *codec = calloc(1, sizeof *codec);
     if (!codec)
         return NULL;
+
     codec->compressor = ZSTD_createCCtx();
     codec->decompressor = ZSTD_createDCtx();
     if (!codec->compressor || !codec->decompressor) {
         backup_codec_free(codec);
         return NULL;
     }
+
     if (key) {
         codec->nonce_bytes = NONCE_BYTES;
         text_hex(key->data, sizeof key->data, codec->password);
@@ -142,9 +158,11 @@ apply_cipher(struct backup_codec *codec, uint8_t *stored, size_t size)
 {
     uint8_t secret[AES256_KEY_SIZE + AES_BLOCK_SIZE];
     struct aes256_ctx aes;
+
     text_hex(stored, NONCE_BYTES, codec->password + 2 * BACKUP_HASH_BYTES);
     pbkdf2_hmac_sha256(strlen(codec->password), (const uint8_t *)codec->password, 1, 0,
                        (const uint8_t *)"", sizeof secret, secret);
+
     aes256_set_encrypt_key(&aes, secret);
     ctr_crypt(&aes, nettle_aes256.encrypt, AES_BLOCK_SIZE, secret + AES256_KEY_SIZE,
               size - NONCE_BYTES, stored + NONCE_BYTES, stored + NONCE_BYTES);
@@ -159,11 +177,13 @@ backup_frame_encode(struct backup_codec *codec, const void *raw, uint8_t *stored
                                     frame->raw, ZSTD_LEVEL);
     if (ZSTD_isError(size))
         return -ENOMEM;
+
     frame->stored = (uint32_t)(size + codec->nonce_bytes);
     if (codec->nonce_bytes) {
         backup_random(stored, NONCE_BYTES);
         apply_cipher(codec, stored, frame->stored);
     }
+
     backup_hash(stored, frame->stored, frame->hash);
     return 0;
 }
@@ -176,8 +196,10 @@ backup_frame_decode(struct backup_codec *codec, const struct backup_frame *frame
         return BOT_ECHECKSUM;
     if (frame->stored <= codec->nonce_bytes)
         return BOT_ECORRUPT;
+
     if (codec->nonce_bytes)
         apply_cipher(codec, stored, frame->stored);
+
     size_t size = ZSTD_decompressDCtx(codec->decompressor, raw, frame->raw,
                                       stored + codec->nonce_bytes,
                                       frame->stored - codec->nonce_bytes);

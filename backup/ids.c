@@ -40,8 +40,10 @@ backup_ids_has(const json_t *ids, const char *id)
 int
 backup_ids_add(json_t *ids, const char *id, struct target_error *why)
 {
-    if (backup_is_id(id) && !backup_ids_has(ids, id) &&
-        json_array_insert_new(ids, position_of(ids, id), json_string(id)))
+    if (!backup_is_id(id) || backup_ids_has(ids, id))
+        return 0;
+
+    if (json_array_insert_new(ids, position_of(ids, id), json_string(id)))
         return backup_fail(why, -ENOMEM, "out of memory");
     return 0;
 }
@@ -79,13 +81,17 @@ backup_ids_write(struct backup_store *store, const char *folder, const json_t *i
     size_t count = json_array_size(ids);
     if (!count)
         return backup_store_remove(store, path.text, why);
+
     json_auto_t *stored = json_array();
     int error = backup_ids_read(store, folder, stored, why);
     if (error || json_equal(stored, ids))
         return error;
+
     CLEANUP_FREE char *text = malloc(count * BACKUP_ID_SIZE + 1);
     if (!text)
         return backup_fail(why, -ENOMEM, "out of memory");
+
+    /* A line is as long as an id with its NUL. */
     for (size_t i = 0; i < count; i++)
         snprintf(text + i * BACKUP_ID_SIZE, BACKUP_ID_SIZE + 1, "%.25s\n", backup_ids_at(ids, i));
     return target_put(store->target, path.text, text, count * BACKUP_ID_SIZE, why);

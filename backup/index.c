@@ -35,25 +35,30 @@ take_word(struct cursor *cursor, char after, char *to, size_t size)
     size_t room = MIN_OF(size, (size_t)(cursor->end - cursor->at));
     const char *stop = cursor->failed ? NULL : memchr(cursor->at, after, room);
     size_t length = stop ? (size_t)(stop - cursor->at) : 0;
+
     memset(to, 0, size);
     if (!length || memchr(cursor->at, '\0', length)) {
         cursor->failed = true;
         return;
     }
+
     memcpy(to, cursor->at, length);
     cursor->at = stop + 1;
 }
 
+/* Reads a decimal number without leading zeros.  After an error it returns 'min'. */
 static uint64_t
 take_number(struct cursor *cursor, uint64_t min, uint64_t max)
 {
     char word[18];
     uint64_t value = 0;
     take_word(cursor, ' ', word, sizeof word);
+
     for (const char *c = word; *c; c++) {
         cursor->failed |= *c < '0' || *c > '9' || (c > word && !value);
         value = value * 10 + (uint64_t)(*c & 15);
     }
+
     cursor->failed |= value < min || value > max;
     return cursor->failed ? min : value;
 }
@@ -82,11 +87,13 @@ take_frame(struct cursor *cursor, const struct backup_point *point, uint32_t raw
     const struct backup_pack *pack = NULL;
     if (point->pack_count)
         pack = bsearch(name, point->packs, point->pack_count, sizeof *pack, compare_pack);
+
     ret_frame->pack = pack ? (uint32_t)(pack - point->packs) : 0;
     ret_frame->at = (uint32_t)take_number(cursor, 0, BACKUP_PACK_MAX);
     ret_frame->stored = (uint32_t)take_number(cursor, 1, BACKUP_STORED_MAX(raw_max));
     ret_frame->raw = (uint32_t)take_number(cursor, 1, raw_max);
     take_hash(cursor, ret_frame->hash);
+
     cursor->failed |= !pack || ret_frame->at + ret_frame->stored > pack->size;
 }
 
@@ -119,6 +126,8 @@ take_pack(struct cursor *cursor, struct backup_point *point, struct backup_pack 
     pack->raw = take_number(cursor, 0, BACKUP_FILE_BYTES_MAX);
     pack->live = take_number(cursor, 0, pack->raw);
     take_hash(cursor, pack->hash);
+
+    /* Packs are sorted, and come before all pages. */
     cursor->failed |= !is_pack_name(pack->name) || point->page_count ||
                       (point->pack_count && strcmp(pack[-1].name, pack->name) >= 0);
     point->pack_count++;
@@ -139,6 +148,8 @@ take_page(struct cursor *cursor, struct backup_point *point, struct backup_page_
     ref->file = (uint32_t)take_number(cursor, 0, BACKUP_FILES_MAX - 1);
     ref->number = (uint32_t)take_number(cursor, 0, UINT32_MAX);
     take_frame(cursor, point, BACKUP_FRAME_MAX, &ref->frame);
+
+    /* A page is inside its file, and pages are sorted. */
     cursor->failed |= ref->file >= point->file_count ||
                       ref->number * BACKUP_PAGE_BYTES >= point->files[ref->file].size ||
                       (point->page_count && compare_page(ref - 1, ref) >= 0);
@@ -148,13 +159,16 @@ take_page(struct cursor *cursor, struct backup_point *point, struct backup_page_
 int
 backup_catalog_parse(struct backup_point *point, const char *text, size_t size)
 {
-    struct cursor cursor = { text, text + size, false };
-    size_t most = size / (BACKUP_PACK_NAME_SIZE + BACKUP_HASH_TEXT_SIZE) + 1;
+    struct cursor cursor = { .at = text, .end = text + size };
     assert(!point->packs && !point->pages);
+
+    /* Every valid line has at least a pack's name and a checksum. */
+    size_t most = size / (BACKUP_PACK_NAME_SIZE + BACKUP_HASH_TEXT_SIZE) + 1;
     point->packs = calloc(most, sizeof *point->packs);
     point->pages = calloc(most, sizeof *point->pages);
     if (!point->packs || !point->pages)
         return -ENOMEM;
+
     while (!cursor.failed && cursor.at < cursor.end) {
         char kind[8];
         take_word(&cursor, ' ', kind, sizeof kind);
@@ -181,15 +195,22 @@ char *
 backup_catalog_format(const struct backup_point *point, size_t *ret_size)
 {
     CLEANUP_FREE bool *has_page = calloc(point->pack_count + 1, sizeof *has_page);
-    char *text = NULL, line[LINE_SIZE];
-    FILE *out = has_page ? open_memstream(&text, ret_size) : NULL;
+    if (!has_page)
+        return NULL;
+
+    char *text = NULL;
+    char line[LINE_SIZE];
+    FILE *out = open_memstream(&text, ret_size);
     if (!out)
         return NULL;
+
     for (size_t i = 0; i < point->page_count; i++) {
         uint32_t pack = point->pages[i].frame.pack;
         has_page[pack] = true;
-        has_page[pack + backup_pack_has_twin(point, pack)] = true;
+        if (backup_pack_has_twin(point, pack))
+            has_page[pack + 1] = true;
     }
+
     for (size_t i = 0; i < point->pack_count; i++) {
         const struct backup_pack *pack = &point->packs[i];
         text_hex(pack->hash, sizeof pack->hash, line);
@@ -197,11 +218,13 @@ backup_catalog_format(const struct backup_point *point, size_t *ret_size)
             fprintf(out, "pack %s %" PRIu32 " %" PRIu64 " %" PRIu64 " %s\n", pack->name, pack->size,
                     pack->raw, pack->live, line);
     }
+
     for (size_t i = 0; i < point->page_count; i++) {
         const struct backup_page_ref *ref = &point->pages[i];
         format_frame(point, &ref->frame, line, sizeof line);
         fprintf(out, "page %" PRIu32 " %" PRIu32 " %s", ref->file, ref->number, line);
     }
+
     bool failed = ferror(out);
     if (fclose(out) || failed) {
         free(text);
@@ -237,9 +260,11 @@ int
 backup_page_parse(const struct backup_point *point, const struct backup_page_ref *ref,
                   const char *text, size_t size, struct backup_page *ret_page)
 {
-    struct cursor cursor = { text, text + size, false };
-    uint64_t begin = ref->number * BACKUP_PAGE_BYTES, next = begin;
+    struct cursor cursor = { .at = text, .end = text + size };
+    uint64_t begin = ref->number * BACKUP_PAGE_BYTES;
     uint64_t end = MIN_OF(begin + BACKUP_PAGE_BYTES, point->files[ref->file].size);
+    uint64_t next = begin; /* where the previous line has ended */
+
     memset(ret_page, 0, sizeof *ret_page);
     while (cursor.at < cursor.end) {
         struct backup_frame frame;
@@ -247,14 +272,19 @@ backup_page_parse(const struct backup_point *point, const struct backup_page_ref
         uint32_t length = (uint32_t)take_number(&cursor, 1, BACKUP_DATA_FRAME_MAX);
         uint32_t skip = (uint32_t)take_number(&cursor, 0, BACKUP_DATA_FRAME_MAX);
         take_frame(&cursor, point, BACKUP_DATA_FRAME_MAX, &frame);
-        next = offset + length;
-        if (cursor.failed || offset % BACKUP_BLOCK_BYTES || skip % BACKUP_BLOCK_BYTES ||
-            next > end || skip + length > frame.raw ||
-            (length % BACKUP_BLOCK_BYTES && skip + length != frame.raw))
+        if (cursor.failed)
             return BOT_ECORRUPT;
+
+        next = offset + length;
+        bool is_aligned = offset % BACKUP_BLOCK_BYTES == 0 && skip % BACKUP_BLOCK_BYTES == 0;
+        bool is_inside = next <= end && skip + length <= frame.raw;
+        bool ends_well = length % BACKUP_BLOCK_BYTES == 0 || skip + length == frame.raw;
+        if (!is_aligned || !is_inside || !ends_well)
+            return BOT_ECORRUPT;
+
         for (uint32_t done = 0; done < length; done += BACKUP_BLOCK_BYTES)
             ret_page->blocks[(offset - begin + done) / BACKUP_BLOCK_BYTES] =
-                (struct backup_block){ frame, skip + done };
+                (struct backup_block){ .frame = frame, .skip = skip + done };
     }
     return 0;
 }
@@ -270,9 +300,12 @@ backup_page_format(const struct backup_point *point, uint64_t number,
         next = i + 1;
         if (!length)
             continue;
+
+        /* Blocks that follow each other in one frame share a line. */
         while (next < BACKUP_PAGE_BLOCKS && page->blocks[next].skip == first->skip + length &&
                backup_frame_equal(&page->blocks[next].frame, &first->frame))
             length += backup_block_length(&page->blocks[next++]);
+
         used += (size_t)snprintf(to + used, LINE_SIZE, "%" PRIu64 " %" PRIu32 " %" PRIu32 " ",
                                  number * BACKUP_PAGE_BYTES + (uint64_t)i * BACKUP_BLOCK_BYTES,
                                  length, first->skip);

@@ -37,6 +37,7 @@ store_lock(struct backup_lock *lock, struct target_error *why)
     CLEANUP_FREE char *text = json_dumps(lock->content, 0);
     if (!text)
         return backup_fail(why, -ENOMEM, "out of memory");
+
     lock->renewed_ms = clock_now_ms();
     int error = target_put(lock->store->target, lock->path.text, text, strlen(text), why);
     if (error != -ENOSPC)
@@ -44,15 +45,19 @@ store_lock(struct backup_lock *lock, struct target_error *why)
     return target_put(lock->store->target, lock->path.text, "", 0, why);
 }
 
+/* Whether a guard of the other lock proves that its holder is gone. */
 static bool
 has_exited(const struct backup_holder *ours, const json_t *theirs)
 {
     for (unsigned i = 0; i < BACKUP_GUARDS_MAX; i++) {
         const char *guard = json_string_value(json_array_get(json_object_get(theirs, "guards"), i));
-        for (unsigned n = 0; guard && n < BACKUP_GUARDS_MAX; n++)
+        if (!guard)
+            continue;
+
+        for (unsigned n = 0; n < BACKUP_GUARDS_MAX; n++)
             if (ours->guards[n] && strcmp(ours->guards[n], guard) == 0)
                 return true;
-        if (guard && ours->can_take && ours->can_take(ours->arg, guard))
+        if (ours->can_take && ours->can_take(ours->arg, guard))
             return true;
     }
     return false;
@@ -65,6 +70,7 @@ time_of(const char *name, const json_t *content)
     char digits[9] = "";
     if (json_number(content, "time_ms"))
         return json_number(content, "time_ms");
+
     snprintf(digits, sizeof digits, "%.8s", name + strlen(PREFIX));
     return strtoll(digits, NULL, 16) * 1000;
 }
@@ -80,12 +86,15 @@ judge(struct backup_lock *lock, const struct backup_holder *holder, const char *
     int error = target_get_all(lock->store->target, path.text, LOCK_BYTES_MAX, &text, &size, why);
     if (error)
         return error;
+
     json_t *other = json_loadb(text, size, 0, NULL);
-    int64_t time_ms = time_of(name, other), now_ms = wall_ms();
-    const char *host = json_text(other, "host"), *purpose = json_text(other, "purpose");
-    if (has_exited(holder, other) || time_ms < now_ms - BACKUP_LOCK_STALE_MS)
+    bool is_stale = time_of(name, other) < wall_ms() - BACKUP_LOCK_STALE_MS;
+    bool is_fragment = !other && strstr(name, TARGET_PARTIAL_SUFFIX);
+    const char *host = json_str(other, "host"), *purpose = json_str(other, "purpose");
+
+    if (has_exited(holder, other) || is_stale)
         error = backup_store_remove(lock->store, path.text, why);
-    else if (other || !strstr(name, TARGET_PARTIAL_SUFFIX))
+    else if (!is_fragment)
         error = backup_fail(why, BOT_ELOCKED,
                             "%s is locked by a %s on host %s; if that has died, wait 30 minutes or "
                             "remove %s",
@@ -101,13 +110,18 @@ judge_all(struct backup_lock *lock, const struct backup_holder *holder, struct t
 {
     struct target_listing list;
     int error = backup_store_list(lock->store, lock->folder, &list, why);
-    if (!error && !backup_listed(&list, lock->name))
+    if (error)
+        return error;
+
+    if (!backup_listed(&list, lock->name))
         error = backup_unlisted(why, lock->path.text);
     for (size_t i = 0; !error && i < list.count; i++) {
         const char *name = list.entries[i].name;
-        if (!strncmp(name, PREFIX, strlen(PREFIX)) && strncmp(name, lock->name, strlen(lock->name)))
+        bool is_ours = !strncmp(name, lock->name, strlen(lock->name));
+        if (!strncmp(name, PREFIX, strlen(PREFIX)) && !is_ours)
             error = judge(lock, holder, name, why);
     }
+
     target_listing_free(&list);
     return error;
 }
@@ -115,7 +129,15 @@ judge_all(struct backup_lock *lock, const struct backup_holder *holder, struct t
 static int
 contend(struct backup_lock *lock, const struct backup_holder *holder, struct target_error *why)
 {
-    int error = -ENOENT;
+    int error = target_mkdir(lock->store->target, lock->folder, why);
+    if (error)
+        return error;
+    error = store_lock(lock, why);
+    if (error)
+        return error;
+
+    /* A lock that has vanished since the listing may be back already, so list again. */
+    error = -ENOENT;
     for (unsigned i = 0; error == -ENOENT && i < LISTINGS_MAX; i++)
         error = judge_all(lock, holder, why);
     if (error == -ENOENT)
@@ -128,9 +150,10 @@ backup_lock_take(struct backup_store *store, const char *folder, const struct ba
                  struct backup_lock **ret_lock, struct target_error *why)
 {
     struct backup_lock *lock = calloc(1, sizeof *lock);
-    uint32_t random;
     if (!lock)
         return backup_fail(why, -ENOMEM, "out of memory");
+
+    uint32_t random;
     lock->store = store;
     text_copy(lock->folder, folder);
     backup_random(&random, sizeof random);
@@ -139,15 +162,13 @@ backup_lock_take(struct backup_store *store, const char *folder, const struct ba
     lock->path = backup_path("%s/%s", folder, lock->name);
     lock->content = json_pack("{s:s, s:s, s:[s*, s*]}", "host", holder->host, "purpose",
                               holder->purpose, "guards", holder->guards[0], holder->guards[1]);
-    int error = target_mkdir(store->target, folder, why);
-    if (!error)
-        error = store_lock(lock, why);
-    if (!error)
-        error = contend(lock, holder, why);
+
+    int error = contend(lock, holder, why);
     if (error) {
         backup_lock_release(lock);
         return error;
     }
+
     *ret_lock = lock;
     return 0;
 }
@@ -156,14 +177,20 @@ int
 backup_lock_renew(struct backup_lock *lock, bool confirm, struct target_error *why)
 {
     bool due = clock_now_ms() - lock->renewed_ms >= RENEW_MS;
+    if (!due && !confirm)
+        return 0;
+
     uint64_t size;
-    int error = due || confirm ? target_size(lock->store->target, lock->path.text, &size, why) : 0;
+    int error = target_size(lock->store->target, lock->path.text, &size, why);
     if (error == -ENOENT)
         return backup_fail(why, BOT_ELOCKED,
                            "%s has disappeared: another process has taken over, "
                            "or the target was removed",
                            lock->path.text);
-    return error || !due ? error : store_lock(lock, why);
+    if (error || !due)
+        return error;
+
+    return store_lock(lock, why);
 }
 
 void
@@ -172,6 +199,7 @@ backup_lock_release(struct backup_lock *lock)
     struct target_error ignored;
     if (!lock)
         return;
+
     if (!backup_store_remove(lock->store, lock->path.text, &ignored))
         (void)!target_rmdir(lock->store->target, lock->folder, &ignored);
     json_decref(lock->content);

@@ -14,9 +14,10 @@
 
 struct backup_overlay {
     struct backup_overlay_config config;
-    uint64_t blocks, pages;
-    _Atomic uint8_t *bits;
-    _Atomic uint64_t missing;
+    uint64_t blocks;          /* of the disk */
+    uint64_t pages;           /* of the map; 0: there is none */
+    _Atomic uint8_t *bits;    /* by block: it is present */
+    _Atomic uint64_t missing; /* the number of blocks that are not */
 
     pthread_mutex_t filling; /* held while absent blocks are written and their bits are set */
     atomic_bool *dirty;      /* by page of the map */
@@ -85,10 +86,11 @@ read_all(int fd, uint8_t *to, uint64_t size, uint64_t offset)
 static int
 write_all(int fd, const uint8_t *from, uint64_t size, uint64_t offset)
 {
-    if (!from && size)
-        return fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset, (off_t)size)
-                   ? -errno
-                   : 0;
+    if (!from && size) {
+        int mode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+        return fallocate(fd, mode, (off_t)offset, (off_t)size) ? -errno : 0;
+    }
+
     for (uint64_t done = 0; done < size;) {
         ssize_t written =
             TEMP_FAILURE_RETRY(pwrite(fd, from + done, size - done, (off_t)(offset + done)));
@@ -109,11 +111,13 @@ load_map(struct backup_overlay *overlay)
     overlay->unsaved = calloc(overlay->pages, sizeof *overlay->unsaved);
     if (!overlay->bits || !overlay->staged || !overlay->dirty || !overlay->unsaved)
         return -ENOMEM;
+
     int error = read_all(overlay->config.map, overlay->staged, size, overlay->config.map_offset);
     if (error)
         return error;
     for (uint64_t i = 0; i < size; i++)
         atomic_init(&overlay->bits[i], overlay->staged[i]);
+
     uint64_t missing = 0;
     for (uint64_t block = 0; block < overlay->blocks; block++)
         missing += !is_present(overlay, block);
@@ -127,17 +131,21 @@ backup_overlay_open(const struct backup_overlay_config *config, struct backup_ov
     struct backup_overlay *overlay = calloc(1, sizeof *overlay);
     if (!overlay)
         return -ENOMEM;
+
     overlay->config = *config;
     overlay->blocks = blocks_in(config->size);
     overlay->pages = config->map < 0 ? 0 : backup_overlay_map_bytes(config->size) / MAP_PAGE_BYTES;
     pthread_mutex_init(&overlay->filling, NULL);
     pthread_mutex_init(&overlay->flushing, NULL);
+
     int error = overlay->pages ? load_map(overlay) : 0;
-    if (error)
+    if (error) {
         backup_overlay_close(overlay);
-    else
-        *ret_overlay = overlay;
-    return error;
+        return error;
+    }
+
+    *ret_overlay = overlay;
+    return 0;
 }
 
 void
@@ -145,6 +153,7 @@ backup_overlay_close(struct backup_overlay *overlay)
 {
     if (!overlay)
         return;
+
     pthread_mutex_destroy(&overlay->filling);
     pthread_mutex_destroy(&overlay->flushing);
     free((void *)overlay->bits);
@@ -181,20 +190,30 @@ backup_overlay_fill(struct backup_overlay *overlay, const void *data, uint64_t s
 {
     if (offset % BLOCK || !is_inside(overlay, size, offset))
         return -EINVAL;
+
     uint64_t end = blocks_in(offset + size);
     SCOPED_LOCK(&overlay->filling);
-    for (uint64_t block = offset / BLOCK; (block = end_of_run(overlay, block, end, true)) < end;) {
-        uint64_t next = end_of_run(overlay, block, end, false), from = block * BLOCK;
+    uint64_t block = end_of_run(overlay, offset / BLOCK, end, true);
+    while (block < end) {
+        /* This run of absent blocks gets data in [from, zeros), and zeros in [zeros, to). */
+        uint64_t next = end_of_run(overlay, block, end, false);
+        uint64_t from = block * BLOCK;
         uint64_t to = MIN_OF(next * BLOCK, overlay->config.size);
         uint64_t zeros = data ? MIN_OF(to, offset + size) : from;
-        int error = data ? write_all(overlay->config.data, (const uint8_t *)data + (from - offset),
-                                     zeros - from, from)
-                         : 0;
-        if (!error)
-            error = write_all(overlay->config.data, NULL, to - zeros, zeros);
+        int error;
+
+        if (data) {
+            error = write_all(overlay->config.data, (const uint8_t *)data + (from - offset),
+                              zeros - from, from);
+            if (error)
+                return error;
+        }
+        error = write_all(overlay->config.data, NULL, to - zeros, zeros);
         if (error)
             return error;
+
         set_present(overlay, block, next);
+        block = end_of_run(overlay, next, end, true);
     }
     return 0;
 }
@@ -204,12 +223,15 @@ need_block(struct backup_overlay *overlay, uint64_t block)
 {
     if (is_present(overlay, block))
         return 0;
+
     size_t size = MIN_OF(BLOCK, overlay->config.size - block * BLOCK);
     CLEANUP_FREE uint8_t *data = malloc(size);
-    int error = data ? overlay->config.fetch(overlay->config.arg, data, size, block * BLOCK)
-                     : -ENOMEM;
+    int error = -ENOMEM;
+    if (data)
+        error = overlay->config.fetch(overlay->config.arg, data, size, block * BLOCK);
     if (error)
-        return is_present(overlay, block) ? 0 : error;
+        return is_present(overlay, block) ? 0 : error; /* Another thread may have stored it. */
+
     return backup_overlay_fill(overlay, backup_is_zero(data, size) ? NULL : data, size,
                                block * BLOCK);
 }
@@ -219,26 +241,45 @@ need_block(struct backup_overlay *overlay, uint64_t block)
 int
 backup_overlay_read(struct backup_overlay *overlay, void *buffer, size_t size, uint64_t offset)
 {
-    int error = is_inside(overlay, size, offset) ? 0 : -EINVAL;
-    for (uint64_t block = offset / BLOCK; !error && block < blocks_in(offset + size); block++)
-        error = need_block(overlay, block);
-    return error ? error : read_all(overlay->config.data, buffer, size, offset);
+    if (!is_inside(overlay, size, offset))
+        return -EINVAL;
+
+    for (uint64_t block = offset / BLOCK; block < blocks_in(offset + size); block++) {
+        int error = need_block(overlay, block);
+        if (error)
+            return error;
+    }
+
+    return read_all(overlay->config.data, buffer, size, offset);
 }
 
 int
 backup_overlay_write(struct backup_overlay *overlay, const void *data, uint64_t size,
                      uint64_t offset)
 {
-    if (!size || !is_inside(overlay, size, offset))
-        return size ? -EINVAL : 0;
+    if (!size)
+        return 0;
+    if (!is_inside(overlay, size, offset))
+        return -EINVAL;
+
+    /* A block that is written only in part needs the rest of its content first. */
     uint64_t first = offset / BLOCK, end = blocks_in(offset + size);
-    int error = offset % BLOCK ? need_block(overlay, first) : 0;
-    if (!error && (offset + size) % BLOCK && offset + size < overlay->config.size)
+    int error;
+    if (offset % BLOCK) {
+        error = need_block(overlay, first);
+        if (error)
+            return error;
+    }
+    if ((offset + size) % BLOCK && offset + size < overlay->config.size) {
         error = need_block(overlay, end - 1);
-    if (error)
-        return error;
+        if (error)
+            return error;
+    }
+
     if (end_of_run(overlay, first, end, true) == end)
         return write_all(overlay->config.data, data, size, offset);
+
+    /* The lock keeps a concurrent fill from overwriting the guest's data. */
     SCOPED_LOCK(&overlay->filling);
     error = write_all(overlay->config.data, data, size, offset);
     if (!error)
@@ -269,16 +310,25 @@ backup_overlay_flush(struct backup_overlay *overlay)
 {
     const struct backup_overlay_config *config = &overlay->config;
     SCOPED_LOCK(&overlay->flushing);
+
+    /* The map is copied before the data is flushed, so it names only blocks that are durable. */
     bool saves = stage_map(overlay);
-    int error = fdatasync(config->data) ? -errno : 0;
-    for (uint64_t page = 0; !error && page < overlay->pages; page++)
-        if (overlay->unsaved[page])
-            error = write_all(config->map, overlay->staged + page * MAP_PAGE_BYTES, MAP_PAGE_BYTES,
+    if (fdatasync(config->data))
+        return -errno;
+    if (!saves)
+        return 0;
+
+    for (uint64_t page = 0; page < overlay->pages; page++) {
+        if (!overlay->unsaved[page])
+            continue;
+        int error = write_all(config->map, overlay->staged + page * MAP_PAGE_BYTES, MAP_PAGE_BYTES,
                               config->map_offset + page * MAP_PAGE_BYTES);
-    if (error || !saves)
-        return error;
+        if (error)
+            return error;
+    }
     if (fdatasync(config->map))
         return -errno;
+
     memset(overlay->unsaved, 0, overlay->pages * sizeof *overlay->unsaved);
     return 0;
 }

@@ -17,6 +17,7 @@ backup_point_free(struct backup_point *point)
 {
     if (!point)
         return;
+
     json_decref(point->manifest);
     json_decref(point->lost);
     free(point->text);
@@ -44,18 +45,25 @@ backup_point_size(const struct backup_point *point)
     return size;
 }
 
+/* In a shape, 'd' stands for a decimal digit and 'x' for a hexadecimal one. */
+static bool
+fits_shape(char c, char shape)
+{
+    bool is_digit = c >= '0' && c <= '9';
+    if (shape == 'd')
+        return is_digit;
+    if (shape == 'x')
+        return is_digit || (c >= 'a' && c <= 'f');
+    return c == shape;
+}
+
 bool
 backup_is_id(const char *text)
 {
     static const char shape[BACKUP_ID_SIZE] = "dddd-dd-ddTddddddZ-xxxxxx";
-    for (size_t i = 0; i < sizeof shape; i++) {
-        bool digit = text[i] >= '0' && text[i] <= '9';
-        bool fits = shape[i] == 'd'   ? digit
-                    : shape[i] == 'x' ? digit || (text[i] >= 'a' && text[i] <= 'f')
-                                      : text[i] == shape[i];
-        if (!fits)
+    for (size_t i = 0; i < sizeof shape; i++)
+        if (!fits_shape(text[i], shape[i]))
             return false;
-    }
     return true;
 }
 
@@ -69,16 +77,22 @@ backup_id_time_ms(const char *id)
 bool
 backup_id_matches(const char *id, const struct backup_point *point, const char *at)
 {
-    char taken[BACKUP_ID_SIZE];
-    struct tm utc;
     if (!at || strncmp(id, at, strlen(at)) == 0)
         return true;
+    if (!point)
+        return false;
+
     time_t seconds =
-        point ? (time_t)(json_integer_value(json_object_get(point->manifest, "time_ms")) / 1000)
-              : 0;
-    return seconds && backup_id_time_ms(id) / 1000 - ID_AHEAD_S > seconds &&
-           gmtime_r(&seconds, &utc) && strftime(taken, sizeof taken, ID_TIME, &utc) &&
-           strncmp(taken, at, strlen(at)) == 0;
+        (time_t)(json_integer_value(json_object_get(point->manifest, "time_ms")) / 1000);
+    bool id_is_ahead = seconds && backup_id_time_ms(id) / 1000 - ID_AHEAD_S > seconds;
+    if (!id_is_ahead)
+        return false;
+
+    char taken[BACKUP_ID_SIZE];
+    struct tm utc;
+    if (!gmtime_r(&seconds, &utc) || !strftime(taken, sizeof taken, ID_TIME, &utc))
+        return false;
+    return strncmp(taken, at, strlen(at)) == 0;
 }
 
 void
@@ -87,8 +101,10 @@ backup_new_id(int64_t now_ms, const char *newest, char ret_id[BACKUP_ID_SIZE])
     struct tm utc = { 0 };
     time_t seconds = (time_t)(now_ms / 1000);
     uint8_t random[3];
+
     if (newest && strptime(newest, ID_TIME, &utc) && timegm(&utc) >= seconds)
         seconds = timegm(&utc) + 1;
+
     size_t length = strftime(ret_id, BACKUP_ID_SIZE - 2 * sizeof random, ID_TIME "-",
                              gmtime_r(&seconds, &utc));
     backup_random(random, sizeof random);

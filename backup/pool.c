@@ -43,16 +43,32 @@ run_thread(void *arg)
             pthread_cond_wait(&pool->has_work, &pool->mutex);
             continue;
         }
+
         unsigned index = pool->taken++ % ITEMS;
         struct backup_item *item = &pool->items[index];
         pthread_mutex_unlock(&pool->mutex);
+
         item->error = pool->ops->work(pool->arg, item, thread->codec, thread->raw);
+
         pthread_mutex_lock(&pool->mutex);
         pool->done[index] = true;
         pthread_cond_signal(&pool->has_result);
     }
     pthread_mutex_unlock(&pool->mutex);
     return NULL;
+}
+
+static bool
+start_thread(struct backup_pool *pool, struct thread *thread, const struct backup_key *key)
+{
+    thread->pool = pool;
+    thread->codec = backup_codec_new(key);
+    thread->raw = aligned_alloc(4096, BACKUP_DATA_FRAME_MAX);
+    if (!thread->codec || !thread->raw)
+        return false;
+
+    thread->started = pthread_create(&thread->id, NULL, run_thread, thread) == 0;
+    return thread->started;
 }
 
 struct backup_pool *
@@ -62,8 +78,8 @@ backup_pool_new(const struct backup_pool_ops *ops, void *arg, const struct backu
     bool paced = bwlimit && bwlimit <= ONE_THREAD_RATE;
     /* More threads than CPUs, as they also wait for the volume. */
     long count = paced ? 1 : MIN_OF(sysconf(_SC_NPROCESSORS_ONLN) + 2, (long)THREADS_MAX);
+
     struct backup_pool *pool = calloc(1, sizeof *pool);
-    bool good = true;
     if (!pool)
         return NULL;
     pool->ops = ops;
@@ -72,19 +88,18 @@ backup_pool_new(const struct backup_pool_ops *ops, void *arg, const struct backu
     pthread_mutex_init(&pool->mutex, NULL);
     pthread_cond_init(&pool->has_work, NULL);
     pthread_cond_init(&pool->has_result, NULL);
-    for (unsigned i = 0; good && i < ITEMS; i++)
-        good = (pool->items[i].stored = malloc(BACKUP_STORED_MAX(BACKUP_DATA_FRAME_MAX))) != NULL;
-    for (long i = 0; good && i < count; i++) {
-        struct thread *thread = &pool->threads[i];
-        thread->pool = pool;
-        thread->codec = backup_codec_new(key);
-        thread->raw = aligned_alloc(4096, BACKUP_DATA_FRAME_MAX);
-        good = thread->codec && thread->raw &&
-               pthread_create(&thread->id, NULL, run_thread, thread) == 0;
-        thread->started = good;
+
+    for (unsigned i = 0; i < ITEMS; i++) {
+        pool->items[i].stored = malloc(BACKUP_STORED_MAX(BACKUP_DATA_FRAME_MAX));
+        if (!pool->items[i].stored)
+            goto fail;
     }
-    if (good)
-        return pool;
+    for (long i = 0; i < count; i++)
+        if (!start_thread(pool, &pool->threads[i], key))
+            goto fail;
+    return pool;
+
+fail:
     backup_pool_free(pool);
     return NULL;
 }
@@ -94,16 +109,19 @@ backup_pool_free(struct backup_pool *pool)
 {
     if (!pool)
         return;
+
     pthread_mutex_lock(&pool->mutex);
     pool->closing = true;
     pthread_cond_broadcast(&pool->has_work);
     pthread_mutex_unlock(&pool->mutex);
+
     for (unsigned i = 0; i < THREADS_MAX; i++) {
         if (pool->threads[i].started)
             pthread_join(pool->threads[i].id, NULL);
         backup_codec_free(pool->threads[i].codec);
         free(pool->threads[i].raw);
     }
+
     for (unsigned i = 0; i < ITEMS; i++)
         free(pool->items[i].stored);
     pthread_cond_destroy(&pool->has_work);
@@ -116,11 +134,13 @@ static int
 finish_oldest(struct backup_pool *pool, struct target_error *why)
 {
     unsigned index = pool->finished++ % ITEMS;
+
     pthread_mutex_lock(&pool->mutex);
     while (!pool->done[index])
         pthread_cond_wait(&pool->has_result, &pool->mutex);
     pool->done[index] = false;
     pthread_mutex_unlock(&pool->mutex);
+
     return pool->ops->finish(pool->arg, &pool->items[index], why);
 }
 

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Pruning has three stages: choose the points to remove, prove that this is safe, remove them. */
 #include "backup/upkeep.h"
 
 #include "backup/ids.h"
@@ -19,6 +20,7 @@ struct prune {
 
 /* --- the choice ------------------------------------------------------------------------------- */
 
+/* Whether the rules of retention apply to 'entry'. */
 static bool
 competes(const struct prune *prune, const struct backup_entry *entry, bool with_damaged)
 {
@@ -26,19 +28,23 @@ competes(const struct prune *prune, const struct backup_entry *entry, bool with_
            !backup_ids_has(prune->pruning->spared, entry->id);
 }
 
-/* Saves the points that the rules select.  'times' and 'kept' have room for all. */
+/* Reprieves the points that the rules select.  'times' and 'kept' have room for all. */
 static void
 apply_rules(struct prune *prune, bool with_damaged, int64_t *times, bool *kept)
 {
     const struct backup_survey *survey = prune->survey;
     size_t count = 0;
+
     for (size_t i = survey->count; i-- > 0;) {
         const struct backup_entry *entry = &survey->entries[i];
         if (competes(prune, entry, with_damaged))
             times[count++] = entry->point ? json_number(entry->point->manifest, "time_ms")
                                           : backup_id_time_ms(entry->id);
     }
+
     backup_keep_select(prune->pruning->keep, times, count, kept);
+
+    /* 'kept' is newest first, and the entries are oldest first. */
     for (size_t i = 0; i < survey->count; i++)
         if (competes(prune, &survey->entries[i], with_damaged) && kept[--count])
             prune->doomed[i] = false;
@@ -51,18 +57,24 @@ choose(struct prune *prune, struct target_error *why)
     const struct backup_pruning *pruning = prune->pruning;
     CLEANUP_FREE int64_t *times = calloc(survey->count + 1, sizeof *times);
     CLEANUP_FREE bool *kept = calloc(survey->count + 1, sizeof *kept);
-    bool has_successor = false;
     if (!times || !kept)
         return backup_fail(why, -ENOMEM, "out of memory");
+
+    /* Only a point with a newer whole one can expire. */
+    bool has_successor = false;
     for (size_t i = survey->count; i-- > 0;) {
         prune->doomed[i] = pruning->keep && has_successor &&
                            competes(prune, &survey->entries[i], true);
         has_successor |= competes(prune, &survey->entries[i], false);
     }
+
+    /* The first pass keeps damaged points from displacing whole ones.  The second keeps them for
+     * as long as a whole one would stay. */
     if (pruning->keep) {
         apply_rules(prune, false, times, kept);
         apply_rules(prune, true, times, kept);
     }
+
     for (size_t i = 0; i < survey->count; i++)
         prune->doomed[i] |= survey->entries[i].state == BACKUP_INCOMPLETE ||
                             (pruning->only && strcmp(pruning->only, survey->entries[i].id) == 0);
@@ -93,6 +105,7 @@ check_damaged(struct prune *prune, struct target_error *why)
 {
     const struct backup_entry *newest = NULL;
     size_t count = 0;
+
     for (size_t i = 0; i < prune->survey->count; i++) {
         const struct backup_entry *entry = &prune->survey->entries[i];
         if (prune->doomed[i] || entry->state != BACKUP_DAMAGED)
@@ -105,6 +118,7 @@ check_damaged(struct prune *prune, struct target_error *why)
         newest = entry;
         count++;
     }
+
     if (newest && prune->pruning->warnings)
         json_array_append_new(prune->pruning->warnings,
                               json_sprintf("damaged restore points are kept and not counted (%zu), "
@@ -142,11 +156,13 @@ verify_successors(struct prune *prune, struct target_error *why)
     int error = 0;
     flag_shared(prune);
     prune->survey->lock = prune->pruning->lock;
+
     for (size_t i = 0; !error && i < prune->survey->count; i++) {
         struct backup_entry *entry = &prune->survey->entries[i];
         displaces |= expires(prune, i);
         if (!displaces || prune->doomed[i] || !competes(prune, entry, false))
             continue;
+
         error = backup_verify_checksums(prune->store, prune->survey, entry, why);
         if (!error && entry->state != BACKUP_OK)
             error = backup_fail(why, BOT_ECORRUPT,
@@ -180,26 +196,34 @@ static int
 decide(struct prune *prune, struct target_error *why)
 {
     int error = check_listing(prune->survey, why);
-    if (!error)
-        error = choose(prune, why);
-    if (!error)
-        error = check_damaged(prune, why);
-    if (!error && prune->pruning->keep && prune->pruning->lock)
+    if (error)
+        return error;
+    error = choose(prune, why);
+    if (error)
+        return error;
+    error = check_damaged(prune, why);
+    if (error)
+        return error;
+
+    if (prune->pruning->keep && prune->pruning->lock) {
         error = verify_successors(prune, why);
-    if (!error)
-        flag_used(prune);
-    return error;
+        if (error)
+            return error;
+    }
+
+    flag_used(prune);
+    return 0;
 }
 
 /* --- the removal ------------------------------------------------------------------------------ */
 
-/* Removes the partial files in 'path' that begin with 'prefix', then the directory if it is empty.
- */
+/* Removes the partial files in 'path' that begin with 'prefix', then the directory if empty. */
 static int
 tidy_directory(struct prune *prune, const char *path, const char *prefix, struct target_error *why)
 {
     struct target_listing list;
     size_t removed = 0;
+
     int error = backup_store_list(prune->store, path, &list, why);
     for (size_t i = 0; !error && i < list.count; i++) {
         if (!strstr(list.entries[i].name, TARGET_PARTIAL_SUFFIX) ||
@@ -209,6 +233,7 @@ tidy_directory(struct prune *prune, const char *path, const char *prefix, struct
                                     backup_path("%s/%s", path, list.entries[i].name).text, why);
         removed++;
     }
+
     /* A server may keep hidden files there, so this can fail. */
     if (!error && removed == list.count)
         (void)!target_rmdir(prune->store->target, path, why);
@@ -224,6 +249,7 @@ remove_surely(struct prune *prune, const char *path, struct target_error *why)
     int error = target_remove(prune->store->target, path, why);
     if (error != -ENOENT)
         return error;
+
     error = target_size(prune->store->target, path, &size, why);
     if (!error)
         return backup_fail(why, -EACCES, "cannot remove %s; check its permissions", path);
@@ -236,6 +262,7 @@ remove_point(struct prune *prune, const char *id, struct target_error *why)
     static const char *const in_order[] = { BACKUP_COMPLETE, BACKUP_MANIFEST, BACKUP_SCRIPT,
                                             BACKUP_SPARE, BACKUP_CATALOG };
     struct backup_path path = backup_path("%s/%s", prune->survey->folder, id);
+
     int error = backup_lock_renew(prune->pruning->lock, true, why);
     for (size_t i = 0; !error && i < ARRAY_SIZE(in_order); i++)
         error = remove_surely(prune, backup_path("%s/%s", path.text, in_order[i]).text, why);
@@ -248,9 +275,11 @@ remove_points(struct prune *prune, struct target_error *why)
     struct backup_pruning *pruning = prune->pruning;
     for (size_t i = 0; i < prune->survey->count; i++) {
         const struct backup_entry *entry = &prune->survey->entries[i];
-        pruning->kept += !prune->doomed[i];
-        if (!prune->doomed[i])
+        if (!prune->doomed[i]) {
+            pruning->kept++;
             continue;
+        }
+
         int error = pruning->lock ? remove_point(prune, entry->id, why) : 0;
         if (error)
             return error;
@@ -261,27 +290,39 @@ remove_points(struct prune *prune, struct target_error *why)
 }
 
 static int
+remove_pack(struct prune *prune, const struct backup_stored_pack *pack, struct target_error *why)
+{
+    const char *folder = prune->survey->folder;
+
+    int error = backup_lock_renew(prune->pruning->lock, true, why);
+    if (error)
+        return error;
+
+    struct backup_path path = backup_pack_path(folder, pack->name, BACKUP_PACK_SUFFIX);
+    error = backup_store_remove(prune->store, path.text, why);
+    if (error || !pack->damaged)
+        return error;
+
+    struct backup_path marker = backup_pack_path(folder, pack->name, BACKUP_DAMAGED_SUFFIX);
+    return backup_store_remove(prune->store, marker.text, why);
+}
+
+/* Removes the packs that flag_used() has not flagged. */
+static int
 remove_packs(struct prune *prune, struct target_error *why)
 {
     const struct backup_survey *survey = prune->survey;
     struct backup_lock *lock = prune->pruning->lock;
+
     int error = lock ? backup_lock_renew(lock, true, why) : 0;
     for (size_t i = 0; !error && i < survey->pack_count; i++) {
         const struct backup_stored_pack *pack = &survey->packs[i];
         if (pack->flag)
             continue;
+
         prune->pruning->freed_bytes += pack->size;
-        if (!lock)
-            continue;
-        error = backup_lock_renew(lock, true, why);
-        if (!error)
-            error = backup_store_remove(
-                prune->store, backup_pack_path(survey->folder, pack->name, BACKUP_PACK_SUFFIX).text,
-                why);
-        if (!error && pack->damaged)
-            error = backup_store_remove(
-                prune->store,
-                backup_pack_path(survey->folder, pack->name, BACKUP_DAMAGED_SUFFIX).text, why);
+        if (lock)
+            error = remove_pack(prune, pack, why);
     }
     return error;
 }
@@ -291,6 +332,7 @@ tidy_data(struct prune *prune, struct target_error *why)
 {
     struct backup_path data = backup_path("%s/data", prune->survey->folder);
     struct target_listing list;
+
     int error = backup_store_list(prune->store, data.text, &list, why);
     for (size_t i = 0; !error && i < list.count; i++)
         if (backup_is_id(list.entries[i].name))
@@ -298,7 +340,10 @@ tidy_data(struct prune *prune, struct target_error *why)
                                    backup_path("%s/%s", data.text, list.entries[i].name).text, "",
                                    why);
     target_listing_free(&list);
-    return error ? error : tidy_directory(prune, data.text, "", why);
+    if (error)
+        return error;
+
+    return tidy_directory(prune, data.text, "", why);
 }
 
 /* The directories of points go last: packs without any would block the next attempt. */
@@ -307,6 +352,7 @@ tidy(struct prune *prune, struct target_error *why)
 {
     const struct backup_survey *survey = prune->survey;
     json_auto_t *ids = json_array();
+
     int error = tidy_data(prune, why);
     for (size_t i = 0; !error && i < survey->count; i++) {
         const char *id = survey->entries[i].id;
@@ -315,11 +361,13 @@ tidy(struct prune *prune, struct target_error *why)
         else
             error = backup_ids_add(ids, id, why);
     }
-    if (!error)
-        error = tidy_directory(prune, survey->folder, BACKUP_IDS, why);
-    if (!error)
-        error = backup_ids_write(prune->store, survey->folder, ids, why);
-    return error == -ENOSPC ? 0 : error;
+    if (error)
+        return error;
+
+    error = tidy_directory(prune, survey->folder, BACKUP_IDS, why);
+    if (error)
+        return error;
+    return backup_ids_write(prune->store, survey->folder, ids, why);
 }
 
 int
@@ -341,17 +389,22 @@ backup_prune_surveyed(struct backup_store *store, struct backup_survey *survey,
                       struct backup_pruning *pruning, struct target_error *why)
 {
     CLEANUP_FREE bool *doomed = calloc(survey->count + 1, sizeof *doomed);
-    struct prune prune = { store, pruning, survey, doomed };
     if (!doomed)
         return backup_fail(why, -ENOMEM, "out of memory");
+
+    struct prune prune = { .store = store, .pruning = pruning, .survey = survey, .doomed = doomed };
     int error = decide(&prune, why);
     if (error)
-        backup_fail(why, error, "nothing was deleted: %s", why->text);
-    else
-        error = remove_points(&prune, why);
-    if (!error)
-        error = remove_packs(&prune, why);
-    if (!error && pruning->lock)
-        error = tidy(&prune, why);
-    return error;
+        return backup_fail(why, error, "nothing was deleted: %s", why->text);
+
+    error = remove_points(&prune, why);
+    if (error)
+        return error;
+    error = remove_packs(&prune, why);
+    if (error || !pruning->lock)
+        return error;
+
+    /* A full target may have no room for the list of ids, which is only a hint. */
+    error = tidy(&prune, why);
+    return error == -ENOSPC ? 0 : error;
 }

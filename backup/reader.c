@@ -13,7 +13,7 @@
 /* A decoded frame or page. */
 struct cached {
     struct backup_frame frame; /* raw is 0 if the entry is empty */
-    uint64_t used;
+    uint64_t used;             /* the reader's clock at its last use */
     void *content;
 };
 
@@ -21,10 +21,11 @@ struct backup_reader {
     struct backup_store *store;
     const struct backup_point *point;
     unsigned file;
-    uint64_t size, clock;
+    uint64_t size;  /* of the file */
+    uint64_t clock; /* counts the look-ups in the caches */
     struct backup_codec *codec;
-    uint8_t *stored;
-    char *text;
+    uint8_t *stored; /* room for a frame as it is stored */
+    char *text;      /* room for a decoded page */
     struct cached frames[CACHED_FRAMES], pages[CACHED_PAGES];
 };
 
@@ -37,17 +38,23 @@ backup_reader_open(struct backup_store *store, struct backup_point *point, unsig
     int error = backup_point_unlock(store, point, why);
     if (error)
         return error;
+
     struct backup_reader *reader = calloc(1, sizeof *reader);
-    if (reader) {
-        *reader = (struct backup_reader){ store, point, file, point->files[file].size };
-        reader->codec = backup_codec_new(point->encrypted ? &point->key : NULL);
-        reader->stored = malloc(BACKUP_STORED_MAX(BACKUP_FRAME_MAX));
-        reader->text = malloc(BACKUP_FRAME_MAX);
-    }
-    if (!reader || !reader->codec || !reader->stored || !reader->text) {
+    if (!reader)
+        return backup_fail(why, -ENOMEM, "out of memory");
+
+    reader->store = store;
+    reader->point = point;
+    reader->file = file;
+    reader->size = point->files[file].size;
+    reader->codec = backup_codec_new(point->encrypted ? &point->key : NULL);
+    reader->stored = malloc(BACKUP_STORED_MAX(BACKUP_FRAME_MAX));
+    reader->text = malloc(BACKUP_FRAME_MAX);
+    if (!reader->codec || !reader->stored || !reader->text) {
         backup_reader_close(reader);
         return backup_fail(why, -ENOMEM, "out of memory");
     }
+
     *ret_reader = reader;
     return 0;
 }
@@ -57,6 +64,7 @@ backup_reader_close(struct backup_reader *reader)
 {
     if (!reader)
         return;
+
     for (unsigned i = 0; i < CACHED_FRAMES; i++)
         free(reader->frames[i].content);
     for (unsigned i = 0; i < CACHED_PAGES; i++)
@@ -84,19 +92,45 @@ fetch(struct backup_reader *reader, const struct backup_frame *frame, void *raw,
     const struct backup_point *point = reader->point;
     struct backup_path path = backup_pack_path(point->folder, point->packs[frame->pack].name,
                                                BACKUP_PACK_SUFFIX);
+
     int error = target_get(reader->store->target, path.text, frame->at, reader->stored,
                            frame->stored, why);
     if (error)
         return error;
+
     error = backup_frame_decode(reader->codec, frame, reader->stored, raw);
     return error ? backup_frame_failed(point, frame, error, why) : 0;
 }
 
-/* -EIO: a bad sector at the target. */
+/* A bad sector at the target appears as -EIO. */
 bool
 backup_gives_up(const struct backup_point *point, int error)
 {
     return point->lost && (backup_is_damage(error) || error == -EIO);
+}
+
+/* Reads a page from the file BACKUP_SPARE, which has those without a twin, in the catalog's order.
+ * If this copy is lost too, '*why' still tells of the first. */
+static int
+fetch_spare(struct backup_reader *reader, const struct backup_page_ref *ref,
+            struct target_error *why)
+{
+    const struct backup_point *point = reader->point;
+    uint64_t at = 0;
+    for (const struct backup_page_ref *before = point->pages; before < ref; before++)
+        if (!backup_pack_has_twin(point, before->frame.pack))
+            at += before->frame.stored;
+
+    struct target_error second;
+    int error = target_get(reader->store->target,
+                           backup_path("%s/%s/" BACKUP_SPARE, point->folder, point->id).text, at,
+                           reader->stored, ref->frame.stored, &second);
+    if (error && !backup_gives_up(point, error))
+        *why = second;
+    if (error)
+        return error;
+
+    return backup_frame_decode(reader->codec, &ref->frame, reader->stored, reader->text);
 }
 
 /* A salvage falls back on the second copy of the page. */
@@ -105,25 +139,16 @@ fetch_page(struct backup_reader *reader, const struct backup_page_ref *ref,
            struct target_error *why)
 {
     const struct backup_point *point = reader->point;
-    struct target_error second;
-    uint64_t at = 0;
     int error = fetch(reader, &ref->frame, reader->text, why);
     if (!backup_gives_up(point, error))
         return error;
+
     if (backup_pack_has_twin(point, ref->frame.pack)) {
         struct backup_frame twin = ref->frame;
         twin.pack++;
         return fetch(reader, &twin, reader->text, why);
     }
-    for (const struct backup_page_ref *before = point->pages; before < ref; before++)
-        at += backup_pack_has_twin(point, before->frame.pack) ? 0 : before->frame.stored;
-    error = target_get(reader->store->target,
-                       backup_path("%s/%s/" BACKUP_SPARE, point->folder, point->id).text, at,
-                       reader->stored, ref->frame.stored, &second);
-    if (error && !backup_gives_up(point, error))
-        *why = second;
-    return error ? error
-                 : backup_frame_decode(reader->codec, &ref->frame, reader->stored, reader->text);
+    return fetch_spare(reader, ref, why);
 }
 
 /* Returns the entry for 'frame', or the least recently used one, emptied.  NULL: no memory. */
@@ -140,6 +165,7 @@ look_up(struct backup_reader *reader, struct cached *cache, unsigned count,
         if (cache[i].used < entry->used)
             entry = &cache[i];
     }
+
     entry->frame.raw = 0;
     entry->used = ++reader->clock;
     if (!entry->content)
@@ -155,10 +181,12 @@ backup_reader_page(struct backup_reader *reader, uint64_t number,
     *ret_page = NULL;
     if (!ref)
         return 0;
+
     struct cached *entry = look_up(reader, reader->pages, CACHED_PAGES, &ref->frame,
                                    sizeof(struct backup_page));
     if (!entry)
         return backup_fail(why, -ENOMEM, "out of memory");
+
     if (!entry->frame.raw) {
         int error = fetch_page(reader, ref, why);
         if (error)
@@ -168,6 +196,7 @@ backup_reader_page(struct backup_reader *reader, uint64_t number,
             return backup_frame_failed(reader->point, &ref->frame, error, why);
         entry->frame = ref->frame;
     }
+
     *ret_page = entry->content;
     return 0;
 }
@@ -179,23 +208,29 @@ read_block(struct backup_reader *reader, uint8_t *to, uint32_t size, uint64_t of
 {
     const struct backup_page *page;
     uint32_t within = offset % BACKUP_BLOCK_BYTES;
+
     int error = backup_reader_page(reader, offset / BACKUP_PAGE_BYTES, &page, why);
     memset(to, 0, size);
     if (error || !page)
         return error;
+
     const struct backup_block *block =
         &page->blocks[offset % BACKUP_PAGE_BYTES / BACKUP_BLOCK_BYTES];
     uint32_t length = backup_block_length(block);
     if (within >= length)
         return 0;
+
     struct cached *entry = look_up(reader, reader->frames, CACHED_FRAMES, &block->frame,
                                    BACKUP_DATA_FRAME_MAX);
     if (!entry)
         return backup_fail(why, -ENOMEM, "out of memory");
-    error = entry->frame.raw ? 0 : fetch(reader, &block->frame, entry->content, why);
-    if (error)
-        return error;
-    entry->frame = block->frame;
+    if (!entry->frame.raw) {
+        error = fetch(reader, &block->frame, entry->content, why);
+        if (error)
+            return error;
+        entry->frame = block->frame;
+    }
+
     memcpy(to, (uint8_t *)entry->content + block->skip + within, MIN_OF(size, length - within));
     return 0;
 }
@@ -211,7 +246,10 @@ int
 backup_reader_read(struct backup_reader *reader, void *buffer, size_t size, uint64_t offset,
                    struct target_error *why)
 {
-    int error = offset > reader->size || size > reader->size - offset ? beyond_end(reader, why) : 0;
+    if (offset > reader->size || size > reader->size - offset)
+        return beyond_end(reader, why);
+
+    int error = 0;
     for (size_t done = 0; !error && done < size;) {
         size_t room = BACKUP_BLOCK_BYTES - (offset + done) % BACKUP_BLOCK_BYTES;
         uint32_t part = (uint32_t)MIN_OF(size - done, room);
@@ -227,14 +265,17 @@ backup_reader_extent(struct backup_reader *reader, uint64_t offset, uint64_t *re
 {
     const struct backup_page *page;
     unsigned block = offset % BACKUP_PAGE_BYTES / BACKUP_BLOCK_BYTES;
+
     if (offset >= reader->size)
         return beyond_end(reader, why);
     int error = backup_reader_page(reader, offset / BACKUP_PAGE_BYTES, &page, why);
     if (error)
         return error;
+
     *ret_is_data = page && page->blocks[block].frame.raw;
     while (block < BACKUP_PAGE_BLOCKS && (page && page->blocks[block].frame.raw) == *ret_is_data)
         block++;
+
     uint64_t end = ROUND_DOWN(offset, BACKUP_PAGE_BYTES) + (uint64_t)block * BACKUP_BLOCK_BYTES;
     *ret_length = MIN_OF(end, reader->size) - offset;
     return 0;
@@ -244,21 +285,25 @@ int
 backup_read_text(struct backup_store *store, struct backup_point *point, const char *name,
                  size_t max, char **ret_text, struct target_error *why)
 {
-    struct backup_reader *reader = NULL;
     int file = backup_point_file(point, name);
     if (file < 0 || point->files[file].size > max)
         return backup_fail(why, BOT_ECORRUPT, "restore point %s has no usable %s", point->id, name);
+
     size_t size = point->files[file].size;
     char *text = calloc(1, size + 1);
     if (!text)
         return backup_fail(why, -ENOMEM, "out of memory");
+
+    struct backup_reader *reader = NULL;
     int error = backup_reader_open(store, point, (unsigned)file, &reader, why);
     if (!error && reader)
         error = backup_reader_read(reader, text, size, 0, why);
     backup_reader_close(reader);
-    if (error)
+    if (error) {
         free(text);
-    else
-        *ret_text = text;
-    return error;
+        return error;
+    }
+
+    *ret_text = text;
+    return 0;
 }

@@ -55,10 +55,11 @@ backup_pack_path(const char *folder, const char *name, const char *suffix)
 static int
 read_passphrase(const char *path, char **ret_passphrase, struct target_error *why)
 {
-    static const struct secret_kind kind = { "key file" };
+    static const struct secret_kind kind = { .name = "key file" };
     CLEANUP_SECRET struct secret_file file = { 0 };
     if (secret_file_read(&kind, path, &file, why->text, sizeof why->text))
         return BOT_ECONFIG;
+
     size_t length = strcspn(file.whole, "\r\n");
     /* Anything after the first line would look like a part of the key, and not be one. */
     if (length < PASSPHRASE_MIN || length > PASSPHRASE_MAX || strlen(file.text) != file.size ||
@@ -67,6 +68,7 @@ read_passphrase(const char *path, char **ret_passphrase, struct target_error *wh
                            "key file %s must hold one line of %d to %d bytes, such as the output "
                            "of: openssl rand -base64 32",
                            path, PASSPHRASE_MIN, PASSPHRASE_MAX);
+
     *ret_passphrase = strndup(file.whole, length);
     return *ret_passphrase ? 0 : backup_fail(why, -ENOMEM, "out of memory");
 }
@@ -76,14 +78,17 @@ read_former(struct backup_store *store, struct target_error *why)
 {
     char path[PATH_MAX], *rest = NULL;
     unsigned count = 0;
+
     snprintf(path, sizeof path, "%s" BACKUP_FORMER_SUFFIX, store->config.key_file);
     if (access(path, F_OK))
         return 0;
-    if (secret_file_read(&(struct secret_kind){ "file of former keys" }, path, &store->former_file,
-                         why->text, sizeof why->text))
+
+    static const struct secret_kind kind = { .name = "file of former keys" };
+    if (secret_file_read(&kind, path, &store->former_file, why->text, sizeof why->text))
         return BOT_ECONFIG;
+
     for (char *line = strtok_r(store->former_file.whole, "\r\n", &rest); line;
-         line = strtok_r(NULL, "\r\n", &rest))
+         line = strtok_r(NULL, "\r\n", &rest)) {
         if (strcmp(encoding_skip_bom(line), BACKUP_FORMER_NONE) == 0)
             store->was_plain = true;
         else if (count < BACKUP_FORMER_MAX)
@@ -91,7 +96,20 @@ read_former(struct backup_store *store, struct target_error *why)
         else
             return backup_fail(why, BOT_ECONFIG, "%.900s has more than %d keys", path,
                                BACKUP_FORMER_MAX);
+    }
     return 0;
+}
+
+static int
+read_keys(struct backup_store *store, struct target_error *why)
+{
+    if (!store->config.key_file)
+        return 0;
+
+    int error = read_passphrase(store->config.key_file, &store->passphrase, why);
+    if (error)
+        return error;
+    return read_former(store, why);
 }
 
 int
@@ -104,15 +122,15 @@ backup_store_open(const struct backup_store_config *config, struct backup_store 
     if (!store)
         return backup_fail(why, -ENOMEM, "out of memory");
     store->config = *config;
-    int error = config->key_file ? read_passphrase(config->key_file, &store->passphrase, why) : 0;
-    if (!error && config->key_file)
-        error = read_former(store, why);
+
+    int error = read_keys(store, why);
     if (!error)
         error = target_open(config->url, &options, &store->target, why);
     if (error) {
         backup_store_close(store);
         return error;
     }
+
     *ret_store = store;
     return 0;
 }
@@ -122,6 +140,7 @@ backup_store_close(struct backup_store *store)
 {
     if (!store)
         return;
+
     target_close(store->target);
     if (store->passphrase)
         explicit_bzero(store->passphrase, strlen(store->passphrase));
@@ -151,12 +170,14 @@ backup_store_pace(struct backup_store *store, size_t size, struct target_error *
 {
     if (!store->config.bwlimit)
         return 0;
-    for (uint64_t now_ns; (now_ns = clock_now_ns()) < store->paced_ns;) {
+
+    for (uint64_t now_ns = clock_now_ns(); now_ns < store->paced_ns; now_ns = clock_now_ns()) {
         if (backup_store_cancelled(store))
             return backup_fail(why, -ECANCELED, "cancelled");
         clock_sleep_ms(
             MIN_OF((store->paced_ns - now_ns) / NS_PER_MS + 1, (unsigned long long)PACE_STEP_MS));
     }
+
     store->paced_ns = clock_now_ns() + size * NS_PER_S / store->config.bwlimit;
     return 0;
 }
@@ -166,7 +187,9 @@ backup_store_put(struct backup_store *store, const char *path, const void *data,
                  struct target_error *why)
 {
     int error = backup_store_pace(store, size, why);
-    return error ? error : target_put(store->target, path, data, size, why);
+    if (error)
+        return error;
+    return target_put(store->target, path, data, size, why);
 }
 
 int
@@ -175,7 +198,7 @@ backup_store_list(struct backup_store *store, const char *path, struct target_li
 {
     int error = target_list(store->target, path, ret_list, why);
     if (error)
-        *ret_list = (struct target_listing){ NULL, 0 };
+        *ret_list = (struct target_listing){ .count = 0 };
     return error == -ENOENT ? 0 : error;
 }
 
@@ -213,15 +236,17 @@ backup_store_get(struct backup_store *store, const char *path, size_t max,
     int error = target_get_all(store->target, path, max, &data, ret_size, why);
     if (error)
         return error;
+
     if (!backup_hash_matches(data, *ret_size, hash)) {
         free(data);
         return backup_fail(why, BOT_ECHECKSUM, "%s is damaged: checksum does not match", path);
     }
+
     *ret_data = data;
     return 0;
 }
 
-/* 'last' saves the work if it has the same salt. */
+/* Completes 'key'.  Deriving is slow, so 'last' caches the previous result for 'passphrase'. */
 static void
 derive(struct backup_key *last, const char *passphrase, struct backup_key *key)
 {
@@ -250,8 +275,10 @@ find_key(struct backup_store *store, struct backup_point *point)
     const char *const parts[BACKUP_SPELLINGS][2] = {
         { bare, "" }, { ENCODING_BOM, line }, { line, "" }, { bare, " " }
     };
+
     backup_store_derive(store, &point->key);
     bool found = backup_manifest_is_authentic(point);
+
     for (unsigned i = 0; !found && i < BACKUP_SPELLINGS; i++) {
         snprintf(spelling, sizeof spelling, "%s%s", parts[i][0], parts[i][1]);
         if (strcmp(spelling, store->passphrase) == 0)
@@ -259,10 +286,13 @@ find_key(struct backup_store *store, struct backup_point *point)
         derive(&store->other_keys[i], spelling, &point->key);
         found = backup_manifest_is_authentic(point);
     }
+
     for (unsigned i = 0; !found && i < BACKUP_FORMER_MAX && store->former[i]; i++) {
         derive(&store->former_keys[i], store->former[i], &point->key);
-        found = point->superseded = backup_manifest_is_authentic(point);
+        found = backup_manifest_is_authentic(point);
+        point->superseded = found;
     }
+
     explicit_bzero(bare, sizeof bare);
     explicit_bzero(spelling, sizeof spelling);
     return found;
@@ -270,26 +300,41 @@ find_key(struct backup_store *store, struct backup_point *point)
 
 /* --- restore points --------------------------------------------------------------------------- */
 
+/* Reads the manifest at 'path'.  Only the marker BACKUP_COMPLETE tells a manifest that is lost
+ * (BOT_ECORRUPT) from one that was never written (-ENOENT). */
+static int
+read_manifest(struct backup_store *store, const char *path, const char *marker, void **ret_text,
+              size_t *ret_size, struct target_error *why)
+{
+    int error = target_get_all(store->target, path, BACKUP_MANIFEST_MAX, ret_text, ret_size, why);
+    if (error != -ENOENT)
+        return error;
+
+    uint64_t marker_size;
+    error = target_size(store->target, marker, &marker_size, why);
+    if (error)
+        return error;
+
+    /* A backup may have completed in between. */
+    error = target_get_all(store->target, path, BACKUP_MANIFEST_MAX, ret_text, ret_size, why);
+    if (error == -ENOENT)
+        return backup_fail(why, BOT_ECORRUPT, "%s is missing", path);
+    return error;
+}
+
 int
 backup_point_peek(struct backup_store *store, const char *folder, const char *id,
                   struct backup_point **ret_point, struct target_error *why)
 {
     struct backup_path path = backup_path("%s/%s/" BACKUP_MANIFEST, folder, id);
+    struct backup_path marker = backup_path("%s/%s/" BACKUP_COMPLETE, folder, id);
     CLEANUP_FREE void *text = NULL;
-    struct backup_point *point;
-    uint64_t marker_size;
     size_t size;
-    int error = target_get_all(store->target, path.text, BACKUP_MANIFEST_MAX, &text, &size, why);
-    if (error == -ENOENT) {
-        error = target_size(store->target, backup_path("%s/%s/" BACKUP_COMPLETE, folder, id).text,
-                            &marker_size, why);
-        /* A backup may have completed in between. */
-        if (!error && (error = target_get_all(store->target, path.text, BACKUP_MANIFEST_MAX, &text,
-                                              &size, why)) == -ENOENT)
-            return backup_fail(why, BOT_ECORRUPT, "%s is missing", path.text);
-    }
+    int error = read_manifest(store, path.text, marker.text, &text, &size, why);
     if (error)
         return error;
+
+    struct backup_point *point;
     error = backup_manifest_parse(text, size, &point);
     if (error == BOT_EVERSION)
         return backup_fail(why, error, "%s was written by a newer version of Botella", path.text);
@@ -299,6 +344,7 @@ backup_point_peek(struct backup_store *store, const char *folder, const char *id
         backup_point_free(point);
         return backup_fail(why, BOT_ECORRUPT, "%s belongs to another restore point", path.text);
     }
+
     text_copy(point->folder, folder);
     *ret_point = point;
     return 0;
@@ -315,6 +361,7 @@ backup_point_catalog(struct backup_store *store, struct backup_point *point,
                                  &size, why);
     if (error)
         return error;
+
     error = backup_catalog_parse(point, text, size);
     return error ? backup_fail(why, error, "%s: %s", path.text, bot_strerror(error)) : 0;
 }
@@ -331,6 +378,7 @@ backup_point_load(struct backup_store *store, const char *folder, const char *id
         backup_point_free(point);
         return error;
     }
+
     *ret_point = point;
     return 0;
 }
@@ -352,6 +400,7 @@ backup_point_unlock(struct backup_store *store, struct backup_point *point,
 {
     if (point->unlocked)
         return 0;
+
     point->superseded = !point->encrypted && store->was_plain;
     if (point->encrypted != (store->passphrase != NULL) && !point->superseded)
         return backup_fail(why, BOT_EAUTH, "restore point %s is %s --key-file", point->id,
@@ -361,6 +410,7 @@ backup_point_unlock(struct backup_store *store, struct backup_point *point,
                            "wrong key for restore point %s, or its manifest was altered (spaces "
                            "and tabs around the original passphrase are part of it)",
                            point->id);
+
     point->unlocked = true;
     return 0;
 }

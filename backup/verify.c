@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Verifies restore points by reading them.  A stored pack's 'flag' says that it need not be read
+ * (again). */
 #include "backup/upkeep.h"
 
 #include "backup/reader.h"
@@ -16,18 +18,43 @@ read_pack(struct backup_store *store, const char *folder, const struct backup_pa
     struct target_error ignored;
     CLEANUP_FREE void *data = NULL;
     size_t size;
+
     int error = backup_store_get(store,
                                  backup_pack_path(folder, pack->name, BACKUP_PACK_SUFFIX).text,
                                  pack->size, pack->hash, &data, &size, why);
     if (error && !backup_is_damage(error))
         return error;
+
     if (error && error != -ENOENT && !stored->damaged)
         (void)!target_put(store->target, marker.text, "", 0, &ignored);
     if (!error && stored->damaged)
         (void)!backup_store_remove(store, marker.text, &ignored);
+
     stored->damaged = error != 0;
     stored->flag = true;
     return 0;
+}
+
+/* Reads a pack, unless it is missing or flagged. */
+static int
+verify_pack(struct backup_store *store, struct backup_survey *survey,
+            const struct backup_pack *pack, uint64_t *read_bytes, struct target_error *why)
+{
+    if (survey->lock) {
+        int error = backup_lock_renew(survey->lock, false, why);
+        if (error)
+            return error;
+    }
+
+    struct backup_stored_pack *stored = backup_survey_pack(survey, pack->name);
+    if (!stored || stored->flag)
+        return 0;
+
+    *read_bytes += pack->size;
+    int error = backup_store_pace(store, pack->size, why);
+    if (error)
+        return error;
+    return read_pack(store, survey->folder, pack, stored, why);
 }
 
 /* Continues after damage, so that all of it gets its marker. */
@@ -38,22 +65,18 @@ verify_packs(struct backup_store *store, struct backup_survey *survey,
     uint64_t done = 0, total = 0;
     for (size_t i = 0; i < point->pack_count; i++)
         total += point->packs[i].size;
+
     for (size_t i = 0; i < point->pack_count; i++) {
         const struct backup_pack *pack = &point->packs[i];
-        struct backup_stored_pack *stored = backup_survey_pack(survey, pack->name);
         int error = backup_store_step(store, done, total, why);
-        if (!error && survey->lock)
-            error = backup_lock_renew(survey->lock, false, why);
-        if (!error && stored && !stored->flag) {
-            error = backup_store_pace(store, pack->size, why);
-            if (!error)
-                error = read_pack(store, survey->folder, pack, stored, why);
-            *read_bytes += pack->size;
-        }
+        if (error)
+            return error;
+        error = verify_pack(store, survey, pack, read_bytes, why);
         if (error)
             return error;
         done += pack->size;
     }
+
     for (size_t i = 0; i < point->pack_count; i++) {
         const char *fault = backup_survey_fault(survey, &point->packs[i]);
         if (fault)
@@ -81,12 +104,38 @@ verify_index(struct backup_store *store, struct backup_point *point, struct targ
     return error;
 }
 
+static int
+verify_point(struct backup_store *store, struct backup_survey *survey, struct backup_point *point,
+             uint64_t *read_bytes, struct target_error *why)
+{
+    int error;
+    if (store->passphrase) {
+        error = backup_point_unlock(store, point, why);
+        if (error)
+            return error;
+    }
+
+    error = verify_packs(store, survey, point, read_bytes, why);
+    if (error)
+        return error;
+
+    bool can_decode = store->passphrase || !point->encrypted;
+    if (can_decode) {
+        error = verify_index(store, point, why);
+        if (error)
+            return error;
+    }
+
+    return backup_point_check_script(store, point, why);
+}
+
 /* Damage is the state of the point, not an error. */
 static int
 conclude(struct backup_entry *entry, int error, const struct target_error *why)
 {
     if (error && !backup_is_damage(error))
         return error;
+
     entry->state = error ? BACKUP_DAMAGED : BACKUP_OK;
     if (error)
         entry->why = *why;
@@ -100,15 +149,10 @@ backup_verify(struct backup_store *store, struct backup_survey *survey, struct b
     struct backup_point *point = NULL;
     if (!entry->has_catalog)
         return 0;
+
     int error = backup_point_load(store, survey->folder, entry->id, &point, why);
-    if (!error && store->passphrase)
-        error = backup_point_unlock(store, point, why);
     if (!error)
-        error = verify_packs(store, survey, point, read_bytes, why);
-    if (!error && (store->passphrase || !point->encrypted))
-        error = verify_index(store, point, why);
-    if (!error)
-        error = backup_point_check_script(store, point, why);
+        error = verify_point(store, survey, point, read_bytes, why);
     backup_point_free(point);
     return conclude(entry, error, why);
 }
@@ -122,14 +166,19 @@ backup_verify_checksums(struct backup_store *store, struct backup_survey *survey
     uint64_t read_bytes = 0;
     if (!packs)
         return backup_fail(why, -ENOMEM, "out of memory");
+
+    /* The survey knows the packs of the point, which saves loading its catalog again. */
     for (size_t n = 0; n < survey->pack_count; n++) {
         const struct backup_stored_pack *stored = &survey->packs[n];
         if (!backup_survey_uses(entry, n) || (stored->flag && !stored->damaged))
             continue;
+
         struct backup_pack *pack = &packs[point.pack_count++];
         memcpy(pack->name, stored->name, sizeof pack->name);
         memcpy(pack->hash, stored->hash, sizeof pack->hash);
         pack->size = (uint32_t)stored->size;
     }
-    return conclude(entry, verify_packs(store, survey, &point, &read_bytes, why), why);
+
+    int error = verify_packs(store, survey, &point, &read_bytes, why);
+    return conclude(entry, error, why);
 }

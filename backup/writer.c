@@ -33,10 +33,12 @@ struct writer {
     struct backup_point point; /* the parent's packs, then the new ones; the last is in 'pack' */
     struct backup_inheritance inherited;
     struct backup_bitmap *wanted[BACKUP_FILES_MAX]; /* blocks that have changed and are mapped */
-    uint64_t read, total, written;
+    uint64_t read, total;                           /* bytes of the sources: done, and expected */
+    uint64_t written;                               /* bytes of the new packs */
     struct backup_pool *pool;
-    struct backup_codec *codec;
-    uint32_t pack_limit, packs_begun;
+    struct backup_codec *codec; /* for pages; the pool has its own for data */
+    uint32_t pack_limit;        /* in bytes */
+    uint32_t packs_begun;
     bool pack_open;
     uint8_t *pending; /* the new pages from 'pages_placed' on, as stored; they are in no pack yet */
     size_t pending_size, pages_placed;
@@ -71,19 +73,43 @@ flush_pack(struct writer *writer, struct target_error *why)
     const char *folder = writer->plan->survey->folder;
     if (!writer->pack_open)
         return 0;
+
     struct backup_pack *pack = &writer->point.packs[writer->point.pack_count - 1];
     writer->pack_open = false;
     writer->written += pack->size;
     backup_hash(writer->pack, pack->size, pack->hash);
-    int error = 0;
-    if (writer->packs_begun == 1)
-        error = target_mkdir(writer->store->target,
-                             backup_path("%s/data/%s", folder, writer->plan->id).text, why);
-    if (error)
-        return error;
+
+    if (writer->packs_begun == 1) {
+        struct backup_path directory = backup_path("%s/data/%s", folder, writer->plan->id);
+        int error = target_mkdir(writer->store->target, directory.text, why);
+        if (error)
+            return error;
+    }
+
     return backup_store_put(writer->store,
                             backup_pack_path(folder, pack->name, BACKUP_PACK_SUFFIX).text,
                             writer->pack, pack->size, why);
+}
+
+static int
+begin_pack(struct writer *writer, struct target_error *why)
+{
+    struct backup_point *point = &writer->point;
+    if (writer->packs_begun > BACKUP_CATALOG_MAX / BACKUP_CATALOG_LINE_BYTES)
+        return backup_fail(why, -EFBIG, TOO_LARGE);
+
+    struct backup_pack *packs = reallocarray(point->packs, point->pack_count + 1, sizeof *packs);
+    if (!packs)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    point->packs = packs;
+
+    struct backup_pack *pack = &packs[point->pack_count++];
+    writer->packs_begun++;
+    *pack = (struct backup_pack){ .size = 0 };
+    snprintf(pack->name, sizeof pack->name, "%.25s/%08u", writer->plan->id,
+             writer->packs_begun % 100000000);
+    writer->pack_open = true;
+    return 0;
 }
 
 /* Appends a frame to the open pack, and sets its place. */
@@ -98,20 +124,13 @@ append(struct writer *writer, const uint8_t *stored, struct backup_frame *frame,
         if (error)
             return error;
     }
+
     if (!writer->pack_open) {
-        if (writer->packs_begun > BACKUP_CATALOG_MAX / BACKUP_CATALOG_LINE_BYTES)
-            return backup_fail(why, -EFBIG, TOO_LARGE);
-        struct backup_pack *packs = reallocarray(point->packs, point->pack_count + 1,
-                                                 sizeof *packs);
-        if (!packs)
-            return backup_fail(why, -ENOMEM, "out of memory");
-        point->packs = packs;
-        packs += point->pack_count++;
-        *packs = (struct backup_pack){ .size = 0 };
-        snprintf(packs->name, sizeof packs->name, "%.25s/%08u", writer->plan->id,
-                 ++writer->packs_begun % 100000000);
-        writer->pack_open = true;
+        int error = begin_pack(writer, why);
+        if (error)
+            return error;
     }
+
     frame->pack = (uint32_t)point->pack_count - 1;
     frame->at = point->packs[frame->pack].size;
     memcpy(writer->pack + frame->at, stored, frame->stored);
@@ -128,10 +147,12 @@ try_again(const struct writer *writer, int fd, int error, uint64_t *until_ms)
     array_time_ask_fd(fd);
     if (!*until_ms)
         *until_ms = array_time_ms() + READ_RETRY_MS;
+
     bool may_pass = error == EIO || error == EAGAIN || error == EINTR || error == EBUSY ||
                     error == ETIMEDOUT;
     if (!may_pass || array_time_ms() >= *until_ms || backup_store_cancelled(writer->store))
         return false;
+
     clock_sleep_ms(READ_PAUSE_MS);
     return true;
 }
@@ -153,8 +174,10 @@ seek(const struct writer *writer, int fd, uint64_t offset, int whence, uint64_t 
     for (;;) {
         off_t found = lseek(fd, (off_t)offset, whence);
         int error = errno;
-        if (found >= 0 || error == ENXIO)
-            return found >= 0 ? found : (int64_t)size;
+        if (found >= 0)
+            return found;
+        if (error == ENXIO)
+            return (int64_t)size;
         if (!try_again(writer, fd, error, &until_ms))
             return -error;
     }
@@ -166,27 +189,38 @@ find_wanted(struct writer *writer, unsigned index, const struct backup_bitmap *c
             struct target_error *why)
 {
     const struct backup_source *source = &writer->plan->sources[index];
-    uint64_t size = size_of(source), blocks = blocks_in(size), mapped_until = 0;
-    if (!(writer->wanted[index] = backup_bitmap_new(size)))
+    uint64_t size = size_of(source);
+    uint64_t blocks = blocks_in(size);
+
+    writer->wanted[index] = backup_bitmap_new(size);
+    if (!writer->wanted[index])
         return backup_fail(why, -ENOMEM, "out of memory");
-    /* Looking for a hole may read the map of the whole file, which pays only if much has changed.
-     */
+
+    /* Looking for a hole may read the whole file's map, which pays only if much has changed. */
     bool seeks_holes = !changed || changed->count > blocks / 64;
+
+    uint64_t mapped_until = 0; /* the block after those that are known to be mapped */
     for (uint64_t block = 0; block < blocks; block++) {
-        if (changed && (block = backup_bitmap_next(changed, block)) >= blocks)
+        if (changed)
+            block = backup_bitmap_next(changed, block);
+        if (block >= blocks)
             break;
+
         if (block >= mapped_until) {
             int64_t data = seek(writer, source->fd, block * BACKUP_BLOCK_BYTES, SEEK_DATA, size);
             if (data >= (int64_t)size)
                 break;
+
             int64_t hole = data;
             if (data >= 0 && seeks_holes)
                 hole = seek(writer, source->fd, data, SEEK_HOLE, size);
             if (hole < 0)
                 return source_failed(source, (int)hole, why);
+
             mapped_until = blocks_in((uint64_t)MAX_OF(hole, data + 1));
             block = (uint64_t)data / BACKUP_BLOCK_BYTES;
         }
+
         if (changed && !backup_bitmap_has(changed, block))
             continue;
         backup_bitmap_add(writer->wanted[index], block * BACKUP_BLOCK_BYTES, 1);
@@ -195,13 +229,14 @@ find_wanted(struct writer *writer, unsigned index, const struct backup_bitmap *c
     return 0;
 }
 
-/* Leaves frame.stored at 0 for zeros. */
+/* Reads and encodes an item, on a thread of the pool.  Leaves frame.stored at 0 for zeros. */
 static int
 work(void *arg, struct backup_item *item, struct backup_codec *codec, uint8_t *raw)
 {
     const struct writer *writer = arg;
     uint64_t offset = writer->page_offset + (uint64_t)item->first * BACKUP_BLOCK_BYTES;
     uint64_t until_ms = 0;
+
     for (size_t done = 0; done < item->frame.raw;) {
         ssize_t got = pread(writer->source->fd, raw + done, item->frame.raw - done,
                             (off_t)(offset + done));
@@ -211,59 +246,74 @@ work(void *arg, struct backup_item *item, struct backup_codec *codec, uint8_t *r
         else if (!try_again(writer, writer->source->fd, error, &until_ms))
             return -error;
     }
+
     if (backup_is_zero(raw, item->frame.raw))
         return 0;
     return backup_frame_encode(codec, raw, item->stored, &item->frame);
 }
 
+/* Reports progress and keeps the lock alive. */
 static int
 step(struct writer *writer, struct target_error *why)
 {
     int error = backup_store_step(writer->store, writer->read, MAX_OF(writer->total, writer->read),
                                   why);
-    return error ? error : backup_lock_renew(writer->plan->lock, false, why);
+    if (error)
+        return error;
+    return backup_lock_renew(writer->plan->lock, false, why);
 }
 
+/* Stores the frame of an item, and enters its blocks into the page. */
 static int
 finish(void *arg, const struct backup_item *item, struct target_error *why)
 {
     struct writer *writer = arg;
     struct backup_frame frame = item->frame;
+
     int error = step(writer, why);
-    if (!error && item->error)
-        error = source_failed(writer->source, item->error, why);
-    writer->read += frame.raw;
-    if (error || !frame.stored)
+    if (error)
         return error;
+    if (item->error)
+        return source_failed(writer->source, item->error, why);
+
+    writer->read += frame.raw;
+    if (!frame.stored)
+        return 0;
+
     error = append(writer, item->stored, &frame, why);
     if (error)
         return error;
+
     writer->point.packs[frame.pack].raw += frame.raw;
     for (unsigned i = 0; i < item->count; i++)
-        writer->page.blocks[item->first + i] = (struct backup_block){ frame,
-                                                                      i * BACKUP_BLOCK_BYTES };
+        writer->page.blocks[item->first + i] =
+            (struct backup_block){ .frame = frame, .skip = i * BACKUP_BLOCK_BYTES };
     return 0;
 }
 
+/* Reads the blocks in writer->to_read.  Up to FRAME_BLOCKS adjacent ones become one frame. */
 static int
 read_blocks(struct writer *writer, struct target_error *why)
 {
     for (unsigned first = 0, next; first < BACKUP_PAGE_BLOCKS; first = next) {
-        struct backup_item *item;
         next = first + 1;
         if (!writer->to_read[first])
             continue;
         while (next < BACKUP_PAGE_BLOCKS && next - first < FRAME_BLOCKS && writer->to_read[next])
             next++;
+
+        struct backup_item *item;
         int error = backup_pool_next(writer->pool, &item, why);
         if (error)
             return error;
+
         uint64_t left = writer->size - writer->page_offset - (uint64_t)first * BACKUP_BLOCK_BYTES;
         *item =
             (struct backup_item){ .stored = item->stored, .first = first, .count = next - first };
         item->frame.raw = (uint32_t)MIN_OF(left, (uint64_t)item->count * BACKUP_BLOCK_BYTES);
         backup_pool_submit(writer->pool);
     }
+
     return backup_pool_drain(writer->pool, why);
 }
 
@@ -273,14 +323,19 @@ read_blocks(struct writer *writer, struct target_error *why)
 static void
 plan_page(struct writer *writer, const struct backup_page *old, const struct backup_bitmap *wanted)
 {
-    uint64_t first = writer->page_offset / BACKUP_BLOCK_BYTES, blocks = blocks_in(writer->size);
+    uint64_t first = writer->page_offset / BACKUP_BLOCK_BYTES;
+    uint64_t blocks = blocks_in(writer->size);
+
     memset(&writer->page, 0, sizeof writer->page);
     for (unsigned i = 0; i < BACKUP_PAGE_BLOCKS; i++) {
         uint64_t block = first + i;
         writer->to_read[i] = backup_bitmap_has(wanted, block);
+
         if (!old || !old->blocks[i].frame.raw || block >= blocks ||
             backup_bitmap_has(writer->source->changed, block))
             continue;
+
+        /* The file may have shrunk, and now end inside this block. */
         bool cut = block * BACKUP_BLOCK_BYTES + backup_block_length(&old->blocks[i]) > writer->size;
         if (cut || writer->inherited.retired[old->blocks[i].frame.pack])
             writer->to_read[i] = true;
@@ -305,6 +360,7 @@ add_page(struct backup_point *point, const struct backup_page_ref *ref)
     void *pages = reallocarray(point->pages, point->page_count + 1, sizeof *ref);
     if (!pages)
         return false;
+
     point->pages = pages;
     point->pages[point->page_count++] = *ref;
     return true;
@@ -315,8 +371,12 @@ static int
 append_pages(struct writer *writer, struct backup_frame *ret_place, struct target_error *why)
 {
     *ret_place = (struct backup_frame){ .stored = (uint32_t)writer->pending_size };
-    int error = ret_place->stored ? append(writer, writer->pending, ret_place, why) : 0;
-    return error ? error : flush_pack(writer, why);
+    if (ret_place->stored) {
+        int error = append(writer, writer->pending, ret_place, why);
+        if (error)
+            return error;
+    }
+    return flush_pack(writer, why);
 }
 
 /* A lost page costs a GiB, so each is stored twice: in twin packs, or, if the last ones are small,
@@ -325,51 +385,74 @@ static int
 place_pages(struct writer *writer, struct target_error *why)
 {
     struct backup_point *point = &writer->point;
-    struct backup_frame place = { 0 }, twin;
     bool is_small = writer->pending_size <= INDEX_SMALL_BYTES;
-    int error = is_small ? 0 : flush_pack(writer, why);
-    if (!error)
-        error = append_pages(writer, &place, why);
-    while (!error && writer->pages_placed < point->page_count) {
+    int error;
+
+    if (!is_small) {
+        error = flush_pack(writer, why);
+        if (error)
+            return error;
+    }
+
+    struct backup_frame place;
+    error = append_pages(writer, &place, why);
+    if (error)
+        return error;
+
+    while (writer->pages_placed < point->page_count) {
         struct backup_frame *frame = &point->pages[writer->pages_placed++].frame;
         if (frame->pack != PACK_PENDING)
             continue;
         frame->pack = place.pack;
         frame->at += place.at;
     }
-    if (error || is_small)
-        return error;
+
+    if (is_small)
+        return 0;
+
+    struct backup_frame twin;
     error = append_pages(writer, &twin, why);
     writer->pending_size = 0;
     return error;
 }
 
+/* Encodes the page in progress and adds it to the pending ones, unless it has no data. */
 static int
 store_page(struct writer *writer, unsigned file, struct target_error *why)
 {
     struct backup_point *point = &writer->point;
-    struct backup_page_ref ref = { file, (uint32_t)(writer->page_offset / BACKUP_PAGE_BYTES) };
+    struct backup_page_ref ref = { .file = file,
+                                   .number = (uint32_t)(writer->page_offset / BACKUP_PAGE_BYTES) };
+
     ref.frame.raw = (uint32_t)backup_page_format(point, ref.number, &writer->page, writer->text);
     if (!ref.frame.raw)
         return 0;
+
     for (unsigned i = 0; i < BACKUP_PAGE_BLOCKS; i++) {
         const struct backup_block *block = &writer->page.blocks[i];
         if (block->frame.raw)
             point->packs[block->frame.pack].live += backup_block_length(block);
     }
+
     ref.frame.pack = PACK_PENDING;
     ref.frame.at = (uint32_t)writer->pending_size;
     uint8_t *pending = realloc(writer->pending, ref.frame.at + BACKUP_STORED_MAX(ref.frame.raw));
-    if (pending)
-        writer->pending = pending;
-    if (!pending ||
-        backup_frame_encode(writer->codec, writer->text, pending + ref.frame.at, &ref.frame) ||
-        !add_page(point, &ref))
+    if (!pending)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    writer->pending = pending;
+
+    if (backup_frame_encode(writer->codec, writer->text, pending + ref.frame.at, &ref.frame))
+        return backup_fail(why, -ENOMEM, "out of memory");
+    if (!add_page(point, &ref))
         return backup_fail(why, -ENOMEM, "out of memory");
     writer->pending_size += ref.frame.stored;
-    return writer->pending_size > writer->pack_limit / 2 ? place_pages(writer, why) : 0;
+
+    if (writer->pending_size > writer->pack_limit / 2)
+        return place_pages(writer, why);
+    return 0;
 }
 
+/* 'base' reads the parent's version of the file, or is NULL. */
 static int
 write_page(struct writer *writer, unsigned file, struct backup_reader *base,
            struct target_error *why)
@@ -377,42 +460,62 @@ write_page(struct writer *writer, unsigned file, struct backup_reader *base,
     const struct backup_bitmap *wanted = writer->wanted[file];
     const struct backup_page *old = NULL;
     uint64_t number = writer->page_offset / BACKUP_PAGE_BYTES;
+
     int error = base ? backup_reader_page(base, number, &old, why) : 0;
     if (error && !backup_is_damage(error))
         return error;
+
     if (error)
         plan_whole_page(writer);
     else if (old || backup_bitmap_has_page(wanted, number))
         plan_page(writer, old, wanted);
     else
         return 0;
+
     error = step(writer, why);
-    if (!error)
-        error = read_blocks(writer, why);
-    return error ? error : store_page(writer, file, why);
+    if (error)
+        return error;
+
+    error = read_blocks(writer, why);
+    if (error)
+        return error;
+
+    return store_page(writer, file, why);
 }
 
 static int
 write_file(struct writer *writer, unsigned file, struct target_error *why)
 {
+    struct backup_point *parent = writer->plan->parent;
     struct backup_reader *base = NULL;
     int error = 0;
+
     writer->source = &writer->plan->sources[file];
     writer->size = size_of(writer->source);
+
     int old = backup_base_of(writer->plan, writer->source);
-    if (old >= 0)
-        error = backup_reader_open(writer->store, writer->plan->parent, (unsigned)old, &base, why);
-    for (uint64_t offset = 0; !error && offset < writer->size; offset += BACKUP_PAGE_BYTES) {
-        const struct backup_point *parent = writer->plan->parent;
-        const struct backup_page_ref *ref =
-            base ? backup_catalog_page(parent, (unsigned)old, offset / BACKUP_PAGE_BYTES) : NULL;
-        writer->page_offset = offset;
-        if (!ref || !writer->inherited.shared[ref - parent->pages])
-            error = write_page(writer, file, base, why);
-        else if (!add_page(&writer->point,
-                           &(struct backup_page_ref){ file, ref->number, ref->frame }))
-            error = backup_fail(why, -ENOMEM, "out of memory");
+    if (old >= 0) {
+        error = backup_reader_open(writer->store, parent, (unsigned)old, &base, why);
+        if (error)
+            return error;
     }
+
+    for (uint64_t offset = 0; !error && offset < writer->size; offset += BACKUP_PAGE_BYTES) {
+        const struct backup_page_ref *ref = NULL;
+        if (base)
+            ref = backup_catalog_page(parent, (unsigned)old, offset / BACKUP_PAGE_BYTES);
+
+        writer->page_offset = offset;
+        if (ref && writer->inherited.shared[ref - parent->pages]) {
+            struct backup_page_ref shared = *ref;
+            shared.file = file;
+            if (!add_page(&writer->point, &shared))
+                error = backup_fail(why, -ENOMEM, "out of memory");
+        } else {
+            error = write_page(writer, file, base, why);
+        }
+    }
+
     backup_reader_close(base);
     return error;
 }
@@ -433,7 +536,10 @@ backup_check_key(struct backup_store *store, const struct backup_survey *survey,
                  struct target_error *why)
 {
     struct backup_point *newest = newest_point(survey);
-    int error = newest ? backup_point_unlock(store, newest, why) : 0;
+    if (!newest)
+        return 0;
+
+    int error = backup_point_unlock(store, newest, why);
     if (error)
         backup_fail(why, error, "%s; to change the encryption, use another --session", why->text);
     return error;
@@ -446,6 +552,7 @@ choose_key(struct writer *writer)
     const struct backup_plan *plan = writer->plan;
     const struct backup_point *model = plan->parent ? plan->parent : newest_point(plan->survey);
     struct backup_key *key = &writer->point.key;
+
     writer->point.encrypted = true;
     if (model && model->encrypted && !model->superseded) {
         *key = model->key;
@@ -457,6 +564,7 @@ choose_key(struct writer *writer)
         backup_random(key->salt, sizeof key->salt);
         key->iterations = KDF_ITERATIONS;
     }
+
     backup_store_derive(writer->store, key);
 }
 
@@ -475,27 +583,54 @@ choose_pack_limit(const struct writer *writer)
 static int
 prepare(struct writer *writer, struct target_error *why)
 {
-    static const struct backup_pool_ops ops = { work, finish };
+    static const struct backup_pool_ops ops = { .work = work, .finish = finish };
     const struct backup_plan *plan = writer->plan;
-    int error = plan->parent ? backup_point_unlock(writer->store, plan->parent, why) : 0;
-    if (error)
-        return error;
+
+    if (plan->parent) {
+        int error = backup_point_unlock(writer->store, plan->parent, why);
+        if (error)
+            return error;
+    }
     if (writer->store->passphrase)
         choose_key(writer);
+
     const struct backup_key *key = writer->point.encrypted ? &writer->point.key : NULL;
     writer->codec = backup_codec_new(key);
     writer->pool = backup_pool_new(&ops, writer, key, writer->store->config.bwlimit);
     if (!writer->codec || !writer->pool)
         return backup_fail(why, -ENOMEM, "out of memory");
-    if (plan->parent)
-        error = backup_inherit(writer->store, plan, &writer->point, &writer->inherited, why);
-    writer->total = writer->inherited.retired_bytes;
-    for (unsigned i = 0; !error && i < plan->source_count; i++) {
-        const struct backup_source *source = &plan->sources[i];
-        error = find_wanted(writer, i, backup_base_of(plan, source) < 0 ? NULL : source->changed,
-                            why);
+
+    if (plan->parent) {
+        int error = backup_inherit(writer->store, plan, &writer->point, &writer->inherited, why);
+        if (error)
+            return error;
     }
+
+    writer->total = writer->inherited.retired_bytes;
+    for (unsigned i = 0; i < plan->source_count; i++) {
+        const struct backup_source *source = &plan->sources[i];
+        bool has_base = backup_base_of(plan, source) >= 0;
+        int error = find_wanted(writer, i, has_base ? source->changed : NULL, why);
+        if (error)
+            return error;
+    }
+
     writer->pack_limit = choose_pack_limit(writer);
+    return 0;
+}
+
+static int
+write_files(struct writer *writer, struct target_error *why)
+{
+    const struct backup_plan *plan = writer->plan;
+
+    int error = prepare(writer, why);
+    if (error)
+        return error;
+
+    error = backup_point_begin(writer->store, plan->survey->folder, plan->id, why);
+    for (unsigned i = 0; !error && i < plan->source_count; i++)
+        error = write_file(writer, i, why);
     return error;
 }
 
@@ -515,16 +650,20 @@ complete_manifest(const struct writer *writer, const char *catalog)
 {
     const struct backup_plan *plan = writer->plan;
     const struct backup_key *key = writer->point.encrypted ? &writer->point.key : NULL;
-    char salt[2 * BACKUP_SALT_BYTES + 1];
-    json_t *files = json_array(), *encryption = json_null();
+
+    json_t *files = json_array();
     for (unsigned i = 0; i < plan->source_count; i++)
         json_array_append(files, plan->sources[i].entry);
+
+    json_t *encryption = json_null();
     if (key) {
+        char salt[2 * BACKUP_SALT_BYTES + 1];
         text_hex(key->salt, sizeof key->salt, salt);
         encryption = json_pack("{s:s, s:s, s:I, s:s}", "cipher", "aes-256-ctr", "kdf",
                                "pbkdf2-sha256", "iterations", (json_int_t)key->iterations, "salt",
                                salt);
     }
+
     json_t *members = json_pack("{s:s, s:i, s:s, s:s, s:I, s:I, s:o, s:o, s:o, s:o}", "format",
                                 "botella-backup", "version", BACKUP_VERSION, "point", plan->id,
                                 "kind", plan->parent ? "incremental" : "full", "read_bytes",
@@ -532,16 +671,33 @@ complete_manifest(const struct writer *writer, const char *catalog)
                                 (json_int_t)writer->written, "encryption", encryption,
                                 "catalog_sha256", hash_of(catalog), "script_sha256",
                                 hash_of(backup_script), "files", files);
-    bool good = json_array_size(json_object_get(members, "files")) == plan->source_count &&
-                json_object_update(plan->manifest, members) == 0;
-    json_decref(members);
-    return good ? backup_manifest_format(plan->manifest, key) : NULL;
+    bool is_complete = json_array_size(json_object_get(members, "files")) == plan->source_count;
+    if (!is_complete) {
+        json_decref(members);
+        return NULL;
+    }
+    if (json_object_update_new(plan->manifest, members))
+        return NULL;
+
+    return backup_manifest_format(plan->manifest, key);
+}
+
+static int
+check_parses(const char *manifest, const char *catalog, size_t catalog_size)
+{
+    struct backup_point *point = NULL;
+    int error = backup_manifest_parse(manifest, strlen(manifest), &point);
+    if (error)
+        return error;
+
+    error = backup_catalog_parse(point, catalog, catalog_size);
+    backup_point_free(point);
+    return error;
 }
 
 static int
 commit(struct writer *writer, struct target_error *why)
 {
-    struct backup_point *check = NULL;
     size_t size = 0;
     CLEANUP_FREE char *catalog = backup_catalog_format(&writer->point, &size);
     CLEANUP_FREE char *manifest = catalog ? complete_manifest(writer, catalog) : NULL;
@@ -549,18 +705,24 @@ commit(struct writer *writer, struct target_error *why)
         return backup_fail(why, -ENOMEM, "out of memory");
     if (size > BACKUP_CATALOG_MAX)
         return backup_fail(why, -EFBIG, TOO_LARGE);
+
     /* Never report a point that could not be read back. */
-    int error = backup_manifest_parse(manifest, strlen(manifest), &check);
-    if (!error)
-        error = backup_catalog_parse(check, catalog, size);
-    backup_point_free(check);
+    int error = check_parses(manifest, catalog, size);
     if (error)
         return backup_fail(why, error, "the guest does not fit the backup format: %s",
                            bot_strerror(error));
+
     const struct backup_plan *plan = writer->plan;
-    const struct backup_commit parts = { plan->lock,      plan->survey->folder, plan->id,
-                                         catalog,         backup_script,        manifest,
-                                         writer->pending, writer->pending_size };
+    const struct backup_commit parts = {
+        .lock = plan->lock,
+        .folder = plan->survey->folder,
+        .id = plan->id,
+        .catalog = catalog,
+        .script = backup_script,
+        .manifest = manifest,
+        .spare = writer->pending,
+        .spare_size = writer->pending_size,
+    };
     return backup_point_commit(writer->store, &parts, why);
 }
 
@@ -569,21 +731,25 @@ backup_write(struct backup_store *store, const struct backup_plan *plan, struct 
 {
     if (plan->source_count > BACKUP_FILES_MAX)
         return backup_fail(why, -E2BIG, "more than %d files", BACKUP_FILES_MAX);
+
     CLEANUP_FREE struct writer *writer = calloc(1, sizeof *writer);
     if (!writer)
         return backup_fail(why, -ENOMEM, "out of memory");
     writer->store = store;
     writer->plan = plan;
-    int error = prepare(writer, why);
-    if (!error)
-        error = backup_point_begin(store, plan->survey->folder, plan->id, why);
-    for (unsigned i = 0; !error && i < plan->source_count; i++)
-        error = write_file(writer, i, why);
+
+    int error = write_files(writer, why);
     backup_pool_free(writer->pool);
-    if (!error)
-        error = place_pages(writer, why);
-    if (!error)
-        error = commit(writer, why);
+    if (error)
+        goto out;
+
+    error = place_pages(writer, why);
+    if (error)
+        goto out;
+
+    error = commit(writer, why);
+
+out:
     for (unsigned i = 0; i < plan->source_count; i++)
         free(writer->wanted[i]);
     backup_codec_free(writer->codec);
