@@ -36,22 +36,27 @@ static int
 spawn(const struct hook *hook, int input, int output, pid_t *ret_pid)
 {
     char *variables[VARIABLES_MAX + 2] = { (char *)SEARCH_PATH };
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attributes;
-    sigset_t signals;
     const char *name;
     json_t *value;
     size_t count = 1;
-    json_object_foreach((json_t *)hook->environment, name, value)
-        if (count <= VARIABLES_MAX &&
-            asprintf(&variables[count], "%s=%s", name, json_string_value(value)) > 0)
+    json_object_foreach((json_t *)hook->environment, name, value) {
+        if (count > VARIABLES_MAX)
+            break;
+        if (asprintf(&variables[count], "%s=%s", name, json_string_value(value)) > 0)
             count++;
+    }
     variables[count] = NULL;
+
+    posix_spawn_file_actions_t actions;
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
     posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
     posix_spawn_file_actions_adddup2(&actions, output, STDERR_FILENO);
     posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
+
+    /* A session of its own lets await() end the program together with its children. */
+    posix_spawnattr_t attributes;
+    sigset_t signals;
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setflags(&attributes,
                              POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK);
@@ -59,8 +64,10 @@ spawn(const struct hook *hook, int input, int output, pid_t *ret_pid)
     posix_spawnattr_setsigmask(&attributes, &signals);
     sigfillset(&signals);
     posix_spawnattr_setsigdefault(&attributes, &signals);
+
     int error = posix_spawn(ret_pid, hook->program, &actions, &attributes,
                             (char *[]){ (char *)hook->program, NULL }, variables);
+
     posix_spawnattr_destroy(&attributes);
     posix_spawn_file_actions_destroy(&actions);
     while (count > 1)
@@ -89,13 +96,17 @@ await(const struct hook *hook, pid_t pid, int *ret_status)
         else
             clock_sleep_ms(POLL_MS);
     }
+
     if (error) {
         kill(-pid, SIGTERM);
         for (until = clock_now_ms() + GRACE_MS; !has_ended(pid) && clock_now_ms() < until;)
             clock_sleep_ms(POLL_MS);
         kill(-pid, SIGKILL);
     }
-    return TEMP_FAILURE_RETRY(waitpid(pid, ret_status, 0)) < 0 ? -errno : error;
+
+    if (TEMP_FAILURE_RETRY(waitpid(pid, ret_status, 0)) < 0)
+        return -errno;
+    return error;
 }
 
 static void
@@ -113,18 +124,24 @@ hook_run(struct hook *hook, struct target_error *why)
 {
     CLEANUP_CLOSE int input = memfd_create("hook-input", MFD_CLOEXEC);
     CLEANUP_CLOSE int output = memfd_create("hook-output", MFD_CLOEXEC);
-    int status = 0, error = check_program(hook->program, why);
-    pid_t pid;
+
     hook->output[0] = 0;
+    int error = check_program(hook->program, why);
     if (error)
         return error;
     if (input < 0 || output < 0 || json_dumpfd(hook->input, input, JSON_COMPACT) ||
         lseek(input, 0, SEEK_SET))
         return target_fail(why, -EIO, "cannot prepare the input of %s: %m", hook->program);
-    if ((error = spawn(hook, input, output, &pid)))
+
+    pid_t pid;
+    error = spawn(hook, input, output, &pid);
+    if (error)
         return target_fail(why, BOT_ECONFIG, "cannot run %s: %s", hook->program, strerror(error));
+
+    int status = 0;
     error = await(hook, pid, &status);
     keep_output(hook, output);
+
     if (error == -ETIMEDOUT)
         return target_fail(why, error, "%s did not finish within hook-timeout", hook->program);
     if (error)

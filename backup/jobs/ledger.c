@@ -43,6 +43,7 @@ ledger_collect(const struct ledger *ledger, uint64_t after, uint64_t *ret_until)
     return replica_collect(&ledger->map, after, NULL, NULL, ret_until);
 }
 
+/* Whether 'key' is NAME or NAME/HOST. */
 static bool
 is_key(const char *key)
 {
@@ -59,7 +60,7 @@ ledger_merge(struct ledger *ledger, const json_t *entries)
     const json_t *entry;
     size_t i;
     json_array_foreach(entries, i, entry)
-        if (is_key(json_text(entry, "key")))
+        if (is_key(json_str(entry, "key")))
             replica_merge(&ledger->map, entry);
     return ledger->map.changes != before;
 }
@@ -70,7 +71,7 @@ ledger_job(const struct ledger *ledger, const char *name)
     return strchr(name, '/') ? NULL : value_of(ledger, name);
 }
 
-/* Inserts 'item' before the first element that it is less than. */
+/* Inserts 'item' into a sorted array, after the elements that equal it. */
 static void
 insert_sorted(json_t *array, json_t *item, bool (*less)(const json_t *a, const json_t *b))
 {
@@ -89,7 +90,8 @@ name_less(const json_t *a, const json_t *b)
 json_t *
 ledger_names(const struct ledger *ledger)
 {
-    json_t *names = json_array(), *entry;
+    json_t *names = json_array();
+    json_t *entry;
     const char *key;
     json_object_foreach(ledger->map.entries, key, entry)
         if (ledger_job(ledger, key))
@@ -120,10 +122,14 @@ ledger_set_job(struct ledger *ledger, const char *name, json_t *job, int64_t now
 static json_t *
 history_at(const struct ledger *ledger, const char *key, const char *name)
 {
-    json_t *history = is_history_of(key, name) ? value_of(ledger, key) : NULL;
-    const json_t *job = history ? ledger_job(ledger, name) : NULL;
-    return job && json_number(history, "created_ms") == json_number(job, "created_ms") ? history
-                                                                                       : NULL;
+    if (!is_history_of(key, name))
+        return NULL;
+
+    json_t *history = value_of(ledger, key);
+    const json_t *job = ledger_job(ledger, name);
+    if (!history || !job || json_number(history, "created_ms") != json_number(job, "created_ms"))
+        return NULL;
+    return history;
 }
 
 /* What a wrong clock has dated in the future must not hide what has happened since. */
@@ -137,25 +143,51 @@ static bool
 run_less(const json_t *a, const json_t *b)
 {
     long long first = json_number(a, "started_ms"), second = json_number(b, "started_ms");
-    return first != second ? first < second : strcmp(json_str(a, "host"), json_str(b, "host")) < 0;
+    if (first != second)
+        return first < second;
+    return strcmp(json_str(a, "host"), json_str(b, "host")) < 0;
 }
 
 json_t *
 ledger_runs(const struct ledger *ledger, const char *name)
 {
     json_auto_t *past = json_array();
-    json_t *runs = json_array(), *entry, *run;
+    json_t *future = json_array();
+    json_t *entry, *run;
     const char *key;
     size_t i;
+
     json_object_foreach(ledger->map.entries, key, entry) {
         const json_t *own = json_object_get(history_at(ledger, key, name), "runs");
-        json_array_foreach(own, i, run)
-            if (json_is_object(run))
-                insert_sorted(is_future(ledger, json_number(run, "started_ms")) ? runs : past, run,
-                              run_less);
+        json_array_foreach(own, i, run) {
+            if (!json_is_object(run))
+                continue;
+            json_t *group = is_future(ledger, json_number(run, "started_ms")) ? future : past;
+            insert_sorted(group, run, run_less);
+        }
     }
-    json_array_extend(runs, past);
-    return runs;
+
+    /* Runs that are dated in the future count as the oldest. */
+    json_array_extend(future, past);
+    return future;
+}
+
+/* Adds the backups of one host's history to 'good', where they are later. */
+static void
+add_good(const struct ledger *ledger, json_t *good, const json_t *history)
+{
+    const json_t *places = json_object_get(history, "places");
+    const char *uuid;
+    json_t *time;
+
+    json_object_foreach(json_object_get(history, "good"), uuid, time) {
+        json_int_t ms = json_integer_value(time);
+        if (is_future(ledger, ms) || ms <= json_number(json_object_get(good, uuid), "ms"))
+            continue;
+        json_object_set_new(good, uuid,
+                            json_pack("{s:O, s:O*}", "ms", time, "place",
+                                      json_object_get(places, uuid)));
+    }
 }
 
 /* The latest check of a guest's last backup counts. */
@@ -177,18 +209,12 @@ add_checks(json_t *good, json_t *checks)
 json_t *
 ledger_good(const struct ledger *ledger, const char *name)
 {
-    json_t *good = json_object(), *entry, *time;
-    const char *key, *uuid;
-    json_object_foreach(ledger->map.entries, key, entry) {
-        const json_t *history = history_at(ledger, key, name);
-        const json_t *places = json_object_get(history, "places");
-        json_object_foreach(json_object_get(history, "good"), uuid, time)
-            if (!is_future(ledger, json_integer_value(time)) &&
-                json_integer_value(time) > json_number(json_object_get(good, uuid), "ms"))
-                json_object_set_new(good, uuid,
-                                    json_pack("{s:O, s:O*}", "ms", time, "place",
-                                              json_object_get(places, uuid)));
-    }
+    json_t *good = json_object();
+    json_t *entry;
+    const char *key;
+
+    json_object_foreach(ledger->map.entries, key, entry)
+        add_good(ledger, good, history_at(ledger, key, name));
     json_object_foreach(ledger->map.entries, key, entry)
         add_checks(good, json_object_get(history_at(ledger, key, name), "checks"));
     return good;
@@ -198,12 +224,15 @@ ledger_good(const struct ledger *ledger, const char *name)
 static void
 trim_runs(json_t *runs)
 {
-    bool later_scheduled = false;
     if (json_array_size(runs) <= LEDGER_RUNS_KEPT)
         return;
+
+    bool later_scheduled = false;
     for (size_t i = 1; i < json_array_size(runs); i++)
         later_scheduled |= json_number(json_array_get(runs, i), "slot_ms") != 0;
-    json_array_remove(runs, !later_scheduled && json_number(json_array_get(runs, 0), "slot_ms"));
+
+    bool oldest_stays = !later_scheduled && json_number(json_array_get(runs, 0), "slot_ms");
+    json_array_remove(runs, oldest_stays ? 1 : 0);
 }
 
 /* Returns a copy of this host's history with all its members; NULL if there is no such job. */
@@ -211,19 +240,21 @@ static json_t *
 own_history(const struct ledger *ledger, const char *name, char ret_key[KEY_SIZE])
 {
     const json_t *job = ledger_job(ledger, name);
-    const char *member;
-    json_t *empty;
     if (!job)
         return NULL;
+
     snprintf(ret_key, KEY_SIZE, "%s/%s", name, ledger->map.self);
     json_t *history = json_pack("{s:I, s:[], s:{}, s:{}, s:{}}", "created_ms",
                                 json_number(job, "created_ms"), "runs", "good", "places", "checks");
-    json_object_foreach(history, member, empty) {
+
+    const char *member;
+    json_t *copy;
+    json_object_foreach(history, member, copy) {
         json_t *old = json_object_get(history_at(ledger, ret_key, name), member);
-        if (json_is_array(empty))
-            json_array_extend(empty, old);
+        if (json_is_array(copy))
+            json_array_extend(copy, old);
         else
-            json_object_update(empty, old);
+            json_object_update(copy, old);
     }
     return history;
 }
@@ -232,24 +263,31 @@ own_history(const struct ledger *ledger, const char *name, char ret_key[KEY_SIZE
 static void
 update_good(json_t *history, const json_t *run, const json_t *guests)
 {
-    json_t *good = json_object_get(history, "good"), *places = json_object_get(history, "places");
-    json_t *checks = json_object_get(history, "checks"), *value;
+    json_t *good = json_object_get(history, "good");
+    json_t *places = json_object_get(history, "places");
+    json_t *checks = json_object_get(history, "checks");
+    json_t *value;
     const char *key;
     void *next;
     size_t i;
+
     json_array_foreach(guests, i, value) {
-        if (!json_is_true(json_object_get(value, "ok")))
+        if (!json_flag(value, "ok"))
             continue;
-        const char *uuid = json_text(value, "uuid");
+
+        /* The ledger stores "-" for what a guest lacks, such as the label of its volume. */
+        const char *uuid = text_or_dash(json_str(value, "uuid"));
+        const char *volume = text_or_dash(json_str(value, "volume"));
+        const char *guest = text_or_dash(json_str(value, "guest"));
         json_object_set(good, uuid, json_object_get(run, "started_ms"));
-        json_object_set_new(places, uuid,
-                            json_sprintf("%s/%s", json_text(value, "volume"),
-                                         json_text(value, "guest")));
+        json_object_set_new(places, uuid, json_sprintf("%s/%s", volume, guest));
         json_object_del(checks, uuid);
     }
+
+    if (!run_is(run, "ok"))
+        return;
     json_object_foreach_safe(good, next, key, value) {
-        if (!run_is(run, "ok") ||
-            json_integer_value(value) >= json_number(run, "started_ms") - ABSENT_KEPT_MS)
+        if (json_integer_value(value) >= json_number(run, "started_ms") - ABSENT_KEPT_MS)
             continue;
         json_object_del(places, key);
         json_object_del(checks, key);
@@ -262,14 +300,17 @@ ledger_record(struct ledger *ledger, const char *name, const json_t *run, const 
               int64_t now_ms)
 {
     char key[KEY_SIZE];
-    json_t *history = own_history(ledger, name, key), *runs = json_object_get(history, "runs");
+    json_t *history = own_history(ledger, name, key);
     if (!history)
         return;
+
+    json_t *runs = json_object_get(history, "runs");
     for (size_t i = json_array_size(runs); i-- > 0;)
         if (json_number(json_array_get(runs, i), "started_ms") == json_number(run, "started_ms"))
             json_array_remove(runs, i);
     json_array_append_new(runs, json_deep_copy(run));
     trim_runs(runs);
+
     update_good(history, run, guests);
     replica_write(&ledger->map, key, history, now_ms);
 }
@@ -279,10 +320,12 @@ ledger_record_damage(struct ledger *ledger, const char *name, json_t *news, int6
 {
     char key[KEY_SIZE];
     json_auto_t *good = ledger_good(ledger, name);
-    json_t *history = own_history(ledger, name, key), *damaged;
-    const char *uuid;
+    json_t *history = own_history(ledger, name, key);
     if (!history)
         return;
+
+    const char *uuid;
+    json_t *damaged;
     json_object_foreach(news, uuid, damaged) {
         const json_t *last = json_object_get(good, uuid);
         json_object_set_new(json_object_get(history, "checks"), uuid,

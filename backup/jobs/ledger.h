@@ -32,8 +32,8 @@ struct ledger {
 void ledger_init(struct ledger *ledger, const char *self);
 void ledger_clear(struct ledger *ledger);
 
-/* Returns the next entries that changed after 'after', or NULL; '*ret_until' is how far that goes.
- */
+/* Returns the next entries that changed after 'after', or NULL.  '*ret_until' is the 'after' of
+ * the next call. */
 json_t *ledger_collect(const struct ledger *ledger, uint64_t after, uint64_t *ret_until);
 /* Merges an array of entries, skipping malformed ones.  Returns whether anything has changed. */
 bool ledger_merge(struct ledger *ledger, const json_t *entries);

@@ -23,12 +23,14 @@ write_quoted_printable(FILE *out, const char *text)
     for (int column = 0; *text; text++) {
         unsigned char byte = (unsigned char)*text;
         bool ends_line = text[1] == '\n' || !text[1];
+
         if (byte == '\n' || column >= LINE_COLUMNS) {
             fputs(byte == '\n' ? "\r\n" : "=\r\n", out);
             column = 0;
         }
         if (byte == '\n')
             continue;
+
         bool plain = (byte > ' ' && byte < 0x7f && byte != '=') || (byte == ' ' && !ends_line);
         column += fprintf(out, plain ? "%c" : "=%02X", byte);
     }
@@ -43,8 +45,10 @@ write_message(FILE *out, const char *from, const json_t *recipients, const char 
     char date[64];
     struct tm local;
     size_t i;
+
     localtime_r(&(time_t){ now_ns / (int64_t)NS_PER_S }, &local);
     strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S %z", &local);
+
     fprintf(out, "Date: %s\r\nFrom: Botella <%s>\r\nTo:", date, from);
     json_array_foreach(recipients, i, recipient)
         fprintf(out, "%s %s", i ? ",\r\n" : "", json_string_value(recipient));
@@ -52,10 +56,12 @@ write_message(FILE *out, const char *from, const json_t *recipients, const char 
     for (; *subject; subject++)
         fputc(*subject >= ' ' && *subject < 0x7f ? *subject : '?', out);
     fprintf(out, "\r\nMessage-ID: <%lld.%d.%s>\r\n", (long long)now_ns, (int)getpid(), from);
+
     fputs("Auto-Submitted: auto-generated\r\nMIME-Version: 1.0\r\n"
           "Content-Type: text/plain; charset=utf-8\r\n"
           "Content-Transfer-Encoding: quoted-printable\r\n\r\n",
           out);
+
     write_quoted_printable(out, body);
     rewind(out);
 }
@@ -74,10 +80,11 @@ set_login(CURL *curl, const struct credentials *credentials)
     }
 }
 
+/* What on_trace() has learned about the recipients. */
 struct dialogue {
     char recipient[300]; /* whose reply is next; "": none */
-    char refused[600];
-    json_t *deferred;
+    char refused[600];   /* addresses and replies, for a message */
+    json_t *deferred;    /* as in struct mail_outcome; may be NULL */
 };
 
 /* Only libcurl's trace tells which recipients were refused. */
@@ -89,14 +96,17 @@ on_trace(CURL *curl, curl_infotype type, char *data, size_t size, void *arg)
     size_t used = strlen(dialogue->refused);
     char line[sizeof dialogue->recipient];
     (void)curl;
+
     if (type != CURLINFO_HEADER_OUT && type != CURLINFO_HEADER_IN)
         return 0;
+
     snprintf(line, sizeof line, "%.*s", (int)size, data);
     line[strcspn(line, "\r\n")] = '\0';
     if (type == CURLINFO_HEADER_OUT && strncmp(line, command, strlen(command)) == 0)
         text_copy(dialogue->recipient, line + strlen(command));
     if (type == CURLINFO_HEADER_OUT || !dialogue->recipient[0])
         return 0;
+
     if (line[0] != '2')
         snprintf(dialogue->refused + used, sizeof dialogue->refused - used, "%s%s (%.100s)",
                  used ? ", " : "", dialogue->recipient, line);
@@ -111,13 +121,15 @@ static int
 transmit(CURL *curl, const char *server, const char *from, const json_t *recipients, FILE *message,
          struct mail_outcome *outcome, struct target_error *why)
 {
-    struct dialogue dialogue = { "", "", outcome ? outcome->deferred : NULL };
+    struct dialogue dialogue = { .deferred = outcome ? outcome->deferred : NULL };
     char detail[CURL_ERROR_SIZE] = "";
     struct curl_slist *list = NULL;
     const json_t *recipient;
     size_t i;
+
     json_array_foreach(recipients, i, recipient)
         list = curl_slist_append(list, json_string_value(recipient));
+
     curl_easy_setopt(curl, CURLOPT_URL, server);
     curl_easy_setopt(curl, CURLOPT_PROXY, "");
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
@@ -131,10 +143,12 @@ transmit(CURL *curl, const char *server, const char *from, const json_t *recipie
     curl_easy_setopt(curl, CURLOPT_VERBOSE, 1L);
     curl_easy_setopt(curl, CURLOPT_UPLOAD, 1L);
     curl_easy_setopt(curl, CURLOPT_READDATA, message);
+
     CURLcode code = curl_easy_perform(curl);
     curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
     curl_easy_setopt(curl, CURLOPT_VERBOSE, 0L);
     curl_slist_free_all(list);
+
     if (outcome)
         outcome->sent = code == CURLE_OK;
     if (code == CURLE_OK && dialogue.refused[0])
@@ -142,11 +156,11 @@ transmit(CURL *curl, const char *server, const char *from, const json_t *recipie
                            server, dialogue.refused);
     if (code == CURLE_OK)
         return 0;
-    return target_fail(why, code == CURLE_LOGIN_DENIED ? BOT_EAUTH : -EIO,
-                       "cannot send mail through %s: %s", server,
-                       code == CURLE_LOGIN_DENIED ? "wrong user name or password"
-                       : *detail                  ? detail
-                                                  : curl_easy_strerror(code));
+    if (code == CURLE_LOGIN_DENIED)
+        return target_fail(why, BOT_EAUTH,
+                           "cannot send mail through %s: wrong user name or password", server);
+    return target_fail(why, -EIO, "cannot send mail through %s: %s", server,
+                       *detail ? detail : curl_easy_strerror(code));
 }
 
 int
@@ -159,10 +173,12 @@ mail_send(const json_t *settings, const char *host, const char *subject, const c
     int error = credentials_read(file, &credentials, why->text, sizeof why->text);
     if (error)
         return error;
+
     if (job_text(settings, "mail-from"))
         snprintf(from, sizeof from, "%s", job_text(settings, "mail-from"));
     else
         snprintf(from, sizeof from, "botella@%s", host);
+
     json_t *recipients = job_words(job_text(settings, "mail-to"));
     FILE *message = fmemopen(NULL, 4 * strlen(body) + 16384, "w+");
     CURL *curl = curl_easy_init();
@@ -175,6 +191,7 @@ mail_send(const json_t *settings, const char *host, const char *subject, const c
     } else {
         error = target_fail(why, -ENOMEM, "out of memory");
     }
+
     curl_easy_cleanup(curl);
     if (message)
         fclose(message);

@@ -35,6 +35,7 @@ static struct {
 } files[BACKUP_FILES_MAX];
 static size_t file_count;
 
+/* A connection reads either from 'reader', or from the snapshot's file 'fd'. */
 struct handle {
     uint64_t size;
     struct backup_reader *reader;
@@ -72,6 +73,7 @@ export_config(const char *key, const char *value)
         { "at", &query.at },
         { "snapshot", &snapshot },
     };
+
     for (size_t i = 0; i < ARRAY_SIZE(parameters); i++) {
         if (strcmp(key, parameters[i].key) == 0) {
             *parameters[i].value = value;
@@ -96,14 +98,20 @@ static int
 list_snapshot(struct target_error *why)
 {
     DIR *directory = opendir(snapshot);
-    const struct dirent *entry;
-    struct stat status;
-    int error = 0;
     if (!directory)
         return target_fail(why, -errno, "cannot open the snapshot %s: %m", snapshot);
-    while (!error && (entry = readdir(directory)))
+
+    int error = 0;
+    while (!error) {
+        const struct dirent *entry = readdir(directory);
+        if (!entry)
+            break;
+
+        struct stat status;
         if (!fstatat(dirfd(directory), entry->d_name, &status, 0) && S_ISREG(status.st_mode))
             error = add_file(entry->d_name, (uint64_t)status.st_size, why);
+    }
+
     closedir(directory);
     return error;
 }
@@ -114,13 +122,18 @@ list_point(struct target_error *why)
     json_auto_t *guests = guests_file ? json_load_file(guests_file, 0, NULL) : NULL;
     if (guests_file && !guests)
         return target_fail(why, -EINVAL, "cannot read the list of guests %s", guests_file);
+
     int error = backup_store_open(&store_config, &store, why);
+    if (error)
+        return error;
+
     query.guests = guests;
-    if (!error)
-        error = backup_find(store, &query, &point, why);
+    error = backup_find(store, &query, &point, why);
     query.guests = NULL;
-    if (!error)
-        error = backup_point_unlock(store, point, why);
+    if (error)
+        return error;
+
+    error = backup_point_unlock(store, point, why);
     for (unsigned i = 0; !error && i < point->file_count; i++)
         error = add_file(point->files[i].name, point->files[i].size, why);
     return error;
@@ -129,13 +142,18 @@ list_point(struct target_error *why)
 static int
 export_get_ready(void)
 {
-    struct target_error why;
-    if (!snapshot == !(store_config.url && query.guest)) {
+    bool wants_snapshot = snapshot != NULL;
+    bool wants_point = store_config.url && query.guest;
+    if (wants_snapshot == wants_point) {
         nbdkit_error("give either from=TARGET and guest=GUEST, or snapshot=DIRECTORY");
         return -1;
     }
-    if (snapshot ? list_snapshot(&why) : list_point(&why))
+
+    struct target_error why;
+    int error = snapshot ? list_snapshot(&why) : list_point(&why);
+    if (error)
         return fail(&why);
+
     fprintf(stderr, "Exporting %s %s:", point ? "restore point" : "snapshot",
             point ? point->id : snapshot);
     for (size_t i = 0; i < file_count; i++)
@@ -168,10 +186,12 @@ export_default(int readonly, int is_tls)
     size_t largest = 0;
     (void)readonly;
     (void)is_tls;
+
     for (size_t i = 0; i < file_count; i++) {
         if (strcmp(files[i].name, FIRST_DISK) == 0)
             return FIRST_DISK;
-        largest = files[i].size > files[largest].size ? i : largest;
+        if (files[i].size > files[largest].size)
+            largest = i;
     }
     return file_count ? files[largest].name : "";
 }
@@ -191,9 +211,11 @@ open_file(struct handle *handle, unsigned index)
 {
     struct target_error why;
     char path[PATH_MAX];
+
     *handle = (struct handle){ .size = files[index].size, .fd = -1 };
     if (point)
         return backup_reader_open(store, point, index, &handle->reader, &why) ? fail(&why) : 0;
+
     snprintf(path, sizeof path, "%s/%s", snapshot, files[index].name);
     handle->fd = open(path, O_RDONLY | O_CLOEXEC);
     return handle->fd < 0 ? fail_errno() : 0;
@@ -205,12 +227,14 @@ export_open(int readonly)
     const char *name = nbdkit_export_name();
     unsigned index = 0;
     (void)readonly;
+
     while (name && index < file_count && strcmp(files[index].name, name) != 0)
         index++;
     if (!name || index == file_count) {
         nbdkit_error("there is no such export; nbdinfo --list shows them");
         return NULL;
     }
+
     struct handle *handle = malloc(sizeof *handle);
     if (handle && open_file(handle, index)) {
         export_close(handle);
@@ -231,10 +255,12 @@ export_read(void *data, void *buffer, uint32_t count, uint64_t offset, uint32_t 
     const struct handle *handle = data;
     struct target_error why;
     (void)flags;
+
     if (handle->reader)
         return backup_reader_read(handle->reader, buffer, count, offset, &why) ? fail(&why) : 0;
+
     for (uint32_t done = 0; done < count;) {
-        errno = ENODATA;
+        errno = ENODATA; /* for the end of the file, which sets none */
         ssize_t got = pread(handle->fd, (char *)buffer + done, count - done,
                             (off_t)(offset + done));
         if (got <= 0)
@@ -248,16 +274,19 @@ static int
 find_extent(const struct handle *handle, uint64_t offset, uint64_t *ret_length, bool *ret_is_data)
 {
     struct target_error why;
-    if (handle->reader)
-        return backup_reader_extent(handle->reader, offset, ret_length, ret_is_data, &why)
-                   ? fail(&why)
-                   : 0;
+    if (handle->reader) {
+        if (backup_reader_extent(handle->reader, offset, ret_length, ret_is_data, &why))
+            return fail(&why);
+        return 0;
+    }
+
     off_t end = lseek(handle->fd, (off_t)offset, SEEK_DATA);
     *ret_is_data = end == (off_t)offset;
     if (*ret_is_data)
         end = lseek(handle->fd, (off_t)offset, SEEK_HOLE);
     else if (end < 0 && errno == ENXIO)
         end = (off_t)handle->size;
+
     *ret_length = (uint64_t)end - offset;
     return end <= (off_t)offset ? fail_errno() : 0;
 }
@@ -266,12 +295,15 @@ static int
 export_extents(void *data, uint32_t count, uint64_t offset, uint32_t flags,
                struct nbdkit_extents *extents)
 {
-    uint64_t end = offset + count, length;
-    bool is_data;
+    uint64_t end = offset + count;
     do {
-        if (find_extent(data, offset, &length, &is_data) ||
-            nbdkit_add_extent(extents, offset, length,
-                              is_data ? 0 : NBDKIT_EXTENT_HOLE | NBDKIT_EXTENT_ZERO))
+        uint64_t length;
+        bool is_data;
+        if (find_extent(data, offset, &length, &is_data))
+            return -1;
+
+        uint32_t type = is_data ? 0 : NBDKIT_EXTENT_HOLE | NBDKIT_EXTENT_ZERO;
+        if (nbdkit_add_extent(extents, offset, length, type))
             return -1;
         offset += length;
     } while (offset < end && !(flags & NBDKIT_FLAG_REQ_ONE));

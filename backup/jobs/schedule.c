@@ -46,6 +46,7 @@ take_weekday(const char **at)
     return -1;
 }
 
+/* Skips 'word' and the blanks around it, if it comes next. */
 static bool
 take(const char **at, const char *word)
 {
@@ -63,13 +64,16 @@ take_days(const char **at, int (*take_day)(const char **at), int modulus)
 {
     uint32_t days = 0;
     do {
-        int day = take_day(at), last = take(at, "-") ? take_day(at) : day;
+        int day = take_day(at);
+        int last = take(at, "-") ? take_day(at) : day;
         if (day < 0 || last < 0)
             return 0;
+
         for (; day != last; day = (day + 1) % modulus)
             days |= 1U << day;
         days |= 1U << last;
     } while (take(at, ","));
+
     *at += strspn(*at, " ");
     return days;
 }
@@ -79,8 +83,12 @@ take_times(const char *at, struct schedule *schedule)
 {
     do {
         int hour = take_number(&at);
-        if (*at != ':' || strspn(++at, "0123456789") != 2)
+        if (*at != ':')
             return -EINVAL;
+        at++;
+        if (strspn(at, "0123456789") != 2)
+            return -EINVAL;
+
         int minute = take_number(&at);
         if (hour < 0 || hour > 23 || minute > 59 || schedule->time_count == SCHEDULE_TIMES_MAX)
             return -EINVAL;
@@ -95,19 +103,23 @@ schedule_parse(const char *text, struct schedule *ret_schedule)
     char copy[256];
     const char *at = copy;
     uint64_t ms;
+
     *ret_schedule = (struct schedule){ 0 };
     if (snprintf(copy, sizeof copy, "%s", text) >= (int)sizeof copy)
         return -EINVAL;
     text_tidy(copy);
     text_lower(copy);
+
     if (strcmp(copy, "manual") == 0)
         return 0;
+
     if (take(&at, "every ")) { /* "every 4" must not mean seconds */
         if (!quantity_time_with_unit(at, &ms) || ms < 1000 || ms % 1000 || ms > 366000ULL * DAY_S)
             return -EINVAL;
         ret_schedule->every_s = (int64_t)(ms / 1000);
         return 0;
     }
+
     if (take(&at, "monthly "))
         ret_schedule->monthdays = take_days(&at, take_monthday, 32) & ~1U;
     else if (take(&at, "daily ") || (*at >= '0' && *at <= '9'))
@@ -126,6 +138,8 @@ is_due_on(const struct schedule *schedule, time_t midnight)
     struct tm day, next;
     gmtime_r(&midnight, &day);
     gmtime_r(&(time_t){ midnight + DAY_S }, &next);
+
+    /* The last day of a month also stands for the days that the month lacks. */
     uint32_t from_today = schedule->monthdays >> day.tm_mday;
     return (schedule->weekdays >> day.tm_wday & 1) || (from_today & 1) ||
            (next.tm_mday == 1 && from_today);
@@ -149,16 +163,24 @@ from_local(time_t local)
     return local - before;
 }
 
+/* Returns the nearest due time after 'now' (direction 1), or at or before it (-1).  It also looks
+ * at the neighboring days, since a change of the zone's offset can move a time past midnight. */
 static int64_t
 search(const struct schedule *schedule, int64_t now, int direction)
 {
     time_t today = ROUND_DOWN(now + offset_at(now), DAY_S);
     int64_t best = 0;
+
     for (int days = -1; days < SEARCH_DAYS && (!best || days < 2); days++) {
         time_t midnight = today + (time_t)days * direction * DAY_S;
-        for (unsigned i = 0; i < schedule->time_count && is_due_on(schedule, midnight); i++) {
+        if (!is_due_on(schedule, midnight))
+            continue;
+
+        for (unsigned i = 0; i < schedule->time_count; i++) {
             int64_t time = from_local(midnight + (time_t)schedule->minutes[i] * 60);
-            if (direction > 0 ? time > now && (!best || time < best) : time <= now && time > best)
+            if (direction > 0 && time > now && (!best || time < best))
+                best = time;
+            if (direction < 0 && time <= now && time > best)
                 best = time;
         }
     }
@@ -174,6 +196,7 @@ schedule_previous(const struct schedule *schedule, int64_t now)
 int64_t
 schedule_next(const struct schedule *schedule, int64_t now)
 {
-    return schedule->every_s ? schedule_previous(schedule, now) + schedule->every_s
-                             : search(schedule, now, 1);
+    if (schedule->every_s)
+        return schedule_previous(schedule, now) + schedule->every_s;
+    return search(schedule, now, 1);
 }

@@ -24,13 +24,16 @@ is_name(const char *text)
 static bool
 all_words(const char *text, bool (*is_good)(const char *word))
 {
-    json_t *words = job_words(text), *word;
-    bool good = json_array_size(words) > 0 && json_array_size(words) <= 512;
+    json_auto_t *words = job_words(text);
+    if (!json_array_size(words) || json_array_size(words) > 512)
+        return false;
+
+    const json_t *word;
     size_t i;
     json_array_foreach(words, i, word)
-        good = good && is_good(json_string_value(word));
-    json_decref(words);
-    return good;
+        if (!is_good(json_string_value(word)))
+            return false;
+    return true;
 }
 
 static bool
@@ -54,22 +57,42 @@ is_addresses(const char *text)
     return all_words(text, is_address);
 }
 
+/* Returns what follows the name or bracketed IPv6 address at 'host'; NULL if there is neither. */
+static const char *
+skip_host(const char *host)
+{
+    if (*host != '[') {
+        size_t length = strspn(host, ALNUM ".-");
+        return length ? host + length : NULL;
+    }
+
+    const char *end = strchr(host, ']');
+    if (!end)
+        return NULL;
+
+    char address[INET6_ADDRSTRLEN];
+    snprintf(address, sizeof address, "%.*s", (int)(end - host - 1), host + 1);
+    if (inet_pton(AF_INET6, address, &(struct in6_addr){ 0 }) != 1)
+        return NULL;
+    return end + 1;
+}
+
 static bool
 is_mail_server(const char *text)
 {
-    size_t scheme = strncmp(text, "smtp://", 7) == 0 ? 7 : strncmp(text, "smtps://", 8) ? 0 : 8;
-    const char *host = text + scheme, *end = host + strspn(host, ALNUM ".-");
-    uint64_t port = 1;
-    if (*host == '[') {
-        char address[INET6_ADDRSTRLEN];
-        end = strchrnul(host, ']');
-        snprintf(address, sizeof address, "%.*s", (int)(end - host - 1), host + 1);
-        if (!*end++ || inet_pton(AF_INET6, address, &(struct in6_addr){ 0 }) != 1)
-            return false;
-    }
-    return scheme && end > host &&
-           (!*end || (*end == ':' && (!end[1] || !text_u64(end + 1, &port)))) && port &&
-           port <= UINT16_MAX;
+    if (strncmp(text, "smtp://", 7) && strncmp(text, "smtps://", 8))
+        return false;
+
+    const char *rest = skip_host(strstr(text, "://") + strlen("://"));
+    if (!rest)
+        return false;
+    if (!*rest || strcmp(rest, ":") == 0)
+        return true;
+
+    uint64_t port;
+    if (*rest != ':' || text_u64(rest + 1, &port))
+        return false;
+    return port && port <= UINT16_MAX;
 }
 
 static bool
@@ -158,7 +181,8 @@ is_snapshot_kind(const char *text)
 static const struct key {
     const char *name;
     bool (*is_good)(const char *text); /* NULL: checked elsewhere */
-    const char *expected, *otherwise;
+    const char *expected;              /* completes the message "KEY must be" */
+    const char *otherwise;             /* the default; NULL: none */
 } keys[] = {
     { "schedule", is_schedule,
       "like \"daily 02:00\", \"mon-fri 22:30\", \"monthly 1 03:00\", \"every 4h\" or \"manual\"" },
@@ -208,12 +232,14 @@ int
 job_setting_check(const char *name, const char *text, struct target_error *why)
 {
     const struct key *key = find_key(name);
-    struct suggestion meant = { name };
-    for (size_t i = 0; !key && i < ARRAY_SIZE(keys); i++)
-        suggest(&meant, keys[i].name);
-    if (!key)
+    if (!key) {
+        struct suggestion meant = { .typed = name };
+        for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+            suggest(&meant, keys[i].name);
         return target_fail(why, BOT_ECONFIG, "%.64s is not a setting of a job%s", name,
                            *meant.text ? meant.text : "; see botella job create --help");
+    }
+
     if (!text || (key->is_good && !key->is_good(text)))
         return target_fail(why, BOT_ECONFIG, "%s must be %s", name,
                            key->expected ? key->expected : "a text");
@@ -236,6 +262,7 @@ check_snapshot_job(const json_t *settings, struct target_error *why)
         if (json_object_get(settings, of_backups[i]))
             return target_fail(why, BOT_ECONFIG, "%s is for backups, but this job takes snapshots",
                                of_backups[i]);
+
     if (!job_text(settings, "keep"))
         return target_fail(why, BOT_ECONFIG, "a snapshot job needs a retention, such as keep=24");
     return 0;
@@ -249,6 +276,7 @@ job_settings_check(const json_t *settings, struct target_error *why)
     json_object_foreach((json_t *)settings, name, value)
         if (job_setting_check(name, json_string_value(value), why))
             return BOT_ECONFIG;
+
     int selectors = !!job_text(settings, "guests") + !!job_text(settings, "tag") +
                     !!job_text(settings, "zone") + job_flag(settings, "all");
     if (selectors > 1 || (!selectors && !job_flag(settings, "cluster-config")))
@@ -257,6 +285,7 @@ job_settings_check(const json_t *settings, struct target_error *why)
     if (!job_text(settings, "schedule"))
         return target_fail(why, BOT_ECONFIG,
                            "a job needs a schedule, such as schedule=\"daily 02:00\"");
+
     if (job_takes_snapshots(settings))
         return check_snapshot_job(settings, why);
     if (!job_text(settings, "to"))
@@ -279,7 +308,9 @@ job_flag(const json_t *settings, const char *key)
 {
     const char *text = job_text(settings, key);
     bool flag = false;
-    return text && text_bool(text, &flag) == 0 && flag;
+    if (!text || text_bool(text, &flag))
+        return false;
+    return flag;
 }
 
 int64_t
@@ -287,14 +318,26 @@ job_duration_ms(const json_t *settings, const char *key)
 {
     const char *text = job_text(settings, key);
     uint64_t ms = 0;
-    return text && text_time(text, &ms) == 0 ? (int64_t)MIN_OF(ms, DURATION_MS_MAX) : 0;
+    if (!text || text_time(text, &ms))
+        return 0;
+    return (int64_t)MIN_OF(ms, DURATION_MS_MAX);
+}
+
+/* Returns the start of the next word in 'text', or its end. */
+static const char *
+next_word(const char *text)
+{
+    return text + strspn(text, SEPARATORS);
 }
 
 json_t *
 job_words(const char *text)
 {
     json_t *words = json_array();
-    while (text && *(text += strspn(text, SEPARATORS))) {
+    if (!text)
+        return words;
+
+    for (text = next_word(text); *text; text = next_word(text)) {
         size_t length = strcspn(text, SEPARATORS);
         json_array_append_new(words, json_stringn(text, length));
         text += length;
@@ -305,7 +348,10 @@ job_words(const char *text)
 bool
 job_has_word(const char *text, const char *word)
 {
-    while (text && word && *(text += strspn(text, SEPARATORS))) {
+    if (!text || !word)
+        return false;
+
+    for (text = next_word(text); *text; text = next_word(text)) {
         size_t length = strcspn(text, SEPARATORS);
         if (length == strlen(word) && memcmp(text, word, length) == 0)
             return true;
@@ -319,7 +365,9 @@ job_schedule(const json_t *settings)
 {
     const char *text = job_text(settings, "schedule");
     struct schedule schedule;
-    return text && schedule_parse(text, &schedule) == 0 ? schedule : (struct schedule){ 0 };
+    if (!text || schedule_parse(text, &schedule))
+        return (struct schedule){ 0 };
+    return schedule;
 }
 
 /* The default is the longest gap of the schedule, plus as much again but at most 'grace_s'. */
@@ -328,13 +376,17 @@ age_limit_ms(const json_t *settings, int64_t grace_s)
 {
     if (job_text(settings, "max-age") || job_takes_snapshots(settings))
         return job_duration_ms(settings, "max-age");
+
     struct schedule schedule = job_schedule(settings);
-    int64_t gap = schedule.every_s, time = gap ? 0 : schedule_next(&schedule, REFERENCE_TIME);
-    while (time && time < REFERENCE_TIME + (schedule.monthdays ? 62 : 14) * 86400) {
+    int64_t gap = schedule.every_s;
+    int64_t time = gap ? 0 : schedule_next(&schedule, REFERENCE_TIME);
+    int64_t until = REFERENCE_TIME + (schedule.monthdays ? 62 : 14) * 86400;
+    while (time && time < until) {
         int64_t next = schedule_next(&schedule, time);
         gap = MAX_OF(gap, next - time);
         time = next;
     }
+
     return (gap + MIN_OF(gap, grace_s)) * 1000;
 }
 
@@ -361,14 +413,14 @@ job_retries(const json_t *settings)
 json_t *
 job_next_session(const json_t *settings, const char *previous)
 {
-    json_t *names = job_words(job_text(settings, "session")), *name;
+    json_auto_t *names = job_words(job_text(settings, "session"));
+    const json_t *name;
     size_t i, next = 0;
+
     json_array_foreach(names, i, name)
         if (previous && strcmp(json_string_value(name), previous) == 0)
             next = (i + 1) % json_array_size(names);
-    name = json_incref(json_array_get(names, next));
-    json_decref(names);
-    return name;
+    return json_incref(json_array_get(names, next));
 }
 
 json_t *
@@ -381,6 +433,7 @@ job_backup_args(const json_t *settings, const char *session)
                              "credentials", job_text(settings, "credentials"), "key_file",
                              job_text(settings, "key-file"), "session", session, "keep",
                              job_text(settings, "keep"), "bwlimit", job_text(settings, "bwlimit"));
+
     if (job_flag(settings, "all"))
         json_object_set_new(args, "all", json_true());
     if (job_text(settings, "retry-for"))

@@ -34,8 +34,7 @@ int64_t job_idle_age_ms(const json_t *settings);
 
 int job_retries(const json_t *settings);
 
-/* Returns the session that follows 'previous' (may be NULL) as a new string; NULL if none is set.
- */
+/* Returns the session after 'previous' (may be NULL) as a new string; NULL if none is set. */
 json_t *job_next_session(const json_t *settings, const char *previous);
 /* Returns the arguments of the call backup.run. */
 json_t *job_backup_args(const json_t *settings, const char *session);

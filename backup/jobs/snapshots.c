@@ -17,10 +17,11 @@
 #include <string.h>
 #include <time.h>
 
+/* The snapshot of one guest. */
 struct taking {
     struct backup_job *job;
     const json_t *guest; /* as selected */
-    const char *name;
+    const char *name;    /* of the snapshot */
     json_t *report;
 };
 
@@ -43,9 +44,9 @@ warn(const struct taking *it, const char *what)
 static int
 call(const struct taking *it, const char *verb, const char *snapshot, json_t **ret_result)
 {
-    json_t *args = json_pack("{s:s, s:s, s:s*, s:s*}", "guest", json_text(it->guest, "name"),
-                             "volume", json_text(it->guest, "volume_uuid"), "snapshot", snapshot,
-                             "job", snapshot ? json_text(it->job->op.args, "job") : NULL);
+    json_t *args = json_pack("{s:s, s:s, s:s*, s:s*}", "guest", json_str(it->guest, "name"),
+                             "volume", json_str(it->guest, "volume_uuid"), "snapshot", snapshot,
+                             "job", snapshot ? json_str(it->job->op.args, "job") : NULL);
     return backup_job_insist(it->job, verb, args, ret_result);
 }
 
@@ -53,21 +54,26 @@ call(const struct taking *it, const char *verb, const char *snapshot, json_t **r
 static int
 create(const struct taking *it)
 {
-    bool wants_memory = strcmp(job_text(settings_of(it->job), "snapshot"), "memory") == 0;
+    bool with_memory = strcmp(job_text(settings_of(it->job), "snapshot"), "memory") == 0;
     json_auto_t *result = NULL;
-    int error = wants_memory ? call(it, "snapshot.create_memory", it->name, &result)
-                             : BOT_ENOTRUNNING;
-    if (error == BOT_EREFUSED)
-        warn(it, "the snapshot has no memory");
-    if (error == BOT_EREFUSED || error == BOT_ENOTRUNNING)
+    int error = 0;
+
+    if (with_memory) {
+        error = call(it, "snapshot.create_memory", it->name, &result);
+        if (error == BOT_EREFUSED)
+            warn(it, "the snapshot has no memory");
+    }
+    if (!with_memory || error == BOT_EREFUSED || error == BOT_ENOTRUNNING)
         error = call(it, "snapshot.create", it->name, &result);
+
     json_object_set(it->report, "consistency", json_object_get(result, "consistency"));
     json_object_set_new(it->report, "kind",
                         json_string(json_object_get(result, "memory") ? "memory" : "disks"));
     return error == -EEXIST ? 0 : error;
 }
 
-/* A snapshot is younger than its ancestors, whatever the clock said. */
+/* Returns a number that is higher for a younger snapshot: its time, but above those of its
+ * ancestors, whatever the clock said. */
 static json_int_t
 order_of(const json_t *by_name, const json_t *snapshot)
 {
@@ -85,16 +91,20 @@ order_of(const json_t *by_name, const json_t *snapshot)
 static json_t *
 own_snapshots(const struct taking *it, const json_t *list)
 {
-    json_auto_t *own = json_array(), *by_name = json_object();
+    json_auto_t *own = json_array();
+    json_auto_t *by_name = json_object();
     bool has_new = MUTATE(JOB_NO_NEWER);
     json_t *snapshot;
     size_t i;
+
     json_array_foreach(list, i, snapshot)
         json_object_set(by_name, json_str(snapshot, "snapshot"), snapshot);
+
     json_array_foreach(list, i, snapshot) {
-        if (!json_equal(json_object_get(snapshot, "job"), json_object_get(it->job->op.args, "job")))
+        if (!json_same(snapshot, it->job->op.args, "job"))
             continue;
         has_new = has_new || json_says(snapshot, "snapshot", it->name);
+
         json_int_t order = order_of(by_name, snapshot);
         size_t at = 0;
         json_object_set_new(snapshot, "order", json_integer(order));
@@ -102,6 +112,7 @@ own_snapshots(const struct taking *it, const json_t *list)
             at++;
         json_array_insert(own, at, snapshot);
     }
+
     return has_new ? json_incref(own) : NULL;
 }
 
@@ -109,17 +120,20 @@ static int
 prune(const struct taking *it)
 {
     struct backup_job *job = it->job;
-    json_auto_t *list = NULL;
     struct backup_keep keep;
     int error = backup_keep_parse(job_text(settings_of(job), "keep"), &keep, job->why.text,
                                   sizeof job->why.text);
-    if (!error)
-        error = call(it, "snapshot.list", NULL, &list);
+    if (error)
+        return error;
+
+    json_auto_t *list = NULL;
+    error = call(it, "snapshot.list", NULL, &list);
     if (error)
         return error;
     json_auto_t *own = own_snapshots(it, list);
     if (!own)
         return backup_fail(&job->why, -EEXIST, "its snapshot %s is not this job's", it->name);
+
     size_t count = json_array_size(own);
     CLEANUP_FREE int64_t *times_ms = calloc(count, sizeof *times_ms);
     CLEANUP_FREE bool *kept = calloc(count, sizeof *kept);
@@ -128,10 +142,12 @@ prune(const struct taking *it)
     for (size_t i = 0; i < count; i++)
         times_ms[i] = json_number(json_array_get(own, i), "created_ns") / 1000000;
     backup_keep_select(&keep, times_ms, count, kept);
+
     for (size_t i = 0; i < count && !op_serve_cancelled(); i++) {
-        const char *name = json_text(json_array_get(own, i), "snapshot");
+        const char *name = json_str(json_array_get(own, i), "snapshot");
         if (kept[i] || strcmp(name, it->name) == 0)
             continue;
+
         error = call(it, "snapshot.delete", name, NULL);
         if (!error)
             json_array_append_new(json_object_get(it->report, "pruned"), json_string(name));
@@ -145,38 +161,44 @@ static json_t *
 take(struct backup_job *job, const json_t *guest, const char *name)
 {
     int64_t began_ms = backup_wall_ms();
-    const struct taking it = {
-        job, guest, name,
-        json_pack("{s:s, s:s*, s:s*, s:s, s:[], s:[], s:[], s:s}", "guest",
-                  json_text(guest, "name"), "uuid", rpc_args_text(guest, "uuid"), "volume",
-                  rpc_args_text(guest, "volume_label"), "point", name, "left_out", "pruned",
-                  "warnings", "host", backup_job_host(job))
-    };
+    json_t *report = json_pack("{s:s, s:s*, s:s*, s:s, s:[], s:[], s:[], s:s}", "guest",
+                               json_text(guest, "name"), "uuid", rpc_args_text(guest, "uuid"),
+                               "volume", rpc_args_text(guest, "volume_label"), "point", name,
+                               "left_out", "pruned", "warnings", "host", backup_job_host(job));
+    const struct taking it = { .job = job, .guest = guest, .name = name, .report = report };
+
     backup_job_activity(job, "%s: taking a snapshot", json_text(guest, "name"));
     int error = backup_selected_error(job, guest);
     if (!error)
         error = create(&it);
     if ((!error || MUTATE(JOB_NO_NEWER)) && job_text(settings_of(job), "keep"))
         error = prune(&it);
+
     json_object_set_new(it.report, "duration_ms", json_integer(backup_wall_ms() - began_ms));
     backup_job_outcome(job, it.report, error);
     return it.report;
 }
 
+static void
+name_snapshot(const struct backup_job *job, char *to, size_t size)
+{
+    json_int_t slot_ms = json_number(job->op.result, "slot_ms");
+    time_t time_s = (slot_ms ? slot_ms : json_number(job->op.result, "started_ms")) / 1000;
+    char stamp[19];
+    struct tm utc;
+
+    strftime(stamp, sizeof stamp, "%Y-%m-%dT%H%M%SZ", gmtime_r(&time_s, &utc));
+    snprintf(to, size, "%.44s-%s", json_str(job->op.args, "job"), stamp);
+}
+
 int
 job_take_snapshots(struct backup_job *job)
 {
-    json_auto_t *selector = json_pack("{s:s}", "for_job", json_text(job->op.args, "job"));
+    char name[64];
+    name_snapshot(job, name, sizeof name);
+
+    json_auto_t *selector = json_pack("{s:s}", "for_job", json_str(job->op.args, "job"));
     json_auto_t *selection = NULL;
-    json_int_t slot_ms = json_number(job->op.result, "slot_ms");
-    time_t time_s = (slot_ms ? slot_ms : json_number(job->op.result, "started_ms")) / 1000;
-    const char *message;
-    const json_t *guest;
-    char name[64], stamp[19];
-    struct tm utc;
-    size_t i;
-    strftime(stamp, sizeof stamp, "%Y-%m-%dT%H%M%SZ", gmtime_r(&time_s, &utc));
-    snprintf(name, sizeof name, "%.44s-%s", json_text(job->op.args, "job"), stamp);
     int error = backup_select(job, selector, &selection);
     if (error)
         return error;
@@ -184,13 +206,19 @@ job_take_snapshots(struct backup_job *job)
         !json_array_size(json_object_get(selection, "guests")) &&
         !json_object_get(selection, "away"))
         return backup_fail(&job->why, -ENOENT, "no guest matches, so no snapshot was taken");
+
+    const json_t *guest;
+    size_t i;
     json_t *reports = json_array();
     json_array_foreach(json_object_get(selection, "guests"), i, guest)
         if (!op_serve_cancelled())
             json_array_append_new(reports, take(job, guest, name));
+
     json_object_set(job->op.result, "deleted", json_object_get(selection, "deleted"));
     backup_note_away(job, selection);
     backup_job_summarize(job, "guests", reports, "snapshots failed");
+
+    const char *message;
     error = api_incomplete(job->op.result, &message);
     return error ? backup_fail(&job->why, error, "%s", message) : 0;
 }

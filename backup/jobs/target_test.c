@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Tries what backups and restores need of a target: writing, reading on other hosts, and the key.
- */
+/* Tries what backups and restores need of a target: writing, reading on other hosts, the key. */
 #include "backup/jobs/work.h"
 
 #include "backup/jobs/settings.h"
@@ -24,6 +23,7 @@ read_back(struct backup_job *job, struct target *target, const char *token)
     char copy[2 * TOKEN_BYTES + 1] = "";
     if (text_check_name(token) || strlen(token) != sizeof copy - 1)
         return backup_fail(&job->why, -EINVAL, "\"expect\" is not the name of a test file");
+
     int error = target_get(target, path_of(token).text, 0, copy, sizeof copy - 1, &job->why);
     if (error == -ENOENT)
         return backup_fail(
@@ -47,60 +47,86 @@ named_target(const struct backup_job *job, const json_t *list)
     return NULL;
 }
 
+/* Has 'host' read the test file, and lists it in the result as "read_by" or "untested". */
+static int
+ask_host(struct backup_job *job, const json_t *host, const json_t *named, const char *token)
+{
+    const char *name = json_str(host, "name");
+    const char *to = named ? json_str(named, "target") : json_str(job->op.args, "to");
+    json_auto_t *told = NULL;
+
+    /* A credentials file is this host's own. */
+    bool can_ask = json_says(host, "channel", "up") && json_says(host, "network", "heard") &&
+                   (named || !backup_job_text(job, "credentials"));
+    if (can_ask) {
+        json_t *args = json_pack("{s:s, s:s, s:s}", "to", to, "host", name, "expect", token);
+        int error = backup_job_call(job, "target.test", args, &told);
+
+        /* These come from a host of another zone, or of an older release. */
+        bool cannot_test = error == BOT_EZONE || error == -EINVAL || error == -ENOSYS;
+        if (error && !cannot_test)
+            return backup_fail(&job->why, error, "host %s cannot use what host %s has written: %s",
+                               name, backup_job_host(job), job->why.text);
+    }
+
+    const char *key = json_object_get(told, "read_by") ? "read_by" : "untested";
+    json_array_append_new(json_object_get(job->op.result, key), json_string(name));
+    return 0;
+}
+
 static int
 ask_other_hosts(struct backup_job *job, const char *token)
 {
     json_auto_t *status = NULL, *list = NULL;
+    int error = backup_job_call(job, "status", json_pack("{s:b}", "no_guests", true), &status);
+    if (error)
+        return error;
+    error = backup_job_call(job, "target.list", json_object(), &list);
+    if (error)
+        return error;
+
+    const json_t *named = named_target(job, list);
+    const char *zone = json_str(named, "zone");
     const json_t *host;
     size_t i;
-    int error = backup_job_call(job, "status", json_pack("{s:b}", "no_guests", true), &status);
-    if (error || (error = backup_job_call(job, "target.list", json_object(), &list)))
-        return error;
-    const json_t *named = named_target(job, list);
-    const char *zone = json_str(named, "zone"),
-               *to = named ? json_str(named, "target") : json_str(job->op.args, "to");
     json_array_foreach(json_object_get(status, "hosts"), i, host) {
-        const char *name = json_str(host, "name");
-        if (json_flag(host, "self") ||
-            (*zone && !json_array_has_text(json_object_get(host, "zones"), zone)))
+        bool is_in_zone = !*zone || json_array_has_text(json_object_get(host, "zones"), zone);
+        if (json_flag(host, "self") || !is_in_zone)
             continue;
-        /* A credentials file is this host's own. */
-        bool can_ask = json_says(host, "channel", "up") && json_says(host, "network", "heard") &&
-                       (named || !backup_job_text(job, "credentials"));
-        json_auto_t *told = NULL;
-        error = can_ask ? backup_job_call(job, "target.test",
-                                          json_pack("{s:s, s:s, s:s}", "to", to, "host", name,
-                                                    "expect", token),
-                                          &told)
-                        : 0;
-        /* These are a host of another zone, and one of an older release. */
-        if (error && error != BOT_EZONE && error != -EINVAL && error != -ENOSYS)
-            return backup_fail(&job->why, error, "host %s cannot use what host %s has written: %s",
-                               name, backup_job_host(job), job->why.text);
-        json_array_append_new(json_object_get(job->op.result, json_object_get(told, "read_by")
-                                                                  ? "read_by"
-                                                                  : "untested"),
-                              json_string(name));
+
+        error = ask_host(job, host, named, token);
+        if (error)
+            return error;
     }
     return 0;
 }
 
+/* Writes a test file, reads it, and removes it again. */
 static int
 try_file(struct backup_job *job, struct target *target, bool with_others)
 {
     uint8_t random[TOKEN_BYTES];
     char token[2 * TOKEN_BYTES + 1];
-    struct target_error ignored;
     backup_random(random, sizeof random);
     text_hex(random, sizeof random, token);
+
     int error = target_mkdir(target, "@jobs", &job->why);
-    if (error || (error = target_put(target, path_of(token).text, token, strlen(token), &job->why)))
+    if (error)
         return error;
+    error = target_put(target, path_of(token).text, token, strlen(token), &job->why);
+    if (error)
+        return error;
+
     error = read_back(job, target, token);
     if (!error && with_others)
         error = ask_other_hosts(job, token);
-    int removed = target_remove(target, path_of(token).text, error ? &ignored : &job->why);
-    return error ? error : removed;
+    if (error) {
+        struct target_error ignored;
+        (void)!target_remove(target, path_of(token).text, &ignored);
+        return error;
+    }
+
+    return target_remove(target, path_of(token).text, &job->why);
 }
 
 /* Unlocks each guest's newest point if that is encrypted.  Damage is for `backup verify`. */
@@ -109,38 +135,56 @@ try_key(struct backup_job *job, struct backup_store *store)
 {
     struct backup_folders folders;
     int error = backup_folders(store, &(struct backup_query){ 0 }, &folders, &job->why);
+
     for (size_t i = 0; !error && i < folders.count; i++) {
         const struct backup_folder *folder = &folders.items[i];
         struct backup_point *point = NULL;
         if (folder->newest[0])
             error = backup_point_peek(store, folder->path, folder->newest, &point, &job->why);
-        if (point && point->encrypted && (error = backup_point_unlock(store, point, &job->why)))
-            backup_fail(&job->why, error, "guest %s cannot be restored: %s", folder->guest,
-                        job->why.text);
+        if (point && point->encrypted) {
+            error = backup_point_unlock(store, point, &job->why);
+            if (error)
+                backup_fail(&job->why, error, "guest %s cannot be restored: %s", folder->guest,
+                            job->why.text);
+        }
         backup_point_free(point);
+
         if (backup_is_damage(error) || !error)
             error = backup_store_step(store, i, folders.count, &job->why);
     }
+
     free(folders.items);
     return error;
+}
+
+/* With "expect", another host is asking whether this one can read its test file. */
+static int
+try_store(struct backup_job *job, struct backup_store *store)
+{
+    const char *expected = backup_job_text(job, "expect");
+    int error = try_file(job, store->target, !expected);
+    if (error)
+        return error;
+
+    if (expected)
+        return read_back(job, store->target, expected);
+    if (store->passphrase)
+        return try_key(job, store);
+    return 0;
 }
 
 int
 job_test_target(struct backup_job *job)
 {
-    const char *expected = backup_job_text(job, "expect");
-    struct backup_store *store = NULL;
     json_object_set_new(job->op.args, "retry_for", json_string("0"));
     json_object_update_new(job->op.result, json_pack("{s:s, s:s, s:[], s:[]}", "target",
                                                      json_str(job->op.args, "to"), "host",
                                                      backup_job_host(job), "read_by", "untested"));
+
+    struct backup_store *store = NULL;
     int error = backup_job_store(job, "to", "credentials", &store);
     if (!error)
-        error = try_file(job, store->target, !expected);
-    if (!error && expected)
-        error = read_back(job, store->target, expected);
-    else if (!error && store->passphrase)
-        error = try_key(job, store);
+        error = try_store(job, store);
     backup_store_close(store);
     return error;
 }
@@ -148,12 +192,13 @@ job_test_target(struct backup_job *job)
 int
 job_try_target(struct backup_job *job, const json_t *settings)
 {
-    struct backup_store *store = NULL;
     json_object_update_new(job->op.args, json_pack("{s:s, s:s, s:s*, s:s*, s:s*}", "retry_for", "0",
-                                                   "to", json_text(settings, "to"), "credentials",
+                                                   "to", json_str(settings, "to"), "credentials",
                                                    job_text(settings, "credentials"), "key_file",
                                                    job_text(settings, "key-file"), "lock_for",
                                                    job_text(settings, "lock-for")));
+
+    struct backup_store *store = NULL;
     int error = backup_job_store(job, "to", "credentials", &store);
     if (!error)
         error = try_file(job, store->target, false);
