@@ -36,15 +36,16 @@ static const char build_script[] =
 struct program {
     struct jail jail;
     const char *const *argv;
-    const json_t *environment;
-    const struct files_disks *disks; /* NULL: its output goes to the link */
+    const json_t *environment;       /* an array of "NAME=VALUE" */
+    const struct files_disks *disks; /* NULL: the builder, whose output goes to the link */
 };
 
+/* This and set_descriptors() return NULL, or the name of the call that has failed. */
 static const char *
 listen_for(const struct files_disks *disks)
 {
     for (size_t i = 0; disks && i < disks->count; i++) {
-        struct sockaddr_un address = { AF_UNIX };
+        struct sockaddr_un address = { .sun_family = AF_UNIX };
         snprintf(address.sun_path, sizeof address.sun_path, FILES_SOCKET_FORMAT, i);
         if (bind(disks->items[i].socket, (struct sockaddr *)&address, sizeof address) ||
             listen(disks->items[i].socket, 1))
@@ -58,39 +59,54 @@ static const char *
 set_descriptors(const struct program *program, int link)
 {
     int null = open("/dev/null", O_RDWR);
-    int output = !program->disks ? link : getenv("LIBGUESTFS_DEBUG") ? STDERR_FILENO : null;
+    int output = null;
+    if (!program->disks)
+        output = link;
+    else if (getenv("LIBGUESTFS_DEBUG"))
+        output = STDERR_FILENO;
+
     if (dup2(null, STDIN_FILENO) < 0 || dup2(output, STDOUT_FILENO) < 0 ||
         dup2(output, STDERR_FILENO) < 0 || dup2(link, HELPER_FD) < 0)
         return "dup2";
     return close_range(HELPER_FD + 1, ~0U, CLOSE_RANGE_CLOEXEC) ? "close_range" : NULL;
 }
 
+/* Runs in the child, and does not return. */
 static void
 become(const struct program *program, int link)
 {
     const char *environment[VARIABLES_MAX + 1] = { 0 };
     for (size_t i = 0; i < VARIABLES_MAX; i++)
         environment[i] = json_string_value(json_array_get(program->environment, i));
+
     umask(022);
     const char *failed = jail_enter(&program->jail, program->argv[0], true);
-    if (!failed)
-        failed = listen_for(program->disks);
-    if (!failed)
-        failed = set_descriptors(program, link);
-    if (!failed)
-        execve(program->argv[0], (char *const *)program->argv, (char *const *)environment);
-    dprintf(link, "cannot set up the sandbox: %s: %m", failed ? failed : program->argv[0]);
+    if (failed)
+        goto fail;
+    failed = listen_for(program->disks);
+    if (failed)
+        goto fail;
+    failed = set_descriptors(program, link);
+    if (failed)
+        goto fail;
+
+    execve(program->argv[0], (char *const *)program->argv, (char *const *)environment);
+    failed = program->argv[0];
+
+fail:
+    dprintf(link, "cannot set up the sandbox: %s: %m", failed);
     _exit(1);
 }
 
 static int
 start(struct backup_job *job, const struct program *program, struct files_jailed *ret_jailed)
 {
-    bool isolated;
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
         return backup_fail(&job->why, -errno, "cannot start a process: %m");
     CLEANUP_CLOSE int theirs = ends[1];
+
+    bool isolated;
     pid_t pid = jail_fork(&isolated);
     if (!pid && isolated)
         become(program, theirs);
@@ -100,12 +116,16 @@ start(struct backup_job *job, const struct program *program, struct files_jailed
         close(ends[0]);
         return backup_fail(&job->why, -EAGAIN, "cannot start a process");
     }
-    *ret_jailed = (struct files_jailed){ pid, { ends[0], op_serve_cancelled } };
-    return isolated ? 0
-                    : backup_fail(&job->why, -EPERM,
-                                  "libguestfs needs a sandbox, but namespaces are not permitted "
-                                  "on host %s",
-                                  backup_job_host(job));
+
+    *ret_jailed = (struct files_jailed){
+        .pid = pid, .link = { .fd = ends[0], .cancelled = op_serve_cancelled }
+    };
+    if (!isolated)
+        return backup_fail(&job->why, -EPERM,
+                           "libguestfs needs a sandbox, but namespaces are not permitted "
+                           "on host %s",
+                           backup_job_host(job));
+    return 0;
 }
 
 int
@@ -114,6 +134,7 @@ files_jailed_stop(struct files_jailed *jailed)
     int status = -1;
     if (!jailed->pid)
         return status;
+
     kill(jailed->pid, SIGKILL);
     (void)waitpid(jailed->pid, &status, 0);
     close(jailed->link.fd);
@@ -146,13 +167,17 @@ await_builder(struct backup_job *job, struct files_jailed *builder)
 {
     struct rpc_buffer *in = &builder->link.in;
     uint64_t until_ms = clock_now_ms() + BUILD_MS;
-    siginfo_t ended = { 0 };
     int error;
-    while (!(error = files_link_fill(&builder->link, until_ms)))
+
+    do {
+        error = files_link_fill(&builder->link, until_ms);
         if (rpc_buffer_pending(in) > OUTPUT_KEPT)
             rpc_buffer_take(in, rpc_buffer_pending(in) - OUTPUT_KEPT);
+    } while (!error);
     if (error != -EPIPE)
         return backup_fail(&job->why, error, "building the appliance: %s", bot_strerror(error));
+
+    siginfo_t ended = { 0 };
     if (!waitid(P_PID, (id_t)builder->pid, &ended, WEXITED | WNOWAIT) && !ended.si_status)
         return 0;
     return backup_fail(&job->why, -EIO, "cannot build the appliance of libguestfs: %.*s",
@@ -162,26 +187,30 @@ await_builder(struct backup_job *job, struct files_jailed *builder)
 static int
 build(struct backup_job *job, const char *recipe, char ret_appliance[PATH_MAX])
 {
-    const char *given = json_text(job->context, "appliance");
-    const struct qemu_user user = { qemu_user_of_zone("(supermin)"),
-                                    qemu_user_of_zone("(supermin)") };
-    json_auto_t *environment = base_environment(), *none = json_array();
-    json_auto_t *visible = json_pack("[s]", "/etc");
-    struct files_jailed builder = { 0 };
+    const char *given = json_str(job->context, "appliance");
+    const struct qemu_user user = { .uid = qemu_user_of_zone("(supermin)"),
+                                    .gid = qemu_user_of_zone("(supermin)") };
     char folder[PATH_MAX];
     if ((mkdir(given, 0755) && errno != EEXIST) || !realpath(given, folder) ||
         chown(folder, user.uid, user.gid) || chmod(folder, 0755))
         return backup_fail(&job->why, -errno, "cannot create %s: %m", given);
+
+    json_auto_t *environment = base_environment();
+    json_auto_t *visible = json_pack("[s]", "/etc");
+    json_auto_t *none = json_array();
     const struct program program = {
-        { .read = visible, .write = folder, .appliance_disks = none, .user = &user },
-        (const char *[]){ "/bin/sh", "-c", build_script, "sh", recipe, folder, NULL },
-        environment,
+        .jail = { .read = visible, .write = folder, .appliance_disks = none, .user = &user },
+        .argv = (const char *[]){ "/bin/sh", "-c", build_script, "sh", recipe, folder, NULL },
+        .environment = environment,
     };
+
+    struct files_jailed builder = { 0 };
     backup_job_activity(job, "preparing the libguestfs appliance");
     int error = start(job, &program, &builder);
     if (!error)
         error = await_builder(job, &builder);
     (void)files_jailed_stop(&builder);
+
     snprintf(ret_appliance, PATH_MAX, "%.4000s/current", folder);
     return error;
 }
@@ -190,14 +219,18 @@ static int
 find_appliance(struct backup_job *job, char ret_appliance[PATH_MAX])
 {
     const char *fixed = getenv("LIBGUESTFS_PATH");
+    if (fixed) {
+        if (!realpath(fixed, ret_appliance))
+            return backup_fail(&job->why, -ENOPKG, "LIBGUESTFS_PATH %s: %m", fixed);
+        return 0;
+    }
+
     glob_t found = { 0 };
-    if (fixed)
-        return realpath(fixed, ret_appliance)
-                   ? 0
-                   : backup_fail(&job->why, -ENOPKG, "LIBGUESTFS_PATH %s: %m", fixed);
-    int error = glob("/usr/{lib/*,lib64,lib}/guestfs/supermin.d", GLOB_BRACE, NULL, &found)
-                    ? backup_fail(&job->why, -ENOPKG, FILES_NOT_INSTALLED)
-                    : build(job, found.gl_pathv[0], ret_appliance);
+    int error;
+    if (glob("/usr/{lib/*,lib64,lib}/guestfs/supermin.d", GLOB_BRACE, NULL, &found))
+        error = backup_fail(&job->why, -ENOPKG, FILES_NOT_INSTALLED);
+    else
+        error = build(job, found.gl_pathv[0], ret_appliance);
     globfree(&found);
     return error;
 }
@@ -209,12 +242,14 @@ files_appliance_start(struct backup_job *job, const struct files_disks *disks,
     const char *library = getenv("BOTELLA_LIBGUESTFS"); /* for tests */
     const struct qemu_user user = qemu_user_for_probe();
     char appliance[PATH_MAX], path[PATH_MAX], helper[PATH_MAX];
+
     if (!realpath(helper_path(HELPER_FILES, path), helper))
         return backup_fail(&job->why, -errno, "cannot start %s: %m", path);
     int error = find_appliance(job, appliance);
     if (error)
         return error;
-    json_auto_t *environment = base_environment(), *none = json_array();
+
+    json_auto_t *environment = base_environment();
     json_auto_t *visible = json_pack("[s]", appliance);
     json_array_append_new(environment, json_string("LIBGUESTFS_BACKEND=direct"));
     json_array_append_new(environment, json_string("LIBGUESTFS_MEMSIZE=" MEMORY_MIB));
@@ -223,11 +258,13 @@ files_appliance_start(struct backup_job *job, const struct files_disks *disks,
         json_array_append_new(environment, json_string("LIBGUESTFS_BACKEND_SETTINGS=force_tcg"));
     pass_on("LIBGUESTFS_DEBUG", environment, visible);
     pass_on("BOTELLA_LIBGUESTFS", environment, visible);
+
+    json_auto_t *none = json_array();
     const struct program program = {
-        { .read = visible, .appliance_disks = none, .user = &user },
-        (const char *[]){ helper, library ? library : FILES_LIBRARY, NULL },
-        environment,
-        disks,
+        .jail = { .read = visible, .appliance_disks = none, .user = &user },
+        .argv = (const char *[]){ helper, library ? library : FILES_LIBRARY, NULL },
+        .environment = environment,
+        .disks = disks,
     };
     return start(job, &program, ret_jailed);
 }

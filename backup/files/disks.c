@@ -27,13 +27,10 @@
 static int
 check_zone(struct backup_job *job, const struct backup_point *point)
 {
-    const json_t *zone = json_object_get(point->manifest, "zone"), *ours;
-    size_t i;
-    json_array_foreach(json_object_get(job->context, "zones"), i, ours)
-        if (json_equal(ours, zone))
-            return 0;
-    if (!json_string_length(zone))
+    const json_t *zone = json_object_get(point->manifest, "zone");
+    if (!json_string_length(zone) || json_array_has(json_object_get(job->context, "zones"), zone))
         return 0;
+
     return backup_fail(&job->why, BOT_EZONE,
                        "the backup is from zone %s, which host %s does not serve; choose a host "
                        "of that zone with --on",
@@ -44,37 +41,52 @@ static int
 open_point(struct backup_job *job, struct files_disks *disks, char **ret_definition)
 {
     struct backup_query query = backup_job_query(job);
-    json_auto_t *guests = NULL;
     int error = backup_job_store(job, "from", "credentials", &disks->store);
-    if (!error)
-        error = origin_guests(job, &guests);
+    if (error)
+        return error;
+
+    json_auto_t *guests = NULL;
+    error = origin_guests(job, &guests);
+    if (error)
+        return error;
     query.guests = guests;
-    if (!error)
-        error = backup_find(disks->store, &query, &disks->point, &job->why);
-    if (!error)
-        error = backup_point_unlock(disks->store, disks->point, &job->why);
-    if (!error)
-        error = check_zone(job, disks->point);
-    return error ? error
-                 : backup_read_text(disks->store, disks->point, GUEST_CONF_NAME,
-                                    GUEST_CONF_BYTES_MAX, ret_definition, &job->why);
+    error = backup_find(disks->store, &query, &disks->point, &job->why);
+    if (error)
+        return error;
+
+    error = backup_point_unlock(disks->store, disks->point, &job->why);
+    if (error)
+        return error;
+    error = check_zone(job, disks->point);
+    if (error)
+        return error;
+
+    return backup_read_text(disks->store, disks->point, GUEST_CONF_NAME, GUEST_CONF_BYTES_MAX,
+                            ret_definition, &job->why);
 }
 
 /* Returns a descriptor; -ENOENT also for what is not a regular file. */
 static int
 open_regular(int folder, const char *name, uint64_t *ret_size)
 {
-    struct stat status;
     if (!backup_is_file_name(name))
         return -ENOENT;
+
     int fd = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
         return errno == ELOOP ? -ENOENT : -errno;
-    int error = fstat(fd, &status) ? -errno : S_ISREG(status.st_mode) ? 0 : -ENOENT;
+
+    struct stat status;
+    int error = 0;
+    if (fstat(fd, &status))
+        error = -errno;
+    else if (!S_ISREG(status.st_mode))
+        error = -ENOENT;
     if (error) {
         close(fd);
         return error;
     }
+
     *ret_size = (uint64_t)status.st_size;
     return fd;
 }
@@ -83,42 +95,56 @@ open_regular(int folder, const char *name, uint64_t *ret_size)
 static int
 open_snapshot(struct backup_job *job, int *ret_folder, char **ret_definition)
 {
-    const char *name = backup_job_text(job, "snapshot"), *guest = json_text(job->context, "folder");
+    const char *name = backup_job_text(job, "snapshot");
+    const char *guest = json_str(job->context, "folder");
+    if (!*guest)
+        return backup_fail(&job->why, -ENOENT, "guest %s has no snapshot %s",
+                           backup_job_text(job, "guest"), name);
+
     char path[PATH_MAX];
-    size_t size;
     snprintf(path, sizeof path, "%s/.snapshots/%s", guest, name);
     *ret_folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (*ret_folder < 0 && errno != ENOENT)
         return backup_fail(&job->why, -EIO, "cannot open snapshot %s: %m", name);
+
     snprintf(path, sizeof path, "%s/" GUEST_SNAPSHOT_PREFIX "%s.json", guest, name);
     json_auto_t *saved = json_load_file(path, 0, NULL);
     if (*ret_folder < 0 && !saved)
         return backup_fail(&job->why, -ENOENT, "guest %s has no snapshot %s",
                            backup_job_text(job, "guest"), name);
-    if (rpc_args_text(saved, "conf") && (*ret_definition = strdup(json_text(saved, "conf"))))
+
+    const char *definition = rpc_args_text(saved, "conf");
+    *ret_definition = definition ? strdup(definition) : NULL;
+    if (*ret_definition)
         return 0;
+
+    size_t size;
     snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, guest);
     int error = file_read(path, GUEST_CONF_BYTES_MAX, ret_definition, &size);
     return error ? backup_fail(&job->why, error, "%s: %s", path, bot_strerror(error)) : 0;
 }
 
-/* -ENOENT, without words, if there is no such file. */
+/* Returns -ENOENT, possibly without a message, if there is no such file. */
 static int
 add_disk(struct backup_job *job, struct files_disks *disks, int folder, const char *file)
 {
-    struct files_disk disk = { disks, .fd = -1 };
+    struct files_disk disk = { .all = disks, .fd = -1 };
     if (disks->point) {
         int index = backup_point_file(disks->point, file);
-        int error = index < 0 ? -ENOENT
-                              : backup_reader_open(disks->store, disks->point, (unsigned)index,
-                                                   &disk.reader, &job->why);
+        if (index < 0)
+            return -ENOENT;
+        int error = backup_reader_open(disks->store, disks->point, (unsigned)index, &disk.reader,
+                                       &job->why);
         if (error)
             return error;
         disk.size = disks->point->files[index].size;
-    } else if ((disk.fd = open_regular(folder, file, &disk.size)) < 0) {
-        return backup_fail(&job->why, disk.fd, "cannot open %s in the snapshot: %s", file,
-                           bot_strerror(disk.fd));
+    } else {
+        disk.fd = open_regular(folder, file, &disk.size);
+        if (disk.fd < 0)
+            return backup_fail(&job->why, disk.fd, "cannot open %s in the snapshot: %s", file,
+                               bot_strerror(disk.fd));
     }
+
     disk.socket = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     disks->items[disks->count++] = disk;
     if (disk.socket < 0 || json_array_append_new(disks->names, rpc_json_text(file)))
@@ -142,6 +168,7 @@ open_on(struct backup_job *job, const char *label, const char *uuid, const char 
     char path[PATH_MAX];
     if (!volume || strcmp(volume->zone, json_str(job->context, "zone")) != 0)
         return -1;
+
     snprintf(path, sizeof path, "%s/" GUEST_DISKS_FOLDER "/%s/.snapshots/%s", volume->mount_point,
              uuid, backup_job_text(job, "snapshot"));
     int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -157,17 +184,25 @@ add_snapshot_disk(struct backup_job *job, struct files_disks *disks, int folder,
                   const char *file)
 {
     const struct guest_snapshot snapshot = { .name = backup_job_text(job, "snapshot"),
-                                             .folder = json_text(job->context, "folder") };
-    json_auto_t *recorded = NULL, *index = NULL, *entry = guest_snapshot_file(volume, file);
-    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+                                             .folder = json_str(job->context, "folder") };
+    json_auto_t *entry = guest_snapshot_file(volume, file);
+    json_auto_t *recorded = NULL;
     bool is_recorded = !guest_snapshot_files(&snapshot, &recorded) &&
                        json_array_has(recorded, entry);
+
     if (folder >= 0 && (is_recorded || !*volume) && faccessat(folder, file, F_OK, 0) == 0)
         return add_disk(job, disks, folder, file);
-    if (!is_recorded || !conf || snapshot_index_read(snapshot.folder, &index) ||
-        !guest_snapshot_present(&snapshot, conf))
+    if (!is_recorded)
+        return -ENOENT;
+
+    json_auto_t *index = NULL;
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    if (!conf || snapshot_index_read(snapshot.folder, &index))
+        return -ENOENT;
+    if (!guest_snapshot_present(&snapshot, conf))
         return -ENOENT;
     text_lower(conf->uuid);
+
     const json_t *labels = json_object_get(index, "volumes");
     for (size_t i = 0; i < json_array_size(labels); i++) {
         CLEANUP_CLOSE int other = open_on(job, json_string_value(json_array_get(labels, i)),
@@ -183,41 +218,52 @@ static int
 add_disks(struct backup_job *job, struct files_disks *disks, int folder, const struct conf *conf)
 {
     const char *source = disks->point ? "restore point" : "snapshot";
+
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const char *file = disk_key(conf, n, "file");
         bool is_lun = *disk_key(conf, n, "lun");
         if (!*file && !is_lun)
             continue;
-        int error = is_lun ? -ENOENT
-                    : disks->point
-                        ? add_disk(job, disks, folder, file)
-                        : add_snapshot_disk(job, disks, folder, disk_key(conf, n, "volume"), file);
+
+        int error;
+        if (is_lun)
+            error = -ENOENT;
+        else if (disks->point)
+            error = add_disk(job, disks, folder, file);
+        else
+            error = add_snapshot_disk(job, disks, folder, disk_key(conf, n, "volume"), file);
+
         if (error == -ENOENT)
             json_array_append_new(disks->warnings,
                                   json_sprintf("disk.%u is not in this %s", n, source));
         else if (error)
             return error;
     }
+
     return disks->count ? 0 : backup_fail(&job->why, -ENOENT, "this %s has no disk", source);
 }
 
 int
 files_disks_open(struct backup_job *job, struct files_disks *ret_disks)
 {
-    CLEANUP_FREE char *definition = NULL;
-    CLEANUP_CLOSE int folder = -1;
-    struct conf_error why;
-    struct conf *conf;
     *ret_disks = (struct files_disks){ .names = json_array(),
                                        .warnings = json_array(),
                                        .reading = PTHREAD_MUTEX_INITIALIZER,
                                        .failing = PTHREAD_MUTEX_INITIALIZER };
+
+    CLEANUP_FREE char *definition = NULL;
+    CLEANUP_CLOSE int folder = -1;
     int error = backup_job_text(job, "snapshot") ? open_snapshot(job, &folder, &definition)
                                                  : open_point(job, ret_disks, &definition);
     if (error || !definition)
         return error;
-    if ((error = conf_parse(GUEST_CONF_NAME, definition, strlen(definition), &conf, &why)))
+
+    struct conf_error why;
+    struct conf *conf;
+    error = conf_parse(GUEST_CONF_NAME, definition, strlen(definition), &conf, &why);
+    if (error)
         return backup_fail(&job->why, error, "%s", why.text);
+
     error = add_disks(job, ret_disks, folder, conf);
     conf_free(conf);
     return error;
@@ -232,8 +278,9 @@ read_disk(struct files_disk *disk, const struct nbd_io *io, struct target_error 
         SCOPED_LOCK(&disk->all->reading);
         return backup_reader_read(disk->reader, io->buffer, io->length, io->offset, why);
     }
+
     for (uint32_t done = 0; done < io->length;) {
-        errno = ENODATA;
+        errno = ENODATA; /* for the end of the file, which sets none */
         ssize_t got = pread(disk->fd, (char *)io->buffer + done, io->length - done,
                             (off_t)(io->offset + done));
         if (got <= 0)
@@ -249,10 +296,12 @@ execute(void *arg, const struct nbd_io *io)
 {
     struct files_disk *disk = arg;
     struct target_error why;
+
     if (io->command == NBD_FLUSH)
         return 0;
     if (io->command != NBD_READ || io->offset > disk->size || io->length > disk->size - io->offset)
         return -EINVAL;
+
     int error = read_disk(disk, io, &why);
     if (error) {
         SCOPED_LOCK(&disk->all->failing);
@@ -272,17 +321,24 @@ serve_disk(void *arg)
                                        .read_only = true,
                                        .execute = execute,
                                        .arg = disk };
-    for (int fd; (fd = accept4(disk->socket, NULL, NULL, SOCK_CLOEXEC)) >= 0; close(fd))
+
+    for (;;) {
+        int fd = accept4(disk->socket, NULL, NULL, SOCK_CLOEXEC);
+        if (fd < 0)
+            return NULL; /* as after the shutdown() in files_disks_close() */
         nbd_server_run(fd, &device);
-    return NULL;
+        close(fd);
+    }
 }
 
 int
 files_disks_serve(struct backup_job *job, struct files_disks *disks)
 {
-    for (struct files_disk *disk = disks->items; disk < disks->items + disks->count; disk++)
-        if (!(disk->is_served = !pthread_create(&disk->thread, NULL, serve_disk, disk)))
+    for (struct files_disk *disk = disks->items; disk < disks->items + disks->count; disk++) {
+        if (pthread_create(&disk->thread, NULL, serve_disk, disk))
             return backup_fail(&job->why, -EAGAIN, "cannot start a thread");
+        disk->is_served = true;
+    }
     return 0;
 }
 
@@ -308,6 +364,7 @@ files_disks_close(struct files_disks *disks)
         scope_close(&disk->socket);
         scope_close(&disk->fd);
     }
+
     backup_point_free(disks->point);
     backup_store_close(disks->store);
     json_decref(disks->names);

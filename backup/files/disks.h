@@ -26,10 +26,11 @@ struct files_disks {
     struct backup_point *point; /* NULL: a snapshot */
     struct files_disk items[GUEST_DISKS_MAX];
     size_t count;
-    json_t *names, *warnings;
+    json_t *names;           /* an array with the file name of each item */
+    json_t *warnings;        /* an array of texts */
     pthread_mutex_t reading; /* a store is for one thread */
     pthread_mutex_t failing; /* guards what follows */
-    int error;
+    int error;               /* of the last read that has failed */
     struct target_error why;
 };
 

@@ -29,9 +29,11 @@ files_library_load(const char *file, struct files_library *ret_library)
         FUNCTION(readlinklist),     FUNCTION(pread),
     };
     _Static_assert(ARRAY_SIZE(functions) * sizeof(void *) == sizeof *ret_library, "all are listed");
+
     void *library = dlopen(file, RTLD_NOW);
     if (!library)
         return dlerror();
+
     for (size_t i = 0; i < ARRAY_SIZE(functions); i++) {
         void *function = dlsym(library, functions[i].name);
         if (!function)

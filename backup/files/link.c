@@ -16,16 +16,18 @@
 int
 files_link_fill(struct files_link *link, uint64_t until_ms)
 {
-    struct pollfd ready = { link->fd, POLLIN, 0 };
+    struct pollfd ready = { .fd = link->fd, .events = POLLIN };
     do {
         if (link->cancelled && link->cancelled())
             return -ECANCELED;
         if (clock_now_ms() >= until_ms)
             return -ETIMEDOUT;
     } while (poll(&ready, 1, CANCEL_MS) <= 0);
+
     char *room = rpc_buffer_room(&link->in, READ_BYTES);
     if (!room)
         return -ENOMEM;
+
     ssize_t got = read(link->fd, room, READ_BYTES);
     if (got <= 0)
         return -EPIPE;
@@ -38,14 +40,18 @@ files_link_receive(struct files_link *link, uint64_t until_ms, struct rpc_messag
 {
     for (;;) {
         size_t pending = rpc_buffer_pending(&link->in);
-        const char *line = pending ? link->in.data + link->in.at : "", *why;
+        const char *line = pending ? link->in.data + link->in.at : "";
         const char *end = memchr(line, '\n', pending);
         if (end) {
+            const char *why;
             int error = rpc_message_parse(line, (size_t)(end - line), ret_message, &why);
             rpc_buffer_take(&link->in, (size_t)(end - line) + 1);
             return error;
         }
-        int error = pending < RPC_LINE_MAX ? files_link_fill(link, until_ms) : BOT_EPROTO;
+
+        if (pending >= RPC_LINE_MAX)
+            return BOT_EPROTO;
+        int error = files_link_fill(link, until_ms);
         if (error)
             return error;
     }
@@ -58,6 +64,7 @@ files_link_send(const struct files_link *link, enum rpc_kind kind, json_int_t id
     CLEANUP_FREE char *line = NULL;
     size_t size = 0;
     int error = rpc_message_line(kind, id, name, body, &line, &size);
+
     for (size_t done = 0; !error && done < size;) {
         ssize_t sent = send(link->fd, line + done, size - done, MSG_NOSIGNAL);
         if (sent < 0)

@@ -28,19 +28,28 @@ is_hidden(uint32_t code)
 static size_t
 printable_size(const char *text)
 {
+    /* By the size of a sequence: a smaller code would be an overlong encoding. */
     static const uint32_t least[] = { 0, 0, 0x80, 0x800, 0x10000 };
     const uint8_t *at = (const uint8_t *)text;
+
     if (*at < 0x80)
         return *at >= ' ' && *at != 0x7f;
     if (*at < 0xc0 || *at >= 0xf8)
         return 0;
-    size_t size = *at < 0xe0 ? 2 : *at < 0xf0 ? 3 : 4;
+
+    size_t size = 2;
+    if (*at >= 0xf0)
+        size = 4;
+    else if (*at >= 0xe0)
+        size = 3;
+
     uint32_t code = *at & (0x7fU >> size);
     for (size_t i = 1; i < size; i++) {
         if ((at[i] & 0xc0) != 0x80)
             return 0;
         code = code << 6 | (at[i] & 0x3fU);
     }
+
     return code < least[size] || is_hidden(code) ? 0 : size;
 }
 
@@ -48,28 +57,39 @@ json_t *
 files_name_text(const char *name)
 {
     CLEANUP_FREE char *text = malloc(strlen(name) * ESCAPE_BYTES + 1);
+    if (!text)
+        return NULL;
+
     size_t length = 0;
-    while (text && *name) {
+    while (*name) {
         size_t size = *name == '\\' ? 0 : printable_size(name);
-        if (size)
+        if (size) {
             memcpy(text + length, name, size);
-        else
+            length += size;
+            name += size;
+        } else {
             snprintf(text + length, ESCAPE_BYTES + 1, "\\x%02x", (uint8_t)*name);
-        length += size ? size : ESCAPE_BYTES;
-        name += size ? size : 1;
+            length += ESCAPE_BYTES;
+            name++;
+        }
     }
-    return text ? json_stringn(text, length) : NULL;
+    return json_stringn(text, length);
 }
 
 bool
 files_is_printable(json_t *json)
 {
-    const char *text = json_string_value(json), *key;
-    json_t *item;
-    size_t i, size, length = json_string_length(json);
-    for (i = 0; i < length; i += size)
-        if (!(size = printable_size(text + i)))
+    const char *text = json_string_value(json);
+    for (size_t at = 0; at < json_string_length(json);) {
+        size_t size = printable_size(text + at);
+        if (!size)
             return false;
+        at += size;
+    }
+
+    const char *key;
+    json_t *item;
+    size_t i;
     json_array_foreach(json, i, item)
         if (!files_is_printable(item))
             return false;
@@ -79,12 +99,14 @@ files_is_printable(json_t *json)
     return true;
 }
 
-/* Decodes the component at '*text' into 'to', and moves past it. */
+/* Decodes the component at '*text' into 'to', and moves past it.  Returns NULL, or what is wrong
+ * with it. */
 static const char *
 decode_component(const char **text, char *to)
 {
     const char *at = *text;
     size_t length = 0;
+
     while (*at && *at != '/') {
         bool is_escape = at[0] == '\\' && at[1] == 'x' && isxdigit((uint8_t)at[2]) &&
                          isxdigit((uint8_t)at[3]);
@@ -96,6 +118,7 @@ decode_component(const char **text, char *to)
         length++;
         at += is_escape ? ESCAPE_BYTES : 1;
     }
+
     to[length] = '\0';
     *text = at;
     return strcmp(to, ".") && strcmp(to, "..") ? NULL : "the path must not contain . or ..";
@@ -104,21 +127,24 @@ decode_component(const char **text, char *to)
 const char *
 files_path_parse(const char *text, struct files_path *ret_path)
 {
-    char *end = ret_path->inside;
-    const char *wrong = NULL;
     *ret_path = (struct files_path){ .inside = "/" };
     if (strlen(text) > API_TEXT_MAX)
         return "the path is too long";
-    while (!wrong && *(text += strspn(text, "/"))) {
+
+    char *end = ret_path->inside;
+    for (text += strspn(text, "/"); *text; text += strspn(text, "/")) {
+        const char *wrong;
         if (!ret_path->filesystem[0]) {
             wrong = decode_component(&text, ret_path->filesystem);
-            continue;
+        } else {
+            *end++ = '/';
+            wrong = decode_component(&text, end);
+            end += strlen(end);
         }
-        *end++ = '/';
-        wrong = decode_component(&text, end);
-        end += strlen(end);
+        if (wrong)
+            return wrong;
     }
-    return wrong;
+    return NULL;
 }
 
 json_t *

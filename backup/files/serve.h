@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The worker that lets one user read single files of a restore point or snapshot. */
 #ifndef BOTELLA_BACKUP_FILES_SERVE_H
 #define BOTELLA_BACKUP_FILES_SERVE_H
 

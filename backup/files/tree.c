@@ -17,10 +17,13 @@
 static const char *
 type_of(int64_t mode)
 {
-    return S_ISDIR(mode)   ? "directory"
-           : S_ISREG(mode) ? "file"
-           : S_ISLNK(mode) ? "link"
-                           : "special";
+    if (S_ISDIR(mode))
+        return "directory";
+    if (S_ISREG(mode))
+        return "file";
+    if (S_ISLNK(mode))
+        return "link";
+    return "special";
 }
 
 static json_t *
@@ -29,6 +32,7 @@ entry_of(const char *name, const struct guestfs_status *status)
     if (status->inode == -1)
         return json_pack("{s:o, s:s, s:i}", "name", files_name_text(name), "type", "unreadable",
                          "size", 0);
+
     json_int_t seconds = status->mtime[0] < 0 ? 0 : MIN_OF(status->mtime[0], YEAR_9999_S);
     return json_pack("{s:o, s:s, s:I, s:i, s:I, s:I, s:I}", "name", files_name_text(name), "type",
                      type_of(status->mode), "size", (json_int_t)MAX_OF(status->size, (int64_t)0),
@@ -40,8 +44,7 @@ entry_of(const char *name, const struct guestfs_status *status)
 static int
 parse_path(struct files_tree *tree, const json_t *args, struct files_path *ret_path)
 {
-    const char *text = rpc_args_text(args, "path");
-    const char *wrong = files_path_parse(text ? text : "", ret_path);
+    const char *wrong = files_path_parse(json_str(args, "path"), ret_path);
     return wrong ? files_tree_fail(tree, -EINVAL, "%s", wrong) : 0;
 }
 
@@ -52,21 +55,30 @@ failed_on(struct files_tree *tree, const char *what, const struct files_path *pa
     return files_tree_failed(tree, what, text ? json_string_value(text) : "");
 }
 
-/* Mounts the filesystem of 'path', and returns the entry of what it leads to, or NULL. */
-static json_t *
-look_up(struct files_tree *tree, const struct files_path *path, int *ret_error)
+/* Parses the path in 'args', mounts its filesystem, and returns the entry of what it leads to.
+ * '*ret_entry' is NULL for the top, which lists the filesystems. */
+static int
+look_up(struct files_tree *tree, const json_t *args, struct files_path *ret_path,
+        json_t **ret_entry)
 {
-    if ((*ret_error = files_tree_mount(tree, path)))
-        return NULL;
-    struct guestfs_status *status = tree->library.statns(tree->g, path->inside);
-    if (!status) {
-        *ret_error = failed_on(tree, "cannot access", path);
-        return NULL;
-    }
-    json_t *entry = entry_of(strrchr(path->inside, '/') + 1, status);
+    *ret_entry = NULL;
+    int error = parse_path(tree, args, ret_path);
+    if (error || !ret_path->filesystem[0])
+        return error;
+
+    error = files_tree_mount(tree, ret_path);
+    if (error)
+        return error;
+
+    struct guestfs_status *status = tree->library.statns(tree->g, ret_path->inside);
+    if (!status)
+        return failed_on(tree, "cannot access", ret_path);
+    *ret_entry = entry_of(strrchr(ret_path->inside, '/') + 1, status);
     tree->library.free_statns(status);
-    *ret_error = entry ? 0 : files_tree_fail(tree, -ENOMEM, "out of memory");
-    return entry;
+
+    if (!*ret_entry)
+        return files_tree_fail(tree, -ENOMEM, "out of memory");
+    return 0;
 }
 
 /* The names are read for the first page, and kept for the others. */
@@ -76,35 +88,44 @@ read_names(struct files_tree *tree, const struct files_path *path, size_t offset
     if (offset && tree->names && !strcmp(tree->listed.filesystem, path->filesystem) &&
         !strcmp(tree->listed.inside, path->inside))
         return 0;
+
     files_strings_free(tree->names);
     tree->names = tree->library.ls(tree->g, path->inside);
     if (!tree->names)
         return failed_on(tree, "cannot list", path);
+
     tree->listed = *path;
     for (tree->name_count = 0; tree->names[tree->name_count];)
         tree->name_count++;
     return 0;
 }
 
+/* Adds entries for the cached names from 'offset' on, as many as fit into one answer. */
 static int
 add_page(struct files_tree *tree, size_t offset, json_t *entries)
 {
     char *names[PAGE_ENTRIES + 1] = { 0 };
-    size_t count = MIN_OF(tree->name_count - offset, (size_t)PAGE_ENTRIES), bytes = 0;
+    size_t count = MIN_OF(tree->name_count - offset, (size_t)PAGE_ENTRIES);
     const char *directory = tree->listed.inside;
     memcpy(names, tree->names + offset, count * sizeof *names);
+
     struct guestfs_statuses *statuses = tree->library.lstatnslist(tree->g, directory, names);
     char **targets = statuses ? tree->library.readlinklist(tree->g, directory, names) : NULL;
     int error = targets ? 0 : failed_on(tree, "cannot list", &tree->listed);
+
+    size_t bytes = 0;
     for (size_t i = 0; targets && !error && i < count && bytes < ANSWER_BYTES; i++) {
-        json_t *entry = i < statuses->count && targets[i] ? entry_of(names[i], &statuses->items[i])
-                                                          : NULL;
+        json_t *entry = NULL;
+        if (i < statuses->count && targets[i])
+            entry = entry_of(names[i], &statuses->items[i]);
         if (entry && *targets[i])
             json_object_set_new(entry, "target", files_name_text(targets[i]));
+
         bytes += json_dumpb(entry, NULL, 0, JSON_COMPACT);
         if (json_array_append_new(entries, entry))
             error = files_tree_fail(tree, -EIO, "the appliance has sent an incomplete listing");
     }
+
     if (statuses)
         tree->library.free_statns_list(statuses);
     files_strings_free(targets);
@@ -114,19 +135,25 @@ add_page(struct files_tree *tree, size_t offset, json_t *entries)
 int
 files_tree_list(struct files_tree *tree, const json_t *args, json_t *result)
 {
-    size_t offset = (size_t)json_number(args, "offset"), total = 1;
-    json_auto_t *entries = json_array(), *entry = NULL;
+    json_auto_t *entry = NULL;
     struct files_path path;
-    int error = parse_path(tree, args, &path);
-    if (error || (path.filesystem[0] && !(entry = look_up(tree, &path, &error))))
+    int error = look_up(tree, args, &path, &entry);
+    if (error)
         return error;
+
+    json_auto_t *entries = json_array();
+    size_t offset = (size_t)json_number(args, "offset");
+    size_t total = 1;
     if (!entry) {
         total = json_array_size(tree->filesystems);
         for (size_t i = offset; i < total; i++)
             json_array_append(entries, json_array_get(tree->filesystems, i));
     } else if (!json_says(entry, "type", "directory")) {
+        /* Anything else is listed as the only entry of its directory. */
         char *slash = strrchr(path.inside, '/');
-        slash[slash == path.inside] = '\0';
+        if (slash == path.inside)
+            slash++; /* The root keeps its slash. */
+        *slash = '\0';
         if (!offset)
             json_array_append(entries, entry);
     } else {
@@ -135,6 +162,7 @@ files_tree_list(struct files_tree *tree, const json_t *args, json_t *result)
         if (!error && offset < total)
             error = add_page(tree, offset, entries);
     }
+
     offset += json_array_size(entries);
     json_object_update_new(result,
                            json_pack("{s:o, s:O, s:I, s:o*}", "directory", files_path_text(&path),
@@ -148,14 +176,16 @@ files_tree_open(struct files_tree *tree, const json_t *args, json_t *result)
 {
     json_auto_t *entry = NULL;
     struct files_path path;
-    int error = parse_path(tree, args, &path);
-    if (error || (path.filesystem[0] && !(entry = look_up(tree, &path, &error))))
+    int error = look_up(tree, args, &path, &entry);
+    if (error)
         return error;
-    if (!entry || !json_says(entry, "type", "file")) {
+
+    if (!json_says(entry, "type", "file")) {
         json_auto_t *text = files_path_text(&path);
         return files_tree_fail(tree, -EINVAL, "%.400s is not a regular file",
                                text ? json_string_value(text) : "the path");
     }
+
     json_object_set(result, "file", entry);
     return 0;
 }
@@ -165,14 +195,19 @@ int
 files_tree_read(struct files_tree *tree, const json_t *args, json_t *result)
 {
     struct files_path path;
-    size_t size = 0;
     int error = parse_path(tree, args, &path);
-    if (error || (error = files_tree_mount(tree, &path)))
+    if (error)
         return error;
+    error = files_tree_mount(tree, &path);
+    if (error)
+        return error;
+
+    size_t size = 0;
     CLEANUP_FREE char *data = tree->library.pread(tree->g, path.inside, ANSWER_BYTES,
                                                   json_number(args, "offset"), &size);
     if (!data)
         return failed_on(tree, "cannot read", &path);
+
     if (json_object_set_new(result, "data", bytes_to_json(data, size)))
         return files_tree_fail(tree, -ENOMEM, "out of memory");
     return 0;
