@@ -25,10 +25,12 @@ tell_kept(struct change *change, const struct move *move)
     change_say(change, "warning", "files of its move to volume %s are kept on both sides: %s",
                move->to, change->op.why);
     json_object_set_new(change->op.result, "kept", json_true());
+
     CLEANUP_JSON json_t *event = json_pack("{s:s, s:s, s:s, s:s, s:O*}", "guest", change->name,
                                            "guest_uuid", move->uuid, "volume", move->home, "to",
                                            move->to, "summary",
                                            json_object_get(change->op.result, "warning"));
+
     op_forget(&change->op);
     (void)change_call(change, tell_step, event);
 }
@@ -39,30 +41,54 @@ move_keep_both(struct change *change, const struct move *move)
     const char *home = move_mount(change, move->home);
     if (!home)
         return -ENODEV;
+
     tell_kept(change, move);
     return move_journal_remove(change, home);
+}
+
+/* Deletes the copy or the original of item 'i', whose path is 'path'. */
+static int
+remove_item(struct change *change, const struct move *move, unsigned i, bool copy, const char *path)
+{
+    bool history = move->items[i].history;
+    int error;
+
+    /* The original stays, without the temporary snapshots that followed the guest's writes. */
+    if (history && copy) {
+        error = move_history_delete(change, move, i, false, false);
+        if (error)
+            return error;
+    }
+
+    /* The volume protects a file that has snapshots, while it is beside a guest.conf. */
+    if (history && !move->whole) {
+        error = move_history_delete(change, move, i, copy, true);
+        if (error)
+            return error;
+    }
+
+    return change_remove_file(change, path);
 }
 
 static int
 remove_items(struct change *change, const struct move *move, bool copies)
 {
     char path[CHANGE_PATH_SIZE];
+
     int error = move_prove(change, move);
     if (error)
         return error;
+
     for (unsigned i = 0; i < move->count; i++) {
         if (!move_item_path(change, move, i, copies, path))
             return -ENODEV;
-        if (move->items[i].history && copies)
-            error = move_history_delete(change, move, i, false, false);
-        /* The volume protects a file that has snapshots, while it is beside a guest.conf. */
-        if (!error && move->items[i].history && !move->whole)
-            error = move_history_delete(change, move, i, copies, true);
-        if (!error)
-            error = change_remove_file(change, path);
+        error = remove_item(change, move, i, copies, path);
         if (error)
             return error;
-        if (*(copies ? move_copy_volume(move) : move->items[i].volume) && !rmdir(dirname(path)))
+
+        /* On another volume, the guest's folder of disks goes with its last file. */
+        const char *volume = copies ? move_copy_volume(move) : move->items[i].volume;
+        if (*volume && rmdir(dirname(path)) == 0)
             (void)!file_sync_folder_of(path);
     }
     return 0;
@@ -79,7 +105,7 @@ release_record(struct change *change)
     move_reached(change, "move.released");
 }
 
-/* What file_replace() leaves if its host dies. */
+/* Removes the temporary file that file_replace() leaves if its host dies. */
 static int
 remove_temporary(void *arg, int folder, const struct dirent *entry)
 {
@@ -96,12 +122,14 @@ remove_folder(struct change *change, const struct move *move, const char *label,
 {
     char path[CHANGE_PATH_SIZE];
     const char *mount = move_mount(change, label);
+
     if (!mount || !move_folder_path(change, label, GUEST_CONF_NAME, path))
         return -ENODEV;
     if (access(path, F_OK) == 0)
         return op_fail(&change->op, BOT_ESTALE, "there is a %s", path);
     if (errno != ENOENT)
         return change_fail_errno(change, path);
+
     int error = remove_items(change, move, move->phase == MOVE_UNDONE);
     if (strcmp(mount, change->volume) == 0)
         release_record(change);
@@ -109,37 +137,58 @@ remove_folder(struct change *change, const struct move *move, const char *label,
         (void)change_record(change, mount, CHANGE_RECORD_RELEASE);
     else if (!error)
         op_forget(&change->op); /* there is no record, or the removal of its file tells */
-    if (!error)
-        move_records_remove(move_folder_path(change, label, "", path));
-    if (!error)
-        (void)!tree_each(AT_FDCWD, move_folder_path(change, label, "", path), remove_temporary,
-                         NULL);
-    const char *const files[] = { conf_name, MOVE_RUN_NAME };
-    for (size_t i = 0; !error && i < sizeof files / sizeof files[0]; i++)
-        error = change_remove_file(change, move_folder_path(change, label, files[i], path));
-    if (!error && rmdir(move_folder_path(change, label, "", path)) && errno != ENOENT)
-        error = op_fail(&change->op, BOT_ESTALE, "%s cannot be removed: %m", path);
     if (error)
         return error;
+
+    move_records_remove(move_folder_path(change, label, "", path));
+    (void)!tree_each(AT_FDCWD, move_folder_path(change, label, "", path), remove_temporary, NULL);
+    const char *const files[] = { conf_name, MOVE_RUN_NAME };
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+        error = change_remove_file(change, move_folder_path(change, label, files[i], path));
+        if (error)
+            return error;
+    }
+    if (rmdir(move_folder_path(change, label, "", path)) && errno != ENOENT)
+        return op_fail(&change->op, BOT_ESTALE, "%s cannot be removed: %m", path);
+
     /* The journal goes next, and may be on the other volume. */
     error = file_sync_folder_of(path);
-    return error && error != -ENOENT ? op_fail_at(&change->op, error, path) : 0;
+    if (error && error != -ENOENT)
+        return op_fail_at(&change->op, error, path);
+    return 0;
+}
+
+static int
+remove_spare_files(struct change *change, const struct move *move)
+{
+    bool done = move->phase == MOVE_DONE;
+
+    int error = move_check_volumes(change, move);
+    if (error)
+        return error;
+
+    if (!move->whole)
+        return remove_items(change, move, !done);
+    if (done)
+        return remove_folder(change, move, move->home, MOVE_CONF_OLD);
+    return remove_folder(change, move, move->to, MOVE_CONF_NEW);
 }
 
 int
 move_clean(struct change *change, const struct move *move)
 {
     const char *home = move_mount(change, move->home);
-    bool done = move->phase == MOVE_DONE;
-    int error = home ? move_check_volumes(change, move) : -ENODEV;
-    if (!error && move->whole)
-        error = done ? remove_folder(change, move, move->home, MOVE_CONF_OLD)
-                     : remove_folder(change, move, move->to, MOVE_CONF_NEW);
-    else if (!error)
-        error = remove_items(change, move, !done);
+    if (!home)
+        return -ENODEV;
+
+    int error = remove_spare_files(change, move);
     if (error == BOT_ESTALE)
         return move_keep_both(change, move);
-    if (!error && done && change->op.request) /* a recovery lacks the lock */
+    if (error)
+        return error;
+
+    /* A recovery lacks the lock that this needs. */
+    if (move->phase == MOVE_DONE && change->op.request)
         move_records_forget_volumes(change, move);
-    return error ? error : move_journal_remove(change, home);
+    return move_journal_remove(change, home);
 }

@@ -18,13 +18,14 @@
 #define SECTOR_BYTES 512
 #define XATTR_BYTES 4096
 
+/* The original of an item and its copy, both open. */
 struct pair {
     char from[CHANGE_PATH_SIZE], to[CHANGE_PATH_SIZE];
     const char *snapshot; /* of the original; NULL: its present state */
     int in, out;
-    struct stat st; /* of the original */
-    bool blank;     /* the copy has no data yet */
-    uint64_t began_ms, copied;
+    struct stat st;            /* of the original */
+    bool blank;                /* the copy has no data yet */
+    uint64_t began_ms, copied; /* for the limit on bandwidth; 'copied' is in bytes */
 };
 
 static void
@@ -42,17 +43,23 @@ pair_open(struct change *change, const struct move *move, unsigned i, bool creat
     if (!move_snapshot_path(change, move, i, false, pair->snapshot, pair->from) ||
         !move_item_path(change, move, i, true, pair->to))
         return -ENODEV;
+
     pair->in = open(pair->from, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     if (pair->in < 0 || fstat(pair->in, &pair->st))
         return change_fail_errno(change, pair->from);
+
     int error = create ? change_make_folders(change, pair->to, 0711) : 0;
     if (error)
         return error;
-    pair->out = open(pair->to, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | (create ? O_CREAT | O_EXCL : 0),
-                     0600);
+
+    int flags = O_WRONLY | O_NOFOLLOW | O_CLOEXEC;
+    if (create)
+        flags |= O_CREAT | O_EXCL;
+    pair->out = open(pair->to, flags, 0600);
     return pair->out < 0 ? change_fail_errno(change, pair->to) : 0;
 }
 
+/* Returns 0, or -1 with errno. */
 static int
 copy_xattrs(const struct pair *pair)
 {
@@ -73,12 +80,16 @@ move_create(struct change *change, const struct move *move, unsigned i)
     int error = pair_open(change, move, i, true, &pair);
     if (error)
         return error;
+
     bool mirrored = move->items[i].node[0];
     off_t size = mirrored ? ROUND_UP(pair.st.st_size, SECTOR_BYTES) : pair.st.st_size;
     if (ftruncate(pair.out, size) || copy_xattrs(&pair) || fsync(pair.out) ||
         file_sync_folder_of(pair.to))
         return change_fail_errno(change, pair.to);
-    return mirrored || move->items[i].exported ? change_let_qemu(change, pair.to, true) : 0;
+
+    if (mirrored || move->items[i].exported)
+        return change_let_qemu(change, pair.to, true);
+    return 0;
 }
 
 int
@@ -87,12 +98,16 @@ move_resize(struct change *change, const struct move *move, unsigned i, const ch
     PAIR(pair);
     struct stat st;
     pair.snapshot = snapshot;
+
     int error = pair_open(change, move, i, false, &pair);
     if (error)
         return error;
+
     bool mirrored = move->items[i].node[0] && snapshot && guest_snapshot_is_temporary(snapshot);
     off_t size = mirrored ? ROUND_UP(pair.st.st_size, SECTOR_BYTES) : pair.st.st_size;
-    if (fstat(pair.out, &st) || (st.st_size != size && ftruncate(pair.out, size)))
+    if (fstat(pair.out, &st))
+        return change_fail_errno(change, pair.to);
+    if (st.st_size != size && ftruncate(pair.out, size))
         return change_fail_errno(change, pair.to);
     return 0;
 }
@@ -100,10 +115,11 @@ move_resize(struct change *change, const struct move *move, unsigned i, const ch
 static int
 zero(struct change *change, const struct pair *pair, off_t at, off_t size)
 {
-    if (pair->blank || !size ||
-        !fallocate(pair->out, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, at, size))
+    if (pair->blank || !size)
         return 0;
-    return change_fail_errno(change, pair->to);
+    if (fallocate(pair->out, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, at, size))
+        return change_fail_errno(change, pair->to);
+    return 0;
 }
 
 static int
@@ -129,29 +145,40 @@ static int
 copy_chunk(struct change *change, const struct pair *pair, char *buffer, off_t at, size_t size)
 {
     int error = 0;
-    errno = 0;
+
+    errno = 0; /* A short read does not set it. */
     if (pread(pair->in, buffer, size, at) != (ssize_t)size)
         return change_fail_errno(change, pair->from);
+
+    /* Each turn handles a run of granules that are all zero, or all not. */
     for (size_t from = 0, to = 0; !error && from < size; from = to) {
         bool is_zero = is_zero_granule(buffer + from, size - from);
         do
             to = MIN_OF(to + GRANULE_BYTES, size);
         while (to < size && is_zero_granule(buffer + to, size - to) == is_zero);
-        error = is_zero ? zero(change, pair, at + (off_t)from, (off_t)(to - from))
-                        : put(change, pair, buffer + from, at + (off_t)from, to - from);
+
+        if (is_zero)
+            error = zero(change, pair, at + (off_t)from, (off_t)(to - from));
+        else
+            error = put(change, pair, buffer + from, at + (off_t)from, to - from);
     }
     return error;
 }
 
+/* Waits until 'until_ms'.  Meanwhile it reports progress and notices a cancel. */
 static int
 pace(struct change *change, const struct move *move, struct move_meter *meter, uint64_t until_ms)
 {
-    int error = move_tell(change, move, meter, 0);
-    for (uint64_t now_ms; !error && (now_ms = clock_now_ms()) < until_ms;) {
+    for (;;) {
+        int error = move_tell(change, move, meter, 0);
+        if (error)
+            return error;
+
+        uint64_t now_ms = clock_now_ms();
+        if (now_ms >= until_ms)
+            return 0;
         clock_sleep_ms(MIN_OF(until_ms - now_ms, (uint64_t)CHANGE_POLL_MS));
-        error = move_tell(change, move, meter, 0);
     }
-    return error;
 }
 
 /* Returns a position up to which data that begins at 'from' may go, at most 'end'; or -1.  Looking
@@ -161,42 +188,53 @@ end_of_data(int fd, off_t from, off_t end)
 {
     if (end - from <= CHUNK_BYTES)
         return end;
+
     off_t size = lseek(fd, 0, SEEK_END);
     if (end < size && end - from < size / 64)
         return from + CHUNK_BYTES;
+
     off_t hole = lseek(fd, from, SEEK_HOLE);
     return MIN_OF(hole, end);
 }
 
-/* Finds the next data in [at, end) of the original, as [*ret_from, *ret_to). */
+/* Finds the next data in [at, end) of the original, as [*ret_from, *ret_to); both are 'end' if
+ * there is none.  Returns 0, or -1 with errno. */
 static int
 find_data(const struct pair *pair, off_t at, off_t end, off_t *ret_from, off_t *ret_to)
 {
     off_t from = lseek(pair->in, at, SEEK_DATA);
     *ret_from = *ret_to = end;
-    if (from < 0 || from >= end)
-        return from < 0 && errno != ENXIO ? -1 : 0;
+    if (from < 0)
+        return errno == ENXIO ? 0 : -1;
+    if (from >= end)
+        return 0;
+
     *ret_from = from;
     *ret_to = end_of_data(pair->in, from, end);
     return *ret_to < 0 ? -1 : 0;
 }
 
-/* Not st_blocks: that leaves out what a linked clone shares, and counts snapshots and unwritten
- * space. */
+/* st_blocks cannot be used here: it leaves out what a linked clone shares, and counts snapshots and
+ * unwritten space. */
 static int
 measure_range(struct change *change, int fd, const json_t *range, uint64_t cluster, uint64_t *bytes)
 {
     uint64_t at = (uint64_t)json_integer_value(json_array_get(range, 0));
     uint64_t end = at + (uint64_t)json_integer_value(json_array_get(range, 1));
+
     while (at < end) {
         if (change->op.cancelled)
             return op_fail(&change->op, -ECANCELED, "the move was cancelled; nothing has changed");
+
         off_t from = lseek(fd, (off_t)at, SEEK_DATA);
-        if (from < 0 || (uint64_t)from >= end)
-            return from >= 0 || errno == ENXIO ? 0 : -errno;
+        if (from < 0)
+            return errno == ENXIO ? 0 : -errno;
+        if ((uint64_t)from >= end)
+            return 0;
         off_t to = end_of_data(fd, from, (off_t)end);
         if (to < 0)
             return -errno;
+
         at = ROUND_UP((uint64_t)to, cluster);
         *bytes += at - (uint64_t)from / cluster * cluster;
     }
@@ -226,25 +264,36 @@ copy_range(struct change *change, const struct move *move, struct pair *pair, of
            struct move_meter *meter)
 {
     CLEANUP_FREE char *buffer = aligned_alloc(4096, CHUNK_BYTES);
-    int error = buffer ? 0 : -ENOMEM;
-    for (off_t from, to = at; !error && at < end;) {
-        if (at >= to) {
-            if (find_data(pair, at, end, &from, &to))
+    if (!buffer)
+        return -ENOMEM;
+
+    off_t data_end = at;
+    while (at < end) {
+        if (at >= data_end) {
+            off_t data_start;
+            if (find_data(pair, at, end, &data_start, &data_end))
                 return change_fail_errno(change, pair->from);
-            error = zero(change, pair, at, from - at);
-            at = from;
+            int error = zero(change, pair, at, data_start - at);
+            if (error)
+                return error;
+            at = data_start;
             continue;
         }
-        size_t size = (size_t)MIN_OF(to - at, (off_t)CHUNK_BYTES);
-        error = copy_chunk(change, pair, buffer, at, size);
+
+        size_t size = (size_t)MIN_OF(data_end - at, (off_t)CHUNK_BYTES);
+        int error = copy_chunk(change, pair, buffer, at, size);
         at += (off_t)size;
         pair->copied += size;
         meter->done += size;
+        if (error)
+            return error;
+
         uint64_t due_ms = meter->bandwidth ? pair->copied * 1000 / meter->bandwidth : 0;
-        if (!error)
-            error = pace(change, move, meter, pair->began_ms + due_ms);
+        error = pace(change, move, meter, pair->began_ms + due_ms);
+        if (error)
+            return error;
     }
-    return error;
+    return 0;
 }
 
 int
@@ -255,6 +304,7 @@ move_copy_ranges(struct change *change, const struct move *move, unsigned i, con
     pair.snapshot = snapshot;
     pair.blank = blank;
     pair.began_ms = clock_now_ms();
+
     int error = pair_open(change, move, i, false, &pair);
     for (size_t n = 0; !error && n < json_array_size(ranges); n++) {
         const json_t *range = json_array_get(ranges, n);
@@ -280,8 +330,11 @@ move_flush(struct change *change, const struct move *move, unsigned i)
 
     PAIR(pair);
     int error = pair_open(change, move, i, false, &pair);
-    if (!error && (fchown(pair.out, pair.st.st_uid, pair.st.st_gid) ||
-                   fchmod(pair.out, pair.st.st_mode & 0777) || fsync(pair.out)))
-        error = change_fail_errno(change, pair.to);
-    return error;
+    if (error)
+        return error;
+
+    if (fchown(pair.out, pair.st.st_uid, pair.st.st_gid) ||
+        fchmod(pair.out, pair.st.st_mode & 0777) || fsync(pair.out))
+        return change_fail_errno(change, pair.to);
+    return 0;
 }

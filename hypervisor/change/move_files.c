@@ -13,15 +13,18 @@ const char *
 move_mount(struct change *change, const char *label)
 {
     const struct volume_ref *volume = op_volume_labelled(&change->op, label);
-    const struct volume_ref *home = change_home(change);
+    if (!volume) {
+        op_fail(&change->op, -ENODEV, "volume %s is not mounted for writing on its host", label);
+        return NULL;
+    }
+
     /* The label may come from a journal, which any host of the guest's volume can write. */
-    if (volume && home && strcmp(volume->zone, home->zone) != 0) {
+    const struct volume_ref *home = change_home(change);
+    if (home && strcmp(volume->zone, home->zone) != 0) {
         op_fail(&change->op, BOT_EZONE, "volume %s belongs to another zone", label);
         return NULL;
     }
-    if (!volume)
-        op_fail(&change->op, -ENODEV, "volume %s is not mounted for writing on its host", label);
-    return volume ? volume->mount_point : NULL;
+    return volume->mount_point;
 }
 
 const char *
@@ -43,6 +46,7 @@ move_item_path(struct change *change, const struct move *move, unsigned i, bool 
     const char *volume = copy ? move_copy_volume(move) : item->volume;
     if (!*volume)
         return move_folder_path(change, copy ? move->to : move->home, item->file, to);
+
     const char *mount = move_mount(change, volume);
     if (!mount)
         return NULL;
@@ -54,8 +58,11 @@ move_item_path(struct change *change, const struct move *move, unsigned i, bool 
 const char *
 move_item_mount(struct change *change, const struct move *move, unsigned i, bool copy)
 {
+    if (copy)
+        return move_mount(change, move->to);
+
     const char *own = move->items[i].volume;
-    return move_mount(change, copy ? move->to : *own ? own : move->home);
+    return move_mount(change, *own ? own : move->home);
 }
 
 const char *
@@ -64,6 +71,7 @@ move_snapshot_path(struct change *change, const struct move *move, unsigned i, b
 {
     if (!move_item_path(change, move, i, copy, to))
         return NULL;
+
     size_t folder = strlen(to) - strlen(move->items[i].file);
     if (snapshot)
         snprintf(to + folder, CHANGE_PATH_SIZE - folder, ".snapshots/%s/%s", snapshot,
@@ -84,14 +92,16 @@ move_journal_read(struct change *change, const char *volume, struct move *ret_mo
     char path[CHANGE_PATH_SIZE];
     CLEANUP_FREE char *text = NULL;
     size_t size;
+
     int error = journal_file_read(volume, change->name, &text, &size);
     journal_path(change, volume, path);
     if (!error)
         error = move_journal_parse(text, size, ret_move);
-    if (error && error != -ENOENT)
-        return op_fail_at(&change->op, error, path);
-    if (error)
+    if (error == -ENOENT)
         return error;
+    if (error)
+        return op_fail_at(&change->op, error, path);
+
     /* The journal on an array's copy of a volume is about the original's files. */
     const struct volume_ref *found = op_volume(&change->op, volume);
     if (!found || strcmp(found->label, ret_move->home) != 0 ||
@@ -107,8 +117,11 @@ move_journal_write(struct change *change, const struct move *move)
     char path[CHANGE_PATH_SIZE];
     CLEANUP_FREE char *text = move_journal_format(move);
     const char *volume = move_mount(change, move->home);
-    if (!text || !volume)
-        return text ? -ENODEV : -ENOMEM;
+    if (!text)
+        return -ENOMEM;
+    if (!volume)
+        return -ENODEV;
+
     int error = journal_file_write(volume, change->name, text);
     journal_path(change, volume, path);
     return error ? op_fail_at(&change->op, error, path) : 0;

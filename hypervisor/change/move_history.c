@@ -40,10 +40,22 @@ call(struct side side, const char *verb, json_t *args, json_t **ret_result)
     return -ENODEV;
 }
 
+static struct side
+original_of(struct change *change, const struct move *move, unsigned i)
+{
+    return (struct side){ .change = change, .move = move, .i = i, .copy = false };
+}
+
+static struct side
+copy_of(struct change *change, const struct move *move, unsigned i)
+{
+    return (struct side){ .change = change, .move = move, .i = i, .copy = true };
+}
+
 static const char *
 name_of(const json_t *snapshot)
 {
-    return json_text(snapshot, "snapshot");
+    return json_str(snapshot, "snapshot");
 }
 
 static int64_t
@@ -52,13 +64,15 @@ epoch_of(const json_t *snapshot)
     return json_number(json_array_get(json_object_get(snapshot, "files"), 0), "epoch");
 }
 
-/* In the order in which they were taken, whatever the hosts' clocks said. */
+/* Lists the snapshots in the order in which they were taken, whatever the hosts' clocks said.
+ * '*ret_snapshots' is set after a failure too. */
 static int
 list(struct side side, json_t **ret_snapshots)
 {
     CLEANUP_JSON json_t *by_time = NULL;
     json_t *snapshot;
     size_t i;
+
     int error = call(side, "snapshot.list", json_pack("{s:b}", "epochs", true), &by_time);
     *ret_snapshots = json_array();
     json_array_foreach(by_time, i, snapshot) {
@@ -78,6 +92,19 @@ has(const json_t *snapshots, const json_t *snapshot)
     return found && json_number(found, "created_ns") == json_number(snapshot, "created_ns");
 }
 
+/* Returns the first of 'snapshots' that 'others' lack, or NULL.  A backup's base does not count. */
+static const json_t *
+find_missing(const json_t *snapshots, const json_t *others)
+{
+    const json_t *snapshot;
+    size_t n;
+
+    json_array_foreach(snapshots, n, snapshot)
+        if (!guest_snapshot_is_backup_base(name_of(snapshot)) && !has(others, snapshot))
+            return snapshot;
+    return NULL;
+}
+
 static int
 delete_snapshot(struct side side, const char *name)
 {
@@ -92,9 +119,10 @@ struct step {
     const char *to;   /* NULL: the present state */
     int (*visit)(const struct step *step, const json_t *ranges);
     struct move_meter *meter;
-    uint64_t cluster;
+    uint64_t cluster; /* bytes; only for measuring */
 };
 
+/* Visits the ranges that differ between the two states, one page of the answer at a time. */
 static int
 walk(const struct step *step)
 {
@@ -102,17 +130,22 @@ walk(const struct step *step)
         CLEANUP_JSON json_t *all = json_pack("[[i, I]]", 0, (json_int_t)INT64_MAX);
         return all ? step->visit(step, all) : -ENOMEM;
     }
+
     for (json_int_t offset = 0;;) {
         CLEANUP_JSON json_t *answer = NULL;
         int error = call(step->original, "snapshot.diff",
                          json_pack("{s:s, s:s*, s:I}", "snapshot", step->from, "to", step->to,
                                    "offset", offset),
                          &answer);
-        const json_t *diff = json_array_get(answer, 0), *next = json_object_get(diff, "next");
-        if (!error && !json_is_null(next) && json_integer_value(next) <= offset)
-            error = op_fail(&step->original.change->op, BOT_EPROTO, "there is no list of changes");
-        if (!error)
-            error = step->visit(step, json_object_get(diff, "ranges"));
+        if (error)
+            return error;
+
+        const json_t *diff = json_array_get(answer, 0);
+        const json_t *next = json_object_get(diff, "next");
+        if (!json_is_null(next) && json_integer_value(next) <= offset)
+            return op_fail(&step->original.change->op, BOT_EPROTO, "there is no list of changes");
+
+        error = step->visit(step, json_object_get(diff, "ranges"));
         if (error || json_is_null(next))
             return error;
         offset = json_integer_value(next);
@@ -139,29 +172,49 @@ copy_ranges(const struct step *step, const json_t *ranges)
 
 /* --- the plan --------------------------------------------------------------------------------- */
 
+/* Returns why 'snapshots' cannot move, or NULL. */
+static const char *
+find_obstacle(struct change *change, const json_t *snapshots)
+{
+    if (change_protocol(change) < CHANGE_SPREAD_PROTOCOL)
+        return "moving them needs release 0.3.0 on every host";
+    if (!epoch_of(json_array_get(snapshots, 0)))
+        return "the mount.botella of its volume " RESTART_ADVICE;
+    return NULL;
+}
+
 int
 move_history_plan(struct change *change, struct move *move, unsigned i, uint64_t cluster,
                   uint64_t *bytes)
 {
     struct move_meter meter = { 0 };
-    struct step step = { { change, move, i, false }, NULL, NULL, measure_ranges, &meter, cluster };
+    struct step step = {
+        .original = original_of(change, move, i),
+        .visit = measure_ranges,
+        .meter = &meter,
+        .cluster = cluster,
+    };
     CLEANUP_JSON json_t *snapshots = NULL;
     const json_t *snapshot;
     size_t n;
+
     int error = list(step.original, &snapshots);
     if (error || !json_array_size(snapshots))
         return error;
-    const char *obstacle = change_protocol(change) < CHANGE_SPREAD_PROTOCOL
-                               ? "moving them needs release 0.3.0 on every host"
-                           : !epoch_of(json_array_get(snapshots, 0))
-                               ? "the mount.botella of its volume " RESTART_ADVICE
-                               : NULL;
-    json_array_foreach(snapshots, n, snapshot)
-        if (obstacle && !guest_snapshot_is_backup_base(name_of(snapshot)))
-            return op_fail(&change->op, BOT_EREFUSED, "%s has snapshots, such as %s, and %s",
-                           move->items[i].file, name_of(snapshot), obstacle);
+
+    const char *obstacle = find_obstacle(change, snapshots);
     move->items[i].history = !obstacle;
-    for (n = 0; !obstacle && !error && n <= json_array_size(snapshots); n++) {
+    if (obstacle) {
+        /* The bases of backups may stay behind. */
+        json_array_foreach(snapshots, n, snapshot)
+            if (!guest_snapshot_is_backup_base(name_of(snapshot)))
+                return op_fail(&change->op, BOT_EREFUSED, "%s has snapshots, such as %s, and %s",
+                               move->items[i].file, name_of(snapshot), obstacle);
+        return 0;
+    }
+
+    /* The last step, past the newest snapshot, leads to the present state. */
+    for (n = 0; !error && n <= json_array_size(snapshots); n++) {
         step.from = step.to;
         step.to = rpc_args_text(json_array_get(snapshots, n), "snapshot");
         error = walk(&step);
@@ -177,27 +230,47 @@ static int
 advance(struct side original, const char *to, struct move_meter *meter)
 {
     const char *base = original.move->items[original.i].base;
-    const struct step step = { original, *base ? base : NULL, to, copy_ranges, meter };
+    const struct step step = {
+        .original = original,
+        .from = *base ? base : NULL,
+        .to = to,
+        .visit = copy_ranges,
+        .meter = meter,
+    };
+
     int error = move_resize(original.change, original.move, original.i, to);
-    return error ? error : walk(&step);
+    if (error)
+        return error;
+    return walk(&step);
+}
+
+/* Gives the copy a snapshot with the name and the time of 'snapshot'. */
+static int
+create_like(struct side copy, const json_t *snapshot)
+{
+    int error = move_flush(copy.change, copy.move, copy.i);
+    if (error)
+        return error;
+    return call(copy, "snapshot.create",
+                json_pack("{s:s, s:O}", "snapshot", name_of(snapshot), "created_ns",
+                          json_object_get(snapshot, "created_ns")),
+                NULL);
 }
 
 static int
 take_on_copy(struct side original, const json_t *snapshot)
 {
-    struct side copy = { original.change, original.move, original.i, true };
+    const struct side copy = copy_of(original.change, original.move, original.i);
     CLEANUP_JSON json_t *snapshots = NULL;
-    int error = move_flush(copy.change, copy.move, copy.i);
-    if (!error)
-        error = call(copy, "snapshot.create",
-                     json_pack("{s:s, s:O}", "snapshot", name_of(snapshot), "created_ns",
-                               json_object_get(snapshot, "created_ns")),
-                     NULL);
+
+    int error = create_like(copy, snapshot);
     if (!error)
         error = list(copy, &snapshots);
     move_reached(copy.change, "move.snapshot");
     if (error || has(snapshots, snapshot))
         return error;
+
+    /* An older mount.botella has ignored the time. */
     op_fail(&copy.change->op, BOT_EREFUSED, "the mount.botella of volume %s " RESTART_ADVICE,
             copy.move->to);
     error = delete_snapshot(copy, name_of(snapshot));
@@ -208,42 +281,60 @@ take_on_copy(struct side original, const json_t *snapshot)
 static int
 replay(struct change *change, struct move *move, unsigned i, struct move_meter *meter)
 {
-    const struct side original = { change, move, i, false };
+    const struct side original = original_of(change, move, i);
     struct move_item *item = &move->items[i];
     CLEANUP_JSON json_t *snapshots = NULL;
     const json_t *snapshot;
     size_t n;
+
     int error = list(original, &snapshots);
-    if (!error && epoch_of(json_find(snapshots, "snapshot", item->base)) != item->base_epoch)
+    if (error)
+        return error;
+    if (epoch_of(json_find(snapshots, "snapshot", item->base)) != item->base_epoch)
         return op_fail(&change->op, BOT_ESTALE,
                        "snapshot %s of %s was deleted during the move; move it again", item->base,
                        item->file);
+
+    bool is_paused = meter->told_ms == UINT64_MAX;
     json_array_foreach(snapshots, n, snapshot) {
-        if (error || epoch_of(snapshot) <= item->base_epoch)
+        if (epoch_of(snapshot) <= item->base_epoch)
             continue;
+
         error = advance(original, name_of(snapshot), meter);
         if (!error && !guest_snapshot_is_temporary(name_of(snapshot)))
             error = take_on_copy(original, snapshot);
-        if (!error && guest_snapshot_is_temporary(item->base) && meter->told_ms != UINT64_MAX)
+        if (!error && guest_snapshot_is_temporary(item->base) && !is_paused)
             error = delete_snapshot(original, item->base);
+
         snprintf(item->base, sizeof item->base, "%s", name_of(snapshot));
         item->base_epoch = epoch_of(snapshot);
+        if (error)
+            return error;
     }
-    return error;
+    return 0;
 }
 
 int
 move_history_copy(struct change *change, struct move *move, unsigned i, struct move_meter *meter)
 {
-    const struct side original = { change, move, i, false };
+    const struct side original = original_of(change, move, i);
     bool in_use = move_is_in_use(&move->items[i]);
     char name[GUEST_NAME_SIZE];
-    int error = in_use && move->items[i].base[0] ? 0 : replay(change, move, i, meter);
-    if (error || !in_use)
-        return error ? error : advance(original, NULL, meter);
+    int error;
+
+    if (!in_use || !move->items[i].base[0]) {
+        error = replay(change, move, i, meter);
+        if (error)
+            return error;
+    }
+    if (!in_use)
+        return advance(original, NULL, meter);
+
     error = call(original, "snapshot.create",
                  json_pack("{s:s}", "snapshot", guest_snapshot_temporary(name)), NULL);
-    return error ? error : replay(change, move, i, meter);
+    if (error)
+        return error;
+    return replay(change, move, i, meter);
 }
 
 /* --- before the switch ------------------------------------------------------------------------ */
@@ -253,31 +344,42 @@ alias_of(struct side side, const char *snapshot, struct snapshot_alias *ret_alia
 {
     char from[CHANGE_PATH_SIZE], to[CHANGE_PATH_SIZE];
     struct stat original, copy;
+
     if (!move_snapshot_path(side.change, side.move, side.i, false, snapshot, from) ||
-        !move_snapshot_path(side.change, side.move, side.i, true, snapshot, to) ||
-        stat(from, &original) || stat(to, &copy))
+        !move_snapshot_path(side.change, side.move, side.i, true, snapshot, to))
         return false;
-    *ret_alias = (struct snapshot_alias){ copy.st_ino, snapshot_identity(from, original.st_ino) };
+    if (stat(from, &original) || stat(to, &copy))
+        return false;
+
+    *ret_alias = (struct snapshot_alias){
+        .inode = copy.st_ino,
+        .identity = snapshot_identity(from, original.st_ino),
+    };
     return true;
 }
 
-/* The bases of backups first, then the newest.  Without it, the next backup reads all data. */
+/* Lets the copy's snapshots keep the identities of the original's; otherwise the next backup reads
+ * all data.  Room is limited: the bases of backups come first, then the newest. */
 static void
 keep_identities(struct side copy, const json_t *snapshots)
 {
     struct snapshot_alias aliases[SNAPSHOT_ALIASES_MAX];
     char path[CHANGE_PATH_SIZE];
     size_t count = 0;
+
     for (int bases = 1; bases >= 0; bases--) {
         for (size_t n = json_array_size(snapshots); n-- > 0 && count < ARRAY_SIZE(aliases);) {
             const char *name = name_of(json_array_get(snapshots, n));
-            if (guest_snapshot_is_backup_base(name) == bases)
-                count += alias_of(copy, name, &aliases[count]);
+            if (guest_snapshot_is_backup_base(name) != bases)
+                continue;
+            if (alias_of(copy, name, &aliases[count]))
+                count++;
         }
     }
-    int error = move_item_path(copy.change, copy.move, copy.i, true, path)
-                    ? snapshot_identity_set(path, aliases, count)
-                    : -ENODEV;
+
+    int error = -ENODEV;
+    if (move_item_path(copy.change, copy.move, copy.i, true, path))
+        error = snapshot_identity_set(path, aliases, count);
     if (error)
         change_say(copy.change, "warning", "the next backup reads all of %s: %s",
                    copy.move->items[copy.i].file, bot_strerror(error));
@@ -292,35 +394,43 @@ catch_up(struct change *change, struct move *move, unsigned i, const json_t *sna
     bool in_use = move_is_in_use(&move->items[i]);
     if (epoch_of(newest) == move->items[i].base_epoch)
         return 0;
+
     int error = in_use ? 0 : move_check_equal(change, move);
-    if (!error)
-        error = move_history_copy(change, move, i, meter);
-    if (!error)
-        error = move_flush(change, move, i);
-    return error || in_use ? error : move_stamp(change, move, i, true);
+    if (error)
+        return error;
+
+    error = move_history_copy(change, move, i, meter);
+    if (error)
+        return error;
+    error = move_flush(change, move, i);
+    if (error || in_use)
+        return error;
+    return move_stamp(change, move, i, true);
 }
 
 static int
 finish_item(struct change *change, struct move *move, unsigned i, struct move_meter *meter)
 {
-    const struct side copy = { change, move, i, true };
+    const struct side copy = copy_of(change, move, i);
     CLEANUP_JSON json_t *originals = NULL, *copies = NULL;
-    const json_t *snapshot;
-    size_t n;
-    int error = list((struct side){ change, move, i, false }, &originals);
-    if (!error)
-        error = catch_up(change, move, i, originals, meter);
-    if (!error)
-        error = list(copy, &copies);
+
+    int error = list(original_of(change, move, i), &originals);
     if (error)
         return error;
-    for (int turn = 0; turn < 2; turn++)
-        json_array_foreach(turn ? copies : originals, n, snapshot)
-            if (!guest_snapshot_is_backup_base(name_of(snapshot)) &&
-                !has(turn ? originals : copies, snapshot))
-                return op_fail(&change->op, BOT_ESTALE,
-                               "snapshot %s of %s was changed during the move", name_of(snapshot),
-                               move->items[i].file);
+    error = catch_up(change, move, i, originals, meter);
+    if (error)
+        return error;
+
+    error = list(copy, &copies);
+    if (error)
+        return error;
+    const json_t *changed = find_missing(originals, copies);
+    if (!changed)
+        changed = find_missing(copies, originals);
+    if (changed)
+        return op_fail(&change->op, BOT_ESTALE, "snapshot %s of %s was changed during the move",
+                       name_of(changed), move->items[i].file);
+
     keep_identities(copy, copies);
     return move_flush(change, move, i);
 }
@@ -329,8 +439,9 @@ int
 move_history_finish(struct change *change, struct move *move, struct move_meter *meter)
 {
     struct move_meter unlimited = *meter;
-    int error = 0;
     unlimited.bandwidth = 0;
+
+    int error = 0;
     for (unsigned i = 0; !error && i < move->count; i++)
         if (move->items[i].history)
             error = finish_item(change, move, i, &unlimited);
@@ -346,26 +457,31 @@ move_history_prove(struct change *change, const struct move *move, unsigned i, b
         return 0;
 
     CLEANUP_JSON json_t *spare = NULL, *kept = NULL;
-    const json_t *snapshot;
-    size_t n;
-    int error = list((struct side){ change, move, i, copy }, &spare);
-    if (!error)
-        error = list((struct side){ change, move, i, !copy }, &kept);
-    json_array_foreach(spare, n, snapshot)
-        if (!error && !guest_snapshot_is_backup_base(name_of(snapshot)) && !has(kept, snapshot))
-            return op_fail(&change->op, BOT_EREFUSED,
-                           "only the %s of %s has snapshot %s, which would be lost",
-                           copy ? "copy" : "original", move->items[i].file, name_of(snapshot));
-    return error;
+    struct side side = { .change = change, .move = move, .i = i, .copy = copy };
+    int error = list(side, &spare);
+    if (error)
+        return error;
+    side.copy = !copy;
+    error = list(side, &kept);
+    if (error)
+        return error;
+
+    const json_t *lost = find_missing(spare, kept);
+    if (lost)
+        return op_fail(&change->op, BOT_EREFUSED,
+                       "only the %s of %s has snapshot %s, which would be lost",
+                       copy ? "copy" : "original", move->items[i].file, name_of(lost));
+    return 0;
 }
 
 int
 move_history_delete(struct change *change, const struct move *move, unsigned i, bool copy, bool all)
 {
-    const struct side side = { change, move, i, copy };
+    const struct side side = { .change = change, .move = move, .i = i, .copy = copy };
     CLEANUP_JSON json_t *snapshots = NULL;
     const json_t *snapshot;
     size_t n;
+
     int error = list(side, &snapshots);
     json_array_foreach(snapshots, n, snapshot) {
         if (error || !(all || guest_snapshot_is_temporary(name_of(snapshot))))
@@ -373,7 +489,9 @@ move_history_delete(struct change *change, const struct move *move, unsigned i, 
         error = delete_snapshot(side, name_of(snapshot));
         move_reached(change, "move.dropped");
     }
-    if (error == -ENOENT)
-        op_forget(&change->op);
-    return error == -ENOENT ? 0 : error;
+
+    if (error != -ENOENT)
+        return error;
+    op_forget(&change->op);
+    return 0;
 }

@@ -23,16 +23,21 @@ format_stamp(const struct move_stamp *stamp)
 static struct move_stamp
 parse_stamp(const json_t *json)
 {
-    return (struct move_stamp){ json_number(json, "inode"), json_number(json, "size"),
-                                json_number(json, "mtime_ns") };
+    return (struct move_stamp){
+        .inode = json_number(json, "inode"),
+        .size = json_number(json, "size"),
+        .mtime_ns = json_number(json, "mtime_ns"),
+    };
 }
 
+/* Reads a volume's UUID.  The journal of an older release has none. */
 static bool
 parse_volume(const json_t *json, char to[37])
 {
     uuid_t binary;
     if (!json_string_length(json))
         return !json || json_is_string(json);
+
     if (uuid_parse(json_string_value(json), binary))
         return false;
     uuid_unparse_lower(binary, to);
@@ -52,6 +57,7 @@ move_journal_format(const struct move *move)
                                   format_stamp(&item->original), "copy", format_stamp(&item->copy));
         good = !json_array_append_new(items, entry);
     }
+
     int version = move_has_history(move) ? JOURNAL_VERSION : 1;
     json_t *json = json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:b, s:b, s:o, s:s, s:s}", "version",
                              version, "uuid", move->uuid, "home", move->home, "to", move->to,
@@ -64,24 +70,44 @@ move_journal_format(const struct move *move)
 }
 
 static bool
+is_file_name(const char *file)
+{
+    return *file && !strchr(file, '/') && strcmp(file, ".") != 0 && strcmp(file, "..") != 0;
+}
+
+static bool
 parse_item(json_t *json, struct move_item *item)
 {
     const char *file, *volume, *node;
+
     if (json_unpack(json, "{s:s, s:s, s:s, s:i}", "file", &file, "volume", &volume, "node", &node,
                     "disk", &item->disk))
         return false;
-    if (!*file || strchr(file, '/') || strcmp(file, ".") == 0 || strcmp(file, "..") == 0 ||
-        strlen(file) >= sizeof item->file || strlen(node) >= sizeof item->node ||
-        (*volume && text_check_name(volume)) || item->disk < -1 || item->disk >= GUEST_DISKS_MAX)
+    if (!is_file_name(file) || strlen(file) >= sizeof item->file)
         return false;
+    if (*volume && text_check_name(volume))
+        return false;
+    if (strlen(node) >= sizeof item->node || item->disk < -1 || item->disk >= GUEST_DISKS_MAX)
+        return false;
+
     text_copy(item->file, file);
     text_copy(item->volume, volume);
     text_copy(item->node, node);
     item->original = parse_stamp(json_object_get(json, "original"));
     item->copy = parse_stamp(json_object_get(json, "copy"));
-    item->exported = item->disk >= 0 && json_is_true(json_object_get(json, "exported"));
-    item->history = json_is_true(json_object_get(json, "history"));
+    item->exported = item->disk >= 0 && json_flag(json, "exported");
+    item->history = json_flag(json, "history");
     return true;
+}
+
+/* An original that is its own copy would be deleted either way. */
+static bool
+has_two_sides(const struct move *move)
+{
+    if (move->whole)
+        return strcmp(move->home, move->to) != 0;
+    return move->count == 1 && move->items[0].disk >= 0 &&
+           strcmp(move->items[0].volume, move_copy_volume(move)) != 0;
 }
 
 static int
@@ -91,34 +117,40 @@ parse_move(json_t *json, struct move *move)
     int whole, resume, restart;
     json_t *items;
     uuid_t binary;
+
     if (json_integer_value(json_object_get(json, "version")) > JOURNAL_VERSION)
         return BOT_EVERSION;
     if (json_unpack(json, "{s:s, s:s, s:s, s:b, s:s, s:b, s:b, s:o}", "uuid", &uuid, "home", &home,
                     "to", &to, "whole", &whole, "phase", &phase, "resume", &resume, "restart",
-                    &restart, "items", &items) ||
-        uuid_parse(uuid, binary) || text_check_name(home) || text_check_name(to) ||
-        !json_is_array(items) || json_array_size(items) > MOVE_ITEMS_MAX)
+                    &restart, "items", &items))
         return BOT_ECORRUPT;
+    if (uuid_parse(uuid, binary) || text_check_name(home) || text_check_name(to))
+        return BOT_ECORRUPT;
+    if (!json_is_array(items) || json_array_size(items) > MOVE_ITEMS_MAX)
+        return BOT_ECORRUPT;
+
     memset(move, 0, sizeof *move);
     uuid_unparse_lower(binary, move->uuid);
     if (!parse_volume(json_object_get(json, "home_uuid"), move->home_uuid) ||
         !parse_volume(json_object_get(json, "to_uuid"), move->to_uuid))
         return BOT_ECORRUPT;
+
     text_copy(move->home, home);
     text_copy(move->to, to);
     move->whole = whole;
     move->resume = resume;
     move->restart = restart;
+
     while (move->phase < ARRAY_SIZE(phases) && strcmp(phases[move->phase], phase) != 0)
         move->phase++;
+
     for (; move->count < json_array_size(items); move->count++)
         if (!parse_item(json_array_get(items, move->count), &move->items[move->count]))
             return BOT_ECORRUPT;
-    /* An original that is its own copy would be deleted either way. */
-    bool good = whole ? strcmp(home, to) != 0
-                      : move->count == 1 && move->items[0].disk >= 0 &&
-                            strcmp(move->items[0].volume, move_copy_volume(move)) != 0;
-    return good && move->phase < ARRAY_SIZE(phases) ? 0 : BOT_ECORRUPT;
+
+    if (!has_two_sides(move) || move->phase >= ARRAY_SIZE(phases))
+        return BOT_ECORRUPT;
+    return 0;
 }
 
 int
@@ -168,8 +200,11 @@ move_decide(enum move_phase phase, bool runs, enum move_side running, enum move_
 {
     if (phase != MOVE_SWITCHING)
         return phase == MOVE_DONE ? MOVE_COMPLETE : MOVE_UNDO;
+
     enum move_side side = runs && running != MOVE_ELSEWHERE ? running : defined;
-    return side == MOVE_AT_COPY       ? MOVE_COMPLETE
-           : side == MOVE_AT_ORIGINAL ? MOVE_UNDO
-                                      : MOVE_KEEP_BOTH;
+    if (side == MOVE_AT_COPY)
+        return MOVE_COMPLETE;
+    if (side == MOVE_AT_ORIGINAL)
+        return MOVE_UNDO;
+    return MOVE_KEEP_BOTH;
 }

@@ -20,14 +20,17 @@ job_id(unsigned i, char to[CHANGE_ID_SIZE])
     return to;
 }
 
-/* The node of the copy.  O_DIRECT cannot write the end of a file of any size. */
+/* Describes the block node of the copy, or returns NULL.  It is cached unless the file's size is
+ * aligned, because O_DIRECT could not write its end. */
 static json_t *
 copy_node(struct change *change, const struct move *move, unsigned i, bool readonly, bool discard)
 {
     char path[CHANGE_PATH_SIZE], name[CHANGE_ID_SIZE];
     struct stat st;
+
     if (!move_item_path(change, move, i, true, path) || stat(path, &st))
         return NULL;
+
     json_t *node = qemu_raw_node("file", change_next_node(move->items[i].node, name), path,
                                  change->aio, readonly, discard);
     return st.st_size % 4096 ? qemu_node_cached(node) : node;
@@ -38,13 +41,17 @@ start_job(struct change *change, const struct move *move, unsigned i, uint64_t b
 {
     const struct move_item *item = &move->items[i];
     char id[CHANGE_ID_SIZE], target[CHANGE_ID_SIZE], root[CHANGE_ID_SIZE];
+
     snprintf(root, sizeof root, "%s", item->node);
     int error = item->disk >= 0 ? change_root_node(change, (unsigned)item->disk, root) : 0;
-    /* Without discard, QEMU would write out every hole. */
-    if (!error)
-        error = change_qmp(change, qmp_blockdev_add(copy_node(change, move, i, false, true)), NULL);
     if (error)
         return error;
+
+    /* Without discard, QEMU would write out every hole. */
+    error = change_qmp(change, qmp_blockdev_add(copy_node(change, move, i, false, true)), NULL);
+    if (error)
+        return error;
+
     change_next_node(item->node, target);
     return change_qmp(change,
                       qmp_blockdev_mirror(job_id(i, id), root, item->node, target, !item->history,
@@ -55,38 +62,53 @@ start_job(struct change *change, const struct move *move, unsigned i, uint64_t b
 int
 move_mirror_start(struct change *change, const struct move *move, bool history, uint64_t bandwidth)
 {
+    /* The disks that QEMU copies share the bandwidth. */
     unsigned disks = 0;
-    int error = 0;
     for (unsigned i = 0; i < move->count; i++)
-        disks += move->items[i].node[0] && move->items[i].disk >= 0 && !move->items[i].history;
+        if (move->items[i].node[0] && move->items[i].disk >= 0 && !move->items[i].history)
+            disks++;
+    if (disks)
+        bandwidth /= disks;
+
+    int error = 0;
     for (unsigned i = 0; !error && i < move->count; i++)
         if (move->items[i].node[0] && move->items[i].history == history)
-            error = start_job(change, move, i, disks ? bandwidth / disks : bandwidth);
+            error = start_job(change, move, i, bandwidth);
     return error;
 }
 
-/* Returns how many jobs are not in step yet, or an error.  Adds up their progress. */
+/* Returns how many jobs are not in step yet, or an error.  '*ret_share' is their progress, from 0
+ * to 1. */
 static int
 count_behind(struct change *change, const struct move *move, bool exactly, double *ret_share)
 {
     CLEANUP_JSON json_t *jobs = NULL;
     long long done = 0, all = 0;
-    int behind = 0, error = change_qmp(change, qmp_query_block_jobs(), &jobs);
-    for (unsigned i = 0; !error && i < move->count; i++) {
+    int behind = 0;
+
+    int error = change_qmp(change, qmp_query_block_jobs(), &jobs);
+    if (error)
+        return error;
+
+    for (unsigned i = 0; i < move->count; i++) {
         char id[CHANGE_ID_SIZE];
         if (!move->items[i].node[0] || (move->items[i].history && !exactly))
             continue;
+
         const struct qmp_job job = qmp_job(jobs, job_id(i, id));
         if (!job.exists || job.concluded)
             return op_fail(&change->op, BOT_EQEMU, "copying %s to volume %s failed: %s",
                            move->items[i].file, move->to,
                            job.error ? job.error : "the job was cancelled");
+
         done += job.done_bytes;
         all += job.total_bytes;
-        behind += !job.ready || (exactly && job.done_bytes != job.total_bytes);
+        if (!job.ready || (exactly && job.done_bytes != job.total_bytes))
+            behind++;
     }
+
     *ret_share = all > 0 ? (double)done / (double)all : 0;
-    return error ? error : behind;
+    return behind;
 }
 
 int
@@ -95,11 +117,13 @@ move_mirror_wait(struct change *change, const struct move *move, struct move_met
 {
     uint64_t until_ms = array_time_ms() + SETTLE_MS;
     uint64_t left = meter->total > meter->done ? meter->total - meter->done : 0;
+
     for (;;) {
         double share = 0;
         int behind = count_behind(change, move, exactly, &share);
         if (behind <= 0)
             return behind;
+
         int error = move_tell(change, move, meter, (uint64_t)((double)left * share));
         if (error)
             return error;
@@ -118,6 +142,7 @@ conclude(struct change *change, const struct move *move, bool pivot, json_t **re
         CLEANUP_JSON json_t *jobs = NULL;
         unsigned busy = 0;
         int error = change_qmp(change, qmp_query_jobs(), &jobs);
+
         for (unsigned i = 0; !error && i < move->count; i++) {
             char id[CHANGE_ID_SIZE];
             const struct qmp_job job = qmp_job(jobs, job_id(i, id));
@@ -127,6 +152,7 @@ conclude(struct change *change, const struct move *move, bool pivot, json_t **re
             if (!asked)
                 (void)change_qmp_try(change, pivot ? qmp_job_complete(id) : qmp_job_cancel(id));
         }
+
         if (error || !busy) {
             *ret_jobs = json_incref(jobs);
             return error;
@@ -156,9 +182,21 @@ adopt_copy(struct change *change, const struct move *move, unsigned i, const jso
     bool discard = item->disk >= 0 && change->running.conf.disks[item->disk].discard;
     if (!original.name)
         return;
+
     json_t *node = copy_node(change, move, i, original.readonly, discard);
     if (change_qmp_try(change, qmp_blockdev_reopen(node)))
         log_warn("guest %s: %s has discard = yes until its next start", change->name, item->file);
+}
+
+static void
+delete_original_nodes(struct change *change, const char *node, const json_t *nodes)
+{
+    char child[CHANGE_ID_SIZE];
+
+    (void)change_qmp_try(change, qmp_blockdev_del(node));
+    snprintf(child, sizeof child, "%.20s" CHANGE_FILE_NODE, node);
+    if (qmp_node(nodes, child).name)
+        (void)change_qmp_try(change, qmp_blockdev_del(child));
 }
 
 int
@@ -166,15 +204,19 @@ move_mirror_end(struct change *change, const struct move *move, bool pivot)
 {
     CLEANUP_JSON json_t *jobs = NULL;
     CLEANUP_JSON json_t *nodes = NULL;
+
     int error = conclude(change, move, pivot, &jobs);
-    if (!error)
-        error = change_qmp(change, qmp_query_nodes(), &nodes);
+    if (error)
+        return error;
+    error = change_qmp(change, qmp_query_nodes(), &nodes);
+
     for (unsigned i = 0; !error && i < move->count; i++) {
         char id[CHANGE_ID_SIZE], copy[CHANGE_ID_SIZE];
         const char *node = move->items[i].node;
         const struct qmp_job job = qmp_job(jobs, job_id(i, id));
         if (!*node || (pivot && !job.exists))
             continue;
+
         if (pivot && job.error) {
             /* The copies are in force and complete, but this QEMU would write to an original. */
             (void)change_call(change, kill_step, NULL);
@@ -182,12 +224,13 @@ move_mirror_end(struct change *change, const struct move *move, bool pivot)
                            "QEMU could not switch to the copy of %s (%s), and is restarted",
                            move->items[i].file, job.error);
         }
-        if (pivot)
+
+        if (pivot) {
             adopt_copy(change, move, i, nodes);
-        (void)change_qmp_try(change, qmp_blockdev_del(pivot ? node : change_next_node(node, copy)));
-        snprintf(copy, sizeof copy, "%.20s" CHANGE_FILE_NODE, node);
-        if (pivot && qmp_node(nodes, copy).name)
-            (void)change_qmp_try(change, qmp_blockdev_del(copy));
+            delete_original_nodes(change, node, nodes);
+        } else {
+            (void)change_qmp_try(change, qmp_blockdev_del(change_next_node(node, copy)));
+        }
         if (job.exists)
             error = change_qmp(change, qmp_job_dismiss(id), NULL);
     }

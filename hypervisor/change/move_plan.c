@@ -26,11 +26,13 @@ add_item(struct change *change, struct move *move, const char *file, const char 
         return op_fail(&change->op, -EEXIST, "two of its files on different volumes are named %s",
                        file);
     }
+
     CLEANUP_JSON json_t *as_text = json_string(file);
     if (!as_text)
         return op_fail(&change->op, -EINVAL, "the name of a file in its folder is not UTF-8");
     if (move->count == MOVE_ITEMS_MAX)
         return op_fail(&change->op, -E2BIG, "it has more than %d files", MOVE_ITEMS_MAX);
+
     struct move_item *item = &move->items[move->count++];
     *item = (struct move_item){ .disk = disk };
     text_copy(item->file, file);
@@ -43,22 +45,30 @@ add_disk(struct change *change, struct move *move, unsigned n)
 {
     const struct guest_disk *disk = &change->conf.disks[n];
     const struct guest_disk *running = &change->running.conf.disks[n];
+    bool is_attached = change->live && running->present;
     char path[CHANGE_PATH_SIZE];
+
     int error = change_disk_check(change, n);
-    if (!error && move->whole && change->live && running->present && running->reservations)
-        error = op_fail(&change->op, BOT_EREFUSED,
-                        "the reservations of disk.%u are stored on this volume: stop all "
-                        "guests that share its LUN, and move them all",
-                        n);
-    if (error || (move->whole && disk->lun[0]))
+    if (error)
         return error;
+    if (move->whole && is_attached && running->reservations)
+        return op_fail(&change->op, BOT_EREFUSED,
+                       "the reservations of disk.%u are stored on this volume: stop all "
+                       "guests that share its LUN, and move them all",
+                       n);
+    if (move->whole && disk->lun[0])
+        return 0; /* A LUN stays where it is. */
+
     error = change_disk_path(change, &change->conf, n, path);
-    if (!error && change->live && running->present && running->backend == GUEST_BACKEND_KERNEL)
-        error = op_fail(&change->op, BOT_EREFUSED,
-                        "disk.%u has backend = kernel, so it can move only while "
-                        "the guest is stopped",
-                        n);
-    return error ? error : add_item(change, move, disk->file, disk->volume, (int)n);
+    if (error)
+        return error;
+    if (is_attached && running->backend == GUEST_BACKEND_KERNEL)
+        return op_fail(&change->op, BOT_EREFUSED,
+                       "disk.%u has backend = kernel, so it can move only while "
+                       "the guest is stopped",
+                       n);
+
+    return add_item(change, move, disk->file, disk->volume, (int)n);
 }
 
 static int
@@ -67,44 +77,67 @@ add_file(struct change *change, void *move, const char *file)
     return add_item(change, move, file, "", -1);
 }
 
+/* Whether an entry of the guest's folder moves as an item.  The others have steps of their own. */
+static bool
+is_item(const char *file)
+{
+    static const char *const skipped[] = { ".", "..", GUEST_CONF_NAME, MOVE_RUN_NAME };
+
+    for (size_t i = 0; i < ARRAY_SIZE(skipped); i++)
+        if (strcmp(file, skipped[i]) == 0)
+            return false;
+    return !move_is_record(file);
+}
+
 static int
 each_file(struct change *change, int (*visit)(struct change *change, void *arg, const char *file),
           void *arg)
 {
-    static const char *const skipped[] = { ".", "..", GUEST_CONF_NAME, MOVE_RUN_NAME };
     DIR *folder = opendir(change->folder);
-    int error = folder ? 0 : change_fail_errno(change, change->folder);
-    while (folder && !error) {
+    if (!folder)
+        return change_fail_errno(change, change->folder);
+
+    int error = 0;
+    while (!error) {
         errno = 0;
         const struct dirent *entry = readdir(folder);
         if (!entry) {
             error = errno ? change_fail_errno(change, change->folder) : 0;
             break;
         }
-        bool skip = move_is_record(entry->d_name);
-        for (size_t i = 0; i < ARRAY_SIZE(skipped); i++)
-            skip = skip || strcmp(entry->d_name, skipped[i]) == 0;
-        if (!skip)
+        if (is_item(entry->d_name))
             error = visit(change, arg, entry->d_name);
     }
-    if (folder)
-        closedir(folder);
+
+    closedir(folder);
     return error;
 }
 
+/* Refuses a definition that names a file in the guest's folder by its absolute path. */
 static int
 check_absolute(struct change *change, const struct guest_conf *conf)
 {
     const char *paths[GUEST_CDROMS_MAX + 2] = { conf->boot_kernel, conf->boot_initrd };
+
     size_t length = strlen(change->folder);
     for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
         paths[n + 2] = conf->cdroms[n].file;
+
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
         if (strncmp(paths[i], change->folder, length) == 0 && paths[i][length] == '/')
             return op_fail(&change->op, BOT_EREFUSED,
                            "%s would no longer exist: name it in guest.conf as %s", paths[i],
                            paths[i] + length + 1);
     return 0;
+}
+
+static bool
+is_listed(const struct move *move, const char *file, const char *volume)
+{
+    for (unsigned i = 0; i < move->count; i++)
+        if (strcmp(move->items[i].file, file) == 0 && strcmp(move->items[i].volume, volume) == 0)
+            return true;
+    return false;
 }
 
 /* A detached disk on another volume comes along if a snapshot needs it. */
@@ -114,29 +147,36 @@ add_detached(struct change *change, struct move *move)
     SPREAD(spread, change);
     const json_t *snapshot, *file;
     size_t i, n;
+
     int error = snapshot_index_read(change->folder, &spread.index);
     if (error)
         return error == -ENOENT ? 0 : error;
+
     error = spread_scan(&spread);
+    if (error)
+        return error;
+
     json_array_foreach(spread.list, i, snapshot) {
+        if (guest_snapshot_is_backup_base(json_str(snapshot, "snapshot")))
+            continue;
         json_array_foreach(json_object_get(snapshot, "files"), n, file) {
-            const char *name = json_text(file, json_object_get(file, "aside") ? "aside" : "file");
-            bool is_listed = !*spread_volume_of(file) ||
-                             guest_snapshot_is_backup_base(json_str(snapshot, "snapshot"));
-            for (unsigned at = 0; at < move->count; at++)
-                is_listed |= strcmp(move->items[at].file, name) == 0 &&
-                             strcmp(move->items[at].volume, spread_volume_of(file)) == 0;
-            if (!error && !is_listed)
-                error = add_item(change, move, name, spread_volume_of(file), -1);
+            const char *name = json_str(file, json_object_get(file, "aside") ? "aside" : "file");
+            const char *volume = spread_volume_of(file);
+            if (!*volume || is_listed(move, name, volume))
+                continue;
+            error = add_item(change, move, name, volume, -1);
+            if (error)
+                return error;
         }
     }
-    return error;
+    return 0;
 }
 
 static int
 list_whole(struct change *change, struct move *move)
 {
     char path[CHANGE_PATH_SIZE];
+
     if (strcmp(move->home, move->to) == 0)
         return op_fail(&change->op, BOT_EREFUSED, "it is on volume %s already", move->to);
     if (change->live && change->running.conf.tpm)
@@ -147,18 +187,42 @@ list_whole(struct change *change, struct move *move)
         return -ENODEV;
     if (access(path, F_OK) == 0)
         return op_fail(&change->op, -EEXIST, "%s exists: remove or rename it", path);
+
     int error = check_absolute(change, &change->conf);
     if (!error && change->live)
         error = check_absolute(change, &change->running.conf);
-    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++)
-        if (change->conf.disks[n].present ||
-            (change->live && change->running.conf.disks[n].present))
-            error = add_disk(change, move, n);
-    if (!error)
-        error = each_file(change, add_file, move);
-    return error ? error : add_detached(change, move);
+    if (error)
+        return error;
+
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        bool is_attached = change->live && change->running.conf.disks[n].present;
+        if (!change->conf.disks[n].present && !is_attached)
+            continue;
+        error = add_disk(change, move, n);
+        if (error)
+            return error;
+    }
+
+    error = each_file(change, add_file, move);
+    if (error)
+        return error;
+    return add_detached(change, move);
 }
 
+static int
+list_disk(struct change *change, struct move *move, int disk)
+{
+    int error = add_disk(change, move, (unsigned)disk);
+    if (error)
+        return error;
+
+    if (strcmp(move->items[0].volume, move_copy_volume(move)) == 0)
+        return op_fail(&change->op, BOT_EREFUSED, "disk.%d is on volume %s already", disk,
+                       move->to);
+    return 0;
+}
+
+/* Sets item->node if QEMU has the file 'path' open, and refuses if it cannot be mirrored. */
 static int
 find_node(struct change *change, const json_t *nodes, const char *path, struct move_item *item)
 {
@@ -171,6 +235,7 @@ find_node(struct change *change, const json_t *nodes, const char *path, struct m
         if (node.is_raw)
             snprintf(item->node, sizeof item->node, "%s", node.name);
     }
+
     bool must_be_open = item->disk >= 0 && change->running.conf.disks[item->disk].present;
     if (users > 1 || ((users || must_be_open) && !item->node[0]))
         return op_fail(&change->op, BOT_EREFUSED,
@@ -187,6 +252,7 @@ check_item(struct change *change, struct move *move, unsigned i, const json_t *n
     struct move_item *item = &move->items[i];
     char path[CHANGE_PATH_SIZE], copy[CHANGE_PATH_SIZE];
     struct stat st;
+
     if (!move_item_path(change, move, i, false, path) ||
         !move_item_path(change, move, i, true, copy))
         return -ENODEV;
@@ -196,15 +262,21 @@ check_item(struct change *change, struct move *move, unsigned i, const json_t *n
         return op_fail(&change->op, BOT_EREFUSED, "%s is not a regular file: move it away", path);
     if (lstat(copy, &st) == 0)
         return op_fail(&change->op, -EEXIST, "%s exists: remove or rename it", copy);
+
     item->exported = item->disk >= 0 && change_is_exported(change, (unsigned)item->disk);
     int error = nodes && !item->exported ? find_node(change, nodes, path, item) : 0;
+
     struct statvfs target;
     const char *mount = move_mount(change, move->to);
     if (!mount || statvfs(mount, &target))
         return change_fail_errno(change, move->to);
-    if (!error)
-        error = move_history_plan(change, move, i, target.f_frsize, bytes);
-    return error || item->history ? error : move_measure(change, path, target.f_frsize, bytes);
+    if (error)
+        return error;
+
+    error = move_history_plan(change, move, i, target.f_frsize, bytes);
+    if (error || item->history)
+        return error;
+    return move_measure(change, path, target.f_frsize, bytes);
 }
 
 static int
@@ -212,37 +284,53 @@ check_space(struct change *change, const struct move *move, uint64_t bytes)
 {
     char needed[32], left[32], why[GUEST_WHY_SIZE];
     uint64_t free_bytes = 0;
+
     const char *mount = move_mount(change, move->to);
     int error = mount ? recycle_available_bytes(mount, &free_bytes) : -ENODEV;
     if (error)
         return op_fail_at(&change->op, error, move->to);
-    if (bytes <= free_bytes)
-        return room_check(mount, 0, why, sizeof why) ? op_fail(&change->op, BOT_EREFUSED, "%s", why)
-                                                     : 0;
-    return op_fail(&change->op, BOT_EREFUSED, "volume %s has %s free, but %s are needed", move->to,
-                   text_format_size(free_bytes, left, sizeof left),
-                   text_format_size(bytes, needed, sizeof needed));
+
+    if (bytes > free_bytes)
+        return op_fail(&change->op, BOT_EREFUSED, "volume %s has %s free, but %s are needed",
+                       move->to, text_format_size(free_bytes, left, sizeof left),
+                       text_format_size(bytes, needed, sizeof needed));
+    if (room_check(mount, 0, why, sizeof why))
+        return op_fail(&change->op, BOT_EREFUSED, "%s", why);
+    return 0;
 }
 
 /* The cleanup of an earlier move must not meet the files of this one. */
 static int
 check_journals(struct change *change)
 {
-    int error = 0;
-    volume_refs_foreach(change->op.volumes, volume)
-        if (!error)
-            error = move_refuse_unfinished(change, volume->mount_point);
+    volume_refs_foreach(change->op.volumes, volume) {
+        int error = move_refuse_unfinished(change, volume->mount_point);
+        if (error)
+            return error;
+    }
+    return 0;
+}
+
+static int
+check_items(struct change *change, struct move *move, uint64_t *ret_bytes)
+{
+    CLEANUP_JSON json_t *nodes = NULL;
+    int error = change->live ? change_qmp(change, qmp_query_nodes(), &nodes) : 0;
+
+    *ret_bytes = 0;
+    for (unsigned i = 0; !error && i < move->count; i++)
+        error = check_item(change, move, i, nodes, ret_bytes);
     return error;
 }
 
 int
 move_plan(struct change *change, int disk, struct move *move, uint64_t *ret_bytes)
 {
-    CLEANUP_JSON json_t *nodes = NULL;
     const struct volume_ref *target;
     int error = change_target_volume(change, json_text(change->op.args, "to"), &target);
     if (error)
         return error;
+
     text_copy(move->uuid, change->conf.uuid);
     text_lower(move->uuid);
     text_copy(move->home, change_home(change)->label);
@@ -250,31 +338,33 @@ move_plan(struct change *change, int disk, struct move *move, uint64_t *ret_byte
     text_copy(move->home_uuid, change_home(change)->uuid);
     text_copy(move->to_uuid, target->uuid);
     move->whole = disk < 0;
+
     error = move_check_volumes(change, move);
-    if (!error)
-        error = check_journals(change);
-    if (!error)
-        error = move->whole ? list_whole(change, move) : add_disk(change, move, (unsigned)disk);
-    if (!error && !move->whole && strcmp(move->items[0].volume, move_copy_volume(move)) == 0)
-        error = op_fail(&change->op, BOT_EREFUSED, "disk.%d is on volume %s already", disk,
-                        move->to);
-    if (!error && change->live)
-        error = change_qmp(change, qmp_query_nodes(), &nodes);
-    *ret_bytes = 0;
-    for (unsigned i = 0; !error && i < move->count; i++)
-        error = check_item(change, move, i, nodes, ret_bytes);
-    if (!error)
-        error = move_check_unused(change, move);
-    return error ? error : check_space(change, move, *ret_bytes);
+    if (error)
+        return error;
+    error = check_journals(change);
+    if (error)
+        return error;
+
+    error = move->whole ? list_whole(change, move) : list_disk(change, move, disk);
+    if (error)
+        return error;
+
+    error = check_items(change, move, ret_bytes);
+    if (error)
+        return error;
+    error = move_check_unused(change, move);
+    if (error)
+        return error;
+    return check_space(change, move, *ret_bytes);
 }
 
 static int
 check_listed(struct change *change, void *arg, const char *file)
 {
     const struct move *move = arg;
-    for (unsigned i = 0; i < move->count; i++)
-        if (!move->items[i].volume[0] && strcmp(move->items[i].file, file) == 0)
-            return 0;
+    if (is_listed(move, file, ""))
+        return 0;
     return op_fail(&change->op, BOT_ESTALE, "%s/%s was created during the move; move it again",
                    change->folder, file);
 }
@@ -285,8 +375,10 @@ move_check_plan(struct change *change, const struct move *move)
     int error = change_read(change);
     if (error)
         return error;
+
     if (strcasecmp(change->conf.uuid, move->uuid) != 0)
         return op_fail(&change->op, BOT_ESTALE, "its UUID was changed during the move");
+
     for (unsigned i = 0; i < move->count; i++) {
         const struct move_item *item = &move->items[i];
         const struct guest_disk *disk = item->disk >= 0 ? &change->conf.disks[item->disk] : NULL;
@@ -296,8 +388,11 @@ move_check_plan(struct change *change, const struct move *move)
                            "disk.%d was changed in guest.conf meanwhile; move it again",
                            item->disk);
     }
+
     if (!move->whole)
         return 0;
     error = check_absolute(change, &change->conf);
-    return error ? error : each_file(change, check_listed, (void *)move);
+    if (error)
+        return error;
+    return each_file(change, check_listed, (void *)move);
 }

@@ -14,6 +14,7 @@
 
 #define SECTOR_BYTES 512 /* the copy of a mirrored file is rounded up to this */
 
+/* The original or the copy of an item: how it is now, and how the journal has recorded it. */
 struct file {
     char path[CHANGE_PATH_SIZE];
     struct move_stamp now; /* inode 0: there is no such regular file */
@@ -25,6 +26,7 @@ examine(struct change *change, const struct move *move, unsigned i, bool copy, s
 {
     struct statx st;
     *file = (struct file){ .then = copy ? &move->items[i].copy : &move->items[i].original };
+
     if (!move_item_path(change, move, i, copy, file->path))
         return -ENODEV;
     if (statx(AT_FDCWD, file->path, AT_SYMLINK_NOFOLLOW | AT_STATX_FORCE_SYNC, STATX_BASIC_STATS,
@@ -32,8 +34,13 @@ examine(struct change *change, const struct move *move, unsigned i, bool copy, s
         return errno == ENOENT ? 0 : change_fail_errno(change, file->path);
     if (!S_ISREG(st.stx_mode))
         return op_fail(&change->op, BOT_ESTALE, "%s is no longer a regular file", file->path);
+
     uint64_t mtime_ns = (uint64_t)st.stx_mtime.tv_sec * 1000000000 + st.stx_mtime.tv_nsec;
-    file->now = (struct move_stamp){ (int64_t)st.stx_ino, (int64_t)st.stx_size, (int64_t)mtime_ns };
+    file->now = (struct move_stamp){
+        .inode = (int64_t)st.stx_ino,
+        .size = (int64_t)st.stx_size,
+        .mtime_ns = (int64_t)mtime_ns,
+    };
     return 0;
 }
 
@@ -48,9 +55,14 @@ move_stamp(struct change *change, struct move *move, unsigned i, bool copy)
 {
     struct file file;
     int error = examine(change, move, i, copy, &file);
-    if (!error)
-        *(copy ? &move->items[i].copy : &move->items[i].original) = file.now;
-    return error;
+    if (error)
+        return error;
+
+    if (copy)
+        move->items[i].copy = file.now;
+    else
+        move->items[i].original = file.now;
+    return 0;
 }
 
 /* 'exactly' false: the guest's last write time may have been lost with its host. */
@@ -58,12 +70,16 @@ static int
 check_unchanged(struct change *change, const struct file *file, bool exactly)
 {
     const struct move_stamp *now = &file->now, *then = file->then;
+
     if (!now->inode)
         return doubt(change, file, "is missing");
     if (then->inode && now->inode != then->inode)
         return doubt(change, file, "was replaced during the move");
-    if (then->mtime_ns && (now->size != then->size || now->mtime_ns > then->mtime_ns ||
-                           (exactly && now->mtime_ns != then->mtime_ns)))
+    if (!then->mtime_ns)
+        return 0;
+
+    bool time_differs = exactly ? now->mtime_ns != then->mtime_ns : now->mtime_ns > then->mtime_ns;
+    if (now->size != then->size || time_differs)
         return doubt(change, file, "was changed during the move");
     return 0;
 }
@@ -77,12 +93,14 @@ check_volume(struct change *change, const char *label, const char *uuid)
 
     char above[CHANGE_PATH_SIZE];
     struct stat root, parent;
+
     const char *mount = move_mount(change, label);
     if (!mount)
         return -ENODEV;
     if (*uuid && strcasecmp(op_volume(&change->op, mount)->uuid, uuid) != 0)
         return op_fail(&change->op, -ENODEV, "volume %s is not the one of the move, %s", label,
                        uuid);
+
     snprintf(above, sizeof above, "%s/..", mount);
     if (stat(mount, &root) || stat(above, &parent))
         return change_fail_errno(change, mount);
@@ -121,6 +139,7 @@ move_check_unused(struct change *change, const struct move *move)
     char path[CHANGE_PATH_SIZE], why[BIN_WHY_SIZE];
     bool is_foreign = false;
     int error = 0;
+
     for (unsigned i = 0; !error && i < move->count; i++) {
         if (!move_item_path(change, move, i, false, path))
             return -ENODEV;
@@ -128,13 +147,25 @@ move_check_unused(struct change *change, const struct move *move)
             error = change_refuse_snapshots(change, move_item_mount(change, move, i, false), path);
         if (!error && !move_is_in_use(&move->items[i]))
             error = check_no_writer(change, path);
+
         json_array_append_new(paths, rpc_json_text(path));
         is_foreign = is_foreign || move->items[i].volume[0];
     }
+
     if (error)
         return error;
     error = change_check_others(change, change->name, paths, is_foreign, why);
     return error ? op_fail(&change->op, error, "another guest may need its files: %s", why) : 0;
+}
+
+static int
+examine_unchanged(struct change *change, const struct move *move, unsigned i, bool copy,
+                  struct file *file)
+{
+    int error = examine(change, move, i, copy, file);
+    if (error)
+        return error;
+    return check_unchanged(change, file, true);
 }
 
 int
@@ -145,14 +176,10 @@ move_check_equal(struct change *change, const struct move *move)
 
     struct file original, copy;
     for (unsigned i = 0; i < move->count; i++) {
-        int error = examine(change, move, i, false, &original);
-        if (!error)
-            error = check_unchanged(change, &original, true);
+        int error = examine_unchanged(change, move, i, false, &original);
         if (error)
             return error;
-        error = examine(change, move, i, true, &copy);
-        if (!error)
-            error = check_unchanged(change, &copy, true);
+        error = examine_unchanged(change, move, i, true, &copy);
         if (error)
             return error;
         if (copy.now.size < original.now.size)
@@ -174,9 +201,11 @@ read_survivor(struct change *change, const struct move *move, struct survivor *g
 {
     char path[CHANGE_PATH_SIZE];
     const char *label = move->whole && move->phase == MOVE_DONE ? move->to : move->home;
+
     if (!move_folder_path(change, label, "", guest->folder) ||
         !move_folder_path(change, label, GUEST_CONF_NAME, path))
         return -ENODEV;
+
     int error = guest_conf_read(path, NULL, &guest->conf);
     if (error)
         return op_fail(&change->op, error == -ENOENT ? BOT_ESTALE : error, "%s: %s", path,
@@ -186,6 +215,7 @@ read_survivor(struct change *change, const struct move *move, struct survivor *g
     return 0;
 }
 
+/* Whether 'path' is a disk of 'conf'. */
 static bool
 uses(const char *folder, const struct guest_conf *conf, const char *path)
 {
@@ -204,10 +234,14 @@ check_own_copy(struct change *change, const struct move *move, const struct file
     uint64_t bytes = 0;
     if (!move->to_uuid[0] || copy->now.inode == copy->then->inode)
         return 0;
+
     int error = move_measure(change, copy->path, SECTOR_BYTES, &bytes);
-    return error || !bytes ? error : doubt(change, copy, "was not written by this move");
+    if (error)
+        return error;
+    return bytes ? doubt(change, copy, "was not written by this move") : 0;
 }
 
+/* Checks that the side of item 'i' that is kept makes the other one dispensable. */
 static int
 compare(struct change *change, const struct move *move, unsigned i)
 {
@@ -217,21 +251,29 @@ compare(struct change *change, const struct move *move, unsigned i)
     bool done = move->phase == MOVE_DONE;
     struct file kept, spare;
     int error = examine(change, move, i, done, &kept);
-    if (error || (error = examine(change, move, i, !done, &spare)))
+    if (error)
         return error;
+    error = examine(change, move, i, !done, &spare);
+    if (error)
+        return error;
+
     if (!kept.now.inode)
         return doubt(change, &kept, "is missing");
     bool may_be_older = !done && move->items[i].history; /* a snapshot can be larger */
-    if (!may_be_older && kept.now.size < spare.now.size - (done ? 0 : SECTOR_BYTES - 1))
+    int64_t rounding = done ? 0 : SECTOR_BYTES - 1;
+    if (!may_be_older && kept.now.size < spare.now.size - rounding)
         return doubt(change, &kept, done ? "is shorter than its original" : "has shrunk");
     if (!done)
         return check_own_copy(change, move, &spare);
+
     /* The guest may write to the copies by now, but not to those that a recovery finds idle. */
     struct move_stamp only_inode = { .inode = kept.then->inode };
     if (change->op.request || change->live)
         kept.then = &only_inode;
     error = check_unchanged(change, &kept, true);
-    return error ? error : check_unchanged(change, &spare, !move_is_in_use(&move->items[i]));
+    if (error)
+        return error;
+    return check_unchanged(change, &spare, !move_is_in_use(&move->items[i]));
 }
 
 static int
@@ -239,20 +281,29 @@ prove_item(struct change *change, const struct move *move, unsigned i, const str
 {
     bool copy = move->phase == MOVE_UNDONE;
     struct file spare;
+
     int error = examine(change, move, i, copy, &spare);
     if (error || !spare.now.inode)
         return error;
+
     if (uses(guest->folder, &guest->conf, spare.path) ||
         (change->live && uses(change->folder, &change->running.conf, spare.path)))
         return doubt(change, &spare, "is a disk of the guest");
+
     bool history = move->items[i].history;
-    if (!history)
+    if (!history) {
         error = change_refuse_snapshots(change, move_item_mount(change, move, i, copy), spare.path);
-    if (!error)
-        error = check_no_writer(change, spare.path);
-    if (!error)
-        error = compare(change, move, i);
-    return error || !history ? error : move_history_prove(change, move, i, copy);
+        if (error)
+            return error;
+    }
+    error = check_no_writer(change, spare.path);
+    if (error)
+        return error;
+
+    error = compare(change, move, i);
+    if (error || !history)
+        return error;
+    return move_history_prove(change, move, i, copy);
 }
 
 int
@@ -261,6 +312,7 @@ move_prove(struct change *change, const struct move *move)
     CLEANUP_FREE struct survivor *guest = malloc(sizeof *guest);
     if (!guest)
         return -ENOMEM;
+
     int error = read_survivor(change, move, guest);
     for (unsigned i = 0; !error && i < move->count; i++)
         error = prove_item(change, move, i, guest);

@@ -20,12 +20,16 @@
 /* Of files about all snapshots, such as the index. */
 #define NOTE_PREFIX GUEST_SNAPSHOT_PREFIX "."
 
+/* Whether the call 'verb' may be made during 'move'.  'is_base': it is about a backup's base. */
 static bool
 allows(const struct move *move, const char *verb, bool is_base)
 {
-    bool has_history = move_has_history(move), is_copying = move->phase <= MOVE_SWITCHING;
+    bool has_history = move_has_history(move);
+    bool is_copying = move->phase <= MOVE_SWITCHING;
+
     /* A snapshot would hold the unfinished copy, and a rollback would put that in force. */
     bool arrives = !move->whole && move->phase != MOVE_DONE && !*move_copy_volume(move);
+
     if (strcmp(verb, "snapshot.create") == 0)
         return !arrives && (is_base || !(has_history || is_copying));
     if (strcmp(verb, "snapshot.delete") == 0)
@@ -41,14 +45,24 @@ move_check_snapshot_call(const char *volume, const char *guest, const char *verb
     CLEANUP_FREE char *text = NULL;
     CLEANUP_JSON json_t *journal = NULL;
     size_t size;
+
     int error = journal_file_read(volume, guest, &text, &size);
-    if (error == -ENOENT || (!error && !snapshot_journal_parse(text, size, &journal)))
+    if (error == -ENOENT)
         return 0;
-    if (!error)
-        error = (move = malloc(sizeof *move)) ? move_journal_parse(text, size, move) : -ENOMEM;
-    if (error ? strcmp(verb, "snapshot.create") != 0
-              : allows(move, verb, guest_snapshot_is_backup_base(snapshot)))
+    if (!error && snapshot_journal_parse(text, size, &journal) == 0)
+        return 0; /* It is the journal of a snapshot. */
+
+    if (!error) {
+        move = malloc(sizeof *move);
+        error = move ? move_journal_parse(text, size, move) : -ENOMEM;
+    }
+
+    /* A journal that cannot be read bars only new snapshots. */
+    if (error && strcmp(verb, "snapshot.create") != 0)
         return 0;
+    if (!error && allows(move, verb, guest_snapshot_is_backup_base(snapshot)))
+        return 0;
+
     snprintf(why, why_size,
              "guest %s has an unfinished move; see botella tasks, and try again afterwards", guest);
     return -EBUSY;
@@ -68,15 +82,20 @@ struct copying {
     const struct move *move;
 };
 
-/* Not by file_replace(): a crash would leave its temporary file in the folder. */
+/* It does not use file_replace(), whose temporary file a crash would leave in the folder. */
 static int
 store(const char *path, const char *text, size_t size, mode_t mode)
 {
     CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-    ssize_t written = fd < 0 ? -1 : write(fd, text, size);
-    if (written >= 0 && (size_t)written < size)
+    if (fd < 0)
+        return -errno;
+
+    ssize_t written = write(fd, text, size);
+    if (written < 0)
+        return -errno;
+    if ((size_t)written < size)
         return -ENOSPC;
-    return written < 0 || fsync(fd) ? -errno : 0;
+    return fsync(fd) ? -errno : 0;
 }
 
 static int
@@ -88,20 +107,26 @@ copy_record(void *arg, int folder, const struct dirent *entry)
     char path[CHANGE_PATH_SIZE];
     struct stat st;
     size_t size;
-    if (!move_is_record(entry->d_name) ||
-        (guest_snapshot_is_backup_file(entry->d_name) && !move_has_history(copying->move)))
+
+    if (!move_is_record(entry->d_name))
         return 0;
+    if (guest_snapshot_is_backup_file(entry->d_name) && !move_has_history(copying->move))
+        return 0;
+
     if (!move_folder_path(change, copying->move->home, entry->d_name, path))
         return -ENODEV;
     int error = fstatat(folder, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) ? -errno : 0;
     if (error == -ENOENT)
         return 0;
-    if (!error)
-        error = S_ISREG(st.st_mode) ? file_read(path, RECORD_BYTES_MAX, &text, &size) : -EINVAL;
-    if (!error)
-        error = move_folder_path(change, copying->move->to, entry->d_name, path)
-                    ? store(path, text, size, st.st_mode & 0666)
-                    : -ENODEV;
+    if (error)
+        return op_fail_at(&change->op, error, path);
+    error = S_ISREG(st.st_mode) ? file_read(path, RECORD_BYTES_MAX, &text, &size) : -EINVAL;
+    if (error)
+        return op_fail_at(&change->op, error, path);
+
+    if (!move_folder_path(change, copying->move->to, entry->d_name, path))
+        return op_fail_at(&change->op, -ENODEV, path);
+    error = store(path, text, size, st.st_mode & 0666);
     return error ? op_fail_at(&change->op, error, path) : 0;
 }
 
@@ -113,6 +138,7 @@ move_records_note(struct change *change, const struct move *move)
     CLEANUP_JSON json_t *labels = json_array();
     char folder[CHANGE_PATH_SIZE];
     bool is_spread = false;
+
     for (unsigned i = 0; i < move->count; i++) {
         const struct move_item *item = &move->items[i];
         is_spread |= item->history && (item->volume[0] || !move->whole);
@@ -123,19 +149,24 @@ move_records_note(struct change *change, const struct move *move)
         json_array_append_new(labels, json_string(move->to));
     if (!is_spread)
         return 0;
+
     if (!move_folder_path(change, move->whole ? move->to : move->home, "", folder))
         return -ENODEV;
     int error = snapshot_index_add(folder, labels, 0);
-    return error ? op_fail(&change->op, error, "%s/" SNAPSHOT_INDEX_NAME ": %s", folder,
-                           bot_strerror(error))
-                 : 0;
+    if (error)
+        return op_fail(&change->op, error, "%s/" SNAPSHOT_INDEX_NAME ": %s", folder,
+                       bot_strerror(error));
+    return 0;
 }
 
 int
 move_records_copy(struct change *change, const struct move *move)
 {
-    int error = tree_each(AT_FDCWD, change->folder, copy_record, &(struct copying){ change, move });
-    return error ? error : move_records_note(change, move);
+    struct copying copying = { .change = change, .move = move };
+    int error = tree_each(AT_FDCWD, change->folder, copy_record, &copying);
+    if (error)
+        return error;
+    return move_records_note(change, move);
 }
 
 static int
@@ -161,6 +192,7 @@ move_records_forget_volumes(struct change *change, const struct move *move)
     char folder[CHANGE_PATH_SIZE], path[CHANGE_PATH_SIZE];
     if (!move_folder_path(change, move->whole ? move->to : move->home, "", folder))
         return;
+
     for (unsigned i = 0; i < move->count; i++) {
         if (!move->items[i].volume[0] || !move_item_path(change, move, i, false, path))
             continue;

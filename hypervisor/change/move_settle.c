@@ -30,11 +30,14 @@ struct holding {
 static int
 hold_step(struct change *change, void *arg)
 {
+    struct holding *holding = arg;
     struct guest *guest = change_guest(change);
-    if (guest)
-        guest->switching = true;
-    *(struct holding *)arg = (struct holding){ guest != NULL,
-                                               guest && !guest_is_held_paused(guest) };
+    if (!guest)
+        return 0;
+
+    guest->switching = true;
+    holding->active = true;
+    holding->resume = !guest_is_held_paused(guest);
     return 0;
 }
 
@@ -44,13 +47,17 @@ pause_step(struct change *change, void *arg)
     char why[GUEST_WHY_SIZE] = "it has stopped meanwhile";
     struct guest *guest = change_guest(change);
     (void)arg;
-    if (guest)
-        guest->switching = true;
-    int error = guest ? guest_save(guest) : BOT_ENOTRUNNING;
-    if (!error && guest_is_held_paused(guest))
+
+    if (!guest)
+        return op_fail(&change->op, BOT_ENOTRUNNING, "%s", why);
+    guest->switching = true;
+    int error = guest_save(guest);
+    if (error)
+        return op_fail(&change->op, error, "%s", why);
+
+    if (guest_is_held_paused(guest))
         return 0;
-    if (!error)
-        error = guest_wish(guest, GUEST_EV_PAUSE, on_wished, change, why, sizeof why);
+    error = guest_wish(guest, GUEST_EV_PAUSE, on_wished, change, why, sizeof why);
     return error ? op_fail(&change->op, error, "%s", why) : CHANGE_LATER;
 }
 
@@ -70,9 +77,11 @@ resume_step(struct change *change, void *resume)
     struct guest *guest = change_guest(change);
     if (!guest || !guest->switching)
         return 0;
+
     guest->switching = false;
     if (!*(const bool *)resume || guest->machine.state != GUEST_PAUSED)
         return 0;
+
     int error = guest_wish(guest, GUEST_EV_RESUME, on_resumed, change, why, sizeof why);
     if (!error)
         return CHANGE_LATER;
@@ -87,10 +96,12 @@ rehome_step(struct change *change, void *volume)
     struct guest *guest = change_guest(change);
     if (!guest || guest->call || guest->wanted_call)
         return op_fail(&change->op, BOT_ENOTRUNNING, "it is stopping");
+
     snprintf(guest->volume, sizeof guest->volume, "%s", (const char *)volume);
     snprintf(guest->directory, sizeof guest->directory, "%s/vms/%s", guest->volume, guest->name);
     text_copy(change->volume, guest->volume);
     text_copy(change->folder, guest->directory);
+
     guest_ungate(guest);
     guest_gate(guest);
     return guest_save(guest);
@@ -140,6 +151,7 @@ move_publish(struct change *change, const char *volume)
 
 /* --- definitions ------------------------------------------------------------------------------ */
 
+/* Returns the settings that point the disks of guest.conf at the copies, or at the originals. */
 static json_t *
 settings_for(const struct move *move, bool copies)
 {
@@ -153,6 +165,7 @@ settings_for(const struct move *move, bool copies)
     return settings;
 }
 
+/* Does the same for the resolved configuration of the running guest. */
 static int
 keep_running(struct change *change, const struct move *move, bool copies)
 {
@@ -177,20 +190,32 @@ rename_in(struct change *change, const char *label, const char *from, const char
     return file_sync_folder_of(new);
 }
 
+/* Empties run.json, so that failover reads guest.conf, unless the disk was redefined there. */
+static int
+clear_record(struct change *change, const struct move *move)
+{
+    int error = change_read(change);
+    if (error)
+        return error;
+    if (move_side_of(move, &change->conf) != MOVE_AT_ORIGINAL)
+        return op_fail(&change->op, BOT_ESTALE, "the disk was changed in guest.conf meanwhile");
+    return change_record(change, change->volume, CHANGE_RECORD_CLEAR);
+}
+
 static int
 commit_disk(struct change *change, const struct move *move)
 {
     CLEANUP_JSON json_t *settings = settings_for(move, true);
-    int error = change_read(change);
-    if (!error && move_side_of(move, &change->conf) != MOVE_AT_ORIGINAL)
-        error = op_fail(&change->op, BOT_ESTALE, "the disk was changed in guest.conf meanwhile");
-    if (!error)
-        error = change_record(change, change->volume, CHANGE_RECORD_CLEAR);
+
+    int error = clear_record(change, move);
     move_reached(change, "move.cleared");
     if (!error)
         error = change_write(change, settings);
     move_reached(change, "move.committed");
-    return error || !change->live ? error : keep_running(change, move, true);
+
+    if (error || !change->live)
+        return error;
+    return keep_running(change, move, true);
 }
 
 /* Writes the definition beside the copies, under a name that is not published yet. */
@@ -200,10 +225,26 @@ stage_definition(struct change *change, const struct move *move)
     char path[CHANGE_PATH_SIZE];
     CLEANUP_JSON json_t *settings = settings_for(move, true);
     CLEANUP_FREE char *text = NULL;
+
     if (!move_folder_path(change, move->to, MOVE_CONF_NEW, path))
         return -ENODEV;
     int error = change_plan(change, settings, &text);
-    return error || !text ? error : file_replace(path, text, strlen(text), 0640);
+    if (error || !text)
+        return error;
+    return file_replace(path, text, strlen(text), 0640);
+}
+
+/* Takes a new run record on the volume mounted at 'to', and marks the old one as not wanted. */
+static int
+exchange_records(struct change *change, const char *to)
+{
+    int error = change_record(change, to, CHANGE_RECORD_CREATE);
+    if (error)
+        return error;
+    error = change_record(change, to, CHANGE_RECORD_TAKE);
+    if (error)
+        return error;
+    return change_record(change, change->volume, CHANGE_RECORD_UNWANT);
 }
 
 static int
@@ -212,18 +253,18 @@ commit_whole(struct change *change, const struct move *move)
     const char *to = move_mount(change, move->to);
     if (!to)
         return -ENODEV;
+
     int error = stage_definition(change, move);
     if (!error)
-        error = change_record(change, to, CHANGE_RECORD_CREATE);
-    if (!error)
-        error = change_record(change, to, CHANGE_RECORD_TAKE);
-    if (!error)
-        error = change_record(change, change->volume, CHANGE_RECORD_UNWANT);
+        error = exchange_records(change, to);
     move_reached(change, "move.cleared");
     if (!error)
         error = rename_in(change, move->home, GUEST_CONF_NAME, MOVE_CONF_OLD);
     move_reached(change, "move.committed");
-    return error || !change->live ? error : change_call(change, rehome_step, (void *)to);
+
+    if (error || !change->live)
+        return error;
+    return change_call(change, rehome_step, (void *)to);
 }
 
 int
@@ -246,6 +287,7 @@ judge(struct change *change, const struct move *move, enum move_verdict *ret_ver
 {
     enum move_side running = MOVE_ELSEWHERE, defined = MOVE_ELSEWHERE;
     char path[CHANGE_PATH_SIZE];
+
     if (move->whole && move->phase == MOVE_SWITCHING) {
         running = is_at(change, move->to) ? MOVE_AT_COPY : MOVE_AT_ORIGINAL;
         if (!move_folder_path(change, move->home, MOVE_CONF_OLD, path))
@@ -260,6 +302,7 @@ judge(struct change *change, const struct move *move, enum move_verdict *ret_ver
         running = move_side_of(move, &change->running.conf);
         defined = move_side_of(move, &change->conf);
     }
+
     *ret_verdict = move_decide(move->phase, change->live, running, defined);
     return 0;
 }
@@ -269,8 +312,13 @@ settle_disk(struct change *change, const struct move *move, bool copies)
 {
     CLEANUP_JSON json_t *settings = settings_for(move, copies);
     enum move_side other = copies ? MOVE_AT_ORIGINAL : MOVE_AT_COPY;
-    int error = move_side_of(move, &change->conf) == other ? change_write(change, settings) : 0;
-    return error || !change->live ? error : keep_running(change, move, copies);
+
+    if (move_side_of(move, &change->conf) == other) {
+        int error = change_write(change, settings);
+        if (error)
+            return error;
+    }
+    return change->live ? keep_running(change, move, copies) : 0;
 }
 
 static int
@@ -279,20 +327,42 @@ settle_whole(struct change *change, const struct move *move, bool copies)
     const char *winner = move_mount(change, copies ? move->to : move->home);
     if (!winner)
         return -ENODEV;
+
     bool is_other = strcmp(winner, change->volume) != 0;
     int error = is_other ? change_record(change, winner, CHANGE_RECORD_TAKE) : 0;
     if (error)
         return error;
-    error = copies ? rename_in(change, move->to, MOVE_CONF_NEW, GUEST_CONF_NAME)
-                   : rename_in(change, move->home, MOVE_CONF_OLD, GUEST_CONF_NAME);
+
+    if (copies)
+        error = rename_in(change, move->to, MOVE_CONF_NEW, GUEST_CONF_NAME);
+    else
+        error = rename_in(change, move->home, MOVE_CONF_OLD, GUEST_CONF_NAME);
+
     if (!error && change->live)
         error = keep_running(change, move, copies);
+
     /* After a crash in the commit, failover starts it. */
-    if (!error && (change->live || (move->restart && !change->op.request)))
+    bool is_recovery = !change->op.request;
+    if (!error && (change->live || (move->restart && is_recovery)))
         error = change_record(change, winner, CHANGE_RECORD_WANT);
+
     if (is_other)
         (void)change_record(change, winner, CHANGE_RECORD_RELEASE);
     return error;
+}
+
+static int
+switch_qemu(struct change *change, const struct move *move, bool copies)
+{
+    int error = move_mirror_end(change, move, copies);
+    if (error)
+        return error;
+    error = move_exports_end(change, move, copies);
+    if (error || move->phase != MOVE_SWITCHING)
+        return error;
+
+    /* The run record protects local disks, and hands them over in a migration. */
+    return change_record_tie(change, &change->running.conf);
 }
 
 /* Brings the definitions and QEMU in line with the verdict. */
@@ -303,14 +373,11 @@ switch_to(struct change *change, const struct move *move, bool copies)
     if (move->phase == MOVE_SWITCHING)
         error = move->whole ? settle_whole(change, move, copies)
                             : settle_disk(change, move, copies);
+
     move_reached(change, "move.pivot");
+
     if (!error && change->live && move->phase <= MOVE_SWITCHING)
-        error = move_mirror_end(change, move, copies);
-    if (!error && change->live && move->phase <= MOVE_SWITCHING)
-        error = move_exports_end(change, move, copies);
-    /* The run record protects local disks, and hands them over in a migration. */
-    if (!error && change->live && move->phase == MOVE_SWITCHING)
-        error = change_record_tie(change, &change->running.conf);
+        error = switch_qemu(change, move, copies);
     move_reached(change, "move.resume");
     return error;
 }
@@ -335,22 +402,31 @@ int
 move_settle(struct change *change, struct move *move, uint64_t *ret_resumed_ms)
 {
     enum move_verdict verdict = MOVE_UNDO;
+
     change->unfinished = true;
     int error = change_acquire(change);
-    if (!error)
-        error = judge(change, move, &verdict);
-    if (!error && verdict != MOVE_KEEP_BOTH)
+    if (error)
+        return error;
+    error = judge(change, move, &verdict);
+    if (error)
+        return error;
+
+    if (verdict != MOVE_KEEP_BOTH) {
         error = switch_to(change, move, verdict == MOVE_COMPLETE);
-    if (!error)
-        error = move_resume(change, move->resume);
+        if (error)
+            return error;
+    }
+    error = move_resume(change, move->resume);
     if (error)
         return error;
     *ret_resumed_ms = clock_now_ms();
     change->unfinished = false;
+
     if (verdict == MOVE_KEEP_BOTH) {
         op_fail(&change->op, BOT_ESTALE, "guest.conf no longer names %s", move->items[0].file);
         return move_keep_both(change, move);
     }
+
     move->phase = verdict == MOVE_COMPLETE ? MOVE_DONE : MOVE_UNDONE;
     if (move->phase == MOVE_DONE && stamp_released(change, move))
         op_forget(&change->op); /* move_prove() meets the same error */
@@ -358,6 +434,7 @@ move_settle(struct change *change, struct move *move, uint64_t *ret_resumed_ms)
     move_reached(change, "move.clean");
     if (!error)
         error = move_clean(change, move);
+
     move_publish(change, move->to);
     if (!change->op.request)
         move_publish(change, move->home);
