@@ -17,14 +17,15 @@
 
 struct cloning {
     struct spread *spread;
-    const char *name, *text;
-    struct guest_conf conf; /* the clone's */
+    const char *name, *text; /* the clone's name and guest.conf */
+    struct guest_conf conf;  /* the clone's */
     struct guest_stage *stage;
-    char folder[GUEST_STAGE_PATH_SIZE];
+    char folder[GUEST_STAGE_PATH_SIZE]; /* the clone's, in the stage */
     char why[GUEST_WHY_SIZE];
 };
 
-/* The clone's definition would name a disk that does not exist. */
+/* Refuses unless 'files' cover the disks on other volumes, or the clone's definition would name a
+ * disk that does not exist. */
 static int
 check_covered(const struct cloning *cloning, const json_t *files)
 {
@@ -44,14 +45,19 @@ static int
 clone_file(const struct cloning *cloning, const char *snapshot, const json_t *file)
 {
     struct change *change = cloning->spread->change;
-    const char *label = spread_volume_of(file), *mount = spread_mount(change, label);
+    const char *label = spread_volume_of(file);
+    const char *mount = spread_mount(change, label);
     char path[PATH_MAX];
-    if (*label)
+    int error = 0;
+
+    if (*label) {
         tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s/%s", mount, cloning->conf.uuid,
-                  json_text(file, "file"));
-    else
-        tree_path(path, "%s/%s", cloning->folder, json_text(file, "file"));
-    int error = *label ? change_make_folders(change, path, 0711) : 0;
+                  json_str(file, "file"));
+        error = change_make_folders(change, path, 0711);
+    } else {
+        tree_path(path, "%s/%s", cloning->folder, json_str(file, "file"));
+    }
+
     if (!error)
         error = spread_call_part(change, file, "snapshot.clone",
                                  json_pack("{s:s, s:s}", "snapshot", snapshot, "to",
@@ -65,6 +71,7 @@ static int
 open_stage(struct cloning *cloning)
 {
     struct change *change = cloning->spread->change;
+
     int error = room_check(change->volume, 0, cloning->why, sizeof cloning->why);
     if (!error)
         error = guest_stage_open(change->volume, &cloning->stage, cloning->why,
@@ -79,6 +86,7 @@ static int
 publish(struct cloning *cloning)
 {
     struct spread *spread = cloning->spread;
+
     int error = guest_stage_publish(cloning->stage, cloning->name, cloning->text, cloning->why,
                                     sizeof cloning->why);
     move_reached(spread->change, "clone.published");
@@ -93,6 +101,7 @@ clone_plain(struct cloning *cloning)
     struct spread *spread = cloning->spread;
     struct change *change = spread->change;
     CLEANUP_JSON json_t *result = NULL;
+
     int error = open_stage(cloning);
     if (!error)
         error = change_volume_call(change, change->volume, "snapshot.clone",
@@ -102,9 +111,11 @@ clone_plain(struct cloning *cloning)
                                    &result);
     json_object_update(spread->result, result);
     move_reached(change, "clone.own");
+
     if (!error)
         error = publish(cloning);
     guest_stage_close(cloning->stage);
+
     if (error != -EINVAL)
         return error;
     op_forget(&change->op); /* mount.botella of 0.3.0 clones only into vms/ */
@@ -124,30 +135,47 @@ static int
 build(struct cloning *cloning, const json_t *files, bool now)
 {
     struct spread *spread = cloning->spread;
-    const char *snapshot = json_text(spread->journal, "snapshot");
+    const char *snapshot = json_str(spread->journal, "snapshot");
     CLEANUP_JSON json_t *parts = now ? json_array() : json_deep_copy(files);
-    int error = !parts ? -ENOMEM
-                : now  ? spread_take(spread, files, parts)
-                       : spread_write_journal(spread);
-    for (size_t i = 0; !error && i < json_array_size(parts); i++)
+    if (!parts)
+        return -ENOMEM;
+
+    int error = now ? spread_take(spread, files, parts) : spread_write_journal(spread);
+    if (error)
+        return error;
+
+    for (size_t i = 0; i < json_array_size(parts); i++) {
         error = clone_file(cloning, snapshot, json_array_get(parts, i));
-    return error ? error : publish(cloning);
+        if (error)
+            return error;
+    }
+    return publish(cloning);
 }
 
+/* 'snapshot' NULL clones the present state, through a temporary snapshot. */
 static int
 clone_spread(struct cloning *cloning, const char *snapshot, const json_t *files)
 {
     struct spread *spread = cloning->spread;
     char temporary[GUEST_NAME_SIZE];
+
     int error = spread_begin(spread, "clone",
                              snapshot ? snapshot : guest_snapshot_temporary(temporary), files);
-    if (!error)
-        error = open_stage(cloning);
-    if (!error && !(error = note_stage(cloning))) {
-        error = spread_end(spread, build(cloning, files, !snapshot));
-        /* The stage is the proof that the clone's other files are to be deleted. */
-        guest_stage_keep(cloning->stage, error && access(cloning->folder, F_OK) == 0);
-    }
+    if (error)
+        goto out;
+    error = open_stage(cloning);
+    if (error)
+        goto out;
+    error = note_stage(cloning);
+    if (error)
+        goto out;
+
+    error = build(cloning, files, !snapshot);
+    error = spread_end(spread, error);
+    /* The stage is the proof that the clone's other files are to be deleted. */
+    guest_stage_keep(cloning->stage, error && access(cloning->folder, F_OK) == 0);
+
+out:
     guest_stage_close(cloning->stage);
     return error;
 }
@@ -161,24 +189,34 @@ spread_call_clone(struct spread *spread)
     CLEANUP_FREE struct cloning *cloning = calloc(1, sizeof *cloning);
     if (!cloning)
         return -ENOMEM;
+
     cloning->spread = spread;
     cloning->name = spread->call.to;
     cloning->text = spread->call.definition;
+
     int error = guest_text_parse(cloning->text, strlen(cloning->text), GUEST_CONF_NAME,
                                  &cloning->conf, change->op.why, sizeof change->op.why);
-    if (!error)
-        error = spread_prepare(spread);
-    if (!error && name && spread->index)
-        error = spread_find(spread, name, &snapshot);
     if (error)
         return error;
-    if (!name)
-        spread_read_definition(spread);
-    CLEANUP_JSON json_t *files = name ? json_incref(json_object_get(snapshot, "files"))
-                                      : spread_disks(spread);
-    error = name ? 0 : spread_check_disks(spread, files, "");
-    if (error || (error = check_covered(cloning, files)))
+    error = spread_prepare(spread);
+    if (error)
         return error;
+
+    CLEANUP_JSON json_t *files = NULL;
+    if (!name) {
+        spread_read_definition(spread);
+        files = spread_disks(spread);
+        error = spread_check_disks(spread, files, "");
+    } else if (spread->index) {
+        error = spread_find(spread, name, &snapshot);
+        files = json_incref(json_object_get(snapshot, "files"));
+    }
+    if (error)
+        return error;
+    error = check_covered(cloning, files);
+    if (error)
+        return error;
+
     return spread_is_plain(files) ? clone_plain(cloning) : clone_spread(cloning, name, files);
 }
 
@@ -186,24 +224,30 @@ int
 spread_undo_clone(struct spread *spread)
 {
     struct change *change = spread->change;
-    const json_t *clone = json_object_get(spread->journal, "clone"), *label;
+    const json_t *clone = json_object_get(spread->journal, "clone");
+    const json_t *label;
     char staged[PATH_MAX], path[PATH_MAX];
     size_t i;
-    tree_path(staged, "%s/" GUEST_STAGE_FOLDER "/%s/%s", change->volume, json_text(clone, "stage"),
-              json_text(clone, "name"));
+
+    /* snapshot_journal_parse() has checked these names, so none of them is empty. */
+    tree_path(staged, "%s/" GUEST_STAGE_FOLDER "/%s/%s", change->volume, json_str(clone, "stage"),
+              json_str(clone, "name"));
     if (access(staged, F_OK)) /* it was published, and may have any name by now */
         return errno == ENOENT ? 0 : change_fail_errno(change, staged);
+
     json_array_foreach(json_object_get(spread->journal, "volumes"), i, label) {
         const char *mount = spread_mount(change, json_string_value(label));
         if (!mount)
             continue;
-        tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s", mount, json_text(clone, "uuid"));
+
+        tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s", mount, json_str(clone, "uuid"));
         int error = tree_remove(AT_FDCWD, path);
         if (!error)
             error = file_sync_folder_of(path);
         if (error && error != -ENOENT)
             return op_fail_at(&change->op, error, path);
     }
+
     int error = tree_remove(AT_FDCWD, staged);
     if (error)
         return op_fail_at(&change->op, error, staged);

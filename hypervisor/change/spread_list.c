@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/change/spread_list.h"
 
-#include "base/rpc.h"
 #include "base/table.h"
 #include "hypervisor/files/guest_snapshot.h"
 #include "hypervisor/files/snapshot_journal.h"
@@ -11,8 +10,7 @@
 const char *
 spread_volume_of(const json_t *part)
 {
-    const char *label = rpc_args_text(part, "volume");
-    return label ? label : "";
+    return json_str(part, "volume");
 }
 
 bool
@@ -31,6 +29,7 @@ spread_is_attached(const struct guest_conf *conf, const json_t *part)
 {
     if (json_object_get(part, "aside"))
         return false;
+
     for (unsigned n = 0; conf && n < GUEST_DISKS_MAX; n++)
         if (conf->disks[n].present && json_says(part, "file", conf->disks[n].file) &&
             strcmp(conf->disks[n].volume, spread_volume_of(part)) == 0)
@@ -45,18 +44,21 @@ is_hidden(const struct spread_facts *facts, const char *snapshot)
            json_array_has_text(facts->unfinished, snapshot);
 }
 
-/* A record names files, not places: a disk takes its snapshots along when it moves. */
+/* Whether 'part' belongs to the guest's snapshot of that name.  A record names files, not places: a
+ * disk takes its snapshots along when it moves. */
 static bool
 belongs(const struct spread_facts *facts, const json_t *part)
 {
-    const char *snapshot = json_text(part, "snapshot");
+    const char *snapshot = json_str(part, "snapshot");
     const json_t *record = json_object_get(facts->records, snapshot);
     const json_t *names = json_object_get(record, "files");
+
     if (is_hidden(facts, snapshot) ||
         json_array_has(facts->abandoned, json_object_get(part, "created_ns")))
         return false;
     if (!*spread_volume_of(part))
         return true;
+
     for (size_t i = 0; i < json_array_size(names); i++)
         if (json_says(part, "file", guest_snapshot_file_name(json_array_get(names, i))))
             return true;
@@ -67,8 +69,10 @@ belongs(const struct spread_facts *facts, const json_t *part)
 static bool
 is_spare(const struct spread_facts *facts, const json_t *parts, size_t at)
 {
-    const json_t *part = json_array_get(parts, at), *other;
+    const json_t *part = json_array_get(parts, at);
+    const json_t *other;
     size_t i;
+
     if (spread_is_attached(facts->conf, part))
         return false;
     json_array_foreach(parts, i, other)
@@ -84,12 +88,10 @@ missing_files(const json_t *record, const json_t *parts)
     json_t *missing = json_array();
     const json_t *recorded;
     size_t i;
+
     json_array_foreach(json_object_get(record, "files"), i, recorded) {
         const char *name = guest_snapshot_file_name(recorded);
-        bool found = false;
-        for (size_t n = 0; n < json_array_size(parts); n++)
-            found |= json_says(json_array_get(parts, n), "file", name);
-        if (!found)
+        if (!json_find(parts, "file", name))
             json_array_append_new(missing, json_string(name));
     }
     return missing;
@@ -98,10 +100,13 @@ missing_files(const json_t *record, const json_t *parts)
 static json_t *
 describe(const struct spread_facts *facts, const char *snapshot, const json_t *parts)
 {
-    const json_t *record = json_object_get(facts->records, snapshot), *part;
+    const json_t *record = json_object_get(facts->records, snapshot);
     const json_t *dated = json_array_size(parts) ? json_array_get(parts, 0) : record;
-    json_auto_t *missing = missing_files(record, parts), *files = json_array();
+    json_auto_t *missing = missing_files(record, parts);
+    json_auto_t *files = json_array();
+    const json_t *part;
     size_t i;
+
     json_array_foreach(parts, i, part) {
         if (is_spare(facts, parts, i))
             continue;
@@ -111,6 +116,7 @@ describe(const struct spread_facts *facts, const char *snapshot, const json_t *p
         if (json_array_append_new(files, file))
             return NULL;
     }
+
     return json_pack("{s:s, s:I, s:O, s:O*}", "snapshot", snapshot, "created_ns",
                      (json_int_t)json_number(dated, "created_ns"), "files", files, "missing",
                      json_array_size(missing) ? missing : NULL);
@@ -124,8 +130,9 @@ group(const struct spread_facts *facts)
     const char *snapshot;
     json_t *part, *record;
     size_t i;
+
     json_array_foreach(facts->parts, i, part) {
-        snapshot = json_text(part, "snapshot");
+        snapshot = json_str(part, "snapshot");
         if (!belongs(facts, part))
             continue;
         if (!json_object_get(groups, snapshot))
@@ -133,6 +140,8 @@ group(const struct spread_facts *facts)
         if (json_array_append(json_object_get(groups, snapshot), part))
             return NULL;
     }
+
+    /* All parts of a recorded snapshot may be on the volume that was not read. */
     json_object_foreach((json_t *)facts->records, snapshot, record)
         if (facts->incomplete && !json_object_get(groups, snapshot) &&
             !is_hidden(facts, snapshot) && json_array_size(json_object_get(record, "files")))
@@ -143,9 +152,11 @@ group(const struct spread_facts *facts)
 json_t *
 spread_list(const struct spread_facts *facts)
 {
-    json_auto_t *groups = group(facts), *list = json_array();
+    json_auto_t *groups = group(facts);
+    json_auto_t *list = json_array();
     const char *snapshot;
     json_t *parts;
+
     json_object_foreach(groups, snapshot, parts) {
         json_t *entry = describe(facts, snapshot, parts);
         size_t at = json_array_size(list);

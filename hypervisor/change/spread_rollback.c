@@ -27,6 +27,7 @@ check_unused(struct change *change, const json_t *files)
     char path[PATH_MAX], why[sizeof change->op.why];
     const json_t *file;
     size_t i;
+
     json_array_foreach(files, i, file) {
         int error = file_check_unused(spread_full_path(change, file, path), why, sizeof why);
         if (error)
@@ -42,10 +43,12 @@ check_names(struct change *change, const json_t *files)
     char path[PATH_MAX];
     const json_t *file;
     size_t i;
+
     json_array_foreach(files, i, file) {
         CLEANUP_JSON json_t *named = json_deep_copy(file);
-        if (!json_object_del(named, "aside") &&
-            !access(spread_full_path(change, named, path), F_OK))
+        if (json_object_del(named, "aside"))
+            continue; /* It is not set aside. */
+        if (access(spread_full_path(change, named, path), F_OK) == 0)
             return op_fail(&change->op, BOT_EREFUSED,
                            "%s is not the file of that name that the snapshot has: rename it, "
                            "or use botella clone --snapshot",
@@ -66,6 +69,7 @@ check_room(struct change *change, const char *snapshot, const json_t *files, boo
     const char *label;
     json_t *paths;
     size_t i;
+
     json_array_foreach(files, i, file) {
         if (!json_object_get(volumes, spread_volume_of(file)))
             json_object_set_new(volumes, spread_volume_of(file), json_array());
@@ -73,14 +77,17 @@ check_room(struct change *change, const char *snapshot, const json_t *files, boo
                                   spread_path(change, file)))
             return -ENOMEM;
     }
+
     json_object_foreach(volumes, label, paths) {
         const char *mount = spread_need_mount(change, label);
-        int error = mount ? change_volume_call(change, mount, "snapshot.room",
-                                               json_pack("{s:O, s:s, s:b}", "paths", paths,
-                                                         "snapshot", snapshot, "reserve", reserve),
-                                               NULL)
-                          : -ENODEV;
-        if (error == -ENOSPC || !mount)
+        if (!mount)
+            return -ENODEV;
+
+        int error = change_volume_call(change, mount, "snapshot.room",
+                                       json_pack("{s:O, s:s, s:b}", "paths", paths, "snapshot",
+                                                 snapshot, "reserve", reserve),
+                                       NULL);
+        if (error == -ENOSPC)
             return error;
         op_forget(&change->op);
     }
@@ -92,13 +99,17 @@ spread_call_room(struct spread *spread)
 {
     struct change *change = spread->change;
     const char *name = spread->call.snapshot;
+
     int error = spread_open(spread);
     if (!error && spread->index)
         error = spread_scan(spread);
+    if (error)
+        return error;
+
     const json_t *files = json_object_get(json_find(spread->list, "snapshot", name), "files");
-    if (error || !files)
-        return error ? error : spread_pass(spread);
-    return spread_is_plain(files) ? spread_pass(spread) : check_room(change, name, files, false);
+    if (!files || spread_is_plain(files))
+        return spread_pass(spread);
+    return check_room(change, name, files, false);
 }
 
 static int
@@ -107,11 +118,13 @@ bring_back(struct change *change, const json_t *file)
     char folder[PATH_MAX];
     if (!json_object_get(file, "aside"))
         return 0;
+
     *strrchr(spread_full_path(change, file, folder), '/') = '\0';
-    int error = guest_aside_restore(folder, json_text(file, "aside"));
-    return error ? op_fail(&change->op, error, "%s/%s: %s", folder, json_text(file, "file"),
-                           bot_strerror(error))
-                 : 0;
+    int error = guest_aside_restore(folder, json_str(file, "aside"));
+    if (error)
+        return op_fail(&change->op, error, "%s/%s: %s", folder, json_text(file, "file"),
+                       bot_strerror(error));
+    return 0;
 }
 
 /* '*ret_count' is the number of files that it has finished. */
@@ -122,10 +135,14 @@ roll_back(struct change *change, const char *snapshot, const json_t *files, size
         const json_t *file = json_array_get(files, *ret_count);
         int error = spread_call_part(change, file, "snapshot.rollback",
                                      json_pack("{s:s}", "snapshot", snapshot), NULL);
-        if (error || (error = bring_back(change, file)))
+        if (error)
             return error;
-        move_reached(change,
-                     *ret_count + 1 < json_array_size(files) ? "rollback.file" : "rollback.files");
+        error = bring_back(change, file);
+        if (error)
+            return error;
+
+        bool is_last = *ret_count + 1 == json_array_size(files);
+        move_reached(change, is_last ? "rollback.files" : "rollback.file");
     }
     return 0;
 }
@@ -136,6 +153,35 @@ refuse_running(struct change *change)
     return change->live ? op_fail(&change->op, BOT_ERUNNING, "it runs") : 0;
 }
 
+/* Gets the guest and makes the journal, unless something is in the way of the rollback. */
+static int
+begin_rollback(struct spread *spread, const char *name, const json_t *files)
+{
+    struct change *change = spread->change;
+
+    int error = spread_begin(spread, "rollback", name, files);
+    if (error)
+        return error;
+    error = refuse_running(change);
+    if (error)
+        return error;
+
+    error = check_unused(change, files);
+    if (error)
+        return error;
+    error = check_names(change, files);
+    if (error)
+        return error;
+    return check_room(change, name, files, false);
+}
+
+/* Ends a rollback that has met 'error' before it changed a file. */
+static int
+give_up(struct spread *spread, int error)
+{
+    return spread_remove_journal(spread) ? BOT_EUNKNOWN : error;
+}
+
 int
 spread_call_rollback(struct spread *spread)
 {
@@ -143,36 +189,40 @@ spread_call_rollback(struct spread *spread)
     const char *name = spread->call.snapshot;
     const json_t *snapshot = NULL;
     size_t count;
+
     int error = spread_prepare(spread);
-    if (error || !spread->index)
-        return error ? error : spread_pass(spread);
-    if ((error = spread_find(spread, name, &snapshot)))
+    if (error)
         return error;
+    if (!spread->index)
+        return spread_pass(spread);
+    error = spread_find(spread, name, &snapshot);
+    if (error)
+        return error;
+
     const json_t *files = json_object_get(snapshot, "files");
     bool repeats = spread->journal != NULL;
     if (spread_is_plain(files) && !repeats)
         return spread_pass(spread);
-    error = spread_begin(spread, "rollback", name, files);
-    if (!error)
-        error = refuse_running(change);
-    if (!error)
-        error = check_unused(change, files);
-    if (!error)
-        error = check_names(change, files);
-    if (!error)
-        error = check_room(change, name, files, false);
+
+    error = begin_rollback(spread, name, files);
     json_object_set_new(spread->journal, "conf", json_pack("s?", spread->call.definition));
-    if (!error && !repeats)
-        error = spread_write_journal(spread);
     if (error)
         return error;
-    /* This marks the files for a while, so a crash needs the journal. */
-    if (!repeats && (error = check_room(change, name, files, true)))
-        return spread_remove_journal(spread) ? BOT_EUNKNOWN : error;
+
+    if (!repeats) {
+        error = spread_write_journal(spread);
+        if (error)
+            return error;
+        /* This marks the files for a while, so a crash needs the journal. */
+        error = check_room(change, name, files, true);
+        if (error)
+            return give_up(spread, error);
+    }
+
     spread_report(spread, files);
     error = roll_back(change, name, files, &count);
     if (error == -EBUSY && !count && !repeats) /* it was opened just now, and nothing has changed */
-        return spread_remove_journal(spread) ? BOT_EUNKNOWN : error;
+        return give_up(spread, error);
     if (!error)
         return 0;
     return op_reword(&change->op, BOT_EUNKNOWN,
@@ -181,37 +231,47 @@ spread_call_rollback(struct spread *spread)
                      change->op.why);
 }
 
-/* What the command does after the disks, as with --disks-only. */
+/* Updates the tree of snapshots and drops a suspended state, as the command does after the disks
+ * with --disks-only. */
 static int
 follow_disks(struct spread *spread, const char *name)
 {
     struct change *change = spread->change;
     CLEANUP_JSON json_t *stored = NULL;
+
     int error = snapshot_tree_read(change->folder, &stored);
     CLEANUP_JSON json_t *tree = snapshot_tree_update(stored, spread->list, clock_wall_ns());
     if (error || json_object_set_new(tree, "current", json_string(name)) ||
         snapshot_tree_write(change->folder, tree))
         log_warn("guest %s: its place in the tree of snapshots was not stored", change->name);
+
     if (strcmp(name, GUEST_SUSPENDED) == 0 || !json_find(spread->list, "snapshot", GUEST_SUSPENDED))
         return 0;
     error = guest_memory_remove(change->folder, GUEST_SUSPENDED);
-    return error ? error : spread_delete(spread, GUEST_SUSPENDED);
+    if (error)
+        return error;
+    return spread_delete(spread, GUEST_SUSPENDED);
 }
 
 int
 spread_complete_rollback(struct spread *spread)
 {
     struct change *change = spread->change;
-    const char *name = json_text(spread->journal, "snapshot");
+    const char *name = json_str(spread->journal, "snapshot");
     struct guest_snapshot saved = spread_snapshot(change, name);
     CLEANUP_JSON json_t *effects = json_object();
     CLEANUP_FREE char *text = NULL;
     char why[GUEST_WHY_SIZE] = "";
     const json_t *snapshot = NULL;
     size_t count;
+
     int error = refuse_running(change);
-    if (error || (error = spread_find(spread, name, &snapshot)))
+    if (error)
         return error;
+    error = spread_find(spread, name, &snapshot);
+    if (error)
+        return error;
+
     const json_t *files = json_object_get(snapshot, "files");
     saved.conf = rpc_args_text(spread->journal, "conf");
     error = guest_snapshot_load(&saved, files, &text, effects, why, sizeof why);
