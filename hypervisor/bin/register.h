@@ -17,7 +17,7 @@ struct registered {
     enum survey_state state;
     const struct volume_ref *volume;
     const char *name;
-    const char *uuid;   /* of a replica's folder; else as the definition has it, perhaps invalid */
+    const char *uuid;   /* of a replica's folder; else the definition's, perhaps invalid, or "-" */
     const char *site;   /* of SURVEY_AWAY and SURVEY_POINT; else "" */
     const char *entry;  /* of SURVEY_BINNED, its ID; else "" */
     const char *title;  /* "guest web", "guest web (at site west)" */
@@ -32,8 +32,8 @@ struct registered {
 /* An error ends the walk, which returns it. */
 typedef int register_visitor(void *arg, const struct registered *guest);
 
-/* Visits the guests of 'volume' that are in one of 'states'.  It writes 'why' unless 'visit' has.
- */
+/* Visits the guests of 'volume' that are in one of 'states'.  After an error it writes 'why',
+ * unless 'visit' has done so. */
 int register_on(const struct volume_ref *volume, unsigned states, register_visitor *visit,
                 void *arg, char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 /* The same for each volume of 'survey' that 'home' reaches; with NULL, for all. */

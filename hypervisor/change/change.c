@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "hypervisor/change/move.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -96,9 +97,14 @@ change_protocol(struct change *change)
 void
 change_applied(struct change *change, const char *reason)
 {
-    change_say(change, "applied", "%s", !change->live ? "saved" : reason ? "pending" : "live");
-    if (change->live && reason)
+    if (!change->live) {
+        change_say(change, "applied", "saved");
+    } else if (reason) {
+        change_say(change, "applied", "pending");
         change_say(change, "reason", "%s", reason);
+    } else {
+        change_say(change, "applied", "live");
+    }
 }
 
 /* --- arguments -------------------------------------------------------------------------------- */
@@ -107,13 +113,18 @@ int
 change_number(struct change *change, const char *key, const char *group, unsigned limit,
               unsigned *ret_number)
 {
-    const char *given = json_text(change->op.args, key), *text = given;
+    const char *text = json_str(change->op.args, key);
     uint64_t number;
-    if (strncmp(text, group, strlen(group)) == 0)
-        text += strlen(group) + (text[strlen(group)] == '.');
+
+    if (strncmp(text, group, strlen(group)) == 0) {
+        text += strlen(group);
+        if (*text == '.')
+            text++;
+    }
     if (text_u64(text, &number) || number >= limit)
         return op_fail(&change->op, -EINVAL, "\"%.40s\" is not a number from 0 to %u, such as %s.0",
-                       given, limit - 1, group);
+                       json_text(change->op.args, key), limit - 1, group);
+
     *ret_number = (unsigned)number;
     return 0;
 }
@@ -133,6 +144,7 @@ warn_of_hosts_step(struct change *change, void *arg)
     CLEANUP_JSON json_t *others = changes->ops->hosts(changes->context, volume->uuid);
     const json_t *host;
     size_t i;
+
     json_array_foreach(homes, i, host)
         if (!json_array_has(others, host))
             change_say(change, "warning",
@@ -147,6 +159,7 @@ change_target_volume(struct change *change, const char *name, const struct volum
 {
     const struct volume_ref *volume = op_volume(&change->op, name);
     const struct volume_ref *home = change_home(change);
+
     if (!volume || !home)
         return op_fail(&change->op, -ENODEV,
                        "volume %.100s is not mounted for writing on the guest's host",
@@ -157,6 +170,7 @@ change_target_volume(struct change *change, const char *name, const struct volum
     if (strcmp(volume->zone, home->zone) != 0)
         return op_fail(&change->op, BOT_EZONE, "volume %s is not in the zone of its volume %s",
                        volume->label, home->label);
+
     (void)change_call(change, warn_of_hosts_step, (void *)volume);
     *ret_volume = volume;
     return change_check_reach(change, volume);
@@ -168,9 +182,12 @@ void
 change_answer(struct change *change, int error)
 {
     struct change **link = &change->changes->first;
-    while (*link != change)
+    while (*link != change) {
+        assert(*link); /* change_new() has listed it. */
         link = &(*link)->next;
+    }
     *link = change->next;
+
     change_set_result(change, json_deep_copy(change->op.result));
     op_answer(&change->op, error);
 }
@@ -180,10 +197,12 @@ answer(struct op *op, int error)
 {
     struct change *change = (struct change *)op;
     struct changes *changes = change->changes;
-    if (!error && json_object_get(op->result, "applied"))
-        changes->ops->tell(changes->context,
-                           json_object_get(op->result, "to") ? "guest.moved" : "guest.changed",
-                           op->result);
+
+    if (!error && json_object_get(op->result, "applied")) {
+        const char *event = json_object_get(op->result, "to") ? "guest.moved" : "guest.changed";
+        changes->ops->tell(changes->context, event, op->result);
+    }
+
     if (error && !op->request)
         log_info("guest %s: an interrupted change is not settled yet: %s", change->name,
                  op_why(op, error));
@@ -208,16 +227,20 @@ change_new(const struct op_class *class, struct changes *changes, const struct c
     struct change *change = op_new(class, NULL, args);
     if (!change)
         return NULL;
+
     change->changes = changes;
     change->host = changes->host;
     change->kind = kind;
+    /* A missing name becomes "-": in a path, an empty one would stand for all of vms/. */
     snprintf(change->name, sizeof change->name, "%s", json_text(args, "guest"));
     change->op.request = request;
     change->op.result = json_pack("{s:s}", "guest", change->name);
+
     if (!change->op.result || changes->ops->volumes(changes->context, &change->op.volumes)) {
         op_free(&change->op);
         return NULL;
     }
+
     change->next = changes->first;
     changes->first = change;
     return change;
@@ -227,24 +250,33 @@ int
 change_begin(struct changes *changes, const struct change_kind *kind, struct rpc_request *request,
              const json_t *args)
 {
-    static const struct op_class class = { sizeof(struct change), run_kind, answer };
+    static const struct op_class class = {
+        .size = sizeof(struct change),
+        .run = run_kind,
+        .done = answer,
+    };
+
     struct change *change = change_new(&class, changes, kind, request, args);
-    if (change)
-        op_start(&change->op, &changes->runner, kind->is_move ? OP_CANCELLABLE | OP_WATCHED : 0);
-    return change ? 0 : -ENOMEM;
+    if (!change)
+        return -ENOMEM;
+    op_start(&change->op, &changes->runner, kind->is_move ? OP_CANCELLABLE | OP_WATCHED : 0);
+    return 0;
 }
 
 static void
 on_call(struct rpc_request *request, json_t *args, void *changes)
 {
+    /* This handler is registered only for the calls in kinds[]. */
     const struct change_kind *kind = kinds;
-    const char *name = rpc_args_text(args, "guest");
     while (strcmp(kind->call, rpc_request_verb(request)) != 0)
         kind++;
-    if (!name || text_check_name(name)) {
-        rpc_request_error(request, -EINVAL, "\"%.64s\" cannot be a guest's name", name ? name : "");
+
+    const char *name = json_str(args, "guest");
+    if (text_check_name(name)) {
+        rpc_request_error(request, -EINVAL, "\"%.64s\" cannot be a guest's name", name);
         return;
     }
+
     int error = change_begin(changes, kind, request, args);
     if (error)
         rpc_request_error(request, error, "guest %s: %s", name, bot_strerror(error));
@@ -259,14 +291,18 @@ changes_open(struct guest_host *host, struct rpc_verbs *verbs, const struct chan
         return -ENOMEM;
     *changes = (struct changes){ .host = host, .ops = ops, .context = context };
     changes->runner.loop = host->loop;
+
     int error = change_watch_open(changes);
     for (size_t i = 0; !error && i < ARRAY_SIZE(kinds); i++)
         error = rpc_verbs_add(verbs, kinds[i].call, on_call, changes);
-    if (error)
+
+    if (error) {
         changes_close(changes);
-    else
-        *ret_changes = changes;
-    return error;
+        return error;
+    }
+
+    *ret_changes = changes;
+    return 0;
 }
 
 void
@@ -274,6 +310,7 @@ changes_close(struct changes *changes)
 {
     if (!changes)
         return;
+
     change_watch_close(changes);
     for (struct change *change = changes->first; change; change = change->next)
         change->abandoned = true;

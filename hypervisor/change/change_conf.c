@@ -17,12 +17,14 @@ change_setting(json_t *settings, const char *group, unsigned n, const char *key,
     json_object_set_new(settings, name, value ? json_string(value) : json_null());
 }
 
+/* Parses 'text' into change->conf.  If it is invalid, the error is 'code' unless that is 0. */
 static int
 parse(struct change *change, const char *text, size_t size, int code)
 {
     char why[GUEST_WHY_SIZE] = "";
-    struct guest_conf_text collected = { why, sizeof why, 0 };
-    const struct guest_conf_report report = { guest_conf_collect, &collected };
+    struct guest_conf_text collected = { .text = why, .size = sizeof why };
+    const struct guest_conf_report report = { .say = guest_conf_collect, .arg = &collected };
+
     int error = guest_conf_parse(text, size, GUEST_CONF_NAME, &report, &change->conf);
     if (error)
         return op_fail(&change->op, code ? code : error, "%.*s", (int)strcspn(why, "\n"), why);
@@ -44,9 +46,11 @@ edit(void *arg, const char *text, size_t size, char **ret_text, char *why, size_
     int error = parse(planning->change, text, size, 0);
     if (error || !planning->settings)
         return error;
+
     error = guest_text_apply(text, planning->settings, ret_text, why, why_size);
-    return error ? op_fail(&planning->change->op, error, "%s", why)
-                 : parse(planning->change, *ret_text, strlen(*ret_text), -EINVAL);
+    if (error)
+        return op_fail(&planning->change->op, error, "%s", why);
+    return parse(planning->change, *ret_text, strlen(*ret_text), -EINVAL);
 }
 
 int
@@ -55,9 +59,12 @@ change_lock(struct change *change)
     char why[GUEST_WHY_SIZE];
     if (change->lock)
         return 0;
+
     int error = guest_lock(change->volume, change->name, &change->lock, why, sizeof why);
     /* A full volume must not prevent a move away from it; no definition can be written there. */
-    return error && error != -ENOSPC ? op_fail(&change->op, error, "%s", why) : 0;
+    if (error && error != -ENOSPC)
+        return op_fail(&change->op, error, "%s", why);
+    return 0;
 }
 
 void
@@ -74,11 +81,14 @@ change_plan(struct change *change, const json_t *settings, char **ret_text)
     CLEANUP_FREE char *text = NULL;
     CLEANUP_FREE char *edited = NULL;
     size_t size;
+
     snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, change->folder);
     int error = file_read(path, GUEST_CONF_BYTES_MAX, &text, &size);
     if (error)
         return op_fail_at(&change->op, error, path);
-    error = edit(&(struct planning){ change, settings }, text, size, &edited, why, sizeof why);
+
+    struct planning planning = { .change = change, .settings = settings };
+    error = edit(&planning, text, size, &edited, why, sizeof why);
     if (!error && ret_text) {
         *ret_text = edited;
         edited = NULL;
@@ -96,19 +106,26 @@ int
 change_write(struct change *change, const json_t *settings)
 {
     char why[GUEST_WHY_SIZE] = "";
-    int error = settings ? change_lock(change) : -ENOMEM;
-    if (error || !change->lock)
-        return error ? error : -ENOSPC;
-    error = guest_conf_update(change->lock, edit, &(struct planning){ change, settings }, why,
-                              sizeof why);
+    if (!settings)
+        return -ENOMEM;
+
+    int error = change_lock(change);
+    if (error)
+        return error;
+    if (!change->lock)
+        return -ENOSPC; /* change_lock() lets a full volume pass. */
+
+    struct planning planning = { .change = change, .settings = settings };
+    error = guest_conf_update(change->lock, edit, &planning, why, sizeof why);
     return error ? op_fail(&change->op, error, "%s", why) : 0;
 }
 
 const char *
 change_conflict(const struct guest_conf *conf, char *why, size_t why_size)
 {
-    struct guest_conf_text collected = { why, why_size, 0 };
-    const struct guest_conf_report report = { guest_conf_collect, &collected };
+    struct guest_conf_text collected = { .text = why, .size = why_size };
+    const struct guest_conf_report report = { .say = guest_conf_collect, .arg = &collected };
+
     *why = '\0';
     if (!guest_conf_check(conf, "the running guest", &report))
         return NULL;

@@ -55,7 +55,9 @@ change_disk_check(struct change *change, unsigned n)
 {
     const struct guest_disk *disk = &change->conf.disks[n];
     int used_as = change->live ? find_file(&change->running.conf, disk) : -1;
-    if (runs_with(change, n) ? used_as != (int)n : used_as >= 0)
+    bool differs = runs_with(change, n) ? used_as != (int)n : used_as >= 0;
+
+    if (differs)
         return op_fail(&change->op, BOT_EREFUSED,
                        "disk.%u in guest.conf is not the one that it runs with: shut it down "
                        "and start it first",
@@ -70,8 +72,9 @@ read_size(struct change *change, const char *text, uint64_t *ret_bytes)
         *ret_bytes > INT64_MAX / 2)
         return op_fail(&change->op, -EINVAL,
                        "\"%.40s\" is not a size: give a multiple of 4096 bytes, such as 10G", text);
-    return *ret_bytes > GUEST_DISK_BYTES_MAX ? op_fail(&change->op, -EINVAL, GUEST_DISK_REFUSAL)
-                                             : 0;
+    if (*ret_bytes > GUEST_DISK_BYTES_MAX)
+        return op_fail(&change->op, -EINVAL, GUEST_DISK_REFUSAL);
+    return 0;
 }
 
 static void
@@ -100,17 +103,24 @@ static int
 choose_number(struct change *change, const json_t *left, unsigned *ret_number)
 {
     const json_t *given = json_object_get(change->op.args, "number");
+
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        if (given && json_integer_value(given) != n)
+            continue;
+        if (change->conf.disks[n].present || runs_with(change, n))
+            continue;
+
         char number[12];
         snprintf(number, sizeof number, "%u", n);
-        if ((given && json_integer_value(given) != n) || change->conf.disks[n].present ||
-            runs_with(change, n) || (!given && json_object_get(left, number)))
-            continue;
-        if (json_object_get(left, number))
+        if (json_object_get(left, number)) {
+            if (!given)
+                continue;
             return op_fail(&change->op, -EEXIST, "disk.%u has stayed at the other site", n);
+        }
         *ret_number = n;
         return 0;
     }
+
     if (given)
         return op_fail(&change->op, -EEXIST, "disk.%lld is in use", json_integer_value(given));
     return op_fail(&change->op, BOT_EREFUSED, "it has %d disks, the limit", GUEST_DISKS_MAX);
@@ -121,35 +131,43 @@ static bool
 has_file_on(struct change *change, unsigned n, const char *volume, const char *file)
 {
     char path[CHANGE_PATH_SIZE];
+
     text_copy(change->conf.disks[n].volume, volume);
     text_copy(change->conf.disks[n].file, file);
     if (guest_disk_path(change->folder, &change->conf, n, path, sizeof path))
         return false;
+
     if (access(path, F_OK) == 0)
         return true;
     *strrchr(path, '/') = '\0';
     return guest_aside_has(path, file);
 }
 
-/* A name that no disk or detached image of the guest has on any volume: a move and a backup put
- * them all into one folder. */
+static bool
+is_name_used(struct change *change, json_t *left, unsigned n, const char *file)
+{
+    if (has_file_on(change, n, "", file) || is_left_file(left, file))
+        return true;
+    for (unsigned i = 0; i < GUEST_DISKS_MAX; i++)
+        if (i != n && strcmp(change->conf.disks[i].file, file) == 0)
+            return true;
+    volume_refs_foreach(change->op.volumes, mounted)
+        if (has_file_on(change, n, mounted->label, file))
+            return true;
+    return false;
+}
+
+/* Chooses a name that no disk or detached image of the guest has on any volume: a move and a backup
+ * put them all into one folder. */
 static void
 choose_file(struct change *change, json_t *left, unsigned n, const char *volume,
             char to[CHANGE_ID_SIZE])
 {
     struct guest_disk *disk = &change->conf.disks[n];
-    size_t i;
+
     snprintf(to, CHANGE_ID_SIZE, "disk%u.img", n);
-    for (unsigned turn = 2; turn < NAME_TRIES; turn++) {
-        bool used = has_file_on(change, n, "", to) || is_left_file(left, to);
-        for (i = 0; i < GUEST_DISKS_MAX; i++)
-            used = used || (i != n && strcmp(change->conf.disks[i].file, to) == 0);
-        volume_refs_foreach(change->op.volumes, mounted)
-            used = used || has_file_on(change, n, mounted->label, to);
-        if (!used)
-            break;
+    for (unsigned turn = 2; turn < NAME_TRIES && is_name_used(change, left, n, to); turn++)
         snprintf(to, CHANGE_ID_SIZE, "disk%u-%u.img", n, turn);
-    }
     snprintf(disk->volume, sizeof disk->volume, "%s", volume ? volume : "");
 }
 
@@ -160,15 +178,17 @@ default_bus(const struct guest_conf *conf, char to[GUEST_TEXT_SIZE])
     struct guest_key_ref ref;
     if (guest_key_find("disk.0.bus", &ref, to, GUEST_TEXT_SIZE))
         return NULL;
+
     while (ref.number < GUEST_DISKS_MAX && !conf->disks[ref.number].present)
         ref.number++;
     if (ref.number == GUEST_DISKS_MAX)
         return NULL;
+
     guest_key_value(conf, &ref, to);
     return to;
 }
 
-/* Every host that can run the guest knows that value then. */
+/* If a disk has backend = auto already, every host that can run the guest knows that value. */
 static bool
 uses_auto(const struct guest_conf *conf)
 {
@@ -186,33 +206,45 @@ wwn_step(struct change *change, void *settings)
     return 0;
 }
 
+/* Puts the keys of the new disk 'n' into 'settings', and reads the result into change->conf. */
 static int
 describe_new(struct change *change, json_t *left, unsigned n, json_t *settings)
 {
-    const char *file = rpc_args_text(change->op.args, "file"),
-               *on = rpc_args_text(change->op.args, "on");
+    const char *file = rpc_args_text(change->op.args, "file");
+    const char *on = rpc_args_text(change->op.args, "on");
     const char *bus = rpc_args_text(change->op.args, "bus");
-    const struct volume_ref *volume = NULL;
+    const char *label = NULL; /* of its volume, unless that is the guest's */
     char name[CHANGE_ID_SIZE], first_bus[GUEST_TEXT_SIZE];
-    int error = on ? change_target_volume(change, on, &volume) : 0;
-    if (error)
-        return error;
-    on = on && volume != change_home(change) ? volume->label : NULL;
+    int error;
+
+    if (on) {
+        const struct volume_ref *volume = NULL;
+        error = change_target_volume(change, on, &volume);
+        if (error)
+            return error;
+        if (volume != change_home(change))
+            label = volume->label;
+    }
+
     if (!file)
-        choose_file(change, left, n, on, name);
+        choose_file(change, left, n, label, name);
     else if (is_left_file(left, file))
         return op_fail(&change->op, -EEXIST,
                        "a disk that has stayed at the other site is called %s too", file);
+
     change_setting(settings, "disk", n, "file", file ? file : name);
-    change_setting(settings, "disk", n, "volume", on);
+    change_setting(settings, "disk", n, "volume", label);
     change_setting(settings, "disk", n, "bus", bus ? bus : default_bus(&change->conf, first_bus));
     change_setting(settings, "disk", n, "serial", rpc_args_text(change->op.args, "serial"));
     change_setting(settings, "disk", n, "hotplug", "yes");
     change_setting(settings, "disk", n, "backend", uses_auto(&change->conf) ? "auto" : NULL);
     if (op_has(&change->op, "readonly"))
         change_setting(settings, "disk", n, "readonly", "yes");
+
     error = change_call(change, wwn_step, settings);
-    return error ? error : change_plan(change, settings, NULL);
+    if (error)
+        return error;
+    return change_plan(change, settings, NULL);
 }
 
 static int
@@ -221,11 +253,13 @@ create_file(struct change *change, const char *path, uint64_t bytes)
     int error = change_make_folders(change, path, 0711);
     if (error)
         return error;
+
     CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
     if (fd < 0 && errno == EEXIST)
         return op_fail(&change->op, -EEXIST, "%s exists; to attach it, give no size", path);
     if (fd < 0)
         return change_fail_errno(change, path);
+
     if (ftruncate(fd, (off_t)bytes) || fsync(fd) || file_sync_folder_of(path)) {
         error = change_fail_errno(change, path);
         (void)unlink(path);
@@ -238,12 +272,14 @@ check_existing(struct change *change, unsigned n, const char *path, uint64_t *re
 {
     char why[GUEST_WHY_SIZE];
     struct stat st;
+
     if (lstat(path, &st))
         return change_fail_errno(change, path);
     if (!S_ISREG(st.st_mode))
         return op_fail(&change->op, -EINVAL, "%s is not a regular file", path);
     if (guest_folder_check_disk(change->folder, &change->conf, n, why, sizeof why))
         return op_fail(&change->op, -EINVAL, "%s", why);
+
     *ret_bytes = (uint64_t)st.st_size;
     return 0;
 }
@@ -256,19 +292,40 @@ plug(struct change *change, unsigned n, const char *path)
     bool needs_controller = bit >= 0 && !(config->controllers >> bit & 1);
     if (needs_controller)
         config->controllers |= 1U << bit;
+
     int error = change_check_policy(change, &config->conf);
-    if (!error)
-        error = change_let_qemu(change, path, !config->conf.disks[n].readonly);
-    if (!error) {
-        mark_used(path);
-        error = change_record_tie(change, &config->conf);
-    }
-    if (!error)
-        error = change_keep(change);
-    if (!error && needs_controller)
+    if (error)
+        return error;
+    error = change_let_qemu(change, path, !config->conf.disks[n].readonly);
+    if (error)
+        return error;
+    mark_used(path);
+
+    /* The configuration gets the disk before QEMU does (change_sync.c). */
+    error = change_record_tie(change, &config->conf);
+    if (error)
+        return error;
+    error = change_keep(change);
+    if (error)
+        return error;
+
+    if (needs_controller) {
         error = change_qmp(change, qmp_device_add(qemu_controller_device(config, (unsigned)bit)),
                            NULL);
-    return error ? error : change_qmp_all(change, qemu_disk_commands(config, n, path, change->aio));
+        if (error)
+            return error;
+    }
+    return change_qmp_all(change, qemu_disk_commands(config, n, path, change->aio));
+}
+
+static const char *
+why_not_pluggable(const struct qemu_config *config)
+{
+    if (config->ports[0])
+        return "its bus has no hot-plug, or the guest has no free PCIe port";
+    if (config->bridges)
+        return "its bus has no hot-plug; virtio-blk, scsi and pvscsi have";
+    return "the guest was started without hot-plug slots";
 }
 
 /* Plugs in the disk of guest.conf, or says that it is pending. */
@@ -277,28 +334,35 @@ attach(struct change *change, unsigned n, const char *path)
 {
     char why[GUEST_WHY_SIZE];
     struct qemu_config *config = &change->running;
-    const char *reason = NULL;
-    if (change->live) {
-        config->conf.disks[n] = change->conf.disks[n];
-        config->conf.disks[n].backend = GUEST_BACKEND_FILE; /* its memory may not be shared */
-        reason = change_conflict(&config->conf, why, sizeof why);
+
+    if (!change->live) {
+        change_applied(change, NULL);
+        return 0;
     }
-    if (change->live && !reason && !qemu_disk_is_pluggable(config, n))
-        reason = config->ports[0]  ? "its bus has no hot-plug, or the guest has no free PCIe port"
-                 : config->bridges ? "its bus has no hot-plug; virtio-blk, scsi and pvscsi have"
-                                   : "the guest was started without hot-plug slots";
+
+    config->conf.disks[n] = change->conf.disks[n];
+    config->conf.disks[n].backend = GUEST_BACKEND_FILE; /* its memory may not be shared */
+    const char *reason = change_conflict(&config->conf, why, sizeof why);
+    if (!reason && !qemu_disk_is_pluggable(config, n))
+        reason = why_not_pluggable(config);
+
     change_applied(change, reason);
-    return change->live && !reason ? plug(change, n, path) : 0;
+    return reason ? 0 : plug(change, n, path);
 }
 
+/* Takes disk 'n' out of guest.conf again, unless QEMU may have it.  'created' is the path of its
+ * file if that is new, else NULL. */
 static void
 undo_add(struct change *change, unsigned n, const char *created)
 {
     CLEANUP_JSON json_t *settings = json_object();
     if (change_sync(change) || runs_with(change, n))
         return;
+
     change_setting(settings, "disk", n, "", NULL);
-    if (!change_write(change, settings) && created && change_remove_file(change, created))
+    if (change_write(change, settings))
+        return;
+    if (created && change_remove_file(change, created))
         log_warn("guest %s: %s is left over", change->name, created);
 }
 
@@ -310,23 +374,33 @@ change_disk_add(struct change *change)
     CLEANUP_JSON json_t *settings = json_object();
     uint64_t bytes = 0;
     unsigned n = 0;
+
     if (!size && !rpc_args_text(change->op.args, "file"))
         return op_fail(&change->op, -EINVAL, "give a SIZE for a new disk, or an existing --file");
+
     int error = size ? read_size(change, size, &bytes) : 0;
-    if (!error)
-        error = change_open(change);
-    CLEANUP_SURVEY struct bin_survey survey = change_survey(change);
-    CLEANUP_JSON json_t *left = register_left_out(&survey, change->conf.uuid);
-    if (!error)
-        error = choose_number(change, left, &n);
-    if (!error)
-        error = describe_new(change, left, n, settings);
-    if (!error)
-        error = change_disk_path(change, &change->conf, n, path);
-    if (!error)
-        error = size ? create_file(change, path, bytes) : check_existing(change, n, path, &bytes);
     if (error)
         return error;
+    error = change_open(change);
+    if (error)
+        return error;
+
+    CLEANUP_SURVEY struct bin_survey survey = change_survey(change);
+    CLEANUP_JSON json_t *left = register_left_out(&survey, change->conf.uuid);
+    error = choose_number(change, left, &n);
+    if (error)
+        return error;
+    error = describe_new(change, left, n, settings);
+    if (error)
+        return error;
+
+    error = change_disk_path(change, &change->conf, n, path);
+    if (error)
+        return error;
+    error = size ? create_file(change, path, bytes) : check_existing(change, n, path, &bytes);
+    if (error)
+        return error;
+
     error = change_write(change, settings);
     if (!error)
         error = change_unless_stopped(change, attach(change, n, path));
@@ -334,6 +408,7 @@ change_disk_add(struct change *change)
         undo_add(change, n, size ? path : NULL);
         return error;
     }
+
     change_say(change, "device", "disk.%u", n);
     change_say(change, "path", "%s", path);
     change_say(change, "summary", "added disk.%u, %s", n,
@@ -344,17 +419,19 @@ change_disk_add(struct change *change)
 
 /* --- growing ---------------------------------------------------------------------------------- */
 
-/* The first call finds out whether mount.botella knows it. */
+/* The first call only finds out whether mount.botella knows disk.resize. */
 static int
 grow_export(struct change *change, unsigned n, int fd, uint64_t bytes, const char **ret_reason)
 {
     int error = change_export_call(change, NULL, n, "disk.resize", NULL, NULL);
-    if (!error && (ftruncate(fd, (off_t)bytes) || fsync(fd)))
-        error = change_fail_errno(change, change->running.conf.disks[n].file);
+    if (error)
+        return error;
+    if (ftruncate(fd, (off_t)bytes) || fsync(fd))
+        return change_fail_errno(change, change->running.conf.disks[n].file);
+
     CLEANUP_JSON json_t *answer = NULL;
-    if (!error)
-        error = change_export_call(change, NULL, n, "disk.resize", NULL, &answer);
-    if (json_is_true(json_object_get(answer, "deferred")))
+    error = change_export_call(change, NULL, n, "disk.resize", NULL, &answer);
+    if (json_flag(answer, "deferred"))
         *ret_reason = "QEMU (before 9.0) reconnected to this disk while the guest was paused";
     return error;
 }
@@ -364,27 +441,35 @@ grow_running(struct change *change, unsigned n, int fd, uint64_t bytes, const ch
 {
     const struct guest_disk *disk = &change->running.conf.disks[n];
     char node[CHANGE_ID_SIZE];
+
     if (disk->readonly || disk->backend == GUEST_BACKEND_KERNEL)
         return op_fail(&change->op, BOT_EREFUSED,
                        "disk.%u can grow only while the guest is stopped, as it %s", n,
                        disk->readonly ? "is read-only" : "has backend = kernel");
+
     if (change_is_exported(change, n))
         return grow_export(change, n, fd, bytes, ret_reason);
+
     if (disk->bus == GUEST_BUS_SATA || disk->bus == GUEST_BUS_IDE)
         change_say(change, "warning", "the guest sees the new size after a rescan or reboot");
     int error = change_root_node(change, n, node);
-    return error ? error : change_qmp(change, qmp_block_resize(node, bytes), NULL);
+    if (error)
+        return error;
+    return change_qmp(change, qmp_block_resize(node, bytes), NULL);
 }
 
+/* '*bytes' is the new size, or with 'relative' the increase; afterwards it is the new size. */
 static int
 grow(struct change *change, unsigned n, const char *path, bool relative, uint64_t *bytes,
      const char **ret_reason)
 {
     char text[32];
     struct stat st;
+
     CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &st))
         return change_fail_errno(change, path);
+
     if (relative)
         *bytes += (uint64_t)st.st_size;
     if (*bytes > GUEST_DISK_BYTES_MAX)
@@ -392,38 +477,55 @@ grow(struct change *change, unsigned n, const char *path, bool relative, uint64_
     if (*bytes < (uint64_t)st.st_size)
         return op_fail(&change->op, BOT_EREFUSED, "disk.%u has %s and cannot shrink", n,
                        text_format_size((uint64_t)st.st_size, text, sizeof text));
-    /* The mark vouches for a size, so it must follow. */
+
+    /* The mark of a raw disk is valid for one size, so it must be renewed. */
     bool is_raw = runs_with(change, n) || !disk_format_detect(path);
-    int error = runs_with(change, n)           ? grow_running(change, n, fd, *bytes, ret_reason)
-                : ftruncate(fd, (off_t)*bytes) ? change_fail_errno(change, path)
-                                               : 0;
-    if (!error && fsync(fd))
-        error = change_fail_errno(change, path);
-    if (!error && is_raw)
+    if (runs_with(change, n)) {
+        int error = grow_running(change, n, fd, *bytes, ret_reason);
+        if (error)
+            return error;
+    } else if (ftruncate(fd, (off_t)*bytes)) {
+        return change_fail_errno(change, path);
+    }
+
+    if (fsync(fd))
+        return change_fail_errno(change, path);
+    if (is_raw)
         mark_used(path);
-    return error;
+    return 0;
 }
 
 int
 change_disk_grow(struct change *change)
 {
-    const char *size = json_text(change->op.args, "size"), *reason = NULL;
+    const char *size = json_text(change->op.args, "size");
+    bool relative = *size == '+';
+    const char *reason = NULL;
     char path[CHANGE_PATH_SIZE], text[32];
     uint64_t bytes = 0;
     unsigned n = 0;
+
     int error = change_number(change, "disk", "disk", GUEST_DISKS_MAX, &n);
-    if (!error)
-        error = read_size(change, size + (*size == '+'), &bytes);
-    if (!error)
-        error = change_open(change);
-    if (!error)
-        error = change_disk_check(change, n);
-    if (!error)
-        error = change_disk_path(change, &change->conf, n, path);
-    if (!error)
-        error = grow(change, n, path, *size == '+', &bytes, &reason);
     if (error)
         return error;
+    error = read_size(change, relative ? size + 1 : size, &bytes);
+    if (error)
+        return error;
+
+    error = change_open(change);
+    if (error)
+        return error;
+    error = change_disk_check(change, n);
+    if (error)
+        return error;
+
+    error = change_disk_path(change, &change->conf, n, path);
+    if (error)
+        return error;
+    error = grow(change, n, path, relative, &bytes, &reason);
+    if (error)
+        return error;
+
     change_applied(change, runs_with(change, n) ? reason : "the disk is not attached yet");
     change_say(change, "device", "disk.%u", n);
     change_say(change, "summary", "disk.%u has grown to %s", n,
@@ -434,6 +536,7 @@ change_disk_grow(struct change *change)
 
 /* --- removing --------------------------------------------------------------------------------- */
 
+/* Unplugs disk 'n', or sets '*ret_reason' to why the running guest keeps it. */
 static int
 detach(struct change *change, unsigned n, const char **ret_reason)
 {
@@ -441,17 +544,20 @@ detach(struct change *change, unsigned n, const char **ret_reason)
     char id[CHANGE_ID_SIZE];
     if (!runs_with(change, n))
         return 0;
+
     if (disk->backend == GUEST_BACKEND_KERNEL || disk->lun[0])
         *ret_reason = "a raw LUN or a disk with backend = kernel cannot be unplugged";
     else if (!qemu_disk_is_pluggable(&change->running, n))
         *ret_reason = "the disk is not in a hot-plug slot";
     if (*ret_reason)
         return 0;
+
     snprintf(id, sizeof id, QEMU_ID_DISK, n);
     int error = change_unplug(change, id);
-    if (error == -ETIMEDOUT)
-        *ret_reason = "the guest has not released the disk yet";
-    return error == -ETIMEDOUT ? 0 : error;
+    if (error != -ETIMEDOUT)
+        return error;
+    *ret_reason = "the guest has not released the disk yet";
+    return 0;
 }
 
 /* Proves that nobody else needs the file of disk 'n'.  'is_foreign': it is in disks/UUID. */
@@ -460,12 +566,14 @@ check_deletion(struct change *change, unsigned n, bool is_foreign, const char *p
 {
     CLEANUP_JSON json_t *paths = json_pack("[o]", rpc_json_text(path));
     char why[BIN_WHY_SIZE];
+
     int error = change_check_others(change, "", paths, is_foreign, why);
     if (!error && !runs_with(change, n) && !MUTATE(DISK_REMOVE_IN_USE))
         error = file_check_unused(path, why, sizeof why);
-    return error ? op_fail(&change->op, error, "disk.%u can be removed only without --delete: %s",
-                           n, why)
-                 : 0;
+    if (error)
+        return op_fail(&change->op, error, "disk.%u can be removed only without --delete: %s", n,
+                       why);
+    return 0;
 }
 
 static int
@@ -473,8 +581,9 @@ delete_detached(struct change *change, unsigned n, const char *path)
 {
     char why[BIN_WHY_SIZE];
     int error = file_check_unused(path, why, sizeof why);
-    return error ? op_fail(&change->op, error, "disk.%u was removed, but not deleted: %s", n, why)
-                 : change_remove_file(change, path);
+    if (error)
+        return op_fail(&change->op, error, "disk.%u was removed, but not deleted: %s", n, why);
+    return change_remove_file(change, path);
 }
 
 /* 'path' is left empty for a LUN, and for a disk whose volume is gone. */
@@ -485,6 +594,7 @@ plan_remove(struct change *change, unsigned n, bool deletes, char path[CHANGE_PA
     bool is_left = !change->conf.disks[n].present && runs_with(change, n) &&
                    find_file(&change->conf, &change->running.conf.disks[n]) < 0;
     const struct guest_conf *conf = is_left ? &change->running.conf : &change->conf;
+
     int error = is_left ? 0 : change_disk_check(change, n);
     if (error)
         return error;
@@ -493,12 +603,20 @@ plan_remove(struct change *change, unsigned n, bool deletes, char path[CHANGE_PA
             *path = '\0';
         return 0;
     }
+
     error = change_disk_path(change, conf, n, path);
-    const struct volume_ref *volume =
-        op_volume(&change->op, conf->disks[n].volume[0] ? conf->disks[n].volume : change->volume);
-    if (!error && volume && access(path, F_OK) == 0)
+    if (error)
+        return error;
+
+    bool is_foreign = conf->disks[n].volume[0];
+    const struct volume_ref *volume = op_volume(&change->op, is_foreign ? conf->disks[n].volume
+                                                                        : change->volume);
+    if (volume && access(path, F_OK) == 0) {
         error = change_refuse_snapshots(change, volume->mount_point, path);
-    return error ? error : check_deletion(change, n, conf->disks[n].volume[0], path);
+        if (error)
+            return error;
+    }
+    return check_deletion(change, n, is_foreign, path);
 }
 
 int
@@ -509,33 +627,41 @@ change_disk_remove(struct change *change)
     CLEANUP_JSON json_t *settings = json_object();
     const char *reason = NULL;
     unsigned n = 0;
+
     int error = change_number(change, "disk", "disk", GUEST_DISKS_MAX, &n);
-    if (!error)
-        error = change_open(change);
-    if (!error)
-        error = plan_remove(change, n, deletes, path);
     if (error)
         return error;
+    error = change_open(change);
+    if (error)
+        return error;
+    error = plan_remove(change, n, deletes, path);
+    if (error)
+        return error;
+
     change_say(change, "device", "disk.%u", n);
     change_say(change, "path", "%s", path);
+
     if (op_has(&change->op, "dry_run")) {
         change_say(change, "summary", "would remove disk.%u%s%s", n, deletes ? " and delete " : "",
                    deletes ? path : "");
         return 0;
     }
+
     change_setting(settings, "disk", n, "", NULL);
     error = change_write(change, settings);
     if (!error)
         error = change_unless_stopped(change, detach(change, n, &reason));
-    deletes = deletes && !reason;
+    deletes = deletes && !reason; /* The running guest still needs the file. */
     if (!error && deletes)
         error = delete_detached(change, n, path);
+
     change_applied(change, reason);
-    change_say(change, "summary", "removed disk.%u%s%s", n,
-               deletes ? " and deleted "
-               : *path ? " and kept "
-                       : "",
-               path);
+    if (deletes)
+        change_say(change, "summary", "removed disk.%u and deleted %s", n, path);
+    else if (*path)
+        change_say(change, "summary", "removed disk.%u and kept %s", n, path);
+    else
+        change_say(change, "summary", "removed disk.%u", n);
     json_object_set_new(change->op.result, "deleted", json_boolean(deletes));
     return error;
 }

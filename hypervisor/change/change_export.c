@@ -29,6 +29,12 @@ fail(const struct export_call *call, int error, const char *why)
                    error == -ENOSYS ? " (run botella volume restart)" : "");
 }
 
+static int
+fail_with(const struct export_call *call, int error)
+{
+    return fail(call, error, bot_strerror(error));
+}
+
 static void
 on_answer(void *arg, int error, json_t *result, const char *why)
 {
@@ -45,23 +51,36 @@ call_step(struct change *change, void *arg)
     const struct guest *guest = change_guest(change);
     struct export_call *call = arg;
     char volume[GUEST_PATH_SIZE], socket[GUEST_PATH_SIZE];
-    int error = !guest ? BOT_ENOTRUNNING : config->record->disk_call ? 0 : -EOPNOTSUPP;
-    if (!error && !call->volume)
-        error = guest_export_volume(guest, &change->running.conf, call->n, volume);
+
+    if (!guest)
+        return fail_with(call, BOT_ENOTRUNNING);
+    if (!config->record->disk_call)
+        return fail_with(call, -EOPNOTSUPP);
+    int error = call->volume ? 0
+                             : guest_export_volume(guest, &change->running.conf, call->n, volume);
     if (error)
-        return fail(call, error, bot_strerror(error));
+        return fail_with(call, error);
+
     json_t *args = call->args ? json_copy(call->args) : json_object();
     json_object_set_new(args, "socket", json_string(guest_export_socket(guest, call->n, socket)));
     error = config->record->disk_call(config->record_context, call->volume ? call->volume : volume,
                                       call->verb, args, CALL_MS, on_answer, call);
-    return error ? fail(call, error, bot_strerror(error)) : CHANGE_LATER;
+    return error ? fail_with(call, error) : CHANGE_LATER;
 }
 
 int
 change_export_call(struct change *change, const char *volume, unsigned n, const char *verb,
                    json_t *args, json_t **ret_result)
 {
-    struct export_call call = { change, n, volume, verb, args, ret_result };
+    struct export_call call = {
+        .change = change,
+        .n = n,
+        .volume = volume,
+        .verb = verb,
+        .args = args,
+        .ret_result = ret_result,
+    };
+
     int error = change_call(change, call_step, &call);
     json_decref(args);
     return error;
@@ -79,9 +98,11 @@ serve_step(struct change *change, void *arg)
 {
     const struct guest *guest = change_guest(change);
     struct export_call *call = arg;
-    int error = guest ? guest_export_serve(guest, &change->running.conf, call->n, on_served, call)
-                      : BOT_ENOTRUNNING;
-    return error ? fail(call, error, bot_strerror(error)) : CHANGE_LATER;
+    if (!guest)
+        return fail_with(call, BOT_ENOTRUNNING);
+
+    int error = guest_export_serve(guest, &change->running.conf, call->n, on_served, call);
+    return error ? fail_with(call, error) : CHANGE_LATER;
 }
 
 int

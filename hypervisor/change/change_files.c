@@ -35,13 +35,19 @@ change_make_folders(struct change *change, const char *path, mode_t mode)
 {
     char folder[CHANGE_PATH_SIZE], above[CHANGE_PATH_SIZE], mount[CHANGE_PATH_SIZE];
     char why[GUEST_WHY_SIZE];
+
+    /* dirname() cuts its argument in place: 'folder' ends one level above 'path', and so on. */
     snprintf(folder, sizeof folder, "%s", path);
     snprintf(above, sizeof above, "%s", dirname(folder));
     snprintf(mount, sizeof mount, "%s", dirname(above));
+
     if (room_check(dirname(mount), 0, why, sizeof why))
         return op_fail(&change->op, -ENOSPC, "%s", why);
+
     int error = make_folder(change, above, 0755);
-    return error ? error : make_folder(change, folder, mode);
+    if (error)
+        return error;
+    return make_folder(change, folder, mode);
 }
 
 static void
@@ -68,9 +74,11 @@ lend_foreign_folders(const struct change *change, const char *path)
 {
     char inside[CHANGE_PATH_SIZE], mount[CHANGE_PATH_SIZE];
     snprintf(inside, sizeof inside, "/" GUEST_DISKS_FOLDER "/%s/", change->running.conf.uuid);
-    const char *end = strstr(path, inside), *const folders[] = { GUEST_DISKS_FOLDER, inside + 1 };
+    const char *const folders[] = { GUEST_DISKS_FOLDER, inside + 1 };
+    const char *end = strstr(path, inside);
     if (!end)
         return 0;
+
     snprintf(mount, sizeof mount, "%.*s", (int)(end - path), path);
     CLEANUP_CLOSE int volume = file_rights_open_folder(mount);
     int result = volume;
@@ -81,26 +89,43 @@ lend_foreign_folders(const struct change *change, const char *path)
     return result;
 }
 
+/* Returns 1 if it has changed the rights of the file, 0 or a negative errno. */
+static int
+open_to_qemu(const struct change *change, const char *path, bool writes)
+{
+    char above[CHANGE_PATH_SIZE];
+
+    snprintf(above, sizeof above, "%s", path);
+    CLEANUP_CLOSE int folder = file_rights_open_folder(dirname(above));
+    if (folder < 0)
+        return folder;
+    CLEANUP_CLOSE int fd = file_rights_open(folder, strrchr(path, '/') + 1);
+    if (fd < 0)
+        return fd;
+
+    int result = lend_foreign_folders(change, path);
+    if (result < 0)
+        return result;
+    result = file_rights_lend(folder, &change->user, 1);
+    if (result < 0)
+        return result;
+
+    return writes ? file_rights_give(fd, &change->user) : file_rights_lend(fd, &change->user, 4);
+}
+
 int
 change_let_qemu(struct change *change, const char *path, bool writes)
 {
-    char above[CHANGE_PATH_SIZE];
     if (!change->user.uid)
         return 0;
-    snprintf(above, sizeof above, "%s", path);
-    CLEANUP_CLOSE int folder = file_rights_open_folder(dirname(above));
-    CLEANUP_CLOSE int fd = folder < 0 ? folder : file_rights_open(folder, strrchr(path, '/') + 1);
-    int result = fd < 0 ? fd : lend_foreign_folders(change, path);
-    if (result >= 0)
-        result = file_rights_lend(folder, &change->user, 1);
-    if (result >= 0)
-        result = writes ? file_rights_give(fd, &change->user)
-                        : file_rights_lend(fd, &change->user, 4);
+
+    int result = open_to_qemu(change, path, writes);
+    if (result < 0)
+        return op_fail(&change->op, result, "%s cannot be opened to the user of QEMU: %s", path,
+                       bot_strerror(result));
     if (result > 0 && change->live)
         (void)change_call(change, publish_step, NULL);
-    return result >= 0 ? 0
-                       : op_fail(&change->op, result, "%s cannot be opened to the user of QEMU: %s",
-                                 path, bot_strerror(result));
+    return 0;
 }
 
 static int
@@ -176,6 +201,7 @@ change_check_others(struct change *change, const char *except, const json_t *pat
     const struct volume_ref *home = survey_volume(&survey, change->volume);
     if (!home)
         return bin_fail(why, -ENODEV, "its volume does not respond");
+
     int error = survey_check_paths(&survey, home, except, SURVEY_LIVING, paths, why);
     if (!error && is_foreign)
         error = survey_check_disks(&survey, home, change->name, change->conf.uuid, NULL, why);
@@ -209,19 +235,32 @@ call_step(struct change *change, void *arg)
     const struct rpc_callback callback = { .done = on_answer, .data = arg };
     int error = change->changes->ops->call(change->changes->context, call->volume, call->verb,
                                            json_deep_copy(call->args), &callback);
-    return error ? op_fail(&change->op, error, "the volume at %s does not respond: %s",
-                           call->volume, bot_strerror(error))
-                 : CHANGE_LATER;
+    if (error)
+        return op_fail(&change->op, error, "the volume at %s does not respond: %s", call->volume,
+                       bot_strerror(error));
+    return CHANGE_LATER;
 }
 
 int
 change_file_call(struct change *change, const char *volume, const char *path, const char *verb,
                  json_t *args, json_t **ret_result)
 {
-    struct volume_call call = { volume, verb, path, args, ret_result, change };
-    bool failed = !args || (path && json_object_set_new(args, "path",
-                                                        json_string(path + strlen(volume) + 1)));
-    int error = failed ? -ENOMEM : change_call(change, call_step, &call);
+    struct volume_call call = {
+        .volume = volume,
+        .verb = verb,
+        .path = path,
+        .args = args,
+        .ret_result = ret_result,
+        .change = change,
+    };
+    if (!args)
+        return -ENOMEM;
+
+    int error = 0;
+    if (path && json_object_set_new(args, "path", json_string(path + strlen(volume) + 1)))
+        error = -ENOMEM;
+    if (!error)
+        error = change_call(change, call_step, &call);
     json_decref(args);
     return error;
 }
@@ -239,6 +278,7 @@ list_bases(struct change *change, const char *volume, const char *path, json_t *
 {
     const json_t *snapshot;
     size_t i;
+
     int error = change_file_call(change, volume, path, "snapshot.list", json_object(),
                                  ret_snapshots);
     json_array_foreach(*ret_snapshots, i, snapshot)
@@ -264,6 +304,7 @@ change_has_backup_base(struct change *change, const char *volume, const char *pa
     return !list_bases(change, volume, path, &snapshots) && json_array_size(snapshots);
 }
 
+/* Returns the mount point of the volume that has 'path', or "". */
 static const char *
 volume_of(const struct change *change, const char *path)
 {
@@ -282,9 +323,10 @@ delete_bases(struct change *change, const char *path)
 {
     const char *volume = volume_of(change, path);
     CLEANUP_JSON json_t *snapshots = NULL;
+
     int error = *volume ? list_bases(change, volume, path, &snapshots) : -ENODEV;
     for (size_t i = 0; !error && i < json_array_size(snapshots); i++) {
-        const char *name = json_text(json_array_get(snapshots, i), "snapshot");
+        const char *name = json_str(json_array_get(snapshots, i), "snapshot");
         error = change_file_call(change, volume, path, "snapshot.delete",
                                  json_pack("{s:s}", "snapshot", name), NULL);
     }
@@ -302,6 +344,7 @@ change_remove_file(struct change *change, const char *path)
             break;
         error = file_remove(path);
     }
+
     if (!error || error == -ENOENT)
         return 0;
     return op_fail(&change->op, error, "%s cannot be deleted: %s", path, bot_strerror(error));

@@ -20,10 +20,13 @@
 struct guest *
 change_guest(struct change *change)
 {
-    struct guest *guest = change->abandoned || !change->live
-                              ? NULL
-                              : guest_find(change->changes->host, change->name);
-    return guest && guest_resolved(guest) && guest_pid(guest) == change->pid ? guest : NULL;
+    if (change->abandoned || !change->live)
+        return NULL;
+
+    struct guest *guest = guest_find(change->changes->host, change->name);
+    if (!guest || !guest_resolved(guest) || guest_pid(guest) != change->pid)
+        return NULL;
+    return guest;
 }
 
 static void
@@ -31,8 +34,10 @@ note_place(struct change *change, const struct guest *guest)
 {
     text_copy(change->volume, guest->volume);
     text_copy(change->folder, guest->directory);
-    change->user = (struct file_user){ guest_is_down(guest) ? guest->host->user.uid : guest->uid,
-                                       guest->host->user.gid };
+    change->user = (struct file_user){
+        .uid = guest_is_down(guest) ? guest->host->user.uid : guest->uid,
+        .gid = guest->host->user.gid,
+    };
     change->aio = guest->aio;
 }
 
@@ -47,6 +52,7 @@ acquire_running(struct change *change, struct guest *guest)
     if (!guest->resolved)
         return op_fail(&change->op, BOT_EREFUSED,
                        "its configuration is unknown: stop and start it");
+
     if (change->op.request && !change->kind->is_snapshot && guest->machine.asleep)
         return op_fail(&change->op, BOT_EREFUSED,
                        "it has been paused since it was migrated here or saved: resume it "
@@ -55,6 +61,7 @@ acquire_running(struct change *change, struct guest *guest)
         return op_fail(&change->op, BOT_EREFUSED, GUEST_RESTORE_UNFINISHED);
     if (change->op.request && guest->change[0] && !change->pid)
         return op_fail(&change->op, -EAGAIN, "an interrupted %s is being settled", guest->change);
+
     note_place(change, guest);
     change->live = true;
     change->pid = guest_pid(guest);
@@ -62,6 +69,8 @@ acquire_running(struct change *change, struct guest *guest)
     guest->devices_changed = false;
     if (change->kind->is_check || guest->change[0])
         return 0;
+
+    /* guest->change outlasts botellad, so the next one finds the change (change_watch.c). */
     guest->changing = change->op.request && !change->kind->is_move;
     text_copy(guest->change, change->kind->call ? change->kind->call : "recovery");
     return guest_save(guest) ? op_fail(&change->op, -EIO, "its state cannot be saved") : 0;
@@ -91,17 +100,20 @@ acquire_looked(struct change *change)
 {
     char why[GUEST_WHY_SIZE] = "";
     struct guest *guest;
+
     int error = guest_get(change->changes->host, change->name,
                           change->volume[0] ? change->volume : NULL, &guest, why, sizeof why);
     if (error)
         return refuse(change, error, why);
     if (!guest_is_down(guest))
         return acquire_running(change, guest);
+
     if (guest->editing)
         return refuse(change, -EBUSY, "its files are being modified");
     error = guest_check_alone(guest, why, sizeof why);
     if (error)
         return refuse(change, error, why);
+
     note_place(change, guest);
     guest->change[0] = '\0';
     guest->switching = false;
@@ -124,19 +136,25 @@ acquire_step(struct change *change, void *arg)
     struct guest_host *host = change->changes->host;
     const char *const names[] = { change->name };
     (void)arg;
-    for (const struct change *other = change->changes->first; other; other = other->next)
-        if (other != change && other->exclusive && strcmp(other->name, change->name) == 0)
-            return other->kind->is_move
-                       ? op_fail(&change->op, -EBUSY, "a move is in progress; see botella tasks")
-                       : op_fail(&change->op, -EAGAIN, "another change is in progress");
+
+    for (const struct change *other = change->changes->first; other; other = other->next) {
+        if (other == change || !other->exclusive || strcmp(other->name, change->name) != 0)
+            continue;
+        if (other->kind->is_move)
+            return op_fail(&change->op, -EBUSY, "a move is in progress; see botella tasks");
+        return op_fail(&change->op, -EAGAIN, "another change is in progress");
+    }
+
     change->exclusive = true;
     change->live = false;
+
     struct guest *guest = guest_find(host, change->name);
     /* A recovery meets the guest on either volume of its move. */
     bool is_meant = guest && (!change->op.request || !change->volume[0] ||
                               strcmp(guest->volume, change->volume) == 0);
     if (is_meant && !guest_is_down(guest))
         return acquire_running(change, guest);
+
     if (!change->op.request && !change->volume[0])
         return BOT_ENOTRUNNING;
     int error = guest_host_look(host, change->volume[0] ? change->volume : NULL, names, 1,
@@ -144,6 +162,7 @@ acquire_step(struct change *change, void *arg)
     return error ? error : CHANGE_LATER;
 }
 
+/* Lets other changes acquire the guest, unless this one has acquired it while it was running. */
 static int
 step_aside(struct change *change, void *arg)
 {
@@ -157,23 +176,28 @@ change_acquire(struct change *change)
 {
     const char *name = rpc_args_text(change->op.args, "volume");
     const struct volume_ref *volume = name ? op_volume(&change->op, name) : NULL;
+
     if (change->taken)
         return 0;
     if (name && !volume)
         return op_fail(&change->op, -ENODEV, "volume %.100s is not mounted for writing here", name);
     if (volume && !change->volume[0])
         snprintf(change->volume, sizeof change->volume, "%s", volume->mount_point);
+
     uint64_t until_ms = array_time_ms() + PATIENCE_MS;
     bool locks = change->op.request && !change->pid && !change->kind->is_snapshot;
     for (;;) {
-        /* Before the run record, so that changes from several hosts wait for each other. */
+        /* The lock comes before the run record, so that changes from several hosts wait for each
+         * other. */
         int error = locks && change->volume[0] ? change_lock(change) : 0;
         if (!error)
             error = change_call(change, acquire_step, NULL);
         if (!error && locks)
             error = change_lock(change);
+
         if (error != -EAGAIN || array_time_ms() > until_ms)
             return error == -EAGAIN ? -EBUSY : error;
+
         if (locks)
             change_unlock(change); /* a recovery that we wait for may need it */
         op_forget(&change->op);
@@ -197,12 +221,14 @@ release_step(struct change *change, void *arg)
 {
     struct guest *guest = guest_find(change->changes->host, change->name);
     (void)arg;
+
     if (guest && change->pid)
         guest->changing = false;
     if (guest && change->taken) {
         guest_give_record(guest, on_given, change);
         return CHANGE_LATER;
     }
+
     if (!guest || !change->pid || change->kind->is_check || change->unfinished)
         return 0;
     guest->change[0] = '\0';
@@ -226,6 +252,7 @@ change_let_go(struct change *change)
 {
     if (!change->exclusive)
         return;
+
     (void)change_call(change, release_step, NULL);
     change->taken = change->live = change->unfinished = false;
     change->pid = 0;
@@ -240,8 +267,9 @@ stopped_step(struct change *change, void *arg)
     (void)arg;
     if (!guest || guest->machine.state == GUEST_STOPPED)
         return 0;
-    return guest->machine.wanted == GUEST_WANT_STOPPED && !guest_is_down(guest) ? -EAGAIN
-                                                                                : BOT_ERUNNING;
+    if (guest->machine.wanted == GUEST_WANT_STOPPED && !guest_is_down(guest))
+        return -EAGAIN;
+    return BOT_ERUNNING;
 }
 
 int
@@ -249,13 +277,16 @@ change_unless_stopped(struct change *change, int error)
 {
     if (!error || !change->live)
         return error;
+
     uint64_t until_ms = array_time_ms() + PATIENCE_MS;
-    int state;
-    while ((state = change_call(change, stopped_step, NULL)) == -EAGAIN &&
-           array_time_ms() < until_ms)
+    int state = change_call(change, stopped_step, NULL);
+    while (state == -EAGAIN && array_time_ms() < until_ms) {
         clock_sleep_ms(CHANGE_POLL_MS);
+        state = change_call(change, stopped_step, NULL);
+    }
     if (state)
         return error;
+
     change->live = change->unfinished = false;
     op_forget(&change->op);
     change_applied(change, NULL);
@@ -278,12 +309,15 @@ keep_step(struct change *change, void *text)
     struct guest *guest = change_guest(change);
     if (!guest)
         return op_fail(&change->op, BOT_ENOTRUNNING, "it has stopped meanwhile");
+
     guest_run_path(guest, "resolved.json", path, sizeof path);
     int error = file_replace(path, text, strlen(text), 0600);
     if (error)
         return op_fail_at(&change->op, error, path);
+
     *guest->resolved = change->running;
     guest->conf = change->running.conf;
+
     const struct guest_host_config *config = &guest->host->config;
     config->record->write_config(config->record_context, guest->volume, guest->name, text, on_kept,
                                  change);

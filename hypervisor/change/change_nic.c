@@ -17,17 +17,19 @@
 #define GATE_MS 30000
 #define NAMES_SIZE ((size_t)GUEST_QUEUES_MAX * CHANGE_ID_SIZE)
 
+/* A descriptor on its way to QEMU. */
 struct passing {
     char name[CHANGE_ID_SIZE];
     int fd;
 };
 
+/* The connection of NIC 'n' to its network. */
 struct wiring {
     unsigned n;
     char id[CHANGE_ID_SIZE];
     int taps[GUEST_QUEUES_MAX], vhosts[GUEST_QUEUES_MAX]; /* 0 or less: none */
     const char *network;
-    atomic_bool gated;
+    atomic_bool gated; /* there is no need to wait for the network lease any more */
 };
 
 static bool
@@ -61,6 +63,7 @@ pass_step(struct change *change, void *arg)
     const struct guest *guest = change_guest(change);
     if (!guest || !guest_qmp(guest))
         return BOT_ENOTRUNNING;
+
     int error = qmp_send_fd(guest_qmp(guest), passing->name, passing->fd, on_passed, change);
     return error ? error : CHANGE_LATER;
 }
@@ -72,16 +75,20 @@ open_tap_step(struct change *change, void *arg)
     struct guest *guest = change_guest(change);
     char why[GUEST_WHY_SIZE] = "";
     struct tap tap;
+
     if (!guest || !guest_qmp(guest))
         return BOT_ENOTRUNNING;
+
     int error = guest_nic_open(guest, &change->running.conf.nics[wiring->n], &tap, why, sizeof why);
     if (error)
         return op_fail(&change->op, error, "network %s: %s", wiring->network, why);
     for (unsigned q = 0; q <= tap.more_count; q++)
         wiring->taps[q] = tap_queue_fd(&tap, q);
     guest_open_vhost_net(guest, &change->running.conf.nics[wiring->n], wiring->vhosts);
+
     text_copy(guest->taps[wiring->n], tap.name);
     error = guest_save(guest);
+
     const char *const uuids[] = { guest->volume_uuid };
     struct netgate *netgate = guest->volume_uuid[0] ? guest->host->config.netgate : NULL;
     wiring->gated = !netgate;
@@ -94,9 +101,12 @@ static int
 forget_tap_step(struct change *change, void *arg)
 {
     struct guest *guest = change_guest(change);
-    char *tap = guest ? guest->taps[*(const unsigned *)arg] : NULL;
-    if (!tap || !*tap)
+    if (!guest)
         return 0;
+    char *tap = guest->taps[*(const unsigned *)arg];
+    if (!*tap)
+        return 0;
+
     if (guest->host->config.netgate)
         netgate_remove(guest->host->config.netgate, tap);
     *tap = '\0';
@@ -111,28 +121,32 @@ rewire_step(struct change *change, void *arg)
     char why[GUEST_WHY_SIZE] = "";
     if (!guest)
         return BOT_ENOTRUNNING;
+
     int error = guest_nic_move(guest, guest->taps[wiring->n],
                                change->running.conf.nics[wiring->n].network, wiring->network, why,
                                sizeof why);
     return error ? op_fail(&change->op, error, "network %s: %s", wiring->network, why) : 0;
 }
 
-/* What a start checks: the network lease, and that no other guest has the MAC address. */
+/* Checks, as a start does, the network lease, and that no other guest has the MAC address. */
 static int
 allowed_step(struct change *change, void *arg)
 {
     const struct guest *guest = change_guest(change);
     char why[GUEST_WHY_SIZE] = "";
     (void)arg;
-    int error = guest ? guest_may_start(guest, &change->conf, why, sizeof why) : 0;
-    if (!error && guest)
+    if (!guest)
+        return 0;
+
+    int error = guest_may_start(guest, &change->conf, why, sizeof why);
+    if (!error)
         error = guest_check_unique(guest, &change->conf, why, sizeof why);
     return error ? op_fail(&change->op, error, "%s", why) : 0;
 }
 
 /* --- on the thread ---------------------------------------------------------------------------- */
 
-/* QEMU's name of a descriptor. */
+/* Returns QEMU's name of a descriptor. */
 static const char *
 name_fd(const char *kind, unsigned n, unsigned queue, char to[CHANGE_ID_SIZE])
 {
@@ -171,8 +185,10 @@ void
 change_nic_forget(struct change *change, unsigned n)
 {
     char id[CHANGE_ID_SIZE];
+
     snprintf(id, sizeof id, QEMU_ID_NIC, n);
     (void)change_qmp_try(change, qmp_netdev_del(id));
+
     const struct guest_conf *conf = &change->running.conf;
     for (unsigned q = 0; q < guest_nic_queues(conf, &conf->nics[n]); q++)
         (void)change_qmp_try(change, qmp_closefd(name_fd("tap", n, q, id)));
@@ -185,6 +201,7 @@ plug(struct change *change, unsigned n)
     struct wiring wiring = { .n = n, .network = change->running.conf.nics[n].network };
     snprintf(wiring.id, sizeof wiring.id, QEMU_ID_NIC, n);
     char taps[NAMES_SIZE] = "", vhosts[NAMES_SIZE] = "";
+
     int error = change_keep(change);
     if (!error)
         error = change_call(change, open_tap_step, &wiring);
@@ -193,6 +210,7 @@ plug(struct change *change, unsigned n)
     if (!error)
         error = pass_queues(change, "vhost", n, wiring.vhosts, vhosts);
     close_queues(&wiring);
+
     /* No frame may leave before the network lease gates it. */
     for (uint64_t until_ms = clock_now_ms() + GATE_MS; !error && !wiring.gated;) {
         clock_sleep_ms(CHANGE_POLL_MS / 10);
@@ -203,45 +221,71 @@ plug(struct change *change, unsigned n)
         (void)change_call(change, forget_tap_step, &n); /* so on_gated() is not called later */
         return error;
     }
+
     error = change_qmp(change, qmp_netdev_add(wiring.id, taps, *vhosts ? vhosts : NULL), NULL);
-    return error ? error
-                 : change_qmp(change, qmp_device_add(qemu_nic_device(&change->running, n)), NULL);
+    if (error)
+        return error;
+    return change_qmp(change, qmp_device_add(qemu_nic_device(&change->running, n)), NULL);
 }
 
 static int
 choose_number(struct change *change, unsigned *ret_number)
 {
     const json_t *given = json_object_get(change->op.args, "number");
+
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
-        if ((given && json_integer_value(given) != n) || change->conf.nics[n].present ||
-            runs_with(change, n))
+        if (given && json_integer_value(given) != n)
+            continue;
+        if (change->conf.nics[n].present || runs_with(change, n))
             continue;
         *ret_number = n;
         return 0;
     }
+
     if (given)
         return op_fail(&change->op, -EEXIST, "nic.%lld is in use", json_integer_value(given));
     return op_fail(&change->op, BOT_EREFUSED, "it has %d NICs, the limit", GUEST_NICS_MAX);
 }
 
+/* Plugs in the NIC of guest.conf, or says that it is pending. */
 static int
 attach(struct change *change, unsigned n)
 {
     char why[GUEST_WHY_SIZE];
     struct guest_nic *nic = &change->running.conf.nics[n];
+
     *nic = change->conf.nics[n];
     if (!nic->mac[0])
         qemu_derive_mac(change->conf.uuid, n, nic->mac);
+
     change_say(change, "device", "nic.%u", n);
     change_say(change, "mac", "%s", nic->mac);
     change_say(change, "summary", "added nic.%u on %s, %s", n, nic->network, nic->mac);
-    const char *reason = change->live ? change_conflict(&change->running.conf, why, sizeof why)
-                                      : NULL;
-    if (change->live && !reason && !qemu_nic_is_pluggable(&change->running, n))
+
+    if (!change->live) {
+        change_applied(change, NULL);
+        return 0;
+    }
+
+    const char *reason = change_conflict(&change->running.conf, why, sizeof why);
+    if (!reason && !qemu_nic_is_pluggable(&change->running, n))
         reason = change->running.ports[0] ? "the guest has no free PCIe port"
                                           : "the guest was started without hot-plug slots";
     change_applied(change, reason);
-    return change->live && !reason ? plug(change, n) : 0;
+    return reason ? 0 : plug(change, n);
+}
+
+/* Takes NIC 'n' out of guest.conf again, unless QEMU may have it. */
+static void
+undo_add(struct change *change, unsigned n)
+{
+    CLEANUP_JSON json_t *settings = json_object();
+    if (change_sync(change) || runs_with(change, n))
+        return;
+
+    change_setting(settings, "nic", n, "", NULL);
+    if (change_write(change, settings))
+        log_warn("guest %s: nic.%u stays in its guest.conf", change->name, n);
 }
 
 int
@@ -249,31 +293,34 @@ change_nic_add(struct change *change)
 {
     CLEANUP_JSON json_t *settings = json_object();
     unsigned n = 0;
+
     int error = change_open(change);
-    if (!error)
-        error = choose_number(change, &n);
     if (error)
         return error;
+    error = choose_number(change, &n);
+    if (error)
+        return error;
+
     change_setting(settings, "nic", n, "network", json_text(change->op.args, "network"));
     change_setting(settings, "nic", n, "model", rpc_args_text(change->op.args, "model"));
     change_setting(settings, "nic", n, "mac", rpc_args_text(change->op.args, "mac"));
     change_setting(settings, "nic", n, "hotplug", "yes");
+
     error = change_plan(change, settings, NULL);
-    if (!error)
-        error = change_call(change, allowed_step, NULL);
-    if (!error)
-        error = change_write(change, settings);
     if (error)
         return error;
+    error = change_call(change, allowed_step, NULL);
+    if (error)
+        return error;
+    error = change_write(change, settings);
+    if (error)
+        return error;
+
     error = change_check_policy(change, &change->conf); /* guest.conf was read again */
     if (!error)
         error = change_unless_stopped(change, attach(change, n));
-    if (error && !change_sync(change) && !runs_with(change, n)) {
-        json_object_clear(settings);
-        change_setting(settings, "nic", n, "", NULL);
-        if (change_write(change, settings))
-            log_warn("guest %s: nic.%u stays in its guest.conf", change->name, n);
-    }
+    if (error)
+        undo_add(change, n);
     return error;
 }
 
@@ -281,12 +328,16 @@ static int
 open_nic(struct change *change, unsigned *ret_number)
 {
     int error = change_number(change, "nic", "nic", GUEST_NICS_MAX, ret_number);
-    if (!error)
-        error = change_open(change);
-    if (!error && !change->conf.nics[*ret_number].present && !runs_with(change, *ret_number))
-        error = op_fail(&change->op, -ENOENT, "it has no nic.%u", *ret_number);
+    if (error)
+        return error;
+    error = change_open(change);
+    if (error)
+        return error;
+
+    if (!change->conf.nics[*ret_number].present && !runs_with(change, *ret_number))
+        return op_fail(&change->op, -ENOENT, "it has no nic.%u", *ret_number);
     change_say(change, "device", "nic.%u", *ret_number);
-    return error;
+    return 0;
 }
 
 int
@@ -296,12 +347,15 @@ change_nic_remove(struct change *change)
     const char *reason = NULL;
     char id[CHANGE_ID_SIZE];
     unsigned n = 0;
+
     int error = open_nic(change, &n);
-    change_setting(settings, "nic", n, "", NULL);
-    if (!error)
-        error = change_write(change, settings);
     if (error)
         return error;
+    change_setting(settings, "nic", n, "", NULL);
+    error = change_write(change, settings);
+    if (error)
+        return error;
+
     snprintf(id, sizeof id, QEMU_ID_NIC, n);
     if (runs_with(change, n) && !qemu_nic_is_pluggable(&change->running, n))
         reason = "the NIC is not in a hot-plug slot";
@@ -311,6 +365,7 @@ change_nic_remove(struct change *change)
         reason = "the guest has not released the NIC yet";
         error = 0;
     }
+
     error = change_unless_stopped(change, error);
     change_applied(change, reason);
     change_say(change, "summary", "removed nic.%u", n);
@@ -331,6 +386,7 @@ set_running(struct change *change, unsigned n, bool has_network, bool has_link)
     const struct guest_nic *next = &change->conf.nics[n];
     struct wiring wiring = { .n = n, .network = next->network };
     int error = 0;
+
     snprintf(wiring.id, sizeof wiring.id, QEMU_ID_NIC, n);
     if (has_network && strcmp(nic->network, next->network) != 0) {
         error = change_call(change, rewire_step, &wiring);
@@ -340,11 +396,14 @@ set_running(struct change *change, unsigned n, bool has_network, bool has_link)
         error = set_link(change, wiring.id, false);
         clock_sleep_ms(CHANGE_POLL_MS);
     }
+
     if (has_link)
         nic->link = next->link;
     if (!error)
         error = set_link(change, wiring.id, nic->link == GUEST_LINK_UP);
-    return error ? error : change_keep(change);
+    if (error)
+        return error;
+    return change_keep(change);
 }
 
 int
@@ -354,24 +413,36 @@ change_nic_set(struct change *change)
     const char *link = rpc_args_text(change->op.args, "link");
     CLEANUP_JSON json_t *settings = json_object();
     unsigned n = 0;
+
     if (!network && !link)
         return op_fail(&change->op, -EINVAL, "give --link, --network or both");
+
     int error = open_nic(change, &n);
+    if (error)
+        return error;
+
     if (network)
         change_setting(settings, "nic", n, "network", network);
     if (link)
         change_setting(settings, "nic", n, "link", link);
-    if (!error)
-        error = change_plan(change, settings, NULL);
+    error = change_plan(change, settings, NULL);
     if (!error && network)
         error = change_check_policy(change, &change->conf);
-    if (!error && runs_with(change, n))
+    if (error)
+        return error;
+
+    if (runs_with(change, n)) {
         error = set_running(change, n, network != NULL, link != NULL);
-    if (!error)
-        error = change_write(change, settings);
+        if (error)
+            return error;
+    }
+    error = change_write(change, settings);
+    if (error)
+        return error;
+
     const struct guest_nic *nic = &change->conf.nics[n];
     change_applied(change, runs_with(change, n) ? NULL : "the NIC is not attached yet");
     change_say(change, "summary", "nic.%u is on %s, link %s", n, nic->network,
                nic->link == GUEST_LINK_UP ? "up" : "down");
-    return error;
+    return 0;
 }

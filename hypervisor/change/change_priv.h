@@ -1,5 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What the files of hypervisor/change/ and hypervisor/snapshot/ share. */
+/*
+ * What the files of hypervisor/change/ and hypervisor/snapshot/ share.
+ *
+ * Unless noted, these functions run on the thread of a change.  They return 0 or a negative error,
+ * and leave its reason in change->op.why, where the first reason stays until op_forget().
+ */
 #ifndef BOTELLA_HYPERVISOR_CHANGE_CHANGE_PRIV_H
 #define BOTELLA_HYPERVISOR_CHANGE_CHANGE_PRIV_H
 
@@ -33,8 +38,8 @@ struct changes {
 
 /* --- change.c --------------------------------------------------------------------------------- */
 
-/* From the loop: begins a change of the guest in 'args', which are copied.  Returns 0 or -ENOMEM.
- */
+/* Begins a change of the guest that 'args' name; they are copied.  Call it from the loop.  Returns
+ * 0 or -ENOMEM. */
 int change_begin(struct changes *changes, const struct change_kind *kind,
                  struct rpc_request *request, const json_t *args) BOT_CHECK_RESULT;
 /* Fails with errno, about 'path'. */

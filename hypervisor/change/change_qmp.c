@@ -35,8 +35,10 @@ send_step(struct change *change, void *arg)
     struct qmp *qmp = guest ? guest_qmp(guest) : NULL;
     if (!qmp)
         return BOT_ENOTRUNNING;
+
     struct qmp_command copy = command->what;
     copy.arguments = json_deep_copy(copy.arguments);
+
     /* A command may add memory, up to the maximum, or a device that has to map it. */
     const struct guest_conf *conf = guest_conf(guest);
     uint64_t bytes = MAX_OF(conf->memory_bytes, conf->memory_max_bytes);
@@ -60,6 +62,7 @@ int
 change_qmp(struct change *change, struct qmp_command command, json_t **ret_result)
 {
     struct command call = { .change = change, .what = command };
+
     int error = run(&call, ret_result);
     if (error == BOT_ENOTRUNNING)
         return op_fail(&change->op, error, "it has stopped meanwhile");
@@ -94,8 +97,9 @@ change_next_node(const char *node, char to[CHANGE_ID_SIZE])
     size_t length = strlen(node);
     bool is_a = length > 2 && strcmp(node + length - 2, "-a") == 0;
     bool is_b = length > 2 && strcmp(node + length - 2, "-b") == 0;
-    snprintf(to, CHANGE_ID_SIZE, "%.*s-%c", (int)(is_a || is_b ? length - 2 : length), node,
-             is_a ? 'b' : 'a');
+    size_t stem = is_a || is_b ? length - 2 : length;
+
+    snprintf(to, CHANGE_ID_SIZE, "%.*s-%c", (int)stem, node, is_a ? 'b' : 'a');
     return to;
 }
 
@@ -104,9 +108,11 @@ change_root_node(struct change *change, unsigned n, char to[CHANGE_ID_SIZE])
 {
     char id[CHANGE_ID_SIZE];
     CLEANUP_JSON json_t *blocks = NULL;
+
     int error = change_qmp(change, qmp_query_block(), &blocks);
     if (error)
         return error;
+
     snprintf(id, sizeof id, QEMU_ID_DISK, n);
     const char *node = qmp_drive(blocks, id).node;
     if (!node)

@@ -29,14 +29,17 @@ prepare(struct change *change, struct record_call *call)
     const struct guest_host_config *config = &change->changes->host->config;
     const char *files[GUEST_DISKS_MAX];
     size_t count = 0;
+
     for (unsigned n = 0; call->tied && n < GUEST_DISKS_MAX; n++)
         if (guest_disk_is_local(&call->tied->disks[n]))
             files[count++] = call->tied->disks[n].file;
-    config->record->prepare(config->record_context, call->volume, change->name,
-                            (call->tied ? call->tied : &change->conf)->uuid, files, count,
-                            on_record, call);
+
+    const struct guest_conf *conf = call->tied ? call->tied : &change->conf;
+    config->record->prepare(config->record_context, call->volume, change->name, conf->uuid, files,
+                            count, on_record, call);
 }
 
+/* Whether somebody has stopped the guest since the change acquired it. */
 static bool
 was_stopped(const struct change *change)
 {
@@ -50,6 +53,7 @@ record_step(struct change *change, void *arg)
     struct record_call *call = arg;
     const struct run_record_ops *record = change->changes->host->config.record;
     void *context = change->changes->host->config.record_context;
+
     if (call->state)
         record->read(context, call->volume, change->name, on_record, call);
     else if (call->op == CHANGE_RECORD_CREATE)
@@ -84,6 +88,11 @@ change_record_read(struct change *change, const char *volume, struct run_record_
 int
 change_record_tie(struct change *change, const struct guest_conf *conf)
 {
-    struct record_call call = { change, change->volume, CHANGE_RECORD_CREATE, conf, NULL };
+    struct record_call call = {
+        .change = change,
+        .volume = change->volume,
+        .op = CHANGE_RECORD_CREATE,
+        .tied = conf,
+    };
     return change_call(change, record_step, &call);
 }

@@ -14,11 +14,13 @@
 
 #define DIMM_UNIT (128ULL << 20) /* the memory block size of Linux */
 
+/* Returns why the running guest cannot get 'bytes' of memory now, or NULL. */
 static const char *
 memory_waits(const struct qemu_config *config, uint64_t bytes)
 {
     const struct guest_conf *conf = &config->conf;
     uint64_t unit = conf->memory_hugepages == GUEST_HUGEPAGES_1G ? 1ULL << 30 : DIMM_UNIT;
+
     if (bytes == conf->memory_bytes)
         return NULL;
     if (bytes < conf->memory_bytes)
@@ -30,6 +32,7 @@ memory_waits(const struct qemu_config *config, uint64_t bytes)
     return config->dimm_count < QEMU_DIMMS_MAX ? NULL : "all memory slots are in use";
 }
 
+/* The same for 'count' vCPUs. */
 static const char *
 cpus_wait(const struct guest_conf *conf, uint64_t count)
 {
@@ -46,9 +49,10 @@ limits_step(struct change *change, void *arg)
     struct guest *guest = change_guest(change);
     (void)arg;
     int error = guest ? guest_apply_limits(guest) : BOT_ENOTRUNNING;
-    return error ? op_fail(&change->op, error, "its memory limit cannot be raised: %s",
-                           bot_strerror(error))
-                 : 0;
+    if (error)
+        return op_fail(&change->op, error, "its memory limit cannot be raised: %s",
+                       bot_strerror(error));
+    return 0;
 }
 
 static int
@@ -57,13 +61,18 @@ add_memory(struct change *change, uint64_t bytes)
     struct qemu_config *config = &change->running;
     if (bytes == config->conf.memory_bytes)
         return 0;
+
     unsigned slot = config->dimm_count++;
     config->dimm_bytes[slot] = bytes - config->conf.memory_bytes;
     config->conf.memory_bytes = bytes;
+
     int error = change_keep(change);
-    if (!error)
-        error = change_call(change, limits_step, NULL);
-    return error ? error : change_qmp_all(change, qemu_dimm_commands(config, slot));
+    if (error)
+        return error;
+    error = change_call(change, limits_step, NULL);
+    if (error)
+        return error;
+    return change_qmp_all(change, qemu_dimm_commands(config, slot));
 }
 
 static int
@@ -71,6 +80,7 @@ add_cpus(struct change *change, uint64_t count)
 {
     struct qemu_config *config = &change->running;
     unsigned first = (unsigned)config->conf.cpu_count;
+
     config->conf.cpu_count = count;
     int error = count > first ? change_keep(change) : 0;
     for (unsigned k = first; !error && k < count; k++)
@@ -78,6 +88,7 @@ add_cpus(struct change *change, uint64_t count)
     return error;
 }
 
+/* Gives the running guest what it can get of change->conf.  'reason' says why the rest waits. */
 static int
 resize_running(struct change *change, bool memory, bool cpus, char *reason, size_t reason_size)
 {
@@ -85,6 +96,7 @@ resize_running(struct change *change, bool memory, bool cpus, char *reason, size
     const char *for_memory = memory ? memory_waits(&change->running, conf->memory_bytes) : NULL;
     const char *for_cpus = cpus ? cpus_wait(&change->running.conf, conf->cpu_count) : NULL;
     char why[GUEST_WHY_SIZE / 2];
+
     if (cpus && !for_cpus) {
         uint64_t count = change->running.conf.cpu_count;
         change->running.conf.cpu_count = conf->cpu_count;
@@ -93,9 +105,11 @@ resize_running(struct change *change, bool memory, bool cpus, char *reason, size
     }
     snprintf(reason, reason_size, "%s%s%s", for_memory ? for_memory : "",
              for_memory && for_cpus ? "; " : "", for_cpus ? for_cpus : "");
+
     int error = memory && !for_memory ? add_memory(change, conf->memory_bytes) : 0;
     if (!error && cpus && !for_cpus)
         error = add_cpus(change, conf->cpu_count);
+
     error = change_unless_stopped(change, error);
     if (error && change_sync(change))
         return BOT_EUNKNOWN;
@@ -107,14 +121,18 @@ change_resize(struct change *change)
 {
     const char *memory = rpc_args_text(change->op.args, "memory");
     const json_t *cpus = json_object_get(change->op.args, "cpus");
-    char reason[GUEST_WHY_SIZE] = "", text[32];
+    char reason[GUEST_WHY_SIZE] = "";
+    char text[32];
     CLEANUP_JSON json_t *settings = json_object();
+
     if (!memory && !cpus)
         return op_fail(&change->op, -EINVAL, "give --memory, --cpus or both");
+
     if (memory)
         json_object_set_new(settings, "memory", json_string(memory));
     if (cpus)
         json_object_set_new(settings, "cpu.count", json_sprintf("%lld", json_integer_value(cpus)));
+
     int error = change_open(change);
     if (!error)
         error = change_write(change, settings);
@@ -122,6 +140,7 @@ change_resize(struct change *change)
         error = resize_running(change, memory != NULL, cpus != NULL, reason, sizeof reason);
     if (error)
         return error;
+
     const struct guest_conf *conf = &change->conf;
     change_applied(change, reason[0] ? reason : NULL);
     change_say(change, "summary", "resized to %s of memory and %" PRIu64 " vCPU%s",

@@ -25,11 +25,13 @@ use_file(struct change *change, unsigned n, const json_t *nodes)
     char path[CHANGE_PATH_SIZE], node[CHANGE_ID_SIZE], child[CHANGE_ID_SIZE];
     snprintf(node, sizeof node, QEMU_ID_DISK, n);
     snprintf(child, sizeof child, QEMU_ID_DISK CHANGE_FILE_NODE, n);
+
     int error = change_disk_path(change, &change->running.conf, n, path);
     if (!error)
         error = change_let_qemu(change, path, !disk->readonly);
     if (error)
         return error;
+
     CLEANUP_JSON json_t *raw = qemu_raw_node("file", node, path, change->aio, disk->readonly,
                                              disk->discard);
     CLEANUP_JSON json_t *file = qemu_node_split(raw, child, disk->readonly);
@@ -40,13 +42,16 @@ use_file(struct change *change, unsigned n, const json_t *nodes)
     return change_qmp(change, qmp_blockdev_reopen(json_incref(raw)), NULL);
 }
 
+/* The process that restores the disk holds a lock on its map for as long as it lives. */
 static bool
 has_lost_server(const struct change *change, const struct guest_disk *disk)
 {
     char path[PATH_MAX];
     guest_restore_path(change->folder, GUEST_RESTORE_MAP, disk->file, path);
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) == 0 && guest_restore_has(change->folder, disk);
+    if (fd < 0 || flock(fd, LOCK_SH | LOCK_NB))
+        return false;
+    return guest_restore_has(change->folder, disk); /* It may have finished just now. */
 }
 
 /* The writes since its last flush are lost, so the guest must not go on as if it had them. */
@@ -67,16 +72,19 @@ change_follow_restore(struct change *change)
 {
     CLEANUP_JSON json_t *nodes = NULL;
     bool waits = false;
+
     int error = change_acquire(change);
     change->unfinished = true;
     if (!error)
         error = change_qmp(change, qmp_query_nodes(), &nodes);
+
     for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &change->running.conf.disks[n];
         char node[CHANGE_ID_SIZE];
         snprintf(node, sizeof node, QEMU_ID_DISK "-restore", n);
         if (!qmp_node(nodes, node).name)
             continue;
+
         if (!guest_restore_has(change->folder, disk))
             error = use_file(change, n, nodes);
         else if (has_lost_server(change, disk))
@@ -86,10 +94,12 @@ change_follow_restore(struct change *change)
     }
     if (error || waits)
         return error;
+
     error = change_record_tie(change, &change->running.conf);
     change->unfinished = error != 0;
     if (error)
         return error;
+
     change_say(change, "summary", "its live restore is complete");
     change_applied(change, NULL);
     return 0;

@@ -47,7 +47,9 @@ static int
 check(struct change *change)
 {
     int error = change_acquire(change);
-    return error ? error : change_sync(change);
+    if (error)
+        return error;
+    return change_sync(change);
 }
 
 /* Whether the running guest is the one of the journal, and not another of its name. */
@@ -55,9 +57,10 @@ static bool
 is_of(struct change *change, const struct move *move)
 {
     const struct volume_ref *home = change_home(change);
-    return home && strcasecmp(change->running.conf.uuid, move->uuid) == 0 &&
-           (strcmp(home->label, move->home) == 0 ||
-            (move->whole && strcmp(home->label, move->to) == 0));
+    if (!home || strcasecmp(change->running.conf.uuid, move->uuid) != 0)
+        return false;
+    return strcmp(home->label, move->home) == 0 ||
+           (move->whole && strcmp(home->label, move->to) == 0);
 }
 
 static int
@@ -93,12 +96,17 @@ static int
 recover_running(struct change *change)
 {
     CLEANUP_FREE struct move *move = malloc(sizeof *move);
-    int error = move ? change_acquire(change) : -ENOMEM;
+    if (!move)
+        return -ENOMEM;
+    int error = change_acquire(change);
     if (error)
         return error;
+
     change->unfinished = true;
-    if ((error = spread_recover(change, change->volume, NULL)) != -ENOENT)
+    error = spread_recover(change, change->volume, NULL);
+    if (error != -ENOENT)
         return error;
+
     volume_refs_foreach(change->op.volumes, volume) {
         const char *mount = volume->mount_point;
         error = read_journal(change, mount, move);
@@ -109,12 +117,15 @@ recover_running(struct change *change)
         if (error && error != -ENOENT && error != -EXDEV)
             return error;
     }
+
     /* A volume that has not appeared yet may have the journal. */
     CLEANUP_JSON json_t *jobs = NULL;
     error = change_qmp(change, qmp_query_block_jobs(), &jobs);
-    if (!error && qmp_count(jobs))
+    if (error)
+        return error;
+    if (qmp_count(jobs))
         return op_fail(&change->op, -ENODEV, "the journal of its move is on no mounted volume");
-    return error ? error : change_sync(change);
+    return change_sync(change);
 }
 
 /* A move releases the run record before its last step, but keeps the name locked. */
@@ -130,28 +141,41 @@ is_under_way(const char *volume, const char *name)
 static int
 recover_stopped(struct change *change)
 {
-    const char *home = json_text(change->op.args, "volume");
+    const char *home = json_str(change->op.args, "volume");
     CLEANUP_FREE struct move *move = malloc(sizeof *move);
+    if (!move)
+        return -ENOMEM;
+
     struct run_record_state state;
-    int error = move ? change_record_read(change, home, &state) : -ENOMEM;
-    if (error || (error = spread_recover(change, home, &state)) != -ENOENT)
+    int error = change_record_read(change, home, &state);
+    if (error)
         return error;
+    error = spread_recover(change, home, &state);
+    if (error != -ENOENT)
+        return error;
+
     if (state.phase != RUN_RECORD_FREE || state.wanted)
         return 0; /* the host that runs it, or is going to, settles it */
     if (is_under_way(home, change->name))
         return BOT_ELOCKED;
+
     error = change_acquire(change);
     bool is_gone = error == -ENOENT;
     if ((error && !is_gone) || change->live)
         return error;
+
     op_forget(&change->op);
     error = read_journal(change, home, move);
     if (error)
         return error == -ENOENT ? 0 : error;
+
     if (is_gone && move->whole && move->phase == MOVE_DONE)
         return move_journal_remove(change, home); /* only this step was left */
-    if (is_gone || (!change_read(change) && strcasecmp(change->conf.uuid, move->uuid) != 0))
+    if (is_gone)
         return abandon(change, move);
+    if (change_read(change) == 0 && strcasecmp(change->conf.uuid, move->uuid) != 0)
+        return abandon(change, move);
+
     op_forget(&change->op);
     return settle(change, move);
 }
@@ -165,8 +189,10 @@ note_outcome_step(struct change *change, void *arg)
     int error = *(const int *)arg;
     if (error == BOT_ELOCKED)
         return error;
+
     json_int_t tries = error ? json_number(journal, "tries") + 1 : 0;
     json_int_t pause = MIN_OF(tries - 1, (json_int_t)STUCK_PAUSE_SCANS_MAX) * SCAN_TICKS;
+
     const struct volume_ref *volume = op_volume(&change->op, rpc_args_text(journal, "volume"));
     if (volume)
         json_object_set_new(journal, "volume_uuid", json_string(volume->uuid));
@@ -191,7 +217,9 @@ static int
 recover_memory(struct change *change)
 {
     int error = change_acquire(change);
-    return error ? error : change_recover_memory(change);
+    if (error)
+        return error;
+    return change_recover_memory(change);
 }
 
 static const struct change_kind settling_memory = { .run = recover_memory };
@@ -201,12 +229,14 @@ static const struct change_kind recovering = { .run = recover };
 
 /* --- on the loop ------------------------------------------------------------------------------ */
 
+/* Does nothing if a change has acquired the guest, or the watch has begun one for it already. */
 static void
 begin(struct changes *changes, const struct change_kind *kind, const char *name, const char *volume)
 {
     for (const struct change *other = changes->first; other; other = other->next)
         if (strcmp(other->name, name) == 0 && (other->exclusive || !other->op.request))
             return;
+
     CLEANUP_JSON json_t *args = json_pack("{s:s, s:s*}", "guest", name, "volume", volume);
     int error = change_begin(changes, kind, NULL, args);
     if (error)
@@ -226,6 +256,7 @@ watch_guest(void *arg, struct guest *guest)
     struct changes *changes = arg;
     if (!is_ready(guest))
         return;
+
     bool restores = strcmp(guest->change, GUEST_RESTORE_CHANGE) == 0;
     if (strcmp(guest->change, GUEST_MEMORY_CHANGE) == 0)
         begin(changes, &settling_memory, guest->name, NULL);
@@ -238,11 +269,13 @@ watch_guest(void *arg, struct guest *guest)
 static void
 scan_unlink(struct scan *scan)
 {
-    struct scan **link = scan->changes ? &scan->changes->watch->scans : NULL;
-    while (link && *link != scan)
+    if (!scan->changes)
+        return;
+
+    struct scan **link = &scan->changes->watch->scans;
+    while (*link != scan)
         link = &(*link)->next;
-    if (link)
-        *link = scan->next;
+    *link = scan->next;
 }
 
 static void
@@ -260,14 +293,16 @@ list_journals(void *arg)
     char path[CHANGE_PATH_SIZE];
     snprintf(path, sizeof path, "%s/" MOVE_FOLDER, scan->volume);
     DIR *folder = opendir(path);
-    for (struct dirent *entry; folder && (entry = readdir(folder));) {
+    if (!folder)
+        return;
+
+    for (struct dirent *entry = readdir(folder); entry; entry = readdir(folder)) {
         const char *dot = strrchr(entry->d_name, '.');
         if (dot && strcmp(dot, ".json") == 0)
             json_array_append_new(scan->names,
                                   json_stringn(entry->d_name, (size_t)(dot - entry->d_name)));
     }
-    if (folder)
-        closedir(folder);
+    closedir(folder);
 }
 
 /* Returns whether it is time to try. */
@@ -276,6 +311,7 @@ note_journal(struct change_watch *watch, const char *name, const char *volume)
 {
     if (!json_object_get(watch->journals, name))
         json_object_set_new(watch->journals, name, json_pack("{s:s}", "guest", name));
+
     json_t *journal = json_object_get(watch->journals, name);
     json_object_update_new(journal, json_pack("{s:s, s:I}", "volume", volume, "seen_tick",
                                               (json_int_t)watch->ticks));
@@ -286,9 +322,11 @@ json_t *
 changes_stuck(struct changes *changes)
 {
     struct change_watch *watch = changes->watch;
-    json_t *stuck = json_array(), *journal;
+    json_t *stuck = json_array();
+    json_t *journal;
     const char *name;
     void *next;
+
     json_object_foreach_safe(watch->journals, next, name, journal) {
         if (watch->ticks - json_number(journal, "seen_tick") > 2LL * SCAN_TICKS)
             json_object_del(watch->journals, name);
@@ -304,9 +342,11 @@ on_listed(void *arg, int error)
     struct scan *scan = arg;
     const json_t *entry;
     size_t i;
+
     scan_unlink(scan);
     if (error || !scan->changes)
         return;
+
     json_array_foreach(scan->names, i, entry) {
         const char *name = json_string_value(entry);
         const struct guest *guest = guest_find(scan->changes->host, name);
@@ -323,27 +363,33 @@ static void
 on_probed(void *arg, const struct rpc_answer *answer)
 {
     struct scan *scan = arg;
-    if (!answer->error && scan->changes &&
-        !guest_host_work(scan->changes->host, scan->volume, list_journals, on_listed, scan_free,
-                         scan))
-        return;
+    if (!answer->error && scan->changes) {
+        int error = guest_host_work(scan->changes->host, scan->volume, list_journals, on_listed,
+                                    scan_free, scan);
+        if (!error)
+            return;
+    }
+
     scan_unlink(scan);
     scan_free(scan);
 }
 
-/* Asks mount.botella whether the folder exists: a look through the mount could make a umount fail.
- */
+/* Asks mount.botella whether the folder of journals exists, because a look through the mount could
+ * make a umount fail. */
 static void
 scan_volume(struct changes *changes, const char *volume)
 {
     for (const struct scan *other = changes->watch->scans; other; other = other->next)
         if (strcmp(other->volume, volume) == 0)
             return;
+
     struct scan *scan = calloc(1, sizeof *scan);
     if (!scan)
         return;
-    *scan = (struct scan){ changes->watch->scans, changes, .names = json_array() };
+    *scan =
+        (struct scan){ .next = changes->watch->scans, .changes = changes, .names = json_array() };
     snprintf(scan->volume, sizeof scan->volume, "%s", volume);
+
     const struct rpc_callback callback = { .done = on_probed, .data = scan };
     if (changes->ops->call(changes->context, volume, "lock.show",
                            json_pack("{s:s}", "path", MOVE_FOLDER), &callback))
@@ -352,20 +398,31 @@ scan_volume(struct changes *changes, const char *volume)
         changes->watch->scans = scan;
 }
 
+static void
+scan_volumes(struct changes *changes)
+{
+    struct volume_refs volumes;
+    if (changes->ops->volumes(changes->context, &volumes))
+        return;
+
+    volume_refs_foreach(volumes, volume)
+        scan_volume(changes, volume->mount_point);
+    free(volumes.items);
+}
+
 static int arm(struct changes *changes);
 
 static void
 tick(void *arg)
 {
     struct changes *changes = arg;
-    struct volume_refs volumes;
+
     guest_host_each(changes->host, watch_guest, changes);
-    if (++changes->watch->ticks % SCAN_TICKS == 0 &&
-        !changes->ops->volumes(changes->context, &volumes)) {
-        volume_refs_foreach(volumes, volume)
-            scan_volume(changes, volume->mount_point);
-        free(volumes.items);
-    }
+
+    changes->watch->ticks++;
+    if (changes->watch->ticks % SCAN_TICKS == 0)
+        scan_volumes(changes);
+
     if (arm(changes))
         log_err("interrupted changes are no longer settled: no timer");
 }
@@ -392,6 +449,7 @@ change_watch_close(struct changes *changes)
 {
     if (!changes->watch)
         return;
+
     (void)qb_loop_timer_del(changes->host->loop, changes->watch->timer);
     for (struct scan *scan = changes->watch->scans; scan; scan = scan->next)
         scan->changes = NULL;

@@ -43,10 +43,10 @@
 struct pump {
     int socket, file;
     char *buffer;
-    size_t used;
-    uint64_t written, limit;
-    uint32_t crc;
-    atomic_bool holds; /* the guest is paused: the volume is left to the snapshot */
+    size_t used;             /* bytes in the buffer */
+    uint64_t written, limit; /* bytes of the stream in the file, and the most that it may have */
+    uint32_t crc;            /* of what was written */
+    atomic_bool holds;       /* the guest is paused: the volume is left to the snapshot */
     atomic_int error;
     pthread_t thread;
     bool is_running;
@@ -54,8 +54,11 @@ struct pump {
 
 struct memory_save {
     struct change *change;
-    bool stops, has_begun, is_settled, was_forced;
-    int events; /* an eventfd: the transfer has changed its phase */
+    bool stops;      /* as in memory_save_new() */
+    bool has_begun;  /* QEMU may have been told to transfer or to pause */
+    bool is_settled; /* memory_save_abort() has nothing to do */
+    bool was_forced; /* the guest was paused early, because it wrote too fast */
+    int events;      /* an eventfd: the transfer has changed its phase */
     struct pump pump;
     int64_t pause_us;
     char run_directory[RUN_DIRECTORY_SIZE];
@@ -67,7 +70,9 @@ static int
 write_at(int fd, const char *data, size_t size, uint64_t offset)
 {
     ssize_t written = pwrite(fd, data, size, (off_t)offset);
-    return written < 0 ? -errno : (size_t)written < size ? -ENOSPC : 0;
+    if (written < 0)
+        return -errno;
+    return (size_t)written < size ? -ENOSPC : 0;
 }
 
 /* Writes the first 'size' bytes of the buffer. */
@@ -77,8 +82,10 @@ pump_write(struct pump *pump, size_t size)
     size_t padded = ROUND_UP(size, GUEST_MEMORY_ALIGN);
     if (pump->written + size > pump->limit)
         return -EFBIG;
+
     memset(pump->buffer + size, 0, padded - size);
     int error = write_at(pump->file, pump->buffer, padded, GUEST_MEMORY_OFFSET + pump->written);
+
     pump->crc = crc32c_add(pump->crc, pump->buffer, size);
     pump->written += size;
     pump->used -= size;
@@ -91,6 +98,7 @@ pump_main(void *arg)
 {
     struct pump *pump = arg;
     ssize_t got = 1;
+
     while (got && !pump->error) {
         got = read(pump->socket, pump->buffer + pump->used, BUFFER_BYTES - pump->used);
         if (got < 0 && errno != EINTR)
@@ -99,6 +107,7 @@ pump_main(void *arg)
         if (pump->used >= (pump->holds ? BUFFER_BYTES : WRITE_BYTES))
             pump->error = pump_write(pump, pump->used / WRITE_BYTES * WRITE_BYTES);
     }
+
     (void)shutdown(pump->socket, SHUT_RDWR); /* after an error, QEMU must not wait for us */
     return NULL;
 }
@@ -126,34 +135,55 @@ open_file(struct memory_save *save)
 {
     struct pump *pump = &save->pump;
     char path[GUEST_FOLDER_PATH_SIZE];
+
     int error = guest_memory_remove(save->change->folder, GUEST_MEMORY_UNNAMED);
     if (error)
         return error;
+
     pump->limit = 4 * save->change->running.conf.memory_bytes + 512 * MIB;
     pump->buffer = aligned_alloc(GUEST_MEMORY_ALIGN, BUFFER_BYTES);
     pump->file = open(guest_memory_path(save->change->folder, GUEST_MEMORY_UNNAMED, path),
                       O_WRONLY | O_CREAT | O_EXCL | O_DIRECT | O_CLOEXEC, 0600);
-    return pump->file < 0 ? -errno : pump->buffer ? 0 : -ENOMEM;
+    if (pump->file < 0)
+        return -errno;
+    return pump->buffer ? 0 : -ENOMEM;
 }
 
+/* Writes the rest of the stream and then the header, and flushes the file. */
 static int
 complete_file(struct memory_save *save)
 {
     struct pump *pump = &save->pump;
     CLEANUP_FREE struct guest_memory *memory = malloc(sizeof *memory);
+
     pump_join(pump);
-    int error = pump->error ? pump->error : memory ? pump_write(pump, pump->used) : -ENOMEM;
+    if (pump->error)
+        return pump->error;
+    if (!memory)
+        return -ENOMEM;
+    int error = pump_write(pump, pump->used);
     if (error)
         return error;
-    *memory = (struct guest_memory){ pump->written, pump->crc, save->change->running };
+
+    *memory = (struct guest_memory){
+        .bytes = pump->written,
+        .crc = pump->crc,
+        .config = save->change->running,
+    };
     CLEANUP_FREE char *header = guest_memory_format(memory);
-    size_t length = header ? strlen(header) : 0, size = ROUND_UP(length + 1, GUEST_MEMORY_ALIGN);
-    if (!header || size > GUEST_MEMORY_OFFSET)
+    if (!header)
         return -ENOMEM;
+    size_t length = strlen(header);
+    size_t size = ROUND_UP(length + 1, GUEST_MEMORY_ALIGN);
+    if (size > GUEST_MEMORY_OFFSET)
+        return -ENOMEM;
+
     memset(pump->buffer, 0, size);
     memcpy(pump->buffer, header, length);
     error = write_at(pump->file, pump->buffer, size, 0);
-    return error ? error : fsync(pump->file) ? -errno : 0;
+    if (error)
+        return error;
+    return fsync(pump->file) ? -errno : 0;
 }
 
 /* A full volume would pause all of its guests, so 1 % of it is left. */
@@ -163,11 +193,13 @@ check_space(struct change *change, uint64_t needed)
     char has[32], needs[32];
     struct statvfs volume;
     uint64_t available = 0;
-    int error = statvfs(change->volume, &volume)
-                    ? -errno
-                    : recycle_available_bytes(change->volume, &available);
+
+    if (statvfs(change->volume, &volume))
+        return op_fail_at(&change->op, -errno, change->volume);
+    int error = recycle_available_bytes(change->volume, &available);
     if (error)
         return op_fail_at(&change->op, error, change->volume);
+
     needed += MIN_OF(volume.f_blocks * volume.f_frsize / 100, SPARE_BYTES_MAX);
     if (available >= needed)
         return 0;
@@ -184,18 +216,23 @@ gone(struct change *change)
     return op_fail(&change->op, BOT_ENOTRUNNING, "it has stopped meanwhile");
 }
 
-/* QEMU aborts if it saves a pvscsi controller with a failed request. */
+/* Refuses a guest that is paused by an error, as QEMU aborts if it saves a pvscsi controller with a
+ * failed request.  Before the copy, 'resident' gets the bytes to save; later it is NULL. */
 static int
 check_step(struct change *change, void *resident)
 {
     const struct guest *guest = change_guest(change);
     if (!guest)
         return gone(change);
+
     unsigned reasons = guest->machine.paused_by | guest->machine.pending_reasons;
     if (resident)
         *(uint64_t *)resident = guest_transfer_resident_bytes(guest);
-    if (reasons & (GUEST_PAUSED_SPACE | GUEST_PAUSED_ERROR | GUEST_PAUSED_STORAGE) ||
-        (resident && reasons & GUEST_PAUSED_OTHER))
+
+    unsigned barring = GUEST_PAUSED_SPACE | GUEST_PAUSED_ERROR | GUEST_PAUSED_STORAGE;
+    if (resident)
+        barring |= GUEST_PAUSED_OTHER;
+    if (reasons & barring)
         return op_fail(&change->op, BOT_EREFUSED, "it is paused by an error; see botella show %s",
                        change->name);
     if (guest_thaw_is_overdue(guest))
@@ -216,9 +253,11 @@ attach_step(struct change *change, void *arg)
     struct guest *guest = change_guest(change);
     if (!guest)
         return gone(change);
+
     guest_watch_transfer(guest, fds[1]);
     guest->switching = true;
     guest->stopped_us = guest->resumed_us = 0;
+
     int error = guest_save(guest);
     if (!error)
         error = guest_transfer_attach(guest, fds[0], on_done, change);
@@ -238,8 +277,11 @@ static int
 is_held_step(struct change *change, void *is_saved)
 {
     struct guest *guest = change_guest(change);
-    if (!guest || !(guest->machine.paused_by & GUEST_PAUSED_ADMIN))
-        return guest ? 0 : BOT_ENOTRUNNING;
+    if (!guest)
+        return BOT_ENOTRUNNING;
+    if (!(guest->machine.paused_by & GUEST_PAUSED_ADMIN))
+        return 0;
+
     guest->machine.asleep = *(const bool *)is_saved;
     return -EALREADY;
 }
@@ -248,10 +290,12 @@ static int
 measure_step(struct change *change, void *pause_us)
 {
     struct guest *guest = change_guest(change);
-    if (guest && guest->stopped_us && guest->resumed_us > guest->stopped_us)
+    if (!guest)
+        return 0;
+
+    if (guest->stopped_us && guest->resumed_us > guest->stopped_us)
         *(int64_t *)pause_us = guest->resumed_us - guest->stopped_us;
-    if (guest)
-        guest_watch_transfer(guest, -1);
+    guest_watch_transfer(guest, -1);
     return 0;
 }
 
@@ -270,6 +314,7 @@ stop_step(struct change *change, void *arg)
         return 0;
     if (!change_guest(change) && guest->machine.wanted == GUEST_WANT_RUNNING)
         return op_fail(&change->op, BOT_ERUNNING, "its QEMU has crashed, and was restarted");
+
     int error = guest_wish_by(guest, GUEST_EV_STOP, "botella suspend", on_stopped, change,
                               change->op.why, sizeof change->op.why);
     return error ? error : CHANGE_LATER;
@@ -304,8 +349,11 @@ end_pause(struct change *change, const json_t *status)
     bool is_saved = qmp_migration_is_sent(status);
     if (qmp_state(status) == QMP_STATE_RUNNING || qmp_state(status) == QMP_STATE_OFF)
         return 0;
+
     int error = change_call(change, is_held_step, &is_saved);
-    return error == -EALREADY ? 0 : error ? error : change_qmp(change, qmp_cont(), NULL);
+    if (error)
+        return error == -EALREADY ? 0 : error;
+    return change_qmp(change, qmp_cont(), NULL);
 }
 
 /* Leaves the guest running, or suspended if its memory has got that name. */
@@ -314,13 +362,20 @@ settle(struct change *change)
 {
     json_auto_t *status = NULL;
     enum transfer_phase phase;
+
     int suspended = guest_memory_is_suspended(change->folder);
+    if (suspended < 0)
+        return suspended;
     if (suspended)
-        return suspended < 0 ? suspended : change_call(change, stop_step, NULL);
+        return change_call(change, stop_step, NULL);
+
     int error = change_qmp(change, qmp_migration_cancel(), NULL);
-    if (!error)
-        error = await_end(change, &phase, &status);
-    return error ? error : end_pause(change, status);
+    if (error)
+        return error;
+    error = await_end(change, &phase, &status);
+    if (error)
+        return error;
+    return end_pause(change, status);
 }
 
 int
@@ -330,6 +385,7 @@ change_recover_memory(struct change *change)
     change->unfinished = error && error != BOT_ENOTRUNNING;
     if (error)
         return error;
+
     if (guest_memory_is_suspended(change->folder) == 0)
         guest_resume_drop_snapshot(change->host, change->volume, change->name,
                                    &change->running.conf);
@@ -339,43 +395,69 @@ change_recover_memory(struct change *change)
 /* --- the copy --------------------------------------------------------------------------------- */
 
 static int
+configure_transfer(struct change *change)
+{
+    int error = change_qmp(change, qmp_migration_save_capabilities(), NULL);
+    if (error)
+        return error;
+    error = change_qmp(change, qmp_migration_tls(""), NULL);
+    if (error)
+        return error;
+    return change_qmp(change, qmp_migration_limits(0, DOWNTIME_MS), NULL);
+}
+
+static int
 begin_copy(struct memory_save *save)
 {
     struct change *change = save->change;
-    int ends[2], error = open_file(save);
+    int ends[2];
+
+    int error = open_file(save);
     if (error)
         return fail_file(save, error);
+
     save->events = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (save->events < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
         return change_fail_errno(change, "a socket for its memory");
     save->pump.socket = ends[0];
     CLEANUP_CLOSE int theirs = ends[1];
+
     error = -pthread_create(&save->pump.thread, NULL, pump_main, &save->pump);
-    save->pump.is_running = save->has_begun = !error;
-    if (!error)
-        error = change_call(change, attach_step, (int[]){ theirs, save->events });
-    if (!error)
-        error = change_qmp(change, qmp_migration_save_capabilities(), NULL);
-    if (!error)
-        error = change_qmp(change, qmp_migration_tls(""), NULL);
-    if (!error)
-        error = change_qmp(change, qmp_migration_limits(0, DOWNTIME_MS), NULL);
-    if (!error && save->stops)
+    if (error)
+        return error;
+    save->pump.is_running = true;
+    save->has_begun = true;
+
+    error = change_call(change, attach_step, (int[]){ theirs, save->events });
+    if (error)
+        return error;
+    error = configure_transfer(change);
+    if (error)
+        return error;
+
+    if (save->stops) {
         error = change_qmp(change, qmp_stop(), NULL);
-    return error ? error : change_call(change, send_step, NULL);
+        if (error)
+            return error;
+    }
+    return change_call(change, send_step, NULL);
 }
 
-/* Once a tick.  A guest that writes too fast even when it is throttled is paused for the rest. */
+/* Runs once a tick.  A guest that writes too fast even when it is throttled is paused for the rest
+ * of the copy. */
 static int
 steer(struct memory_save *save, const struct transfer_status *status)
 {
     struct change *change = save->change;
     uint64_t patience = 2 * change->running.conf.memory_bytes + 64 * MIB;
+
     if (change->op.cancelled)
         return op_fail(&change->op, -ECANCELED, "cancelled");
+
     op_progress(&change->op, json_pack("{s:s, s:I, s:I}", "text", "saving its memory", "done_bytes",
                                        (json_int_t)(status->total_bytes - status->remaining_bytes),
                                        "total_bytes", (json_int_t)status->total_bytes));
+
     int error = check_space(change, 0);
     if (error || save->was_forced || (uint64_t)status->transferred_bytes < patience)
         return error;
@@ -388,15 +470,19 @@ memory_save_copy(struct memory_save *save)
 {
     struct change *change = save->change;
     int error = begin_copy(save);
+
     while (!error) {
         json_auto_t *reply = NULL;
         eventfd_t count;
-        bool is_tick = poll(&(struct pollfd){ save->events, POLLIN, 0 }, 1, TICK_MS) == 0;
+        struct pollfd events = { .fd = save->events, .events = POLLIN };
+        bool is_tick = poll(&events, 1, TICK_MS) == 0;
         (void)eventfd_read(save->events, &count);
+
         error = change_qmp(change, qmp_query_migrate(), &reply);
         const struct transfer_status status = qmp_migration_status(reply);
         if (error || status.phase == TRANSFER_SWITCHOVER)
             break;
+
         if (save->pump.error)
             error = fail_file(save, save->pump.error);
         else if (status.phase != TRANSFER_ACTIVE)
@@ -405,12 +491,16 @@ memory_save_copy(struct memory_save *save)
         else if (is_tick)
             error = steer(save, &status);
     }
+
     save->pump.holds = true;
-    if (!error)
-        error = change_call(change, check_step, NULL);
-    if (!error)
-        debug_stop_here(save->run_directory, "memory.paused");
-    return error ? error : change_qmp(change, qmp_migration_continue(), NULL);
+    if (error)
+        return error;
+
+    error = change_call(change, check_step, NULL);
+    if (error)
+        return error;
+    debug_stop_here(save->run_directory, "memory.paused");
+    return change_qmp(change, qmp_migration_continue(), NULL);
 }
 
 /* A disk that is a symbolic link, or in a subfolder, is not part of a snapshot. */
@@ -419,11 +509,14 @@ check_snapshot(struct change *change, const char *snapshot)
 {
     const struct guest_conf *conf = &change->running.conf;
     char path[CHANGE_PATH_SIZE], then[GUEST_MEMORY_THEN_SIZE];
+
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
-        int error = conf->disks[n].present ? change_disk_path(change, conf, n, path) : 0;
+        if (!conf->disks[n].present)
+            continue;
+        int error = change_disk_path(change, conf, n, path);
         if (error)
             return error;
-        if (conf->disks[n].present && access(guest_memory_then(path, snapshot, then), F_OK))
+        if (access(guest_memory_then(path, snapshot, then), F_OK))
             return op_fail(&change->op, BOT_EREFUSED, "disk.%u is not part of the snapshot", n);
     }
     return 0;
@@ -435,20 +528,26 @@ memory_save_finish(struct memory_save *save, const char *snapshot, json_t *resul
     struct change *change = save->change;
     json_auto_t *status = NULL;
     enum transfer_phase phase = TRANSFER_NONE;
+
     int error = await_end(change, &phase, &status);
-    if (!error && save->pump.error)
-        error = fail_file(save, save->pump.error);
-    /* `cont` and a reset leave this state for good, so it proves that the disks match. */
-    if (!error && (phase != TRANSFER_COMPLETED || !qmp_migration_is_sent(status)))
-        error = op_fail(&change->op, BOT_EQEMU, "it did not stay paused for the snapshot");
-    if (!error && !save->stops) {
-        error = end_pause(change, status);
-        save->is_settled = !error;
-    }
     if (error)
         return error;
+    if (save->pump.error)
+        return fail_file(save, save->pump.error);
+    /* `cont` and a reset leave this state for good, so it proves that the disks match. */
+    if (phase != TRANSFER_COMPLETED || !qmp_migration_is_sent(status))
+        return op_fail(&change->op, BOT_EQEMU, "it did not stay paused for the snapshot");
+
+    if (!save->stops) {
+        error = end_pause(change, status);
+        save->is_settled = !error;
+        if (error)
+            return error;
+    }
+
     (void)change_call(change, measure_step, &save->pause_us);
     error = complete_file(save);
+
     json_object_set_new(result, "memory_bytes", json_integer((json_int_t)save->pump.written));
     if (save->pause_us)
         json_object_set_new(result, "pause_ms", json_real((double)save->pause_us / 1000));
@@ -456,7 +555,10 @@ memory_save_finish(struct memory_save *save, const char *snapshot, json_t *resul
         json_object_set_new(result, "warning",
                             json_string("it wrote to its memory faster than the volume could "
                                         "store it, so it was paused for the last pass"));
-    return error ? fail_file(save, error) : check_snapshot(change, snapshot);
+
+    if (error)
+        return fail_file(save, error);
+    return check_snapshot(change, snapshot);
 }
 
 /* --- beginning and end ------------------------------------------------------------------------ */
@@ -468,19 +570,27 @@ memory_save_acquire(struct memory_save *save)
     CLEANUP_FREE struct qemu_config *adapted = malloc(sizeof *adapted);
     char why[GUEST_WHY_SIZE];
     uint64_t resident = 0;
-    int error = adapted ? change_open(change) : -ENOMEM;
+
+    if (!adapted)
+        return -ENOMEM;
+    int error = change_open(change);
     if (error)
         return error;
     if (!change->live)
         return op_fail(&change->op, BOT_ENOTRUNNING, "it is not running");
+
     *adapted = change->running;
     error = guest_memory_check(adapted, change->op.why, sizeof change->op.why);
-    if (!error && guest_memory_adapt(adapted, &change->conf, why, sizeof why))
-        error = op_fail(&change->op, BOT_EREFUSED, "%s: undo that change, or stop and start it",
-                        why);
-    if (!error)
-        error = change_call(change, check_step, &resident);
-    return error ? error : check_space(change, resident);
+    if (error)
+        return error;
+    if (guest_memory_adapt(adapted, &change->conf, why, sizeof why))
+        return op_fail(&change->op, BOT_EREFUSED, "%s: undo that change, or stop and start it",
+                       why);
+
+    error = change_call(change, check_step, &resident);
+    if (error)
+        return error;
+    return check_space(change, resident);
 }
 
 int
@@ -500,6 +610,7 @@ memory_save_abort(struct memory_save *save)
     struct change *change = save->change;
     if (!save->has_begun || save->is_settled)
         return;
+
     int error = settle(change);
     change->unfinished = error && error != BOT_ENOTRUNNING; /* change_watch.c tries again */
     save->is_settled = true;
@@ -511,8 +622,10 @@ memory_save_release(struct memory_save *save)
 {
     struct change *change = save->change;
     struct pump *pump = &save->pump;
+
     memory_save_abort(save);
     pump_join(pump);
+
     free(pump->buffer);
     scope_close(&pump->socket);
     scope_close(&save->events);
@@ -527,7 +640,13 @@ memory_save_new(struct change *change, bool stops)
     struct memory_save *save = malloc(sizeof *save);
     if (!save)
         return NULL;
-    *save = (struct memory_save){ change, stops, .events = -1, .pump = { -1, -1 } };
+
+    *save = (struct memory_save){
+        .change = change,
+        .stops = stops,
+        .events = -1,
+        .pump = { .socket = -1, .file = -1 },
+    };
     text_copy(save->run_directory, change->host->run_directory);
     return save;
 }

@@ -39,7 +39,7 @@
 struct move_meter {
     uint64_t total, done; /* bytes */
     uint64_t bandwidth;   /* per second; 0: no limit */
-    uint64_t told_ms;     /* UINT64_MAX: never tell */
+    uint64_t told_ms;     /* of the last report; UINT64_MAX: the guest is paused, never report */
 };
 
 /* move.c */
@@ -47,7 +47,8 @@ int move_disk(struct change *change);
 int move_guest(struct change *change);
 /* A stopped guest that has no run record gets one, so that no other host can start it. */
 int move_need_record(struct change *change) BOT_CHECK_RESULT;
-/* Reports progress now and then.  Returns 0, or -ECANCELED if the move was cancelled. */
+/* Reports progress now and then; 'more' bytes count as done besides those of 'meter'.  Returns 0,
+ * or -ECANCELED if the move was cancelled. */
 int move_tell(struct change *change, const struct move *move, struct move_meter *meter,
               uint64_t more) BOT_CHECK_RESULT;
 /* Stops botellad at 'place' if a test has asked for it (base/debug_stop.h). */
@@ -149,8 +150,8 @@ int move_mirror_wait(struct change *change, const struct move *move, struct move
 /* Ends the mirrors that exist: switches QEMU to the copies, or leaves it on the originals. */
 int move_mirror_end(struct change *change, const struct move *move, bool pivot) BOT_CHECK_RESULT;
 
-/* move_export.c: the items that mount.botella serves, and for copying those in use with 'history'
- */
+/* move_export.c: the items that mount.botella serves.  The functions that copy also cover the items
+ * with 'history' that are in use. */
 /* Copies them while the guest runs, until the rest takes little time. */
 int move_exports_copy(struct change *change, struct move *move,
                       struct move_meter *meter) BOT_CHECK_RESULT;

@@ -32,8 +32,8 @@ struct spread_call {
     bool partial;    /* create: only the guest's folder */
     bool for_backup; /* create: not the disks with backup = no */
     const char *to;  /* clone: its name; diff: the newer snapshot, or NULL */
-    const char
-        *definition;  /* clone: its guest.conf; rollback: that of a replica's point, or NULL */
+    /* clone: its guest.conf; rollback: that of a replica's point, or NULL */
+    const char *definition;
     const char *file; /* diff: only this one, unless it is NULL */
     json_t *offset;   /* diff; may be NULL */
 };
