@@ -66,9 +66,11 @@ add_id(void *ids, int folder, const struct dirent *entry)
     const char *last = json_string_value(json_array_get(ids, json_array_size(ids) - 1));
     char id[RECYCLE_ID_SIZE];
     (void)folder;
-    if (!recycle_parse_id(entry->d_name, entry->d_type == DT_DIR ? "" : RECYCLE_SUFFIX, id) ||
-        (last && !strcmp(last, id)))
+
+    if (!recycle_parse_id(entry->d_name, entry->d_type == DT_DIR ? "" : RECYCLE_SUFFIX, id))
         return 0;
+    if (last && !strcmp(last, id))
+        return 0; /* The folder and the file of an entry are neighbours in the listing. */
     return json_array_append_new(ids, json_string(id)) ? -ENOMEM : 0;
 }
 
@@ -85,17 +87,21 @@ label_at(const json_t *record, size_t n)
     return json_string_value(json_array_get(json_object_get(record, "volumes"), n));
 }
 
-/* Its names become paths. */
+/* The names in a record become paths, so they are checked here for all who use them. */
 static bool
 is_valid(const json_t *record)
 {
     size_t count = json_array_size(json_object_get(record, "volumes"));
     uuid_t uuid;
+
     for (size_t n = 0; n < count; n++)
         if (!label_at(record, n))
             return false;
-    return count && count <= BIN_PARTS_MAX && !text_check_name(json_text(record, "guest")) &&
-           !text_check_name(json_text(record, "as")) && !uuid_parse(json_str(record, "uuid"), uuid);
+    if (!count || count > BIN_PARTS_MAX)
+        return false;
+
+    return !text_check_name(json_str(record, "guest")) &&
+           !text_check_name(json_str(record, "as")) && !uuid_parse(json_str(record, "uuid"), uuid);
 }
 
 /* Leaves 'text' empty if there is no such attribute. */
@@ -107,11 +113,30 @@ read_attribute(const char *path, const char *name, char text[RECYCLE_RECORD_MAX 
     return length >= 0 || errno == ENODATA || errno == ERANGE ? 0 : -errno;
 }
 
+/* A purge needs no record, so its claim counts even if that is damaged. */
+static enum bin_state
+state_of(const char *claim, bool has_record)
+{
+    if (!strcmp(claim, claims[BIN_GONE]))
+        return BIN_GONE;
+    if (!has_record)
+        return BIN_DAMAGED;
+
+    if (!*claim)
+        return BIN_KEPT;
+    if (!strcmp(claim, claims[BIN_HELD]))
+        return BIN_HELD;
+    if (!strcmp(claim, claims[BIN_OPEN]))
+        return BIN_OPEN;
+    return BIN_DAMAGED;
+}
+
 static int
 read_part(struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
 {
     char path[PATH_MAX], text[RECYCLE_RECORD_MAX + 1], claim[RECYCLE_RECORD_MAX + 1] = "";
     struct bin_part *part = &entry->parts[n];
+
     int error = read_attribute(bin_path(entry, n, RECYCLE_SUFFIX, path), RECYCLE_RECORD, text);
     if (!error)
         error = read_attribute(path, RECYCLE_CLAIM, claim);
@@ -119,15 +144,14 @@ read_part(struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
         part->state = access(bin_path(entry, n, "", path), F_OK) ? BIN_MISSING : BIN_DAMAGED;
         return 0;
     }
+
     json_auto_t *record = json_loads(text, 0, NULL);
     part->record = is_valid(record) ? json_incref(record) : NULL;
-    part->state = part->record && !*claim ? BIN_KEPT : BIN_DAMAGED;
-    for (enum bin_state state = part->record ? BIN_HELD : BIN_GONE; state <= BIN_GONE; state++)
-        if (!strcmp(claim, claims[state]))
-            part->state = state;
+    part->state = state_of(claim, part->record != NULL);
     return bin_fail_at(why, error, path);
 }
 
+/* Opens the entry file of parts[0], with 'flags' besides the usual ones, and locks it. */
 static int
 lock_home(struct bin_entry *entry, int flags, char why[BIN_WHY_SIZE])
 {
@@ -135,6 +159,7 @@ lock_home(struct bin_entry *entry, int flags, char why[BIN_WHY_SIZE])
     entry->lock_fd = open(bin_path(entry, 0, RECYCLE_SUFFIX, path),
                           O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC | flags, 0600);
     entry->locked = entry->lock_fd >= 0;
+
     uint64_t until_ms = array_time_ms() + LOCK_WAIT_MS;
     while (!entry->locked || flock(entry->lock_fd, LOCK_EX | LOCK_NB)) {
         if (errno != EWOULDBLOCK)
@@ -151,6 +176,7 @@ read_other_parts(struct bin_entry *entry, char why[BIN_WHY_SIZE])
 {
     /* On a copy of the volume, the other parts belong to the original. */
     bool is_copy = !json_says(entry->record, "volume", entry->parts[0].label);
+
     int error = 0;
     for (unsigned n = 1; !error && label_at(entry->record, n); n++) {
         struct bin_part *part = &entry->parts[entry->count++];
@@ -170,8 +196,9 @@ bin_entry_read(struct bin_entry *entry, const struct bin_survey *survey,
                const struct volume_ref *volume, const char *id, bool lock, char why[BIN_WHY_SIZE])
 {
     *entry = (struct bin_entry){ .survey = survey, .count = 1 };
-    entry->parts[0] = (struct bin_part){ volume, volume_ref_title(volume) };
+    entry->parts[0] = (struct bin_part){ .volume = volume, .label = volume_ref_title(volume) };
     text_copy(entry->id, id);
+
     int error = lock ? lock_home(entry, 0, why) : 0;
     if (!error || error == -ENOENT)
         error = read_part(entry, 0, why);
@@ -179,6 +206,7 @@ bin_entry_read(struct bin_entry *entry, const struct bin_survey *survey,
         return error;
     if (entry->parts[0].state == BIN_MISSING)
         return bin_fail(why, -ENOENT, "it is no longer in the recycle bin");
+
     entry->record = entry->parts[0].record;
     entry->is_home = entry->record &&
                      json_says(entry->record, "volume", label_at(entry->record, 0));
@@ -206,10 +234,12 @@ bin_may_have_home(const struct bin_entry *entry)
 {
     const struct volume_ref *home = bin_home(entry);
     char bin[PATH_MAX], path[PATH_MAX];
+
     if (!json_says(entry->record, "volume", entry->parts[0].label))
         return false;
     if (!home)
         return true;
+
     tree_path(path, "%s/%s" RECYCLE_SUFFIX, bin_folder(home, bin), entry->id);
     return !access(path, F_OK) || errno != ENOENT;
 }
@@ -222,12 +252,28 @@ bin_save(struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
     CLEANUP_FREE char *text = json_dumps(entry->parts[n].record, JSON_COMPACT);
     char path[PATH_MAX];
     bin_path(entry, n, RECYCLE_SUFFIX, path);
+
     if (!text || strlen(text) > RECYCLE_RECORD_MAX)
         return bin_fail_at(why, text ? -E2BIG : -ENOMEM, path);
+
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0 || fsetxattr(fd, RECYCLE_RECORD, text, strlen(text), 0) || fsync(fd))
         return bin_fail_at(why, -errno, path);
     return 0;
+}
+
+/* Returns 0, or -1 with errno. */
+static int
+write_claim(int fd, enum bin_state from, enum bin_state to)
+{
+    if (to == BIN_KEPT)
+        return fremovexattr(fd, RECYCLE_CLAIM);
+
+    /* For an unclaimed part we compete with the purge of mount.botella, and only one may win. */
+    int flags = from == BIN_KEPT || from == BIN_GONE ? XATTR_CREATE : 0;
+    if (MUTATE(PURGE_UNCLAIMED))
+        flags = 0;
+    return fsetxattr(fd, RECYCLE_CLAIM, claims[to], RECYCLE_CLAIM_SIZE, flags);
 }
 
 int
@@ -237,22 +283,20 @@ bin_set_state(struct bin_entry *entry, unsigned n, enum bin_state state, char wh
     char path[PATH_MAX];
     if (part->state == state)
         return 0;
+
     CLEANUP_CLOSE int fd = open(bin_path(entry, n, RECYCLE_SUFFIX, path),
                                 O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    int flags = part->state == BIN_KEPT || part->state == BIN_GONE ? XATTR_CREATE : 0;
-    if (MUTATE(PURGE_UNCLAIMED))
-        flags = 0;
-    if (fd < 0 || (state == BIN_KEPT
-                       ? fremovexattr(fd, RECYCLE_CLAIM)
-                       : fsetxattr(fd, RECYCLE_CLAIM, claims[state], RECYCLE_CLAIM_SIZE, flags))) {
+    if (fd < 0 || write_claim(fd, part->state, state)) {
         if (errno != EEXIST && errno != ENOENT && errno != ESTALE)
             return bin_fail_at(why, -errno, path);
         part->state = BIN_GONE;
         return bin_fail(why, -ENOENT, "it has just been purged from volume %s", part->label);
     }
+
     part->state = state;
     if (fsync(fd) && errno != ESTALE)
         return bin_fail_at(why, -errno, path);
+
     /* The hosts' sweeps watch this time stamp. */
     (void)utimensat(AT_FDCWD, bin_folder(part->volume, path), NULL, AT_SYMLINK_NOFOLLOW);
     return 0;
@@ -271,10 +315,12 @@ bin_keep(struct bin_entry *entry, enum bin_state state, char why[BIN_WHY_SIZE])
 int
 bin_make(const struct volume_ref *volume, char ret_path[PATH_MAX], char why[BIN_WHY_SIZE])
 {
-    bool failed = mkdir(bin_folder(volume, ret_path), 0700) && errno != EEXIST;
-    return failed ? bin_fail_at(why, -errno, ret_path) : 0;
+    if (mkdir(bin_folder(volume, ret_path), 0700) && errno != EEXIST)
+        return bin_fail_at(why, -errno, ret_path);
+    return 0;
 }
 
+/* An ID begins with a number above all others on the entry's volumes, so IDs sort by age. */
 static int
 choose_id(struct bin_entry *entry, char why[BIN_WHY_SIZE])
 {
@@ -283,10 +329,12 @@ choose_id(struct bin_entry *entry, char why[BIN_WHY_SIZE])
     char random[9];
     uuid_t uuid;
     int error = 0;
+
     for (unsigned n = 0; !error && n < entry->count; n++)
         error = bin_ids(entry->parts[n].volume, ids, why);
     for (size_t i = 0; i < json_array_size(ids); i++)
         highest = MAX_OF(highest, strtoull(json_string_value(json_array_get(ids, i)), NULL, 10));
+
     uuid_generate_random(uuid);
     text_hex(uuid, 4, random);
     snprintf(entry->id, sizeof entry->id, "%llu-%s", MIN_OF(highest, 1ull << 59) + 1, random);
@@ -297,14 +345,23 @@ static int
 create_part(struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
 {
     char path[PATH_MAX];
+
     int error = bin_make(entry->parts[n].volume, path, why);
-    if (!error && !n)
+    if (error)
+        return error;
+
+    if (n == 0) {
         error = lock_home(entry, O_CREAT | O_EXCL, why);
-    else if (!error && mknod(bin_path(entry, n, RECYCLE_SUFFIX, path), S_IFREG | 0600, 0))
-        error = bin_fail_at(why, -errno, path);
-    if (!error)
-        error = bin_set_state(entry, n, BIN_OPEN, why);
-    return error ? error : bin_save(entry, n, why);
+        if (error)
+            return error;
+    } else if (mknod(bin_path(entry, n, RECYCLE_SUFFIX, path), S_IFREG | 0600, 0)) {
+        return bin_fail_at(why, -errno, path);
+    }
+
+    error = bin_set_state(entry, n, BIN_OPEN, why);
+    if (error)
+        return error;
+    return bin_save(entry, n, why);
 }
 
 int
@@ -312,17 +369,24 @@ bin_entry_create(struct bin_entry *entry, const struct bin_survey *survey, const
                  char why[BIN_WHY_SIZE])
 {
     *entry = (struct bin_entry){ .survey = survey, .is_home = true };
+
     if (!is_valid(record))
         return bin_fail(why, -E2BIG, "its files are on more than %d volumes", BIN_PARTS_MAX);
+
     for (unsigned n = 0; label_at(record, n); n++) {
         const struct volume_ref *volume = survey_volume(survey, label_at(record, n));
         if (!volume)
             return bin_fail(why, -ENODEV, "a volume without a label has no recycle bin");
         json_t *copy = json_deep_copy(record);
         json_object_set_new(copy, "volume", json_string(label_at(record, n)));
-        entry->parts[entry->count++] = (struct bin_part){ volume, volume_ref_title(volume), copy,
-                                                          BIN_MISSING };
+        entry->parts[entry->count++] = (struct bin_part){
+            .volume = volume,
+            .label = volume_ref_title(volume),
+            .record = copy,
+            .state = BIN_MISSING,
+        };
     }
+
     entry->record = entry->parts[0].record;
     int error = choose_id(entry, why);
     for (unsigned n = 0; !error && n < entry->count; n++)
@@ -344,10 +408,12 @@ check_part(const struct bin_entry *entry, unsigned n, uint64_t *used_bytes, char
     const struct bin_part *part = &entry->parts[n];
     struct tree_size size = { 0 };
     char path[PATH_MAX];
+
     int error = exists(part) ? tree_measure(bin_path(entry, n, "", path), &size) : 0;
     *used_bytes += size.used_bytes;
     if (error)
         return bin_fail_at(why, error, path);
+
     if (part->state == BIN_UNMOUNTED)
         return bin_fail(why, -ENODEV, "it has disks on volume %s, which is not mounted here",
                         part->label);
@@ -364,11 +430,14 @@ check_part(const struct bin_entry *entry, unsigned n, uint64_t *used_bytes, char
 int
 bin_check_whole(const struct bin_entry *entry, uint64_t *used_bytes, char why[BIN_WHY_SIZE])
 {
+    /* All parts are measured.  The home comes last, so that its failure is the one reported. */
     int result = 0;
     for (unsigned n = entry->count; n--;) {
         int error = check_part(entry, n, used_bytes, why);
-        result = error ? error : result;
+        if (error)
+            result = error;
     }
+
     if (result || entry->is_home)
         return result;
     return bin_fail(why, BOT_EREFUSED, "these are only disks; its definition %s volume %s",
@@ -394,7 +463,9 @@ remove_part(struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
     int error = tree_remove(AT_FDCWD, bin_path(entry, n, "", path));
     if (!error)
         error = tree_remove(AT_FDCWD, bin_path(entry, n, RECYCLE_SUFFIX, path));
-    return bin_fail_at(why, error ? error : file_sync_folder_of(path), path);
+    if (!error)
+        error = file_sync_folder_of(path);
+    return bin_fail_at(why, error, path);
 }
 
 struct lending {
@@ -403,31 +474,48 @@ struct lending {
     char *why;
 };
 
-/* The replicated disks of a guest that is away are with its replica. */
+static int
+move_back(const char *from, const char *folder, const char *to)
+{
+    int error = file_make_folder(folder, 0711);
+    if (error)
+        return error;
+    if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE))
+        return -errno;
+    return file_sync_folder_of(to);
+}
+
+/* Returns to 'guest' the disks in the part that it names and lacks, if it has the entry's UUID. */
 static int
 give_back(void *arg, const struct registered *guest)
 {
     const struct lending *it = arg;
     const struct bin_part *part = &it->entry->parts[it->part];
-    const char *uuid = json_text(it->entry->record, "uuid");
-    CLEANUP_FREE struct guest_conf *conf = NULL;
+    const char *uuid = json_str(it->entry->record, "uuid");
     char disks[PATH_MAX], from[PATH_MAX], folder[PATH_MAX], to[PATH_MAX];
-    if (strcasecmp(guest->uuid, uuid) || !(conf = malloc(sizeof *conf)) ||
-        guest_conf_parse(guest->text, guest->size, GUEST_CONF_NAME, NULL, conf))
+
+    if (!json_says_uuid(it->entry->record, "uuid", guest->uuid))
         return 0;
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    if (!conf || guest_conf_parse(guest->text, guest->size, GUEST_CONF_NAME, NULL, conf))
+        return 0;
+
     bin_path(it->entry, it->part, BIN_DISKS, disks);
     tree_path(folder, "%s/" GUEST_DISKS_FOLDER "/%s", part->volume->mount_point, uuid);
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &conf->disks[n];
-        if (strcmp(disk->volume, part->label) || (guest->state == SURVEY_AWAY && disk->backup) ||
-            access(tree_path(from, "%s/%s", disks, disk->file), F_OK) ||
-            !access(tree_path(to, "%s/%s", folder, disk->file), F_OK))
+        if (strcmp(disk->volume, part->label))
             continue;
-        int error = file_make_folder(folder, 0711);
-        if (!error)
-            error = renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE)
-                        ? -errno
-                        : file_sync_folder_of(to);
+        /* The replicated disks of a guest that is away are with its replica. */
+        if (guest->state == SURVEY_AWAY && disk->backup)
+            continue;
+
+        tree_path(from, "%s/%s", disks, disk->file);
+        tree_path(to, "%s/%s", folder, disk->file);
+        if (access(from, F_OK) || access(to, F_OK) == 0)
+            continue;
+
+        int error = move_back(from, folder, to);
         if (error)
             return bin_fail(it->why, error, "%s needs %s, which cannot be put back: %s",
                             guest->title, from, bot_strerror(error));
@@ -443,11 +531,15 @@ return_disks(const struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
 {
     const struct bin_part *part = &entry->parts[n];
     char path[PATH_MAX];
-    if (!exists(part) || part->state == BIN_GONE ||
-        access(bin_path(entry, n, BIN_DISKS, path), F_OK))
+
+    if (!exists(part) || part->state == BIN_GONE)
         return 0;
+    if (access(bin_path(entry, n, BIN_DISKS, path), F_OK))
+        return 0;
+
+    struct lending lending = { .entry = entry, .part = n, .why = why };
     return register_each(entry->survey, part->volume, SURVEY_HERE | SURVEY_MOVING | SURVEY_AWAY,
-                         give_back, &(struct lending){ entry, n, why }, why);
+                         give_back, &lending, why);
 }
 
 int
@@ -456,10 +548,20 @@ bin_purge(struct bin_entry *entry, char why[BIN_WHY_SIZE])
     int error = MUTATE(PURGE_IN_USE) ? 0 : bin_check_unused(entry, why);
     for (unsigned n = 0; !error && n < entry->count; n++)
         error = return_disks(entry, n, why);
-    for (unsigned n = 0; !error && n < entry->count; n++) {
-        error = exists(&entry->parts[n]) ? bin_set_state(entry, n, BIN_GONE, why) : 0;
-        error = error == -ENOENT ? 0 : error;
+    if (error)
+        return error;
+
+    /* -ENOENT: mount.botella is purging that part already. */
+    for (unsigned n = 0; n < entry->count; n++) {
+        if (!exists(&entry->parts[n]))
+            continue;
+        error = bin_set_state(entry, n, BIN_GONE, why);
+        if (error && error != -ENOENT)
+            return error;
     }
+
+    /* The home goes last. */
+    error = 0;
     for (unsigned n = entry->count; !error && n--;)
         if (exists(&entry->parts[n]))
             error = remove_part(entry, n, why);

@@ -16,11 +16,14 @@ guest_aside_file(const char *name)
 {
     if (strncmp(name, PREFIX, strlen(PREFIX)) != 0)
         return NULL;
-    name += strlen(PREFIX);
-    size_t digits = strspn(name, "0123456789");
-    return digits && name[digits] == '-' && name[digits + 1] && name[digits + 1] != '.'
-               ? name + digits + 1
-               : NULL;
+
+    const char *number = name + strlen(PREFIX);
+    size_t digits = strspn(number, "0123456789");
+    if (!digits || number[digits] != '-')
+        return NULL;
+
+    const char *file = number + digits + 1;
+    return *file && *file != '.' ? file : NULL;
 }
 
 static int
@@ -56,8 +59,10 @@ static int
 rename_within(const char *folder, const char *from, const char *to)
 {
     char old[PATH_MAX], new[PATH_MAX];
-    if (renameat2(AT_FDCWD, tree_path(old, "%s/%s", folder, from), AT_FDCWD,
-                  tree_path(new, "%s/%s", folder, to), RENAME_NOREPLACE))
+    tree_path(old, "%s/%s", folder, from);
+    tree_path(new, "%s/%s", folder, to);
+
+    if (renameat2(AT_FDCWD, old, AT_FDCWD, new, RENAME_NOREPLACE))
         return -errno;
     return file_sync_folder_of(new);
 }
@@ -75,5 +80,6 @@ guest_aside_put(const char *folder, const char *file)
 int
 guest_aside_restore(const char *folder, const char *name)
 {
-    return guest_aside_file(name) ? rename_within(folder, name, guest_aside_file(name)) : -EINVAL;
+    const char *file = guest_aside_file(name);
+    return file ? rename_within(folder, name, file) : -EINVAL;
 }

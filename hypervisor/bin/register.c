@@ -32,9 +32,10 @@ struct walk {
     register_visitor *visit;
     void *arg;
     char *why;
-    const char *site;
-    unsigned count;
-    const struct bin_survey *survey; /* for the records */
+    const char *site; /* whose folder is being walked */
+    unsigned count;   /* of the definitions that were read */
+    /* For register_save_records(): the other volumes of the zone, and the one that gets them. */
+    const struct bin_survey *survey;
     const struct volume_ref *heir;
 };
 
@@ -53,36 +54,51 @@ split_uuid(const char *name, const char *suffix, char ret_uuid[UUID_LENGTH + 1])
 static int
 present(const struct walk *walk, struct registered guest)
 {
-    json_auto_t *values = guest_text_values(guest.text ? guest.text : "");
     char title[400];
+
+    if (!guest.text)
+        guest.text = "";
+    if (!guest.site)
+        guest.site = "";
+    if (!guest.entry)
+        guest.entry = "";
+
+    json_auto_t *values = guest_text_values(guest.text);
     guest.volume = walk->volume;
     guest.values = values;
-    guest.error = guest.error || values ? guest.error : -ENOMEM;
-    guest.text = guest.text ? guest.text : "";
-    guest.site = guest.site ? guest.site : "";
-    guest.entry = guest.entry ? guest.entry : "";
-    guest.uuid = guest.uuid ? guest.uuid : json_text(values, "uuid");
+    if (!guest.error && !values)
+        guest.error = -ENOMEM;
+
+    /* A missing UUID becomes "-", because it may have to stand in for the name. */
+    if (!guest.uuid)
+        guest.uuid = json_text(values, "uuid");
     if (!guest.name)
-        guest.name = rpc_args_text(values, "name");
-    if (!guest.name || text_check_name(guest.name))
+        guest.name = json_str(values, "name");
+    if (text_check_name(guest.name))
         guest.name = *guest.entry ? guest.entry : guest.uuid;
-    snprintf(title, sizeof title, "guest %s%s%s%s", guest.name,
-             *guest.site    ? " (at site "
-             : *guest.entry ? " (in the recycle bin"
-                            : "",
-             guest.site, *guest.site || *guest.entry ? ")" : "");
+
+    if (*guest.site)
+        snprintf(title, sizeof title, "guest %s (at site %s)", guest.name, guest.site);
+    else if (*guest.entry)
+        snprintf(title, sizeof title, "guest %s (in the recycle bin)", guest.name);
+    else
+        snprintf(title, sizeof title, "guest %s", guest.name);
     guest.title = title;
+
     return walk->visit(walk->arg, &guest);
 }
 
-/* Of the guests without the 'file', only a replica exists. */
+/* Reads the definition 'file' in guest.folder.  A folder without it is no guest, unless it is that
+ * of a replica. */
 static int
 visit_folder(struct walk *walk, struct registered guest, const char *file)
 {
     CLEANUP_FREE char *text = NULL;
     char path[PATH_MAX];
+
     if (walk->count++ % BATCH_GUESTS == 0)
         read_batch_begin(walk->volume->mount_point);
+
     guest.path = tree_path(path, "%s/%s", guest.folder, file);
     guest.error = file_read(path, GUEST_CONF_BYTES_MAX, &text, &guest.size);
     if (guest.error == -ENOENT && guest.state == SURVEY_HERE && walk->states & SURVEY_MOVING)
@@ -90,8 +106,11 @@ visit_folder(struct walk *walk, struct registered guest, const char *file)
                                 GUEST_CONF_BYTES_MAX, &text, &guest.size);
     if (guest.error == -ENOENT && guest.state == SURVEY_AWAY)
         guest.error = 0;
+
+    if (guest.error == -ENOENT || guest.error == -ENOTDIR)
+        return 0;
     guest.text = text;
-    return guest.error == -ENOENT || guest.error == -ENOTDIR ? 0 : present(walk, guest);
+    return present(walk, guest);
 }
 
 static int
@@ -102,10 +121,14 @@ visit_here(void *arg, int parent, const struct dirent *entry)
     (void)parent;
     if (text_check_name(entry->d_name))
         return 0;
+
     tree_path(folder, "%s/vms/%s", walk->volume->mount_point, entry->d_name);
-    return visit_folder(walk,
-                        (struct registered){ SURVEY_HERE, .name = entry->d_name, .folder = folder },
-                        GUEST_CONF_NAME);
+    const struct registered guest = {
+        .state = SURVEY_HERE,
+        .name = entry->d_name,
+        .folder = folder,
+    };
+    return visit_folder(walk, guest, GUEST_CONF_NAME);
 }
 
 static int
@@ -116,9 +139,10 @@ visit_binned(void *arg, int parent, const struct dirent *entry)
     (void)parent;
     if (!recycle_parse_id(entry->d_name, RECYCLE_SUFFIX, id))
         return 0;
+
     tree_path(folder, "%s/" RECYCLE_FOLDER "/%s" BIN_GUEST, walk->volume->mount_point, id);
-    return visit_folder(walk, (struct registered){ SURVEY_BINNED, .entry = id, .folder = folder },
-                        GUEST_CONF_NAME);
+    const struct registered guest = { .state = SURVEY_BINNED, .entry = id, .folder = folder };
+    return visit_folder(walk, guest, GUEST_CONF_NAME);
 }
 
 /* The name of a point begins with its time. */
@@ -136,9 +160,11 @@ static int
 visit_point(const struct walk *walk, struct registered guest)
 {
     char newest[NAME_MAX + 1] = "", path[PATH_MAX];
+
     int error = tree_each(AT_FDCWD, guest.folder, note_newest, newest);
     if (error || !*newest)
         return bin_fail_at(walk->why, error, guest.folder);
+
     json_auto_t *point = json_load_file(tree_path(path, "%s/%s", guest.folder, newest), 0, NULL);
     guest.state = SURVEY_POINT;
     guest.path = path;
@@ -155,11 +181,19 @@ visit_replica(void *arg, int parent, const struct dirent *entry)
     (void)parent;
     if (!split_uuid(entry->d_name, "", uuid))
         return 0;
+
     tree_path(folder, "%s/" SITE_FOLDER "/%s/%s", walk->volume->mount_point, walk->site, uuid);
-    const struct registered guest = { SURVEY_AWAY, .uuid = uuid, .site = walk->site,
-                                      .folder = folder };
+    const struct registered guest = {
+        .state = SURVEY_AWAY,
+        .uuid = uuid,
+        .site = walk->site,
+        .folder = folder,
+    };
+
     int error = walk->states & SURVEY_AWAY ? visit_folder(walk, guest, GUEST_CONF_NAME) : 0;
-    return error || !(walk->states & SURVEY_POINT) ? error : visit_point(walk, guest);
+    if (error || !(walk->states & SURVEY_POINT))
+        return error;
+    return visit_point(walk, guest);
 }
 
 static int
@@ -184,6 +218,7 @@ visit_site(void *arg, int parent, const struct dirent *entry)
     (void)parent;
     if (entry->d_type != DT_DIR && entry->d_type != DT_UNKNOWN)
         return 0;
+
     it->walk->site = entry->d_name;
     return walk_folder(it->walk, tree_path(folder, SITE_FOLDER "/%s", entry->d_name), it->visit);
 }
@@ -193,8 +228,10 @@ static int
 walk_sites(struct walk *walk, tree_visitor *visit)
 {
     char path[PATH_MAX];
-    int error = tree_each(AT_FDCWD, tree_path(path, "%s/" SITE_FOLDER, walk->volume->mount_point),
-                          visit_site, &(struct sites_walk){ walk, visit });
+    struct sites_walk sites = { .walk = walk, .visit = visit };
+
+    tree_path(path, "%s/" SITE_FOLDER, walk->volume->mount_point);
+    int error = tree_each(AT_FDCWD, path, visit_site, &sites);
     return error && !*walk->why ? bin_fail_at(walk->why, error, path) : error;
 }
 
@@ -202,13 +239,21 @@ int
 register_on(const struct volume_ref *volume, unsigned states, register_visitor *visit, void *arg,
             char why[BIN_WHY_SIZE])
 {
-    struct walk walk = { volume, states, visit, arg, why };
+    struct walk walk = {
+        .volume = volume,
+        .states = states,
+        .visit = visit,
+        .arg = arg,
+        .why = why,
+    };
     *why = '\0';
+
     int error = states & SURVEY_HERE ? walk_folder(&walk, "vms", visit_here) : 0;
     if (!error && states & SURVEY_BINNED)
         error = walk_folder(&walk, RECYCLE_FOLDER, visit_binned);
     if (!error && states & (SURVEY_AWAY | SURVEY_POINT))
         error = walk_sites(&walk, visit_replica);
+
     read_batch_end(volume->mount_point);
     return error;
 }
@@ -238,8 +283,10 @@ register_record(const struct bin_survey *survey, const char *site, const char *u
 {
     char lower[UUID_LENGTH + 1], path[PATH_MAX];
     json_t *best = NULL;
+
     snprintf(lower, sizeof lower, "%.36s", uuid);
     text_lower(lower);
+
     volume_refs_foreach(survey->volumes, volume) {
         json_auto_t *record = json_load_file(record_path(volume, site, lower, ".json", path), 0,
                                              NULL);
@@ -255,8 +302,10 @@ register_record(const struct bin_survey *survey, const char *site, const char *u
 json_t *
 register_left_out(const struct bin_survey *survey, const char *uuid)
 {
-    json_t *disks = json_object(), *claims;
+    json_t *disks = json_object();
+    json_t *claims;
     const char *site;
+
     json_object_foreach(survey->sites, site, claims) {
         json_auto_t *record = register_record(survey, site, uuid);
         json_object_update(disks, json_object_get(record, "left_out"));
@@ -271,8 +320,10 @@ find_files(void *arg, int parent, const struct dirent *entry)
     struct tree_size size = { 0 };
     char path[PATH_MAX];
     (void)parent;
+
     int error = tree_measure(record_path(walk->volume, walk->site, entry->d_name, "", path), &size);
-    *(bool *)walk->arg |= size.files > 0;
+    if (size.files)
+        *(bool *)walk->arg = true;
     return error == -ENOTDIR ? 0 : bin_fail_at(walk->why, error, path);
 }
 
@@ -281,9 +332,11 @@ register_has_replicas(const struct volume_ref *volume, bool *ret_has, char why[B
 {
     *ret_has = false;
     *why = '\0';
-    return walk_sites(&(struct walk){ volume, .arg = ret_has, .why = why }, find_files);
+    struct walk walk = { .volume = volume, .arg = ret_has, .why = why };
+    return walk_sites(&walk, find_files);
 }
 
+/* Whether another volume of the zone has a record that is at least as new. */
 static bool
 is_outranked(const struct walk *walk, const char *uuid, const json_t *record)
 {
@@ -291,6 +344,7 @@ is_outranked(const struct walk *walk, const char *uuid, const json_t *record)
     return other && json_number(other, "generation") >= json_number(record, "generation");
 }
 
+/* The caller closes '*ret_fd' after a failure too. */
 static int
 lock_record(const char *path, int *ret_fd)
 {
@@ -314,13 +368,16 @@ save_record(void *arg, int parent, const struct dirent *entry)
     CLEANUP_FREE char *text = NULL;
     size_t size;
     (void)parent;
+
     if (!split_uuid(entry->d_name, ".json", uuid))
         return 0;
+
     int error = file_read(record_path(walk->volume, walk->site, uuid, ".json", path),
                           RECORD_BYTES_MAX, &text, &size);
     json_auto_t *record = error ? NULL : json_loadb(text, size, 0, NULL);
     if (!record || is_outranked(walk, uuid, record))
         return bin_fail_at(walk->why, error, path);
+
     error = file_make_folder(record_path(walk->heir, walk->site, "", "", path), 0700);
     if (!error)
         error = lock_record(record_path(walk->heir, walk->site, uuid, ".lock", path), &lock);
@@ -334,18 +391,22 @@ int
 register_save_records(const struct bin_survey *survey, const struct volume_ref *volume,
                       char why[BIN_WHY_SIZE])
 {
-    CLEANUP_SURVEY struct bin_survey zone = { { calloc(survey->volumes.count, sizeof *volume) } };
+    CLEANUP_SURVEY struct bin_survey zone = {
+        .volumes.items = calloc(survey->volumes.count, sizeof *volume),
+    };
     if (!zone.volumes.items)
         return bin_fail(why, -ENOMEM, "out of memory");
-    int error = 0;
+
     volume_refs_foreach(survey->volumes, other)
         if (other != volume && !strcmp(other->zone, volume->zone))
             zone.volumes.items[zone.volumes.count++] = *other;
-    /* A volume may be full or read-only. */
+
+    /* A volume may be full or read-only; then the next one is tried. */
+    int error = 0;
     volume_refs_foreach(zone.volumes, other) {
+        struct walk walk = { .volume = volume, .why = why, .survey = &zone, .heir = other };
         *why = '\0';
-        error = walk_sites(&(struct walk){ volume, .why = why, .survey = &zone, .heir = other },
-                           save_record);
+        error = walk_sites(&walk, save_record);
         if (!error)
             break;
     }

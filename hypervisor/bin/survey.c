@@ -41,10 +41,10 @@ struct bin_survey
 survey_decode(json_t *json)
 {
     struct bin_survey survey = {
-        volume_refs_decode(json_object_get(json, "volumes")),
-        volume_refs_decode(json_object_get(json, "unseen")),
-        json_incref(json_object_get(json, "guests")),
-        json_incref(json_object_get(json, "sites")),
+        .volumes = volume_refs_decode(json_object_get(json, "volumes")),
+        .unseen = volume_refs_decode(json_object_get(json, "unseen")),
+        .guests = json_incref(json_object_get(json, "guests")),
+        .sites = json_incref(json_object_get(json, "sites")),
     };
     json_decref(json);
     if (!survey.unseen.items)
@@ -118,13 +118,20 @@ survey_text_names(const struct bin_survey *survey, const char *text, const char 
     const char *tail = path + mount_length(survey, path);
     if (!plain)
         return true;
+
     normalize(plain);
-    for (const char *at = plain; *tail && (at = strstr(at, tail)); at++) {
+    if (!*tail)
+        return false;
+
+    /* Look for the path without its mount point, which differs between hosts. */
+    for (const char *at = strstr(plain, tail); at; at = strstr(at + 1, tail)) {
         const char *start = at;
         while (start > plain && !strchr(SEPARATORS, start[-1]))
             start--;
-        if (strchr("/" SEPARATORS, at[strlen(tail)]) &&
-            (!mount_length(survey, start) || !strncmp(start, path, strlen(path))))
+
+        bool ends_there = strchr("/" SEPARATORS, at[strlen(tail)]);
+        bool is_other_file = mount_length(survey, start) && strncmp(start, path, strlen(path));
+        if (ends_there && !is_other_file)
             return true;
     }
     return false;
@@ -132,14 +139,15 @@ survey_text_names(const struct bin_survey *survey, const char *text, const char 
 
 /* --- asking the register ---------------------------------------------------------------------- */
 
+/* A question to the register, about the guest 'self' on 'home'. */
 struct scan {
     const struct bin_survey *survey;
     const struct volume_ref *home;
     const char *self, *uuid;
     char *why;
-    const json_t *paths;
-    const struct volume_ref *volume;
-    const struct registered *guest; /* that is being read */
+    const json_t *paths;             /* of survey_check_paths() */
+    const struct volume_ref *volume; /* of survey_check_disks() */
+    const struct registered *guest;  /* that is being read */
 };
 
 static bool
@@ -172,6 +180,7 @@ check_uuid(void *arg, const struct registered *guest)
 {
     const struct scan *scan = arg;
     uuid_t parsed;
+
     if (is_self(scan, guest))
         return 0;
     if (guest->error)
@@ -184,18 +193,22 @@ check_uuid(void *arg, const struct registered *guest)
     return find_uuid(arg, guest);
 }
 
+/* The register tells about the volumes that it can read from here, the inventory about the rest. */
 static int
 check_here(struct scan *scan)
 {
     const json_t *guest;
     size_t i;
+
     json_array_foreach(scan->survey->guests, i, guest) {
         const struct volume_ref *volume = survey_volume(scan->survey, json_str(guest, "volume"));
-        if (!(volume && survey_reaches(scan->home, volume)) &&
-            json_says_uuid(guest, "uuid", scan->uuid))
+        if (volume && survey_reaches(scan->home, volume))
+            continue;
+        if (json_says_uuid(guest, "uuid", scan->uuid))
             return bin_fail(scan->why, -EEXIST, "guest %s on volume %s has the same UUID",
                             json_text(guest, "name"), json_text(guest, "volume"));
     }
+
     return register_each(scan->survey, scan->home, SURVEY_HERE, check_uuid, scan, scan->why);
 }
 
@@ -216,51 +229,59 @@ int
 survey_check_away(const struct bin_survey *survey, const struct volume_ref *home, const char *uuid,
                   char why[BIN_WHY_SIZE])
 {
-    return register_each(survey, home, SURVEY_AWAY, find_paired,
-                         &(struct scan){ survey, home, "", uuid, why }, why);
+    struct scan scan = { .survey = survey, .home = home, .self = "", .uuid = uuid, .why = why };
+    return register_each(survey, home, SURVEY_AWAY, find_paired, &scan, why);
 }
 
 int
 survey_check_uuid(const struct bin_survey *survey, const struct volume_ref *home, const char *name,
                   const char *uuid, char why[BIN_WHY_SIZE])
 {
-    int error = check_here(&(struct scan){ survey, home, name, uuid, why });
-    return error ? error : survey_check_away(survey, home, uuid, why);
+    struct scan scan = { .survey = survey, .home = home, .self = name, .uuid = uuid, .why = why };
+
+    int error = check_here(&scan);
+    if (error)
+        return error;
+    return survey_check_away(survey, home, uuid, why);
 }
 
 int
 survey_find_uuid(const struct bin_survey *survey, const struct volume_ref *home, const char *name,
                  const char *uuid, char why[BIN_WHY_SIZE])
 {
-    struct scan scan = { survey, home, name, uuid, why };
+    struct scan scan = { .survey = survey, .home = home, .self = name, .uuid = uuid, .why = why };
+
     /* A folder that changes its place can escape one pass. */
-    for (int pass = 0; pass < 2; pass++)
-        if (register_each(survey, home, SURVEY_HERE | SURVEY_MOVING, find_uuid, &scan, why) ==
-            -EEXIST)
-            return -EEXIST;
+    for (int pass = 0; pass < 2; pass++) {
+        int error = register_each(survey, home, SURVEY_HERE | SURVEY_MOVING, find_uuid, &scan, why);
+        if (error == -EEXIST)
+            return error;
+    }
     return 0;
 }
 
+/* Finds a guest in the bin with the UUID whose disk has stayed in disks/UUID of scan->volume. */
 static int
 find_left_disk(void *arg, const struct registered *guest)
 {
     const struct scan *scan = arg;
     const char *mount = scan->volume->mount_point;
-    CLEANUP_FREE struct guest_conf *conf = NULL;
-    char path[PATH_MAX];
+    char binned[PATH_MAX], left[PATH_MAX];
+
     if (strcasecmp(guest->uuid, scan->uuid))
         return 0;
-    if (!(conf = malloc(sizeof *conf)) ||
-        guest_conf_parse(guest->text, guest->size, GUEST_CONF_NAME, NULL, conf))
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    if (!conf || guest_conf_parse(guest->text, guest->size, GUEST_CONF_NAME, NULL, conf))
         return find_uuid(arg, guest);
+
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const char *file = conf->disks[n].file;
-        if (!strcmp(conf->disks[n].volume, volume_ref_title(scan->volume)) &&
-            access(tree_path(path, "%s/" RECYCLE_FOLDER "/%s" BIN_DISKS "/%s", mount, guest->entry,
-                             file),
-                   F_OK) &&
-            !access(tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s/%s", mount, scan->uuid, file),
-                    F_OK))
+        if (strcmp(conf->disks[n].volume, volume_ref_title(scan->volume)))
+            continue;
+
+        tree_path(binned, "%s/" RECYCLE_FOLDER "/%s" BIN_DISKS "/%s", mount, guest->entry, file);
+        tree_path(left, "%s/" GUEST_DISKS_FOLDER "/%s/%s", mount, scan->uuid, file);
+        if (access(binned, F_OK) && access(left, F_OK) == 0)
             return find_uuid(arg, guest);
     }
     return 0;
@@ -286,23 +307,41 @@ survey_check_disks(const struct bin_survey *survey, const struct volume_ref *hom
                    const char *uuid, const struct volume_ref *volume, char why[BIN_WHY_SIZE])
 {
     char lower[UUID_STR_LEN];
-    struct scan scan = { survey, home, name, lower, why, .volume = volume };
+    struct scan scan = {
+        .survey = survey,
+        .home = home,
+        .self = name,
+        .uuid = lower,
+        .why = why,
+        .volume = volume,
+    };
+
     snprintf(lower, sizeof lower, "%s", uuid);
     text_lower(lower);
+
     int error = check_here(&scan);
-    if (!error)
-        error = register_each(survey, home, SURVEY_AWAY, find_uuid, &scan, why);
-    if (!error && volume)
+    if (error)
+        return error;
+    error = register_each(survey, home, SURVEY_AWAY, find_uuid, &scan, why);
+    if (error)
+        return error;
+    if (volume) {
         error = register_each(survey, home, SURVEY_BINNED, find_left_disk, &scan, why);
-    return error ? error : check_claims(&scan);
+        if (error)
+            return error;
+    }
+
+    return check_claims(&scan);
 }
 
 const char *
 survey_remedy(enum survey_state state)
 {
-    return state == SURVEY_BINNED ? "purge that guest first"
-           : state == SURVEY_AWAY ? "bring that guest back or remove its replica first"
-                                  : "change that first";
+    if (state == SURVEY_BINNED)
+        return "purge that guest first";
+    if (state == SURVEY_AWAY)
+        return "bring that guest back or remove its replica first";
+    return "change that first";
 }
 
 static int
@@ -323,12 +362,34 @@ check_link(void *arg, int folder, const struct dirent *entry)
 {
     const struct scan *scan = arg;
     char target[PATH_MAX] = "", path[PATH_MAX];
+
     if (entry->d_type != DT_LNK)
         return 0;
     if (readlinkat(folder, entry->d_name, target, sizeof target - 1) < 0)
         return errno == ENOENT ? 0 : -errno;
+
     tree_path(path, "%s/vms/%s/%s", scan->guest->volume->mount_point, scan->guest->name, target);
     return check_text(scan, *target == '/' ? target : path, "a symbolic link in its folder");
+}
+
+/* Checks the keys that may name a file outside the guest's own folders. */
+static int
+check_keys(const struct scan *scan, const struct guest_conf *conf)
+{
+    int error = check_text(scan, conf->boot_kernel, "boot.kernel");
+    if (error)
+        return error;
+    error = check_text(scan, conf->boot_initrd, "boot.initrd");
+    if (error)
+        return error;
+    error = check_text(scan, conf->qemu_args, "qemu.args");
+
+    for (unsigned n = 0; !error && n < GUEST_CDROMS_MAX; n++)
+        if (conf->cdroms[n].media == GUEST_MEDIA_INSERTED)
+            error = check_text(scan, conf->cdroms[n].file, "as a CD");
+    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++)
+        error = check_text(scan, conf->disks[n].lun, "as a raw LUN");
+    return error;
 }
 
 /* An earlier guest of the same name has its own files with it, so it is passed over too. */
@@ -336,30 +397,23 @@ static int
 check_paths(void *arg, const struct registered *guest)
 {
     struct scan *scan = arg;
+
     if (is_self(scan, guest))
         return 0;
     if (guest->error)
         return refuse_unread(scan, guest);
     if (!guest->size && guest->state != SURVEY_HERE)
         return 0;
-    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+
     scan->guest = guest;
     int error = tree_each(AT_FDCWD, guest->folder, check_link, scan);
     if (error && error != -ENOTDIR)
         return error;
+
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
     if (!conf || guest_conf_parse(guest->text, guest->size, GUEST_CONF_NAME, NULL, conf))
         return check_text(scan, guest->text, "in its invalid " GUEST_CONF_NAME);
-    error = check_text(scan, conf->boot_kernel, "boot.kernel");
-    if (!error)
-        error = check_text(scan, conf->boot_initrd, "boot.initrd");
-    if (!error)
-        error = check_text(scan, conf->qemu_args, "qemu.args");
-    for (unsigned n = 0; !error && n < GUEST_CDROMS_MAX; n++)
-        if (conf->cdroms[n].media == GUEST_MEDIA_INSERTED)
-            error = check_text(scan, conf->cdroms[n].file, "as a CD");
-    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++)
-        error = check_text(scan, conf->disks[n].lun, "as a raw LUN");
-    return error;
+    return check_keys(scan, conf);
 }
 
 int
@@ -369,6 +423,6 @@ survey_check_paths(const struct bin_survey *survey, const struct volume_ref *hom
     if (MUTATE(DELETE_NAMED))
         return 0;
 
-    return register_each(survey, home, states, check_paths,
-                         &(struct scan){ survey, home, name, NULL, why, paths }, why);
+    struct scan scan = { .survey = survey, .home = home, .self = name, .why = why, .paths = paths };
+    return register_each(survey, home, states, check_paths, &scan, why);
 }

@@ -10,6 +10,7 @@
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_text.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -44,16 +45,19 @@ bin_check_guest(const struct bin_entry *entry, uint64_t *used_bytes, char why[BI
     char path[PATH_MAX], folder[PATH_MAX];
     const json_t *need;
     size_t i;
+
     int error = bin_check_whole(entry, used_bytes, why);
     if (error)
         return error;
+
     bin_path(entry, 0, DEFINITION, path);
     error = conf ? guest_conf_read(path, NULL, conf) : -ENOMEM;
     if (error)
         return bin_fail_at(why, error, path);
     if (!json_says_uuid(entry->record, "uuid", conf->uuid))
         return bin_fail(why, BOT_EREFUSED, "the uuid in %s was changed", path);
-    bin_guest_folder(entry, json_text(entry->record, "guest"), folder);
+
+    bin_guest_folder(entry, json_str(entry->record, "guest"), folder);
     json_array_foreach(json_object_get(entry->record, "needs"), i, need) {
         unsigned n = (unsigned)json_integer_value(need) % GUEST_DISKS_MAX;
         const char *label = conf->disks[n].volume;
@@ -82,6 +86,7 @@ check_name(const struct bin_entry *entry, const char *name, char why[BIN_WHY_SIZ
     char folder[PATH_MAX];
     if (is_leftover(entry, bin_guest_folder(entry, name, folder)))
         return 0;
+
     int error = tree_each(AT_FDCWD, folder, refuse_any, NULL);
     if (error == -ENOTEMPTY || error == -ENOTDIR)
         return bin_fail(why, -EEXIST, "the name %s is taken on volume %s; choose another with --as",
@@ -112,33 +117,44 @@ move_disks(const struct bin_entry *entry, unsigned n, bool dry_run, char why[BIN
 {
     const struct bin_part *part = &entry->parts[n];
     char from[PATH_MAX], above[PATH_MAX], to[PATH_MAX];
+
     if (part->state == BIN_UNMOUNTED)
         return bin_fail(why, -ENODEV, "volume %s is not mounted here", part->label);
     if (part->state == BIN_MISSING || part->state == BIN_GONE)
         return bin_fail(why, BOT_EREFUSED, "its files on volume %s were purged", part->label);
     if (is_missing(bin_path(entry, n, BIN_DISKS, from)))
         return 0;
+
     tree_path(above, "%s/" GUEST_DISKS_FOLDER, part->volume->mount_point);
-    tree_path(to, "%s/%s", above, json_text(entry->record, "uuid"));
-    int error = dry_run ? 0 : make_folder(above, 0755, why);
-    if (!error && !dry_run)
-        error = make_folder(to, 0711, why);
-    return error ? error : merge(from, to, NULL, dry_run, why);
+    tree_path(to, "%s/%s", above, json_str(entry->record, "uuid"));
+    if (!dry_run) {
+        int error = make_folder(above, 0755, why);
+        if (!error)
+            error = make_folder(to, 0711, why);
+        if (error)
+            return error;
+    }
+    return merge(from, to, NULL, dry_run, why);
 }
 
-/* Through a folder of its own, so that a crash leaves no temporary file among the guest's. */
+/* The new text is written in a folder of its own, so that a crash leaves no temporary file among
+ * the guest's. */
 static int
 replace_definition(const struct bin_entry *entry, const char *text)
 {
     char scratch[PATH_MAX], from[PATH_MAX], to[PATH_MAX];
+
     int error = tree_remove(AT_FDCWD, bin_path(entry, 0, "/scratch", scratch));
-    if (!error)
-        error = file_make_folder(scratch, 0700);
-    if (!error)
-        error = file_replace(tree_path(from, "%s/renamed", scratch), text, strlen(text), 0640);
-    if (!error && rename(from, bin_path(entry, 0, DEFINITION, to)))
-        error = -errno;
-    return error;
+    if (error)
+        return error;
+    error = file_make_folder(scratch, 0700);
+    if (error)
+        return error;
+
+    error = file_replace(tree_path(from, "%s/renamed", scratch), text, strlen(text), 0640);
+    if (error)
+        return error;
+    return rename(from, bin_path(entry, 0, DEFINITION, to)) ? -errno : 0;
 }
 
 /* The definition is not published yet, so nobody else writes it. */
@@ -148,14 +164,20 @@ set_name(const struct bin_entry *entry, const char *name, char why[BIN_WHY_SIZE]
     CLEANUP_FREE char *text = NULL, *renamed = NULL;
     char path[PATH_MAX];
     size_t size;
+
     int error = file_read(bin_path(entry, 0, DEFINITION, path), GUEST_CONF_BYTES_MAX, &text, &size);
     if (error)
         return bin_fail_at(why, error, path);
-    json_auto_t *values = guest_text_values(text), *setting = json_pack("{s:s}", "name", name);
+
+    json_auto_t *values = guest_text_values(text);
     if (json_says(values, "name", name))
         return 0;
+
+    json_auto_t *setting = json_pack("{s:s}", "name", name);
     error = guest_text_apply(text, setting, &renamed, why, BIN_WHY_SIZE);
-    return error ? error : bin_fail_at(why, replace_definition(entry, renamed), path);
+    if (error)
+        return error;
+    return bin_fail_at(why, replace_definition(entry, renamed), path);
 }
 
 /* Makes 'folder' the entry's: its leftover folder, or a new one. */
@@ -164,48 +186,72 @@ take_folder(const struct bin_entry *entry, const char *folder, char why[BIN_WHY_
 {
     const json_t *record = entry->record;
     char path[PATH_MAX];
+
     if (is_leftover(entry, folder))
         return 0;
-    if (is_leftover(entry, bin_guest_folder(entry, json_text(record, "guest"), path)))
+    if (is_leftover(entry, bin_guest_folder(entry, json_str(record, "guest"), path)))
         return rename(path, folder) ? bin_fail_at(why, -errno, folder) : 0;
+
     int error = make_folder(bin_guest_folder(entry, "", path), 0755, why);
-    if (!error)
-        error = make_folder(folder, (mode_t)json_number(record, "mode") & 07777, why);
-    if (!error &&
-        (lchown(folder, (uid_t)json_number(record, "uid"), (gid_t)json_number(record, "gid")) ||
-         lsetxattr(folder, BIN_FOLDER_MARK, entry->id, strlen(entry->id), 0)))
-        error = bin_fail_at(why, -errno, folder);
-    return error;
+    if (error)
+        return error;
+    error = make_folder(folder, (mode_t)json_number(record, "mode") & 07777, why);
+    if (error)
+        return error;
+
+    if (lchown(folder, (uid_t)json_number(record, "uid"), (gid_t)json_number(record, "gid")))
+        return bin_fail_at(why, -errno, folder);
+    if (lsetxattr(folder, BIN_FOLDER_MARK, entry->id, strlen(entry->id), 0))
+        return bin_fail_at(why, -errno, folder);
+    return 0;
 }
 
 static int
 move_files(const struct bin_entry *entry, const char *folder, char why[BIN_WHY_SIZE])
 {
-    const char *name = json_text(entry->record, "as");
+    const char *name = json_str(entry->record, "as");
     char from[PATH_MAX];
+
     int error = check_name(entry, name, why);
-    if (!error)
-        error = set_name(entry, name, why);
-    if (!error)
-        error = take_folder(entry, folder, why);
-    for (unsigned n = 0; !error && n < entry->count; n++)
+    if (error)
+        return error;
+    error = set_name(entry, name, why);
+    if (error)
+        return error;
+    error = take_folder(entry, folder, why);
+    if (error)
+        return error;
+
+    for (unsigned n = 0; n < entry->count; n++) {
         error = move_disks(entry, n, false, why);
+        if (error)
+            return error;
+    }
+
+    /* guest.conf leaves last. */
     bin_path(entry, 0, BIN_GUEST, from);
-    if (!error)
-        error = merge(from, folder, GUEST_CONF_NAME, false, why);
-    return error ? error : merge(from, folder, NULL, false, why);
+    error = merge(from, folder, GUEST_CONF_NAME, false, why);
+    if (error)
+        return error;
+    return merge(from, folder, NULL, false, why);
 }
 
 static int
 remove_empty(struct bin_entry *entry, char why[BIN_WHY_SIZE])
 {
     char path[PATH_MAX];
+
     for (unsigned n = 0; n < entry->count; n++) {
+        if (!entry->parts[n].volume)
+            continue;
         struct tree_size size = { 0 };
-        int error = entry->parts[n].volume ? tree_measure(bin_path(entry, n, "", path), &size) : 0;
-        if (error || size.files)
-            return bin_fail_at(why, error ? error : -ENOTEMPTY, path);
+        int error = tree_measure(bin_path(entry, n, "", path), &size);
+        if (error)
+            return bin_fail_at(why, error, path);
+        if (size.files)
+            return bin_fail_at(why, -ENOTEMPTY, path);
     }
+
     return bin_purge(entry, why);
 }
 
@@ -213,11 +259,14 @@ int
 bin_move_out(struct bin_entry *entry, char why[BIN_WHY_SIZE])
 {
     char folder[PATH_MAX], path[PATH_MAX];
-    bin_guest_folder(entry, json_text(entry->record, "as"), folder);
+
+    assert(entry->is_home); /* So it has a valid record. */
+    bin_guest_folder(entry, json_str(entry->record, "as"), folder);
     bool moves = !is_missing(bin_path(entry, 0, DEFINITION, path));
     int error = moves ? move_files(entry, folder, why) : 0;
     if (error)
         return error;
+
     if (bin_owns_folder(entry, folder))
         (void)lremovexattr(folder, BIN_FOLDER_MARK);
     error = remove_empty(entry, why);
@@ -226,14 +275,17 @@ bin_move_out(struct bin_entry *entry, char why[BIN_WHY_SIZE])
 
 /* --- undelete --------------------------------------------------------------------------------- */
 
+/* Checks that no name is taken that the guest or one of its files needs. */
 static int
 check_room(const struct bin_entry *entry, const char *name, char why[BIN_WHY_SIZE])
 {
     char from[PATH_MAX], folder[PATH_MAX];
+
     int error = check_name(entry, name, why);
     for (unsigned n = 0; !error && n < entry->count; n++)
         error = move_disks(entry, n, true, why);
-    bin_guest_folder(entry, json_text(entry->record, "guest"), folder);
+
+    bin_guest_folder(entry, json_str(entry->record, "guest"), folder);
     if (!error && is_leftover(entry, folder))
         error = merge(bin_path(entry, 0, BIN_GUEST, from), folder, NULL, true, why);
     return error;
@@ -243,13 +295,17 @@ static int
 open_entry(struct bin_entry *entry, const char *name, char why[BIN_WHY_SIZE])
 {
     uint64_t used_bytes = 0;
+
     int error = bin_check_guest(entry, &used_bytes, why);
     if (!error)
         error = check_room(entry, name, why);
     if (error)
         return error;
+
     json_object_set_new(entry->record, "as", json_string(name));
     error = bin_save(entry, 0, why);
+
+    /* The home comes last, because its state decides. */
     for (unsigned n = entry->count; !error && n--;)
         error = bin_set_state(entry, n, BIN_OPEN, why);
     return error;
@@ -261,29 +317,37 @@ close_again(struct bin_entry *entry, enum bin_state state)
 {
     char why[BIN_WHY_SIZE], folder[PATH_MAX];
     uint64_t used_bytes = 0;
+
     if (entry->parts[0].state == BIN_OPEN && bin_check_guest(entry, &used_bytes, why))
         return;
-    if (bin_keep(entry, state == BIN_HELD ? state : BIN_KEPT, why))
+
+    if (bin_keep(entry, state == BIN_HELD ? state : BIN_KEPT, why)) {
         log_warn("recycle bin entry %s: %s", entry->id, why);
-    else if (bin_owns_folder(entry,
-                             bin_guest_folder(entry, json_text(entry->record, "as"), folder)))
+        return;
+    }
+
+    bin_guest_folder(entry, json_str(entry->record, "as"), folder);
+    if (bin_owns_folder(entry, folder))
         (void)rmdir(folder);
 }
 
 static int
 check_uuid(const struct bin_entry *entry, char why[BIN_WHY_SIZE])
 {
-    int error = survey_check_away(entry->survey, entry->parts[0].volume,
-                                  json_text(entry->record, "uuid"), why);
+    const struct volume_ref *home = entry->parts[0].volume;
+    const char *uuid = json_str(entry->record, "uuid");
+
+    /* This comes first, because the advice below does not fit a guest of another site. */
+    int error = survey_check_away(entry->survey, home, uuid, why);
     if (error)
         return error;
-    error = survey_check_uuid(entry->survey, entry->parts[0].volume, "",
-                              json_text(entry->record, "uuid"), why);
+
+    error = survey_check_uuid(entry->survey, home, "", uuid, why);
     if (!error)
-        error = survey_find_uuid(entry->survey, entry->parts[0].volume, "",
-                                 json_text(entry->record, "uuid"), why);
-    return error == -EEXIST ? bin_fail(why, error, "%s; delete or correct that guest first", why)
-                            : error;
+        error = survey_find_uuid(entry->survey, home, "", uuid, why);
+    if (error == -EEXIST)
+        return bin_fail(why, error, "%s; delete or correct that guest first", why);
+    return error;
 }
 
 int
@@ -292,22 +356,28 @@ bin_undelete(struct bin_entry *entry, const char *name, char why[BIN_WHY_SIZE])
     CLEANUP_UUID_UNLOCK struct uuid_lock identity = { 0 };
     CLEANUP_GUEST_UNLOCK struct guest_lock *name_lock = NULL;
     const char *mount = entry->parts[0].volume->mount_point;
-    const char *uuid = json_text(entry->record, "uuid"), *begun = json_text(entry->record, "as");
+    const char *uuid = json_str(entry->record, "uuid");
+    const char *begun = json_str(entry->record, "as");
     enum bin_state state = entry->parts[0].state;
     uint64_t used_bytes = 0;
+
     if (!entry->is_home)
         return bin_check_whole(entry, &used_bytes, why);
     if (state == BIN_OPEN && strcmp(name, begun))
         return bin_fail(why, -EBUSY, "an interrupted command has to bring it back as %s", begun);
+
     int error = uuid_lock(entry->survey, entry->parts[0].volume, uuid, &identity, why);
     if (!error)
         error = guest_lock(mount, name, &name_lock, why, BIN_WHY_SIZE);
     if (error)
         return error;
+
     /* An interrupted delete is undone even if a copy of the guest exists. */
-    error = state == BIN_OPEN ? 0 : check_uuid(entry, why);
-    if (!error && state != BIN_OPEN)
-        error = open_entry(entry, name, why);
+    if (state != BIN_OPEN) {
+        error = check_uuid(entry, why);
+        if (!error)
+            error = open_entry(entry, name, why);
+    }
     if (!error)
         error = bin_move_out(entry, why);
     if (error)

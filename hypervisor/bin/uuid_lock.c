@@ -9,16 +9,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* All hosts lock in the order of the labels. */
+/* Returns the volume to lock after 'previous', or NULL.  All hosts lock in the order of the labels,
+ * so they cannot deadlock. */
 static const struct volume_ref *
 next_volume(const struct volume_refs *volumes, const struct volume_ref *home,
             const struct volume_ref *previous)
 {
     const struct volume_ref *next = NULL;
+
     volume_refs_foreach(*volumes, volume) {
         const char *label = volume->label;
-        if (survey_reaches(home, volume) && (!previous || strcmp(label, previous->label) > 0) &&
-            (!next || strcmp(label, next->label) < 0))
+        if (!survey_reaches(home, volume) || (previous && strcmp(label, previous->label) <= 0))
+            continue;
+        if (!next || strcmp(label, next->label) < 0)
             next = volume;
     }
     return next;
@@ -31,11 +34,14 @@ uuid_lock(const struct bin_survey *survey, const struct volume_ref *home, const 
     const struct volume_refs *volumes = &survey->volumes;
     const struct volume_ref *volume = NULL;
     char name[48];
+
     snprintf(name, sizeof name, "uuid-%s", uuid);
     text_lower(name);
+
     lock->locks = calloc(volumes->count + 1, sizeof(struct guest_lock *));
     if (!lock->locks)
         return bin_fail(why, -ENOMEM, "out of memory");
+
     while ((volume = next_volume(volumes, home, volume))) {
         int error = guest_lock(volume->mount_point, name, &lock->locks[lock->count++], why,
                                BIN_WHY_SIZE);

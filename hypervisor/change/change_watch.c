@@ -386,8 +386,11 @@ scan_volume(struct changes *changes, const char *volume)
     struct scan *scan = calloc(1, sizeof *scan);
     if (!scan)
         return;
-    *scan =
-        (struct scan){ .next = changes->watch->scans, .changes = changes, .names = json_array() };
+    *scan = (struct scan){
+        .next = changes->watch->scans,
+        .changes = changes,
+        .names = json_array(),
+    };
     snprintf(scan->volume, sizeof scan->volume, "%s", volume);
 
     const struct rpc_callback callback = { .done = on_probed, .data = scan };
