@@ -4,6 +4,7 @@
 #include "base/scope.h"
 #include "migrate/balance_board.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <string.h>
 
@@ -32,9 +33,11 @@
 
 struct planner {
     struct board board;
-    struct balance_plan *plan;
-    uint64_t work_max;
-    double mean[BALANCE_RESOURCES], limit[BALANCE_RESOURCES], target[BALANCE_RESOURCES];
+    struct balance_plan *plan;        /* NULL in balance_place() */
+    uint64_t work_max;                /* for board.work */
+    double mean[BALANCE_RESOURCES];   /* load of the working hosts; 1 is 100 % */
+    double limit[BALANCE_RESOURCES];  /* a host above it is overloaded */
+    double target[BALANCE_RESOURCES]; /* an overloaded host is relieved down to it */
 };
 
 /* A move under consideration. */
@@ -45,13 +48,15 @@ struct choice {
     size_t gaps;  /* in the failover plan afterwards */
 };
 
-/* What is to be mended. */
+/* A fault of the placement that one move is to mend. */
 struct goal {
     enum balance_reason reason;
-    int host, guest, other;
-    enum balance_resource resource;
+    int host;                       /* where the fault is */
+    int guest, other;               /* whom it concerns; each may be BOARD_NONE */
+    enum balance_resource resource; /* whose load the move reports */
+    /* Offers the moves that would serve the goal to 'best'. */
     void (*search)(const struct planner *planner, const struct goal *goal, struct choice *best);
-    bool forced; /* it goes before the failover plan */
+    bool forced; /* its move may leave gaps in the failover plan, if every move would */
 };
 
 double
@@ -73,6 +78,7 @@ pressure_with(const struct board *board, const struct party *party, int host)
     return cpu * cpu + memory * memory;
 }
 
+/* Whether the party may go to 'host', was not tried there yet, and fits into the plan. */
 static bool
 is_open(const struct planner *planner, const struct party *party, int host)
 {
@@ -84,21 +90,25 @@ is_open(const struct planner *planner, const struct party *party, int host)
 typedef bool host_filter(const struct planner *planner, const struct goal *goal,
                          const struct party *party, int host);
 
+/* Returns the open host with the lowest pressure, or BOARD_NONE.  'suits' may be NULL. */
 static int
 destination(const struct planner *planner, const struct goal *goal, const struct party *party,
             host_filter *suits)
 {
     int best = BOARD_NONE;
     double lowest = 0;
+
     for (int host = 0; party->open && host < (int)planner->board.zone->host_count; host++) {
         if (!is_open(planner, party, host) || (suits && !suits(planner, goal, party, host)))
             continue;
+
         double pressure = pressure_with(&planner->board, party, host);
         if (best == BOARD_NONE || pressure < lowest) {
             best = host;
             lowest = pressure;
         }
     }
+
     return best;
 }
 
@@ -112,9 +122,10 @@ static void
 offer(struct choice *best, const struct party *party, int to, double score)
 {
     if (to != BOARD_NONE && (best->to == BOARD_NONE || score > best->score))
-        *best = (struct choice){ *party, to, score };
+        *best = (struct choice){ .party = *party, .to = to, .score = score };
 }
 
+/* Whether planning must end, because its work or the room for moves is used up. */
 static bool
 is_spent(const struct planner *planner)
 {
@@ -122,37 +133,51 @@ is_spent(const struct planner *planner)
            (planner->plan && planner->plan->move_count == BALANCE_MOVES_MAX);
 }
 
-/* Returns the best move for 'goal' that leaves no further gap in the failover plan. */
+/* Returns the best move for 'goal' that leaves no further gap in the failover plan.  If there is
+ * none, a forced goal gets the move that leaves the fewest. */
 static struct choice
 choose(struct planner *planner, const struct goal *goal)
 {
     struct board *board = &planner->board;
     struct choice fallback = { .to = BOARD_NONE };
+
     for (size_t i = 0; i < board->zone->guest_count; i++)
         board->guests[i].tried = 0;
+
     do {
         struct choice best = { .to = BOARD_NONE };
         goal->search(planner, goal, &best);
         if (best.to == BOARD_NONE)
             break;
+
         best.gaps = board_gaps_after(board, &best.party, best.to);
         if (best.gaps <= board->gaps)
             return best;
         if (goal->forced && (fallback.to == BOARD_NONE || best.gaps < fallback.gaps))
             fallback = best;
+
+        /* The next search finds the next best move. */
         board->guests[best.party.first].tried |= PLACE_BIT(best.to);
         board->work += board->zone->guest_count * 8;
     } while (!is_spent(planner));
+
     return fallback;
 }
 
+/* Records in the plan that no move reaches 'goal'. */
 static void
 note(struct planner *planner, const struct goal *goal)
 {
     struct balance_plan *plan = planner->plan;
-    if (!is_spent(planner) && plan->note_count < ARRAY_SIZE(plan->notes))
-        plan->notes[plan->note_count++] = (struct balance_note){ goal->reason, goal->host,
-                                                                 goal->guest, goal->other };
+    if (is_spent(planner) || plan->note_count >= ARRAY_SIZE(plan->notes))
+        return;
+
+    plan->notes[plan->note_count++] = (struct balance_note){
+        .reason = goal->reason,
+        .host = goal->host,
+        .guest = goal->guest,
+        .other = goal->other,
+    };
 }
 
 /* The guest of the goal's rule from which 'guest' is moved away, or which it joins. */
@@ -162,8 +187,10 @@ other_of(const struct board *board, const struct goal *goal, const struct choice
     int group = choice->party.group;
     if (goal->reason == BALANCE_APART)
         return board->guests[goal->guest].group == group ? goal->other : goal->guest;
-    for (int i = group; goal->reason == BALANCE_TOGETHER && i != BOARD_NONE;
-         i = board->guests[i].next)
+    if (goal->reason != BALANCE_TOGETHER)
+        return BOARD_NONE;
+
+    for (int i = group; i != BOARD_NONE; i = board->guests[i].next)
         if (board->guests[i].host == choice->to)
             return i;
     return BOARD_NONE;
@@ -177,9 +204,13 @@ pursue(struct planner *planner, const struct goal *goal)
     struct balance_plan *plan = planner->plan;
     if (is_spent(planner))
         return false;
+
     const struct choice choice = choose(planner, goal);
     if (choice.to == BOARD_NONE)
         return false;
+
+    /* is_open() has allowed only parties that fit. */
+    assert(plan->move_count + (size_t)choice.party.count <= BALANCE_MOVES_MAX);
     struct balance_move move = {
         .to = choice.to,
         .reason = goal->reason,
@@ -190,6 +221,7 @@ pursue(struct planner *planner, const struct goal *goal)
     for (int i = choice.party.group; i != BOARD_NONE; i = board->guests[i].next) {
         if (!board_is_member(board, &choice.party, i))
             continue;
+
         move.guest = i;
         move.from = board->guests[i].host;
         move.cost_s = balance_cost_s(&board->zone->guests[i]);
@@ -197,6 +229,7 @@ pursue(struct planner *planner, const struct goal *goal)
         move.companion = goal->reason != BALANCE_TOGETHER;
         board_move(board, i, choice.to);
     }
+
     board->gaps = choice.gaps;
     return true;
 }
@@ -224,16 +257,28 @@ static void
 repair_apart(struct planner *planner, int guest)
 {
     const struct board *board = &planner->board;
-    int noted = BOARD_NONE;
+    bool noted = false;
+
     for (int n = board->guests[guest].rivals; n != BOARD_NONE; n = board->rivals[n].next) {
-        int other = board->rivals[n].guest, host = board->guests[guest].host;
-        const struct goal goal = { BALANCE_APART, host,         guest, other,
-                                   BALANCE_CPUS,  search_apart, true };
-        if (other < guest || board->guests[other].host != host || pursue(planner, &goal) ||
-            noted != BOARD_NONE)
+        int other = board->rivals[n].guest;
+        int host = board->guests[guest].host;
+        /* Both guests list each other, and the one with the lower index deals with the pair. */
+        if (other < guest || board->guests[other].host != host)
+            continue;
+
+        const struct goal goal = {
+            .reason = BALANCE_APART,
+            .host = host,
+            .guest = guest,
+            .other = other,
+            .resource = BALANCE_CPUS,
+            .search = search_apart,
+            .forced = true,
+        };
+        if (pursue(planner, &goal) || noted)
             continue;
         note(planner, &goal);
-        noted = other;
+        noted = true;
     }
 }
 
@@ -253,14 +298,26 @@ static void
 repair_together(struct planner *planner, int guest)
 {
     const struct board *board = &planner->board;
-    int host = board->guests[guest].host, other = guest;
     if (board->guests[guest].group != guest)
-        return;
+        return; /* The first guest of a group stands for it. */
+
+    int host = board->guests[guest].host;
+    int other = guest;
     while (other != BOARD_NONE && board->guests[other].host == host)
         other = board->guests[other].next;
-    const struct goal goal = { BALANCE_TOGETHER, host, guest, other, BALANCE_CPUS,
-                               search_together,  true };
-    if (other != BOARD_NONE && !pursue(planner, &goal))
+    if (other == BOARD_NONE)
+        return;
+
+    const struct goal goal = {
+        .reason = BALANCE_TOGETHER,
+        .host = host,
+        .guest = guest,
+        .other = other,
+        .resource = BALANCE_CPUS,
+        .search = search_together,
+        .forced = true,
+    };
+    if (!pursue(planner, &goal))
         note(planner, &goal);
 }
 
@@ -291,10 +348,20 @@ empty_standby(struct planner *planner, int guest)
     int host = board->guests[guest].host;
     if (!board->hosts[host].standby || board->guests[guest].group != guest)
         return;
+
     const struct party party = board_party(board, guest, PLACE_BIT(host));
-    const struct goal goal = { BALANCE_STANDBY, host,         guest,
-                               BOARD_NONE,      BALANCE_CPUS, search_standby };
-    if (party.measured && !party.held && !pursue(planner, &goal))
+    if (!party.measured || party.held)
+        return;
+
+    const struct goal goal = {
+        .reason = BALANCE_STANDBY,
+        .host = host,
+        .guest = guest,
+        .other = BOARD_NONE,
+        .resource = BALANCE_CPUS,
+        .search = search_standby,
+    };
+    if (!pursue(planner, &goal))
         note(planner, &goal);
 }
 
@@ -311,7 +378,9 @@ set_limits(struct planner *planner)
             load += board->load[host][r] * board->zone->hosts[host].size[r];
             size += board->zone->hosts[host].size[r];
         }
-        double mean = size > 0 ? load / size : 0, third = (1 - mean) / 3;
+
+        double mean = size > 0 ? load / size : 0;
+        double third = (1 - mean) / 3;
         double band = third < BAND_MIN ? BAND_MIN : MIN_OF(third, BAND_MAX);
         planner->mean[r] = mean;
         planner->limit[r] = MAX_OF(mean + band, OVERLOAD_MIN);
@@ -319,6 +388,7 @@ set_limits(struct planner *planner)
     }
 }
 
+/* How far 'host' is above its targets.  'sign' is that of board_load_with(). */
 static double
 squared_excess(const struct planner *planner, const struct party *party, int host, int sign)
 {
@@ -345,6 +415,7 @@ find_movable(const struct board *board, int guest, struct party *ret_party)
     int host = board->guests[guest].host;
     if (board->guests[guest].group != guest || !(board->working & PLACE_BIT(host)))
         return false;
+
     *ret_party = board_party(board, guest, PLACE_BIT(host));
     ret_party->open &= ~ret_party->left;
     return ret_party->whole && ret_party->measured && !ret_party->held;
@@ -368,9 +439,14 @@ relieves(const struct planner *planner, const struct goal *goal, const struct pa
     const struct board *board = &planner->board;
     enum balance_resource r = goal->resource;
     double cpus = board->zone->hosts[goal->host].size[BALANCE_CPUS];
-    return board_load_with(board, party, to, r, 1) <= board->load[goal->host][r] - MARGIN &&
-           relief(planner, goal, party, to) * cpus * PAYBACK_S >= party->cost_s * COST_CPUS &&
-           improvement(planner, party, goal->host, to) > 0;
+
+    bool keeps_margin = board_load_with(board, party, to, r, 1) <=
+                        board->load[goal->host][r] - MARGIN;
+    if (!keeps_margin)
+        return false;
+
+    bool pays = relief(planner, goal, party, to) * cpus * PAYBACK_S >= party->cost_s * COST_CPUS;
+    return pays && improvement(planner, party, goal->host, to) > 0;
 }
 
 static void
@@ -394,14 +470,44 @@ find_overloaded(const struct planner *planner, uint64_t ret_hosts[BALANCE_RESOUR
     const struct board *board = &planner->board;
     for (int r = 0; r < BALANCE_RESOURCES; r++) {
         double load[BALANCE_HOSTS_MAX] = { 0 };
-        ret_hosts[r] = 0;
         for (size_t i = 0; i < board->zone->guest_count; i++)
             if (board->zone->guests[i].measured)
                 load[board->guests[i].host] += board->zone->guests[i].load[r];
+
+        ret_hosts[r] = 0;
         for (size_t host = 0; host < board->zone->host_count; host++)
             if (load[host] > planner->limit[r] * board->zone->hosts[host].size[r])
                 ret_hosts[r] |= board->working & PLACE_BIT(host);
     }
+}
+
+/* Returns the goal for the host and resource that are furthest above their target.  Its host is
+ * BOARD_NONE if none is above. */
+static struct goal
+worst_overload(const struct planner *planner, const uint64_t overloaded[BALANCE_RESOURCES])
+{
+    struct goal goal = {
+        .host = BOARD_NONE,
+        .guest = BOARD_NONE,
+        .other = BOARD_NONE,
+        .search = search_relief,
+    };
+    double worst = 0;
+
+    for (int r = 0; r < BALANCE_RESOURCES; r++) {
+        for (uint64_t hosts = overloaded[r]; hosts; hosts &= hosts - 1) {
+            int host = __builtin_ctzll(hosts);
+            double excess = planner->board.load[host][r] - planner->target[r];
+            if (excess <= worst)
+                continue;
+
+            worst = excess;
+            goal.reason = r == BALANCE_CPUS ? BALANCE_CPU : BALANCE_MEMORY;
+            goal.host = host;
+            goal.resource = r;
+        }
+    }
+    return goal;
 }
 
 static void
@@ -410,24 +516,14 @@ relieve(struct planner *planner)
     const struct board *board = &planner->board;
     uint64_t overloaded[BALANCE_RESOURCES];
     find_overloaded(planner, overloaded);
+
     for (;;) {
-        struct goal goal = { BALANCE_CPU, BOARD_NONE,   BOARD_NONE,
-                             BOARD_NONE,  BALANCE_CPUS, search_relief };
-        double worst = 0;
-        for (int r = 0; r < BALANCE_RESOURCES; r++)
-            for (uint64_t hosts = overloaded[r]; hosts; hosts &= hosts - 1) {
-                int host = __builtin_ctzll(hosts);
-                if (board->load[host][r] - planner->target[r] <= worst)
-                    continue;
-                worst = board->load[host][r] - planner->target[r];
-                goal.reason = r == BALANCE_CPUS ? BALANCE_CPU : BALANCE_MEMORY;
-                goal.host = host;
-                goal.resource = r;
-            }
+        const struct goal goal = worst_overload(planner, overloaded);
         if (goal.host == BOARD_NONE)
             return;
         if (pursue(planner, &goal))
             continue;
+
         overloaded[goal.resource] &= ~PLACE_BIT(goal.host);
         if (board->load[goal.host][goal.resource] > planner->limit[goal.resource])
             note(planner, &goal);
@@ -448,44 +544,68 @@ search_refill(const struct planner *planner, const struct goal *goal, struct cho
 {
     const struct board *board = &planner->board;
     struct party party;
+
     for (int i = 0; i < (int)board->zone->guest_count; i++) {
-        int from = board->guests[i].host, to = goal->host;
+        int from = board->guests[i].host;
+        int to = goal->host;
         if (!find_movable(board, i, &party) || !is_open(planner, &party, to))
             continue;
+
         double source = share_with(planner, &party, from, 0);
         double before = share_with(planner, &party, to, 0);
         double after = share_with(planner, &party, to, 1);
         double remains = share_with(planner, &party, from, -1);
-        if (source <= 1 || after > source - MARGIN || after <= before || remains < REFILL_FROM ||
-            improvement(planner, &party, from, to) < 0)
+        bool evens_out = source > 1 && after <= source - MARGIN && after > before;
+        bool empties_source = remains < REFILL_FROM;
+        if (!evens_out || empties_source || improvement(planner, &party, from, to) < 0)
             continue;
-        double gain = MIN_OF(after, 1.0) - before, loss = remains < REFILL_TO ? 0.5 : 1;
+
+        double gain = MIN_OF(after, 1.0) - before;
+        double loss = remains < REFILL_TO ? 0.5 : 1;
         offer(best, &party, to, per_cost(gain * source * loss, &party));
     }
 }
 
 /* Memory must be low too: it changes slowly, so a host whose guests fall idle is left alone. */
+static bool
+was_nearly_empty(const struct planner *planner, int host)
+{
+    const double *load = planner->plan->before[host];
+    const double *mean = planner->mean;
+    return load[BALANCE_BYTES] < REFILL_FROM * mean[BALANCE_BYTES] &&
+           load[BALANCE_CPUS] + load[BALANCE_BYTES] <
+               REFILL_FROM * (mean[BALANCE_CPUS] + mean[BALANCE_BYTES]);
+}
+
 static void
 refill(struct planner *planner)
 {
     static const struct party nobody;
     const struct board *board = &planner->board;
     uint64_t empty = 0;
+
     for (uint64_t hosts = board->working; hosts; hosts &= hosts - 1) {
         int host = __builtin_ctzll(hosts);
-        if (planner->plan->before[host][BALANCE_BYTES] <
-                REFILL_FROM * planner->mean[BALANCE_BYTES] &&
-            planner->plan->before[host][BALANCE_CPUS] + planner->plan->before[host][BALANCE_BYTES] <
-                REFILL_FROM * (planner->mean[BALANCE_CPUS] + planner->mean[BALANCE_BYTES]))
+        if (was_nearly_empty(planner, host))
             empty |= PLACE_BIT(host);
     }
+
     while (empty) {
-        struct goal goal = { BALANCE_REFILL, __builtin_ctzll(empty), BOARD_NONE,
-                             BOARD_NONE,     BALANCE_BYTES,          search_refill };
+        struct goal goal = {
+            .reason = BALANCE_REFILL,
+            .host = __builtin_ctzll(empty),
+            .guest = BOARD_NONE,
+            .other = BOARD_NONE,
+            .resource = BALANCE_BYTES,
+            .search = search_refill,
+        };
+
+        /* The emptiest host goes first. */
         for (uint64_t hosts = empty; hosts; hosts &= hosts - 1)
             if (share_with(planner, &nobody, __builtin_ctzll(hosts), 0) <
                 share_with(planner, &nobody, goal.host, 0))
                 goal.host = __builtin_ctzll(hosts);
+
         if (share_with(planner, &nobody, goal.host, 0) >= REFILL_TO || !pursue(planner, &goal))
             empty &= ~PLACE_BIT(goal.host);
     }
@@ -496,26 +616,31 @@ refill(struct planner *planner)
 int
 balance_plan(const struct balance_zone *zone, struct balance_plan *ret_plan)
 {
-    static void (*const steps[])(struct planner * planner, int guest) = {
-        repair_apart,
-        repair_together,
-        empty_standby,
-    };
     struct planner planner = { .plan = ret_plan, .work_max = PLAN_WORK_MAX };
-    ret_plan->move_count = ret_plan->note_count = 0;
+    ret_plan->move_count = 0;
+    ret_plan->note_count = 0;
+
     int error = board_open(&planner.board, zone);
-    if (!error) {
-        memcpy(ret_plan->before, planner.board.load, sizeof ret_plan->before);
-        for (size_t step = 0; step < ARRAY_SIZE(steps); step++)
-            for (int i = 0; i < (int)zone->guest_count; i++)
-                steps[step](&planner, i);
-        set_limits(&planner);
-        relieve(&planner);
-        refill(&planner);
-        memcpy(ret_plan->after, planner.board.load, sizeof ret_plan->after);
+    if (error) {
+        board_close(&planner.board);
+        return error;
     }
+    memcpy(ret_plan->before, planner.board.load, sizeof ret_plan->before);
+
+    /* The goals, in the order of balance.h. */
+    for (int i = 0; i < (int)zone->guest_count; i++)
+        repair_apart(&planner, i);
+    for (int i = 0; i < (int)zone->guest_count; i++)
+        repair_together(&planner, i);
+    for (int i = 0; i < (int)zone->guest_count; i++)
+        empty_standby(&planner, i);
+    set_limits(&planner);
+    relieve(&planner);
+    refill(&planner);
+
+    memcpy(ret_plan->after, planner.board.load, sizeof ret_plan->after);
     board_close(&planner.board);
-    return error;
+    return 0;
 }
 
 static void
@@ -535,8 +660,12 @@ balance_place(const struct balance_zone *zone)
                                .search = search_start,
                                .forced = true };
     struct planner planner = { .work_max = PLACE_WORK_MAX };
+
     int error = board_open(&planner.board, zone);
     int host = error ? BOARD_NONE : choose(&planner, &goal).to;
     board_close(&planner.board);
-    return error ? error : host == BOARD_NONE ? -ENOENT : host;
+
+    if (error)
+        return error;
+    return host == BOARD_NONE ? -ENOENT : host;
 }

@@ -41,7 +41,7 @@ struct balance_guest {
     bool fixed;                     /* it cannot be migrated */
     bool measured;                  /* 'load' covers a whole window */
     bool held;                      /* it was migrated lately: only a rule moves it again */
-    uint64_t left;                  /* the host that it came from lately: the same */
+    uint64_t left;                  /* the host that it left lately: load does not send it back */
     uint64_t refused;               /* hosts to which it must not be migrated */
 };
 

@@ -34,6 +34,7 @@ by_text(const void *a, const void *b)
     return strcasecmp(((const struct label *)a)->text, ((const struct label *)b)->text);
 }
 
+/* Returns the index of the first label that does not sort before 'word'. */
 static size_t
 first_label(const struct labels *labels, const char *word)
 {
@@ -59,7 +60,11 @@ add_rival(struct board *board, int guest, int other)
         board->rivals = more;
         board->rival_room = room;
     }
-    board->rivals[board->rival_count] = (struct board_rival){ other, board->guests[guest].rivals };
+
+    board->rivals[board->rival_count] = (struct board_rival){
+        .guest = other,
+        .next = board->guests[guest].rivals,
+    };
     board->guests[guest].rivals = board->rival_count++;
     return 0;
 }
@@ -68,7 +73,9 @@ static int
 keep_apart(struct board *board, int a, int b)
 {
     int error = add_rival(board, a, b);
-    return error ? error : add_rival(board, b, a);
+    if (error)
+        return error;
+    return add_rival(board, b, a);
 }
 
 /* Merges two groups, unless that would bring guests together that must be apart. */
@@ -76,57 +83,79 @@ static int
 keep_together(struct board *board, int a, int b)
 {
     struct board_guest *guests = board->guests;
-    int group = guests[a].group, other = guests[b].group, last = group;
+    int group = guests[a].group;
+    int other = guests[b].group;
     if (group == other)
         return 0;
-    for (int i = group; i != BOARD_NONE; last = i, i = guests[i].next)
+
+    int last = group;
+    for (int i = group; i != BOARD_NONE; i = guests[i].next) {
         for (int n = guests[i].rivals; n != BOARD_NONE; n = board->rivals[n].next)
             if (guests[board->rivals[n].guest].group == other)
                 return 0;
+        last = i;
+    }
+
     guests[last].next = other;
     for (int i = other; i != BOARD_NONE; i = guests[i].next)
         guests[i].group = group;
     return 0;
 }
 
+/* Whether the rule of 'guest' refers to 'other'.  The labels match in either case of letters, so
+ * place_rule_has() has the last word. */
+static bool
+rule_applies(const char *rule, const struct place_guest *guest, const struct place_guest *other)
+{
+    return place_rule_has(rule, other->name, other->uuid) &&
+           strcmp(other->name, guest->name) != 0 && strcmp(other->zone, guest->zone) == 0;
+}
+
+/* Calls 'relate' for 'guest' and each guest that its 'rule' names.  'rule' may be NULL. */
 static int
 read_rule(struct board *board, const struct labels *labels, int guest, const char *rule,
           int (*relate)(struct board *board, int a, int b))
 {
     const struct balance_guest *guests = board->zone->guests;
     char word[PLACE_NAME_MAX];
-    int error = 0;
+
     for (const char *at = rule; at && *at; at += strspn(at, ", ")) {
         size_t length = strcspn(at, ", ");
         snprintf(word, sizeof word, "%.*s", (int)length, at);
         at += length;
+
         for (size_t n = first_label(labels, word);
-             !error && n < labels->count && strcasecmp(labels->all[n].text, word) == 0; n++) {
-            const struct place_guest *other = &guests[labels->all[n].guest].place;
-            if (place_rule_has(rule, other->name, other->uuid) &&
-                strcmp(other->name, guests[guest].place.name) != 0 &&
-                strcmp(other->zone, guests[guest].place.zone) == 0)
-                error = relate(board, guest, labels->all[n].guest);
+             n < labels->count && strcasecmp(labels->all[n].text, word) == 0; n++) {
+            int other = labels->all[n].guest;
+            if (!rule_applies(rule, &guests[guest].place, &guests[other].place))
+                continue;
+            int error = relate(board, guest, other);
+            if (error)
+                return error;
         }
     }
-    return error;
+    return 0;
 }
 
 static int
 read_rules(struct board *board)
 {
     const struct balance_guest *guests = board->zone->guests;
-    int count = (int)board->zone->guest_count, error = 0;
+    int count = (int)board->zone->guest_count;
     CLEANUP_FREE struct label *all = calloc(2 * (size_t)count + 1, sizeof *all);
-    struct labels labels = { all, 0 };
     if (!all)
         return -ENOMEM;
+
+    struct labels labels = { .all = all };
     for (int i = 0; i < count; i++) {
         all[labels.count++] = (struct label){ guests[i].place.name, i };
         if (guests[i].place.uuid)
             all[labels.count++] = (struct label){ guests[i].place.uuid, i };
     }
     qsort(all, labels.count, sizeof *all, by_text);
+
+    /* keep_together() must know all rivals. */
+    int error = 0;
     for (int i = 0; !error && i < count; i++)
         error = read_rule(board, &labels, i, guests[i].place.apart, keep_apart);
     for (int i = 0; !error && i < count; i++)
@@ -170,6 +199,7 @@ board_party(const struct board *board, int guest, uint64_t from)
                            .open = board->working & ~from,
                            .measured = true,
                            .whole = true };
+
     for (int i = party.group; i != BOARD_NONE; i = board->guests[i].next) {
         const struct balance_guest *member = &board->zone->guests[i];
         const struct board_guest *state = &board->guests[i];
@@ -177,16 +207,19 @@ board_party(const struct board *board, int guest, uint64_t from)
             party.whole = false;
             continue;
         }
+
         if (party.count++ == 0)
             party.first = i;
         for (int r = 0; r < BALANCE_RESOURCES; r++)
             party.load[r] += member->load[r];
         party.cost_s += balance_cost_s(member);
         party.memory_bytes += member->place.memory_bytes;
+
         party.open &= state->allowed & ~member->refused & ~board_barred(board, i);
-        if (member->fixed || state->moved ||
-            (state->host != BOARD_NONE && board->hosts[state->host].maintenance))
+        bool in_maintenance = state->host != BOARD_NONE && board->hosts[state->host].maintenance;
+        if (member->fixed || state->moved || in_maintenance)
             party.open = 0;
+
         party.left |= member->left;
         party.tried |= state->tried;
         party.held = party.held || member->held;
@@ -221,12 +254,14 @@ board_move(struct board *board, int guest, int host)
     const struct balance_guest *moved = &board->zone->guests[guest];
     const struct balance_host *hosts = board->zone->hosts;
     int from = board->guests[guest].host;
+
     for (int r = 0; r < BALANCE_RESOURCES; r++) {
         board->load[from][r] -= moved->load[r] / hosts[from].size[r];
         board->load[host][r] += moved->load[r] / hosts[host].size[r];
     }
     board->hosts[from].used_bytes -= moved->place.memory_bytes;
     board->hosts[host].used_bytes += moved->place.memory_bytes;
+
     board->guests[guest].host = host;
     board->guests[guest].moved = true;
 }
@@ -237,15 +272,37 @@ board_move(struct board *board, int guest, int host)
 static bool
 is_safe(const struct board *board, const struct place_host *hosts, int guest, uint64_t rest)
 {
-    uint64_t bytes = board->zone->guests[guest].place.memory_bytes, spare = 0;
-    uint64_t own = PLACE_BIT(board->guests[guest].host), barred = board_barred(board, guest);
-    uint64_t open = barred & own ? 0 : board->guests[guest].allowed & ~barred & ~own;
-    for (; open; open &= open - 1) {
+    uint64_t bytes = board->zone->guests[guest].place.memory_bytes;
+    uint64_t own = PLACE_BIT(board->guests[guest].host);
+    uint64_t barred = board_barred(board, guest);
+    if (barred & own)
+        return false; /* A rival fails with it, and may take any of the hosts. */
+
+    uint64_t spare = 0;
+    for (uint64_t open = board->guests[guest].allowed & ~barred & ~own; open; open &= open - 1) {
         uint64_t left = free_bytes(&hosts[__builtin_ctzll(open)]);
-        if (left >= bytes && (spare += left - bytes) >= rest)
+        if (left < bytes)
+            continue;
+        spare += left - bytes;
+        if (spare >= rest)
             return true;
     }
     return false;
+}
+
+/* A cheap test that spares most hosts the placement of their guests, which begin with 'first'. */
+static bool
+are_all_safe(const struct board *board, const struct place_host *hosts, int first)
+{
+    const struct balance_guest *guests = board->zone->guests;
+    uint64_t bytes = 0;
+    for (int i = first; i != BOARD_NONE; i = board->next_on_host[i])
+        bytes += guests[i].place.memory_bytes;
+
+    for (int i = first; i != BOARD_NONE; i = board->next_on_host[i])
+        if (!is_safe(board, hosts, i, bytes - guests[i].place.memory_bytes))
+            return false;
+    return true;
 }
 
 /* The guests from 'first' on that could not be restarted if their host failed. */
@@ -253,19 +310,15 @@ static size_t
 gaps_of(struct board *board, const struct place_host *hosts, int first)
 {
     const struct balance_zone *zone = board->zone;
-    struct place_host others[BALANCE_HOSTS_MAX];
-    uint64_t bytes = 0;
-    size_t count = 0, gaps = 0;
-    bool safe = true;
-    for (int i = first; i != BOARD_NONE; i = board->next_on_host[i])
-        bytes += zone->guests[i].place.memory_bytes;
-    for (int i = first; safe && i != BOARD_NONE; i = board->next_on_host[i])
-        safe = is_safe(board, hosts, i, bytes - zone->guests[i].place.memory_bytes);
-    if (safe)
+    if (are_all_safe(board, hosts, first))
         return 0;
+
     int failed = board->guests[first].host;
+    struct place_host others[BALANCE_HOSTS_MAX];
     memcpy(others, hosts, zone->host_count * sizeof *others);
     others[failed].alive = false;
+
+    size_t count = 0;
     for (int i = first; i != BOARD_NONE; i = board->next_on_host[i]) {
         struct place_guest *orphan = &board->orphans[count++];
         *orphan = zone->guests[i].place;
@@ -274,6 +327,8 @@ gaps_of(struct board *board, const struct place_host *hosts, int first)
     }
     place_guests(board->orphans, count, others, zone->host_count);
     board->work += count * (count + zone->host_count);
+
+    size_t gaps = 0;
     for (size_t i = 0; i < count; i++)
         gaps += board->orphans[i].host < 0;
     return gaps;
@@ -284,7 +339,7 @@ count_gaps(struct board *board, const struct place_host *hosts)
 {
     const struct balance_zone *zone = board->zone;
     int first[BALANCE_HOSTS_MAX];
-    size_t gaps = 0;
+
     for (int host = 0; host < BALANCE_HOSTS_MAX; host++)
         first[host] = BOARD_NONE;
     for (int i = 0; i < (int)zone->guest_count; i++) {
@@ -295,6 +350,8 @@ count_gaps(struct board *board, const struct place_host *hosts)
         first[host] = i;
     }
     board->work += zone->guest_count * 8;
+
+    size_t gaps = 0;
     for (size_t host = 0; host < zone->host_count; host++)
         if (first[host] != BOARD_NONE)
             gaps += gaps_of(board, hosts, first[host]);
@@ -305,8 +362,11 @@ size_t
 board_gaps_after(struct board *board, const struct party *party, int host)
 {
     struct place_host hosts[BALANCE_HOSTS_MAX];
-    int members[BALANCE_MOVES_MAX], were[BALANCE_MOVES_MAX], count = 0;
+    int members[BALANCE_MOVES_MAX], were[BALANCE_MOVES_MAX];
+    int count = 0;
     assert(party->count <= BALANCE_MOVES_MAX);
+
+    /* The move is made on a copy of the hosts, but on the board's own guests, and undone. */
     memcpy(hosts, board->hosts, sizeof hosts);
     for (int i = party->group; i != BOARD_NONE; i = board->guests[i].next) {
         if (!board_is_member(board, party, i))
@@ -319,7 +379,9 @@ board_gaps_after(struct board *board, const struct party *party, int host)
         count++;
     }
     hosts[host].used_bytes += party->memory_bytes;
+
     size_t gaps = count_gaps(board, hosts);
+
     while (count-- > 0)
         board->guests[members[count]].host = were[count];
     return gaps;
@@ -339,12 +401,14 @@ board_open(struct board *board, const struct balance_zone *zone)
     };
     if (!board->guests || !board->orphans || !board->next_on_host)
         return -ENOMEM;
+
     for (size_t i = 0; i < zone->host_count; i++) {
         const struct place_host *host = &zone->hosts[i].place;
         board->hosts[i] = *host;
         if (host->alive && !host->standby && !host->maintenance && !host->quarantined)
             board->working |= PLACE_BIT(i);
     }
+
     for (int i = 0; i < (int)zone->guest_count; i++) {
         const struct balance_guest *guest = &zone->guests[i];
         int host = guest->place.host;
@@ -358,6 +422,7 @@ board_open(struct board *board, const struct balance_zone *zone)
         for (int r = 0; host != BOARD_NONE && r < BALANCE_RESOURCES; r++)
             board->load[host][r] += guest->load[r] / zone->hosts[host].size[r];
     }
+
     int error = read_rules(board);
     if (!error)
         board->gaps = count_gaps(board, board->hosts);

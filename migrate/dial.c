@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #define CONNECT_MS 5000
+#define BYTES_PER_MEGABIT 125000
 
 struct dial {
     qb_loop_t *loop;
@@ -37,10 +38,11 @@ static bool
 parse_uri(const char *uri, struct endpoint *ret_endpoint)
 {
     const char *colon = strrchr(uri, ':');
-    char *end;
     if (strncmp(uri, "tcp:", 4) != 0 || colon < uri + 5 || strlen(uri) >= DIAL_URI_SIZE)
         return false;
-    int brackets = uri[4] == '[' && colon[-1] == ']';
+
+    int brackets = uri[4] == '[' && colon[-1] == ']'; /* around an IPv6 address */
+    char *end;
     unsigned long port = strtoul(colon + 1, &end, 10);
     snprintf(ret_endpoint->address, sizeof ret_endpoint->address, "%.*s",
              (int)(colon - uri) - 4 - 2 * brackets, uri + 4 + brackets);
@@ -54,34 +56,62 @@ dial_format_uri(const char *address, unsigned port, char to[DIAL_URI_SIZE])
     snprintf(to, DIAL_URI_SIZE, strchr(address, ':') ? "tcp:[%s]:%u" : "tcp:%s:%u", address, port);
 }
 
+static int
+start_listening(int fd, const struct addrinfo *info)
+{
+    const int on = 1;
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on))
+        return -errno;
+    if (bind(fd, info->ai_addr, info->ai_addrlen))
+        return -errno;
+    return listen(fd, SOMAXCONN) ? -errno : 0;
+}
+
+static int
+start_connecting(int fd, const struct addrinfo *info)
+{
+    /* Nagle's algorithm would hold the last segment back during the pause. */
+    const int on = 1;
+    if (setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on))
+        return -errno;
+
+    /* QEMU counts what waits in the socket as sent, so a long queue would drain in the pause. */
+    const int unsent = 256 << 10;
+    if (setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent))
+        return -errno;
+
+    if (connect(fd, info->ai_addr, info->ai_addrlen) && errno != EINPROGRESS)
+        return -errno;
+    return 0;
+}
+
 /* Returns a non-blocking socket that listens at, or is connecting to, 'address'; or an error. */
 static int
 open_socket(const char *address, unsigned port, bool listens)
 {
     const struct addrinfo hints = { .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV,
                                     .ai_socktype = SOCK_STREAM };
-    const int on = 1;
-    /* QEMU counts what waits in the socket as sent, so a long queue would drain in the pause. */
-    const int unsent = 256 << 10;
     struct addrinfo *info;
     char service[12];
     snprintf(service, sizeof service, "%u", port);
     if (getaddrinfo(address, service, &hints, &info))
         return -EINVAL;
+
+    int error;
     int fd = socket(info->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    bool failed = fd < 0;
-    if (!failed && listens)
-        failed = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) ||
-                 bind(fd, info->ai_addr, info->ai_addrlen) || listen(fd, SOMAXCONN);
-    else if (!failed) /* Nagle's algorithm would hold the last segment back during the pause */
-        failed = setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) ||
-                 setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent) ||
-                 (connect(fd, info->ai_addr, info->ai_addrlen) && errno != EINPROGRESS);
-    int error = -errno;
+    if (fd < 0)
+        error = -errno;
+    else if (listens)
+        error = start_listening(fd, info);
+    else
+        error = start_connecting(fd, info);
     freeaddrinfo(info);
-    if (failed)
+
+    if (error) {
         scope_close(&fd);
-    return failed ? error : fd;
+        return error;
+    }
+    return fd;
 }
 
 int
@@ -125,7 +155,10 @@ on_writable(int32_t fd, int32_t events, void *data)
     int error = 0;
     socklen_t size = sizeof error;
     (void)events;
-    finish(data, getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) ? -errno : -error);
+
+    if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size))
+        error = errno;
+    finish(data, -error);
     return 0;
 }
 
@@ -146,32 +179,37 @@ int
 dial_start(qb_loop_t *loop, const char *uri, dial_done *done, void *arg, struct dial **ret_dial)
 {
     struct endpoint endpoint;
-    int fd = parse_uri(uri, &endpoint) ? open_socket(endpoint.address, endpoint.port, false)
-                                       : -EINVAL;
+    if (!parse_uri(uri, &endpoint))
+        return -EINVAL;
+    int fd = open_socket(endpoint.address, endpoint.port, false);
     if (fd < 0)
         return fd;
+
     struct dial *dial = malloc(sizeof *dial);
     if (!dial) {
         scope_close(&fd);
         return -ENOMEM;
     }
     *dial = (struct dial){ .loop = loop, .fd = fd, .done = done, .arg = arg };
+
     int error = qb_loop_poll_add(loop, QB_LOOP_MED, fd, POLLOUT, dial, on_writable);
     if (!error)
         error = qb_loop_timer_add(loop, QB_LOOP_MED, CONNECT_MS * NS_PER_MS, dial, on_timeout,
                                   &dial->timer);
-    if (error)
+    if (error) {
         dial_cancel(dial);
-    else
-        *ret_dial = dial;
-    return error;
+        return error;
+    }
+
+    *ret_dial = dial;
+    return 0;
 }
 
 void
 dial_cancel(struct dial *dial)
 {
-    int fd = dial ? release(dial) : -1;
-    scope_close(&fd);
+    if (dial)
+        close(release(dial));
 }
 
 void
@@ -183,6 +221,7 @@ dial_explain(const char *host, const char *uri, int error, char *why, size_t why
         snprintf(why, why_size, "host %s has sent an invalid address for the migration", host);
         return;
     }
+
     if (error == -ENETUNREACH)
         snprintf(advice, sizeof advice, "this host has no route to the migration network");
     else if (at.port < MIGRATION_PORT_FIRST || at.port > MIGRATION_PORT_LAST)
@@ -193,6 +232,7 @@ dial_explain(const char *host, const char *uri, int error, char *why, size_t why
         snprintf(advice, sizeof advice,
                  "check the network, and that no firewall blocks TCP ports %d-%d between the hosts",
                  MIGRATION_PORT_FIRST, MIGRATION_PORT_LAST);
+
     snprintf(why, why_size, "cannot connect to host %s at %s port %u: %s; %s", host, at.address,
              at.port, bot_strerror(error), advice);
 }
@@ -221,14 +261,20 @@ dial_link_speed(int fd)
     union address local = { 0 };
     socklen_t size = sizeof local;
     struct ifaddrs *all;
-    char path[64] = "", text[24] = "";
     if (getsockname(fd, &local.any, &size) || getifaddrs(&all))
         return 0;
+
+    char path[64] = "";
     for (const struct ifaddrs *one = all; one; one = one->ifa_next)
         if (is_same_address(one->ifa_addr, &local))
             snprintf(path, sizeof path, "/sys/class/net/%s/speed", one->ifa_name);
     freeifaddrs(all);
+
     CLEANUP_CLOSE int file = open(path, O_RDONLY | O_CLOEXEC);
-    long megabits = file >= 0 && read(file, text, sizeof text - 1) > 0 ? strtol(text, NULL, 10) : 0;
-    return megabits > 0 ? (uint64_t)megabits * 125000 : 0;
+    char text[24] = "";
+    if (file < 0 || read(file, text, sizeof text - 1) <= 0)
+        return 0;
+
+    long megabits = strtol(text, NULL, 10);
+    return megabits > 0 ? (uint64_t)megabits * BYTES_PER_MEGABIT : 0;
 }

@@ -55,11 +55,14 @@ forecast_run(const struct forecast_input *input)
     const double bandwidth = (double)MAX_OF(input->bandwidth_bytes_per_s, UINT64_C(1));
     uint64_t aim_ms = forecast_first_aim_ms(input->max_downtime_ms);
     struct forecast forecast = { 0 };
-    double left = memory, period_s = 0;
+    double left = memory;
+    double period_s = 0;
     unsigned warnings = 0;
+
     while (forecast.passes < PASSES_MAX) {
         double pass_s = left / bandwidth;
         double dirty = (double)input->dirty_bytes_per_s * (100 - forecast.throttle_percent) / 100;
+
         forecast.passes++;
         forecast.total_ms += pass_s * 1000;
         forecast.transferred_bytes += left;
@@ -67,13 +70,18 @@ forecast_run(const struct forecast_input *input)
         forecast.finishes = forecast.downtime_ms <= (double)aim_ms;
         if (forecast.finishes)
             break;
+
         left = MIN_OF(dirty * pass_s, memory);
         period_s += pass_s;
         if (period_s >= THROTTLE_PERIOD_S) {
             period_s = 0;
-            if (dirty > bandwidth / 2 && ++warnings % 2 == 0)
-                forecast.throttle_percent = throttle_more(forecast.throttle_percent);
+            if (dirty > bandwidth / 2) {
+                warnings++;
+                if (warnings % 2 == 0)
+                    forecast.throttle_percent = throttle_more(forecast.throttle_percent);
+            }
         }
+
         aim_ms = forecast_next_aim_ms(aim_ms, input->max_downtime_ms, forecast.passes + 1,
                                       forecast.throttle_percent > 0);
     }

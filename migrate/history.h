@@ -13,7 +13,8 @@
 
 /* 'parts' maps host names to arrays of timelines; 'unreachable' lists the hosts without a part.
  * Returns the failovers, oldest first.  Each is a timeline with these further members: "by",
- * "seen_by", "unreachable", and "zero_ns", the time named "zero" from which the others count. */
+ * "seen_by", "unreachable", and "zero_ns", the time named "zero" from which the others count.
+ * The result is the caller's, and NULL without memory. */
 json_t *history_merge(json_t *parts, json_t *unreachable);
 
 #endif

@@ -23,15 +23,18 @@ static void
 on_connected(void *arg, int fd)
 {
     struct outgoing *out = arg;
-    char why[GUEST_WHY_SIZE];
     out->dial = NULL;
+
     if (fd < 0) {
+        char why[GUEST_WHY_SIZE];
         dial_explain(out->to, out->uri, fd, why, sizeof why);
         outgoing_say(out, why);
-    } else {
-        out->socket = fd;
+        outgoing_feed(out, SOURCE_EV_D_REFUSED);
+        return;
     }
-    outgoing_feed(out, fd < 0 ? SOURCE_EV_D_REFUSED : SOURCE_EV_PREPARED);
+
+    out->socket = fd;
+    outgoing_feed(out, SOURCE_EV_PREPARED);
 }
 
 void
@@ -63,8 +66,12 @@ outgoing_uncork(struct outgoing *out)
 int
 outgoing_disconnect(struct outgoing *out, struct guest *guest)
 {
-    out->half_closed = out->finishing && out->socket >= 0 && !shutdown(out->socket, SHUT_WR);
-    return out->half_closed ? 0 : guest_transfer_disconnect(guest);
+    out->half_closed = false;
+    if (out->finishing && out->socket >= 0)
+        out->half_closed = shutdown(out->socket, SHUT_WR) == 0;
+    if (out->half_closed)
+        return 0;
+    return guest_transfer_disconnect(guest);
 }
 
 void
@@ -83,9 +90,12 @@ static bool
 start_checkpoint(struct outgoing *out, void (*done)(void *data, const struct rpc_answer *answer))
 {
     struct volume *volume = volumes_find(out->migrations->config.volumes, out->volume);
+    if (!volume)
+        return false;
+
     const struct rpc_callback callback = { .done = done, .data = out };
-    if (!volume || volume_call(volume, "guest.checkpoint", json_pack("{s:s}", "name", out->guest),
-                               MIGRATION_CALL_MS, &callback))
+    if (volume_call(volume, "guest.checkpoint", json_pack("{s:s}", "name", out->guest),
+                    MIGRATION_CALL_MS, &callback))
         return false;
     out->calls++;
     return true;
@@ -111,14 +121,17 @@ on_checkpointed_ahead(void *data, const struct rpc_answer *answer)
     out->checkpointing = false;
 }
 
-/* Leaves the grant little to write back, but must not reach into the pause. */
+/* A checkpoint every second of the copy leaves the grant little to write back.  None begins in the
+ * last half second, as it could reach into the pause. */
 static void
 checkpoint_ahead(struct outgoing *out, const struct transfer_status *status)
 {
     uint64_t now_ns = clock_now_ns();
-    if (out->checkpointing || status->remaining_bytes <= status->bytes_per_s / 2 ||
-        now_ns - MAX_OF(out->checkpoint_ns, out->step.entered_ns) < NS_PER_S)
+    bool ends_soon = status->remaining_bytes <= status->bytes_per_s / 2;
+    bool is_due = now_ns - MAX_OF(out->checkpoint_ns, out->step.entered_ns) >= NS_PER_S;
+    if (out->checkpointing || ends_soon || !is_due)
         return;
+
     out->checkpoint_ns = now_ns;
     out->checkpointing = start_checkpoint(out, on_checkpointed_ahead);
 }
@@ -146,7 +159,7 @@ check_disks(struct outgoing *out)
         out->calls++;
 }
 
-/* In the pause it is left to the grant: the destination reads no disk before `cont`. */
+/* In the pause the checkpoint is left to the grant: the destination reads no disk before `cont`. */
 void
 outgoing_checkpoint(struct outgoing *out)
 {
@@ -173,17 +186,23 @@ outgoing_steer(struct outgoing *out, const struct transfer_status *status)
     if (out->migrations->stopped || out->step.state != SOURCE_COPYING ||
         status->phase != TRANSFER_ACTIVE)
         return;
+
     struct guest *guest = guest_of(out);
     checkpoint_ahead(out, status);
+
+    /* The downtime limit is reconsidered once in each pass. */
     if (!guest || out->step.timed_out || status->passes <= out->passes)
         return;
     out->passes = status->passes;
     uint64_t aim_ms = forecast_next_aim_ms(out->aim_ms, guest_conf(guest)->migrate_downtime_ms,
                                            (uint64_t)status->passes, status->throttle_percent > 0);
-    if (aim_ms != out->aim_ms && !guest_transfer_set_limits(guest, aim_ms, on_relaxed, out)) {
-        out->aim_ms = aim_ms;
-        out->calls++;
-    }
+    if (aim_ms == out->aim_ms)
+        return;
+
+    if (guest_transfer_set_limits(guest, aim_ms, on_relaxed, out))
+        return;
+    out->aim_ms = aim_ms;
+    out->calls++;
 }
 
 static void
@@ -204,7 +223,10 @@ outgoing_pause(struct outgoing *out)
 {
     log_warn("guest %s: its migration to %s has reached the time limit; pausing it to finish",
              out->guest, out->to);
-    out->calls += !guest_transfer_lift_bandwidth(guest_of(out), on_relaxed, out);
+
+    if (guest_transfer_lift_bandwidth(guest_of(out), on_relaxed, out) == 0)
+        out->calls++;
+
     out->calls++;
     int error = guest_transfer_pause(guest_of(out), on_paused, out);
     if (error)
@@ -240,6 +262,7 @@ on_settled(void *arg, int error, const char *why)
     out->calls--;
     if (out->migrations->stopped)
         return;
+
     if (error == -EAGAIN && clock_now_ns() - out->step.entered_ns < SETTLE_NS)
         outgoing_resume(out);
     else

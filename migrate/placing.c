@@ -47,12 +47,14 @@ placing_spec(const struct guest_conf *conf, const char *volume, const char *zone
     json_t *spec = json_pack("{s:s, s:s, s:s, s:s, s:I}", "guest", conf->name, "uuid", conf->uuid,
                              "volume", volume, "zone", zone, "memory_bytes",
                              (json_int_t)conf->memory_bytes);
-    if (!json_object_update_new(spec, placing_policy(conf)))
-        return spec;
-    json_decref(spec);
-    return NULL;
+    if (json_object_update_new(spec, placing_policy(conf))) {
+        json_decref(spec);
+        return NULL;
+    }
+    return spec;
 }
 
+/* Unlike for json_same(), a missing member equals an empty one. */
 static bool
 is_equal(const json_t *a, const json_t *b, const char *key)
 {
@@ -112,19 +114,27 @@ is_among(const json_t *specs, const json_t *resident)
     return false;
 }
 
+/* Marks the hosts of the residents that 'spec' must avoid or join.  A resident that is among
+ * 'specs' is being placed itself, so its present host does not count. */
 static void
 apply_rules(const json_t *specs, const json_t *spec, const struct placing_input *input,
             struct place_guest *guest)
 {
     const json_t *resident;
     size_t i;
+
     json_array_foreach(input->residents, i, resident) {
         bool apart = placing_are_related(spec, resident, "apart");
         if (!apart && !placing_are_related(spec, resident, "together"))
             continue;
+
         int host = host_index(input, json_str(resident, "host"));
-        if (host >= 0 && input->hosts[host].alive && !is_among(specs, resident))
-            *(apart ? &guest->barred : &guest->near) |= PLACE_BIT(host);
+        if (host < 0 || !input->hosts[host].alive || is_among(specs, resident))
+            continue;
+        if (apart)
+            guest->barred |= PLACE_BIT(host);
+        else
+            guest->near |= PLACE_BIT(host);
     }
 }
 
@@ -137,7 +147,7 @@ placing_describe(json_t *spec, struct place_names *names, struct place_guest *re
         .priority = (int)json_number(spec, "priority"),
         .memory_bytes = (uint64_t)json_number(spec, "memory_bytes"),
         .hosts = place_split(json_str(spec, "hosts"), names),
-        .failover = json_is_true(json_object_get(spec, "restart")),
+        .failover = json_flag(spec, "restart"),
         .avoid = rpc_args_text(spec, "avoid"),
         .together = rpc_args_text(spec, "together"),
         .apart = rpc_args_text(spec, "apart"),
@@ -154,8 +164,10 @@ describe(json_t *spec, const struct placing_input *input, struct place_names *na
     ret_guest->moves = input->moves;
     if (input->lacking)
         ret_guest->lacking = input->lacking(input->arg, json_str(spec, "volume"));
+
+    const json_t *unfit = json_object_get(spec, "unfit");
     for (size_t i = 0; i < input->host_count; i++)
-        if (json_array_size(json_object_get(json_object_get(spec, "unfit"), input->hosts[i].name)))
+        if (json_array_size(json_object_get(unfit, input->hosts[i].name)))
             ret_guest->unfit |= PLACE_BIT(i);
 }
 
@@ -178,37 +190,61 @@ by_start(const void *a, const void *b)
     return pace_compare(&x, &y);
 }
 
+static void
+count_pending_memory(const struct placing_input *input)
+{
+    const json_t *resident;
+    size_t i;
+    json_array_foreach(input->residents, i, resident) {
+        if (!json_flag(resident, "pending"))
+            continue;
+        int host = host_index(input, json_str(resident, "host"));
+        if (host >= 0)
+            input->hosts[host].used_bytes += (uint64_t)json_number(resident, "memory_bytes");
+    }
+}
+
+/* Writes the guest's destination, or why it has none, into its spec. */
+static void
+record_outcome(const struct place_guest *guest, const struct placing_input *input)
+{
+    json_t *spec = guest->data;
+    if (guest->host >= 0) {
+        json_object_set_new(spec, "to", json_string(input->hosts[guest->host].name));
+        json_object_set_new(spec, "why", json_null());
+    } else {
+        json_object_set_new(spec, "to", json_null());
+        json_object_set_new(spec, "why", why_nowhere(guest, input));
+    }
+    json_object_set_new(spec, "split", json_boolean(guest->split));
+}
+
 int
 placing_run(json_t *specs, const struct placing_input *input)
 {
-    size_t count = json_array_size(specs), i;
+    size_t count = json_array_size(specs);
     CLEANUP_FREE struct place_guest *guests = calloc(count + 1, sizeof *guests);
     CLEANUP_FREE struct place_names *names = calloc(count + 1, sizeof *names);
-    json_t *spec;
     if (!guests || !names)
         return -ENOMEM;
-    json_array_foreach(input->residents, i, spec) {
-        int host = json_is_true(json_object_get(spec, "pending"))
-                       ? host_index(input, json_str(spec, "host"))
-                       : -1;
-        if (host >= 0)
-            input->hosts[host].used_bytes += (uint64_t)json_number(spec, "memory_bytes");
-    }
+
+    count_pending_memory(input);
+
+    /* Each guest holds a reference to its spec, as 'specs' is overwritten in another order. */
+    json_t *spec;
+    size_t i;
     json_array_foreach(specs, i, spec) {
         describe(json_incref(spec), input, &names[i], &guests[i]);
         apply_rules(specs, spec, input, &guests[i]);
     }
+
     place_guests(guests, count, input->hosts, input->host_count);
     if (!input->moves)
         qsort(guests, count, sizeof *guests, by_start);
+
     for (i = 0; i < count; i++) {
-        const struct place_guest *guest = &guests[i];
-        bool placed = guest->host >= 0;
-        json_object_set_new(guest->data, "to",
-                            placed ? json_string(input->hosts[guest->host].name) : json_null());
-        json_object_set_new(guest->data, "why", placed ? json_null() : why_nowhere(guest, input));
-        json_object_set_new(guest->data, "split", json_boolean(guest->split));
-        json_array_set_new(specs, i, guest->data);
+        record_outcome(&guests[i], input);
+        json_array_set_new(specs, i, guests[i].data);
     }
     return 0;
 }

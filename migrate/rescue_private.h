@@ -10,6 +10,7 @@
 #define RESCUE_RECOVERED_MAX 16
 #define RESCUE_REASON_SIZE 400
 
+/* A guest whose run record names no host that runs it. */
 struct orphan {
     struct orphan *next;
     struct rescue_orphan step;
@@ -42,7 +43,6 @@ struct rescue {
         unsigned checking; /* such reads in progress */
         bool left_out;     /* the last list did not show all guests */
         json_t *unseen;    /* what it left out, if the one before did so, too (unseen.h), or NULL */
-
         uint64_t unseen_mount_ns; /* known_ns of the mount that was listed */
     } looked[VOLUME_SLOTS_MAX];
     /* Slots that we have recovered: their guests are urgent.  Without a plan they are looked for
@@ -62,12 +62,13 @@ struct orphan *rescue_find_orphan(struct rescue *rescue, const char *volume, con
  * The host 'dead' does not count as one. */
 bool rescue_needs_host(const json_t *record, const char *dead);
 
-/* rescue_queue.c: returns the host failures in 'record' that count against the guest. */
+/* rescue_queue.c */
+/* Returns the host failures in 'record' that count against the guest. */
 unsigned rescue_deaths(const struct rescue *rescue, const struct orphan *orphan,
                        const json_t *record);
 
-/* Queues the start of a guest that has been placed.  'unread': its run record has
- * to be read first, as it was not found by a listing. */
+/* Queues the start of a guest that has been placed.  'unread': its run record has to be read first,
+ * as it was not found by a listing. */
 void rescue_enqueue(struct rescue *rescue, struct orphan *orphan, json_t *spec, bool unread);
 /* Begins the starts that are due. */
 void rescue_pump(struct rescue *rescue);

@@ -24,7 +24,7 @@
 
 #define START_MS 120000 /* until a guest's CPUs run */
 
-/* It stays in the queue until all have ended: later ones are timed by it. */
+/* A start stays in the queue until all have ended, because later ones are timed by it. */
 struct start {
     struct start *next;
     struct rescue *rescue;
@@ -56,18 +56,25 @@ check_keys(const struct local_start *local, const struct volume *volume, char *w
                                                       local->guest);
     if (!look || look->error || look->conf_error)
         return 0;
-    const struct orphan *orphan = volume ? rescue_find_orphan(rescue, volume->uuid, local->guest)
-                                         : NULL;
+
+    const struct orphan *orphan = NULL;
+    if (volume)
+        orphan = rescue_find_orphan(rescue, volume->uuid, local->guest);
     if (orphan && orphan->step.home)
         return 0;
-    const char *hosts = orphan && orphan->step.ours ? "" : look->conf.failover_hosts;
-    if (look->conf.failover != GUEST_FAILOVER_RESTART)
+
+    if (look->conf.failover != GUEST_FAILOVER_RESTART) {
         snprintf(why, why_size, "failover is off for it");
-    else if (*hosts && !place_names_have(hosts, rescue->config.self))
+        return BOT_EREFUSED;
+    }
+
+    const char *hosts = look->conf.failover_hosts;
+    bool is_ours = orphan && orphan->step.ours;
+    if (!is_ours && *hosts && !place_names_have(hosts, rescue->config.self)) {
         snprintf(why, why_size, "this host is not in its failover.hosts");
-    else
-        return 0;
-    return BOT_EREFUSED;
+        return BOT_EREFUSED;
+    }
+    return 0;
 }
 
 static int
@@ -81,24 +88,35 @@ check_room(const struct rescue_config *config, const struct guest *guest, char *
     return guest_has_room(guest, look->restart ? look->restart : &look->conf, true, why, why_size);
 }
 
+/* Returns 0 if the start has begun, which then calls local->done. */
+static int
+check_and_start(const struct local_start *local, char *why, size_t why_size)
+{
+    const struct rescue_config *config = &local->rescue->config;
+    if (local->rescue->stopped)
+        return -ECANCELED;
+
+    struct guest *guest = NULL;
+    int error = guest_get(config->guests, local->guest, local->mount_point, &guest, why, why_size);
+    if (error)
+        return error;
+
+    error = check_keys(local, volumes_find(config->volumes, local->mount_point), why, why_size);
+    if (error)
+        return error;
+    error = check_room(config, guest, why, why_size);
+    if (error)
+        return error;
+
+    return guest_rescue(guest, "failover", local->done, local->arg, why, why_size);
+}
+
 static void
 local_looked(void *arg)
 {
     CLEANUP_FREE struct local_start *local = arg;
-    const struct rescue_config *config = &local->rescue->config;
     char why[GUEST_WHY_SIZE] = "";
-    struct guest *guest = NULL;
-    int error = local->rescue->stopped ? -ECANCELED : 0;
-    if (!error)
-        error = guest_get(config->guests, local->guest, local->mount_point, &guest, why,
-                          sizeof why);
-    if (!error)
-        error = check_keys(local, volumes_find(config->volumes, local->mount_point), why,
-                           sizeof why);
-    if (!error)
-        error = check_room(config, guest, why, sizeof why);
-    if (!error)
-        error = guest_rescue(guest, "failover", local->done, local->arg, why, sizeof why);
+    int error = check_and_start(local, why, sizeof why);
     if (error)
         local->done(local->arg, error, why[0] ? why : bot_strerror(error));
 }
@@ -115,18 +133,22 @@ start_here(struct rescue *rescue, const char *guest, const char *uuid, bool scan
         done(arg, BOT_EREFUSED, why);
         return;
     }
+
     struct local_start *local = malloc(sizeof *local);
-    if (local) {
-        *local = (struct local_start){ .rescue = rescue, .done = done, .arg = arg };
-        snprintf(local->guest, sizeof local->guest, "%s", guest);
-        text_copy(local->mount_point, volume->mount_point);
+    if (!local) {
+        done(arg, -ENOMEM, bot_strerror(-ENOMEM));
+        return;
     }
-    if (local && scanned) {
+    *local = (struct local_start){ .rescue = rescue, .done = done, .arg = arg };
+    snprintf(local->guest, sizeof local->guest, "%s", guest);
+    text_copy(local->mount_point, volume->mount_point);
+
+    if (scanned) {
         local_looked(local);
         return;
     }
-    if (!local || guest_host_look_in_batch(rescue->config.guests, local->mount_point, local->guest,
-                                           batch_ns, local_looked, local)) {
+    if (guest_host_look_in_batch(rescue->config.guests, local->mount_point, local->guest, batch_ns,
+                                 local_looked, local)) {
         free(local);
         done(arg, -ENOMEM, bot_strerror(-ENOMEM));
     }
@@ -145,19 +167,25 @@ started_for(void *request, int error, const char *why)
 static uint64_t
 join_batch(struct rescue *rescue, uint64_t id)
 {
-    if (id && id != rescue->ordered.id)
-        rescue->ordered = (struct ordered){ id, clock_now_ns() };
-    return id ? rescue->ordered.batch_ns : 0;
+    if (!id)
+        return 0;
+    if (id != rescue->ordered.id)
+        rescue->ordered = (struct ordered){ .id = id, .batch_ns = clock_now_ns() };
+    return rescue->ordered.batch_ns;
 }
 
 static void
 on_start(struct rpc_request *request, json_t *args, void *rescue)
 {
-    if (!rpc_args_text(args, "guest") || !rpc_args_text(args, "volume"))
+    const char *guest = json_str(args, "guest");
+    const char *volume = json_str(args, "volume");
+    if (!*guest || !*volume) {
         rpc_request_error(request, BOT_EREFUSED, "\"guest\" or \"volume\" is missing");
-    else
-        start_here(rescue, json_text(args, "guest"), json_text(args, "volume"), false,
-                   join_batch(rescue, (uint64_t)json_number(args, "batch")), started_for, request);
+        return;
+    }
+
+    uint64_t batch_ns = join_batch(rescue, (uint64_t)json_number(args, "batch"));
+    start_here(rescue, guest, volume, false, batch_ns, started_for, request);
 }
 
 int
@@ -208,6 +236,25 @@ log_end(const char *guest, const char *to, int error, const char *why)
         log_err("failover: guest %s does not start on %s: %s", guest, to, why);
 }
 
+static void
+record_outcome(struct orphan *orphan, const char *to, int error, const char *why)
+{
+    /* That somebody else has the guest says nothing against the host. */
+    bool taken = error == BOT_ELOCKED || error == BOT_ERUNNING || error == -EBUSY;
+    if (error)
+        rescue_failed(&orphan->step, taken ? NULL : to, clock_now_ns());
+    else
+        orphan->step.started_ns = clock_now_ns();
+    orphan->step.starting = false;
+    orphan->settled = !error;
+
+    orphan->reason[0] = '\0';
+    orphan->failure[0] = '\0';
+    if (error && !taken && error != BOT_ESTALE)
+        snprintf(orphan->failure, sizeof orphan->failure, "it did not start on host %s: %.300s", to,
+                 why);
+}
+
 /* After a failure the guest is wanted as before (guest_rescue()), unless somebody has stopped it
  * meanwhile: its record tells. */
 static void
@@ -216,28 +263,21 @@ start_ended(void *arg, int error, const char *why)
     struct start *start = arg;
     struct rescue *rescue = start->rescue;
     const struct rescue_config *config = &rescue->config;
-    const char *guest = start->pace.name, *to = start->pace.host;
+    const char *guest = start->pace.name;
+    const char *to = start->pace.host;
+
     set_state(start, error ? PACE_FAILED : PACE_STARTED);
     if (rescue->stopped) /* the next botellad, or another host, looks after it */
         return;
+
     struct orphan *orphan = orphan_of(start);
-    bool taken = error == BOT_ELOCKED || error == BOT_ERUNNING || error == -EBUSY;
     log_end(guest, to, error, why);
     if (!error)
         timeline_stamp(config->times(config->context, start->from, start->volume, guest), "running",
                        clock_now_ns());
-    if (orphan) {
-        if (error)
-            rescue_failed(&orphan->step, taken ? NULL : to, clock_now_ns());
-        else
-            orphan->step.started_ns = clock_now_ns();
-        orphan->step.starting = false;
-        orphan->settled = !error;
-        orphan->reason[0] = orphan->failure[0] = '\0';
-        if (error && !taken && error != BOT_ESTALE)
-            snprintf(orphan->failure, sizeof orphan->failure, "it did not start on host %s: %.300s",
-                     to, why);
-    }
+    if (orphan)
+        record_outcome(orphan, to, error, why);
+
     config->tell(config->context, "failover.guest",
                  json_pack("{s:s, s:s, s:s, s:b, s:o}", "guest", guest, "volume_uuid",
                            start->volume, "to", to, "started", error == 0, "why",
@@ -251,24 +291,29 @@ started_there(void *data, const struct rpc_answer *answer)
     start_ended(data, answer->error, answer->message);
 }
 
+/* Starts the guest on its target, which may be this host. */
 static void
 order(struct start *start)
 {
     const struct rescue_config *config = &start->rescue->config;
-    const char *guest = start->pace.name, *to = start->pace.host;
+    const char *guest = start->pace.name;
+    const char *to = start->pace.host;
+
     json_t *times = config->times(config->context, start->from, start->volume, guest);
     if (times)
         json_object_set_new(times, "to", json_string(to));
     timeline_stamp(times, "start", clock_now_ns());
     log_note("failover: guest %s of %s: to be started on %s", guest,
              start->from[0] ? start->from : "a dead host", to);
+
     if (strcmp(to, config->self) == 0) {
         start_here(start->rescue, guest, start->volume, start->scanning, start->batch_ns,
                    start_ended, start);
         return;
     }
+
+    /* The target applies the exact time limit, which must pass before that of the call. */
     const struct rpc_callback callback = { .done = started_there, .data = start };
-    /* That host has the exact limit, which must pass first. */
     uint64_t bytes = (uint64_t)json_number(start->spec, "memory_bytes");
     int error = config->net->call(config->net_context, to, "failover.start",
                                   json_pack("{s:s, s:s, s:I}", "guest", guest, "volume",
@@ -294,17 +339,23 @@ on_record(void *data, const struct rpc_answer *answer)
     struct rescue *rescue = start->rescue;
     if (rescue->stopped)
         return;
+
     struct orphan *orphan = answer->error ? NULL : orphan_of(start);
     bool needed = orphan && rescue_needs_host(answer->result, start->from);
-    if (needed)
+    bool may_start = false;
+    if (needed) {
         orphan->step.deaths = rescue_deaths(rescue, orphan, answer->result);
-    if (needed &&
-        !rescue_is_too_often(&orphan->step, (uint64_t)json_number(start->spec, "limit"))) {
+        may_start = !rescue_is_too_often(&orphan->step,
+                                         (uint64_t)json_number(start->spec, "limit"));
+    }
+
+    if (may_start) {
         start->unread = false;
         if (!start->scanning)
             order(start);
         return;
     }
+
     withdraw(start, orphan && !needed);
     rescue_pump(rescue);
 }
@@ -316,30 +367,45 @@ on_scanned(void *arg)
     struct start *start = arg;
     if (start->rescue->stopped)
         return;
+
     if (!start->unread)
         order(start);
     start->scanning = false;
     rescue_pump(start->rescue);
 }
 
+static int
+read_record(struct start *start, struct volume *volume)
+{
+    const struct rpc_callback callback = { .done = on_record, .data = start };
+    json_t *args = json_pack("{s:s, s:I}", "name", start->pace.name, "batch_ns",
+                             (json_int_t)start->batch_ns);
+    return volume_call(volume, "guest.show", args, RESCUE_CALL_MS, &callback);
+}
+
 static void
 begin(struct start *start, uint64_t batch_ns)
 {
-    struct volume *volume = volumes_find(start->rescue->config.volumes, start->volume);
-    const struct rpc_callback callback = { .done = on_record, .data = start };
+    const struct rescue_config *config = &start->rescue->config;
+    struct volume *volume = volumes_find(config->volumes, start->volume);
     set_state(start, PACE_STARTING);
     start->batch_ns = batch_ns;
-    if (!start->unread)
+    if (!start->unread) {
         order(start);
-    else if (!volume || volume_call(volume, "guest.show",
-                                    json_pack("{s:s, s:I}", "name", start->pace.name, "batch_ns",
-                                              (json_int_t)batch_ns),
-                                    RESCUE_CALL_MS, &callback))
+        return;
+    }
+
+    if (!volume || read_record(start, volume)) {
         withdraw(start, false);
-    else if (strcmp(start->pace.host, start->rescue->config.self) == 0)
-        start->scanning = !guest_host_look_in_batch(start->rescue->config.guests,
-                                                    volume->mount_point, start->pace.name, batch_ns,
-                                                    on_scanned, start);
+        return;
+    }
+
+    /* For a start on this host, the folder is read at the same time as the record. */
+    if (strcmp(start->pace.host, config->self) == 0) {
+        int error = guest_host_look_in_batch(config->guests, volume->mount_point, start->pace.name,
+                                             batch_ns, on_scanned, start);
+        start->scanning = !error;
+    }
 }
 
 /* --- the queue -------------------------------------------------------------------------------- */
@@ -350,6 +416,7 @@ rescue_enqueue(struct rescue *rescue, struct orphan *orphan, json_t *spec, bool 
     struct start *start = malloc(sizeof *start);
     if (!start)
         return; /* it stays due */
+
     *start = (struct start){
         .next = rescue->starts,
         .rescue = rescue,
@@ -360,6 +427,7 @@ rescue_enqueue(struct rescue *rescue, struct orphan *orphan, json_t *spec, bool 
     };
     start->pace.cold = !orphan->step.urgent;
     text_copy(start->from, orphan->host);
+
     rescue_begin(&orphan->step);
     rescue->starts = start;
 }
@@ -370,6 +438,7 @@ is_open(const struct start *start)
     return start->pace.state == PACE_WAITING || start->pace.state == PACE_STARTING;
 }
 
+/* Returns the start that is due next, or NULL. */
 static struct start *
 next_start(const struct rescue *rescue)
 {
@@ -380,11 +449,15 @@ next_start(const struct rescue *rescue)
     CLEANUP_FREE struct pace_item *items = calloc(count + 1, sizeof *items);
     if (!items)
         return NULL;
+
     count = 0;
     for (start = rescue->starts; start; start = start->next)
         items[count++] = start->pace;
+
     int next = pace_next(items, count, clock_now_ms());
-    for (start = next < 0 ? NULL : rescue->starts; start && next > 0; next--)
+    if (next < 0)
+        return NULL;
+    for (start = rescue->starts; start && next > 0; next--)
         start = start->next;
     return start;
 }
@@ -394,12 +467,20 @@ rescue_pump(struct rescue *rescue)
 {
     if (rescue->pumping || !rescue->starts)
         return;
-    bool armed = rescue->config.who(rescue->config.context).armed, open = false;
+    bool armed = rescue->config.who(rescue->config.context).armed;
     uint64_t batch_ns = clock_now_ns();
+
+    /* A start that ends at once calls this function again. */
     rescue->pumping = true;
-    for (struct start *start; armed && (start = next_start(rescue));)
+    while (armed) {
+        struct start *start = next_start(rescue);
+        if (!start)
+            break;
         begin(start, batch_ns);
+    }
     rescue->pumping = false;
+
+    bool open = false;
     for (struct start *start = rescue->starts; start; start = start->next) {
         if (!armed && start->pace.state == PACE_WAITING)
             withdraw(start, false);
