@@ -4,6 +4,7 @@
  *
  *      lock, plan -> take the record -> check, move the files -> release it -> commit, unlock
  */
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "hypervisor/bin/delete.h"
@@ -23,7 +24,7 @@ struct job {
     struct rpc_request *request;
     struct guest_host *host;
     bool dry_run;
-    int lost; /* a work was abandoned, and may still be writing what follows */
+    int lost; /* the error of an abandoned work, which may still write the members below */
 
     struct guest_lock *lock;
     struct guest_deletion deletion;
@@ -41,6 +42,7 @@ job_put(void *arg)
     free(job);
 }
 
+/* Runs 'work' on a thread, and then 'done' on the loop; at once if no thread can be started. */
 static void
 begin(struct job *job, void (*work)(void *arg), void (*done)(void *arg, int error))
 {
@@ -59,6 +61,7 @@ guest_of(const struct job *job)
     return guest && !strcmp(guest_volume(guest), job->deletion.volume) ? guest : NULL;
 }
 
+/* Ends the request, and drops its reference to 'job'. */
 static void
 answer(struct job *job)
 {
@@ -90,14 +93,17 @@ on_committed(void *arg, int error)
     const struct guest_host_config *config = &job->host->config;
     struct guest *guest = guest_of(job);
     job->lost = error;
+
     if (guest && guest_is_down(guest))
         guest_forget(guest);
+
     if (!error && !job->error && config->ops && config->ops->deleted)
         config->ops->deleted(config->context, deletion->volume, deletion->name, deletion->uuid,
                              rpc_args_text(deletion->result, "bin"));
     answer(job);
 }
 
+/* 'arg' is NULL if the request has been answered already. */
 static void
 on_released(void *arg, int error, const struct run_record_state *state, const char *why)
 {
@@ -105,9 +111,12 @@ on_released(void *arg, int error, const struct run_record_state *state, const ch
     (void)state;
     if (error)
         log_warn("a run record was not released after a deletion: %s", why);
-    if (job && job->error)
+    if (!job)
+        return;
+
+    if (job->error)
         answer(job);
-    else if (job)
+    else
         begin(job, commit, on_committed);
 }
 
@@ -118,6 +127,7 @@ move_files(void *arg)
     job->error = guest_delete_files(&job->deletion);
 }
 
+/* Gives the run record back.  Every failure after it was taken comes here too. */
 static void
 on_moved(void *arg, int error)
 {
@@ -128,6 +138,7 @@ on_moved(void *arg, int error)
         answer(job);
         job = NULL;
     }
+
     if (guest)
         guest_give_record(guest, on_released, job);
     else
@@ -155,8 +166,12 @@ on_checked(void *arg, int error)
 {
     struct job *job = arg;
     struct guest *guest = guest_of(job);
-    if (error || !guest || job->error)
-        on_moved(job, error || guest ? error : -ENODEV);
+    if (error)
+        on_moved(job, error);
+    else if (!guest)
+        on_moved(job, -ENODEV);
+    else if (job->error)
+        on_moved(job, 0);
     else
         guest_unwant_record(guest, on_unwanted, job);
 }
@@ -166,6 +181,7 @@ on_taken(void *arg, int error, const struct run_record_state *state, const char 
 {
     struct job *job = arg;
     struct guest *guest = guest_of(job);
+
     if (error) {
         job->error = bin_fail(job->deletion.why, error, "%s%s%s", why,
                               state->owner[0] ? ", by host " : "", state->owner);
@@ -185,11 +201,16 @@ plan(void *arg)
 {
     struct job *job = arg;
     struct guest_deletion *deletion = &job->deletion;
-    if (!job->dry_run)
+
+    if (!job->dry_run) {
         job->error = guest_lock(deletion->volume, deletion->name, &job->lock, deletion->why,
                                 sizeof deletion->why);
-    if (!job->error || job->error == -ENOSPC)
-        job->error = guest_delete_plan(deletion);
+        /* A full volume may have no room for the lock, and a deletion is the way to make room. */
+        if (job->error && job->error != -ENOSPC)
+            return;
+    }
+
+    job->error = guest_delete_plan(deletion);
     if (!job->error && job->dry_run)
         job->error = guest_delete_check(deletion);
 }
@@ -198,10 +219,18 @@ static void
 on_planned(void *arg, int error)
 {
     struct job *job = arg;
-    struct guest *guest = job->dry_run ? NULL : guest_of(job);
-    job->lost = error || guest || job->dry_run ? error : -ENODEV;
+    job->lost = error;
+    if (job->dry_run) {
+        answer(job);
+        return;
+    }
+
+    struct guest *guest = guest_of(job);
     if (guest)
         guest->editing = false;
+    else if (!error)
+        job->lost = -ENODEV;
+
     if (!guest || job->lost || job->error)
         answer(job);
     else
@@ -214,6 +243,7 @@ guest_host_survey(const struct guest_host *host)
     const struct guest_host_config *config = &host->config;
     if (config->ops && config->ops->survey)
         return config->ops->survey(config->context);
+
     json_t *volumes = json_array();
     for (const struct guest_volume *volume = host->volumes; volume; volume = volume->next)
         json_array_append_new(volumes, json_pack("{s:s, s:s}", "label", volume->mountpoint,
@@ -224,19 +254,44 @@ guest_host_survey(const struct guest_host *host)
 static int
 check_guest(struct guest *guest, const json_t *args, char why[BIN_WHY_SIZE])
 {
-    const char *uuid = rpc_args_text(args, "uuid");
-    if (json_is_true(json_object_get(args, "all")) &&
-        json_is_true(json_object_get(args, "keep_disks")))
+    if (json_flag(args, "all") && json_flag(args, "keep_disks"))
         return bin_fail(why, -EINVAL, "\"all\" and \"keep_disks\" exclude each other");
-    int error = guest_is_down(guest) ? guest_check_idle(guest, why, BIN_WHY_SIZE) : 0;
-    if (error)
-        return error;
-    error = guest_is_down(guest) ? guest_reload(guest, why, BIN_WHY_SIZE) : BOT_ERUNNING;
+
+    int error = BOT_ERUNNING;
+    if (guest_is_down(guest)) {
+        error = guest_check_idle(guest, why, BIN_WHY_SIZE);
+        if (error)
+            return error;
+        error = guest_reload(guest, why, BIN_WHY_SIZE);
+    }
+
+    const char *uuid = rpc_args_text(args, "uuid");
     if (!error && uuid && strcasecmp(uuid, guest_conf(guest)->uuid))
         error = bin_fail(why, BOT_EREFUSED, "its UUID is not %.36s", uuid);
+
     if (error)
         bin_fail(why, error, "guest %s: %s", guest_name(guest), *why ? why : bot_strerror(error));
     return error;
+}
+
+/* Fills in what is to be deleted, and how. */
+static void
+describe_deletion(const struct guest_host *host, const struct guest *guest, const json_t *args,
+                  struct guest_deletion *deletion)
+{
+    deletion->survey = survey_decode(guest_host_survey(host));
+    text_copy(deletion->volume, guest_volume(guest));
+    text_copy(deletion->name, guest_name(guest));
+    text_copy(deletion->uuid, guest_conf(guest)->uuid);
+
+    if (json_flag(args, "all"))
+        deletion->what = GUEST_DELETE_ALL;
+    else if (json_flag(args, "keep_disks"))
+        deletion->what = GUEST_DELETE_CONF;
+    else
+        deletion->what = GUEST_DELETE_DISKS;
+    deletion->purge = json_flag(args, "purge");
+    deletion->hold = json_flag(args, "hold");
 }
 
 void
@@ -247,25 +302,22 @@ guest_rpc_delete(struct rpc_request *request, json_t *args, void *host)
     if (!guest)
         return;
     int error = check_guest(guest, args, why);
-    struct job *job = error ? NULL : calloc(1, sizeof *job);
-    if (!job) {
-        rpc_request_error(request, error ? error : -ENOMEM, "%s", error ? why : "out of memory");
+    if (error) {
+        rpc_request_error(request, error, "%s", why);
         return;
     }
-    struct guest_deletion *deletion = &job->deletion;
+
+    struct job *job = calloc(1, sizeof *job);
+    if (!job) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+        return;
+    }
     job->references = 1;
     job->request = request;
     job->host = host;
-    job->dry_run = json_is_true(json_object_get(args, "dry_run"));
-    deletion->survey = survey_decode(guest_host_survey(host));
-    text_copy(deletion->volume, guest_volume(guest));
-    text_copy(deletion->name, guest_name(guest));
-    text_copy(deletion->uuid, guest_conf(guest)->uuid);
-    deletion->what = json_is_true(json_object_get(args, "all"))          ? GUEST_DELETE_ALL
-                     : json_is_true(json_object_get(args, "keep_disks")) ? GUEST_DELETE_CONF
-                                                                         : GUEST_DELETE_DISKS;
-    deletion->purge = json_is_true(json_object_get(args, "purge"));
-    deletion->hold = json_is_true(json_object_get(args, "hold"));
+    job->dry_run = json_flag(args, "dry_run");
+    describe_deletion(host, guest, args, &job->deletion);
+
     guest->editing = !job->dry_run; /* it does not start here while the lock is awaited */
     begin(job, plan, on_planned);
 }

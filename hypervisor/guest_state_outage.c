@@ -38,6 +38,7 @@ may_run(const struct guest_machine *machine, enum guest_event event)
            event == GUEST_EV_RECORD_OURS;
 }
 
+/* Returns 'actions' so changed that the CPUs stop, and stay stopped. */
 static unsigned
 hold(struct guest_machine *machine, enum guest_event event, unsigned actions)
 {
@@ -46,9 +47,14 @@ hold(struct guest_machine *machine, enum guest_event event, unsigned actions)
         machine->paused_by |= GUEST_PAUSED_STORAGE;
         actions |= GUEST_DO_SAVE;
     }
-    return (actions & ~(unsigned)GUEST_DO_CONT) | (stop && machine->qmp ? GUEST_DO_PAUSE : 0);
+
+    actions &= ~(unsigned)GUEST_DO_CONT;
+    if (stop && machine->qmp)
+        actions |= GUEST_DO_PAUSE;
+    return actions;
 }
 
+/* Returns the further actions that end the pause once the outage is over. */
 static unsigned
 release(struct guest_machine *machine, enum guest_event event)
 {
@@ -56,6 +62,7 @@ release(struct guest_machine *machine, enum guest_event event)
         machine->paused_by &= ~(unsigned)GUEST_PAUSED_STORAGE;
         return GUEST_DO_SAVE;
     }
+
     bool due = event == GUEST_EV_VOLUME_RESUMED || event == GUEST_EV_TICK;
     return due && machine->qmp && machine->state != GUEST_MIGRATING ? GUEST_DO_CONT : 0;
 }
@@ -64,17 +71,21 @@ unsigned
 guest_machine_outage(struct guest_machine *machine, enum guest_event event, unsigned actions,
                      uint64_t now_ms)
 {
+    /* Deadlines count from 'entered_ms', so none passes while it keeps up with the clock. */
     if (machine->suspended && machine->state != GUEST_STOPPING)
         machine->entered_ms = now_ms;
     if (event == GUEST_EV_VOLUME_SUSPENDED)
         machine->suspended = true;
     if (event == GUEST_EV_VOLUME_RESUMED || event == GUEST_EV_VOLUME_LOST)
         machine->suspended = false;
+
     if (!has_cpus(machine))
         return actions;
     if (machine->suspended)
         return hold(machine, event, actions);
-    return machine->paused_by & GUEST_PAUSED_STORAGE ? actions | release(machine, event) : actions;
+    if (machine->paused_by & GUEST_PAUSED_STORAGE)
+        actions |= release(machine, event);
+    return actions;
 }
 
 void

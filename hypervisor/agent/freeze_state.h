@@ -37,11 +37,11 @@ enum freeze_action {
     FREEZE_DO_LIMIT = 1 << 2,   /* set the timer to the time limit */
     FREEZE_DO_RETRY = 1 << 3,   /* set it to the pause between two thaws */
     FREEZE_DO_DISMISS = 1 << 4, /* end the thaw guard */
-    FREEZE_DO_SPOIL = 1 << 5,   /* the caller's snapshot is not quiesced; it has no more part */
+    FREEZE_DO_SPOIL = 1 << 5,   /* the caller's snapshot is not quiesced; detach the caller */
     FREEZE_DO_TELL = 1 << 6,    /* the caller's wait is over */
 };
 
-/* Returns the actions.  Any action stops the timer. */
+/* Returns the actions, or 0 if the state ignores 'event'.  Any action stops the timer. */
 unsigned freeze_step(enum freeze_state *state, enum freeze_event event);
 
 #endif

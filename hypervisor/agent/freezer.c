@@ -21,11 +21,13 @@ struct freezer {
     struct qga *qga;
     char name[64];
     enum freeze_state state;
-    struct freeze *freeze; /* NULL: no caller, or it has no more part */
+    struct freeze *freeze; /* the caller's; NULL: there is none, or it was detached */
     uint64_t begun_ms;
-    int guard;
-    qb_loop_timer_handle timer, check_timer;
-    bool check_wanted, checking, closing;
+    int guard;                        /* thaw_guard.h; -1: none */
+    qb_loop_timer_handle timer;       /* for FREEZE_EV_TIMER */
+    qb_loop_timer_handle check_timer; /* until freezer_check() asks again */
+    bool check_wanted, checking;
+    bool closing; /* the agent's commands are being cancelled */
 };
 
 static void feed(struct freezer *freezer, enum freeze_event event, const char *why);
@@ -60,14 +62,15 @@ on_outcome(void *arg, const struct qga_outcome *outcome)
     struct freezer *freezer = arg;
     if (freezer->closing)
         return;
+
     if (outcome->error)
         feed(freezer, outcome->sent ? FREEZE_EV_FAILED : FREEZE_EV_UNSENT, outcome->why);
     else if (json_integer_value(outcome->result) > 0)
         feed(freezer, FREEZE_EV_DONE, "");
+    else if (freezer->state == FREEZE_FREEZING)
+        feed(freezer, FREEZE_EV_NOTHING, "the guest agent froze no file system");
     else
-        feed(freezer, FREEZE_EV_NOTHING,
-             freezer->state == FREEZE_FREEZING ? "the guest agent froze no file system"
-                                               : "the guest was thawed early");
+        feed(freezer, FREEZE_EV_NOTHING, "the guest was thawed early");
 }
 
 /* Returns false if it cannot be sent. */
@@ -95,6 +98,21 @@ log_change(const struct freezer *freezer, enum freeze_state before, const char *
         log_note("guest %s: its file systems are thawed", freezer->name);
 }
 
+/* Each step shows the guard that botellad is alive, until it is dismissed. */
+static void
+update_guard(struct freezer *freezer, unsigned actions)
+{
+    if (freezer->guard < 0)
+        return;
+
+    if (actions & FREEZE_DO_DISMISS) {
+        thaw_guard_dismiss(freezer->guard);
+        freezer->guard = -1;
+    } else {
+        thaw_guard_renew(freezer->guard);
+    }
+}
+
 /* The caller's callback comes last: it may free the freezer. */
 static void
 feed(struct freezer *freezer, enum freeze_event event, const char *why)
@@ -104,26 +122,46 @@ feed(struct freezer *freezer, enum freeze_event event, const char *why)
     unsigned actions = freeze_step(&freezer->state, event);
     if (!actions)
         return;
+
     log_change(freezer, before, why);
     stop_timer(freezer, &freezer->timer);
-    if (freezer->guard >= 0 && actions & FREEZE_DO_DISMISS) {
-        thaw_guard_dismiss(freezer->guard);
-        freezer->guard = -1;
-    } else if (freezer->guard >= 0) {
-        thaw_guard_renew(freezer->guard);
-    }
+    update_guard(freezer, actions);
+
     if (freeze && actions & FREEZE_DO_SPOIL)
         snprintf(freeze->why, sizeof freeze->why, "%s", why);
     if (freeze && before == FREEZE_THAWING)
         freeze->frozen_ms = clock_now_ms() - freezer->begun_ms;
     if (actions & FREEZE_DO_SPOIL || freezer->state == FREEZE_IDLE)
         detach(freezer);
+
     if (actions & FREEZE_DO_LIMIT)
         set_timer(freezer, &freezer->timer, freeze ? freeze->limit_ms : 0, on_timer);
-    if (actions & FREEZE_DO_RETRY || (actions & FREEZE_DO_THAW && !thaw(freezer)))
+    bool retry = actions & FREEZE_DO_RETRY;
+    if (!retry && actions & FREEZE_DO_THAW)
+        retry = !thaw(freezer);
+    if (retry)
         set_timer(freezer, &freezer->timer, RETRY_MS, on_timer);
+
     if (freeze && actions & FREEZE_DO_TELL)
         freeze->done(freeze->arg);
+}
+
+/* The guard starts first, so that the guest is never frozen without one. */
+static int
+send_freeze(struct freezer *freezer, uint32_t limit_ms)
+{
+    int guard = thaw_guard_start(qga_address(freezer->qga), limit_ms + GUARD_MARGIN_MS);
+    if (guard < 0)
+        return guard;
+
+    int error = qga_call(freezer->qga, "guest-fsfreeze-freeze", limit_ms, on_outcome, freezer);
+    if (error) {
+        thaw_guard_dismiss(guard);
+        return error;
+    }
+
+    freezer->guard = guard;
+    return 0;
 }
 
 bool
@@ -136,18 +174,14 @@ freeze_begin(struct freezer *freezer, struct freeze *freeze)
                      : "another snapshot of the guest is in progress");
         return false;
     }
-    int guard = thaw_guard_start(qga_address(freezer->qga), freeze->limit_ms + GUARD_MARGIN_MS);
-    int error = guard < 0 ? guard
-                          : qga_call(freezer->qga, "guest-fsfreeze-freeze", freeze->limit_ms,
-                                     on_outcome, freezer);
+
+    int error = send_freeze(freezer, freeze->limit_ms);
     if (error) {
-        if (guard >= 0)
-            thaw_guard_dismiss(guard);
         snprintf(freeze->why, sizeof freeze->why, "cannot start the freeze: %s",
                  bot_strerror(error));
         return false;
     }
-    freezer->guard = guard;
+
     freezer->freeze = freeze;
     freezer->begun_ms = clock_now_ms();
     freeze->freezer = freezer;
@@ -191,8 +225,10 @@ on_status(void *arg, const struct qga_outcome *outcome)
     freezer->checking = false;
     if (freezer->closing)
         return;
+
     bool frozen = status && !strcmp(status, "frozen");
-    if ((outcome->error && outcome->error != BOT_EREFUSED) || (frozen && !freezer_is_idle(freezer)))
+    bool unanswered = outcome->error && outcome->error != BOT_EREFUSED;
+    if (unanswered || (frozen && !freezer_is_idle(freezer)))
         set_timer(freezer, &freezer->check_timer, RETRY_MS, on_check_timer);
     else if (frozen)
         feed(freezer, FREEZE_EV_FOUND, "it was left frozen");
@@ -203,9 +239,11 @@ freezer_check(struct freezer *freezer, bool wanted)
 {
     freezer->check_wanted = wanted;
     stop_timer(freezer, &freezer->check_timer);
-    if (wanted && !freezer->checking)
-        freezer->checking = !qga_call(freezer->qga, "guest-fsfreeze-status", CALL_MS, on_status,
-                                      freezer);
+    if (!wanted || freezer->checking)
+        return;
+
+    int error = qga_call(freezer->qga, "guest-fsfreeze-status", CALL_MS, on_status, freezer);
+    freezer->checking = !error;
 }
 
 bool
@@ -235,17 +273,20 @@ void
 freezer_free(struct freezer *freezer)
 {
     struct freeze *freeze = freezer->freeze;
-    bool waits = freezer->state != FREEZE_FROZEN;
+    bool waits = freezer->state != FREEZE_FROZEN; /* the caller, for its callback */
+
     freezer->closing = true;
     detach(freezer);
     if (freeze)
         snprintf(freeze->why, sizeof freeze->why, "the guest has stopped or left this host");
+
     qga_free(freezer->qga);
     stop_timer(freezer, &freezer->timer);
     stop_timer(freezer, &freezer->check_timer);
     if (freezer->guard >= 0)
-        close(freezer->guard);
+        close(freezer->guard); /* Without a dismissal, that makes it thaw. */
     free(freezer);
+
     if (freeze && waits)
         freeze->done(freeze->arg);
 }

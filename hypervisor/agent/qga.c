@@ -31,7 +31,7 @@ struct qga {
     struct sockaddr_un address;
     struct call *calls; /* the first one is in progress */
     unsigned count;
-    int fd;
+    int fd; /* the connection of the first call; -1: none */
     struct qga_stream stream;
     uint32_t token;
     qb_loop_timer_handle timer; /* until the next attempt to connect */
@@ -68,20 +68,28 @@ finish(struct call *call, int error, const json_t *result, const char *why)
 {
     struct qga *qga = call->qga;
     const struct call copy = *call;
+
     struct call **link = &qga->calls;
     while (*link != call)
         link = &(*link)->next;
     *link = call->next;
     qga->count--;
+
+    /* Only the first call has a connection. */
     if (link == &qga->calls) {
         disconnect(qga);
         if (qga->calls)
             start_in(qga, 0);
     }
+
     if (call->deadline)
         (void)qb_loop_timer_del(qga->loop, call->deadline);
     free(call);
-    copy.done(copy.arg, &(struct qga_outcome){ error, copy.sent, result, why });
+
+    const struct qga_outcome outcome = {
+        .error = error, .sent = copy.sent, .result = result, .why = why
+    };
+    copy.done(copy.arg, &outcome);
 }
 
 static void
@@ -96,13 +104,14 @@ static void
 on_reply(struct call *call, json_t *reply)
 {
     const json_t *error = json_object_get(reply, "error");
-    char text[160], why[200];
-    qga_text(json_object_get(error, "desc"), text, sizeof text);
-    snprintf(why, sizeof why, "the guest agent reports \"%s\"", text);
-    if (error)
+    if (error) {
+        char text[160], why[200];
+        qga_text(json_object_get(error, "desc"), text, sizeof text);
+        snprintf(why, sizeof why, "the guest agent reports \"%s\"", text);
         finish(call, BOT_EREFUSED, NULL, why);
-    else
+    } else {
         finish(call, 0, json_object_get(reply, "return"), "");
+    }
     json_decref(reply);
 }
 
@@ -117,15 +126,19 @@ send_line(struct qga *qga, const char *line)
 static void
 send_command(struct call *call)
 {
-    char line[1024] = "";
+    json_t *arguments = call->arguments ? call->arguments(call->arg) : NULL;
     json_auto_t *command = json_pack("{s:s, s:o*}", "execute", call->command, "arguments",
-                                     call->arguments ? call->arguments(call->arg) : NULL);
+                                     arguments);
+
+    /* Two bytes stay free for the newline and the NUL. */
+    char line[1024] = "";
     size_t length = json_dumpb(command, line, sizeof line - 2, JSON_COMPACT);
     if (!length || length > sizeof line - 2) {
         finish(call, -ENOMEM, NULL, "out of memory");
         return;
     }
     line[length] = '\n';
+
     call->sent = true;
     send_line(call->qga, line);
 }
@@ -137,8 +150,8 @@ on_readable(int32_t fd, int32_t revents, void *arg)
     struct qga *qga = arg;
     struct call *call = qga->calls;
     uint8_t bytes[16384];
-    json_t *reply = NULL;
     (void)revents;
+
     ssize_t got = recv(fd, bytes, sizeof bytes, 0);
     if (got < 0 && (errno == EAGAIN || errno == EINTR))
         return 0;
@@ -146,6 +159,8 @@ on_readable(int32_t fd, int32_t revents, void *arg)
         finish(call, -ECONNRESET, NULL, "the channel to the guest agent was closed");
         return 0;
     }
+
+    json_t *reply = NULL;
     switch (qga_stream_feed(&qga->stream, bytes, (size_t)got, &reply)) {
     case QGA_MORE:
         break;
@@ -168,36 +183,46 @@ connect_once(struct qga *qga)
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)
         return -errno;
-    int error = connect(fd, (struct sockaddr *)&qga->address, sizeof qga->address)
-                    ? -errno
-                    : qb_loop_poll_add(qga->loop, QB_LOOP_MED, fd, POLLIN, qga, on_readable);
-    if (error)
-        close(fd);
+
+    int error;
+    if (connect(fd, (struct sockaddr *)&qga->address, sizeof qga->address))
+        error = -errno;
     else
-        qga->fd = fd;
-    return error;
+        error = qb_loop_poll_add(qga->loop, QB_LOOP_MED, fd, POLLIN, qga, on_readable);
+    if (error) {
+        close(fd);
+        return error;
+    }
+
+    qga->fd = fd;
+    return 0;
 }
 
+/* Connects for the first call and sends the sync.  The command follows its reply. */
 static void
 start(void *arg)
 {
     struct qga *qga = arg;
-    char line[128];
     qga->timer = 0;
+
     int error = connect_once(qga);
     if (error == -EAGAIN) {
         start_in(qga, RETRY_MS); /* other clients fill the socket's backlog */
-    } else if (error) {
-        snprintf(line, sizeof line, "cannot connect to the guest agent: %s", bot_strerror(error));
-        finish(qga->calls, error, NULL, line);
-    } else {
-        /* 0xff makes the agent drop a command that an earlier client left unfinished. */
-        qga->stream.token = ++qga->token;
-        snprintf(line, sizeof line,
-                 "\xff{\"execute\":\"guest-sync-delimited\",\"arguments\":{\"id\":%u}}\n",
-                 qga->token);
-        send_line(qga, line);
+        return;
     }
+    if (error) {
+        char why[128];
+        snprintf(why, sizeof why, "cannot connect to the guest agent: %s", bot_strerror(error));
+        finish(qga->calls, error, NULL, why);
+        return;
+    }
+
+    /* 0xff makes the agent drop a command that an earlier client left unfinished. */
+    char line[128];
+    qga->stream.token = ++qga->token;
+    snprintf(line, sizeof line,
+             "\xff{\"execute\":\"guest-sync-delimited\",\"arguments\":{\"id\":%u}}\n", qga->token);
+    send_line(qga, line);
 }
 
 int
@@ -212,6 +237,7 @@ qga_call_with(struct qga *qga, const char *command, qga_arguments *arguments, ui
 {
     if (qga->closing)
         return -ECANCELED;
+
     struct call *call = malloc(sizeof *call);
     if (!call)
         return -ENOMEM;
@@ -223,6 +249,7 @@ qga_call_with(struct qga *qga, const char *command, qga_arguments *arguments, ui
         free(call);
         return -ENOMEM;
     }
+
     struct call **link = &qga->calls;
     while (*link)
         link = &(*link)->next;
@@ -247,9 +274,13 @@ qga_address(const struct qga *qga)
 struct qga *
 qga_new(qb_loop_t *loop, const char *path)
 {
-    struct qga *qga = strlen(path) < sizeof qga->address.sun_path ? malloc(sizeof *qga) : NULL;
+    struct qga *qga;
+    if (strlen(path) >= sizeof qga->address.sun_path)
+        return NULL;
+    qga = malloc(sizeof *qga);
     if (!qga)
         return NULL;
+
     /* Tokens differ from those of an earlier botellad, whose replies may still come. */
     *qga = (struct qga){ .loop = loop, .fd = -1, .token = (uint32_t)clock_now_ns() };
     qga->address.sun_family = AF_UNIX;
@@ -262,6 +293,7 @@ qga_free(struct qga *qga)
 {
     if (!qga)
         return;
+
     qga->closing = true;
     for (struct call *call = qga->calls, *next; call; call = next) {
         next = call->next;

@@ -27,8 +27,10 @@ enum qga_step {
 /* Starts as { .token = ... }. */
 struct qga_stream {
     uint32_t token;
-    bool delimited, synced;
-    size_t total, used;
+    bool delimited; /* 0xff has come, so bytes are collected */
+    bool synced;    /* the token has come, so the next line is the reply */
+    size_t total;   /* bytes received */
+    size_t used;    /* of 'line' */
     char *line;
 };
 

@@ -34,6 +34,8 @@ readable(int fd, int timeout_ms)
     return poll(&wanted, 1, timeout_ms) > 0;
 }
 
+/* Waits for botellad's word; each renewal begins the wait again.  Returns false if botellad has
+ * been silent for 'timeout_ms', or has closed its end. */
 static bool
 is_dismissed(int fd, int timeout_ms)
 {
@@ -49,6 +51,7 @@ receives_token(int fd)
 {
     char bytes[512];
     size_t matched = 0;
+
     for (unsigned n = 0; n < READS_MAX && readable(fd, REPLY_MS); n++) {
         ssize_t got = read(fd, bytes, sizeof bytes);
         if (got <= 0)
@@ -69,7 +72,10 @@ thaw(const struct sockaddr_un *address)
     CLEANUP_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0);
     if (connect(fd, (const struct sockaddr *)address, sizeof *address))
         return errno == ENOENT || errno == ECONNREFUSED;
-    return send(fd, request, sizeof request - 1, MSG_NOSIGNAL) > 0 && receives_token(fd);
+
+    if (send(fd, request, sizeof request - 1, MSG_NOSIGNAL) <= 0)
+        return false;
+    return receives_token(fd);
 }
 
 static _Noreturn void
@@ -81,8 +87,11 @@ guard(int fd, const struct sockaddr_un *address, int timeout_ms)
     (void)close_range((unsigned)fd + 1, ~0u, 0);
     (void)setsid();
     (void)prctl(PR_SET_NAME, "botella-thaw");
+
     for (unsigned n = 0; n < ATTEMPTS; n++) {
-        if (is_dismissed(fd, n ? 0 : timeout_ms) || thaw(address))
+        if (is_dismissed(fd, n ? 0 : timeout_ms))
+            break;
+        if (thaw(address))
             break;
         (void)poll(NULL, 0, PAUSE_MS);
     }
@@ -95,9 +104,9 @@ static int
 spawn(int fd, const struct sockaddr_un *address, int timeout_ms)
 {
     sigset_t all, before;
-    int status = 0;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
+
     pid_t child = (pid_t)syscall(SYS_clone, CLONE_FILES | SIGCHLD, 0, 0, 0, 0);
     if (child == 0) {
         pid_t grandchild = _Fork();
@@ -105,9 +114,14 @@ spawn(int fd, const struct sockaddr_un *address, int timeout_ms)
             guard(fd, address, timeout_ms);
         _exit(grandchild < 0);
     }
-    int error = child < 0 ? -errno : 0;
-    if (!error && waitpid(child, &status, 0) == child && status)
-        error = -EAGAIN;
+
+    int error = 0;
+    int status = 0;
+    if (child < 0)
+        error = -errno;
+    else if (waitpid(child, &status, 0) == child && status)
+        error = -EAGAIN; /* The second fork has failed. */
+
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return error;
 }
@@ -118,11 +132,14 @@ thaw_guard_start(const struct sockaddr_un *address, uint32_t timeout_ms)
     int pair[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair))
         return -errno;
+
     int error = spawn(pair[1], address, (int)timeout_ms);
     close(pair[1]);
-    if (error)
+    if (error) {
         close(pair[0]);
-    return error ? error : pair[0];
+        return error;
+    }
+    return pair[0];
 }
 
 void

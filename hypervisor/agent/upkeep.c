@@ -41,14 +41,20 @@ on_clock(void *arg, const struct qga_outcome *outcome)
 {
     struct upkeep *upkeep = arg;
     upkeep->calling = false;
-    if (!outcome->error)
+
+    if (!outcome->error) {
         upkeep->clock_tries = 0;
-    else if (upkeep->clock_tries && !--upkeep->clock_tries)
-        log_warn("guest %s: its clock may be behind after a pause: %s", upkeep->guest,
-                 outcome->why);
+    } else if (upkeep->clock_tries) {
+        upkeep->clock_tries--;
+        if (!upkeep->clock_tries)
+            log_warn("guest %s: its clock may be behind after a pause: %s", upkeep->guest,
+                     outcome->why);
+    }
+
     schedule(upkeep, RETRY_MS);
 }
 
+/* For guest-exec, which starts reg.exe, and then for guest-exec-status, which asks for its end. */
 static json_t *
 vss_arguments(void *arg)
 {
@@ -69,18 +75,20 @@ on_vss(void *arg, const struct qga_outcome *outcome)
         schedule(upkeep, 0);
         return;
     }
+
     upkeep->vss_tries--;
     if (outcome->error) {
         text_copy(upkeep->vss_why, outcome->why);
         upkeep->pid = 0;
     } else if (!upkeep->pid) {
         upkeep->pid = json_number(outcome->result, "pid");
-    } else if (json_is_true(json_object_get(outcome->result, "exited"))) {
+    } else if (json_flag(outcome->result, "exited")) {
         upkeep->vss_copies = json_is_integer(code) && json_integer_value(code) == 0;
         upkeep->vss_tries = 0;
         upkeep->pid = 0;
         text_copy(upkeep->vss_why, upkeep->vss_copies ? "" : "reg.exe has failed");
     }
+
     schedule(upkeep, RETRY_MS);
 }
 
@@ -89,13 +97,17 @@ run(void *arg)
 {
     struct upkeep *upkeep = arg;
     upkeep->timer = 0;
-    if (upkeep->clock_tries)
-        upkeep->calling = !qga_call_with(upkeep->qga, "guest-set-time", clock_arguments, CALL_MS,
-                                         on_clock, upkeep);
-    else
-        upkeep->calling = !qga_call_with(upkeep->qga,
-                                         upkeep->pid ? "guest-exec-status" : "guest-exec",
-                                         vss_arguments, CALL_MS, on_vss, upkeep);
+
+    int error;
+    if (upkeep->clock_tries) {
+        error = qga_call_with(upkeep->qga, "guest-set-time", clock_arguments, CALL_MS, on_clock,
+                              upkeep);
+    } else {
+        const char *command = upkeep->pid ? "guest-exec-status" : "guest-exec";
+        error = qga_call_with(upkeep->qga, command, vss_arguments, CALL_MS, on_vss, upkeep);
+    }
+
+    upkeep->calling = !error;
     schedule(upkeep, RETRY_MS);
 }
 
@@ -118,6 +130,12 @@ upkeep_reset(struct upkeep *upkeep)
 {
     if (upkeep->timer)
         (void)qb_loop_timer_del(upkeep->loop, upkeep->timer);
-    *upkeep = (struct upkeep){ upkeep->loop, upkeep->qga, upkeep->guest,
-                               .calling = upkeep->calling };
+
+    /* A command in progress still calls back. */
+    *upkeep = (struct upkeep){
+        .loop = upkeep->loop,
+        .qga = upkeep->qga,
+        .guest = upkeep->guest,
+        .calling = upkeep->calling,
+    };
 }

@@ -18,12 +18,13 @@ struct upkeep {
     char vss_why[200]; /* why not */
     unsigned clock_tries, vss_tries; /* that are left */
     json_int_t pid;                  /* of reg.exe; 0: none */
-    bool calling;
+    bool calling;                    /* a command to the agent is in progress */
     qb_loop_timer_handle timer;
 };
 
+/* Sets the guest's clock to the host's, in the background. */
 void upkeep_set_clock(struct upkeep *upkeep);
-/* Does nothing once that is confirmed. */
+/* Has VSS make copy backups, in the background.  Does nothing once that is confirmed. */
 void upkeep_set_vss(struct upkeep *upkeep);
 /* The agent has gone.  Call it also before the client is freed. */
 void upkeep_reset(struct upkeep *upkeep);
