@@ -44,6 +44,7 @@ static const struct {
     { { "VMA", NULL }, 0, MAGIC("VMA\0") },
 };
 
+/* The sizes in DISK_FORMAT_MARK. */
 struct mark {
     long long smallest, largest;
 };
@@ -51,9 +52,11 @@ struct mark {
 static bool
 read_mark(const char *path, struct mark *ret_mark)
 {
-    char text[64] = "", *end;
+    char text[64] = "";
     if (lgetxattr(path, DISK_FORMAT_MARK, text, sizeof text - 1) <= 0)
         return false;
+
+    char *end;
     ret_mark->smallest = strtoll(text, &end, 10);
     ret_mark->largest = strtoll(end, &end, 10);
     return !*end;
@@ -75,6 +78,7 @@ static bool
 has_data_at(int fd, off_t offset)
 {
     CLEANUP_FREE char *data = malloc(TAIL_BYTES);
+
     ssize_t size = data ? pread(fd, data, TAIL_BYTES, offset) : 0;
     while (size > 0 && !data[size - 1])
         size--;
@@ -88,15 +92,20 @@ disk_format_detect(const char *path)
     struct stat st;
     if (lstat(path, &st) || !S_ISREG(st.st_mode))
         return NULL;
+
+    /* A disk that a guest has used is raw, unless the guest cannot have caused what it is now:
+     * smaller than ever, or larger with data in the new part. */
     bool used = read_mark(path, &mark) && st.st_size >= mark.smallest;
     if (used && st.st_size <= mark.largest)
         return NULL;
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0 || (used && !has_data_at(fd, mark.largest)))
         return NULL;
+
     const struct disk_format *format = format_of_sector(fd, 0);
     if (format || st.st_size <= SECTOR)
         return format;
+
     /* A fixed-size VHD has only a footer. */
     format = format_of_sector(fd, st.st_size - SECTOR);
     return format && !strcmp(format->name, "VHD") ? format : NULL;
@@ -107,19 +116,24 @@ disk_format_mark(const char *path)
 {
     struct mark mark;
     struct stat st;
-    char text[64];
     if (lstat(path, &st))
         return -errno;
+
     if (!read_mark(path, &mark))
-        mark = (struct mark){ st.st_size, st.st_size };
+        mark = (struct mark){ .smallest = st.st_size, .largest = st.st_size };
     else if (st.st_size < mark.smallest)
         mark.smallest = st.st_size;
     else if (st.st_size > mark.largest)
         mark.largest = st.st_size;
     else
         return 0;
+
+    char text[64];
     int size = snprintf(text, sizeof text, "%lld %lld", mark.smallest, mark.largest);
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    return fd < 0 || fsetxattr(fd, DISK_FORMAT_MARK, text, (size_t)size, 0) || fsync(fd) ? -errno
-                                                                                         : 0;
+    if (fd < 0)
+        return -errno;
+    if (fsetxattr(fd, DISK_FORMAT_MARK, text, (size_t)size, 0))
+        return -errno;
+    return fsync(fd) ? -errno : 0;
 }

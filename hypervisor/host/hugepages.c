@@ -21,6 +21,8 @@ hugepages_check(const char *pools, uint64_t page_bytes, uint64_t bytes, char *wh
 {
     char pool[256];
     snprintf(pool, sizeof pool, "%s/hugepages-%" PRIu64 "kB", pools, page_bytes >> 10);
+
+    /* Free pages that nobody has reserved, and those that the kernel may still add on demand. */
     uint64_t needed = bytes / page_bytes;
     uint64_t have = less(sysfs_number(pool, "free_hugepages"),
                          sysfs_number(pool, "resv_hugepages"));
@@ -28,6 +30,7 @@ hugepages_check(const char *pools, uint64_t page_bytes, uint64_t bytes, char *wh
                  sysfs_number(pool, "surplus_hugepages"));
     if (have >= needed)
         return 0;
+
     snprintf(why, why_size,
              "memory.hugepages: it needs %" PRIu64 " pages of %" PRIu64 " MiB, and this host has "
              "%" PRIu64 " free; raise %s/nr_hugepages to %" PRIu64,
@@ -41,6 +44,7 @@ hugepages_are_denied(const char *path)
 {
     char text[128] = "";
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
-    return fd >= 0 && read(fd, text, sizeof text - 1) > 0 &&
-           (strstr(text, "[never]") || strstr(text, "[deny]"));
+    if (fd < 0 || read(fd, text, sizeof text - 1) <= 0)
+        return false;
+    return strstr(text, "[never]") || strstr(text, "[deny]");
 }

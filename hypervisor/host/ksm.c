@@ -16,8 +16,11 @@ ksm_start(void)
 {
     if (sysfs_number(KSM, "run") == 1)
         return 0;
+
     CLEANUP_CLOSE int fd = open(KSM "/run", O_WRONLY | O_CLOEXEC);
-    return fd < 0 || write(fd, "1", 1) != 1 ? -errno : 0;
+    if (fd < 0)
+        return -errno;
+    return write(fd, "1", 1) == 1 ? 0 : -errno;
 }
 
 uint64_t

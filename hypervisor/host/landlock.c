@@ -35,14 +35,16 @@ int
 landlock_open(bool connects)
 {
     long version = abi();
+
     /* An older kernel accepts members that it does not know if they are zero. */
     const struct {
         uint64_t files, network, scopes;
     } handled = {
-        FS_ABI_1 | (version >= 3 ? FS_TRUNCATE : 0),
-        version >= 4 && !connects ? NET_CONNECT_TCP : 0,
-        version >= 6 ? SCOPE_SOCKETS_AND_SIGNALS : 0,
+        .files = FS_ABI_1 | (version >= 3 ? FS_TRUNCATE : 0),
+        .network = version >= 4 && !connects ? NET_CONNECT_TCP : 0,
+        .scopes = version >= 6 ? SCOPE_SOCKETS_AND_SIGNALS : 0,
     };
+
     long fd = syscall(SYS_landlock_create_ruleset, &handled, sizeof handled, 0);
     return fd < 0 ? -errno : (int)fd;
 }
@@ -51,17 +53,24 @@ landlock_open(bool connects)
 int
 landlock_allow(int ruleset, const char *path, const char *access)
 {
-    uint64_t rights = LANDLOCK_ACCESS_FS_READ_FILE;
     CLEANUP_CLOSE int fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (fd >= 0)
-        rights |= LANDLOCK_ACCESS_FS_READ_DIR | (strchr(access, 'c') ? FS_CREATE : 0);
-    else if (errno != ENOTDIR || (fd = open(path, O_PATH | O_CLOEXEC)) < 0)
+    bool is_folder = fd >= 0;
+    if (!is_folder && errno == ENOTDIR)
+        fd = open(path, O_PATH | O_CLOEXEC);
+    if (fd < 0)
         return -errno;
+
+    uint64_t rights = LANDLOCK_ACCESS_FS_READ_FILE;
+    if (is_folder)
+        rights |= LANDLOCK_ACCESS_FS_READ_DIR | (strchr(access, 'c') ? FS_CREATE : 0);
+
     if (strchr(access, 'w'))
         rights |= LANDLOCK_ACCESS_FS_WRITE_FILE | (abi() >= 3 ? FS_TRUNCATE : 0);
     if (strchr(access, 'x'))
         rights |= LANDLOCK_ACCESS_FS_EXECUTE;
-    const struct landlock_path_beneath_attr rule = { rights, fd };
-    return syscall(SYS_landlock_add_rule, ruleset, LANDLOCK_RULE_PATH_BENEATH, &rule, 0) ? -errno
-                                                                                         : 0;
+
+    const struct landlock_path_beneath_attr rule = { .allowed_access = rights, .parent_fd = fd };
+    if (syscall(SYS_landlock_add_rule, ruleset, LANDLOCK_RULE_PATH_BENEATH, &rule, 0))
+        return -errno;
+    return 0;
 }

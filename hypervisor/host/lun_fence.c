@@ -43,11 +43,17 @@ is_newer(uint64_t a, uint64_t b)
     return (int16_t)(uint16_t)(a - b) > 0;
 }
 
+static bool
+are_both_shared(uint64_t key, uint64_t other)
+{
+    return (other & TAG_MASK) == TAG && other & key & SHARED;
+}
+
 uint64_t
 lun_fence_conflict(uint64_t key, const uint64_t *keys, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (!same_guest(key, keys[i]) && !((keys[i] & TAG_MASK) == TAG && keys[i] & key & SHARED))
+        if (!same_guest(key, keys[i]) && !are_both_shared(key, keys[i]))
             return keys[i];
     return 0;
 }
@@ -75,7 +81,8 @@ uint64_t
 lun_fence_next(uint64_t base, bool incoming, const uint64_t *keys, size_t count)
 {
     uint64_t last = newest(base, keys, count);
-    return base | ((incoming && last ? last : last + 1) & EPOCH_MASK);
+    bool keeps_epoch = incoming && last;
+    return base | ((keeps_epoch ? last : last + 1) & EPOCH_MASK);
 }
 
 /* --- the LUN --------------------------------------------------------------------------------- */
@@ -106,12 +113,14 @@ check_keys(struct lun_queue *queue, uint64_t key, struct lun_keys *registered, c
 {
     int error = lun_fence_read_keys(queue, registered);
     uint64_t other = lun_fence_conflict(key, registered->keys, registered->count);
-    if (other)
-        snprintf(why, why_size, "it is in use by %s (reservation key 0x%016" PRIx64 ")",
-                 lun_fence_owner(other, "another guest, and not shared by both",
-                                 "guests with reservations = yes"),
-                 other);
-    return other ? BOT_EREFUSED : error;
+    if (!other)
+        return error;
+
+    snprintf(why, why_size, "it is in use by %s (reservation key 0x%016" PRIx64 ")",
+             lun_fence_owner(other, "another guest, and not shared by both",
+                             "guests with reservations = yes"),
+             other);
+    return BOT_EREFUSED;
 }
 
 int
@@ -119,32 +128,69 @@ lun_fence_preempt(struct lun_queue *queue, uint64_t key, uint64_t victim)
 {
     struct lun_pr pr = { .key = key, .victim = victim, .type = TYPE };
     int error = lun_fence_run(queue, LUN_PR_PREEMPT_ABORT, &pr);
-    return error ? lun_fence_run(queue, LUN_PR_PREEMPT, &pr) : 0;
+    if (!error)
+        return 0;
+    return lun_fence_run(queue, LUN_PR_PREEMPT, &pr);
 }
 
-/* Ends with 'registered' as it is when no other epoch is left. */
+static bool
+is_current(uint64_t key, const struct lun_keys *registered)
+{
+    return newest(key, registered->keys, registered->count) == key;
+}
+
+/* Returns a key of the same guest with another epoch, or 0. */
+static uint64_t
+other_epoch(uint64_t key, const struct lun_keys *registered)
+{
+    uint64_t found = 0;
+    for (size_t i = 0; i < registered->count; i++)
+        if (same_guest(key, registered->keys[i]) && registered->keys[i] != key)
+            found = registered->keys[i];
+    return found;
+}
+
+/* Preempts the guest's other epochs.  On success, 'registered' has the keys that are left. */
 static int
 fence_earlier(struct lun_queue *queue, uint64_t key, struct lun_keys *registered, char *why,
               size_t why_size)
 {
     int failure = BOT_ERESERVED;
     for (int round = 0; round < ATTENTIONS_MAX; round++) {
-        uint64_t victim = 0;
         int error = check_keys(queue, key, registered, why, why_size);
-        for (size_t i = 0; i < registered->count; i++)
-            if (same_guest(key, registered->keys[i]) && registered->keys[i] != key)
-                victim = registered->keys[i];
-        if (error || !victim)
+        if (error)
             return error;
-        if (newest(key, registered->keys, registered->count) != key)
+        uint64_t victim = other_epoch(key, registered);
+        if (!victim)
+            return 0;
+        if (!is_current(key, registered))
             break;
-        error = lun_fence_preempt(queue, key,
-                                  victim); /* fails too if the key has just gone by itself */
-        failure = error ? error : failure;
+
+        /* This fails too if the key has just gone by itself, so the next round decides. */
+        error = lun_fence_preempt(queue, key, victim);
+        if (error)
+            failure = error;
     }
+
     snprintf(why, why_size, "the guest's previous host cannot be fenced: %s",
              bot_strerror(failure));
     return failure;
+}
+
+static int
+reserve(struct lun_queue *queue, uint64_t key)
+{
+    return lun_fence_run(queue, LUN_PR_RESERVE, &(struct lun_pr){ .key = key, .type = TYPE });
+}
+
+static int
+register_and_reserve(struct lun_queue *queue, const struct lun_fence *fence)
+{
+    struct lun_pr pr = { .new_key = fence->key, .aptpl = fence->aptpl };
+    int error = lun_fence_run(queue, LUN_PR_REGISTER, &pr);
+    if (error)
+        return error;
+    return reserve(queue, fence->key);
 }
 
 int
@@ -152,35 +198,29 @@ lun_fence_claim(struct lun_queue *queue, uint64_t base, bool incoming, struct lu
                 char *why, size_t why_size)
 {
     struct lun_keys registered;
-    struct lun_pr can = { 0 };
     snprintf(why, why_size, "it cannot be fenced, as a persistent reservation failed");
     int error = check_keys(queue, base, &registered, why, why_size);
     if (error)
         return error;
+
+    struct lun_pr can = { 0 };
+    bool has_capabilities = lun_fence_run(queue, LUN_PR_CAPABILITIES, &can) == 0;
     struct lun_fence fence = {
         .key = lun_fence_next(base, incoming, registered.keys, registered.count),
-        .aptpl = !lun_fence_run(queue, LUN_PR_CAPABILITIES, &can) && can.aptpl_capable,
+        .aptpl = has_capabilities && can.aptpl_capable,
     };
-    struct lun_pr pr = { .new_key = fence.key, .aptpl = fence.aptpl };
-    error = lun_fence_run(queue, LUN_PR_REGISTER, &pr);
-    if (!error)
-        error = lun_fence_run(queue, LUN_PR_RESERVE,
-                              &(struct lun_pr){ .key = fence.key, .type = TYPE });
+
+    error = register_and_reserve(queue, &fence);
     if (!error)
         error = fence_earlier(queue, fence.key, &registered, why, why_size);
     if (error) {
         lun_fence_release(queue, &fence);
         return error;
     }
+
     fence.generation = registered.generation;
     *ret_fence = fence;
     return 0;
-}
-
-static bool
-is_current(uint64_t key, const struct lun_keys *registered)
-{
-    return newest(key, registered->keys, registered->count) == key;
 }
 
 int
@@ -190,29 +230,33 @@ lun_fence_renew(struct lun_queue *queue, struct lun_fence *fence, unsigned path)
     int error = lun_fence_read_keys(queue, &now);
     if (error)
         return error;
+
     /* An array may forget keys with a session or its power.  Preempting counts a generation. */
     bool forgotten = !newest(fence->key, now.keys, now.count) &&
                      (now.generation == fence->generation || (!now.generation && !now.count));
     if (!forgotten && !is_current(fence->key, &now))
         return BOT_ERESERVED;
+
     struct lun_pr pr = { .new_key = fence->key,
                          .aptpl = fence->aptpl,
                          .only_path = (uint8_t)(path + 1) };
     error = lun_fence_run(queue, LUN_PR_REGISTER, &pr);
-    if (!error)
-        error = lun_fence_read_keys(queue, &now);
+    if (error)
+        return error;
+
+    error = lun_fence_read_keys(queue, &now);
     if (error)
         return error;
     if (!is_current(fence->key, &now) || lun_fence_conflict(fence->key, now.keys, now.count)) {
         lun_fence_release(queue, fence); /* it was fenced between the two reads */
         return BOT_ERESERVED;
     }
+
     fence->generation = now.generation;
     error = lun_path_allow(queue, path, true);
     if (error || !forgotten)
         return error;
-    return lun_fence_run(queue, LUN_PR_RESERVE,
-                         &(struct lun_pr){ .key = fence->key, .type = TYPE });
+    return reserve(queue, fence->key); /* The reservation may have gone with the keys. */
 }
 
 int

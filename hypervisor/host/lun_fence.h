@@ -29,7 +29,7 @@ struct lun_keys {
 struct lun_fence {
     uint64_t key;
     uint32_t generation; /* the array's, when our registration was last confirmed */
-    bool aptpl;
+    bool aptpl;          /* the array is asked to keep the key through a loss of power */
 };
 
 /* The key of epoch 0 of the guest with this UUID. */

@@ -8,6 +8,7 @@
 #include "hypervisor/host/lun_fence.h"
 #include "hypervisor/host/share_state.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -32,7 +33,8 @@ struct lun_share {
     uint64_t guest; /* lun_fence_base() */
     uint64_t key;   /* on the array */
     bool aptpl;
-    /* Writes share it.  It is taken alone, and before the mutex, to register on all paths. */
+    /* Writes hold it for reading.  It is held for writing, and taken before the mutex, to register
+     * on all paths. */
     pthread_rwlock_t writes;
     unsigned admissions;  /* under 'writes' */
     atomic_bool admitted; /* the state let it write when it last registered */
@@ -51,6 +53,7 @@ lock_file(struct lun_share *share, int flags)
     share->fd = open(share->path, O_RDWR | O_DIRECT | O_NOFOLLOW | O_CLOEXEC | flags, 0600);
     if (share->fd < 0)
         return -errno;
+
     while (flock(share->fd, LOCK_EX | LOCK_NB)) {
         if (errno != EWOULDBLOCK && errno != EBUSY)
             return -errno;
@@ -80,13 +83,16 @@ load(struct lun_share *share, int flags)
     int error = lock_file(share, flags);
     if (error)
         return error;
+
     ssize_t got = pread(share->fd, block, sizeof block, 0);
     if (got == 0 && flags & O_CREAT) {
         share->state = (struct share_state){ .id = arc4random() };
         return 0;
     }
+    if (got < 0)
+        return -errno;
     if (got != sizeof block)
-        return got < 0 ? -errno : BOT_ECHECKSUM;
+        return BOT_ECHECKSUM;
     return share_state_decode(block, &share->state);
 }
 
@@ -97,6 +103,7 @@ load_current(struct lun_share *share)
     int error = load(share, 0);
     if (error)
         return error;
+
     const struct share_member *member = share_state_member(&share->state, share->guest);
     if (member && share_state_key(&share->state, member->serial) == share->key)
         return 0;
@@ -109,14 +116,18 @@ store(struct lun_share *share)
 {
     _Alignas(FILE_BYTES) uint8_t block[FILE_BYTES] = { 0 };
     share_state_encode(&share->state, block);
+
     ssize_t put = pwrite(share->fd, block, sizeof block, 0);
+    if (put < 0)
+        return -errno;
     if (put != sizeof block)
-        return put < 0 ? -errno : -ENOSPC;
+        return -ENOSPC;
     return fsync(share->fd) ? -errno : 0;
 }
 
 /* --- the array ------------------------------------------------------------------------------- */
 
+/* Registers 'key' on 'path', or on ALL_PATHS.  Key 0 unregisters. */
 static int
 set_key(struct lun_share *share, uint64_t key, int path)
 {
@@ -141,44 +152,76 @@ static int
 enter(struct lun_share *share, int path)
 {
     int error = set_key(share, share->key, path);
-    int lost = error ? 0 : store(share);
-    if (lost) {
+    if (error)
+        return error;
+
+    error = store(share);
+    if (error) {
         share->admitted = false;
         (void)set_key(share, 0, ALL_PATHS);
+        return error;
     }
-    if (error || lost)
-        return error ? error : lost;
+
     for (int n = 0; n < PATHS_MAX; n++)
         if (path == ALL_PATHS || path == n)
             (void)!lun_path_allow(share->queue, (unsigned)n, true);
+
     struct lun_pr pr = { .key = share->key, .type = LUN_FENCE_TYPE };
     return lun_fence_run(share->queue, LUN_PR_RESERVE, &pr);
+}
+
+/* Whether the array's 'key' is of an instance that 'state' does not let write, or is one that this
+ * guest has left from a run without reservations. */
+static bool
+must_go(const struct lun_share *share, const struct share_state *state, uint64_t key)
+{
+    if (share_state_owns(state, key))
+        return key != share->key && !share_state_admits(state, key);
+    return !lun_fence_conflict(share->guest, &key, 1);
 }
 
 /* Preempts the keys of all other instances that 'state' does not let write. */
 static int
 enforce(struct lun_share *share, const struct share_state *state)
 {
-    struct lun_keys found;
     int failure = -EIO;
     for (int round = 0; round < PREEMPTS_MAX; round++) {
-        uint64_t victim = 0;
+        struct lun_keys found;
         int error = lun_fence_read_keys(share->queue, &found);
+        if (error)
+            return error;
+
+        uint64_t victim = 0;
         for (size_t i = 0; i < found.count; i++) {
             uint64_t key = found.keys[i];
-            bool owned = share_state_owns(state, key);
-            if (owned && (uint32_t)key > state->serial)
+            if (share_state_owns(state, key) && (uint32_t)key > state->serial)
                 return -ESTALE; /* somebody else has had the lock */
-            if (owned ? key != share->key && !share_state_admits(state, key)
-                      : !lun_fence_conflict(share->guest, &key, 1))
+            if (must_go(share, state, key))
                 victim = key;
         }
-        if (error || !victim)
-            return error;
+        if (!victim)
+            return 0;
+
         error = lun_fence_preempt(share->queue, share->key, victim);
-        failure = error ? error : failure;
+        if (error)
+            failure = error;
     }
     return failure;
+}
+
+static int
+admit_locked(struct lun_share *share, int path)
+{
+    if (!share_state_may_write(&share->state, share->guest)) {
+        share->admitted = false;
+        return BOT_ERESERVED;
+    }
+
+    int error = enter(share, path);
+    if (error)
+        return error;
+    share->admitted = true;
+    return 0;
 }
 
 /* Under the mutex.  BOT_ERESERVED: the guest may not write; -ESTALE: this instance never will. */
@@ -186,14 +229,8 @@ static int
 admit(struct lun_share *share, int path)
 {
     int error = load_current(share);
-    if (!error && !share_state_may_write(&share->state, share->guest)) {
-        share->admitted = false;
-        error = BOT_ERESERVED;
-    }
     if (!error)
-        error = enter(share, path);
-    if (!error)
-        share->admitted = true;
+        error = admit_locked(share, path);
     unlock_file(share);
     return error;
 }
@@ -206,44 +243,63 @@ refuse_others(struct lun_share *share, char *why, size_t why_size)
     struct lun_keys found;
     int error = lun_fence_read_keys(share->queue, &found);
     uint64_t other = foreign_key(share, &found);
-    if (other)
-        snprintf(why, why_size, "it is in use by %s (reservation key 0x%016" PRIx64 ")",
-                 lun_fence_owner(other, "a guest without reservations = yes",
-                                 "a guest on another volume"),
-                 other);
-    return other ? BOT_EREFUSED : error;
+    if (!other)
+        return error;
+
+    snprintf(why, why_size, "it is in use by %s (reservation key 0x%016" PRIx64 ")",
+             lun_fence_owner(other, "a guest without reservations = yes",
+                             "a guest on another volume"),
+             other);
+    return BOT_EREFUSED;
+}
+
+/* Registers a new instance, and fences those that may not write. */
+static int
+claim(struct lun_share *share, char *why, size_t why_size)
+{
+    int error = enter(share, ALL_PATHS);
+    if (error)
+        return error;
+
+    /* Another user of the LUN may have come at the same time. */
+    error = refuse_others(share, why, why_size);
+    if (error)
+        return error;
+    return enforce(share, &share->state);
 }
 
 /* The serial number is stored before it is used, so that no two instances have the same. */
 static int
 join_locked(struct lun_share *share, bool incoming, char *why, size_t why_size)
 {
-    struct lun_pr can = { 0 };
     int error = refuse_others(share, why, why_size);
     if (error)
         return error;
+
     struct share_member *member = share_state_join(&share->state, share->guest, incoming);
     if (!member) {
         snprintf(why, why_size, "%d other guests use it or are registered", SHARE_GUESTS_MAX);
         return BOT_EREFUSED;
     }
     share->key = share_state_key(&share->state, member->serial);
-    share->aptpl = !lun_fence_run(share->queue, LUN_PR_CAPABILITIES, &can) && can.aptpl_capable;
+
+    struct lun_pr can = { 0 };
+    bool has_capabilities = lun_fence_run(share->queue, LUN_PR_CAPABILITIES, &can) == 0;
+    share->aptpl = has_capabilities && can.aptpl_capable;
+
     error = store(share);
     if (error) {
         snprintf(why, why_size, "cannot write %.300s: %s", share->path, bot_strerror(error));
         return error;
     }
-    error = enter(share, ALL_PATHS);
-    if (!error)
-        error = refuse_others(share, why, why_size); /* one that came at the same time */
-    if (!error)
-        error = enforce(share, &share->state);
+
+    error = claim(share, why, why_size);
     if (error) {
         (void)set_key(share, 0, ALL_PATHS);
         member->processes--;
         (void)store(share);
     }
+
     /* Until a migration ends, the guest can give up its right to write through the other host. */
     share->admitted = !error && !incoming && share_state_may_write(&share->state, share->guest);
     return error;
@@ -265,6 +321,7 @@ make_path(struct lun_share *share, const char *volume)
     size_t length = (size_t)snprintf(share->path, sizeof share->path, "%.2048s/" LUN_SHARE_FOLDER,
                                      volume);
     (void)mkdir(share->path, 0700);
+
     share->path[length++] = '/';
     for (unsigned i = 0; i < info->id_length; i++)
         length += (size_t)snprintf(share->path + length, 3, "%02x", info->id[i]);
@@ -282,6 +339,7 @@ lun_share_join(struct lun_queue *queue, const char *volume, const char *uuid, bo
                                  .writes = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP,
                                  .mutex = PTHREAD_MUTEX_INITIALIZER };
     make_path(share, volume);
+
     snprintf(why, why_size, "it cannot be fenced, as a persistent reservation failed");
     int error = load(share, O_CREAT);
     if (error)
@@ -289,29 +347,39 @@ lun_share_join(struct lun_queue *queue, const char *volume, const char *uuid, bo
     else
         error = join_locked(share, incoming, why, why_size);
     unlock_file(share);
-    if (error)
+    if (error) {
         share_free(share);
-    else
-        *ret_share = share;
-    return error;
+        return error;
+    }
+
+    *ret_share = share;
+    return 0;
 }
 
 static int
 leave_locked(struct lun_share *share)
 {
     struct share_member *member = share_state_member(&share->state, share->guest);
-    member->processes -= member->processes > 0;
+    assert(member); /* load_current() has found it. */
+    if (member->processes > 0)
+        member->processes--;
     for (unsigned i = 0; i < SHARE_GUESTS_MAX; i++)
         if (share->state.members[i].processes)
             return store(share);
-    /* With a new key, as the hosts that the guest has migrated from still have its present one. */
+
+    /* The last instance removes all keys.  It needs a new one for that, as the hosts that the guest
+     * has migrated from still have its present one. */
     share->key = share_state_key(&share->state, ++share->state.serial);
     int error = store(share);
-    if (!error)
-        error = enter(share, ALL_PATHS);
-    if (!error)
-        error = enforce(share, &share->state);
-    return error ? error : set_key(share, 0, ALL_PATHS);
+    if (error)
+        return error;
+    error = enter(share, ALL_PATHS);
+    if (error)
+        return error;
+    error = enforce(share, &share->state);
+    if (error)
+        return error;
+    return set_key(share, 0, ALL_PATHS);
 }
 
 int
@@ -319,6 +387,7 @@ lun_share_leave(struct lun_share *share)
 {
     if (!share)
         return 0;
+
     int error = load_current(share);
     if (!error)
         error = leave_locked(share);
@@ -335,6 +404,8 @@ lun_share_renew(struct lun_share *share, unsigned path)
     SCOPED_LOCK(&share->mutex);
     if (!share->admitted)
         return 0; /* the next write registers on all paths */
+
+    /* While it is still admitted, the conflict has come from the array and not from the state. */
     int error = admit(share, (int)path);
     if (error == BOT_ERESERVED)
         return share->admitted ? -EAGAIN : 0;
@@ -351,9 +422,11 @@ admit_again(struct lun_share *share, unsigned seen)
         SCOPED_LOCK(&share->mutex);
         share->admitted = false;
         error = admit(share, ALL_PATHS);
-        share->admissions += !error;
+        if (!error)
+            share->admissions++;
     }
     pthread_rwlock_unlock(&share->writes);
+
     return error == -ESTALE ? BOT_ERESERVED : error;
 }
 
@@ -366,12 +439,14 @@ lun_share_write(struct lun_share *share, const struct lun_io *io)
         unsigned seen = share->admissions;
         int result = share->admitted ? lun_run(share->queue, &attempt) : BOT_ERESERVED;
         pthread_rwlock_unlock(&share->writes);
+
         if (result == BOT_EATTENTION) {
             clock_sleep_ms(LUN_FENCE_WRITE_RETRY_MS);
             continue;
         }
         if (result != BOT_ERESERVED)
             return MIN_OF(result, 0);
+
         int error = admit_again(share, seen);
         if (error)
             return error;
@@ -417,24 +492,32 @@ change_locked(struct lun_share *share, enum lun_op op, struct lun_pr pr, bool an
 {
     struct reservation_victims victims;
     struct share_state after = share->state;
-    if (op == LUN_PR_REGISTER && !any_key && !pr.old_key &&
-        is_registered(&after.reservation, share->guest))
+
+    /* To reservation_apply(), an 'old_key' of 0 means any key, and not none. */
+    bool expects_no_key = op == LUN_PR_REGISTER && !any_key && !pr.old_key;
+    if (expects_no_key && is_registered(&after.reservation, share->guest))
         return BOT_ERESERVED;
     int error = reservation_apply(&after.reservation, share->guest,
                                   &(struct lun_io){ .op = op, .pr = &pr }, &victims);
     if (error)
         return error;
+
     if (shuts_out(&share->state, &after, share->guest)) {
         error = enter(share, ALL_PATHS);
-        error = error ? error : enforce(share, &after);
+        if (!error)
+            error = enforce(share, &after);
     }
+
     if (!share_state_may_write(&after, share->guest))
         share->admitted = false;
     share->state = after;
-    error = error ? error : store(share);
-    if (error)
+    if (!error)
+        error = store(share);
+    if (error) {
         log_err("%s: a guest's reservation command failed: %s", share->path, bot_strerror(error));
-    return error ? -EIO : 0;
+        return -EIO;
+    }
+    return 0;
 }
 
 int
@@ -442,10 +525,12 @@ lun_share_change(struct lun_share *share, enum lun_op op, const struct lun_pr *p
 {
     pthread_rwlock_wrlock(&share->writes);
     pthread_mutex_lock(&share->mutex);
+
     int error = load_current(share);
     if (!error)
         error = change_locked(share, op, *pr, any_key);
     unlock_file(share);
+
     pthread_mutex_unlock(&share->mutex);
     pthread_rwlock_unlock(&share->writes);
     return error;

@@ -47,10 +47,12 @@ receive(int fd, void *to, size_t size)
 {
     for (char *at = to; size > 0;) {
         ssize_t got = recv(fd, at, size, MSG_WAITALL);
-        if (got == 0 || (got < 0 && errno != EINTR))
+        if (got < 0 && errno == EINTR)
+            continue;
+        if (got <= 0)
             return false;
-        at += MAX_OF(got, (ssize_t)0);
-        size -= (size_t)MAX_OF(got, (ssize_t)0);
+        at += got;
+        size -= (size_t)got;
     }
     return true;
 }
@@ -60,10 +62,12 @@ transmit(int fd, const void *from, size_t size)
 {
     for (const char *at = from; size > 0;) {
         ssize_t sent = send(fd, at, size, MSG_NOSIGNAL);
-        if (sent < 0 && errno != EINTR)
+        if (sent < 0 && errno == EINTR)
+            continue;
+        if (sent < 0)
             return false;
-        at += MAX_OF(sent, (ssize_t)0);
-        size -= (size_t)MAX_OF(sent, (ssize_t)0);
+        at += sent;
+        size -= (size_t)sent;
     }
     return true;
 }
@@ -76,9 +80,36 @@ reply_option(int fd, uint32_t option, uint32_t type, const void *data, size_t si
     struct __attribute__((packed)) {
         uint64_t magic;
         uint32_t option, type, length;
-    } head = { htobe64(MAGIC_OPTION_REPLY), htobe32(option), htobe32(type),
-               htobe32((uint32_t)size) };
-    return transmit(fd, &head, sizeof head) && transmit(fd, data, size);
+    } head = {
+        .magic = htobe64(MAGIC_OPTION_REPLY),
+        .option = htobe32(option),
+        .type = htobe32(type),
+        .length = htobe32((uint32_t)size),
+    };
+
+    if (!transmit(fd, &head, sizeof head))
+        return false;
+    return transmit(fd, data, size);
+}
+
+/* Receives the next option, and drops its data. */
+static bool
+receive_option(int fd, uint32_t *ret_option)
+{
+    struct {
+        uint64_t magic;
+        uint32_t option, length;
+    } head;
+    if (!receive(fd, &head, sizeof head))
+        return false;
+
+    char data[OPTION_BYTES_MAX];
+    uint32_t length = be32toh(head.length);
+    if (be64toh(head.magic) != MAGIC_OPTION || length > sizeof data)
+        return false;
+
+    *ret_option = be32toh(head.option);
+    return receive(fd, data, length);
 }
 
 /* Greets, and declines all options until the client asks for the export. */
@@ -89,18 +120,17 @@ await_go(int fd)
         uint64_t magic, style;
         uint16_t flags;
     } hello = { htobe64(MAGIC_HELLO), htobe64(MAGIC_OPTION), htobe16(HELLO_FIXED) };
-    struct {
-        uint64_t magic;
-        uint32_t option, length;
-    } head;
-    char data[OPTION_BYTES_MAX];
-    if (!transmit(fd, &hello, sizeof hello) || !receive(fd, data, sizeof(uint32_t)))
+    if (!transmit(fd, &hello, sizeof hello))
         return false;
-    while (receive(fd, &head, sizeof head) && be64toh(head.magic) == MAGIC_OPTION &&
-           be32toh(head.length) <= sizeof data && receive(fd, data, be32toh(head.length))) {
-        if (be32toh(head.option) == OPTION_GO)
+    uint32_t client_flags;
+    if (!receive(fd, &client_flags, sizeof client_flags))
+        return false;
+
+    uint32_t option;
+    while (receive_option(fd, &option)) {
+        if (option == OPTION_GO)
             return true;
-        if (!reply_option(fd, be32toh(head.option), REPLY_UNSUPPORTED, NULL, 0))
+        if (!reply_option(fd, option, REPLY_UNSUPPORTED, NULL, 0))
             break;
     }
     return false;
@@ -109,51 +139,104 @@ await_go(int fd)
 static bool
 describe(int fd, const struct nbd_device *device)
 {
-    unsigned flags = HAS_FLAGS | HAS_FLUSH | HAS_FUA | (device->read_only ? HAS_READ_ONLY : 0) |
-                     (device->can_trim ? HAS_TRIM : 0);
+    unsigned flags = HAS_FLAGS | HAS_FLUSH | HAS_FUA;
+    if (device->read_only)
+        flags |= HAS_READ_ONLY;
+    if (device->can_trim)
+        flags |= HAS_TRIM;
+
     struct __attribute__((packed)) {
         uint16_t type;
         uint64_t size;
         uint16_t flags;
     } export = { htobe16(INFO_EXPORT), htobe64(device->size), htobe16((uint16_t)flags) };
+    if (!reply_option(fd, OPTION_GO, REPLY_INFO, &export, sizeof export))
+        return false;
+
     struct __attribute__((packed)) {
         uint16_t type;
         uint32_t least, preferred, most;
-    } sizes = { htobe16(INFO_BLOCK_SIZE), htobe32(device->block_bytes), htobe32(4096),
-                htobe32(PAYLOAD_MAX) };
-    return reply_option(fd, OPTION_GO, REPLY_INFO, &export, sizeof export) &&
-           reply_option(fd, OPTION_GO, REPLY_INFO, &sizes, sizeof sizes) &&
-           reply_option(fd, OPTION_GO, REPLY_ACK, NULL, 0);
+    } sizes = {
+        .type = htobe16(INFO_BLOCK_SIZE),
+        .least = htobe32(device->block_bytes),
+        .preferred = htobe32(4096),
+        .most = htobe32(PAYLOAD_MAX),
+    };
+    if (!reply_option(fd, OPTION_GO, REPLY_INFO, &sizes, sizeof sizes))
+        return false;
+
+    return reply_option(fd, OPTION_GO, REPLY_ACK, NULL, 0);
 }
 
 void
 nbd_server_refuse(int fd, const char *why)
 {
+    if (!await_go(fd))
+        return;
+
     char rest[64];
-    if (await_go(fd) && reply_option(fd, OPTION_GO, REPLY_UNAVAILABLE, why, strlen(why)))
+    if (reply_option(fd, OPTION_GO, REPLY_UNAVAILABLE, why, strlen(why)))
         (void)!recv(fd, rest, sizeof rest, 0); /* its farewell */
 }
 
 /* --- requests -------------------------------------------------------------------------------- */
 
-/* Reads the next request, in host order, and the data of a write; false: there are no more. */
+/* Reads a request, in host order, and the data of a write.  Returns false if the client has left,
+ * or has broken the protocol. */
+static bool
+receive_request(int fd, struct request *request, void *buffer)
+{
+    if (!receive(fd, request, sizeof *request))
+        return false;
+    request->flags = be16toh(request->flags);
+    request->type = be16toh(request->type);
+    request->offset = be64toh(request->offset);
+    request->length = be32toh(request->length);
+
+    if (be32toh(request->magic) != MAGIC_REQUEST || request->type == NBD_DISCONNECT)
+        return false;
+    bool has_payload = request->type == NBD_READ || request->type == NBD_WRITE;
+    if (has_payload && request->length > PAYLOAD_MAX)
+        return false;
+
+    if (request->type == NBD_WRITE)
+        return receive(fd, buffer, request->length);
+    return true;
+}
+
+/* The threads take turns to receive.  Returns false if there are no more requests. */
 static bool
 next_request(struct server *server, struct request *request, void *buffer)
 {
-    pthread_mutex_lock(&server->receiving);
-    bool good = !server->over && receive(server->fd, request, sizeof *request);
-    if (good) {
-        request->flags = be16toh(request->flags);
-        request->type = be16toh(request->type);
-        request->offset = be64toh(request->offset);
-        request->length = be32toh(request->length);
-        good = be32toh(request->magic) == MAGIC_REQUEST && request->type != NBD_DISCONNECT &&
-               (request->type > NBD_WRITE || request->length <= PAYLOAD_MAX) &&
-               (request->type != NBD_WRITE || receive(server->fd, buffer, request->length));
-    }
-    server->over = !good;
-    pthread_mutex_unlock(&server->receiving);
-    return good;
+    SCOPED_LOCK(&server->receiving);
+    if (!server->over)
+        server->over = !receive_request(server->fd, request, buffer);
+    return !server->over;
+}
+
+/* NBD's error numbers are Linux's, but it knows only a few. */
+static uint32_t
+error_code(int error)
+{
+    if (error == -ENOSPC || error == -EINVAL)
+        return (uint32_t)-error;
+    return error ? EIO : 0;
+}
+
+/* A failure to send is left to the next receive, which finds the connection closed. */
+static void
+send_reply(struct server *server, const struct request *request, int error, const void *buffer)
+{
+    struct {
+        uint32_t magic, error;
+        uint64_t cookie;
+    } reply = { htobe32(MAGIC_REPLY), htobe32(error_code(error)), request->cookie };
+
+    SCOPED_LOCK(&server->sending);
+    if (!transmit(server->fd, &reply, sizeof reply))
+        return;
+    if (!error && request->type == NBD_READ)
+        transmit(server->fd, buffer, request->length);
 }
 
 static void *
@@ -162,20 +245,17 @@ work(void *arg)
     struct server *server = arg;
     struct request request;
     CLEANUP_FREE void *buffer = aligned_alloc(4096, PAYLOAD_MAX);
+
     while (buffer && next_request(server, &request, buffer)) {
-        const struct nbd_io io = { (enum nbd_command)request.type, request.offset, request.length,
-                                   request.flags & FLAG_FUA, buffer };
+        const struct nbd_io io = {
+            .command = (enum nbd_command)request.type,
+            .offset = request.offset,
+            .length = request.length,
+            .fua = request.flags & FLAG_FUA,
+            .buffer = buffer,
+        };
         int error = server->device->execute(server->device->arg, &io);
-        /* NBD's error numbers are Linux's. */
-        uint32_t code = !error ? 0 : error == -ENOSPC || error == -EINVAL ? (uint32_t)-error : EIO;
-        struct {
-            uint32_t magic, error;
-            uint64_t cookie;
-        } reply = { htobe32(MAGIC_REPLY), htobe32(code), request.cookie };
-        pthread_mutex_lock(&server->sending);
-        if (transmit(server->fd, &reply, sizeof reply) && !error && request.type == NBD_READ)
-            transmit(server->fd, buffer, request.length);
-        pthread_mutex_unlock(&server->sending);
+        send_reply(server, &request, error, buffer);
     }
     return NULL;
 }
@@ -187,13 +267,21 @@ nbd_server_run(int fd, const struct nbd_device *device)
                              .device = device,
                              .receiving = PTHREAD_MUTEX_INITIALIZER,
                              .sending = PTHREAD_MUTEX_INITIALIZER };
+    if (!await_go(fd))
+        return;
+    if (!describe(fd, device))
+        return;
+
+    /* This thread is a worker too, so it does not matter if fewer others start. */
     pthread_t threads[WORKERS - 1];
     size_t count = 0;
-    if (!await_go(fd) || !describe(fd, device))
-        return;
-    while (count < ARRAY_SIZE(threads) && !pthread_create(&threads[count], NULL, work, &server))
+    while (count < ARRAY_SIZE(threads)) {
+        if (pthread_create(&threads[count], NULL, work, &server))
+            break;
         count++;
+    }
     work(&server);
+
     while (count > 0)
         pthread_join(threads[--count], NULL);
 }

@@ -13,7 +13,7 @@
 #define FOLDER "/usr/lib/python3/dist-packages/virt/firmware/certs/"
 #define MICROSOFT "77fa9abd-0359-4d32-bd60-28f4e78f784b" /* the owner of the signatures */
 #define EDITOR_MS 60000
-#define NOBODY 65534 /* a guest has written the store */
+#define NOBODY 65534 /* the editor runs unprivileged, as a guest has written the store */
 
 static const struct certificate {
     const char *name, *option, *path;
@@ -48,6 +48,7 @@ secure_boot_can_enroll(void)
     return access(EDITOR, X_OK) == 0;
 }
 
+/* The editor reads files[0], and writes the store with the missing certificates to files[1]. */
 static bool
 run_editor(const void *store, size_t size, const int files[2], int log)
 {
@@ -61,6 +62,7 @@ run_editor(const void *store, size_t size, const int files[2], int log)
         argv[used++] = MICROSOFT;
         argv[used++] = certificates[i].path;
     }
+
     const struct process_options options = {
         .argv = (char *const *)argv,
         .fds = files,
@@ -70,18 +72,52 @@ run_editor(const void *store, size_t size, const int files[2], int log)
         .gid = NOBODY,
     };
     struct process process = PROCESS_NONE;
+    if (process_start(&options, &process)) {
+        process_discard(&process);
+        return false;
+    }
+
     int status = -1;
-    if (!process_start(&options, &process) && process_wait(&process, EDITOR_MS, &status))
+    if (process_wait(&process, EDITOR_MS, &status))
         process_forget(&process);
     else
         process_discard(&process);
     return status == 0;
 }
 
+/* Replaces 'store' by the editor's output, and returns whether that is valid.  'in' and 'out' are
+ * empty files. */
+static bool
+edit_store(void *store, size_t size, int in, int out, int log)
+{
+    if (out < 0 || write(in, store, size) != (ssize_t)size)
+        return false;
+    if (!run_editor(store, size, (int[]){ in, out }, log))
+        return false;
+
+    if (lseek(out, 0, SEEK_END) != (off_t)size)
+        return false;
+    if (pread(out, store, size, 0) != (ssize_t)size)
+        return false;
+    return secure_boot_is_current(store, size);
+}
+
+/* Reads 'log' into 'text', and returns its last line. */
+static const char *
+last_line(int log, char *text, size_t size)
+{
+    ssize_t got = pread(log, text, size - 1, 0);
+    text[got > 0 ? got - 1 : 0] = '\0'; /* in place of the final newline */
+
+    const char *newline = strrchr(text, '\n');
+    if (newline)
+        return newline + 1;
+    return *text ? text : "no valid output";
+}
+
 int
 secure_boot_enroll(void *store, size_t size, char *why, size_t why_size)
 {
-    char said[4096] = "";
     if (secure_boot_is_current(store, size))
         return 0;
     if (!secure_boot_can_enroll()) {
@@ -90,20 +126,15 @@ secure_boot_enroll(void *store, size_t size, char *why, size_t why_size)
                  "install Debian 13's package python3-virt-firmware");
         return BOT_EREFUSED;
     }
+
     CLEANUP_CLOSE int in = memfd_create("vars", MFD_CLOEXEC);
     CLEANUP_CLOSE int out = memfd_create("vars", MFD_CLOEXEC);
     CLEANUP_CLOSE int log = memfd_create("log", MFD_CLOEXEC);
-    if (out >= 0 && write(in, store, size) == (ssize_t)size &&
-        run_editor(store, size, (int[]){ in, out }, log) &&
-        lseek(out, 0, SEEK_END) == (off_t)size && pread(out, store, size, 0) == (ssize_t)size &&
-        secure_boot_is_current(store, size))
+    if (edit_store(store, size, in, out, log))
         return 0;
-    ssize_t got = pread(log, said, sizeof said - 1, 0);
-    said[got > 0 ? got - 1 : 0] = '\0';
-    const char *last = strrchr(said, '\n');
+
+    char said[4096] = "";
     snprintf(why, why_size, EDITOR " could not enroll the Secure Boot certificates: %.200s",
-             last    ? last + 1
-             : *said ? said
-                     : "no valid output");
+             last_line(log, said, sizeof said));
     return BOT_ECONFIG;
 }

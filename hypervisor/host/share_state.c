@@ -43,6 +43,7 @@ share_state_encode(const struct share_state *state, uint8_t to[SHARE_STATE_BYTES
                              .type = htole32(state->reservation.type),
                              .holder = htole64(state->reservation.holder) };
     memcpy(stored.magic, MAGIC, sizeof stored.magic);
+
     for (unsigned i = 0; i < SHARE_GUESTS_MAX; i++) {
         const struct share_member *member = &state->members[i];
         stored.members[i].guest = htole64(member->guest);
@@ -50,6 +51,7 @@ share_state_encode(const struct share_state *state, uint8_t to[SHARE_STATE_BYTES
         stored.members[i].serial = htole32(member->serial);
         stored.members[i].processes = htole32(member->processes);
     }
+
     stored.checksum = htole32(crc32c(&stored, offsetof(struct stored, checksum)));
     memcpy(to, &stored, sizeof stored);
 }
@@ -63,6 +65,7 @@ share_state_decode(const uint8_t from[SHARE_STATE_BYTES], struct share_state *re
         return BOT_EMAGIC;
     if (le32toh(stored.checksum) != crc32c(&stored, offsetof(struct stored, checksum)))
         return BOT_ECHECKSUM;
+
     *ret_state = (struct share_state){
         .id = le32toh(stored.id),
         .serial = le32toh(stored.serial),
@@ -71,13 +74,19 @@ share_state_decode(const uint8_t from[SHARE_STATE_BYTES], struct share_state *re
                          .type = le32toh(stored.type),
                          .holder = le64toh(stored.holder) },
     };
+
     struct reservation *reservation = &ret_state->reservation;
     for (unsigned i = 0; i < SHARE_GUESTS_MAX; i++) {
-        uint64_t guest = le64toh(stored.members[i].guest), key = le64toh(stored.members[i].key);
-        ret_state->members[i] = (struct share_member){ guest, le32toh(stored.members[i].serial),
-                                                       le32toh(stored.members[i].processes) };
+        uint64_t guest = le64toh(stored.members[i].guest);
+        uint64_t key = le64toh(stored.members[i].key);
+        ret_state->members[i] = (struct share_member){
+            .guest = guest,
+            .serial = le32toh(stored.members[i].serial),
+            .processes = le32toh(stored.members[i].processes),
+        };
         if (guest && key)
-            reservation->entries[reservation->count++] = (struct reservation_entry){ guest, key };
+            reservation->entries[reservation->count++] = (struct reservation_entry){ .nexus = guest,
+                                                                                     .key = key };
     }
     return 0;
 }
@@ -99,11 +108,16 @@ share_state_join(struct share_state *state, uint64_t guest, bool incoming)
         member->processes++;
         return member;
     }
+
+    /* A newcomer takes the entry of a guest that neither runs nor is registered. */
     for (unsigned i = 0; !member && i < SHARE_GUESTS_MAX; i++)
         if (!state->members[i].processes && !registered_key(state, state->members[i].guest))
             member = &state->members[i];
-    if (member)
-        *member = (struct share_member){ guest, ++state->serial, 1 };
+    if (!member)
+        return NULL;
+
+    state->serial++;
+    *member = (struct share_member){ .guest = guest, .serial = state->serial, .processes = 1 };
     return member;
 }
 

@@ -29,12 +29,14 @@ vfio_group(const char *devices, const char *address, char *why, size_t why_size)
         snprintf(why, why_size, "passthrough: this host has no PCI device %s", address);
         return -ENODEV;
     }
+
     const char *group = link_name(device, "iommu_group", target);
     if (!*group) {
         snprintf(why, why_size, "passthrough: %s is in no IOMMU group; enable the IOMMU", address);
         return -ENODEV;
     }
     int number = (int)strtol(group, NULL, 10);
+
     if (strcmp(link_name(device, "driver", target), "vfio-pci") == 0)
         return number;
     snprintf(why, why_size,
