@@ -16,11 +16,12 @@
 
 #define DUMP_TRIES 3 /* a dump is interrupted when links change meanwhile */
 
+/* A numeric attribute of one kind of link, and the member of the link that it becomes. */
 struct number {
     const char *kind;
-    bool of_port;
-    uint16_t type;
-    unsigned factor;
+    bool of_port;    /* the attribute belongs to a port of such a link */
+    uint16_t type;   /* of the attribute */
+    unsigned factor; /* converts the kernel's unit */
     const char *key;
 };
 
@@ -54,6 +55,7 @@ find_in(const struct nlattr *nest, uint16_t type)
     return nest ? find(mnl_attr_get_payload(nest), mnl_attr_get_payload_len(nest), type) : NULL;
 }
 
+/* Returns the attribute 'type' of a message whose fixed part has 'offset' bytes, or NULL. */
 static const struct nlattr *
 find_after(const struct nlmsghdr *header, size_t offset, uint16_t type)
 {
@@ -64,10 +66,26 @@ find_after(const struct nlmsghdr *header, size_t offset, uint16_t type)
 static json_int_t
 number_of(const struct nlattr *attribute)
 {
-    uint16_t size = mnl_attr_get_payload_len(attribute);
-    return size == 1   ? mnl_attr_get_u8(attribute)
-           : size == 2 ? mnl_attr_get_u16(attribute)
-                       : mnl_attr_get_u32(attribute);
+    switch (mnl_attr_get_payload_len(attribute)) {
+    case 1:
+        return mnl_attr_get_u8(attribute);
+    case 2:
+        return mnl_attr_get_u16(attribute);
+    default:
+        return mnl_attr_get_u32(attribute);
+    }
+}
+
+static void
+add_number(json_t *link, const struct nlattr *info, const struct number *number)
+{
+    const struct nlattr *kind = find_in(info,
+                                        number->of_port ? IFLA_INFO_SLAVE_KIND : IFLA_INFO_KIND);
+    const struct nlattr *data = find_in(info,
+                                        number->of_port ? IFLA_INFO_SLAVE_DATA : IFLA_INFO_DATA);
+    const struct nlattr *value = find_in(data, number->type);
+    if (kind && value && strcmp(mnl_attr_get_str(kind), number->kind) == 0)
+        json_object_set_new(link, number->key, json_integer(number_of(value) * number->factor));
 }
 
 static void
@@ -76,14 +94,8 @@ add_details(json_t *link, const struct nlattr *info)
     const struct nlattr *kind = find_in(info, IFLA_INFO_KIND);
     if (kind)
         json_object_set_new(link, "kind", rpc_json_text(mnl_attr_get_str(kind)));
-    for (const struct number *number = numbers; number < numbers + ARRAY_SIZE(numbers); number++) {
-        kind = find_in(info, number->of_port ? IFLA_INFO_SLAVE_KIND : IFLA_INFO_KIND);
-        const struct nlattr *value =
-            find_in(find_in(info, number->of_port ? IFLA_INFO_SLAVE_DATA : IFLA_INFO_DATA),
-                    number->type);
-        if (kind && value && strcmp(mnl_attr_get_str(kind), number->kind) == 0)
-            json_object_set_new(link, number->key, json_integer(number_of(value) * number->factor));
-    }
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++)
+        add_number(link, info, &numbers[i]);
 }
 
 static void
@@ -93,6 +105,7 @@ add_layer2(json_t *link, const struct nlmsghdr *header)
     const struct nlattr *mac = find_after(header, sizeof *info, IFLA_ADDRESS);
     const struct nlattr *mtu = find_after(header, sizeof *info, IFLA_MTU);
     const struct nlattr *parent = find_after(header, sizeof *info, IFLA_LINK);
+
     if (mac && info->ifi_type == ARPHRD_ETHER && mnl_attr_get_payload_len(mac) == ETH_ALEN) {
         const uint8_t *at = mnl_attr_get_payload(mac);
         json_object_set_new(link, "mac",
@@ -101,9 +114,10 @@ add_layer2(json_t *link, const struct nlmsghdr *header)
     }
     if (mtu)
         json_object_set_new(link, "mtu", json_integer(number_of(mtu)));
-    /* For a veth that is its peer. */
-    if (parent && !json_says(link, "kind", "veth") &&
-        !find_after(header, sizeof *info, IFLA_LINK_NETNSID))
+
+    /* IFLA_LINK of a veth is its peer, and an index of another namespace means nothing here. */
+    bool is_elsewhere = find_after(header, sizeof *info, IFLA_LINK_NETNSID);
+    if (parent && !json_says(link, "kind", "veth") && !is_elsewhere)
         json_object_set_new(link, "parent", json_integer(number_of(parent)));
 }
 
@@ -115,6 +129,7 @@ on_link(const struct nlmsghdr *header, void *links)
     const struct nlattr *master = find_after(header, sizeof *info, IFLA_MASTER);
     if (!name)
         return MNL_CB_OK;
+
     json_t *link = json_pack("{s:i, s:b, s:b, s:[], s:[]}", "index", info->ifi_index, "up",
                              (info->ifi_flags & IFF_UP) != 0, "carrier",
                              (info->ifi_flags & IFF_RUNNING) != 0, "addresses", "subnets");
@@ -122,6 +137,7 @@ on_link(const struct nlmsghdr *header, void *links)
         json_object_set_new(link, "master", json_integer(number_of(master)));
     add_details(link, find_after(header, sizeof *info, IFLA_LINKINFO));
     add_layer2(link, header);
+
     json_object_set_new(links, mnl_attr_get_str(name), link);
     return MNL_CB_OK;
 }
@@ -142,10 +158,12 @@ on_address(const struct nlmsghdr *header, void *links)
 {
     const struct ifaddrmsg *info = mnl_nlmsg_get_payload(header);
     const struct nlattr *address = find_after(header, sizeof *info, IFA_LOCAL);
+    if (!address)
+        address = find_after(header, sizeof *info, IFA_ADDRESS);
     char text[INET6_ADDRSTRLEN];
-    address = address ? address : find_after(header, sizeof *info, IFA_ADDRESS);
     if (!address || !inet_ntop(info->ifa_family, mnl_attr_get_payload(address), text, sizeof text))
         return MNL_CB_OK;
+
     const json_t *link = by_index(links, info->ifa_index);
     json_array_append_new(json_object_get(link, "addresses"), json_string(text));
     if (info->ifa_scope == RT_SCOPE_UNIVERSE)
@@ -154,6 +172,8 @@ on_address(const struct nlmsghdr *header, void *links)
     return MNL_CB_OK;
 }
 
+/* The kernel reports a range of VLANs as two entries, and a single VLAN as one without flags for
+ * ranges. */
 static int
 on_port(const struct nlmsghdr *header, void *links)
 {
@@ -161,19 +181,23 @@ on_port(const struct nlmsghdr *header, void *links)
     const struct nlattr *nest = find_after(header, sizeof *info, IFLA_AF_SPEC);
     if (!nest)
         return MNL_CB_OK;
+
     const char *end = (const char *)mnl_attr_get_payload(nest) + mnl_attr_get_payload_len(nest);
     json_t *vlans = json_array();
     int first = 0;
+
     for (const struct nlattr *one = mnl_attr_get_payload(nest);
          mnl_attr_ok(one, (int)(end - (const char *)one)); one = mnl_attr_next(one)) {
         const struct bridge_vlan_info *vlan = mnl_attr_get_payload(one);
         if (mnl_attr_get_type(one) != IFLA_BRIDGE_VLAN_INFO)
             continue;
+
         if (!(vlan->flags & BRIDGE_VLAN_INFO_RANGE_END))
             first = vlan->vid;
         if (!(vlan->flags & BRIDGE_VLAN_INFO_RANGE_BEGIN))
             json_array_append_new(vlans, json_pack("[i, i]", first, vlan->vid));
     }
+
     json_object_set_new(by_index(links, info->ifi_index), "vlans", vlans);
     return MNL_CB_OK;
 }
@@ -185,11 +209,14 @@ dump(json_t *links)
     struct nlmsghdr *header = rtnl_begin_link(&request, RTM_GETLINK, NLM_F_DUMP, AF_UNSPEC, 0);
     mnl_attr_put_u32(header, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
     int error = rtnl_talk(header, on_link, links);
-    if (!error)
-        error = rtnl_talk(rtnl_begin_link(&request, RTM_GETADDR, NLM_F_DUMP, AF_UNSPEC, 0),
-                          on_address, links);
     if (error)
         return error;
+
+    header = rtnl_begin_link(&request, RTM_GETADDR, NLM_F_DUMP, AF_UNSPEC, 0);
+    error = rtnl_talk(header, on_address, links);
+    if (error)
+        return error;
+
     header = rtnl_begin_link(&request, RTM_GETLINK, NLM_F_DUMP, AF_BRIDGE, 0);
     mnl_attr_put_u32(header, IFLA_EXT_MASK, RTEXT_FILTER_BRVLAN_COMPRESSED);
     return rtnl_talk(header, on_port, links);
@@ -210,15 +237,15 @@ links_list(void)
 json_t *
 links_get(const char *name)
 {
-    union rtnl_request request;
     if (strlen(name) >= IFNAMSIZ)
         return NULL;
-    json_t *links = json_object();
+
+    union rtnl_request request;
     struct nlmsghdr *header = rtnl_begin_link(&request, RTM_GETLINK, 0, AF_UNSPEC, 0);
     mnl_attr_put_strz(header, IFLA_IFNAME, name);
-    json_t *link = rtnl_talk(header, on_link, links)
-                       ? NULL
-                       : json_incref(json_object_iter_value(json_object_iter(links)));
-    json_decref(links);
-    return link;
+
+    json_auto_t *links = json_object();
+    if (rtnl_talk(header, on_link, links))
+        return NULL;
+    return json_incref(json_object_iter_value(json_object_iter(links)));
 }

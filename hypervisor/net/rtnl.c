@@ -16,6 +16,7 @@ rtnl_begin_link(union rtnl_request *request, uint16_t type, uint16_t flags, uint
     struct nlmsghdr *header = mnl_nlmsg_put_header(request);
     header->nlmsg_type = type;
     header->nlmsg_flags = flags;
+
     struct ifinfomsg *link = mnl_nlmsg_put_extra_header(header, sizeof *link);
     link->ifi_family = family;
     link->ifi_index = (int)index;
@@ -30,10 +31,13 @@ exchange(struct mnl_socket *socket, const struct nlmsghdr *header, mnl_cb_t each
         return -ENOMEM;
     if (mnl_socket_sendto(socket, header, header->nlmsg_len) < 0)
         return -errno;
+
     int state = MNL_CB_OK;
     while (state == MNL_CB_OK) {
         ssize_t size = mnl_socket_recvfrom(socket, answer, ANSWER_BYTES);
-        state = size < 0 ? MNL_CB_ERROR : mnl_cb_run(answer, (size_t)size, 0, 0, each, data);
+        if (size < 0)
+            return -errno;
+        state = mnl_cb_run(answer, (size_t)size, 0, 0, each, data);
     }
     return state == MNL_CB_ERROR ? -errno : 0;
 }
@@ -44,6 +48,7 @@ rtnl_talk(struct nlmsghdr *header, mnl_cb_t each, void *data)
     struct mnl_socket *socket = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
     if (!socket)
         return -errno;
+
     header->nlmsg_flags |= NLM_F_REQUEST | NLM_F_ACK;
     int error = exchange(socket, header, each, data);
     mnl_socket_close(socket);

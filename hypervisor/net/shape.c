@@ -55,11 +55,13 @@ put_redirect(struct nlmsghdr *header, unsigned to)
     const struct tc_mirred mirred = { .action = TC_ACT_STOLEN,
                                       .eaction = TCA_EGRESS_REDIR,
                                       .ifindex = to };
+
     struct nlattr *actions = mnl_attr_nest_start(header, TCA_BPF_ACT);
     struct nlattr *first = mnl_attr_nest_start(header, 1);
     mnl_attr_put_strz(header, TCA_ACT_KIND, "mirred");
     struct nlattr *options = mnl_attr_nest_start(header, TCA_ACT_OPTIONS);
     mnl_attr_put(header, TCA_MIRRED_PARMS, sizeof mirred, &mirred);
+
     mnl_attr_nest_end(header, options);
     mnl_attr_nest_end(header, first);
     mnl_attr_nest_end(header, actions);
@@ -70,10 +72,12 @@ static int
 add_classifier(unsigned index, const struct sock_filter *steps, unsigned count, unsigned to)
 {
     union rtnl_request request;
+    unsigned priority = to ? 2 : 1; /* The filter runs before the redirection. */
     const struct tcmsg where = { .tcm_ifindex = (int)index,
                                  .tcm_parent = INGRESS,
-                                 .tcm_info = TC_H_MAKE((to ? 2U : 1U) << 16, htons(ETH_P_ALL)) };
+                                 .tcm_info = TC_H_MAKE(priority << 16, htons(ETH_P_ALL)) };
     struct nlmsghdr *header = begin(&request, RTM_NEWTFILTER, &where, "bpf");
+
     struct nlattr *options = mnl_attr_nest_start(header, TCA_OPTIONS);
     mnl_attr_put_u16(header, TCA_BPF_OPS_LEN, (uint16_t)count);
     mnl_attr_put(header, TCA_BPF_OPS, count * sizeof *steps, steps);
@@ -82,6 +86,7 @@ add_classifier(unsigned index, const struct sock_filter *steps, unsigned count, 
     else
         mnl_attr_put_u32(header, TCA_BPF_FLAGS, TCA_BPF_FLAG_ACT_DIRECT);
     mnl_attr_nest_end(header, options);
+
     return rtnl_talk(header, NULL, NULL);
 }
 
@@ -97,6 +102,7 @@ add_bucket(unsigned index, uint64_t rate)
         .rate = { .linklayer = TC_LINKLAYER_ETHERNET, .rate = (uint32_t)MIN_OF(rate, UINT32_MAX) },
         .limit = (uint32_t)MAX_OF(3 * burst, QUEUE_MIN),
     };
+
     struct nlmsghdr *header = begin(&request, RTM_NEWQDISC, &where, "tbf");
     struct nlattr *options = mnl_attr_nest_start(header, TCA_OPTIONS);
     mnl_attr_put(header, TCA_TBF_PARMS, sizeof bucket, &bucket);
@@ -113,44 +119,69 @@ add_ifb(const char *name)
     struct nlmsghdr *header = rtnl_begin_link(&request, RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL,
                                               AF_UNSPEC, 0);
     struct ifinfomsg *link = mnl_nlmsg_get_payload(header);
-    link->ifi_flags = link->ifi_change = IFF_UP;
+    link->ifi_flags = IFF_UP;
+    link->ifi_change = IFF_UP;
     mnl_attr_put_strz(header, IFLA_IFNAME, name);
+
     struct nlattr *info = mnl_attr_nest_start(header, IFLA_LINKINFO);
     mnl_attr_put_strz(header, IFLA_INFO_KIND, "ifb");
     mnl_attr_nest_end(header, info);
     return rtnl_talk(header, NULL, NULL);
 }
 
+/* Limits both directions.  What the guest sends is the tap's ingress, which has no queue, so it
+ * takes a detour through an ifb device. */
 static int
 add_limit(unsigned index, uint64_t rate)
 {
     static const struct sock_filter all = BPF_STMT(BPF_RET | BPF_K, UINT32_MAX);
     char name[IFNAMSIZ];
     snprintf(name, sizeof name, IFB_PREFIX "%x", index);
+
     int error = add_ifb(name);
+    if (error)
+        return error;
     unsigned ifb = if_nametoindex(name);
-    if (!error)
-        error = ifb ? add_bucket(ifb, rate) : -ENODEV;
-    if (!error)
-        error = add_classifier(index, &all, 1, ifb);
-    return error ? error : add_bucket(index, rate);
+    if (!ifb)
+        return -ENODEV;
+    error = add_bucket(ifb, rate);
+    if (error)
+        return error;
+    error = add_classifier(index, &all, 1, ifb);
+    if (error)
+        return error;
+
+    return add_bucket(index, rate);
+}
+
+static int
+add_controls(unsigned index, const struct guest_nic *nic)
+{
+    struct spoof_program program;
+    bool filters = nic->filter != GUEST_FILTER_NONE;
+    int error = filters ? spoof_build(nic, &program) : 0;
+    if (error)
+        return error;
+
+    error = add_ingress(index);
+    if (error)
+        return error;
+
+    if (filters) {
+        error = add_classifier(index, program.steps, program.count, 0);
+        if (error)
+            return error;
+    }
+    return nic->limit ? add_limit(index, nic->limit) : 0;
 }
 
 int
 shape_apply(const char *tap, const struct guest_nic *nic, char *why, size_t why_size)
 {
-    struct spoof_program program;
-    bool filters = nic->filter != GUEST_FILTER_NONE;
-    if (!filters && !nic->limit)
+    if (nic->filter == GUEST_FILTER_NONE && !nic->limit)
         return 0;
-    unsigned index = if_nametoindex(tap);
-    int error = filters ? spoof_build(nic, &program) : 0;
-    if (!error)
-        error = add_ingress(index);
-    if (!error && filters)
-        error = add_classifier(index, program.steps, program.count, 0);
-    if (!error && nic->limit)
-        error = add_limit(index, nic->limit);
+
+    int error = add_controls(if_nametoindex(tap), nic);
     if (error)
         snprintf(why, why_size,
                  "cannot apply its filter or limit: %s; the kernel needs "
@@ -159,22 +190,35 @@ shape_apply(const char *tap, const struct guest_nic *nic, char *why, size_t why_
     return error;
 }
 
+/* Whether 'link' is an ifb device of add_limit() whose tap is gone. */
+static bool
+is_stale_ifb(const char *name, const json_t *link)
+{
+    if (strncmp(name, IFB_PREFIX, strlen(IFB_PREFIX)) != 0 || !json_says(link, "kind", "ifb"))
+        return false;
+
+    char *end;
+    unsigned index = (unsigned)strtoul(name + strlen(IFB_PREFIX), &end, 16);
+    if (!index || *end)
+        return false;
+
+    char tap[IFNAMSIZ];
+    return !if_indextoname(index, tap) && errno == ENXIO;
+}
+
 void
 shape_sweep(const json_t *links)
 {
-    union rtnl_request request;
-    char tap[IFNAMSIZ], *end;
     const char *name;
     json_t *link;
     json_object_foreach((json_t *)links, name, link) {
-        if (strncmp(name, IFB_PREFIX, strlen(IFB_PREFIX)) != 0 || !json_says(link, "kind", "ifb"))
+        if (!is_stale_ifb(name, link))
             continue;
-        unsigned index = (unsigned)strtoul(name + strlen(IFB_PREFIX), &end, 16);
-        if (!index || *end || if_indextoname(index, tap) || errno != ENXIO)
-            continue;
-        int error = rtnl_talk(rtnl_begin_link(&request, RTM_DELLINK, 0, AF_UNSPEC,
-                                              (unsigned)json_number(link, "index")),
-                              NULL, NULL);
+
+        union rtnl_request request;
+        unsigned index = (unsigned)json_number(link, "index");
+        int error = rtnl_talk(rtnl_begin_link(&request, RTM_DELLINK, 0, AF_UNSPEC, index), NULL,
+                              NULL);
         if (error)
             log_debug("cannot delete %s: %s", name, bot_strerror(error));
     }

@@ -9,11 +9,12 @@
 #include <linux/if_bridge.h>
 #include <stdio.h>
 
+/* Adds 'tap' to 'vlan' (RTM_SETLINK), or removes it (RTM_DELLINK). */
 static int
 change(const char *tap, uint16_t type, unsigned vlan, uint16_t flags)
 {
     union rtnl_request request;
-    const struct bridge_vlan_info info = { flags, (uint16_t)vlan };
+    const struct bridge_vlan_info info = { .flags = flags, .vid = (uint16_t)vlan };
     struct nlmsghdr *header = rtnl_begin_link(&request, type, 0, AF_BRIDGE, if_nametoindex(tap));
     struct nlattr *nest = mnl_attr_nest_start(header, IFLA_AF_SPEC);
     mnl_attr_put(header, IFLA_BRIDGE_VLAN_INFO, sizeof info, &info);
@@ -49,8 +50,11 @@ vlan_assign(const char *tap, const struct tap_port *port, char *why, size_t why_
     int error = vlan_check(port, why, why_size);
     if (error)
         return error;
+
+    /* The bridge has made the new port a member of its default VLAN. */
     unsigned by_default = bridge_setting(port, "default_vlan");
-    error = by_default ? change(tap, RTM_DELLINK, by_default, 0) : 0;
+    if (by_default)
+        error = change(tap, RTM_DELLINK, by_default, 0);
     if (!error)
         error = change(tap, RTM_SETLINK, port->vlan,
                        BRIDGE_VLAN_INFO_PVID | BRIDGE_VLAN_INFO_UNTAGGED);
