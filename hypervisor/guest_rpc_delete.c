@@ -127,7 +127,7 @@ move_files(void *arg)
     job->error = guest_delete_files(&job->deletion);
 }
 
-/* Gives the run record back.  Every failure after it was taken comes here too. */
+/* Gives the run record back.  Every failure while it is held comes here too. */
 static void
 on_moved(void *arg, int error)
 {

@@ -37,6 +37,7 @@ pvscsi_rom_build(uint8_t *rom, size_t size)
     size_t driver_bytes = (uintptr_t)pvscsi_driver_end - (uintptr_t)pvscsi_driver;
     size_t units = (DRIVER_OFFSET + driver_bytes + UNIT_BYTES - 1) / UNIT_BYTES;
     assert(units * UNIT_BYTES <= size);
+
     memset(rom, 0, size);
     put16(rom, 0xaa55);
     put16(rom + 0x02, units);
@@ -55,6 +56,7 @@ pvscsi_rom_build(uint8_t *rom, size_t size)
     put16(pcir + 0x10, units);
     pcir[0x14] = 3;    /* code type: UEFI */
     pcir[0x15] = 0x80; /* the last image */
+
     memcpy(rom + DRIVER_OFFSET, pvscsi_driver, driver_bytes);
     return units * UNIT_BYTES;
 }

@@ -95,6 +95,7 @@ execute(struct adapter *adapter, UINT8 target, const struct packet *packet)
     struct rings *rings = adapter->rings;
     struct request *request = &rings->requests[rings->request_head % REQUESTS];
     BOOLEAN writes = packet->direction != 0;
+
     boot->SetMem(request, sizeof *request, 0);
     boot->CopyMem(request->cdb, packet->cdb, packet->cdb_bytes);
     request->cdb_bytes = packet->cdb_bytes;
@@ -103,10 +104,16 @@ execute(struct adapter *adapter, UINT8 target, const struct packet *packet)
     request->data_bytes = writes ? packet->out_bytes : packet->in_bytes;
     request->sense = (UINTN)packet->sense;
     request->sense_bytes = packet->sense_bytes;
-    request->flags = !request->data_bytes ? FLAG_NO_DATA : writes ? FLAG_WRITE : FLAG_READ;
+    if (!request->data_bytes)
+        request->flags = FLAG_NO_DATA;
+    else
+        request->flags = writes ? FLAG_WRITE : FLAG_READ;
+
+    /* The device must see the whole request before the new head. */
     __sync_synchronize();
     rings->request_head++;
     write_register(adapter, REG_KICK, 0);
+
     while (rings->completion_head == rings->completion_tail)
         boot->Stall(POLL_US);
     __sync_synchronize();
@@ -120,14 +127,17 @@ pass_thru(struct adapter *adapter, const UINT8 *target, UINT64 lun, struct packe
     (void)event;
     if (*target >= TARGETS || lun || packet->cdb_bytes > 16 || packet->direction > 1)
         return EFI_INVALID_PARAMETER;
+
     const struct completion *done = execute(adapter, *target, packet);
     packet->sense_bytes = (UINT8)done->sense_bytes;
     packet->target_status = (UINT8)done->scsi_status;
     packet->adapter_status = 0;
     if (done->host_status == HOST_OK || done->host_status == HOST_SHORT_TRANSFER)
         return EFI_SUCCESS;
+
     BOOLEAN absent = done->host_status == HOST_NO_TARGET;
-    packet->in_bytes = packet->out_bytes = 0;
+    packet->in_bytes = 0;
+    packet->out_bytes = 0;
     packet->adapter_status = absent ? ADAPTER_SELECTION_TIMEOUT : ADAPTER_OTHER;
     return absent ? EFI_TIMEOUT : EFI_DEVICE_ERROR;
 }
@@ -199,11 +209,14 @@ set_up(struct adapter *adapter)
                         EFI_PCI_IO_ATTRIBUTE_MEMORY | EFI_PCI_IO_ATTRIBUTE_BUS_MASTER, NULL);
     if (EFI_ERROR(status))
         return status;
+
     boot->SetMem(&setup, sizeof setup, 0);
-    setup.request_pages = setup.completion_pages = 1;
+    setup.request_pages = 1;
+    setup.completion_pages = 1;
     setup.request_page[0] = (UINTN)adapter->rings >> EFI_PAGE_SHIFT;
     setup.completion_page[0] = setup.request_page[0] + 1;
     setup.state_page = setup.request_page[0] + 2;
+
     write_register(adapter, REG_COMMAND, COMMAND_RESET);
     write_register(adapter, REG_COMMAND, COMMAND_SETUP_RINGS);
     for (UINTN i = 0; i < sizeof setup.words / sizeof setup.words[0]; i++)
@@ -218,6 +231,7 @@ set_up(struct adapter *adapter)
 static EFI_STATUS
 add_adapter(EFI_HANDLE controller, EFI_PCI_IO_PROTOCOL *pci)
 {
+    /* In the order of the protocol's members. */
     static void *const functions[] = { pass_thru, next_target_lun, build_path, read_path,
                                        no_reset,  no_reset,        next_target };
     union {
@@ -228,13 +242,18 @@ add_adapter(EFI_HANDLE controller, EFI_PCI_IO_PROTOCOL *pci)
                                             &pages.address);
     if (EFI_ERROR(status))
         return status;
+
     boot->SetMem(pages.bytes, (UINTN)PAGES * EFI_PAGE_SIZE, 0);
     struct adapter *adapter = (void *)(pages.bytes + (UINTN)(PAGES - 1) * EFI_PAGE_SIZE);
     boot->CopyMem(adapter->functions, (void *)functions, sizeof functions);
-    adapter->own_mode = (struct mode){ ~0U, ATTRIBUTE_PHYSICAL | ATTRIBUTE_LOGICAL, 0 };
+    adapter->own_mode = (struct mode){
+        .adapter_id = ~0U,
+        .attributes = ATTRIBUTE_PHYSICAL | ATTRIBUTE_LOGICAL,
+    };
     adapter->mode = &adapter->own_mode;
     adapter->pci = pci;
     adapter->rings = (void *)pages.bytes;
+
     status = set_up(adapter);
     if (!EFI_ERROR(status))
         status = boot->InstallProtocolInterface(&controller, &pass_thru_guid, EFI_NATIVE_INTERFACE,
@@ -266,6 +285,7 @@ supported(EFI_DRIVER_BINDING_PROTOCOL *self, EFI_HANDLE controller, EFI_DEVICE_P
     EFI_STATUS status = open_pci(self, controller, &pci);
     if (EFI_ERROR(status))
         return status;
+
     pci->Pci.Read(pci, EfiPciIoWidthUint32, 0, 1, &id);
     close_pci(self, controller);
     return id == PCI_ID ? EFI_SUCCESS : EFI_UNSUPPORTED;
@@ -279,6 +299,7 @@ start(EFI_DRIVER_BINDING_PROTOCOL *self, EFI_HANDLE controller, EFI_DEVICE_PATH 
     EFI_STATUS status = open_pci(self, controller, &pci);
     if (EFI_ERROR(status))
         return status;
+
     status = add_adapter(controller, pci);
     if (EFI_ERROR(status))
         close_pci(self, controller);
@@ -295,6 +316,7 @@ stop(EFI_DRIVER_BINDING_PROTOCOL *self, EFI_HANDLE controller, UINTN count, EFI_
         status = boot->UninstallProtocolInterface(controller, &pass_thru_guid, adapter);
     if (EFI_ERROR(status))
         return status;
+
     write_register(adapter, REG_COMMAND, COMMAND_RESET);
     boot->FreePages((UINTN)adapter->rings, PAGES);
     return close_pci(self, controller);
@@ -305,9 +327,16 @@ EFI_STATUS efi_main(EFI_HANDLE image, EFI_SYSTEM_TABLE *system);
 EFI_STATUS
 efi_main(EFI_HANDLE image, EFI_SYSTEM_TABLE *system)
 {
-    static EFI_DRIVER_BINDING_PROTOCOL binding = { supported, start, stop, 0x10, NULL, NULL };
+    static EFI_DRIVER_BINDING_PROTOCOL binding = {
+        .Supported = supported,
+        .Start = start,
+        .Stop = stop,
+        .Version = 0x10,
+    };
+
     boot = system->BootServices;
-    binding.ImageHandle = binding.DriverBindingHandle = image;
+    binding.ImageHandle = image;
+    binding.DriverBindingHandle = image;
     return boot->InstallProtocolInterface(&image, &binding_guid, EFI_NATIVE_INTERFACE, &binding);
 }
 

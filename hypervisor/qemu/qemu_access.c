@@ -37,36 +37,44 @@ allow(int ruleset, const char *path, const char *access)
 int
 qemu_access_ruleset(const json_t *paths, bool connects, bool passthrough)
 {
-    const char *path;
-    json_t *access;
     int ruleset = landlock_open(connects);
     if (ruleset < 0)
         return ruleset;
+
     for (size_t i = 0; i < ARRAY_SIZE(system_paths); i++)
         allow(ruleset, system_paths[i].path, system_paths[i].access);
     if (passthrough)
         allow(ruleset, "/dev/vfio", "rw"); /* each group is for its owner only */
+
+    const char *path;
+    json_t *access;
     json_object_foreach((json_t *)paths, path, access)
         allow(ruleset, path, json_string_value(access));
+
     return ruleset;
 }
 
+/* Whether 'real' is the path 'rule', or lies below it. */
 static bool
 covers(const char *rule, const char *real)
 {
     CLEANUP_FREE char *top = realpath(rule, NULL);
-    size_t length = top && top[1] ? strlen(top) : 0;
-    return top && strncmp(real, top, length) == 0 && (!real[length] || real[length] == '/');
+    if (!top)
+        return false;
+
+    size_t length = top[1] ? strlen(top) : 0; /* The root's slash is the separator itself. */
+    return strncmp(real, top, length) == 0 && (!real[length] || real[length] == '/');
 }
 
 bool
 qemu_access_allows(const json_t *paths, const char *real, char right)
 {
-    const char *path;
-    json_t *access;
     for (size_t i = 0; i < ARRAY_SIZE(system_paths); i++)
         if (strchr(system_paths[i].access, right) && covers(system_paths[i].path, real))
             return true;
+
+    const char *path;
+    json_t *access;
     json_object_foreach((json_t *)paths, path, access)
         if (strchr(json_string_value(access), right) && covers(path, real))
             return true;
@@ -77,7 +85,8 @@ qemu_access_allows(const json_t *paths, const char *real, char right)
 bool
 qemu_access_is_denied(const struct qemu_user *user, const char *path, char right)
 {
-    const char option[] = { '-', right, '\0' }, *argv[] = { TEST_PROGRAM, option, path, NULL };
+    const char option[] = { '-', right, '\0' };
+    const char *argv[] = { TEST_PROGRAM, option, path, NULL };
     const struct process_options options = {
         .argv = (char *const *)argv,
         .output = -1,
@@ -86,12 +95,15 @@ qemu_access_is_denied(const struct qemu_user *user, const char *path, char right
         .groups = user->groups,
         .group_count = (size_t)user->group_count,
     };
+
     struct process process = PROCESS_NONE;
     int status = -1;
-    if (!process_start(&options, &process) && !process_wait(&process, TEST_MS, &status)) {
+    int error = process_start(&options, &process);
+    if (!error && !process_wait(&process, TEST_MS, &status)) {
         (void)process_signal(&process, SIGKILL);
         (void)process_wait(&process, TEST_MS, NULL);
     }
     process_forget(&process);
+
     return status != -1 && WIFEXITED(status) && WEXITSTATUS(status) == 1;
 }

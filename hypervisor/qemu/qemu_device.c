@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* All of this is visible to the guest: a change breaks the migration of guests that are running. */
+/* Builds the descriptions of a guest's devices.  All of this is visible to the guest, so a change
+ * breaks the migration of guests that are running. */
 #include "hypervisor/qemu/qemu_device.h"
 
 #include "base/scope.h"
@@ -51,6 +52,8 @@ boot_rank(const struct guest_conf *conf, const char *what)
     return -1;
 }
 
+/* Gives 'device', which is number 'n' of the kind 'what', a boot index if boot.order lists that
+ * kind. */
 static json_t *
 bootable(const struct guest_conf *conf, json_t *device, const char *what, unsigned n)
 {
@@ -66,6 +69,7 @@ qemu_pci_device(const struct qemu_config *config, const char *driver, const char
     bool express = !address.bridge && config->conf.machine == GUEST_MACHINE_Q35;
     snprintf(bus, sizeof bus, "%s.%u", express ? "pcie" : "pci", address.bridge);
     snprintf(slot, sizeof slot, "0x%x", address.slot);
+
     json_t *device = json_pack("{s:s, s:s, s:s, s:s}", "driver", driver, "id", id, "bus", bus,
                                "addr", slot);
     return more ? merged(device, more) : device;
@@ -75,17 +79,19 @@ json_t *
 qemu_bus_devices(const struct qemu_config *config)
 {
     static const struct qemu_address bridges[QEMU_BRIDGES] = {
-        { 0, QEMU_SLOT_BRIDGE1 },
-        { 0, QEMU_SLOT_BRIDGE2 },
-        { 2, QEMU_SLOT_LAST },
+        { .bridge = 0, .slot = QEMU_SLOT_BRIDGE1 },
+        { .bridge = 0, .slot = QEMU_SLOT_BRIDGE2 },
+        { .bridge = 2, .slot = QEMU_SLOT_LAST },
     };
     json_t *devices = json_array();
     char id[ID_SIZE];
+
     for (int i = 0; config->bridges && i < QEMU_BRIDGES; i++) {
         snprintf(id, sizeof id, "pci.%d", i + 1);
         json_array_append_new(devices, qemu_pci_device(config, "pci-bridge", id, bridges[i],
                                                        json_pack("{s:i}", "chassis_nr", i + 1)));
     }
+
     for (unsigned n = 0; n < QEMU_PORTS; n++) {
         if (!config->ports[n])
             continue;
@@ -94,6 +100,7 @@ qemu_bus_devices(const struct qemu_config *config)
                                  json_sprintf("0x%x.%u", QEMU_SLOT_NIC + n / 8, n % 8),
                                  "multifunction", n % 8 == 0, "slot", config->ports[n],
                                  "io-reserve", n >= QEMU_PORT_DISK ? json_integer(0) : NULL);
+
         snprintf(id, sizeof id, "pci.%u", QEMU_PORT_BUS + n);
         json_array_append_new(devices, qemu_pci_device(config, "pcie-root-port", id,
                                                        (struct qemu_address){ 0 }, more));
@@ -103,7 +110,8 @@ qemu_bus_devices(const struct qemu_config *config)
 
 /* --- disks ----------------------------------------------------------------------------------- */
 
-/* The threads exist from the start, so hot-plug need not add or remove one. */
+/* Assigns 'device' to an I/O thread, if the guest has any.  The threads exist from the start, so
+ * hot-plug need not add or remove one. */
 static json_t *
 threaded(const struct guest_conf *conf, json_t *device, unsigned n)
 {
@@ -151,6 +159,7 @@ qemu_raw_node(const char *driver, const char *name, const char *path, enum qemu_
     json_t *file = json_pack("{s:s, s:s, s:s, s:s, s:b, s:O}", "driver", driver, "filename", path,
                              "aio", aio == QEMU_AIO_IO_URING ? "io_uring" : "threads", "discard",
                              trim, "auto-read-only", !readonly, "cache", cache);
+
     return json_pack("{s:s, s:s, s:b, s:b, s:s, s:o, s:o}", "driver", "raw", "node-name", name,
                      "read-only", readonly, "auto-read-only", !readonly, "discard", trim, "cache",
                      cache, "file", file);
@@ -162,14 +171,15 @@ static json_t *
 ata_device(const struct guest_conf *conf, const char *driver, const char *id, unsigned disks,
            unsigned cdroms)
 {
-    char bus[ID_SIZE];
-    bool sata = conf->machine == GUEST_MACHINE_Q35;
     unsigned port = 0;
     for (unsigned n = 0; n < disks; n++)
         port += conf->disks[n].present &&
                 (conf->disks[n].bus == GUEST_BUS_SATA || conf->disks[n].bus == GUEST_BUS_IDE);
     for (unsigned n = 0; n < cdroms; n++)
         port += conf->cdroms[n].present;
+
+    char bus[ID_SIZE];
+    bool sata = conf->machine == GUEST_MACHINE_Q35;
     snprintf(bus, sizeof bus, "ide.%u", sata ? port : port / 2);
     return json_pack("{s:s, s:s, s:s, s:i}", "driver", driver, "id", id, "bus", bus, "unit",
                      sata ? 0 : (int)port % 2);
@@ -182,9 +192,12 @@ scsi_device(const struct qemu_config *config, unsigned n, const char *id)
     char controller[ID_SIZE], bus[ID_SIZE + 2];
     controller_id((unsigned)qemu_disk_controller(config, n), controller);
     snprintf(bus, sizeof bus, "%s.0", controller);
-    unsigned target = disk->bus == GUEST_BUS_PVSCSI    ? n % QEMU_PVSCSI_TARGETS
-                      : disk->bus == GUEST_BUS_LSI_SAS ? n % QEMU_SAS_TARGETS
-                                                       : n;
+
+    unsigned target = n;
+    if (disk->bus == GUEST_BUS_PVSCSI)
+        target = n % QEMU_PVSCSI_TARGETS;
+    else if (disk->bus == GUEST_BUS_LSI_SAS)
+        target = n % QEMU_SAS_TARGETS;
     return json_pack("{s:s, s:s, s:s, s:i}", "driver", "scsi-hd", "id", id, "bus", bus, "scsi-id",
                      (int)target);
 }
@@ -194,6 +207,7 @@ disk_device(const struct qemu_config *config, unsigned n, const char *id, const 
 {
     const struct guest_disk *disk = &config->conf.disks[n];
     const char *on_error = disk->on_error == GUEST_ON_ERROR_STOP ? "stop" : "report";
+
     json_t *device;
     if (disk->bus == GUEST_BUS_VIRTIO_BLK)
         device = qemu_pci_device(config, "virtio-blk-pci", id, qemu_disk_address(config, n), NULL);
@@ -201,6 +215,7 @@ disk_device(const struct qemu_config *config, unsigned n, const char *id, const 
         device = scsi_device(config, n, id);
     else
         device = ata_device(&config->conf, "ide-hd", id, n, 0);
+
     device = merged(device, json_pack("{s:s, s:s, s:s, s:s, s:s*}", "drive", drive, "werror",
                                       on_error, "rerror", on_error, "write-cache", "on", "serial",
                                       disk->serial[0] ? disk->serial : NULL));
@@ -209,11 +224,12 @@ disk_device(const struct qemu_config *config, unsigned n, const char *id, const 
     else if (disk->wwn[0])
         device = merged(device,
                         json_pack("{s:I}", "wwn", (json_int_t)strtoull(disk->wwn, NULL, 16)));
-    /* Its default is the serial number, but only up to that length. */
+    /* The default of device_id is the serial number, but only up to that length. */
     if (strlen(disk->serial) > guest_disk_serial_max(GUEST_BUS_VIRTIO_BLK))
         device = merged(device, json_pack("{s:s}", "device_id", disk->serial));
     if (disk->shared)
         device = merged(device, json_pack("{s:b}", "share-rw", true));
+
     return bootable(&config->conf, device, "disk", n);
 }
 
@@ -237,6 +253,7 @@ qemu_disk_commands_on(const struct qemu_config *config, unsigned n, json_t *node
     const struct guest_disk *disk = &config->conf.disks[n];
     struct disk_ids ids;
     bool limited = name_disk(disk, n, &ids);
+
     json_t *commands = then(json_array(), "blockdev-add", node);
     if (limited) {
         commands = then(commands, "object-add",
@@ -294,6 +311,7 @@ qemu_served_disk_device(const struct qemu_config *config, unsigned n, const char
     char id[ID_SIZE];
     snprintf(id, sizeof id, QEMU_ID_DISK, n);
     uint64_t cpus = conf->cpu_max ? conf->cpu_max : conf->cpu_count;
+
     json_t *device = qemu_pci_device(config, "vhost-user-blk-pci", id, qemu_disk_address(config, n),
                                      NULL);
     device = merged(device, json_pack("{s:s, s:i}", "chardev", chardev, "num-queues",
@@ -335,7 +353,7 @@ qemu_cdrom_device(const struct qemu_config *config, unsigned n)
 json_t *
 qemu_cloud_init_device(const struct qemu_config *config, const char *node)
 {
-    const struct qemu_address last = { QEMU_BRIDGES, QEMU_SLOT_LAST };
+    const struct qemu_address last = { .bridge = QEMU_BRIDGES, .slot = QEMU_SLOT_LAST };
     if (!guest_profile(config->conf.os)->linux_kernel)
         return merged(ata_device(&config->conf, "ide-cd", node, GUEST_DISKS_MAX, GUEST_CDROMS_MAX),
                       json_pack("{s:s}", "drive", node));
@@ -348,17 +366,22 @@ qemu_cloud_init_device(const struct qemu_config *config, const char *node)
 json_t *
 qemu_nic_device(const struct qemu_config *config, unsigned n)
 {
-    static const char *const drivers[] = { "virtio-net-pci", "e1000e", "e1000", "rtl8139",
-                                           "vmxnet3" };
+    static const char *const drivers[] = {
+        [GUEST_NIC_VIRTIO] = "virtio-net-pci", [GUEST_NIC_E1000E] = "e1000e",
+        [GUEST_NIC_E1000] = "e1000",           [GUEST_NIC_RTL8139] = "rtl8139",
+        [GUEST_NIC_VMXNET3] = "vmxnet3",
+    };
     const struct guest_nic *nic = &config->conf.nics[n];
     char id[ID_SIZE];
     snprintf(id, sizeof id, QEMU_ID_NIC, n);
     json_t *device = qemu_pci_device(config, drivers[nic->model], id, qemu_nic_address(config, n),
                                      NULL);
+
     /* A boot ROM only where it is asked for: it is part of what a migration compares. */
     const char *rom = boot_rank(&config->conf, "network") < 0 ? "" : NULL;
     device = merged(device,
                     json_pack("{s:s, s:s, s:s*}", "netdev", id, "mac", nic->mac, "romfile", rom));
+
     int queues = (int)guest_nic_queues(&config->conf, nic);
     if (queues > 1) /* a vector for each direction, the control queue and the configuration */
         device = merged(device, json_pack("{s:b, s:i}", "mq", true, "vectors", 2 * queues + 2));
@@ -396,15 +419,26 @@ qemu_memory_blocks(const struct guest_conf *conf)
     return conf->numa == GUEST_AUTO ? 1 : conf->numa;
 }
 
+static unsigned
+huge_page_bytes(const struct guest_conf *conf)
+{
+    return conf->memory_hugepages == GUEST_HUGEPAGES_1G ? 1 << 30 : 2 << 20;
+}
+
 uint64_t
 qemu_memory_block_bytes(const struct qemu_config *config, unsigned k)
 {
     const struct guest_conf *conf = &config->conf;
-    uint64_t page = conf->memory_hugepages == GUEST_HUGEPAGES_1G ? 1 << 30 : 2 << 20;
-    uint64_t all = qemu_base_memory(config), count = qemu_memory_blocks(conf);
-    uint64_t each = all / count / page * page, bytes = k + 1 < count ? each : all - k * each;
+    uint64_t page = huge_page_bytes(conf);
+    uint64_t all = qemu_base_memory(config);
+    uint64_t count = qemu_memory_blocks(conf);
+
+    /* The blocks are whole huge pages, and the last one takes the rest. */
+    uint64_t each = all / count / page * page;
+    uint64_t bytes = k + 1 < count ? each : all - k * each;
     if (config->accel != ACCEL_TCG || conf->memory_hugepages)
         return bytes;
+
     /* QEMU before 9.0 loses an emulated CPU's writes during a migration if it can scan the dirty
      * pages 64 at a time ("physmem: Fix migration dirty bitmap coherency with TCG memory access").
      * It cannot if the size is no multiple of 64 pages.  With less, OVMF's SMM code crashes. */
@@ -421,7 +455,8 @@ qemu_memory_object(const struct guest_conf *conf, const char *id, uint64_t bytes
                                (json_int_t)bytes);
     if (!conf->memory_hugepages)
         return object;
-    int page = conf->memory_hugepages == GUEST_HUGEPAGES_1G ? 1 << 30 : 2 << 20;
+
+    int page = (int)huge_page_bytes(conf);
     return merged(object, json_pack("{s:b, s:i}", "hugetlb", true, "hugetlbsize", page));
 }
 
@@ -431,8 +466,10 @@ qemu_dimm_commands(const struct qemu_config *config, unsigned k)
     char memory[ID_SIZE], dimm[ID_SIZE];
     snprintf(memory, sizeof memory, "mem%u", k);
     snprintf(dimm, sizeof dimm, "dimm%u", k);
+
     json_t *commands = then(json_array(), "object-add",
                             qemu_memory_object(&config->conf, memory, config->dimm_bytes[k]));
+
     json_t *device = json_pack("{s:s, s:s, s:s, s:i}", "driver", "pc-dimm", "id", dimm, "memdev",
                                memory, "slot", (int)k);
     if (config->conf.numa > 1)
@@ -451,10 +488,12 @@ json_t *
 qemu_cpu_device(const struct qemu_config *config, unsigned k)
 {
     char driver[sizeof config->cpu_model + 16], id[ID_SIZE];
-    unsigned threads = (unsigned)config->conf.cpu_threads, cores = qemu_cpu_cores(&config->conf);
+    unsigned threads = (unsigned)config->conf.cpu_threads;
+    unsigned cores = qemu_cpu_cores(&config->conf);
     snprintf(driver, sizeof driver, "%.*s-x86_64-cpu", (int)strcspn(config->cpu_model, ","),
              config->cpu_model);
     snprintf(id, sizeof id, "cpu%u", k);
+
     return json_pack("{s:s, s:s, s:i, s:i, s:i}", "driver", driver, "id", id, "socket-id",
                      (int)(k / threads / cores), "core-id", (int)(k / threads % cores), "thread-id",
                      (int)(k % threads));
@@ -478,6 +517,7 @@ qemu_disk_is_pluggable(const struct qemu_config *config, unsigned n)
     int bit = qemu_disk_controller(config, n);
     if (disk->backend == GUEST_BACKEND_KERNEL || disk->lun[0])
         return false;
+
     if (bit >= 0)
         return config->controllers & 1u << bit ||
                slot_is_pluggable(config, qemu_controller_address(config, (unsigned)bit).bridge);

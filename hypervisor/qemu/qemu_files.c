@@ -8,12 +8,14 @@
 
 #define BLANKS " \t\"'"
 
+/* 'pattern' may use ksh's @(a|b), ?(a) and *(a). */
 static bool
 matches(const char *text, const char *pattern)
 {
     return fnmatch(pattern, text, FNM_EXTMATCH) == 0;
 }
 
+/* A use for reading does not replace an earlier one, which may allow more. */
 static void
 add(json_t *files, const char *path, const char *use)
 {
@@ -21,6 +23,7 @@ add(json_t *files, const char *path, const char *use)
         json_object_set_new(files, path, json_string(use));
 }
 
+/* Returns what QEMU does with the files in the 'value' of 'option', as a letter of qemu_files.h. */
 static const char *
 use_of(const char *option, const char *value)
 {
@@ -38,21 +41,26 @@ static void
 add_value(json_t *files, const char *option, char *value)
 {
     const char *use = use_of(option, value);
-    for (const char *item; (item = strsep(&value, ","));)
+    while (value) {
+        const char *item = strsep(&value, ",");
         if (matches(item, "?(*([!/])@(file|filename|path|dir|splash)=|file:|pipe:|unix:)/*"))
             add(files, strchr(item, '/'), matches(item, "logfile=*") ? "c" : use);
+    }
 }
 
 void
 qemu_files_add(json_t *files, const struct guest_conf *conf)
 {
-    char args[sizeof conf->qemu_args], *rest;
-    const char *option = "";
     add(files, conf->boot_kernel, "r");
     add(files, conf->boot_initrd, "r");
     for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
         if (conf->cdroms[n].present && conf->cdroms[n].media == GUEST_MEDIA_INSERTED)
             add(files, conf->cdroms[n].file, "r");
+
+    /* QEMU accepts --option for -option.  The paths after -append are the guest's own. */
+    char args[sizeof conf->qemu_args];
+    char *rest;
+    const char *option = "";
     text_copy(args, conf->qemu_args);
     for (char *word = strtok_r(args, BLANKS, &rest); word; word = strtok_r(NULL, BLANKS, &rest)) {
         if (*word == '-')

@@ -2,6 +2,7 @@
 #include "hypervisor/qemu/qemu_offer.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/process.h"
 #include "base/scope.h"
@@ -74,6 +75,7 @@ suits_vendor(const struct cpu *cpu, const char *vendor)
 
 /* --- one host -------------------------------------------------------------------------------- */
 
+/* Whether each "+feature" of the generic 'model' is true in 'props'. */
 static bool
 has_features(const json_t *props, const char *model)
 {
@@ -83,24 +85,12 @@ has_features(const json_t *props, const char *model)
     return true;
 }
 
-static const char *
-name_of(const json_t *item)
-{
-    const char *name = json_string_value(json_object_get(item, "name"));
-    return name ? name : "";
-}
-
 static bool
 is_runnable(const json_t *definitions, const char *name)
 {
-    const json_t *definition;
-    size_t i;
-    json_array_foreach(definitions, i, definition) {
-        const json_t *missing = json_object_get(definition, "unavailable-features");
-        if (strcmp(name_of(definition), name) == 0)
-            return missing && !json_array_size(missing);
-    }
-    return false;
+    const json_t *definition = json_find(definitions, "name", name);
+    const json_t *missing = json_object_get(definition, "unavailable-features");
+    return missing && !json_array_size(missing);
 }
 
 /* Whether 'name' is 'family' and a version. */
@@ -112,25 +102,55 @@ is_of(const char *name, const char *family)
            !name[length + strspn(name + length, "0123456789.")];
 }
 
+/* Returns the names of the models that the host can run.  Those of another vendor come last: only
+ * guests of level 1 get them. */
+static json_t *
+list_models(const json_t *props, const json_t *definitions)
+{
+    const char *vendor = json_str(props, "vendor");
+    json_t *models = json_array();
+    json_auto_t *foreign = json_array();
+
+    for (const struct cpu *cpu = cpus; cpu < cpus + ARRAY_SIZE(cpus); cpu++) {
+        bool runs = cpu->generic ? has_features(props, cpu->generic)
+                                 : is_runnable(definitions, cpu->name);
+        if (runs)
+            json_array_append_new(suits_vendor(cpu, vendor) ? models : foreign,
+                                  json_string(cpu->name));
+    }
+
+    json_array_extend(models, foreign);
+    return models;
+}
+
+static json_t *
+list_machine_types(const json_t *machines)
+{
+    json_t *types = json_array();
+    const json_t *machine;
+    size_t i;
+    json_array_foreach(machines, i, machine) {
+        const char *name = json_str(machine, "name");
+        if (is_of(name, "pc-q35-") || is_of(name, "pc-i440fx-"))
+            json_array_append_new(types, json_string(name));
+    }
+    return types;
+}
+
 json_t *
 qemu_offer_make(const json_t *machines, const json_t *expansion, const json_t *definitions)
 {
-    const json_t *props = json_object_get(json_object_get(expansion, "model"), "props"), *machine;
-    json_t *models = json_array(), *types = json_array(), *flags = json_array();
-    json_auto_t *foreign = json_array(); /* last: only guests of level 1 get them */
-    const char *vendor = json_text(props, "vendor");
-    size_t i;
-    for (const struct cpu *cpu = cpus; cpu < cpus + ARRAY_SIZE(cpus); cpu++)
-        if (cpu->generic ? has_features(props, cpu->generic) : is_runnable(definitions, cpu->name))
-            json_array_append_new(suits_vendor(cpu, vendor) ? models : foreign,
-                                  json_string(cpu->name));
-    json_array_extend(models, foreign);
-    for (i = 0; definitions && i < ARRAY_SIZE(mitigations); i++)
-        if (json_is_true(json_object_get(props, mitigations[i])))
+    const json_t *props = json_object_get(json_object_get(expansion, "model"), "props");
+    json_t *models = list_models(props, definitions);
+    json_t *types = list_machine_types(machines);
+
+    json_t *flags = json_array();
+    for (size_t i = 0; definitions && i < ARRAY_SIZE(mitigations); i++)
+        if (json_flag(props, mitigations[i]))
             json_array_append_new(flags, json_string(mitigations[i]));
-    json_array_foreach(machines, i, machine)
-        if (is_of(name_of(machine), "pc-q35-") || is_of(name_of(machine), "pc-i440fx-"))
-            json_array_append_new(types, json_string(name_of(machine)));
+
+    /* An offer has "-" for an unknown vendor. */
+    const char *vendor = text_or_dash(json_str(props, "vendor"));
     return json_pack("{s:o, s:o, s:s, s:o}", "cpus", models, "machines", types, "vendor", vendor,
                      "flags", flags);
 }
@@ -140,13 +160,18 @@ static json_t *
 host_nodes(void)
 {
     glob_t found = { 0 };
-    json_int_t count = 1;
     (void)glob("/sys/devices/system/node/node*/cpu[0-9]*", 0, NULL, &found);
+
+    /* The paths are sorted, so each change of the folder begins another node. */
+    json_int_t count = 1;
     for (size_t i = 1; i < found.gl_pathc; i++) {
         const char *path = found.gl_pathv[i];
-        count += strncmp(path, found.gl_pathv[i - 1], (size_t)(strrchr(path, '/') + 1 - path)) != 0;
+        size_t folder_length = (size_t)(strrchr(path, '/') + 1 - path);
+        if (strncmp(path, found.gl_pathv[i - 1], folder_length) != 0)
+            count++;
     }
     globfree(&found);
+
     return json_pack("{s:I, s:I, s:I}", "count", count, "cpus",
                      sysconf(_SC_NPROCESSORS_ONLN) / count, "bytes",
                      sysconf(_SC_PHYS_PAGES) / count * sysconf(_SC_PAGESIZE));
@@ -160,6 +185,8 @@ ask(FILE *qmp, const char *command)
     size_t size = 0;
     if (send(fileno(qmp), command, strlen(command), MSG_NOSIGNAL) < 0)
         return NULL;
+
+    /* Events are skipped. */
     while (getline(&line, &size, qmp) > 0) {
         json_t *message = json_loads(line, JSON_DECODE_INT_AS_REAL, NULL); /* some have 64 bits */
         json_t *result = json_incref(json_object_get(message, "return"));
@@ -179,14 +206,18 @@ converse(FILE *qmp, enum accel accel)
     if (ungetc(getc(qmp), qmp) == EOF) /* awaits the greeting */
         return NULL;
     json_decref(ask(qmp, "{\"execute\":\"qmp_capabilities\"}"));
+
     json_t *machines = ask(qmp, "{\"execute\":\"query-machines\"}");
     json_t *expansion = ask(qmp, "{\"execute\":\"query-cpu-model-expansion\",\"arguments\":"
                                  "{\"type\":\"full\",\"model\":{\"name\":\"max\"}}}");
-    json_t *definitions = accel == ACCEL_KVM ? ask(qmp, "{\"execute\":\"query-cpu-definitions\"}")
-                                             : NULL;
+    json_t *definitions = NULL;
+    if (accel == ACCEL_KVM)
+        definitions = ask(qmp, "{\"execute\":\"query-cpu-definitions\"}");
+
     bool whole = machines && expansion && (definitions || accel != ACCEL_KVM);
     json_t *offer = whole ? qemu_offer_make(machines, expansion, definitions) : NULL;
     json_object_set_new(offer, "nodes", host_nodes());
+
     json_decref(machines);
     json_decref(expansion);
     json_decref(definitions);
@@ -210,6 +241,27 @@ log_failure(const char *program, const char *cause, int output)
     log_info("the CPU query of %s failed: %s%s%s", program, cause, *said ? ": " : "", said);
 }
 
+/* Asks the QEMU at the other end of 'fd' for its offer, and closes 'fd'.  Logs a failure. */
+static json_t *
+read_offer(const char *program, enum accel accel, int fd, int output)
+{
+    FILE *qmp = fdopen(fd, "r");
+    if (!qmp) {
+        log_failure(program, bot_strerror(-errno), output);
+        close(fd);
+        return NULL;
+    }
+
+    json_t *offer = converse(qmp, accel);
+    if (!offer && ferror(qmp))
+        log_failure(program, bot_strerror(-errno), output);
+    else if (!offer)
+        log_failure(program, feof(qmp) ? "QEMU has exited" : "unexpected reply", output);
+
+    fclose(qmp);
+    return offer;
+}
+
 static json_t *
 probe_once(const char *program, enum accel accel)
 {
@@ -229,9 +281,11 @@ probe_once(const char *program, enum accel accel)
                            NULL };
     const struct timeval limit = { .tv_sec = PROBE_S };
     struct process process = PROCESS_NONE;
+
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
         return NULL;
+
     CLEANUP_CLOSE int output = memfd_create("qemu", MFD_CLOEXEC);
     const struct process_options options = {
         .argv = (char *const *)argv,
@@ -243,21 +297,17 @@ probe_once(const char *program, enum accel accel)
     int error = process_start(&options, &process);
     close(ends[1]);
     (void)setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-    FILE *qmp = error ? NULL : fdopen(ends[0], "r");
-    json_t *offer = qmp ? converse(qmp, accel) : NULL;
-    if (!qmp || (!offer && ferror(qmp)))
-        log_failure(program, bot_strerror(error ? error : -errno), output);
-    else if (!offer)
-        log_failure(program, feof(qmp) ? "QEMU has exited" : "unexpected reply", output);
-    if (qmp)
-        fclose(qmp);
-    else
+    if (error) {
+        log_failure(program, bot_strerror(error), output);
         close(ends[0]);
-    if (!error) {
-        (void)process_signal(&process, SIGKILL);
-        (void)process_wait(&process, PROBE_S * 1000, NULL);
-        process_forget(&process);
+        return NULL;
     }
+
+    json_t *offer = read_offer(program, accel, ends[0], output);
+
+    (void)process_signal(&process, SIGKILL);
+    (void)process_wait(&process, PROBE_S * 1000, NULL);
+    process_forget(&process);
     return offer;
 }
 
@@ -300,10 +350,11 @@ run_qemu(const char *cpu, const char *accel, int ruleset, int output)
     };
     const struct timeval limit = { .tv_sec = PROBE_S };
     struct process process = PROCESS_NONE;
-    int ends[2], status = -1;
-    char greeting[1024];
+
+    int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
         return -1;
+
     const struct qemu_user user = qemu_user_for_probe(); /* another host has chosen 'cpu' */
     const struct process_options options = {
         .argv = (char *const *)argv,
@@ -319,9 +370,18 @@ run_qemu(const char *cpu, const char *accel, int ruleset, int output)
     int error = process_start(&options, &process);
     close(ends[1]);
     (void)setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-    if (!error && recv(ends[0], greeting, sizeof greeting, 0) > 0)
+    if (error) {
+        process_forget(&process);
+        close(ends[0]);
+        return -1;
+    }
+
+    char greeting[1024];
+    if (recv(ends[0], greeting, sizeof greeting, 0) > 0)
         (void)send(ends[0], quit, sizeof quit - 1, MSG_NOSIGNAL);
-    if (!error && !process_wait(&process, PROBE_S * 1000, &status)) {
+
+    int status = -1;
+    if (!process_wait(&process, PROBE_S * 1000, &status)) {
         (void)process_signal(&process, SIGKILL);
         (void)process_wait(&process, PROBE_S * 1000, NULL);
     }
@@ -339,11 +399,14 @@ qemu_offer_try_cpu(const char *model, const char *accel, bool confined, char *wh
     CLEANUP_CLOSE int ruleset = confined ? qemu_access_ruleset(NULL, false, false) : -1;
     if (output < 0 || (confined && ruleset < 0))
         return -EAGAIN;
+
     int status = run_qemu(cpu, accel, confined ? ruleset : 0, output);
     if (status == -1 || !WIFEXITED(status))
         return -EAGAIN;
     if (WEXITSTATUS(status) == 0)
         return 0;
+
+    /* QEMU's message begins with the name of its program. */
     read_first_line(output, said, sizeof said);
     const char *colon = strstr(said, ": ");
     snprintf(why, why_size, "%s", colon ? colon + 2 : said);
@@ -364,17 +427,20 @@ all_have(const json_t *offers, const char *key, const char *text)
     return true;
 }
 
+/* Finds the oldest and the newest type of 'family' that all hosts have.  Both start as "". */
 static void
 common_machines(const json_t *offers, const char *family, char oldest[GUEST_NAME_SIZE],
                 char newest[GUEST_NAME_SIZE])
 {
     const json_t *offer, *type;
     size_t i, j;
+
     json_array_foreach(offers, i, offer) {
         json_array_foreach(json_object_get(offer, "machines"), j, type) {
             const char *name = json_string_value(type);
             if (!name || !is_of(name, family))
                 continue;
+
             if (strverscmp(name, newest) > 0 && all_have(offers, "machines", name))
                 text_copy_into(newest, GUEST_NAME_SIZE, name);
             if ((!*oldest || strverscmp(name, oldest) < 0) && all_have(offers, "machines", name))
@@ -387,7 +453,7 @@ static bool
 suits_all(const json_t *offers, const struct cpu *cpu)
 {
     for (size_t i = 0; i < json_array_size(offers); i++)
-        if (!suits_vendor(cpu, json_text(json_array_get(offers, i), "vendor")))
+        if (!suits_vendor(cpu, json_str(json_array_get(offers, i), "vendor")))
             return false;
     return true;
 }
@@ -406,10 +472,34 @@ least_of_nodes(const json_t *offers, const char *key)
     uint64_t least = 0;
     for (size_t i = 0; i < json_array_size(offers); i++) {
         const json_t *nodes = json_object_get(json_array_get(offers, i), "nodes");
-        if (!i || (uint64_t)json_number(nodes, key) < least)
-            least = (uint64_t)json_number(nodes, key);
+        uint64_t figure = (uint64_t)json_number(nodes, key);
+        if (i == 0 || figure < least)
+            least = figure;
     }
     return least;
+}
+
+/* Whether some host makes no offer.  Without any entry, that must be assumed. */
+static bool
+has_old_hosts(const json_t *offers)
+{
+    for (size_t i = 0; i < json_array_size(offers); i++)
+        if (!json_is_object(json_array_get(offers, i)))
+            return true;
+    return json_array_size(offers) == 0;
+}
+
+/* Returns the best model that all hosts have, or NULL. */
+static const struct cpu *
+common_cpu(const json_t *offers, uint64_t hardware)
+{
+    for (const struct cpu *cpu = cpus; cpu < cpus + ARRAY_SIZE(cpus); cpu++) {
+        if (!all_have(offers, "cpus", cpu->name))
+            continue;
+        if (hardware < 2 || suits_all(offers, cpu))
+            return cpu;
+    }
+    return NULL;
 }
 
 void
@@ -419,24 +509,26 @@ qemu_offer_choose(const json_t *offers, enum accel accel, uint64_t hardware,
     struct qemu_zone zone = {
         .cpu_name = accel == ACCEL_KVM ? QEMU_CPU_BASE_KVM : QEMU_CPU_BASE_TCG,
         .cpu_level = accel == ACCEL_KVM ? 2 : 1,
-        .old_hosts = !json_array_size(offers),
-        .nodes = { least_of_nodes(offers, "count"), least_of_nodes(offers, "cpus"),
-                   least_of_nodes(offers, "bytes") },
+        .old_hosts = has_old_hosts(offers),
+        .nodes = {
+            .count = least_of_nodes(offers, "count"),
+            .cpus = least_of_nodes(offers, "cpus"),
+            .bytes = least_of_nodes(offers, "bytes"),
+        },
     };
-    for (size_t i = 0; i < json_array_size(offers); i++)
-        zone.old_hosts = zone.old_hosts || !json_is_object(json_array_get(offers, i));
+
     common_machines(offers, "pc-q35-", zone.oldest_q35, zone.machine_q35);
     common_machines(offers, "pc-i440fx-", zone.oldest_pc, zone.machine_pc);
+
     if (hardware >= 2 && !zone.old_hosts)
         common_flags(offers, zone.cpu_flags, sizeof zone.cpu_flags);
-    for (size_t i = 0; i < ARRAY_SIZE(cpus) && !zone.old_hosts && !zone.cpu_model; i++) {
-        if (!all_have(offers, "cpus", cpus[i].name) ||
-            (hardware >= 2 && !suits_all(offers, &cpus[i])))
-            continue;
-        zone.cpu_name = cpus[i].name;
-        zone.cpu_model = cpus[i].generic ? cpus[i].generic : cpus[i].name;
-        zone.cpu_level = cpus[i].level;
+    const struct cpu *cpu = zone.old_hosts ? NULL : common_cpu(offers, hardware);
+    if (cpu) {
+        zone.cpu_name = cpu->name;
+        zone.cpu_model = cpu->generic ? cpu->generic : cpu->name;
+        zone.cpu_level = cpu->level;
     }
+
     *ret_zone = zone;
 }
 

@@ -5,7 +5,7 @@
  *      { "cpus": [NAME], "machines": [TYPE], "vendor", "flags": [NAME], "nodes": {...} }
  *
  * with the names of the CPU models in qemu_offer.c that the host can run, and its q35 and pc types.
- * Hosts before protocol 3 give only these two.
+ * Hosts before protocol 3 give only "cpus" and "machines".
  */
 #ifndef BOTELLA_HYPERVISOR_QEMU_QEMU_OFFER_H
 #define BOTELLA_HYPERVISOR_QEMU_QEMU_OFFER_H

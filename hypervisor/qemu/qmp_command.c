@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/qemu/qmp_command.h"
 
-#include "base/table.h"
+#include "base/json_member.h"
 
 #include <errno.h>
 #include <string.h>
@@ -36,7 +36,7 @@ struct qmp_command
 qmp_listed(const json_t *commands, size_t i)
 {
     const json_t *entry = json_array_get(commands, i);
-    return qmp_command(json_text(entry, "execute"),
+    return qmp_command(json_str(entry, "execute"),
                        json_incref(json_object_get(entry, "arguments")));
 }
 

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/qemu/qmp_migration.h"
 
+#include "base/json_member.h"
+#include "base/table.h"
+
 #include <errno.h>
 #include <string.h>
 
 #define DEFAULT_BYTES_PER_S (16ULL << 30)
+#define BYTES_PER_MEGABIT 125000
 
 /*
  * TLS 1.2 (see guest_transfer_use_key()).  GnuTLS has no AES-GCM with ECDHE-PSK, which QEMU appends
@@ -147,16 +151,11 @@ qmp_migration_yank(void)
     return (struct qmp_command){ .name = "yank", .arguments = arguments, .out_of_band = true };
 }
 
+/* Unlike json_str(), it returns NULL for what is missing, as struct transfer_status has it. */
 static const char *
 string_member(const json_t *object, const char *key)
 {
     return json_string_value(json_object_get(object, key));
-}
-
-static int64_t
-integer_member(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
 }
 
 static enum transfer_phase
@@ -186,14 +185,14 @@ qmp_migration_status(const json_t *reply)
         .phase_name = name,
         .port = string_member(address, "port"),
         .has_memory = ram != NULL,
-        .total_bytes = integer_member(ram, "total"),
-        .remaining_bytes = integer_member(ram, "remaining"),
-        .transferred_bytes = integer_member(ram, "transferred"),
-        .throttle_percent = (int)integer_member(reply, "cpu-throttle-percentage"),
-        .passes = integer_member(ram, "dirty-sync-count"),
-        .bytes_per_s = (int64_t)(json_number_value(json_object_get(ram, "mbps")) * 125000),
-        .dirty_bytes_per_s = integer_member(ram, "dirty-pages-rate") *
-                             integer_member(ram, "page-size"),
+        .total_bytes = json_number(ram, "total"),
+        .remaining_bytes = json_number(ram, "remaining"),
+        .transferred_bytes = json_number(ram, "transferred"),
+        .throttle_percent = (int)json_number(reply, "cpu-throttle-percentage"),
+        .passes = json_number(ram, "dirty-sync-count"),
+        .bytes_per_s =
+            (int64_t)(json_number_value(json_object_get(ram, "mbps")) * BYTES_PER_MEGABIT),
+        .dirty_bytes_per_s = json_number(ram, "dirty-pages-rate") * json_number(ram, "page-size"),
         .failure = string_member(reply, "error-desc"),
     };
 }
@@ -201,10 +200,10 @@ qmp_migration_status(const json_t *reply)
 int
 qmp_dirty_rate(const json_t *reply, int64_t *ret_bytes_per_s)
 {
-    const char *status = json_string_value(json_object_get(reply, "status"));
-    json_int_t mebibytes = json_integer_value(json_object_get(reply, "dirty-rate"));
-    if (!status || strcmp(status, "measured") != 0)
+    if (!json_says(reply, "status", "measured"))
         return -EAGAIN;
+
+    json_int_t mebibytes = json_number(reply, "dirty-rate");
     *ret_bytes_per_s = mebibytes * (1 << 20);
     return mebibytes < 0 ? -ENODATA : 0;
 }
@@ -212,13 +211,11 @@ qmp_dirty_rate(const json_t *reply, int64_t *ret_bytes_per_s)
 bool
 qmp_migration_is_finishing(const json_t *reply)
 {
-    const char *status = json_string_value(json_object_get(reply, "status"));
-    return status && strcmp(status, "finish-migrate") == 0;
+    return json_says(reply, "status", "finish-migrate");
 }
 
 bool
 qmp_migration_is_sent(const json_t *reply)
 {
-    const char *status = string_member(reply, "status");
-    return status && strcmp(status, "postmigrate") == 0;
+    return json_says(reply, "status", "postmigrate");
 }

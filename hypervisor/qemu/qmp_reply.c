@@ -1,23 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/qemu/qmp_reply.h"
 
+#include "base/json_member.h"
 #include "base/table.h"
 #include "hypervisor/qemu/qmp_migration.h"
 
 #include <stdio.h>
 #include <string.h>
 
+/* Unlike json_str(), it returns NULL for what is missing, as the decoded structs have it. */
 static const char *
 text(const json_t *object, const char *key)
 {
     return json_string_value(json_object_get(object, key));
-}
-
-static bool
-is(const json_t *object, const char *key, const char *value)
-{
-    const char *found = text(object, key);
-    return found && strcmp(found, value) == 0;
 }
 
 static enum vm_event_kind
@@ -36,7 +31,7 @@ kind_of(const char *name, const json_t *data)
     /* After a reason "host-...", such as a signal, QEMU exits. */
     if (strcmp(name, "SHUTDOWN") == 0 && strncmp(json_str(data, "reason"), "guest-", 6) == 0)
         return VM_EVENT_POWERED_OFF;
-    if (strcmp(name, "BLOCK_IO_ERROR") == 0 && is(data, "action", "stop"))
+    if (strcmp(name, "BLOCK_IO_ERROR") == 0 && json_says(data, "action", "stop"))
         return json_flag(data, "nospace") ? VM_EVENT_NO_SPACE : VM_EVENT_IO_ERROR;
     if (strcmp(name, "VSERPORT_CHANGE") == 0)
         return json_flag(data, "open") ? VM_EVENT_PORT_OPENED : VM_EVENT_PORT_CLOSED;
@@ -70,11 +65,11 @@ qmp_state(const json_t *reply)
 {
     if (!text(reply, "status"))
         return QMP_STATE_UNKNOWN;
-    if (is(reply, "status", "running") || is(reply, "status", "suspended"))
+    if (json_says(reply, "status", "running") || json_says(reply, "status", "suspended"))
         return QMP_STATE_RUNNING;
-    if (is(reply, "status", "shutdown"))
+    if (json_says(reply, "status", "shutdown"))
         return QMP_STATE_OFF;
-    return is(reply, "status", "io-error") ? QMP_STATE_IO_ERROR : QMP_STATE_PAUSED;
+    return json_says(reply, "status", "io-error") ? QMP_STATE_IO_ERROR : QMP_STATE_PAUSED;
 }
 
 bool
@@ -101,11 +96,13 @@ qmp_port(const json_t *reply, const char *id, bool *ret_open)
 struct qmp_drive
 qmp_drive(const json_t *reply, const char *id)
 {
+    /* QEMU names a virtio disk by the path of its backend, and other drives by their id. */
     char path[128];
     snprintf(path, sizeof path, "/machine/peripheral/%s/virtio-backend", id);
     const json_t *drive = json_find(reply, "qdev", id);
     if (!drive)
         drive = json_find(reply, "qdev", path);
+
     return (struct qmp_drive){
         .node = text(json_object_get(drive, "inserted"), "node-name"),
         .tray_open = json_flag(drive, "tray_open"),
@@ -143,9 +140,9 @@ decode_node(const json_t *node)
 {
     return (struct qmp_node){
         .name = text(node, "node-name"),
-        .path = json_text(node, "file"),
-        .is_file = is(node, "drv", "file"),
-        .is_raw = is(node, "drv", "raw"),
+        .path = json_str(node, "file"),
+        .is_file = json_says(node, "drv", "file"),
+        .is_raw = json_says(node, "drv", "raw"),
         .readonly = json_flag(node, "ro"),
     };
 }
@@ -165,13 +162,15 @@ qmp_node_at(const json_t *reply, size_t i)
 struct qmp_job
 qmp_job(const json_t *reply, const char *id)
 {
+    /* query-jobs has the id in "id", and query-block-jobs in "device". */
     const json_t *job = json_find(reply, "id", id);
     if (!job)
         job = json_find(reply, "device", id);
+
     return (struct qmp_job){
         .exists = job != NULL,
-        .ready = is(job, "status", "ready"),
-        .concluded = is(job, "status", "concluded"),
+        .ready = json_says(job, "status", "ready"),
+        .concluded = json_says(job, "status", "concluded"),
         .error = text(job, "error"),
         .done_bytes = json_number(job, "offset"),
         .total_bytes = json_number(job, "len"),

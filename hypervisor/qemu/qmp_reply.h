@@ -26,8 +26,7 @@ enum qmp_state qmp_state(const json_t *reply);
 
 /* qmp_query_devices() */
 bool qmp_has_device(const json_t *reply, const char *id);
-/* Whether qmp_device_del() was refused, with 'why', only because the guest has been asked before.
- */
+/* Whether qmp_device_del() was refused, with 'why', only because the guest was asked before. */
 bool qmp_is_unplugging(const char *why);
 
 /* qmp_query_chardev(): returns false if there is no such port. */
@@ -57,7 +56,7 @@ bool qmp_add_io_at(const json_t *reply, size_t i, uint64_t sums[QMP_IO_COUNT]);
 /* qmp_query_nodes() */
 struct qmp_node {
     const char *name; /* NULL: no such node */
-    const char *path;
+    const char *path; /* "": none */
     bool is_file, is_raw, readonly;
 };
 struct qmp_node qmp_node(const json_t *reply, const char *name);
