@@ -14,14 +14,16 @@
 #include "backup/retention.h"
 #include "backup/worker/job.h"
 
+/* What is the same for all guests of a run. */
 struct backup_order {
     struct backup_store *store;
     const char *session;
     const struct backup_keep *keep; /* NULL: all */
-    bool full;
+    bool full;                      /* nothing is taken from an earlier point */
 };
 
-/* 'report' has "guest" and "uuid", and gets the details. */
+/* 'report' has "guest", "uuid" and the arrays "left_out", "pruned" and "warnings".  It gets the
+ * details.  A failure to prune is only a warning, unless the new point proves damaged. */
 int backup_capture(struct backup_job *job, const struct backup_order *order,
                    const struct volume_ref *volume, json_t *report) BOT_CHECK_RESULT;
 

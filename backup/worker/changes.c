@@ -14,8 +14,10 @@ void
 backup_base_prefix(const char *destination, const char *session,
                    char ret_prefix[BACKUP_BASE_PREFIX_SIZE])
 {
-    char place[PATH_MAX], tag[9];
+    char place[PATH_MAX];
+    char tag[9];
     uint8_t hash[BACKUP_HASH_BYTES];
+
     snprintf(place, sizeof place, "%s\n%s", destination, session);
     backup_hash(place, strlen(place), hash);
     text_hex(hash, 4, tag);
@@ -36,11 +38,14 @@ next_page(struct backup_diff *diff, backup_diff_fetch *fetch, void *arg, struct 
     int error = fetch(arg, diff->more, &files);
     if (error)
         return error;
-    const json_t *page = json_array_get(files, 0), *next = json_object_get(page, "next");
+
+    const json_t *page = json_array_get(files, 0);
+    const json_t *next = json_object_get(page, "next");
     json_t *ranges = json_object_get(page, "ranges");
-    if (!json_is_array(ranges) ||
-        (!json_is_null(next) && json_integer_value(next) <= (json_int_t)diff->more))
+    bool advances = json_is_null(next) || json_integer_value(next) > (json_int_t)diff->more;
+    if (!json_is_array(ranges) || !advances)
         return backup_fail(why, BOT_EPROTO, "a file's list of changes is malformed");
+
     json_decref(diff->ranges);
     *diff = (struct backup_diff){ .ranges = json_incref(ranges),
                                   .more = (uint64_t)json_integer_value(next),
@@ -57,6 +62,7 @@ backup_diff_next(struct backup_diff *diff, backup_diff_fetch *fetch, void *arg,
         if (error)
             return error;
     }
+
     const json_t *range = json_array_get(diff->ranges, diff->index++);
     diff->begin = range ? (uint64_t)json_integer_value(json_array_get(range, 0)) : UINT64_MAX;
     diff->end = diff->begin + (uint64_t)json_integer_value(json_array_get(range, 1));

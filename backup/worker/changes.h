@@ -22,10 +22,10 @@ typedef int backup_diff_fetch(void *arg, uint64_t offset, json_t **ret_files);
 /* A position in the pages of snapshot.diff; all zeros at first. */
 struct backup_diff {
     uint64_t begin, end; /* the present range; both are UINT64_MAX after the last */
-    json_t *ranges;
-    size_t index;
-    uint64_t more;
-    bool is_last;
+    json_t *ranges;      /* the present page: [[OFFSET, LENGTH]...] */
+    size_t index;        /* of the next range in it */
+    uint64_t more;       /* the offset at which the next page begins */
+    bool is_last;        /* there is no next page */
 };
 
 /* Moves to the next changed range.  'fetch' explains its own errors. */

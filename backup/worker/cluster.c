@@ -44,12 +44,14 @@ write_point(struct saving *saving, const json_t *bundle)
     static const char *const reported[] = { "point", "kind", "consistency", "read_bytes",
                                             "written_bytes" };
     struct backup_job *job = saving->job;
+
     CLEANUP_CLOSE int fd = memfd_create(FILE_NAME, MFD_CLOEXEC);
     CLEANUP_FREE char *text = json_dumps(bundle, JSON_INDENT(1));
     size_t size = text ? strlen(text) : 0;
     int64_t time_ms = backup_wall_ms();
     if (fd < 0 || !text || write(fd, text, size) != (ssize_t)size)
         return backup_fail(&job->why, -ENOMEM, "out of memory");
+
     json_auto_t *entry = json_pack("{s:s, s:I, s:i}", "name", FILE_NAME, "size", (json_int_t)size,
                                    "mode", 0600);
     json_auto_t *manifest = json_pack("{s:s, s:s, s:s, s:s, s:I, s:s, s:s, s:s, s:s}", "content",
@@ -57,17 +59,25 @@ write_point(struct saving *saving, const json_t *bundle)
                                       saving->roster->uuid, "session", saving->session, "time_ms",
                                       (json_int_t)time_ms, "zone", "", "volume", "", "host",
                                       backup_job_host(job), "consistency", "crash-consistent");
-    const struct backup_source source = { entry, fd };
+    const struct backup_source source = { .entry = entry, .fd = fd };
     const struct backup_plan plan = {
-        &saving->survey,    saving->claim.lock, saving->id,
-        .sources = &source, .source_count = 1,  .manifest = manifest
+        .survey = &saving->survey,
+        .lock = saving->claim.lock,
+        .id = saving->id,
+        .sources = &source,
+        .source_count = 1,
+        .manifest = manifest,
     };
+
     backup_new_id(time_ms, saving->survey.newest_id[0] ? saving->survey.newest_id : NULL,
                   saving->id);
     int error = backup_write(saving->store, &plan, &job->why);
-    for (size_t i = 0; !error && i < ARRAY_SIZE(reported); i++)
+    if (error)
+        return error;
+
+    for (size_t i = 0; i < ARRAY_SIZE(reported); i++)
         json_object_set(saving->report, reported[i], json_object_get(manifest, reported[i]));
-    return error;
+    return 0;
 }
 
 /* Without "keep" it removes what interrupted runs have left. */
@@ -81,6 +91,7 @@ prune(struct saving *saving)
                                       .warnings = json_object_get(saving->report, "warnings") };
     if (!backup_prune_mutable(saving->store, saving->folder, &pruning, &job->why))
         return;
+
     backup_fail(&job->why, 0, "old restore points were not pruned: %s", job->why.text);
     json_array_append_new(pruning.warnings, rpc_json_text(job->why.text));
 }
@@ -91,17 +102,26 @@ save(struct saving *saving, const json_t *bundle)
     struct backup_job *job = saving->job;
     int error = backup_job_claim(job, saving->store, saving->folder, "backup", NULL,
                                  &saving->claim);
-    if (!error)
-        error = backup_survey_newest(saving->store, saving->folder, &saving->survey, &job->why);
-    if (!error)
-        error = backup_check_key(saving->store, &saving->survey, &job->why);
-    if (!error)
-        error = write_point(saving, bundle);
-    if (!error)
-        error = backup_job_lock_point(job, saving->store, saving->claim.lock, saving->folder,
-                                      saving->id, saving->report);
-    if (!error)
-        prune(saving);
+    if (error)
+        goto out;
+
+    error = backup_survey_newest(saving->store, saving->folder, &saving->survey, &job->why);
+    if (error)
+        goto out;
+    error = backup_check_key(saving->store, &saving->survey, &job->why);
+    if (error)
+        goto out;
+
+    error = write_point(saving, bundle);
+    if (error)
+        goto out;
+    error = backup_job_lock_point(job, saving->store, saving->claim.lock, saving->folder,
+                                  saving->id, saving->report);
+    if (error)
+        goto out;
+    prune(saving);
+
+out:
     backup_survey_clear(&saving->survey);
     backup_job_release(&saving->claim);
     return error;
@@ -117,34 +137,48 @@ new_report(const char *host)
 int
 backup_cluster(struct backup_job *job)
 {
-    const char *session = backup_job_text(job, "session"), *rules = backup_job_text(job, "keep");
-    struct saving saving = { job, session ? session : "default" };
+    const char *session = backup_job_text(job, "session");
+    const char *rules = backup_job_text(job, "keep");
     uint64_t began_ms = clock_now_ms();
-    CLEANUP_ROSTER struct roster *roster = NULL;
-    json_auto_t *bundle = NULL;
-    struct backup_keep keep;
-    saving.report = new_report(backup_job_host(job));
+    struct saving saving = {
+        .job = job,
+        .session = session ? session : "default",
+        .report = new_report(backup_job_host(job)),
+    };
     json_object_set_new(job->op.result, "cluster_config", saving.report);
+
     if (!backup_job_text(job, "key_file") || text_check_name(saving.session))
         return backup_fail(&job->why, -EINVAL, "it needs a key file and a valid session name");
-    int error = rules ? backup_keep_parse(rules, &keep, job->why.text, sizeof job->why.text) : 0;
-    if (!error)
-        error = bundle_collect(json_text(job->context, "conf_dir"),
-                               json_text(job->context, "state_dir"),
+    struct backup_keep keep;
+    if (rules) {
+        int error = backup_keep_parse(rules, &keep, job->why.text, sizeof job->why.text);
+        if (error)
+            return error;
+        saving.keep = &keep;
+    }
+
+    json_auto_t *bundle = NULL;
+    int error = bundle_collect(json_str(job->context, "conf_dir"),
+                               json_str(job->context, "state_dir"),
                                json_object_get(saving.report, "warnings"), &bundle, &job->why);
-    if (!error)
-        error = bundle_check(bundle, &roster, &job->why);
-    if (!error)
-        error = backup_job_store(job, "to", "credentials", &saving.store);
     if (error)
         return error;
-    saving.keep = rules ? &keep : NULL;
+
+    CLEANUP_ROSTER struct roster *roster = NULL;
+    error = bundle_check(bundle, &roster, &job->why);
+    if (error)
+        return error;
     saving.roster = roster;
+
+    error = backup_job_store(job, "to", "credentials", &saving.store);
+    if (error)
+        return error;
     snprintf(saving.folder, sizeof saving.folder, "%.63s/" BACKUP_CLUSTER_NAME ".%.36s",
              saving.session, roster->uuid);
     backup_job_activity(job, "backing up the cluster's configuration");
     error = save(&saving, bundle);
     backup_store_close(saving.store);
+
     json_object_update_new(saving.report,
                            json_pack("{s:b, s:s, s:I}", "ok", true, "uuid", roster->uuid,
                                      "duration_ms", (json_int_t)(clock_now_ms() - began_ms)));
@@ -156,15 +190,18 @@ backup_cluster_ask(struct backup_job *job)
 {
     static const char *const keys[] = { "to",      "session",     "keep",     "retry_for",
                                         "bwlimit", "credentials", "key_file", "lock_for" };
-    const char *host = json_text(job->context, "ca_host");
-    json_t *args = json_pack("{s:s}", "host", host), *report = new_report(host);
-    json_auto_t *result = NULL;
+    const char *host = json_str(job->context, "ca_host");
+    json_t *args = json_pack("{s:s}", "host", host);
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         json_object_set(args, keys[i], json_object_get(job->op.args, keys[i]));
+
+    json_auto_t *result = NULL;
     int error = backup_job_admit(job, NULL);
     if (!error)
         error = backup_job_call(job, "backup.cluster", json_incref(args), &result);
     json_decref(args);
+
+    json_t *report = new_report(host);
     if (error) {
         backup_fail(&job->why, error,
                     "the cluster's configuration was not backed up on host %s, which holds the CA: "
@@ -180,19 +217,22 @@ backup_cluster_ask(struct backup_job *job)
 
 /* --- the restore ------------------------------------------------------------------------------ */
 
+/* Loads the newest matching point of any session.  It refuses to choose between clusters. */
 static int
 find_point(struct backup_job *job, struct backup_store *store, struct backup_point **ret_point)
 {
-    const char *uuid = backup_job_text(job, "cluster");
-    const struct backup_folder *best = NULL;
     struct backup_query query = backup_job_query(job);
-    struct backup_folders folders;
     query.guest = BACKUP_CLUSTER_NAME;
     query.with_cluster = true;
+
+    struct backup_folders folders;
     int error = backup_folders(store, &query, &folders, &job->why);
     CLEANUP_FREE struct backup_folder *items = folders.items;
     if (error)
         return error;
+
+    const char *uuid = backup_job_text(job, "cluster");
+    const struct backup_folder *best = NULL;
     for (size_t i = 0; i < folders.count; i++) {
         if (!items[i].newest[0] || (uuid && strcasecmp(uuid, items[i].uuid)))
             continue;
@@ -203,6 +243,7 @@ find_point(struct backup_job *job, struct backup_store *store, struct backup_poi
         if (!best || backup_folder_is_newer(&items[i], best))
             best = &items[i];
     }
+
     if (!best)
         return backup_fail(&job->why, -ENOENT,
                            "%s has no matching configuration of a cluster; it is backed up only "
@@ -215,35 +256,45 @@ static int
 read_bundle(struct backup_job *job, struct backup_store *store, struct backup_point *point,
             json_t **ret_bundle)
 {
-    CLEANUP_FREE char *text = NULL;
     int error = backup_point_unlock(store, point, &job->why);
     if (error)
         return error;
+
     /* A guest's point has the same key, and the guest chooses what its disks hold. */
     if (!point->encrypted || !json_says(point->manifest, "content", CONTENT))
         return backup_fail(&job->why, BOT_ECORRUPT, "%s/%s is not the configuration of a cluster",
                            point->folder, point->id);
+
+    CLEANUP_FREE char *text = NULL;
     error = backup_read_text(store, point, FILE_NAME, BUNDLE_TEXT_MAX, &text, &job->why);
-    if (!error)
-        *ret_bundle = json_loads(text, JSON_REJECT_DUPLICATES, NULL);
-    return error;
+    if (error)
+        return error;
+
+    /* bundle_check() refuses NULL as malformed. */
+    *ret_bundle = json_loads(text, JSON_REJECT_DUPLICATES, NULL);
+    return 0;
 }
 
 static void
 describe(struct backup_job *job, const struct backup_point *point, const json_t *bundle,
          const struct roster *roster)
 {
-    json_t *hosts = json_array(), *files = json_array(), *file;
-    char zones[ROSTER_ZONES_MAX * (ROSTER_NAME_SIZE + 2)];
-    const char *path;
-    for (const struct roster_host *host = roster->hosts; host < roster->hosts + roster->host_count;
-         host++)
+    json_t *hosts = json_array();
+    for (size_t i = 0; i < roster->host_count; i++) {
+        const struct roster_host *host = &roster->hosts[i];
+        char zones[ROSTER_ZONES_MAX * (ROSTER_NAME_SIZE + 2)];
         json_array_append_new(hosts, json_pack("{s:s, s:s, s:s, s:b}", "host", host->name,
                                                "address", host->address[0], "zones",
                                                roster_zones_text(&host->zones, zones, sizeof zones),
                                                "standby", host->standby));
+    }
+
+    json_t *files = json_array();
+    const char *path;
+    json_t *file;
     json_object_foreach(json_object_get(bundle, "files"), path, file)
         json_array_append_new(files, json_string(path));
+
     json_object_update_new(job->op.result,
                            json_pack("{s:s, s:s, s:s, s:s, s:I, s:o, s:o}", "cluster",
                                      roster->cluster, "cluster_uuid", roster->uuid, "point",
@@ -252,36 +303,61 @@ describe(struct backup_job *job, const struct backup_point *point, const json_t 
                                      "former_hosts", hosts, "files", files));
 }
 
+/* Adapts the bundle to a new cluster, and unpacks it.  'jobs' gets the jobs that it disables. */
+static int
+unpack(struct backup_job *job, const struct backup_point *point, json_t *bundle, json_t *jobs)
+{
+    int error = bundle_disable_jobs(bundle, json_number(point->manifest, "time_ms"), jobs,
+                                    &job->why);
+    if (error)
+        return error;
+    error = bundle_omit_hosts(bundle, &job->why);
+    if (error)
+        return error;
+
+    const char *into = backup_job_text(job, "into");
+    return into ? bundle_unpack(bundle, into, &job->why) : 0;
+}
+
+/* The caller frees the results, also after an error. */
+static int
+load_bundle(struct backup_job *job, struct backup_store **ret_store,
+            struct backup_point **ret_point, json_t **ret_bundle, struct roster **ret_roster)
+{
+    int error = backup_job_store(job, "from", "credentials", ret_store);
+    if (error)
+        return error;
+    error = find_point(job, *ret_store, ret_point);
+    if (error)
+        return error;
+    error = read_bundle(job, *ret_store, *ret_point, ret_bundle);
+    if (error)
+        return error;
+    return bundle_check(*ret_bundle, ret_roster, &job->why);
+}
+
 int
 backup_cluster_fetch(struct backup_job *job)
 {
-    const char *into = backup_job_text(job, "into");
-    json_auto_t *bundle = NULL, *jobs = json_array();
-    CLEANUP_ROSTER struct roster *roster = NULL;
-    struct backup_store *store = NULL;
-    struct backup_point *point = NULL;
     if (!backup_job_text(job, "key_file"))
         return backup_fail(&job->why, -EINVAL, "it needs --key-file");
-    int error = backup_job_store(job, "from", "credentials", &store);
-    if (!error)
-        error = find_point(job, store, &point);
-    if (point)
-        error = read_bundle(job, store, point, &bundle);
-    if (point && !error)
-        error = bundle_check(bundle, &roster, &job->why);
+
+    struct backup_store *store = NULL;
+    struct backup_point *point = NULL;
+    json_auto_t *bundle = NULL;
+    CLEANUP_ROSTER struct roster *roster = NULL;
+    int error = load_bundle(job, &store, &point, &bundle, &roster);
     if (error == BOT_ECORRUPT || error == BOT_ECHECKSUM)
         backup_fail(&job->why, error, "%s; choose another restore point with --at or --session",
                     job->why.text);
-    if (roster)
-        error = bundle_disable_jobs(bundle, json_number(point->manifest, "time_ms"), jobs,
-                                    &job->why);
-    if (roster && !error)
-        error = bundle_omit_hosts(bundle, &job->why);
-    if (roster && !error && into)
-        error = bundle_unpack(bundle, into, &job->why);
-    if (roster && !error)
+
+    json_auto_t *jobs = json_array();
+    if (!error)
+        error = unpack(job, point, bundle, jobs);
+    if (!error)
         describe(job, point, bundle, roster);
     json_object_set(job->op.result, "disabled_jobs", jobs);
+
     backup_point_free(point);
     backup_store_close(store);
     return error;

@@ -8,7 +8,7 @@
 
 #include "backup/worker/job.h"
 
-/* backup.cluster: on that host. */
+/* backup.cluster: writes that point, on the host that holds the CA. */
 backup_handler backup_cluster;
 /* Has that host do it, as a part of backup.run, and sets "cluster_config" of the result. */
 int backup_cluster_ask(struct backup_job *job) BOT_CHECK_RESULT;

@@ -20,6 +20,7 @@ foreign_find(struct foreign_disks *foreign, const char *directory)
     snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, directory);
     if (!conf || guest_conf_read(path, NULL, conf))
         return 0;
+
     text_lower(conf->uuid);
     const struct volume_ref *home = op_volume(&foreign->job->op, foreign->home);
     const char *zone = home ? home->zone : "";
@@ -28,6 +29,7 @@ foreign_find(struct foreign_disks *foreign, const char *directory)
         struct foreign_disk *found = &foreign->disks[n];
         if (!disk->present || disk->lun[0] || !disk->volume[0])
             continue;
+
         found->volume = op_volume(&foreign->job->op, disk->volume);
         if (found->volume && strcmp(found->volume->zone, zone) != 0)
             return backup_fail(&foreign->job->why, BOT_EZONE,
@@ -38,6 +40,7 @@ foreign_find(struct foreign_disks *foreign, const char *directory)
                                "disk.%u is on volume %s, which is not mounted on host %s; mount "
                                "it, or set disk.%u.backup = no",
                                n, disk->volume, backup_job_host(foreign->job), n);
+
         found->wanted = disk->backup;
         foreign->any_wanted |= found->wanted;
         text_copy(found->file, disk->file);
@@ -72,16 +75,19 @@ foreign_list(struct foreign_disks *foreign, json_t *snapshots)
 {
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         struct foreign_disk *disk = &foreign->disks[n];
-        json_t *list = NULL, *snapshot;
-        size_t i;
         if (!disk->volume)
             continue;
+
+        json_t *list = NULL;
         int error = backup_job_insist(foreign->job, CALL, foreign_args(foreign, disk, "list", NULL),
                                       &list);
         if (error && disk->wanted)
             return error;
         if (error)
             disk->volume = NULL;
+
+        json_t *snapshot;
+        size_t i;
         json_array_foreach(list, i, snapshot)
             add_once(snapshots, snapshot);
         json_decref(list);
@@ -89,33 +95,44 @@ foreign_list(struct foreign_disks *foreign, json_t *snapshots)
     return 0;
 }
 
+static enum activity
+activity_of(const json_t *shown)
+{
+    if (json_flag(shown, "stale"))
+        return IN_BETWEEN;
+    if (json_says(shown, "state", "running"))
+        return RUNS;
+    if (json_says(shown, "state", "paused"))
+        return PAUSED;
+    if (json_says(shown, "state", "stopped") || json_says(shown, "state", "crashed"))
+        return DOWN;
+    return IN_BETWEEN;
+}
+
 int
 foreign_activity(struct foreign_disks *foreign, enum activity *ret_activity)
 {
+    json_t *args = json_pack("{s:s, s:s}", "guest", foreign->guest, "volume", foreign->home);
     json_auto_t *shown = NULL;
-    int error =
-        backup_job_call(foreign->job, "guest.show",
-                        json_pack("{s:s, s:s}", "guest", foreign->guest, "volume", foreign->home),
-                        &shown);
-    const char *state = json_is_true(json_object_get(shown, "stale")) ? ""
-                                                                      : json_text(shown, "state");
-    *ret_activity = strcmp(state, "running") == 0                            ? RUNS
-                    : strcmp(state, "paused") == 0                           ? PAUSED
-                    : !strcmp(state, "stopped") || !strcmp(state, "crashed") ? DOWN
-                                                                             : IN_BETWEEN;
+    int error = backup_job_call(foreign->job, "guest.show", args, &shown);
+    *ret_activity = activity_of(shown);
     return error;
 }
 
 int
 foreign_create(struct foreign_disks *foreign, const char *snapshot)
 {
-    int error = 0;
-    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++)
-        if (foreign->disks[n].wanted)
-            error = backup_job_call(foreign->job, CALL,
-                                    foreign_args(foreign, &foreign->disks[n], "create", snapshot),
-                                    NULL);
-    return error;
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        const struct foreign_disk *disk = &foreign->disks[n];
+        if (!disk->wanted)
+            continue;
+
+        json_t *args = foreign_args(foreign, disk, "create", snapshot);
+        int error = backup_job_call(foreign->job, CALL, args, NULL);
+        if (error)
+            return error;
+    }
+    return 0;
 }
 
 int
@@ -123,10 +140,11 @@ foreign_delete(struct foreign_disks *foreign, const char *snapshot)
 {
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct foreign_disk *disk = &foreign->disks[n];
-        int error = disk->volume
-                        ? backup_job_insist(foreign->job, CALL,
-                                            foreign_args(foreign, disk, "delete", snapshot), NULL)
-                        : 0;
+        if (!disk->volume)
+            continue;
+
+        json_t *args = foreign_args(foreign, disk, "delete", snapshot);
+        int error = backup_job_insist(foreign->job, CALL, args, NULL);
         if (error && error != -ENOENT)
             return error;
     }

@@ -20,20 +20,24 @@ struct foreign_disks {
     struct backup_job *job;
     const char *guest, *home; /* the guest's name, and the UUID of its volume */
     bool any_wanted;
-    struct foreign_disk disks[GUEST_DISKS_MAX];
+    struct foreign_disk disks[GUEST_DISKS_MAX]; /* by the disk's number */
 };
 
+/* IN_BETWEEN: any other state, such as starting or migrating, or one that is not current. */
 enum activity { RUNS, PAUSED, DOWN, IN_BETWEEN };
 
-/* Fills in the disks from the guest.conf in 'directory'; one that cannot be read has none. */
+/* Fills in the disks from the guest.conf in 'directory'; one that cannot be read has none.  The
+ * caller has set job, guest and home, and zeroed the rest. */
 int foreign_find(struct foreign_disks *foreign, const char *directory) BOT_CHECK_RESULT;
 /* Returns the arguments of backup.disk.  'action' is create, list, diff or delete. */
 json_t *foreign_args(const struct foreign_disks *foreign, const struct foreign_disk *disk,
                      const char *action, const char *snapshot);
 /* Adds their snapshots to 'snapshots' ([{"snapshot": NAME}]), unless it has them. */
 int foreign_list(struct foreign_disks *foreign, json_t *snapshots) BOT_CHECK_RESULT;
-/* They may get their snapshots one by one only while the guest is paused or down. */
+/* Asks botellad what the guest does.  The disks may get their snapshots one by one only while it is
+ * paused or down. */
 int foreign_activity(struct foreign_disks *foreign, enum activity *ret_activity) BOT_CHECK_RESULT;
+/* Takes a snapshot of each disk that is backed up. */
 int foreign_create(struct foreign_disks *foreign, const char *snapshot) BOT_CHECK_RESULT;
 /* A snapshot that does not exist is no error. */
 int foreign_delete(struct foreign_disks *foreign, const char *snapshot) BOT_CHECK_RESULT;

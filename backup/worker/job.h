@@ -20,24 +20,26 @@
 #include "base/table.h"
 #include "hypervisor/bin/survey.h"
 
+/* The one call that this process carries out. */
 struct backup_job {
     struct op op;
-    /* {host, host_uuid, run_dir, undo, volumes (mounted here), cluster_volumes, conf_dir,
-     * state_dir, ca_host, refusals?} */
+    /* What botellad knows, borrowed from the arguments: {host, host_uuid, run_dir, undo (the path
+     * of the undo record), volumes (mounted here), cluster_volumes, conf_dir, state_dir, ca_host,
+     * refusals?}.  See daemon/backup/backup_worker.c. */
     const json_t *context;
     struct bin_survey survey;
-    struct target_error why;
-    struct rpc_client *client;
-    char activity[200];
-    uint64_t reported_ms;
+    struct target_error why;   /* explains the last error */
+    struct rpc_client *client; /* to botellad; NULL until the first call */
+    char activity[200];        /* see backup_job_activity() */
+    uint64_t reported_ms;      /* when the progress of a store was last passed on */
     bool is_query;   /* its caller waits for an answer, so it does not wait for a target */
-    bool has_waited; /* in vain, to open a target */
+    bool has_waited; /* the last target was unreachable, so opening does not wait again */
 };
 
-/* A folder's lock with its guards. */
+/* A folder's lock with its guards (backup/lock.h). */
 struct backup_claim {
     struct backup_lock *lock;
-    int guard_fds[BACKUP_GUARDS_MAX];
+    int guard_fds[BACKUP_GUARDS_MAX]; /* -1: not held */
 };
 
 typedef int backup_handler(struct backup_job *job);
@@ -74,9 +76,9 @@ int backup_job_store(struct backup_job *job, const char *url_key, const char *cr
                      struct backup_store **ret_store) BOT_CHECK_RESULT;
 /* Fails unless data of 'zone' (NULL: the cluster's configuration) may go to the target "to". */
 int backup_job_admit(struct backup_job *job, const char *zone) BOT_CHECK_RESULT;
-/* Returns the argument "lock_for" in seconds, or 0.  backup_job_store() has checked it. */
+/* Returns the argument "lock_for" in seconds, or 0.  backup_job_store() refuses an invalid one. */
 int64_t backup_job_lock_for(const struct backup_job *job);
-/* Makes a point immutable for that long, if at all, and sets "locked_until_ms" of 'report'. */
+/* Makes a point immutable for "lock_for", if given, and sets "locked_until_ms" of 'report'. */
 int backup_job_lock_point(struct backup_job *job, struct backup_store *store,
                           struct backup_lock *lock, const char *folder, const char *id,
                           json_t *report) BOT_CHECK_RESULT;

@@ -17,7 +17,8 @@ struct live_guest {
 };
 
 /* If 'guest' has an unfinished restore of the backed-up guest of guest->point, loads the point of
- * that restore into '*ret_point' and makes guest->store its source.  Else '*ret_point' is NULL. */
+ * that restore into '*ret_point' and makes guest->store its source.  Else '*ret_point' is NULL.
+ * The caller frees it, also after an error. */
 int live_take_up(struct backup_job *job, const struct live_guest *guest,
                  struct backup_point **ret_point) BOT_CHECK_RESULT;
 /* Starts the guest unless it runs, and waits until its disks are complete. */

@@ -16,25 +16,29 @@
     "give the copy a new uuid (from uuidgen) in its guest.conf; " \
     "see \"A copied guest\" in the runbooks"
 
+/* Two members that are missing count as the same. */
 static bool
 same(const json_t *a, const char *a_key, const json_t *b, const char *b_key)
 {
     return strcmp(json_str(a, a_key), json_str(b, b_key)) == 0;
 }
 
-/* Sets "source", which a rename keeps and a copy does not, and "born_ns", as far as they are known.
- */
+/* Sets "source" of 'guest', which a rename keeps and a copy does not, and "born_ns".  It sets
+ * neither if the guest's folder cannot be reached from this host. */
 static void
 identify(const struct backup_job *job, json_t *guest)
 {
     const struct volume_ref *volume = op_volume(&job->op, json_str(guest, "volume_uuid"));
+    const char *name = json_str(guest, "name");
+    if (!volume || !*name)
+        return;
+
     char path[PATH_MAX];
     struct statx status;
-    if (!volume)
-        return;
-    snprintf(path, sizeof path, "%s/vms/%s", volume->mount_point, json_text(guest, "name"));
+    snprintf(path, sizeof path, "%s/vms/%s", volume->mount_point, name);
     if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &status))
         return;
+
     json_int_t born_ns = 0;
     if (status.stx_mask & STATX_BTIME)
         born_ns = status.stx_btime.tv_sec * 1000000000LL + status.stx_btime.tv_nsec;
@@ -45,12 +49,13 @@ identify(const struct backup_job *job, json_t *guest)
 int
 origin_guests(struct backup_job *job, json_t **ret_guests)
 {
-    json_auto_t *seen = json_object();
-    json_t *guest;
-    size_t i;
     int error = backup_job_guests(job, ret_guests);
     if (error)
         return error;
+
+    json_auto_t *seen = json_object();
+    json_t *guest;
+    size_t i;
     json_array_foreach(*ret_guests, i, guest) {
         json_t *twin = json_object_get(seen, json_str(guest, "uuid"));
         if (twin) {
@@ -90,53 +95,67 @@ manifest_at(const struct origin *origin, size_t i)
 
 /* --- volumes that are not available ----------------------------------------------------------- */
 
+/* A manifest without "volume_uuid" has only the label, where "" and "-" both stand for none. */
 static bool
 was_on(const json_t *manifest, const char *uuid, const char *label)
 {
-    return rpc_args_text(manifest, "volume_uuid")
-               ? json_says(manifest, "volume_uuid", uuid)
-               : !strcmp(text_or_dash(json_str(manifest, "volume")), text_or_dash(label));
+    if (rpc_args_text(manifest, "volume_uuid"))
+        return json_says(manifest, "volume_uuid", uuid);
+    return strcmp(text_or_dash(json_str(manifest, "volume")), text_or_dash(label)) == 0;
 }
 
+/* Whether the point is from a volume that is not available.  'manifest' may be NULL. */
 static bool
 is_unproven(const struct origin *origin, const json_t *manifest)
 {
+    if (!manifest)
+        return false;
+    if (origin->volume && was_on(manifest, origin->volume->uuid, origin->volume->label))
+        return false;
+
     const json_t *volume;
     size_t i;
     json_array_foreach(json_object_get(origin->job->context, "cluster_volumes"), i, volume)
         if (was_on(manifest, json_str(volume, "uuid"), json_str(volume, "label")) &&
-            !json_is_true(json_object_get(volume, "stale")))
+            !json_flag(volume, "stale"))
             return false;
-    return manifest &&
-           !(origin->volume && was_on(manifest, origin->volume->uuid, origin->volume->label));
+    return true;
 }
 
 int
 origin_unproven(const struct origin *origin, json_t *ids)
 {
-    int error = 0;
-    for (size_t i = 0; !error && i < origin->survey->count; i++)
-        if (is_unproven(origin, manifest_at(origin, i)))
-            error = backup_ids_add(ids, origin->survey->entries[i].id, &origin->job->why);
-    return error;
+    for (size_t i = 0; i < origin->survey->count; i++) {
+        if (!is_unproven(origin, manifest_at(origin, i)))
+            continue;
+        int error = backup_ids_add(ids, origin->survey->entries[i].id, &origin->job->why);
+        if (error)
+            return error;
+    }
+    return 0;
 }
 
-/* cp takes along the file that is saved with a backup's snapshot, but not the snapshot.  A move
- * takes both or neither, and a restore neither. */
+/* Refuses a copy whose original is on a volume that is not available.  cp takes along the file that
+ * is saved with a backup's snapshot, but not the snapshot.  A move takes both or neither, and a
+ * restore neither. */
 static int
 check_absent_original(const struct origin *origin, const json_t *self)
 {
-    char path[PATH_MAX];
     for (size_t i = 0; i < origin->survey->count; i++) {
         const json_t *manifest = manifest_at(origin, i);
-        if (!is_unproven(origin, manifest) || same(manifest, "source", self, "source"))
+        const char *snapshot = json_str(manifest, "snapshot");
+        if (!*snapshot || !is_unproven(origin, manifest) ||
+            same(manifest, "source", self, "source"))
             continue;
+
+        char path[PATH_MAX];
         snprintf(path, sizeof path, "%s/vms/%s/.snapshots/%s", origin->volume->mount_point,
-                 origin->guest, json_text(manifest, "snapshot"));
+                 origin->guest, snapshot);
         if (access(path, F_OK) == 0)
             continue;
+
         snprintf(path, sizeof path, "%s/vms/%s/" GUEST_SNAPSHOT_PREFIX "%s.json",
-                 origin->volume->mount_point, origin->guest, json_text(manifest, "snapshot"));
+                 origin->volume->mount_point, origin->guest, snapshot);
         if (access(path, F_OK) == 0)
             return backup_fail(&origin->job->why, BOT_EREFUSED,
                                "it has the same UUID as guest %s on volume %s, which is not "
@@ -151,7 +170,7 @@ check_absent_original(const struct origin *origin, const json_t *self)
 static bool
 has_uuid(const json_t *guest)
 {
-    return strlen(json_text(guest, "uuid")) == 36;
+    return strlen(json_str(guest, "uuid")) == 36;
 }
 
 static bool
@@ -165,6 +184,7 @@ by_folder(const struct origin *origin, const json_t *guests)
 {
     const json_t *guest;
     size_t n;
+
     for (size_t i = 0; i < origin->survey->count; i++) {
         const json_t *manifest = manifest_at(origin, i);
         json_array_foreach(guests, n, guest)
@@ -178,8 +198,10 @@ by_folder(const struct origin *origin, const json_t *guests)
 static const json_t *
 by_place(const struct origin *origin, const json_t *guests)
 {
-    const json_t *guest, *found = NULL;
+    const json_t *found = NULL;
+    const json_t *guest;
     size_t n;
+
     for (size_t i = 0; i < origin->survey->count; i++) {
         const json_t *manifest = manifest_at(origin, i);
         json_array_foreach(guests, n, guest) {
@@ -194,17 +216,20 @@ by_place(const struct origin *origin, const json_t *guests)
     return found;
 }
 
+/* guest.select resolves a shared UUID to the guest that alone has run. */
 static const json_t *
 by_run_record(const struct origin *origin, const json_t *guests)
 {
     json_auto_t *selection = NULL;
-    const json_t *guest;
-    size_t n;
     if (backup_job_call(origin->job, "guest.select", json_pack("{s:[s]}", "guests", origin->uuid),
                         &selection))
         return NULL;
+
+    const json_t *selected = json_array_get(json_object_get(selection, "guests"), 0);
+    const json_t *guest;
+    size_t n;
     json_array_foreach(guests, n, guest)
-        if (is_same_guest(guest, json_array_get(json_object_get(selection, "guests"), 0)))
+        if (is_same_guest(guest, selected))
             return guest;
     return NULL;
 }
@@ -212,8 +237,10 @@ by_run_record(const struct origin *origin, const json_t *guests)
 static const json_t *
 by_age(const json_t *guests)
 {
-    const json_t *guest, *oldest = NULL;
+    const json_t *oldest = NULL;
+    const json_t *guest;
     size_t n;
+
     json_array_foreach(guests, n, guest) {
         json_int_t born_ns = json_number(guest, "born_ns");
         if (!has_uuid(guest))
@@ -229,23 +256,28 @@ by_age(const json_t *guests)
 int
 origin_check(struct origin *origin)
 {
-    json_auto_t *self = describe_self(origin), *all = NULL;
-    json_auto_t *guests = json_pack("[O]", self);
-    json_t *guest, *twin = NULL;
-    size_t i;
+    json_auto_t *self = describe_self(origin);
+    json_auto_t *all = NULL;
     int error = backup_job_guests(origin->job, &all);
     if (error)
         return error;
-    /* A guest whose definition is invalid may have this UUID, too. */
+
+    /* A guest whose definition is invalid may have this UUID, too, so it is a candidate. */
+    json_auto_t *guests = json_pack("[O]", self);
+    const json_t *twin = NULL; /* one that certainly has it */
+    json_t *guest;
+    size_t i;
     json_array_foreach(all, i, guest) {
         if (is_same_guest(guest, self) ||
             (has_uuid(guest) && !json_says_uuid(guest, "uuid", origin->uuid)))
             continue;
         identify(origin->job, guest);
         json_array_append(guests, guest);
-        twin = has_uuid(guest) ? guest : twin;
+        if (has_uuid(guest))
+            twin = guest;
     }
     origin->has_copies = twin != NULL;
+
     const json_t *original = by_folder(origin, guests);
     if (!original)
         original = by_place(origin, guests);
@@ -255,6 +287,7 @@ origin_check(struct origin *origin)
         original = by_age(guests);
     if (original == self)
         return check_absent_original(origin, self);
+
     const json_t *other = original ? original : twin;
     return backup_fail(&origin->job->why, BOT_EREFUSED,
                        "it has the same UUID as guest %s on volume %s, and %s a copy: " REMEDY,

@@ -20,8 +20,8 @@ struct origin {
     struct backup_job *job;
     const char *guest, *uuid;
     const struct volume_ref *volume;
-    const struct backup_survey *survey;
-    bool has_copies; /* set by origin_check() */
+    const struct backup_survey *survey; /* of the guest's folder at the target */
+    bool has_copies;                    /* set by origin_check() */
 };
 
 /* Fails with BOT_EREFUSED unless the guest is the original. */

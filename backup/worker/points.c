@@ -10,11 +10,13 @@
 #include <errno.h>
 #include <string.h>
 
+/* One command's way through the matching folders. */
 struct tour {
     struct backup_job *job;
     struct backup_query query;
-    struct backup_store *store, *destination;
-    struct backup_keep keep;
+    struct backup_store *store;       /* "from" */
+    struct backup_store *destination; /* of a copy */
+    struct backup_keep keep;          /* of a prune */
     json_t *reports;
     uint64_t bytes; /* read, freed or copied */
 };
@@ -22,6 +24,7 @@ struct tour {
 /* An error becomes a report of its own, and the tour continues. */
 typedef int visitor(struct tour *tour, const struct backup_folder *folder);
 
+/* Returns the new report, which belongs to the tour.  'id' may be NULL. */
 static json_t *
 add_report(struct tour *tour, const struct backup_folder *folder, const char *id)
 {
@@ -42,21 +45,21 @@ end_survey(struct tour *tour, struct backup_survey *survey, int error)
 }
 
 static int
-visit_all(struct tour *tour, visitor *visit, bool may_be_empty)
+visit_folders(struct tour *tour, visitor *visit)
 {
     struct backup_job *job = tour->job;
-    struct backup_folders folders = { NULL, 0 };
-    tour->query = backup_job_query(job);
-    tour->reports = json_array();
     json_auto_t *guests = NULL;
-    int error = backup_job_store(job, "from", "credentials", &tour->store);
-    if (!error)
-        error = origin_guests(job, &guests);
+    int error = origin_guests(job, &guests);
+    if (error)
+        return error;
+
+    tour->query = backup_job_query(job);
     tour->query.guests = guests;
     tour->query.with_cluster = true;
     tour->query.no_namesakes = backup_job_text(job, "keep") != NULL;
-    if (!error)
-        error = backup_folders(tour->store, &tour->query, &folders, &job->why);
+    struct backup_folders folders = { 0 };
+    error = backup_folders(tour->store, &tour->query, &folders, &job->why);
+
     for (size_t i = 0; !error && i < folders.count && !op_serve_cancelled(); i++) {
         const struct backup_folder *folder = &folders.items[i];
         if (tour->query.at && !folder->newest[0])
@@ -65,10 +68,26 @@ visit_all(struct tour *tour, visitor *visit, bool may_be_empty)
         if (failure)
             backup_job_outcome(job, add_report(tour, folder, NULL), failure);
     }
+
+    free(folders.items);
+    return error;
+}
+
+/* Sets tour->reports, also if it fails. */
+static int
+visit_all(struct tour *tour, visitor *visit, bool may_be_empty)
+{
+    struct backup_job *job = tour->job;
+    tour->reports = json_array();
+    int error = backup_job_store(job, "from", "credentials", &tour->store);
+    if (error)
+        return error;
+
+    error = visit_folders(tour, visit);
     if (!error && !may_be_empty && !op_serve_cancelled() && !json_array_size(tour->reports))
         error = backup_fail(&job->why, -ENOENT, "%s has no matching restore point",
                             target_name(tour->store->target));
-    free(folders.items);
+
     backup_store_close(tour->store);
     return error;
 }
@@ -82,17 +101,21 @@ report_entry(struct tour *tour, const struct backup_folder *folder,
     static const char *const copied[] = { "time_ms", "kind",   "consistency",
                                           "zone",    "volume", "written_bytes" };
     json_t *report = add_report(tour, folder, entry->id);
+
     const struct backup_point *point = entry->point;
-    for (size_t i = 0; point && i < ARRAY_SIZE(copied); i++)
-        json_object_set(report, copied[i], json_object_get(point->manifest, copied[i]));
-    if (point)
+    if (point) {
+        for (size_t i = 0; i < ARRAY_SIZE(copied); i++)
+            json_object_set(report, copied[i], json_object_get(point->manifest, copied[i]));
         json_object_update_new(report, json_pack("{s:I, s:b}", "size_bytes",
                                                  (json_int_t)backup_point_size(point), "encrypted",
                                                  point->encrypted));
-    bool ok = entry->state == BACKUP_OK;
-    json_object_set_new(report, "state", json_string(ok ? "ok" : "damaged"));
-    backup_job_outcome(tour->job, report,
-                       ok ? 0 : backup_fail(&tour->job->why, BOT_ECORRUPT, "%s", entry->why.text));
+    }
+
+    int error = 0;
+    if (entry->state != BACKUP_OK)
+        error = backup_fail(&tour->job->why, BOT_ECORRUPT, "%s", entry->why.text);
+    json_object_set_new(report, "state", json_string(error ? "damaged" : "ok"));
+    backup_job_outcome(tour->job, report, error);
     return report;
 }
 
@@ -115,28 +138,34 @@ list_folder(struct tour *tour, const struct backup_folder *folder)
 {
     struct backup_survey survey;
     int error = backup_survey_unlocked(tour->store, folder->path, &survey, &tour->job->why);
+
     for (size_t i = 0; !error && i < survey.count; i++) {
-        int64_t until_s = 0;
-        if (!is_selected(tour, &survey.entries[i]))
+        const struct backup_entry *entry = &survey.entries[i];
+        if (!is_selected(tour, entry))
             continue;
-        error = backup_immutable_until(tour->store, folder->path, survey.entries[i].id, &until_s,
+
+        int64_t until_s = 0;
+        error = backup_immutable_until(tour->store, folder->path, entry->id, &until_s,
                                        &tour->job->why);
-        report_lock(report_entry(tour, folder, &survey.entries[i]), until_s);
+        report_lock(report_entry(tour, folder, entry), until_s);
     }
+
     return end_survey(tour, &survey, error);
 }
 
 int
 backup_list(struct backup_job *job)
 {
-    struct tour tour = { job };
+    struct tour tour = { .job = job };
+    int error = visit_all(&tour, list_folder, true);
+
+    /* To list a damaged point is no failure.  A report without a point stands for a folder that
+     * could not be read. */
     const json_t *report;
     bool unreadable = false;
     size_t i;
-    int error = visit_all(&tour, list_folder, true);
     json_array_foreach(tour.reports, i, report)
         unreadable |= !json_object_get(report, "point");
-    /* To list a damaged point is no failure. */
     backup_job_summarize(job, "points", tour.reports, unreadable ? "entries have errors" : NULL);
     return error;
 }
@@ -159,27 +188,34 @@ verify_folder(struct tour *tour, const struct backup_folder *folder)
     bool boots = op_has(&job->op, "boot") && !backup_folder_is_cluster(folder);
     struct backup_survey survey;
     int error = backup_survey_unlocked(tour->store, folder->path, &survey, &job->why);
+
     for (size_t i = 0; !error && i < survey.count; i++) {
         struct backup_entry *entry = &survey.entries[i];
         if (!is_selected(tour, entry) || (boots && strcmp(entry->id, folder->newest)))
             continue;
+
         backup_job_activity(job, "verifying %s %s", folder->name, entry->id);
         error = backup_verify(tour->store, &survey, entry, &tour->bytes, &job->why);
-        json_t *report = error ? NULL : report_entry(tour, folder, entry);
-        if (!error && boots && entry->state == BACKUP_OK)
+        if (error)
+            break;
+
+        json_t *report = report_entry(tour, folder, entry);
+        if (boots && entry->state == BACKUP_OK)
             backup_job_outcome(job, report, boot_entry(tour, folder, entry->id, report));
     }
+
     return end_survey(tour, &survey, error);
 }
 
 int
 backup_verify_all(struct backup_job *job)
 {
-    struct tour tour = { job };
-    if (!op_has(&job->op, "boot") &&
-        (backup_job_text(job, "expect") || backup_job_text(job, "timeout") ||
-         backup_job_text(job, "volume")))
+    bool has_boot_option = backup_job_text(job, "expect") || backup_job_text(job, "timeout") ||
+                           backup_job_text(job, "volume");
+    if (has_boot_option && !op_has(&job->op, "boot"))
         return backup_fail(&job->why, -EINVAL, "--expect, --timeout and --volume need --boot");
+
+    struct tour tour = { .job = job };
     int error = visit_all(&tour, verify_folder, false);
     json_object_set_new(job->op.result, "read_bytes", json_integer((json_int_t)tour.bytes));
     backup_job_summarize(job, "points", tour.reports, "restore points failed verification");
@@ -192,20 +228,23 @@ static int
 prune_folder(struct tour *tour, const struct backup_folder *folder)
 {
     struct backup_job *job = tour->job;
-    struct backup_claim claim = { NULL, { -1, -1 } };
+    struct backup_claim claim = { .guard_fds = { -1, -1 } };
     struct backup_pruning pruning = { .keep = tour->query.at ? NULL : &tour->keep,
                                       .only = tour->query.at,
                                       .removed = json_array(),
                                       .warnings = json_array() };
     const struct volume_ref *volume = op_volume(&job->op, folder->volume);
     backup_job_activity(job, "pruning %s", folder->name);
-    int error = op_has(&job->op, "dry_run")
-                    ? 0
-                    : backup_job_claim(job, tour->store, folder->path, "prune", volume, &claim);
+
+    /* Without a lock, backup_prune_mutable() only tells what it would remove. */
+    int error = 0;
+    if (!op_has(&job->op, "dry_run"))
+        error = backup_job_claim(job, tour->store, folder->path, "prune", volume, &claim);
     pruning.lock = claim.lock;
     if (!error)
         error = backup_prune_mutable(tour->store, folder->path, &pruning, &job->why);
     backup_job_release(&claim);
+
     json_t *report = add_report(tour, folder, NULL);
     json_object_update_new(report, json_pack("{s:o, s:I, s:I}", "removed", pruning.removed, "kept",
                                              (json_int_t)pruning.kept, "freed_bytes",
@@ -219,16 +258,19 @@ prune_folder(struct tour *tour, const struct backup_folder *folder)
 int
 backup_prune_all(struct backup_job *job)
 {
-    const char *keep = backup_job_text(job, "keep"), *at = backup_job_text(job, "at");
-    struct tour tour = { job };
+    const char *keep = backup_job_text(job, "keep");
+    const char *at = backup_job_text(job, "at");
     if (!keep == !at)
         return backup_fail(&job->why, -EINVAL, "use either --keep or --at");
     if (at && !backup_is_id(at))
         return backup_fail(&job->why, -EINVAL,
                            "--at needs the whole name of a restore point; see botella backup ls");
+
+    struct tour tour = { .job = job };
     int error = keep ? backup_keep_parse(keep, &tour.keep, job->why.text, sizeof job->why.text) : 0;
     if (error)
         return error;
+
     error = visit_all(&tour, prune_folder, false);
     json_object_update_new(job->op.result,
                            json_pack("{s:b, s:I}", "dry_run", op_has(&job->op, "dry_run"),
@@ -248,6 +290,7 @@ lock_copy(struct tour *tour, const struct backup_copying *copying, const char *i
     const char *folder = copying->survey->folder;
     if (!backup_job_lock_for(job))
         return 0;
+
     int error = backup_immutable_until(copying->to, folder, id, ret_until_s, &job->why);
     if (error || *ret_until_s)
         return error;
@@ -260,11 +303,13 @@ static int
 admit_copy(struct tour *tour, const struct backup_folder *folder, struct backup_point *point)
 {
     struct backup_job *job = tour->job;
-    if (backup_job_admit(job, backup_folder_is_cluster(folder) ? NULL
-                                                               : json_str(point->manifest, "zone")))
+    const char *zone = backup_folder_is_cluster(folder) ? NULL : json_str(point->manifest, "zone");
+    if (backup_job_admit(job, zone))
         return BOT_EREFUSED;
-    if (!tour->destination->passphrase || MUTATE(COPY_ANY_KEY) ||
-        (point->encrypted && !backup_point_unlock(tour->destination, point, &job->why)))
+
+    if (!tour->destination->passphrase || MUTATE(COPY_ANY_KEY))
+        return 0;
+    if (point->encrypted && !backup_point_unlock(tour->destination, point, &job->why))
         return 0;
     return backup_fail(
         &job->why, BOT_EREFUSED,
@@ -275,40 +320,54 @@ admit_copy(struct tour *tour, const struct backup_folder *folder, struct backup_
 }
 
 static int
-copy_entries(struct tour *tour, const struct backup_folder *folder, struct backup_copying *copying)
+copy_point(struct tour *tour, const struct backup_folder *folder, struct backup_copying *copying,
+           const struct backup_entry *entry)
 {
     struct backup_job *job = tour->job;
+    backup_job_activity(job, "copying %s %s", folder->name, entry->id);
+    if (!entry->point)
+        return backup_fail(&job->why, BOT_ECORRUPT, "%s", entry->why.text);
+
+    int error = admit_copy(tour, folder, entry->point);
+    if (error)
+        return error;
+    return backup_copy(copying, entry->id, &job->why);
+}
+
+/* A refusal or damage concerns only this point and goes into its report.  Other errors are
+ * returned, and end the copy of the folder. */
+static int
+copy_entry(struct tour *tour, const struct backup_folder *folder, struct backup_copying *copying,
+           const struct backup_entry *entry)
+{
+    const struct backup_entry *there = backup_survey_entry(copying->survey, entry->id);
+    bool present = there && there->state == BACKUP_OK;
+    int64_t until_s = 0;
+
+    copying->copied_bytes = 0;
+    int error = present ? 0 : copy_point(tour, folder, copying, entry);
+    if (!error)
+        error = lock_copy(tour, copying, entry->id, &until_s);
+    tour->bytes += copying->copied_bytes;
+    if (error && error != BOT_EREFUSED && !backup_is_damage(error))
+        return error;
+
+    json_t *report = add_report(tour, folder, entry->id);
+    json_object_update_new(report, json_pack("{s:b, s:I}", "skipped", present, "copied_bytes",
+                                             (json_int_t)copying->copied_bytes));
+    report_lock(report, until_s);
+    backup_job_outcome(tour->job, report, error);
+    return 0;
+}
+
+static int
+copy_entries(struct tour *tour, const struct backup_folder *folder, struct backup_copying *copying)
+{
     struct backup_survey source;
-    int error = backup_survey_unlocked(tour->store, folder->path, &source, &job->why);
-    for (size_t i = 0; !error && i < source.count; i++) {
-        const struct backup_entry *entry = &source.entries[i];
-        const struct backup_entry *there = backup_survey_entry(copying->survey, entry->id);
-        bool present = there && there->state == BACKUP_OK;
-        int64_t until_s = 0;
-        int failure = 0;
-        if (!is_selected(tour, entry))
-            continue;
-        copying->copied_bytes = 0;
-        if (!present) {
-            backup_job_activity(job, "copying %s %s", folder->name, entry->id);
-            failure = entry->point ? admit_copy(tour, folder, entry->point)
-                                   : backup_fail(&job->why, BOT_ECORRUPT, "%s", entry->why.text);
-            if (!failure)
-                failure = backup_copy(copying, entry->id, &job->why);
-        }
-        if (!failure)
-            failure = lock_copy(tour, copying, entry->id, &until_s);
-        tour->bytes += copying->copied_bytes;
-        if (failure && failure != BOT_EREFUSED && !backup_is_damage(failure)) {
-            error = failure;
-            break;
-        }
-        json_t *report = add_report(tour, folder, entry->id);
-        json_object_update_new(report, json_pack("{s:b, s:I}", "skipped", present, "copied_bytes",
-                                                 (json_int_t)copying->copied_bytes));
-        report_lock(report, until_s);
-        backup_job_outcome(job, report, failure);
-    }
+    int error = backup_survey_unlocked(tour->store, folder->path, &source, &tour->job->why);
+    for (size_t i = 0; !error && i < source.count; i++)
+        if (is_selected(tour, &source.entries[i]))
+            error = copy_entry(tour, folder, copying, &source.entries[i]);
     return end_survey(tour, &source, error);
 }
 
@@ -316,22 +375,31 @@ static int
 copy_folder(struct tour *tour, const struct backup_folder *folder)
 {
     struct backup_job *job = tour->job;
-    struct backup_survey survey = { .count = 0 };
-    struct backup_claim claim;
-    char path[BACKUP_FOLDER_SIZE];
     if (!folder->newest[0])
         return 0;
+
+    char path[BACKUP_FOLDER_SIZE];
     int error = backup_folder_for(tour->destination, folder->session, folder->guest, folder->uuid,
                                   path, &job->why);
     if (error)
         return error;
+
+    struct backup_claim claim;
+    struct backup_survey survey = { .count = 0 };
     error = backup_job_claim(job, tour->destination, path, "copy", NULL, &claim);
-    struct backup_copying copying = { tour->store, tour->destination, folder->path, &survey,
-                                      claim.lock };
     if (!error)
         error = backup_survey(tour->destination, path, &survey, &job->why);
-    if (!error)
+    if (!error) {
+        struct backup_copying copying = {
+            .from = tour->store,
+            .to = tour->destination,
+            .folder = folder->path,
+            .survey = &survey,
+            .lock = claim.lock,
+        };
         error = copy_entries(tour, folder, &copying);
+    }
+
     backup_survey_clear(&survey);
     backup_job_release(&claim);
     return error;
@@ -340,14 +408,16 @@ copy_folder(struct tour *tour, const struct backup_folder *folder)
 int
 backup_copy_all(struct backup_job *job)
 {
-    struct tour tour = { job };
     if (strcmp(json_str(job->op.args, "from"), json_str(job->op.args, "to")) == 0)
         return backup_fail(&job->why, -EINVAL, "--from and --to are the same target");
+
+    struct tour tour = { .job = job };
     int error = backup_job_store(job, "to", "to_credentials", &tour.destination);
     if (error)
         return error;
     error = visit_all(&tour, copy_folder, false);
     backup_store_close(tour.destination);
+
     json_object_set_new(job->op.result, "copied_bytes", json_integer((json_int_t)tour.bytes));
     backup_job_summarize(job, "points", tour.reports, "restore points were not copied");
     return error;

@@ -39,8 +39,10 @@ delete_old(const struct replacement *it, bool dry_run, json_t **ret_result)
 static const char *
 folder_of(const struct replacement *it, const char *entry, char to[FOLDER_SIZE])
 {
-    snprintf(to, FOLDER_SIZE, "%s/%s/%s%s", it->volume->mount_point, entry ? RECYCLE_FOLDER : "vms",
-             entry ? entry : it->name, entry ? "/guest" : "");
+    if (entry)
+        snprintf(to, FOLDER_SIZE, "%s/" RECYCLE_FOLDER "/%s/guest", it->volume->mount_point, entry);
+    else
+        snprintf(to, FOLDER_SIZE, "%s/vms/%s", it->volume->mount_point, it->name);
     return to;
 }
 
@@ -80,6 +82,7 @@ check_disks(const struct replacement *it, const struct guest_conf *conf)
                                "--replace would detach %s, a raw LUN that was added after the "
                                "backup; use --as, or detach it first with disk remove",
                                name);
+
         int file = backup_point_file(it->point, disk->file);
         snprintf(name, sizeof name, "disk.%u (%s)", n, disk->file);
         if (file < 0 || taken[file])
@@ -89,8 +92,8 @@ check_disks(const struct replacement *it, const struct guest_conf *conf)
     return 0;
 }
 
-/* Reads and checks the old guest's definition.  The caller frees '*ret_text', also after an error.
- */
+/* Reads and checks the old guest's definition.  'entry' is as for folder_of().  The caller frees
+ * '*ret_text', also after an error. */
 static int
 read_old(const struct replacement *it, const char *entry, char **ret_text)
 {
@@ -98,10 +101,12 @@ read_old(const struct replacement *it, const char *entry, char **ret_text)
     CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
     char folder[FOLDER_SIZE], path[PATH_MAX];
     size_t size;
+
     snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, folder_of(it, entry, folder));
     int error = conf ? file_read(path, GUEST_CONF_BYTES_MAX, ret_text, &size) : -ENOMEM;
     if (error)
         return backup_fail(why, error, "%s: %s", path, bot_strerror(error));
+
     error = guest_text_parse(*ret_text, size, path, conf, why->text, sizeof why->text);
     if (error)
         return backup_fail(why, error, "%s; correct that, or use --as", why->text);
@@ -113,9 +118,12 @@ replace_check(const struct replacement *it)
 {
     CLEANUP_FREE char *text = NULL;
     int error = read_old(it, NULL, &text);
-    return error ? error : delete_old(it, true, NULL);
+    if (error)
+        return error;
+    return delete_old(it, true, NULL);
 }
 
+/* Warns of something of the old guest that the new one will lack. */
 static void
 note(const struct replacement *it, const char *kind, const char *name)
 {
@@ -123,6 +131,7 @@ note(const struct replacement *it, const char *kind, const char *name)
     struct target_error text;
     backup_fail(&text, 0, "%s %s is not in the backup; it is in the recycle bin with the old guest",
                 kind, name);
+
     if (json_array_size(warnings) < NOTES_MAX)
         json_array_append_new(warnings, rpc_json_text(text.text));
     else if (json_array_size(warnings) == NOTES_MAX)
@@ -137,56 +146,84 @@ is_bookkeeping(const char *name)
 }
 
 static int
-note_files(const struct replacement *it, const char *folder)
+note_entries(const struct replacement *it, DIR *directory)
 {
-    const struct dirent *entry;
-    DIR *directory = opendir(folder);
-    while (directory && (errno = 0, entry = readdir(directory)))
+    for (;;) {
+        errno = 0;
+        const struct dirent *entry = readdir(directory);
+        if (!entry)
+            return -errno;
         if (!is_bookkeeping(entry->d_name) && backup_point_file(it->point, entry->d_name) < 0)
             note(it, "file", entry->d_name);
-    int error = errno == ENOENT ? 0 : -errno;
-    if (directory)
-        closedir(directory);
-    return error ? backup_fail(&it->job->why, error, "%s: %s", folder, bot_strerror(error)) : 0;
+    }
 }
 
+/* A folder that does not exist is no error. */
+static int
+note_files(const struct replacement *it, const char *folder)
+{
+    DIR *directory = opendir(folder);
+    int error = directory ? note_entries(it, directory) : -errno;
+    if (directory)
+        closedir(directory);
+
+    if (error && error != -ENOENT)
+        return backup_fail(&it->job->why, error, "%s: %s", folder, bot_strerror(error));
+    return 0;
+}
+
+/* Warns of the old guest's snapshots, and of its files on any volume that the point lacks. */
 static int
 note_extras(const struct replacement *it)
 {
     json_auto_t *snapshots = NULL;
-    const json_t *item;
-    char folder[FOLDER_SIZE], uuid[sizeof it->uuid];
-    size_t i;
     int error = backup_job_call(it->job, "snapshot.list", guest_args(it), &snapshots);
+    if (error)
+        return error;
+
+    const json_t *item;
+    size_t i;
     json_array_foreach(snapshots, i, item)
         if (!guest_snapshot_is_backup_base(json_str(item, "snapshot")))
             note(it, "snapshot", json_text(item, "snapshot"));
-    if (!error)
-        error = note_files(it, folder_of(it, NULL, folder));
+
+    char folder[FOLDER_SIZE];
+    error = note_files(it, folder_of(it, NULL, folder));
+    if (error)
+        return error;
+
+    char uuid[sizeof it->uuid];
     text_copy(uuid, it->uuid);
     text_lower(uuid);
     volume_refs_foreach(it->job->op.volumes, volume) {
         snprintf(folder, sizeof folder, "%s/" GUEST_DISKS_FOLDER "/%s", volume->mount_point, uuid);
-        if (!error)
-            error = note_files(it, folder);
+        error = note_files(it, folder);
+        if (error)
+            return error;
     }
-    return error;
+    return 0;
 }
 
 /* --- the exchange ----------------------------------------------------------------------------- */
 
+/* Returns the 'restored' definition with the old guest's administrative keys, to be freed. */
 static int
 merge(const struct replacement *it, const char *entry, const char *restored, char **ret_text)
 {
     struct target_error *why = &it->job->why;
-    CLEANUP_FREE char *old = NULL, *present = NULL;
-    json_auto_t *identity =
-        json_pack("{s:s*}", "uuid", it->takes_uuid ? json_text(it->point->manifest, "uuid") : NULL);
+    CLEANUP_FREE char *old = NULL;
     int error = read_old(it, entry, &old);
-    if (!error)
-        error = guest_text_apply(old, identity, &present, why->text, sizeof why->text);
-    return error ? error
-                 : guest_text_merge(restored, present, ret_text, why->text, sizeof why->text);
+    if (error)
+        return error;
+
+    const char *uuid = it->takes_uuid ? json_str(it->point->manifest, "uuid") : NULL;
+    json_auto_t *identity = json_pack("{s:s*}", "uuid", uuid);
+    CLEANUP_FREE char *present = NULL;
+    error = guest_text_apply(old, identity, &present, why->text, sizeof why->text);
+    if (error)
+        return error;
+
+    return guest_text_merge(restored, present, ret_text, why->text, sizeof why->text);
 }
 
 /* The definition in the bin is final, so a change up to the last moment is kept. */
@@ -195,12 +232,15 @@ publish(const struct replacement *it, struct guest_stage *stage, const char *ent
 {
     struct target_error *why = &it->job->why;
     CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
-    char *merged = NULL;
     int error = guest_lock(it->volume->mount_point, it->name, &lock, why->text, sizeof why->text);
-    if (!error)
-        error = merge(it, entry, *text, &merged);
     if (error)
         return error;
+
+    char *merged = NULL;
+    error = merge(it, entry, *text, &merged);
+    if (error)
+        return error;
+
     free(*text);
     *text = merged;
     return guest_stage_publish(stage, it->name, merged, why->text, sizeof why->text);
@@ -212,11 +252,13 @@ undelete_args(const struct replacement *it, const char *entry)
     return json_pack("{s:s, s:s}", "entry", entry, "volume", it->volume->uuid);
 }
 
+/* Undeletes the old guest after 'error', which it returns. */
 static int
 take_back(const struct replacement *it, const char *entry, int error)
 {
     struct backup_job *job = it->job;
     const struct target_error cause = job->why;
+
     if (!backup_job_call(job, "guest.undelete", undelete_args(it, entry), NULL)) {
         backup_job_forget_undo(job);
         return backup_fail(&job->why, error, "%s; guest %s is unchanged", cause.text, it->name);
@@ -226,37 +268,54 @@ take_back(const struct replacement *it, const char *entry, int error)
                        entry);
 }
 
+/* Does all that can fail without harm, while the old guest is still in its place. */
+static int
+prepare(const struct replacement *it, struct guest_stage *stage, const char *text)
+{
+    struct backup_job *job = it->job;
+    CLEANUP_FREE char *merged = NULL;
+    int error = merge(it, NULL, text, &merged);
+    if (error)
+        return error;
+    error = guest_stage_define(stage, it->name, merged, job->why.text, sizeof job->why.text);
+    if (error)
+        return error;
+
+    error = note_extras(it);
+    if (error)
+        return error;
+
+    json_t *calls = json_pack("[[s, o]]", "guest.undelete", undelete_args(it, it->uuid));
+    return backup_job_record_undo(job, it->volume->uuid, calls);
+}
+
 int
 replace_commit(const struct replacement *it, struct guest_stage *stage, char **text)
 {
     struct backup_job *job = it->job;
-    CLEANUP_FREE char *merged = NULL;
-    json_auto_t *deleted = NULL;
     if (json_array_size(it->point->lost) && !MUTATE(REPLACE_BY_DAMAGED))
         return backup_fail(&job->why, BOT_EREFUSED,
                            "the backup is damaged, so it does not replace guest %s; use --salvage "
                            "with --as",
                            it->name);
-    int error = merge(it, NULL, *text, &merged);
-    if (!error)
-        error = guest_stage_define(stage, it->name, merged, job->why.text, sizeof job->why.text);
-    if (!error)
-        error = note_extras(it);
-    if (!error)
-        error = backup_job_record_undo(job, it->volume->uuid,
-                                       json_pack("[[s, o]]", "guest.undelete",
-                                                 undelete_args(it, it->uuid)));
+
+    json_auto_t *deleted = NULL;
+    int error = prepare(it, stage, *text);
     if (!error)
         error = delete_old(it, false, &deleted);
-    if (error && error != BOT_EUNKNOWN)
-        backup_job_forget_undo(job);
-    if (error)
+    if (error) {
+        /* If it is not known whether the guest was deleted, botellad must try to undelete it. */
+        if (error != BOT_EUNKNOWN)
+            backup_job_forget_undo(job);
         return error;
-    const char *entry = json_text(deleted, "bin");
+    }
+
+    const char *entry = json_str(deleted, "bin");
     error = publish(it, stage, entry, text);
     uuid_unlock(it->identity); /* undelete needs it */
     if (error)
         return take_back(it, entry, error);
+
     backup_job_forget_undo(job);
     json_object_set_new(it->report, "bin", json_string(entry));
     return 0;

@@ -20,15 +20,15 @@ struct replacement {
     const struct volume_ref *volume;
     const char *name;
     json_t *report;
-    bool takes_uuid; /* of the point, instead of the old guest's */
-    char uuid[37];   /* of the old guest */
-    struct uuid_lock *identity;
+    bool takes_uuid;            /* of the point, instead of the old guest's */
+    char uuid[37];              /* of the old guest */
+    struct uuid_lock *identity; /* replace_commit() releases it once the old guest is in the bin */
 };
 
 /* Refuses if the old guest is in use, or has a disk that the point lacks. */
 int replace_check(const struct replacement *it) BOT_CHECK_RESULT;
-/* Puts the guest of that name in 'stage' in the old one's place.  '*text' is its definition, which
- * gets the old guest's administrative keys. */
+/* Puts the guest of that name in 'stage' in the old one's place.  '*text' is its definition; it is
+ * freed and replaced by one with the old guest's administrative keys. */
 int replace_commit(const struct replacement *it, struct guest_stage *stage,
                    char **text) BOT_CHECK_RESULT;
 

@@ -26,19 +26,19 @@
 #define SECTOR_BYTES 512
 
 struct server {
-    int fd;
+    int fd; /* the connection to QEMU */
     struct unfinished disk;
     _Atomic uint64_t done_bytes;
-    atomic_bool source_changed; /* for the background */
-    atomic_bool finished;
+    atomic_bool source_changed; /* cancels the background's attempt, and ends its pause */
+    atomic_bool finished;       /* the disk is complete and has its name */
 
     pthread_mutex_t fetching; /* guards what follows */
     struct unfinished_origin origin;
     struct backup_reader *reader; /* NULL: not connected */
 
-    pthread_mutex_t reporting; /* guards what follows */
-    struct target_error trouble;
-    int error; /* of the background */
+    pthread_mutex_t reporting;   /* guards what follows */
+    struct target_error trouble; /* explains 'error' */
+    int error;                   /* of the background; 0 while it makes progress */
 };
 
 /* --- on demand -------------------------------------------------------------------------------- */
@@ -55,8 +55,7 @@ static int
 connect_reader(struct server *server, struct target_error *why)
 {
     struct unfinished_origin *origin = &server->origin;
-    int error = unfinished_connect(&server->disk, (struct backup_store_config){ NULL }, origin,
-                                   why);
+    int error = unfinished_connect(&server->disk, (struct backup_store_config){ 0 }, origin, why);
     if (!error)
         error = backup_reader_open(origin->store, origin->point, origin->file, &server->reader,
                                    why);
@@ -71,10 +70,12 @@ try_fetch(struct server *server, void *buffer, size_t size, uint64_t offset, boo
 {
     struct target_error why;
     SCOPED_LOCK(&server->fetching);
+
     bool is_new = !server->reader;
     int error = is_new ? connect_reader(server, &why) : 0;
     if (error)
         return error;
+
     error = backup_reader_read(server->reader, buffer, size, offset, &why);
     *ret_is_lost = is_new && backup_is_damage(error);
     if (*ret_is_lost)
@@ -84,6 +85,8 @@ try_fetch(struct server *server, void *buffer, size_t size, uint64_t offset, boo
     return error;
 }
 
+/* Waits for the target without limit, so that an outage is no I/O error to the guest.  It fails
+ * only if the block is lost, or has become present meanwhile, which the overlay notices. */
 static int
 fetch(void *arg, void *buffer, size_t size, uint64_t offset)
 {
@@ -107,9 +110,12 @@ execute(void *overlay, const struct nbd_io *io)
         return backup_overlay_flush(overlay);
     if (io->command != NBD_WRITE && io->command != NBD_TRIM)
         return -EINVAL;
+
     int error = backup_overlay_write(overlay, io->command == NBD_WRITE ? io->buffer : NULL,
                                      io->length, io->offset);
-    return error || !io->fua ? error : backup_overlay_flush(overlay);
+    if (error || !io->fua)
+        return error;
+    return backup_overlay_flush(overlay);
 }
 
 static void *
@@ -121,6 +127,7 @@ run_nbd(void *arg)
                                        .can_trim = true,
                                        .execute = execute,
                                        .arg = server->disk.overlay };
+
     nbd_server_run(server->fd, &device);
     shutdown(server->fd, SHUT_RDWR);
     return NULL;
@@ -146,6 +153,7 @@ on_progress(void *arg, uint64_t done, uint64_t total)
     (void)total;
     if (done <= server->done_bytes)
         return;
+
     server->done_bytes = done;
     note_outcome(server, 0, NULL);
 }
@@ -158,6 +166,7 @@ fetch_rest(struct server *server, struct target_error *why)
                                                 .arg = server };
     struct unfinished_origin origin;
     uint64_t done = 0;
+
     int error = unfinished_connect(&server->disk, config, &origin, why);
     if (!error)
         error = unfinished_fetch_all(&server->disk, &origin, &done, why);
@@ -170,18 +179,23 @@ run_background(void *arg)
 {
     struct server *server = arg;
     struct target_error why;
+
     for (;;) {
         server->source_changed = false;
-        int error = backup_overlay_is_complete(server->disk.overlay) ? 0 : fetch_rest(server, &why);
+        int error = 0;
+        if (!backup_overlay_is_complete(server->disk.overlay))
+            error = fetch_rest(server, &why);
         if (!error)
             error = unfinished_finish(&server->disk, &why);
         if (!error)
             break;
+
         note_outcome(server, error == -ECANCELED ? 0 : error, &why);
         uint64_t until_ms = clock_now_ms() + (backup_is_damage(error) ? DAMAGE_RETRY_MS : RETRY_MS);
         while (!server->source_changed && clock_now_ms() < until_ms)
             clock_sleep_ms(RETRY_MS / 10);
     }
+
     server->finished = true;
     return NULL;
 }
@@ -218,8 +232,9 @@ follow_source(struct server *server, json_t **source)
 static void
 watch(struct server *server)
 {
-    struct pollfd hangup = { server->fd, POLLRDHUP, 0 };
+    struct pollfd hangup = { .fd = server->fd, .events = POLLRDHUP };
     json_t *source = unfinished_source(&server->disk);
+
     while (poll(&hangup, 1, TICK_MS) <= 0) {
         if (server->finished)
             continue;
@@ -227,7 +242,29 @@ watch(struct server *server)
         unfinished_set_status(&server->disk, status_of(server, source));
         (void)!backup_overlay_flush(server->disk.overlay);
     }
+
     json_decref(source);
+}
+
+static int
+start(struct server *server, struct target_error *why)
+{
+    int error = unfinished_open(&server->disk, why);
+    if (error)
+        return error;
+    if (!backup_overlay_is_complete(server->disk.overlay)) {
+        error = connect_reader(server, why);
+        if (error)
+            return error;
+    }
+
+    pthread_t background, nbd;
+    if (pthread_create(&background, NULL, run_background, server) ||
+        pthread_create(&nbd, NULL, run_nbd, server))
+        return backup_fail(why, -EAGAIN, "cannot start a thread");
+    pthread_detach(background);
+    pthread_detach(nbd);
+    return 0;
 }
 
 /* The other threads may hang at the target: they end with the process. */
@@ -236,24 +273,22 @@ unfinished_serve(int fd, const char *folder, const char *file)
 {
     static struct server server = { .fetching = PTHREAD_MUTEX_INITIALIZER,
                                     .reporting = PTHREAD_MUTEX_INITIALIZER };
-    struct target_error why;
-    pthread_t nbd = 0, background = 0;
     signal(SIGPIPE, SIG_IGN);
     server.fd = fd;
-    server.disk = (struct unfinished){ folder, file, { .fetch = fetch, .arg = &server } };
-    int error = unfinished_open(&server.disk, &why);
-    if (!error && !backup_overlay_is_complete(server.disk.overlay))
-        error = connect_reader(&server, &why);
-    if (!error && (pthread_create(&background, NULL, run_background, &server) ||
-                   pthread_create(&nbd, NULL, run_nbd, &server)))
-        error = backup_fail(&why, -EAGAIN, "cannot start a thread");
+    server.disk = (struct unfinished){
+        .folder = folder,
+        .file = file,
+        .config = { .fetch = fetch, .arg = &server },
+    };
+
+    struct target_error why;
+    int error = start(&server, &why);
     if (error) {
         backup_fail(&why, error, "cannot continue restoring %s: %s", file, why.text);
         nbd_server_refuse(fd, why.text);
         return 1;
     }
-    pthread_detach(background);
-    pthread_detach(nbd);
+
     watch(&server);
     return backup_overlay_flush(server.disk.overlay) ? 1 : 0;
 }

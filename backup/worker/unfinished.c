@@ -53,10 +53,13 @@ unfinished_set_source(const struct unfinished *disk, const struct backup_store_c
                                point->id, "attempt", (json_int_t)clock_wall_ns());
     CLEANUP_FREE char *text = json_dumps(source, JSON_INDENT(2));
     json_decref(source);
-    int error = text ? file_replace(path_of(disk, GUEST_RESTORE_SOURCE).text, text, strlen(text),
-                                    0600)
-                     : -ENOMEM;
-    return error ? failed(disk, GUEST_RESTORE_SOURCE, error, why) : 0;
+    if (!text)
+        return failed(disk, GUEST_RESTORE_SOURCE, -ENOMEM, why);
+
+    int error = file_replace(path_of(disk, GUEST_RESTORE_SOURCE).text, text, strlen(text), 0600);
+    if (error)
+        return failed(disk, GUEST_RESTORE_SOURCE, error, why);
+    return 0;
 }
 
 json_t *
@@ -81,7 +84,9 @@ unfinished_status(const struct unfinished *disk)
 {
     char text[STATUS_BYTES + 1] = "";
     CLEANUP_CLOSE int fd = open(path_of(disk, GUEST_RESTORE_MAP).text, O_RDONLY | O_CLOEXEC);
-    return fd >= 0 && pread(fd, text, STATUS_BYTES, 0) > 0 ? json_loads(text, 0, NULL) : NULL;
+    if (fd < 0 || pread(fd, text, STATUS_BYTES, 0) <= 0)
+        return NULL;
+    return json_loads(text, 0, NULL);
 }
 
 /* Only for display: it may be lost. */
@@ -118,12 +123,17 @@ unfinished_open(struct unfinished *disk, struct target_error *why)
 {
     const int flags = O_RDWR | O_CLOEXEC | O_NOFOLLOW;
     struct backup_overlay_config *config = &disk->config;
-    struct stat status;
+
+    /* A finished disk needs no map, so an error here counts only if the disk is unfinished. */
     config->data = -1;
     config->map = open(path_of(disk, GUEST_RESTORE_MAP).text, flags);
-    int map_error = config->map < 0 ? -errno : 0, error = map_error ? 0 : lock_map(disk, why);
-    if (error)
-        return error;
+    int map_error = config->map < 0 ? -errno : 0;
+    if (!map_error) {
+        int error = lock_map(disk, why);
+        if (error)
+            return error;
+    }
+
     config->data = open(path_of(disk, GUEST_RESTORE_DATA).text, flags);
     disk->is_done = config->data < 0 && errno == ENOENT;
     if (disk->is_done) {
@@ -131,12 +141,19 @@ unfinished_open(struct unfinished *disk, struct target_error *why)
         config->map = -1;
         config->data = open(path_of(disk, "").text, flags);
     }
+
+    struct stat status;
     if (config->data < 0 || fstat(config->data, &status))
         return failed(disk, disk->is_done ? "" : GUEST_RESTORE_DATA, -errno, why);
     config->size = (uint64_t)status.st_size;
     config->map_offset = STATUS_BYTES;
-    error = map_error && !disk->is_done ? map_error : backup_overlay_open(config, &disk->overlay);
-    return error ? failed(disk, GUEST_RESTORE_MAP, error, why) : 0;
+    if (map_error && !disk->is_done)
+        return failed(disk, GUEST_RESTORE_MAP, map_error, why);
+
+    int error = backup_overlay_open(config, &disk->overlay);
+    if (error)
+        return failed(disk, GUEST_RESTORE_MAP, error, why);
+    return 0;
 }
 
 void
@@ -156,23 +173,28 @@ unfinished_connect(const struct unfinished *disk, struct backup_store_config con
                    struct unfinished_origin *ret_origin, struct target_error *why)
 {
     struct unfinished_origin *origin = ret_origin;
-    *origin = (struct unfinished_origin){ unfinished_source(disk) };
+    *origin = (struct unfinished_origin){ .source = unfinished_source(disk) };
     const json_t *source = origin->source;
     if (json_number(source, "version") != SOURCE_VERSION)
         return backup_fail(why, BOT_ECONFIG, "%s is missing, damaged or of a later version",
                            path_of(disk, GUEST_RESTORE_SOURCE).text);
-    config.url = json_text(source, "from");
+
+    config.url = json_str(source, "from");
     config.credentials = rpc_args_text(source, "credentials");
     config.key_file = rpc_args_text(source, "key_file");
     config.bwlimit = (uint64_t)json_number(source, "bwlimit");
     int error = backup_store_open(&config, &origin->store, why);
-    if (!error)
-        error = backup_point_load(origin->store, json_text(source, "folder"),
-                                  json_text(source, "point"), &origin->point, why);
-    if (!error)
-        error = backup_point_unlock(origin->store, origin->point, why);
     if (error)
         return error;
+
+    error = backup_point_load(origin->store, json_str(source, "folder"), json_str(source, "point"),
+                              &origin->point, why);
+    if (error)
+        return error;
+    error = backup_point_unlock(origin->store, origin->point, why);
+    if (error)
+        return error;
+
     int file = backup_point_file(origin->point, disk->file);
     if (file < 0 || origin->point->files[file].size != disk->config.size)
         return backup_fail(why, BOT_ECONFIG, "restore point %s has no %s of this size",
@@ -187,7 +209,7 @@ unfinished_disconnect(struct unfinished_origin *origin)
     backup_point_free(origin->point);
     backup_store_close(origin->store);
     json_decref(origin->source);
-    *origin = (struct unfinished_origin){ NULL };
+    *origin = (struct unfinished_origin){ 0 };
 }
 
 static bool
@@ -206,26 +228,32 @@ int
 unfinished_fetch_all(struct unfinished *disk, const struct unfinished_origin *origin,
                      uint64_t *done, struct target_error *why)
 {
-    const struct backup_sink sink = { sink_write, sink_has, disk->overlay };
+    const struct backup_sink sink = { .write = sink_write, .has = sink_has, .arg = disk->overlay };
     return backup_extract_to(origin->store, origin->point, origin->file, &sink, done, why);
 }
 
 int
 unfinished_finish(struct unfinished *disk, struct target_error *why)
 {
-    const struct path data = path_of(disk, GUEST_RESTORE_DATA), final = path_of(disk, "");
     if (disk->is_done)
         return 0;
-    int error = backup_overlay_is_complete(disk->overlay) ? backup_overlay_flush(disk->overlay)
-                                                          : -ENODATA;
+    if (!backup_overlay_is_complete(disk->overlay))
+        return failed(disk, GUEST_RESTORE_DATA, -ENODATA, why);
+
+    int error = backup_overlay_flush(disk->overlay);
     if (error)
         return failed(disk, GUEST_RESTORE_DATA, error, why);
+
+    const struct path data = path_of(disk, GUEST_RESTORE_DATA);
+    const struct path final = path_of(disk, "");
     if (renameat2(AT_FDCWD, data.text, AT_FDCWD, final.text, RENAME_NOREPLACE))
         return failed(disk, "", -errno, why);
     disk->is_done = true;
     error = file_sync_folder_of(final.text);
     if (error)
         return failed(disk, "", error, why);
+
+    /* Only now: until the rename is durable, a crash would need them again. */
     (void)unlink(path_of(disk, GUEST_RESTORE_SOURCE).text);
     (void)unlink(path_of(disk, GUEST_RESTORE_MAP).text);
     return 0;

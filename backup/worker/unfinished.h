@@ -26,19 +26,19 @@ struct unfinished_origin {
     json_t *source; /* as it was read */
     struct backup_store *store;
     struct backup_point *point;
-    unsigned file;
+    unsigned file; /* the disk's index among the point's files */
 };
 
 /* Records 'point' at the target of 'config' as the source of 'disk'. */
 int unfinished_set_source(const struct unfinished *disk, const struct backup_store_config *config,
                           const struct backup_point *point,
                           struct target_error *why) BOT_CHECK_RESULT;
-/* Returns the source, or NULL. */
+/* Returns the source as a new reference, or NULL. */
 json_t *unfinished_source(const struct unfinished *disk);
 /* Creates the map of a disk of 'size' bytes with no block present. */
 int unfinished_create_map(const struct unfinished *disk, uint64_t size,
                           struct target_error *why) BOT_CHECK_RESULT;
-/* Returns the status, or NULL. */
+/* Returns the status as a new reference, or NULL. */
 json_t *unfinished_status(const struct unfinished *disk);
 /* 'status' is taken over. */
 void unfinished_set_status(const struct unfinished *disk, json_t *status);
