@@ -32,7 +32,7 @@ struct remote {
     CURLM *multi; /* holds the connection */
     bool lacks_mlsd;
     char root[2 * TARGET_URL_MAX];
-    uint64_t last_size; /* that size() has returned */
+    uint64_t last_size; /* of the last file that was looked up; see remote_read() */
     /* The request in progress: */
     struct curl_slist *commands;
     char message[CURL_ERROR_SIZE];
@@ -44,7 +44,8 @@ struct remote {
 
 struct buffer {
     char *data;
-    size_t size, done;
+    size_t size; /* of 'data' */
+    size_t done; /* bytes transferred */
 };
 
 /* --- requests --------------------------------------------------------------------------------- */
@@ -63,6 +64,7 @@ keep_reply(char *data, size_t one, size_t count, void *arg)
     struct remote *remote = arg;
     snprintf(remote->reply, sizeof remote->reply, "%.*s", (int)(one * count), data);
     remote->reply[strcspn(remote->reply, "\r\n")] = 0;
+
     /* Pure-FTPd: "226 Output truncated to N matches".  vsftpd: "226 Transfer done (but ...)". */
     if (remote->reply[0] == '1')
         remote->caveat[0] = 0; /* the transfer begins: that was the greeting */
@@ -72,22 +74,31 @@ keep_reply(char *data, size_t one, size_t count, void *arg)
     return one * count;
 }
 
+/* Discards what arrives until the server closes, or the transfer counts as stalled. */
+static void
+await_close(const struct remote *remote, curl_socket_t fd)
+{
+    uint64_t until_ms = remote->stall.active_ms + remote->stall.limit_ms;
+    struct pollfd watch = { .fd = fd, .events = POLLIN };
+    char unread[4096];
+
+    for (uint64_t now_ms = clock_now_ms(); now_ms < until_ms; now_ms = clock_now_ms()) {
+        if (TEMP_FAILURE_RETRY(poll(&watch, 1, (int)(until_ms - now_ms))) <= 0)
+            return;
+        if (recv(fd, unread, sizeof unread, MSG_DONTWAIT) <= 0)
+            return;
+    }
+}
+
 /* A TLS 1.3 server sends session tickets that libcurl does not read during an upload.  Closing the
- * socket then resets the connection and loses the end of the file, so wait for the server to close.
- */
+ * socket then resets the connection and loses the end of the file, so the server closes first. */
 static int
 close_socket(void *arg, curl_socket_t fd)
 {
     const struct remote *remote = arg;
-    uint64_t until_ms = remote->stall.active_ms + remote->stall.limit_ms, now_ms;
-    struct pollfd watch = { fd, POLLIN };
-    char unread[4096];
     bool accepted = remote->uploading && remote->reply[0] == '1'; /* "150 Ok to send data" */
-    if (accepted && remote->config->url.kind == TARGET_FTPS && !shutdown(fd, SHUT_WR))
-        while ((now_ms = clock_now_ms()) < until_ms &&
-               TEMP_FAILURE_RETRY(poll(&watch, 1, (int)(until_ms - now_ms))) > 0 &&
-               recv(fd, unread, sizeof unread, MSG_DONTWAIT) > 0)
-            continue;
+    if (accepted && remote->config->url.kind == TARGET_FTPS && shutdown(fd, SHUT_WR) == 0)
+        await_close(remote, fd);
     return close(fd);
 }
 
@@ -96,6 +107,7 @@ set_login(const struct remote *remote)
 {
     const struct credentials *credentials = &remote->config->credentials;
     CURL *curl = remote->curl;
+
     if (*credentials->user) {
         curl_easy_setopt(curl, CURLOPT_USERNAME, credentials->user);
         curl_easy_setopt(curl, CURLOPT_PASSWORD, credentials->password);
@@ -119,6 +131,7 @@ begin(struct remote *remote, const char *path, const char *suffix)
     CURL *curl = remote->curl;
     snprintf(full, sizeof full, "/%s/%s%s", remote->root, path, *path ? suffix : "");
     CLEANUP_FREE char *url = target_url_format(scheme, &config->url, full);
+
     curl_easy_reset(curl);
     curl_easy_setopt(curl, CURLOPT_URL, url);
     curl_easy_setopt(curl, CURLOPT_PROXY, "");
@@ -144,6 +157,7 @@ add_command(struct remote *remote, const char *command, const char *path)
 {
     char line[DRIVER_PATH_SIZE + 16];
     snprintf(line, sizeof line, "%s %s/%s", command, remote->root, path);
+
     struct curl_slist *longer = curl_slist_append(remote->commands, line);
     if (!longer)
         curl_slist_free_all(remote->commands);
@@ -196,6 +210,7 @@ translate(const struct remote *remote, CURLcode code)
 {
     if (status_of(remote) == 421)
         return -ENOTCONN;
+
     switch (code) {
     case CURLE_OPERATION_TIMEDOUT:
     case CURLE_ABORTED_BY_CALLBACK:
@@ -227,43 +242,58 @@ transfer(const struct remote *remote)
 {
     int running = 0;
     CURLMcode code = curl_multi_add_handle(remote->multi, remote->curl);
-    while (!code && !(code = curl_multi_perform(remote->multi, &running)) && running)
+    while (!code) {
+        code = curl_multi_perform(remote->multi, &running);
+        if (code || !running)
+            break;
         code = curl_multi_poll(remote->multi, NULL, 0, POLL_MS, NULL);
+    }
+
     const CURLMsg *message = code ? NULL : curl_multi_info_read(remote->multi, &running);
     CURLcode result = message ? message->data.result : CURLE_OUT_OF_MEMORY;
     curl_multi_remove_handle(remote->multi, remote->curl);
     return result;
 }
 
+static const char *
+detail_of(const struct remote *remote, CURLcode code, int error)
+{
+    if (code == CURLE_LOGIN_DENIED)
+        return "wrong user name, password or key";
+    if (code == CURLE_USE_SSL_FAILED)
+        return "the server does not offer TLS";
+    if (error == -ETIMEDOUT)
+        return "";
+
+    if (remote->reply[0] == '4' || remote->reply[0] == '5')
+        return remote->reply;
+    return remote->message[0] ? remote->message : curl_easy_strerror(code);
+}
+
+/* Carries out the request that begin() has prepared, and frees its commands. */
 static int
 perform(struct remote *remote)
 {
     remote->message[0] = remote->reply[0] = remote->caveat[0] = 0;
     stall_watch(&remote->stall, remote->curl, remote->config->timeout_s);
     curl_easy_setopt(remote->curl, CURLOPT_QUOTE, remote->commands);
+
     CURLcode code = transfer(remote);
     /* vsftpd requires a TLS session ticket, and an unused data connection has spent ours. */
     if (status_of(remote) == NO_TLS_REUSE && !remote->uploading && !remote->stall.moved) {
         curl_easy_setopt(remote->curl, CURLOPT_FRESH_CONNECT, 1L);
         code = transfer(remote);
     }
+
     curl_easy_setopt(remote->curl, CURLOPT_QUOTE, NULL);
     curl_slist_free_all(remote->commands);
     remote->commands = NULL;
+
     /* To libcurl some negative replies are a success, such as 450 to a listing. */
     if (code == CURLE_OK && status_of(remote) < 400)
         return 0;
     int error = translate(remote, code);
-    const char *text = remote->reply[0] >= '4' && remote->reply[0] <= '5' ? remote->reply
-                       : remote->message[0]                               ? remote->message
-                                            : curl_easy_strerror(code);
-    if (code == CURLE_LOGIN_DENIED)
-        text = "wrong user name, password or key";
-    else if (code == CURLE_USE_SSL_FAILED)
-        text = "the server does not offer TLS";
-    else if (error == -ETIMEDOUT)
-        text = "";
-    return target_fail(&remote->config->detail, error, "%s", text);
+    return target_fail(&remote->config->detail, error, "%s", detail_of(remote, code, error));
 }
 
 /* With a "*" before the command, libcurl keeps the connection after a negative reply. */
@@ -273,7 +303,9 @@ run_command(struct remote *remote, const char *command, const char *path)
     begin(remote, "", "/");
     curl_easy_setopt(remote->curl, CURLOPT_NOBODY, 1L);
     int error = add_command(remote, command, path);
-    return error ? error : perform(remote);
+    if (error)
+        return error;
+    return perform(remote);
 }
 
 /* --- operations ------------------------------------------------------------------------------- */
@@ -282,11 +314,13 @@ static int
 file_size(struct remote *remote, const char *path, uint64_t *ret_size)
 {
     /* Some servers refuse SIZE in ASCII mode, which libcurl selects for listings. */
-    if (!(remote->commands = curl_slist_append(NULL, "TYPE I")))
+    remote->commands = curl_slist_append(NULL, "TYPE I");
+    if (!remote->commands)
         return -ENOMEM;
     int error = run_command(remote, "*SIZE", path);
     if (error)
         return error;
+
     if (strncmp(remote->reply, "213 ", 4) != 0 || !isdigit((unsigned char)remote->reply[4]))
         return target_fail(&remote->config->detail, BOT_EPROTO, "SIZE: %s", remote->reply);
     *ret_size = remote->last_size = strtoull(remote->reply + 4, NULL, 10);
@@ -298,8 +332,10 @@ static int
 remote_size(void *self, const char *path, uint64_t *ret_size)
 {
     int error = run_command(self, "*CWD", path);
+    if (!error)
+        return -EISDIR;
     if (error != -ENOENT || !*path)
-        return error ? error : -EISDIR;
+        return error;
     return file_size(self, path, ret_size);
 }
 
@@ -307,12 +343,14 @@ remote_size(void *self, const char *path, uint64_t *ret_size)
 static int
 find_ftp_root(struct remote *remote)
 {
-    const char *path = remote->config->url.path, *home = NULL;
     begin(remote, "", "/");
     curl_easy_setopt(remote->curl, CURLOPT_NOBODY, 1L);
     int error = perform(remote);
     if (error)
         return error;
+
+    const char *path = remote->config->url.path;
+    const char *home = NULL;
     curl_easy_getinfo(remote->curl, CURLINFO_FTP_ENTRY_PATH, &home);
     bool absolute = strncmp(path, "//", 2) == 0;
     if (absolute || !home || *home != '/' || !home[1])
@@ -329,8 +367,14 @@ remote_open(struct driver_config *config, void **ret_self)
         return -ENOMEM;
     *ret_self = remote;
     remote->config = config;
-    if (!(remote->curl = curl_easy_init()) || !(remote->multi = curl_multi_init()))
+
+    remote->curl = curl_easy_init();
+    if (!remote->curl)
         return -ENOMEM;
+    remote->multi = curl_multi_init();
+    if (!remote->multi)
+        return -ENOMEM;
+
     int error = find_ftp_root(remote);
     if (!error)
         error = run_command(remote, "*CWD", "");
@@ -381,6 +425,7 @@ to_growing_buffer(char *from, size_t one, size_t count, void *arg)
         buffer->data = grown;
         buffer->size = 2 * needed;
     }
+
     buffer->data[needed - 1] = 0;
     return to_buffer(from, one, count, arg);
 }
@@ -394,6 +439,7 @@ upload(struct remote *remote, const char *path, struct buffer *buffer)
     curl_easy_setopt(remote->curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)buffer->size);
     curl_easy_setopt(remote->curl, CURLOPT_READFUNCTION, from_buffer);
     curl_easy_setopt(remote->curl, CURLOPT_READDATA, buffer);
+
     remote->uploading = true;
     int error = perform(remote);
     remote->uploading = false;
@@ -404,14 +450,18 @@ static int
 remote_write(void *self, const char *path, const void *data, size_t size)
 {
     struct remote *remote = self;
-    struct buffer buffer = { (char *)data, size, 0 };
+    struct buffer buffer = { .data = (char *)data, .size = size };
     int error = upload(remote, path, &buffer);
     if (error != -ENOTCONN || !buffer.done)
         return error;
-    /* vsftpd reports a full disk only by breaking off the transfer. */
-    if ((error = run_command(remote, "*DELE", path)) && error != -ENOENT)
+
+    /* vsftpd reports a full disk only by breaking off the transfer.  A second attempt tells that
+     * from a lost connection. */
+    error = run_command(remote, "*DELE", path);
+    if (error && error != -ENOENT)
         return error;
     error = upload(remote, path, &buffer);
+
     struct target_error cause = remote->config->detail;
     if (error == -ENOTCONN && buffer.done && file_size(remote, path, &(uint64_t){ 0 }) == 0)
         return target_fail(&remote->config->detail, -ENOSPC,
@@ -424,26 +474,31 @@ static int
 remote_rename(void *self, const char *from, const char *to)
 {
     int error = add_command(self, "RNFR", from);
-    return error ? error : run_command(self, "*RNTO", to);
+    if (error)
+        return error;
+    return run_command(self, "*RNTO", to);
 }
 
 static int
 remote_read(void *self, const char *path, uint64_t offset, void *data, size_t size)
 {
     struct remote *remote = self;
-    struct buffer buffer = { data, size, 0 };
+    struct buffer buffer = { .data = data, .size = size };
     char range[48];
     snprintf(range, sizeof range, "%" PRIu64 "-%" PRIu64, offset, offset + size - 1);
+
     begin(remote, path, "");
-    /* A range ends an FTP session.  If this is not the whole file after all, to_buffer() stops it.
-     */
+    /* A range ends an FTP session, so none is sent for what seems to be the whole file.  If it is
+     * longer after all, to_buffer() stops the download. */
     if (offset || size != remote->last_size)
         curl_easy_setopt(remote->curl, CURLOPT_RANGE, range);
     curl_easy_setopt(remote->curl, CURLOPT_WRITEFUNCTION, to_buffer);
     curl_easy_setopt(remote->curl, CURLOPT_WRITEDATA, &buffer);
+
     int error = perform(remote);
     if (buffer.done == size) /* servers differ in how they end a partial download */
         return 0;
+
     uint64_t total = 0;
     if (error == -ENOTCONN && file_size(remote, path, &total) == 0 && total < offset + size)
         return -ENODATA;
@@ -461,9 +516,14 @@ fetch_listing(struct remote *remote, const char *command, const char *path, stru
     curl_easy_setopt(remote->curl, CURLOPT_CUSTOMREQUEST, command);
     curl_easy_setopt(remote->curl, CURLOPT_WRITEFUNCTION, to_growing_buffer);
     curl_easy_setopt(remote->curl, CURLOPT_WRITEDATA, buffer);
+
     int error = perform(remote);
-    if (error || (!*remote->caveat && (status_of(remote) == 226 || status_of(remote) == 250)))
+    if (error)
         return error;
+
+    bool is_complete = !*remote->caveat && (status_of(remote) == 226 || status_of(remote) == 250);
+    if (is_complete)
+        return 0;
     return target_fail(&remote->config->detail, -EIO,
                        "the listing is incomplete; check the server's limits and permissions: %s",
                        *remote->caveat ? remote->caveat : remote->reply);
@@ -476,19 +536,23 @@ fetch_names(struct remote *remote, const char *path, struct buffer *buffer)
     int error = fetch_listing(remote, "NLST", path, buffer);
     if (buffer->done || (status_of(remote) != 450 && status_of(remote) != 550))
         return error;
-    int listed = fetch_listing(remote, "LIST", path, buffer);
-    return listed || !buffer->done ? listed : error;
+
+    int list_error = fetch_listing(remote, "LIST", path, buffer);
+    if (list_error)
+        return list_error;
+    return buffer->done ? error : 0;
 }
 
 static int
 remote_list(void *self, const char *path, struct target_listing *listing)
 {
     struct remote *remote = self;
-    struct buffer buffer = { 0 };
     /* libcurl skips its own CWD if it believes that it is there already. */
     int error = run_command(remote, "*CWD", path);
     if (error)
         return error;
+
+    struct buffer buffer = { 0 };
     bool by_name = remote->lacks_mlsd;
     if (!by_name) {
         error = fetch_listing(remote, "MLSD", path, &buffer);
@@ -499,9 +563,13 @@ remote_list(void *self, const char *path, struct target_listing *listing)
         error = fetch_names(remote, path, &buffer);
     if (error == -ENOENT && !*path) /* the root exists */
         error = -EACCES;
-    if (!error && (error = listing_parse(listing, by_name ? LISTING_NLST : LISTING_MLSD,
-                                         buffer.data, buffer.done)) == BOT_EPROTO)
-        target_fail(&remote->config->detail, error, "the listing is malformed or cut off");
+
+    if (!error) {
+        enum listing_format format = by_name ? LISTING_NLST : LISTING_MLSD;
+        error = listing_parse(listing, format, buffer.data, buffer.done);
+        if (error == BOT_EPROTO)
+            target_fail(&remote->config->detail, error, "the listing is malformed or cut off");
+    }
     free(buffer.data);
     return error;
 }
@@ -523,7 +591,9 @@ static int
 remote_rmdir(void *self, const char *path)
 {
     int error = add_command(self, "*CWD", "");
-    return error ? error : run_command(self, "*RMD", path);
+    if (error)
+        return error;
+    return run_command(self, "*RMD", path);
 }
 
 const struct driver driver_ftp = {

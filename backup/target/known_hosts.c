@@ -32,6 +32,7 @@ matches(char *patterns, const struct known_host_query *query)
     bool found = false;
     snprintf(with_port, sizeof with_port, "[%s]:%u", query->host, query->port);
     hide_brackets(with_port);
+
     while (patterns) {
         const char *pattern = hide_brackets(strsep(&patterns, ","));
         bool negated = *pattern == '!';
@@ -42,6 +43,7 @@ matches(char *patterns, const struct known_host_query *query)
             return false;
         found = true;
     }
+
     return found;
 }
 
@@ -52,6 +54,7 @@ is_hashed(const char *name)
     if (strncmp(name, "|1", 2) != 0)
         return false;
     name += 2;
+
     for (int part = 0; part < 2; part++, name += SHA1_DIGITS + 2)
         if (*name != '|' || strspn(name + 1, BASE64) != SHA1_DIGITS || name[SHA1_DIGITS + 1] != '=')
             return false;
@@ -62,12 +65,15 @@ static enum known_host
 compare(LIBSSH2_SESSION *session, const char *hashed, const char *key,
         const struct known_host_query *query)
 {
-    char host[NAME_SIZE], *entry;
-    int result = LIBSSH2_KNOWNHOST_CHECK_FAILURE;
+    char host[NAME_SIZE];
     text_copy(host, query->host);
     text_lower(host);
+
+    char *entry;
     if (asprintf(&entry, "%s %s %s", hashed ? hashed : host, query->type, key) < 0)
         return KNOWN_HOST_ABSENT;
+
+    int result = LIBSSH2_KNOWNHOST_CHECK_FAILURE;
     LIBSSH2_KNOWNHOSTS *hosts = libssh2_knownhost_init(session);
     if (hosts &&
         !libssh2_knownhost_readline(hosts, entry, strlen(entry), LIBSSH2_KNOWNHOST_FILE_OPENSSH))
@@ -78,24 +84,30 @@ compare(LIBSSH2_SESSION *session, const char *hashed, const char *key,
     if (hosts)
         libssh2_knownhost_free(hosts);
     free(entry);
+
     if (result == LIBSSH2_KNOWNHOST_CHECK_MATCH)
         return KNOWN_HOST_MATCH;
     return result == LIBSSH2_KNOWNHOST_CHECK_MISMATCH ? KNOWN_HOST_OTHER_KEY : KNOWN_HOST_ABSENT;
 }
 
+/* A line is "[@revoked] NAMES TYPE KEY".  Comments and other markers are skipped. */
 static enum known_host
 check_line(LIBSSH2_SESSION *session, char *line, const struct known_host_query *query)
 {
-    char *rest, *names = strtok_r(line, BLANKS, &rest);
+    char *rest;
+    char *names = strtok_r(line, BLANKS, &rest);
     bool revoked = names && strcmp(names, "@revoked") == 0;
     if (revoked)
         names = strtok_r(NULL, BLANKS, &rest);
-    const char *type = strtok_r(NULL, BLANKS, &rest), *key = strtok_r(NULL, BLANKS, &rest);
+    const char *type = strtok_r(NULL, BLANKS, &rest);
+    const char *key = strtok_r(NULL, BLANKS, &rest);
     if (!names || !type || !key || strchr("#@", *names) || strcmp(type, query->type) != 0)
         return KNOWN_HOST_ABSENT;
+
     bool hashed = is_hashed(names);
     if (!hashed && !matches(names, query))
         return KNOWN_HOST_ABSENT;
+
     enum known_host found = compare(session, hashed ? names : NULL, key, query);
     if (revoked)
         return found == KNOWN_HOST_MATCH ? KNOWN_HOST_REVOKED : KNOWN_HOST_ABSENT;

@@ -12,9 +12,10 @@
 int
 listing_add(struct target_listing *listing, const char *name, bool is_directory, uint64_t size)
 {
-    size_t count = listing->count;
     if (!*name || strchr(name, '/') || !target_path_valid(name))
         return 0;
+
+    size_t count = listing->count;
     if ((count & (count - 1)) == 0) { /* the capacity is the next power of two */
         void *grown = reallocarray(listing->entries, count ? 2 * count : 1,
                                    sizeof *listing->entries);
@@ -22,11 +23,15 @@ listing_add(struct target_listing *listing, const char *name, bool is_directory,
             return -ENOMEM;
         listing->entries = grown;
     }
+
     char *copy = strdup(name);
     if (!copy)
         return -ENOMEM;
-    listing->entries[listing->count++] = (struct target_entry){ copy, is_directory,
-                                                                is_directory ? 0 : size };
+    listing->entries[listing->count++] = (struct target_entry){
+        .name = copy,
+        .is_directory = is_directory,
+        .size = is_directory ? 0 : size,
+    };
     return 0;
 }
 
@@ -69,6 +74,7 @@ parse_mlsd(struct target_listing *listing, char *line)
 {
     const char *type = "";
     uint64_t size = LISTING_UNKNOWN;
+
     while (*line != ' ') {
         char *value = strsep(&line, ";");
         const char *fact = strsep(&value, "=");
@@ -79,10 +85,12 @@ parse_mlsd(struct target_listing *listing, char *line)
         else if (strcasecmp(fact, "size") == 0 && *value && !value[strspn(value, DIGITS)])
             size = strtoull(value, NULL, 10); /* LISTING_UNKNOWN on overflow */
     }
+
     if (!line[1])
         return BOT_EPROTO;
     if (strcasecmp(type, "cdir") == 0 || strcasecmp(type, "pdir") == 0)
         return 0;
+
     /* Extra blanks may be padding or part of the name: the look-up will tell. */
     size_t blanks = strspn(line, " ");
     if (blanks > 1)
@@ -103,12 +111,13 @@ parse_nlst(struct target_listing *listing, char *line)
 int
 listing_parse(struct target_listing *listing, enum listing_format format, char *text, size_t size)
 {
-    int error = 0;
     if (!size)
         return 0;
     if (text[size - 1] != '\n' || memchr(text, 0, size))
         return BOT_EPROTO;
     text[size - 1] = 0;
+
+    int error = 0;
     while (text && !error) {
         char *line = strsep(&text, "\r\n");
         if (*line)

@@ -66,8 +66,8 @@ drop_context(struct nfs *nfs)
     nfs->context = NULL;
 }
 
-/* A failed read or write is -EFAULT like a lost connection; only the text has the server's status.
- */
+/* Returns the error of a call that has failed.  A failed read or write is -EFAULT like a lost
+ * connection; only the text has the server's status. */
 static int
 translate(const struct nfs *nfs)
 {
@@ -78,6 +78,7 @@ translate(const struct nfs *nfs)
         { "NFS3ERR_NOSPC", -ENOSPC }, { "NFS3ERR_DQUOT", -EDQUOT }, { "NFS3ERR_ROFS", -EROFS },
         { "NFS3ERR_ACCES", -EACCES }, { "NFS3ERR_FBIG", -EFBIG },   { "NFS3ERR_IO", -EIO },
     };
+
     const char *text = nfs_get_error(nfs->context);
     if (nfs->status != -EFAULT && nfs->status != -EINTR)
         return nfs->status;
@@ -87,23 +88,32 @@ translate(const struct nfs *nfs)
     return target_fail(&nfs->config->detail, -ENOTCONN, "%s", text ? text : "");
 }
 
+/* Serves the connection until the call is done.  Returns only errors of the connection. */
+static int
+await_done(struct nfs *nfs)
+{
+    while (!nfs->done) {
+        struct pollfd watch = { .fd = nfs_get_fd(nfs->context),
+                                .events = (short)nfs_which_events(nfs->context) };
+        int ready = TEMP_FAILURE_RETRY(poll(&watch, 1, (int)nfs->config->timeout_s * 1000));
+        if (ready == 0)
+            return -ETIMEDOUT;
+        if (ready < 0 || nfs_service(nfs->context, watch.revents) < 0)
+            return -ENOTCONN;
+    }
+    return 0;
+}
+
 /* Waits for the call whose start has returned 'started'.  Returns its count, or an error. */
 static int
 finish(struct nfs *nfs, int started)
 {
-    int error = started ? -ENOTCONN : 0;
-    while (!error && !nfs->done) {
-        struct pollfd watch = { nfs_get_fd(nfs->context), (short)nfs_which_events(nfs->context) };
-        int ready = TEMP_FAILURE_RETRY(poll(&watch, 1, (int)nfs->config->timeout_s * 1000));
-        if (ready == 0)
-            error = -ETIMEDOUT;
-        else if (ready < 0 || nfs_service(nfs->context, watch.revents) < 0)
-            error = -ENOTCONN;
-    }
+    int error = started ? -ENOTCONN : await_done(nfs);
     if (error == -ENOTCONN && nfs_get_error(nfs->context))
         target_fail(&nfs->config->detail, error, "%s", nfs_get_error(nfs->context));
     if (!error)
         error = nfs->status < 0 ? translate(nfs) : nfs->status;
+
     nfs->out = NULL;
     if (error == -ENOTCONN || error == -ETIMEDOUT)
         drop_context(nfs);
@@ -127,16 +137,23 @@ stat_path(struct nfs *nfs, const char *path, struct nfs_stat_64 *status)
     return finish(nfs, nfs_stat64_async(nfs->context, path_of(nfs, path, full), on_done, nfs));
 }
 
+/* Mounts, on a new connection, the part of the URL's path that comes before nfs->below. */
 static int
 try_mount(struct nfs *nfs)
 {
     const struct driver_config *config = nfs->config;
     char export[TARGET_URL_MAX];
     int length = (int)(nfs->below - config->url.path);
-    snprintf(export, sizeof export, "%.*s", length ? length : 1, length ? config->url.path : "/");
+    if (length)
+        snprintf(export, sizeof export, "%.*s", length, config->url.path);
+    else
+        snprintf(export, sizeof export, "/");
+
     drop_context(nfs);
-    if (!(nfs->context = nfs_init_context()))
+    nfs->context = nfs_init_context();
+    if (!nfs->context)
         return -ENOMEM;
+
     if (nfs->skips_nested) /* the library has no function for this option */
         nfs_destroy_url(nfs_parse_url_dir(nfs->context, "nfs://-/-?auto-traverse-mounts=0"));
     nfs_set_timeout(nfs->context, -1);
@@ -146,6 +163,7 @@ try_mount(struct nfs *nfs)
         nfs_set_uid(nfs->context, (int)config->credentials.uid);
     if (config->credentials.gid >= 0)
         nfs_set_gid(nfs->context, (int)config->credentials.gid);
+
     return finish(nfs, nfs_mount_async(nfs->context, config->url.host, export, on_done, nfs));
 }
 
@@ -156,32 +174,50 @@ mount_export(struct nfs *nfs)
     int error = try_mount(nfs);
     if (error != -ENOTCONN || !strstr(nfs->config->detail.text, "failed to decode"))
         return error;
+
     nfs->skips_nested = true;
     nfs->config->detail.text[0] = 0;
     return try_mount(nfs);
 }
 
-/* The URL does not say where the export ends, and some servers refuse to mount a subdirectory. */
+/* The URL does not say where the export ends, and some servers refuse to mount a subdirectory.  So
+ * after each refusal the path is shortened by one name. */
+static int
+mount_longest_path(struct nfs *nfs)
+{
+    const char *path = nfs->config->url.path;
+    nfs->below = path + strlen(path);
+
+    for (;;) {
+        int error = mount_export(nfs);
+        if (!error || !nfs->context)
+            return error;
+        if (nfs->below == path)
+            return target_fail(
+                &nfs->config->detail, -EACCES,
+                "the server does not export this path to this host with NFS version 3");
+        nfs->below = memrchr(path, '/', (size_t)(nfs->below - path));
+    }
+}
+
 static int
 nfs_connect(struct driver_config *config, void **ret_self)
 {
-    struct nfs_stat_64 status = { 0 };
-    const char *path = config->url.path;
     struct nfs *nfs = calloc(1, sizeof *nfs);
-    int error;
     if (!nfs)
         return -ENOMEM;
     *ret_self = nfs;
     nfs->config = config;
-    nfs->below = path + strlen(path);
-    while ((error = mount_export(nfs)) && nfs->context && nfs->below != path)
-        nfs->below = memrchr(path, '/', (size_t)(nfs->below - path));
-    if (error && nfs->context)
-        return target_fail(&config->detail, -EACCES,
-                           "the server does not export this path to this host with NFS version 3");
-    if (!error)
-        error = stat_path(nfs, "", &status);
-    return error ? error : S_ISDIR(status.nfs_mode) ? 0 : -ENOTDIR;
+
+    int error = mount_longest_path(nfs);
+    if (error)
+        return error;
+
+    struct nfs_stat_64 status = { 0 };
+    error = stat_path(nfs, "", &status);
+    if (error)
+        return error;
+    return S_ISDIR(status.nfs_mode) ? 0 : -ENOTDIR;
 }
 
 static void
@@ -210,6 +246,7 @@ nfs_write_file(void *self, const char *path, const void *data, size_t size)
                                              O_WRONLY | O_TRUNC, 0600, on_done, nfs));
     if (error)
         return error;
+
     struct nfsfh *file = nfs->handle;
     for (size_t done = 0; !error && done < size;) {
         int count = finish(nfs, nfs_pwrite_async(nfs->context, file, done,
@@ -220,6 +257,7 @@ nfs_write_file(void *self, const char *path, const void *data, size_t size)
         else
             done += (size_t)count;
     }
+
     if (!error)
         error = finish(nfs, nfs_fsync_async(nfs->context, file, on_done, nfs));
     return close_file(nfs, file, error);
@@ -234,6 +272,7 @@ nfs_read_file(void *self, const char *path, uint64_t offset, void *data, size_t 
         finish(nfs, nfs_open_async(nfs->context, path_of(nfs, path, full), O_RDONLY, on_done, nfs));
     if (error)
         return error;
+
     struct nfsfh *file = nfs->handle;
     for (size_t done = 0; !error && done < size;) {
         nfs->out = (char *)data + done;
@@ -245,6 +284,7 @@ nfs_read_file(void *self, const char *path, uint64_t offset, void *data, size_t 
         else
             done += nfs->out_size;
     }
+
     return close_file(nfs, file, error);
 }
 
@@ -263,23 +303,30 @@ nfs_size(void *self, const char *path, uint64_t *ret_size)
     struct nfs_stat_64 status = { 0 };
     int error = stat_path(self, path, &status);
     *ret_size = status.nfs_size;
-    return !error && S_ISDIR(status.nfs_mode) ? -EISDIR : error;
+    if (error)
+        return error;
+    return S_ISDIR(status.nfs_mode) ? -EISDIR : 0;
 }
 
 static int
 nfs_list(void *self, const char *path, struct target_listing *listing)
 {
     struct nfs *nfs = self;
-    const struct nfsdirent *entry;
     char full[DRIVER_PATH_SIZE];
     int error = finish(nfs,
                        nfs_opendir_async(nfs->context, path_of(nfs, path, full), on_done, nfs));
     if (error)
         return error;
+
     /* The whole directory has been read.  An entry whose attributes were missing has mode 0. */
-    while (!error && (entry = nfs_readdir(nfs->context, nfs->handle)))
+    while (!error) {
+        const struct nfsdirent *entry = nfs_readdir(nfs->context, nfs->handle);
+        if (!entry)
+            break;
         error = listing_add(listing, entry->name, S_ISDIR(entry->mode),
                             S_ISREG(entry->mode) ? entry->size : LISTING_UNKNOWN);
+    }
+
     nfs_closedir(nfs->context, nfs->handle);
     return error;
 }

@@ -79,23 +79,26 @@ split(const char *path, char parent[DRIVER_PATH_SIZE])
 static int
 list_names(const struct request *request, const char *path, struct target_listing *listing)
 {
-    char inside[DRIVER_PATH_SIZE];
     target_listing_free(listing);
     int error = request->driver->list(request->connection, path, listing);
     if (error || listing->count)
         return error;
+
     /* Servers omit what they cannot stat, so a directory without search permission looks empty. */
+    char inside[DRIVER_PATH_SIZE];
     error = probe(request, join(inside, path, ABSENT_NAME));
     return error == -ENOENT ? 0 : error;
 }
 
 /* Returns -ENOENT if 'path' is certainly absent, and 0 if it or an inaccessible parent is listed.
- */
+ * It climbs to the nearest parent that can be listed. */
 static int
 confirm_absent(const struct request *request, const char *path)
 {
     char child[DRIVER_PATH_SIZE], parent[DRIVER_PATH_SIZE];
-    for (snprintf(child, sizeof child, "%s", path); *child; memcpy(child, parent, sizeof child)) {
+    snprintf(child, sizeof child, "%s", path);
+
+    while (*child) {
         struct target_listing listing = { 0 };
         const char *name = split(child, parent);
         int error = list_names(request, parent, &listing);
@@ -103,8 +106,12 @@ confirm_absent(const struct request *request, const char *path)
         for (size_t i = 0; i < listing.count; i++)
             is_listed |= strcmp(listing.entries[i].name, name) == 0;
         target_listing_free(&listing);
+
+        if (!error)
+            return is_listed ? 0 : -ENOENT;
         if (error != -ENOENT)
-            return error || is_listed ? error : -ENOENT;
+            return error;
+        memcpy(child, parent, sizeof child);
     }
     return REQUEST_ENOROOT;
 }
@@ -125,16 +132,21 @@ complete_entry(struct request *request, struct target_entry *entry)
 {
     char path[DRIVER_PATH_SIZE];
     join(path, request->path, entry->name);
+
     int error = -ENOENT;
-    for (unsigned round = 0; error == -ENOENT && round < RACE_ROUNDS; round++) {
+    for (unsigned round = 0; round < RACE_ROUNDS; round++) {
         error = request->driver->size(request->connection, path, &entry->size);
-        int absent = error == -ENOENT ? confirm_absent(request, path) : 0;
+        if (error != -ENOENT)
+            break;
+        int absent = confirm_absent(request, path);
         if (absent)
             return absent;
     }
+
     /* The root may hold other users' directories, such as lost+found.  Listing one will fail. */
-    if (error == -EISDIR || (!*request->path && (error == -ENOENT || error == -EACCES))) {
-        *entry = (struct target_entry){ entry->name, .is_directory = true };
+    bool is_foreign = !*request->path && (error == -ENOENT || error == -EACCES);
+    if (error == -EISDIR || is_foreign) {
+        *entry = (struct target_entry){ .name = entry->name, .is_directory = true };
         return 0;
     }
     return error == -ENOENT ? inaccessible(request, path) : error;
@@ -145,16 +157,23 @@ list(struct request *request)
 {
     struct target_listing *listing = request->out;
     int error = list_names(request, request->path, listing);
-    for (size_t i = listing->count; !error && i-- > 0;) {
+    if (error)
+        return error;
+
+    for (size_t i = listing->count; i-- > 0;) {
         struct target_entry *entry = &listing->entries[i];
-        error = entry->size == LISTING_UNKNOWN ? complete_entry(request, entry) : 0;
+        if (entry->size != LISTING_UNKNOWN)
+            continue;
+
+        error = complete_entry(request, entry);
         if (error == -ENOENT) {
             free(entry->name);
             *entry = listing->entries[--listing->count];
-            error = 0;
+        } else if (error) {
+            return error;
         }
     }
-    return error;
+    return 0;
 }
 
 /* --- the other actions ------------------------------------------------------------------------ */
@@ -166,22 +185,30 @@ is_refusal(int error)
     return error == -EACCES || error == -ENOENT;
 }
 
+/* Gives the partial file its name.  Where a rename does not replace, the old file goes first. */
 static int
 publish(struct request *request)
 {
     const struct driver *driver = request->driver;
     int error = driver->rename(request->connection, request->partial, request->path);
     if (is_refusal(error)) {
+        /* If both files exist, the refusal is taken to mean that the name is in use. */
         int found = probe(request, request->path);
         if (!found)
             found = probe(request, request->partial);
-        error = !found ? -EEXIST : request_is_outage(found) ? found : error;
+        if (!found)
+            error = -EEXIST;
+        else if (request_is_outage(found))
+            error = found;
     }
     if (error != -EEXIST)
         return error;
+
     request->is_replacing = true;
     error = driver->unlink(request->connection, request->path);
-    return error ? error : driver->rename(request->connection, request->partial, request->path);
+    if (error)
+        return error;
+    return driver->rename(request->connection, request->partial, request->path);
 }
 
 /* Returns only errors of the connection. */
@@ -193,6 +220,7 @@ remove_partial(struct request *request)
     int error = *path ? request->driver->unlink(request->connection, path) : 0;
     if (request_is_outage(error))
         return error;
+
     if (!request->driver->concurrent)
         request->config->detail = detail;
     request->partial[0] = 0;
@@ -203,23 +231,27 @@ remove_partial(struct request *request)
 static int
 put(struct request *request)
 {
-    uint64_t unique;
     if (!request->driver->rename)
         return request->driver->write(request->connection, request->path, request->in,
                                       request->size);
+
     int error = remove_partial(request);
     if (error)
         return error;
+
+    uint64_t unique;
     if (getrandom(&unique, sizeof unique, 0) != sizeof unique)
         return -EIO;
     snprintf(request->partial, sizeof request->partial, "%s.%016" PRIx64 TARGET_PARTIAL_SUFFIX,
              request->path, unique);
+
     error = request->driver->write(request->connection, request->partial, request->in,
                                    request->size);
     if (!error)
         error = publish(request);
     if (!error || request_is_outage(error))
         return error;
+
     request->is_lost = remove_partial(request) != 0;
     if (!is_refusal(error))
         return error;
@@ -229,16 +261,20 @@ put(struct request *request)
 static int
 get(struct request *request)
 {
-    uint64_t size = 0;
     if (!request->size)
         return probe(request, request->path);
+
     int error = request->driver->read(request->connection, request->path, request->offset,
                                       request->out, request->size);
     if (error != -ENODATA)
         return error;
+
+    uint64_t size = 0;
     error = request->driver->size(request->connection, request->path, &size);
-    if (error || size < request->offset + request->size)
-        return error ? error : -ENODATA;
+    if (error)
+        return error;
+    if (size < request->offset + request->size)
+        return -ENODATA;
     snprintf(request->doubt, sizeof request->doubt, "the server has sent only part of the file");
     return -EIO;
 }
@@ -249,6 +285,7 @@ make_directory(const struct request *request)
     int error = request->driver->mkdir(request->connection, request->path);
     if (!is_refusal(error))
         return error;
+
     int found = probe(request, request->path);
     return !found || found == -EISDIR ? -EEXIST : found;
 }
@@ -262,7 +299,10 @@ remove_directory(const struct request *request)
     if (!error && listing.count)
         error = -ENOTEMPTY;
     target_listing_free(&listing);
-    return error ? error : request->driver->rmdir(request->connection, request->path);
+    if (error)
+        return error;
+
+    return request->driver->rmdir(request->connection, request->path);
 }
 
 static int
@@ -303,13 +343,17 @@ confirm_no_parent(const struct request *request)
     char parent[DRIVER_PATH_SIZE];
     split(request->path, parent);
     int found = probe(request, parent);
-    return found == -ENOENT ? confirm_absent(request, parent) : found == -EISDIR ? 0 : found;
+    if (found == -ENOENT)
+        return confirm_absent(request, parent);
+    return found == -EISDIR ? 0 : found;
 }
 
+/* Passes -ENOENT on only once it is confirmed.  While the listing disagrees, it tries again. */
 static int
 perform_and_confirm(struct request *request)
 {
     bool creates = request->action == PUT || request->action == MKDIR;
+
     for (unsigned round = 0; round < RACE_ROUNDS; round++) {
         int error = perform(request);
         if (error != -ENOENT)
@@ -318,17 +362,20 @@ perform_and_confirm(struct request *request)
         if (error)
             return error;
     }
+
     return creates ? -EACCES : inaccessible(request, request->path);
 }
 
 int
 request_attempt(struct request *request)
 {
-    bool removes = request->action == REMOVE || request->action == RMDIR;
     request->is_lost = false;
     int error = perform_and_confirm(request);
     if (request_is_outage(error))
         request->is_lost = request->was_interrupted = true;
+
+    /* An interrupted attempt may be what has removed or created it. */
+    bool removes = request->action == REMOVE || request->action == RMDIR;
     if (request->was_interrupted && removes && error == -ENOENT)
         return 0;
     if (request->was_interrupted && request->action == MKDIR && error == -EEXIST)

@@ -21,10 +21,11 @@ enum action { PUT, GET, SIZE, LIST, REMOVE, MKDIR, RMDIR, RETAIN, RETENTION };
 struct request {
     enum action action;
     const char *path;
-    const void *in;
+    const void *in; /* PUT: the data; RETAIN: the time, an int64_t */
+    /* GET: the data; SIZE: a uint64_t; LIST: a target_listing; RETENTION: a target_retention */
     void *out;
-    uint64_t offset;
-    size_t size;
+    uint64_t offset; /* GET */
+    size_t size;     /* PUT, GET */
     /* Set for each attempt: */
     const struct driver *driver;
     struct driver_config *config;
@@ -37,6 +38,7 @@ struct request {
     bool was_interrupted;               /* an attempt may have had its effect */
 };
 
+/* Returns 0 or a driver's error, which request_error() has yet to map. */
 int request_attempt(struct request *request) BOT_CHECK_RESULT;
 /* Maps a driver's error to one of target.h. */
 int request_error(int error);

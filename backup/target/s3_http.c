@@ -27,6 +27,7 @@ receive(char *data, size_t one, size_t count, void *arg)
     size_t needed = http->size + one * count;
     if (needed > http->limit)
         return 0;
+
     if (needed > http->capacity) {
         size_t capacity = MIN_OF(2 * needed, http->limit);
         char *grown = realloc(http->body, capacity);
@@ -35,6 +36,7 @@ receive(char *data, size_t one, size_t count, void *arg)
         http->body = grown;
         http->capacity = capacity;
     }
+
     if (needed > http->size)
         memcpy(http->body + http->size, data, one * count);
     http->size = needed;
@@ -79,6 +81,7 @@ set_checksums(struct envelope *envelope, const struct s3_request *request)
     const uint8_t *body = size ? request->body : (const uint8_t *)"";
     uint8_t digest[MD5_DIGEST_SIZE];
     struct md5_ctx md5;
+
     s3_hash(body, size, envelope->hash);
     md5_init(&md5);
     md5_update(&md5, size, body);
@@ -89,11 +92,16 @@ set_checksums(struct envelope *envelope, const struct s3_request *request)
 static bool
 set_address(struct envelope *envelope, const struct s3_http *http, const struct s3_request *request)
 {
-    char path[DRIVER_PATH_SIZE + TARGET_URL_MAX], *url;
+    char path[DRIVER_PATH_SIZE + TARGET_URL_MAX];
     snprintf(path, sizeof path, "/%s%s%s", http->bucket, request->key ? "/" : "",
              request->key ? request->key : "");
+
     envelope->resource = s3_resource_format(path, request->query);
-    if (!envelope->resource || asprintf(&url, "%s%s", http->origin, envelope->resource) < 0)
+    if (!envelope->resource)
+        return false;
+
+    char *url;
+    if (asprintf(&url, "%s%s", http->origin, envelope->resource) < 0)
         return false;
     envelope->url = url;
     return true;
@@ -104,6 +112,7 @@ add_header(struct curl_slist **headers, const char *name, const char *value)
 {
     char line[4 * CREDENTIAL_SIZE];
     snprintf(line, sizeof line, "%s: %s", name, value);
+
     struct curl_slist *longer = curl_slist_append(*headers, line);
     if (longer)
         *headers = longer;
@@ -116,11 +125,11 @@ signed_headers(const struct s3_http *http, const struct envelope *envelope)
 {
     const struct credentials *credentials = &http->config->credentials;
     const struct s3_request *request = http->request;
-    struct curl_slist *headers = NULL;
     char now[S3_TIME_SIZE] = "";
     struct tm utc;
     if (gmtime_r(&(time_t){ time(NULL) }, &utc))
         strftime(now, sizeof now, S3_TIME_FORMAT, &utc);
+
     const struct s3_message message = {
         .method = request->method,
         .resource = envelope->resource,
@@ -133,12 +142,15 @@ signed_headers(const struct s3_http *http, const struct envelope *envelope)
                      { "x-amz-content-sha256", envelope->hash },
                      { "x-amz-date", now } },
     };
+
     CLEANUP_FREE char *signature = s3_sign(&message, http->region, credentials->user,
                                            credentials->password);
+    struct curl_slist *headers = NULL;
     bool is_whole = signature && add_header(&headers, "authorization", signature);
     for (size_t i = 0; is_whole && i < S3_FIELDS_MAX; i++)
         if (message.headers[i].value)
             is_whole = add_header(&headers, message.headers[i].name, message.headers[i].value);
+
     if (is_whole)
         return headers;
     curl_slist_free_all(headers);
@@ -150,6 +162,7 @@ prepare(struct s3_http *http, const struct envelope *envelope, struct curl_slist
 {
     const struct credentials *credentials = &http->config->credentials;
     CURL *curl = http->curl;
+
     curl_easy_reset(curl);
     curl_easy_setopt(curl, CURLOPT_URL, envelope->url);
     curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L);
@@ -162,10 +175,12 @@ prepare(struct s3_http *http, const struct envelope *envelope, struct curl_slist
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, receive);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, http);
     curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, 512L << 10);
+
     if (*credentials->ca_file) {
         curl_easy_setopt(curl, CURLOPT_CAINFO, credentials->ca_file);
         curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
     }
+
     if (!envelope->uploads) {
         curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, http->request->method);
         return;
@@ -179,6 +194,7 @@ prepare(struct s3_http *http, const struct envelope *envelope, struct curl_slist
     curl_easy_setopt(curl, CURLOPT_SEEKDATA, http);
 }
 
+/* One attempt.  CURLE_OK means that there is a reply, of whatever status. */
 static CURLcode
 transfer(struct s3_http *http, const struct envelope *envelope, char message[CURL_ERROR_SIZE])
 {
@@ -186,9 +202,11 @@ transfer(struct s3_http *http, const struct envelope *envelope, char message[CUR
     if (!headers)
         return CURLE_OUT_OF_MEMORY;
     prepare(http, envelope, headers);
+
     http->status = 0;
     http->size = http->sent = 0;
     http->error = (struct s3_error){ .code = "" };
+
     stall_watch(&http->stall, http->curl, http->config->timeout_s);
     curl_easy_setopt(http->curl, CURLOPT_ERRORBUFFER, message);
     CURLcode code = curl_easy_perform(http->curl);
@@ -196,6 +214,7 @@ transfer(struct s3_http *http, const struct envelope *envelope, char message[CUR
     curl_slist_free_all(headers);
     if (code)
         return code;
+
     curl_easy_getinfo(http->curl, CURLINFO_RESPONSE_CODE, &http->status);
     time_t theirs = curl_getdate(s3_http_header(http, "Date"), NULL);
     if (theirs > 0)
@@ -269,6 +288,7 @@ explain_reply(struct s3_http *http)
 {
     struct target_error *detail = &http->config->detail;
     const struct s3_error *error = &http->error;
+
     /* The 404 of a proxy or of a lost bucket says nothing about an object. */
     if (has_code(http, "NoSuchKey") || has_code(http, "NoSuchVersion"))
         return -ENOENT;
@@ -278,6 +298,7 @@ explain_reply(struct s3_http *http)
         return -EEXIST;
     if (http->status == 416)
         return -ENODATA;
+
     if (has_code(http, "RequestTimeTooSkewed") ||
         (http->status == 403 && llabs(http->skew_s) > S3_SKEW_MAX_S))
         return target_fail(detail, BOT_EAUTH,
@@ -291,6 +312,7 @@ explain_reply(struct s3_http *http)
                            "the server redirects to another; use the endpoint of the bucket's "
                            "region %.64s",
                            s3_http_header(http, "x-amz-bucket-region"));
+
     return target_fail(detail, error_of_reply(http), "HTTP %ld%s%s%s%s", http->status,
                        *error->code ? " " : "", error->code, *error->message ? ": " : "",
                        error->message);
@@ -316,30 +338,43 @@ adopt_region(struct s3_http *http)
     return true;
 }
 
-int
-s3_http_send(struct s3_http *http, const struct s3_request *request)
+/* Repeats the transfer for another region, and with back-off while the server asks for that. */
+static CURLcode
+transfer_patiently(struct s3_http *http, const struct envelope *envelope,
+                   char message[CURL_ERROR_SIZE])
 {
-    struct envelope envelope = { .uploads = strcmp(request->method, "PUT") == 0 };
-    char message[CURL_ERROR_SIZE] = "";
-    CURLcode code = set_address(&envelope, http, request) ? CURLE_OK : CURLE_OUT_OF_MEMORY;
-    set_checksums(&envelope, request);
-    http->request = request;
-    http->limit = MAX_OF(envelope.uploads ? 0 : request->size, REPLY_BYTES_MAX);
-    http->was_repeated = false;
-    for (unsigned attempt = 1; !code; attempt++) {
-        if ((code = transfer(http, &envelope, message)) || attempt == ATTEMPTS_MAX)
-            break;
+    for (unsigned attempt = 1;; attempt++) {
+        CURLcode code = transfer(http, envelope, message);
+        if (code || attempt == ATTEMPTS_MAX)
+            return code;
         if (adopt_region(http))
             continue;
         if (!is_throttled(http) && !is_server_fault(http))
-            break;
+            return CURLE_OK;
+
         http->was_repeated |= !is_throttled(http);
         uint64_t pause_ms = FIRST_PAUSE_MS << (attempt - 1);
         clock_sleep_ms(pause_ms + clock_now_ns() % pause_ms); /* hosts must not stay in step */
     }
+}
+
+int
+s3_http_send(struct s3_http *http, const struct s3_request *request)
+{
+    struct envelope envelope = { .uploads = strcmp(request->method, "PUT") == 0 };
+    set_checksums(&envelope, request);
+    http->request = request;
+    http->limit = MAX_OF(envelope.uploads ? 0 : request->size, REPLY_BYTES_MAX);
+    http->was_repeated = false;
+
+    char message[CURL_ERROR_SIZE] = "";
+    CURLcode code = CURLE_OUT_OF_MEMORY;
+    if (set_address(&envelope, http, request))
+        code = transfer_patiently(http, &envelope, message);
     free(envelope.url);
     free(envelope.resource);
     http->request = NULL;
+
     if (code)
         return explain_transfer(http, code, *message ? message : curl_easy_strerror(code));
     return http->status / 100 == 2 ? 0 : explain_reply(http);
@@ -360,12 +395,14 @@ s3_http_open(struct s3_http *http, struct driver_config *config)
     *http = (struct s3_http){ .config = config };
     snprintf(http->bucket, sizeof http->bucket, "%.*s", (int)strcspn(bucket, "/"), bucket);
     text_copy(http->region, *credentials->region ? credentials->region : DEFAULT_REGION);
+
     if (!*credentials->user || !*credentials->password)
         return target_fail(&config->detail, BOT_ECONFIG,
                            "S3 needs a credentials file with access-key and secret-key");
     if (!is_region(http->region))
         return target_fail(&config->detail, BOT_ECONFIG,
                            "a region consists of letters, digits and dashes");
+
     /* A proxy before the server may drop the default port from the header Host, which is signed. */
     struct target_url server = config->url;
     bool has_tls = server.kind == TARGET_S3;

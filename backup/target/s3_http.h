@@ -20,12 +20,12 @@
 
 struct s3_request {
     const char *method;
-    const char *key; /* NULL: the bucket */
-    struct s3_field query[S3_FIELDS_MAX];
-    const char *range; /* GET; may be NULL */
-    bool is_exclusive; /* PUT: fails if the object exists */
-    const void *body;  /* PUT */
-    size_t size;       /* of the body; GET: how much is expected, if that is much */
+    const char *key;                      /* NULL: the bucket */
+    struct s3_field query[S3_FIELDS_MAX]; /* sorted by name */
+    const char *range;                    /* GET; may be NULL */
+    bool is_exclusive;                    /* PUT: fails if the object exists */
+    const void *body;                     /* PUT */
+    size_t size; /* of the body; GET: how much is expected, if that is much */
 };
 
 struct s3_http {
@@ -41,7 +41,9 @@ struct s3_http {
     struct s3_error error;
     bool was_repeated; /* after an attempt that may have had its effect */
     /* Private: */
-    size_t capacity, limit, sent;
+    size_t capacity; /* of 'body' */
+    size_t limit;    /* for 'size' */
+    size_t sent;     /* bytes of the request's body */
     const struct s3_request *request;
     struct stall stall;
 };

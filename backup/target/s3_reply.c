@@ -36,6 +36,7 @@ parse(const char *text, size_t size, xmlDoc **ret_document)
     pthread_once(&once, xmlInitParser);
     if (!size || size > INT_MAX)
         return NULL;
+
     *ret_document = xmlReadMemory(text, (int)size, NULL, "UTF-8",
                                   XML_PARSE_NONET | XML_PARSE_NOERROR | XML_PARSE_NOWARNING |
                                       XML_PARSE_NOCDATA);
@@ -57,8 +58,11 @@ child_of(const xmlNode *parent, const char *name)
 static const char *
 text_of(const xmlNode *parent, const char *name)
 {
-    const xmlNode *child = child_of(parent, name), *text = child ? child->children : NULL;
-    return text && text->type == XML_TEXT_NODE && !text->next ? (const char *)text->content : "";
+    const xmlNode *child = child_of(parent, name);
+    const xmlNode *text = child ? child->children : NULL;
+    if (!text || text->type != XML_TEXT_NODE || text->next)
+        return "";
+    return (const char *)text->content;
 }
 
 /* Undoes encoding-type=url.  %00 stays, or it would cut a foreign key down to one of ours. */
@@ -85,11 +89,13 @@ add_entry(struct s3_listing *listing, const xmlNode *node, enum s3_kind kind, bo
     const char *key = text_of(node, kind == S3_PREFIX ? "Prefix" : "Key");
     bool needs_version = has_versions && kind != S3_PREFIX;
     const char *version = needs_version ? text_of(node, "VersionId") : "";
-    size_t count = listing->count;
-    uint64_t size = 0;
-    if (!*key || (needs_version && !*version) || strlen(version) >= S3_TOKEN_SIZE ||
-        (kind == S3_OBJECT && (text_u64(text_of(node, "Size"), &size) || size > INT64_MAX)))
+    if (!*key || (needs_version && !*version) || strlen(version) >= S3_TOKEN_SIZE)
         return BOT_EPROTO;
+    uint64_t size = 0;
+    if (kind == S3_OBJECT && (text_u64(text_of(node, "Size"), &size) || size > INT64_MAX))
+        return BOT_EPROTO;
+
+    size_t count = listing->count;
     if (count == ENTRIES_MAX)
         return -E2BIG;
     if ((count & (count - 1)) == 0) { /* the capacity is the next power of two */
@@ -99,8 +105,11 @@ add_entry(struct s3_listing *listing, const xmlNode *node, enum s3_kind kind, bo
             return -ENOMEM;
         listing->entries = grown;
     }
+
     struct s3_entry *entry = &listing->entries[listing->count++];
-    *entry = (struct s3_entry){ kind, strdup(key), strdup(version), size };
+    *entry = (struct s3_entry){
+        .kind = kind, .key = strdup(key), .version = strdup(version), .size = size
+    };
     if (!entry->key || !entry->version)
         return -ENOMEM;
     if (is_encoded)
@@ -115,18 +124,22 @@ read_continuation(struct s3_listing *listing, const xmlNode *root, bool has_vers
     const char *is_truncated = text_of(root, "IsTruncated");
     const char *next = text_of(root, has_versions ? "NextKeyMarker" : "NextContinuationToken");
     const char *next_version = text_of(root, "NextVersionIdMarker");
-    char decoded[S3_TOKEN_SIZE];
+
     listing->is_truncated = strcmp(is_truncated, "false") != 0;
     if (!listing->is_truncated)
         return 0;
     if (strcmp(is_truncated, "true") != 0 || !*next || strlen(next) >= S3_TOKEN_SIZE ||
         strlen(next_version) >= S3_TOKEN_SIZE)
         return BOT_EPROTO;
+
+    char decoded[S3_TOKEN_SIZE];
     text_copy(decoded, next);
     if (has_versions && is_encoded)
         decode(decoded);
+    /* A page that leads to itself would be fetched forever. */
     if (!strcmp(decoded, listing->next) && !strcmp(next_version, listing->next_version))
         return BOT_EPROTO;
+
     text_copy(listing->next, decoded);
     text_copy(listing->next_version, next_version);
     return 0;
@@ -139,6 +152,7 @@ s3_listing_parse(struct s3_listing *listing, bool has_versions, const char *text
     const xmlNode *root = parse(text, size, &document);
     if (!is_element(root, has_versions ? "ListVersionsResult" : "ListBucketResult"))
         return BOT_EPROTO;
+
     bool is_encoded = strcmp(text_of(root, "EncodingType"), "url") == 0;
     int error = read_continuation(listing, root, has_versions, is_encoded);
     for (const xmlNode *node = root->children; !error && node; node = node->next) {
@@ -158,7 +172,8 @@ s3_listing_remove(struct s3_listing *listing, size_t index)
     struct s3_entry *entry = &listing->entries[index];
     free(entry->key);
     free(entry->version);
-    memmove(entry, entry + 1, (--listing->count - index) * sizeof *entry);
+    listing->count--;
+    memmove(entry, entry + 1, (listing->count - index) * sizeof *entry);
 }
 
 void
@@ -188,6 +203,7 @@ s3_lock_configuration_parse(const char *text, size_t size, bool *ret_is_enabled,
 {
     CLEANUP_DOCUMENT xmlDoc *document = NULL;
     const xmlNode *root = parse(text, size, &document);
+
     /* A server that does not know the question, such as rclone, lists the bucket. */
     if (!is_element(root, "ObjectLockConfiguration") && !is_element(root, "ListBucketResult"))
         return BOT_EPROTO;
@@ -196,22 +212,39 @@ s3_lock_configuration_parse(const char *text, size_t size, bool *ret_is_enabled,
     return 0;
 }
 
+/* Reads a time of ISO 8601.  SeaweedFS writes it in its own time zone. */
+static bool
+parse_date(const char *date, int64_t *ret_time_s)
+{
+    struct tm time = { 0 };
+    const char *rest = strptime(date, DATE_FORMAT, &time);
+    if (!rest)
+        return false;
+    if (*rest == '.')
+        rest += 1 + strspn(rest + 1, "0123456789");
+
+    struct tm zone = { 0 };
+    rest = strptime(rest, "%z", &zone);
+    if (!rest || *rest)
+        return false;
+
+    *ret_time_s = timegm(&time) - zone.tm_gmtoff;
+    return true;
+}
+
 int
 s3_retention_parse(const char *text, size_t size, int64_t *ret_until_s, bool *ret_is_compliance)
 {
     CLEANUP_DOCUMENT xmlDoc *document = NULL;
     const xmlNode *root = parse(text, size, &document);
-    const char *date = text_of(root, "RetainUntilDate");
-    struct tm time = { 0 }, zone = { 0 };
     if (!is_element(root, "Retention") && !is_element(root, "ObjectLockRetention"))
         return BOT_EPROTO;
-    const char *rest = *date ? strptime(date, DATE_FORMAT, &time) : "Z";
-    if (rest && *rest == '.')
-        rest += 1 + strspn(rest + 1, "0123456789");
-    /* SeaweedFS writes the date in its own time zone. */
-    if (!rest || !(rest = strptime(rest, "%z", &zone)) || *rest)
+
+    const char *date = text_of(root, "RetainUntilDate");
+    int64_t until_s = 0;
+    if (*date && !parse_date(date, &until_s))
         return BOT_EPROTO;
-    int64_t until_s = *date ? timegm(&time) - zone.tm_gmtoff : 0;
+
     *ret_until_s = MAX_OF(until_s, (int64_t)0);
     *ret_is_compliance = strcmp(text_of(root, "Mode"), "COMPLIANCE") == 0;
     return 0;

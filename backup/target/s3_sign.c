@@ -45,12 +45,14 @@ encode(FILE *out, const char *text, const char *plain)
 char *
 s3_resource_format(const char *path, const struct s3_field *query)
 {
-    char *text = NULL, separator = '?';
+    char *text = NULL;
     size_t size;
     FILE *out = open_memstream(&text, &size);
     if (!out)
         return NULL;
+
     encode(out, path, UNRESERVED "/");
+    char separator = '?';
     for (size_t i = 0; i < S3_FIELDS_MAX; i++) {
         if (!query[i].value)
             continue;
@@ -76,12 +78,14 @@ print_header_names(FILE *out, const struct s3_message *message)
 static char *
 format_canonical_request(const struct s3_message *message)
 {
-    const char *resource = message->resource, *query = strchrnul(resource, '?');
     char *text = NULL;
     size_t size;
     FILE *out = open_memstream(&text, &size);
     if (!out)
         return NULL;
+
+    const char *resource = message->resource;
+    const char *query = strchrnul(resource, '?');
     fprintf(out, "%s\n%.*s\n%s\n", message->method, (int)(query - resource), resource,
             *query ? query + 1 : "");
     for (size_t i = 0; i < S3_FIELDS_MAX; i++)
@@ -99,13 +103,14 @@ compute_signature(const char *secret_key, const char *scope, const char *text,
                   char to[S3_HASH_SIZE])
 {
     CLEANUP_FREE char *first_key = NULL;
-    uint8_t key[SHA256_DIGEST_SIZE];
-    struct hmac_sha256_ctx hmac;
     int size = asprintf(&first_key, "AWS4%s", secret_key);
     if (size < 0) {
         first_key = NULL;
         return false;
     }
+
+    uint8_t key[SHA256_DIGEST_SIZE];
+    struct hmac_sha256_ctx hmac;
     hmac_sha256_set_key(&hmac, (size_t)size, (const uint8_t *)first_key);
     while (*scope) {
         size_t length = strcspn(scope, "/");
@@ -114,6 +119,7 @@ compute_signature(const char *secret_key, const char *scope, const char *text,
         hmac_sha256_set_key(&hmac, sizeof key, key);
         scope += length + (scope[length] == '/');
     }
+
     hmac_sha256_update(&hmac, strlen(text), (const uint8_t *)text);
     hmac_sha256_digest(&hmac, sizeof key, key);
     text_hex(key, sizeof key, to);
@@ -125,15 +131,18 @@ s3_sign(const struct s3_message *message, const char *region, const char *access
         const char *secret_key)
 {
     CLEANUP_FREE char *request = format_canonical_request(message);
-    char scope[320], summary[512], hash[S3_HASH_SIZE], signature[S3_HASH_SIZE], *text = NULL;
-    size_t size;
     if (!request)
         return NULL;
+
+    char hash[S3_HASH_SIZE], scope[320], summary[512], signature[S3_HASH_SIZE];
     s3_hash(request, strlen(request), hash);
     snprintf(scope, sizeof scope, "%.*s/%.256s/s3/aws4_request", DAY_LENGTH, message->time, region);
     snprintf(summary, sizeof summary, ALGORITHM "\n%.16s\n%s\n%s", message->time, scope, hash);
     if (!compute_signature(secret_key, scope, summary, signature))
         return NULL;
+
+    char *text = NULL;
+    size_t size;
     FILE *out = open_memstream(&text, &size);
     if (!out)
         return NULL;

@@ -42,6 +42,7 @@ failure(const struct sftp *sftp, int unspecific)
 {
     if (libssh2_session_last_errno(sftp->ssh.session) != LIBSSH2_ERROR_SFTP_PROTOCOL)
         return ssh_lost(&sftp->ssh);
+
     switch (libssh2_sftp_last_error(sftp->channel)) {
     case LIBSSH2_FX_NO_SUCH_FILE:
     case LIBSSH2_FX_NO_SUCH_PATH:
@@ -64,6 +65,7 @@ failure(const struct sftp *sftp, int unspecific)
     }
 }
 
+/* Returns 0 if the server does not tell. */
 static unsigned long
 type_of(const LIBSSH2_SFTP_ATTRIBUTES *attributes)
 {
@@ -79,6 +81,7 @@ sftp_size(void *self, const char *path, uint64_t *ret_size)
     LIBSSH2_SFTP_ATTRIBUTES attributes = { 0 };
     if (libssh2_sftp_stat_ex(sftp->channel, full.text, full.length, LIBSSH2_SFTP_STAT, &attributes))
         return failure(sftp, -ENOENT);
+
     if (type_of(&attributes) == LIBSSH2_SFTP_S_IFDIR)
         return -EISDIR;
     if (!type_of(&attributes) || !(attributes.flags & LIBSSH2_SFTP_ATTR_SIZE))
@@ -92,20 +95,27 @@ static int
 sftp_connect(struct driver_config *config, void **ret_self)
 {
     struct sftp *sftp = calloc(1, sizeof *sftp);
-    uint64_t size;
     if (!sftp)
         return -ENOMEM;
     *ret_self = sftp;
+
     int error = ssh_begin(&sftp->ssh, config);
     if (error)
         return error;
-    if (!(sftp->channel = libssh2_sftp_init(sftp->ssh.session)))
+    sftp->channel = libssh2_sftp_init(sftp->ssh.session);
+    if (!sftp->channel)
         return ssh_lost(&sftp->ssh);
+
     /* The library does not tell which extensions the server has announced. */
     const char *banner = libssh2_session_banner_get(sftp->ssh.session);
     sftp->can_flush = banner && strstr(banner, "OpenSSH");
+
+    /* The root must be a directory. */
+    uint64_t size;
     error = sftp_size(sftp, "", &size);
-    return error == -EISDIR ? 0 : error ? error : -ENOTDIR;
+    if (!error)
+        return -ENOTDIR;
+    return error == -EISDIR ? 0 : error;
 }
 
 static void
@@ -129,13 +139,20 @@ open_handle(const struct sftp *sftp, const char *path, unsigned long flags, int 
 static int
 close_handle(const struct sftp *sftp, LIBSSH2_SFTP_HANDLE *handle, int error)
 {
-    return libssh2_sftp_close_handle(handle) && !error ? failure(sftp, -EIO) : error;
+    int code = libssh2_sftp_close_handle(handle);
+    if (code && !error)
+        return failure(sftp, -EIO);
+    return error;
 }
 
+/* A server that cannot flush is not asked again, and that is no error. */
 static int
 flush(struct sftp *sftp, LIBSSH2_SFTP_HANDLE *file)
 {
-    int error = sftp->can_flush && libssh2_sftp_fsync(file) ? failure(sftp, -EIO) : 0;
+    if (!sftp->can_flush || !libssh2_sftp_fsync(file))
+        return 0;
+
+    int error = failure(sftp, -EIO);
     if (error != -ENOTSUP && error != -EACCES) /* the latter: sftp-server -p or -P */
         return error;
     sftp->can_flush = false;
@@ -147,9 +164,10 @@ sftp_write_file(void *self, const char *path, const void *data, size_t size)
 {
     const unsigned long flags = LIBSSH2_FXF_WRITE | LIBSSH2_FXF_CREAT | LIBSSH2_FXF_TRUNC;
     LIBSSH2_SFTP_HANDLE *file = open_handle(self, path, flags, LIBSSH2_SFTP_OPENFILE);
-    int error = 0;
     if (!file)
         return failure(self, -ENOENT);
+
+    int error = 0;
     for (size_t done = 0; !error && done < size;) {
         ssize_t count = libssh2_sftp_write(file, (const char *)data + done,
                                            MIN_OF(size - done, WRITE_BYTES));
@@ -158,45 +176,65 @@ sftp_write_file(void *self, const char *path, const void *data, size_t size)
         else
             done += (size_t)count;
     }
-    return close_handle(self, file, error ? error : flush(self, file));
+
+    if (!error)
+        error = flush(self, file);
+    return close_handle(self, file, error);
 }
 
 static int
 sftp_read_file(void *self, const char *path, uint64_t offset, void *data, size_t size)
 {
     LIBSSH2_SFTP_HANDLE *file = open_handle(self, path, LIBSSH2_FXF_READ, LIBSSH2_SFTP_OPENFILE);
-    int error = 0;
     if (!file)
         return failure(self, -ENOENT);
+
+    int error = 0;
     libssh2_sftp_seek64(file, offset);
     for (size_t done = 0; !error && done < size;) {
         ssize_t count = libssh2_sftp_read(file, (char *)data + done,
                                           MIN_OF(size - done, READ_BYTES));
         if (count > 0)
             done += (size_t)count;
-        else /* some servers refuse a read beyond the end */
-            error = !count || count == LIBSSH2_ERROR_SFTP_PROTOCOL ? -ENODATA : failure(self, -EIO);
+        else if (!count || count == LIBSSH2_ERROR_SFTP_PROTOCOL)
+            error = -ENODATA; /* some servers refuse a read beyond the end */
+        else
+            error = failure(self, -EIO);
     }
+
     return close_handle(self, file, error);
+}
+
+static int
+add_entries(const struct sftp *sftp, LIBSSH2_SFTP_HANDLE *directory, struct target_listing *listing)
+{
+    for (;;) {
+        LIBSSH2_SFTP_ATTRIBUTES attributes;
+        char name[PATH_MAX];
+        int length = libssh2_sftp_readdir(directory, name, sizeof name, &attributes);
+        if (length < 0)
+            return failure(sftp, -EIO);
+        if (length == 0)
+            return 0;
+
+        bool has_size = type_of(&attributes) == LIBSSH2_SFTP_S_IFREG &&
+                        (attributes.flags & LIBSSH2_SFTP_ATTR_SIZE);
+        int error = listing_add(listing, name, type_of(&attributes) == LIBSSH2_SFTP_S_IFDIR,
+                                has_size ? attributes.filesize : LISTING_UNKNOWN);
+        if (error)
+            return error;
+    }
 }
 
 static int
 sftp_list(void *self, const char *path, struct target_listing *listing)
 {
     LIBSSH2_SFTP_HANDLE *directory = open_handle(self, path, 0, LIBSSH2_SFTP_OPENDIR);
-    LIBSSH2_SFTP_ATTRIBUTES attributes;
-    char name[PATH_MAX];
-    int error = 0, length = 0;
     if (!directory)
         return failure(self, -ENOENT);
-    while (!error &&
-           (length = libssh2_sftp_readdir(directory, name, sizeof name, &attributes)) > 0) {
-        bool has_size = type_of(&attributes) == LIBSSH2_SFTP_S_IFREG &&
-                        (attributes.flags & LIBSSH2_SFTP_ATTR_SIZE);
-        error = listing_add(listing, name, type_of(&attributes) == LIBSSH2_SFTP_S_IFDIR,
-                            has_size ? attributes.filesize : LISTING_UNKNOWN);
-    }
-    return close_handle(self, directory, length < 0 ? failure(self, -EIO) : error);
+
+    int error = add_entries(self, directory, listing);
+    return close_handle(self, directory, error);
 }
 
 static int

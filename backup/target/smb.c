@@ -38,7 +38,8 @@ static struct {
     FUNCTIONS(DECLARE)
 } smbc;
 
-/* On first use: it brings about 100 libraries, which would add 50 ms to every other backup. */
+/* Fills 'smbc'.  The library is loaded on first use: it brings about 100 others, which would add
+ * 50 ms to every backup that does not need it. */
 static bool
 load_library(void)
 {
@@ -57,7 +58,7 @@ url_of(const struct smb *smb, const char *path)
     return target_url_format("smb", &smb->config->url, full);
 }
 
-/* The library reports a broken connection as any of these. */
+/* Returns the error of the last call.  The library reports a broken connection as any of these. */
 static int
 failure(void)
 {
@@ -71,6 +72,7 @@ authenticate(SMBCCTX *context, const char *server, const char *share, char *doma
     const struct credentials *credentials = smbc.getOptionUserData(context);
     (void)server;
     (void)share;
+
     if (*credentials->domain)
         snprintf(domain, (size_t)domain_size, "%s", credentials->domain);
     snprintf(user, (size_t)user_size, "%s", credentials->user);
@@ -96,18 +98,19 @@ stat_path(const struct smb *smb, const char *path, struct stat *status)
 static int
 smb_open(struct driver_config *config, void **ret_self)
 {
-    struct stat status;
     struct smb *smb = calloc(1, sizeof *smb);
     if (!smb)
         return -ENOMEM;
     *ret_self = smb;
     smb->config = config;
+
     if (!load_library())
         return target_fail(&config->detail, -ENOPKG, "%s; install the package libsmbclient",
                            dlerror());
     SMBCCTX *context = smb->context = smbc.new_context();
     if (!context)
         return -ENOMEM;
+
     smbc.setLogCallback(context, NULL, drop_log);
     smbc.setOptionUserData(context, &config->credentials);
     smbc.setFunctionAuthDataWithContext(context, authenticate);
@@ -118,6 +121,8 @@ smb_open(struct driver_config *config, void **ret_self)
         smbc.setOptionSmbEncryptionLevel(context, SMBC_ENCRYPTLEVEL_REQUIRE);
     if (!smbc.init_context(context))
         return target_fail(&config->detail, -EIO, "libsmbclient: %m");
+
+    struct stat status;
     int error = stat_path(smb, "", &status);
     if (error == -EPERM || error == -EACCES)
         return target_fail(&config->detail, BOT_EAUTH,
@@ -125,7 +130,9 @@ smb_open(struct driver_config *config, void **ret_self)
                            config->credentials.encrypt ? ", or no encryption" : "");
     if (error == -ENOENT || error == -ENODEV)
         return target_fail(&config->detail, -ENOENT, "the share and the directory must exist");
-    return error ? error : S_ISDIR(status.st_mode) ? 0 : -ENOTDIR;
+    if (error)
+        return error;
+    return S_ISDIR(status.st_mode) ? 0 : -ENOTDIR;
 }
 
 static void
@@ -150,9 +157,10 @@ smb_write(void *self, const char *path, const void *data, size_t size)
     const struct smb *smb = self;
     SMBCCTX *context = smb->context;
     SMBCFILE *file = open_file(smb, path, O_WRONLY | O_CREAT | O_TRUNC);
-    int error = 0;
     if (!file)
         return failure();
+
+    int error = 0;
     for (size_t done = 0; !error && done < size;) {
         ssize_t count = smbc.getFunctionWrite(context)(context, file, (const char *)data + done,
                                                        MIN_OF(size - done, SLICE_BYTES));
@@ -161,6 +169,7 @@ smb_write(void *self, const char *path, const void *data, size_t size)
         else
             done += (size_t)count;
     }
+
     if (smbc.getFunctionClose(context)(context, file) && !error)
         error = failure();
     return error;
@@ -174,9 +183,10 @@ smb_read(void *self, const char *path, uint64_t offset, void *data, size_t size)
     SMBCFILE *file = open_file(smb, path, O_RDONLY);
     if (!file)
         return failure();
-    int error = smbc.getFunctionLseek(context)(context, file, (off_t)offset, SEEK_SET) < 0
-                    ? failure()
-                    : 0;
+
+    int error = 0;
+    if (smbc.getFunctionLseek(context)(context, file, (off_t)offset, SEEK_SET) < 0)
+        error = failure();
     for (size_t done = 0; !error && done < size;) {
         ssize_t count = smbc.getFunctionRead(context)(context, file, (char *)data + done,
                                                       MIN_OF(size - done, SLICE_BYTES));
@@ -185,6 +195,7 @@ smb_read(void *self, const char *path, uint64_t offset, void *data, size_t size)
         else
             done += (size_t)count;
     }
+
     (void)smbc.getFunctionClose(context)(context, file);
     return error;
 }
@@ -196,11 +207,15 @@ smb_rename(void *self, const char *from, const char *to)
     CLEANUP_FREE char *from_url = url_of(smb, from);
     CLEANUP_FREE char *to_url = url_of(smb, to);
     SMBCCTX *context = smb->context;
-    struct stat status;
+
     /* The library would remove the old file without telling. */
+    struct stat status;
     int error = stat_path(smb, to, &status);
+    if (!error)
+        return -EEXIST;
     if (error != -ENOENT)
-        return error ? error : -EEXIST;
+        return error;
+
     return smbc.getFunctionRename(context)(context, from_url, context, to_url) ? failure() : 0;
 }
 
@@ -209,25 +224,33 @@ smb_size(void *self, const char *path, uint64_t *ret_size)
 {
     struct stat status;
     int error = stat_path(self, path, &status);
-    if (!error)
-        *ret_size = (uint64_t)status.st_size;
-    return !error && S_ISDIR(status.st_mode) ? -EISDIR : error;
+    if (error)
+        return error;
+
+    *ret_size = (uint64_t)status.st_size;
+    return S_ISDIR(status.st_mode) ? -EISDIR : 0;
 }
 
 static int
 smb_list(void *self, const char *path, struct target_listing *listing)
 {
     const struct smb *smb = self;
-    const struct libsmb_file_info *entry;
     CLEANUP_FREE char *url = url_of(smb, path);
     SMBCCTX *context = smb->context;
     SMBCFILE *directory = smbc.getFunctionOpendir(context)(context, url);
-    int error = 0;
     if (!directory)
         return failure();
+
     /* The whole directory has been read, so NULL is its end. */
-    while (!error && (entry = smbc.getFunctionReaddirPlus(context)(context, directory)))
+    int error = 0;
+    while (!error) {
+        const struct libsmb_file_info *entry = smbc.getFunctionReaddirPlus(context)(context,
+                                                                                    directory);
+        if (!entry)
+            break;
         error = listing_add(listing, entry->name, entry->attrs & ATTRIBUTE_DIRECTORY, entry->size);
+    }
+
     (void)smbc.getFunctionClosedir(context)(context, directory);
     return error;
 }

@@ -18,7 +18,8 @@
 
 /* In order of preference.  libssh2 has the SHA-2 signatures of RSA from version 1.11 on. */
 static const struct key_type {
-    const char *name, *algorithms;
+    const char *name;
+    const char *algorithms; /* NULL: as the name */
 } key_types[] = {
     { "ssh-ed25519" },
     { "ecdsa-sha2-nistp256" },
@@ -64,9 +65,11 @@ connect_address(const struct addrinfo *address, unsigned timeout_s)
     int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -errno;
+
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout); /* limits connect() */
     (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+
     if (connect(fd, address->ai_addr, address->ai_addrlen) == 0)
         return fd;
     int error = errno == EINPROGRESS ? -ETIMEDOUT : -errno;
@@ -86,11 +89,15 @@ connect_socket(struct ssh *ssh)
     if (code)
         return target_fail(&config->detail, -ENOTCONN, "cannot resolve %s: %s", config->url.host,
                            gai_strerror(code));
+
     for (const struct addrinfo *at = addresses; at && ssh->fd < 0; at = at->ai_next)
         ssh->fd = connect_address(at, config->timeout_s);
     freeaddrinfo(addresses);
-    if (ssh->fd >= 0 || ssh->fd == -ETIMEDOUT)
-        return MIN_OF(ssh->fd, 0);
+
+    if (ssh->fd >= 0)
+        return 0;
+    if (ssh->fd == -ETIMEDOUT)
+        return -ETIMEDOUT;
     return target_fail(&config->detail, -ENOTCONN, "%s", bot_strerror(ssh->fd));
 }
 
@@ -98,15 +105,25 @@ connect_socket(struct ssh *ssh)
 static int
 try_key_type(struct ssh *ssh, const char *known_hosts, const struct key_type *type)
 {
-    struct known_host_query query = { ssh->config->url.host, port_of(ssh), type->name, "", 1 };
     ssh_end(ssh);
-    if (!(ssh->session = libssh2_session_init_ex(NULL, NULL, NULL, &ssh->config->credentials)))
+    ssh->session = libssh2_session_init_ex(NULL, NULL, NULL, &ssh->config->credentials);
+    if (!ssh->session)
         return -ENOMEM;
+
+    /* A key that matches none tells, before connecting, whether there is an entry of this type. */
+    struct known_host_query query = {
+        .host = ssh->config->url.host,
+        .port = port_of(ssh),
+        .type = type->name,
+        .key = "",
+        .key_size = 1,
+    };
     if (known_hosts_find(ssh->session, known_hosts, &query) == KNOWN_HOST_ABSENT)
         return NO_ENTRY;
     if (libssh2_session_method_pref(ssh->session, LIBSSH2_METHOD_HOSTKEY,
                                     type->algorithms ? type->algorithms : type->name))
         return NO_ALGORITHM;
+
     libssh2_session_set_timeout(ssh->session, ssh->config->timeout_s * 1000L);
     int error = connect_socket(ssh);
     if (error)
@@ -114,29 +131,39 @@ try_key_type(struct ssh *ssh, const char *known_hosts, const struct key_type *ty
     int code = libssh2_session_handshake(ssh->session, ssh->fd);
     if (code == LIBSSH2_ERROR_KEX_FAILURE)
         return NO_ALGORITHM;
-    if (code || !(query.key = libssh2_session_hostkey(ssh->session, &query.key_size, NULL)))
+    if (code)
+        return ssh_lost(ssh);
+
+    query.key = libssh2_session_hostkey(ssh->session, &query.key_size, NULL);
+    if (!query.key)
         return ssh_lost(ssh);
     enum known_host found = known_hosts_find(ssh->session, known_hosts, &query);
-    return found == KNOWN_HOST_MATCH ? 0 : found == KNOWN_HOST_REVOKED ? REVOKED : CHANGED;
+    if (found == KNOWN_HOST_MATCH)
+        return 0;
+    return found == KNOWN_HOST_REVOKED ? REVOKED : CHANGED;
 }
 
 static int
 connect_known_server(struct ssh *ssh)
 {
     struct driver_config *config = ssh->config;
-    const char *own = config->credentials.known_hosts, *path = *own ? own : SYSTEM_KNOWN_HOSTS;
+    const char *own = config->credentials.known_hosts;
+    const char *path = *own ? own : SYSTEM_KNOWN_HOSTS;
     CLEANUP_FREE char *text = NULL;
     size_t size;
-    int rejection = NO_ENTRY, error = file_read(path, KNOWN_HOSTS_BYTES_MAX, &text, &size);
+    int error = file_read(path, KNOWN_HOSTS_BYTES_MAX, &text, &size);
     if (error && error != -ENOENT)
         return target_fail(&config->detail, BOT_EAUTH, "cannot read the host keys in %s: %s", path,
                            bot_strerror(error));
+
+    int rejection = NO_ENTRY;
     for (size_t i = 0; !error && rejection != REVOKED && i < ARRAY_SIZE(key_types); i++) {
         int result = try_key_type(ssh, text, &key_types[i]);
         if (result <= 0)
             return result;
         rejection = MAX_OF(rejection, result);
     }
+
     return target_fail(&config->detail, BOT_EAUTH,
                        "%s %s; get the key with ssh-keyscan -t ed25519 -p %u %s, and verify its "
                        "fingerprint",
@@ -154,7 +181,11 @@ answer_prompt(const char *name, int name_size, const char *instruction, int inst
     (void)instruction;
     (void)instruction_size;
     (void)prompts;
-    if (count == 1 && (responses->text = strdup(credentials->password)))
+    if (count != 1)
+        return;
+
+    responses->text = strdup(credentials->password);
+    if (responses->text)
         responses->length = (unsigned)strlen(credentials->password);
 }
 
@@ -162,12 +193,14 @@ answer_prompt(const char *name, int name_size, const char *instruction, int inst
 static int
 authenticate(LIBSSH2_SESSION *session, const struct credentials *credentials, const char *methods)
 {
-    const char *user = credentials->user, *password = credentials->password;
+    const char *user = credentials->user;
+    const char *password = credentials->password;
     unsigned user_size = (unsigned)strlen(user);
-    int code = LIBSSH2_ERROR_AUTHENTICATION_FAILED;
     if (*credentials->key_file)
         return libssh2_userauth_publickey_fromfile_ex(session, user, user_size, NULL,
                                                       credentials->key_file, password);
+
+    int code = LIBSSH2_ERROR_AUTHENTICATION_FAILED;
     if (strstr(methods, "password"))
         code = libssh2_userauth_password_ex(session, user, user_size, password,
                                             (unsigned)strlen(password), NULL);
@@ -184,6 +217,7 @@ log_in(struct ssh *ssh)
                                                 (unsigned)strlen(credentials->user));
     if (!methods)
         return libssh2_userauth_authenticated(ssh->session) ? 0 : ssh_lost(ssh);
+
     switch (authenticate(ssh->session, credentials, methods)) {
     case 0:
         return 0;
@@ -211,13 +245,16 @@ int
 ssh_begin(struct ssh *ssh, struct driver_config *config)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    *ssh = (struct ssh){ config, .fd = -1 };
+    *ssh = (struct ssh){ .config = config, .fd = -1 };
     if (!*config->credentials.user)
         return target_fail(&config->detail, BOT_ECONFIG,
                            "SFTP needs a credentials file with a user");
+
     pthread_once(&once, init_library);
     int error = connect_known_server(ssh);
-    return error ? error : log_in(ssh);
+    if (error)
+        return error;
+    return log_in(ssh);
 }
 
 void
@@ -230,5 +267,5 @@ ssh_end(struct ssh *ssh)
     if (ssh->session)
         libssh2_session_free(ssh->session);
     scope_close(&ssh->fd);
-    *ssh = (struct ssh){ ssh->config, .fd = -1 };
+    *ssh = (struct ssh){ .config = ssh->config, .fd = -1 };
 }

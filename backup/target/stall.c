@@ -7,7 +7,9 @@ static int
 on_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_total, curl_off_t up)
 {
     struct stall *stall = arg;
-    (void)down_total, (void)up_total;
+    (void)down_total;
+    (void)up_total;
+
     if (down + up != stall->moved)
         stall->active_ms = clock_now_ms();
     stall->moved = down + up;
@@ -17,7 +19,7 @@ on_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_tot
 void
 stall_watch(struct stall *stall, CURL *curl, unsigned timeout_s)
 {
-    *stall = (struct stall){ 0, clock_now_ms(), timeout_s * 1000ULL };
+    *stall = (struct stall){ .active_ms = clock_now_ms(), .limit_ms = timeout_s * 1000ULL };
     curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
     curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
     curl_easy_setopt(curl, CURLOPT_XFERINFODATA, stall);

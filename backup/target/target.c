@@ -26,12 +26,14 @@ struct target {
     char name[TARGET_URL_MAX];
     struct driver_config config;
     struct target_retry retry;
-    atomic_bool gave_up;
+    atomic_bool gave_up; /* a call has waited in vain, and the target has not answered since */
 };
 
 /* The progress of one call through an outage. */
 struct backoff {
-    uint64_t limit_ms, until_ms, pause_ms;
+    uint64_t limit_ms; /* how long it may wait; 0: not at all */
+    uint64_t until_ms; /* 0 before the first pause */
+    uint64_t pause_ms; /* the last pause; it doubles */
 };
 
 static const char *const action_texts[] = {
@@ -80,6 +82,7 @@ cause_of(int error)
     }
 }
 
+/* Fills '*why' for the driver's error 'raw', and returns the error of target.h. */
 static int
 explain(const struct target *target, int raw, const char *action, const char *path,
         const char *doubt, struct target_error *why)
@@ -90,6 +93,7 @@ explain(const struct target *target, int raw, const char *action, const char *pa
         detail = "its directory has disappeared";
     if (!*detail && error != raw)
         detail = bot_strerror(raw);
+
     target_fail(why, error, "cannot %s %s%s%s: %s%s%s%s", action, path, *path ? " on " : "",
                 target->name, cause_of(error), *detail ? " (" : "", detail, *detail ? ")" : "");
     for (char *at = why->text; *at; at++) /* a server's text ends up in logs and on terminals */
@@ -110,7 +114,10 @@ static int
 ensure_connected(struct target *target)
 {
     target->config.detail.text[0] = 0;
-    int error = target->connection ? 0 : target->driver->open(&target->config, &target->connection);
+    if (target->connection)
+        return 0;
+
+    int error = target->driver->open(&target->config, &target->connection);
     if (error)
         disconnect(target);
     return error;
@@ -133,6 +140,7 @@ pause_for_retry(struct target *target, struct backoff *backoff, int *error,
     }
     if (!backoff->limit_ms || target->gave_up)
         return false;
+
     struct target_error text = *why;
     uint64_t now_ms = clock_now_ms();
     if (!backoff->until_ms)
@@ -142,15 +150,19 @@ pause_for_retry(struct target *target, struct backoff *backoff, int *error,
         target_fail(why, 0, "%s; gave up after %" PRIu64 " s", text.text, backoff->limit_ms / 1000);
         return false;
     }
+
     uint64_t left_ms = backoff->until_ms - now_ms;
     target_fail(&text, 0, "retrying for %" PRIu64 " s: %s", (left_ms + 999) / 1000, why->text);
     if (target->retry.report && !is_cancelled(target))
         target->retry.report(target->retry.arg, text.text);
+
     backoff->pause_ms = MIN_OF(backoff->pause_ms ? 2 * backoff->pause_ms : PAUSE_MIN_MS,
                                (uint64_t)PAUSE_MAX_MS);
-    for (; !is_cancelled(target); clock_sleep_ms(CANCEL_POLL_MS))
+    while (!is_cancelled(target)) {
         if (clock_now_ms() - now_ms >= MIN_OF(backoff->pause_ms, left_ms))
             return true;
+        clock_sleep_ms(CANCEL_POLL_MS);
+    }
     *error = target_fail(why, -ECANCELED, "cancelled");
     return false;
 }
@@ -161,6 +173,7 @@ attempt_connected(struct target *target, struct request *request)
     int error = ensure_connected(target);
     if (error)
         return error == -ENOENT ? REQUEST_ENOROOT : error;
+
     request->connection = target->connection;
     error = request_attempt(request);
     if (request->is_lost)
@@ -173,16 +186,18 @@ static int
 attempt(struct target *target, struct request *request, struct target_error *why)
 {
     const char *action = action_texts[request->action];
-    int error;
+
     if (target->driver->concurrent) {
         request->connection = target->connection;
-        if ((error = request_attempt(request)))
+        int error = request_attempt(request);
+        if (error)
             explain(target, error, action, request->path, request->doubt, why);
         return error;
     }
+
     SCOPED_LOCK(mutex_of(target));
     bool was_connected = target->connection;
-    error = attempt_connected(target, request);
+    int error = attempt_connected(target, request);
     if (was_connected && request_error(error) == -ENOTCONN) /* servers close idle connections */
         error = attempt_connected(target, request);
     if (error)
@@ -193,15 +208,19 @@ attempt(struct target *target, struct request *request, struct target_error *why
 static int
 run(struct target *target, struct request *request, struct target_error *why)
 {
-    struct backoff backoff = { target->retry.call_ms };
-    struct target_error cause; /* a call that succeeds in the end leaves '*why' alone */
-    int error;
-    if (!target_path_valid(request->path) || (!*request->path && request->action != LIST) ||
-        request->offset > INT64_MAX || request->size > INT64_MAX - request->offset)
+    bool has_valid_path = target_path_valid(request->path) &&
+                          (*request->path || request->action == LIST);
+    bool has_valid_range = request->offset <= INT64_MAX &&
+                           request->size <= INT64_MAX - request->offset;
+    if (!has_valid_path || !has_valid_range)
         return target_fail(why, -EINVAL, "cannot %s an invalid path or range on %s",
                            action_texts[request->action], target->name);
     request->driver = target->driver;
     request->config = &target->config;
+
+    struct backoff backoff = { .limit_ms = target->retry.call_ms };
+    struct target_error cause; /* a call that succeeds in the end leaves '*why' alone */
+    int error;
     do {
         error = attempt(target, request, &cause);
         /* A lock file must not reappear after others have had time to see that it is missing, and
@@ -209,6 +228,7 @@ run(struct target *target, struct request *request, struct target_error *why)
         if (request->is_replacing || (target->driver->concurrent && error == REQUEST_ENOROOT))
             backoff.limit_ms = 0;
     } while (pause_for_retry(target, &backoff, &error, &cause));
+
     if (error)
         *why = cause;
     return request_error(error);
@@ -224,35 +244,48 @@ connect_first(struct target *target, struct target_error *why)
     return error ? explain(target, error, "open", "", "", why) : 0;
 }
 
+static int
+set_up(struct target *target, const char *url, const char *credentials, struct target_error *why)
+{
+    struct driver_config *config = &target->config;
+    int error = target_url_parse(url, &config->url, why);
+    target->driver = drivers[config->url.kind]; /* target_close() needs one in any case */
+    if (error)
+        return error;
+    error = credentials_read(credentials, &config->credentials, why->text, sizeof why->text);
+    if (error)
+        return error;
+    text_copy(target->name, url);
+
+    struct backoff backoff = { .limit_ms = target->driver->concurrent ? 0 : target->retry.open_ms };
+    do
+        error = connect_first(target, why);
+    while (pause_for_retry(target, &backoff, &error, why));
+    return error;
+}
+
 int
 target_open(const char *url, const struct target_options *options, struct target **ret_target,
             struct target_error *why)
 {
+    static const struct target_options defaults;
+    if (!options)
+        options = &defaults;
+
     struct target *target = calloc(1, sizeof *target);
     if (!target)
         return target_fail(why, -ENOMEM, "out of memory");
-    struct driver_config *config = &target->config;
     pthread_mutex_init(&target->mutex, NULL);
-    config->timeout_s = options && options->timeout_s ? options->timeout_s : DEFAULT_TIMEOUT_S;
-    if (options)
-        target->retry = options->retry;
-    int error = target_url_parse(url, &config->url, why);
-    target->driver = drivers[config->url.kind];
-    if (!error)
-        error = credentials_read(options ? options->credentials : NULL, &config->credentials,
-                                 why->text, sizeof why->text);
-    if (!error) {
-        text_copy(target->name, url);
-        struct backoff backoff = { target->driver->concurrent ? 0 : target->retry.open_ms };
-        do
-            error = connect_first(target, why);
-        while (pause_for_retry(target, &backoff, &error, why));
-    }
-    if (error)
+    target->config.timeout_s = options->timeout_s ? options->timeout_s : DEFAULT_TIMEOUT_S;
+    target->retry = options->retry;
+
+    int error = set_up(target, url, options->credentials, why);
+    if (error) {
         target_close(target);
-    else
-        *ret_target = target;
-    return error;
+        return error;
+    }
+    *ret_target = target;
+    return 0;
 }
 
 void
@@ -260,9 +293,11 @@ target_close(struct target *target)
 {
     if (!target)
         return;
+
     pthread_mutex_lock(mutex_of(target));
     disconnect(target);
     pthread_mutex_unlock(mutex_of(target));
+
     pthread_mutex_destroy(&target->mutex);
     explicit_bzero(target, sizeof *target);
     free(target);
@@ -286,14 +321,17 @@ int
 target_get(struct target *target, const char *path, uint64_t offset, void *data, size_t size,
            struct target_error *why)
 {
-    struct request request = { GET, path, .out = data, .offset = offset, .size = size };
+    struct request request = {
+        .action = GET, .path = path, .out = data, .offset = offset, .size = size
+    };
     return run(target, &request, why);
 }
 
 int
 target_size(struct target *target, const char *path, uint64_t *ret_size, struct target_error *why)
 {
-    return run(target, &(struct request){ SIZE, path, .out = ret_size }, why);
+    struct request request = { .action = SIZE, .path = path, .out = ret_size };
+    return run(target, &request, why);
 }
 
 int
@@ -307,6 +345,7 @@ target_get_all(struct target *target, const char *path, size_t max, void **ret_d
     if (size > max || size >= SIZE_MAX)
         return target_fail(why, -EFBIG, "cannot read %s on %s: it is larger than %zu bytes", path,
                            target->name, max);
+
     char *data = malloc(size + 1);
     if (!data)
         return target_fail(why, -ENOMEM, "out of memory");
@@ -315,6 +354,7 @@ target_get_all(struct target *target, const char *path, size_t max, void **ret_d
         free(data);
         return error;
     }
+
     data[size] = 0;
     *ret_data = data;
     *ret_size = size;
@@ -326,7 +366,8 @@ target_list(struct target *target, const char *path, struct target_listing *ret_
             struct target_error *why)
 {
     *ret_listing = (struct target_listing){ 0 };
-    int error = run(target, &(struct request){ LIST, path, .out = ret_listing }, why);
+    struct request request = { .action = LIST, .path = path, .out = ret_listing };
+    int error = run(target, &request, why);
     if (error)
         target_listing_free(ret_listing);
     listing_sort(ret_listing);
@@ -336,13 +377,13 @@ target_list(struct target *target, const char *path, struct target_listing *ret_
 int
 target_remove(struct target *target, const char *path, struct target_error *why)
 {
-    return run(target, &(struct request){ REMOVE, path }, why);
+    return run(target, &(struct request){ .action = REMOVE, .path = path }, why);
 }
 
 int
 target_lock(struct target *target, const char *path, struct target_error *why)
 {
-    return run(target, &(struct request){ MKDIR, path }, why);
+    return run(target, &(struct request){ .action = MKDIR, .path = path }, why);
 }
 
 static int
@@ -355,10 +396,12 @@ ensure_directory(struct target *target, const char *path, struct target_error *w
 int
 target_mkdir(struct target *target, const char *path, struct target_error *why)
 {
-    char prefix[TARGET_PATH_MAX + 1];
     int error = *path ? ensure_directory(target, path, why) : 0;
     if (error != -ENOENT)
         return error;
+
+    /* A parent is missing, so each level is created from the top. */
+    char prefix[TARGET_PATH_MAX + 1];
     for (const char *end = path; *end;) {
         end = strchrnul(end + 1, '/');
         snprintf(prefix, sizeof prefix, "%.*s", (int)(end - path), path);
@@ -372,7 +415,7 @@ target_mkdir(struct target *target, const char *path, struct target_error *why)
 int
 target_rmdir(struct target *target, const char *path, struct target_error *why)
 {
-    return run(target, &(struct request){ RMDIR, path }, why);
+    return run(target, &(struct request){ .action = RMDIR, .path = path }, why);
 }
 
 bool
@@ -384,12 +427,13 @@ target_can_retain(const struct target *target)
 int
 target_retain(struct target *target, const char *path, int64_t until_s, struct target_error *why)
 {
-    return run(target, &(struct request){ RETAIN, path, .in = &until_s }, why);
+    return run(target, &(struct request){ .action = RETAIN, .path = path, .in = &until_s }, why);
 }
 
 int
 target_retention(struct target *target, const char *path, struct target_retention *ret_retention,
                  struct target_error *why)
 {
-    return run(target, &(struct request){ RETENTION, path, .out = ret_retention }, why);
+    struct request request = { .action = RETENTION, .path = path, .out = ret_retention };
+    return run(target, &request, why);
 }

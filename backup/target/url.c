@@ -65,13 +65,19 @@ target_path_valid(const char *path)
 {
     if (strlen(path) > TARGET_PATH_MAX)
         return false;
+
     while (*path) {
         size_t length = strspn(path, ALNUM "._+=@-");
         if (!length || *path == '.' || *path == '-')
             return false;
         path += length;
-        if (*path && (*path++ != '/' || !*path))
+        if (!*path)
+            break;
+
+        /* A slash must follow, and then another name. */
+        if (path[0] != '/' || !path[1])
             return false;
+        path++;
     }
     return true;
 }
@@ -94,6 +100,7 @@ parse_path(const char *text, bool encoded, struct target_url *url, struct target
             return target_fail(why, BOT_ECONFIG, "the target contains a control character");
         url->path[length++] = (char)byte;
     }
+
     while (length && url->path[length - 1] == '/')
         length--;
     url->path[length] = 0;
@@ -105,15 +112,25 @@ parse_path(const char *text, bool encoded, struct target_url *url, struct target
 static bool
 has_login(const char *text, enum target_kind kind)
 {
-    const char *sign = strchr(text, '@'), *slash = strchrnul(text, '/');
+    const char *at_sign = strchr(text, '@');
+    const char *slash = strchrnul(text, '/');
+
+    /* Options of mount.cifs, or DOMAIN/user:password@host. */
+    if (strcasestr(text, "password=") || (kind == TARGET_SMB && strchr(strchrnul(slash, ':'), '@')))
+        return true;
+    if (!at_sign)
+        return false;
+    if (at_sign < slash)
+        return true;
+
+    /* The "@" follows a slash.  It is in the path if only HOST[:PORT] comes before that slash. */
     const char *host_end = *text == '[' ? strchrnul(text, ']') : text;
     const char *mark = host_end + strcspn(host_end, ":%/");
-    if (strcasestr(text, "password=") || (kind == TARGET_SMB && strchr(strchrnul(slash, ':'), '@')))
-        return true; /* options of mount.cifs, or DOMAIN/user:password@host */
-    if (!sign || sign < slash || mark >= slash)
-        return sign && sign < slash;
+    if (mark >= slash)
+        return false;
     size_t digits = strspn(mark + 1, "0123456789");
-    return *mark == '%' || mark + 1 + digits != slash || (!digits && kind != TARGET_NFS);
+    bool is_port = *mark == ':' && mark + 1 + digits == slash && (digits || kind == TARGET_NFS);
+    return !is_port;
 }
 
 /* Reads HOST[:PORT] and advances '*text' to the path. */
@@ -126,14 +143,17 @@ parse_server(const char **text, struct target_url *url, struct target_error *why
         return target_fail(why, BOT_ECONFIG,
                            "a target URL has a host and a port, but no user name or password: "
                            "put them into a credentials file");
+
     at += bracket;
     size_t length = strspn(at, bracket ? "0123456789abcdefABCDEF:." : ALNUM "._-");
     if (!length || length >= sizeof url->host || (bracket && at[length] != ']'))
         return target_fail(why, BOT_ECONFIG, "the target URL has no valid host name");
     memcpy(url->host, at, length);
     at += length + bracket;
+
     if (*at == ':' && at[1] != '/') {
-        length = strspn(++at, "0123456789");
+        at++;
+        length = strspn(at, "0123456789");
         unsigned long port = length ? strtoul(at, NULL, 10) : 0;
         if (port < 1 || port > 65535)
             return target_fail(why, BOT_ECONFIG, "the target's port must be from 1 to 65535");
@@ -142,6 +162,7 @@ parse_server(const char **text, struct target_url *url, struct target_error *why
     } else if (*at == ':') {
         at++; /* nfs://server:/export, as mount(8) has it */
     }
+
     if (*at && *at != '/')
         return target_fail(why, BOT_ECONFIG, "the target URL has no valid host name");
     *text = at;
@@ -158,6 +179,7 @@ check_protocol(const struct target_url *url, struct target_error *why)
                            "an NFS target takes no port: the server's rpcbind provides it");
     if (url->kind == TARGET_SFTP && strncmp(url->path, "/~", 2) == 0)
         return target_fail(why, BOT_ECONFIG, "an SFTP target needs an absolute path, without ~");
+
     if (url->kind != TARGET_S3 && url->kind != TARGET_S3_HTTP)
         return 0;
     if (!url->path[0])
@@ -180,6 +202,22 @@ is_share_with_login(const char *text)
     return text[1] == '/' && *mark != '/' && strchr(mark, '@');
 }
 
+/* 'text' follows the scheme. */
+static int
+parse_after_scheme(const char *text, struct target_url *url, struct target_error *why)
+{
+    if (url->kind != TARGET_DIRECTORY) {
+        int error = parse_server(&text, url, why);
+        if (error)
+            return error;
+    }
+
+    int error = parse_path(text, true, url, why);
+    if (error)
+        return error;
+    return check_protocol(url, why);
+}
+
 int
 target_url_parse(const char *text, struct target_url *ret_url, struct target_error *why)
 {
@@ -187,6 +225,7 @@ target_url_parse(const char *text, struct target_url *ret_url, struct target_err
     if (strlen(text) >= TARGET_URL_MAX)
         return target_fail(why, BOT_ECONFIG, "the target is longer than %d bytes",
                            TARGET_URL_MAX - 1);
+
     /* Its name would be recorded with each backup. */
     if (*text == '/' && (redact_finds(text) || is_share_with_login(text)))
         return target_fail(why, BOT_ECONFIG,
@@ -194,6 +233,7 @@ target_url_parse(const char *text, struct target_url *ret_url, struct target_err
                            "smb://HOST/SHARE, and put them into a credentials file");
     if (strncmp(text, "\\\\", 2) == 0)
         return target_fail(why, BOT_ECONFIG, "write a Windows share as smb://HOST/SHARE");
+
     if (*text == '/')
         return parse_path(text, false, ret_url, why);
     for (size_t i = 0; i < ARRAY_SIZE(schemes); i++) {
@@ -204,11 +244,9 @@ target_url_parse(const char *text, struct target_url *ret_url, struct target_err
         text += length;
         if (ret_url->kind == TARGET_DIRECTORY && *text != '/')
             break;
-        int error = ret_url->kind == TARGET_DIRECTORY ? 0 : parse_server(&text, ret_url, why);
-        if (!error)
-            error = parse_path(text, true, ret_url, why);
-        return error ? error : check_protocol(ret_url, why);
+        return parse_after_scheme(text, ret_url, why);
     }
+
     return target_fail(why, BOT_ECONFIG,
                        "a target is an absolute path, or a URL that begins with "
                        "smb://, nfs://, ftp://, ftps://, sftp:// or s3://");
@@ -229,11 +267,13 @@ target_url_format(const char *scheme, const struct target_url *url, const char *
     FILE *out = open_memstream(&text, &size);
     if (!out)
         return NULL;
+
     fprintf(out, strchr(url->host, ':') ? "%s://[%s]" : "%s://%s", scheme, url->host);
     if (url->port)
         fprintf(out, ":%u", url->port);
     for (; *path; path++)
         fprintf(out, strchr(ALNUM "/._-", *path) ? "%c" : "%%%02X", (unsigned char)*path);
+
     if (fclose(out) == 0)
         return text;
     free(text);
