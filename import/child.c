@@ -225,7 +225,7 @@ child_call(struct job *job, const struct jail *jail, child_function *function, c
         return WHY(&job->why, -EIO, "the reading process has failed: %s", job->why.text);
     error = (int)json_integer_value(json_object_get(answer, "error"));
     if (error)
-        return WHY(&job->why, error < 0 ? error : -EIO, "%s", member_text(answer, "message"));
+        return WHY(&job->why, error < 0 ? error : -EIO, "%s", json_str(answer, "message"));
     *ret_result = json_incref(json_object_get(answer, "result"));
     return 0;
 }

@@ -88,13 +88,13 @@ serve(struct job *job, json_t *devices, struct datastore *datastore)
 int
 datastore_open(struct job *job, unsigned version, struct datastore *datastore)
 {
-    CLEANUP_FREE char *extents = strdup(member_text(job->op.args, "extents"));
+    CLEANUP_FREE char *extents = strdup(json_str(job->op.args, "extents"));
     json_auto_t *devices = json_array();
     struct stat st;
     *datastore = (struct datastore){ 0 };
     if (geteuid())
         return WHY(&job->why, -EPERM, "reading a VMFS datastore needs root");
-    int error = add_device(datastore, member_text(job->op.args, "source"), devices, &job->why);
+    int error = add_device(datastore, json_str(job->op.args, "source"), devices, &job->why);
     for (char *rest = extents; !error && rest && *rest;)
         error = add_device(datastore, strsep(&rest, ","), devices, &job->why);
     if (!error)

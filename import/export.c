@@ -71,8 +71,8 @@ read_definition(struct exporter *exporter)
     char said[700] = "", path[PATH_MAX];
     struct guest_conf_text collected = { said, sizeof said, 0 };
     const char *label;
-    snprintf(exporter->folder, sizeof exporter->folder, "%s/vms/%s",
-             member_text(args, "mount_point"), member_text(args, "guest"));
+    snprintf(exporter->folder, sizeof exporter->folder, "%s/vms/%s", json_str(args, "mount_point"),
+             json_str(args, "guest"));
     json_object_foreach(json_object_get(args, "volumes"), label, mount_point)
         (void)guest_paths_set_volume(json_string_value(mount_point), label, "");
     watch(exporter, paths_join(exporter->folder, "run.json", path));
@@ -151,7 +151,7 @@ is_main(const struct exporter *exporter, size_t i)
 static const char *
 destination(const struct exporter *exporter, size_t i, char to[PATH_MAX])
 {
-    const char *file = member_text(exporter->job->op.args, "file");
+    const char *file = json_str(exporter->job->op.args, "file");
     const char *suffix = formats[exporter->format].suffix;
     size_t length = strlen(file) - (has_suffix(file, suffix) ? strlen(suffix) : 0);
     if (is_main(exporter, i) || (exporter->format == QCOW2 && !i))
@@ -179,7 +179,7 @@ prepare(struct exporter *exporter)
     for (size_t i = 0; i < output_count(exporter); i++)
         if (!lstat(destination(exporter, i, path), &st))
             return WHY(why, -EEXIST, "%s exists already", path);
-    if (!realpath(paths_folder(member_text(exporter->job->op.args, "file"), path), folder))
+    if (!realpath(paths_folder(json_str(exporter->job->op.args, "file"), path), folder))
         return WHY_ERRNO(why, path);
     paths_join(folder, ".botella-export-XXXXXX", path);
     if (!mkdtemp(path))
@@ -331,7 +331,7 @@ remove_scratch(const struct exporter *exporter)
 static enum format
 choose_format(const json_t *args)
 {
-    const char *name = member_text(args, "format"), *file = member_text(args, "file");
+    const char *name = json_str(args, "format"), *file = json_str(args, "file");
     for (enum format format = OVA; format < FORMATS; format++)
         if (*name ? !strcmp(name, formats[format].name) : has_suffix(file, formats[format].suffix))
             return format;
@@ -348,8 +348,8 @@ export_run(struct job *job, json_t **ret_result)
                    "--format ova, qcow2 or xl");
     json_auto_t *stamps = json_object();
     json_auto_t *result = json_pack("{s:s, s:s, s:[], s:[]}", "guest",
-                                    member_text(job->op.args, "guest"), "format",
-                                    formats[format].name, "files", "notes");
+                                    json_str(job->op.args, "guest"), "format", formats[format].name,
+                                    "files", "notes");
     CLEANUP_FREE struct exporter *exporter = calloc(1, sizeof *exporter);
     if (!exporter)
         return WHY(&job->why, -ENOMEM, "out of memory");

@@ -48,7 +48,7 @@ find_present(const struct fill *fill, struct medium *medium)
     bool is_cutover = json_flag(fill->job->op.args, "cutover");
     if (medium->image.has_mixed_sizes)
         return WHY(why, BOT_EREFUSED, "%s and its parents differ in size: it needs a cold import",
-                   member_text(medium->entry, "file"));
+                   json_str(medium->entry, "file"));
     if (stat(paths_join(fill->folder, medium->file, path), &st) && errno != ENOENT)
         return WHY_ERRNO(why, path);
     size_t present = warm_reusable(record_of(fill, medium), chain, &reason);

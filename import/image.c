@@ -60,7 +60,7 @@ file_of(const json_t *options)
 {
     while (json_object_get(options, "file"))
         options = json_object_get(options, "file");
-    return member_text(options, "filename");
+    return json_str(options, "filename");
 }
 
 /* Turns the message of qemu-img in job->why into ours. */
@@ -205,7 +205,7 @@ query(struct layer *layer)
         return status;
     if (status || !layer->info)
         return explain(layer->job, layer->roots, name);
-    const char *format = member_text(layer->info, "format");
+    const char *format = json_str(layer->info, "format");
     layer->details = json_object_get(json_object_get(layer->info, "format-specific"), "data");
     if (!is_supported(format))
         return WHY(why, BOT_ECONFIG, "%s: the format %.32s is not supported", name, format);
@@ -246,13 +246,13 @@ query_delta(struct layer *layer, const json_t *extent)
     struct why *why = &layer->job->why;
     char folder[PATH_MAX], path[PATH_MAX];
     int error = paths_resolve(layer->roots, paths_folder(layer->place.path, folder),
-                              member_text(extent, "file"), path, why);
+                              json_str(extent, "file"), path, why);
     if (error < 0)
         return WHY(why, error, "%s: the extent %s", layer->place.name, why->text);
     adopt_descriptor(layer);
     json_object_set_new(json_object_get(layer->info, "details"), "extents",
                         json_pack("[{s:s, s:s}]", "filename", path, "format",
-                                  member_text(extent, "type")));
+                                  json_str(extent, "type")));
     if (!json_object_get(layer->details, "extents"))
         return WHY(why, BOT_ECONFIG, "the path of %s is not UTF-8", layer->place.name);
     layer->image->deltas++;
@@ -270,9 +270,9 @@ identify_layer(struct layer *layer)
         return error;
     json_object_set_new(layer->entry, "descriptor", layer->descriptor);
     if (!*image->uuid)
-        snprintf(image->uuid, sizeof image->uuid, "%s", member_text(layer->descriptor, "uuid"));
+        snprintf(image->uuid, sizeof image->uuid, "%s", json_str(layer->descriptor, "uuid"));
     const json_t *extent = json_object_get(layer->descriptor, "extent");
-    bool is_delta = vmdk_is_delta(member_text(extent, "type")) &&
+    bool is_delta = vmdk_is_delta(json_str(extent, "type")) &&
                     json_object_get(layer->descriptor, "parent-cid") &&
                     image->deltas + 1 == json_array_size(image->layers);
     return is_delta ? query_delta(layer, extent) : query(layer);
@@ -305,7 +305,7 @@ remember_data(const struct layer *layer, const char *path)
     if (!json_object_get(image->files, path))
         remember(image, path);
     member_set_text(json_object_get(layer->entry, "stamps"), paths_name(path),
-                    member_text(image->files, path));
+                    json_str(image->files, path));
     if (!extent)
         return;
     json_object_set_new(extent, "path", json_string(path));
@@ -343,8 +343,8 @@ skip_repeated_extents(const struct layer *layer)
 static bool
 ends_within_grain(const struct layer *layer, const json_t *extent)
 {
-    const char *type = member_text(extent, "format");
-    const char *path = *type ? member_text(extent, "filename") : layer->place.path;
+    const char *type = json_str(extent, "format");
+    const char *path = *type ? json_str(extent, "filename") : layer->place.path;
     uint64_t grain = member_number(extent, "cluster-size"), size = *type ? 0 : layer->place.size;
     struct stat st;
     if (!grain || json_flag(extent, "compressed") || (*type && strcmp(type, "SPARSE")))
@@ -378,7 +378,7 @@ check_extents(struct layer *layer)
     const json_t *extent;
     size_t skipped = skip_repeated_extents(layer);
     json_array_foreach(json_object_get(layer->details, "extents"), i, extent) {
-        const char *name = member_text(extent, "filename"), *type = member_text(extent, "format");
+        const char *name = json_str(extent, "filename"), *type = json_str(extent, "format");
         if (ends_within_grain(layer, extent))
             return WHY(why, BOT_ECORRUPT,
                        "%s is truncated or damaged: a sparse extent ends within a grain",
@@ -406,8 +406,8 @@ static int open_layer(struct layer *layer, const json_t *child);
 static int
 open_parent(const struct layer *layer)
 {
-    const char *reference = member_text(layer->info, "backing-filename");
-    const char *format = member_text(layer->info, "backing-filename-format");
+    const char *reference = json_str(layer->info, "backing-filename");
+    const char *format = json_str(layer->info, "backing-filename-format");
     bool is_vmdk = member_is(layer->info, "format", "vmdk");
     struct why *why = &layer->job->why;
     char folder[PATH_MAX], path[PATH_MAX];
@@ -464,7 +464,7 @@ open_layer(struct layer *layer, const json_t *child)
         error = check_extents(layer);
     if (!error && !image->bytes) {
         image->bytes = is_base ? image->base_bytes : bytes;
-        snprintf(image->format, sizeof image->format, "%s", member_text(layer->info, "format"));
+        snprintf(image->format, sizeof image->format, "%s", json_str(layer->info, "format"));
     }
     image->has_mixed_sizes |= (is_base ? image->base_bytes : bytes) != image->bytes;
     if (!error)
@@ -480,7 +480,7 @@ open_frozen(struct layer *top)
     int error = check_head(top);
     if (!error)
         error = describe(top->job, top->image, top->place.path, &top->descriptor);
-    if (!error && !*member_text(top->descriptor, "parent"))
+    if (!error && !*json_str(top->descriptor, "parent"))
         error =
             WHY(&top->job->why, BOT_EREFUSED,
                 "%s has no snapshot, so the guest writes to it: take a snapshot in VMware first",
@@ -516,10 +516,10 @@ image_chain(const struct image *image)
         const json_t *layer = json_array_get(image->layers, n);
         const json_t *descriptor = json_object_get(layer, "descriptor");
         json_array_append_new(chain,
-                              json_pack("{s:s, s:I, s:s, s:O}", "name", member_text(layer, "name"),
+                              json_pack("{s:s, s:I, s:s, s:O}", "name", json_str(layer, "name"),
                                         "cid", (json_int_t)member_number(descriptor, "cid"),
-                                        "content_id", member_text(descriptor, "content_id"),
-                                        "stamps", json_object_get(layer, "stamps")));
+                                        "content_id", json_str(descriptor, "content_id"), "stamps",
+                                        json_object_get(layer, "stamps")));
     }
     return chain;
 }
@@ -541,7 +541,7 @@ check_layer(struct job *job, const struct image *image, const json_t *layer)
 {
     static const char *const checkable[] = { "vmdk", "qcow2", "vdi", "qed", "parallels", NULL };
     const json_t *options = json_object_get(layer, "options");
-    if (!is_listed(member_text(options, "driver"), checkable))
+    if (!is_listed(json_str(options, "driver"), checkable))
         return 0;
     CLEANUP_FREE char *file = file_name_for(options);
     const char *const argv[] = { "qemu-img", "check", "-q", file, NULL };
@@ -550,7 +550,7 @@ check_layer(struct job *job, const struct image *image, const json_t *layer)
     if (status <= 0 || status == CHECK_LEAKS)
         return MIN_OF(status, 0);
     return WHY(&job->why, BOT_ECORRUPT, "%s is truncated or damaged: %.200s",
-               member_text(layer, "name"), job->why.text);
+               json_str(layer, "name"), job->why.text);
 }
 
 /* Names layer 'n' and its parents for qemu-img. */
@@ -572,7 +572,7 @@ copy_layer(struct job *job, const struct image *image, size_t n, bool is_overlay
     const json_t *layer = json_array_get(image->layers, n);
     const json_t *options = json_object_get(layer, "options");
     const json_t *extent = json_object_get(layer, "extent");
-    int copied = job->hooks && !is_overlay && vmdk_is_flat(member_text(extent, "type"))
+    int copied = job->hooks && !is_overlay && vmdk_is_flat(json_str(extent, "type"))
                      ? job->hooks->copy_flat(job, extent, target)
                      : 1;
     if (copied <= 0)
@@ -590,7 +590,7 @@ copy_layer(struct job *job, const struct image *image, size_t n, bool is_overlay
     };
     int status = child_qemu_img(job, &(struct jail){ image->visible, file_of(options), target },
                                 argv, NULL);
-    return status <= 0 ? status : explain_copy(job, member_text(layer, "name"), target);
+    return status <= 0 ? status : explain_copy(job, json_str(layer, "name"), target);
 }
 
 static int
@@ -599,7 +599,7 @@ apply_delta(struct job *job, const struct image *image, size_t n, const char *ta
 {
     json_t *extent = json_object_get(json_array_get(image->layers, n), "extent");
     json_auto_t *args = json_pack("{s:O, s:s}", "delta", extent, "target", target), *result = NULL;
-    const struct jail jail = { image->visible, member_text(extent, "path"), target };
+    const struct jail jail = { image->visible, json_str(extent, "path"), target };
     int error = child_call(job, &jail, merge_apply, args, &result);
     *delta_bytes += member_number(result, "bytes");
     return error;
@@ -619,7 +619,7 @@ image_copy(struct job *job, const struct image *image, size_t present, const cha
     }
     while (!error && n-- > 0) {
         job_step(job, image->bytes, "merging the snapshot %s",
-                 member_text(json_array_get(image->layers, n), "name"));
+                 json_str(json_array_get(image->layers, n), "name"));
         error = n < image->deltas ? apply_delta(job, image, n, target, delta_bytes)
                                   : copy_layer(job, image, n, true, target);
     }
@@ -651,14 +651,14 @@ image_compare(struct job *job, const struct image *image, const char *target, bo
     json_auto_t *visible = json_copy(image->visible);
     json_array_append_new(visible, json_string(target));
     const struct jail jail = { visible, file_of(json_object_get(top, "options")) };
-    if (image->deltas && vmdk_is_flat(member_text(base, "type")))
+    if (image->deltas && vmdk_is_flat(json_str(base, "type")))
         return compare_deltas(job, &jail, image, target, ret_same);
     CLEANUP_FREE char *file = name_layer(image, 0);
     const char *const argv[] = { "qemu-img", "compare", "-p", "-F", "raw", file, target, NULL };
     int status = child_qemu_img(job, &jail, argv, NULL);
     *ret_same = !status;
     return status <= COMPARE_DIFFERS ? MIN_OF(status, 0)
-                                     : explain(job, NULL, member_text(top, "name"));
+                                     : explain(job, NULL, json_str(top, "name"));
 }
 
 static int
@@ -686,7 +686,7 @@ image_check_unchanged(struct job *job, const struct image *image)
             continue;
         int error = describe(job, image, file_of(json_object_get(layer, "options")), &after);
         if (error || !json_equal(before, after))
-            return error ? error : refuse_modified(job, member_text(layer, "name"));
+            return error ? error : refuse_modified(job, json_str(layer, "name"));
     }
     return 0;
 }

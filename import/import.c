@@ -53,8 +53,8 @@ choose_guests(struct import *import)
     struct why *why = &import->job->why;
     size_t count = json_array_size(import->source.guests);
     json_t *machine = NULL;
-    if (*member_text(args, "guest")) {
-        int error = source_find(&import->source, member_text(args, "guest"), &machine, why);
+    if (*json_str(args, "guest")) {
+        int error = source_find(&import->source, json_str(args, "guest"), &machine, why);
         json_array_append(import->chosen, machine);
         return error;
     }
@@ -81,7 +81,7 @@ choose_guests(struct import *import)
 static int
 check_uuid(const struct import *import, const struct guest *guest)
 {
-    const char *uuid = member_text(guest->keys, "uuid");
+    const char *uuid = json_str(guest->keys, "uuid");
     size_t i;
     const json_t *used;
     json_array_foreach(json_object_get(import->job->op.args, "uuids"), i, used)
@@ -97,8 +97,7 @@ static int
 choose_name(const struct import *import, struct guest *guest)
 {
     struct why *why = &import->job->why;
-    const char *name = member_text(guest->args, "name"),
-               *own = member_text(guest->fill.machine, "name");
+    const char *name = json_str(guest->args, "name"), *own = json_str(guest->fill.machine, "name");
     if (!*name && !*(name = plan_name(own, guest->fill.name, sizeof guest->fill.name)))
         return WHY(why, -EINVAL, "\"%s\" cannot be a guest's name: choose one with --name", own);
     int error = guest_stage_check_name(import->volume, name, why->text, sizeof why->text);
@@ -118,7 +117,7 @@ define(const struct import *import, struct guest *guest, bool is_final)
     const struct plan_options options = {
         .name = guest->fill.name,
         .uuid = guest->new_uuid,
-        .networks = member_text(guest->args, "network"),
+        .networks = json_str(guest->args, "network"),
         .settings = json_object_get(guest->args, "conf"),
         .new_identity = json_flag(guest->args, "new_identity"),
         .level = json_object_get(guest->args, "level"),
@@ -150,8 +149,8 @@ open_warm(const struct import *import, struct guest *guest)
             return WHY(why, BOT_EREFUSED,
                        "%s is an independent or shared disk, which a snapshot does not freeze: "
                        "change its mode in VMware, or use a cold import",
-                       member_text(disk, "address"));
-    const char *source = member_text(machine, *member_text(machine, "uuid") ? "uuid" : "name");
+                       json_str(disk, "address"));
+    const char *source = json_str(machine, *json_str(machine, "uuid") ? "uuid" : "name");
     int error = warm_open(import->volume, guest->fill.name, source, warm, why);
     if (error)
         return error;
@@ -205,7 +204,7 @@ prepare_package(struct import *import)
         json_array_extend(files, json_object_get(machine, "cdroms"));
     }
     for (i = json_array_size(files); i-- > 0;)
-        if (!*member_text(json_array_get(files, i), "file"))
+        if (!*json_str(json_array_get(files, i), "file"))
             json_array_remove(files, i);
     if (import->stage) {
         paths_join(guest_stage_path(import->stage), ".package-XXXXXX", scratch);
@@ -227,12 +226,12 @@ prepare_package(struct import *import)
 static int
 open_packaged(const struct import *import, struct medium *medium)
 {
-    const char *file = member_text(medium->entry, "file");
+    const char *file = json_str(medium->entry, "file");
     const json_t *found = json_object_get(import->places, file);
     if (!found && import->dry_run)
         return 0;
     const struct image_place place = {
-        member_text(found, "path"),
+        json_str(found, "path"),
         member_number(found, "offset"),
         member_number(found, "size"),
         file,
@@ -257,7 +256,7 @@ static int
 open_named(const struct import *import, const struct guest *guest, struct medium *medium)
 {
     const struct source *source = &import->source;
-    const char *file = member_text(medium->entry, "file");
+    const char *file = json_str(medium->entry, "file");
     const struct job_hooks *hooks = import->job->hooks;
     char folder[PATH_MAX], path[PATH_MAX], located[PATH_MAX];
     int found = hooks ? hooks->locate(import->job, file, located, sizeof located) : 0;
@@ -272,7 +271,7 @@ open_named(const struct import *import, const struct guest *guest, struct medium
     else if (found)
         machine_note(guest->fill.machine, "%s was read from %s", file, path);
     const struct image_place place = {
-        path, 0, 0, paths_name(path), member_text(medium->entry, "format"), import->is_warm
+        path, 0, 0, paths_name(path), json_str(medium->entry, "format"), import->is_warm
     };
     return image_open(import->job, source->roots, &place, &medium->image);
 }
@@ -292,7 +291,7 @@ check_distinct(const struct import *import, const struct guest *guest, const str
             return WHY(&import->job->why, BOT_ECONFIG,
                        "%s and %s lead to the same file: name the "
                        "folder of the other datastore with --allow",
-                       member_text(other->entry, "file"), member_text(medium->entry, "file"));
+                       json_str(other->entry, "file"), json_str(medium->entry, "file"));
     return 0;
 }
 
@@ -300,7 +299,7 @@ static int
 open_medium(const struct import *import, const struct guest *guest, struct medium *medium)
 {
     medium->bytes = member_number(medium->entry, "capacity_bytes");
-    if (!*member_text(medium->entry, "file"))
+    if (!*json_str(medium->entry, "file"))
         return 0;
     int error = is_package(import) ? open_packaged(import, medium)
                                    : open_named(import, guest, medium);
@@ -441,8 +440,7 @@ static json_t *
 report_medium(const struct guest *guest, const struct medium *medium)
 {
     json_t *entry = json_pack("{s:s, s:s, s:I}", "file", medium->file, "source",
-                              member_text(medium->entry, "file"), "bytes",
-                              (json_int_t)medium->bytes);
+                              json_str(medium->entry, "file"), "bytes", (json_int_t)medium->bytes);
     if (guest->fill.warm.stage) {
         member_set_number(entry, "images_kept", medium->present);
         member_set_number(entry, "images_copied",
@@ -456,7 +454,7 @@ static void
 report(const struct import *import, const struct guest *guest)
 {
     json_t *disks = json_array();
-    const char *uuid = member_text(guest->keys, "uuid");
+    const char *uuid = json_str(guest->keys, "uuid");
     for (size_t n = 0; n < guest->fill.count; n++)
         json_array_append_new(disks, report_medium(guest, &guest->fill.media[n]));
     json_t *entry = json_pack("{s:s, s:s, s:o, s:O}", "name", guest->fill.name, "uuid", uuid,
@@ -529,7 +527,7 @@ import_chosen(struct import *import, json_t *result)
         if (error) {
             last = error;
             json_array_append_new(import->failed,
-                                  json_pack("{s:s, s:o}", "name", member_text(machine, "name"),
+                                  json_pack("{s:s, s:o}", "name", json_str(machine, "name"),
                                             "message", rpc_json_text(why->text)));
         }
         if (error == -ECANCELED)
@@ -551,7 +549,7 @@ static int
 abandon(struct import *import, json_t *result)
 {
     struct job *job = import->job;
-    const char *given = member_text(job->op.args, "name");
+    const char *given = json_str(job->op.args, "name");
     char own[GUEST_NAME_SIZE];
     member_set_flag(job->op.args, "warm", true); /* the guest may be running */
     int error = *given ? 0 : source_open(job, &import->source);
@@ -559,7 +557,7 @@ abandon(struct import *import, json_t *result)
         error = choose_guests(import);
     if (error)
         return error;
-    plan_name(member_text(json_array_get(import->chosen, 0), "name"), own, sizeof own);
+    plan_name(json_str(json_array_get(import->chosen, 0), "name"), own, sizeof own);
     member_set_text(result, "abandoned", *given ? given : own);
     return warm_abandon(import->volume, *given ? given : own, import->dry_run, &job->why);
 }
@@ -595,8 +593,8 @@ import_run(struct job *job, json_t **ret_result)
     import.dry_run = json_flag(job->op.args, "dry_run");
     import.is_warm = json_flag(job->op.args, "warm");
     import.is_cutover = json_flag(job->op.args, "cutover");
-    if (!realpath(member_text(job->op.args, "mount_point"), import.volume))
-        return WHY_ERRNO(why, member_text(job->op.args, "mount_point"));
+    if (!realpath(json_str(job->op.args, "mount_point"), import.volume))
+        return WHY_ERRNO(why, json_str(job->op.args, "mount_point"));
     json_auto_t *result = json_pack("{s:s, s:b, s:O, s:O}", "format", "", "dry_run", import.dry_run,
                                     "guests", imported, "failed", failed);
     int error = json_flag(job->op.args, "abandon") ? abandon(&import, result)

@@ -42,13 +42,6 @@ member_set_flag(json_t *object, const char *key, bool flag)
     json_object_set_new(object, key, json_boolean(flag));
 }
 
-const char *
-member_text(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "";
-}
-
 uint64_t
 member_number(const json_t *object, const char *key)
 {
@@ -59,7 +52,7 @@ member_number(const json_t *object, const char *key)
 bool
 member_is(const json_t *object, const char *key, const char *text)
 {
-    return !strcasecmp(member_text(object, key), text);
+    return !strcasecmp(json_str(object, key), text);
 }
 
 bool
@@ -180,7 +173,7 @@ machine_set_uuid(json_t *machine, const char *text)
 void
 machine_set_vmware_smbios(json_t *machine, uint64_t hardware_version, const char *smbios_27)
 {
-    const char *uuid = member_text(machine, "uuid");
+    const char *uuid = json_str(machine, "uuid");
     char serial[] = "VMware-xx xx xx xx xx xx xx xx-xx xx xx xx xx xx xx xx", seen[40];
     bool is_swapped = hardware_version >= VMWARE_FIRST_WITH_SMBIOS_27;
     if (!fill_digits(serial, uuid))
@@ -199,7 +192,7 @@ machine_set_disk_uuid(json_t *machine, json_t *disk, const char *text)
     char serial[] = "xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx", wwn[20];
     if (!fill_digits(serial, text)) {
         machine_note(machine, "%s has no ddb.uuid: its serial number and WWN are not kept",
-                     member_text(disk, "file"));
+                     json_str(disk, "file"));
         return;
     }
     snprintf(wwn, sizeof wwn, "0x5%.15s", serial + 1);

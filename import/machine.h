@@ -57,10 +57,11 @@ void machine_boot_from(json_t *machine, size_t index);
 void member_set_text(json_t *object, const char *key, const char *text);
 void member_set_number(json_t *object, const char *key, uint64_t number);
 void member_set_flag(json_t *object, const char *key, bool flag);
-/* Return "" or 0 for a member that is absent. */
-const char *member_text(const json_t *object, const char *key);
+/* Returns 0 for a member that is absent or negative.  Unlike json_integer_value(), it cannot turn
+ * a negative size or offset from a sandboxed process into a huge one. */
 uint64_t member_number(const json_t *object, const char *key);
-/* Compares without regard to case. */
+/* Unlike json_says(), it ignores the case of letters, as foreign formats do, and an absent member
+ * equals "". */
 bool member_is(const json_t *object, const char *key, const char *text);
 
 /* Reads a decimal number up to MACHINE_NUMBER_MAX; blanks around it are allowed. */

@@ -21,8 +21,7 @@ run(struct op *op, const char *call)
     json_t *result = NULL;
     if (json_object_set_new(op->args, "call", json_string(call)))
         return -EINVAL;
-    int error = has_prefix(member_text(op->args, "source"), VSPHERE_SCHEME)
-                    ? vsphere_run(job, &result)
+    int error = has_prefix(json_str(op->args, "source"), VSPHERE_SCHEME) ? vsphere_run(job, &result)
                 : !strcmp(call, "inspect") ? source_inspect(job, &result)
                 : !strcmp(call, "import")  ? import_run(job, &result)
                 : !strcmp(call, "export")  ? export_run(job, &result)

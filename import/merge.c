@@ -21,16 +21,16 @@ blame(const json_t *extent, int error, struct why *why)
 {
     if (!error)
         return 0;
-    return WHY(why, error, "%s is %s", paths_name(member_text(extent, "path")), why->text);
+    return WHY(why, error, "%s is %s", paths_name(json_str(extent, "path")), why->text);
 }
 
 /* close_delta() follows either way. */
 static int
 open_delta(const json_t *extent, struct delta *delta, struct why *why)
 {
-    *delta = (struct delta){ .fd = open(member_text(extent, "path"), O_RDONLY | O_CLOEXEC) };
+    *delta = (struct delta){ .fd = open(json_str(extent, "path"), O_RDONLY | O_CLOEXEC) };
     if (delta->fd < 0)
-        return WHY_ERRNO(why, member_text(extent, "path"));
+        return WHY_ERRNO(why, json_str(extent, "path"));
     return blame(extent, delta_open(delta->fd, member_number(extent, "bytes"), delta, why), why);
 }
 
@@ -130,7 +130,7 @@ int
 merge_apply(const json_t *args, json_t **ret_result, struct why *why)
 {
     const json_t *extent = json_object_get(args, "delta");
-    CLEANUP_CLOSE int target = open(member_text(args, "target"), O_WRONLY | O_CLOEXEC);
+    CLEANUP_CLOSE int target = open(json_str(args, "target"), O_WRONLY | O_CLOEXEC);
     if (target < 0)
         return WHY_ERRNO(why, "cannot write to the destination");
     struct merge merge = { .target = target };
@@ -190,8 +190,8 @@ compare(const json_t *args, const struct delta *deltas, bool *same, struct why *
     const json_t *base = json_object_get(args, "base"), *extents = json_object_get(args, "deltas");
     const uint64_t bytes = member_number(args, "bytes");
     CLEANUP_FREE struct view *source = calloc(1, sizeof *source), *copy = calloc(1, sizeof *copy);
-    CLEANUP_CLOSE int flat = open(member_text(base, "path"), O_RDONLY | O_CLOEXEC);
-    CLEANUP_CLOSE int target = open(member_text(args, "target"), O_RDONLY | O_CLOEXEC);
+    CLEANUP_CLOSE int flat = open(json_str(base, "path"), O_RDONLY | O_CLOEXEC);
+    CLEANUP_CLOSE int target = open(json_str(args, "target"), O_RDONLY | O_CLOEXEC);
     if (!source || !copy || flat < 0 || target < 0)
         return WHY_ERRNO(why, "cannot compare the disk");
     source->fd = flat;

@@ -54,8 +54,8 @@ set(const struct plan *plan, const char *key, const char *value)
 {
     const json_t *settings = plan->options->settings;
     member_set_text(plan->keys, key,
-                    json_object_get(settings, key) ? member_text(settings, key) : value);
-    return member_text(plan->keys, key);
+                    json_object_get(settings, key) ? json_str(settings, key) : value);
+    return json_str(plan->keys, key);
 }
 
 static const char *
@@ -97,8 +97,8 @@ set_flag(const struct plan *plan, const char *key, bool flag)
 static void
 plan_identity(const struct plan *plan)
 {
-    const char *uuid = member_text(plan->machine, "uuid");
-    const char *description = member_text(plan->machine, "description");
+    const char *uuid = json_str(plan->machine, "uuid");
+    const char *description = json_str(plan->machine, "description");
     char text[GUEST_TEXT_SIZE];
     size_t length = MIN_OF(strlen(description), sizeof text - 1);
     while (length && (description[length] & 0xc0) == 0x80)
@@ -109,7 +109,7 @@ plan_identity(const struct plan *plan)
     set(plan, "uuid", *uuid && !plan->options->new_identity ? uuid : plan->options->uuid);
     set(plan, "name", plan->options->name);
     set(plan, "description", text);
-    set(plan, "tags", member_text(plan->machine, "tags"));
+    set(plan, "tags", json_str(plan->machine, "tags"));
     if (json_flag(plan->machine, "template"))
         set_flag(plan, "template", true);
     if (member_number(plan->machine, "start_order"))
@@ -127,7 +127,7 @@ plan_smbios(const struct plan *plan)
         { "genid", "genid" },
     };
     for (size_t i = 0; i < ARRAY_SIZE(keys) && !plan->options->new_identity; i++) {
-        const char *value = member_text(plan->machine, keys[i][0]);
+        const char *value = json_str(plan->machine, keys[i][0]);
         if (*value && !plan->options->level)
             machine_note(plan->machine, NOTE_OLD_HOSTS);
         else if (strlen(value) > SMBIOS_SERIAL_MAX)
@@ -142,16 +142,16 @@ plan_platform(struct plan *plan)
 {
     json_t *machine = plan->machine;
     const json_t *first_disk = json_array_get(json_object_get(machine, "disks"), 0);
-    const char *os = set(plan, "os", os_profile(member_text(machine, "os")));
+    const char *os = set(plan, "os", os_profile(json_str(machine, "os")));
     plan->is_windows = has_prefix(os, "windows");
     plan->is_old_windows = !strcasecmp(os, "windows-xp") || !strcasecmp(os, "windows-2003");
     set_number(plan, "cpu.count", member_number(machine, "vcpus"), "");
     if (member_number(machine, "sockets") && !json_object_get(plan->options->settings, "cpu.count"))
         set_number(plan, "cpu.sockets", member_number(machine, "sockets"), "");
     set_number(plan, "memory", member_number(machine, "memory_mib"), "M");
-    plan->is_uefi = !strcasecmp(set(plan, "firmware", member_text(machine, "firmware")), "uefi");
+    plan->is_uefi = !strcasecmp(set(plan, "firmware", json_str(machine, "firmware")), "uefi");
     bool secure = set_flag(plan, "secure-boot", plan->is_uefi && json_flag(machine, "secure_boot"));
-    bool wants_pc = *member_text(machine, "machine")
+    bool wants_pc = *json_str(machine, "machine")
                         ? member_is(machine, "machine", "pc")
                         : plan->is_old_windows || member_is(first_disk, "bus", "ide");
     plan->is_pc = !strcasecmp(set(plan, "machine", wants_pc && !secure ? "pc" : "q35"), "pc");
@@ -163,7 +163,7 @@ plan_platform(struct plan *plan)
     if (plan->is_uefi)
         machine_note(machine, "UEFI boot entries are not imported: the guest boots from "
                               "EFI/BOOT/BOOTX64.EFI, or from a file chosen in the firmware's menu");
-    const char *rtc = member_text(machine, "rtc");
+    const char *rtc = json_str(machine, "rtc");
     set(plan, "rtc", *rtc ? rtc : plan->is_windows ? "local" : "utc");
     if (json_flag(machine, "agent"))
         set_flag(plan, "agent", true);
@@ -204,7 +204,7 @@ is_wwn_free(const struct plan *plan, const char *wwn, size_t n)
 static void
 plan_disk_identity(const struct plan *plan, const json_t *disk, size_t n, const char *bus)
 {
-    const char *serial = member_text(disk, "serial"), *digits = member_text(disk, "wwn");
+    const char *serial = json_str(disk, "serial"), *digits = json_str(disk, "wwn");
     bool is_sas = !strcasecmp(bus, "lsi-sas"), is_scsi = is_sas || has_suffix(bus, "scsi");
     int limit = (int)guest_disk_serial_max(is_scsi && plan->options->level ? GUEST_BUS_SCSI
                                                                            : GUEST_BUS_SATA);
@@ -229,7 +229,7 @@ plan_disk_identity(const struct plan *plan, const json_t *disk, size_t n, const 
 static int
 plan_disk(struct plan *plan, const json_t *disk, size_t n, struct why *why)
 {
-    const char *from = member_text(disk, "bus");
+    const char *from = json_str(disk, "bus");
     char file[32];
     if (is_overridden(plan, "disk", n, "file") || is_overridden(plan, "disk", n, "volume") ||
         is_overridden(plan, "disk", n, "lun"))
@@ -314,7 +314,7 @@ name_bridge(const struct plan *plan, const char *network, char bridge[GUEST_NAME
     const json_t *nic;
     bool is_clear = spells(plan_name(network, bridge, IFNAMSIZ), network);
     json_array_foreach(json_object_get(plan->machine, "nics"), i, nic) {
-        const char *other = member_text(nic, "network");
+        const char *other = json_str(nic, "network");
         if (strchr(network, ' ') && strcmp(other, network) && spells(bridge, other))
             is_clear = false;
     }
@@ -333,7 +333,7 @@ is_old_linux(const struct plan *plan)
     static const char *const names[] = { "rhel4",        "rhel5",  "rhel6", "centos6",
                                          "oraclelinux6", "sles10", "sles11" };
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        if (has_prefix(member_text(plan->machine, "os"), names[i]))
+        if (has_prefix(json_str(plan->machine, "os"), names[i]))
             return true;
     return false;
 }
@@ -368,7 +368,7 @@ plan_nic_slot(const struct plan *plan, uint64_t slot, size_t n)
 static void
 plan_nic(const struct plan *plan, const json_t *nic, size_t n)
 {
-    const char *network = member_text(nic, "network"), *from = member_text(nic, "model");
+    const char *network = json_str(nic, "network"), *from = json_str(nic, "model");
     char bridge[GUEST_NAME_SIZE];
     map_network(plan->options->networks, network, bridge);
     if (!strcmp(bridge, "none")) {
@@ -389,7 +389,7 @@ plan_nic(const struct plan *plan, const json_t *nic, size_t n)
     if (plan->is_windows && !strcmp(model, "vmxnet3"))
         machine_note(plan->machine, NOTE_TOOLS);
     if (!plan->options->new_identity)
-        set_device(plan, "nic", n, "mac", member_text(nic, "mac"));
+        set_device(plan, "nic", n, "mac", json_str(nic, "mac"));
     if (!json_flag(nic, "connected"))
         set_device(plan, "nic", n, "link", "down");
     plan_nic_slot(plan, member_number(nic, "slot"), n);

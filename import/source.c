@@ -27,7 +27,7 @@ source_folder(const struct source *source, const json_t *machine, char to[PATH_M
     char path[PATH_MAX];
     if (!source_is(source, "vmfs"))
         return paths_folder(source->path, to);
-    return paths_folder(paths_join(source->datastore.path, member_text(machine, "path"), path), to);
+    return paths_folder(paths_join(source->datastore.path, json_str(machine, "path"), path), to);
 }
 
 static int
@@ -53,7 +53,7 @@ identify(struct job *job, struct source *source, bool is_device, json_t **ret_fo
     const char *path = is_device ? device : source->path;
     json_auto_t *visible = json_pack("[s]", path);
     json_auto_t *args = json_pack("{s:s, s:s}", "path", path, "name",
-                                  paths_name(member_text(job->op.args, "source")));
+                                  paths_name(json_str(job->op.args, "source")));
     if (!args)
         return WHY(&job->why, BOT_ECONFIG, "the path is not UTF-8");
     return child_call(job, &(struct jail){ visible, path }, identify_source, args, ret_found);
@@ -77,7 +77,7 @@ open_datastore(struct job *job, struct source *source, const json_t *found)
 static int
 describe_image(struct job *job, struct source *source, const char *format)
 {
-    const char *name = paths_name(member_text(job->op.args, "source")), *dot = strrchr(name, '.');
+    const char *name = paths_name(json_str(job->op.args, "source")), *dot = strrchr(name, '.');
     const struct image_place place = { source->path, 0, 0, name, format };
     char base[NAME_MAX + 1];
     struct image image;
@@ -105,16 +105,16 @@ read_guests(struct job *job, struct source *source, bool is_device)
 {
     char folder[PATH_MAX];
     json_auto_t *found = NULL;
-    CLEANUP_FREE char *allowed = strdup(member_text(job->op.args, "allow"));
+    CLEANUP_FREE char *allowed = strdup(json_str(job->op.args, "allow"));
     int error = identify(job, source, is_device, &found);
     if (error)
-        return WHY(&job->why, error, "%s: %s", member_text(job->op.args, "source"), job->why.text);
-    snprintf(source->format, sizeof source->format, "%s", member_text(found, "format"));
+        return WHY(&job->why, error, "%s: %s", json_str(job->op.args, "source"), job->why.text);
+    snprintf(source->format, sizeof source->format, "%s", json_str(found, "format"));
     if (source_is(source, "vmfs"))
         error = open_datastore(job, source, found);
-    else if (*member_text(job->op.args, "extents"))
+    else if (*json_str(job->op.args, "extents"))
         error = WHY(&job->why, -EINVAL, "--extents is for VMFS datastores, and %s is not one",
-                    member_text(job->op.args, "source"));
+                    json_str(job->op.args, "source"));
     else if (is_device || source_is(source, "ova"))
         error = add_root(source, source->path, &job->why);
     else
@@ -122,7 +122,7 @@ read_guests(struct job *job, struct source *source, bool is_device)
     for (char *rest = allowed; !error && rest && *rest;)
         error = add_root(source, strsep(&rest, ","), &job->why);
     if (!error && source_is(source, "image"))
-        return describe_image(job, source, member_text(found, "image_format"));
+        return describe_image(job, source, json_str(found, "image_format"));
     if (!source->guests)
         source->guests = json_incref(json_object_get(found, "guests"));
     if (!error && job->hooks)
@@ -141,7 +141,7 @@ refresh_folder_of(const char *path)
 int
 source_open(struct job *job, struct source *source)
 {
-    const char *path = member_text(job->op.args, "source");
+    const char *path = json_str(job->op.args, "source");
     struct stat st;
     *source = (struct source){ .roots = json_array() };
     refresh_folder_of(path);
@@ -231,9 +231,9 @@ source_check_idle(struct job *job, const struct source *source, json_t *machine,
     if (!source_is(source, "vmfs"))
         return 0;
     json_auto_t *all = json_copy(files);
-    paths_join(source->datastore.path, member_text(machine, "path"), vmx);
+    paths_join(source->datastore.path, json_str(machine, "path"), vmx);
     if (!paths_is_inside(source->roots, vmx))
-        return paths_refuse(member_text(machine, "path"), &job->why);
+        return paths_refuse(json_str(machine, "path"), &job->why);
     member_set_flag(all, vmx, true);
     return datastore_verify(&source->datastore, all, machine, &job->why);
 }
@@ -244,8 +244,7 @@ source_find(const struct source *source, const char *name, json_t **ret_machine,
     size_t i, matches = 0;
     json_t *machine;
     json_array_foreach(source->guests, i, machine) {
-        if (!strcmp(member_text(machine, "name"), name) ||
-            !strcmp(member_text(machine, "path"), name)) {
+        if (!strcmp(json_str(machine, "name"), name) || !strcmp(json_str(machine, "path"), name)) {
             *ret_machine = machine;
             matches++;
         }
@@ -263,7 +262,7 @@ source_find(const struct source *source, const char *name, json_t **ret_machine,
 int
 source_inspect(struct job *job, json_t **ret_result)
 {
-    const char *name = member_text(job->op.args, "guest");
+    const char *name = json_str(job->op.args, "guest");
     struct source source;
     int error = source_open(job, &source);
     json_t *machine = json_array_get(source.guests, 0);

@@ -46,7 +46,7 @@ write_disk(FILE *to, const xmlChar *folder, const json_t *disk, size_t n)
     fprintf(to,
             "<disk type='file' device='disk'><driver name='qemu' type='raw'/>"
             "<source file=\"%s/%s\"/><target dev='%cd%s' bus='%s'/></disk>\n",
-            (const char *)folder, member_text(disk, "file"), *bus == 'i' ? 'h' : *bus,
+            (const char *)folder, json_str(disk, "file"), *bus == 'i' ? 'h' : *bus,
             letters + (n < 26), bus);
 }
 
@@ -58,7 +58,7 @@ write_domain(const json_t *args)
     FILE *to = fopen(DOMAIN_FILE, "we");
     if (!to)
         return false;
-    xmlChar *folder = xmlEncodeSpecialChars(NULL, (const xmlChar *)member_text(args, "folder"));
+    xmlChar *folder = xmlEncodeSpecialChars(NULL, (const xmlChar *)json_str(args, "folder"));
     fprintf(to,
             "<domain type='kvm'><name>guest</name><memory>1048576</memory><vcpu>1</vcpu>\n"
             "<os firmware='%s'><type>hvm</type></os><devices>\n",
@@ -79,9 +79,9 @@ read_line(const char *line, struct outcome *outcome)
     (void)sscanf(line, " gcaps_block_bus = %31s", outcome->disk_bus);
     (void)sscanf(line, " gcaps_net_bus = %31s", outcome->nic_model);
     if (member_is(message, "type", "error"))
-        why_set(&outcome->error, "%s", member_text(message, "message"));
+        why_set(&outcome->error, "%s", json_str(message, "message"));
     if (member_is(message, "type", "warning") && json_array_size(outcome->warnings) < WARNINGS_MAX)
-        json_array_append_new(outcome->warnings, json_string(member_text(message, "message")));
+        json_array_append_new(outcome->warnings, json_string(json_str(message, "message")));
     why_set(&outcome->last_line, "%s", line);
 }
 

@@ -27,7 +27,7 @@ call_volume(const struct virtio_guest *guest, const char *call, json_t *files)
     json_auto_t *result = NULL;
     json_auto_t *args = json_pack("{s:o, s:s}", json_is_array(files) ? "paths" : "path", files,
                                   "snapshot", VIRTIO_SNAPSHOT);
-    int error = rpc_client_open(member_text(guest->job->op.args, "socket"), &client);
+    int error = rpc_client_open(json_str(guest->job->op.args, "socket"), &client);
     if (error)
         return WHY(why, -ENOTCONN, "the volume does not respond: %s", bot_strerror(error));
     error = rpc_client_call(client, call, json_incref(args), 0, NULL, &result);
@@ -69,10 +69,10 @@ virtio_prepare(const struct virtio_guest *guest, json_t *machine, bool *ret_has_
     if (error)
         return error;
     json_array_foreach(disks, i, item)
-        json_array_append_new(paths, json_string(paths_join(guest->folder,
-                                                            member_text(item, "file"), path)));
+        json_array_append_new(paths,
+                              json_string(paths_join(guest->folder, json_str(item, "file"), path)));
     json_auto_t *args = json_pack("{s:s, s:s, s:O}", "folder", guest->folder, "firmware",
-                                  member_text(machine, "firmware"), "disks", disks);
+                                  json_str(machine, "firmware"), "disks", disks);
     error = child_call(guest->job, &(struct jail){ .appliance_disks = paths }, v2v_convert, args,
                        &result);
     json_array_foreach(json_object_get(result, "warnings"), i, item)

@@ -41,11 +41,11 @@ warm_open(const char *volume, const char *name, const char *source, struct warm 
         return WHY(why, BOT_ECORRUPT,
                    "%s is damaged, or from a newer release: remove the warm copy with --abandon",
                    path);
-    if (strcmp(member_text(warm->state, "source"), source))
+    if (strcmp(json_str(warm->state, "source"), source))
         return WHY(why, BOT_EREFUSED,
                    "the warm copy %s is of another guest (%s): choose another --name, or remove it "
                    "with --abandon",
-                   name, member_text(warm->state, "source"));
+                   name, json_str(warm->state, "source"));
     return 0;
 }
 
@@ -121,7 +121,7 @@ warm_reusable(const json_t *record, const json_t *chain, struct why *reason)
         if (!json_equal(layer, json_array_get(chain, n))) {
             why_set(reason,
                     "%s has changed since it was copied, as when a snapshot is deleted or reverted",
-                    member_text(layer, "name"));
+                    json_str(layer, "name"));
             return 0;
         }
     }

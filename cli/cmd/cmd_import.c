@@ -40,14 +40,14 @@ show_machine(const json_t *machine)
     json_array_foreach(json_object_get(machine, "disks"), i, device) {
         uint64_t bytes = member_number(device, "capacity_bytes");
         printf("Disk %-5zu %s, %s%s%s\n", i,
-               *member_text(device, "file") ? member_text(device, "file") : "empty",
+               *json_str(device, "file") ? json_str(device, "file") : "empty",
                json_text(device, "bus"), bytes ? ", " : "",
                bytes ? text_format_size(bytes, size, sizeof size) : "");
     }
     json_array_foreach(json_object_get(machine, "cdroms"), i, device)
         printf("CD %-7zu %s\n", i, json_text(device, "file"));
     json_array_foreach(json_object_get(machine, "nics"), i, device)
-        printf("NIC %-6zu \"%s\", %s, MAC %s\n", i, member_text(device, "network"),
+        printf("NIC %-6zu \"%s\", %s, MAC %s\n", i, json_str(device, "network"),
                json_text(device, "model"), json_text(device, "mac"));
     show_sentences(machine, "notes", "note");
     show_sentences(machine, "problems", "problem");
@@ -88,7 +88,7 @@ show_disk(const json_t *disk, bool is_verified)
     char size[32];
     printf("  %s: %s, %s%s", json_text(disk, "file"),
            text_format_size(member_number(disk, "bytes"), size, sizeof size),
-           *member_text(disk, "source") ? "from " : "empty", member_text(disk, "source"));
+           *json_str(disk, "source") ? "from " : "empty", json_str(disk, "source"));
     if (json_object_get(disk, "images_copied"))
         printf("; images: %lld new, %lld from earlier passes", json_number(disk, "images_copied"),
                json_number(disk, "images_kept"));
@@ -105,7 +105,7 @@ show_imported(const json_t *result)
     const char *key, *would = json_flag(result, "dry_run") ? "would be " : "";
     bool is_warm = json_flag(result, "warm");
     size_t i, n;
-    if (*member_text(result, "abandoned"))
+    if (*json_str(result, "abandoned"))
         printf("%s: warm copy %sremoved\n", json_text(result, "abandoned"), would);
     json_array_foreach(json_object_get(result, "guests"), i, guest) {
         if (json_flag(result, "reverted"))
@@ -150,7 +150,7 @@ show_exported(const json_t *result)
 static void
 make_absolute(json_t *args, const char *key, const char *separators)
 {
-    CLEANUP_FREE char *here = get_current_dir_name(), *list = strdup(member_text(args, key));
+    CLEANUP_FREE char *here = get_current_dir_name(), *list = strdup(json_str(args, key));
     CLEANUP_FREE char *text = NULL;
     size_t size;
     FILE *to = here && list && *list ? open_memstream(&text, &size) : NULL;
@@ -225,10 +225,10 @@ run_with_paths(struct command *command)
     int code = run_args(command, &args);
     if (code)
         return code;
-    const char *login = member_text(args, "credentials");
+    const char *login = json_str(args, "credentials");
     struct stat file;
     bool is_stored = !text_check_name(login) && (stat(login, &file) || !S_ISREG(file.st_mode));
-    if (!has_prefix(member_text(args, "source"), VSPHERE_SCHEME))
+    if (!has_prefix(json_str(args, "source"), VSPHERE_SCHEME))
         make_absolute(args, "source", "");
     if (!is_stored)
         make_absolute(args, "credentials", "");

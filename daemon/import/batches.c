@@ -20,7 +20,7 @@
 bool
 batches_is_one(const json_t *args)
 {
-    return has_prefix(member_text(args, "source"), VSPHERE_SCHEME);
+    return has_prefix(json_str(args, "source"), VSPHERE_SCHEME);
 }
 
 static const char *
@@ -41,7 +41,7 @@ batches_prepare(const struct agent *agent, json_t *args, bool is_import, struct 
     char path[HOST_PATH_SIZE + 16];
     struct target_error unknown;
     uint64_t ms;
-    if (!batches_is_one(args) && *member_text(args, "source") != '/')
+    if (!batches_is_one(args) && *json_str(args, "source") != '/')
         return WHY(why, -EINVAL, "\"source\" must be an absolute path, or vsphere://HOST");
     if (!batches_is_one(args))
         return first_given(args, own) ? WHY(why, -EINVAL, "--%s needs the source vsphere://HOST",
@@ -57,10 +57,9 @@ batches_prepare(const struct agent *agent, json_t *args, bool is_import, struct 
         return WHY(why, -EINVAL, "--name needs --guest");
     if (json_flag(args, "cold") && !json_flag(args, "cutover"))
         return WHY(why, -EINVAL, "--cold needs --cutover");
-    if (rpc_args_text(args, "timeout") &&
-        !quantity_time_with_unit(member_text(args, "timeout"), &ms))
+    if (rpc_args_text(args, "timeout") && !quantity_time_with_unit(json_str(args, "timeout"), &ms))
         return WHY(why, -EINVAL, "--timeout is a time such as 90s or 20min");
-    if (stored_login_check(agent, member_text(args, "credentials"), &unknown))
+    if (stored_login_check(agent, json_str(args, "credentials"), &unknown))
         return WHY(why, -EINVAL, "%s", unknown.text);
     stored_login_resolve(agent, args, "credentials");
     member_set_text(args, "botellad",
@@ -120,9 +119,9 @@ batches_end(struct batches *batches, const json_t *entry, bool is_unfinished,
 {
     const char *why = outcome->error
                           ? outcome->message
-                          : member_text(json_object_get(outcome->result, "incomplete"), "message");
+                          : json_str(json_object_get(outcome->result, "incomplete"), "message");
     if (entry && (is_unfinished || outcome->error == BOT_EUNKNOWN))
-        notices_add_import(batches->agent, member_text(entry, "source"), why);
+        notices_add_import(batches->agent, json_str(entry, "source"), why);
     for (size_t i = 0; i < json_array_size(batches->running); i++)
         if (json_array_get(batches->running, i) == entry && !json_array_remove(batches->running, i))
             store(batches);
@@ -140,14 +139,14 @@ batches_resume(struct batches *batches)
 {
     struct agent *agent = batches->agent;
     if (batches->has_rebooted && json_array_size(batches->interrupted)) {
-        notices_add_import(agent, member_text(json_array_get(batches->interrupted, 0), "source"),
+        notices_add_import(agent, json_str(json_array_get(batches->interrupted, 0), "source"),
                            "its host has rebooted; repeat the command");
         json_array_clear(batches->interrupted);
         store(batches);
     }
     json_auto_t *args = json_incref(json_array_get(batches->interrupted, 0));
     const struct volume *volume = args && agent->volumes
-                                      ? volumes_find(agent->volumes, member_text(args, "volume"))
+                                      ? volumes_find(agent->volumes, json_str(args, "volume"))
                                       : NULL;
     struct rpc_peer peer = { .kind = RPC_PEER_LOCAL, .uid = geteuid(), .user = "botellad" };
     if (!args ||
@@ -155,7 +154,7 @@ batches_resume(struct batches *batches)
         return;
     json_array_remove(batches->interrupted, 0);
     text_copy(peer.host, agent->host.name);
-    log_note("resuming the import from %s", member_text(args, "source"));
+    log_note("resuming the import from %s", json_str(args, "source"));
     rpc_verbs_call(agent->client_verbs, "guest.import", json_incref(args), &peer,
                    &(struct rpc_callback){ .done = on_answer, .data = agent }, NULL);
     store(batches);

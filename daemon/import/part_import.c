@@ -78,7 +78,7 @@ record_start(struct transfer *transfer, const struct rpc_answer *outcome)
     member_set_flag(guest, "started", !outcome->error);
     if (outcome->error) {
         machine_note(guest, "not started: %s", outcome->message);
-        why_set(&transfer->why, "%s was imported, but not started: %s", member_text(guest, "name"),
+        why_set(&transfer->why, "%s was imported, but not started: %s", json_str(guest, "name"),
                 outcome->message);
         api_set_incomplete(transfer->result, outcome->error, transfer->why.text);
     }
@@ -113,7 +113,7 @@ start_guests(void *data)
             record_start(transfer, &(struct rpc_answer){ -ECANCELED, "botellad is stopping" });
         else
             rpc_verbs_call(transfer->part->agent->client_verbs, "guest.start",
-                           json_pack("{s:s, s:s}", "guest", member_text(guest, "name"), "volume",
+                           json_pack("{s:s, s:s}", "guest", json_str(guest, "name"), "volume",
                                      transfer->volume),
                            rpc_request_peer(transfer->request), &callback, NULL);
         transfer->is_calling = false;
@@ -137,8 +137,7 @@ on_progress(void *data, json_t *progress)
     transfer->is_unfinished |= member_is(progress, "state", "unfinished");
     const json_t *guest = json_object_get(progress, "imported");
     if (guest)
-        tell(transfer, EVENT_GUEST_IMPORTED, member_text(guest, "name"),
-             member_text(guest, "uuid"));
+        tell(transfer, EVENT_GUEST_IMPORTED, json_str(guest, "name"), json_str(guest, "uuid"));
 }
 
 static void
@@ -158,7 +157,7 @@ on_done(void *data, const struct rpc_answer *outcome)
     batches_end(&transfer->part->batches, transfer->batch, transfer->is_unfinished, outcome);
     member_set_text(transfer->result, "volume", transfer->label);
     if (!transfer->is_import && !transfer->error)
-        tell(transfer, EVENT_GUEST_EXPORTED, member_text(transfer->result, "guest"), NULL);
+        tell(transfer, EVENT_GUEST_EXPORTED, json_str(transfer->result, "guest"), NULL);
     if (!transfer->is_import || json_flag(transfer->result, "dry_run") ||
         json_flag(transfer->result, "warm")) {
         answer(transfer);
@@ -166,8 +165,7 @@ on_done(void *data, const struct rpc_answer *outcome)
     }
     json_array_foreach(transfer->batch ? NULL : json_object_get(transfer->result, "guests"), i,
                        guest)
-        tell(transfer, EVENT_GUEST_IMPORTED, member_text(guest, "name"),
-             member_text(guest, "uuid"));
+        tell(transfer, EVENT_GUEST_IMPORTED, json_str(guest, "name"), json_str(guest, "uuid"));
     inventory_settle(agent->inventory, NULL, start_guests, transfer);
 }
 
@@ -257,15 +255,14 @@ prepare_export(struct transfer *transfer, json_t *args)
     const char *only = rpc_args_text(args, "volume");
     const struct inventory_entry *entry = NULL;
     struct why *why = &transfer->why;
-    if (*member_text(args, "file") != '/')
+    if (*json_str(args, "file") != '/')
         return WHY(why, -EINVAL, "\"file\" must be an absolute path");
     int error = only ? inventory_find_volume(table, only, transfer->volume, why->text,
                                              sizeof why->text)
                      : 0;
     if (!error)
-        error = inventory_find_guest(table, member_text(args, "guest"),
-                                     only ? transfer->volume : NULL, &entry, why->text,
-                                     sizeof why->text);
+        error = inventory_find_guest(table, json_str(args, "guest"), only ? transfer->volume : NULL,
+                                     &entry, why->text, sizeof why->text);
     if (error)
         return error;
     if (inventory_owner(table, entry))

@@ -345,8 +345,8 @@ open_devices(struct server *server, const json_t *devices)
     size_t i;
     const json_t *device;
     json_array_foreach(devices, i, device) {
-        const char *name = member_text(device, "name");
-        int fd = open(member_text(device, "path"), O_RDONLY | O_CLOEXEC);
+        const char *name = json_str(device, "name");
+        int fd = open(json_str(device, "path"), O_RDONLY | O_CLOEXEC);
         if (fd < 0)
             return WHY_ERRNO(&server->why, name);
         if (!esx_partition_scan(fd, name, &server->extents))

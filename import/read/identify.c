@@ -150,7 +150,7 @@ image_source(const char *format, json_t **ret_source)
 int
 identify_source(const json_t *args, json_t **ret_source, struct why *why)
 {
-    const char *path = member_text(args, "path"), *name = member_text(args, "name");
+    const char *path = json_str(args, "path"), *name = json_str(args, "name");
     char head[SECTOR] = "";
     struct stat st;
     json_t *machine = NULL;
@@ -267,7 +267,7 @@ int
 identify_datastore(const json_t *args, json_t **ret_guests, struct why *why)
 {
     json_auto_t *guests = json_array(), *seen = json_object();
-    if (chdir(member_text(args, "path")))
+    if (chdir(json_str(args, "path")))
         return WHY_ERRNO(why, "cannot read the datastore");
     const char *failure = search_folder(".", 0, json_flag(args, "warm"), seen, guests);
     if (failure)

@@ -42,7 +42,7 @@ static uint64_t
 number_of(const json_t *item, const char *key)
 {
     uint64_t number = 0;
-    (void)parse_decimal(member_text(item, key), &number);
+    (void)parse_decimal(json_str(item, key), &number);
     return number;
 }
 
@@ -66,7 +66,7 @@ merge_item(json_t *items, json_t *item)
 {
     size_t i;
     json_t *other;
-    const char *id = member_text(item, "instanceid"), *type = member_text(item, "resourcetype");
+    const char *id = json_str(item, "instanceid"), *type = json_str(item, "resourcetype");
     json_array_foreach(items, i, other) {
         if (!*id || !member_is(other, "instanceid", id) ||
             (*type && !member_is(other, "resourcetype", type)))
@@ -173,11 +173,11 @@ expand(const struct ovf *ovf, const char *text)
 static int
 read_memory(const struct ovf *ovf, const json_t *item, struct why *why)
 {
-    const char *quantity = expand(ovf, member_text(item, "virtualquantity"));
-    const char *unit = member_text(item, "allocationunits");
+    const char *quantity = expand(ovf, json_str(item, "virtualquantity"));
+    const char *unit = json_str(item, "allocationunits");
     uint64_t bytes;
     if (!*quantity)
-        quantity = member_text(item, "reservation");
+        quantity = json_str(item, "reservation");
     if (!parse_bytes(quantity, *unit ? unit : "MiB", &bytes))
         return WHY(why, BOT_ECONFIG, "cannot read the memory size \"%.32s\" in units of \"%.32s\"",
                    quantity, unit);
@@ -188,7 +188,7 @@ read_memory(const struct ovf *ovf, const json_t *item, struct why *why)
 static int
 read_cpus(const struct ovf *ovf, const json_t *item, struct why *why)
 {
-    const char *quantity = expand(ovf, member_text(item, "virtualquantity"));
+    const char *quantity = expand(ovf, json_str(item, "virtualquantity"));
     uint64_t count = 1, sockets = number_of(item, "num_of_sockets");
     uint64_t cores = MAX_OF(number_of(item, "corespersocket"), 1U);
     if (sockets)
@@ -209,7 +209,7 @@ controller_of(const struct ovf *ovf, const json_t *item)
 {
     size_t i;
     const json_t *other;
-    const char *parent = member_text(item, "parent");
+    const char *parent = json_str(item, "parent");
     json_array_foreach(ovf->items, i, other)
         if (*parent && other != item && member_is(other, "instanceid", parent))
             return other;
@@ -227,7 +227,7 @@ bus_of(const json_t *controller)
     if (number_of(controller, "resourcetype") == RESOURCE_IDE)
         return "ide";
     for (size_t i = 0; i < ARRAY_SIZE(buses); i++)
-        if (strcasestr(member_text(controller, "resourcesubtype"), buses[i][0]))
+        if (strcasestr(json_str(controller, "resourcesubtype"), buses[i][0]))
             return buses[i][1];
     return number_of(controller, "resourcetype") == RESOURCE_SCSI ? "lsilogic" : "unknown";
 }
@@ -243,9 +243,9 @@ last_part(const char *reference)
 static xmlNode *
 declared_disk(const struct ovf *ovf, const json_t *item)
 {
-    const char *id = last_part(member_text(item, "hostresource"));
+    const char *id = last_part(json_str(item, "hostresource"));
     return xml_child_with(xml_child(ovf->envelope, "DiskSection"), "Disk", "diskId",
-                          *id ? id : member_text(item, "instanceid"));
+                          *id ? id : json_str(item, "instanceid"));
 }
 
 /* Copies what References says about the file 'id' into 'entry'. */
@@ -283,17 +283,16 @@ ovirt_bus(xmlNode *declared)
 static void
 read_disk(const struct ovf *ovf, const json_t *item)
 {
-    const char *resource = member_text(item, "hostresource"), *id = last_part(resource);
+    const char *resource = json_str(item, "hostresource"), *id = last_part(resource);
     xmlNode *declared = declared_disk(ovf, item);
     const char *unit = xml_attribute(declared, "capacityAllocationUnits");
     json_t *disk = machine_add_disk(ovf->machine, "", bus_of(controller_of(ovf, item)));
     uint64_t bytes = 0;
     member_set_text(disk, "bus", ovirt_bus(declared));
-    member_set_text(disk, "bus", member_text(item, "botellabus"));
+    member_set_text(disk, "bus", json_str(item, "botellabus"));
     if (parse_bytes(expand(ovf, xml_attribute(declared, "capacity")), *unit ? unit : "byte",
                     &bytes) ||
-        parse_bytes(member_text(item, "virtualquantity"), member_text(item, "allocationunits"),
-                    &bytes))
+        parse_bytes(json_str(item, "virtualquantity"), json_str(item, "allocationunits"), &bytes))
         member_set_number(disk, "capacity_bytes", bytes);
     if (*xml_attribute(declared, "fileRef"))
         read_file(ovf, xml_attribute(declared, "fileRef"), disk);
@@ -315,8 +314,8 @@ place_of_disk(const json_t *sorted, const json_t *item)
     size_t i;
     const json_t *other;
     json_array_foreach(sorted, i, other)
-        if (*member_text(item, "addressonparent") &&
-            member_is(other, "parent", member_text(item, "parent")) &&
+        if (*json_str(item, "addressonparent") &&
+            member_is(other, "parent", json_str(item, "parent")) &&
             number_of(other, "addressonparent") > number_of(item, "addressonparent"))
             break;
     return i;
@@ -347,7 +346,7 @@ read_disks(const struct ovf *ovf)
 static void
 read_cdrom(const struct ovf *ovf, const json_t *item)
 {
-    const char *resource = member_text(item, "hostresource"), *id = last_part(resource);
+    const char *resource = json_str(item, "hostresource"), *id = last_part(resource);
     xmlNode *declared = *resource ? declared_disk(ovf, item) : NULL;
     if (!strstr(resource, "/file/") && !*xml_attribute(declared, "fileRef"))
         return;
@@ -374,27 +373,27 @@ read_nic(const struct ovf *ovf, const json_t *item)
 {
     xmlNode *adapter = virtualbox_adapter(ovf,
                                           json_array_size(json_object_get(ovf->machine, "nics")));
-    const char *mac = member_text(item, "address"), *types = member_text(item, "resourcesubtype");
+    const char *mac = json_str(item, "address"), *types = json_str(item, "resourcesubtype");
     char model[32];
-    if (*member_text(item, "macaddress"))
-        mac = member_text(item, "macaddress");
+    if (*json_str(item, "macaddress"))
+        mac = json_str(item, "macaddress");
     if (!*mac)
         mac = xml_attribute(adapter, "MACAddress");
-    if (*member_text(item, "botellamodel"))
-        types = member_text(item, "botellamodel");
+    if (*json_str(item, "botellamodel"))
+        types = json_str(item, "botellamodel");
     /* oVirt has numbers. */
     if (xml_attribute_is(adapter, "type", "virtio") || !strcmp(types, "3"))
         types = "virtio";
     snprintf(model, sizeof model, "%.*s", (int)strcspn(types, " "), types);
-    json_t *nic = machine_add_nic(ovf->machine, mac, model, member_text(item, "connection"));
+    json_t *nic = machine_add_nic(ovf->machine, mac, model, json_str(item, "connection"));
     member_set_flag(nic, "connected", !member_is(item, "automaticallocation", "false"));
-    machine_set_nic_slot(nic, member_text(item, "pcislotnumber"));
+    machine_set_nic_slot(nic, json_str(item, "pcislotnumber"));
 }
 
 static int
 read_item(const struct ovf *ovf, const json_t *item, struct why *why)
 {
-    const char *subtype = member_text(item, "resourcesubtype"), *dropped = NULL;
+    const char *subtype = json_str(item, "resourcesubtype"), *dropped = NULL;
     switch (number_of(item, "resourcetype")) {
     case RESOURCE_CPU:
         return read_cpus(ovf, item, why);

@@ -89,7 +89,7 @@ join_chunks(const struct package *package, const json_t *entry, const char *scra
     CLEANUP_CLOSE int fd = create_scratch(scratch, ret_file, why);
     int error = fd < 0 ? fd : 0;
     for (unsigned n = 0; !error; n++) {
-        snprintf(name, sizeof name, "%s.%09u", member_text(entry, "file"), n);
+        snprintf(name, sizeof name, "%s.%09u", json_str(entry, "file"), n);
         error = package_find(package, name, &chunk, why);
         if (error == -ENOENT && n && ret_file->size >= member_number(entry, "chunked_bytes"))
             return 0;
@@ -105,7 +105,7 @@ static int
 prepare_file(const struct package *package, const json_t *entry, const char *scratch,
              json_t *places, struct why *why)
 {
-    const char *name = member_text(entry, "file");
+    const char *name = json_str(entry, "file");
     struct package_file file = { 0 }, packed;
     bool in_archive = package->archive;
     int error = package_find(package, name, &file, why);
@@ -153,7 +153,7 @@ unpack(struct package *package, const char *scratch, struct why *why)
 int
 package_prepare(const json_t *args, json_t **ret_places, struct why *why)
 {
-    const char *path = member_text(args, "path"), *scratch = member_text(args, "scratch");
+    const char *path = json_str(args, "path"), *scratch = json_str(args, "scratch");
     const json_t *files = json_object_get(args, "files");
     json_auto_t *places = json_object(), *roots = json_copy(json_object_get(args, "roots"));
     struct package package = { .roots = roots };

@@ -118,7 +118,7 @@ vmdk_describe(const json_t *args, json_t **ret_result, struct why *why)
     CLEANUP_FREE char *text = calloc(1, DESCRIPTOR_BYTES_MAX + 1);
     if (!text)
         return WHY(why, -ENOMEM, "out of memory");
-    int start = load(member_text(args, "path"), text, why);
+    int start = load(json_str(args, "path"), text, why);
     if (start < 0)
         return start;
     *ret_result = vmdk_parse(text + start);
@@ -139,7 +139,7 @@ check_delta(int fd, const char *path, uint64_t bytes, struct why *why)
 static int
 check_extent(const json_t *line, const json_t *extent, struct why *why)
 {
-    const char *path = member_text(extent, "filename"), *type = member_text(extent, "format");
+    const char *path = json_str(extent, "filename"), *type = json_str(extent, "format");
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     off_t end = fd < 0 ? -1 : lseek(fd, 0, SEEK_END);
     if (end < 0)
@@ -168,7 +168,7 @@ vmdk_check(const json_t *args, json_t **ret_result, struct why *why)
     CLEANUP_FREE char *text = calloc(1, DESCRIPTOR_BYTES_MAX + 1);
     if (!text)
         return WHY(why, -ENOMEM, "out of memory");
-    int start = load(member_text(args, "path"), text, why);
+    int start = load(json_str(args, "path"), text, why);
     int error = start < 0 ? start : vmdk_read_lines(text + start, lines, why);
     if (!error && json_array_size(lines) + skipped != json_array_size(extents))
         return WHY(why, BOT_ECORRUPT, "it names %zu extents, but qemu-img would read %zu",

@@ -29,7 +29,7 @@ get(const struct vmx *vmx, const char *device, const char *key)
     snprintf(name, sizeof name, "%s%s%s", device ? device : "", device ? "." : "", key);
     if (json_object_get(vmx->settings, name))
         member_set_flag(vmx->used, name, true);
-    return member_text(vmx->settings, name);
+    return json_str(vmx->settings, name);
 }
 
 static bool

@@ -66,7 +66,7 @@ is_covered(const json_t *settings, const json_t *used, const char *key)
     bool is_present = true;
     snprintf(device, sizeof device, "%.*s", (int)strcspn(key, "."), key);
     snprintf(present, sizeof present, "%s.present", device);
-    (void)text_bool(member_text(settings, present), &is_present);
+    (void)text_bool(json_str(settings, present), &is_present);
     return !is_present || json_object_get(used, key) ||
            (json_object_get(used, device) && json_object_get(settings, present));
 }
@@ -117,7 +117,7 @@ vmx_note_unused(json_t *settings, const json_t *used, json_t *machine)
             keys[count++] = key;
     qsort(keys, count, sizeof *keys, by_name);
     for (size_t i = 0; i < count; i++)
-        if (!explain(keys[i], member_text(settings, keys[i]), machine))
+        if (!explain(keys[i], json_str(settings, keys[i]), machine))
             keys[left++] = keys[i];
     for (size_t i = 0; i < left && i < KEYS_MAX; i += KEYS_PER_NOTE)
         note_keys(keys + i, MIN_OF(left - i, (size_t)KEYS_PER_NOTE), machine);

@@ -16,7 +16,7 @@
 static int
 read_number(const json_t *settings, const char *key, uint64_t *number, struct why *why)
 {
-    const char *text = member_text(settings, key);
+    const char *text = json_str(settings, key);
     char *end;
     if (!json_object_get(settings, key))
         return 0;
@@ -31,7 +31,7 @@ static bool
 is_enabled(const json_t *settings, const char *key)
 {
     return json_array_size(json_object_get(settings, key)) ||
-           (*member_text(settings, key) && !member_is(settings, key, "0"));
+           (*json_str(settings, key) && !member_is(settings, key, "0"));
 }
 
 static int
@@ -58,11 +58,11 @@ is_hvm(const json_t *settings)
 static void
 read_platform(const json_t *settings, json_t *machine)
 {
-    const char *kernel = member_text(settings, "kernel");
+    const char *kernel = json_str(settings, "kernel");
     if (json_object_get(settings, "type") && !is_hvm(settings) &&
         !member_is(settings, "type", "pv") && !member_is(settings, "type", "pvh"))
         machine_problem(machine, "the type \"%.32s\" is not pv, pvh or hvm",
-                        member_text(settings, "type"));
+                        json_str(settings, "type"));
     if (member_is(settings, "bios", "ovmf") || member_is(settings, "firmware", "ovmf") ||
         member_is(settings, "firmware", "uefi"))
         member_set_text(machine, "firmware", "uefi");
@@ -124,11 +124,11 @@ read_nic(const json_t *settings, const char *spec, json_t *machine)
         }
     }
     bool emulated = is_hvm(settings) && !member_is(nic, "type", "vif");
-    machine_add_nic(machine, member_text(nic, "mac"),
-                    emulated           ? member_text(nic, "model")
+    machine_add_nic(machine, json_str(nic, "mac"),
+                    emulated           ? json_str(nic, "model")
                     : is_hvm(settings) ? "netfront"
                                        : "virtio",
-                    member_text(nic, "bridge"));
+                    json_str(nic, "bridge"));
     if (json_object_get(nic, "vlan"))
         machine_note(machine, "the VLAN tag of a NIC is not imported: use a bridge in that VLAN");
     if (json_object_get(nic, "rate") || json_object_get(nic, "ip"))
@@ -189,8 +189,8 @@ xl_read(const char *data, size_t size, const char *name, json_t **ret_machine, s
         error = read_list(settings, "vif", read_nic, machine, why);
     if (error)
         return error;
-    member_set_text(machine, "name", member_text(settings, "name"));
-    machine_set_uuid(machine, member_text(settings, "uuid"));
+    member_set_text(machine, "name", json_str(settings, "name"));
+    machine_set_uuid(machine, json_str(settings, "uuid"));
     read_platform(settings, machine);
     note_losses(settings, machine);
     *ret_machine = json_incref(machine);

@@ -177,7 +177,7 @@ static void
 sort_last(json_t *disks, const char *vdev)
 {
     size_t last = json_array_size(disks) - 1, place = last;
-    while (place && comes_before(vdev, member_text(json_array_get(disks, place - 1), "address")))
+    while (place && comes_before(vdev, json_str(json_array_get(disks, place - 1), "address")))
         place--;
     if (!json_array_insert(disks, place, json_array_get(disks, last)))
         json_array_remove(disks, last + 1);

@@ -33,7 +33,7 @@ static void
 add_failure(json_t *result, const json_t *machine, const char *message)
 {
     json_array_append_new(json_object_get(result, "failed"),
-                          json_pack("{s:s, s:o}", "name", member_text(machine, "name"), "message",
+                          json_pack("{s:s, s:o}", "name", json_str(machine, "name"), "message",
                                     rpc_json_text(message)));
 }
 
@@ -47,7 +47,7 @@ recall(struct batch *batch, json_t *guests)
         struct remote remote;
         const char *state = remote_open(&remote, batch, machine, false)
                                 ? ""
-                                : member_text(remote.journal, "state");
+                                : json_str(remote.journal, "state");
         if (!strcmp(state, "copying") && json_flag(remote.journal, "has_stage") &&
             !json_flag(batch->args, "dry_run"))
             remote_watch(&remote);
@@ -92,7 +92,7 @@ move_one(struct batch *batch, json_t *machine, json_t *result)
         error = json_flag(result, "reverted")
                     ? move_back(&remote, json_flag(batch->args, "revert"), &report)
                     : move_forward(&remote, &report);
-    if (error && !json_flag(batch->args, "dry_run") && *member_text(remote.journal, "state"))
+    if (error && !json_flag(batch->args, "dry_run") && *json_str(remote.journal, "state"))
         op_progress(&batch->job->op, json_pack("{s:s+, s:s}", "text", remote_name(&remote),
                                                ": failed", "state", "unfinished"));
     remote_close(&remote);
@@ -119,7 +119,7 @@ move_all(struct batch *batch, json_t *guests, json_t *result)
     for (i = 0; i < count && !batch->halts && !batch->filling; i++) {
         int failed = move_one(batch, json_array_get(guests, i), result);
         if (failed)
-            error = WHY(&last, failed, "%s: %s", member_text(json_array_get(guests, i), "name"),
+            error = WHY(&last, failed, "%s: %s", json_str(json_array_get(guests, i), "name"),
                         why->text);
         batch->halts |= failed == -ECANCELED || failed == -EHOSTUNREACH;
     }
@@ -144,7 +144,7 @@ vsphere_run(struct job *job, json_t **ret_result)
                 *result = json_pack("{s:s}", "format", "vsphere");
     struct batch batch = { job, job->op.args, .watched = watched };
     const json_t *args = batch.args;
-    paths_join(member_text(args, "mount_point"), ".vsphere", batch.folder);
+    paths_join(json_str(args, "mount_point"), ".vsphere", batch.folder);
     int error = read_guests(&batch, &guests);
     if (!error && member_is(args, "call", "inspect") && rpc_args_text(args, "guest")) {
         json_object_update(result, json_array_get(guests, 0));

@@ -102,8 +102,8 @@ vsphere_open(struct vsphere *client, const json_t *args, struct why *why)
         return BOT_ECONFIG;
     if (!*client->login.user)
         return WHY(why, -EINVAL, "give --credentials with a user and a password for vSphere");
-    int error = http_open(&client->http, member_text(args, "source"),
-                          member_text(args, "fingerprint"), client->login.ca_file, why);
+    int error = http_open(&client->http, json_str(args, "source"), json_str(args, "fingerprint"),
+                          client->login.ca_file, why);
     if (!error)
         error = post(client, service, "RetrieveServiceContent", NULL, &client->content);
     return error ? error : log_in(client);
@@ -266,9 +266,9 @@ read_tag(struct vsphere *client, const json_t *session, const char *id)
     if (!error)
         error = rest(client, session, path, "{}", &objects);
     json_array_foreach(objects, i, attached) {
-        json_t *object = json_object_get(client->objects, member_text(attached, "id"));
+        json_t *object = json_object_get(client->objects, json_str(attached, "id"));
         json_object_update_missing_new(object, json_pack("{s:[]}", "@tags"));
-        json_array_append_new(soap_get(object, "@tags"), json_string(member_text(tag, "name")));
+        json_array_append_new(soap_get(object, "@tags"), json_string(json_str(tag, "name")));
     }
     return error;
 }

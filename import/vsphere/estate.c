@@ -224,7 +224,7 @@ static void
 add_tag(json_t *machine, const char *text)
 {
     char name[GUEST_NAME_SIZE], all[GUEST_TEXT_SIZE + 2], item[GUEST_NAME_SIZE + 2];
-    const char *tags = member_text(machine, "tags");
+    const char *tags = json_str(machine, "tags");
     snprintf(all, sizeof all, ",%s,", tags);
     snprintf(item, sizeof item, ",%s,", simplify(text, name, sizeof name));
     if (!*name || strlen(all) + strlen(name) > GUEST_TEXT_SIZE)
@@ -316,7 +316,7 @@ static bool
 is_in_folder(const json_t *machine, const char *folder)
 {
     char plain[NAME_SIZE];
-    json_auto_t *path = json_pack("s+", "/", member_text(machine, "path"));
+    json_auto_t *path = json_pack("s+", "/", json_str(machine, "path"));
     json_auto_t *part = json_pack("s++", *folder == '/' ? "" : "/", folder,
                                   has_suffix(folder, "/") ? "" : "/");
     if (!path || !part)
@@ -358,11 +358,11 @@ describe_all(json_t *objects)
         if (soap_is(item, "@type", "VirtualMachine"))
             json_array_append_new(all, estate_describe(objects, item));
     json_array_foreach(all, i, item)
-        member_set_number(counts, member_text(item, "import_as"),
-                          member_number(counts, member_text(item, "import_as")) + 1);
+        member_set_number(counts, json_str(item, "import_as"),
+                          member_number(counts, json_str(item, "import_as")) + 1);
     json_array_foreach(all, i, item) {
-        const char *own = member_text(item, "import_as");
-        snprintf(name, sizeof name, "%.48s-%.14s", own, member_text(item, "id"));
+        const char *own = json_str(item, "import_as");
+        snprintf(name, sizeof name, "%.48s-%.14s", own, json_str(item, "id"));
         if (!*own || member_number(counts, own) > 1)
             member_set_text(item, "import_as", plan_name(name, simple, sizeof simple));
     }
@@ -395,7 +395,7 @@ precedes(const json_t *one, const json_t *other)
         return own < theirs;
     if (json_flag(one, "running") != json_flag(other, "running"))
         return json_flag(one, "running");
-    return strverscmp(member_text(one, "path"), member_text(other, "path")) < 0;
+    return strverscmp(json_str(one, "path"), json_str(other, "path")) < 0;
 }
 
 int
@@ -408,15 +408,15 @@ estate_select(json_t *objects, const json_t *args, json_t **ret_guests, struct w
     json_auto_t *all = describe_all(objects), *named = json_object();
     json_t *machine = NULL, *name;
     size_t i;
-    int error = apply_order(all, member_text(args, "order"), why);
+    int error = apply_order(all, json_str(args, "order"), why);
     for (i = 0; !error && names && (name = soap_item(args, names, i)); i++)
         if (!(error = find(all, soap_text(name, ""), &machine, why)))
-            member_set_flag(named, member_text(machine, "id"), true);
+            member_set_flag(named, json_str(machine, "id"), true);
     if (error)
         return error;
     *ret_guests = json_array();
     json_array_foreach(all, i, machine) {
-        const char *id = member_text(machine, "id");
+        const char *id = json_str(machine, "id");
         if ((names && !json_flag(named, id)) || (folder && !is_in_folder(machine, folder)) ||
             (tag && !json_array_has_text(soap_get(json_object_get(objects, id), "@tags"), tag)))
             continue;

@@ -46,7 +46,7 @@ remote_open(struct remote *remote, struct batch *batch, json_t *machine, bool lo
     char id[GUEST_NAME_SIZE], name[GUEST_NAME_SIZE + 8];
     uuid_t random;
     *remote = (struct remote){ batch, machine,
-                               json_object_get(batch->client.objects, member_text(machine, "id")),
+                               json_object_get(batch->client.objects, json_str(machine, "id")),
                                .compared = json_object(), .lock = -1 };
     if (!*plan_name(soap_text(remote->vm, "config/instanceUuid"), id, sizeof id))
         return WHY(why, -EREMOTEIO, "its configuration is not accessible in vSphere");
@@ -61,8 +61,8 @@ remote_open(struct remote *remote, struct batch *batch, json_t *machine, bool lo
         !access(remote->path, F_OK) || errno != ENOENT
             ? json_load_file(remote->path, 0, NULL)
             : json_pack("{s:i, s:s, s:s+, s:{}, s:{}}", "version", JOURNAL_VERSION, "name",
-                        *member_text(batch->args, "name") ? member_text(batch->args, "name")
-                                                          : member_text(machine, "import_as"),
+                        *json_str(batch->args, "name") ? json_str(batch->args, "name")
+                                                       : json_str(machine, "import_as"),
                         "snapshot", "botella-", id, "options", "disconnected");
     if (member_number(remote->journal, "version") != JOURNAL_VERSION)
         return WHY(why, BOT_ECORRUPT, "%s is unreadable, or from a newer release", remote->path);
@@ -99,7 +99,7 @@ remote_forget(struct remote *remote)
 const char *
 remote_name(const struct remote *remote)
 {
-    return member_text(remote->journal, "name");
+    return json_str(remote->journal, "name");
 }
 
 bool
@@ -181,7 +181,7 @@ int
 remote_snapshot(struct remote *remote)
 {
     struct batch *batch = remote->batch;
-    const char *name = member_text(remote->journal, "snapshot");
+    const char *name = json_str(remote->journal, "snapshot");
     remote_watch(remote);
     int error = batch_check_space(batch);
     if (error || (error = vsphere_refresh(&batch->client, remote->vm)))
@@ -205,7 +205,7 @@ remote_delete_snapshots(struct remote *remote)
 {
     struct vsphere *client = &remote->batch->client;
     int error = vsphere_refresh(client, remote->vm);
-    json_auto_t *own = estate_snapshots(remote->vm, member_text(remote->journal, "snapshot"));
+    json_auto_t *own = estate_snapshots(remote->vm, json_str(remote->journal, "snapshot"));
     for (size_t i = 0; !error && i < json_array_size(own); i++) {
         job_step(remote->batch->job, 0, "%s: deleting snapshot %zu of %zu in VMware",
                  remote_name(remote), i + 1, json_array_size(own));
@@ -220,7 +220,7 @@ remote_shut_down(struct remote *remote)
 {
     struct vsphere *client = &remote->batch->client;
     uint64_t ms = SHUTDOWN_MS;
-    (void)text_time(member_text(remote->batch->args, "timeout"), &ms);
+    (void)text_time(json_str(remote->batch->args, "timeout"), &ms);
     if (remote_is_off(remote))
         return 0;
     job_step(remote->batch->job, 0, "%s: shutting down in VMware", remote_name(remote));

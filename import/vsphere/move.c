@@ -35,7 +35,7 @@ wants(const struct remote *remote, const char *option)
 static const char *
 volume_of(const struct remote *remote)
 {
-    return member_text(remote->batch->args, "mount_point");
+    return json_str(remote->batch->args, "mount_point");
 }
 
 /* Calls botellad.  It takes over 'args'; 'ret_result' may be NULL. */
@@ -45,7 +45,7 @@ call(const struct remote *remote, const char *verb, json_t *args, json_t **ret_r
     json_auto_t *owned = args, *unused = NULL;
     struct why *why = remote->batch->client.why;
     struct rpc_client *client;
-    if (rpc_client_open(member_text(remote->batch->args, "botellad"), &client))
+    if (rpc_client_open(json_str(remote->batch->args, "botellad"), &client))
         return WHY(why, -ECONNREFUSED, "botellad cannot be reached");
     int error = rpc_client_call(client, verb, json_incref(owned), CALL_MS, NULL,
                                 ret_result ? ret_result : &unused);
@@ -58,14 +58,14 @@ call(const struct remote *remote, const char *verb, json_t *args, json_t **ret_r
 static json_t *
 our_guest(const struct remote *remote)
 {
-    return json_pack("{s:s}", "guest", member_text(remote->journal, "uuid"));
+    return json_pack("{s:s}", "guest", json_str(remote->journal, "uuid"));
 }
 
 static json_t *
 bare_report(const struct remote *remote)
 {
     return json_pack("{s:s, s:s, s:[], s:[]}", "name", remote_name(remote), "uuid",
-                     member_text(remote->journal, "uuid"), "disks", "notes");
+                     json_str(remote->journal, "uuid"), "disks", "notes");
 }
 
 /* The process may have died between publishing the guest and storing that.  Returns 1, 0 or an
@@ -73,7 +73,7 @@ bare_report(const struct remote *remote)
 static int
 is_published(const struct remote *remote)
 {
-    const char *uuid = member_text(remote->journal, "uuid");
+    const char *uuid = json_str(remote->journal, "uuid");
     CLEANUP_FREE char *text = NULL;
     char path[PATH_MAX];
     size_t size;
@@ -137,8 +137,7 @@ observe(struct remote *remote)
     json_array_foreach(json_object_get(now, "disks"), i, disk)
         if (json_flag(disk, "independent") && json_flag(now, "running") && !wants(remote, "cold"))
             return WHY(batch->client.why, BOT_EREFUSED,
-                       "snapshots do not freeze %s: use --cutover --cold",
-                       member_text(disk, "file"));
+                       "snapshots do not freeze %s: use --cutover --cold", json_str(disk, "file"));
     for (i = 0; i < ARRAY_SIZE(options); i++) {
         json_auto_t *given = json_pack("{s:o*}", options[i],
                                        json_deep_copy(json_object_get(batch->args, options[i])));
@@ -164,7 +163,7 @@ prepare(struct remote *remote, json_t **report)
                                         wants(remote, "cutover"));
     if (!error)
         error = pass_run(remote, PASS_PLAN, report);
-    member_set_text(remote->journal, "uuid", member_text(*report, "uuid"));
+    member_set_text(remote->journal, "uuid", json_str(*report, "uuid"));
     if (!error && wants(remote, "cutover") && !wants(remote, "no_start") &&
         json_flag(remote->journal, "running"))
         error = check_networks(remote, json_object_get(*report, "conf"));
@@ -232,7 +231,7 @@ announce(const struct remote *remote)
     op_progress(&remote->batch->job->op,
                 json_pack("{s:s+, s:{s:s, s:s}}", "text", remote_name(remote), ": imported",
                           "imported", "name", remote_name(remote), "uuid",
-                          member_text(remote->journal, "uuid")));
+                          json_str(remote->journal, "uuid")));
 }
 
 static int

@@ -44,14 +44,14 @@ below(const struct datastore *mount, const char *path)
 static void
 add_item(json_t *object, const char *key, const char *item)
 {
-    const char *list = member_text(object, key);
+    const char *list = json_str(object, key);
     json_object_set_new(object, key, json_pack("s++", list, *list ? "," : "", item));
 }
 
 static void
 add_device(json_t *args, const char *path)
 {
-    add_item(args, *member_text(args, "source") ? "extents" : "source", path);
+    add_item(args, *json_str(args, "source") ? "extents" : "source", path);
 }
 
 /* ESXi names a LUN by its identifier, and so does udev. */
@@ -98,7 +98,7 @@ open_luns(struct pass *pass, json_t *args)
     for (size_t i = 0; pass->lun_count < LUNS_MAX &&
                        (store = estate_datastore(pass->client->objects, pass->remote->vm, i));
          i++) {
-        json_auto_t *devices = devices_of(store, member_text(args, "luns"));
+        json_auto_t *devices = devices_of(store, json_str(args, "luns"));
         if (!devices)
             continue;
         struct lun *lun = &pass->luns[pass->lun_count++];
@@ -122,7 +122,7 @@ static int
 copy_flat(struct job *job, const json_t *extent, const char *target)
 {
     const struct pass *pass = job->hooks_data;
-    const char *path = below(&pass->web.mount, member_text(extent, "path"));
+    const char *path = below(&pass->web.mount, json_str(extent, "path"));
     const json_t *store = path ? estate_locate(pass->client->objects, pass->remote->vm, &path)
                                : NULL;
     if (!store)
@@ -238,7 +238,7 @@ complete_nic(json_t *machine, json_t *nic, const json_t *known)
     json_object_set(nic, "network", json_object_get(known, "network"));
     json_object_set(nic, "connected", json_object_get(known, "connected"));
     json_array_foreach(json_object_get(known, "addresses"), i, address)
-        machine_note(machine, "the NIC %s had the address %s", member_text(nic, "mac"),
+        machine_note(machine, "the NIC %s had the address %s", json_str(nic, "mac"),
                      soap_text(address, ""));
 }
 
@@ -255,7 +255,7 @@ complete(struct job *job, json_t *machine)
     json_array_extend(json_object_get(machine, "notes"), json_object_get(remote->machine, "notes"));
     json_array_foreach(json_object_get(machine, "nics"), i, nic)
         json_array_foreach(json_object_get(remote->journal, "nics"), n, known)
-            if (member_is(nic, "mac", member_text(known, "mac")))
+            if (member_is(nic, "mac", json_str(known, "mac")))
                 complete_nic(machine, nic, known);
 }
 
@@ -286,7 +286,7 @@ args_of(const struct pass *pass)
         json_object_set_new(args, keys[i], json_deep_copy(json_object_get(given, keys[i])));
     json_object_update_new(args, json_deep_copy(json_object_get(journal, "options")));
     if (!is_plan)
-        member_set_text(json_object_get(args, "conf"), "uuid", member_text(journal, "uuid"));
+        member_set_text(json_object_get(args, "conf"), "uuid", json_str(journal, "uuid"));
     return args;
 }
 

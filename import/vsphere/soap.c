@@ -27,7 +27,7 @@ const char *
 soap_text(const json_t *node, const char *path)
 {
     node = soap_get(node, path);
-    return json_is_string(node) ? json_string_value(node) : member_text(node, "#");
+    return json_is_string(node) ? json_string_value(node) : json_str(node, "#");
 }
 
 uint64_t
@@ -74,9 +74,9 @@ write_element(FILE *to, const char *name, json_t *node)
     if (json_is_array(node))
         return;
     fprintf(to, "<%s", name);
-    write_text(to, " xmlns=\"", member_text(node, "@xmlns"), "\"");
-    write_text(to, " xsi:type=\"", member_text(node, "@xsi"), "\"");
-    write_text(to, " type=\"", member_text(node, "@type"), "\"");
+    write_text(to, " xmlns=\"", json_str(node, "@xmlns"), "\"");
+    write_text(to, " xsi:type=\"", json_str(node, "@xsi"), "\"");
+    write_text(to, " type=\"", json_str(node, "@type"), "\"");
     fputc('>', to);
     write_text(to, "", soap_text(node, ""), "");
     json_object_foreach(node, key, child)

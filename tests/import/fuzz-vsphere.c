@@ -19,9 +19,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         soap_add_objects(page, objects, &why) || estate_select(objects, args, &guests, &why))
         assert(why.text[0]);
     json_array_foreach(guests, i, machine) {
-        json_t *vm = json_object_get(objects, member_text(machine, "id"));
-        assert(!*member_text(machine, "import_as") ||
-               !text_check_name(member_text(machine, "import_as")));
+        json_t *vm = json_object_get(objects, json_str(machine, "id"));
+        assert(!*json_str(machine, "import_as") ||
+               !text_check_name(json_str(machine, "import_as")));
         json_decref(estate_snapshots(vm, "botella"));
         json_decref(estate_datacenter_path(objects, estate_datastore(objects, vm, 0)));
         free(soap_request("ReconfigVM_Task", soap_get(vm, "config")));

@@ -95,7 +95,7 @@ assert_files(const json_t *machine, const char *const *files)
     const json_t *disks = json_object_get(machine, "disks");
     size_t n = 0;
     for (; files[n]; n++)
-        assert_string_equal(member_text(json_array_get(disks, n), "file"), files[n]);
+        assert_string_equal(json_str(json_array_get(disks, n), "file"), files[n]);
     assert_int_equal(json_array_size(disks), n);
 }
 
@@ -104,7 +104,7 @@ test_vmx(void **state)
 {
     json_auto_t *machine = read_fixture("vmx/server.vmx");
     (void)state;
-    assert_string_equal(member_text(machine, "name"), "Mail \"A\"");
+    assert_string_equal(json_str(machine, "name"), "Mail \"A\"");
     assert_files(machine, LINES("a.vmdk", "b.vmdk", "c.vmdk", "d.vmdk"));
     assert_plan(machine, "vm network=lan, br1", "{}",
                 LINES("uuid = 42000102-0304-0506-0708-090a0b0c0d0e", "description = first second",
@@ -191,7 +191,7 @@ test_vmx_variants(void **state)
             fail_msg("round %u: %s", round, text);
     }
     json_auto_t *japanese = read_fixture("vmx/shift-jis.vmx");
-    assert_string_equal(member_text(japanese, "name"), "\xe3\x83\x86\xe3\x82\xb9\xe3\x83\x88");
+    assert_string_equal(json_str(japanese, "name"), "\xe3\x83\x86\xe3\x82\xb9\xe3\x83\x88");
 }
 
 static void
@@ -319,7 +319,7 @@ test_disk_identity(void **state)
                       "disk.0.wwn = 0x5000c29102030405", "!disk.1.serial", "!disk.1.wwn"));
     assert_notes(machine, LINES("by-id", "disk.1: the serial number", "disk.1: its WWN"));
     assert_plan(kvm, "", "{}", LINES("smbios.serial = S 1", "disk.0.wwn = 0x5000000000000001"));
-    assert_string_equal(member_text(kvm, "genid"), IN_ORDER);
+    assert_string_equal(json_str(kvm, "genid"), IN_ORDER);
 }
 
 static void
@@ -482,8 +482,8 @@ test_round_trip(void **state)
         assert_int_equal(plan(again, "", "{}", &second), 0);
         assert_string_equal(first, second);
         for (size_t n = 0; n < count; n++)
-            assert_string_equal(member_text(json_array_get(json_object_get(again, "disks"), n),
-                                            "file"),
+            assert_string_equal(json_str(json_array_get(json_object_get(again, "disks"), n),
+                                         "file"),
                                 disks[n].file);
     }
 }

@@ -34,18 +34,18 @@ test_settings(void **state)
         "disk = [ '/c,,xvdaa', # data\n '/b,,xvdz',\n]\n"
         "disk += [ '/a,,hda', ',hdc:cdrom,r', '/cd,,hdd,cdrom' ]\n"
         "vif = [ 'mac=00:16:3E:00:00:01 , bridge=lan,model=e1000', '' ]");
-    assert_string_equal(member_text(machine, "name"), "a#AB");
-    assert_string_equal(member_text(machine, "firmware"), "uefi");
+    assert_string_equal(json_str(machine, "name"), "a#AB");
+    assert_string_equal(json_str(machine, "firmware"), "uefi");
     assert_int_equal(member_number(machine, "memory_mib"), 1024);
     assert_int_equal(member_number(machine, "vcpus"), 3);
-    assert_string_equal(member_text(entry(machine, "disks", 0), "bus"), "ide");
-    assert_string_equal(member_text(entry(machine, "disks", 1), "file"), "/b");
-    assert_string_equal(member_text(entry(machine, "disks", 2), "bus"), "xen");
+    assert_string_equal(json_str(entry(machine, "disks", 0), "bus"), "ide");
+    assert_string_equal(json_str(entry(machine, "disks", 1), "file"), "/b");
+    assert_string_equal(json_str(entry(machine, "disks", 2), "bus"), "xen");
     assert_null(entry(machine, "disks", 3));
     assert_null(entry(machine, "problems", 0));
-    assert_string_equal(member_text(entry(machine, "nics", 0), "mac"), "00:16:3e:00:00:01");
-    assert_string_equal(member_text(entry(machine, "nics", 0), "model"), "e1000");
-    assert_string_equal(member_text(entry(machine, "nics", 1), "network"), "xenbr0");
+    assert_string_equal(json_str(entry(machine, "nics", 0), "mac"), "00:16:3e:00:00:01");
+    assert_string_equal(json_str(entry(machine, "nics", 0), "model"), "e1000");
+    assert_string_equal(json_str(entry(machine, "nics", 1), "network"), "xenbr0");
 }
 
 static void
@@ -75,8 +75,8 @@ test_disks(void **state)
         xl_read_disk(cases[i][0], false, false, machine);
         const json_t *disk = entry(machine, "disks", 0);
         const char *problem = json_string_value(entry(machine, "problems", 0));
-        snprintf(found, sizeof found, "%s %s %s", member_text(disk, "file"),
-                 member_text(disk, "format"), json_flag(disk, "readonly") ? "ro" : "rw");
+        snprintf(found, sizeof found, "%s %s %s", json_str(disk, "file"), json_str(disk, "format"),
+                 json_flag(disk, "readonly") ? "ro" : "rw");
         if (problem ? !strstr(problem, cases[i][1]) : strcmp(found, cases[i][1]))
             fail_msg("%s: %s", cases[i][0], problem ? problem : found);
     }
@@ -132,7 +132,7 @@ test_round_trip(void **state)
         assert_int_equal(member_number(machine, "memory_mib"), count + 16);
         assert_null(entry(machine, "disks", count));
         for (unsigned n = 0; n < count; n++)
-            assert_string_equal(member_text(entry(machine, "disks", n), "file"), paths[n]);
+            assert_string_equal(json_str(entry(machine, "disks", n), "file"), paths[n]);
     }
 }
 
