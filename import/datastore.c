@@ -69,15 +69,15 @@ add_device(struct datastore *datastore, const char *name, json_t *devices, struc
 
 /* Keeps no descriptor of the connection, so that calls on the mount fail if the server exits. */
 static int
-serve(struct job *job, json_t *devices, struct datastore *datastore)
+serve(struct job *job, const struct datastore_source *source, json_t *devices,
+      struct datastore *datastore)
 {
     CLEANUP_CLOSE int fd = datastore_mount(datastore, &job->why);
     if (fd < 0)
         return fd;
     json_auto_t *visible = json_array();
     json_auto_t *args = json_pack("{s:O, s:b, s:b}", "devices", devices, "ignore_locks",
-                                  json_flag(job->op.args, "ignore_locks"), "warm",
-                                  json_flag(job->op.args, "warm"));
+                                  source->ignore_locks, "warm", source->warm);
     for (size_t i = 0; i < json_array_size(devices); i++)
         json_array_append(visible, json_object_get(json_array_get(devices, i), "path"));
     const struct jail jail = { visible, json_string_value(json_array_get(visible, 0)), NULL, fd };
@@ -86,23 +86,23 @@ serve(struct job *job, json_t *devices, struct datastore *datastore)
 }
 
 int
-datastore_open(struct job *job, unsigned version, struct datastore *datastore)
+datastore_open(struct job *job, const struct datastore_source *source, struct datastore *datastore)
 {
-    CLEANUP_FREE char *extents = strdup(json_str(job->op.args, "extents"));
+    CLEANUP_FREE char *extents = strdup(source->extents);
     json_auto_t *devices = json_array();
     struct stat st;
     *datastore = (struct datastore){ 0 };
     if (geteuid())
         return WHY(&job->why, -EPERM, "reading a VMFS datastore needs root");
-    int error = add_device(datastore, json_str(job->op.args, "source"), devices, &job->why);
+    int error = add_device(datastore, source->device, devices, &job->why);
     for (char *rest = extents; !error && rest && *rest;)
         error = add_device(datastore, strsep(&rest, ","), devices, &job->why);
     if (!error)
-        error = serve(job, devices, datastore);
+        error = serve(job, source, devices, datastore);
     if (error || !stat(datastore->path, &st))
         return error;
     child_stop(&datastore->server, &job->why);
-    return WHY(&job->why, BOT_ECORRUPT, "the VMFS-%u datastore cannot be read: %s", version,
+    return WHY(&job->why, BOT_ECORRUPT, "the VMFS-%u datastore cannot be read: %s", source->version,
                job->why.text);
 }
 

@@ -18,9 +18,17 @@ struct datastore {
     size_t fd_count;
 };
 
-/* Reads "source", "extents" and "ignore_locks" of the job.  datastore_close() follows either way.
- */
-int datastore_open(struct job *job, unsigned version, struct datastore *datastore) BOT_CHECK_RESULT;
+/* Which datastore to open, and how. */
+struct datastore_source {
+    const char *device;      /* the absolute path of its first LUN, or of an image of that */
+    const char *extents;     /* those of its other LUNs, separated by commas; may be "" */
+    unsigned version;        /* of VMFS, for messages */
+    bool ignore_locks, warm; /* as in struct import_args */
+};
+
+/* datastore_close() follows either way. */
+int datastore_open(struct job *job, const struct datastore_source *source,
+                   struct datastore *datastore) BOT_CHECK_RESULT;
 /* Only mounts it, for another server.  Returns the descriptor of the FUSE connection. */
 int datastore_mount(struct datastore *datastore, struct why *why) BOT_CHECK_RESULT;
 void datastore_close(struct datastore *datastore);

@@ -45,7 +45,7 @@ find_present(const struct fill *fill, struct medium *medium)
     struct why reason, *why = &fill->job->why;
     char path[PATH_MAX];
     struct stat st = { 0 };
-    bool is_cutover = json_flag(fill->job->op.args, "cutover");
+    bool is_cutover = fill->job->args.cutover;
     if (medium->image.has_mixed_sizes)
         return WHY(why, BOT_EREFUSED, "%s and its parents differ in size: it needs a cold import",
                    json_str(medium->entry, "file"));
@@ -151,15 +151,15 @@ verify_medium(struct fill *fill, const struct medium *medium, const char *path)
 int
 fill_run(struct fill *fill)
 {
-    const json_t *args = fill->job->op.args;
+    const struct import_args *args = &fill->job->args;
     char path[PATH_MAX];
     int error = fill->warm.stage ? begin_pass(fill) : 0;
     for (size_t n = 0; !error && n < fill->count; n++) {
         struct medium *medium = &fill->media[n];
         error = copy_medium(fill, medium, paths_join(fill->folder, medium->file, path));
-        if (!error && json_flag(args, "warm"))
+        if (!error && args->warm)
             error = complete_medium(fill, medium);
-        if (!error && json_flag(args, "verify") && medium->image.bytes)
+        if (!error && args->verify && medium->image.bytes)
             error = verify_medium(fill, medium, path);
     }
     /* For all disks at once: the first may change while the last is copied. */

@@ -665,8 +665,8 @@ static int
 refuse_modified(struct job *job, const char *name)
 {
     return WHY(&job->why, -EBUSY, "%s was modified while it was read: %s", name,
-               json_flag(job->op.args, "warm") ? "leave the guest's snapshots alone, and try again"
-                                               : "shut the guest down first");
+               job->args.warm ? "leave the guest's snapshots alone, and try again"
+                              : "shut the guest down first");
 }
 
 int

@@ -40,7 +40,7 @@ struct import {
 struct guest {
     struct fill fill;
     struct guest_stage *stage;
-    json_t *args; /* the job's, and those of earlier passes */
+    json_t *options; /* the job's, and those of earlier passes */
     json_t *keys;
     char new_uuid[UUID_STR_LEN], *text;
     bool has_virtio_disks, has_virtio_nics;
@@ -49,23 +49,23 @@ struct guest {
 static int
 choose_guests(struct import *import)
 {
-    const json_t *args = import->job->op.args;
+    const struct import_args *args = &import->job->args;
     struct why *why = &import->job->why;
     size_t count = json_array_size(import->source.guests);
     json_t *machine = NULL;
-    if (*json_str(args, "guest")) {
-        int error = source_find(&import->source, json_str(args, "guest"), &machine, why);
+    if (*args->guest) {
+        int error = source_find(&import->source, args->guest, &machine, why);
         json_array_append(import->chosen, machine);
         return error;
     }
     if (!count)
         return WHY(why, -ENOENT, "the datastore has no guests: no .vmx file was found");
-    if ((count > 1 || import->source.version) && !json_flag(args, "all"))
+    if ((count > 1 || import->source.version) && !args->all)
         return WHY(why, -EINVAL,
                    "the source has %zu guest%s: list them with --inspect, and choose "
                    "with --guest NAME or --all",
                    count, count == 1 ? "" : "s");
-    const json_t *only = json_object_get(args, "only");
+    const json_t *only = args->only;
     if (!json_is_array(only))
         return json_array_extend(import->chosen, import->source.guests) ? -ENOMEM : 0;
     for (size_t i = 0; i < json_array_size(only); i++) {
@@ -84,7 +84,7 @@ check_uuid(const struct import *import, const struct guest *guest)
     const char *uuid = json_str(guest->keys, "uuid");
     size_t i;
     const json_t *used;
-    json_array_foreach(json_object_get(import->job->op.args, "uuids"), i, used)
+    json_array_foreach(import->job->args.uuids, i, used)
         if (!strcasecmp(json_string_value(used), uuid))
             return WHY(&import->job->why, -EEXIST,
                        "another guest has the UUID %s; for a copy with "
@@ -97,7 +97,7 @@ static int
 choose_name(const struct import *import, struct guest *guest)
 {
     struct why *why = &import->job->why;
-    const char *name = json_str(guest->args, "name"), *own = json_str(guest->fill.machine, "name");
+    const char *name = import->job->args.name, *own = json_str(guest->fill.machine, "name");
     if (!*name && !*(name = plan_name(own, guest->fill.name, sizeof guest->fill.name)))
         return WHY(why, -EINVAL, "\"%s\" cannot be a guest's name: choose one with --name", own);
     int error = guest_stage_check_name(import->volume, name, why->text, sizeof why->text);
@@ -117,12 +117,12 @@ define(const struct import *import, struct guest *guest, bool is_final)
     const struct plan_options options = {
         .name = guest->fill.name,
         .uuid = guest->new_uuid,
-        .networks = json_str(guest->args, "network"),
-        .settings = json_object_get(guest->args, "conf"),
-        .new_identity = json_flag(guest->args, "new_identity"),
-        .level = json_object_get(guest->args, "level"),
-        .has_ports = json_flag(guest->args, "has_ports"),
-        .generic = json_flag(guest->args, "generic"),
+        .networks = json_str(guest->options, "network"),
+        .settings = json_object_get(guest->options, "conf"),
+        .new_identity = json_flag(guest->options, "new_identity"),
+        .level = import->job->args.level,
+        .has_ports = import->job->args.has_ports,
+        .generic = json_flag(guest->options, "generic"),
         .virtio_disks = guest->has_virtio_disks,
         .virtio_nics = guest->has_virtio_nics,
     };
@@ -161,7 +161,7 @@ open_warm(const struct import *import, struct guest *guest)
                    guest->fill.name);
     if (import->is_warm)
         machine_drop_note(machine, VMX_NOTE_UNCLEAN);
-    warm_merge_options(warm, guest->args);
+    warm_merge_options(warm, guest->options);
     guest->stage = warm->stage;
     snprintf(guest->fill.folder, sizeof guest->fill.folder, "%s/%s", guest_stage_path(warm->stage),
              guest->fill.name);
@@ -403,7 +403,7 @@ build(struct import *import, struct guest *guest)
     if (error)
         return error;
     error = fill_run(&guest->fill);
-    if (!error && json_flag(guest->args, "virtio"))
+    if (!error && import->job->args.virtio)
         error = convert(import, guest, &staged);
     if (!error)
         error = define(import, guest, true);
@@ -428,7 +428,7 @@ most_needed(const struct guest *guest, char to[32])
 static int
 preview(const struct import *import, struct guest *guest)
 {
-    guest->has_virtio_disks = guest->has_virtio_nics = json_flag(guest->args, "virtio");
+    guest->has_virtio_disks = guest->has_virtio_nics = import->job->args.virtio;
     int error = define(import, guest, import->dry_run);
     if (error || import->dry_run)
         return error;
@@ -460,14 +460,14 @@ report(const struct import *import, const struct guest *guest)
     json_t *entry = json_pack("{s:s, s:s, s:o, s:O}", "name", guest->fill.name, "uuid", uuid,
                               "disks", disks, "notes",
                               json_object_get(guest->fill.machine, "notes"));
-    if (json_flag(guest->args, "virtio"))
+    if (import->job->args.virtio)
         member_set_flag(entry, "virtio", guest->has_virtio_disks);
-    if (json_flag(guest->args, "verify"))
+    if (import->job->args.verify)
         member_set_flag(entry, "verified", !import->dry_run);
     if (import->dry_run)
         json_object_set(entry, "conf", guest->keys);
     json_array_append_new(import->imported, entry);
-    json_array_append_new(json_object_get(import->job->op.args, "uuids"), json_string(uuid));
+    json_array_append_new(import->job->args.uuids, json_string(uuid));
 }
 
 static int
@@ -480,11 +480,11 @@ import_guest(struct import *import, json_t *machine)
     guest->fill.job = import->job;
     guest->fill.source = &import->source;
     guest->stage = import->stage;
-    guest->args = json_copy(import->job->op.args);
+    guest->options = json_copy(import->job->args.options);
     int error = plan(import, guest);
     if (!error)
         error = prepare_package(import);
-    bool has_media = !json_flag(guest->args, "plan_only");
+    bool has_media = !import->job->args.plan_only;
     if (!error && has_media)
         error = open_media(import, guest);
     if (!error && has_media)
@@ -506,7 +506,7 @@ import_guest(struct import *import, json_t *machine)
     while (guest->fill.count)
         image_close(&guest->fill.media[--guest->fill.count].image);
     warm_close(&guest->fill.warm);
-    json_decref(guest->args);
+    json_decref(guest->options);
     json_decref(guest->keys);
     free(guest->text);
     return error;
@@ -549,9 +549,9 @@ static int
 abandon(struct import *import, json_t *result)
 {
     struct job *job = import->job;
-    const char *given = json_str(job->op.args, "name");
+    const char *given = job->args.name;
     char own[GUEST_NAME_SIZE];
-    member_set_flag(job->op.args, "warm", true); /* the guest may be running */
+    job->args.warm = true; /* the guest may be running */
     int error = *given ? 0 : source_open(job, &import->source);
     if (!error && !*given)
         error = choose_guests(import);
@@ -567,7 +567,7 @@ import_source(struct import *import, json_t *result)
 {
     struct why *why = &import->job->why;
     bool is_cold = !import->is_warm && !import->is_cutover;
-    if (json_flag(import->job->op.args, "virtio") && !v2v_find())
+    if (import->job->args.virtio && !v2v_find())
         return WHY(why, -ENOPKG, "--virtio needs virt-v2v-in-place: install the package virt-v2v");
     int error = source_open(import->job, &import->source);
     if (error)
@@ -590,15 +590,14 @@ import_run(struct job *job, json_t **ret_result)
     json_auto_t *chosen = json_array(), *imported = json_array(), *failed = json_array();
     struct import import = { .job = job, .chosen = chosen, .imported = imported, .failed = failed };
     struct why *why = &job->why;
-    import.dry_run = json_flag(job->op.args, "dry_run");
-    import.is_warm = json_flag(job->op.args, "warm");
-    import.is_cutover = json_flag(job->op.args, "cutover");
-    if (!realpath(json_str(job->op.args, "mount_point"), import.volume))
-        return WHY_ERRNO(why, json_str(job->op.args, "mount_point"));
+    import.dry_run = job->args.dry_run;
+    import.is_warm = job->args.warm;
+    import.is_cutover = job->args.cutover;
+    if (!realpath(job->args.mount_point, import.volume))
+        return WHY_ERRNO(why, job->args.mount_point);
     json_auto_t *result = json_pack("{s:s, s:b, s:O, s:O}", "format", "", "dry_run", import.dry_run,
                                     "guests", imported, "failed", failed);
-    int error = json_flag(job->op.args, "abandon") ? abandon(&import, result)
-                                                   : import_source(&import, result);
+    int error = job->args.abandon ? abandon(&import, result) : import_source(&import, result);
     member_set_text(result, "format", import.source.format);
     guest_stage_close(import.stage);
     source_close(&import.source);

@@ -4,6 +4,7 @@
 #define BOTELLA_IMPORT_JOB_H
 
 #include "base/op.h"
+#include "import/args.h"
 #include "import/machine.h"
 #include "import/why.h"
 
@@ -26,6 +27,7 @@ struct job_hooks {
 
 struct job {
     struct op op;
+    struct import_args args; /* those of 'op', or of the current pass of a move from vSphere */
     const struct job_hooks *hooks; /* may be NULL */
     void *hooks_data;
     char step[160];

@@ -13,6 +13,7 @@ daemon_botellad_LDADD += $(IMPORT_CLIENT_LIBS)
 
 noinst_LIBRARIES += import/libimport.a
 import_libimport_a_SOURCES = \
+	import/args.c import/args.h \
 	import/bytes.h \
 	import/calls.h \
 	import/child.c import/child.h \
@@ -43,6 +44,7 @@ import_libimport_a_SOURCES = \
 	import/esx/lvm.c import/esx/lvm.h \
 	import/esx/partition.c import/esx/partition.h \
 	import/esx/server.c import/esx/server.h \
+	import/vsphere/args.c import/vsphere/args.h \
 	import/vsphere/batch.c \
 	import/vsphere/client.c import/vsphere/client.h \
 	import/vsphere/download.c import/vsphere/download.h \
@@ -50,6 +52,7 @@ import_libimport_a_SOURCES = \
 	import/vsphere/files.c import/vsphere/files.h \
 	import/vsphere/guest.c import/vsphere/guest.h \
 	import/vsphere/http.c import/vsphere/http.h \
+	import/vsphere/journal.c import/vsphere/journal.h \
 	import/vsphere/move.c import/vsphere/move.h \
 	import/vsphere/pass.c import/vsphere/pass.h \
 	import/vsphere/soap.c import/vsphere/soap.h \

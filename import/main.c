@@ -21,11 +21,12 @@ run(struct op *op, const char *call)
     json_t *result = NULL;
     if (json_object_set_new(op->args, "call", json_string(call)))
         return -EINVAL;
-    int error = has_prefix(json_str(op->args, "source"), VSPHERE_SCHEME) ? vsphere_run(job, &result)
-                : !strcmp(call, "inspect") ? source_inspect(job, &result)
-                : !strcmp(call, "import")  ? import_run(job, &result)
-                : !strcmp(call, "export")  ? export_run(job, &result)
-                                           : WHY(&job->why, -ENOSYS, "there is no call %s", call);
+    job->args = import_args_parse(op->args);
+    int error = has_prefix(job->args.source, VSPHERE_SCHEME) ? vsphere_run(job, &result)
+                : !strcmp(call, "inspect")                   ? source_inspect(job, &result)
+                : !strcmp(call, "import")                    ? import_run(job, &result)
+                : !strcmp(call, "export")                    ? export_run(job, &result)
+                                          : WHY(&job->why, -ENOSYS, "there is no call %s", call);
     json_decref(op->result);
     op->result = result;
     return error ? op_fail(op, error, "%s", job->why.text) : 0;

@@ -52,8 +52,7 @@ identify(struct job *job, struct source *source, bool is_device, json_t **ret_fo
         return loop;
     const char *path = is_device ? device : source->path;
     json_auto_t *visible = json_pack("[s]", path);
-    json_auto_t *args = json_pack("{s:s, s:s}", "path", path, "name",
-                                  paths_name(json_str(job->op.args, "source")));
+    json_auto_t *args = json_pack("{s:s, s:s}", "path", path, "name", paths_name(job->args.source));
     if (!args)
         return WHY(&job->why, BOT_ECONFIG, "the path is not UTF-8");
     return child_call(job, &(struct jail){ visible, path }, identify_source, args, ret_found);
@@ -63,13 +62,20 @@ static int
 open_datastore(struct job *job, struct source *source, const json_t *found)
 {
     source->version = (unsigned)member_number(found, "version");
-    int error = datastore_open(job, source->version, &source->datastore);
+    const struct datastore_source luns = {
+        .device = job->args.source,
+        .extents = job->args.extents,
+        .version = source->version,
+        .ignore_locks = job->args.ignore_locks,
+        .warm = job->args.warm,
+    };
+    int error = datastore_open(job, &luns, &source->datastore);
     if (!error)
         error = add_root(source, source->datastore.path, &job->why);
     if (error)
         return error;
     json_auto_t *args = json_pack("{s:O, s:b}", "path", json_array_get(source->roots, 0), "warm",
-                                  json_flag(job->op.args, "warm"));
+                                  job->args.warm);
     return child_call(job, &(struct jail){ source->roots }, identify_datastore, args,
                       &source->guests);
 }
@@ -77,7 +83,7 @@ open_datastore(struct job *job, struct source *source, const json_t *found)
 static int
 describe_image(struct job *job, struct source *source, const char *format)
 {
-    const char *name = paths_name(json_str(job->op.args, "source")), *dot = strrchr(name, '.');
+    const char *name = paths_name(job->args.source), *dot = strrchr(name, '.');
     const struct image_place place = { source->path, 0, 0, name, format };
     char base[NAME_MAX + 1];
     struct image image;
@@ -105,16 +111,16 @@ read_guests(struct job *job, struct source *source, bool is_device)
 {
     char folder[PATH_MAX];
     json_auto_t *found = NULL;
-    CLEANUP_FREE char *allowed = strdup(json_str(job->op.args, "allow"));
+    CLEANUP_FREE char *allowed = strdup(job->args.allow);
     int error = identify(job, source, is_device, &found);
     if (error)
-        return WHY(&job->why, error, "%s: %s", json_str(job->op.args, "source"), job->why.text);
+        return WHY(&job->why, error, "%s: %s", job->args.source, job->why.text);
     snprintf(source->format, sizeof source->format, "%s", json_str(found, "format"));
     if (source_is(source, "vmfs"))
         error = open_datastore(job, source, found);
-    else if (*json_str(job->op.args, "extents"))
+    else if (*job->args.extents)
         error = WHY(&job->why, -EINVAL, "--extents is for VMFS datastores, and %s is not one",
-                    json_str(job->op.args, "source"));
+                    job->args.source);
     else if (is_device || source_is(source, "ova"))
         error = add_root(source, source->path, &job->why);
     else
@@ -141,7 +147,7 @@ refresh_folder_of(const char *path)
 int
 source_open(struct job *job, struct source *source)
 {
-    const char *path = json_str(job->op.args, "source");
+    const char *path = job->args.source;
     struct stat st;
     *source = (struct source){ .roots = json_array() };
     refresh_folder_of(path);
@@ -177,7 +183,7 @@ check_lock_files(struct job *job, const char *vmx, json_t *machine)
     CLEANUP_FREE struct dirent **entries = NULL;
     snprintf(lock, sizeof lock, "%s.lck", vmx);
     refresh_folder_of(vmx);
-    bool has_lock = !access(lock, F_OK), is_cutover = json_flag(job->op.args, "cutover");
+    bool has_lock = !access(lock, F_OK), is_cutover = job->args.cutover;
     if (!has_lock && !is_cutover)
         return 0;
     int count = scandir(paths_folder(vmx, folder), &entries, is_nfs_lock, NULL);
@@ -187,7 +193,7 @@ check_lock_files(struct job *job, const char *vmx, json_t *machine)
         free(entries[i]);
     if (!has_lock && !count)
         return 0;
-    if ((count || is_cutover) && !json_flag(job->op.args, "ignore_locks"))
+    if ((count || is_cutover) && !job->args.ignore_locks)
         return WHY(&job->why, -EBUSY,
                    "%s is in use, locked by an ESXi host (%s): power the guest off; if "
                    "that host has crashed, see --ignore-locks in botella(8)",
@@ -218,11 +224,10 @@ source_check_idle(struct job *job, const struct source *source, json_t *machine,
         return job->hooks->check_idle(job, machine, files);
     if (source_is(source, "xl"))
         return check_unused(files, &job->why);
-    if (json_flag(job->op.args, "warm"))
+    if (job->args.warm)
         return source->version ? datastore_verify(&source->datastore, files, machine, &job->why)
                                : 0;
-    if (json_flag(job->op.args, "cutover") && json_flag(machine, "unclean") &&
-        !json_flag(job->op.args, "ignore_locks"))
+    if (job->args.cutover && json_flag(machine, "unclean") && !job->args.ignore_locks)
         return WHY(&job->why, -EBUSY,
                    "the guest is still running (cleanShutdown is FALSE): power it off; if its host "
                    "has crashed, see --ignore-locks in botella(8)");
@@ -262,7 +267,7 @@ source_find(const struct source *source, const char *name, json_t **ret_machine,
 int
 source_inspect(struct job *job, json_t **ret_result)
 {
-    const char *name = json_str(job->op.args, "guest");
+    const char *name = job->args.guest;
     struct source source;
     int error = source_open(job, &source);
     json_t *machine = json_array_get(source.guests, 0);

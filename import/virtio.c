@@ -27,7 +27,7 @@ call_volume(const struct virtio_guest *guest, const char *call, json_t *files)
     json_auto_t *result = NULL;
     json_auto_t *args = json_pack("{s:o, s:s}", json_is_array(files) ? "paths" : "path", files,
                                   "snapshot", VIRTIO_SNAPSHOT);
-    int error = rpc_client_open(json_str(guest->job->op.args, "socket"), &client);
+    int error = rpc_client_open(guest->job->args.socket, &client);
     if (error)
         return WHY(why, -ENOTCONN, "the volume does not respond: %s", bot_strerror(error));
     error = rpc_client_call(client, call, json_incref(args), 0, NULL, &result);

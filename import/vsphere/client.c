@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "import/vsphere/client.h"
 
-#include "base/rpc.h"
 #include "base/scope.h"
 #include "import/vsphere/estate.h"
 
@@ -12,10 +11,13 @@
 #define TASK_POLL_MAX_MS UINT64_C(2000)
 #define REST "/rest/com/vmware/cis"
 
-static const struct {
-    const char *type, *properties[20];
+/* The properties that are read of each type of object. */
+static const struct kind {
+    const char *type;
+    const char *properties[20]; /* up to the first NULL */
+    bool is_transient;          /* such objects are not part of the estate */
 } kinds[] = {
-    { "Task", { "info" } },
+    { "Task", { "info" }, .is_transient = true },
     { "Folder", { "name", "parent" } },
     { "Datacenter", { "name", "parent" } },
     { "Datastore", { "parent", "summary", "info" } },
@@ -33,30 +35,41 @@ ref_of(const json_t *object)
     return soap_ref(soap_text(object, "@type"), soap_text(object, ""));
 }
 
-/* The server hides devices and properties that are newer than the version which is asked for. */
+/* Sends one call, and borrows 'args'.  'args' and 'ret_value' may be NULL. */
 static int
 post(struct vsphere *client, const json_t *object, const char *method, json_t *args,
      json_t **ret_value)
 {
-    const char *version = client->content ? soap_text(client->content, "about/apiVersion") : "5.5";
-    json_auto_t *all = json_pack("{s:o}", "_this", ref_of(object)), *unused = NULL;
+    json_auto_t *all = json_pack("{s:o}", "_this", ref_of(object));
+    json_auto_t *unused = NULL;
     char action[64];
+
+    /* The server hides devices and properties that are newer than the version which is asked for,
+     * so each call but the first asks for the server's own. */
+    const char *version = client->content ? soap_text(client->content, "about/apiVersion") : "5.5";
     snprintf(action, sizeof action, "SOAPAction: \"urn:vim25/%.*s\"",
              (int)strspn(version, "0123456789."), version);
+
     json_object_update(all, args);
     CLEANUP_FREE char *body = soap_request(method, all);
-    struct http_request request = { "/sdk",
-                                    body,
-                                    { "Content-Type: text/xml; charset=UTF-8", action } };
-    int error = body ? http_run(&client->http, &request, client->why)
-                     : WHY(client->why, -ENOMEM, "out of memory");
+    if (!body)
+        return WHY(client->why, -ENOMEM, "out of memory");
+
+    struct http_request request = {
+        .path = "/sdk",
+        .body = body,
+        .headers = { "Content-Type: text/xml; charset=UTF-8", action },
+    };
+    int error = http_run(&client->http, &request, client->why);
     if (!error)
         error = soap_reply(request.reply, request.reply_size, ret_value ? ret_value : &unused,
                            client->why);
     free(request.reply);
-    return error == -EPROTO ? WHY(client->why, error, "%s: HTTP status %ld: %s", method,
-                                  request.status, client->why->text)
-                            : error;
+
+    if (error == -EPROTO)
+        return WHY(client->why, error, "%s: HTTP status %ld: %s", method, request.status,
+                   client->why->text);
+    return error;
 }
 
 static int
@@ -64,17 +77,25 @@ log_in(struct vsphere *client)
 {
     json_auto_t *args = json_pack("{s:s, s:s}", "userName", client->login.user, "password",
                                   client->login.password);
+
     *client->http.cookie = '\0';
     json_decrefp(&client->session);
     return post(client, soap_get(client->content, "sessionManager"), "Login", args,
                 &client->session);
 }
 
-/* Whether to repeat what has ended with '*error'. */
+/* Whether to repeat what has ended with '*error'.  If the session has expired, it logs in again,
+ * and sets '*error' to the outcome of that. */
 static bool
 renews(struct vsphere *client, int *error, unsigned *tries)
 {
-    return *error == SOAP_EXPIRED && ++*tries < TRIES && !(*error = log_in(client));
+    if (*error != SOAP_EXPIRED)
+        return false;
+    if (++*tries >= TRIES)
+        return false;
+
+    *error = log_in(client);
+    return !*error;
 }
 
 int
@@ -83,30 +104,37 @@ vsphere_call(struct vsphere *client, const json_t *object, const char *method, j
 {
     unsigned tries = 0;
     int error;
+
     do {
+        /* An argument that names the session must follow its renewal. */
         if (json_object_get(args, "sessionId"))
             member_set_text(args, "sessionId", soap_text(client->session, "key"));
         error = post(client, object, method, args, ret_value);
     } while (renews(client, &error, &tries));
+
     json_decref(args);
     return error;
 }
 
 int
-vsphere_open(struct vsphere *client, const json_t *args, struct why *why)
+vsphere_open(struct vsphere *client, const struct vsphere_server *server, struct why *why)
 {
     json_auto_t *service = soap_ref("ServiceInstance", "ServiceInstance");
+
     *client = (struct vsphere){ .why = why, .objects = json_object() };
-    if (credentials_read(rpc_args_text(args, "credentials"), &client->login, why->text,
-                         sizeof why->text))
+    if (credentials_read(server->credentials, &client->login, why->text, sizeof why->text))
         return BOT_ECONFIG;
     if (!*client->login.user)
         return WHY(why, -EINVAL, "give --credentials with a user and a password for vSphere");
-    int error = http_open(&client->http, json_str(args, "source"), json_str(args, "fingerprint"),
-                          client->login.ca_file, why);
-    if (!error)
-        error = post(client, service, "RetrieveServiceContent", NULL, &client->content);
-    return error ? error : log_in(client);
+
+    int error = http_open(&client->http, server->url, server->fingerprint, client->login.ca_file,
+                          why);
+    if (error)
+        return error;
+    error = post(client, service, "RetrieveServiceContent", NULL, &client->content);
+    if (error)
+        return error;
+    return log_in(client);
 }
 
 void
@@ -121,11 +149,14 @@ void
 vsphere_close(struct vsphere *client)
 {
     struct why ignored;
+
+    /* The logout is tried once, even after a cancellation, and keeps the caller's message. */
     client->why = &ignored;
     client->http.is_known = false;
     client->http.ignores_cancel = true;
     if (client->session)
         (void)post(client, soap_get(client->content, "sessionManager"), "Logout", NULL, NULL);
+
     http_close(&client->http);
     json_decref(client->content);
     json_decref(client->session);
@@ -135,59 +166,94 @@ vsphere_close(struct vsphere *client)
 
 /* --- properties ------------------------------------------------------------------------------- */
 
+static json_t *
+properties_of(const char *type)
+{
+    json_t *paths = json_array();
+
+    for (const struct kind *kind = kinds; kind < kinds + ARRAY_SIZE(kinds); kind++) {
+        if (strcmp(kind->type, type))
+            continue;
+        for (const char *const *name = kind->properties; *name; name++)
+            json_array_append_new(paths, json_string(*name));
+    }
+    return paths;
+}
+
+/* Adds the objects of that ObjectSpec to 'objects', page by page.  Takes over 'object_spec'. */
 static int
 retrieve(struct vsphere *client, const char *type, json_t *object_spec, json_t *objects)
 {
     const json_t *collector = soap_get(client->content, "propertyCollector");
-    json_t *paths = json_array();
-    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
-        for (const char *const *name = kinds[i].properties; *name && !strcmp(kinds[i].type, type);
-             name++)
-            json_array_append_new(paths, json_string(*name));
-    json_auto_t *args = json_pack("{s:{s:{s:s, s:o}, s:o}, s:{s:s}}", "specSet", "propSet", "type",
-                                  type, "pathSet", paths, "objectSet", object_spec, "options",
-                                  "maxObjects", PAGE_OBJECTS);
-    for (const char *method = "RetrievePropertiesEx";; method = "ContinueRetrievePropertiesEx") {
+    const char *method = "RetrievePropertiesEx";
+    json_t *properties = json_pack("{s:s, s:o}", "type", type, "pathSet", properties_of(type));
+    json_t *filter = json_pack("{s:o, s:o}", "propSet", properties, "objectSet", object_spec);
+    json_auto_t *args = json_pack("{s:o, s:{s:s}}", "specSet", filter, "options", "maxObjects",
+                                  PAGE_OBJECTS);
+
+    for (;;) {
         json_auto_t *page = NULL;
         int error = post(client, collector, method, args, &page);
-        if (!error)
-            error = soap_add_objects(page, objects, client->why);
-        if (error || !*soap_text(page, "token"))
+        if (error)
             return error;
+        error = soap_add_objects(page, objects, client->why);
+        if (error)
+            return error;
+
+        const char *token = soap_text(page, "token");
+        if (!*token)
+            return 0;
+        method = "ContinueRetrievePropertiesEx";
         json_decref(args);
-        args = json_pack("{s:s}", "token", soap_text(page, "token"));
+        args = json_pack("{s:s}", "token", token);
     }
 }
 
-/* The view and the tokens of its pages end with the session. */
+/* Returns the ObjectSpec for all that is in a ContainerView, without the view itself. */
+static json_t *
+contents_of(const json_t *view)
+{
+    json_t *traversal = json_pack("{s:s, s:s, s:s, s:s}", "@xsi", "TraversalSpec", "type",
+                                  "ContainerView", "path", "view", "skip", "false");
+    return json_pack("{s:o, s:s, s:o}", "obj", ref_of(view), "skip", "true", "selectSet",
+                     traversal);
+}
+
+/* The view and the tokens of its pages end with the session, so a new one must repeat it all. */
 static int
 retrieve_all(struct vsphere *client, const char *type)
 {
-    json_auto_t *view = NULL, *args = json_pack("{s:o, s:s, s:s}", "container",
-                                                ref_of(soap_get(client->content, "rootFolder")),
-                                                "type", type, "recursive", "true");
+    json_auto_t *view = NULL;
+    json_auto_t *args = json_pack("{s:o, s:s, s:s}", "container",
+                                  ref_of(soap_get(client->content, "rootFolder")), "type", type,
+                                  "recursive", "true");
+
     int error = post(client, soap_get(client->content, "viewManager"), "CreateContainerView", args,
                      &view);
-    if (!error)
-        error = retrieve(client, type,
-                         json_pack("{s:o, s:s, s:{s:s, s:s, s:s, s:s}}", "obj", ref_of(view),
-                                   "skip", "true", "selectSet", "@xsi", "TraversalSpec", "type",
-                                   "ContainerView", "path", "view", "skip", "false"),
-                         client->objects);
-    return error ? error : post(client, view, "DestroyView", NULL, NULL);
+    if (error)
+        return error;
+    error = retrieve(client, type, contents_of(view), client->objects);
+    if (error)
+        return error;
+    return post(client, view, "DestroyView", NULL, NULL);
 }
 
 int
 vsphere_read_estate(struct vsphere *client)
 {
-    int error = 0;
-    for (size_t i = 1; !error && i < ARRAY_SIZE(kinds); i++) {
+    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
         unsigned tries = 0;
+        int error;
+
+        if (kinds[i].is_transient)
+            continue;
         do
             error = retrieve_all(client, kinds[i].type);
         while (renews(client, &error, &tries));
+        if (error)
+            return error;
     }
-    return error;
+    return 0;
 }
 
 int
@@ -196,55 +262,80 @@ vsphere_refresh(struct vsphere *client, json_t *object)
     json_auto_t *found = json_object();
     unsigned tries = 0;
     int error;
+
     do
         error = retrieve(client, soap_text(object, "@type"),
                          json_pack("{s:o}", "obj", ref_of(object)), found);
     while (renews(client, &error, &tries));
+    if (error)
+        return error;
+
     json_t *now = json_object_get(found, soap_text(object, ""));
-    if (error || !now || soap_get(now, "@missing"))
-        return error ? error
-                     : WHY(client->why, -EREMOTEIO, "%s cannot be read: %s", soap_text(object, ""),
-                           soap_text(now, "@missing"));
+    if (!now || soap_get(now, "@missing"))
+        return WHY(client->why, -EREMOTEIO, "%s cannot be read: %s", soap_text(object, ""),
+                   soap_text(now, "@missing"));
+
     json_object_clear(object);
     return json_object_update(object, now) ? -ENOMEM : 0;
+}
+
+static int
+wait_for_task(struct vsphere *client, json_t *task)
+{
+    for (uint64_t ms = 20;; ms = MIN_OF(2 * ms, TASK_POLL_MAX_MS)) {
+        int error = vsphere_refresh(client, task);
+        if (error)
+            return error;
+
+        if (soap_is(task, "info/state", "success"))
+            return 0;
+        if (soap_is(task, "info/state", "error"))
+            return soap_fault(soap_get(task, "info/error/fault"),
+                              soap_text(task, "info/error/localizedMessage"), client->why);
+
+        error = http_pause(&client->http, ms, client->why);
+        if (error)
+            return error;
+    }
 }
 
 int
 vsphere_task(struct vsphere *client, const json_t *object, const char *method, json_t *args)
 {
     json_auto_t *task = NULL;
+
     int error = vsphere_call(client, object, method, args, &task);
-    for (uint64_t ms = 20; !error && !(error = vsphere_refresh(client, task));
-         ms = MIN_OF(2 * ms, TASK_POLL_MAX_MS)) {
-        if (soap_is(task, "info/state", "success"))
-            return 0;
-        error = soap_is(task, "info/state", "error")
-                    ? soap_fault(soap_get(task, "info/error/fault"),
-                                 soap_text(task, "info/error/localizedMessage"), client->why)
-                    : http_pause(&client->http, ms, client->why);
-    }
-    return WHY(client->why, error, "%s: %s", method, client->why->text);
+    if (!error)
+        error = wait_for_task(client, task);
+    if (error)
+        return WHY(client->why, error, "%s: %s", method, client->why->text);
+    return 0;
 }
 
-/* --- tags, which only the REST API has ---------------------------------------------------------
- */
+/* --- tags, which only the REST API has -------------------------------------------------------- */
 
-/* Without a 'session', it logs in.  Returns the reply's "value". */
+/* Without a 'session', it logs in.  Returns the reply's "value", which the caller releases even
+ * after an error. */
 static int
 rest(struct vsphere *client, const json_t *session, const char *path, const char *body,
      json_t **ret_value)
 {
     const char *id = soap_text(session, "");
     char header[200];
+
     snprintf(header, sizeof header, "vmware-api-session-id: %.*s", (int)strcspn(id, "\r\n"), id);
-    struct http_request request = { path,
-                                    body,
-                                    { "Content-Type: application/json",
-                                      session ? header : "vmware-use-header-authn: true" },
-                                    session ? NULL : &client->login };
+    struct http_request request = {
+        .path = path,
+        .body = body,
+        .headers = { "Content-Type: application/json",
+                     session ? header : "vmware-use-header-authn: true" },
+        .login = session ? NULL : &client->login,
+    };
+
     int error = http_run(&client->http, &request, client->why);
     json_auto_t *reply = json_loadb(request.reply, request.reply_size, 0, NULL);
     free(request.reply);
+
     *ret_value = json_incref(json_object_get(reply, "value"));
     if (!error && (request.status != 200 || !*ret_value))
         return WHY(client->why, -EREMOTEIO, "the tags cannot be read: HTTP status %ld",
@@ -252,19 +343,25 @@ rest(struct vsphere *client, const json_t *session, const char *path, const char
     return error;
 }
 
+/* Adds the tag's name to the objects that have it. */
 static int
 read_tag(struct vsphere *client, const json_t *session, const char *id)
 {
-    json_auto_t *escaped = http_escape(id), *tag = NULL, *objects = NULL;
+    json_auto_t *escaped = http_escape(id);
+    json_auto_t *tag = NULL;
+    json_auto_t *objects = NULL;
     const json_t *attached;
     char path[600];
     size_t i;
+
     snprintf(path, sizeof path, REST "/tagging/tag/id:%s", soap_text(escaped, ""));
     int error = rest(client, session, path, NULL, &tag);
+    if (error)
+        return error;
+
     snprintf(path, sizeof path, REST "/tagging/tag-association/id:%s?~action=list-attached-objects",
              soap_text(escaped, ""));
-    if (!error)
-        error = rest(client, session, path, "{}", &objects);
+    error = rest(client, session, path, "{}", &objects);
     json_array_foreach(objects, i, attached) {
         json_t *object = json_object_get(client->objects, json_str(attached, "id"));
         json_object_update_missing_new(object, json_pack("{s:[]}", "@tags"));
@@ -276,56 +373,102 @@ read_tag(struct vsphere *client, const json_t *session, const char *id)
 int
 vsphere_read_tags(struct vsphere *client)
 {
-    json_auto_t *session = NULL, *ids = NULL;
+    json_auto_t *session = NULL;
+    json_auto_t *ids = NULL;
+
+    /* ESXi by itself has no tags. */
     if (!soap_is(client->content, "about/apiType", "VirtualCenter"))
         return 0;
+
     int error = rest(client, NULL, REST "/session", "", &session);
-    if (!error)
-        error = rest(client, session, REST "/tagging/tag", NULL, &ids);
-    for (size_t i = 0; !error && i < json_array_size(ids); i++)
+    if (error)
+        return error;
+    error = rest(client, session, REST "/tagging/tag", NULL, &ids);
+    if (error)
+        return error;
+
+    for (size_t i = 0; i < json_array_size(ids); i++) {
         error = read_tag(client, session, soap_text(json_array_get(ids, i), ""));
-    return error;
+        if (error)
+            return error;
+    }
+    return 0;
 }
 
 /* --- files ------------------------------------------------------------------------------------ */
 
-/* Basic authentication would open a session for each request, and ESXi allows only a few hundred.
- */
+static json_t *
+url_of_file(const struct vsphere *client, const json_t *datastore, const char *path)
+{
+    json_auto_t *center = estate_datacenter_path(client->objects, datastore);
+    json_auto_t *in_center = http_escape(soap_text(center, ""));
+    json_auto_t *in_store = http_escape(soap_text(datastore, "summary/name"));
+    json_auto_t *file = http_escape(path);
+
+    return json_sprintf("/folder/%s?dcPath=%s&dsName=%s", soap_text(file, ""),
+                        soap_text(in_center, ""), soap_text(in_store, ""));
+}
+
+/* The request carries the session's cookie.  Basic authentication would open a session for each
+ * request, and ESXi allows only a few hundred. */
+static int
+run_in_session(struct vsphere *client, struct http_request *request)
+{
+    for (unsigned tries = 1;; tries++) {
+        int error = http_run(&client->http, request, client->why);
+        if (error || tries == TRIES)
+            return error;
+
+        if (request->status == 401)
+            error = log_in(client);
+        else if (request->status == 500)
+            error = http_pause(&client->http, 1000, client->why);
+        else
+            return 0;
+        if (error)
+            return error;
+    }
+}
+
+static int
+explain_status(long status, const json_t *datastore, const char *path, struct why *why)
+{
+    const char *name = soap_text(datastore, "summary/name");
+    const char *advice = "";
+    int error = -EREMOTEIO;
+
+    if (status == 401 || status == 403)
+        return WHY(why, BOT_EREFUSED,
+                   "the vSphere user lacks the privilege Datastore.FileManagement or "
+                   "Datastore.Browse on %s",
+                   name);
+
+    if (status == 404) {
+        error = -ENOENT;
+    } else if (status == 500) {
+        error = -EBUSY;
+        advice = "; if ESXi has locked it, present its LUN to this host, or use --cutover --cold";
+    }
+    return WHY(why, error, "[%s] %s cannot be downloaded: HTTP status %ld%s", name, path, status,
+               advice);
+}
+
 int
 vsphere_file(struct vsphere *client, const json_t *datastore, const char *path,
              struct http_request *request)
 {
-    const char *name = soap_text(datastore, "summary/name");
-    json_auto_t *center = estate_datacenter_path(client->objects, datastore);
-    json_auto_t *in_center = http_escape(soap_text(center, "")), *in_store = http_escape(name),
-                *file = http_escape(path);
-    json_auto_t *url = json_sprintf("/folder/%s?dcPath=%s&dsName=%s", soap_text(file, ""),
-                                    soap_text(in_center, ""), soap_text(in_store, ""));
-    int error = 0;
+    json_auto_t *url = url_of_file(client, datastore, path);
+
     request->path = soap_text(url, "");
-    for (unsigned tries = 1; !error; tries++) {
-        error = http_run(&client->http, request, client->why);
-        if (error || tries == TRIES || (request->status != 401 && request->status != 500))
-            break;
-        error = request->status == 401 ? log_in(client)
-                                       : http_pause(&client->http, 1000, client->why);
-    }
+    int error = run_in_session(client, request);
     free(request->reply);
-    request->path = request->reply = NULL;
-    if (error || (request->status / 100 == 2 && (!request->is_head || request->length >= 0)))
+    request->reply = NULL;
+    request->path = NULL;
+    if (error)
         return error;
-    if (request->status == 401 || request->status == 403)
-        return WHY(client->why, BOT_EREFUSED,
-                   "the vSphere user lacks the privilege Datastore.FileManagement or "
-                   "Datastore.Browse on %s",
-                   name);
-    return WHY(
-        client->why,
-        request->status == 404   ? -ENOENT
-        : request->status == 500 ? -EBUSY
-                                 : -EREMOTEIO,
-        "[%s] %s cannot be downloaded: HTTP status %ld%s", name, path, request->status,
-        request->status == 500
-            ? "; if ESXi has locked it, present its LUN to this host, or use --cutover --cold"
-            : "");
+
+    bool lacks_length = request->is_head && request->length < 0;
+    if (request->status / 100 != 2 || lacks_length)
+        return explain_status(request->status, datastore, path, client->why);
+    return 0;
 }

@@ -6,6 +6,12 @@
 #include "import/vsphere/http.h"
 #include "import/vsphere/soap.h"
 
+struct vsphere_server {
+    const char *url;         /* vsphere://HOST[:PORT] */
+    const char *fingerprint; /* the SHA-256 of its certificate, or "" to check that against a CA */
+    const char *credentials; /* the path of a file for credentials_read(), or NULL */
+};
+
 struct vsphere {
     struct http http;
     struct why *why; /* of all errors */
@@ -14,8 +20,9 @@ struct vsphere {
     json_t *objects;           /* soap_add_objects() */
 };
 
-/* Reads "source", "fingerprint" and "credentials".  vsphere_close() follows either way. */
-int vsphere_open(struct vsphere *client, const json_t *args, struct why *why) BOT_CHECK_RESULT;
+/* Logs in.  vsphere_close() follows either way. */
+int vsphere_open(struct vsphere *client, const struct vsphere_server *server,
+                 struct why *why) BOT_CHECK_RESULT;
 void vsphere_close(struct vsphere *client);
 /* For a child process: the same session, over a connection of its own. */
 void vsphere_forked(struct vsphere *client, struct why *why);
@@ -34,7 +41,8 @@ int vsphere_refresh(struct vsphere *client, json_t *object) BOT_CHECK_RESULT;
 /* Gives the virtual machines "@tags", a list of names. */
 int vsphere_read_tags(struct vsphere *client) BOT_CHECK_RESULT;
 
-/* Runs 'request' for a file of a datastore.  -EBUSY: ESXi cannot open it. */
+/* Runs 'request' for a file of a datastore.  -EBUSY: ESXi cannot open it.  A result of the
+ * request's sink is passed on, even if it is positive. */
 int vsphere_file(struct vsphere *client, const json_t *datastore, const char *path,
                  struct http_request *request) BOT_CHECK_RESULT;
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "import/vsphere/download.h"
 
-#include "base/clock.h"
 #include "base/scope.h"
 #include "import/read/delta.h"
 
@@ -11,24 +10,25 @@
 #define PIECES 8
 #define PIECE_BYTES ((size_t)2 << 20)
 #define HOLE_BYTES ((size_t)64 << 10)
-#define ALIGNMENT ((size_t)4096)
+#define ALIGNMENT ((size_t)4096) /* for O_DIRECT */
+#define INTERRUPTED 1 /* from on_data(): the request ends, and the next one continues it */
 
 /* Each full piece goes to a thread, so the network does not wait for the LUN. */
 static struct piece {
     char data[PIECE_BYTES] __attribute__((aligned(ALIGNMENT)));
     const struct download *download;
-    uint64_t at;
-    size_t used;
+    uint64_t at; /* where it belongs in the local file */
+    size_t used; /* bytes of 'data' */
     pthread_t thread;
     bool has_thread;
-    int error;
+    int error; /* of its work(), with 'why' */
     struct why why;
 } pieces[PIECES];
 
 struct stream {
     const struct download *download;
-    uint64_t at;
-    unsigned current;
+    uint64_t at;      /* where the next byte belongs in the local file */
+    unsigned current; /* the piece that is being filled */
 };
 
 static bool
@@ -37,18 +37,24 @@ is_zero(const char *data, size_t size)
     return !*data && !memcmp(data, data + 1, size - 1);
 }
 
+/* Writes each run of blocks that have data, and leaves holes between the runs. */
 static int
 write_piece(struct piece *piece)
 {
     size_t size = ROUND_UP(piece->used, ALIGNMENT);
+    size_t from = 0;
+
     memset(piece->data + piece->used, 0, size - piece->used);
-    for (size_t from = 0, to = 0; from < size; from = to += HOLE_BYTES) {
+    while (from < size) {
+        size_t to = from;
         while (to < size && !is_zero(piece->data + to, MIN_OF(HOLE_BYTES, size - to)))
             to += MIN_OF(HOLE_BYTES, size - to);
-        errno = ENOSPC;
+
+        errno = ENOSPC; /* a short write sets none */
         if (to > from && pwrite(piece->download->fd, piece->data + from, to - from,
                                 (off_t)(piece->at + from)) != (ssize_t)(to - from))
             return WHY_ERRNO(&piece->why, "cannot write to the volume");
+        from = to + HOLE_BYTES;
     }
     return 0;
 }
@@ -59,8 +65,11 @@ compare_piece(struct piece *piece)
     CLEANUP_FREE char *own = malloc(piece->used);
     if (!own)
         return WHY(&piece->why, -ENOMEM, "out of memory");
+
     int error = delta_read(piece->download->fd, own, piece->used, piece->at, &piece->why);
-    return error ? error : memcmp(own, piece->data, piece->used) ? -EILSEQ : 0;
+    if (error)
+        return error;
+    return memcmp(own, piece->data, piece->used) ? -EILSEQ : 0;
 }
 
 static void *
@@ -79,53 +88,89 @@ reclaim(struct piece *piece, int error, struct why *why)
         pthread_join(piece->thread, NULL);
     if (!error && piece->error)
         error = WHY(why, piece->error, "%s", piece->why.text);
+
     piece->has_thread = false;
     piece->used = 0;
     piece->error = 0;
     return error;
 }
 
-/* Returns 1 to interrupt the request, as job_check() needs the connection too. */
+/* Hands the current piece to a thread, and waits until the next piece is free. */
+static int
+submit_piece(struct stream *stream, struct why *why)
+{
+    struct piece *piece = &pieces[stream->current];
+
+    piece->download = stream->download;
+    piece->at = stream->at - piece->used;
+    piece->has_thread = pthread_create(&piece->thread, NULL, work, piece) == 0;
+    if (!piece->has_thread)
+        work(piece);
+
+    stream->current = (stream->current + 1) % PIECES;
+    return reclaim(&pieces[stream->current], 0, why);
+}
+
 static int
 on_data(void *arg, const char *data, size_t size, struct why *why)
 {
     struct stream *stream = arg;
     const struct batch *batch = stream->download->batch;
-    int error = 0;
-    for (size_t part; !error && size; data += part, size -= part) {
+
+    while (size) {
         struct piece *piece = &pieces[stream->current];
-        part = MIN_OF(size, PIECE_BYTES - piece->used);
+        size_t part = MIN_OF(size, PIECE_BYTES - piece->used);
+
         memcpy(piece->data + piece->used, data, part);
         piece->used += part;
         stream->at += part;
+        data += part;
+        size -= part;
         if (piece->used < PIECE_BYTES && stream->at < stream->download->to)
             break;
-        piece->download = stream->download;
-        piece->at = stream->at - piece->used;
-        if (!(piece->has_thread = !pthread_create(&piece->thread, NULL, work, piece)))
-            work(piece);
-        stream->current = (stream->current + 1) % PIECES;
-        error = reclaim(&pieces[stream->current], 0, why);
+
+        int error = submit_piece(stream, why);
         job_progress(batch->job, 100 * (double)stream->at / (double)batch->job->step_bytes);
+        if (error)
+            return error;
     }
-    return error ? error
-                 : json_object_size(batch->watched) &&
-                       clock_now_ms() - batch->watched_ms >= BATCH_WATCH_MS;
+
+    /* job_check() needs the connection to check the free space. */
+    if (json_object_size(batch->watched) && batch_is_space_check_due(batch))
+        return INTERRUPTED;
+    return 0;
+}
+
+static int
+fetch(const struct download *download)
+{
+    struct batch *batch = download->batch;
+    struct stream stream = { .download = download, .at = download->from };
+    struct http_request request = {
+        .sink = on_data,
+        .arg = &stream,
+        .offset = download->offset,
+        .bytes = download->to - download->from,
+    };
+
+    while (request.bytes) {
+        int error = job_check(batch->job);
+        if (error)
+            return error;
+        error = vsphere_file(&batch->client, download->datastore, download->path, &request);
+        if (error < 0)
+            return error;
+    }
+    return 0;
 }
 
 int
 download_run(const struct download *download)
 {
-    struct batch *batch = download->batch;
-    struct stream stream = { download, download->from };
-    struct http_request request = { .sink = on_data,
-                                    .arg = &stream,
-                                    .offset = download->offset,
-                                    .bytes = download->to - download->from };
-    int error = 0;
-    while (error >= 0 && request.bytes && !(error = job_check(batch->job)))
-        error = vsphere_file(&batch->client, download->datastore, download->path, &request);
+    int error = fetch(download);
+
+    /* The threads use 'download', so they must end even after an error. */
     for (size_t i = 0; i < PIECES; i++)
-        error = reclaim(&pieces[i], MIN_OF(error, 0), &batch->job->why);
+        error = reclaim(&pieces[i], error, &download->batch->job->why);
     return error;
 }

@@ -8,13 +8,14 @@
 struct download {
     struct batch *batch;
     const json_t *datastore;
-    const char *path;
-    uint64_t offset;
-    int fd; /* zeros are not written to it, and the end is padded to 4 KiB */
-    uint64_t from, to;
-    bool compares; /* a difference gives -EILSEQ */
+    const char *path;  /* on the datastore */
+    uint64_t offset;   /* in that file, of the first byte */
+    int fd;            /* zeros are not written to it, and the end is padded to 4 KiB */
+    uint64_t from, to; /* the range in 'fd'; 'to' is beyond its last byte */
+    bool compares;     /* it reads 'fd' instead, and a difference gives -EILSEQ */
 };
 
+/* The buffers are static, so only one can run at a time.  Progress goes to the job's step. */
 int download_run(const struct download *download) BOT_CHECK_RESULT;
 
 #endif

@@ -1,32 +1,49 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "import/vsphere/estate.h"
 
-#include "base/rpc.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "import/plan.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define DEPTH_MAX 64
+#define DEPTH_MAX 64 /* of folders; it also ends a cycle in the server's reply */
 #define NAME_SIZE 512
 #define ORDER_MAX UINT64_C(1000)
 
-/* vSphere escapes these three characters in names. */
+/* --- names, paths and datastores -------------------------------------------------------------- */
+
+/* vSphere escapes these three characters in names.  Returns the one that 'text' begins with,
+ * or 0. */
+static char
+escaped_character(const char *text)
+{
+    if (has_prefix(text, "%25"))
+        return '%';
+    if (has_prefix(text, "%2f"))
+        return '/';
+    if (has_prefix(text, "%5c"))
+        return '\\';
+    return '\0';
+}
+
+/* 'to' may be 'name' itself. */
 static const char *
 unescape(const char *name, char to[NAME_SIZE])
 {
     size_t length = 0;
+
     while (*name && length < NAME_SIZE - 1) {
-        const char *plain = has_prefix(name, "%25")   ? "%"
-                            : has_prefix(name, "%2f") ? "/"
-                            : has_prefix(name, "%5c") ? "\\"
-                                                      : NULL;
-        to[length++] = *(plain ? plain : name);
-        name += plain ? 3 : 1;
+        char plain = escaped_character(name);
+        if (plain) {
+            to[length++] = plain;
+            name += 3;
+        } else {
+            to[length++] = *name++;
+        }
     }
+
     to[length] = '\0';
     return to;
 }
@@ -35,10 +52,18 @@ unescape(const char *name, char to[NAME_SIZE])
 static const char *
 simplify(const char *name, char *to, size_t size)
 {
+    /* For U+00C0 to U+00FF, which in UTF-8 are 0xc3 and a byte whose low six bits are the index. */
     static const char latin[] = "AAAAAAACEEEEIIIIDNOOOOOxOUUUUYTsaaaaaaaceeeeiiiidnooooo-ouuuuyty";
     char plain[NAME_SIZE] = "";
-    for (size_t length = 0; *name && length < sizeof plain - 1; name++)
-        plain[length++] = *(*name == '\xc3' && name[1] ? &latin[*++name & 63] : name);
+
+    for (size_t length = 0; *name && length < sizeof plain - 1; length++) {
+        if (name[0] == '\xc3' && name[1]) {
+            plain[length] = latin[name[1] & 63];
+            name += 2;
+        } else {
+            plain[length] = *name++;
+        }
+    }
     return plan_name(plain, to, size);
 }
 
@@ -53,9 +78,14 @@ static json_t *
 path_of(const json_t *objects, const json_t *object)
 {
     json_t *path = json_string(soap_text(object, "name"));
-    for (int depth = 0; depth < DEPTH_MAX && (object = parent_of(objects, object)); depth++) {
+
+    for (int depth = 0; depth < DEPTH_MAX; depth++) {
+        object = parent_of(objects, object);
+        if (!object)
+            break;
         if (!soap_get(object, "parent") || soap_is(object, "parent/@type", "Datacenter"))
             continue;
+
         json_auto_t *below = path;
         path = json_pack("s++", soap_text(object, "name"), "/", soap_text(below, ""));
     }
@@ -65,9 +95,13 @@ path_of(const json_t *objects, const json_t *object)
 json_t *
 estate_datacenter_path(const json_t *objects, const json_t *object)
 {
-    for (int depth = 0; depth < DEPTH_MAX && object && !soap_is(object, "@type", "Datacenter");
-         depth++)
+    for (int depth = 0; depth < DEPTH_MAX; depth++) {
+        if (!object || soap_is(object, "@type", "Datacenter"))
+            break;
         object = parent_of(objects, object);
+    }
+
+    /* That is the name of the only datacenter of an ESXi host. */
     return object ? path_of(objects, object) : json_string("ha-datacenter");
 }
 
@@ -75,9 +109,16 @@ json_t *
 estate_datastore(const json_t *objects, const json_t *vm, size_t index)
 {
     const json_t *ref;
-    for (size_t i = 0; (ref = soap_item(vm, "datastore/ManagedObjectReference", i)); i++)
-        if (json_object_get(objects, soap_text(ref, "")) && !index--)
-            return json_object_get(objects, soap_text(ref, ""));
+
+    soap_foreach(vm, "datastore/ManagedObjectReference", i, ref) {
+        /* A datastore that is hidden from this user does not count. */
+        json_t *store = json_object_get(objects, soap_text(ref, ""));
+        if (!store)
+            continue;
+        if (index == 0)
+            return store;
+        index--;
+    }
     return NULL;
 }
 
@@ -85,41 +126,86 @@ const char *
 estate_volume_id(const json_t *datastore, char to[ESTATE_ID_SIZE])
 {
     const char *url = soap_text(datastore, "summary/url");
-    for (const char *slash; (slash = strchr(url, '/')) && slash[1];)
+
+    /* It is the last component of the URL, which may end with a slash. */
+    for (const char *slash = strchr(url, '/'); slash && slash[1]; slash = strchr(url, '/'))
         url = slash + 1;
     snprintf(to, ESTATE_ID_SIZE, "%.*s", (int)strcspn(url, "/"), url);
     return to;
 }
 
+/* If '*path' begins with these three texts, advances it beyond them. */
 static bool
-skips(const char **path, const char *before, const char *name, const char *after)
+skip_prefix(const char **path, const char *before, const char *name, const char *after)
 {
     char prefix[NAME_SIZE + 8];
+
     snprintf(prefix, sizeof prefix, "%s%s%s", before, name, after);
-    bool found = !strncmp(*path, prefix, strlen(prefix));
-    *path += found ? strlen(prefix) : 0;
-    return found;
+    if (strncmp(*path, prefix, strlen(prefix)))
+        return false;
+    *path += strlen(prefix);
+    return true;
+}
+
+/* The same for each way to name a datastore in a path. */
+static bool
+skip_datastore(const char **path, const json_t *store)
+{
+    const char *name = soap_text(store, "summary/name");
+    char plain[NAME_SIZE];
+    char id[ESTATE_ID_SIZE];
+
+    unescape(name, plain);
+    if (skip_prefix(path, "", estate_volume_id(store, id), "/"))
+        return true;
+    if (skip_prefix(path, "[", name, "] "))
+        return true;
+    if (skip_prefix(path, "[", plain, "] "))
+        return true;
+    return skip_prefix(path, "", plain, "/");
 }
 
 json_t *
 estate_locate(const json_t *objects, const json_t *vm, const char **path)
 {
-    json_t *store;
-    char plain[NAME_SIZE], id[ESTATE_ID_SIZE];
-    for (size_t i = 0; (store = estate_datastore(objects, vm, i)); i++) {
-        const char *name = soap_text(store, "summary/name");
-        if (skips(path, "", estate_volume_id(store, id), "/") || skips(path, "[", name, "] ") ||
-            skips(path, "[", unescape(name, plain), "] ") || skips(path, "", plain, "/"))
-            break;
+    for (size_t i = 0;; i++) {
+        json_t *store = estate_datastore(objects, vm, i);
+        if (!store)
+            return NULL;
+        if (skip_datastore(path, store))
+            return store;
     }
-    return store;
+}
+
+/* --- one guest -------------------------------------------------------------------------------- */
+
+static enum estate_power
+parse_power(const char *state)
+{
+    if (!strcmp(state, "poweredOff"))
+        return POWER_OFF;
+    if (!strcmp(state, "poweredOn"))
+        return POWER_ON;
+    if (!strcmp(state, "suspended"))
+        return POWER_SUSPENDED;
+    return POWER_UNKNOWN;
+}
+
+struct estate_runtime
+estate_runtime(const json_t *vm)
+{
+    return (struct estate_runtime){
+        .power = parse_power(soap_text(vm, "runtime.powerState")),
+        .is_connected = soap_is(vm, "runtime.connectionState", "connected"),
+    };
 }
 
 static void
 add_snapshots(const json_t *node, const char *path, const char *name, json_t *found)
 {
     const json_t *tree;
-    for (size_t i = 0; (tree = soap_item(node, path, i)); i++) {
+
+    soap_foreach(node, path, i, tree) {
         if (soap_is(tree, "name", name))
             json_array_append(found, soap_get(tree, "snapshot"));
         add_snapshots(tree, "childSnapshotList", name, found);
@@ -135,13 +221,13 @@ estate_snapshots(const json_t *vm, const char *name)
     return found;
 }
 
-/* --- one guest -------------------------------------------------------------------------------- */
-
+/* Adds a problem if 'file' is on a datastore from which it cannot be read. */
 static void
 check_place(const json_t *objects, const json_t *vm, const char *file, json_t *machine)
 {
     const json_t *store = estate_locate(objects, vm, &file);
     const char *type = soap_text(store, "summary/type");
+
     if (!soap_is(store, "summary/accessible", "true"))
         machine_problem(machine, "the datastore of %s is inaccessible, or hidden from this user",
                         file);
@@ -156,9 +242,11 @@ static void
 add_disk(const json_t *objects, const json_t *vm, const json_t *device, json_t *machine)
 {
     const char *file = soap_text(device, "backing/fileName");
+
     json_t *disk = machine_add_disk(machine, file, "");
     member_set_number(disk, "capacity_bytes",
                       MIN_OF(soap_number(device, "capacityInKB"), UINT64_C(1) << 50) << 10);
+
     if (strstr(soap_text(device, "backing/@xsi"), "RawDisk"))
         machine_problem(machine,
                         "%s is a raw disk: detach it, and attach its LUN here with disk.N.lun",
@@ -173,129 +261,182 @@ add_disk(const json_t *objects, const json_t *vm, const json_t *device, json_t *
                      "snapshots do not freeze %s: moving the running guest needs --cutover --cold",
                      file);
     }
+
     check_place(objects, vm, file, machine);
 }
 
+/* Returns the name of a NIC's network.  For a distributed switch, the NIC has only the key of the
+ * port group. */
 static const char *
 network_of(json_t *objects, const json_t *device)
 {
-    const char *key = soap_text(device, "backing/port/portgroupKey"), *id;
+    const char *key = soap_text(device, "backing/port/portgroupKey");
     const json_t *object;
+    const char *id;
+
+    if (!*key && soap_get(device, "backing/deviceName"))
+        return soap_text(device, "backing/deviceName");
     if (!*key)
-        return soap_text(device, soap_get(device, "backing/deviceName")
-                                     ? "backing/deviceName"
-                                     : "backing/opaqueNetworkId");
+        return soap_text(device, "backing/opaqueNetworkId");
+
     json_object_foreach(objects, id, object)
         if (soap_is(object, "key", key))
             return soap_text(object, "name");
     return key;
 }
 
+/* Returns the addresses that VMware Tools report for a NIC, except the link-local ones of IPv6. */
+static json_t *
+addresses_of(const json_t *vm, const char *mac)
+{
+    json_t *addresses = json_array();
+    const json_t *net, *ip;
+
+    soap_foreach(vm, "guest.net/GuestNicInfo", i, net) {
+        if (strcasecmp(soap_text(net, "macAddress"), mac))
+            continue;
+
+        soap_foreach(net, "ipConfig/ipAddress", n, ip) {
+            /* The guest chooses this text, so it can be anything. */
+            const char *text = soap_text(ip, "ipAddress");
+            bool is_address = !text[strspn(text, "0123456789abcdefABCDEF.:")];
+            unsigned prefix = (unsigned)soap_number(ip, "prefixLength");
+            if (is_address && !has_prefix(text, "fe80:"))
+                json_array_append_new(addresses, json_sprintf("%.45s/%u", text, prefix));
+        }
+    }
+    return addresses;
+}
+
+static bool
+is_running(const json_t *vm)
+{
+    return estate_runtime(vm).power != POWER_OFF;
+}
+
 static void
 add_nic(json_t *objects, const json_t *vm, const json_t *device, json_t *machine)
 {
-    const char *model = soap_text(device, "@xsi"), *mac = soap_text(device, "macAddress");
-    const json_t *net, *ip;
-    char name[NAME_SIZE];
-    json_t *addresses = json_array(),
-           *nic = machine_add_nic(machine, mac,
-                                  model + (has_prefix(model, "Virtual") ? strlen("Virtual") : 0),
-                                  unescape(network_of(objects, device), name));
-    member_set_flag(nic, "connected",
-                    soap_is(device,
-                            json_flag(machine, "running") ? "connectable/connected"
-                                                          : "connectable/startConnected",
-                            "true"));
+    const char *model = soap_text(device, "@xsi");
+    const char *mac = soap_text(device, "macAddress");
+    const char *link = is_running(vm) ? "connectable/connected" : "connectable/startConnected";
+    char network[NAME_SIZE];
+
+    if (has_prefix(model, "Virtual"))
+        model += strlen("Virtual");
+    unescape(network_of(objects, device), network);
+
+    json_t *nic = machine_add_nic(machine, mac, model, network);
+    member_set_flag(nic, "connected", soap_is(device, link, "true"));
     machine_set_nic_slot(nic, soap_text(device, "slotInfo/pciSlotNumber"));
-    for (size_t i = 0; (net = soap_item(vm, "guest.net/GuestNicInfo", i)); i++)
-        for (size_t n = 0; !strcasecmp(soap_text(net, "macAddress"), mac) &&
-                           (ip = soap_item(net, "ipConfig/ipAddress", n));
-             n++) {
-            const char *text = soap_text(ip, "ipAddress"); /* the guest chooses it */
-            if (!has_prefix(text, "fe80:") && !text[strspn(text, "0123456789abcdefABCDEF.:")])
-                json_array_append_new(addresses,
-                                      json_sprintf("%.45s/%u", text,
-                                                   (unsigned)soap_number(ip, "prefixLength")));
-        }
-    json_object_set_new(nic, "addresses", addresses);
+    json_object_set_new(nic, "addresses", addresses_of(vm, mac));
 }
 
 static void
 add_tag(json_t *machine, const char *text)
 {
-    char name[GUEST_NAME_SIZE], all[GUEST_TEXT_SIZE + 2], item[GUEST_NAME_SIZE + 2];
     const char *tags = json_str(machine, "tags");
+    char name[GUEST_NAME_SIZE];
+    char all[GUEST_TEXT_SIZE + 2];
+    char item[GUEST_NAME_SIZE + 2];
+
+    /* With commas around both, a search finds only whole tags. */
     snprintf(all, sizeof all, ",%s,", tags);
     snprintf(item, sizeof item, ",%s,", simplify(text, name, sizeof name));
+
     if (!*name || strlen(all) + strlen(name) > GUEST_TEXT_SIZE)
         machine_note(machine, "\"%s\" cannot become a tag", text);
     else if (!strcasestr(all, item))
         json_object_set_new(machine, "tags", json_pack("s++", tags, *tags ? "," : "", name));
 }
 
+/* Its tags in vCenter become tags here, and so do the folders that it is in. */
 static void
-add_labels(const json_t *objects, const json_t *vm, json_t *machine)
+add_tags(const json_t *objects, const json_t *vm, json_t *machine)
 {
-    const json_t *item, *host = json_object_get(objects, soap_text(vm, "runtime.host"));
+    const json_t *folder = vm;
+    const json_t *tag;
     char name[NAME_SIZE];
-    for (size_t i = 0; (item = soap_item(vm, "@tags", i)); i++)
-        add_tag(machine, soap_text(item, ""));
-    item = vm;
-    for (int depth = 0;
-         depth < DEPTH_MAX && soap_is(item = parent_of(objects, item), "parent/@type", "Folder");
-         depth++)
-        add_tag(machine, unescape(soap_text(item, "name"), name));
-    for (size_t i = 0; (item = soap_item(host, "config.autoStart/powerInfo", i)); i++)
-        if (soap_is(item, "key", soap_text(vm, "")) && soap_number(item, "startOrder"))
-            member_set_number(machine, "start_order",
-                              MIN_OF(soap_number(item, "startOrder"), ORDER_MAX));
+
+    soap_foreach(vm, "@tags", i, tag)
+        add_tag(machine, soap_text(tag, ""));
+
+    for (int depth = 0; depth < DEPTH_MAX; depth++) {
+        folder = parent_of(objects, folder);
+        if (!soap_is(folder, "parent/@type", "Folder"))
+            break;
+        add_tag(machine, unescape(soap_text(folder, "name"), name));
+    }
+}
+
+/* It is the guest's place in the automatic start of its ESXi host. */
+static void
+add_start_order(const json_t *objects, const json_t *vm, json_t *machine)
+{
+    const json_t *host = json_object_get(objects, soap_text(vm, "runtime.host"));
+    const json_t *entry;
+
+    soap_foreach(host, "config.autoStart/powerInfo", i, entry) {
+        uint64_t order = soap_number(entry, "startOrder");
+        if (order && soap_is(entry, "key", soap_text(vm, "")))
+            member_set_number(machine, "start_order", MIN_OF(order, ORDER_MAX));
+    }
 }
 
 static void
 check_state(const json_t *vm, json_t *machine)
 {
-    if (soap_get(vm, "@missing") || !soap_get(vm, "config") ||
-        !soap_is(vm, "runtime.connectionState", "connected"))
+    struct estate_runtime runtime = estate_runtime(vm);
+
+    if (soap_get(vm, "@missing"))
+        machine_problem(machine, "it is not accessible: %s", soap_text(vm, "@missing"));
+    else if (!soap_get(vm, "config") || !runtime.is_connected)
         machine_problem(machine, "it is not accessible: %s",
-                        soap_text(vm, soap_get(vm, "@missing") ? "@missing"
-                                                               : "runtime.connectionState"));
+                        soap_text(vm, "runtime.connectionState"));
+
     if (json_flag(machine, "tpm"))
         machine_problem(
             machine,
             "it has a vTPM: save its recovery keys, remove the vTPM and decrypt the guest first");
     else if (soap_get(vm, "config/keyId"))
         machine_problem(machine, "it is encrypted: decrypt it in VMware first");
-    if (soap_is(vm, "runtime.powerState", "suspended"))
+
+    if (runtime.power == POWER_SUSPENDED)
         machine_problem(machine, "it is suspended: resume it, or power it off");
     if (soap_get(vm, "config/managedBy") ||
         strstr(soap_text(vm, "config/annotation"), "VMware vCenter Server Appliance"))
         machine_problem(machine, "it is part of vSphere, or managed by one of its extensions");
-    if (json_flag(machine, "running") &&
-        soap_is(vm, "guest.toolsRunningStatus", "guestToolsNotRunning"))
+
+    if (is_running(vm) && soap_is(vm, "guest.toolsRunningStatus", "guestToolsNotRunning"))
         machine_note(machine,
                      "VMware Tools are not running: shut it down yourself before --cutover");
 }
 
-json_t *
-estate_describe(json_t *objects, const json_t *vm)
+static json_t *
+new_machine(json_t *objects, const json_t *vm)
 {
-    char name[NAME_SIZE], simple[GUEST_NAME_SIZE];
+    const json_t *config = soap_get(vm, "config");
+    const json_t *device;
+    char name[NAME_SIZE];
+    char simple[GUEST_NAME_SIZE];
+
     json_t *machine = machine_new(unescape(soap_text(vm, "name"), name));
-    const json_t *config = soap_get(vm, "config"), *device;
     member_set_text(machine, "id", soap_text(vm, ""));
     member_set_text(machine, "import_as", simplify(name, simple, sizeof simple));
     json_object_set_new(machine, "path", path_of(objects, vm));
     machine_set_uuid(machine, soap_text(config, "uuid"));
     member_set_text(machine, "description", soap_text(config, "annotation"));
+
     member_set_text(machine, "os", soap_text(config, "guestId"));
     member_set_text(machine, "firmware", soap_is(config, "firmware", "efi") ? "uefi" : "bios");
     member_set_flag(machine, "secure_boot",
                     soap_is(config, "bootOptions/efiSecureBootEnabled", "true"));
     member_set_number(machine, "vcpus", soap_number(config, "hardware/numCPU"));
     member_set_number(machine, "memory_mib", soap_number(config, "hardware/memoryMB"));
-    member_set_flag(machine, "running", !soap_is(vm, "runtime.powerState", "poweredOff"));
+    member_set_flag(machine, "running", is_running(vm));
     member_set_flag(machine, "template", soap_is(config, "template", "true"));
-    for (size_t i = 0; (device = soap_item(vm, ESTATE_DEVICES, i)); i++) {
+
+    soap_foreach(vm, ESTATE_DEVICES, i, device) {
         if (soap_is(device, "@xsi", "VirtualDisk"))
             add_disk(objects, vm, device, machine);
         else if (soap_is(device, "@xsi", "VirtualTPM"))
@@ -303,127 +444,295 @@ estate_describe(json_t *objects, const json_t *vm)
         else if (soap_get(device, "macAddress"))
             add_nic(objects, vm, device, machine);
     }
+
     check_state(vm, machine);
     if (config)
         check_place(objects, vm, soap_text(config, "files/vmPathName"), machine);
-    add_labels(objects, vm, machine);
+    add_tags(objects, vm, machine);
+    add_start_order(objects, vm, machine);
     return machine;
+}
+
+static const char *
+first_independent_disk(const json_t *machine)
+{
+    const json_t *disk;
+    size_t i;
+
+    json_array_foreach(json_object_get(machine, "disks"), i, disk)
+        if (json_flag(disk, "independent"))
+            return json_str(disk, "file");
+    return NULL;
+}
+
+/* Takes over 'machine'. */
+static struct estate_guest
+guest_of(json_t *machine)
+{
+    return (struct estate_guest){
+        .machine = machine,
+        .id = json_str(machine, "id"),
+        .name = json_str(machine, "name"),
+        .path = json_str(machine, "path"),
+        .import_as = json_str(machine, "import_as"),
+        .nics = json_object_get(machine, "nics"),
+        .start_order = member_number(machine, "start_order"),
+        .is_running = json_flag(machine, "running"),
+        .is_template = json_flag(machine, "template"),
+        .problem = json_string_value(json_array_get(json_object_get(machine, "problems"), 0)),
+        .independent_disk = first_independent_disk(machine),
+    };
+}
+
+struct estate_guest
+estate_describe(json_t *objects, const json_t *vm)
+{
+    return guest_of(new_machine(objects, vm));
 }
 
 /* --- selecting -------------------------------------------------------------------------------- */
 
-static bool
-is_in_folder(const json_t *machine, const char *folder)
+/* Folders can have guests of the same name, which then all get their ID added to it. */
+static void
+make_names_unique(struct estate_list *all)
 {
-    char plain[NAME_SIZE];
-    json_auto_t *path = json_pack("s+", "/", json_str(machine, "path"));
-    json_auto_t *part = json_pack("s++", *folder == '/' ? "" : "/", folder,
-                                  has_suffix(folder, "/") ? "" : "/");
-    if (!path || !part)
-        return false;
-    snprintf(plain, sizeof plain, "%s", json_string_value(path));
-    strrchr(plain, '/')[1] = '\0';
-    return strstr(plain, json_string_value(part)) ||
-           strstr(unescape(plain, plain), json_string_value(part));
+    json_auto_t *counts = json_object();
+    char name[2 * GUEST_NAME_SIZE];
+    char simple[GUEST_NAME_SIZE];
+
+    for (size_t i = 0; i < all->count; i++) {
+        const char *own = all->guests[i].import_as;
+        member_set_number(counts, own, member_number(counts, own) + 1);
+    }
+
+    for (size_t i = 0; i < all->count; i++) {
+        struct estate_guest *guest = &all->guests[i];
+        if (*guest->import_as && member_number(counts, guest->import_as) <= 1)
+            continue;
+
+        snprintf(name, sizeof name, "%.48s-%.14s", guest->import_as, guest->id);
+        member_set_text(guest->machine, "import_as", plan_name(name, simple, sizeof simple));
+        guest->import_as = json_str(guest->machine, "import_as");
+    }
 }
 
 static int
-find(const json_t *all, const char *name, json_t **ret_machine, struct why *why)
+describe_all(json_t *objects, struct estate_list *ret_all, struct why *why)
 {
-    size_t i, count = 0;
-    json_t *machine;
-    json_array_foreach(all, i, machine)
-        if (json_says(machine, "name", name) || json_says(machine, "path", name) ||
-            json_says(machine, "import_as", name)) {
-            *ret_machine = machine;
+    /* One more, as calloc() may return NULL for none. */
+    struct estate_list all = { .guests = calloc(json_object_size(objects) + 1,
+                                                sizeof *all.guests) };
+    const json_t *object;
+    const char *id;
+
+    if (!all.guests)
+        return WHY(why, -ENOMEM, "out of memory");
+
+    json_object_foreach(objects, id, object)
+        if (soap_is(object, "@type", "VirtualMachine"))
+            all.guests[all.count++] = estate_describe(objects, object);
+    make_names_unique(&all);
+
+    *ret_all = all;
+    return 0;
+}
+
+static bool
+is_called(const struct estate_guest *guest, const char *name)
+{
+    return *name && (!strcmp(guest->name, name) || !strcmp(guest->path, name) ||
+                     !strcmp(guest->import_as, name));
+}
+
+/* Finds the one guest that is called 'name'. */
+static int
+find(const struct estate_list *all, const char *name, struct estate_guest **ret_guest,
+     struct why *why)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < all->count; i++) {
+        if (is_called(&all->guests[i], name)) {
+            *ret_guest = &all->guests[i];
             count++;
         }
+    }
+
     if (count > 1)
         return WHY(why, BOT_EREFUSED,
                    "%zu guests are called %s: give the path that --inspect shows", count, name);
-    return count ? 0
-                 : WHY(why, -ENOENT, "vSphere has no guest %s; --inspect lists its guests", name);
+    if (!count)
+        return WHY(why, -ENOENT, "vSphere has no guest %s; --inspect lists its guests", name);
+    return 0;
 }
 
-/* Folders can have guests of the same name, which then all get their ID. */
-static json_t *
-describe_all(json_t *objects)
+static void
+set_start_order(struct estate_guest *guest, uint64_t order)
 {
-    json_auto_t *counts = json_object();
-    json_t *all = json_array(), *item;
-    char name[2 * GUEST_NAME_SIZE], simple[GUEST_NAME_SIZE];
-    const char *id;
-    size_t i;
-    json_object_foreach(objects, id, item)
-        if (soap_is(item, "@type", "VirtualMachine"))
-            json_array_append_new(all, estate_describe(objects, item));
-    json_array_foreach(all, i, item)
-        member_set_number(counts, json_str(item, "import_as"),
-                          member_number(counts, json_str(item, "import_as")) + 1);
-    json_array_foreach(all, i, item) {
-        const char *own = json_str(item, "import_as");
-        snprintf(name, sizeof name, "%.48s-%.14s", own, json_str(item, "id"));
-        if (!*own || member_number(counts, own) > 1)
-            member_set_text(item, "import_as", plan_name(name, simple, sizeof simple));
-    }
-    return all;
+    guest->start_order = order;
+    if (order)
+        member_set_number(guest->machine, "start_order", order);
+    else
+        json_object_del(guest->machine, "start_order");
 }
 
 static int
-apply_order(const json_t *all, const char *order, struct why *why)
+apply_order(struct estate_list *all, const char *order, struct why *why)
 {
     CLEANUP_FREE char *copy = strdup(order);
-    json_t *machine = NULL;
-    size_t i;
-    int error = 0;
-    json_array_foreach(*order ? all : NULL, i, machine)
-        json_object_del(machine, "start_order");
-    i = 0;
-    for (char *rest = copy; !error && rest && *rest;)
-        if (!(error = find(all, strsep(&rest, ","), &machine, why)))
-            member_set_number(machine, "start_order", ++i);
-    return error;
+    uint64_t place = 0;
+
+    if (!*order)
+        return 0;
+    for (size_t i = 0; i < all->count; i++)
+        set_start_order(&all->guests[i], 0);
+
+    for (char *rest = copy; rest && *rest;) {
+        struct estate_guest *guest = NULL;
+        int error = find(all, strsep(&rest, ","), &guest, why);
+        if (error)
+            return error;
+        set_start_order(guest, ++place);
+    }
+    return 0;
 }
 
-/* Stopped guests come last, as nobody waits for them. */
-static bool
-precedes(const json_t *one, const json_t *other)
+/* Checks that each name in 'guest' or 'only' matches exactly one guest. */
+static int
+check_names(const struct estate_list *all, const struct estate_selection *selection,
+            struct why *why)
 {
-    uint64_t own = member_number(one, "start_order") - 1,
-             theirs = member_number(other, "start_order") - 1;
-    if (own != theirs)
-        return own < theirs;
-    if (json_flag(one, "running") != json_flag(other, "running"))
-        return json_flag(one, "running");
-    return strverscmp(json_str(one, "path"), json_str(other, "path")) < 0;
+    struct estate_guest *unused;
+    const json_t *name;
+    size_t i;
+
+    if (selection->guest)
+        return find(all, selection->guest, &unused, why);
+
+    json_array_foreach(selection->only, i, name) {
+        int error = find(all, soap_text(name, ""), &unused, why);
+        if (error)
+            return error;
+    }
+    return 0;
+}
+
+static bool
+matches_names(const struct estate_guest *guest, const struct estate_selection *selection)
+{
+    const json_t *name;
+    size_t i;
+
+    if (selection->guest)
+        return is_called(guest, selection->guest);
+    if (!selection->only)
+        return true;
+
+    json_array_foreach(selection->only, i, name)
+        if (is_called(guest, soap_text(name, "")))
+            return true;
+    return false;
+}
+
+/* 'folder' may have vSphere's escapes, or the plain characters. */
+static bool
+is_in_folder(const struct estate_guest *guest, const char *folder)
+{
+    char folders[NAME_SIZE];
+
+    /* With slashes around both, a search finds only whole names. */
+    json_auto_t *part = json_pack("s++", *folder == '/' ? "" : "/", folder,
+                                  has_suffix(folder, "/") ? "" : "/");
+    if (!part)
+        return false;
+    snprintf(folders, sizeof folders, "/%s", guest->path);
+    strrchr(folders, '/')[1] = '\0';
+
+    if (strstr(folders, json_string_value(part)))
+        return true;
+    return strstr(unescape(folders, folders), json_string_value(part)) != NULL;
+}
+
+static bool
+is_selected(const json_t *objects, const struct estate_guest *guest,
+            const struct estate_selection *selection)
+{
+    const json_t *tags = soap_get(json_object_get(objects, guest->id), "@tags");
+
+    if (!matches_names(guest, selection))
+        return false;
+    if (selection->folder && !is_in_folder(guest, selection->folder))
+        return false;
+    return !selection->tag || json_array_has_text(tags, selection->tag);
+}
+
+static uint64_t
+rank_of(const struct estate_guest *guest)
+{
+    return guest->start_order ? guest->start_order : UINT64_MAX;
+}
+
+/* Among guests of the same rank the stopped ones come last, as nobody waits for them. */
+static bool
+precedes(const struct estate_guest *one, const struct estate_guest *other)
+{
+    if (rank_of(one) != rank_of(other))
+        return rank_of(one) < rank_of(other);
+    if (one->is_running != other->is_running)
+        return one->is_running;
+    return strverscmp(one->path, other->path) < 0;
+}
+
+/* Drops the other guests, and sorts those that remain by insertion. */
+static void
+keep_selected(const json_t *objects, struct estate_list *list,
+              const struct estate_selection *selection)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < list->count; i++) {
+        struct estate_guest guest = list->guests[i];
+        if (!is_selected(objects, &guest, selection)) {
+            json_decref(guest.machine);
+            continue;
+        }
+
+        size_t at = kept++;
+        for (; at && precedes(&guest, &list->guests[at - 1]); at--)
+            list->guests[at] = list->guests[at - 1];
+        list->guests[at] = guest;
+    }
+    list->count = kept;
 }
 
 int
-estate_select(json_t *objects, const json_t *args, json_t **ret_guests, struct why *why)
+estate_select(json_t *objects, const struct estate_selection *selection,
+              struct estate_list *ret_list, struct why *why)
 {
-    const char *folder = rpc_args_text(args, "folder"), *tag = rpc_args_text(args, "tag");
-    const char *names = rpc_args_text(args, "guest")            ? "guest"
-                        : json_is_array(soap_get(args, "only")) ? "only"
-                                                                : NULL;
-    json_auto_t *all = describe_all(objects), *named = json_object();
-    json_t *machine = NULL, *name;
-    size_t i;
-    int error = apply_order(all, json_str(args, "order"), why);
-    for (i = 0; !error && names && (name = soap_item(args, names, i)); i++)
-        if (!(error = find(all, soap_text(name, ""), &machine, why)))
-            member_set_flag(named, json_str(machine, "id"), true);
+    struct estate_list list = { 0 };
+
+    int error = describe_all(objects, &list, why);
     if (error)
         return error;
-    *ret_guests = json_array();
-    json_array_foreach(all, i, machine) {
-        const char *id = json_str(machine, "id");
-        if ((names && !json_flag(named, id)) || (folder && !is_in_folder(machine, folder)) ||
-            (tag && !json_array_has_text(soap_get(json_object_get(objects, id), "@tags"), tag)))
-            continue;
-        size_t at = json_array_size(*ret_guests);
-        while (at && precedes(machine, json_array_get(*ret_guests, at - 1)))
-            at--;
-        json_array_insert(*ret_guests, at, machine);
+
+    error = apply_order(&list, selection->order, why);
+    if (!error)
+        error = check_names(&list, selection, why);
+    if (error) {
+        estate_list_free(&list);
+        return error;
     }
+
+    keep_selected(objects, &list, selection);
+    *ret_list = list;
     return 0;
+}
+
+void
+estate_list_free(struct estate_list *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        json_decref(list->guests[i].machine);
+    free(list->guests);
+    *list = (struct estate_list){ 0 };
 }

@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What the objects of a vSphere server (import/vsphere/soap.h) say about its guests.  No I/O. */
+/*
+ * What the objects of a vSphere server say about its guests.  No I/O.
+ *
+ * 'objects' is the result of soap_add_objects(), and 'vm' is one of them.
+ */
 #ifndef BOTELLA_IMPORT_VSPHERE_ESTATE_H
 #define BOTELLA_IMPORT_VSPHERE_ESTATE_H
 
@@ -8,22 +12,69 @@
 #define ESTATE_ID_SIZE 128
 #define ESTATE_DEVICES "config/hardware/device"
 
-/* Returns the guests that "guest", "only", "folder" and "tag" of 'args' select, in start order;
- * "order" comes first.  They are those of import/machine.h, with {id, path, import_as, running,
- * template, tags?, start_order?} and the "addresses" of each NIC. */
-int estate_select(json_t *objects, const json_t *args, json_t **ret_guests,
-                  struct why *why) BOT_CHECK_RESULT;
-json_t *estate_describe(json_t *objects, const json_t *vm);
+enum estate_power {
+    POWER_UNKNOWN, /* the server has not said, or has named a state that we do not know */
+    POWER_OFF,
+    POWER_ON,
+    POWER_SUSPENDED,
+};
 
+struct estate_runtime {
+    enum estate_power power;
+    bool is_connected; /* the server is in touch with the guest's host, and can manage the guest */
+};
+
+struct estate_guest {
+    /* What --inspect shows: a description of import/machine.h, with {id, path, import_as, running,
+     * template, tags?, start_order?}.  It is a reference, which owns the members below. */
+    json_t *machine;
+
+    const char *id;        /* its key in 'objects' */
+    const char *name;      /* in vSphere */
+    const char *path;      /* its datacenter, folders and name */
+    const char *import_as; /* the name that it gets here by default */
+    json_t *nics;          /* those of 'machine', each with the "addresses" that the guest has */
+    uint64_t start_order;  /* from 1; 0: it has none */
+    bool is_running;       /* it is not known to be powered off */
+    bool is_template;
+    const char *problem;          /* the first reason why it cannot be moved, or NULL */
+    const char *independent_disk; /* the first disk that snapshots do not freeze, or NULL */
+};
+
+struct estate_list {
+    struct estate_guest *guests;
+    size_t count;
+};
+
+/* A guest is selected if it meets all conditions that are not NULL.  A name may be its 'name',
+ * 'path' or 'import_as', and must match exactly one guest. */
+struct estate_selection {
+    const char *guest;  /* a name */
+    const json_t *only; /* an array of names; ignored if there is a 'guest' */
+    const char *folder; /* one of the folders above it, or several in a row */
+    const char *tag;    /* of vCenter */
+    const char *order; /* names with commas between them, to replace vSphere's start order; or "" */
+};
+
+/* Returns the selected guests in start order.  estate_list_free() also accepts a list of zeros. */
+int estate_select(json_t *objects, const struct estate_selection *selection,
+                  struct estate_list *ret_list, struct why *why) BOT_CHECK_RESULT;
+void estate_list_free(struct estate_list *list);
+
+/* The caller releases its 'machine'.  Only estate_select() makes 'import_as' unique. */
+struct estate_guest estate_describe(json_t *objects, const json_t *vm);
+struct estate_runtime estate_runtime(const json_t *vm);
+/* Returns a new array of references to the snapshots with this name, the oldest first. */
+json_t *estate_snapshots(const json_t *vm, const char *name);
+
+/* Returns a new string with the path of the datacenter that 'object' is in. */
 json_t *estate_datacenter_path(const json_t *objects, const json_t *object);
-/* The datastore number 'index' of a virtual machine, or NULL. */
+/* Returns the datastore number 'index' of a virtual machine (borrowed), or NULL. */
 json_t *estate_datastore(const json_t *objects, const json_t *vm, size_t index);
 /* Writes its name below /vmfs/volumes; returns 'to'. */
 const char *estate_volume_id(const json_t *datastore, char to[ESTATE_ID_SIZE]);
-/* Finds the datastore of "[NAME] PATH", or of "ID/PATH" as below /vmfs/volumes, and sets '*path' to
- * the rest. */
+/* Returns the datastore (borrowed) of "[NAME] PATH", or of "ID/PATH" as below /vmfs/volumes, and
+ * sets '*path' to the rest.  Returns NULL if that is none of the datastores of 'vm'. */
 json_t *estate_locate(const json_t *objects, const json_t *vm, const char **path);
-/* Returns the snapshots with this name, the oldest first. */
-json_t *estate_snapshots(const json_t *vm, const char *name);
 
 #endif

@@ -1,58 +1,73 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A guest in vSphere, and all that Botella changes there.  Its journal,
- * VOLUME/.vsphere/INSTANCE-UUID.json, is stored before each change, so that any host can continue
- * or undo it (docs/reference/stored-files.md).
+ * A guest in vSphere, and all that Botella changes there.  import/vsphere/move.h decides in which
+ * order.  Errors come with their message in the job's 'why'.
  */
 #ifndef BOTELLA_IMPORT_VSPHERE_GUEST_H
 #define BOTELLA_IMPORT_VSPHERE_GUEST_H
 
 #include "import/job.h"
-#include "import/vsphere/client.h"
+#include "import/vsphere/args.h"
+#include "import/vsphere/journal.h"
 
 #include <limits.h>
 
-#define BATCH_WATCH_MS 20000 /* between two checks of the free space */
-
+/* One call, which works on its guests one after the other. */
 struct batch {
     struct job *job;
-    json_t *args; /* of the call; those of 'job' change with each pass */
-    struct vsphere client;
-    char folder[PATH_MAX]; /* of the journals */
-    json_t *watched;       /* by ID, the datastores on which this batch has snapshots */
-    uint64_t watched_ms;
-    const json_t *filling; /* the one of them that is nearly full */
-    bool halts;            /* a guest is down at both sides, so no other is touched */
+    struct batch_args args; /* of the call; those of 'job' change with each pass */
+    struct vsphere client;  /* its 'why' is the job's */
+    char folder[PATH_MAX];  /* of the journals */
+    json_t *watched;        /* by ID, the datastores on which this batch has snapshots */
+    uint64_t watched_ms;    /* when their free space was last checked */
+    const json_t *filling;  /* the one of them that is nearly full, or NULL */
+    bool halts; /* no other guest is touched: one may be down at both sides, or the call must end */
 };
 
+/* The guest that the batch is working on. */
 struct remote {
     struct batch *batch;
-    json_t *machine, *vm; /* estate_describe(), and its object */
-    json_t *journal;
-    json_t *compared; /* the files of a LUN that equal their downloads */
-    char path[PATH_MAX];
-    int lock;
+    const struct estate_guest *guest; /* as it was when the batch began */
+    json_t *vm;                       /* its object among the client's */
+    struct estate_runtime runtime;    /* of 'vm'; remote_refresh() reads both again */
+    struct journal journal;
+    char path[PATH_MAX]; /* of the journal */
+    int lock;            /* the descriptor that locks the journal, or -1 */
+    json_t *compared;    /* the stamps of the files on a LUN that equal their downloads */
 };
 
-/* Reads its journal, which has no "state" if it is new.  remote_close() follows either way. */
-int remote_open(struct remote *remote, struct batch *batch, json_t *machine,
+/* Reads its journal.  With 'locks', it first waits for any other import of this guest, and reads
+ * the guest's state again.  'guest' must outlive 'remote'.  remote_close() follows either way. */
+int remote_open(struct remote *remote, struct batch *batch, const struct estate_guest *guest,
                 bool locks) BOT_CHECK_RESULT;
 void remote_close(struct remote *remote);
-int remote_save(struct remote *remote, const char *state) BOT_CHECK_RESULT;
+
+/* Stores the journal. */
+int remote_save(struct remote *remote) BOT_CHECK_RESULT;
+/* The same, in a new state.  The journal in memory has that state even after an error. */
+int remote_enter(struct remote *remote, enum journal_state state) BOT_CHECK_RESULT;
+/* Deletes the stored journal. */
 int remote_forget(struct remote *remote) BOT_CHECK_RESULT;
-const char *remote_name(const struct remote *remote);
+
+int remote_refresh(struct remote *remote) BOT_CHECK_RESULT;
+/* Whether it was known to be off at the last refresh. */
 bool remote_is_off(const struct remote *remote);
 
+/* Checks that the user may take and delete 'snapshots', and do and undo a 'cutover'. */
 int remote_check_privileges(struct remote *remote, bool snapshots, bool cutover) BOT_CHECK_RESULT;
 /* Adds its datastores to those that batch_check_space() watches. */
 void remote_watch(const struct remote *remote);
+/* Fails, and sets 'filling', if a watched datastore is nearly full. */
 int batch_check_space(struct batch *batch) BOT_CHECK_RESULT;
+bool batch_is_space_check_due(const struct batch *batch);
 
 /* These may be repeated. */
 int remote_snapshot(struct remote *remote) BOT_CHECK_RESULT;
+/* Deletes only the snapshots of this move. */
 int remote_delete_snapshots(struct remote *remote) BOT_CHECK_RESULT;
-/* -ETIME: it has been asked to, but still runs. */
+/* -ETIME: it has been asked to, but is not known to be off. */
 int remote_shut_down(struct remote *remote) BOT_CHECK_RESULT;
+/* Keeps its NICs from connecting, in case somebody starts it by mistake. */
 int remote_disconnect(struct remote *remote) BOT_CHECK_RESULT;
 /* Undoes the last two. */
 int remote_restore(struct remote *remote) BOT_CHECK_RESULT;

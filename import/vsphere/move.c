@@ -5,192 +5,253 @@
 #include "base/file.h"
 #include "base/rpc.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "hypervisor/conf/guest_conf.h"
-#include "import/vsphere/estate.h"
 #include "import/vsphere/pass.h"
 #include "import/warm.h"
 
+#include <assert.h>
 #include <net/if.h>
 #include <poll.h>
 #include <string.h>
 
 #define PASSES_MAX 4
-#define SMALL_MS 15000
+#define SMALL_MS 15000 /* a warm pass this short needs no further one */
 #define CALL_MS 3600000
 #define LISTED_MS 60000 /* until botellad has found a new guest */
 
-static bool
-is_in(const struct remote *remote, const char *state)
-{
-    return member_is(remote->journal, "state", state);
-}
+/* --- the copy on this side -------------------------------------------------------------------- */
 
-static bool
-wants(const struct remote *remote, const char *option)
-{
-    return json_flag(remote->batch->args, option);
-}
-
-static const char *
-volume_of(const struct remote *remote)
-{
-    return json_str(remote->batch->args, "mount_point");
-}
-
-/* Calls botellad.  It takes over 'args'; 'ret_result' may be NULL. */
+/* Takes over 'args'.  'ret_result' may be NULL. */
 static int
-call(const struct remote *remote, const char *verb, json_t *args, json_t **ret_result)
+call_botellad(const struct remote *remote, const char *verb, json_t *args, json_t **ret_result)
 {
-    json_auto_t *owned = args, *unused = NULL;
     struct why *why = remote->batch->client.why;
+    json_auto_t *owned = args;
+    json_auto_t *unused = NULL;
     struct rpc_client *client;
-    if (rpc_client_open(json_str(remote->batch->args, "botellad"), &client))
+
+    if (rpc_client_open(remote->batch->args.botellad, &client))
         return WHY(why, -ECONNREFUSED, "botellad cannot be reached");
+
     int error = rpc_client_call(client, verb, json_incref(owned), CALL_MS, NULL,
                                 ret_result ? ret_result : &unused);
     if (error)
         why_set(why, "%s", rpc_client_message(client));
+
     rpc_client_close(client);
     return error;
 }
 
+/* Returns the arguments that name the copy in a call to botellad. */
 static json_t *
 our_guest(const struct remote *remote)
 {
-    return json_pack("{s:s}", "guest", json_str(remote->journal, "uuid"));
+    return json_pack("{s:s}", "guest", remote->journal.uuid);
 }
 
 static json_t *
 bare_report(const struct remote *remote)
 {
-    return json_pack("{s:s, s:s, s:[], s:[]}", "name", remote_name(remote), "uuid",
-                     json_str(remote->journal, "uuid"), "disks", "notes");
+    return json_pack("{s:s, s:s, s:[], s:[]}", "name", remote->journal.name, "uuid",
+                     remote->journal.uuid, "disks", "notes");
 }
 
-/* The process may have died between publishing the guest and storing that.  Returns 1, 0 or an
- * error. */
+/* Returns 1 if the copy is a guest of the cluster, 0 if it is not, or an error.  The journal cannot
+ * tell, as the process may have died between publishing the guest and storing that. */
 static int
 is_published(const struct remote *remote)
 {
-    const char *uuid = json_str(remote->journal, "uuid");
+    const struct import_args *args = &remote->batch->args.import;
+    const char *uuid = remote->journal.uuid;
     CLEANUP_FREE char *text = NULL;
     char path[PATH_MAX];
     size_t size;
-    snprintf(path, sizeof path, "%s/vms/%s/" GUEST_CONF_NAME, volume_of(remote),
-             remote_name(remote));
+
+    snprintf(path, sizeof path, "%s/vms/%s/" GUEST_CONF_NAME, args->mount_point,
+             remote->journal.name);
     int error = file_read(path, 1 << 20, &text, &size);
     if (error && error != -ENOENT)
         return WHY(remote->batch->client.why, error, "%s: %s", path, bot_strerror(error));
-    return (text && strstr(text, uuid)) ||
-           json_array_has_text(json_object_get(remote->batch->args, "uuids"), uuid);
+
+    /* botellad's list also has a guest that was renamed, or moved to another volume. */
+    return (text && strstr(text, uuid)) || json_array_has_text(args->uuids, uuid);
+}
+
+/* Returns 0 with what guest.show says, or -ENOENT if there is no such guest here.  It waits for
+ * botellad to find a guest that has just been published. */
+static int
+show_guest(const struct remote *remote, json_t **ret_guest)
+{
+    const struct vsphere *client = &remote->batch->client;
+    uint64_t until_ms = clock_now_ms() + LISTED_MS;
+
+    for (;;) {
+        int error = call_botellad(remote, "guest.show", our_guest(remote), ret_guest);
+        if (error != -ENOENT || is_published(remote) == 0)
+            return error;
+
+        if (clock_now_ms() > until_ms)
+            return -EAGAIN;
+        if (http_pause(&client->http, 200, client->why))
+            return -EAGAIN;
+    }
 }
 
 static int
 drop_warm_copy(const struct remote *remote)
 {
-    if (!json_flag(remote->journal, "has_stage") ||
-        !warm_exists(volume_of(remote), remote_name(remote)))
+    const char *volume = remote->batch->args.import.mount_point;
+    const struct journal *journal = &remote->journal;
+
+    /* Without a stage of ours, a warm copy of this name belongs to another import. */
+    if (!journal->has_stage || !warm_exists(volume, journal->name))
         return 0;
-    return warm_abandon(volume_of(remote), remote_name(remote), false, remote->batch->client.why);
+    return warm_abandon(volume, journal->name, false, remote->batch->client.why);
 }
 
-/* --- before anything is changed ----------------------------------------------------------------
- */
+/* --- before anything is changed --------------------------------------------------------------- */
 
+/* Checks that each NIC among the keys 'conf' has a network of the cluster, or a bridge. */
 static int
 check_networks(const struct remote *remote, json_t *conf)
 {
-    json_auto_t *list = NULL;
-    const json_t *value, *network;
+    json_auto_t *networks = NULL;
+    const json_t *value;
     const char *key;
-    size_t i;
-    int error = call(remote, "network.list", json_object(), &list);
-    json_object_foreach(conf, key, value) {
-        bool exists = !has_suffix(key, ".network") || if_nametoindex(json_string_value(value));
-        json_array_foreach(list, i, network)
-            exists |= json_equal(json_object_get(network, "name"), value);
-        if (!error && !exists)
-            error = WHY(remote->batch->client.why, BOT_ECONFIG,
-                        "it could not start, as there is no network or bridge %s: map its port "
-                        "group with --network",
-                        json_string_value(value));
-    }
-    return error;
-}
 
-/* A guest that the administrator has shut down for the cutover still counts as running. */
-static int
-observe(struct remote *remote)
-{
-    static const char *const options[] = { "network", "conf", "new_identity", "generic", "luns" };
-    struct batch *batch = remote->batch;
-    json_auto_t *now = estate_describe(batch->client.objects, remote->vm);
-    const json_t *disk;
-    size_t i;
-    if (soap_item(now, "problems", 0))
-        return WHY(batch->client.why, BOT_EREFUSED, "%s",
-                   soap_text(soap_item(now, "problems", 0), ""));
-    if (json_flag(now, "running") && !wants(remote, "warm") && !wants(remote, "cutover"))
-        return WHY(batch->client.why, -EBUSY,
-                   "it is running: copy it with --warm, or move it with --cutover");
-    json_array_foreach(json_object_get(now, "disks"), i, disk)
-        if (json_flag(disk, "independent") && json_flag(now, "running") && !wants(remote, "cold"))
-            return WHY(batch->client.why, BOT_EREFUSED,
-                       "snapshots do not freeze %s: use --cutover --cold", json_str(disk, "file"));
-    for (i = 0; i < ARRAY_SIZE(options); i++) {
-        json_auto_t *given = json_pack("{s:o*}", options[i],
-                                       json_deep_copy(json_object_get(batch->args, options[i])));
-        json_object_update_recursive(json_object_get(remote->journal, "options"), given);
-    }
-    if (json_flag(now, "running") || !json_flag(remote->journal, "running")) {
-        json_object_set(remote->journal, "nics", json_object_get(now, "nics"));
-        json_object_set(remote->journal, "running", json_object_get(now, "running"));
+    int error = call_botellad(remote, "network.list", json_object(), &networks);
+    if (error)
+        return error;
+
+    json_object_foreach(conf, key, value) {
+        const char *name = json_string_value(value);
+        if (!has_suffix(key, ".network"))
+            continue;
+        if (!if_nametoindex(name) && !json_find(networks, "name", name))
+            return WHY(remote->batch->client.why, BOT_ECONFIG,
+                       "it could not start, as there is no network or bridge %s: map its port "
+                       "group with --network",
+                       name);
     }
     return 0;
 }
 
+/* Whether a guest in this condition can be taken as 'args' ask.  No I/O. */
+static int
+check_movable(const struct estate_guest *guest, const struct batch_args *args, struct why *why)
+{
+    if (guest->problem)
+        return WHY(why, BOT_EREFUSED, "%s", guest->problem);
+    if (!guest->is_running)
+        return 0;
+
+    if (args->goal == GOAL_IMPORT)
+        return WHY(why, -EBUSY, "it is running: copy it with --warm, or move it with --cutover");
+    if (guest->independent_disk && !args->cold)
+        return WHY(why, BOT_EREFUSED, "snapshots do not freeze %s: use --cutover --cold",
+                   guest->independent_disk);
+    return 0;
+}
+
+/* Checks the guest as of the last refresh, and notes it and the options in the journal. */
+static int
+observe(struct remote *remote)
+{
+    struct batch *batch = remote->batch;
+    struct journal *journal = &remote->journal;
+    struct estate_guest now = estate_describe(batch->client.objects, remote->vm);
+
+    int error = check_movable(&now, &batch->args, batch->client.why);
+    if (!error) {
+        journal_merge_options(journal, batch->args.import.options);
+
+        /* A guest that the administrator has shut down for the cutover still counts as running. */
+        if (now.is_running || !journal->was_running)
+            journal_set_original(journal, now.is_running, now.nics);
+    }
+
+    json_decref(now.machine);
+    return error;
+}
+
+/* Whether a move copies the guest from snapshots before any shutdown. */
+static bool
+takes_snapshots(const struct remote *remote)
+{
+    return !remote_is_off(remote) && !remote->batch->args.cold;
+}
+
+/* Whether a cutover ends by starting the copy. */
+static bool
+starts_copy(const struct remote *remote)
+{
+    return remote->journal.was_running && !remote->batch->args.no_start;
+}
+
+/* Makes all checks and plans the guest.  The journal changes only in memory. */
 static int
 prepare(struct remote *remote, json_t **report)
 {
+    const struct batch_args *args = &remote->batch->args;
+    struct journal *journal = &remote->journal;
+
     int error = observe(remote);
-    if (!error && !json_flag(remote->journal, "has_stage") &&
-        warm_exists(volume_of(remote), remote_name(remote)))
+    if (error)
+        return error;
+    if (!journal->has_stage && warm_exists(args->import.mount_point, journal->name))
         return WHY(remote->batch->client.why, -EEXIST,
-                   "another import has a warm copy %s: choose another --name", remote_name(remote));
-    if (!error)
-        error = remote_check_privileges(remote, !remote_is_off(remote) && !wants(remote, "cold"),
-                                        wants(remote, "cutover"));
-    if (!error)
-        error = pass_run(remote, PASS_PLAN, report);
-    member_set_text(remote->journal, "uuid", json_str(*report, "uuid"));
-    if (!error && wants(remote, "cutover") && !wants(remote, "no_start") &&
-        json_flag(remote->journal, "running"))
-        error = check_networks(remote, json_object_get(*report, "conf"));
-    return error;
+                   "another import has a warm copy %s: choose another --name", journal->name);
+    error = remote_check_privileges(remote, takes_snapshots(remote), args->goal == GOAL_CUTOVER);
+    if (error)
+        return error;
+
+    error = pass_run(remote, PASS_PLAN, report);
+    if (error)
+        return error;
+    journal_set_uuid(journal, json_str(*report, "uuid"));
+
+    if (args->goal == GOAL_CUTOVER && starts_copy(remote))
+        return check_networks(remote, json_object_get(*report, "conf"));
+    return 0;
 }
 
 /* --- forward ---------------------------------------------------------------------------------- */
 
-/* What the guest writes during a pass takes at most about as long to copy as that pass. */
+/* Runs warm passes until one is short, or saves less than a quarter of the time of the one before.
+ * What the guest writes during a pass takes at most about as long to copy as that pass, so the last
+ * one predicts the downtime. */
 static int
 converge(struct remote *remote, json_t **report)
 {
+    struct journal *journal = &remote->journal;
     uint64_t last_ms = UINT64_MAX;
-    member_set_flag(remote->journal, "has_stage", true);
-    member_set_flag(remote->journal, "is_warm", false);
-    int error = remote_save(remote, "copying");
-    for (unsigned n = 0; !error && n < PASSES_MAX && !(error = remote_snapshot(remote)); n++) {
+
+    journal->has_stage = true;
+    journal->is_warm = false;
+    int error = remote_enter(remote, JOURNAL_COPYING);
+    if (error)
+        return error;
+
+    for (unsigned n = 0; n < PASSES_MAX; n++) {
+        error = remote_snapshot(remote);
+        if (error)
+            return error;
+
         uint64_t began_ms = clock_now_ms();
         error = pass_run(remote, PASS_WARM, report);
+        if (error)
+            return error;
         uint64_t ms = clock_now_ms() - began_ms;
-        member_set_number(remote->journal, "expected_downtime_ms", ms);
+
+        journal->has_timing = true;
+        journal->expected_downtime_ms = ms;
         if (ms < SMALL_MS || ms > last_ms / 4 * 3)
             break;
         last_ms = ms;
     }
-    member_set_flag(remote->journal, "is_warm", !error);
-    return error ? error : remote_save(remote, "");
+
+    journal->is_warm = true;
+    return remote_save(remote);
 }
 
 static bool
@@ -199,210 +260,359 @@ has_lost_botellad(void)
     return poll(&(struct pollfd){ .fd = HELPER_FD, .events = POLLRDHUP }, 1, 0) > 0;
 }
 
-/* The next botellad continues an interrupted cutover; any other failure gives the guest back. */
+/* Whether a cutover that has failed with 'error' may restore the original.  It may overwrite the
+ * job's message. */
+static bool
+may_fall_back(const struct remote *remote, int error)
+{
+    /* The original may still be shutting down. */
+    if (error == -ETIME)
+        return false;
+
+    /* The next botellad continues an interrupted cutover. */
+    if (has_lost_botellad())
+        return false;
+
+    /* The guest must not be able to run at both sides, so an error counts as published. */
+    return is_published(remote) == 0;
+}
+
+/* Gives the guest back to VMware, if that is safe.  Returns 'error', the cutover's. */
 static int
 fall_back(struct remote *remote, int error)
 {
     struct vsphere *client = &remote->batch->client;
     struct why cause = *client->why;
-    if (error == -ETIME || has_lost_botellad() || is_published(remote))
+
+    if (!may_fall_back(remote, error))
         return WHY(client->why, error, "%s", cause.text);
+
+    /* The cause may be a cancellation, which must not leave the guest down. */
     client->http.ignores_cancel = true;
     int failed = remote_restore(remote);
     client->http.ignores_cancel = false;
     if (failed)
         return WHY(client->why, error, "%.400s; restoring it in VMware has failed too: %s",
                    cause.text, client->why->text);
-    member_set_flag(remote->journal, "asked", false);
-    member_set_flag(remote->journal, "is_warm",
-                    json_flag(remote->journal, "is_warm") &&
-                        !json_flag(remote->journal, "stopped"));
-    member_set_flag(remote->journal, "stopped", false);
-    (void)!remote_save(remote, "copying");
+
+    journal_fall_back(&remote->journal);
+    (void)!remote_save(remote);
     return WHY(client->why, error, "%s%s", cause.text,
-               json_flag(remote->journal, "running") ? "; it runs in VMware" : "");
+               remote->journal.was_running ? "; it runs in VMware" : "");
 }
 
+/* Tells the rest of the batch, and botellad, that the guest is published. */
 static void
 announce(const struct remote *remote)
 {
-    json_array_append(json_object_get(remote->batch->args, "uuids"),
-                      json_object_get(remote->journal, "uuid"));
+    const struct journal *journal = &remote->journal;
+
+    if (*journal->uuid)
+        json_array_append_new(remote->batch->args.import.uuids, json_string(journal->uuid));
     op_progress(&remote->batch->job->op,
-                json_pack("{s:s+, s:{s:s, s:s}}", "text", remote_name(remote), ": imported",
-                          "imported", "name", remote_name(remote), "uuid",
-                          json_str(remote->journal, "uuid")));
+                json_pack("{s:s+, s:{s:s, s:s}}", "text", journal->name, ": imported", "imported",
+                          "name", journal->name, "uuid", journal->uuid));
+}
+
+/* Shuts the original down, disconnects it, and publishes the copy. */
+static int
+stop_and_copy(struct remote *remote, json_t **report)
+{
+    remote->journal.has_stopped = false;
+    int error = remote_shut_down(remote);
+    if (error)
+        return error;
+    error = remote_disconnect(remote);
+    if (error)
+        return error;
+    remote->journal.has_stopped = true;
+
+    if (remote->journal.is_warm)
+        return pass_run(remote, PASS_CUTOVER, report);
+
+    error = drop_warm_copy(remote);
+    if (error)
+        return error;
+    return pass_run(remote, PASS_COLD, report);
 }
 
 static int
 cut_over(struct remote *remote, json_t **report)
 {
-    bool is_warm = json_flag(remote->journal, "is_warm");
-    int error = is_published(remote);
-    if (error)
-        return error < 0 ? error : remote_save(remote, "imported");
-    error = remote_shut_down(remote);
-    if (!error)
-        error = remote_disconnect(remote);
-    member_set_flag(remote->journal, "stopped", !error);
-    if (!error && !is_warm)
-        error = drop_warm_copy(remote);
-    if (!error)
-        error = pass_run(remote, is_warm ? PASS_CUTOVER : PASS_COLD, report);
+    assert(remote->journal.state == JOURNAL_STOPPING);
+
+    int published = is_published(remote);
+    if (published < 0)
+        return published;
+    if (published)
+        return remote_enter(remote, JOURNAL_IMPORTED);
+
+    int error = stop_and_copy(remote, report);
     if (error)
         return fall_back(remote, error);
+
     announce(remote);
-    json_object_set(remote->journal, "report", *report);
-    return remote_save(remote, "imported");
+    journal_set_report(&remote->journal, *report);
+    return remote_enter(remote, JOURNAL_IMPORTED);
 }
 
-/* Returns 0 with its state, or -ENOENT if there is no such guest here. */
 static int
-show_guest(const struct remote *remote, json_t **ret_guest)
+fail_start(const struct remote *remote, int error)
 {
-    const struct vsphere *client = &remote->batch->client;
-    uint64_t until_ms = clock_now_ms() + LISTED_MS;
-    int error;
-    while ((error = call(remote, "guest.show", our_guest(remote), ret_guest)) == -ENOENT &&
-           is_published(remote))
-        if (clock_now_ms() > until_ms || http_pause(&client->http, 200, client->why))
-            return -EAGAIN;
-    return error;
+    struct why *why = remote->batch->client.why;
+    return WHY(why, error, "it was imported, but does not start: %s", why->text);
 }
 
 static int
 start(struct remote *remote)
 {
-    struct vsphere *client = &remote->batch->client;
     json_auto_t *guest = NULL;
-    if (!json_flag(remote->journal, "running") || wants(remote, "no_start"))
-        return remote_save(remote, "moved");
-    job_step(remote->batch->job, 0, "%s: starting", remote_name(remote));
+
+    assert(remote->journal.state == JOURNAL_IMPORTED);
+    if (!starts_copy(remote))
+        return remote_enter(remote, JOURNAL_MOVED);
+
+    job_step(remote->batch->job, 0, "%s: starting", remote->journal.name);
     int error = show_guest(remote, &guest);
-    if (!error && !remote_is_off(remote))
-        return WHY(client->why, -EBUSY, "it was imported, but has since been started in VMware");
-    if (!error && !json_says(guest, "state", "running"))
-        error = call(remote, "guest.start", our_guest(remote), NULL);
-    member_set_flag(remote->journal, "started", !error);
-    return error ? WHY(client->why, error, "it was imported, but does not start: %s",
-                       client->why->text)
-                 : remote_save(remote, "moved");
+    if (error)
+        return fail_start(remote, error);
+    if (!remote_is_off(remote))
+        return WHY(remote->batch->client.why, -EBUSY,
+                   "it was imported, but has since been started in VMware");
+
+    if (!json_says(guest, "state", "running")) {
+        error = call_botellad(remote, "guest.start", our_guest(remote), NULL);
+        if (error)
+            return fail_start(remote, error);
+    }
+
+    remote->journal.has_started = true;
+    return remote_enter(remote, JOURNAL_MOVED);
 }
 
+/* Takes a cutover from the journal's state to JOURNAL_MOVED. */
+static int
+switch_sides(struct remote *remote, json_t **report)
+{
+    if (remote->journal.state == JOURNAL_STOPPING) {
+        int error = cut_over(remote, report);
+        if (error)
+            return error;
+    }
+
+    if (remote->journal.state == JOURNAL_IMPORTED)
+        return start(remote);
+    return 0;
+}
+
+/* Does what remains of a cutover that has begun. */
 static int
 finish(struct remote *remote, json_t **report)
 {
     struct why *why = remote->batch->client.why;
-    int error = is_in(remote, "stopping") ? cut_over(remote, report) : 0;
-    if (!error && is_in(remote, "imported"))
-        error = start(remote);
-    if (error && !is_in(remote, "copying")) {
+
+    /* Unless it has fallen back, a guest that fails here may be down at both sides. */
+    int error = switch_sides(remote, report);
+    if (error && remote->journal.state == JOURNAL_COPYING)
+        return error;
+    if (error) {
         remote->batch->halts = true;
         return WHY(why, error, "%s; repeat --cutover, or go back with --revert", why->text);
     }
-    if (!error && json_flag(remote->journal, "has_stage") &&
-        (error = remote_delete_snapshots(remote)))
+
+    if (!remote->journal.has_stage)
+        return 0;
+    error = remote_delete_snapshots(remote);
+    if (error)
         return WHY(why, error,
                    "it was imported, but its snapshots remain in VMware: %s; repeat --cutover",
                    why->text);
-    return error;
+    return 0;
 }
 
+/* Does all that comes before a shutdown.  A cutover is then in JOURNAL_STOPPING. */
 static int
 begin(struct remote *remote, json_t **report)
 {
+    struct batch *batch = remote->batch;
+    struct why *why = batch->client.why;
+    enum batch_goal goal = batch->args.goal;
+
     int error = prepare(remote, report);
-    if (error || wants(remote, "dry_run"))
+    if (error || batch->args.import.dry_run)
         return error;
-    json_object_del(*report, "conf");
-    if (!wants(remote, "warm") && !wants(remote, "cutover")) {
-        if (!(error = pass_run(remote, PASS_COLD, report)))
+    json_object_del(*report, "conf"); /* only a dry run reports it */
+
+    if (goal == GOAL_IMPORT) {
+        error = pass_run(remote, PASS_COLD, report);
+        if (!error)
             announce(remote);
         return error;
     }
-    if (!remote_is_off(remote) && !wants(remote, "cold"))
+
+    if (takes_snapshots(remote)) {
+        /* If a datastore is filling, the batch itself deletes the snapshots on it. */
         error = converge(remote, report);
-    else if (wants(remote, "warm"))
+        if (error && batch->filling)
+            return error;
+        if (error)
+            return WHY(why, error, "%s; --abandon deletes its snapshots", why->text);
+    } else if (goal == GOAL_WARM) {
         machine_note(*report, "it is powered off, so --cutover will copy it");
-    if (error && !is_in(remote, "") && !remote->batch->filling)
-        return WHY(remote->batch->client.why, error, "%s; --abandon deletes its snapshots",
-                   remote->batch->client.why->text);
-    return error ? error : remote_save(remote, wants(remote, "cutover") ? "stopping" : "copying");
+    }
+
+    return remote_enter(remote, goal == GOAL_CUTOVER ? JOURNAL_STOPPING : JOURNAL_COPYING);
+}
+
+/* Refuses a goal that cannot follow on what an earlier command has left.  No I/O. */
+static int
+check_resumable(enum journal_state state, enum batch_goal goal, struct why *why)
+{
+    switch (state) {
+    case JOURNAL_NEW:
+    case JOURNAL_COPYING:
+    case JOURNAL_MOVED:
+        break;
+    case JOURNAL_STOPPING:
+    case JOURNAL_IMPORTED:
+    case JOURNAL_UNKNOWN:
+        if (goal == GOAL_CUTOVER)
+            break;
+        return WHY(why, -EBUSY,
+                   "an earlier command was interrupted: finish it with --cutover or --revert");
+    case JOURNAL_REVERTING:
+        return WHY(why, -EBUSY, "an earlier command was interrupted: finish it with --revert");
+    }
+    return 0;
+}
+
+/* Adds what the journal knows.  If no pass has left a report, that of an earlier run is used. */
+static void
+complete_report(const struct remote *remote, bool shows_downtime, json_t **report)
+{
+    const struct journal *journal = &remote->journal;
+
+    if (!*report) {
+        *report = journal->report ? json_deep_copy(journal->report) : bare_report(remote);
+        machine_note(*report, "an earlier run has imported it");
+    }
+
+    if (journal->has_started)
+        member_set_flag(*report, "started", true);
+    if (shows_downtime && journal->has_timing)
+        member_set_number(*report, "expected_downtime_ms", journal->expected_downtime_ms);
 }
 
 int
 move_forward(struct remote *remote, json_t **report)
 {
-    bool has_begun = !is_in(remote, "") && !is_in(remote, "copying"),
-         cuts = wants(remote, "cutover");
-    if (is_in(remote, "reverting") || (has_begun && !cuts && !is_in(remote, "moved")))
-        return WHY(remote->batch->client.why, -EBUSY,
-                   "an earlier command was interrupted: finish it with %s--revert",
-                   is_in(remote, "reverting") ? "" : "--cutover or ");
-    if (is_in(remote, "moved") && !is_published(remote))
-        return WHY(remote->batch->client.why, -ENOENT,
+    const struct batch_args *args = &remote->batch->args;
+    struct why *why = remote->batch->client.why;
+    bool has_begun = journal_has_cutover_begun(&remote->journal);
+
+    assert(args->goal == GOAL_IMPORT || args->goal == GOAL_WARM || args->goal == GOAL_CUTOVER);
+    int error = check_resumable(remote->journal.state, args->goal, why);
+    if (error)
+        return error;
+    if (remote->journal.state == JOURNAL_MOVED && is_published(remote) == 0)
+        return WHY(why, -ENOENT,
                    "it was imported before, but is no longer here: use --revert to start afresh");
-    int error = has_begun ? 0 : begin(remote, report);
-    if (!error && cuts && !wants(remote, "dry_run"))
+
+    if (!has_begun)
+        error = begin(remote, report);
+    if (!error && args->goal == GOAL_CUTOVER && !args->import.dry_run)
         error = finish(remote, report);
-    if (!*report) {
-        *report = soap_get(remote->journal, "report")
-                      ? json_deep_copy(soap_get(remote->journal, "report"))
-                      : bare_report(remote);
-        machine_note(*report, "an earlier run has imported it");
-    }
-    json_object_set(*report, "started", json_object_get(remote->journal, "started"));
-    if (wants(remote, "warm") && !has_begun)
-        json_object_set(*report, "expected_downtime_ms",
-                        json_object_get(remote->journal, "expected_downtime_ms"));
+
+    complete_report(remote, args->goal == GOAL_WARM && !has_begun, report);
     return error;
 }
 
 /* --- back ------------------------------------------------------------------------------------- */
 
-/* The copy stays, as it may have newer data than the original. */
-static int
-retire_copy(const struct remote *remote, json_t *report)
+/* Returns the keys that keep a guest, as guest.show describes it, from starting by itself and from
+ * reaching a network. */
+static json_t *
+retired_settings(const json_t *guest)
 {
-    json_auto_t *guest = NULL, *settings = json_pack("{s:s}", "start", "manual");
-    int error = show_guest(remote, &guest);
-    char key[32];
-    if (error)
-        return error == -ENOENT ? 0 : error;
-    job_step(remote->batch->job, 0, "%s: shutting down here", remote_name(remote));
-    if ((!json_says(guest, "state", "stopped") || json_says(guest, "wanted", "running")) &&
-        (error = call(remote, "guest.shutdown", our_guest(remote), NULL)))
-        return error;
+    json_t *settings = json_pack("{s:s}", "start", "manual");
     const json_t *nic;
-    for (size_t i = 0; (nic = soap_item(guest, "nics", i)); i++) {
+    char key[32];
+    size_t i;
+
+    json_array_foreach(json_object_get(guest, "nics"), i, nic) {
         snprintf(key, sizeof key, "nic.%u.link", (unsigned)member_number(nic, "number"));
         member_set_text(settings, key, "down");
     }
+    return settings;
+}
+
+/* Stops the copy for good.  It is not deleted, as it may have newer data than the original. */
+static int
+retire_copy(const struct remote *remote, json_t *report)
+{
+    json_auto_t *guest = NULL;
+
+    int error = show_guest(remote, &guest);
+    if (error == -ENOENT)
+        return 0;
+    if (error)
+        return error;
+
+    job_step(remote->batch->job, 0, "%s: shutting down here", remote->journal.name);
+    bool stays_off = json_says(guest, "state", "stopped") && !json_says(guest, "wanted", "running");
+    if (!stays_off) {
+        error = call_botellad(remote, "guest.shutdown", our_guest(remote), NULL);
+        if (error)
+            return error;
+    }
+
     json_t *args = our_guest(remote);
-    json_object_set(args, "conf", settings);
+    json_object_set_new(args, "conf", retired_settings(guest));
     machine_note(report,
                  "what it has written here is only in the stopped copy, whose links are now down");
-    return call(remote, "guest.set", args, NULL);
+    return call_botellad(remote, "guest.set", args, NULL);
+}
+
+static int
+undo_cutover(struct remote *remote, json_t *report)
+{
+    int error = remote_enter(remote, JOURNAL_REVERTING);
+    if (error)
+        return error;
+    error = retire_copy(remote, report);
+    if (error)
+        return error;
+    return remote_restore(remote);
 }
 
 int
 move_back(struct remote *remote, bool reverts, json_t **report)
 {
-    bool has_begun = !is_in(remote, "copying");
-    int error = 0;
-    if (is_in(remote, "") || (!reverts && is_in(remote, "moved")))
+    enum journal_state state = remote->journal.state;
+    bool has_begun = journal_has_cutover_begun(&remote->journal);
+
+    if (state == JOURNAL_NEW || (state == JOURNAL_MOVED && !reverts))
         return 0;
     if (has_begun && !reverts)
         return WHY(remote->batch->client.why, BOT_EREFUSED, "its cutover has begun: use --revert");
+
     *report = bare_report(remote);
-    if ((error = remote_check_privileges(remote, false, has_begun)) || wants(remote, "dry_run"))
+    int error = remote_check_privileges(remote, false, has_begun);
+    if (error || remote->batch->args.import.dry_run)
         return error;
-    if (has_begun && !(error = remote_save(remote, "reverting")) &&
-        !(error = retire_copy(remote, *report)))
-        error = remote_restore(remote);
-    if (!error)
-        error = remote_delete_snapshots(remote);
-    if (!error)
-        error = drop_warm_copy(remote);
-    return error ? error : remote_forget(remote);
+
+    if (has_begun) {
+        error = undo_cutover(remote, *report);
+        if (error)
+            return error;
+    }
+
+    /* The journal goes last, so that a repeated command finds what remains. */
+    error = remote_delete_snapshots(remote);
+    if (error)
+        return error;
+    error = drop_warm_copy(remote);
+    if (error)
+        return error;
+    return remote_forget(remote);
 }

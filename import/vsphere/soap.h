@@ -17,20 +17,26 @@
 
 /* Returns the text of a call, to be freed. */
 char *soap_request(const char *method, json_t *args);
-/* Returns the "returnval", which may be NULL; or the fault as an error. */
+/* Returns the "returnval" as a new reference, which may be NULL; or the fault as an error. */
 int soap_reply(const char *data, size_t size, json_t **ret_value, struct why *why) BOT_CHECK_RESULT;
 /* Returns the error for a MethodFault. */
 int soap_fault(const json_t *fault, const char *message, struct why *why) BOT_CHECK_RESULT;
 /* Adds a RetrieveResult to 'objects': {ID: {"@type": TYPE, PROPERTY: value}}. */
 int soap_add_objects(const json_t *page, json_t *objects, struct why *why) BOT_CHECK_RESULT;
 
+/* Returns a new reference to a managed object. */
 json_t *soap_ref(const char *type, const char *id);
-/* A 'path' is names with slashes between them.  What is absent is NULL, "", 0 or false. */
+
+/* These borrow from 'node'.  A 'path' is names with slashes between them, or "" for 'node' itself.
+ * What is absent is NULL, "", 0 or false. */
 json_t *soap_get(const json_t *node, const char *path);
 const char *soap_text(const json_t *node, const char *path);
 uint64_t soap_number(const json_t *node, const char *path);
 bool soap_is(const json_t *node, const char *path, const char *text);
 /* Item 'index' of an element that may be repeated. */
 json_t *soap_item(const json_t *node, const char *path, size_t index);
+/* Sets 'item' to each of them in turn.  It declares the counter 'index'. */
+#define soap_foreach(node, path, index, item) \
+    for (size_t index = 0; ((item) = soap_item((node), (path), index)); index++)
 
 #endif

@@ -10,15 +10,15 @@
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    json_auto_t *page = NULL, *objects = json_object(), *guests = NULL,
-                *args = json_pack("{s:s}", "folder", "/");
+    static const struct estate_selection selection = { .folder = "/", .order = "" };
+    json_auto_t *page = NULL, *objects = json_object();
+    struct estate_list list = { 0 };
     struct why why = { "" };
-    const json_t *machine;
-    size_t i;
     if (soap_reply((const char *)data, size, &page, &why) ||
-        soap_add_objects(page, objects, &why) || estate_select(objects, args, &guests, &why))
+        soap_add_objects(page, objects, &why) || estate_select(objects, &selection, &list, &why))
         assert(why.text[0]);
-    json_array_foreach(guests, i, machine) {
+    for (size_t i = 0; i < list.count; i++) {
+        const json_t *machine = list.guests[i].machine;
         json_t *vm = json_object_get(objects, json_str(machine, "id"));
         assert(!*json_str(machine, "import_as") ||
                !text_check_name(json_str(machine, "import_as")));
@@ -26,6 +26,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         json_decref(estate_datacenter_path(objects, estate_datastore(objects, vm, 0)));
         free(soap_request("ReconfigVM_Task", soap_get(vm, "config")));
     }
+    estate_list_free(&list);
     return 0;
 }
 
