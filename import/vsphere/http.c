@@ -21,39 +21,53 @@
 #define FINGERPRINT_SIZE (3 * SHA256_BYTES + 1)
 #define HOST_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_:[]"
 
+/* One attempt at a request, for libcurl's callbacks. */
 struct transfer {
     struct http *http;
     struct http_request *request;
     struct why *why;
     uint64_t position; /* in the file, of the next byte that arrives */
-    int error;
+    int error;         /* why a callback has ended the attempt; it is then not repeated */
 };
 
 json_t *
 http_escape(const char *text)
 {
     CLEANUP_FREE char *escaped = calloc(3, strlen(text) + 1);
-    for (char *to = escaped; to && *text; text++)
-        to += snprintf(to, 4,
-                       isalnum((unsigned char)*text) || strchr("/-._:", *text) ? "%c" : "%%%02X",
-                       (unsigned char)*text);
+    if (!escaped)
+        return NULL;
+
+    for (char *to = escaped; *text; text++) {
+        unsigned char byte = (unsigned char)*text;
+        if (isalnum(byte) || strchr("/-._:", byte))
+            *to++ = *text;
+        else
+            to += snprintf(to, 4, "%%%02X", byte);
+    }
     return json_string(escaped);
 }
 
 int
 http_pause(const struct http *http, uint64_t ms, struct why *why)
 {
-    for (uint64_t until = clock_now_ms() + ms; http->ignores_cancel || !job_is_cancelled();
-         clock_sleep_ms(20))
-        if (clock_now_ms() >= until)
+    uint64_t until_ms = clock_now_ms() + ms;
+
+    while (http->ignores_cancel || !job_is_cancelled()) {
+        if (clock_now_ms() >= until_ms)
             return 0;
+        clock_sleep_ms(20);
+    }
     return WHY(why, -ECANCELED, "cancelled");
 }
 
+/* --- one attempt ------------------------------------------------------------------------------ */
+
+/* Only checks for a cancellation. */
 static int
 on_progress(void *arg, curl_off_t total, curl_off_t done, curl_off_t to_send, curl_off_t sent)
 {
     struct transfer *it = arg;
+
     (void)total, (void)done, (void)to_send, (void)sent;
     if (!it->error)
         it->error = http_pause(it->http, 0, it->why);
@@ -65,6 +79,7 @@ on_header(const char *data, size_t one, size_t size, void *arg)
 {
     struct transfer *it = arg;
     char line[512];
+
     snprintf(line, sizeof line, "%.*s", (int)size, data);
     if (has_prefix(line, "set-cookie: vmware_soap_session=") && it->request->body)
         (void)sscanf(line, "%*s %255[^;\r\n]", it->http->cookie);
@@ -73,53 +88,78 @@ on_header(const char *data, size_t one, size_t size, void *arg)
     return one * size;
 }
 
-/* A server that ignores the range sends the file from its start. */
+/* Gives the sink what it has asked for; returns whether to go on.  A server that ignores the range
+ * sends the file from its start. */
 static bool
 deliver(struct transfer *it, const char *data, size_t size)
 {
     struct http_request *request = it->request;
+
     if (!request->bytes)
         return false;
     if (it->position > request->offset) {
         it->error = WHY(it->why, -EPROTO, "the server has sent another range than was asked for");
         return false;
     }
-    size_t skip = MIN_OF(size, request->offset - it->position),
-           use = MIN_OF(size - skip, request->bytes);
+
+    size_t skip = MIN_OF(size, request->offset - it->position);
+    size_t use = MIN_OF(size - skip, request->bytes);
     it->position += size;
     request->offset += use;
     request->bytes -= use;
-    return !use || !(it->error = request->sink(request->arg, data + skip, use, it->why));
+    if (!use)
+        return true;
+
+    it->error = request->sink(request->arg, data + skip, use, it->why);
+    return !it->error;
+}
+
+/* Appends to the request's 'reply'; returns whether to go on. */
+static bool
+collect(struct transfer *it, const char *data, size_t size)
+{
+    struct http_request *request = it->request;
+    char *larger = NULL;
+
+    if (request->reply_size + size <= XML_BYTES_MAX)
+        larger = realloc(request->reply, request->reply_size + size + 1);
+    if (!larger) {
+        it->error = WHY(it->why, -EFBIG, "a reply of the server exceeds %d MiB",
+                        XML_BYTES_MAX >> 20);
+        return false;
+    }
+
+    request->reply = larger;
+    memcpy(larger + request->reply_size, data, size);
+    request->reply_size += size;
+    return true;
+}
+
+/* The body of an error page is not part of the file. */
+static bool
+goes_to_sink(const struct http_request *request)
+{
+    return request->sink && request->status / 100 == 2;
 }
 
 static size_t
 on_data(const char *data, size_t one, size_t size, void *arg)
 {
     struct transfer *it = arg;
-    struct http_request *request = it->request;
+
     (void)one;
-    curl_easy_getinfo(it->http->curl, CURLINFO_RESPONSE_CODE, &request->status);
-    if (request->sink && request->status / 100 == 2)
-        return deliver(it, data, size) ? size : 0;
-    char *larger = request->reply_size + size <= XML_BYTES_MAX
-                       ? realloc(request->reply, request->reply_size + size + 1)
-                       : NULL;
-    if (!larger) {
-        it->error = WHY(it->why, -EFBIG, "a reply of the server exceeds %d MiB",
-                        XML_BYTES_MAX >> 20);
-        return 0;
-    }
-    request->reply = larger;
-    memcpy(larger + request->reply_size, data, size);
-    request->reply_size += size;
-    return size;
+    curl_easy_getinfo(it->http->curl, CURLINFO_RESPONSE_CODE, &it->request->status);
+    bool goes_on = goes_to_sink(it->request) ? deliver(it, data, size) : collect(it, data, size);
+    return goes_on ? size : 0;
 }
 
+/* Resets the handle to the options that every connection has. */
 static CURLcode
 prepare(const struct http *http, const char *path, bool checks_ca)
 {
     json_auto_t *url = json_sprintf("https://%s%s", http->server, path);
     CURL *curl = http->curl;
+
     curl_easy_reset(curl);
     curl_easy_setopt(curl, CURLOPT_URL, json_string_value(url));
     curl_easy_setopt(curl, CURLOPT_PROXY, "");
@@ -129,13 +169,17 @@ prepare(const struct http *http, const char *path, bool checks_ca)
     curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
     curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, STALL_S);
     curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, 512L << 10);
+
     curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, (long)checks_ca);
     curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, checks_ca ? 2L : 0L);
     if (*http->ca_file || !checks_ca) {
         curl_easy_setopt(curl, CURLOPT_CAINFO, checks_ca ? http->ca_file : NULL);
         curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
     }
-    return *http->pin ? curl_easy_setopt(curl, CURLOPT_PINNEDPUBLICKEY, http->pin) : CURLE_OK;
+
+    if (!*http->pin)
+        return CURLE_OK;
+    return curl_easy_setopt(curl, CURLOPT_PINNEDPUBLICKEY, http->pin);
 }
 
 static CURLcode
@@ -143,10 +187,14 @@ attempt(struct transfer *it)
 {
     struct http_request *request = it->request;
     CURL *curl = it->http->curl;
-    struct curl_slist *headers = curl_slist_append(NULL, "Expect:");
     curl_off_t length = -1;
     char range[48];
+
+    /* A pinned key replaces the check against the CAs. */
     CURLcode code = prepare(it->http, request->path, !*it->http->pin);
+
+    /* An empty "Expect:" keeps libcurl from waiting for "100 Continue". */
+    struct curl_slist *headers = curl_slist_append(NULL, "Expect:");
     for (size_t i = 0; i < ARRAY_SIZE(request->headers) && request->headers[i]; i++)
         (void)curl_slist_append(headers, request->headers[i]);
     snprintf(range, sizeof range, "%" PRIu64 "-%" PRIu64, request->offset,
@@ -161,6 +209,7 @@ attempt(struct transfer *it)
         curl_easy_setopt(curl, CURLOPT_USERNAME, request->login->user);
         curl_easy_setopt(curl, CURLOPT_PASSWORD, request->login->password);
     }
+
     curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, on_header);
     curl_easy_setopt(curl, CURLOPT_HEADERDATA, it);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_data);
@@ -168,66 +217,103 @@ attempt(struct transfer *it)
     curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_progress);
     curl_easy_setopt(curl, CURLOPT_XFERINFODATA, it);
     curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
+
     request->reply_size = 0;
     if (!code)
         code = curl_easy_perform(curl);
     curl_slist_free_all(headers);
+
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &request->status);
     curl_easy_getinfo(curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
     request->length = length;
-    if (request->sink && request->status / 100 == 2)
+
+    /* deliver() aborts a transfer that has more than the range, which is no failure. */
+    if (goes_to_sink(request))
         return request->bytes ? CURLE_PARTIAL_FILE : CURLE_OK;
     return code;
 }
 
 /* --- the certificate -------------------------------------------------------------------------- */
 
+/* Writes the SHA-256 of a certificate, and that of its public key. */
+static bool
+hash_certificate(gnutls_x509_crt_t certificate, char *pem, uint8_t whole[SHA256_BYTES],
+                 uint8_t key[SHA256_BYTES])
+{
+    const gnutls_datum_t text = { .data = (uint8_t *)pem, .size = (unsigned)strlen(pem) };
+    size_t size = SHA256_BYTES;
+
+    if (gnutls_x509_crt_import(certificate, &text, GNUTLS_X509_FMT_PEM))
+        return false;
+    if (gnutls_x509_crt_get_fingerprint(certificate, GNUTLS_DIG_SHA256, whole, &size))
+        return false;
+    return !gnutls_x509_crt_get_key_id(certificate, GNUTLS_KEYID_USE_SHA256, key, &size);
+}
+
+/* Writes its fingerprint as users see it, and its key as CURLOPT_PINNEDPUBLICKEY takes it. */
 static bool
 digest_certificate(char *pem, char fingerprint[FINGERPRINT_SIZE], char pin[64])
 {
     uint8_t whole[SHA256_BYTES], key[SHA256_BYTES];
-    size_t size = SHA256_BYTES;
     gnutls_x509_crt_t certificate;
     gnutls_datum_t text = { 0 };
+
     if (gnutls_x509_crt_init(&certificate))
         return false;
-    bool good = !gnutls_x509_crt_import(certificate,
-                                        &(gnutls_datum_t){ (uint8_t *)pem, (unsigned)strlen(pem) },
-                                        GNUTLS_X509_FMT_PEM) &&
-                !gnutls_x509_crt_get_fingerprint(certificate, GNUTLS_DIG_SHA256, whole, &size) &&
-                !gnutls_x509_crt_get_key_id(certificate, GNUTLS_KEYID_USE_SHA256, key, &size) &&
-                !gnutls_base64_encode2(&(gnutls_datum_t){ key, sizeof key }, &text);
-    for (size_t i = 0; good && i < sizeof whole; i++)
-        snprintf(fingerprint + 3 * i, 4, "%02X%s", whole[i], i + 1 < sizeof whole ? ":" : "");
-    if (good)
-        snprintf(pin, 64, "sha256//%.*s", (int)text.size, (const char *)text.data);
-    gnutls_free(text.data);
+    bool is_hashed = hash_certificate(certificate, pem, whole, key);
     gnutls_x509_crt_deinit(certificate);
-    return good;
+    if (!is_hashed)
+        return false;
+
+    if (gnutls_base64_encode2(&(gnutls_datum_t){ .data = key, .size = sizeof key }, &text))
+        return false;
+    snprintf(pin, 64, "sha256//%.*s", (int)text.size, (const char *)text.data);
+    gnutls_free(text.data);
+
+    for (size_t i = 0; i < sizeof whole; i++)
+        snprintf(fingerprint + 3 * i, 4, "%02X%s", whole[i], i + 1 < sizeof whole ? ":" : "");
+    return true;
 }
 
-/* On a connection of its own, over which nothing is sent. */
+/* The same for the certificate that the server has shown to 'curl'. */
+static bool
+digest_peer(CURL *curl, char fingerprint[FINGERPRINT_SIZE], char pin[64])
+{
+    struct curl_certinfo *info = NULL;
+
+    if (curl_easy_getinfo(curl, CURLINFO_CERTINFO, &info) || !info->num_of_certs)
+        return false;
+
+    for (const struct curl_slist *line = info->certinfo[0]; line; line = line->next) {
+        if (!has_prefix(line->data, "Cert:"))
+            continue;
+        if (digest_certificate(line->data + strlen("Cert:"), fingerprint, pin))
+            return true;
+    }
+    return false;
+}
+
+/* It uses a connection of its own, which checks no CA, and over which nothing is sent. */
 static int
 read_certificate(struct http probe, char fingerprint[FINGERPRINT_SIZE], char pin[64],
                  struct why *why)
 {
-    struct curl_certinfo *info = NULL;
-    bool found = false;
     probe.curl = curl_easy_init();
     (void)prepare(&probe, "/", false);
     curl_easy_setopt(probe.curl, CURLOPT_CERTINFO, 1L);
     curl_easy_setopt(probe.curl, CURLOPT_CONNECT_ONLY, 1L);
+
     CURLcode code = curl_easy_perform(probe.curl);
-    if (!code && !curl_easy_getinfo(probe.curl, CURLINFO_CERTINFO, &info) && info->num_of_certs)
-        for (const struct curl_slist *line = info->certinfo[0]; line && !found; line = line->next)
-            found = has_prefix(line->data, "Cert:") &&
-                    digest_certificate(line->data + strlen("Cert:"), fingerprint, pin);
+    bool found = !code && digest_peer(probe.curl, fingerprint, pin);
     http_close(&probe);
-    return found ? 0
-                 : WHY(why, -EHOSTUNREACH, "%s: %s", probe.server,
-                       code ? curl_easy_strerror(code) : "its certificate cannot be read");
+
+    if (found)
+        return 0;
+    return WHY(why, -EHOSTUNREACH, "%s: %s", probe.server,
+               code ? curl_easy_strerror(code) : "its certificate cannot be read");
 }
 
+/* The user may write it in any case, and with or without separators. */
 static bool
 is_same_fingerprint(const char *given, const char *real)
 {
@@ -239,16 +325,22 @@ is_same_fingerprint(const char *given, const char *real)
     }
 }
 
+/* --- requests --------------------------------------------------------------------------------- */
+
+/* Returns the error for a request that is given up.  'code' is 0 if the server was too busy. */
 static int
 explain(const struct http *http, CURLcode code, struct why *why)
 {
-    char real[FINGERPRINT_SIZE], pin[64];
+    char real[FINGERPRINT_SIZE];
+    char pin[64];
+
     if (code == CURLE_PEER_FAILED_VERIFICATION && !read_certificate(*http, real, pin, why))
         return WHY(
             why, BOT_EREFUSED,
             "the certificate of %s is not trusted: add ca-file to the credentials, or compare "
             "its SHA-256 fingerprint at the server and give --fingerprint %s",
             http->server, real);
+
     return WHY(why, -EHOSTUNREACH, "%s: %s", http->server,
                code ? curl_easy_strerror(code) : "the service is unavailable or overloaded");
 }
@@ -256,21 +348,27 @@ explain(const struct http *http, CURLcode code, struct why *why)
 int
 http_run(struct http *http, struct http_request *request, struct why *why)
 {
-    uint64_t until_ms = 0, pause_ms = 0;
+    uint64_t until_ms = 0;
+    uint64_t pause_ms = 0;
+
     for (;;) {
-        struct transfer it = { http, request, why };
+        struct transfer it = { .http = http, .request = request, .why = why };
         uint64_t offset = request->offset;
         CURLcode code = attempt(&it);
         bool is_busy = request->status == 429 || (request->status >= 502 && request->status <= 504);
-        http->is_known |= !code;
+        if (!code)
+            http->is_known = true;
         if (it.error || (!code && !is_busy))
             return it.error;
+
+        /* The time for retries begins anew whenever a download has made progress. */
         if (!until_ms || request->offset > offset) {
             until_ms = clock_now_ms() + RETRY_MS;
             pause_ms = 125;
         }
         if (!http->is_known || clock_now_ms() > until_ms)
             return explain(http, code, why);
+
         pause_ms = MIN_OF(2 * pause_ms, PAUSE_MAX_MS);
         if (http_pause(http, pause_ms, why))
             return -ECANCELED;
@@ -284,17 +382,25 @@ http_open(struct http *http, const char *url, const char *fingerprint, const cha
     const char *server = url + strlen(VSPHERE_SCHEME);
     size_t length = strspn(server, HOST_CHARACTERS);
     char real[FINGERPRINT_SIZE] = "";
-    *http = (struct http){ curl_easy_init(), .ca_file = ca_file };
-    if (!length || length >= sizeof http->server || server[length + (server[length] == '/')])
+
+    *http = (struct http){ .curl = curl_easy_init(), .ca_file = ca_file };
+    bool has_path = server[length] && strcmp(server + length, "/");
+    if (!length || length >= sizeof http->server || has_path)
         return WHY(why, -EINVAL,
                    "write the source as vsphere://HOST[:PORT], and select guests with --guest, "
                    "--folder or --tag");
     memcpy(http->server, server, length);
-    int error = *fingerprint ? read_certificate(*http, real, http->pin, why) : 0;
-    if (!error && *fingerprint && !is_same_fingerprint(fingerprint, real))
+    if (!*fingerprint)
+        return 0;
+
+    /* All later connections must show the key of the certificate that is compared here. */
+    int error = read_certificate(*http, real, http->pin, why);
+    if (error)
+        return error;
+    if (!is_same_fingerprint(fingerprint, real))
         return WHY(why, BOT_EREFUSED, "the certificate of %s has another SHA-256 fingerprint: %s",
                    http->server, real);
-    return error;
+    return 0;
 }
 
 void

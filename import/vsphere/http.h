@@ -11,15 +11,16 @@
 
 struct http {
     CURL *curl;
-    char server[272];
-    char pin[64];     /* of the key of the certificate that has the given fingerprint */
-    char cookie[256]; /* of the session */
-    const char *ca_file;
-    bool is_known; /* it has answered, so failures are retried */
-    bool ignores_cancel;
+    char server[272];    /* HOST[:PORT] */
+    char pin[64];        /* of the key of the certificate that has the given fingerprint */
+    char cookie[256];    /* of the session */
+    const char *ca_file; /* borrowed; "": the system's CAs */
+    bool is_known;       /* the server has answered, so failures are retried */
+    bool ignores_cancel; /* requests and pauses go on after the job was cancelled */
 };
 
-/* Gets the bytes in order, each once.  An error ends the request. */
+/* Gets the bytes in order, each once.  Any result but 0 ends the request, and http_run() returns
+ * it. */
 typedef int http_sink(void *arg, const char *data, size_t size, struct why *why);
 
 struct http_request {
@@ -28,11 +29,13 @@ struct http_request {
     const char *headers[3];          /* may be NULL */
     const struct credentials *login; /* for basic authentication */
     bool is_head;
-    /* With a sink, exactly this range is read, and continued if it is cut. */
+    /* With a sink, exactly this range is read, and continued if it is cut.  It shrinks by what the
+     * sink has been given. */
     http_sink *sink;
     void *arg;
     uint64_t offset, bytes;
 
+    /* The answer. */
     long status;
     int64_t length; /* as announced; -1: unknown */
     char *reply;    /* without a sink; to be freed */
@@ -43,11 +46,12 @@ struct http_request {
 int http_open(struct http *http, const char *url, const char *fingerprint, const char *ca_file,
               struct why *why) BOT_CHECK_RESULT;
 void http_close(struct http *http);
-/* Returns 0 for any HTTP status. */
+/* Retries for some minutes while a known server is unreachable or overloaded, and then returns
+ * -EHOSTUNREACH.  Returns 0 for any other HTTP status. */
 int http_run(struct http *http, struct http_request *request, struct why *why) BOT_CHECK_RESULT;
 /* Returns 0 after 'ms', or -ECANCELED. */
 int http_pause(const struct http *http, uint64_t ms, struct why *why) BOT_CHECK_RESULT;
-/* Returns 'text' for a URL, with its slashes. */
+/* Returns a new string with 'text' escaped for a URL; its slashes stay. */
 json_t *http_escape(const char *text);
 
 #endif
