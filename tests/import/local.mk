@@ -14,7 +14,7 @@ SYSTEM_TESTS += $(import_system_tests)
 
 import_tests = tests/import/test-definitions tests/import/fuzz-vmx tests/import/fuzz-xml \
 	tests/import/test-esx tests/import/fuzz-esx tests/import/fuzz-vmdk tests/import/fuzz-delta \
-	tests/import/fuzz-vsphere
+	tests/import/fuzz-vsphere tests/import/test-vsphere-journal
 check_PROGRAMS += $(import_tests)
 TESTS += $(import_tests) tests/import/test-inspect.sh
 EXTRA_DIST += tests/import/test-inspect.sh tests/import/corpus
@@ -30,6 +30,8 @@ tests_import_fuzz_delta_SOURCES = tests/import/fuzz-delta.c $(FUZZ_DRIVER)
 tests_import_fuzz_delta_LDADD = $(IMPORT_LIBS)
 tests_import_fuzz_vsphere_SOURCES = tests/import/fuzz-vsphere.c $(FUZZ_DRIVER)
 tests_import_fuzz_vsphere_LDADD = $(IMPORT_LIBS)
+tests_import_test_vsphere_journal_SOURCES = tests/import/test-vsphere-journal.c
+tests_import_test_vsphere_journal_LDADD = $(IMPORT_LIBS) $(CMOCKA_LIBS)
 
 esx_writer = tests/import/esx_writer.c tests/import/esx_writer.h
 check_PROGRAMS += tests/import/make-datastore
