@@ -16,13 +16,14 @@
 
 #define KEY_SIZE 32
 
+/* The arguments of site_arrive(). */
 struct step {
     enum site_purpose purpose;
     const json_t *point, *pairing;
     const struct site_stay *stay;
     struct site_arrival *result;
     struct target_error *why;
-    struct guest_conf conf; /* scratch */
+    struct guest_conf conf; /* the last result of parse() */
 };
 
 static int
@@ -32,6 +33,7 @@ parse(struct step *it, const char *text)
                             sizeof it->why->text);
 }
 
+/* 'text' is taken over. */
 static void
 warn(struct step *it, json_t *text)
 {
@@ -57,6 +59,7 @@ stays(const struct guest_disk *disk)
     return disk->present && (disk->lun[0] || (disk->volume[0] && !disk->backup));
 }
 
+/* A key that ends with a dot stands for all keys of the device. */
 static void
 remove_disk(json_t *settings, unsigned n)
 {
@@ -67,67 +70,90 @@ remove_disk(json_t *settings, unsigned n)
 
 /* --- the definition --------------------------------------------------------------------------- */
 
-/* A disk that has left the folder since has taken its snapshots along, so it is the point's. */
+/* Removes from 'own' the disks that only seem to have stayed.  One that has left the folder since
+ * the point has taken its snapshots along, so it is the point's. */
 static int
 forget_moved_disks(struct step *it, char **own)
 {
-    json_auto_t *settings = json_object();
     int error = parse(it, *own);
-    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++)
+    if (error)
+        return error;
+
+    json_t *settings = json_object();
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
         if (stays(&it->conf.disks[n]) && has_file(it->result->files, it->conf.disks[n].file))
             remove_disk(settings, n);
-    return error ? error : site_definition_change(own, json_incref(settings), it->why);
+    return site_definition_change(own, settings, it->why);
 }
 
-/* Without a pairing, the other site's network names mean nothing here. */
+/* Without a pairing, the other site's network names mean nothing here.  Each NIC gets the network
+ * that it has in 'own', which may be NULL. */
 static int
 keep_networks(struct step *it, const char *own)
 {
-    json_auto_t *ours = guest_text_values(own ? own : ""), *settings = json_object();
-    char key[KEY_SIZE];
     int error = parse(it, it->result->text);
-    for (unsigned n = 0; !error && n < GUEST_NICS_MAX; n++) {
-        snprintf(key, sizeof key, "nic.%u.network", n);
+    if (error)
+        return error;
+
+    json_auto_t *ours = guest_text_values(own ? own : "");
+    json_t *settings = json_object();
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
         if (!it->conf.nics[n].present || !it->conf.nics[n].network[0])
             continue;
+
+        char key[KEY_SIZE];
+        snprintf(key, sizeof key, "nic.%u.network", n);
         if (json_object_get(ours, key))
             json_object_set(settings, key, json_object_get(ours, key));
         else
             warn(it, json_sprintf("nic.%u is on %s, a network of a site that is no longer paired",
                                   n, it->conf.nics[n].network));
     }
-    return error ? error
-                 : site_definition_change(&it->result->text, json_incref(settings), it->why);
+    return site_definition_change(&it->result->text, settings, it->why);
 }
 
+/* Gives a definition from the other site this site's networks, and the local keys it had here. */
 static int
 settle(struct step *it)
 {
     CLEANUP_FREE char *own = it->stay->definition ? strdup(it->stay->definition) : NULL;
-    /* A rollback is a way to repair an invalid guest.conf. */
-    if (own && it->purpose != SITE_TO_ACTIVATE && forget_moved_disks(it, &own)) {
-        free(own);
-        own = NULL;
+
+    /* A rollback is a way to repair an invalid guest.conf, so it does without such a one. */
+    if (own && it->purpose != SITE_TO_ACTIVATE) {
+        if (forget_moved_disks(it, &own)) {
+            free(own);
+            own = NULL;
+        }
     }
-    json_auto_t *outside = it->stay->outside ? json_deep_copy(it->stay->outside) : json_object();
+
     /* A replicated disk does not count as one that stayed, on whichever volume it was. */
-    int error = own ? site_definition_flatten(&own, outside, it->why) : 0;
-    if (!error)
-        error = site_definition_settle(&it->result->text, it->pairing, own, it->result->warnings,
+    if (own) {
+        json_auto_t *outside = it->stay->outside ? json_deep_copy(it->stay->outside)
+                                                 : json_object();
+        int error = site_definition_flatten(&own, outside, it->why);
+        if (error)
+            return error;
+    }
+
+    int error = site_definition_settle(&it->result->text, it->pairing, own, it->result->warnings,
                                        it->why);
-    return error || it->pairing ? error : keep_networks(it, own);
+    if (error)
+        return error;
+    return it->pairing ? 0 : keep_networks(it, own);
 }
 
-/* A point from the time when it was a guest here names this site's devices. */
+/* Makes the definition of a test's clone. */
 static int
 isolate(struct step *it)
 {
+    /* A point from the time when it was a guest here names this site's devices. */
     json_auto_t *dropped = json_array();
-    const json_t *key;
-    size_t i;
     int error = site_definition_accept(&it->result->text, it->pairing, dropped, it->why);
     if (!error)
         error = site_definition_isolate(&it->result->text, it->pairing, dropped, it->why);
+
+    const json_t *key;
+    size_t i;
     json_array_foreach(dropped, i, key)
         warn(it, json_sprintf("%s is left out", json_string_value(key)));
     return error;
@@ -136,16 +162,18 @@ isolate(struct step *it)
 static int
 leave_out_disks(struct step *it)
 {
-    json_auto_t *settings = json_object();
     int error = parse(it, it->result->text);
-    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++) {
+    if (error)
+        return error;
+
+    json_t *settings = json_object();
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         if (!stays(&it->conf.disks[n]))
             continue;
         remove_disk(settings, n);
         warn(it, json_sprintf("disk.%u is left out: it is not replicated, so no point has it", n));
     }
-    return error ? error
-                 : site_definition_change(&it->result->text, json_incref(settings), it->why);
+    return site_definition_change(&it->result->text, settings, it->why);
 }
 
 /* --- the files -------------------------------------------------------------------------------- */
@@ -160,20 +188,31 @@ is_taken(const struct step *it, const char *name)
            has_file(it->stay->taken, name);
 }
 
-/* Snapshots, backups and moves need the names of a guest's files to be unique. */
+static void
+find_free_name(const struct step *it, unsigned disk, char ret_name[KEY_SIZE])
+{
+    snprintf(ret_name, KEY_SIZE, "disk%u.img", disk);
+    for (unsigned turn = 2; is_taken(it, ret_name); turn++)
+        snprintf(ret_name, KEY_SIZE, "disk%u-%u.img", disk, turn);
+}
+
+/* Renames each disk that stayed here if a file of the point has its name.  Snapshots, backups and
+ * moves need the names of a guest's files to be unique. */
 static int
 rename_disks(struct step *it)
 {
-    json_auto_t *settings = json_object();
-    char key[KEY_SIZE], name[KEY_SIZE];
     int error = parse(it, it->result->text);
-    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++) {
+    if (error)
+        return error;
+
+    json_t *settings = json_object();
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &it->conf.disks[n];
         if (!stays(disk) || disk->lun[0] || !has_file(it->result->files, disk->file))
             continue;
-        snprintf(name, sizeof name, "disk%u.img", n);
-        for (unsigned turn = 2; is_taken(it, name); turn++)
-            snprintf(name, sizeof name, "disk%u-%u.img", n, turn);
+
+        char key[KEY_SIZE], name[KEY_SIZE];
+        find_free_name(it, n, name);
         snprintf(key, sizeof key, "disk.%u.file", n);
         json_object_set_new(settings, key, json_string(name));
         json_array_append_new(it->result->renames,
@@ -182,10 +221,10 @@ rename_disks(struct step *it)
         warn(it, json_sprintf("%s on volume %s is renamed to %s: another file has that name now",
                               disk->file, disk->volume, name));
     }
-    return error ? error
-                 : site_definition_change(&it->result->text, json_incref(settings), it->why);
+    return site_definition_change(&it->result->text, settings, it->why);
 }
 
+/* Finds what the guest cannot keep of its last stay here. */
 static void
 sort_out(struct step *it, bool is_received)
 {
@@ -194,6 +233,8 @@ sort_out(struct step *it, bool is_received)
     json_array_foreach(it->stay->files, i, file)
         if (!json_array_has(it->result->files, file))
             json_array_append(it->result->leftovers, file);
+
+    /* Saved memory fits only the disks that the guest had when it left. */
     it->result->drops_memory = it->stay->is_suspended && (is_received || !it->stay->is_newest);
     if (it->result->drops_memory)
         warn(it, json_string("the memory that was saved during its last stay here is discarded"));
@@ -216,14 +257,23 @@ run(struct step *it)
     warn_of_dropped(it, json_object_get(facts, "dropped"));
     if (it->purpose == SITE_TO_TEST)
         return isolate(it);
-    int error = is_received ? settle(it) : 0;
-    if (error || it->purpose == SITE_TO_ROLL_BACK)
-        return error;
+
+    /* Any other point was taken at this site, and has this site's definition already. */
+    if (is_received) {
+        int error = settle(it);
+        if (error)
+            return error;
+    }
+    if (it->purpose == SITE_TO_ROLL_BACK)
+        return 0;
     if (it->purpose == SITE_TO_CLONE)
         return leave_out_disks(it);
+
     sort_out(it, is_received);
-    error = rename_disks(it);
-    return error ? error : site_definition_spread(&it->result->text, it->stay->outside, it->why);
+    int error = rename_disks(it);
+    if (error)
+        return error;
+    return site_definition_spread(&it->result->text, it->stay->outside, it->why);
 }
 
 int
@@ -231,14 +281,20 @@ site_arrive(enum site_purpose purpose, const json_t *point, const json_t *pairin
             const struct site_stay *stay, struct site_arrival *ret_arrival,
             struct target_error *why)
 {
+    /* A damaged point that has no definition gets one that cannot be parsed. */
+    *ret_arrival = (struct site_arrival){
+        .text = strdup(text_or_dash(json_str(point, "conf"))),
+        .files = json_deep_copy(json_object_get(point, "files")),
+        .leftovers = json_array(),
+        .renames = json_array(),
+        .warnings = json_array(),
+    };
     CLEANUP_FREE struct step *it = calloc(1, sizeof *it);
-    *ret_arrival = (struct site_arrival){ strdup(json_text(point, "conf")),
-                                          json_deep_copy(json_object_get(point, "files")),
-                                          json_array(), json_array(), json_array() };
     if (!it || !ret_arrival->text) {
         snprintf(why->text, sizeof why->text, "out of memory");
         return -ENOMEM;
     }
+
     it->purpose = purpose;
     it->point = point;
     it->pairing = pairing;
@@ -253,11 +309,13 @@ site_arrive_snapshot(enum site_purpose purpose, const json_t *record, const json
                      const char *present, struct site_arrival *ret_arrival,
                      struct target_error *why)
 {
-    const char *site = rpc_args_text(json_object_get(record, "site"), "name");
     *ret_arrival = (struct site_arrival){ 0 };
-    return site ? site_arrive(purpose, record, json_object_get(pairings, site),
-                              &(struct site_stay){ present }, ret_arrival, why)
-                : 0;
+    const char *site = rpc_args_text(json_object_get(record, "site"), "name");
+    if (!site)
+        return 0;
+
+    const struct site_stay stay = { .definition = present };
+    return site_arrive(purpose, record, json_object_get(pairings, site), &stay, ret_arrival, why);
 }
 
 void

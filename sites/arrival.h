@@ -24,16 +24,16 @@ struct site_stay {
     const json_t *files;    /* the names in the replica, in the form of the point's "files" */
     const json_t *outside;  /* {FILE: LABEL}: those of them that are not in its folder */
     const json_t *taken;    /* the names of its files on other volumes */
-    bool is_suspended;
-    bool is_newest; /* the point is the replica's newest one */
+    bool is_suspended;      /* it has saved memory here */
+    bool is_newest;         /* the point is the replica's newest one */
 };
 
 struct site_arrival {
-    char *text;
+    char *text;        /* the guest's definition */
     json_t *files;     /* the guest has exactly these, and the disks that stayed here */
     json_t *leftovers; /* those of stay->files that are not the guest's */
     json_t *renames;   /* [{volume, from, to}]: disks that stayed, whose name the point uses */
-    json_t *warnings;
+    json_t *warnings;  /* [TEXT] */
     bool drops_memory; /* it was suspended here, with other disks */
 };
 

@@ -10,28 +10,43 @@
 #include "base/text.h"
 
 #include <arpa/inet.h>
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #define TOKEN_PREFIX "botella-site1"
-#define TOKEN_FIELDS 6
 #define LIST_SIZE 2048
 #define DAY_MS 86400000ULL
 #define HEX "0123456789abcdef"
 
-/* Calls 'visit' for each tidied word of a list, until it returns false. */
+/* The parts of a token, which are separated by slashes. */
+enum {
+    FIELD_PREFIX,
+    FIELD_ADDRESSES,
+    FIELD_PORT,
+    FIELD_ZONE,
+    FIELD_ID,
+    FIELD_KEY,
+    FIELD_COUNT,
+};
+
+/* Calls 'visit' for each tidied word of a list.  Returns false as soon as that does, or if the list
+ * is too long. */
 static bool
 all_words(const char *list, bool (*visit)(char *word, void *arg), void *arg)
 {
-    char copy[LIST_SIZE], *rest = copy;
-    bool good = (size_t)snprintf(copy, sizeof copy, "%s", list) < sizeof copy;
-    while (good && rest) {
+    char copy[LIST_SIZE];
+    if ((size_t)snprintf(copy, sizeof copy, "%s", list) >= sizeof copy)
+        return false;
+
+    for (char *rest = copy; rest;) {
         char *word = strsep(&rest, ",");
         text_tidy(word);
-        good = visit(word, arg);
+        if (!visit(word, arg))
+            return false;
     }
-    return good;
+    return true;
 }
 
 static bool
@@ -43,7 +58,9 @@ differs(char *word, void *other)
 bool
 site_list_has(const char *list, const char *word)
 {
-    return list && strlen(list) < LIST_SIZE && !all_words(list, differs, (void *)word);
+    if (!list || strlen(list) >= LIST_SIZE)
+        return false;
+    return !all_words(list, differs, (void *)word);
 }
 
 static bool
@@ -51,9 +68,11 @@ add_address(char *word, void *arg)
 {
     struct site_addresses *addresses = arg;
     struct in6_addr parsed;
-    if (addresses->count == SITE_ADDRESSES_MAX || strlen(word) >= SITE_ADDRESS_SIZE ||
-        (inet_pton(AF_INET, word, &parsed) != 1 && inet_pton(AF_INET6, word, &parsed) != 1))
+    if (addresses->count == SITE_ADDRESSES_MAX || strlen(word) >= SITE_ADDRESS_SIZE)
         return false;
+    if (inet_pton(AF_INET, word, &parsed) != 1 && inet_pton(AF_INET6, word, &parsed) != 1)
+        return false;
+
     text_copy(addresses->items[addresses->count], word);
     addresses->count++;
     return true;
@@ -100,16 +119,20 @@ site_is_hex(const char *text, size_t bytes)
 bool
 site_is_uuid(const char *text)
 {
-    for (unsigned i = 0; text && i < 36; i++) {
-        bool dash = i == 8 || i == 13 || i == 18 || i == 23;
-        if (!text[i] || (dash ? text[i] != '-' : !strchr(HEX, text[i])))
+    if (!text || strnlen(text, 37) != 36)
+        return false;
+
+    for (unsigned i = 0; i < 36; i++) {
+        bool wants_dash = i == 8 || i == 13 || i == 18 || i == 23;
+        if (!strchr(wants_dash ? "-" : HEX, text[i]))
             return false;
     }
-    return text && !text[36];
+    return true;
 }
 
 /* --- tokens ----------------------------------------------------------------------------------- */
 
+/* No field of a token is empty: "-" stands for no zone. */
 json_t *
 site_token_format(const json_t *invitation)
 {
@@ -121,23 +144,36 @@ site_token_format(const json_t *invitation)
 json_t *
 site_token_parse(const char *text)
 {
-    char copy[LIST_SIZE], *rest = copy, *fields[TOKEN_FIELDS];
-    struct site_addresses addresses;
-    uint64_t port;
+    char copy[LIST_SIZE];
     if ((size_t)snprintf(copy, sizeof copy, "%s", text) >= sizeof copy)
         return NULL;
     secret_trim(copy);
-    for (unsigned i = 0; i < TOKEN_FIELDS; i++)
-        if (!(fields[i] = strsep(&rest, "/")))
+
+    char *fields[FIELD_COUNT];
+    char *rest = copy;
+    for (unsigned i = 0; i < FIELD_COUNT; i++) {
+        fields[i] = strsep(&rest, "/");
+        if (!fields[i])
             return NULL;
-    const char *zone = strcmp(fields[3], "-") != 0 ? fields[3] : "";
-    if (rest || strcmp(fields[0], TOKEN_PREFIX) != 0 ||
-        !site_addresses_parse(fields[1], &addresses) || text_u64(fields[2], &port) || !port ||
-        port > UINT16_MAX || (*zone && text_check_name(zone)) ||
-        !site_is_hex(fields[4], SITE_ID_BYTES) || !site_is_hex(fields[5], SITE_KEY_BYTES))
+    }
+    if (rest || strcmp(fields[FIELD_PREFIX], TOKEN_PREFIX) != 0)
         return NULL;
-    return json_pack("{s:s, s:i, s:s, s:s, s:s}", "addresses", fields[1], "port", (int)port, "zone",
-                     zone, "id", fields[4], "key", fields[5]);
+
+    struct site_addresses addresses;
+    if (!site_addresses_parse(fields[FIELD_ADDRESSES], &addresses))
+        return NULL;
+    uint64_t port;
+    if (text_u64(fields[FIELD_PORT], &port) || !port || port > UINT16_MAX)
+        return NULL;
+    const char *zone = strcmp(fields[FIELD_ZONE], "-") != 0 ? fields[FIELD_ZONE] : "";
+    if (*zone && text_check_name(zone))
+        return NULL;
+    if (!site_is_hex(fields[FIELD_ID], SITE_ID_BYTES) ||
+        !site_is_hex(fields[FIELD_KEY], SITE_KEY_BYTES))
+        return NULL;
+
+    return json_pack("{s:s, s:i, s:s, s:s, s:s}", "addresses", fields[FIELD_ADDRESSES], "port",
+                     (int)port, "zone", zone, "id", fields[FIELD_ID], "key", fields[FIELD_KEY]);
 }
 
 /* --- settings --------------------------------------------------------------------------------- */
@@ -175,6 +211,7 @@ is_bool(const char *text)
     return !text_bool(text, &value);
 }
 
+/* Adds FROM:TO to the object 'map', unless it is malformed or that has FROM already. */
 static bool
 add_mapping(char *word, void *map)
 {
@@ -182,8 +219,10 @@ add_mapping(char *word, void *map)
     if (!to)
         return false;
     *to++ = '\0';
-    return is_name(word) && is_name(to) && !json_object_get(map, word) &&
-           !json_object_set_new(map, word, json_string(to));
+
+    if (!is_name(word) || !is_name(to) || json_object_get(map, word))
+        return false;
+    return json_object_set_new(map, word, json_string(to)) == 0;
 }
 
 static bool
@@ -209,7 +248,8 @@ is_folders(const char *text)
 static const struct setting {
     const char *key;
     bool (*is_valid)(const char *text);
-    const char *otherwise, *expected;
+    const char *otherwise; /* the default, or NULL */
+    const char *expected;  /* what a valid value is, for the error message */
 } settings[] = {
     { "addresses", is_addresses, NULL, "1 to 16 IP addresses, separated by commas" },
     { "volume", is_name, NULL, "the label of a volume" },
@@ -232,13 +272,33 @@ find_setting(const char *key)
     return NULL;
 }
 
-/* Another version may have stored a value that this one cannot read. */
+/* Returns the setting or its default.  Another version may have stored a value that this one cannot
+ * read. */
 static const char *
 value_of(const json_t *pairing, const char *key)
 {
     const struct setting *setting = find_setting(key);
+    assert(setting);
+
     const char *text = rpc_args_text(pairing, key);
     return text && setting->is_valid(text) ? text : setting->otherwise;
+}
+
+static int
+refuse_unknown(const char *key, char *why, size_t why_size)
+{
+    struct suggestion meant = { .typed = key };
+    for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
+        suggest(&meant, settings[i].key);
+
+    if (*meant.text)
+        snprintf(why, why_size, "unknown setting %.64s%s", key, meant.text);
+    else
+        snprintf(why, why_size,
+                 "unknown setting %.64s; there are addresses, volume, volumes, keep, "
+                 "bwlimit, switchover, takeover, networks, test-networks and paths",
+                 key);
+    return -EINVAL;
 }
 
 int
@@ -248,25 +308,17 @@ site_settings_apply(json_t *pairing, const json_t *changes, char *why, size_t wh
     json_t *value;
     json_object_foreach((json_t *)changes, key, value) {
         const struct setting *setting = find_setting(key);
+        if (!setting)
+            return refuse_unknown(key, why, why_size);
+
+        /* Every setting but the addresses can be removed. */
         const char *text = json_is_string(value) ? json_string_value(value) : "";
-        struct suggestion meant = { key };
-        for (size_t i = 0; !setting && i < ARRAY_SIZE(settings); i++)
-            suggest(&meant, settings[i].key);
-        if (*meant.text) {
-            snprintf(why, why_size, "unknown setting %.64s%s", key, meant.text);
-            return -EINVAL;
-        }
-        if (!setting) {
-            snprintf(why, why_size,
-                     "unknown setting %.64s; there are addresses, volume, volumes, keep, "
-                     "bwlimit, switchover, takeover, networks, test-networks and paths",
-                     key);
-            return -EINVAL;
-        }
-        if ((*text || setting->is_valid == is_addresses) && !setting->is_valid(text)) {
+        bool removes = !*text && setting->is_valid != is_addresses;
+        if (!removes && !setting->is_valid(text)) {
             snprintf(why, why_size, "%s: expected %s", key, setting->expected);
             return -EINVAL;
         }
+
         if (*text)
             json_object_set(pairing, key, value);
         else
@@ -279,10 +331,11 @@ json_t *
 site_settings(const json_t *pairing)
 {
     json_t *values = json_object();
-    for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
-        if (value_of(pairing, settings[i].key))
-            json_object_set_new(values, settings[i].key,
-                                json_string(value_of(pairing, settings[i].key)));
+    for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {
+        const char *text = value_of(pairing, settings[i].key);
+        if (text)
+            json_object_set_new(values, settings[i].key, json_string(text));
+    }
     return values;
 }
 
@@ -312,8 +365,9 @@ json_t *
 site_network_map(const json_t *pairing, const char *key)
 {
     json_t *map = json_object();
-    if (value_of(pairing, key))
-        all_words(value_of(pairing, key), add_mapping, map);
+    const char *list = value_of(pairing, key);
+    if (list)
+        all_words(list, add_mapping, map);
     return map;
 }
 
@@ -321,9 +375,9 @@ json_t *
 site_map_volume(const json_t *pairing, const char *theirs)
 {
     json_auto_t *map = json_object();
-    return all_words(json_text(pairing, SITE_VOLUME_MAP), add_mapping, map)
-               ? json_incref(json_object_get(map, theirs))
-               : NULL;
+    if (!all_words(json_str(pairing, SITE_VOLUME_MAP), add_mapping, map))
+        return NULL;
+    return json_incref(json_object_get(map, theirs));
 }
 
 static bool
@@ -339,7 +393,9 @@ bool
 site_allows_path(const json_t *pairing, const char *path)
 {
     const char *folders = value_of(pairing, "paths");
-    return folders && !strstr(path, "/..") && !all_words(folders, is_not_above, (void *)path);
+    if (!folders || strstr(path, "/.."))
+        return false;
+    return !all_words(folders, is_not_above, (void *)path);
 }
 
 /* --- rules ------------------------------------------------------------------------------------ */
@@ -348,9 +404,11 @@ int
 site_rpo_parse(const char *text, uint64_t *ret_ms, char *why, size_t why_size)
 {
     *ret_ms = SITE_RPO_DEFAULT_MS;
-    if (!text ||
-        (!text_time(text, ret_ms) && *ret_ms >= SITE_RPO_MIN_MS && *ret_ms <= SITE_RPO_MAX_MS))
+    if (!text)
         return 0;
+    if (!text_time(text, ret_ms) && *ret_ms >= SITE_RPO_MIN_MS && *ret_ms <= SITE_RPO_MAX_MS)
+        return 0;
+
     snprintf(why, why_size, "rpo: expected a time from 5s to 24h, such as 30s or 15min");
     return -EINVAL;
 }
@@ -358,18 +416,21 @@ site_rpo_parse(const char *text, uint64_t *ret_ms, char *why, size_t why_size)
 struct matching {
     const json_t *rules;
     const char *site;
-    uint64_t rpo_ms;
-    json_t *group;
+    uint64_t rpo_ms; /* the shortest so far, or 0 */
+    json_t *group;   /* the first tag that is one */
 };
 
+/* Applies the rule SITE/KINDWORD, if there is one with a valid objective. */
 static void
 match(struct matching *matching, const char *kind, const char *word)
 {
     char key[256];
     snprintf(key, sizeof key, "%.63s/%s%.63s", matching->site, kind, word);
     json_int_t ms = json_number(json_object_get(matching->rules, key), "rpo_ms");
-    if (ms >= SITE_RPO_MIN_MS && ms <= SITE_RPO_MAX_MS &&
-        (!matching->rpo_ms || (uint64_t)ms < matching->rpo_ms))
+    if (ms < SITE_RPO_MIN_MS || ms > SITE_RPO_MAX_MS)
+        return;
+
+    if (!matching->rpo_ms || (uint64_t)ms < matching->rpo_ms)
         matching->rpo_ms = (uint64_t)ms;
 }
 
@@ -383,10 +444,11 @@ match_tag(char *tag, void *matching)
 uint64_t
 site_rpo_of(const json_t *rules, const char *site, const char *uuid, const char *tags)
 {
-    struct matching matching = { rules, site };
+    struct matching matching = { .rules = rules, .site = site };
     char lower[37];
     snprintf(lower, sizeof lower, "%s", uuid);
     text_lower(lower);
+
     if (!site_list_has(tags, SITE_TEST_TAG))
         match(&matching, "all", "");
     match(&matching, "guest/", lower);
@@ -401,7 +463,7 @@ match_group(char *tag, void *arg)
     struct matching *matching = arg;
     char key[256];
     snprintf(key, sizeof key, "%.63s/tag/%.63s", matching->site, tag);
-    if (json_is_true(json_object_get(json_object_get(matching->rules, key), "group")))
+    if (json_flag(json_object_get(matching->rules, key), "group"))
         matching->group = json_string(tag);
     return !matching->group;
 }
@@ -409,7 +471,7 @@ match_group(char *tag, void *arg)
 json_t *
 site_group_of(const json_t *rules, const char *site, const char *tags)
 {
-    struct matching matching = { rules, site };
+    struct matching matching = { .rules = rules, .site = site };
     if (tags)
         all_words(tags, match_group, &matching);
     return matching.group;

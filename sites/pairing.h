@@ -32,12 +32,12 @@
 #define SITE_RPO_DEFAULT_MS 60000
 
 /* A pairing as a worker gets it.  Its members are borrowed from 'json', and NULL if that lacks
- * them. The settings, which users change, have the functions below. */
+ * them.  The settings, which users change, have the functions below. */
 struct site_pairing {
     const json_t *json;
     const char *id, *key, *addresses;
     int port;
-    bool inviter;
+    bool inviter;          /* this site has issued the token */
     json_int_t expires_ms; /* of a token that has not been used; else 0 */
     const char *volume;    /* for new replicas */
 
@@ -59,6 +59,7 @@ bool site_is_of_zone(const json_t *pairing, const char *zone);
 
 /* Reads numeric addresses that are separated by commas. */
 bool site_addresses_parse(const char *text, struct site_addresses *ret_addresses);
+/* Whether 'text' (may be NULL) is that many bytes in lower-case hexadecimal. */
 bool site_is_hex(const char *text, size_t bytes);
 /* Only in lower case. */
 bool site_is_uuid(const char *text);
@@ -73,6 +74,7 @@ int site_settings_apply(json_t *pairing, const json_t *changes, char *why,
                         size_t why_size) BOT_CHECK_RESULT;
 /* Returns those keys, with defaults, as a new object. */
 json_t *site_settings(const json_t *pairing);
+/* For how long a replica keeps its points. */
 uint64_t site_keep_ms(const json_t *pairing);
 /* Bytes per second; 0: no limit. */
 uint64_t site_bwlimit(const json_t *pairing);
@@ -85,7 +87,7 @@ json_t *site_map_volume(const json_t *pairing, const char *theirs);
 /* Whether the setting "paths" lets a definition from the other site name this file. */
 bool site_allows_path(const json_t *pairing, const char *path);
 
-/* 'text' may be NULL for the default. */
+/* Reads a recovery point objective.  'text' may be NULL for the default. */
 int site_rpo_parse(const char *text, uint64_t *ret_ms, char *why, size_t why_size) BOT_CHECK_RESULT;
 /* Returns the shortest objective that 'rules' set for this guest of the pairing's zone, or 0. */
 uint64_t site_rpo_of(const json_t *rules, const char *site, const char *uuid, const char *tags);

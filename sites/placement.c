@@ -11,14 +11,17 @@
 #include <stdio.h>
 #include <string.h>
 
+/* The caller frees '*ret_conf', also after an error. */
 static int
 parse(const char *text, struct guest_conf **ret_conf, struct target_error *why)
 {
-    if ((*ret_conf = malloc(sizeof **ret_conf)))
-        return guest_text_parse(text, strlen(text), GUEST_CONF_NAME, *ret_conf, why->text,
-                                sizeof why->text);
-    snprintf(why->text, sizeof why->text, "out of memory");
-    return -ENOMEM;
+    *ret_conf = malloc(sizeof **ret_conf);
+    if (!*ret_conf) {
+        snprintf(why->text, sizeof why->text, "out of memory");
+        return -ENOMEM;
+    }
+    return guest_text_parse(text, strlen(text), GUEST_CONF_NAME, *ret_conf, why->text,
+                            sizeof why->text);
 }
 
 static void
@@ -32,28 +35,37 @@ set_volume(json_t *settings, unsigned n, json_t *label)
 static int
 apply(char **text, json_t *settings, struct target_error *why)
 {
-    return json_object_size(settings) ? site_definition_change(text, json_incref(settings), why)
-                                      : 0;
+    if (!json_object_size(settings))
+        return 0;
+    return site_definition_change(text, json_incref(settings), why);
 }
 
+/* Whether a point has the disk's file. */
 static bool
 is_held(const struct guest_disk *disk, const json_t *outside)
 {
-    return disk->present && !disk->lun[0] &&
-           (disk->backup || !disk->volume[0] ||
-            !strcmp(json_str(outside, disk->file), disk->volume));
+    if (!disk->present || disk->lun[0])
+        return false;
+    return disk->backup || !disk->volume[0] || json_says(outside, disk->file, disk->volume);
 }
 
-/* Snapshots, too, know a guest's files by their names. */
+/* Whether they are different files with one name. */
+static bool
+are_namesakes(const struct guest_disk *one, const struct guest_disk *other)
+{
+    return strcmp(one->file, other->file) == 0 && strcmp(one->volume, other->volume) != 0;
+}
+
+/* A point, like any snapshot, knows a guest's files by their names alone. */
 static int
 check_names(const struct guest_conf *conf, const json_t *outside, struct target_error *why)
 {
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         for (unsigned m = 0; m < n; m++) {
             const struct guest_disk *one = &conf->disks[m], *other = &conf->disks[n];
-            if (!is_held(one, outside) || !is_held(other, outside) ||
-                strcmp(one->file, other->file) != 0 || !strcmp(one->volume, other->volume))
+            if (!is_held(one, outside) || !is_held(other, outside) || !are_namesakes(one, other))
                 continue;
+
             snprintf(why->text, sizeof why->text,
                      "the files of disk.%u and disk.%u are both named %s: rename one", m, n,
                      one->file);
@@ -67,14 +79,19 @@ int
 site_definition_flatten(char **text, json_t *outside, struct target_error *why)
 {
     CLEANUP_FREE struct guest_conf *conf = NULL;
-    json_auto_t *settings = json_object();
     int error = parse(*text, &conf, why);
-    if (error || (error = check_names(conf, outside, why)))
+    if (error)
         return error;
+    error = check_names(conf, outside, why);
+    if (error)
+        return error;
+
+    json_auto_t *settings = json_object();
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &conf->disks[n];
-        if (disk->volume[0] && is_held(disk, outside) &&
-            !json_object_set_new(outside, disk->file, json_string(disk->volume)))
+        if (!disk->volume[0] || !is_held(disk, outside))
+            continue;
+        if (json_object_set_new(outside, disk->file, json_string(disk->volume)) == 0)
             set_volume(settings, n, json_null());
     }
     return apply(text, settings, why);
@@ -84,12 +101,16 @@ int
 site_definition_spread(char **text, const json_t *outside, struct target_error *why)
 {
     CLEANUP_FREE struct guest_conf *conf = NULL;
-    json_auto_t *settings = json_object();
     int error = parse(*text, &conf, why);
-    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++) {
+    if (error)
+        return error;
+
+    json_auto_t *settings = json_object();
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &conf->disks[n];
-        if (disk->present && !disk->volume[0] && json_object_get(outside, disk->file))
-            set_volume(settings, n, json_object_get(outside, disk->file));
+        json_t *label = json_object_get(outside, disk->file);
+        if (disk->present && !disk->volume[0] && label)
+            set_volume(settings, n, label);
     }
-    return error ? error : apply(text, settings, why);
+    return apply(text, settings, why);
 }

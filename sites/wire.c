@@ -21,6 +21,7 @@ site_wire_header(const uint8_t header[SITE_HEADER_BYTES], size_t *ret_length, si
     memcpy(words, header, sizeof words);
     if (be32toh(words[0]) > SITE_TEXT_MAX || be32toh(words[1]) > SITE_DATA_MAX)
         return "a message is too long";
+
     *ret_length = be32toh(words[0]);
     *ret_size = be32toh(words[1]);
     return NULL;
@@ -74,25 +75,33 @@ site_wire_check_cycle(const json_t *request)
 static bool
 is_group(const json_t *group)
 {
+    if (!json_is_array(group) || json_array_size(group) > SITE_GROUP_MAX)
+        return false;
+
     const json_t *uuid;
     size_t i;
     json_array_foreach(group, i, uuid)
         if (!site_is_uuid(json_string_value(uuid)))
             return false;
-    return json_is_array(group) && i <= SITE_GROUP_MAX;
+    return true;
 }
 
+/* Whether entry 'index' of 'files' is valid, and has another name than those before it. */
 static bool
 is_file(const json_t *files, size_t index)
 {
     const json_t *file = json_array_get(files, index);
     const char *name = rpc_args_text(file, "name");
     json_int_t size = json_number(file, "size");
-    if (!name || !backup_is_file_name(name) || !strcmp(name, "run.json") ||
-        !strcmp(name, GUEST_CONF_NAME) || size < 0 || size > BACKUP_FILE_BYTES_MAX)
+    if (!name || !backup_is_file_name(name))
         return false;
-    while (index-- > 0)
-        if (json_says(json_array_get(files, index), "name", name))
+    if (!strcmp(name, "run.json") || !strcmp(name, GUEST_CONF_NAME))
+        return false;
+    if (size < 0 || size > BACKUP_FILE_BYTES_MAX)
+        return false;
+
+    for (size_t i = 0; i < index; i++)
+        if (json_says(json_array_get(files, i), "name", name))
             return false;
     return true;
 }
@@ -100,12 +109,16 @@ is_file(const json_t *files, size_t index)
 const char *
 site_wire_check_begin(const json_t *message)
 {
-    const char *id = rpc_args_text(message, "point"), *conf = rpc_args_text(message, "conf");
-    const json_t *files = json_object_get(message, "files");
+    const char *id = rpc_args_text(message, "point");
+    const char *conf = rpc_args_text(message, "conf");
     if (!id || !backup_is_id(id) || !conf || strlen(conf) > GUEST_CONF_BYTES_MAX)
         return "the point's name or definition";
-    if (json_object_get(message, "group") && !is_group(json_object_get(message, "group")))
+
+    const json_t *group = json_object_get(message, "group");
+    if (group && !is_group(group))
         return "the group";
+
+    const json_t *files = json_object_get(message, "files");
     if (!json_is_array(files) || json_array_size(files) > SITE_FILES_MAX)
         return "the list of files";
     for (size_t i = 0; i < json_array_size(files); i++)
@@ -121,6 +134,7 @@ site_wire_range(const json_t *message, uint64_t limit, uint64_t *ret_offset, siz
     uint64_t length = (uint64_t)json_number(message, "length");
     if (!length || length > BACKUP_DATA_FRAME_MAX || offset > limit || length > limit - offset)
         return "a range is outside its file";
+
     *ret_offset = offset;
     *ret_length = (size_t)length;
     return NULL;
@@ -130,11 +144,13 @@ const char *
 site_wire_data(struct backup_codec *codec, const json_t *message, uint8_t *stored, size_t size,
                uint8_t *raw, size_t length)
 {
+    const char *const damaged = "data is damaged";
     struct backup_frame frame = { .stored = (uint32_t)size, .raw = (uint32_t)length };
-    bool is_whole = site_is_hex(rpc_args_text(message, "sha256"), sizeof frame.hash) &&
-                    backup_unhex(json_text(message, "sha256"), frame.hash, sizeof frame.hash) &&
-                    !backup_frame_decode(codec, &frame, stored, raw);
-    return is_whole ? NULL : "data is damaged";
+
+    const char *hash = json_str(message, "sha256");
+    if (!site_is_hex(hash, sizeof frame.hash) || !backup_unhex(hash, frame.hash, sizeof frame.hash))
+        return damaged;
+    return backup_frame_decode(codec, &frame, stored, raw) ? damaged : NULL;
 }
 
 /* --- from the receiver ------------------------------------------------------------------------ */
@@ -151,11 +167,22 @@ const char *
 site_wire_check_sums(const json_t *answer, const uint8_t *sums, size_t size, uint64_t from,
                      uint64_t blocks)
 {
-    uint64_t end = (uint64_t)json_number(answer, "end");
+    const char *const malformed = "the list of checksums is malformed";
     size_t count = size / SITE_SUM_BYTES;
-    bool valid = count <= SITE_SUMS_MAX && size % SITE_SUM_BYTES == 0 && end <= blocks &&
-                 (end > from || !blocks);
-    for (size_t i = 0; valid && i < count; from = site_wire_sum_block(sums, i++) + 1)
-        valid = site_wire_sum_block(sums, i) >= from && site_wire_sum_block(sums, i) < end;
-    return valid ? NULL : "the list of checksums is malformed";
+    if (count > SITE_SUMS_MAX || size % SITE_SUM_BYTES)
+        return malformed;
+
+    /* Each answer must cover more of the file, or the cycle would never end. */
+    uint64_t end = (uint64_t)json_number(answer, "end");
+    if (end > blocks || (blocks && end <= from))
+        return malformed;
+
+    uint64_t lowest = from;
+    for (size_t i = 0; i < count; i++) {
+        uint64_t block = site_wire_sum_block(sums, i);
+        if (block < lowest || block >= end)
+            return malformed;
+        lowest = block + 1;
+    }
+    return NULL;
 }
