@@ -6,15 +6,25 @@
 
 #include <errno.h>
 
+/* Makes the next range with data, from 'offset' on, the current range of changes. */
 static int
 next_data(struct site_changes *changes, uint64_t offset)
 {
     off_t data = lseek(changes->fd, (off_t)offset, SEEK_DATA);
-    off_t hole = data < 0 ? data : lseek(changes->fd, data, SEEK_HOLE);
-    if (hole < 0 && (data >= 0 || errno != ENXIO))
+    if (data < 0 && errno == ENXIO) { /* the rest is a hole */
+        changes->diff.begin = UINT64_MAX;
+        changes->diff.end = UINT64_MAX;
+        return 0;
+    }
+    if (data < 0)
         return site_fail_at(changes->folder->site, -errno, changes->file);
-    changes->diff.begin = data < 0 ? UINT64_MAX : (uint64_t)data;
-    changes->diff.end = data < 0 ? UINT64_MAX : (uint64_t)MAX_OF(hole, data + 1);
+
+    off_t hole = lseek(changes->fd, data, SEEK_HOLE);
+    if (hole < 0)
+        return site_fail_at(changes->folder->site, -errno, changes->file);
+
+    changes->diff.begin = (uint64_t)data;
+    changes->diff.end = (uint64_t)MAX_OF(hole, data + 1);
     return 0;
 }
 
@@ -38,13 +48,18 @@ site_changes_next(struct site_changes *changes, uint64_t block, uint64_t *ret_bl
     *ret_block = SITE_NO_BLOCK;
     if (offset >= changes->size)
         return 0;
+
     while (changes->diff.end <= offset) {
-        int error = changes->from ? backup_diff_next(&changes->diff, fetch_changes, changes,
-                                                     &changes->folder->site->job->why)
-                                  : next_data(changes, offset);
+        int error;
+        if (changes->from)
+            error = backup_diff_next(&changes->diff, fetch_changes, changes,
+                                     &changes->folder->site->job->why);
+        else
+            error = next_data(changes, offset);
         if (error)
             return error;
     }
+
     if (changes->diff.begin < changes->size)
         *ret_block = MAX_OF(block, changes->diff.begin / BACKUP_BLOCK_BYTES);
     return 0;

@@ -23,6 +23,7 @@ backup_botella_backup_SOURCES += \
 	sites/link.c sites/link.h \
 	sites/manage.c \
 	sites/offer.c sites/offer.h \
+	sites/point.c \
 	sites/probe.c sites/probe.h \
 	sites/receive.c \
 	sites/rehearsal.c \

@@ -16,30 +16,45 @@
 #include "backup/worker/job.h"
 #include "sites/pairing.h"
 
+/* The other site, as one job of the worker sees it. */
 struct site {
     struct backup_job *job;
     struct site_pairing pairing;
     struct volume_refs volumes; /* of its zone, that are mounted here */
-    const char *name;
-    bool starts_here; /* load balancing does not choose the hosts of its guests */
+    const char *name;           /* this cluster's name for the other one */
+    bool starts_here;           /* load balancing does not choose the hosts of its guests */
 };
 
+/* Sets job->why, and returns 'error'. */
 #define site_fail(site, error, ...) backup_fail(&(site)->job->why, error, __VA_ARGS__)
 
-/* Once for a job, whose volumes it narrows to those of the pairing. */
+/* Call this once for a job.  It narrows the job's volumes to those of the pairing. */
 static inline struct site
 site_enter(struct backup_job *job, const json_t *pairing)
 {
     free(job->op.volumes.items);
     job->op.volumes = volume_refs_decode(json_object_get(pairing, "volumes"));
-    return (struct site){ job, site_pairing_decode(pairing), job->op.volumes,
-                          json_str(pairing, "name") };
+
+    return (struct site){
+        .job = job,
+        .pairing = site_pairing_decode(pairing),
+        .volumes = job->op.volumes,
+        .name = json_str(pairing, "name"),
+    };
 }
 
+/* The same, for the pairing in the job's arguments. */
 static inline struct site
 site_of(struct backup_job *job)
 {
     return site_enter(job, json_object_get(job->op.args, "pairing"));
+}
+
+/* Returns the directory of the daemons' sockets, which botellad gives to every job. */
+static inline const char *
+site_run_dir(const struct site *site)
+{
+    return json_str(site->job->context, "run_dir");
 }
 
 /* send.c, serve.c, watch.c */
