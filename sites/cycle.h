@@ -13,30 +13,35 @@
 #include "sites/link.h"
 #include "sites/replica.h"
 
-#define SITE_LOCK_WAIT_MS 60000
+#define SITE_LOCK_WAIT_MS 60000 /* for the lock of a replica */
 
+/* What the sender is to do. */
 struct site_order {
     const char *guest;
-    uint64_t rpo_ms; /* 0: it has no objective */
-    bool compare;    /* use no base */
-    unsigned attempt;
-    /* For a member of a group: the ID of the point to send, its folder, and when that was its
-     * state. */
-    const char *point;
+    uint64_t rpo_ms;  /* 0: it has no objective */
+    bool compare;     /* use no base */
+    unsigned attempt; /* the number of failures before it; each one moves on to another address */
+
+    /* Only for a member of a group, whose snapshot is taken already: */
+    const char *point; /* the ID of the point to send */
     const struct site_folder *folder;
-    uint64_t instant_ms;
+    uint64_t instant_ms; /* when that point was the guest's state, by clock_now_ms() */
 };
 
 /* Replicates the guest of 'own', which is locked.  'report' gets point, idle, age_ms, sent_bytes,
  * changed_bytes and compared_bytes. */
 int site_send(struct site_replica *own, const struct site_order *order,
               json_t *report) BOT_CHECK_RESULT;
-/* BOT_ELOCKED if another host runs the guest: only that one knows its latest writes. */
+
+/* Returns whether the guest is meant to run.  BOT_ELOCKED if another host runs it: only that one
+ * knows its latest writes. */
 int site_check_owner(const struct site_folder *folder, const char *name,
                      bool *ret_running) BOT_CHECK_RESULT;
+
 /* Handles the request "cycle". */
 int site_receive(const struct site *site, struct site_link *link,
                  const json_t *request) BOT_CHECK_RESULT;
+
 /* Returns the replica and the point that a cycle would leave, or its refusal.  'offer' has the
  * members of "cycle" and "begin".  It locks and changes nothing. */
 int site_imagine_cycle(const struct site *site, const json_t *offer,

@@ -20,31 +20,42 @@
 
 struct member {
     const char *name;
-    struct site_replica own;
+    struct site_replica own; /* its record and lock */
     struct site_folder folder;
+
+    /* What capture() finds, while it holds 'lock'. */
     struct guest_lock *lock;
     char *conf;
     bool running;
-    json_t *files, *points, *point;
+    json_t *files;
+    json_t *points; /* from before this cycle */
+    json_t *point;  /* the one to send */
 };
 
 struct group {
     const struct site *site;
     struct member members[SITE_GROUP_MAX];
     size_t count;
-    json_t *uuids;
-    uint64_t instant_ms;
+    json_t *uuids;       /* of the members: "group" of their points */
+    uint64_t instant_ms; /* of the points, by clock_now_ms() */
 };
 
-/* Stops at the first error, and names its guest. */
+/* Returns 'error', and puts the member's name before its message. */
+static int
+blame(const struct group *group, const struct member *member, int error)
+{
+    return site_fail(group->site, error, "guest %s of its group: %s", member->name,
+                     group->site->job->why.text);
+}
+
+/* Stops at the first error. */
 static int
 for_all(struct group *group, int (*step)(struct group *group, struct member *member))
 {
-    for (struct member *member = group->members; member < group->members + group->count; member++) {
-        int error = step(group, member);
+    for (size_t i = 0; i < group->count; i++) {
+        int error = step(group, &group->members[i]);
         if (error)
-            return site_fail(group->site, error, "guest %s of its group: %s", member->name,
-                             group->site->job->why.text);
+            return blame(group, &group->members[i], error);
     }
     return 0;
 }
@@ -56,18 +67,24 @@ lock_cycle(struct group *group, struct member *member)
     return site_replica_lock(&member->own, SITE_LOCK_WAIT_MS);
 }
 
+/* If another host runs the member, directs its volume calls there. */
 static int
 locate(struct group *group, struct member *member)
 {
+    (void)group;
+
     json_auto_t *shown = NULL;
     int error = site_volume_call(&member->folder, "guest.show",
                                  json_pack("{s:s}", "name", member->name), &shown);
+    if (error)
+        return error == -ENOENT ? 0 : error;
+
+    /* An empty name would mean this host. */
     const json_t *owner = json_object_get(shown, "owner");
-    (void)group;
-    if (json_is_true(json_object_get(owner, "alive")) &&
-        !json_is_true(json_object_get(shown, "mine")))
-        snprintf(member->folder.host, sizeof member->folder.host, "%s", json_text(owner, "host"));
-    return error == -ENOENT ? 0 : error;
+    if (json_flag(owner, "alive") && !json_flag(shown, "mine"))
+        snprintf(member->folder.host, sizeof member->folder.host, "%s",
+                 text_or_dash(json_str(owner, "host")));
+    return 0;
 }
 
 static int
@@ -77,53 +94,72 @@ check_owner(struct group *group, struct member *member)
     return site_check_owner(&member->folder, member->name, &member->running);
 }
 
+/* Locks the member, and reads its definition, its files and its points. */
 static int
 look(struct group *group, struct member *member)
 {
     int error = site_guest_lock(&member->folder, member->name, &member->lock, &member->conf);
-    if (!error)
-        error = site_folder_files(&member->folder, &member->files);
-    if (!error)
-        error = site_definition_check(member->conf, member->own.uuid, member->files,
-                                      &group->site->job->why);
-    return error ? error : site_points(&member->folder, &member->points);
+    if (error)
+        return error;
+
+    error = site_folder_files(&member->folder, &member->files);
+    if (error)
+        return error;
+    error = site_definition_check(member->conf, member->own.uuid, member->files,
+                                  &group->site->job->why);
+    if (error)
+        return error;
+
+    return site_points(&member->folder, &member->points);
 }
 
-/* Sets the member's point if it is unchanged since one of this group. */
+/* Whether 'point' was taken of exactly this group, together with the first member's newest one. */
+static bool
+is_of_last_cycle(const struct group *group, const json_t *point)
+{
+    return site_point_kind(point) == SITE_SENT &&
+           json_equal(json_object_get(site_point_facts(point), "group"), group->uuids) &&
+           json_same(point, json_array_get(group->members[0].points, 0), "snapshot");
+}
+
+/* Sets the member's point if it is unchanged since the group's last cycle. */
 static int
 find_idle(struct group *group, struct member *member)
 {
     json_t *newest = json_array_get(member->points, 0);
-    const json_t *facts = site_point_facts(newest);
-    bool idle = false;
-    if (site_point_kind(newest) != SITE_SENT ||
-        !json_equal(json_object_get(facts, "group"), group->uuids) ||
-        !json_equal(json_object_get(newest, "snapshot"),
-                    json_object_get(json_array_get(group->members->points, 0), "snapshot")) ||
-        !json_says(newest, "conf", member->conf) ||
-        member->running != json_is_true(json_object_get(facts, "running")))
+    if (!is_of_last_cycle(group, newest) || !json_says(newest, "conf", member->conf) ||
+        member->running != json_flag(site_point_facts(newest), "running"))
         return 0;
+
+    bool idle = false;
     int error = site_point_is_current(&member->folder, newest, &idle);
     member->point = idle ? json_incref(newest) : NULL;
     return error;
 }
 
-/* A member that is never reached would collect snapshots.  Its base is the oldest one. */
+/* A member that is never reached would collect snapshots.  Of its sent points, this keeps only the
+ * oldest one, which is its base. */
 static int
 drop_unsent(struct group *group, struct member *member)
 {
     bool has_base = false, dropped = false;
     (void)group;
+
     for (size_t i = json_array_size(member->points); i-- > 0;) {
         const json_t *point = json_array_get(member->points, i);
         if (site_point_kind(point) != SITE_SENT)
             continue;
-        int error = has_base ? site_point_forget(&member->folder, point) : 0;
+        if (!has_base) {
+            has_base = true;
+            continue;
+        }
+
+        int error = site_point_forget(&member->folder, point);
         if (error)
             return error;
-        dropped = has_base;
-        has_base = true;
+        dropped = true;
     }
+
     return dropped ? site_folder_sweep(&member->folder, NULL) : 0;
 }
 
@@ -134,13 +170,16 @@ save(struct group *group, struct member *member)
     return site_point_save(&member->folder, member->point, member->points);
 }
 
+/* Gives every member a new point, all with one ID and of one instant. */
 static int
 take(struct group *group)
 {
     CLEANUP_INSTANT struct site_instant instant = { 0 };
     char id[BACKUP_ID_SIZE];
     backup_new_id(backup_wall_ms(), NULL, id);
-    for (struct member *member = group->members; member < group->members + group->count; member++) {
+
+    for (size_t i = 0; i < group->count; i++) {
+        struct member *member = &group->members[i];
         json_decref(member->point);
         member->point = site_point_new(&member->folder, SITE_SENT, id, member->conf, member->files);
         if (!member->point)
@@ -149,31 +188,57 @@ take(struct group *group)
         json_object_update_new(site_point_facts(member->point),
                                json_pack("{s:b, s:O}", "running", member->running, "group",
                                          group->uuids));
+
         int error = site_instant_add(&instant, &member->folder, member->point);
         if (error)
             return error;
     }
+
     int error = site_instant_take(&instant);
-    return error ? error : for_all(group, save);
+    if (error)
+        return error;
+    return for_all(group, save);
 }
 
+static bool
+all_have_points(const struct group *group)
+{
+    for (size_t i = 0; i < group->count; i++)
+        if (!group->members[i].point)
+            return false;
+    return true;
+}
+
+/* Sets each member's point.  With 'may_idle', the last ones serve again if none has changed. */
 static int
 capture(struct group *group, bool may_idle)
 {
     int error = for_all(group, look);
-    if (!error)
-        error = for_all(group, locate);
+    if (error)
+        return error;
+    error = for_all(group, locate);
+    if (error)
+        return error;
+
     group->instant_ms = clock_now_ms();
-    if (!error)
-        error = for_all(group, check_owner);
-    if (!error && may_idle)
+    error = for_all(group, check_owner);
+    if (error)
+        return error;
+
+    if (may_idle) {
         error = for_all(group, find_idle);
-    for (size_t i = 0; i < group->count; i++)
-        may_idle = may_idle && group->members[i].point;
-    if (error || may_idle)
-        return error ? error : for_all(group, check_owner);
+        if (error)
+            return error;
+
+        /* That they looked idle proves nothing if one has changed hosts meanwhile. */
+        if (all_have_points(group))
+            return for_all(group, check_owner);
+    }
+
     error = for_all(group, drop_unsent);
-    return error ? error : take(group);
+    if (error)
+        return error;
+    return take(group);
 }
 
 static void
@@ -190,24 +255,28 @@ send_all(struct group *group, const struct site_order *given, json_t *result)
 {
     static const char *const sums[] = { "sent_bytes", "changed_bytes", "compared_bytes" };
     bool idle = true;
-    for (struct member *member = group->members; member < group->members + group->count; member++) {
-        json_auto_t *cycle = json_object();
+
+    for (size_t n = 0; n < group->count; n++) {
+        struct member *member = &group->members[n];
         struct site_order order = *given;
         order.guest = member->name;
-        order.point = json_text(site_point_facts(member->point), "point");
+        order.point = site_point_id(member->point);
         order.folder = &member->folder;
         order.instant_ms = group->instant_ms;
+
+        json_auto_t *cycle = json_object();
         int error = site_send(&member->own, &order, cycle);
         if (error)
-            return site_fail(group->site, error, "guest %s of its group: %s", member->name,
-                             group->site->job->why.text);
+            return blame(group, member, error);
+
         for (size_t i = 0; i < ARRAY_SIZE(sums); i++)
             json_object_set_new(cycle, sums[i],
                                 json_integer(json_number(result, sums[i]) +
                                              json_number(cycle, sums[i])));
-        idle = idle && json_is_true(json_object_get(cycle, "idle"));
+        idle = idle && json_flag(cycle, "idle");
         json_object_update(result, cycle);
     }
+
     json_object_set_new(result, "idle", json_boolean(idle));
     return 0;
 }
@@ -218,23 +287,52 @@ gather(struct group *group, const json_t *members)
     const struct site *site = group->site;
     const json_t *item;
     size_t i;
+
     if (json_array_size(members) > SITE_GROUP_MAX)
         return site_fail(site, -E2BIG, "a group has at most %d guests", SITE_GROUP_MAX);
+
     json_array_foreach(members, i, item) {
         struct member *member = &group->members[group->count++];
-        member->name = json_text(item, "guest");
+        member->name = json_str(item, "guest");
         const struct volume_ref *volume = site_volume(site, json_str(item, "volume"));
         if (!volume)
             return site_fail(site, -ENODEV,
                              "guest %s of its group is on a volume that host %s has not mounted",
                              member->name, backup_job_host(site->job));
-        int error = site_replica_of_guest(site, json_text(item, "uuid"), volume, &member->own);
+
+        int error = site_replica_of_guest(site, json_str(item, "uuid"), volume, &member->own);
         if (error)
             return error;
+
         site_folder_of_guest(&member->folder, site, volume, member->name, member->own.uuid);
         json_array_append_new(group->uuids, json_string(member->own.uuid));
     }
     return 0;
+}
+
+static int
+run(struct group *group, const json_t *members, const struct site_order *order, json_t *result)
+{
+    int error = gather(group, members);
+    if (error)
+        return error;
+    error = for_all(group, lock_cycle);
+    if (error)
+        return error;
+
+    /* No snapshots are taken while the link is down. */
+    struct site_link *link = NULL;
+    error = site_link_dial(group->site, order->attempt, SITE_CONNECT_MS, &link);
+    if (error)
+        return error;
+    site_link_close(link);
+
+    error = capture(group, !order->attempt && !order->compare);
+    unlock_guests(group);
+    if (error)
+        return error;
+
+    return send_all(group, order, result);
 }
 
 int
@@ -242,25 +340,16 @@ site_send_group(const struct site *site, const json_t *members, const struct sit
                 json_t *result)
 {
     CLEANUP_FREE struct group *group = calloc(1, sizeof *group);
-    json_auto_t *uuids = json_array();
-    struct site_link *link = NULL;
     if (!group)
         return site_fail(site, -ENOMEM, "out of memory");
     group->site = site;
-    group->uuids = uuids;
-    int error = gather(group, members);
-    if (!error)
-        error = for_all(group, lock_cycle);
-    /* No snapshots are taken while the link is down. */
-    if (!error)
-        error = site_link_dial(site, order->attempt, SITE_CONNECT_MS, &link);
-    site_link_close(link);
-    if (!error)
-        error = capture(group, !order->attempt && !order->compare);
-    unlock_guests(group);
-    if (!error)
-        error = send_all(group, order, result);
-    for (struct member *member = group->members; member < group->members + group->count; member++) {
+    group->uuids = json_array();
+
+    int error = run(group, members, order, result);
+
+    json_decref(group->uuids);
+    for (size_t i = 0; i < group->count; i++) {
+        struct member *member = &group->members[i];
         site_replica_clear(&member->own);
         free(member->conf);
         json_decref(member->files);
@@ -286,13 +375,15 @@ replica_has(const struct site *site, const json_t *uuid, const char *name)
     return site_stores(site, json_string_value(uuid), tree_path(suffix, "/%s", name));
 }
 
+/* Whether every member of the point's group that has a replica here has that point. */
 static bool
 is_shared(const struct site *site, const json_t *point)
 {
     const json_t *uuid;
     char saved[PATH_MAX];
     size_t i;
-    tree_path(saved, GUEST_SNAPSHOT_PREFIX "%s.json", json_text(point, "snapshot"));
+
+    tree_path(saved, GUEST_SNAPSHOT_PREFIX "%s.json", site_point_snapshot(point));
     json_array_foreach(group_of(point), i, uuid)
         if (!replica_has(site, uuid, saved) && replica_has(site, uuid, "."))
             return false;
@@ -304,10 +395,22 @@ site_shared_point(const struct site_replica *replica)
 {
     const json_t *point;
     size_t i;
+
     json_array_foreach(replica->points, i, point)
         if ((!i || group_of(point)) && is_shared(replica->folder.site, point))
             return point;
     return NULL;
+}
+
+static bool
+lacks_member(const struct site *site, const json_t *point)
+{
+    const json_t *uuid;
+    size_t i;
+    json_array_foreach(group_of(point), i, uuid)
+        if (!replica_has(site, uuid, "."))
+            return true;
+    return false;
 }
 
 /* 'chosen' has the point of each group, so that a cycle that ends meanwhile cannot split it.  The
@@ -316,28 +419,28 @@ static void
 choose_instant(const struct site *site, struct site_report *report, json_t *chosen)
 {
     CLEANUP_REPLICA struct site_replica replica = { 0 };
-    const json_t *uuid;
-    size_t i, absent = 0;
     if (site_replica_find(site, report->uuid, NULL, &replica))
         return; /* it fails again when it is opened */
     const json_t *newest = json_array_get(replica.points, 0);
     if (!group_of(newest))
         return;
+
     CLEANUP_FREE char *group = json_dumps(group_of(newest), JSON_COMPACT);
-    const json_t *point = site_point_find(replica.points,
-                                          group ? rpc_args_text(chosen, group) : NULL);
-    if (!point && !(point = site_shared_point(&replica))) {
+    const char *id = group ? rpc_args_text(chosen, group) : NULL;
+    const json_t *point = site_point_find(replica.points, id);
+    if (!point)
+        point = site_shared_point(&replica);
+    if (!point) {
         report->is_alone = true;
         return;
     }
-    json_t *id = json_object_get(site_point_facts(point), "point");
-    json_array_foreach(group_of(point), i, uuid)
-        absent += !replica_has(site, uuid, ".");
-    json_object_set(chosen, group, id);
-    text_copy(report->at, json_str(site_point_facts(point), "point"));
+
+    json_object_set(chosen, group, json_object_get(site_point_facts(point), "point"));
+    text_copy(report->at, site_point_id(point));
+
     if (point != newest)
         site_warn(report, "it has a newer point, which the rest of its group lacks");
-    if (absent)
+    if (lacks_member(site, point))
         site_warn(report, "a guest of its group has no replica here");
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "sites/instant.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <string.h>
 
@@ -13,7 +14,24 @@ fits(const struct site_part *part, const struct site_folder *folder, size_t file
            json_array_size(part->paths) + files <= SITE_FILES_MAX;
 }
 
-/* This host's parts come first: a stopped guest's locks may take a while, with nothing held yet. */
+/* Returns the index of a new, empty part.  This host's parts come first: a stopped guest's locks
+ * may take a while, with nothing held yet. */
+static size_t
+insert_part(struct site_instant *instant, const struct site_folder *folder)
+{
+    assert(instant->count < SITE_PARTS_MAX);
+
+    size_t at = instant->count++;
+    bool is_here = !*folder->host;
+    while (is_here && at > 0 && *instant->parts[at - 1].folder.host) {
+        instant->parts[at] = instant->parts[at - 1];
+        at--;
+    }
+
+    instant->parts[at] = (struct site_part){ .folder = *folder, .paths = json_array() };
+    return at;
+}
+
 static int
 add_paths(struct site_instant *instant, const struct site_folder *folder, json_t *paths)
 {
@@ -22,33 +40,39 @@ add_paths(struct site_instant *instant, const struct site_folder *folder, json_t
         at++;
     if (at == SITE_PARTS_MAX)
         return site_fail(folder->site, -E2BIG, "its files are on too many hosts and volumes");
-    if (at == instant->count) {
-        for (instant->count++; !*folder->host && at && *instant->parts[at - 1].folder.host; at--)
-            instant->parts[at] = instant->parts[at - 1];
-        instant->parts[at] = (struct site_part){ *folder, json_array() };
-    }
-    return json_array_extend(instant->parts[at].paths, paths)
-               ? site_fail(folder->site, -ENOMEM, "out of memory")
-               : 0;
+    if (at == instant->count)
+        at = insert_part(instant, folder);
+
+    if (json_array_extend(instant->parts[at].paths, paths))
+        return site_fail(folder->site, -ENOMEM, "out of memory");
+    return 0;
 }
 
 int
 site_instant_add(struct site_instant *instant, const struct site_folder *folder, json_t *point)
 {
-    struct site_folder part;
-    instant->snapshot = json_text(point, "snapshot");
+    instant->snapshot = site_point_snapshot(point);
     int error = site_point_place(folder, point);
-    for (size_t i = 0; !error && site_folder_part_at(folder, i, &part); i++) {
+    if (error)
+        return error;
+
+    struct site_folder part;
+    for (size_t i = 0; site_folder_part_at(folder, i, &part); i++) {
         json_auto_t *paths = site_point_paths(&part, point);
-        if (json_array_size(paths))
-            error = add_paths(instant, &part, paths);
+        if (!json_array_size(paths))
+            continue;
+        error = add_paths(instant, &part, paths);
+        if (error)
+            return error;
     }
-    return error;
+    return 0;
 }
 
+/* A call of snapshot.hold.  It takes one part's snapshot, reports "held", and returns only after
+ * snapshot.release or a timeout. */
 struct holding {
     const struct site_instant *instant;
-    size_t index;
+    size_t index; /* of that part */
     bool is_held;
     int error; /* of the later parts */
     struct target_error why;
@@ -56,7 +80,7 @@ struct holding {
 
 static int hold_from(const struct site_instant *instant, size_t index);
 
-/* Whether it came in time shows in the answer to snapshot.hold. */
+/* Whether the release came in time shows in the answer to snapshot.hold. */
 static void
 release(const struct site_instant *instant, size_t index)
 {
@@ -69,13 +93,19 @@ on_held(void *arg, json_t *progress)
 {
     struct holding *holding = arg;
     const struct site_instant *instant = holding->instant;
-    if (holding->is_held || !json_is_true(json_object_get(progress, "held")))
+    if (holding->is_held || !json_flag(progress, "held"))
         return;
     holding->is_held = true;
+
+    /* With the last part, all have their snapshots. */
     if (holding->index + 1 == instant->count) {
         for (size_t i = 0; i < instant->count; i++)
             release(instant, i);
-    } else if ((holding->error = hold_from(instant, holding->index + 1))) {
+        return;
+    }
+
+    holding->error = hold_from(instant, holding->index + 1);
+    if (holding->error) {
         holding->why = instant->parts->folder.site->job->why;
         release(instant, holding->index);
     }
@@ -87,28 +117,32 @@ hold_from(const struct site_instant *instant, size_t index)
 {
     const struct site_part *part = &instant->parts[index];
     const struct site *site = part->folder.site;
-    struct holding holding = { instant, index };
+    struct holding holding = { .instant = instant, .index = index };
     const struct rpc_client_hooks hooks = { .progress = on_held, .data = &holding };
+
+    json_t *args = json_pack("{s:O, s:s}", "paths", part->paths, "snapshot", instant->snapshot);
     json_auto_t *result = NULL;
-    int error = site_volume_follow(&part->folder, "snapshot.hold",
-                                   json_pack("{s:O, s:s}", "paths", part->paths, "snapshot",
-                                             instant->snapshot),
-                                   &hooks, &result);
+    int error = site_volume_follow(&part->folder, "snapshot.hold", args, &hooks, &result);
     if (holding.error)
         return site_fail(site, holding.error, "%s", holding.why.text);
-    if (!error && (!holding.is_held || !json_is_true(json_object_get(result, "released"))))
+    if (error)
+        return error;
+
+    if (!holding.is_held || !json_flag(result, "released"))
         return site_fail(site, -ETIMEDOUT,
                          "its hosts and volumes did not all take their snapshots in time");
-    return error;
+    return 0;
 }
 
-/* Keeps job->why.  A later cycle deletes what is left. */
+/* Deletes the snapshots, and returns whether all are gone.  A later cycle deletes what is left.
+ * Keeps job->why. */
 static bool
 undo(const struct site_instant *instant)
 {
     struct backup_job *job = instant->parts->folder.site->job;
     const struct target_error cause = job->why;
     bool is_undone = true;
+
     for (size_t n = 0; n < instant->count; n++) {
         json_t *path;
         size_t i;
@@ -117,9 +151,11 @@ undo(const struct site_instant *instant)
                                          json_pack("{s:O, s:s}", "path", path, "snapshot",
                                                    instant->snapshot),
                                          NULL);
-            is_undone &= !error || error == -ENOENT;
+            if (error && error != -ENOENT)
+                is_undone = false;
         }
     }
+
     job->why = cause;
     return is_undone;
 }
@@ -127,13 +163,18 @@ undo(const struct site_instant *instant)
 int
 site_instant_take(const struct site_instant *instant)
 {
-    if (instant->count < 2)
-        return instant->count ? site_snapshot(&instant->parts->folder, instant->snapshot,
-                                              instant->parts->paths)
-                              : 0;
+    if (!instant->count)
+        return 0;
+    if (instant->count == 1) /* one snapshot is of one instant by itself */
+        return site_snapshot(&instant->parts->folder, instant->snapshot, instant->parts->paths);
+
     for (unsigned attempt = 1;; attempt++) {
         int error = hold_from(instant, 0);
-        if (!error || !undo(instant) || error != -ETIMEDOUT || attempt == ATTEMPTS)
+        if (!error)
+            return 0;
+
+        bool is_undone = undo(instant);
+        if (!is_undone || error != -ETIMEDOUT || attempt == ATTEMPTS)
             return error;
     }
 }

@@ -11,19 +11,19 @@
 #define SITE_PARTS_MAX 64
 
 struct site_instant {
-    const char *snapshot;
+    const char *snapshot; /* the name that all its points have */
     size_t count;
     struct site_part {
         struct site_folder folder; /* one of those in it */
-        json_t *paths;
+        json_t *paths;             /* within the volume */
     } parts[SITE_PARTS_MAX];
 };
 
-/* Adds the files of a new point.  All points have one name, and outlive 'instant', as their folders
- * do. */
+/* Adds the files of a new point to 'instant', which is all zeros at first.  All points have one
+ * name, and outlive 'instant', as their folders do. */
 int site_instant_add(struct site_instant *instant, const struct site_folder *folder,
                      json_t *point) BOT_CHECK_RESULT;
-/* After an error, it tries to delete the snapshots that it has taken. */
+/* Takes the snapshots.  After an error, it tries to delete those that it has taken. */
 int site_instant_take(const struct site_instant *instant) BOT_CHECK_RESULT;
 void site_instant_clear(struct site_instant *instant);
 #define CLEANUP_INSTANT __attribute__((cleanup(site_instant_clear)))

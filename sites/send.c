@@ -12,6 +12,7 @@
 #include "sites/instant.h"
 #include "sites/role.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -30,15 +31,26 @@ struct sending {
     struct site_folder folder;
     struct site_link *link;
     struct backup_codec *codec;
-    json_t *points, *point;
-    const json_t *base; /* in 'points'; may be NULL */
-    bool base_is_newest, maps_volumes;
-    uint64_t instant_ms, reported_ms, changed_bytes, compared_bytes, done_bytes, total_bytes;
+
+    json_t *points;      /* the guest's, from before this cycle's own */
+    json_t *point;       /* the one to send; NULL if the guest is unchanged */
+    const json_t *base;  /* in 'points'; may be NULL */
+    bool base_is_newest; /* the receiver has no later point */
+    bool maps_volumes;   /* the receiver accepts disks of other volumes */
+    uint64_t instant_ms; /* when the guest had the state that is sent, by clock_now_ms() */
+
+    /* For the progress and the result. */
+    uint64_t reported_ms;
+    uint64_t changed_bytes, compared_bytes, done_bytes, total_bytes;
+
     /* The receiver's checksums, of blocks below 'sums_end'. */
-    size_t sum_count, sum_index;
-    uint64_t sums_end;
     uint8_t sums[SITE_SUMS_MAX * SITE_SUM_BYTES];
-    uint8_t raw[BACKUP_DATA_FRAME_MAX], stored[BACKUP_STORED_MAX(BACKUP_DATA_FRAME_MAX)];
+    size_t sum_count;
+    size_t sum_index; /* the next one to be compared */
+    uint64_t sums_end;
+
+    uint8_t raw[BACKUP_DATA_FRAME_MAX];
+    uint8_t stored[BACKUP_STORED_MAX(BACKUP_DATA_FRAME_MAX)]; /* 'raw', compressed */
 };
 
 /* --- blocks ----------------------------------------------------------------------------------- */
@@ -58,6 +70,7 @@ take_sums(struct sending *it, const json_t *answer, uint64_t from, uint64_t bloc
     const char *wrong = site_wire_check_sums(answer, data, size, from, blocks);
     if (wrong)
         return site_fail(it->site, BOT_EPROTO, "%s", wrong);
+
     it->sums_end = (uint64_t)json_number(answer, "end");
     it->sum_index = 0;
     it->sum_count = size / SITE_SUM_BYTES;
@@ -65,58 +78,74 @@ take_sums(struct sending *it, const json_t *answer, uint64_t from, uint64_t bloc
     return 0;
 }
 
+/* What to send for a block: nothing as the receiver has it already, a hole, or its data. */
 enum action { SKIP, ZERO, DATA };
 
 static int
 emit(struct sending *it, enum action action, const uint8_t *data, uint64_t offset, size_t size)
 {
-    struct backup_frame frame = { .raw = (uint32_t)size };
-    char hash[BACKUP_HASH_TEXT_SIZE];
     if (action == SKIP)
         return site_link_check(it->link);
+
     json_t *message = json_pack("{s:s, s:I, s:I}", "op", action == ZERO ? "zero" : "data", "offset",
                                 (json_int_t)offset, "length", (json_int_t)size);
     if (action == ZERO)
         return site_link_send(it->link, message, NULL, 0);
+
+    struct backup_frame frame = { .raw = (uint32_t)size };
     int error = backup_frame_encode(it->codec, data, it->stored, &frame);
     if (error) {
         json_decref(message);
         return site_fail_at(it->site, error, "compression");
     }
+
+    char hash[BACKUP_HASH_TEXT_SIZE];
     text_hex(frame.hash, sizeof frame.hash, hash);
     json_object_set_new(message, "sha256", json_string(hash));
     it->changed_bytes += size;
     return site_link_send(it->link, message, it->stored, frame.stored);
 }
 
+/* Uses up the receiver's checksum of 'block', if there is one. */
 static enum action
 judge(struct sending *it, uint64_t block, const uint8_t *data, size_t size)
 {
     if (sum_block(it, it->sum_index) == block) {
+        const uint8_t *hash = it->sums + it->sum_index * SITE_SUM_BYTES + sizeof(uint64_t);
+        it->sum_index++;
         it->compared_bytes += size;
-        if (backup_hash_matches(data, size, it->sums + it->sum_index++ * SITE_SUM_BYTES + 8))
+        if (backup_hash_matches(data, size, hash))
             return SKIP;
     }
     return backup_is_zero(data, size) ? ZERO : DATA;
 }
 
+/* Sends 'count' adjacent blocks.  Neighbours with the same action share a message. */
 static int
 send_run(struct sending *it, const struct site_changes *changes, uint64_t first, unsigned count)
 {
     uint64_t offset = first * BACKUP_BLOCK_BYTES;
-    size_t size = MIN_OF((uint64_t)count * BACKUP_BLOCK_BYTES, changes->size - offset), begin = 0;
-    enum action pending = SKIP;
+    size_t size = MIN_OF((uint64_t)count * BACKUP_BLOCK_BYTES, changes->size - offset);
     int error = site_changes_read(changes, it->raw, size, offset);
-    for (size_t at = 0; !error && at < size; at += BACKUP_BLOCK_BYTES) {
+    if (error)
+        return error;
+
+    enum action pending = SKIP; /* for the bytes from 'begin' to 'at' */
+    size_t begin = 0;
+    for (size_t at = 0; at < size; at += BACKUP_BLOCK_BYTES) {
         enum action action = judge(it, first + at / BACKUP_BLOCK_BYTES, it->raw + at,
                                    MIN_OF(size - at, (size_t)BACKUP_BLOCK_BYTES));
         if (action == pending)
             continue;
+
         error = emit(it, pending, it->raw + begin, offset + begin, at - begin);
+        if (error)
+            return error;
         pending = action;
         begin = at;
     }
-    return error ? error : emit(it, pending, it->raw + begin, offset + begin, size - begin);
+
+    return emit(it, pending, it->raw + begin, offset + begin, size - begin);
 }
 
 static void
@@ -124,6 +153,7 @@ report_progress(struct sending *it, uint64_t offset)
 {
     if (clock_now_ms() < it->reported_ms + REPORT_MS)
         return;
+
     it->reported_ms = clock_now_ms();
     op_progress(&it->site->job->op,
                 json_pack("{s:o, s:I, s:I}", "text",
@@ -132,71 +162,118 @@ report_progress(struct sending *it, uint64_t offset)
                           (json_int_t)it->total_bytes));
 }
 
-/* Handles the blocks from 'block' to it->sums_end that have changed at either site. */
+/* Finds the next run of adjacent blocks, from 'block' on and below it->sums_end, that have changed
+ * at either site.  '*ret_count' is 0 if there is none. */
+static int
+find_run(const struct sending *it, struct site_changes *changes, uint64_t block,
+         uint64_t *ret_first, unsigned *ret_count)
+{
+    size_t index = it->sum_index;
+    unsigned count = 0;
+
+    *ret_first = block;
+    while (count < RUN_BLOCKS) {
+        uint64_t ours;
+        int error = site_changes_next(changes, block, &ours);
+        if (error)
+            return error;
+
+        uint64_t theirs = sum_block(it, index);
+        uint64_t next = MIN_OF(ours, theirs);
+        if (next >= it->sums_end || (count && next != block))
+            break;
+
+        if (!count)
+            *ret_first = next;
+        if (next == theirs)
+            index++;
+        block = next + 1;
+        count++;
+    }
+
+    *ret_count = count;
+    return 0;
+}
+
+/* Handles the blocks from 'block' to it->sums_end. */
 static int
 send_window(struct sending *it, struct site_changes *changes, uint64_t block)
 {
     for (;;) {
-        uint64_t ours, first = block;
-        size_t index = it->sum_index;
+        uint64_t first;
         unsigned count = 0;
-        int error = 0;
-        for (; count < RUN_BLOCKS; count++, block++) {
-            if ((error = site_changes_next(changes, block, &ours)))
-                return error;
-            uint64_t next = MIN_OF(ours, sum_block(it, index));
-            if (next >= it->sums_end || (count && next != block))
-                break;
-            first = count ? first : next;
-            block = next;
-            index += sum_block(it, index) == block;
-        }
-        if (!count || (error = send_run(it, changes, first, count)))
+        int error = find_run(it, changes, block, &first, &count);
+        if (error || !count)
+            return error;
+
+        error = send_run(it, changes, first, count);
+        if (error)
             return error;
         report_progress(it, first * BACKUP_BLOCK_BYTES);
+        block = first + count;
     }
 }
 
+/* Each answer of the receiver has the checksums for the next window of the file. */
 static int
 send_blocks(struct sending *it, struct site_changes *changes)
 {
-    uint64_t blocks = (changes->size + BACKUP_BLOCK_BYTES - 1) / BACKUP_BLOCK_BYTES;
     bool based = !it->order->compare && site_point_is_in(changes->folder, it->base, changes->file);
+    json_t *request = json_pack("{s:s, s:s, s:b}", "op", "file", "name", changes->file, "based",
+                                based);
     const json_t *answer;
-    int error = site_link_ask(it->link,
-                              json_pack("{s:s, s:s, s:b}", "op", "file", "name", changes->file,
-                                        "based", based),
-                              &answer);
-    if (based && json_is_true(json_object_get(answer, "based")))
-        changes->from = json_text(it->base, "snapshot");
-    for (uint64_t block = 0; !error;) {
+    int error = site_link_ask(it->link, request, &answer);
+    if (error)
+        return error;
+    if (based && json_flag(answer, "based"))
+        changes->from = site_point_snapshot(it->base);
+
+    uint64_t blocks = (changes->size + BACKUP_BLOCK_BYTES - 1) / BACKUP_BLOCK_BYTES;
+    for (uint64_t block = 0;; block = it->sums_end) {
         error = take_sums(it, answer, block, blocks);
-        if (!error)
-            error = send_window(it, changes, block);
-        if (error || (block = it->sums_end) == blocks)
-            break;
+        if (error)
+            return error;
+        error = send_window(it, changes, block);
+        if (error || it->sums_end == blocks)
+            return error;
+
         error = site_link_ask(it->link, json_pack("{s:s}", "op", "more"), &answer);
+        if (error)
+            return error;
     }
-    return error;
 }
 
 static int
 send_file(struct sending *it, const char *name, uint64_t size)
 {
     struct site_folder part;
-    char path[PATH_MAX];
     int error = site_point_locate(&it->folder, it->point, name, &part);
     if (error)
         return error;
-    CLEANUP_CLOSE int fd = open(site_point_path(&part, it->point, name, path),
-                                O_RDONLY | O_CLOEXEC);
-    struct site_changes changes = { &part, name, NULL, json_text(it->point, "snapshot"), fd, size };
-    error = fd < 0 ? site_fail_at(it->site, -errno, path) : send_blocks(it, &changes);
+
+    char path[PATH_MAX];
+    site_point_path(&part, it->point, name, path);
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return site_fail_at(it->site, -errno, path);
+
+    struct site_changes changes = {
+        .folder = &part,
+        .file = name,
+        .to = site_point_snapshot(it->point),
+        .fd = fd,
+        .size = size,
+    };
+    error = send_blocks(it, &changes);
     site_changes_clear(&changes);
+    if (error)
+        return error;
     it->done_bytes += size;
-    if (!error && !site_point_is_in(&part, it->point, name))
-        error = site_fail(it->site, -EAGAIN, "%s was renamed or replaced meanwhile", name);
-    return error;
+
+    /* The changes were asked for by path, so they may have been those of another file. */
+    if (!site_point_is_in(&part, it->point, name))
+        return site_fail(it->site, -EAGAIN, "%s was renamed or replaced meanwhile", name);
+    return 0;
 }
 
 /* --- the cycle -------------------------------------------------------------------------------- */
@@ -204,27 +281,32 @@ send_file(struct sending *it, const char *name, uint64_t size)
 static int
 agree_on_base(struct sending *it)
 {
-    json_int_t age_ms = it->order->point
-                            ? (json_int_t)clock_now_ms() - (json_int_t)it->order->instant_ms
-                            : 0;
+    /* Only a group's snapshot is taken before the request. */
+    json_int_t age_ms = 0;
+    if (it->order->point)
+        age_ms = (json_int_t)clock_now_ms() - (json_int_t)it->order->instant_ms;
+
     json_t *offers = json_array();
-    const json_t *point, *answer;
+    const json_t *point;
     size_t i;
     json_array_foreach(it->points, i, point)
         if (i < OFFERS_MAX)
             json_array_append(offers, json_object_get(site_point_facts(point), "point"));
-    int error = site_link_ask(it->link,
-                              json_pack("{s:s, s:s, s:s, s:I, s:I, s:o, s:I, s:s}", "op", "cycle",
-                                        "uuid", it->own->uuid, "guest", it->order->guest,
-                                        "generation", json_number(it->own->record, "generation"),
-                                        "rpo_ms", (json_int_t)it->order->rpo_ms, "points", offers,
-                                        "age_ms", age_ms, "volume",
-                                        volume_ref_title(it->folder.volume)),
-                              &answer);
-    it->base = error ? NULL : site_point_find(it->points, rpc_args_text(answer, "base"));
-    it->base_is_newest = it->base && json_is_true(json_object_get(answer, "newest"));
-    it->maps_volumes = !error && json_is_true(json_object_get(answer, "volumes"));
-    return error;
+
+    json_t *request = json_pack("{s:s, s:s, s:s, s:I, s:I, s:o, s:I, s:s}", "op", "cycle", "uuid",
+                                it->own->uuid, "guest", it->order->guest, "generation",
+                                json_number(it->own->record, "generation"), "rpo_ms",
+                                (json_int_t)it->order->rpo_ms, "points", offers, "age_ms", age_ms,
+                                "volume", volume_ref_title(it->folder.volume));
+    const json_t *answer;
+    int error = site_link_ask(it->link, request, &answer);
+    if (error)
+        return error;
+
+    it->base = site_point_find(it->points, rpc_args_text(answer, "base"));
+    it->base_is_newest = it->base && json_flag(answer, "newest");
+    it->maps_volumes = json_flag(answer, "volumes");
+    return 0;
 }
 
 static int
@@ -232,31 +314,35 @@ check_receiver(const struct sending *it)
 {
     if (it->maps_volumes || !json_object_get(site_point_facts(it->point), "volumes"))
         return 0;
+
     return site_fail(it->site, BOT_EREFUSED,
                      "it has disks on several volumes, which needs release 0.4.0 at site %s: "
                      "upgrade its hosts, or leave those disks out with disk.N.backup = no",
                      it->site->name);
 }
 
-/* Keeps 'base' (may be NULL), the point of a group, and for a while the points that the guest has
- * brought along. */
+/* Deletes it->points, except for 'base' (may be NULL), the point of a group, those of the kind
+ * SITE_KEPT, and for a while those that the guest has brought along. */
 static int
 prune(struct sending *it, const json_t *base)
 {
     bool expired = site_sending_ms(it->site, it->points) >
                    (int64_t)site_keep_ms(it->site->pairing.json);
+    const json_t *of_group = site_point_find(it->points, it->order->point);
+
     const json_t *point;
     size_t i;
     json_array_foreach(it->points, i, point) {
         enum site_kind kind = site_point_kind(point);
-        if (point == site_point_find(it->points, it->order->point))
+        bool is_spent = kind == SITE_SENT || (kind == SITE_RECEIVED && expired);
+        if (!is_spent || point == base || point == of_group)
             continue;
-        int error = point != base && (kind == SITE_SENT || (kind == SITE_RECEIVED && expired))
-                        ? site_point_forget(&it->folder, point)
-                        : 0;
+
+        int error = site_point_forget(&it->folder, point);
         if (error)
             return error;
     }
+
     return site_folder_sweep(&it->folder, NULL);
 }
 
@@ -265,24 +351,47 @@ site_check_owner(const struct site_folder *folder, const char *name, bool *ret_r
 {
     json_auto_t *shown = NULL;
     int error = site_volume_call(folder, "guest.show", json_pack("{s:s}", "name", name), &shown);
-    const json_t *owner = json_object_get(shown, "owner");
     *ret_running = json_says(shown, "wanted", "running");
     if (error)
         return error == -ENOENT ? 0 : error;
-    if (json_is_true(json_object_get(owner, "alive")) &&
-        !json_is_true(json_object_get(shown, "mine")))
+
+    const json_t *owner = json_object_get(shown, "owner");
+    if (json_flag(owner, "alive") && !json_flag(shown, "mine"))
         return site_fail(folder->site, BOT_ELOCKED, "it runs on host %s", json_text(owner, "host"));
     return 0;
 }
 
+/* Takes and stores it->point. */
 static int
-take(struct sending *it)
+take(struct sending *it, const char *conf, json_t *files, bool running)
 {
+    char id[BACKUP_ID_SIZE];
+    backup_new_id(backup_wall_ms(), NULL, id);
+    it->point = site_point_new(&it->folder, SITE_SENT, id, conf, files);
+    if (!it->point)
+        return site_fail(it->site, BOT_ECONFIG, "its definition is not valid UTF-8");
+    json_object_set_new(site_point_facts(it->point), "running", json_boolean(running));
+
     CLEANUP_INSTANT struct site_instant instant = { 0 };
     int error = site_instant_add(&instant, &it->folder, it->point);
-    if (error || (error = check_receiver(it)) || (error = site_instant_take(&instant)))
+    if (error)
+        return error;
+    error = check_receiver(it);
+    if (error)
+        return error;
+
+    error = site_instant_take(&instant);
+    if (error)
         return error;
     return site_point_save(&it->folder, it->point, it->points);
+}
+
+/* Whether the replica's newest point describes the guest, as long as its files are unchanged. */
+static bool
+may_be_idle(const struct sending *it, const char *conf, bool running)
+{
+    return it->base_is_newest && !it->order->compare && json_says(it->base, "conf", conf) &&
+           running == json_flag(site_point_facts(it->base), "running");
 }
 
 /* Leaves it->point at NULL if the replica's newest point is still the guest's state. */
@@ -291,30 +400,38 @@ capture(struct sending *it)
 {
     CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
     CLEANUP_FREE char *conf = NULL;
-    json_auto_t *files = NULL;
-    char id[BACKUP_ID_SIZE];
-    bool running = false, idle = false;
     int error = site_guest_lock(&it->folder, it->order->guest, &lock, &conf);
-    if (!error)
-        error = site_folder_files(&it->folder, &files);
-    if (!error)
-        error = site_definition_check(conf, it->own->uuid, files, &it->site->job->why);
+    if (error)
+        return error;
+
+    json_auto_t *files = NULL;
+    error = site_folder_files(&it->folder, &files);
+    if (error)
+        return error;
+    error = site_definition_check(conf, it->own->uuid, files, &it->site->job->why);
+    if (error)
+        return error;
+
+    bool running = false;
     it->instant_ms = clock_now_ms();
-    if (!error)
-        error = site_check_owner(&it->folder, it->order->guest, &running);
-    if (!error && it->base_is_newest && !it->order->compare && json_says(it->base, "conf", conf) &&
-        running == json_is_true(json_object_get(site_point_facts(it->base), "running")))
+    error = site_check_owner(&it->folder, it->order->guest, &running);
+    if (error)
+        return error;
+
+    bool idle = false;
+    if (may_be_idle(it, conf, running)) {
         error = site_point_is_current(&it->folder, it->base, &idle);
-    if (error || idle)
-        return error ? error : site_check_owner(&it->folder, it->order->guest, &running);
-    backup_new_id(backup_wall_ms(), NULL, id);
-    if (!(it->point = site_point_new(&it->folder, SITE_SENT, id, conf, files)))
-        return site_fail(it->site, BOT_ECONFIG, "its definition is not valid UTF-8");
-    json_object_set_new(site_point_facts(it->point), "running", json_boolean(running));
-    return take(it);
+        if (error)
+            return error;
+    }
+
+    /* That it looked idle proves nothing if another host has taken it meanwhile. */
+    if (idle)
+        return site_check_owner(&it->folder, it->order->guest, &running);
+    return take(it, conf, files, running);
 }
 
-/* The group has taken the snapshot. */
+/* In place of capture(), for a member of a group: the group has taken the snapshot. */
 static int
 adopt(struct sending *it)
 {
@@ -322,22 +439,27 @@ adopt(struct sending *it)
     it->instant_ms = it->order->instant_ms;
     if (!point || (point == it->base && !it->base_is_newest))
         return site_fail(it->site, -EAGAIN, "its points have changed meanwhile");
+
     it->point = point == it->base ? NULL : json_incref((json_t *)point);
     return check_receiver(it);
 }
 
+/* Sends "begin", with the definition and the list of files. */
 static int
-send_point(struct sending *it)
+announce_point(struct sending *it)
 {
-    json_t *facts = site_point_facts(it->point), *content;
+    json_t *facts = site_point_facts(it->point);
     json_auto_t *files = json_array();
-    struct site_folder part;
     const char *name;
-    char path[PATH_MAX];
+    json_t *content;
+
     json_object_foreach(json_object_get(facts, "contents"), name, content) {
+        struct site_folder part;
         int error = site_point_locate(&it->folder, it->point, name, &part);
         if (error)
             return error;
+
+        char path[PATH_MAX];
         site_point_path(&part, it->point, name, path);
         bool raw = getxattr(path, DISK_FORMAT_MARK, NULL, 0) >= 0;
         json_array_append_new(files, json_pack("{s:s, s:I, s:b, s:s*}", "name", name, "size",
@@ -345,52 +467,98 @@ send_point(struct sending *it)
                                                part.home ? volume_ref_title(part.volume) : NULL));
         it->total_bytes += (uint64_t)json_number(content, "size");
     }
-    int error = site_link_send(it->link,
-                               json_pack("{s:s, s:O, s:O, s:O, s:O, s:O*}", "op", "begin", "point",
-                                         json_object_get(facts, "point"), "conf",
-                                         json_object_get(it->point, "conf"), "running",
-                                         json_object_get(facts, "running"), "files", files, "group",
-                                         json_object_get(facts, "group")),
-                               NULL, 0);
-    json_object_foreach(json_object_get(facts, "contents"), name, content)
-        if (!error)
-            error = send_file(it, name, (uint64_t)json_number(content, "size"));
-    return error;
+
+    json_t *message = json_pack("{s:s, s:O, s:O, s:O, s:O, s:O*}", "op", "begin", "point",
+                                json_object_get(facts, "point"), "conf",
+                                json_object_get(it->point, "conf"), "running",
+                                json_object_get(facts, "running"), "files", files, "group",
+                                json_object_get(facts, "group"));
+    return site_link_send(it->link, message, NULL, 0);
+}
+
+/* Returns once the receiver has made the point durable. */
+static int
+send_point(struct sending *it)
+{
+    int error = announce_point(it);
+    if (error)
+        return error;
+
+    const char *name;
+    json_t *content;
+    json_object_foreach(json_object_get(site_point_facts(it->point), "contents"), name, content) {
+        error = send_file(it, name, (uint64_t)json_number(content, "size"));
+        if (error)
+            return error;
+    }
+
+    return site_link_ask(it->link, json_pack("{s:s}", "op", "commit"), NULL);
 }
 
 static int
 run(struct sending *it)
 {
-    unsigned first = it->order->attempt + (unsigned)strtoul(it->own->uuid + 32, NULL, 16);
     int error = site_points(&it->folder, &it->points);
-    if (!error)
-        error = site_link_dial(it->site, first, SITE_CONNECT_MS, &it->link);
-    if (!error)
-        error = agree_on_base(it);
-    /* First, so that cycles which keep failing leave only one snapshot. */
-    if (!error && json_array_size(it->points) > (it->base ? 1 : 0))
+    if (error)
+        return error;
+
+    /* The last digits of the UUID spread the guests over the other site's hosts. */
+    unsigned first = it->order->attempt + (unsigned)strtoul(it->own->uuid + 32, NULL, 16);
+    error = site_link_dial(it->site, first, SITE_CONNECT_MS, &it->link);
+    if (error)
+        return error;
+    error = agree_on_base(it);
+    if (error)
+        return error;
+
+    /* Pruning comes first, so that cycles which keep failing leave only one snapshot. */
+    if (json_array_size(it->points) > (it->base ? 1 : 0)) {
         error = prune(it, it->base);
-    if (!error)
-        error = it->order->point ? adopt(it) : capture(it);
-    if (!error && it->point)
-        error = send_point(it);
-    if (!error)
-        error = site_link_ask(it->link, json_pack("{s:s}", "op", it->point ? "commit" : "current"),
-                              NULL);
-    /* The next cycle does it again, and fails if that does. */
-    if (!error && it->point && prune(it, NULL))
+        if (error)
+            return error;
+    }
+
+    error = it->order->point ? adopt(it) : capture(it);
+    if (error)
+        return error;
+    if (!it->point)
+        return site_link_ask(it->link, json_pack("{s:s}", "op", "current"), NULL);
+
+    error = send_point(it);
+    if (error)
+        return error;
+
+    /* The next cycle prunes again, and fails if that does. */
+    if (prune(it, NULL))
         fprintf(stderr, "botella-backup: guest %s keeps an old snapshot: %s\n", it->order->guest,
                 it->site->job->why.text);
-    return error;
+    return 0;
+}
+
+static json_t *
+describe_cycle(const struct sending *it)
+{
+    const json_t *point = it->point ? it->point : it->base;
+    return json_pack("{s:s, s:b, s:I, s:I, s:I, s:I}", "point", site_point_id(point), "idle",
+                     !it->point, "age_ms", (json_int_t)(clock_now_ms() - it->instant_ms),
+                     "sent_bytes", (json_int_t)site_link_bytes(it->link), "changed_bytes",
+                     (json_int_t)it->changed_bytes, "compared_bytes",
+                     (json_int_t)it->compared_bytes);
 }
 
 int
 site_send(struct site_replica *own, const struct site_order *order, json_t *report)
 {
+    assert(own->is_locked);
+
     const struct site *site = own->folder.site;
     CLEANUP_FREE struct sending *it = calloc(1, sizeof *it);
-    if (!it || !(it->codec = backup_codec_new(NULL)))
+    if (!it)
         return site_fail(site, -ENOMEM, "out of memory");
+    it->codec = backup_codec_new(NULL);
+    if (!it->codec)
+        return site_fail(site, -ENOMEM, "out of memory");
+
     it->site = site;
     it->own = own;
     it->order = order;
@@ -399,16 +567,11 @@ site_send(struct site_replica *own, const struct site_order *order, json_t *repo
         it->folder = *order->folder;
     else
         site_folder_of_guest(&it->folder, site, own->folder.volume, order->guest, own->uuid);
+
     int error = run(it);
     if (!error)
-        json_object_update_new(
-            report,
-            json_pack("{s:s, s:b, s:I, s:I, s:I, s:I}", "point",
-                      json_text(site_point_facts(it->point ? it->point : it->base), "point"),
-                      "idle", !it->point, "age_ms", (json_int_t)(clock_now_ms() - it->instant_ms),
-                      "sent_bytes", (json_int_t)site_link_bytes(it->link), "changed_bytes",
-                      (json_int_t)it->changed_bytes, "compared_bytes",
-                      (json_int_t)it->compared_bytes));
+        json_object_update_new(report, describe_cycle(it));
+
     site_link_close(it->link);
     backup_codec_free(it->codec);
     json_decref(it->points);
@@ -421,30 +584,45 @@ send_alone(const struct site *site, const struct volume_ref *volume, const struc
 {
     CLEANUP_REPLICA struct site_replica own = { 0 };
     int error = site_replica_of_guest(site, backup_job_text(site->job, "uuid"), volume, &own);
-    if (!error)
-        error = site_replica_lock(&own, SITE_LOCK_WAIT_MS);
-    return error ? error : site_send(&own, order, site->job->op.result);
+    if (error)
+        return error;
+    error = site_replica_lock(&own, SITE_LOCK_WAIT_MS);
+    if (error)
+        return error;
+    return site_send(&own, order, site->job->op.result);
+}
+
+/* A replica may have lost files of an idle group's point; a second attempt takes a new one. */
+static int
+send_group(const struct site *site, const json_t *members, struct site_order *order)
+{
+    int error = site_send_group(site, members, order, site->job->op.result);
+    if (error != -EAGAIN || order->attempt)
+        return error;
+
+    order->attempt = 1;
+    return site_send_group(site, members, order, site->job->op.result);
 }
 
 int
 site_sync(struct backup_job *job)
 {
     const struct site site = site_of(job);
-    struct site_order order = { json_text(job->op.args, "guest"),
-                                (uint64_t)json_number(job->op.args, "rpo_ms"),
-                                op_has(&job->op, "compare"),
-                                (unsigned)json_number(job->op.args, "attempt") };
+    struct site_order order = {
+        .guest = json_str(job->op.args, "guest"),
+        .rpo_ms = (uint64_t)json_number(job->op.args, "rpo_ms"),
+        .compare = op_has(&job->op, "compare"),
+        .attempt = (unsigned)json_number(job->op.args, "attempt"),
+    };
     const struct volume_ref *volume = site_volume(&site, json_str(job->op.args, "volume"));
-    uint64_t began_ms = clock_now_ms();
     if (!volume)
         return site_fail(&site, BOT_EZONE, "guest %s is not in the zone that is paired with %s",
                          order.guest, site.name);
+
+    uint64_t began_ms = clock_now_ms();
     const json_t *members = json_object_get(job->op.args, "members");
-    int error = members ? site_send_group(&site, members, &order, job->op.result)
-                        : send_alone(&site, volume, &order);
-    /* A replica may have lost files of an idle group's point; a second attempt takes a new one. */
-    if (members && error == -EAGAIN && !order.attempt++)
-        error = site_send_group(&site, members, &order, job->op.result);
+    int error = members ? send_group(&site, members, &order) : send_alone(&site, volume, &order);
+
     json_object_update_new(job->op.result,
                            json_pack("{s:s, s:s, s:I}", "site", site.name, "guest", order.guest,
                                      "duration_ms", (json_int_t)(clock_now_ms() - began_ms)));
