@@ -24,21 +24,28 @@ site_check_handover(const struct site *site)
 
 /* --- the site that gives them up -------------------------------------------------------------- */
 
-/* It has the members of "cycle" and "begin". */
+/* An offer has the members of the messages "cycle" and "begin". */
 int
 site_offer_add(const struct site_folder *folder, const char *uuid, const struct site_report *report,
                const char *conf, json_t *offers)
 {
-    json_auto_t *names = NULL, *outside = NULL, *files = json_array();
-    char id[BACKUP_ID_SIZE];
+    json_auto_t *names = NULL;
+    int error = site_folder_files(folder, &names);
+    if (error)
+        return error;
+    json_auto_t *outside = NULL;
+    error = site_folder_outside(folder, &outside);
+    if (error)
+        return error;
+
+    json_auto_t *files = json_array();
     json_t *name;
     size_t i;
-    int error = site_folder_files(folder, &names);
-    if (error || (error = site_folder_outside(folder, &outside)))
-        return error;
     json_array_foreach(names, i, name)
         json_array_append_new(files, json_pack("{s:O, s:O*}", "name", name, "volume",
                                                json_object_get(outside, json_string_value(name))));
+
+    char id[BACKUP_ID_SIZE];
     backup_new_id(backup_wall_ms(), NULL, id);
     json_t *offer = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:O, s:b}", "op", "offer", "uuid",
                               uuid, "guest", report->guest, "volume",
@@ -53,22 +60,29 @@ int
 site_offer(const struct site *site, const json_t *offers, json_t **ret_answers)
 {
     CLEANUP_LINK struct site_link *link = NULL;
-    const json_t *answer;
-    json_t *offer;
-    size_t i;
     int error = site_link_dial(site, 0, SITE_CONNECT_MS, &link);
     if (!error)
         error = site_link_ask(link, json_pack("{s:s}", "op", "check"), NULL);
     if (error)
         return error == -ENOSYS ? 0 : error;
-    json_array_foreach(offers, i, offer)
-        if ((error = site_link_ask(link, json_incref(offer), NULL)))
+
+    json_t *offer;
+    size_t i;
+    json_array_foreach(offers, i, offer) {
+        error = site_link_ask(link, json_incref(offer), NULL);
+        if (error)
             return error;
-    if ((error = site_link_ask(link, json_pack("{s:s}", "op", "judge"), &answer)))
+    }
+
+    const json_t *answer;
+    error = site_link_ask(link, json_pack("{s:s}", "op", "judge"), &answer);
+    if (error)
         return error;
-    if (json_array_size(json_object_get(answer, "guests")) != json_array_size(offers))
+    json_t *answers = json_object_get(answer, "guests");
+    if (json_array_size(answers) != json_array_size(offers))
         return site_fail(site, BOT_EPROTO, "site %s has not judged each guest", site->name);
-    *ret_answers = json_incref(json_object_get(answer, "guests"));
+
+    *ret_answers = json_incref(answers);
     return 0;
 }
 
@@ -79,12 +93,14 @@ examine(const struct site *site, const json_t *offer, struct site_report *report
 {
     CLEANUP_REPLICA struct site_replica replica = { 0 };
     json_auto_t *point = NULL;
+    report->start = json_flag(offer, "running");
     int error = site_imagine_cycle(site, offer, &replica, &point);
+    if (error)
+        return error;
+
     struct site_activation how = { .point = point, .is_handover = true, .is_imagined = true };
-    if (!error)
-        error = site_prepare_activation(&replica, &how, report);
+    error = site_prepare_activation(&replica, &how, report);
     site_activation_clear(&how);
-    report->start = json_is_true(json_object_get(offer, "running"));
     return error;
 }
 
@@ -94,6 +110,7 @@ send_judgement(const struct site *site, struct site_link *link, struct site_repo
     int error = site_foresee(site, reports);
     if (error)
         return error;
+
     json_t *answers = json_array();
     site_reports_foreach(reports, report)
         json_array_append_new(answers,
@@ -107,16 +124,23 @@ send_judgement(const struct site *site, struct site_link *link, struct site_repo
 int
 site_answer_offers(const struct site *site, struct site_link *link)
 {
-    CLEANUP_REPORTS struct site_reports reports = { 0 };
-    const json_t *message;
     int error = site_check_handover(site);
-    while (!error && !(error = site_link_ask(link, json_object(), &message))) {
+    if (error)
+        return error;
+
+    CLEANUP_REPORTS struct site_reports reports = { 0 };
+    for (;;) {
+        /* The empty message answers "check" or the last offer. */
+        const json_t *message;
+        error = site_link_ask(link, json_object(), &message);
+        if (error)
+            return error;
         if (json_says(message, "op", "judge"))
             return send_judgement(site, link, &reports);
         if (reports.count == SITE_HANDOVER_MAX)
             return site_fail(site, BOT_EPROTO, "too many guests");
+
         struct site_report *report = site_reports_add(&reports);
         site_outcome(site, report, examine(site, message, report));
     }
-    return error;
 }

@@ -18,10 +18,11 @@ int site_check_handover(const struct site *site) BOT_CHECK_RESULT;
 int site_offer_add(const struct site_folder *folder, const char *uuid,
                    const struct site_report *report, const char *conf,
                    json_t *offers) BOT_CHECK_RESULT;
-/* '*ret_answers' has {ok, error, error_number, warnings} for each offer, as the other site has sent
- * them.  It stays NULL if that site is too old to be asked. */
+/* Sends the offers.  '*ret_answers' gets {ok, error, error_number, warnings} for each, as the other
+ * site has sent them.  It is left alone if that site is too old to be asked. */
 int site_offer(const struct site *site, const json_t *offers,
                json_t **ret_answers) BOT_CHECK_RESULT;
+/* Handles the request "check". */
 int site_answer_offers(const struct site *site, struct site_link *link) BOT_CHECK_RESULT;
 
 #endif

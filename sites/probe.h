@@ -9,8 +9,9 @@
 #include <pthread.h>
 
 struct site_probe {
-    atomic_bool is_over;
-    json_t *generations; /* by UUID, if the site has answered */
+    atomic_bool is_over; /* site_probe_end() would not wait */
+    json_t *generations; /* by UUID, if the site has answered; read it after site_probe_end() */
+
     /* Private: */
     struct backup_job job; /* for its own 'why' */
     struct site site;
@@ -20,6 +21,7 @@ struct site_probe {
     pthread_t thread;
 };
 
+/* 'probe' is all zeros.  site_probe_end() must follow. */
 void site_probe_begin(struct site_probe *probe, const struct site *site,
                       const struct site_reports *reports);
 /* Waits for the outcome.  BOT_EREFUSED if one of them runs.  A silent site counts as dead; one

@@ -15,6 +15,7 @@ site_reports_add(struct site_reports *reports)
     struct site_report *items = reallocarray(reports->items, reports->count + 1, sizeof *items);
     if (!items)
         abort(); /* a guest that is left out would go unnoticed */
+
     reports->items = items;
     items[reports->count] = (struct site_report){ .warnings = json_array(),
                                                   .shown = json_object() };
@@ -63,6 +64,7 @@ site_describe(struct site_report *report, const char *text)
     CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
     if (!conf || guest_conf_parse(text, strlen(text), GUEST_CONF_NAME, NULL, conf))
         return;
+
     text_copy(report->guest, conf->name);
     text_copy(report->uuid, conf->uuid);
     report->order = (json_int_t)conf->start_order;

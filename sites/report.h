@@ -8,20 +8,22 @@
 /* Texts are empty if they are not set. */
 struct site_report {
     char guest[64], uuid[37], volume_uuid[37];
-    char at[64];   /* the point that its group has in common */
-    bool is_alone; /* its group has none */
-    bool is_deleted, was_running;
+    char at[64];          /* the point that its group has in common */
+    bool is_alone;        /* its group has none */
+    bool is_deleted;      /* the other site has deleted the guest of this replica */
+    bool was_running;     /* before the operation, or at its point */
     bool discards_memory; /* it is suspended, and arrives stopped */
-    json_int_t rpo_ms;
-    char point[64]; /* that it was activated from, or that was sent last */
-    char kept[64];  /* the snapshot of what it had beyond its points */
-    bool active;    /* it has become a guest here */
+    json_int_t rpo_ms;    /* its objective; 0: none */
+    char point[64];       /* that it was activated from, or that was sent last */
+    char kept[64];        /* the snapshot of what it had beyond its points */
+    bool active;          /* it has become a guest here */
 
     bool start;                 /* it is yet to be started */
-    json_int_t order, delay_ms; /* of that */
-    json_t *machine;            /* the question to site.fit, which answers with one of: */
-    json_t *on, *obstacle;
-    char task[96]; /* of its start or shutdown */
+    json_int_t order, delay_ms; /* its start order and start delay */
+    json_t *machine;            /* what site_place() tells site.fit about it */
+    json_t *on;                 /* the host that site_place() has found, or NULL */
+    json_t *obstacle;           /* the text that says why there is none, or NULL */
+    char task[96];              /* of its start or shutdown */
     bool started;
 
     bool ok;          /* see site_outcome() */
@@ -45,7 +47,7 @@ void site_reports_clear(struct site_reports *reports);
          (size_t)((report) - (reports)->items) < (reports)->count; (report)++)
 /* NOLINTEND(bugprone-macro-parentheses) */
 
-/* Records 'error' and job->why. */
+/* Sets 'ok', and shows 'error' with job->why in the result. */
 void site_outcome(const struct site *site, struct site_report *report, int error);
 void site_set_started(struct site_report *report, bool started);
 /* Adds a warning, unless it has that one. */
@@ -56,7 +58,7 @@ void site_describe(struct site_report *report, const char *conf);
 json_t *site_guest_args(const struct site_report *report);
 /* Returns what the caller or the other site is told. */
 json_t *site_reports_encode(const struct site_reports *reports);
-/* Makes that the job's result. */
+/* Makes that the job's result.  'what' follows the number of failures, as in "guests failed". */
 void site_summarize(const struct site *site, const struct site_reports *reports, const char *what);
 
 #endif

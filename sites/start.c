@@ -13,6 +13,7 @@
 #define DELAY_STEP_MS 100
 #define STARTS_AT_ONCE 32
 
+/* The hosts take turns. */
 static json_t *
 start_args(const struct site *site, const struct site_report *report, size_t turn)
 {
@@ -25,6 +26,7 @@ start_args(const struct site *site, const struct site_report *report, size_t tur
     return args;
 }
 
+/* Begins the start, on the host from site_place() if there is one.  settle() handles a failure. */
 static void
 launch(const struct site *site, struct site_report *report, size_t turn)
 {
@@ -32,6 +34,7 @@ launch(const struct site *site, struct site_report *report, size_t turn)
     json_t *args = start_args(site, report, turn);
     json_object_set(args, "on", report->on);
     json_object_set_new(args, "no_wait", json_true());
+
     if (!backup_job_call(site->job, "guest.start", args, &result))
         text_copy(report->task, json_str(result, "task"));
 }
@@ -45,27 +48,45 @@ is_up(const struct site *site, const struct site_report *report)
     json_auto_t *shown = NULL;
     int error = backup_job_call(site->job, "guest.show", site_guest_args(report), &shown);
     site->job->why = cause;
+
     return !error && site_list_has("taking,launching,starting,running,paused,incoming,migrating",
                                    json_str(shown, "state"));
 }
 
-/* A start that has failed is tried on each host. */
+static bool
+await_launch(const struct site *site, const struct site_report *report)
+{
+    if (!*report->task)
+        return false;
+
+    json_auto_t *task = NULL;
+    if (backup_job_call(site->job, "task.wait", json_pack("{s:s}", "task", report->task), &task))
+        return false;
+    return json_says(task, "state", "done");
+}
+
+/* Returns the error of the last host if the guest starts on none. */
+static int
+try_each_host(const struct site *site, const struct site_report *report, size_t turn)
+{
+    size_t tries = MAX_OF(json_array_size(site->pairing.hosts), (size_t)1);
+    int error = 0;
+
+    for (size_t n = 0; n < tries; n++) {
+        error = backup_job_insist(site->job, "guest.start", start_args(site, report, turn + n),
+                                  NULL);
+        if (!error || (error == BOT_ERUNNING && is_up(site, report)))
+            return 0;
+    }
+    return error;
+}
+
+/* Waits for the start that launch() has begun, and repeats one that has failed. */
 static void
 settle(const struct site *site, struct site_report *report, size_t turn)
 {
-    size_t hosts = json_array_size(site->pairing.hosts);
-    json_auto_t *task = NULL;
-    int error = -EAGAIN;
-    if (*report->task &&
-        !backup_job_call(site->job, "task.wait", json_pack("{s:s}", "task", report->task), &task) &&
-        json_says(task, "state", "done"))
-        error = 0;
-    for (size_t n = 0; error && n < MAX_OF(hosts, (size_t)1); n++) {
-        error = backup_job_insist(site->job, "guest.start", start_args(site, report, turn + n),
-                                  NULL);
-        if (error == BOT_ERUNNING && is_up(site, report))
-            error = 0;
-    }
+    int error = await_launch(site, report) ? 0 : try_each_host(site, report, turn);
+
     site_set_started(report, !error);
     report->start = false;
     if (error)
@@ -80,35 +101,54 @@ next_batch(const struct site_reports *reports, struct site_report *batch[STARTS_
 {
     size_t count = 0;
     site_reports_foreach(reports, report) {
-        if (!report->ok || !report->start || (count && report->order > batch[0]->order))
+        if (!report->ok || !report->start)
+            continue;
+        if (count && report->order > batch[0]->order)
             continue;
         if (count && report->order < batch[0]->order)
-            count = 0;
+            count = 0; /* the batch begins anew with this lower order */
         if (count < STARTS_AT_ONCE)
             batch[count++] = report;
     }
     return count;
 }
 
+/* Waits for the longest start delay in 'batch'.  Returns false if a cancellation ends that. */
+static bool
+await_delay(const struct site *site, struct site_report *const *batch, size_t count, bool undoes)
+{
+    json_int_t delay_ms = 0;
+    for (size_t i = 0; i < count; i++)
+        delay_ms = MAX_OF(delay_ms, batch[i]->delay_ms);
+
+    for (; delay_ms > 0; delay_ms -= DELAY_STEP_MS) {
+        int error = backup_job_pause(site->job, DELAY_STEP_MS);
+        if (error && !undoes)
+            return false;
+    }
+    return true;
+}
+
 void
 site_start_guests(const struct site *site, struct site_reports *reports, bool undoes)
 {
-    /* Taking turns could leave no host with room for a large guest, but does if this fails. */
+    /* If the hosts just took turns, none might have room left for a large guest.  They do so only
+     * if the placement fails. */
     if (reports->count > 1 && json_array_size(site->pairing.hosts) > 1)
         (void)!site_place(site, reports);
-    for (size_t turn = 0; undoes || !op_serve_cancelled();) {
+
+    size_t turn = 0;
+    while (undoes || !op_serve_cancelled()) {
         struct site_report *batch[STARTS_AT_ONCE];
         size_t count = next_batch(reports, batch);
-        json_int_t delay_ms = 0;
         if (!count)
             return;
+
         backup_job_activity(site->job, "starting %s%s", batch[0]->guest,
                             count > 1 ? " and others" : "");
-        for (size_t i = 0; i < count; i++)
-            delay_ms = MAX_OF(delay_ms, batch[i]->delay_ms);
-        for (; delay_ms > 0; delay_ms -= DELAY_STEP_MS)
-            if (backup_job_pause(site->job, DELAY_STEP_MS) && !undoes)
-                return;
+        if (!await_delay(site, batch, count, undoes))
+            return;
+
         for (size_t i = 0; i < count; i++)
             launch(site, batch[i], turn + i);
         for (size_t i = 0; i < count; i++)
@@ -121,15 +161,16 @@ void
 site_protect_guests(const struct site *site, struct site_reports *reports)
 {
     site_reports_foreach(reports, report) {
-        if (!report->active || !report->rpo_ms ||
-            !backup_job_call(site->job, "site.protect",
-                             json_pack("{s:s, s:[s], s:o, s:b}", "site", site->name, "guests",
-                                       report->uuid, "rpo", json_sprintf("%lldms", report->rpo_ms),
-                                       "if_needed", true),
-                             NULL))
+        if (!report->active || !report->rpo_ms)
             continue;
-        site_fail(site, 0, "it is not replicated back; use botella site protect: %s",
-                  site->job->why.text);
-        site_warn(report, site->job->why.text);
+
+        json_t *args = json_pack("{s:s, s:[s], s:o, s:b}", "site", site->name, "guests",
+                                 report->uuid, "rpo", json_sprintf("%lldms", report->rpo_ms),
+                                 "if_needed", true);
+        if (backup_job_call(site->job, "site.protect", args, NULL)) {
+            site_fail(site, 0, "it is not replicated back; use botella site protect: %s",
+                      site->job->why.text);
+            site_warn(report, site->job->why.text);
+        }
     }
 }
