@@ -9,17 +9,20 @@
 
 struct site_census {
     /* The question.  Name only guests that the other site knows of: it can claim any UUID. */
-    json_t *uuids; /* {UUID: whether it is known to be deleted} */
-    bool asks_backups, has_news;
-    unsigned connect_ms, answer_ms;
+    json_t *uuids;                  /* {UUID: whether it is known to be deleted} */
+    bool asks_backups;              /* the answer is to have "backed_up" */
+    bool has_news;                  /* the other site is to ask back */
+    unsigned connect_ms, answer_ms; /* time limits */
+
     /* The answer. */
     json_t *generations; /* {UUID: generation} of the guests that were activated there */
     json_t *guests;      /* {UUID: {state, running?, backed_up?}}; NULL from an earlier release */
     json_int_t time_ms;  /* when it was asked */
     unsigned round_trip_ms;
-    bool is_silent;
+    bool is_silent; /* no host has responded within 'connect_ms' */
 };
 
+/* Asks the question, and fills in the answer.  site_census_clear() frees the JSON of both. */
 int site_census_ask(const struct site *site, struct site_census *census) BOT_CHECK_RESULT;
 /* Whether the answer has this state for the guest: "guest", "replica", "deleted" or "none". */
 bool site_census_says(const struct site_census *census, const char *uuid, const char *state);
@@ -28,6 +31,7 @@ void site_census_note(const struct site *site, const struct site_census *census)
 void site_census_clear(struct site_census *census);
 #define CLEANUP_CENSUS __attribute__((cleanup(site_census_clear)))
 
+/* Handles the request "generations". */
 int site_census_answer(const struct site *site, struct site_link *link,
                        const json_t *request) BOT_CHECK_RESULT;
 

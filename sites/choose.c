@@ -15,36 +15,46 @@
 #define SILENCE_MS 1000
 
 static json_t *
-describe(const struct site_replica *replica)
+describe_points(const struct site_replica *replica)
 {
-    json_auto_t *values = guest_text_values(json_str(json_array_get(replica->points, 0), "conf"));
     json_t *points = json_array();
     const json_t *point;
     size_t i;
+
     json_array_foreach(replica->points, i, point) {
         const json_t *facts = site_point_facts(point);
-        json_array_append_new(points, json_pack("{s:s, s:s, s:s, s:I, s:I, s:b}", "point",
-                                                json_text(facts, "point"), "snapshot",
-                                                json_text(point, "snapshot"), "kind",
-                                                json_text(facts, "kind"), "time_ms",
-                                                json_number(facts, "time_ms"), "arrived_ms",
-                                                (json_int_t)site_point_clock_ms(point), "running",
-                                                json_is_true(json_object_get(facts, "running"))));
+        json_t *item = json_pack("{s:s, s:s, s:s, s:I, s:I, s:b}", "point",
+                                 json_text(facts, "point"), "snapshot",
+                                 json_text(point, "snapshot"), "kind", json_text(facts, "kind"),
+                                 "time_ms", json_number(facts, "time_ms"), "arrived_ms",
+                                 (json_int_t)site_point_clock_ms(point), "running",
+                                 json_flag(facts, "running"));
+        json_array_append_new(points, item);
     }
+    return points;
+}
+
+/* Returns its item of site_replicas(). */
+static json_t *
+describe(const struct site_replica *replica)
+{
+    const json_t *newest = json_array_get(replica->points, 0);
+    json_auto_t *values = guest_text_values(json_str(newest, "conf"));
     const char *name = rpc_args_text(replica->record, "guest");
-    const char *tags = rpc_args_text(values, "tags");
     json_t *item = json_pack("{s:s, s:s, s:s, s:s, s:o}", "guest", name ? name : replica->uuid,
                              "uuid", replica->uuid, "volume",
-                             volume_ref_title(replica->folder.volume), "tags", tags ? tags : "",
-                             "points", points);
-    if (i)
-        json_object_set_new(item, "current_ms",
-                            json_integer(
-                                site_point_time_ms(replica, json_array_get(replica->points, 0))));
-    json_auto_t *outside = NULL;
-    if (replica->exists && !site_folder_outside(&replica->folder, &outside) &&
-        json_object_size(outside))
-        json_object_set(item, "volumes", outside);
+                             volume_ref_title(replica->folder.volume), "tags",
+                             json_str(values, "tags"), "points", describe_points(replica));
+    if (newest)
+        json_object_set_new(item, "current_ms", json_integer(site_point_time_ms(replica, newest)));
+
+    if (replica->exists) {
+        json_auto_t *outside = NULL;
+        int error = site_folder_outside(&replica->folder, &outside);
+        if (!error && json_object_size(outside))
+            json_object_set(item, "volumes", outside);
+    }
+
     if (json_number(replica->record, "rpo_ms"))
         json_object_set(item, "rpo_ms", json_object_get(replica->record, "rpo_ms"));
     if (site_deleted_ms(replica->record))
@@ -57,39 +67,53 @@ static bool
 precedes(const json_t *a, const json_t *b)
 {
     int order = strverscmp(json_str(a, "guest"), json_str(b, "guest"));
-    return order ? order < 0 : json_number(a, "current_ms") > json_number(b, "current_ms");
+    if (order)
+        return order < 0;
+    return json_number(a, "current_ms") > json_number(b, "current_ms");
+}
+
+/* Takes over 'item'. */
+static void
+insert_sorted(json_t *items, json_t *item)
+{
+    size_t at = 0;
+    while (at < json_array_size(items) && precedes(json_array_get(items, at), item))
+        at++;
+    json_array_insert_new(items, at, item);
 }
 
 int
 site_replicas(const struct site *site, json_t **ret_replicas)
 {
-    json_auto_t *uuids = NULL;
-    const char *uuid;
-    json_t *value;
     *ret_replicas = json_array();
     int error = site_check_volumes(site);
-    if (!error)
-        error = site_replica_uuids(site, &uuids);
     if (error)
         return error;
+    json_auto_t *uuids = NULL;
+    error = site_replica_uuids(site, &uuids);
+    if (error)
+        return error;
+
+    const char *uuid;
+    json_t *value;
     json_object_foreach(uuids, uuid, value) {
         CLEANUP_REPLICA struct site_replica replica = { 0 };
-        size_t at = 0;
         error = site_replica_find(site, uuid, NULL, &replica);
-        if (!error && !replica.exists)
+        if (!error && !replica.exists) /* only its record is here */
             continue;
+
         json_t *item = describe(&replica);
         if (error)
             json_object_set_new(item, "error", rpc_json_text(site->job->why.text));
-        while (at < json_array_size(*ret_replicas) &&
-               precedes(json_array_get(*ret_replicas, at), item))
-            at++;
-        json_array_insert_new(*ret_replicas, at, item);
+        insert_sorted(*ret_replicas, item);
     }
+
     if (site->pairing.former && !json_array_size(*ret_replicas))
         return site_fail(site, -ENOENT, "there is no site %s; see botella site ls", site->name);
     return 0;
 }
+
+/* --- the selector ----------------------------------------------------------------------------- */
 
 static const json_t *
 names_of(const struct site *site)
@@ -100,50 +124,87 @@ names_of(const struct site *site)
 int
 site_check_selector(const struct site *site)
 {
-    int count = (json_array_size(names_of(site)) > 0) + !!backup_job_text(site->job, "tag") +
-                op_has(&site->job->op, "all");
-    return count == 1 ? 0 : site_fail(site, -EINVAL, "give either guests, --tag or --all");
+    bool has_names = json_array_size(names_of(site)) > 0;
+    bool has_tag = backup_job_text(site->job, "tag") != NULL;
+    bool has_all = op_has(&site->job->op, "all");
+    if (has_names + has_tag + has_all != 1)
+        return site_fail(site, -EINVAL, "give either guests, --tag or --all");
+    return 0;
 }
 
 static bool
 is_named(const json_t *item, const json_t *word)
 {
     const char *text = json_string_value(word);
-    return text && ((json_says(item, "guest", text) && !json_object_get(item, "displaced")) ||
-                    json_says_uuid(item, "uuid", text));
+    if (!text)
+        return false;
+    if (json_says_uuid(item, "uuid", text))
+        return true;
+    return json_says(item, "guest", text) && !json_object_get(item, "displaced");
 }
 
-/* Whether --tag or --all is given, and covers it. */
+/* Whether --tag or --all is given, and covers it.  One that cannot be read may have any tag. */
 static bool
 is_covered(const struct site *site, const json_t *item)
 {
+    if (json_array_size(names_of(site)))
+        return false;
+
     const char *tag = backup_job_text(site->job, "tag");
-    return !json_array_size(names_of(site)) && (!tag || json_object_get(item, "error") ||
-                                                site_list_has(rpc_args_text(item, "tags"), tag));
+    return !tag || json_object_get(item, "error") ||
+           site_list_has(rpc_args_text(item, "tags"), tag);
+}
+
+static bool
+is_chosen(const struct site *site, const json_t *item)
+{
+    const json_t *word;
+    size_t i;
+    json_array_foreach(names_of(site), i, word)
+        if (is_named(item, word))
+            return true;
+    return is_covered(site, item) && !json_object_get(item, "optional");
+}
+
+/* Fails unless 'word' names exactly one of 'items'. */
+static int
+check_word(const struct site *site, const json_t *word, const json_t *items, const char *what)
+{
+    const json_t *item;
+    size_t i;
+    size_t count = 0;
+    json_array_foreach(items, i, item)
+        if (is_named(item, word))
+            count++;
+
+    if (!count)
+        return site_fail(site, -ENOENT, "there is no %s %.64s for site %s", what,
+                         json_string_value(word), site->name);
+    if (count > 1)
+        return site_fail(site, BOT_EREFUSED,
+                         "there is more than one %s %.64s for site %s; give its UUID", what,
+                         json_string_value(word), site->name);
+    return 0;
 }
 
 /* 'items' have guest, uuid and tags.  "optional" ones are chosen only by name or UUID, and
- * "displaced" ones not by name.  "warning" goes into the report. */
+ * "displaced" ones not by name.  "warning" goes into the report.  'what' is their noun. */
 static int
 choose(const struct site *site, json_t *items, const char *what, struct site_reports *chosen)
 {
     json_t *word, *item;
-    size_t i, n;
+    size_t i;
+
     json_array_foreach(names_of(site), i, word) {
-        size_t count = 0;
-        json_array_foreach(items, n, item)
-            count += is_named(item, word);
-        if (count != 1)
-            return site_fail(site, count ? BOT_EREFUSED : -ENOENT, "%s %s %.64s for site %s%s",
-                             count ? "there is more than one" : "there is no", what,
-                             json_string_value(word), site->name, count ? "; give its UUID" : "");
+        int error = check_word(site, word, items, what);
+        if (error)
+            return error;
     }
-    json_array_foreach(items, n, item) {
-        bool wanted = is_covered(site, item) && !json_object_get(item, "optional");
-        json_array_foreach(names_of(site), i, word)
-            wanted |= is_named(item, word);
-        if (!wanted)
+
+    json_array_foreach(items, i, item) {
+        if (!is_chosen(site, item))
             continue;
+
         struct site_report *report = site_reports_add(chosen);
         text_copy(report->guest, json_str(item, "guest"));
         text_copy(report->uuid, json_str(item, "uuid"));
@@ -152,6 +213,7 @@ choose(const struct site *site, json_t *items, const char *what, struct site_rep
         report->rpo_ms = json_number(item, "rpo_ms");
         json_array_append(report->warnings, json_object_get(item, "warning"));
     }
+
     return chosen->count ? 0 : site_fail(site, -ENOENT, "no %s matches", what);
 }
 
@@ -170,7 +232,9 @@ static int
 list_all(const struct site *site, json_t **ret_replicas)
 {
     int error = check_none_lost(site);
-    return error ? error : site_replicas(site, ret_replicas);
+    if (error)
+        return error;
+    return site_replicas(site, ret_replicas);
 }
 
 int
@@ -178,7 +242,9 @@ site_choose_stored(const struct site *site, struct site_reports *ret_reports)
 {
     json_auto_t *replicas = NULL;
     int error = list_all(site, &replicas);
-    return error ? error : choose(site, replicas, "replica", ret_reports);
+    if (error)
+        return error;
+    return choose(site, replicas, "replica", ret_reports);
 }
 
 /* --- replicas of guests that no longer exist -------------------------------------------------- */
@@ -189,158 +255,233 @@ is_deleted(const json_t *replica)
     return json_object_get(replica, "deleted_ms") != NULL;
 }
 
-/* Whether 'heir' has the name that 'replica' had.  A site may have died before it could tell of a
- * deletion.  Guests that were replicated at the same time are namesakes on different volumes. */
+/* Whether 'heir' has taken the name that 'replica' had. */
 static bool
 displaces(const json_t *heir, const json_t *replica)
 {
-    const json_t *points = json_object_get(heir, "points");
-    json_int_t last_ms = json_number(replica, "current_ms");
     if (heir == replica || strcmp(json_str(heir, "guest"), json_str(replica, "guest")) != 0)
         return false;
     if (is_deleted(heir) != is_deleted(replica))
         return is_deleted(replica);
-    return last_ms &&
-           last_ms < json_number(json_array_get(points, json_array_size(points) - 1), "time_ms");
+
+    /* A site may have died before it could tell of a deletion, so the times decide.  Guests that
+     * were replicated at the same time are namesakes on different volumes. */
+    const json_t *points = json_object_get(heir, "points");
+    const json_t *oldest = json_array_get(points, json_array_size(points) - 1);
+    json_int_t last_ms = json_number(replica, "current_ms");
+    return last_ms && last_ms < json_number(oldest, "time_ms");
 }
 
-/* Returns whether all replicas that the selector covers are of deleted guests. */
-static bool
-count_deleted(const struct site *site, const json_t *replicas, size_t *ret_count)
+/* How many of the replicas that --tag or --all covers are of deleted guests. */
+enum deletions { NONE_DELETED, SOME_DELETED, ALL_DELETED };
+
+static enum deletions
+count_deleted(const struct site *site, const json_t *replicas)
 {
+    size_t covered = 0, deleted = 0;
     const json_t *replica;
-    size_t i, covered = 0;
-    *ret_count = 0;
+    size_t i;
     json_array_foreach(replicas, i, replica) {
-        covered += is_covered(site, replica);
-        *ret_count += is_covered(site, replica) && is_deleted(replica);
+        if (!is_covered(site, replica))
+            continue;
+        covered++;
+        if (is_deleted(replica))
+            deleted++;
     }
-    return covered && *ret_count == covered;
+
+    if (!deleted)
+        return NONE_DELETED;
+    return deleted == covered ? ALL_DELETED : SOME_DELETED;
 }
 
-/* Guests are deleted one by one, so the last watch may have seen only some of them go. */
+/* Replaces '*replicas' if the other site answers which of their guests it still has. */
 static int
 ask_again(const struct site *site, json_t **replicas)
 {
-    CLEANUP_CENSUS struct site_census census = { json_object(), .connect_ms = SILENCE_MS,
-                                                 .answer_ms = SITE_CONNECT_MS };
+    /* With this argument, botellad says that it has just found the site silent. */
+    if (json_number(site->job->op.args, "silent_round_trip_ms"))
+        return 0;
+
+    CLEANUP_CENSUS struct site_census census = {
+        .uuids = json_object(),
+        .connect_ms = SILENCE_MS,
+        .answer_ms = SITE_CONNECT_MS,
+    };
     const json_t *replica;
     size_t i;
     json_array_foreach(*replicas, i, replica)
         if (i < SITE_CENSUS_MAX)
             json_object_set_new(census.uuids, json_str(replica, "uuid"),
                                 json_boolean(is_deleted(replica)));
-    if (json_number(site->job->op.args, "silent_round_trip_ms") || site_census_ask(site, &census))
+    if (site_census_ask(site, &census))
         return 0;
+
     site_census_note(site, &census);
     json_decref(*replicas);
     return site_replicas(site, replicas);
 }
 
+static bool
+is_displaced(const json_t *replica, const json_t *replicas)
+{
+    const json_t *other;
+    size_t i;
+    json_array_foreach(replicas, i, other)
+        if (displaces(other, replica))
+            return true;
+    return false;
+}
+
+/* Marks the replicas of deleted and displaced guests for choose().  Those that --tag or --all will
+ * therefore miss are added to 'left_out'. */
 static void
 set_aside(const struct site *site, json_t *replicas, bool takes_deleted, json_t *left_out)
 {
-    json_t *replica, *other;
-    size_t i, n;
+    json_t *replica;
+    size_t i;
     json_array_foreach(replicas, i, replica) {
-        bool displaced = false;
-        json_array_foreach(replicas, n, other)
-            displaced |= displaces(other, replica);
+        bool displaced = is_displaced(replica, replicas);
         if (!displaced && !is_deleted(replica))
             continue;
+
         json_t *why = json_sprintf(is_deleted(replica) ? "it was deleted at site %s"
                                                        : "a newer guest of site %s has its name",
                                    site->name);
         json_object_set_new(replica, "warning", why);
-        json_object_set(replica, "displaced", displaced ? json_true() : NULL);
+        if (displaced)
+            json_object_set_new(replica, "displaced", json_true());
         if (!is_covered(site, replica) || (takes_deleted && !displaced))
             continue;
+
         json_object_set_new(replica, "optional", json_true());
         if (json_array_size(left_out) < LEFT_OUT_MAX)
             json_array_append_new(left_out,
                                   json_pack("{s:s, s:s, s:O}", "guest", json_text(replica, "guest"),
-                                            "uuid", json_text(replica, "uuid"), "why", why));
+                                            "uuid", json_str(replica, "uuid"), "why", why));
     }
 }
 
 int
 site_choose_replicas(const struct site *site, struct site_reports *ret_reports)
 {
-    json_auto_t *replicas = NULL, *left_out = json_array();
-    bool starts_all = op_has(&site->job->op, "start_all");
-    size_t deleted;
+    json_auto_t *replicas = NULL;
     int error = list_all(site, &replicas);
-    if (!error && starts_all && !count_deleted(site, replicas, &deleted) && deleted)
-        error = ask_again(site, &replicas);
     if (error)
         return error;
-    set_aside(site, replicas,
-              op_has(&site->job->op, "deleted") ||
-                  (starts_all && count_deleted(site, replicas, &deleted)),
-              left_out);
+
+    /* If all guests were deleted, --start-all brings them back.  They are deleted one by one, so
+     * the last watch may have seen only some of them go. */
+    bool starts_all = op_has(&site->job->op, "start_all");
+    if (starts_all && count_deleted(site, replicas) == SOME_DELETED) {
+        error = ask_again(site, &replicas);
+        if (error)
+            return error;
+    }
+    bool takes_deleted = op_has(&site->job->op, "deleted") ||
+                         (starts_all && count_deleted(site, replicas) == ALL_DELETED);
+
+    json_auto_t *left_out = json_array();
+    set_aside(site, replicas, takes_deleted, left_out);
     error = choose(site, replicas, "replica", ret_reports);
     if (!json_array_size(left_out))
         return error;
+
     json_object_set(site->job->op.result, "left_out", left_out);
-    return error ? site_fail(site, error,
-                             "the guests of all matching replicas were deleted or replaced at site "
-                             "%s; name them, or add --deleted",
-                             site->name)
-                 : 0;
+    if (error)
+        return site_fail(site, error,
+                         "the guests of all matching replicas were deleted or replaced at site "
+                         "%s; name them, or add --deleted",
+                         site->name);
+    return 0;
+}
+
+/* --- guests ----------------------------------------------------------------------------------- */
+
+/* Whether the guest was activated here, and has its home at the other site. */
+static int
+is_visitor(const struct site *site, const char *uuid, bool *ret_visitor)
+{
+    CLEANUP_REPLICA struct site_replica own = { 0 };
+    int error = site_replica_of_guest(site, uuid, NULL, &own);
+    *ret_visitor = json_number(own.record, "generation") && !json_flag(own.record, "home");
+    return error;
+}
+
+/* Adds one of site_guests() to the 'items' for choose(). */
+static int
+add_guest(const struct site *site, const char *uuid, const json_t *guest, bool visitors,
+          json_t *items)
+{
+    uint64_t rpo_ms = site_rpo_of(json_object_get(site->job->op.args, "rules"), site->name, uuid,
+                                  rpc_args_text(guest, "tags"));
+    bool counts = rpo_ms != 0;
+    if (visitors) {
+        int error = is_visitor(site, uuid, &counts);
+        if (error)
+            return error;
+    }
+
+    json_t *item =
+        json_pack("{s:s, s:s, s:O*, s:s, s:b, s:I, s:o*}", "guest", json_str(guest, "name"), "uuid",
+                  uuid, "tags", json_object_get(guest, "tags"), "volume_uuid",
+                  json_str(guest, "volume_uuid"), "was_running", !site_guest_is_down(guest),
+                  "rpo_ms", (json_int_t)rpo_ms, "optional", counts ? NULL : json_true());
+    json_array_append_new(items, item);
+    return 0;
 }
 
 int
 site_choose_guests(const struct site *site, bool visitors, struct site_reports *ret_reports)
 {
-    json_auto_t *guests = NULL, *items = json_array();
+    int error = site_check_volumes(site);
+    if (error)
+        return error;
+    error = check_none_lost(site);
+    if (error)
+        return error;
+
+    json_auto_t *guests = NULL;
+    error = site_guests(site, &guests);
+    if (error)
+        return error;
+
+    json_auto_t *items = json_array();
     const char *uuid;
     json_t *guest;
-    int error = site_check_volumes(site);
-    if (error || (error = check_none_lost(site)) || (error = site_guests(site, &guests)))
-        return error;
     json_object_foreach(guests, uuid, guest) {
-        CLEANUP_REPLICA struct site_replica own = { 0 };
-        const char *state = json_str(guest, "state");
-        uint64_t rpo_ms = site_rpo_of(json_object_get(site->job->op.args, "rules"), site->name,
-                                      uuid, rpc_args_text(guest, "tags"));
-        if (visitors && (error = site_replica_of_guest(site, uuid, NULL, &own)))
+        error = add_guest(site, uuid, guest, visitors, items);
+        if (error)
             return error;
-        bool counts = visitors ? json_number(own.record, "generation") &&
-                                     !json_is_true(json_object_get(own.record, "home"))
-                               : rpo_ms != 0;
-        json_array_append_new(items, json_pack("{s:s, s:s, s:O*, s:s, s:b, s:I, s:o*}", "guest",
-                                               json_text(guest, "name"), "uuid", uuid, "tags",
-                                               json_object_get(guest, "tags"), "volume_uuid",
-                                               json_text(guest, "volume_uuid"), "was_running",
-                                               strcmp(state, "stopped") != 0 &&
-                                                   strcmp(state, "crashed") != 0,
-                                               "rpo_ms", (json_int_t)rpo_ms, "optional",
-                                               counts ? NULL : json_true()));
     }
+
     return choose(site, items, "guest", ret_reports);
 }
+
+/* --- points ----------------------------------------------------------------------------------- */
 
 int
 site_open_point(const struct site *site, const struct site_report *report,
                 struct site_replica *replica, const json_t **ret_point)
 {
-    const char *at = *report->at ? report->at : backup_job_text(site->job, "at");
     if (report->is_alone)
         return site_fail(site, BOT_EREFUSED,
                          "it has no point in common with its group, or has left that; --newest "
                          "takes its own");
-    int error = site_replica_find(site, report->uuid, NULL, replica);
-    if (!error && replica->exists)
-        error = site_replica_lock(replica, SITE_LOCK_WAIT_MS);
+
+    int error = site_replica_open(site, report->uuid, SITE_LOCK_WAIT_MS, replica);
     if (error)
         return error;
     if (!replica->exists)
         return site_fail(site, -ENOENT, "there is no such replica");
-    if ((error = site_stay_restore(replica)))
+    error = site_stay_restore(replica);
+    if (error)
         return error;
+
+    const char *at = *report->at ? report->at : backup_job_text(site->job, "at");
     *ret_point = at ? site_point_find(replica->points, at) : json_array_get(replica->points, 0);
     if (*ret_point)
         return 0;
-    return at ? site_fail(site, -ENOENT, "it has no point %.64s; see botella site replicas", at)
-              : site_fail(site, -ENOENT, "its first copy was never completed");
+    if (at)
+        return site_fail(site, -ENOENT, "it has no point %.64s; see botella site replicas", at);
+    return site_fail(site, -ENOENT, "its first copy was never completed");
 }

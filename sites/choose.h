@@ -9,19 +9,28 @@
  * deleted_ms?, error?}], where "points" is [{point, snapshot, kind, time_ms, running}], newest
  * first. */
 int site_replicas(const struct site *site, json_t **ret_replicas) BOT_CHECK_RESULT;
+
 /* Fails unless exactly one of the three arguments is given. */
 int site_check_selector(const struct site *site) BOT_CHECK_RESULT;
-/* These add reports with a guest and its UUID, and fail if a name is unknown or none matches.
- * Those of guests also have "volume_uuid", "was_running" and "rpo_ms". */
+
+/* The next three add reports with a guest and its UUID, and fail if a name is unknown or none
+ * matches.  Those of guests also have "volume_uuid", "was_running" and "rpo_ms". */
+
+/* Among all replicas. */
 int site_choose_stored(const struct site *site, struct site_reports *ret_reports) BOT_CHECK_RESULT;
+
 /* For a recovery: a name means the living guest, and the replicas of deleted guests are left out of
  * "tag" and "all" unless "deleted" is set.  The job's result gets "left_out". */
 int site_choose_replicas(const struct site *site,
                          struct site_reports *ret_reports) BOT_CHECK_RESULT;
-/* Without names, only guests that a rule covers; with 'visitors', those from the other site. */
+
+/* Among the guests here.  Without names, it takes only those that a rule covers, or with 'visitors'
+ * those that came from the other site. */
 int site_choose_guests(const struct site *site, bool visitors,
                        struct site_reports *ret_reports) BOT_CHECK_RESULT;
-/* Finds and locks the replica of 'report', and returns its point "at", or that of the arguments. */
+
+/* Finds and locks the replica of 'report'; clear it also after an error.  Returns, borrowed from
+ * it, the point that report->at or else the argument "at" names, or the newest. */
 int site_open_point(const struct site *site, const struct site_report *report,
                     struct site_replica *replica, const json_t **ret_point) BOT_CHECK_RESULT;
 

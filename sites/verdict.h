@@ -23,7 +23,8 @@ void site_describe_verdicts(const struct site *site, json_t *replicas);
 int site_answer_verdicts(const struct site *site, struct site_link *link,
                          const json_t *request) BOT_CHECK_RESULT;
 
-/* Begins, renews or ends a read batch on the site's volumes, for listings that take no lock. */
+/* Begins or renews a read batch on the site's volumes if 'begins', and else ends it.  It is for
+ * listings that take no lock. */
 void site_read_batch(const struct site *site, bool begins);
 
 #endif
