@@ -26,10 +26,13 @@ int
 ls_drain(struct lockspace *ls, void (*meanwhile)(struct lockspace *ls))
 {
     uint64_t ns = MUTATE(NO_DRAIN) ? 0 : lock_drain_ms(&ls->geometry, &ls->lun->info) * NS_PER_MS;
-    uint64_t until_ns = clock_now_ns() + ns, goal_ns = observed_ns(ls) + ns;
+    uint64_t until_ns = clock_now_ns() + ns;
+    uint64_t goal_ns = observed_ns(ls) + ns;
+
     while (clock_now_ns() < until_ns || (!ls->beat_stop && observed_ns(ls) < goal_ns)) {
         if (ls->lost || (ls->stop && (meanwhile || lockspace_is_suspended(ls))))
             return ls->lost ? ls->lost : -ESHUTDOWN;
+
         if (meanwhile)
             meanwhile(ls);
         clock_sleep_ms(POLL_MS);
@@ -42,11 +45,14 @@ ls_drain_predecessor(struct lockspace *ls)
 {
     const struct lock_geometry *g = &ls->geometry;
     const struct lun_info *info = &ls->lun->info;
-    /* No login of ours has ended what it had sent over a path that is down. */
+
+    /* No login of ours has ended what our last daemon sent over a path that is down. */
     if (g->fence == LOCK_FENCE_TIME && info->path_count > 1)
         ls_sleep(ls, g->fence_wait_ms);
+
     bool waits = g->fence == LOCK_FENCE_PR && ls->cleaned && !lock_abort_suffices(g, info);
     int r = waits ? ls_drain(ls, NULL) : 0;
+
     while (!r && info->kernel_resends && lun_has_doubts(ls->data)) {
         clock_sleep_ms(POLL_MS);
         r = ls->lost;

@@ -43,9 +43,11 @@ static int
 read_one(struct lockspace *ls, enum intent_area area, unsigned slot, uint8_t *to)
 {
     int r = lun_read(ls->beat_queue, offset_of(ls, area, slot), to, ls->block_bytes);
-    if (r == BOT_EMEDIUM)
-        memset(to, 0xff, SLOT_BLOCK_BYTES);
-    return r == BOT_EMEDIUM ? 0 : r;
+    if (r != BOT_EMEDIUM)
+        return r;
+
+    memset(to, 0xff, SLOT_BLOCK_BYTES);
+    return 0;
 }
 
 static int
@@ -55,10 +57,30 @@ read_all(struct lockspace *ls, enum intent_area area, uint8_t *to)
     int r = lun_read(queue_of(ls, area), offset_of(ls, area, 0), to, slots * stride(ls));
     if (r != BOT_EMEDIUM)
         return r;
-    r = 0;
-    for (unsigned slot = 0; !r && slot < slots; slot++)
+
+    /* Find out which blocks the array has lost. */
+    for (unsigned slot = 0; slot < slots; slot++) {
         r = read_one(ls, area, slot, to + slot * stride(ls));
-    return r;
+        if (r)
+            return r;
+    }
+    return 0;
+}
+
+/* Calls 'found', unless the STATE of the intent's slot shows that its host can write no more. */
+static int
+report_unless_void(struct lockspace *ls, uint16_t slot, const struct intent *intent,
+                   intent_found *found, void *arg)
+{
+    struct slot_state state;
+    int r = ls_read_state(ls, slot, &state);
+    if (r && !slot_is_damaged(r))
+        return r;
+
+    const struct slot_state *known = r ? NULL : &state;
+    if (intent_is_void(intent, known))
+        return 0;
+    return found(arg, intent, known);
 }
 
 int
@@ -68,19 +90,20 @@ intent_scan(const struct intent_change *change, enum intent_area area, uint16_t 
     struct lockspace *ls = change->ls;
     size_t bytes = ROUND_UP(ls->geometry.slot_count * stride(ls), (size_t)LOCK_PLACE_BYTES);
     uint8_t *blocks = aligned_alloc(LOCK_PLACE_BYTES, bytes);
-    int r = blocks ? read_all(ls, area, blocks) : -ENOMEM;
+    if (!blocks)
+        return -ENOMEM;
+
+    int r = read_all(ls, area, blocks);
     for (uint16_t slot = 0; !r && slot < ls->geometry.slot_count; slot++) {
         struct intent intent;
-        struct slot_state state;
         (void)intent_decode(blocks + slot * stride(ls), slot, ls->geometry.volume_key, &intent);
+
         bool matters = slot == any_of ? intent.count > 0 : intent_names(&intent, change->address);
         if (!matters || (slot == ls->self.slot && ls->intents.is_member))
             continue;
-        r = ls_read_state(ls, slot, &state);
-        const struct slot_state *known = r ? NULL : &state;
-        if (!r || slot_is_damaged(r))
-            r = intent_is_void(&intent, known) ? 0 : found(arg, &intent, known);
+        r = report_unless_void(ls, slot, &intent, found, arg);
     }
+
     free(blocks);
     return r;
 }
@@ -89,11 +112,18 @@ int
 intent_compare(const struct intent_change *change, enum intent_area area)
 {
     uint8_t bytes[SLOT_BLOCK_BYTES];
-    int r = area == INTENTS_OF_RECORDS
-                ? ls_read_record(change->ls, change->address, bytes)
-                : ls_read_place(change->ls, queue_of(change->ls, area), change->address, bytes);
-    bool differs = r == BOT_ECORRUPT || (!r && memcmp(bytes, change->expected, sizeof bytes) != 0);
-    return differs ? BOT_EMISCOMPARE : r;
+    int r;
+
+    if (area == INTENTS_OF_RECORDS)
+        r = ls_read_record(change->ls, change->address, bytes);
+    else
+        r = ls_read_place(change->ls, queue_of(change->ls, area), change->address, bytes);
+    if (r == BOT_ECORRUPT)
+        return BOT_EMISCOMPARE;
+    if (r)
+        return r;
+
+    return memcmp(bytes, change->expected, sizeof bytes) == 0 ? 0 : BOT_EMISCOMPARE;
 }
 
 int
@@ -102,8 +132,10 @@ intent_pause(struct intent_change *change)
     struct lockspace *ls = change->ls;
     const struct lock_geometry *g = &ls->geometry;
     uint64_t patience_ms = 2ULL * lock_dead_ms(g) + 4ULL * lock_drain_ms(g, &ls->lun->info);
+
     if (clock_now_ns() - change->began_ns > patience_ms * NS_PER_MS)
         return BOT_EATTENTION;
+
     change->pause_ms = MIN_OF(change->pause_ms * 2 + 1, PAUSE_MAX_MS);
     clock_sleep_ms(change->pause_ms);
     return lockspace_check(ls);
@@ -121,17 +153,20 @@ int
 intent_repair(struct lockspace *ls, bool also_old)
 {
     _Alignas(LOCK_PLACE_BYTES) uint8_t block[LOCK_PLACE_BYTES];
-    int r = 0;
-    for (enum intent_area area = 0; !r && area <= INTENTS_OF_RECORDS; area++) {
+
+    for (enum intent_area area = 0; area <= INTENTS_OF_RECORDS; area++) {
         struct intent intent;
-        r = read_one(ls, area, ls->self.slot, block);
+        int r = read_one(ls, area, ls->self.slot, block);
         if (r)
-            break;
+            return r;
+
         bool is_whole = intent_decode(block, ls->self.slot, ls->geometry.volume_key, &intent);
         if (!is_whole)
             log_info("lock: rewriting an unreadable intent block of slot %u", ls->self.slot);
         if (!is_whole || (also_old && intent.count))
             r = area == INTENTS_OF_STATES ? intent_rewrite_states(ls) : intent_rewrite_records(ls);
+        if (r)
+            return r;
     }
-    return r;
+    return 0;
 }

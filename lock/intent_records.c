@@ -26,33 +26,45 @@ static int
 write_block(struct lockspace *ls, uint64_t offset, const uint8_t *bytes)
 {
     _Alignas(LOCK_PLACE_BYTES) uint8_t block[LOCK_PLACE_BYTES] = { 0 };
-    struct iovec iov = { memcpy(block, bytes, SLOT_BLOCK_BYTES), ls->block_bytes };
-    struct lun_io io = { .op = LUN_WRITE, .offset = offset, .iov = &iov, .iovcnt = 1 };
-    io.fua = ls->lun->info.volatile_cache;
+    struct iovec iov = { .iov_base = block, .iov_len = ls->block_bytes };
+    struct lun_io io = {
+        .op = LUN_WRITE,
+        .offset = offset,
+        .iov = &iov,
+        .iovcnt = 1,
+        .fua = ls->lun->info.volatile_cache,
+    };
+    memcpy(block, bytes, SLOT_BLOCK_BYTES);
+
     int r = lun_run(guard_queue(ls->guard), &io);
     if (r == BOT_EUNKNOWN)
         return intent_give_up(ls, "the outcome of a lock write is unknown");
     return MIN_OF(r, 0);
 }
 
-/* With the mutex, which is released meanwhile: writes the intent as it is now, or a later one. */
+/* Writes the intent as it is now, or lets another thread write a later one.  The mutex is held, but
+ * released while it waits or writes. */
 static int
 publish(struct lockspace *ls)
 {
     struct ls_intents *own = &ls->intents;
     uint64_t version = ++own->version;
     uint8_t bytes[SLOT_BLOCK_BYTES];
+
     while (own->is_publishing && own->published < version)
         ls_wait(ls, &own->changed, WAIT_MS);
     if (own->published >= version)
         return 0;
+
     version = own->version;
     own->records.host = ls->self;
     intent_encode(&own->records, ls->geometry.volume_key, bytes);
     own->is_publishing = true;
+
     pthread_mutex_unlock(&ls->mutex);
     int r = write_block(ls, intent_own_offset(ls, INTENTS_OF_RECORDS), bytes);
     pthread_mutex_lock(&ls->mutex);
+
     own->is_publishing = false;
     if (!r)
         own->published = version;
@@ -67,14 +79,16 @@ intent_rewrite_records(struct lockspace *ls)
     return publish(ls);
 }
 
-/* To be withdrawn also after an error. */
+/* Adds 'address' to our intent.  The caller must withdraw it, even after an error. */
 static int
 announce(struct lockspace *ls, uint64_t address)
 {
     struct intent *own = &ls->intents.records;
+
     SCOPED_LOCK(&ls->mutex);
     while (own->count == INTENT_ADDRESSES || intent_names(own, address))
         ls_wait(ls, &ls->intents.changed, WAIT_MS);
+
     own->addresses[own->count++] = address;
     return publish(ls);
 }
@@ -85,16 +99,19 @@ withdraw(struct lockspace *ls, uint64_t address)
     struct intent *own = &ls->intents.records;
     struct intent_change retries = { .ls = ls, .began_ns = clock_now_ns() };
     unsigned at = 0;
+
     pthread_mutex_lock(&ls->mutex);
     while (own->addresses[at] != address)
         at++;
     own->addresses[at] = own->addresses[--own->count];
     pthread_mutex_unlock(&ls->mutex);
-    while (intent_rewrite_records(ls))
+
+    while (intent_rewrite_records(ls)) {
         if (intent_pause(&retries)) {
             intent_give_up(ls, "a lock intent cannot be withdrawn");
             break;
         }
+    }
 }
 
 struct rivals {
@@ -102,30 +119,35 @@ struct rivals {
     uint16_t first; /* the lowest slot */
 };
 
+/* An intent_found.  A host that we have fenced is no rival. */
 static int
 note_rival(void *arg, const struct intent *intent, const struct slot_state *state)
 {
     struct rivals *rivals = arg;
+
     SCOPED_LOCK(&rivals->ls->mutex);
     if (!state || rivals->ls->recovery[state->slot].fenced_generation != state->generation)
         rivals->first = MIN_OF(rivals->first, intent->host.slot);
     return 0;
 }
 
-/* Waits until no slot below 'below' names the record, and compares it after that.  -EAGAIN: one
- * below 'yield_below' does. */
+/* Waits until no slot below 'below' names the record, and compares it after that.  Returns -EAGAIN
+ * at once if a slot below 'yield_below' names it. */
 static int
 await_turn(struct intent_change *change, uint16_t below, uint16_t yield_below)
 {
     for (unsigned scans = 1;; scans++) {
-        struct rivals rivals = { change->ls, LOCK_SLOT_NONE };
+        struct rivals rivals = { .ls = change->ls, .first = LOCK_SLOT_NONE };
         int r = intent_scan(change, INTENTS_OF_RECORDS, LOCK_SLOT_NONE, note_rival, &rivals);
-        if (!r && rivals.first < yield_below)
+        if (r)
+            return r;
+        if (rivals.first < yield_below)
             return -EAGAIN;
-        if (!r)
-            r = intent_compare(change, INTENTS_OF_RECORDS);
+
+        r = intent_compare(change, INTENTS_OF_RECORDS);
         if (r || rivals.first >= below || MUTATE(INTENT_NO_WAIT))
             return r;
+
         if (scans >= SCANS_MIN &&
             clock_now_ns() - change->began_ns > change->ls->geometry.suspect_ms * NS_PER_MS)
             return BOT_ELOCKED;
@@ -135,23 +157,33 @@ await_turn(struct intent_change *change, uint16_t below, uint16_t yield_below)
     }
 }
 
+static int
+write_record(const struct intent_change *change)
+{
+    WITNESS_CHANGE(change->address, change->expected, change->desired);
+    int r = write_block(change->ls, change->address, change->desired);
+
+    /* Perhaps only its flush, or a second attempt, has failed. */
+    return ls_fence_may_try_again(r) ? BOT_EUNKNOWN : r;
+}
+
 int
 intent_change_record(struct intent_change *change)
 {
     struct lockspace *ls = change->ls;
+
     for (;;) {
         int r = announce(ls, change->address);
         if (!r)
             r = await_turn(change, LOCK_SLOT_NONE, ls->self.slot);
-        if (!r) {
-            WITNESS_CHANGE(change->address, change->expected, change->desired);
-            r = write_block(ls, change->address, change->desired);
-            if (ls_fence_may_try_again(r)) /* perhaps only its flush, or a second attempt, failed */
-                r = BOT_EUNKNOWN;
-        }
+        if (!r)
+            r = write_record(change);
+
         withdraw(ls, change->address);
         if (r != -EAGAIN)
             return r;
+
+        /* We have yielded to a lower slot, and wait for it without an intent. */
         r = intent_pause(change);
         if (!r)
             r = await_turn(change, ls->self.slot, 0);

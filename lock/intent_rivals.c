@@ -23,22 +23,26 @@ struct survey {
     unsigned before_count;
 };
 
-/* It is overdue once its flag and its heartbeat have been the same for 'patience_ms'. */
+/* Adds a rival.  It is overdue once its flag and its heartbeat have been the same for
+ * 'patience_ms'. */
 static int
 add(struct survey *survey, struct intent_rival rival, uint64_t beat, uint64_t patience_ms)
 {
     struct intent_attempt *attempt = survey->attempt;
     uint64_t now_ns = clock_now_ns();
-    struct intent_watch watch = { rival.flag, beat, now_ns };
+    struct intent_watch watch = { .flag = rival.flag, .beat = beat, .since_ns = now_ns };
+
     for (unsigned i = 0; i < attempt->count; i++)
         if (attempt->rivals[i].flag == rival.flag) /* a key is listed for each path */
             return 0;
     if (attempt->count == INTENT_RIVALS_MAX)
         return -EOVERFLOW;
+
     for (unsigned i = 0; i < survey->before_count; i++)
         if (survey->before[i].flag == rival.flag && survey->before[i].beat == beat)
             watch = survey->before[i];
     rival.is_overdue = now_ns - watch.since_ns >= patience_ms * NS_PER_MS;
+
     attempt->watches[attempt->count] = watch;
     attempt->rivals[attempt->count++] = rival;
     return 0;
@@ -59,11 +63,14 @@ add_member(void *arg, const struct intent *intent, const struct slot_state *stat
     struct intent_rival rival = { .flag = intent->token ^ intent->host.slot,
                                   .slot = intent->host.slot };
     struct slot_beat beat = { 0 };
+
     for (int i = 0; i < survey->key_count; i++)
         if (slot_key_is_of_slot(survey->keys[i], ls->geometry.volume_key, rival.slot))
             rival.key = survey->keys[i];
+
     if (!rival.key || rival.slot == survey->attempt->succeeds || is_due(ls, state))
         return add(survey, rival, 0, 0);
+
     int r = ls_read_beat(ls, rival.slot, &beat);
     if (r && !slot_is_damaged(r))
         return r;
@@ -78,8 +85,10 @@ add_key(struct survey *survey, uint64_t key)
     const struct lock_geometry *g = &ls->geometry;
     const struct intent_rival rival = { .flag = key, .key = key, .slot = LOCK_SLOT_NONE };
     uint16_t succeeds = survey->attempt->succeeds;
+
     if (succeeds != LOCK_SLOT_NONE && slot_key_is_of_slot(key, g->volume_key, succeeds))
         return add(survey, rival, 0, 0);
+
     if (!slot_key_is_flag(key, g->volume_key) || MUTATE(INTENT_NO_KEYS))
         return 0;
     bool is_own = slot_key_is_of_join(key, g->volume_key, ls->host_uuid);
@@ -93,17 +102,26 @@ intent_survey(struct intent_attempt *attempt)
     struct lockspace *ls = attempt->change.ls;
     struct survey survey = { .attempt = attempt, .before_count = attempt->count };
     bool has_key = false;
+
     memcpy(survey.before, attempt->watches, sizeof survey.before);
     attempt->count = 0;
     survey.key_count = ls_fence_keys(ls, survey.keys, ls_fence_wait);
-    int r = MIN_OF(survey.key_count, 0);
-    for (int i = 0; !r && i < survey.key_count; i++)
-        if (survey.keys[i] == ls->key)
+    if (survey.key_count < 0)
+        return survey.key_count;
+
+    for (int i = 0; i < survey.key_count; i++) {
+        if (survey.keys[i] == ls->key) {
             has_key = true;
-        else
-            r = add_key(&survey, survey.keys[i]);
-    if (!r)
-        r = intent_scan(&attempt->change, INTENTS_OF_STATES, attempt->succeeds, add_member,
+            continue;
+        }
+        int r = add_key(&survey, survey.keys[i]);
+        if (r)
+            return r;
+    }
+
+    int r = intent_scan(&attempt->change, INTENTS_OF_STATES, attempt->succeeds, add_member,
                         &survey);
-    return !r && attempt->is_up && !has_key ? BOT_EATTENTION : r;
+    if (r)
+        return r;
+    return attempt->is_up && !has_key ? BOT_EATTENTION : 0;
 }
