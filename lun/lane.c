@@ -31,14 +31,17 @@ int
 lane_start(struct lane *lane, void *owner, void (*run)(struct lane *lane))
 {
     sigset_t all, old; /* signals are for the program's own threads */
+
     *lane = (struct lane){ .owner = owner, .run = run, .event_fd = eventfd(0, EFD_CLOEXEC) };
     if (lane->event_fd < 0)
         return -errno;
     pthread_mutex_init(&lane->mutex, NULL);
+
     sigfillset(&all);
     pthread_sigmask(SIG_BLOCK, &all, &old);
     int error = -pthread_create(&lane->thread, NULL, enter, lane);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
+
     if (error)
         lane_free(lane);
     return error;
@@ -110,6 +113,7 @@ lane_take(struct lane *lane, void (*begin)(void *arg, struct lun_io *io), void *
     struct lun_io *io = lane->submitted.first;
     lane->submitted.first = NULL;
     pthread_mutex_unlock(&lane->mutex);
+
     lane->again = false;
     for (struct lun_io *next; io; io = next) {
         next = io->lun_private[0];
@@ -128,11 +132,13 @@ unsigned
 lane_complete(struct lane *lane)
 {
     unsigned count = 0;
-    for (struct lun_io *io; (io = lane->finished.first); count++) {
+    while (lane->finished.first) {
+        struct lun_io *io = lane->finished.first;
         int result;
         memcpy(&result, &io->lun_private[1], sizeof result);
         lane->finished.first = io->lun_private[0];
         io->done(io, result);
+        count++;
     }
     return count;
 }

@@ -26,7 +26,8 @@ struct lane {
     pthread_mutex_t mutex; /* guards the next two */
     struct lane_list submitted;
     bool signalled;
-    /* The thread's. */
+
+    /* Only the lane's thread uses these. */
     bool again; /* it has woken itself since lane_take(), and must not sleep */
     struct lane_list finished;
 };

@@ -61,11 +61,14 @@ lun_reply_text(const struct lun_io *io, int error, char *to, size_t size)
 {
     uint32_t reply = io->reply;
     const char *text = error_text(error);
-    for (size_t i = 0; i < ARRAY_SIZE(replies); i++)
+
+    for (size_t i = 0; i < ARRAY_SIZE(replies); i++) {
         if ((reply & replies[i].mask) == replies[i].reply) {
             text = replies[i].text;
             break;
         }
+    }
+
     if (reply >> 24 == CHECK_CONDITION)
         snprintf(to, size, "%s (sense %02x/%02x/%02x)", text, reply >> 16 & 0xff, reply >> 8 & 0xff,
                  reply & 0xff);

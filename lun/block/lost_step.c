@@ -18,16 +18,21 @@ find(const struct lost_sample *sample, uint64_t id)
     return NULL;
 }
 
+/* Whether a path has failed between the two samples, or after a gap may have done so. */
 static bool
 has_failed(const struct lost_sample *before, const struct lost_sample *now, bool after_gap)
 {
     for (const struct lost_path *old = before->paths; old < before->paths + before->count; old++) {
         const struct lost_path *path = find(now, old->id);
-        if (!(path && path->is_up) && (old->is_up || after_gap))
+        bool is_down = !path || !path->is_up;
+        if (is_down && (old->is_up || after_gap))
             return true;
+
+        /* The path is in the same state, but has failed and returned in between. */
         if (path && path->life && path->life != old->life && old->is_up == path->is_up)
             return true;
     }
+
     for (unsigned i = 0; after_gap && i < now->count; i++)
         if (!now->paths[i].is_up)
             return true;
@@ -38,7 +43,9 @@ void
 lost_see(struct lost *lost, const struct lost_sample *sample, uint64_t now_ns)
 {
     bool after_gap = now_ns - lost->sampled_ns > UNSEEN_NS;
-    lost->failures += !sample || has_failed(&lost->sample, sample, after_gap);
+    if (!sample || has_failed(&lost->sample, sample, after_gap))
+        lost->failures++;
+
     lost->sampled_ns = now_ns;
     if (sample)
         lost->sample = *sample;

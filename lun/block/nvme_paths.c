@@ -37,10 +37,14 @@ static void
 add_settings(const char *path, struct multipath_nvme *all)
 {
     char host[TEXT_SIZE];
-    unsigned alive = seconds(path, "../kato"), fail = seconds(path, "../fast_io_fail_tmo");
-    unsigned delay = seconds(path, "../reconnect_delay"), loss = seconds(path, "../ctrl_loss_tmo");
+    unsigned alive = seconds(path, "../kato");
+    unsigned fail = seconds(path, "../fast_io_fail_tmo");
+    unsigned delay = seconds(path, "../reconnect_delay");
+    unsigned loss = seconds(path, "../ctrl_loss_tmo");
+
     if (!*sysfs_text(path, "../hostid", host, sizeof host)) /* PCI Express, or deleted meanwhile */
         return;
+
     all->has_two_hosts |= all->host_id[0] && strcmp(all->host_id, host) != 0;
     text_copy(all->host_id, host);
     all->keep_alive_s = MAX_OF(all->keep_alive_s, alive ? alive : MULTIPATH_NEVER);
@@ -55,8 +59,10 @@ add_path(const char *path, struct multipath *map)
 {
     bool has_failed = !says(path, "../state", "live") || says(path, "ana_state", "persistent-loss");
     bool waits = says(path, "ana_state", "inaccessible") || says(path, "ana_state", "change");
+
     add_settings(path, &map->nvme);
     map->nvme.is_accessible |= !has_failed && !waits;
+
     if (map->path_count == MULTIPATH_PATHS_MAX)
         return;
     text_copy(map->nvme.names[map->path_count], basename(path));
@@ -68,12 +74,15 @@ int
 nvme_paths_read_at(const char *folder, struct multipath *ret_map)
 {
     struct multipath map = { .is_nvme = true, .nvme.reconnect_s = MULTIPATH_NEVER };
-    char disk[PATH_MAX], pattern[2 * PATH_MAX];
+    char disk[PATH_MAX];
+    char pattern[2 * PATH_MAX];
     glob_t paths = { 0 };
+
     if (!*sysfs_text(folder, "nsid", pattern, sizeof pattern) || !realpath(folder, disk))
         return -ENOTBLK;
     text_copy(map.name, basename(disk));
     sysfs_text(disk, "../subsysnqn", map.nvme.subsystem, sizeof map.nvme.subsystem);
+
     /* The paths of nvme0n2 are nvme0c0n2, nvme0c1n2 and so on. */
     snprintf(pattern, sizeof pattern, "%s/../nvme*/nvme*c*%s", disk, strrchr(disk, 'n'));
     if (!says(disk, "../transport", ""))
@@ -82,6 +91,7 @@ nvme_paths_read_at(const char *folder, struct multipath *ret_map)
         for (size_t i = 0; i < paths.gl_pathc; i++)
             add_path(paths.gl_pathv[i], &map);
     globfree(&paths);
+
     *ret_map = map;
     return 0;
 }
@@ -99,6 +109,7 @@ nvme_paths_are_unsafe(const struct multipath *map, char *why, size_t why_size)
 {
     const struct multipath_nvme *all = &map->nvme;
     const char *fault = NULL;
+
     if (all->has_two_hosts)
         fault = "its paths use different host IDs; create /etc/nvme/hostid, and connect them again";
     else if (all->keep_alive_s == MULTIPATH_NEVER)
@@ -108,6 +119,7 @@ nvme_paths_are_unsafe(const struct multipath *map, char *why, size_t why_size)
         fault = "the kernel would resend old writes after a reconnect; set fast_io_fail_tmo, and a "
                 "reconnect_delay of at least that plus twice the keep-alive timeout (botella check "
                 "prints the settings)";
+
     if (fault)
         (void)lun_why(why, why_size, 0, "namespace %s: %s", map->name, fault);
     return fault != NULL;

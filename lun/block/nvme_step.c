@@ -45,13 +45,18 @@ nvme_outcome_of(enum lun_op op, int status)
     int code = status < 0 ? status : status & STATUS_MASK;
     for (size_t i = 0; i < ARRAY_SIZE(outcomes); i++)
         if (outcomes[i].status == code)
-            return (struct scsi_outcome){ outcomes[i].kind, outcomes[i].error };
+            return (struct scsi_outcome){ .kind = outcomes[i].kind, .error = outcomes[i].error };
+
     if (code < 0 || code >> NVME_SCT_SHIFT == NVME_SCT_PATH)
-        return (struct scsi_outcome){ SCSI_LOST };
-    if (code >> NVME_SCT_SHIFT != NVME_SCT_MEDIA)
-        return (struct scsi_outcome){ SCSI_ABORTED, status & NVME_SC_DNR ? -EIO : 0 };
+        return (struct scsi_outcome){ .kind = SCSI_LOST };
+    if (code >> NVME_SCT_SHIFT != NVME_SCT_MEDIA) {
+        bool may_retry = !(status & NVME_SC_DNR);
+        return (struct scsi_outcome){ .kind = SCSI_ABORTED, .error = may_retry ? 0 : -EIO };
+    }
+
     bool is_unreadable = op == LUN_READ && code == MEDIA(NVME_SC_READ_ERROR);
-    return (struct scsi_outcome){ SCSI_FAILED, is_unreadable ? BOT_EMEDIUM : -EIO };
+    return (struct scsi_outcome){ .kind = SCSI_FAILED,
+                                  .error = is_unreadable ? BOT_EMEDIUM : -EIO };
 }
 
 static const enum lun_pr_type types[] = {
@@ -78,10 +83,12 @@ entry_at(const uint8_t *data, bool is_extended, size_t n)
 {
     struct nvme_registered_ctrl_ext entry = { 0 };
     struct nvme_registered_ctrl brief;
+
     if (is_extended) {
         memcpy(&entry, data + (n + 1) * sizeof entry, sizeof entry);
         return entry;
     }
+
     memcpy(&brief, data + (n + 1) * sizeof brief, sizeof brief);
     memcpy(entry.hostid, &brief.hostid, sizeof brief.hostid);
     entry.rcsts = brief.rcsts;
@@ -107,24 +114,30 @@ nvme_decode_report(const uint8_t *data, size_t size, bool is_extended, struct lu
 {
     struct nvme_resv_status head;
     size_t step = is_extended ? sizeof head.regctl_eds[0] : sizeof head.regctl_ds[0];
+
     if (size < step)
         return BOT_EPROTO;
+
     memcpy(&head, data, step);
     size_t count = head.regctl[0] | (size_t)head.regctl[1] << 8;
     if (head.rtype >= ARRAY_SIZE(types))
         return BOT_EPROTO;
     if (count > LUN_PR_KEYS_MAX || (count + 1) * step > size)
         return -EOVERFLOW;
+
     *pr = (struct lun_pr){ .keys = pr->keys, .held = head.rtype, .type = types[head.rtype] };
     pr->generation = le32toh(head.gen);
     pr->aptpl_active = head.ptpls & 1;
+
     for (size_t n = 0; n < count; n++) {
         struct nvme_registered_ctrl_ext entry = entry_at(data, is_extended, n);
-        if (entry.rcsts & 1 && pr->held && head.rtype < NVME_RESERVATION_RTYPE_WEAR)
+        bool is_holder = (entry.rcsts & 1) && pr->held;
+        if (is_holder && head.rtype < NVME_RESERVATION_RTYPE_WEAR) /* else all hosts hold it */
             pr->key = le64toh(entry.rkey);
         if (pr->keys)
             pr->keys[pr->key_count] = le64toh(entry.rkey);
-        pr->key_count += !is_repeated(data, is_extended, n);
+        if (!is_repeated(data, is_extended, n))
+            pr->key_count++;
     }
     return 0;
 }
@@ -140,12 +153,14 @@ nvme_decode_identity(const uint8_t *data, size_t size, struct lun_info *info)
                   { NVME_NIDT_EUI64, 8, 2 } };
     static const uint8_t zero[16];
     const size_t head = sizeof(struct nvme_ns_id_desc);
+
     for (size_t i = 0; i < ARRAY_SIZE(kinds); i++) {
         uint8_t length = kinds[i].length;
         for (size_t at = 0; at + head + length <= size && data[at + 1]; at += head + data[at + 1]) {
             const uint8_t *name = data + at + head;
             if (data[at] != kinds[i].type || data[at + 1] != length || !memcmp(name, zero, length))
                 continue;
+
             info->id[0] = kinds[i].designator;
             memcpy(info->id + 1, name, length);
             info->id_length = length + 1;
@@ -159,14 +174,16 @@ int
 nvme_make_identity(const uint8_t *controller, uint32_t nsid, struct lun_info *info)
 {
     static const uint8_t key[16] = "botella nvme id";
-    const size_t serial = offsetof(struct nvme_id_ctrl, sn),
-                 model = offsetof(struct nvme_id_ctrl, mn);
+    const size_t serial = offsetof(struct nvme_id_ctrl, sn);
+    const size_t model = offsetof(struct nvme_id_ctrl, mn);
     const size_t length = model - serial;
     uint64_t rest[] = { htole64(siphash24(key, controller + model, 40)),
                         htole64((uint64_t)nsid << 16 | controller[1] << 8 | controller[0]) };
+
     bool has_serial = false;
     for (size_t at = serial; at < model; at++)
         has_serial |= controller[at] > '0';
+
     info->id[0] = 0; /* vendor specific */
     memcpy(info->id + 1, controller + serial, length);
     memcpy(info->id + 1 + length, rest, sizeof rest);

@@ -42,7 +42,8 @@ path_state_parse(const char *status, struct lost_sample *ret_sample)
             if ((!is_up && strncmp(end, " F ", 3) != 0) || ret_sample->count == LOST_PATHS_MAX)
                 return false;
             uint32_t life = (uint32_t)strtoul(end + 3, NULL, 10);
-            ret_sample->paths[ret_sample->count++] = (struct lost_path){ id, life, is_up };
+            ret_sample->paths[ret_sample->count++] =
+                (struct lost_path){ .id = id, .life = life, .is_up = is_up };
         }
         if (!*at)
             break;
@@ -63,9 +64,12 @@ read_multipath(struct path_state *reader)
                          .data_start = sizeof call.head,
                          .flags = DM_NOFLUSH_FLAG,
                          .dev = reader->device } };
-    return ioctl(reader->control, DM_TABLE_STATUS, &call) == 0 &&
-           !(call.head.flags & DM_BUFFER_FULL_FLAG) && call.head.data_start == sizeof call.head &&
-           path_state_parse(call.status, &reader->sample);
+
+    if (ioctl(reader->control, DM_TABLE_STATUS, &call) != 0)
+        return false;
+    if ((call.head.flags & DM_BUFFER_FULL_FLAG) || call.head.data_start != sizeof call.head)
+        return false;
+    return path_state_parse(call.status, &reader->sample);
 }
 
 /* --- NVMe ------------------------------------------------------------------------------------- */
@@ -99,14 +103,20 @@ add_controller(struct path_state *reader, const struct dirent *entry)
 {
     char text[TEXT_SIZE];
     unsigned n = reader->sample.count;
+
     CLEANUP_CLOSE int id = open_attribute(reader, entry->d_name, "cntlid");
-    if (id < 0 || n == LOST_PATHS_MAX)
-        return id < 0 && errno == ENOENT;
+    if (id < 0)
+        return errno == ENOENT; /* it is no controller, or has gone */
+    if (n == LOST_PATHS_MAX)
+        return false;
+
     uint32_t life = (uint32_t)strtoul(read_text(id, text), NULL, 10) + 1;
-    reader->sample.paths[n] = (struct lost_path){ entry->d_ino, life };
+    reader->sample.paths[n] = (struct lost_path){ .id = entry->d_ino, .life = life };
     reader->states[n] = open_attribute(reader, entry->d_name, "state");
-    reader->sample.count += reader->states[n] >= 0;
-    return reader->states[n] >= 0;
+    if (reader->states[n] < 0)
+        return false;
+    reader->sample.count++;
+    return true;
 }
 
 static bool
@@ -114,6 +124,7 @@ list_controllers(struct path_state *reader)
 {
     forget_controllers(reader);
     rewinddir(reader->parent);
+
     for (const struct dirent *entry; (entry = readdir(reader->parent));) {
         bool is_link = entry->d_type == DT_LNK && strncmp(entry->d_name, "nvme", 4) == 0;
         if ((is_link || strcmp(entry->d_name, ".") == 0) && !add_controller(reader, entry))
@@ -126,17 +137,20 @@ static bool
 read_controllers(struct path_state *reader, uint64_t now_ns)
 {
     char text[TEXT_SIZE];
+
     if (now_ns - reader->listed_ns >= LIST_NS) {
         if (!list_controllers(reader))
             return false;
         reader->listed_ns = now_ns;
     }
+
     for (unsigned n = 0; n < reader->sample.count; n++) {
         struct lost_path *path = &reader->sample.paths[n];
         bool is_up = strcmp(read_text(reader->states[n], text), "live\n") == 0;
         /* Its ID changes while it connects, so it is up again only with the next list. */
-        path->life = is_up ? path->life : 0;
-        path->is_up = path->life;
+        if (!is_up)
+            path->life = 0;
+        path->is_up = path->life != 0;
     }
     return true;
 }
@@ -154,9 +168,11 @@ int
 path_state_open_at(const char *folder, struct path_state **ret_reader)
 {
     char path[PATH_MAX];
-    struct path_state *reader = *ret_reader = calloc(1, sizeof *reader);
+    struct path_state *reader = calloc(1, sizeof *reader);
+    *ret_reader = reader;
     if (!reader)
         return -ENOMEM;
+
     snprintf(path, sizeof path, "%s/..", folder);
     reader->control = -1;
     reader->parent = opendir(path);
@@ -170,12 +186,17 @@ path_state_open(dev_t device, bool is_nvme, struct path_state **ret_reader)
     snprintf(folder, sizeof folder, "/sys/dev/block/%u:%u", major(device), minor(device));
     if (is_nvme)
         return path_state_open_at(folder, ret_reader);
-    struct path_state *reader = *ret_reader = calloc(1, sizeof *reader);
+
+    struct path_state *reader = calloc(1, sizeof *reader);
+    *ret_reader = reader;
     if (!reader)
         return -ENOMEM;
+
     reader->device = device;
     reader->control = open("/dev/" DM_DIR "/" DM_CONTROL_NODE, O_RDWR | O_CLOEXEC);
-    return reader->control < 0 ? -errno : read_multipath(reader) ? 0 : -EIO;
+    if (reader->control < 0)
+        return -errno;
+    return read_multipath(reader) ? 0 : -EIO;
 }
 
 void
@@ -183,6 +204,7 @@ path_state_close(struct path_state *reader)
 {
     if (!reader)
         return;
+
     if (reader->parent) {
         forget_controllers(reader);
         closedir(reader->parent);

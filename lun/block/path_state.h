@@ -13,7 +13,7 @@
 
 struct path_state;
 
-/* path_state_close() follows also after an error. */
+/* The caller calls path_state_close() even after an error. */
 int path_state_open(dev_t device, bool is_nvme, struct path_state **ret_reader) BOT_CHECK_RESULT;
 /* The same for a namespace's folder in sysfs. */
 int path_state_open_at(const char *folder, struct path_state **ret_reader) BOT_CHECK_RESULT;

@@ -38,29 +38,36 @@ latency_of(const struct iscsi_path *path, uint64_t now_ns)
     return path->timed_ns + LATENCY_VALID_NS > now_ns ? path->latency_ns : 0;
 }
 
+/* Chooses among the paths in the mask 'best', and counts the part's bytes there.  Returns -1 if
+ * none has room. */
 static int
 spread(struct iscsi_queue *q, struct iscsi_part *part, uint32_t best, uint64_t now_ns)
 {
     const struct iscsi_lane *here = iscsi_lane_here(q);
     struct spread_path paths[ISCSI_PATHS_MAX];
-    int own = -1;
+    int own = -1; /* the first usable path, preferably one of this lane */
+
     for (unsigned turn = 0; turn < q->path_count; turn++) {
         unsigned n = (q->preferred + turn) % q->path_count;
         const struct iscsi_path *path = &q->paths[n];
         paths[n] = (struct spread_path){
-            .is_usable = best >> n & 1 && iscsi_path_has_room(path),
+            .is_usable = ((best >> n) & 1) && iscsi_path_has_room(path),
             .is_engaged = path->lane != here && path->lane->watched_ns + ENGAGED_NS > now_ns,
             .bytes = path->bytes,
             .latency_ns = latency_of(path, now_ns),
         };
-        if (paths[n].is_usable && part->route == path)
+        if (!paths[n].is_usable)
+            continue;
+        if (part->route == path)
             return (int)n; /* another lane has chosen */
-        if (paths[n].is_usable && (own < 0 || (path->lane == here && q->paths[own].lane != here)))
+        if (own < 0 || (path->lane == here && q->paths[own].lane != here))
             own = (int)n;
     }
+
     iscsi_route_end(part);
     if (own < 0)
         return -1;
+
     for (unsigned n = 0; n < q->path_count && q->paths[own].lane != here; n++)
         paths[n].is_engaged = false; /* it changes threads anyway */
     unsigned chosen = spread_choose(paths, q->path_count, (unsigned)own, part->length);
@@ -85,7 +92,8 @@ iscsi_route_is_reserved(const struct iscsi_queue *q, const struct iscsi_part *pa
            (io->op == LUN_READ || io->op == LUN_WRITE || io->op == LUN_RELEASE6);
 }
 
-/* Only new sessions are up.  The heartbeat thread admits them, and waits for a lock change. */
+/* Whether only new sessions are up.  The heartbeat thread admits them, and waits for a lock
+ * change. */
 static bool
 awaits_admission(const struct iscsi_queue *q)
 {
@@ -112,13 +120,16 @@ iscsi_route_choose(struct iscsi_queue *q, struct iscsi_part *part, uint64_t now_
 {
     if (iscsi_route_is_reserved(q, part))
         return iscsi_path_has_room(q->reserver) ? (int)(q->reserver - q->paths) : -1;
+
     uint32_t best = is_spread(q, part) ? iscsi_alua_best_paths(q) : 0;
     if (best && !iscsi_path_is_up(&q->paths[q->preferred]))
         q->preferred = (unsigned)__builtin_ctz(best);
     if (best)
         return spread(q, part, best, now_ns);
+
     if (part->only_path >= 0)
         return may_take(q, (unsigned)part->only_path, false) ? part->only_path : -1;
+
     for (unsigned n = 0; n < q->path_count; n++) {
         unsigned path = (q->preferred + n) % q->path_count;
         if (may_take(q, path, true) && !iscsi_queue_passes_by(q, path)) {
@@ -127,6 +138,8 @@ iscsi_route_choose(struct iscsi_queue *q, struct iscsi_part *part, uint64_t now_
             return (int)path;
         }
     }
+
+    /* A read may also take a path that must not carry writes. */
     for (unsigned n = 0; n < q->path_count && iscsi_is_read(part->command.op); n++)
         if (may_take(q, n, false) && !iscsi_queue_passes_by(q, n))
             return (int)n;
@@ -139,15 +152,20 @@ iscsi_route_done(const struct iscsi_part *part)
     struct iscsi_queue *q = part->owner->queue;
     struct iscsi_path *path = &q->paths[part->path];
     uint64_t now_ns = path->session.last_reply_ns;
+
     if (part->command.op == LUN_RESERVE6) {
         q->reserver = path;
         q->reserver_life = path->session.lives;
     }
-    path->writes += part->command.op == LUN_WRITE;
+
+    if (part->command.op == LUN_WRITE)
+        path->writes++;
     if (part->command.op == LUN_FLUSH)
         path->flushed = MAX_OF(path->flushed, part->covers);
     if (!part->route)
         return;
+
+    /* A moving average, which starts anew if its last sample is old. */
     uint64_t earlier = path->timed_ns + LATENCY_VALID_NS > now_ns ? LATENCY_SAMPLES - 1 : 0;
     path->latency_ns = (earlier * path->latency_ns + (now_ns - part->sent_ns)) / (earlier + 1);
     path->timed_ns = now_ns;

@@ -16,11 +16,13 @@ spread_choose(const struct spread_path *paths, unsigned count, unsigned own, uin
     const struct spread_path *home = &paths[own];
     double least = (double)(home->bytes + bytes);
     unsigned best = own;
+
     for (unsigned n = 0; n < count; n++) {
         const struct spread_path *path = &paths[n];
         double cost = (double)(path->bytes + bytes);
         if (is_slower(home, path) || is_slower(path, home))
             cost *= (double)path->latency_ns / (double)home->latency_ns;
+
         if (path->is_usable && cost < least && (!path->is_engaged || is_slower(home, path))) {
             least = cost;
             best = n;

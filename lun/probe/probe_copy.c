@@ -26,8 +26,11 @@ reserve(struct probe *p)
 {
     struct lun_pr key = { .new_key = PROBE_KEY(p->round, MEMBER) };
     struct lun_pr reservation = { .key = key.new_key, .type = p->verdict.pr_type };
+
     int error = probe_pr(p, MEMBER, LUN_PR_REGISTER, &key);
-    return error < 0 ? error : probe_pr(p, MEMBER, LUN_PR_RESERVE, &reservation);
+    if (error < 0)
+        return error;
+    return probe_pr(p, MEMBER, LUN_PR_RESERVE, &reservation);
 }
 
 /* What came of a copy by one host. */
@@ -42,7 +45,10 @@ static int
 try_copy(struct probe *p, unsigned host, uint8_t *data, struct attempt *ret_attempt)
 {
     uint64_t to = p->options->offset + LUN_PROBE_SCRATCH_MIN - 2 * COPY_BYTES;
-    uint8_t *source = data + COPY_BYTES, *back = data + 2 * COPY_BYTES;
+    uint8_t *source = data + COPY_BYTES;
+    uint8_t *back = data + 2 * COPY_BYTES;
+
+    /* The destination comes first, and differs from the source in every byte. */
     for (size_t i = 0; i < COPY_BYTES; i++) {
         source[i] = (uint8_t)(i + i / 512);
         data[i] = (uint8_t)~source[i];
@@ -50,6 +56,7 @@ try_copy(struct probe *p, unsigned host, uint8_t *data, struct attempt *ret_atte
     int error = lun_write(p->queues[MEMBER], to, data, 2 * COPY_BYTES, false);
     if (error < 0)
         return error;
+
     struct attempt attempt = { .result = BOT_EATTENTION };
     uint64_t start_ms = clock_now_ms();
     for (int i = 0; i < ATTENTIONS_MAX && attempt.result == BOT_EATTENTION; i++) {
@@ -62,6 +69,7 @@ try_copy(struct probe *p, unsigned host, uint8_t *data, struct attempt *ret_atte
         attempt.result = lun_run(p->queues[host], &io);
     }
     attempt.ms = clock_now_ms() - start_ms;
+
     error = lun_read(p->queues[MEMBER], to, back, COPY_BYTES);
     attempt.complete = error == 0 && memcmp(back, source, COPY_BYTES) == 0;
     attempt.untouched = error == 0 && memcmp(back, data, COPY_BYTES) == 0;
@@ -69,23 +77,32 @@ try_copy(struct probe *p, unsigned host, uint8_t *data, struct attempt *ret_atte
     return error;
 }
 
+static const char *
+failure_of(const struct attempt *attempt)
+{
+    if (attempt->result == BOT_EUNKNOWN)
+        return "no answer";
+    if (attempt->result == BOT_ERESERVED)
+        return "reservation conflict";
+    if (attempt->result < 0)
+        return bot_strerror(attempt->result);
+    return attempt->complete ? "too slow" : "wrong data";
+}
+
 static int
 try_both(struct probe *p, uint8_t *data)
 {
     struct attempt own, fenced;
+
     int error = try_copy(p, MEMBER, data, &own);
     if (error < 0)
         return error;
     if (own.result < 0 || !own.complete || own.ms > SLOW_MS) {
         probe_note(p, "EXTENDED COPY: not used; under the reservation it ends after %.1f s: %s",
-                   (double)own.ms / 1000,
-                   own.result == BOT_EUNKNOWN    ? "no answer"
-                   : own.result == BOT_ERESERVED ? "reservation conflict"
-                   : own.result < 0              ? bot_strerror(own.result)
-                   : own.complete                ? "too slow"
-                                                 : "wrong data");
+                   (double)own.ms / 1000, failure_of(&own));
         return 0;
     }
+
     error = try_copy(p, FENCED, data, &fenced);
     if (error < 0)
         return error;
@@ -96,17 +113,28 @@ try_both(struct probe *p, uint8_t *data)
     return 0;
 }
 
+/* Returns NULL if a copy is to be tried. */
+static const char *
+reason_not_to_try(const struct probe *p)
+{
+    if (p->options->no_xcopy)
+        return "it was switched off";
+    if (!p->luns[MEMBER]->info.can_copy)
+        return "it is not offered for this source";
+    if (p->verdict.fence != LUN_FENCE_PR)
+        return "no reservation could stop a copy";
+    return NULL;
+}
+
 int
 probe_copy(struct probe *p)
 {
-    const char *untried = p->options->no_xcopy               ? "it was switched off"
-                          : !p->luns[MEMBER]->info.can_copy  ? "it is not offered for this source"
-                          : p->verdict.fence != LUN_FENCE_PR ? "no reservation could stop a copy"
-                                                             : NULL;
+    const char *untried = reason_not_to_try(p);
     if (untried) {
         probe_note(p, "EXTENDED COPY: not used: %s", untried);
         return 0;
     }
+
     CLEANUP_FREE uint8_t *data = aligned_alloc(4096, 3 * COPY_BYTES);
     probe_step(p, "EXTENDED COPY");
     int error = data ? reserve(p) : -ENOMEM;

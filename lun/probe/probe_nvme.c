@@ -15,73 +15,117 @@
 static const struct trial {
     const char *name;
     enum lun_op op;
-    int result;
     struct lun_pr pr;
-    uint64_t key; /* afterwards, as the next two */
+    int result;
+
+    /* What the report says afterwards. */
+    uint64_t key; /* 0: there is none */
     bool held;
-    uint32_t generations;
+    uint32_t generations; /* by how much the generation has grown */
 } trials[] = {
-    { "Register", LUN_PR_REGISTER, 0, { .new_key = FIRST }, FIRST, false, 1 },
-    { "Acquire", LUN_PR_RESERVE, 0, { .key = FIRST }, FIRST, true, 0 },
-    { "Replace", LUN_PR_REGISTER, 0, { .new_key = SECOND }, SECOND, true, 1 },
-    { "Replace with a wrong key",
-      LUN_PR_REGISTER,
-      BOT_ERESERVED,
-      { .old_key = FIRST, .new_key = FIRST },
-      SECOND,
-      true,
-      0 },
-    { "Replace with the same key",
-      LUN_PR_REGISTER,
-      0,
-      { .old_key = SECOND, .new_key = SECOND },
-      SECOND,
-      true,
-      1 },
-    { "Preempt and Abort with a wrong key",
-      LUN_PR_PREEMPT_ABORT,
-      BOT_ERESERVED,
-      { .key = FIRST, .victim = 1 },
-      SECOND,
-      true,
-      0 },
-    { "Preempt and Abort of an absent key",
-      LUN_PR_PREEMPT_ABORT,
-      BOT_ERESERVED,
-      { .key = SECOND, .victim = 1 },
-      SECOND,
-      true,
-      0 },
-    { "Unregister", LUN_PR_REGISTER, 0, { .old_key = SECOND }, 0, false, 1 },
-    { "Replace without a registration",
-      LUN_PR_REGISTER,
-      BOT_ERESERVED,
-      { .old_key = SECOND, .new_key = SECOND },
-      0,
-      false,
-      0 },
+    {
+        .name = "Register",
+        .op = LUN_PR_REGISTER,
+        .pr = { .new_key = FIRST },
+        .key = FIRST,
+        .generations = 1,
+    },
+    {
+        .name = "Acquire",
+        .op = LUN_PR_RESERVE,
+        .pr = { .key = FIRST },
+        .key = FIRST,
+        .held = true,
+    },
+    {
+        .name = "Replace",
+        .op = LUN_PR_REGISTER,
+        .pr = { .new_key = SECOND },
+        .key = SECOND,
+        .held = true,
+        .generations = 1,
+    },
+    {
+        .name = "Replace with a wrong key",
+        .op = LUN_PR_REGISTER,
+        .pr = { .old_key = FIRST, .new_key = FIRST },
+        .result = BOT_ERESERVED,
+        .key = SECOND,
+        .held = true,
+    },
+    {
+        .name = "Replace with the same key",
+        .op = LUN_PR_REGISTER,
+        .pr = { .old_key = SECOND, .new_key = SECOND },
+        .key = SECOND,
+        .held = true,
+        .generations = 1,
+    },
+    {
+        .name = "Preempt and Abort with a wrong key",
+        .op = LUN_PR_PREEMPT_ABORT,
+        .pr = { .key = FIRST, .victim = 1 },
+        .result = BOT_ERESERVED,
+        .key = SECOND,
+        .held = true,
+    },
+    {
+        .name = "Preempt and Abort of an absent key",
+        .op = LUN_PR_PREEMPT_ABORT,
+        .pr = { .key = SECOND, .victim = 1 },
+        .result = BOT_ERESERVED,
+        .key = SECOND,
+        .held = true,
+    },
+    {
+        .name = "Unregister",
+        .op = LUN_PR_REGISTER,
+        .pr = { .old_key = SECOND },
+        .generations = 1,
+    },
+    {
+        .name = "Replace without a registration",
+        .op = LUN_PR_REGISTER,
+        .pr = { .old_key = SECOND, .new_key = SECOND },
+        .result = BOT_ERESERVED,
+    },
 };
 
-/* 'seen' is the last report, and gets the next. */
+/* Whether a new report, read into 'seen', and a write confirm what 'trial' expects. */
+static bool
+has_effect(struct probe *p, const struct trial *trial, struct lun_pr *seen)
+{
+    uint32_t before = seen->generation;
+    bool replaces = seen->key_count && trial->pr.new_key; /* SPDK does not count those */
+
+    if (probe_pr(p, 0, LUN_PR_READ_KEYS, seen))
+        return false;
+
+    bool has_key = seen->key_count == (trial->key != 0) &&
+                   (!trial->key || seen->keys[0] == trial->key);
+    bool has_generation = seen->generation == before + trial->generations ||
+                          (replaces && seen->generation == before);
+    bool has_type = seen->type == (trial->held ? TYPE : 0);
+    if (!has_key || !has_generation || !has_type)
+        return false;
+
+    return probe_write(p, 0, 0, 1) == 0;
+}
+
 static bool
 passes(struct probe *p, const struct trial *trial, struct lun_pr *seen)
 {
     struct lun_pr pr = trial->pr;
-    uint32_t before = seen->generation;
-    bool replaces = seen->key_count && trial->pr.new_key; /* SPDK does not count those */
     pr.type = TYPE;
     pr.aptpl = true;
+
     int result = probe_pr(p, 0, trial->op, &pr);
     if (trial->op == LUN_PR_PREEMPT_ABORT && (result == -EINVAL || result == -EOPNOTSUPP)) {
         p->verdict.fence_needs_reset = true;
         result = probe_pr(p, 0, LUN_PR_PREEMPT, &pr);
     }
-    bool is_right = result == trial->result && !probe_pr(p, 0, LUN_PR_READ_KEYS, seen) &&
-                    seen->key_count == (trial->key != 0) &&
-                    (seen->generation == before + trial->generations ||
-                     (replaces && seen->generation == before)) &&
-                    (!trial->key || seen->keys[0] == trial->key) &&
-                    seen->type == (trial->held ? TYPE : 0) && !probe_write(p, 0, 0, 1);
+
+    bool is_right = result == trial->result && has_effect(p, trial, seen);
     if (!is_right)
         probe_note(p, "NVMe reservations: wrong result or report after %s (%s)", trial->name,
                    result ? bot_errname(result) : "success");
@@ -94,14 +138,17 @@ probe_nvme(struct probe *p)
 {
     uint64_t keys[LUN_PR_KEYS_MAX];
     struct lun_pr seen = { .keys = keys };
+
     probe_step(p, "NVMe reservations");
     bool works = !probe_pr(p, 0, LUN_PR_READ_KEYS, &seen) && seen.types & 1U << TYPE;
     if (!works)
         probe_note(p, "NVMe reservations: the type Write Exclusive - All Registrants is missing");
+
     for (size_t i = 0; works && i < ARRAY_SIZE(trials); i++)
         works = passes(p, &trials[i], &seen);
     if (!works)
         return p->trouble ? probe_unfinished(p, "NVMe reservations") : 0;
+
     p->verdict.pr_type = TYPE;
     p->verdict.one_host = true;
     p->verdict.preempt_abort = !p->verdict.fence_needs_reset;
