@@ -36,6 +36,7 @@ vmfs_baselines_new(void)
     struct vmfs_baselines *all = calloc(1, sizeof *all);
     if (!all)
         return NULL;
+
     pthread_mutex_init(&all->mutex, NULL);
     TAILQ_INIT(&all->by_age);
     return all;
@@ -46,15 +47,17 @@ vmfs_baselines_free(struct vmfs_baselines *all)
 {
     if (!all)
         return;
+
     for (struct baseline *page = TAILQ_FIRST(&all->by_age), *next; page; page = next) {
         next = TAILQ_NEXT(page, age);
         free(page);
     }
+
     pthread_mutex_destroy(&all->mutex);
     free(all);
 }
 
-/* --- the table, under the mutex --- */
+/* --- the table, under the mutex --------------------------------------------------------------- */
 
 static struct baseline_bucket *
 bucket_of(struct vmfs_baselines *all, const struct vmfs_inode *inode, uint64_t offset)
@@ -95,9 +98,11 @@ touch(struct vmfs_baselines *all, struct vmfs_inode *inode, uint64_t offset)
         page = malloc(sizeof *page);
     if (!page)
         return NULL;
+
     page->number = inode->number;
     page->generation = vmfs_inode_generation(inode);
     page->offset = offset;
+
     LIST_INSERT_HEAD(bucket_of(all, inode, offset), page, bucket);
     TAILQ_INSERT_TAIL(&all->by_age, page, age);
     all->count++;
@@ -108,15 +113,19 @@ static void
 mark_stale(struct vmfs_baselines *all, const struct vmfs_io *write)
 {
     uint64_t end = write->offset + write->size;
+
     for (uint64_t at = ROUND_DOWN(write->offset, PAGE); all->count && at < end; at += PAGE) {
         struct baseline *page = find(all, write->inode, at);
-        size_t to = page ? MIN_OF(end - at, PAGE) : 0;
+        if (!page)
+            continue;
+
+        size_t to = MIN_OF(end - at, PAGE);
         for (size_t i = MAX_OF(write->offset, at) - at; i < to; i++)
             page->stale[i / 8] |= (uint8_t)(1U << i % 8);
     }
 }
 
-/* --- reads and writes --- */
+/* --- reads and writes ------------------------------------------------------------------------- */
 
 void
 vmfs_baselines_expect(struct vmfs_baselines *all, const struct vmfs_io *io)
@@ -139,6 +148,7 @@ vmfs_baselines_fill(struct vmfs_baselines *all, const struct vmfs_io *io, ssize_
             free(detach(all, page));
             continue;
         }
+
         size_t bytes = at < (size_t)result ? MIN_OF((size_t)result - at, PAGE) : 0;
         memcpy(page->data, (const uint8_t *)io->data + at, bytes);
         memset(page->data + bytes, 0, PAGE - bytes);
@@ -199,11 +209,15 @@ keep_stale(const struct vmfs_io *io, uint8_t *kept, void *arg)
     struct vmfs_baselines *all = arg;
     const uint8_t *data = io->data;
     bool keeps = false;
+
     mark_unended(all, io->inode);
     for (size_t at = 0; at < io->size; at += PAGE) {
         SCOPED_LOCK(&all->mutex);
         struct baseline *page = find(all, io->inode, io->offset + at);
-        size_t bytes = page ? MIN_OF(io->size - at, PAGE) : 0;
+        if (!page)
+            continue;
+
+        size_t bytes = MIN_OF(io->size - at, PAGE);
         for (size_t i = 0; i < bytes; i++) {
             uint8_t bit = (uint8_t)(1U << i % 8);
             if (data[at + i] != page->data[i])

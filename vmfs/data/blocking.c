@@ -23,12 +23,15 @@ ssize_t
 vmfs_io_run(struct vmfs_io *io)
 {
     struct waiter waiter;
+
     sem_init(&waiter.sem, 0, 0);
     io->done = wake;
     io->arg = &waiter;
+
     vmfs_io_submit(io);
     while (sem_wait(&waiter.sem))
         ;
+
     sem_destroy(&waiter.sem);
     return waiter.result;
 }
@@ -38,6 +41,7 @@ vmfs_snapshot_read(struct vmfs_inode *inode, uint32_t epoch, uint64_t offset, vo
                    size_t size)
 {
     size_t done = 0;
+
     while (done < size) {
         struct vmfs_io io = { .inode = inode,
                               .offset = offset + done,
@@ -47,6 +51,7 @@ vmfs_snapshot_read(struct vmfs_inode *inode, uint32_t epoch, uint64_t offset, vo
         ssize_t result = vmfs_io_run(&io);
         if (result < 0)
             return result;
+
         done += (size_t)result;
         if (result == 0 || (size_t)result < io.size)
             break;
@@ -64,6 +69,7 @@ ssize_t
 vmfs_write(struct vmfs_inode *inode, uint64_t offset, const void *data, size_t size)
 {
     size_t done = 0;
+
     while (done < size) {
         struct vmfs_io io = { .write = true,
                               .inode = inode,
@@ -73,6 +79,7 @@ vmfs_write(struct vmfs_inode *inode, uint64_t offset, const void *data, size_t s
         ssize_t result = vmfs_io_run(&io);
         if (result < 0)
             return done ? (ssize_t)done : result;
+
         done += (size_t)result;
         if ((size_t)result < io.size)
             break;

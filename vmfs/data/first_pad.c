@@ -17,7 +17,7 @@
 #define UNIT ((uint64_t)VMFS_UNIT_BYTES)
 #define HUGE_BYTES ((size_t)2 << 20)
 
-/* NULL: the arena is used up. */
+/* Returns a buffer of one cluster from the arena, or NULL if that is used up. */
 static uint8_t *
 spare_get(struct vmfs_firsts *firsts)
 {
@@ -27,10 +27,15 @@ spare_get(struct vmfs_firsts *firsts)
         firsts->spares = spare->next;
         return (uint8_t *)spare;
     }
-    if (!firsts->arena && (firsts->arena = aligned_alloc(HUGE_BYTES, FIRST_ARENA_BYTES)))
-        (void)madvise(firsts->arena, FIRST_ARENA_BYTES, MADV_HUGEPAGE);
+
+    if (!firsts->arena) {
+        firsts->arena = aligned_alloc(HUGE_BYTES, FIRST_ARENA_BYTES);
+        if (firsts->arena)
+            (void)madvise(firsts->arena, FIRST_ARENA_BYTES, MADV_HUGEPAGE);
+    }
     if (!firsts->arena || firsts->arena_used == FIRST_ARENA_BYTES)
         return NULL;
+
     uint8_t *buffer = firsts->arena + firsts->arena_used;
     firsts->arena_used += vmfs_cluster_bytes(firsts->vol);
     return buffer;
@@ -49,11 +54,15 @@ buffer_put(struct vmfs_firsts *firsts, uint8_t *buffer)
     struct first_spare *spare = (void *)buffer;
     if (!buffer)
         return;
+
     SCOPED_LOCK(&firsts->mutex);
-    if (!firsts->arena || (uintptr_t)buffer - (uintptr_t)firsts->arena >= FIRST_ARENA_BYTES) {
+    bool is_from_arena = firsts->arena &&
+                         (uintptr_t)buffer - (uintptr_t)firsts->arena < FIRST_ARENA_BYTES;
+    if (!is_from_arena) {
         free(buffer);
         return;
     }
+
     spare->next = firsts->spares;
     firsts->spares = spare;
 }
@@ -76,13 +85,21 @@ plan_source(struct vmfs_volume *vol, struct first_source *source, uint64_t clust
     source->buffer = buffer_get(vol->firsts);
     if (!source->buffer)
         return -ENOMEM;
+
     source->units = units;
     if (!units)
         return 0;
-    source->iov = (struct iovec){ source->buffer + begin_of(units),
-                                  end_of(units) - begin_of(units) };
-    source->lun = (struct lun_io){ .op = LUN_READ, .iov = &source->iov, .iovcnt = 1 };
-    source->lun.offset = (cluster << vol->super.cluster_shift) + begin_of(units);
+
+    source->iov = (struct iovec){
+        .iov_base = source->buffer + begin_of(units),
+        .iov_len = end_of(units) - begin_of(units),
+    };
+    source->lun = (struct lun_io){
+        .op = LUN_READ,
+        .offset = (cluster << vol->super.cluster_shift) + begin_of(units),
+        .iov = &source->iov,
+        .iovcnt = 1,
+    };
     return 0;
 }
 
@@ -91,8 +108,12 @@ first_pad_plan(struct vmfs_first *first, struct first_run *run, const struct vmf
                uint64_t units, uint64_t present)
 {
     struct vmfs_volume *vol = first->io->inode->vol;
-    uint64_t begin = run->logical << vol->super.cluster_shift, block = vol->super.block_bytes;
-    uint64_t from = begin + begin_of(units), to = begin + end_of(units), data_from, data_to;
+    uint64_t begin = run->logical << vol->super.cluster_shift;
+    uint64_t block = vol->super.block_bytes;
+    uint64_t from = begin + begin_of(units);
+    uint64_t to = begin + end_of(units);
+    uint64_t data_from, data_to;
+
     first_part_of(first, run, &data_from, &data_to);
     if (present & first_units(begin, from, from + 1))
         from = ROUND_DOWN(data_from, block);
@@ -100,12 +121,15 @@ first_pad_plan(struct vmfs_first *first, struct first_run *run, const struct vmf
         to = ROUND_UP(data_to, block);
     if (from == data_from && to <= data_to)
         return 0;
-    struct first_pad *pad = run->pad = calloc(1, sizeof *pad);
+
+    struct first_pad *pad = calloc(1, sizeof *pad);
+    run->pad = pad;
     if (!pad)
         return -ENOMEM;
     pad->from = from;
     pad->to = to;
     pad->units = first_units(begin, from, data_from) | first_units(begin, data_to, to);
+
     uint64_t of_base = old->base ? pad->units & units & ~old->mask : 0;
     int err = plan_source(vol, &pad->sources[0], old->physical, pad->units & old->mask);
     if (err || !of_base)
@@ -116,10 +140,12 @@ first_pad_plan(struct vmfs_first *first, struct first_run *run, const struct vmf
 uint8_t *
 first_pad_join(struct first_pad *pad)
 {
-    const struct first_source *own = &pad->sources[0], *base = &pad->sources[1];
+    const struct first_source *own = &pad->sources[0];
+    const struct first_source *base = &pad->sources[1];
+
     for (uint64_t left = pad->units & ~own->units; left; left &= left - 1) {
         uint64_t at = begin_of(left);
-        if (base->units >> at / UNIT & 1)
+        if ((base->units >> (at / UNIT)) & 1)
             memcpy(own->buffer + at, base->buffer + at, UNIT);
         else
             memset(own->buffer + at, 0, UNIT);

@@ -17,11 +17,13 @@ write_once(struct vmfs_io *io, unsigned flags, enum vmfs_need need)
     struct vmfs_first *first = first_new(io);
     if (!first)
         return -ENOMEM;
+
     first->flags = flags;
     first->goal.need = need;
     int err = first_start(first, true);
     if (err)
         return err;
+
     while (sem_wait(io->wait))
         ;
     io->inode->unflushed.written = true;
@@ -34,13 +36,16 @@ write_piece(struct vmfs_io io, unsigned flags)
 {
     sem_t arrived;
     int err = -EAGAIN;
+
     sem_init(&arrived, 0, 0);
     io.wait = &arrived;
+
     for (unsigned ms = 0; err == FIRST_AGAIN || (err == -EAGAIN && ms <= YIELD_MS); ms++) {
         if (ms)
             clock_sleep_ms(1);
         err = write_once(&io, flags, ms < YIELD_MS ? VMFS_NEED_LAST : VMFS_NEED_WANTED);
     }
+
     sem_destroy(&arrived);
     return err;
 }
@@ -53,11 +58,16 @@ vmfs_first_write(const struct vmfs_io *io, unsigned flags)
     uint64_t step = VMFS_MIB;
     unsigned tries = 0;
     size_t done = 0;
+
     while (done < io->size) {
         struct vmfs_io piece = {
-            .write = true, .inode = io->inode, .offset = io->offset + done, .data = data + done
+            .write = true,
+            .inode = io->inode,
+            .offset = io->offset + done,
+            .data = data + done,
         };
         piece.size = MIN_OF(io->size - done, step - piece.offset % step);
+
         int err = write_piece(piece, flags);
         if (!err) {
             done += piece.size;

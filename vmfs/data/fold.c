@@ -16,17 +16,21 @@ fold_look(struct vmfs_inode *inode, uint64_t cluster, struct vmfs_pair *ret_pair
 {
     struct vmfs_access access;
     struct vmfs_extent extent;
+
     *ret_pair = (struct vmfs_pair){ 0 };
     int err = vmfs_access_map(&access, inode, false);
     if (err)
         return err;
+
     err = vmfs_extents_lookup(&access.tree, cluster, 1, &extent);
     if (!err && extent.base)
         err = vmfs_pair_look(&access.tree, &extent, ret_pair);
+
     if (!err && ret_pair->is_own)
         err = vmfs_metamap_check(&access.tree, extent.physical, 1);
     if (!err && ret_pair->base_is_own)
         err = vmfs_metamap_check(&access.tree, vmfs_base_cluster(extent.base), 1);
+
     vmfs_access_unmap(&access);
     return err;
 }
@@ -47,17 +51,25 @@ fill_gaps(struct vmfs_inode *inode, const struct vmfs_extent *extent)
 {
     struct vmfs_volume *vol = inode->vol;
     uint64_t units = vmfs_mask_full(vol) & ~extent->mask;
-    size_t bytes = vmfs_cluster_bytes(vol), first = (size_t)__builtin_ctzll(units) * UNIT;
+    size_t bytes = vmfs_cluster_bytes(vol);
+    size_t first = (size_t)__builtin_ctzll(units) * UNIT;
     size_t last = (size_t)(64 - __builtin_clzll(units)) * UNIT;
-    uint64_t from = vmfs_base_cluster(extent->base) * bytes, to = extent->physical * bytes;
+    uint64_t from = vmfs_base_cluster(extent->base) * bytes;
+    uint64_t to = extent->physical * bytes;
+
+    /* One read covers all gaps, but each gap gets its own write. */
     CLEANUP_FREE uint8_t *data = aligned_alloc(UNIT, bytes);
     int err = data ? lun_read(vol->queue, from + first, data + first, last - first) : -ENOMEM;
-    for (size_t begin = first, end; !err && begin < last; begin = end + UNIT) {
-        for (end = begin; end < last && units >> end / UNIT & 1;)
+    size_t begin = first;
+    while (!err && begin < last) {
+        size_t end = begin;
+        while (end < last && ((units >> (end / UNIT)) & 1))
             end += UNIT;
         if (end > begin)
             err = lun_write(vol->queue, to + begin, data + begin, end - begin, false);
+        begin = end + UNIT;
     }
+
     fold_written(inode, err);
     return err;
 }
@@ -74,6 +86,7 @@ vmfs_fold(struct vmfs_inode *inode, uint64_t cluster)
     unsigned shift = inode->vol->super.cluster_shift;
     struct vmfs_range range = { .leads = false };
     struct vmfs_pair pair;
+
     vmfs_ranges_lock(&inode->ranges, &range, cluster << shift, (cluster + 1) << shift);
     int err = fold_look(inode, cluster, &pair);
     if (!err && vmfs_pair_is_settled(&pair)) {
@@ -81,6 +94,7 @@ vmfs_fold(struct vmfs_inode *inode, uint64_t cluster)
         if (!err)
             err = vmfs_inode_change_once(inode, mark_full, &cluster);
     }
+
     (void)vmfs_ranges_unlock(&inode->ranges, &range);
     return err;
 }

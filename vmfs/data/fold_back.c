@@ -16,21 +16,24 @@
 #define RUNS_MAX 8U /* of set bits in VMFS_PARTIAL_UNITS */
 
 struct batch {
-    unsigned count, mapped;
+    unsigned count;  /* of 'clusters' */
+    unsigned mapped; /* so many of them have been changed in the map */
     uint64_t clusters[FOLD_BATCH];
-    unsigned runs;
-    uint64_t bytes;
+    unsigned runs;  /* of adjacent own units; each has an item and a target */
+    uint64_t bytes; /* of all runs */
     struct vmfs_io_item items[FOLD_BATCH * RUNS_MAX];
-    uint64_t targets[FOLD_BATCH * RUNS_MAX];
+    uint64_t targets[FOLD_BATCH * RUNS_MAX]; /* offsets in the bases */
 };
 
 static void
 add_pair(struct batch *batch, const struct vmfs_extent *extent, unsigned shift)
 {
     batch->clusters[batch->count++] = extent->logical;
+
     for (uint64_t left = extent->mask; left; batch->runs++) {
         unsigned first = (unsigned)__builtin_ctzll(left);
         unsigned units = (unsigned)__builtin_ctzll(~(left >> first));
+
         batch->items[batch->runs].offset = (extent->physical << shift) + first * UNIT;
         batch->items[batch->runs].size = (uint32_t)(units * UNIT);
         batch->targets[batch->runs] = (vmfs_base_cluster(extent->base) << shift) + first * UNIT;
@@ -45,11 +48,17 @@ copy_units(struct vmfs_inode *inode, struct batch *batch)
     CLEANUP_FREE uint8_t *data = aligned_alloc(UNIT, batch->bytes);
     if (!data)
         return -ENOMEM;
-    for (size_t i = 0, at = 0; i < batch->runs; at += batch->items[i++].size)
+
+    size_t at = 0;
+    for (unsigned i = 0; i < batch->runs; i++) {
         batch->items[i].data = data + at;
+        at += batch->items[i].size;
+    }
+
     int err = vmfs_iobatch_run(inode->vol->queue, LUN_READ, batch->items, batch->runs);
     if (err)
         return err;
+
     for (unsigned i = 0; i < batch->runs; i++)
         batch->items[i].offset = batch->targets[i];
     err = vmfs_iobatch_run(inode->vol->queue, LUN_WRITE, batch->items, batch->runs);
@@ -73,7 +82,10 @@ fold_in_ranges(struct vmfs_inode *inode, const uint64_t *clusters, unsigned coun
 {
     const struct vmfs_super *super = &inode->vol->super;
     CLEANUP_FREE struct batch *batch = calloc(1, sizeof *batch);
-    int err = batch ? 0 : -ENOMEM;
+    if (!batch)
+        return -ENOMEM;
+
+    int err = 0;
     for (unsigned i = 0; !err && i < count; i++) {
         struct vmfs_pair pair;
         err = fold_look(inode, clusters[i], &pair);
@@ -82,6 +94,7 @@ fold_in_ranges(struct vmfs_inode *inode, const uint64_t *clusters, unsigned coun
         else if (pair.extent.base && !pair.is_known)
             fold_sweep_again_from(inode, pair.extent.birth - 1);
     }
+
     if (!err && batch->runs)
         err = copy_units(inode, batch);
     while (!err && batch->mapped < batch->count)
@@ -94,15 +107,19 @@ fold_back(struct vmfs_inode *inode, const uint64_t *clusters, unsigned count)
 {
     struct vmfs_range ranges[FOLD_BATCH] = { 0 };
     unsigned shift = inode->vol->super.cluster_shift;
+
+    /* From now on writes to pairs hold their range.  Wait for those that do not. */
     inode->is_folding = true;
     while (inode->pair_writes)
         clock_sleep_ms(1);
     if (!fold_enter(inode))
         return BOT_ELOCKED;
+
     for (unsigned i = 0; i < count; i++)
         vmfs_ranges_lock(&inode->ranges, &ranges[i], clusters[i] << shift,
                          (clusters[i] + 1) << shift);
     int err = fold_in_ranges(inode, clusters, count);
+
     for (unsigned i = 0; i < count; i++)
         (void)vmfs_ranges_unlock(&inode->ranges, &ranges[i]);
     fold_leave(inode);

@@ -22,13 +22,37 @@ struct fold_sweep {
     uint32_t generation;
     uint64_t due_ms; /* UINT64_MAX: it has ended, and waits for its reminder to ask */
     uint64_t asked_ms;
-    bool again; /* one that has begun is not set back, or it might never end */
+    /* Another pass is wanted.  One that has begun is not set back, or it might never end. */
+    bool again;
     TAILQ_ENTRY(fold_sweep) link;
-    /* The thread's. */
-    uint64_t cluster;
+
+    /* Only the thread uses these. */
+    uint64_t cluster; /* the next one; UINT64_MAX: the pass has ended */
     uint32_t epoch;
     unsigned failures;
 };
+
+/* With the mutex.  Returns NULL if there is no memory. */
+static struct fold_sweep *
+find_or_add(struct vmfs_folds *folds, const struct vmfs_inode *inode)
+{
+    struct fold_sweep *sweep = TAILQ_FIRST(&folds->sweeps);
+    while (sweep && (sweep->inode != inode->number || sweep->generation != inode->generation))
+        sweep = TAILQ_NEXT(sweep, link);
+    if (sweep)
+        return sweep;
+
+    sweep = malloc(sizeof *sweep);
+    if (!sweep)
+        return NULL;
+    *sweep = (struct fold_sweep){
+        .inode = inode->number,
+        .generation = inode->generation,
+        .due_ms = UINT64_MAX,
+    };
+    TAILQ_INSERT_TAIL(&folds->sweeps, sweep, link);
+    return sweep;
+}
 
 /* Returns whether the sweep has taken 'reminder'. */
 static bool
@@ -37,16 +61,12 @@ schedule(struct vmfs_inode *inode, uint64_t delay_ms, uint64_t reminder)
     struct vmfs_folds *folds = inode->vol->folds;
     if (!folds)
         return false;
+
     SCOPED_LOCK(&folds->mutex);
-    struct fold_sweep *sweep = TAILQ_FIRST(&folds->sweeps);
-    while (sweep && (sweep->inode != inode->number || sweep->generation != inode->generation))
-        sweep = TAILQ_NEXT(sweep, link);
-    if (!sweep && (sweep = malloc(sizeof *sweep))) {
-        *sweep = (struct fold_sweep){ inode->number, 0, inode->generation, UINT64_MAX };
-        TAILQ_INSERT_TAIL(&folds->sweeps, sweep, link);
-    }
+    struct fold_sweep *sweep = find_or_add(folds, inode);
     if (!sweep || folds->quit)
         return false;
+
     sweep->again = true;
     sweep->asked_ms = clock_now_ms();
     sweep->due_ms = MIN_OF(sweep->due_ms, clock_now_ms() + (sweep->reminder ? 0 : delay_ms));
@@ -81,12 +101,16 @@ vmfs_fold_return_reminder(struct vmfs_volume *vol, uint64_t reminder)
 {
     if (!vol->folds)
         return -ENOENT;
+
     SCOPED_LOCK(&vol->folds->mutex);
     struct fold_sweep *sweep = TAILQ_FIRST(&vol->folds->sweeps);
     while (sweep && sweep->reminder != reminder)
         sweep = TAILQ_NEXT(sweep, link);
-    if (!sweep || sweep->due_ms != UINT64_MAX)
-        return sweep ? -EBUSY : -ENOENT;
+    if (!sweep)
+        return -ENOENT;
+    if (sweep->due_ms != UINT64_MAX)
+        return -EBUSY;
+
     TAILQ_REMOVE(&vol->folds->sweeps, sweep, link);
     free(sweep);
     return 0;
@@ -122,8 +146,10 @@ step(struct vmfs_volume *vol, struct fold_sweep *sweep)
         sweep->cluster = UINT64_MAX;
         return;
     }
+
     if (sweep->failures && !vmfs_lock_begin(vol, inode->lock, VMFS_LOCK_WRITE, 0))
         vmfs_lock_close(vol, inode->lock, VMFS_LOCK_WRITE);
+
     int err = vmfs_fold_sweep_step(inode, &sweep->cluster, &sweep->epoch);
     sweep->failures = err ? sweep->failures + 1 : 0;
     if (err == -ESTALE || sweep->failures > RETRIES) {
@@ -142,30 +168,41 @@ plan_rest(struct vmfs_folds *folds, uint64_t began_ns, uint64_t asked_ms)
 {
     uint64_t now_ns = clock_now_ns();
     uint64_t rest_ns = vmfs_pace_rest_ns(folds->vol, now_ns - began_ns, IDLE_PARTS, asked_ms, 0);
+
     struct vmfs_space space;
-    if (rest_ns > NS_PER_MS && clock_now_ms() >= folds->space_due_ms &&
-        !vmfs_groups_space(folds->vol, &space)) {
+    bool is_space_due = rest_ns > NS_PER_MS && clock_now_ms() >= folds->space_due_ms;
+    if (is_space_due && !vmfs_groups_space(folds->vol, &space)) {
         folds->is_short = space.clusters_for_data < space.clusters / SHORT_PARTS;
         folds->space_due_ms = clock_now_ms() + RETRY_MS;
     }
+
     rest_ns = folds->is_short ? 0 : MIN_OF(rest_ns, (uint64_t)REST_MAX_NS);
     folds->rests_until_ns = MAX_OF(folds->rests_until_ns, now_ns) + rest_ns;
 }
 
-/* Returns the reminder of a sweep that has ended. */
+/* Moves the sweep to the end of the queue, or frees it.  Returns its reminder if it has ended. */
 static uint64_t
 requeue(struct vmfs_folds *folds, struct fold_sweep *sweep)
 {
     SCOPED_LOCK(&folds->mutex);
     bool has_ended = sweep->cluster == UINT64_MAX && !sweep->again;
+
     TAILQ_REMOVE(&folds->sweeps, sweep, link);
     if (has_ended && !sweep->reminder) {
         free(sweep);
         return 0;
     }
-    if (sweep->cluster == UINT64_MAX)
-        sweep->cluster = sweep->failures = 0;
-    sweep->due_ms = has_ended ? UINT64_MAX : sweep->failures ? clock_now_ms() + RETRY_MS : 0;
+
+    if (sweep->cluster == UINT64_MAX) {
+        sweep->cluster = 0;
+        sweep->failures = 0;
+    }
+    if (has_ended)
+        sweep->due_ms = UINT64_MAX;
+    else if (sweep->failures)
+        sweep->due_ms = clock_now_ms() + RETRY_MS;
+    else
+        sweep->due_ms = 0;
     TAILQ_INSERT_TAIL(&folds->sweeps, sweep, link);
     return has_ended ? sweep->reminder : 0;
 }
@@ -174,15 +211,19 @@ requeue(struct vmfs_folds *folds, struct fold_sweep *sweep)
 static struct fold_sweep *
 await_next(struct vmfs_folds *folds)
 {
-    uint64_t now_ms = clock_now_ms(), wake_ms = now_ms + OPEN_DELAY_MS;
+    uint64_t now_ms = clock_now_ms();
+    uint64_t wake_ms = now_ms + OPEN_DELAY_MS;
+
     for (struct fold_sweep *one = TAILQ_FIRST(&folds->sweeps); one; one = TAILQ_NEXT(one, link)) {
         uint64_t due_ms = MAX_OF(one->due_ms, folds->rests_until_ns / NS_PER_MS);
         if (due_ms <= now_ms) {
-            one->again = one->again && one->cluster;
+            if (one->cluster == 0) /* this is the pass that was wanted */
+                one->again = false;
             return one;
         }
         wake_ms = MIN_OF(wake_ms, due_ms);
     }
+
     struct timespec until = clock_monotonic_after_ms(wake_ms - now_ms);
     pthread_cond_timedwait(&folds->changed, &folds->mutex, &until);
     return NULL;
@@ -205,6 +246,7 @@ static void *
 run(void *arg)
 {
     struct vmfs_folds *folds = arg;
+
     pthread_mutex_lock(&folds->mutex);
     while (!folds->quit) {
         struct fold_sweep *sweep = await_next(folds);
@@ -223,11 +265,15 @@ vmfs_folds_open(struct vmfs_volume *vol)
 {
     pthread_condattr_t attr;
     sigset_t all, old;
+
     if (!vmfs_has_partial_cow(&vol->super))
         return 0;
-    struct vmfs_folds *folds = vol->folds = calloc(1, sizeof *folds);
+
+    struct vmfs_folds *folds = calloc(1, sizeof *folds);
+    vol->folds = folds;
     if (!folds)
         return -ENOMEM;
+
     folds->vol = vol;
     TAILQ_INIT(&folds->sweeps);
     pthread_mutex_init(&folds->mutex, NULL);
@@ -235,6 +281,7 @@ vmfs_folds_open(struct vmfs_volume *vol)
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_cond_init(&folds->changed, &attr);
     pthread_condattr_destroy(&attr);
+
     sigfillset(&all);
     pthread_sigmask(SIG_BLOCK, &all, &old);
     int err = -pthread_create(&folds->thread, NULL, run, folds);
@@ -248,13 +295,14 @@ void
 vmfs_folds_stop(struct vmfs_volume *vol)
 {
     struct vmfs_folds *folds = vol->folds;
-    if (folds && !folds->quit) {
-        pthread_mutex_lock(&folds->mutex);
-        folds->quit = true;
-        pthread_cond_broadcast(&folds->changed);
-        pthread_mutex_unlock(&folds->mutex);
-        pthread_join(folds->thread, NULL);
-    }
+    if (!folds || folds->quit)
+        return;
+
+    pthread_mutex_lock(&folds->mutex);
+    folds->quit = true;
+    pthread_cond_broadcast(&folds->changed);
+    pthread_mutex_unlock(&folds->mutex);
+    pthread_join(folds->thread, NULL);
 }
 
 void
@@ -262,10 +310,12 @@ vmfs_folds_close(struct vmfs_volume *vol)
 {
     if (!vol->folds)
         return;
+
     for (struct fold_sweep *sweep = TAILQ_FIRST(&vol->folds->sweeps), *next; sweep; sweep = next) {
         next = TAILQ_NEXT(sweep, link);
         free(sweep);
     }
+
     pthread_cond_destroy(&vol->folds->changed);
     pthread_mutex_destroy(&vol->folds->mutex);
     free(vol->folds);

@@ -8,10 +8,10 @@
 
 struct step {
     uint64_t cluster;
-    uint32_t epoch; /* nodes born up to it are skipped */
-    uint64_t back[FOLD_BATCH];
+    uint32_t epoch;            /* nodes born up to it are skipped */
+    uint64_t back[FOLD_BATCH]; /* the clusters to fold back */
     unsigned count;
-    uint64_t forward; /* UINT64_MAX: none */
+    uint64_t forward; /* the cluster to fold forward; UINT64_MAX: none */
 };
 
 void
@@ -30,15 +30,18 @@ look_at_next(const struct vmfs_access *access, struct step *step, uint64_t end)
     uint64_t at = step->cluster;
     struct vmfs_extent extent;
     struct vmfs_pair pair;
+
     int err = vmfs_snap_skip_older(tree, skipped, &step->cluster);
     if (err || step->cluster != at)
         return err;
+
     err = vmfs_extents_lookup(tree, at, end - at, &extent);
     if (err)
         return err;
     step->cluster += extent.length;
     if (!extent.base)
         return 0;
+
     err = vmfs_pair_look(tree, &extent, &pair);
     enum fold_way way = err ? FOLD_NOT : fold_way_of(&tree->vol->super, &pair);
     if (way == FOLD_BACK)
@@ -57,14 +60,17 @@ seek(struct vmfs_inode *inode, struct step *step)
     int err = vmfs_access_map(&access, inode, false);
     if (err)
         return err;
+
     const struct vmfs_disk_inode *disk = access.tree.inode->inode;
     uint64_t end = (le64toh(disk->size) >> inode->vol->super.cluster_shift) + 1;
     if (!S_ISREG(le32toh(disk->mode)) || !disk->nlink)
         end = 0;
-    if (step->cluster == 0)
-        step->epoch =
-            atomic_exchange(&inode->swept_epoch,
-                            le32toh(disk->shared_epoch ? disk->shared_epoch : disk->epoch));
+
+    if (step->cluster == 0) {
+        uint32_t epoch = le32toh(disk->shared_epoch ? disk->shared_epoch : disk->epoch);
+        step->epoch = atomic_exchange(&inode->swept_epoch, epoch);
+    }
+
     for (unsigned i = 0; !err && i < STEP_EXTENTS && step->cluster < end; i++) {
         err = look_at_next(&access, step, end);
         if (step->count == FOLD_BATCH || step->forward != UINT64_MAX)
@@ -72,6 +78,7 @@ seek(struct vmfs_inode *inode, struct step *step)
     }
     if (step->cluster >= end)
         step->cluster = UINT64_MAX;
+
     vmfs_access_unmap(&access);
     return err;
 }
@@ -83,8 +90,10 @@ fold_found(struct vmfs_inode *inode, const struct step *step)
     int err = step->count ? fold_back(inode, step->back, step->count) : 0;
     for (unsigned i = 0; err == BOT_EMEDIUM && i < step->count; i++) {
         int alone = fold_back(inode, &step->back[i], 1);
-        err = alone ? alone : err;
+        if (alone)
+            err = alone;
     }
+
     if ((!err || err == BOT_EMEDIUM) && step->forward != UINT64_MAX) {
         if (!fold_enter(inode))
             return BOT_ELOCKED;
@@ -98,12 +107,15 @@ int
 vmfs_fold_sweep_step(struct vmfs_inode *inode, uint64_t *cluster, uint32_t *epoch)
 {
     struct step step = { .cluster = *cluster, .epoch = *epoch, .forward = UINT64_MAX };
+
     if (!fold_enter(inode))
         return BOT_ELOCKED;
     int err = seek(inode, &step);
     fold_leave(inode);
+
     if (!err)
         err = fold_found(inode, &step);
+
     if (err)
         fold_sweep_again_from(inode, step.epoch);
     else

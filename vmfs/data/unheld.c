@@ -16,7 +16,7 @@
 enum outcome {
     OUTCOME_DONE,  /* 'error' is the result */
     OUTCOME_ALONE, /* a read of the batch failed: each is repeated for its own result */
-    OUTCOME_LEAD,
+    OUTCOME_LEAD,  /* its thread leads the next batch */
 };
 
 /* On the stack of the thread that waits for it. */
@@ -44,11 +44,14 @@ static int
 plan_read(const struct vmfs_tree *tree, struct vmfs_io *io)
 {
     struct vmfs_disk_snapshot snapshot;
-    int err = io->snapshot ? vmfs_snap_find(tree, NULL, io->snapshot, &snapshot) : 0;
-    if (err)
-        return err;
+    if (io->snapshot) {
+        int err = vmfs_snap_find(tree, NULL, io->snapshot, &snapshot);
+        if (err)
+            return err;
+    }
+
     io->from = io->snapshot ? &snapshot : NULL;
-    err = vmfs_data_plan_read(io, tree);
+    int err = vmfs_data_plan_read(io, tree);
     io->from = NULL;
     return err;
 }
@@ -77,20 +80,27 @@ read_batch(const struct vmfs_tree *tree, void *arg)
     sem_init(&finished, 0, 0);
     for (read = batch->reads; read && !err; read = read->next) {
         err = plan_read(tree, read->io);
-        if (!err)
-            vmfs_data_read_start(read->io, &finished);
-        started += !err;
-        at_end = at_end && !err && read->io->length == 0;
+        if (err) {
+            at_end = false;
+            break;
+        }
+        vmfs_data_read_start(read->io, &finished);
+        started++;
+        at_end = at_end && read->io->length == 0;
     }
     for (unsigned i = 0; i < started; i++)
         wait_for(&finished);
     sem_destroy(&finished);
     if (!at_end)
         vmfs_lock_loaded(tree->vol, tree->lock);
+
+    /* Another host may have deleted a snapshot meanwhile, and reused its clusters. */
     uint32_t confirmed = 0;
     for (read = batch->reads; read; read = read->next) {
-        if (read->io->snapshot != confirmed)
-            err = vmfs_snap_confirm(tree, confirmed = read->io->snapshot, err);
+        if (read->io->snapshot != confirmed) {
+            confirmed = read->io->snapshot;
+            err = vmfs_snap_confirm(tree, confirmed, err);
+        }
         if (!err)
             err = read->io->error;
         end_read(read->io, !err);
@@ -122,8 +132,10 @@ read_own_snapshot(struct vmfs_io *io)
     struct vmfs_inode *inode = io->inode;
     struct vmfs_access access;
     sem_t finished;
+
     if (!io->snapshot || vmfs_lock_begin_held(inode->vol, inode->lock, VMFS_LOCK_READ))
         return read_alone(io);
+
     sem_init(&finished, 0, 0);
     int err = vmfs_access_map(&access, inode, false);
     if (!err) {
@@ -133,11 +145,15 @@ read_own_snapshot(struct vmfs_io *io)
     }
     vmfs_lock_close(inode->vol, inode->lock, VMFS_LOCK_READ);
     vmfs_metamap_damaged(inode->vol, inode->number, err);
+
     if (!err) {
         vmfs_data_read_start(io, &finished);
         wait_for(&finished);
-        err = io->error ? io->error : vmfs_inode_read(inode, find_snapshot, &io->snapshot);
+        err = io->error;
+        if (!err)
+            err = vmfs_inode_read(inode, find_snapshot, &io->snapshot);
     }
+
     sem_destroy(&finished);
     end_read(io, !err);
     return err;
@@ -155,6 +171,7 @@ copy_kept(struct vmfs_io *io, uint64_t sequence)
     SCOPED_LOCK(&inode->unheld.mutex);
     if (inode->unheld.sequence != sequence || inode->unheld.content_bytes > io->size)
         return false;
+
     io->length = inode->unheld.content_bytes;
     memcpy(io->data, inode->unheld.content, io->length);
     return true;
@@ -170,6 +187,7 @@ read_small(const struct vmfs_tree *tree, void *arg)
     uint64_t size = le64toh(tree->inode->inode->size);
     uint64_t sequence = __atomic_load_n(&tree->lock->cached_sequence, __ATOMIC_RELAXED);
     bool whole = io->offset == 0 && size > 0 && size <= io->size && !io->snapshot && !io->iov;
+
     small->sequence = 0;
     if (whole && size <= VMFS_SMALL_FILE_BYTES && sequence &&
         !vmfs_lock_is_held(tree->vol, tree->lock)) {
@@ -186,10 +204,14 @@ read_and_keep(struct vmfs_io *io)
 {
     struct vmfs_inode *inode = io->inode;
     struct small_read small = { .io = io };
+
     int err = vmfs_inode_read(inode, read_small, &small);
-    void *content = !err && small.sequence ? malloc(io->length) : NULL;
-    if (!content)
+    if (err || !small.sequence)
         return err;
+    void *content = malloc(io->length);
+    if (!content)
+        return 0;
+
     SCOPED_LOCK(&inode->unheld.mutex);
     free(inode->unheld.content);
     inode->unheld.content = memcpy(content, io->data, io->length);
@@ -271,8 +293,14 @@ read_together(struct vmfs_io *io)
 void
 vmfs_unheld_read(struct vmfs_io *io)
 {
-    bool alone = vmfs_in_hurry() || vmfs_lock_is_held(io->inode->vol, io->inode->lock);
-    int err = alone ? read_own_snapshot(io) : vmfs_as_of() ? read_and_keep(io) : read_together(io);
+    int err;
+    if (vmfs_in_hurry() || vmfs_lock_is_held(io->inode->vol, io->inode->lock))
+        err = read_own_snapshot(io);
+    else if (vmfs_as_of())
+        err = read_and_keep(io);
+    else
+        err = read_together(io);
+
     io->done(io, err ? err : (ssize_t)io->length);
 }
 

@@ -18,12 +18,16 @@ read_text(struct vmfs_inode *run, char **ret_text, size_t *ret_size)
         return err;
     if (st.st_size > CONFIG_MAX)
         return BOT_ECORRUPT;
+
     char *text = malloc((size_t)st.st_size + 1);
-    ssize_t size = text ? vmfs_read(run, 0, text, (size_t)st.st_size) : -ENOMEM;
+    if (!text)
+        return -ENOMEM;
+    ssize_t size = vmfs_read(run, 0, text, (size_t)st.st_size);
     if (size < 0) {
         free(text);
         return (int)size;
     }
+
     text[size] = '\0';
     *ret_text = text;
     *ret_size = (size_t)size;
@@ -35,7 +39,9 @@ has_text(struct vmfs_inode *run, const char *text, size_t size)
 {
     CLEANUP_FREE char *old = NULL;
     size_t old_size = 0;
-    return !read_text(run, &old, &old_size) && old && old_size == size && !memcmp(old, text, size);
+    if (read_text(run, &old, &old_size))
+        return false;
+    return old && old_size == size && !memcmp(old, text, size);
 }
 
 static int
@@ -43,19 +49,26 @@ replace_text(struct vmfs_inode *run, const char *text, size_t size)
 {
     run->lock->may_use_reserve = true;
     int err = vmfs_truncate(run, 0);
-    ssize_t written = err ? err : vmfs_write(run, 0, text, size);
-    return written < 0 ? (int)written : (size_t)written < size ? -ENOSPC : 0;
+    if (err)
+        return err;
+
+    ssize_t written = vmfs_write(run, 0, text, size);
+    if (written < 0)
+        return (int)written;
+    return (size_t)written < size ? -ENOSPC : 0;
 }
 
 int
 vmfs_guest_write_config(struct vmfs_volume *vol, const char *name, const char *text, size_t size)
 {
     struct vmfs_inode *run;
+
     if (size > CONFIG_MAX)
         return -EFBIG;
     int err = vmfs_guest_find(vol, name, &run);
     if (err)
         return err;
+
     if (!vmfs_lock_is_held(vol, run->lock) || !has_text(run, text, size))
         err = replace_text(run, text, size);
     if (!err)

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Finds the run record and the disks of a guest by its name, from the cache where that is safe. */
 #ifndef BOTELLA_VMFS_GUEST_GUEST_FIND_H
 #define BOTELLA_VMFS_GUEST_GUEST_FIND_H
 

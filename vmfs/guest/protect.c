@@ -52,12 +52,14 @@ read_record(struct vmfs_inode *run, struct use *use)
     int err = vmfs_lock_read(vol, run->lock, &record);
     if (err)
         return err;
+
     vmfs_guest_app_decode(record.app, &app);
     bool pinned = record.app[VMFS_LOCK_APP_FLAGS] & VMFS_LOCK_PINNED;
     bool owned = record.mode == LOCK_EXCLUSIVE && (pinned || record.phase != LOCK_PHASE_HELD);
     /* Ours but not taken, it is left from a daemon that ended with the guest. */
     bool left = record.phase == LOCK_PHASE_HELD &&
                 lock_host_equal(record.owner, lockspace_self(vol->ls));
+
     use->held = vmfs_inode_guest_taken(run) ||
                 (owned && !left && lockspace_is_alive(vol->ls, record.owner));
     use->wanted = use->held && app.wanted == VMFS_WANTED_RUNNING;
@@ -72,6 +74,7 @@ use_of(struct vmfs_inode *folder)
     struct vmfs_inode *run;
     if (vmfs_lookup(folder, RUN_NAME, &run))
         return use;
+
     int err = read_record(run, &use);
     vmfs_inode_put(run);
     return err ? (struct use){ 0 } : use;
@@ -91,6 +94,7 @@ any_guest_runs(struct vmfs_volume *vol)
     unsigned count = 0;
     if (vmfs_guest_list(vol, &infos, &count))
         return false;
+
     for (unsigned i = 0; i < count; i++)
         if (infos[i].held || (infos[i].alive && !infos[i].mine))
             return true;
@@ -107,6 +111,7 @@ is_needed(struct vmfs_inode *dir, const char *name, struct vmfs_inode *inode, bo
         return use_of(inode).held;
     if (!strcmp(name, CONF_NAME)) /* editors save it by renaming */
         return change == VMFS_NAME_REMOVED && use_of(dir).wanted;
+
     struct use use = use_of(dir);
     if (!use.held || !strcmp(name, RUN_NAME))
         return use.held;
@@ -122,6 +127,7 @@ is_part_of(struct vmfs_inode *dir, struct vmfs_inode *inode, const char *snapsho
     struct vmfs_dirent entry;
     if (snapshot[0] == '.') /* only there while a clone is made */
         return false;
+
     snprintf(saved, sizeof saved, SAVED_NAME, snapshot);
     return is_disk(inode) || !vmfs_name_find(dir, saved, &entry);
 }
@@ -135,12 +141,19 @@ holds_guest_snapshot(struct vmfs_inode *dir, const char *name, struct vmfs_inode
     struct vmfs_inode *guests;
     unsigned count = 0;
     uint64_t parent;
-    if (name[0] == '.' || !strcmp(name, CONF_NAME) || vmfs_name_find(dir, CONF_NAME, &conf) ||
-        vmfs_snapshot_list(inode, &infos, &count))
+
+    if (name[0] == '.' || !strcmp(name, CONF_NAME))
         return false;
+    if (vmfs_name_find(dir, CONF_NAME, &conf) || vmfs_snapshot_list(inode, &infos, &count))
+        return false;
+
     while (count && !is_part_of(dir, inode, infos[count - 1].name))
         count--;
-    if (!count || vmfs_parent(dir, &parent) || vmfs_walk(dir->vol, GUESTS_DIR, &guests))
+    if (!count)
+        return false;
+
+    /* Only a folder directly in GUESTS_DIR is a guest's. */
+    if (vmfs_parent(dir, &parent) || vmfs_walk(dir->vol, GUESTS_DIR, &guests))
         return false;
     bool of_guest = guests->number == parent;
     vmfs_inode_put(guests);
@@ -153,14 +166,20 @@ vmfs_guest_allows(struct vmfs_inode *dir, const char *name, const struct vmfs_di
 {
     bool is_dir = entry->type == DT_DIR;
     struct vmfs_inode *inode;
-    if (is_dir ? change == VMFS_NAME_REMOVED : entry->type != DT_REG)
+
+    if (is_dir && change == VMFS_NAME_REMOVED)
         return 0;
+    if (!is_dir && entry->type != DT_REG)
+        return 0;
+
     /* The checks may read the LUN, and must not take "would wait" for "no such file". */
     if (vmfs_in_hurry())
         return !is_dir && lacks(dir, RUN_NAME) && lacks(dir, CONF_NAME) ? 0 : -EAGAIN;
+
     int err = vmfs_inode_get(dir->vol, entry->inode, entry->generation, &inode);
     if (err)
         return err;
+
     if (is_needed(dir, name, inode, is_dir, change)) {
         log_note("volume %s: %s is in use by a running guest: not removed or renamed",
                  dir->vol->super.label, name);
@@ -170,6 +189,7 @@ vmfs_guest_allows(struct vmfs_inode *dir, const char *name, const struct vmfs_di
                  dir->vol->super.label, name);
         err = -EPERM;
     }
+
     vmfs_inode_put(inode);
     return err;
 }
@@ -183,8 +203,11 @@ static int
 read_facts(const struct vmfs_tree *tree, void *arg)
 {
     const struct vmfs_disk_inode *disk = tree->inode->inode;
-    *(struct facts *)arg = (struct facts){ le32toh(disk->flags) & VMFS_INODE_GUEST_DISK,
-                                           le64toh(disk->size), le64toh(disk->parent) };
+    *(struct facts *)arg = (struct facts){
+        .is_disk = le32toh(disk->flags) & VMFS_INODE_GUEST_DISK,
+        .size = le64toh(disk->size),
+        .folder = le64toh(disk->parent),
+    };
     return 0;
 }
 
@@ -196,6 +219,7 @@ vmfs_guest_allows_size(struct vmfs_inode *inode, uint64_t size)
     int err = vmfs_inode_read(inode, read_facts, &facts);
     if (err || !facts.is_disk || size >= facts.size)
         return err;
+
     if (vmfs_in_hurry())
         return -EAGAIN;
     if (vmfs_inode_get(inode->vol, facts.folder, 0, &folder))

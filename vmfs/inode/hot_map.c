@@ -39,24 +39,36 @@ sequence_of(const struct vmfs_inode *inode)
     return __atomic_load_n(&inode->lock->cached_sequence, __ATOMIC_RELAXED);
 }
 
+/* Returns the last extent that begins at or before 'cluster', or NULL. */
+static const struct hot_extent *
+extent_at_or_before(const struct vmfs_hot_map *map, uint64_t cluster)
+{
+    unsigned low = 0, high = map->count;
+    while (low < high) {
+        unsigned middle = (low + high) / 2;
+        if (map->extents[middle].logical <= cluster)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low ? &map->extents[low - 1] : NULL;
+}
+
 static bool
 search(const struct vmfs_hot_map *map, const struct vmfs_io *io, struct vmfs_extent *ret_extent)
 {
     const struct vmfs_volume *vol = io->inode->vol;
     uint64_t first = io->offset >> vol->super.cluster_shift;
     uint64_t last = (io->offset + io->size - 1) >> vol->super.cluster_shift;
-    unsigned low = 0, high = map->count;
-    while (low < high) {
-        unsigned middle = (low + high) / 2;
-        if (map->extents[middle].logical <= first)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    const struct hot_extent *found = low ? &map->extents[low - 1] : NULL;
-    if (!found || last >= found->logical + found->length || io->offset + io->size > map->size ||
-        (io->write && !found->writable) || map->sequence != sequence_of(io->inode))
+
+    const struct hot_extent *found = extent_at_or_before(map, first);
+    if (!found || last >= found->logical + found->length || io->offset + io->size > map->size)
         return false;
+    if (io->write && !found->writable)
+        return false;
+    if (map->sequence != sequence_of(io->inode))
+        return false;
+
     *ret_extent = (struct vmfs_extent){ .logical = found->logical,
                                         .length = found->length,
                                         .physical = found->physical,
@@ -70,6 +82,7 @@ vmfs_hot_map_find(const struct vmfs_io *io, struct vmfs_extent *ret_extent)
 {
     if (!io->inode->hot_map)
         return false;
+
     urcu_bp_read_lock();
     struct vmfs_hot_map *map = io->inode->hot_map;
     bool found = map && search(map, io, ret_extent);
@@ -93,18 +106,24 @@ static unsigned
 fill(struct vmfs_hot_map *map, const struct vmfs_tree *tree)
 {
     uint64_t end = map->size >> tree->vol->super.cluster_shift;
-    bool plain = vmfs_rights_are_lost(tree, true) == 0;
+    bool plain = vmfs_rights_are_lost(tree, true) == 0; /* a write has no rights to remove */
     struct vmfs_extent extent;
     unsigned lookups = 0;
+
     for (uint64_t at = 0; at < end && lookups < EXTENTS_MAX; at += extent.length, lookups++) {
         if (vmfs_extents_lookup(tree, at, end - at, &extent))
             break;
         if (!extent.physical || extent.mask != vmfs_mask_full(tree->vol))
             continue;
+
         bool writable = plain && extent.in_place &&
                         vmfs_metamap_ask(tree->vol, extent.physical, extent.length, false) == 0;
-        map->extents[map->count++] = (struct hot_extent){ at, extent.physical,
-                                                          (uint32_t)extent.length, writable };
+        map->extents[map->count++] = (struct hot_extent){
+            .logical = at,
+            .physical = extent.physical,
+            .length = (uint32_t)extent.length,
+            .writable = writable,
+        };
     }
     return lookups;
 }
@@ -115,11 +134,16 @@ vmfs_hot_map_missed(const struct vmfs_access *access)
     struct vmfs_inode *inode = access->inode;
     if (++inode->hot_misses != MISSES_MIN + MISSES_PER_LOOKUP * inode->hot_lookups)
         return;
+
     struct vmfs_hot_map *map = malloc(sizeof *map + EXTENTS_MAX * sizeof map->extents[0]);
     if (!map)
         return;
-    *map = (struct vmfs_hot_map){ sequence_of(inode), le64toh(access->tree.inode->inode->size), 0 };
+    *map = (struct vmfs_hot_map){
+        .sequence = sequence_of(inode),
+        .size = le64toh(access->tree.inode->inode->size),
+    };
     inode->hot_lookups = fill(map, &access->tree);
+
     struct vmfs_hot_map *fitted = realloc(map, sizeof *map + map->count * sizeof map->extents[0]);
     retire(inode, atomic_exchange(&inode->hot_map, fitted ? fitted : map));
     inode->hot_misses = 0;

@@ -11,8 +11,7 @@
 
 #include "vmfs/inode/inode.h"
 
-/* Whether 'io' lies in one extent, which it may use as it is.  The file's lock is begun and held.
- */
+/* Whether 'io' lies in one extent that it may use as it is.  The file's lock is begun and held. */
 bool vmfs_hot_map_find(const struct vmfs_io *io, struct vmfs_extent *ret_extent);
 /* Counts an I/O that has needed the tree; after many, makes the copy from what is in memory. */
 void vmfs_hot_map_missed(const struct vmfs_access *access);

@@ -40,10 +40,12 @@ add(struct prediction *all, struct vmfs_volume *vol, const struct vmfs_dirent *e
 {
     if (all->count == INODES_MAX)
         return -E2BIG;
+
     struct item *item = &all->items[all->count];
     int err = vmfs_inode_get(vol, entry->inode, entry->generation, &item->inode);
     item->wait_ms = wait_ms;
-    all->count += !err;
+    if (!err)
+        all->count++;
     return err;
 }
 
@@ -52,7 +54,9 @@ add_component(const struct vmfs_tree *tree, struct prediction *all)
 {
     struct vmfs_dirent entry;
     int err = vmfs_dir_lookup(tree, all->name, all->length, &entry);
-    return err ? err : add(all, tree->vol, &entry, PATH_WAIT_MS);
+    if (err)
+        return err;
+    return add(all, tree->vol, &entry, PATH_WAIT_MS);
 }
 
 /* Without a wait, so that no other host is asked for a file that may not be needed. */
@@ -72,12 +76,15 @@ add_files(const struct vmfs_tree *tree, struct prediction *all)
 static int
 add_entries(const struct vmfs_tree *tree, struct prediction *all)
 {
-    struct vmfs_dirent entry;
-    int err;
-    while (!(err = vmfs_dir_next(tree, all->cookie, &entry)) &&
-           !(err = add(all, tree->vol, &entry, 0)))
+    for (;;) {
+        struct vmfs_dirent entry;
+        int err = vmfs_dir_next(tree, all->cookie, &entry);
+        if (!err)
+            err = add(all, tree->vol, &entry, 0);
+        if (err)
+            return err;
         all->cookie = entry.cookie;
-    return err;
+    }
 }
 
 /* Adds what 'more' finds in the last inode.  What a torn read has found may not be an inode. */
@@ -87,16 +94,21 @@ extend(struct prediction *all, int (*more)(const struct vmfs_tree *tree, struct 
     unsigned count = all->count;
     struct item *last = &all->items[count - 1];
     struct vmfs_access access;
+
     int err = vmfs_access_begin_within(&access, last->inode, VMFS_LOCK_READ, false, last->wait_ms);
     if (err) {
         last->wait_ms = 0;
         return err;
     }
+
     err = vmfs_tree_is_dir(&access.tree) ? more(&access.tree, all) : -ENOTDIR;
     int torn = vmfs_access_end(&access);
-    while (torn && all->count > count)
+    if (!torn)
+        return err;
+
+    while (all->count > count)
         vmfs_inode_put(all->items[--all->count].inode);
-    return torn ? torn : err;
+    return torn;
 }
 
 static void
@@ -111,6 +123,7 @@ predict(struct prediction *all, struct vmfs_volume *vol, enum vmfs_read_ahead wh
         err = all->length > VMFS_NAME_MAX ? -ENAMETOOLONG : extend(all, add_component);
         all->name += all->length;
     }
+
     if (!err && what != VMFS_AHEAD_PATH)
         (void)extend(all, add_files);
 }
@@ -120,11 +133,14 @@ validate(void *arg)
 {
     struct item *item = arg;
     struct vmfs_access access;
+
     vmfs_set_as_of(item->as_of_ns);
     if (vmfs_access_begin_within(&access, item->inode, VMFS_LOCK_READ, false, item->wait_ms))
         return NULL;
+
     bool is_run = le32toh(access.tree.inode->inode->flags) & VMFS_INODE_GUEST_RUN;
     vmfs_access_close(&access);
+
     if (is_run && item->with_content) { /* every start and stop changes its sequence */
         _Alignas(VMFS_BLOCK_BYTES) char content[VMFS_SMALL_FILE_BYTES];
         (void)!vmfs_read(item->inode, 0, content, sizeof content);
@@ -136,15 +152,19 @@ static void
 validate_all(struct prediction *all, struct vmfs_volume *vol, bool with_content)
 {
     pthread_attr_t attr;
+
     pthread_attr_init(&attr);
     pthread_attr_setstacksize(&attr, STACK_BYTES);
+
     for (struct item *item = all->items; item < all->items + all->count; item++) {
         item->as_of_ns = vmfs_as_of();
         item->with_content = with_content;
-        item->started = !vmfs_lock_is_held(vol, item->inode->lock) &&
-                        !pthread_create(&item->thread, &attr, validate, item);
+        item->started = false;
+        if (!vmfs_lock_is_held(vol, item->inode->lock))
+            item->started = pthread_create(&item->thread, &attr, validate, item) == 0;
     }
     pthread_attr_destroy(&attr);
+
     for (struct item *item = all->items; item < all->items + all->count; item++) {
         if (item->started)
             pthread_join(item->thread, NULL);
@@ -159,6 +179,7 @@ vmfs_read_ahead(struct vmfs_volume *vol, const char *path, enum vmfs_read_ahead 
     uint64_t as_of_ns = vmfs_as_of();
     if (!as_of_ns || vol->read_only) /* the walk would not use the result */
         return;
+
     vmfs_set_as_of(VMFS_ANY_TIME);
     predict(&all, vol, what);
     vmfs_set_as_of(as_of_ns);
@@ -172,6 +193,7 @@ vmfs_read_ahead_entries(struct vmfs_inode *dir, uint64_t cookie)
     const struct vmfs_dirent self = { .inode = dir->number, .generation = dir->generation };
     if (dir->vol->read_only || add(&all, dir->vol, &self, PATH_WAIT_MS))
         return UINT64_MAX;
+
     (void)extend(&all, add_entries);
     validate_all(&all, dir->vol, false);
     return MAX_OF(all.cookie, cookie);

@@ -29,40 +29,60 @@ static int
 find_folder(struct vmfs_inode *dir, uint64_t *ret_folder, unsigned *ret_depth)
 {
     uint64_t number = dir->number;
-    int err = 0;
-    for (*ret_depth = 0; !err && number != vmfs_root(dir->vol) && ++*ret_depth <= DEPTH_MAX;) {
-        struct vmfs_inode *at;
+
+    *ret_depth = 0;
+    while (number != vmfs_root(dir->vol)) {
+        ++*ret_depth;
+        if (*ret_depth > DEPTH_MAX)
+            break;
         *ret_folder = number;
-        err = vmfs_inode_get(dir->vol, number, 0, &at);
+
+        struct vmfs_inode *at;
+        int err = vmfs_inode_get(dir->vol, number, 0, &at);
         if (err)
             return err;
         err = vmfs_parent(at, &number);
         vmfs_inode_put(at);
+        if (err)
+            return err;
     }
-    return err;
+    return 0;
+}
+
+/* Returns 1 if 'name' in the root is the inode 'folder', 0 if not, or an error. */
+static int
+is_folder_named(struct vmfs_inode *root, uint64_t folder, const char *name)
+{
+    struct vmfs_dirent entry;
+    int err = vmfs_name_find(root, name, &entry);
+    if (err)
+        return err == -ENOENT ? 0 : err;
+    return entry.inode == folder;
 }
 
 int
 vmfs_name_is_record(struct vmfs_inode *dir, const char *name, bool is_dir)
 {
     struct vmfs_inode *root;
-    struct vmfs_dirent entry;
     uint64_t folder = 0;
     unsigned depth;
+
     int result = find_folder(dir, &folder, &depth);
     if (!result)
         result = vmfs_inode_get(dir->vol, vmfs_root(dir->vol), 0, &root);
     if (result)
         return result;
+
     for (size_t i = 0; !result && i < ARRAY_SIZE(records); i++) {
         if (depth == 0) {
             result = strcmp(name, records[i].folder) == 0;
-        } else if (depth <= records[i].depth &&
-                   (records[i].name ? fnmatch(records[i].name, name, 0) == 0 : is_dir)) {
-            int err = vmfs_name_find(root, records[i].folder, &entry);
-            result = err == -ENOENT ? 0 : err ? err : entry.inode == folder;
+        } else if (depth <= records[i].depth) {
+            bool matches = records[i].name ? fnmatch(records[i].name, name, 0) == 0 : is_dir;
+            if (matches)
+                result = is_folder_named(root, folder, records[i].folder);
         }
     }
+
     vmfs_inode_put(root);
     return result;
 }

@@ -14,6 +14,7 @@
 #define SLOT_MASK 0x3fu
 #define DELAY_MS 2000u
 
+/* A tag has the slot in its low bits, and above them a hash of the mount, which is never 0. */
 static __le16
 mount_tag(unsigned slot, uint32_t generation, uint32_t since)
 {
@@ -45,11 +46,12 @@ add_self(struct vmfs_disk_writers *writers, const struct lockspace *ls)
 {
     struct lock_host self = lockspace_self(ls);
     writers->slots |= htole64(1ull << self.slot);
-    for (size_t i = 0; i < ARRAY_SIZE(writers->mounts); i++)
+    for (size_t i = 0; i < ARRAY_SIZE(writers->mounts); i++) {
         if (!writers->mounts[i]) {
             writers->mounts[i] = mount_tag(self.slot, self.generation, lockspace_since(ls));
             return;
         }
+    }
 }
 
 struct update {
@@ -66,16 +68,19 @@ plan(struct update *update, const struct vmfs_disk_inode *disk)
     struct vmfs_inode *inode = update->inode;
     if (!S_ISREG(le32toh(disk->mode)))
         return false;
+
     update->writers = disk->writers;
     uint64_t dropped = update->expired | 1ull << lockspace_self(inode->vol->ls).slot;
     for (; dropped; dropped &= dropped - 1)
         drop_slot(&update->writers, (unsigned)__builtin_ctzll(dropped));
+
     /* In this order, a concurrent last close either is seen here or sees 'is_recorded'. */
     if (!update->of_running_guest && inode->has_writer) {
         inode->is_recorded = true;
         if (inode->has_writer)
             add_self(&update->writers, inode->vol->ls);
     }
+
     return memcmp(&update->writers, &disk->writers, sizeof disk->writers) != 0;
 }
 
@@ -93,10 +98,12 @@ apply(struct update *update)
 {
     struct vmfs_inode *inode = update->inode;
     struct vmfs_access access;
+
     update->of_running_guest = vmfs_lock_is_pinned(inode->vol, inode->lock);
     int err = vmfs_access_map(&access, inode, false);
     if (err)
         return err;
+
     bool changes = plan(update, access.tree.inode->inode);
     vmfs_access_unmap(&access);
     return changes ? vmfs_inode_change_begun(inode, store, update) : 0;
@@ -134,6 +141,7 @@ try_remove(struct vmfs_inode *inode)
 {
     struct vmfs_volume *vol = inode->vol;
     uint64_t slots;
+
     int err = vmfs_lock_begin(vol, inode->lock, VMFS_LOCK_WRITE, vmfs_writers_delay_ms(vol));
     if (!err) {
         err = vmfs_writers_record(inode);
@@ -141,7 +149,9 @@ try_remove(struct vmfs_inode *inode)
     } else if (err == BOT_ELOCKED && !vmfs_inode_read_within(inode, read_slots, &slots, 0)) {
         return !(slots >> lockspace_self(vol->ls).slot & 1); /* the guest has migrated */
     }
-    return !err || vmfs_check(vol) || (err <= BOT_ECHECKSUM && err >= BOT_ECORRUPT);
+
+    bool is_damage = err <= BOT_ECHECKSUM && err >= BOT_ECORRUPT;
+    return !err || vmfs_check(vol) || is_damage;
 }
 
 void
@@ -150,11 +160,17 @@ vmfs_writers_remove(struct vmfs_inode *inode)
     struct vmfs_orphans *orphans = *vmfs_inodes_orphans(inode->vol);
     if (!orphans || vmfs_check(inode->vol) || try_remove(inode))
         return;
+
     struct closed_file *file = malloc(sizeof *file);
     if (!file)
         return;
+
     SCOPED_LOCK(&orphans->mutex);
-    *file = (struct closed_file){ inode->number, inode->generation, orphans->closed };
+    *file = (struct closed_file){
+        .number = inode->number,
+        .generation = inode->generation,
+        .next = orphans->closed,
+    };
     orphans->closed = file;
     orphans->closed_not_before_ms = clock_now_ms() + VMFS_WRITERS_RETRY_MS;
     pthread_cond_broadcast(&orphans->changed);
@@ -164,10 +180,12 @@ void
 vmfs_writers_retry(struct vmfs_volume *vol)
 {
     struct vmfs_orphans *orphans = *vmfs_inodes_orphans(vol);
+
     pthread_mutex_lock(&orphans->mutex);
     struct closed_file *file = orphans->closed;
     orphans->closed = NULL;
     pthread_mutex_unlock(&orphans->mutex);
+
     while (file) {
         struct closed_file *next = file->next;
         struct vmfs_inode *inode;
@@ -186,6 +204,7 @@ find_expired(struct lockspace *ls, struct vmfs_disk_writers *writers, uint64_t o
 {
     struct lock_slot_info slots[LOCK_SLOTS_MAX] = { 0 };
     uint64_t expired = 0;
+
     lockspace_slots(ls, slots, LOCK_SLOTS_MAX);
     for (unsigned i = 0; i < LOCK_SLOTS_MAX; i++) {
         const __le16 *tag = find_tag(writers, i);
@@ -202,6 +221,7 @@ vmfs_writers_get(struct vmfs_inode *inode, uint64_t *ret_slots)
     struct lockspace *ls = inode->vol->ls;
     struct update update = { .inode = inode };
     uint64_t self = 1ull << lockspace_self(ls).slot;
+
     int err = apply(&update);
     uint64_t others = le64toh(update.writers.slots) & ~self;
     if (!err && others && find_expired(ls, &update.writers, others)) {
@@ -210,6 +230,7 @@ vmfs_writers_get(struct vmfs_inode *inode, uint64_t *ret_slots)
         if (!err)
             err = apply(&update);
     }
+
     *ret_slots = (others & ~update.expired) | (inode->has_writer ? self : 0);
     return err;
 }

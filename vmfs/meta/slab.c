@@ -29,6 +29,8 @@ add_slab(struct vmfs_slabs *slabs)
         return;
     *slab = slabs->slabs;
     slabs->slabs = slab;
+
+    /* The link takes the first bytes, so the blocks begin at the next boundary. */
     size_t at = VMFS_BLOCK_BYTES - (uintptr_t)slab % VMFS_BLOCK_BYTES;
     for (; at + VMFS_BLOCK_BYTES <= SLAB_BYTES; at += VMFS_BLOCK_BYTES)
         add_unused(slabs, (char *)slab + at);
@@ -40,6 +42,7 @@ vmfs_slabs_get(struct vmfs_slabs *slabs)
     SCOPED_LOCK(&slabs->mutex);
     if (!slabs->unused)
         add_slab(slabs);
+
     void **block = slabs->unused;
     if (block) {
         ASAN_UNPOISON_MEMORY_REGION(block, VMFS_BLOCK_BYTES);
@@ -58,7 +61,10 @@ vmfs_slabs_put(struct vmfs_slabs *slabs, void *block)
 void
 vmfs_slabs_free(struct vmfs_slabs *slabs)
 {
-    for (void **slab; (slab = slabs->slabs); free(slab))
+    while (slabs->slabs) {
+        void **slab = slabs->slabs;
         slabs->slabs = *slab;
+        free(slab);
+    }
     pthread_mutex_destroy(&slabs->mutex);
 }

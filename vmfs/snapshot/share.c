@@ -43,6 +43,7 @@ read_target(const struct vmfs_tree *tree, void *arg)
     struct share *share = arg;
     bool is_clone = le64toh(disk->origin_inode) == share->from->number &&
                     le32toh(disk->origin_generation) == share->from->generation;
+
     share->epoch = is_clone ? le32toh(disk->origin_epoch) : 0;
     return share->epoch || is_blank(disk) ? 0 : -EOPNOTSUPP;
 }
@@ -53,33 +54,48 @@ is_whole_copy(const struct share *share)
 {
     struct stat st;
     uint64_t data, hole;
-    return !vmfs_stat(share->from, &st) && (uint64_t)st.st_size >= SOURCE_BYTES_MIN &&
-           !vmfs_seek(share->from, 0, SEEK_DATA, &data) && share->at <= data &&
-           !vmfs_seek(share->from, data, SEEK_HOLE, &hole) &&
-           share->end >= MIN_OF(hole, share->at + CALL_BYTES_MAX);
+
+    if (vmfs_stat(share->from, &st) || (uint64_t)st.st_size < SOURCE_BYTES_MIN)
+        return false;
+    if (vmfs_seek(share->from, 0, SEEK_DATA, &data) || share->at > data)
+        return false;
+    if (vmfs_seek(share->from, data, SEEK_HOLE, &hole))
+        return false;
+    return share->end >= MIN_OF(hole, share->at + CALL_BYTES_MAX);
+}
+
+static int
+attach_trees(const struct share *share, struct vmfs_tree *from, uint32_t epoch,
+             struct vmfs_tree *to)
+{
+    if (!is_blank(to->inode->inode))
+        return -EOPNOTSUPP;
+
+    struct vmfs_tx *tx;
+    int err = vmfs_tx_begin(share->to->vol, VMFS_OP_BLOCKS, &tx);
+    if (err)
+        return err;
+    err = vmfs_snap_attach(tx, from, epoch, to);
+    if (err) {
+        vmfs_tx_abort(tx);
+        return err;
+    }
+
+    uint64_t lsn = vmfs_tx_commit(tx);
+    vmfs_inode_changed(share->from, lsn);
+    vmfs_inode_changed(share->to, lsn);
+    return 0;
 }
 
 static int
 attach_to(const struct share *share, uint32_t epoch)
 {
     struct vmfs_access access[2] = { { .inode = share->from }, { .inode = share->to } };
-    struct vmfs_tx *tx;
     int err = vmfs_access_begin_all(access, 2);
     if (err)
         return err;
-    err = is_blank(access[1].tree.inode->inode) ? 0 : -EOPNOTSUPP;
-    if (!err)
-        err = vmfs_tx_begin(share->to->vol, VMFS_OP_BLOCKS, &tx);
-    if (!err) {
-        err = vmfs_snap_attach(tx, &access[0].tree, epoch, &access[1].tree);
-        if (err) {
-            vmfs_tx_abort(tx);
-        } else {
-            uint64_t lsn = vmfs_tx_commit(tx);
-            vmfs_inode_changed(share->from, lsn);
-            vmfs_inode_changed(share->to, lsn);
-        }
-    }
+
+    err = attach_trees(share, &access[0].tree, epoch, &access[1].tree);
     vmfs_access_end_all(access, 2);
     return err;
 }
@@ -88,17 +104,25 @@ static int
 attach(struct share *share)
 {
     const struct vmfs_files files = { .count = 1, .inodes = { share->from } };
-    char label[32], name[VMFS_SNAPSHOT_NAME_MAX + 1];
+    char label[32];
+    char name[VMFS_SNAPSHOT_NAME_MAX + 1];
     struct vmfs_snapshot_info snapshot;
+
+    if (!is_whole_copy(share))
+        return -EOPNOTSUPP;
+
     snprintf(label, sizeof label, "copy-%llu", (unsigned long long)share->to->number);
-    int err = is_whole_copy(share) ? vmfs_files_take_unseen(&files, label, name) : -EOPNOTSUPP;
+    int err = vmfs_files_take_unseen(&files, label, name);
     if (err)
         return err;
+
     err = vmfs_snapshot_find(share->from, name, 0, &snapshot);
     if (!err)
         err = attach_to(share, snapshot.epoch);
     if (!err)
         share->epoch = snapshot.epoch;
+
+    /* A deleted snapshot stays for as long as it has a clone. */
     int deleted = vmfs_snapshot_delete(share->from, name);
     return err ? err : deleted;
 }
@@ -117,24 +141,36 @@ read_piece(const struct vmfs_tree *tree, void *arg)
     struct share *share = arg;
     struct vmfs_disk_snapshot snapshot;
     unsigned shift = tree->vol->super.cluster_shift;
-    uint64_t size = le64toh(tree->inode->inode->size), cluster = share->at >> shift;
+    uint64_t size = le64toh(tree->inode->inode->size);
+    uint64_t cluster = share->at >> shift;
+    uint64_t begin = cluster << shift;
     uint64_t end = share->end >= size ? size : ROUND_DOWN(share->end, UNIT);
-    uint64_t begin = cluster << shift, changed = UINT64_MAX, length;
+
+    /* Only what the source has not changed since the snapshot can be shared. */
+    uint64_t changed = UINT64_MAX;
+    uint64_t changed_length;
     int err = vmfs_snap_find_origin(tree, share->epoch, &snapshot);
     if (!err)
-        err = vmfs_snap_diff(tree, &snapshot, NULL, cluster, &changed, &length);
-    if ((err && err != -ENOENT) || changed == cluster || end <= share->at)
-        return err && err != -ENOENT ? err : -EOPNOTSUPP;
-    length = share->at == begin ? MIN_OF((end - begin) >> shift, changed - cluster) : 0;
-    err = vmfs_snap_lookup(tree, &snapshot, cluster, MAX_OF(length, (uint64_t)1), &share->piece);
+        err = vmfs_snap_diff(tree, &snapshot, NULL, cluster, &changed, &changed_length);
+    if (err && err != -ENOENT)
+        return err;
+    if (changed == cluster || end <= share->at)
+        return -EOPNOTSUPP;
+
+    /* The piece is either a run of whole clusters, or some units of one cluster. */
+    uint64_t whole = share->at == begin ? MIN_OF((end - begin) >> shift, changed - cluster) : 0;
+    err = vmfs_snap_lookup(tree, &snapshot, cluster, MAX_OF(whole, (uint64_t)1), &share->piece);
     if (err)
         return err;
+
     share->next = MIN_OF(end, (cluster + share->piece.length) << shift);
-    share->units = length ? vmfs_mask_full(tree->vol)
-                          : low_bits((share->next - begin + UNIT - 1) / UNIT) &
-                                ~low_bits((share->at - begin) / UNIT);
+    if (whole)
+        share->units = vmfs_mask_full(tree->vol);
+    else
+        share->units = low_bits((share->next - begin + UNIT - 1) / UNIT) &
+                       ~low_bits((share->at - begin) / UNIT);
     share->piece.mask &= share->units;
-    return share->piece.base && !length ? -EOPNOTSUPP : 0;
+    return share->piece.base && !whole ? -EOPNOTSUPP : 0;
 }
 
 static int
@@ -143,28 +179,37 @@ map_piece(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *arg)
     struct share *share = arg;
     const struct vmfs_extent *piece = &share->piece;
     struct vmfs_extent old;
+
     int err = vmfs_extents_lookup(tree, piece->logical, piece->length, &old);
-    if (!err && (old.length != piece->length || old.base || old.mask & share->units))
-        err = -EOPNOTSUPP;
-    if (!err && piece->mask)
+    if (err)
+        return err;
+    if (old.length != piece->length || old.base || old.mask & share->units)
+        return -EOPNOTSUPP;
+
+    if (piece->mask) {
         err = vmfs_extents_share(tx, tree, piece);
-    if (!err && share->next > le64toh(tree->inode->inode->size))
+        if (err)
+            return err;
+    }
+
+    if (share->next > le64toh(tree->inode->inode->size))
         vmfs_tx_set(tx, tree->inode, inode->size, htole64(share->next));
-    if (!err)
-        vmfs_inode_touch(tx, tree, true, true);
-    return err;
+    vmfs_inode_touch(tx, tree, true, true);
+    return 0;
 }
 
 static int
 share_piece(struct share *share)
 {
     struct vmfs_inode *to = share->to;
+
     int err = vmfs_inode_read(share->from, read_piece, share);
-    if (!err)
-        err = vmfs_lock_begin(to->vol, to->lock, VMFS_LOCK_WRITE,
-                              vmfs_inodes_lock_timeout(to->vol));
     if (err)
         return err;
+    err = vmfs_lock_begin(to->vol, to->lock, VMFS_LOCK_WRITE, vmfs_inodes_lock_timeout(to->vol));
+    if (err)
+        return err;
+
     vmfs_inode_close_gate(to);
     err = vmfs_inode_change_begun(to, map_piece, share);
     vmfs_gate_open(&to->gate);
@@ -178,8 +223,13 @@ copy_to_boundary(const struct share *share)
 {
     uint64_t cluster_bytes = vmfs_cluster_bytes(share->to->vol);
     size_t size = MIN_OF(share->end, ROUND_UP(share->at, cluster_bytes)) - share->at;
-    CLEANUP_FREE void *data = size ? aligned_alloc(UNIT, cluster_bytes) : NULL;
-    ssize_t done = data ? vmfs_read(share->from, share->at, data, size) : 0;
+    if (!size)
+        return 0;
+    CLEANUP_FREE void *data = aligned_alloc(UNIT, cluster_bytes);
+    if (!data)
+        return 0;
+
+    ssize_t done = vmfs_read(share->from, share->at, data, size);
     if (done > 0)
         done = vmfs_write(share->to, share->at, data, (size_t)done);
     return done > 0 ? (size_t)done : 0;
@@ -188,10 +238,20 @@ copy_to_boundary(const struct share *share)
 size_t
 vmfs_share(struct vmfs_inode *from, struct vmfs_inode *to, uint64_t offset, uint64_t length)
 {
-    struct share share = { from, to, .at = offset, .end = offset + MIN_OF(length, CALL_BYTES_MAX) };
-    if (to->vol->read_only || from->number == to->number || offset % UNIT || offset > INT64_MAX ||
-        vmfs_inode_read(to, read_target, &share) || (!share.epoch && attach(&share)))
+    struct share share = {
+        .from = from,
+        .to = to,
+        .at = offset,
+        .end = offset + MIN_OF(length, CALL_BYTES_MAX),
+    };
+
+    if (to->vol->read_only || from->number == to->number || offset % UNIT || offset > INT64_MAX)
         return 0;
+    if (vmfs_inode_read(to, read_target, &share))
+        return 0;
+    if (!share.epoch && attach(&share))
+        return 0;
+
     while (share.at < share.end && share.at % UNIT == 0 && share_piece(&share) == 0)
         share.at = share.next;
     return share.at > offset ? share.at - offset : copy_to_boundary(&share);

@@ -29,31 +29,39 @@ struct measure {
 static int
 sum_list(const struct vmfs_list *list, uint32_t before, struct vmfs_snapshot_space *ret_space)
 {
-    uint64_t held = 0, exclusive = 0, seen = 0, entries = le64toh(vmfs_list_ref(list)->entries);
-    struct vmfs_buf *block = NULL, *next;
+    uint64_t entries = le64toh(vmfs_list_ref(list)->entries);
+    uint64_t held = 0, exclusive = 0, seen = 0;
+    struct vmfs_buf *block = NULL;
     int err = 0;
+
     for (unsigned n = 0; n < SAMPLE_BLOCKS; n++) {
+        struct vmfs_buf *next;
         err = vmfs_list_next(list, block, &next);
         if (err || !next)
             break;
         if (block)
             vmfs_buf_put(list->vol, block);
         block = next;
+
         for (uint32_t i = le32toh(block->list->first); i < le32toh(block->list->count); i++) {
             const struct vmfs_disk_run *run = &block->list->run[i];
             uint64_t count = run->kind == htole32(VMFS_RUN_CLUSTERS) ? le32toh(run->count) : 0;
             held += count;
-            exclusive += le32toh(run->birth) > before ? count : 0;
+            if (le32toh(run->birth) > before)
+                exclusive += count;
             seen++;
         }
     }
     if (block)
         vmfs_buf_put(list->vol, block);
+
     double factor = seen && seen < entries ? (double)entries / (double)seen : 1;
     unsigned shift = list->vol->super.cluster_shift;
-    *ret_space = (struct vmfs_snapshot_space){ (uint64_t)((double)held * factor) << shift,
-                                               (uint64_t)((double)exclusive * factor) << shift,
-                                               seen < entries };
+    *ret_space = (struct vmfs_snapshot_space){
+        .held_bytes = (uint64_t)((double)held * factor) << shift,
+        .exclusive_bytes = (uint64_t)((double)exclusive * factor) << shift,
+        .is_estimate = seen < entries,
+    };
     return err;
 }
 
@@ -64,14 +72,19 @@ measure_one(const struct vmfs_tree *tree, void *arg)
     const struct vmfs_disk_inode *inode = tree->inode->inode;
     uint32_t before = le32toh(inode->origin_epoch);
     struct vmfs_snap_place place;
+
     int err = vmfs_snaptable_begin(tree, &place);
     while (!err && place.buf && le32toh(vmfs_snap_entry(&place)->epoch) != measure->epoch) {
         before = le32toh(vmfs_snap_entry(&place)->epoch);
         err = vmfs_snaptable_advance(tree, &place);
     }
-    if (err || !place.buf)
-        return err ? err : -ENOENT;
+    if (err)
+        return err;
+    if (!place.buf)
+        return -ENOENT;
     bool has_clones = vmfs_snap_entry(&place)->clones != 0;
+
+    /* The successor of the newest snapshot is the head. */
     err = vmfs_snaptable_advance(tree, &place);
     if (err)
         return err;
@@ -79,19 +92,28 @@ measure_one(const struct vmfs_tree *tree, void *arg)
                                             : vmfs_dead_list(tree);
     err = sum_list(&dead, before, &measure->space);
     vmfs_snaptable_put(tree, &place);
+
     if (has_clones)
         measure->space.exclusive_bytes = 0;
     measure->total_bytes = le64toh(inode->dead_clusters) << tree->vol->super.cluster_shift;
     return err;
 }
 
+/* Scales the estimates so that all snapshots together hold 'total_bytes'. */
 static void
 correct(struct vmfs_snapshot_space *spaces, unsigned count, uint64_t total_bytes)
 {
     uint64_t exact = 0, estimated = 0;
-    for (unsigned i = 0; i < count; i++)
-        *(spaces[i].is_estimate ? &estimated : &exact) += spaces[i].held_bytes;
-    for (unsigned i = 0; estimated && total_bytes > exact && i < count; i++) {
+    for (unsigned i = 0; i < count; i++) {
+        if (spaces[i].is_estimate)
+            estimated += spaces[i].held_bytes;
+        else
+            exact += spaces[i].held_bytes;
+    }
+    if (!estimated || total_bytes <= exact)
+        return;
+
+    for (unsigned i = 0; i < count; i++) {
         double factor = spaces[i].is_estimate ? (double)(total_bytes - exact) / (double)estimated
                                               : 1;
         spaces[i].held_bytes = (uint64_t)((double)spaces[i].held_bytes * factor);
@@ -103,20 +125,27 @@ struct bases {
     const struct vmfs_snapshot_info *infos;
     unsigned count;
     uint32_t cluster_bytes;
-    const struct vmfs_snapshot_space *without;
-    struct vmfs_snapshot_space *with;
+    const struct vmfs_snapshot_space *without; /* what the dead lists alone give */
+    struct vmfs_snapshot_space *with;          /* the same plus the bases */
 };
 
 static void
 add_base(void *arg, uint32_t birth, uint32_t base_birth, double weight)
 {
     const struct bases *bases = arg;
+
     uint64_t bytes = (uint64_t)(weight * bases->cluster_bytes);
+
+    /* Find the newest snapshot from before the pair.  It has the base, unless that is younger. */
     unsigned n = bases->count;
     while (n && bases->infos[n - 1].epoch >= birth)
         n--;
-    if (!n-- || bases->infos[n].epoch < base_birth)
+    if (n == 0)
         return;
+    n--;
+    if (bases->infos[n].epoch < base_birth)
+        return;
+
     bases->with[n].held_bytes += bytes;
     bases->with[n].is_estimate |= weight > 1;
     if (!bases->infos[n].clones && (!n || bases->infos[n - 1].epoch < base_birth))
@@ -128,8 +157,10 @@ static int
 add_bases(const struct vmfs_tree *tree, void *arg)
 {
     struct bases *bases = arg;
+    struct vmfs_pair_census census = { .note = add_base, .arg = bases };
+
     memcpy(bases->with, bases->without, bases->count * sizeof *bases->with);
-    int err = vmfs_pair_count(tree, &(struct vmfs_pair_census){ add_base, bases });
+    int err = vmfs_pair_count(tree, &census);
     for (unsigned i = 0; err && i < bases->count; i++)
         bases->with[i].is_estimate = true;
     return 0;
@@ -139,21 +170,33 @@ struct vmfs_snapshot_space *
 vmfs_snapshot_spaces(struct vmfs_inode *inode, const struct vmfs_snapshot_info *infos,
                      unsigned count)
 {
-    CLEANUP_FREE struct vmfs_snapshot_space *spaces = count ? calloc(count, sizeof *spaces) : NULL;
+    if (!count)
+        return NULL;
+    CLEANUP_FREE struct vmfs_snapshot_space *spaces = calloc(count, sizeof *spaces);
+    if (!spaces)
+        return NULL;
+
     struct measure measure = { 0 };
-    for (unsigned i = 0; spaces && i < count; i++) {
+    for (unsigned i = 0; i < count; i++) {
         measure.epoch = infos[i].epoch;
         if (vmfs_inode_read(inode, measure_one, &measure))
             return NULL;
         spaces[i] = measure.space;
     }
-    if (!spaces)
-        return NULL;
     correct(spaces, count, measure.total_bytes);
-    struct bases bases = { infos, count, vmfs_cluster_bytes(inode->vol), spaces,
-                           calloc(count, sizeof *spaces) };
-    if (!bases.with || vmfs_inode_read(inode, add_bases, &bases) == 0)
-        return bases.with;
-    free(bases.with);
-    return NULL;
+
+    struct bases bases = {
+        .infos = infos,
+        .count = count,
+        .cluster_bytes = vmfs_cluster_bytes(inode->vol),
+        .without = spaces,
+        .with = calloc(count, sizeof *spaces),
+    };
+    if (!bases.with)
+        return NULL;
+    if (vmfs_inode_read(inode, add_bases, &bases)) {
+        free(bases.with);
+        return NULL;
+    }
+    return bases.with;
 }

@@ -11,8 +11,8 @@ struct vmfs_snapshot_space {
     bool is_estimate;
 };
 
-/* Returns an item (to be freed) for each of 'infos' of vmfs_snapshot_list(); NULL after an error.
- */
+/* Returns an array with an item for each of 'infos', which come from vmfs_snapshot_list().  The
+ * caller frees it.  Returns NULL after an error, or if 'count' is 0. */
 struct vmfs_snapshot_space *vmfs_snapshot_spaces(struct vmfs_inode *inode,
                                                  const struct vmfs_snapshot_info *infos,
                                                  unsigned count);

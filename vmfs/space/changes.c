@@ -49,8 +49,10 @@ take_if_due(struct vmfs_groups *groups, bool now, struct vmfs_group_changes *ret
     uint64_t large = groups->usable * super->group_clusters / LATE_PARTS /
                      MAX_OF((unsigned)super->slot_count, HOSTS_MIN);
     uint64_t delay_ms = groups->changes.clusters >= large ? LARGE_MS : SMALL_MS;
+
     if (!groups->changes.clusters || (!now && clock_now_ms() - groups->changes.since_ms < delay_ms))
         return false;
+
     *ret_changes = groups->changes;
     memset(&groups->changes, 0, sizeof groups->changes);
     return true;
@@ -72,9 +74,13 @@ increment(struct vmfs_volume *vol, const struct vmfs_group_changes *changes)
     uint64_t slot = lockspace_self(vol->ls).slot;
     uint64_t offset = VMFS_CHANGES_OFFSET + slot * VMFS_BLOCK_BYTES;
     CLEANUP_FREE __le16 *counters = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
-    int err = counters ? lun_read(vol->queue, offset, counters, VMFS_BLOCK_BYTES) : -ENOMEM;
+    if (!counters)
+        return -ENOMEM;
+
+    int err = lun_read(vol->queue, offset, counters, VMFS_BLOCK_BYTES);
     if (err)
         return err;
+
     for (uint32_t n = 0; n < GROUPS_COUNTERS; n++)
         counters[n] = htole16((uint16_t)(le16toh(counters[n]) + bits_get(changes->counters, n)));
     return lun_write(vol->queue, offset, counters, VMFS_BLOCK_BYTES, false);
@@ -84,17 +90,21 @@ int
 vmfs_groups_announce(struct vmfs_volume *vol, bool now)
 {
     struct vmfs_group_changes changes;
+
     if (!vol->groups)
         return 0;
+
     SCOPED_LOCK(&vol->groups->announcing);
     if (!take_if_due(vol->groups, now, &changes))
         return 0;
+
     struct vmfs_tx *tx;
     int err = vmfs_tx_begin(vol, 0, &tx); /* waits for the one that noted the last change */
     if (!err) {
         vmfs_tx_abort(tx);
         err = vmfs_checkpoint(vol, NULL);
     }
+
     if (!err)
         err = increment(vol, &changes);
     if (err)
@@ -108,6 +118,7 @@ mark_stale(struct vmfs_groups *groups, const __le16 *counters, uint64_t begun)
     uint16_t sums[GROUPS_COUNTERS] = { 0 };
     for (size_t n = 0; n < (size_t)groups->vol->super.slot_count * GROUPS_COUNTERS; n++)
         sums[n % GROUPS_COUNTERS] = (uint16_t)(sums[n % GROUPS_COUNTERS] + le16toh(counters[n]));
+
     SCOPED_LOCK(&groups->mutex);
     for (uint64_t n = 0; n < groups->begun; n++)
         if (groups->table[n] && sums[counter_of(n)] != groups->sums[counter_of(n)])
@@ -121,12 +132,16 @@ vmfs_groups_refresh(struct vmfs_volume *vol)
 {
     size_t size = (size_t)vol->super.slot_count * VMFS_BLOCK_BYTES;
     CLEANUP_FREE __le16 *counters = aligned_alloc(VMFS_BLOCK_BYTES, size);
+    if (!counters)
+        return -ENOMEM;
+
     uint64_t begun = 0;
-    int err = counters ? lun_read(vol->queue, VMFS_CHANGES_OFFSET, counters, size) : -ENOMEM;
+    int err = lun_read(vol->queue, VMFS_CHANGES_OFFSET, counters, size);
     if (!err)
         err = vmfs_groups_read_begun(vol, &begun);
     if (err)
         return err;
+
     mark_stale(vol->groups, counters, begun);
     return vmfs_groups_look_unseen(vol->groups, GROUPS_LOOK_MAX, true);
 }

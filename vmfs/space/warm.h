@@ -2,7 +2,7 @@
 /*
  * Warm clusters are free, but have not been unmapped.  Under snapshot cycles a host frees scattered
  * clusters as fast as it allocates them; unmapping each would only make the array allocate it
- * again. Their old data cannot be read: a file reads only the units that it has written.
+ * again.  Their old data cannot be read: a file reads only the units that it has written.
  *
  * A host keeps as many as it has lately allocated for scattered writes, up to VMFS_WARM_BYTES, and
  * only in its own groups.  When such writes end, they return to the free queue to be unmapped.  The

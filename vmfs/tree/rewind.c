@@ -33,9 +33,11 @@ find_own_leaf(const struct vmfs_tree *tree, uint64_t key, struct vmfs_path *ret_
     const struct vmfs_disk_inode *inode = tree->inode->inode;
     int err = vmfs_path_find(tree, &vmfs_node_extents, &inode->root, key,
                              le32toh(inode->shared_epoch), ret_path);
-    if (!err)
-        *ret_leaf = ret_path->bottom ? (struct vmfs_leaf){ 0 } : vmfs_leaf_of_head(tree, ret_path);
-    return err;
+    if (err)
+        return err;
+
+    *ret_leaf = ret_path->bottom ? (struct vmfs_leaf){ 0 } : vmfs_leaf_of_head(tree, ret_path);
+    return 0;
 }
 
 static uint32_t
@@ -48,16 +50,19 @@ int
 vmfs_rewind_next(const struct vmfs_tree *tree, uint64_t logical, struct vmfs_extent *ret_extent)
 {
     *ret_extent = (struct vmfs_extent){ 0 };
+
     while (!ret_extent->length && logical != UINT64_MAX) {
         struct vmfs_path path;
         struct vmfs_leaf leaf;
         int err = find_own_leaf(tree, logical, &path, &leaf);
         if (err)
             return err;
+
         for (unsigned i = 0; i < leaf.count && !ret_extent->length; i++) {
             ret_extent->logical = vmfs_extent_begin(&leaf.extent[i]);
             ret_extent->length = own_clusters(tree, &leaf.extent[i]);
         }
+
         logical = path.limit;
         vmfs_path_put(tree, &path);
     }
@@ -67,29 +72,39 @@ vmfs_rewind_next(const struct vmfs_tree *tree, uint64_t logical, struct vmfs_ext
 static int
 drop_block(struct walk *walk, uint64_t block)
 {
-    if (!walk->blocks_left-- || (walk->tx && vmfs_tx_room(walk->tx) < SPARE_BLOCKS))
+    if (walk->blocks_left == 0)
         return -EOPNOTSUPP;
-    return walk->tx ? vmfs_free_node(walk->tx, block) : 0;
+    walk->blocks_left--;
+
+    if (!walk->tx)
+        return 0;
+    if (vmfs_tx_room(walk->tx) < SPARE_BLOCKS)
+        return -EOPNOTSUPP;
+    return vmfs_free_node(walk->tx, block);
 }
 
 static int
 walk_nodes(struct walk *walk)
 {
-    uint64_t seen[VMFS_DEPTH_MAX] = { 0 };
+    uint64_t seen[VMFS_DEPTH_MAX] = { 0 }; /* the last block of each level: paths share nodes */
     int err = 0;
+
     for (uint64_t key = 0; !err && key != UINT64_MAX;) {
         struct vmfs_path path;
         struct vmfs_leaf leaf;
         err = find_own_leaf(walk->tree, key, &path, &leaf);
         if (err)
             return err;
+
         for (unsigned i = 0; i < leaf.count; i++)
             walk->own_clusters += own_clusters(walk->tree, &leaf.extent[i]);
+
         for (unsigned level = path.bottom; !err && level < path.depth; level++) {
             if (seen[level] != path.buf[level]->block)
                 err = drop_block(walk, path.buf[level]->block);
             seen[level] = path.buf[level]->block;
         }
+
         key = path.limit;
         vmfs_path_put(walk->tree, &path);
     }
@@ -101,12 +116,14 @@ walk_dead_list(struct walk *walk)
 {
     struct vmfs_list dead = vmfs_dead_list(walk->tree);
     struct vmfs_buf *buf = NULL;
+
     int err = vmfs_list_next(&dead, NULL, &buf);
     while (!err && buf) {
         struct vmfs_buf *next = NULL;
         for (uint32_t i = le32toh(buf->list->first); i < le32toh(buf->list->count); i++)
             if (buf->list->run[i].kind == htole32(VMFS_RUN_CLUSTERS))
                 walk->dead_clusters += le32toh(buf->list->run[i].count);
+
         err = drop_block(walk, buf->block);
         if (!err)
             err = vmfs_list_next(&dead, buf, &next);
@@ -121,8 +138,11 @@ walk_head(struct walk *walk, const struct vmfs_disk_snapshot *snapshot)
 {
     if (snapshot->epoch != walk->tree->inode->inode->shared_epoch)
         return -EOPNOTSUPP;
+
     int err = walk_nodes(walk);
-    return err ? err : walk_dead_list(walk);
+    if (err)
+        return err;
+    return walk_dead_list(walk);
 }
 
 int
@@ -142,11 +162,16 @@ vmfs_rewind(struct vmfs_tx *tx, const struct vmfs_tree *tree,
 {
     struct vmfs_disk_inode *inode = tree->inode->inode;
     struct walk walk = { .tx = tx, .tree = tree, .blocks_left = UINT64_MAX };
+
     int err = walk_head(&walk, snapshot);
-    if (err || walk.own_clusters)
-        return err ? err : -EOPNOTSUPP;
+    if (err)
+        return err;
+    if (walk.own_clusters)
+        return -EOPNOTSUPP;
+
     uint64_t dead = le64toh(inode->dead_clusters);
     dead -= MIN_OF(dead, walk.dead_clusters); /* early releases did not count all of them */
+
     vmfs_tx_change(tx, tree->inode, offsetof(struct vmfs_disk_inode, inline_area),
                    sizeof inode->inline_area);
     memset(inode->inline_area, 0, sizeof inode->inline_area);
