@@ -157,5 +157,7 @@ fsck_search_super(struct lun_queue *queue, uint64_t lun_bytes, const struct fsck
 
     *ret_super = search->best;
     int error = check_no_later_volume(search);
-    return error ? error : check_no_later_group(search);
+    if (error)
+        return error;
+    return check_no_later_group(search);
 }

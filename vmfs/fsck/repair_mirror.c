@@ -337,8 +337,10 @@ rewrite_group(struct rewrite *work, uint64_t group)
     for (uint32_t slot = 1; slot < slots && !error; slot++)
         if (!bits_get(work->taken, slot))
             error = erase_slot(work, group, slot);
+    if (error)
+        return error;
 
-    return error ? error : rewrite_head(work, group, highest);
+    return rewrite_head(work, group, highest);
 }
 
 int
@@ -360,9 +362,12 @@ repair_write_mirrors(struct repair *r)
     work->queue = r->lower;
     work->erases_all = r->result->losses || r->unfinished;
 
-    int error = 0;
-    for (uint64_t group = 0; group < fsck->groups_begun && !error; group++)
-        if (fsck->chunkmaps[group])
-            error = rewrite_group(work, group);
-    return error ? error : lun_flush(r->lower);
+    for (uint64_t group = 0; group < fsck->groups_begun; group++) {
+        if (!fsck->chunkmaps[group])
+            continue;
+        int error = rewrite_group(work, group);
+        if (error)
+            return error;
+    }
+    return lun_flush(r->lower);
 }

@@ -24,26 +24,36 @@ repair_batch_begin(struct repair_batch *batch, struct lun_queue *queue)
 {
     memset(batch, 0, sizeof *batch);
     batch->queue = queue;
+
     int error = lun_write(queue, VMFS_REPAIR_OFFSET, batch->blocks, sizeof batch->blocks, false);
-    return error ? error : lun_flush(queue);
+    if (error)
+        return error;
+    return lun_flush(queue);
 }
 
 int
 repair_batch_flush(struct repair_batch *batch)
 {
     unsigned count = batch->count;
-    int error = 0;
     batch->count = 0;
+
+    /* The copies are durable before any home is written. */
     if (count) {
-        error = lun_write(batch->queue, VMFS_REPAIR_OFFSET, batch->blocks,
-                          count * sizeof batch->blocks[0], false);
+        int error = lun_write(batch->queue, VMFS_REPAIR_OFFSET, batch->blocks,
+                              count * sizeof batch->blocks[0], false);
         if (!error)
             error = lun_flush(batch->queue);
+        if (error)
+            return error;
     }
-    for (unsigned i = 0; i < count && !error; i++)
-        error = lun_write(batch->queue, home_of(batch->blocks[i]) << VMFS_BLOCK_SHIFT,
-                          batch->blocks[i], VMFS_BLOCK_BYTES, false);
-    return error ? error : lun_flush(batch->queue);
+
+    for (unsigned i = 0; i < count; i++) {
+        int error = lun_write(batch->queue, home_of(batch->blocks[i]) << VMFS_BLOCK_SHIFT,
+                              batch->blocks[i], VMFS_BLOCK_BYTES, false);
+        if (error)
+            return error;
+    }
+    return lun_flush(batch->queue);
 }
 
 int
@@ -70,12 +80,14 @@ repair_restore_torn(struct repair *r, const struct vmfs_super *super, struct lun
     uint8_t copy[VMFS_BLOCK_BYTES] __attribute__((aligned(4096)));
     uint8_t home[VMFS_BLOCK_BYTES] __attribute__((aligned(4096)));
     int error = 0;
+
     for (unsigned i = 0; i < VMFS_REPAIR_BLOCKS && !error && !r->fsck->error; i++) {
         read_lower(r, (VMFS_REPAIR_OFFSET >> VMFS_BLOCK_SHIFT) + i, copy);
         uint64_t block = home_of(copy);
         if (block >= super->size_bytes >> VMFS_BLOCK_SHIFT ||
             vmfs_block_check(super, copy, block, 0, NULL))
             continue;
+
         read_lower(r, block, home);
         if (!r->fsck->error && vmfs_block_check(super, home, block, 0, NULL))
             error = lun_write(queue, block << VMFS_BLOCK_SHIFT, copy, sizeof copy, false);

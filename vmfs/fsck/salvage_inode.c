@@ -216,7 +216,12 @@ rebuild_snapshots_of(struct repair *r, const struct fsck_inode *inode)
     size_t count;
     const struct repair_node *nodes = salvage_nodes_of(r, inode->number, &count);
     uint32_t epoch = inode->origin_epoch;
-    while ((epoch = next_lost_epoch(nodes, count, epoch)) && epoch < inode->epoch) {
+
+    for (;;) {
+        epoch = next_lost_epoch(nodes, count, epoch);
+        if (!epoch || epoch >= inode->epoch)
+            break;
+
         struct vmfs_disk_snapshot known = salvage_snapshot_at(r, inode->number, epoch);
         if (le32toh(known.epoch) == epoch && known.root.level)
             continue;

@@ -117,8 +117,9 @@ static int
 by_inode_and_order(const void *a, const void *b)
 {
     int order = by_inode(a, b);
-    return order ? order
-                 : compare(((const struct name *)a)->order, ((const struct name *)b)->order);
+    if (order)
+        return order;
+    return compare(((const struct name *)a)->order, ((const struct name *)b)->order);
 }
 
 static void
@@ -162,8 +163,11 @@ path_of(const struct repair *r, const struct repair_loss *loss, char buffer[PATH
 {
     char *path = &buffer[PATH_MAX - 1];
     *path = '\0';
+
     for (uint64_t inode = loss->inode; inode != r->fsck->super.root_inode;) {
-        const struct name *name = name_of(r, inode, !*path && strcmp(loss->state, "lost") == 0);
+        bool is_last_component = *path == '\0';
+        bool wants_oldest = is_last_component && strcmp(loss->state, "lost") == 0;
+        const struct name *name = name_of(r, inode, wants_oldest);
         if (!name || name->entry.length >= path - buffer)
             return NULL;
 

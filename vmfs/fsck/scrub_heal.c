@@ -30,9 +30,11 @@ chain_has(struct vmfs_volume *vol, struct vmfs_lock *lock, __le64 head, uint64_t
 {
     uint64_t next = le64toh(head);
     for (unsigned steps = 0; next && next != block; steps++) {
+        if (steps >= CHAIN_MAX)
+            return BOT_ECORRUPT;
+
         struct vmfs_buf *list;
-        int error = steps < CHAIN_MAX ? vmfs_buf_get(vol, lock, next, VMFS_BLOCK_LIST, 0, &list)
-                                      : BOT_ECORRUPT;
+        int error = vmfs_buf_get(vol, lock, next, VMFS_BLOCK_LIST, 0, &list);
         if (error)
             return error;
 
@@ -56,10 +58,12 @@ find_key(const struct vmfs_tree *tree, const struct vmfs_disk_node *top, struct 
     const struct vmfs_node_kind *kind = kind_of(sought->type);
 
     for (unsigned depth = 0; node.level && le16toh(node.count) == 1; depth++) {
+        if (depth >= VMFS_DEPTH_MAX)
+            return BOT_ECORRUPT;
+
         struct vmfs_buf *child;
         uint64_t block = vmfs_node_branch(kind, &node, 0).block;
-        int error = depth < VMFS_DEPTH_MAX ? vmfs_tree_get(tree, block, sought->type, 0, &child)
-                                           : BOT_ECORRUPT;
+        int error = vmfs_tree_get(tree, block, sought->type, 0, &child);
         if (error)
             return error;
 

@@ -6,7 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The claim lasts until '*ret_fd' is closed. */
+/* The claim lasts until the caller closes '*ret_fd'.  After an error that is -1, and 'why' has a
+ * sentence for the user. */
 int claim_volume(const char *ctl_path, const char *run_dir, const uint8_t uuid[16], int *ret_fd,
                  char *why, size_t why_size);
 

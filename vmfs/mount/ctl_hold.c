@@ -34,18 +34,22 @@ static struct hold *holds;
 static void
 await_release(void *arg)
 {
-    struct hold *hold = arg, **link = &holds;
+    struct hold *hold = arg;
     uint64_t ms = MIN_OF(array_time_scale(HOLD_MS), (uint64_t)HOLD_MAX_MS);
     struct timespec until;
     clock_gettime(CLOCK_MONOTONIC, &until);
     until.tv_sec += (time_t)(ms / 1000);
+
     SCOPED_LOCK(&mutex);
     hold->next = holds;
     holds = hold;
+
     vmfs_ctl_job_progress(hold->job, json_pack("{s:b}", "held", true));
     while (!hold->is_released &&
            !pthread_cond_clockwait(&released, &mutex, CLOCK_MONOTONIC, &until))
         continue;
+
+    struct hold **link = &holds;
     while (*link != hold)
         link = &(*link)->next;
     *link = hold->next;
@@ -55,9 +59,10 @@ int
 vmfs_ctl_snapshot_hold(struct vmfs_volume *vol, const json_t *args, struct vmfs_ctl_job *job,
                        json_t **ret_result)
 {
-    struct hold hold = { NULL, vol, rpc_args_text(args, "snapshot"), job };
+    struct hold hold = { .vol = vol, .snapshot = rpc_args_text(args, "snapshot"), .job = job };
     if (!json_object_get(args, "paths") || json_object_get(args, "guest"))
         return -EINVAL;
+
     int err = vmfs_ctl_snapshot_create_held(vol, args, await_release, &hold, ret_result);
     if (!err)
         json_object_set_new(*ret_result, "released", json_boolean(hold.is_released));
@@ -70,9 +75,11 @@ vmfs_ctl_snapshot_release(struct vmfs_volume *vol, const json_t *args, json_t **
     const char *snapshot = rpc_args_text(args, "snapshot");
     if (!snapshot)
         return -EINVAL;
+
     SCOPED_LOCK(&mutex);
     for (struct hold *hold = holds; hold; hold = hold->next)
-        hold->is_released |= hold->vol == vol && strcmp(hold->snapshot, snapshot) == 0;
+        if (hold->vol == vol && strcmp(hold->snapshot, snapshot) == 0)
+            hold->is_released = true;
     pthread_cond_broadcast(&released);
     *ret_result = json_object();
     return 0;

@@ -2,6 +2,7 @@
 /* The calls guest.list, guest.names and guest.describe, for botellad's inventory. */
 #include "vmfs/mount/ctl.h"
 
+#include "base/json_member.h"
 #include "base/maximums.h"
 #include "base/recycle.h"
 #include "base/rpc.h"
@@ -27,8 +28,8 @@
 struct names {
     json_t *list;
     uint64_t cookie;
-    unsigned seen;
-    bool more;
+    unsigned seen; /* entries in the last call of vmfs_readdir() */
+    bool more;     /* the list is full, and there is another guest */
 };
 
 static bool
@@ -37,16 +38,19 @@ add_name(void *arg, const char *name, uint64_t inode, uint32_t generation, uint8
 {
     struct names *names = arg;
     (void)inode, (void)generation;
+
     names->cookie = cookie;
     names->seen++;
     if (type != DT_DIR || text_check_name(name))
         return true;
+
     names->more = json_array_size(names->list) == VOLUME_GUESTS_MAX;
     if (!names->more)
         json_array_append_new(names->list, json_string(name));
     return !names->more;
 }
 
+/* A stamp changes with each change of the directory, so that an unchanged one is not listed. */
 static int
 read_stamp(struct vmfs_inode *dir, char stamp[STAMP_SIZE])
 {
@@ -63,18 +67,22 @@ list_names(struct vmfs_inode *dir, const char *known, json_t **ret_result)
 {
     struct names names = { 0 };
     char stamp[STAMP_SIZE];
+
     int err = read_stamp(dir, stamp);
     if (err)
         return err;
+
     if (known && strcmp(known, stamp) == 0) {
         *ret_result = json_pack("{s:s}", "stamp", stamp);
         return 0;
     }
+
     names.list = json_array();
     do {
         names.seen = 0;
         err = vmfs_readdir(dir, names.cookie, add_name, &names);
     } while (!err && names.seen && !names.more);
+
     *ret_result = json_pack("{s:s, s:o, s:b}", "stamp", stamp, "names", names.list, "more",
                             names.more);
     return err;
@@ -91,11 +99,13 @@ stamp_bin(struct vmfs_volume *vol, json_t **ret_result)
 {
     struct vmfs_inode *dir;
     char stamp[STAMP_SIZE] = "";
+
     int err = vmfs_walk(vol, RECYCLE_FOLDER, &dir);
     if (!err) {
         err = read_stamp(dir, stamp);
         vmfs_inode_put(dir);
     }
+
     *ret_result = json_pack("{s:s}", "bin_stamp", stamp);
     return is_absent(err) ? 0 : err;
 }
@@ -106,9 +116,11 @@ vmfs_ctl_guest_list(struct vmfs_volume *vol, const json_t *args, json_t **ret_re
     struct vmfs_guest_info *infos;
     unsigned count;
     (void)args;
+
     int err = vmfs_guest_list(vol, &infos, &count);
     if (err)
         return err;
+
     *ret_result = json_array();
     for (unsigned i = 0; i < count; i++)
         json_array_append_new(*ret_result, vmfs_json_guest(vol, &infos[i]));
@@ -120,20 +132,24 @@ int
 vmfs_ctl_guest_names(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
 {
     struct vmfs_inode *dir;
-    if (json_is_true(json_object_get(args, "bin")))
+    if (json_flag(args, "bin"))
         return stamp_bin(vol, ret_result);
+
     (void)vmfs_guest_read_ahead(vol, "", "", VMFS_AHEAD_PATH); /* the thread ends with the call */
     int err = vmfs_walk(vol, GUESTS_DIR, &dir);
     if (!err) {
         err = list_names(dir, rpc_args_text(args, "stamp"), ret_result);
         vmfs_inode_put(dir);
     }
+
     if (is_absent(err)) {
         json_decref(*ret_result);
         *ret_result = json_pack("{s:s, s:[]}", "stamp", "", "names");
         err = 0;
     }
-    return err ? err : *ret_result ? 0 : -ENOMEM;
+    if (err)
+        return err;
+    return *ret_result ? 0 : -ENOMEM;
 }
 
 /* Whether the error is one of this guest's files, which every host would meet, and not one of this
@@ -156,15 +172,19 @@ read_hex(struct vmfs_inode *file, json_t **ret_hex)
         return S_ISDIR(st.st_mode) ? -EISDIR : -ELOOP;
     if (st.st_size > CONF_BYTES_MAX)
         return -EFBIG;
+
+    /* One buffer holds the text, and after it the hex digits. */
     char *text = malloc(3 * (size_t)st.st_size + 1);
     if (!text)
         return -ENOMEM;
+
     char *hex = text + st.st_size;
     ssize_t size = st.st_size ? vmfs_read(file, 0, text, (size_t)st.st_size) : 0;
     if (size >= 0) {
         text_hex(text, (size_t)size, hex);
         *ret_hex = json_string(hex);
     }
+
     free(text);
     return size < 0 ? (int)size : 0;
 }
@@ -174,6 +194,7 @@ add_conf(struct vmfs_inode *dir, json_t *result)
 {
     struct vmfs_inode *file;
     json_t *hex = NULL;
+
     int err = -ESTALE; /* another host has just replaced it */
     for (unsigned i = 0; err == -ESTALE && i < STALE_TRIES; i++) {
         err = vmfs_lookup(dir, CONF_NAME, &file);
@@ -183,6 +204,7 @@ add_conf(struct vmfs_inode *dir, json_t *result)
         }
         vmfs_set_as_of(0);
     }
+
     if (!err)
         json_object_set_new(result, "conf_hex", hex);
     else if (is_lasting(err))
@@ -211,6 +233,7 @@ add_record(struct vmfs_volume *vol, const char *name, json_t *result)
     int err = vmfs_guest_show(vol, name, &info);
     if (err && !is_lasting(err))
         return is_absent(err) ? 0 : err;
+
     info.error = err;
     snprintf(info.name, sizeof info.name, "%s", name);
     json_object_set_new(result, "record", vmfs_json_guest(vol, &info));
@@ -223,13 +246,16 @@ vmfs_ctl_guest_describe(struct vmfs_volume *vol, const json_t *args, json_t **re
     const char *name = rpc_args_text(args, "name");
     char path[sizeof GUESTS_DIR + VMFS_GUEST_NAME_MAX + 1];
     struct vmfs_inode *dir;
+
     if (!name || text_check_name(name))
         return -EINVAL;
+
     snprintf(path, sizeof path, GUESTS_DIR "/%s", name);
     (void)vmfs_guest_read_ahead(vol, name, CONF_NAME, VMFS_AHEAD_PATH);
     int err = vmfs_walk(vol, path, &dir);
     if (err && !is_absent(err))
         return err;
+
     bool exists = !err;
     *ret_result = json_pack("{s:b}", "exists", exists);
     if (exists) {
@@ -239,6 +265,8 @@ vmfs_ctl_guest_describe(struct vmfs_volume *vol, const json_t *args, json_t **re
         vmfs_inode_put(dir);
         if (!err)
             err = add_record(vol, name, *ret_result);
+        if (err)
+            return err;
     }
-    return exists && err ? err : *ret_result ? 0 : -ENOMEM;
+    return *ret_result ? 0 : -ENOMEM;
 }

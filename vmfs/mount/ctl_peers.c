@@ -25,14 +25,15 @@ vmfs_ctl_peer_recover(struct vmfs_volume *vol, const json_t *args, json_t **ret_
     struct lockspace *ls = vmfs_lockspace(vol);
     uint64_t slot, generation, timeout_ms;
     (void)ret_result;
-    int err = ls ? 0 : -EROFS;
-    if (!err)
-        err = arg_number(args, "slot", LOCK_SLOTS_MAX - 1, &slot);
-    if (!err)
-        err = arg_number(args, "generation", UINT32_MAX, &generation);
-    if (!err)
-        err = arg_number(args, "timeout_ms", 3600000, &timeout_ms);
-    return err ? err : lockspace_recover(ls, (unsigned)slot, (uint32_t)generation, timeout_ms);
+
+    if (!ls)
+        return -EROFS;
+    if (arg_number(args, "slot", LOCK_SLOTS_MAX - 1, &slot) ||
+        arg_number(args, "generation", UINT32_MAX, &generation) ||
+        arg_number(args, "timeout_ms", 3600000, &timeout_ms))
+        return -EINVAL;
+
+    return lockspace_recover(ls, (unsigned)slot, (uint32_t)generation, timeout_ms);
 }
 
 int
@@ -43,14 +44,18 @@ vmfs_ctl_peer_network(struct vmfs_volume *vol, const json_t *args, json_t **ret_
     uint64_t until_ns = LOCKSPACE_SILENT;
     uint8_t uuid[16];
     (void)ret_result;
+
     int err = vmfs_uuid_parse(rpc_args_text(args, "host_uuid"), uuid);
-    if (!err && !json_is_boolean(silent))
-        err = -EINVAL;
-    if (!err && json_object_get(args, "until_ns"))
-        err = arg_number(args, "until_ns", INT64_MAX, &until_ns);
-    if (!err && ls)
+    if (err)
+        return err;
+    if (!json_is_boolean(silent))
+        return -EINVAL;
+    if (json_object_get(args, "until_ns") && arg_number(args, "until_ns", INT64_MAX, &until_ns))
+        return -EINVAL;
+
+    if (ls)
         lockspace_network(ls, uuid, json_is_true(silent) ? until_ns : 0);
-    return err;
+    return 0;
 }
 
 int
@@ -61,6 +66,7 @@ vmfs_ctl_peer_absent(struct vmfs_volume *vol, const json_t *args, json_t **ret_r
     int err = vmfs_uuid_parse(rpc_args_text(args, "host_uuid"), uuid);
     if (err)
         return err;
+
     uint64_t until_ns = ls ? lockspace_absent_until_ns(ls, uuid) : 0;
     *ret_result = json_pack("{s:I}", "until_ns", (json_int_t)until_ns);
     return *ret_result ? 0 : -ENOMEM;
@@ -72,11 +78,13 @@ vmfs_ctl_peer_hint(struct vmfs_volume *vol, const json_t *args, json_t **ret_res
     const char *mode = rpc_args_text(args, "mode");
     uint64_t address, slot;
     (void)ret_result;
+
     int err = arg_number(args, "address", INT64_MAX, &address);
     if (!err)
         err = arg_number(args, "by_slot", LOCK_SLOTS_MAX - 1, &slot);
     if (err)
         return err;
+
     bool shared = mode && strcmp(mode, lock_mode_name(LOCK_SHARED)) == 0;
     vmfs_hinted(vol, address, shared ? LOCK_SHARED : LOCK_EXCLUSIVE, (unsigned)slot);
     return 0;

@@ -47,6 +47,7 @@ exit_file_open(struct exit_file *file, const char *ctl_path, bool resume)
     path_of(ctl_path, path);
     if (!resume && unlink(path) && errno != ENOENT)
         return -errno;
+
     file->fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (file->fd < 0)
         return -errno;
@@ -55,6 +56,7 @@ exit_file_open(struct exit_file *file, const char *ctl_path, bool resume)
         exit_file_close(file);
         return err;
     }
+
     store(file, SERVING);
     return 0;
 }
@@ -89,6 +91,7 @@ is_leaving(const char *ctl_path)
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return false;
+
     int32_t state = load(fd);
     close(fd);
     return state != SERVING;
@@ -97,10 +100,13 @@ is_leaving(const char *ctl_path)
 int
 exit_file_lock_claim(const char *ctl_path, int claim)
 {
-    uint64_t begun_ms = clock_now_ms(), until_ms = begun_ms + NOTICE_MS;
+    uint64_t begun_ms = clock_now_ms();
+    uint64_t until_ms = begun_ms + NOTICE_MS;
+
     while (flock(claim, LOCK_EX | LOCK_NB)) {
         if (errno != EWOULDBLOCK)
             return -errno;
+
         uint64_t now_ms = clock_now_ms();
         if (is_leaving(ctl_path))
             until_ms = now_ms + NOTICE_MS;
@@ -119,6 +125,7 @@ exit_file_wait(int fd)
     while (flock(fd, LOCK_SH))
         if (errno != EINTR)
             return -errno;
+
     int32_t state = load(fd);
     return state > 0 ? -ESRCH : state;
 }

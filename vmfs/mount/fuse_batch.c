@@ -26,10 +26,14 @@ oldest(struct fuse_batches *batches)
 void
 fuse_batch_begin(struct fuse_batches *batches, uint32_t thread, uint64_t now_ns)
 {
+    if (!thread)
+        return;
+
     SCOPED_LOCK(&batches->mutex);
     struct fuse_batch *batch = find(batches, thread);
-    if (thread)
-        *(batch ? batch : oldest(batches)) = (struct fuse_batch){ thread, now_ns };
+    if (!batch)
+        batch = oldest(batches);
+    *batch = (struct fuse_batch){ .thread = thread, .began_ns = now_ns };
 }
 
 void

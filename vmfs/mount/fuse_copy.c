@@ -11,11 +11,14 @@ vmfs_fuse_copy(fuse_req_t req, fuse_ino_t from_node, off_t from_offset,
 {
     struct vmfs_inode *from = NULL, *to = NULL;
     size_t shared = 0;
-    if (!flags && from_offset == to_offset && !vmfs_fuse_inode(req, from_node, from_fi, &from) &&
+
+    bool may_share = !flags && from_offset == to_offset;
+    if (may_share && !vmfs_fuse_inode(req, from_node, from_fi, &from) &&
         !vmfs_fuse_inode(req, to_node, to_fi, &to))
         shared = vmfs_share(from, to, (uint64_t)from_offset, length);
     vmfs_inode_put(from);
     vmfs_inode_put(to);
+
     if (shared)
         fuse_reply_write(req, shared);
     else

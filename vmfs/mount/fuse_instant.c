@@ -14,17 +14,29 @@
 #include <errno.h>
 
 /* Of the request that this thread serves. */
-static _Thread_local uint32_t reader;     /* its thread, if it may be part of a scan */
-static _Thread_local bool is_from_a_scan; /* its instant is */
+static _Thread_local uint32_t reader;     /* the calling thread, if it may be scanning */
+static _Thread_local bool is_from_a_scan; /* the request's instant is that of a scan */
 
 static bool
 is_qemu_reaching_disk(struct fuse_nodes *nodes, const struct fuse_in_header *header)
 {
     uint64_t number = header->nodeid == FUSE_ROOT_ID ? vmfs_root(nodes->vol) : header->nodeid;
     const char *name = header->opcode == FUSE_LOOKUP ? (const char *)(header + 1) : NULL;
-    return (header->uid == READ_BATCH_QEMU_UID ||
-            header->uid - READ_BATCH_ZONE_UID_FIRST < READ_BATCH_ZONE_UIDS) &&
-           vmfs_guest_is_on_path(nodes->vol, number, vmfs_fuse_generation(nodes, number), name);
+    bool is_qemu = header->uid == READ_BATCH_QEMU_UID ||
+                   header->uid - READ_BATCH_ZONE_UID_FIRST < READ_BATCH_ZONE_UIDS;
+    if (!is_qemu)
+        return false;
+
+    return vmfs_guest_is_on_path(nodes->vol, number, vmfs_fuse_generation(nodes, number), name);
+}
+
+static bool
+reads_names_or_attributes(const struct fuse_request *request)
+{
+    const struct fuse_in_header *header = fuse_request_header(request);
+    uint32_t opcode = header->opcode;
+    return opcode == FUSE_LOOKUP || opcode == FUSE_GETATTR || opcode == FUSE_GETXATTR ||
+           opcode == FUSE_READDIR || opcode == FUSE_READLINK || fuse_statx_is(request);
 }
 
 static uint64_t
@@ -33,18 +45,20 @@ instant_of(struct fuse_nodes *nodes, const struct fuse_request *request, bool ma
     const struct fuse_in_header *header = fuse_request_header(request);
     uint32_t opcode = header->opcode;
     uint64_t now_ns = clock_now_ns();
-    if (opcode != FUSE_LOOKUP && opcode != FUSE_GETATTR && opcode != FUSE_GETXATTR &&
-        opcode != FUSE_READDIR && opcode != FUSE_READLINK && !fuse_statx_is(request)) {
+
+    if (!reads_names_or_attributes(request)) {
         fuse_scan_end(&nodes->scans, header->pid);
         bool opens = opcode == FUSE_OPEN || opcode == FUSE_OPENDIR || opcode == FUSE_READ;
         return opens ? fuse_batch_files_as_of(&nodes->batches, header->pid, now_ns) : 0;
     }
+
     reader = header->pid;
     uint64_t scan_ns = fuse_scan_request(&nodes->scans, reader, now_ns);
     if (opcode == FUSE_READDIR || opcode == FUSE_READLINK)
         return 0;
     if (may_wait && is_qemu_reaching_disk(nodes, header))
         return VMFS_ANY_TIME;
+
     uint64_t batch_ns = fuse_batch_as_of(&nodes->batches, reader, now_ns);
     is_from_a_scan = scan_ns < batch_ns;
     return MIN_OF(scan_ns, batch_ns);
@@ -71,7 +85,7 @@ fuse_instant_end(void)
     vmfs_set_as_of(0);
 }
 
-/* Returns the time. */
+/* Gives this request the instant that it would have without a scan.  Returns the present time. */
 static uint64_t
 leave_scan(struct fuse_nodes *nodes)
 {
@@ -88,12 +102,14 @@ find_entry(struct fuse_nodes *nodes, struct vmfs_inode *dir, const char *name,
     int err = vmfs_name_find(dir, name, ret_entry);
     if (!reader || (err && err != -ENOENT))
         return err;
+
     enum fuse_scan_step step = fuse_scan_lookup(&nodes->scans, reader, vmfs_inode_number(dir),
                                                 err ? 0 : ret_entry->cookie);
     if (step == FUSE_SCAN_GO_ON || (step == FUSE_SCAN_ENDED && !is_from_a_scan))
         return err;
     if (step == FUSE_SCAN_READ_AHEAD && vmfs_in_hurry())
         return -EAGAIN;
+
     uint64_t now_ns = leave_scan(nodes);
     if (step == FUSE_SCAN_READ_AHEAD)
         fuse_scan_ahead(&nodes->scans, reader, vmfs_read_ahead_entries(dir, ret_entry->cookie),
@@ -107,5 +123,7 @@ fuse_instant_lookup(struct fuse_nodes *nodes, struct vmfs_inode *dir, const char
 {
     struct vmfs_dirent entry;
     int err = find_entry(nodes, dir, name, &entry);
-    return err ? err : vmfs_inode_get(nodes->vol, entry.inode, entry.generation, ret_inode);
+    if (err)
+        return err;
+    return vmfs_inode_get(nodes->vol, entry.inode, entry.generation, ret_inode);
 }

@@ -29,12 +29,15 @@ fuse_scan_request(struct fuse_scans *scans, uint32_t thread, uint64_t now_ns)
 {
     if (!thread)
         return now_ns;
+
     SCOPED_LOCK(&scans->mutex);
     struct fuse_scan *scan = find(scans, thread);
     if (!scan || now_ns - scan->seen_ns > FUSE_SCAN_PAUSE_NS) {
-        scan = scan ? scan : oldest(scans);
+        if (!scan)
+            scan = oldest(scans);
         *scan = (struct fuse_scan){ .thread = thread };
     }
+
     scan->seen_ns = now_ns;
     if (now_ns - scan->as_of_ns > FUSE_SCAN_AGE_NS)
         scan->as_of_ns = 0;
@@ -65,6 +68,8 @@ level_of(struct fuse_scan *scan, uint64_t dir)
     for (unsigned i = 0; i < scan->levels; i++)
         if (scan->level[i].dir == dir)
             return &scan->level[i];
+
+    /* A full table starts anew. */
     scan->levels %= FUSE_SCAN_LEVELS;
     scan->level[scan->levels] = (struct fuse_scan_level){ .dir = dir };
     return &scan->level[scan->levels++];
@@ -78,15 +83,18 @@ fuse_scan_lookup(struct fuse_scans *scans, uint32_t thread, uint64_t dir, uint64
     struct fuse_scan *scan = find(scans, thread);
     if (!scan)
         return FUSE_SCAN_ENDED; /* it may have been displaced since its request began */
+
     struct fuse_scan_level *level = level_of(scan, dir);
     bool repeats = cookie && cookie == level->cookie;
     if (!repeats)
         level->run = cookie > level->cookie ? MIN_OF(level->run + 1, FUSE_SCAN_RUN) : 0;
     level->cookie = cookie;
+
     if (level->run == FUSE_SCAN_RUN)
         return scan->as_of_ns && cookie <= scan->ahead ? FUSE_SCAN_GO_ON : FUSE_SCAN_READ_AHEAD;
     if (repeats || !scan->as_of_ns)
         return FUSE_SCAN_GO_ON;
+
     *scan = (struct fuse_scan){ .thread = thread, .seen_ns = scan->seen_ns };
     return FUSE_SCAN_ENDED;
 }

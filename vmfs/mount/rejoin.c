@@ -52,8 +52,10 @@ has_volume(const char *dir, char ret_flags[FLAGS_SIZE])
     FILE *mounts = setmntent("/proc/self/mounts", "re");
     const struct mntent *entry;
     bool is_volume = false;
+
     if (!mounts)
         return false;
+
     while ((entry = getmntent(mounts))) {
         if (strcmp(entry->mnt_dir, dir) != 0)
             continue;
@@ -68,8 +70,9 @@ static bool
 is_dead_mount(const char *dir, char ret_flags[FLAGS_SIZE])
 {
     struct statvfs st;
-    return has_volume(dir, ret_flags) && statvfs(dir, &st) &&
-           (errno == ENOTCONN || errno == ECONNABORTED);
+    if (!has_volume(dir, ret_flags) || statvfs(dir, &st) == 0)
+        return false;
+    return errno == ENOTCONN || errno == ECONNABORTED;
 }
 
 /* Returns the exit code, with its message in 'why'. */
@@ -77,7 +80,9 @@ static int
 try_mount(const char *const *argv, char *why, size_t why_size)
 {
     CLEANUP_FREE char *text = NULL;
-    int status, err = process_run((char **)(uintptr_t)argv, MOUNT_MS, &text, &status);
+    int status;
+    int err = process_run((char **)(uintptr_t)argv, MOUNT_MS, &text, &status);
+
     const char *message = err ? bot_strerror(err) : text;
     snprintf(why, why_size, "%.*s", (int)strcspn(message, "\n"), message);
     return !err && WIFEXITED(status) ? WEXITSTATUS(status) : MOUNT_SYSTEM;
@@ -87,15 +92,21 @@ void
 rejoin_run(const char *program, const char *source, const char *dir, const char *options,
            const struct relay_head *lost)
 {
-    char uuid[UUID_STR_LEN], argument[96], flags[FLAGS_SIZE], why[1024];
+    char uuid[UUID_STR_LEN];
+    char argument[96];
+    char flags[FLAGS_SIZE];
+    char why[1024];
     const char *const argv[] = { program, source, dir, "-s", "-o", options, argument, NULL };
     unsigned wait_ms = FIRST_WAIT_MS;
     uint64_t next_ms = 0;
+
     uuid_unparse_lower(lost->volume, uuid);
     snprintf(argument, sizeof argument, "--rejoin=%u,%u,%s", lost->slot, lost->generation, uuid);
+
     for (; is_dead_mount(dir, flags); clock_sleep_ms(LOOK_MS)) {
         if (clock_now_ms() < next_ms)
             continue;
+
         int code = try_mount(argv, why, sizeof why);
         if (code == MOUNT_USAGE) {
             log_console("%s is not mounted again: %s. To recover, unmount and mount it", dir, why);
@@ -107,6 +118,7 @@ rejoin_run(const char *program, const char *source, const char *dir, const char 
             log_console("%s is mounted again; restart the guests and programs that used it", dir);
             return;
         }
+
         log_warn("%s cannot be mounted again yet: %s", dir, why);
         next_ms = clock_now_ms() + wait_ms;
         wait_ms = MIN_OF(wait_ms * 2, LAST_WAIT_MS);
@@ -119,15 +131,20 @@ rejoin_check(const char *lost, struct lun_queue *queue, const struct vmfs_super 
 {
     char *end;
     uuid_t uuid;
+
+    /* 'lost' is SLOT,GENERATION,UUID. */
     struct lock_host host = { .slot = (uint16_t)strtoul(lost, &end, 10) };
     if (*end == ',')
+
         host.generation = (uint32_t)strtoul(end + 1, &end, 10);
     if (*end != ',' || uuid_parse(end + 1, uuid) || host.slot >= LOCK_SLOTS_MAX)
         return -EINVAL;
+
     if (uuid_compare(uuid, super->uuid)) {
         snprintf(why, why_size, "the LUN now holds another volume");
         return BOT_EREFUSED;
     }
+
     int err = fence_mark_check(queue, super, host);
     if (err == BOT_EREFUSED)
         snprintf(why, why_size, "an administrator has fenced this host");
@@ -140,20 +157,26 @@ rejoin_detach(const char *dir, int *ret_dead)
     char flags[FLAGS_SIZE];
     if (!is_dead_mount(dir, flags))
         return -ECANCELED;
+
     int dead = (int)syscall(SYS_open_tree, AT_FDCWD, dir, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
-    int err = dead < 0 || umount2(dir, MNT_DETACH | UMOUNT_NOFOLLOW) ? -errno : 0;
-    if (err)
+    if (dead < 0)
+        return -errno;
+    if (umount2(dir, MNT_DETACH | UMOUNT_NOFOLLOW)) {
+        int err = -errno;
         scope_close(&dead);
-    else
-        *ret_dead = dead;
-    return err;
+        return err;
+    }
+
+    *ret_dead = dead;
+    return 0;
 }
 
 void
 rejoin_restore(const char *dir, int dead)
 {
     char flags[FLAGS_SIZE];
-    if (dead >= 0 && !has_volume(dir, flags) &&
-        syscall(SYS_move_mount, dead, "", AT_FDCWD, dir, MOVE_MOUNT_F_EMPTY_PATH))
+    if (dead < 0 || has_volume(dir, flags))
+        return;
+    if (syscall(SYS_move_mount, dead, "", AT_FDCWD, dir, MOVE_MOUNT_F_EMPTY_PATH))
         log_console("%s is left unmounted: %s. Mount it by hand", dir, strerror(errno));
 }

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
+ * The helper of umount(8) takes three steps:
+ *
  *      sync the volume -> umount -i (no helper) -> if it was the last mount, wait for the daemon
  *
  * A bind mount or a copy in another mount namespace keeps the daemon running.  inotify tells the
@@ -10,6 +12,7 @@
 #include "vmfs/mount/umount.h"
 
 #include "base/clock.h"
+#include "base/scope.h"
 #include "vmfs/mount/exit_file.h"
 #include "vmfs/mount/fuse.h"
 #include "vmfs/mount/mount_options.h"
@@ -37,11 +40,12 @@
 enum mounted { NOTHING, BOTELLA, OTHER };
 
 struct unmount {
-    char *dir, *namespace;
-    char flags[16]; /* for umount(8) */
-    int exit_file;  /* -1: there is no daemon to wait for */
-    int watch;      /* inotify */
-    bool suspended; /* unsynced changes wait for the LUN */
+    char *dir;
+    char *namespace; /* -N; NULL: ours */
+    char flags[16];  /* for umount(8) */
+    int exit_file;   /* -1: there is no daemon to wait for */
+    int watch;       /* inotify */
+    bool suspended;  /* unsynced changes wait for the LUN */
 };
 
 bool
@@ -63,6 +67,7 @@ parse(int argc, char **argv, struct unmount *u)
         else if (c != 't' && !strchr(u->flags, c))
             u->flags[strlen(u->flags)] = (char)c;
     }
+
     u->dir = argv[optind];
     return argc - optind == 1;
 }
@@ -75,6 +80,7 @@ mounted_on(const char *dir)
     enum mounted found = NOTHING;
     if (!mounts)
         return NOTHING;
+
     while ((entry = getmntent(mounts)))
         if (strcmp(entry->mnt_dir, dir) == 0) /* the last one is on top */
             found = strcmp(entry->mnt_type, "fuse.botella") == 0 ? BOTELLA : OTHER;
@@ -101,6 +107,7 @@ prepare(struct unmount *u)
     char path[PATH_MAX] = "";
     if (!is_botella(u->dir) || getxattr(u->dir, VMFS_XATTR_EXIT_FILE, path, sizeof path - 1) <= 0)
         return;
+
     if (getxattr(u->dir, VMFS_XATTR_SYNC, NULL, 0) < 0) {
         u->suspended = errno == ENOLINK;
         if (!u->suspended)
@@ -108,6 +115,7 @@ prepare(struct unmount *u)
                     strerror(errno));
         return;
     }
+
     u->watch = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
     if (u->watch >= 0 && inotify_add_watch(u->watch, u->dir, IN_DELETE_SELF) >= 0)
         u->exit_file = open(path, O_RDONLY | O_CLOEXEC);
@@ -119,18 +127,15 @@ prepare(struct unmount *u)
 static int
 prepare_in_namespace(struct unmount *u)
 {
-    int own = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
-    int other = own < 0 ? -1 : open(u->namespace, O_RDONLY | O_CLOEXEC);
-    int err = other < 0 || setns(other, CLONE_NEWNS) ? -errno : 0;
-    if (!err) {
-        prepare(u);
-        err = setns(own, CLONE_NEWNS) ? -errno : 0;
-    }
-    if (other >= 0)
-        close(other);
-    if (own >= 0)
-        close(own);
-    return err;
+    CLEANUP_CLOSE int own = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
+    if (own < 0)
+        return -errno;
+    CLEANUP_CLOSE int other = open(u->namespace, O_RDONLY | O_CLOEXEC);
+    if (other < 0 || setns(other, CLONE_NEWNS))
+        return -errno;
+
+    prepare(u);
+    return setns(own, CLONE_NEWNS) ? -errno : 0;
 }
 
 /* Returns the exit code of umount(8), which prints its own errors unless 'quiet'. */
@@ -142,6 +147,7 @@ run_umount(struct unmount *u, bool quiet)
     char *elsewhere[] = { name, u->flags, n, u->namespace, end, u->dir, NULL };
     pid_t pid;
     int status;
+
     posix_spawn_file_actions_t files;
     posix_spawn_file_actions_init(&files);
     if (quiet)
@@ -152,6 +158,7 @@ run_umount(struct unmount *u, bool quiet)
         fprintf(stderr, NAME ": cannot run " UMOUNT ": %s\n", strerror(error));
         return MOUNT_SYSTEM;
     }
+
     while (waitpid(pid, &status, 0) < 0)
         if (errno != EINTR)
             return MOUNT_SYSTEM;
@@ -164,12 +171,14 @@ unmount_when_idle(struct unmount *u)
 {
     uint64_t until_ms = clock_now_ms() + BUSY_MS;
     bool retries = u->exit_file >= 0 && !u->namespace && !strchr(u->flags, 'r');
+
     while (retries && clock_now_ms() < until_ms) {
         if (run_umount(u, true) == MOUNT_OK) {
             if (strchr(u->flags, 'v'))
                 fprintf(stderr, NAME ": %s is unmounted\n", u->dir);
             return MOUNT_OK;
         }
+
         clock_sleep_ms(POLL_MS);
         if (getxattr(u->dir, VMFS_XATTR_SYNC, NULL, 0) < 0) { /* its user may have written */
             fprintf(stderr, NAME ": %s was busy, and cannot be synced: %s\n", u->dir,
@@ -193,7 +202,10 @@ was_last_mount(int watch)
 static int
 wait_for_daemon(const struct unmount *u)
 {
-    int err = u->exit_file >= 0 && was_last_mount(u->watch) ? exit_file_wait(u->exit_file) : 0;
+    if (u->exit_file < 0 || !was_last_mount(u->watch))
+        return MOUNT_OK;
+
+    int err = exit_file_wait(u->exit_file);
     if (!err)
         return MOUNT_OK;
     fprintf(stderr,
@@ -211,12 +223,15 @@ vmfs_umount_main(int argc, char **argv)
         fputs(USAGE, stderr);
         return MOUNT_USAGE;
     }
+
     bool waits = !strpbrk(u.flags, "lf");
-    int err = waits && u.namespace ? prepare_in_namespace(&u) : 0;
+    int err = 0;
+    if (waits && u.namespace)
+        err = prepare_in_namespace(&u);
+    else if (waits)
+        prepare(&u);
     if (err)
         fprintf(stderr, NAME ": mount namespace %s: %s\n", u.namespace, strerror(-err));
-    if (waits && !u.namespace)
-        prepare(&u);
     if (u.suspended) {
         fprintf(stderr,
                 NAME ": %s is suspended: its LUN is unreachable or refuses writes. Wait until the "
@@ -224,11 +239,13 @@ vmfs_umount_main(int argc, char **argv)
                 u.dir);
         return MOUNT_FAILED;
     }
+
     if (mounted_on(u.dir) != NOTHING)
         u.flags[strlen(u.flags)] = 'c'; /* umount(8) need not access the path either */
     int code = err ? MOUNT_SYSTEM : unmount_when_idle(&u);
     if (code == MOUNT_OK)
         code = wait_for_daemon(&u);
+
     if (u.exit_file >= 0)
         close(u.exit_file);
     if (u.watch >= 0)

@@ -21,8 +21,11 @@
 #define PATH_SIZE 512
 
 struct watchdog {
-    char device[PATH_SIZE], folder[PATH_SIZE], program[PATH_MAX];
-    int file, feeder;
+    char device[PATH_SIZE];
+    char folder[PATH_SIZE];
+    char program[PATH_MAX];
+    int file;   /* our deadline; locked while we run */
+    int feeder; /* WATCHDOG_FEEDER */
     uint32_t wait_ms;
     pthread_t thread;
     bool has_thread;
@@ -37,6 +40,7 @@ watchdog_renew(struct watchdog *watchdog, uint64_t lease_end_ms)
 {
     if (!watchdog)
         return;
+
     SCOPED_LOCK(&watchdog->mutex);
     watchdog->lease_end_ms = MAX_OF(watchdog->lease_end_ms, lease_end_ms);
     uint64_t deadline = watchdog_deadline_ms(clock_now_ms(), watchdog->lease_end_ms,
@@ -54,6 +58,7 @@ start_feeder(struct watchdog *watchdog, char *why, size_t why_size)
     posix_spawn_file_actions_t actions;
     int status = 0;
     pid_t pid;
+
     posix_spawn_file_actions_init(&actions);
     int error = output < 0 ? errno : posix_spawn_file_actions_adddup2(&actions, output, 2);
     if (!error)
@@ -65,9 +70,11 @@ start_feeder(struct watchdog *watchdog, char *why, size_t why_size)
         snprintf(why, why_size, "cannot run %.300s: %s", argv[0], strerror(error));
         return -error;
     }
+
     (void)TEMP_FAILURE_RETRY(waitpid(pid, &status, 0));
     if (!status)
         return 0;
+
     ssize_t size = pread(output, why, why_size - 1, 0);
     why[MAX_OF(size - 1, 0)] = '\0';
     return -ENODEV;
@@ -79,13 +86,17 @@ run(void *arg)
     struct watchdog *watchdog = arg;
     bool failing = false;
     char why[400];
+
     while (!watchdog->stopping) {
         watchdog_renew(watchdog, 0);
-        bool failed = !watchdog_is_locked(watchdog->feeder) &&
-                      start_feeder(watchdog, why, sizeof why);
+
+        bool failed = false;
+        if (!watchdog_is_locked(watchdog->feeder))
+            failed = start_feeder(watchdog, why, sizeof why) != 0;
         if (failed && !failing)
             log_console(PROGRAM " has exited and does not start again: %s", why);
         failing = failed;
+
         clock_sleep_ms(WATCHDOG_PERIOD_MS);
     }
     return NULL;
@@ -96,17 +107,26 @@ static int
 open_files(struct watchdog *watchdog)
 {
     char path[PATH_SIZE + 32], final[PATH_SIZE + 32];
+
     int error = file_make_folder(watchdog->folder, 0700);
     if (error)
         return error;
+
     snprintf(path, sizeof path, "%s/" WATCHDOG_FEEDER, watchdog->folder);
-    if ((watchdog->feeder = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600)) < 0)
+    watchdog->feeder = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (watchdog->feeder < 0)
         return -errno;
+
     snprintf(path, sizeof path, "%s/new-XXXXXX", watchdog->folder);
     watchdog->file = mkostemp(path, O_CLOEXEC);
-    if (watchdog->file < 0 || (errno = posix_fallocate(watchdog->file, 0, sizeof(uint64_t))) ||
-        fcntl(watchdog->file, F_OFD_SETLK, &(struct flock){ .l_type = F_WRLCK }))
+    if (watchdog->file < 0)
         return -errno;
+    error = posix_fallocate(watchdog->file, 0, sizeof(uint64_t));
+    if (error)
+        return -error;
+    if (fcntl(watchdog->file, F_OFD_SETLK, &(struct flock){ .l_type = F_WRLCK }))
+        return -errno;
+
     watchdog_renew(watchdog, clock_now_ms());
     snprintf(final, sizeof final, "%s/" WATCHDOG_PREFIX "%s", watchdog->folder,
              strrchr(path, '-') + 1);
@@ -128,7 +148,11 @@ start_thread(struct watchdog *watchdog)
 const char *
 watchdog_state(const char *device, uint32_t wait_ms)
 {
-    return !wait_ms ? NULL : !device ? "missing" : strcmp(device, "off") == 0 ? "off" : "armed";
+    if (!wait_ms)
+        return NULL;
+    if (!device)
+        return "missing";
+    return strcmp(device, "off") == 0 ? "off" : "armed";
 }
 
 int
@@ -137,26 +161,31 @@ watchdog_start(const char *device, const char *run_dir, uint32_t wait_ms,
 {
     if (!wait_ms || !device || strcmp(device, "off") == 0)
         return 0;
+
     struct watchdog *watchdog = malloc(sizeof *watchdog);
     if (!watchdog)
         return -ENOMEM;
+
     *watchdog = (struct watchdog){ .file = -1, .feeder = -1, .wait_ms = wait_ms };
     pthread_mutex_init(&watchdog->mutex, NULL);
     snprintf(watchdog->device, PATH_SIZE, "%s", device);
     snprintf(watchdog->folder, PATH_SIZE, "%s/watchdog", run_dir);
     helper_path(HELPER_WATCHDOG, watchdog->program);
+
     int error = open_files(watchdog);
     if (error)
         snprintf(why, why_size, "%s: %s", watchdog->folder, bot_strerror(error));
-    if (!error)
+    else
         error = start_feeder(watchdog, why, why_size);
     if (!error)
         error = start_thread(watchdog);
-    if (error)
+    if (error) {
         watchdog_stop(watchdog);
-    else
-        *ret_watchdog = watchdog;
-    return error;
+        return error;
+    }
+
+    *ret_watchdog = watchdog;
+    return 0;
 }
 
 void
@@ -164,9 +193,11 @@ watchdog_stop(struct watchdog *watchdog)
 {
     if (!watchdog)
         return;
+
     watchdog->stopping = true;
     if (watchdog->has_thread)
         pthread_join(watchdog->thread, NULL);
+
     scope_close(&watchdog->file);
     scope_close(&watchdog->feeder);
     pthread_mutex_destroy(&watchdog->mutex);

@@ -22,17 +22,21 @@ static bool
 read_deadlines(DIR *folder, uint64_t *ret_deadline_ms)
 {
     bool any = false;
+
     *ret_deadline_ms = WATCHDOG_NEVER;
     rewinddir(folder);
     for (const struct dirent *entry; (entry = readdir(folder));) {
         if (strncmp(entry->d_name, WATCHDOG_PREFIX, strlen(WATCHDOG_PREFIX)) != 0)
             continue;
+
         CLEANUP_CLOSE int fd = openat(dirfd(folder), entry->d_name, O_RDONLY | O_CLOEXEC);
         uint64_t deadline_ms;
         if (fd >= 0 && !watchdog_is_locked(fd)) {
             unlinkat(dirfd(folder), entry->d_name, 0);
             continue;
         }
+
+        /* A deadline that cannot be read counts as missed. */
         if (pread(fd, &deadline_ms, sizeof deadline_ms, 0) != sizeof deadline_ms)
             deadline_ms = 0;
         *ret_deadline_ms = MIN_OF(*ret_deadline_ms, deadline_ms);
@@ -45,8 +49,9 @@ read_deadlines(DIR *folder, uint64_t *ret_deadline_ms)
 static bool
 disarm(int device)
 {
-    return !ioctl(device, WDIOC_SETOPTIONS, &(int){ WDIOS_DISABLECARD }) &&
-           write(device, "V", 1) == 1;
+    if (ioctl(device, WDIOC_SETOPTIONS, &(int){ WDIOS_DISABLECARD }))
+        return false;
+    return write(device, "V", 1) == 1;
 }
 
 /* After SIGTERM, the mounts that remain start another feeder. */
@@ -54,16 +59,21 @@ static void
 feed(int device, int timeout_s, DIR *folder, const sigset_t *terminate)
 {
     const struct timespec period = { .tv_nsec = WATCHDOG_PERIOD_MS * (long)NS_PER_MS };
-    bool starving = false, may_leave = true, terminated = false;
+    bool starving = false;
+    bool may_leave = true; /* false once the device has refused to be disarmed */
+    bool terminated = false;
+
     for (;;) {
         uint64_t deadline_ms;
         bool needed = read_deadlines(folder, &deadline_ms);
         bool late = clock_now_ms() + (uint64_t)timeout_s * 1000 > deadline_ms;
+
         if (!late && may_leave && (!needed || terminated)) {
             if (disarm(device))
                 return;
             may_leave = false;
         }
+
         if (!late)
             (void)ioctl(device, WDIOC_KEEPALIVE, 0);
         if (late && !starving)
@@ -71,6 +81,7 @@ feed(int device, int timeout_s, DIR *folder, const sigset_t *terminate)
                         "watchdog resets this host in %d s",
                         timeout_s);
         starving = late;
+
         terminated |= sigtimedwait(terminate, NULL, &period) > 0;
     }
 }
@@ -78,9 +89,11 @@ feed(int device, int timeout_s, DIR *folder, const sigset_t *terminate)
 static const char *
 hint_for(int error)
 {
-    return error == ENOENT  ? "; load the driver of this host's watchdog"
-           : error == EBUSY ? "; another program uses it, such as systemd with RuntimeWatchdogSec"
-                            : "";
+    if (error == ENOENT)
+        return "; load the driver of this host's watchdog";
+    if (error == EBUSY)
+        return "; another program uses it, such as systemd with RuntimeWatchdogSec";
+    return "";
 }
 
 /* Returns the descriptor, or -1 after a message. */
@@ -88,12 +101,14 @@ static int
 open_device(const char *path, int *ret_timeout_s)
 {
     struct watchdog_info info;
-    int device = open(path, O_WRONLY | O_NOCTTY | O_NONBLOCK | O_CLOEXEC), error = errno;
+    int device = open(path, O_WRONLY | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
     if (device < 0) {
+        int error = errno;
         fprintf(stderr, "cannot open the watchdog %s: %s%s\n", path, strerror(error),
                 hint_for(error));
         return -1;
     }
+
     *ret_timeout_s = WATCHDOG_TIMEOUT_S;
     if (ioctl(device, WDIOC_GETSUPPORT, &info)) {
         fprintf(stderr, "%s is not a watchdog device\n", path);
@@ -115,10 +130,11 @@ detach(void)
     CLEANUP_CLOSE int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     for (int fd = 0; fd <= STDERR_FILENO; fd++)
         dup2(null, fd);
+
     setsid();
     log_open("botella-watchdog", false, false);
     harden();
-    if (chdir("/") || sched_setscheduler(0, SCHED_RR, &(struct sched_param){ 1 }))
+    if (chdir("/") || sched_setscheduler(0, SCHED_RR, &(struct sched_param){ .sched_priority = 1 }))
         log_info("no real-time priority: %s", strerror(errno));
 }
 
@@ -128,29 +144,37 @@ run(const char *path, DIR *folder)
 {
     sigset_t terminate;
     int timeout_s;
+
     sigemptyset(&terminate);
     sigaddset(&terminate, SIGTERM);
     sigaddset(&terminate, SIGINT);
     sigprocmask(SIG_SETMASK, &terminate, NULL);
+
     CLEANUP_CLOSE int feeder = openat(dirfd(folder), WATCHDOG_FEEDER, O_RDWR | O_CLOEXEC);
     if (feeder < 0 || flock(dirfd(folder), LOCK_EX)) {
         perror("cannot lock the watchdog's folder");
         return 1;
     }
     if (fcntl(feeder, F_OFD_SETLK, &(struct flock){ .l_type = F_WRLCK }))
-        return 0;
+        return 0; /* another feeder runs */
+
     CLEANUP_CLOSE int device = open_device(path, &timeout_s);
-    pid_t child = device < 0 ? -1 : fork();
-    if (child < 0 && device >= 0) {
+    if (device < 0)
+        return 1;
+    pid_t child = fork();
+    if (child < 0) {
         perror("cannot start botella-watchdog");
         (void)disarm(device);
+        return 1;
     }
-    if (child)
-        return child < 0;
+    if (child > 0)
+        return 0;
+
     flock(dirfd(folder), LOCK_UN);
     detach();
     log_note("watchdog %s is armed, with a timeout of %d s", path, timeout_s);
     feed(device, timeout_s, folder, &terminate);
+
     log_note("watchdog %s is disarmed", path);
     log_close();
     return 0;
@@ -164,6 +188,7 @@ main(int argc, char **argv)
         fprintf(stderr, "botella-watchdog is started by mount.botella -o watchdog=DEVICE\n");
         return 2;
     }
+
     int code = run(argv[1], folder);
     closedir(folder);
     return code;

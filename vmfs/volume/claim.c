@@ -38,11 +38,13 @@ describe_self(union record *self)
     CLEANUP_CLOSE int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
     CLEANUP_CLOSE int machine = open("/etc/machine-id", O_RDONLY | O_CLOEXEC);
     struct stat st;
+
     memset(self, 0, sizeof *self);
     memcpy(self->magic, MAGIC, sizeof self->magic);
     uuid_generate_random(self->token);
     self->seconds = htole64((uint64_t)time(NULL));
     self->pid = htole64((uint64_t)getpid());
+
     if (fd >= 0 && read(fd, self->boot_id, sizeof self->boot_id) > 0 &&
         !stat("/proc/self/ns/pid", &st))
         self->pid_namespace = htole64(st.st_ino);
@@ -79,12 +81,16 @@ is_of_earlier_boot(const union record *record, const union record *self)
 static bool
 is_held(const union record *record, const union record *self)
 {
-    uint64_t then = le64toh(record->seconds), now = le64toh(self->seconds);
+    uint64_t then = le64toh(record->seconds);
+    uint64_t now = le64toh(self->seconds);
     pid_t pid = (pid_t)le64toh(record->pid);
+
     if (!is_record(record) || MAX_OF(then, now) - MIN_OF(then, now) > VMFS_CLAIM_SECONDS)
         return false;
     if (is_of_earlier_boot(record, self))
         return false;
+
+    /* A process of another machine or PID namespace cannot be looked up, and counts as alive. */
     if (!self->pid_namespace || record->pid_namespace != self->pid_namespace ||
         memcmp(record->boot_id, self->boot_id, sizeof self->boot_id) != 0)
         return true;
@@ -126,16 +132,21 @@ put(struct lun_queue *queue, unsigned block, const union record *record)
 static int
 check_free(const union record now[BLOCKS], const union record *self, char *why, size_t why_size)
 {
-    const union record *rival = &now[is_held(&now[WINNER], self) ? WINNER : OWNER];
-    return is_held(rival, self) ? refuse(rival, why, why_size) : 0;
+    if (is_held(&now[WINNER], self))
+        return refuse(&now[WINNER], why, why_size);
+    if (is_held(&now[OWNER], self))
+        return refuse(&now[OWNER], why, why_size);
+    return 0;
 }
 
 int
 vmfs_claim_look(struct lun_queue *queue, char *why, size_t why_size)
 {
     union record self, now[BLOCKS];
+
     if (queue->lun->info.size_bytes < VMFS_GROUPS_OFFSET)
         return 0;
+
     describe_self(&self);
     int error = get(queue, now);
     if (error || is_same_process(&now[WINNER], &self)) /* OWNER may name a rival that has lost */
@@ -148,13 +159,45 @@ static int
 await_verdict(struct lun_queue *queue, const union record *self, char *why, size_t why_size)
 {
     union record now[BLOCKS];
+
     clock_sleep_ms(WAIT_MS);
     int error = get(queue, now);
     if (error)
         return error == BOT_ERESERVED ? refuse(&(union record){ 0 }, why, why_size) : error;
+
     if (is_held(&now[WINNER], self))
         return refuse(&now[WINNER], why, why_size);
     return is_ours(&now[OWNER], self) ? 0 : refuse(&now[OWNER], why, why_size);
+}
+
+/* The protocol of claim.h.  Returns 0 if we have won. */
+static int
+compete(struct lun_queue *queue, const union record *self, bool takes_over, char *why,
+        size_t why_size)
+{
+    union record now[BLOCKS];
+
+    int error = put(queue, LAST, self);
+    if (error)
+        return error;
+    if (!takes_over) {
+        error = get(queue, now);
+        if (!error)
+            error = check_free(now, self, why, why_size);
+        if (error)
+            return error;
+    }
+
+    error = put(queue, OWNER, self);
+    if (error)
+        return error;
+    error = get(queue, now);
+    if (!error && !is_ours(&now[LAST], self))
+        error = await_verdict(queue, self, why, why_size);
+    if (error)
+        return error;
+
+    return put(queue, WINNER, self);
 }
 
 int
@@ -162,27 +205,21 @@ vmfs_claim_take(struct lun_queue *queue, bool takes_over, struct vmfs_claim *cla
                 size_t why_size)
 {
     union record self, now[BLOCKS];
+
     describe_self(&self);
     int error = get(queue, now);
     if (!error && !takes_over)
         error = check_free(now, &self, why, why_size);
     if (error)
         return error;
+
+    /* The release puts back what the blocks held, but no earlier claim. */
     for (unsigned i = 0; i < BLOCKS; i++)
         if (is_record(&now[i]))
             memset(&now[i], 0, sizeof now[i]);
     memcpy(claim->before, now, sizeof claim->before);
-    error = put(queue, LAST, &self);
-    if (!error && !takes_over && !(error = get(queue, now)))
-        error = check_free(now, &self, why, why_size);
-    if (!error)
-        error = put(queue, OWNER, &self);
-    if (!error)
-        error = get(queue, now);
-    if (!error && !is_ours(&now[LAST], &self))
-        error = await_verdict(queue, &self, why, why_size);
-    if (!error)
-        error = put(queue, WINNER, &self);
+
+    error = compete(queue, &self, takes_over, why, why_size);
     claim->held = !error;
     return error;
 }
@@ -207,6 +244,7 @@ vmfs_claim_release(struct lun_queue *queue, struct vmfs_claim *claim, bool erase
 {
     if (!claim->held)
         return 0;
+
     claim->held = false;
     if (erases)
         memset(claim->before, 0, sizeof claim->before);

@@ -41,6 +41,7 @@ fence_mark_write(struct vmfs_volume *vol, struct lock_host host)
     CLEANUP_FREE struct mark *block = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
     if (!block)
         return -ENOMEM;
+
     memset(block, 0, VMFS_BLOCK_BYTES);
     *block = make_mark(&vol->super, host.generation);
     return lun_write(vol->queue, offset_of(host), block, VMFS_BLOCK_BYTES, true);
@@ -50,10 +51,14 @@ int
 fence_mark_check(struct lun_queue *queue, const struct vmfs_super *super, struct lock_host host)
 {
     CLEANUP_FREE struct mark *block = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
-    int err = block ? lun_read(queue, offset_of(host), block, VMFS_BLOCK_BYTES) : -ENOMEM;
+    if (!block)
+        return -ENOMEM;
+    int err = lun_read(queue, offset_of(host), block, VMFS_BLOCK_BYTES);
     if (err)
         return err;
+
     uint32_t generation = le32toh(block->generation);
     struct mark valid = make_mark(super, generation);
-    return !memcmp(block, &valid, sizeof valid) && generation >= host.generation ? BOT_EREFUSED : 0;
+    bool is_valid = memcmp(block, &valid, sizeof valid) == 0;
+    return is_valid && generation >= host.generation ? BOT_EREFUSED : 0;
 }

@@ -398,17 +398,24 @@ vmfs_gpt_write(struct lun_queue *queue, uint64_t lun_bytes, const struct vmfs_su
     uint64_t last_gap = super->super2_offset + VMFS_BLOCK_BYTES;
     size_t last_gap_bytes = MIN_OF(layout.tail_offset - last_gap, (uint64_t)GAP_BYTES);
     int error = lun_write(queue, last_gap, image->gap, last_gap_bytes, false);
-    if (!error)
-        error = lun_write(queue, GAP_OFFSET, image->gap, GAP_BYTES, false);
+    if (error)
+        return error;
+    error = lun_write(queue, GAP_OFFSET, image->gap, GAP_BYTES, false);
+    if (error)
+        return error;
 
     /* Other systems fall back on the backup if a crash tears the head. */
-    if (!error)
-        error = lun_write(queue, layout.tail_offset, image->tail, layout.tail_bytes, false);
-    if (!error)
-        error = lun_flush(queue);
-    if (!error)
-        error = lun_write(queue, 0, image->head, HEAD_BYTES, false);
-    return error ? error : lun_flush(queue);
+    error = lun_write(queue, layout.tail_offset, image->tail, layout.tail_bytes, false);
+    if (error)
+        return error;
+    error = lun_flush(queue);
+    if (error)
+        return error;
+
+    error = lun_write(queue, 0, image->head, HEAD_BYTES, false);
+    if (error)
+        return error;
+    return lun_flush(queue);
 }
 
 int

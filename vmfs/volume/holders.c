@@ -44,8 +44,10 @@ vmfs_holders_of(const char *node)
     if (!folder)
         return holders;
 
-    const struct dirent *entry;
-    while (holders != VMFS_HOLDERS_OTHERS && (entry = readdir(folder))) {
+    while (holders != VMFS_HOLDERS_OTHERS) {
+        const struct dirent *entry = readdir(folder);
+        if (!entry)
+            break;
         if (entry->d_name[0] == '.')
             continue;
         holders = is_idle_partition(entry->d_name) ? VMFS_HOLDERS_PARTITIONS : VMFS_HOLDERS_OTHERS;

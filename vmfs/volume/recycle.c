@@ -52,6 +52,7 @@ add_name(void *arg, const char *name, uint64_t number, uint32_t generation, uint
     struct listing *listing = arg;
     struct listed *item = &listing->items[listing->count++];
     (void)number, (void)generation;
+
     snprintf(item->name, sizeof item->name, "%s", name);
     item->type = type;
     listing->cookie = cookie;
@@ -80,6 +81,7 @@ list(struct vmfs_inode *dir, struct listing *listing)
         if (err)
             return err;
     } while (listing->count > before);
+
     qsort(listing->items, listing->count, sizeof *listing->items, by_sequence);
     return 0;
 }
@@ -94,9 +96,12 @@ walk_tree(struct walk *walk, struct vmfs_inode *dir, const char *name, uint8_t t
 {
     struct listing listing = { 0 };
     struct vmfs_inode *inode;
-    int err = depth > DEPTH_MAX ? -ELOOP : vmfs_lookup(dir, name, &inode);
+    if (depth > DEPTH_MAX)
+        return -ELOOP;
+    int err = vmfs_lookup(dir, name, &inode);
     if (err)
         return unless_gone(err);
+
     if (type == DT_DIR)
         err = list(inode, &listing);
     else if (type == DT_REG && walk->file)
@@ -104,10 +109,12 @@ walk_tree(struct walk *walk, struct vmfs_inode *dir, const char *name, uint8_t t
     for (size_t i = 0; !err && i < listing.count; i++)
         err = walk_tree(walk, inode, listing.items[i].name, listing.items[i].type, depth + 1);
     free(listing.items);
+
     if (!err && !walk->file) {
         inode->purged = true;
         err = type == DT_DIR ? vmfs_rmdir(dir, name) : vmfs_unlink(dir, name);
     }
+
     vmfs_inode_put(inode);
     return unless_gone(err);
 }
@@ -117,8 +124,11 @@ walk_tree(struct walk *walk, struct vmfs_inode *dir, const char *name, uint8_t t
 struct entry {
     struct vmfs_inode *bin, *file;
     const char *name; /* of 'file' */
-    char id[RECYCLE_ID_SIZE], record[RECYCLE_RECORD_MAX + 1];
-    bool is_kept, is_gone; /* neither: it does not give way */
+    char id[RECYCLE_ID_SIZE];
+    char record[RECYCLE_RECORD_MAX + 1];
+    /* An entry that is neither kept nor gone does not give way. */
+    bool is_kept; /* it has a record, and no claim */
+    bool is_gone; /* its claim says that it is being purged */
 };
 
 /* The record is read first: a new entry gets its claim first. */
@@ -127,10 +137,12 @@ read_state(struct entry *entry)
 {
     char claim[RECYCLE_CLAIM_SIZE + 1] = "";
     size_t length;
+
     int err = vmfs_getxattr(entry->file, RECYCLE_RECORD, entry->record, RECYCLE_RECORD_MAX,
                             &length);
     if (err && err != -ENODATA)
         return err;
+
     err = vmfs_getxattr(entry->file, RECYCLE_CLAIM, claim, RECYCLE_CLAIM_SIZE, &length);
     entry->is_kept = err == -ENODATA && entry->record[0];
     entry->is_gone = !strcmp(claim, RECYCLE_GONE);
@@ -144,18 +156,22 @@ each_entry(struct vmfs_volume *vol, bool (*visit)(struct entry *entry, void *arg
     struct listing listing = { 0 };
     struct vmfs_inode *bin;
     bool more = true;
+
     int err = vmfs_walk(vol, RECYCLE_FOLDER, &bin);
     if (err)
         return err;
+
     err = list(bin, &listing);
     for (size_t i = 0; !err && more && i < listing.count; i++) {
         struct entry entry = { .bin = bin, .name = listing.items[i].name };
         if (!recycle_parse_id(entry.name, RECYCLE_SUFFIX, entry.id) ||
             vmfs_lookup(bin, entry.name, &entry.file))
             continue;
-        more = read_state(&entry) || visit(&entry, arg);
+        if (read_state(&entry) == 0)
+            more = visit(&entry, arg);
         vmfs_inode_put(entry.file);
     }
+
     free(listing.items);
     vmfs_inode_put(bin);
     return err;
@@ -170,11 +186,13 @@ read_usage(const struct vmfs_tree *tree, void *arg)
     const struct vmfs_disk_inode *disk = tree->inode->inode;
     bool stays = le32toh(disk->nlink) > 1;
     struct vmfs_snap_place place;
+
     int err = vmfs_snaptable_begin(tree, &place);
     while (!err && place.buf) {
         stays = stays || vmfs_snap_entry(&place)->clones;
         err = vmfs_snaptable_advance(tree, &place);
     }
+
     usage->used_bytes = le64toh(disk->clusters) << tree->vol->super.cluster_shift;
     usage->reclaimable_bytes = stays ? 0 : usage->used_bytes;
     return err;
@@ -187,6 +205,7 @@ measure_file(struct vmfs_inode *inode, struct vmfs_recycle_usage *sum)
     int err = vmfs_inode_read(inode, read_usage, &usage);
     if (err)
         return err;
+
     sum->used_bytes += usage.used_bytes;
     sum->reclaimable_bytes += usage.reclaimable_bytes;
     return 0;
@@ -196,8 +215,9 @@ static bool
 measure_entry(struct entry *entry, void *arg)
 {
     struct vmfs_recycle_usage *sum = arg;
-    struct walk walk = { measure_file };
+    struct walk walk = { .file = measure_file };
     int err = walk_tree(&walk, entry->bin, entry->id, DT_DIR, 0);
+
     sum->entries++;
     sum->used_bytes += walk.usage.used_bytes;
     if (!err && (entry->is_kept || entry->is_gone))
@@ -221,18 +241,25 @@ struct request {
     enum vmfs_room room;
 };
 
+/* Waits a moment for the free queue.  Returns whether this host has more to free. */
+static bool
+await_frees(struct vmfs_volume *vol)
+{
+    bool destroying = vmfs_orphans_are_busy(vol);
+    bool queued = vmfs_freeq_drain(vol, DRAIN_MS) == -ETIMEDOUT;
+    return destroying || queued;
+}
+
 /* Waits until there is space, or until this host has nothing left to free. */
 static bool
 await_space(struct vmfs_volume *vol)
 {
     uint64_t until_ms = array_time_ms() + FREEING_MS;
     for (;;) {
-        bool destroying = vmfs_orphans_are_busy(vol);
-        bool queued = vmfs_freeq_drain(vol, DRAIN_MS) == -ETIMEDOUT;
+        bool is_freeing = await_frees(vol);
         if (vmfs_space_look(vol))
             return true;
-        if (!(destroying || queued) || array_time_ms() > until_ms || vol->leave_ms ||
-            vmfs_check(vol))
+        if (!is_freeing || array_time_ms() > until_ms || vol->leave_ms || vmfs_check(vol))
             return false;
         clock_sleep_ms(POLL_MS);
     }
@@ -243,6 +270,7 @@ measure_room(struct vmfs_volume *vol, uint64_t *ret_bytes)
 {
     struct vmfs_recycle_usage usage;
     struct statvfs st;
+
     int err = vmfs_groups_announce(vol, true);
     if (!err)
         err = vmfs_groups_refresh(vol);
@@ -250,8 +278,10 @@ measure_room(struct vmfs_volume *vol, uint64_t *ret_bytes)
         err = vmfs_statfs(vol, &st);
     if (err)
         return err;
+
     *ret_bytes = (uint64_t)st.f_bavail * st.f_frsize;
-    *ret_bytes += vmfs_recycle_usage(vol, &usage) ? 0 : usage.reclaimable_bytes;
+    if (vmfs_recycle_usage(vol, &usage) == 0)
+        *ret_bytes += usage.reclaimable_bytes;
     return 0;
 }
 
@@ -259,13 +289,19 @@ int
 vmfs_recycle_check_room(struct vmfs_volume *vol, uint64_t bytes, uint64_t *ret_available_bytes)
 {
     uint64_t until_ms = array_time_ms() + FREEING_MS;
-    for (bool is_last = false;;) {
+    bool is_last = false;
+
+    for (;;) {
         int err = measure_room(vol, ret_available_bytes);
-        if (err || *ret_available_bytes >= bytes || is_last)
-            return err ? err : *ret_available_bytes >= bytes ? 0 : -ENOSPC;
-        bool destroying = vmfs_orphans_are_busy(vol);
-        bool queued = vmfs_freeq_drain(vol, DRAIN_MS) == -ETIMEDOUT;
-        is_last = !(destroying || queued) || array_time_ms() > until_ms || vol->leave_ms;
+        if (err)
+            return err;
+        if (*ret_available_bytes >= bytes)
+            return 0;
+        if (is_last)
+            return -ENOSPC;
+
+        bool is_freeing = await_frees(vol);
+        is_last = !is_freeing || array_time_ms() > until_ms || vol->leave_ms;
         clock_sleep_ms(POLL_MS);
     }
 }
@@ -275,25 +311,29 @@ check_file(struct vmfs_inode *inode, struct vmfs_recycle_usage *usage)
 {
     struct vmfs_user user;
     int err = MUTATE(RECLAIM_IN_USE) ? 0 : vmfs_check_unused(inode, &user);
-    return err ? err : measure_file(inode, usage);
+    if (err)
+        return err;
+    return measure_file(inode, usage);
 }
 
-/* -EEXIST: somebody is undeleting it. */
+/* Marks the entry as gone.  Returns -EEXIST if somebody is undeleting it. */
 static int
 claim(struct vmfs_mounted *m, struct entry *entry)
 {
     int err = vmfs_setxattr(entry->file, RECYCLE_CLAIM, RECYCLE_GONE, RECYCLE_CLAIM_SIZE,
                             VMFS_XATTR_CREATE);
-    if (err == -EEXIST)
-        return read_state(entry) || !entry->is_gone ? err : 0;
+    if (err == -EEXIST && read_state(entry) == 0 && entry->is_gone)
+        return 0; /* another host has begun to purge it */
     if (err)
         return err;
+
     log_note("volume %s is full: purging entry %s of its recycle bin", m->vol.super.label,
              entry->id);
     json_auto_t *record = json_loads(entry->record, 0, NULL);
     json_auto_t *body = json_pack("{s:s, s:O?, s:O?}", "id", entry->id, "guest",
                                   json_object_get(record, "guest"), "uuid",
                                   json_object_get(record, "uuid"));
+
     if (m->watch.notice)
         m->watch.notice(m->arg, "bin_purged", body);
     return vmfs_sync(&m->vol, 0);
@@ -303,19 +343,30 @@ static int
 purge(struct request *request, struct entry *entry)
 {
     struct vmfs_volume *vol = request->vol;
-    struct walk checking = { check_file }, removing = { 0 };
+    struct walk checking = { .file = check_file };
+    struct walk removing = { .file = NULL };
+
     int err = walk_tree(&checking, entry->bin, entry->id, DT_DIR, 0);
-    if (!err && !entry->is_gone && !MUTATE(RECLAIM_UNCLAIMED))
+    if (err)
+        return err;
+    if (!entry->is_gone && !MUTATE(RECLAIM_UNCLAIMED)) {
         err = claim(vmfs_mounted_of(vol), entry);
-    if (!err)
-        err = walk_tree(&removing, entry->bin, entry->id, DT_DIR, 0);
+        if (err)
+            return err;
+    }
+
+    err = walk_tree(&removing, entry->bin, entry->id, DT_DIR, 0);
+    if (err)
+        return err;
     /* Other hosts that are out of space now see frees in progress, and wait for them. */
-    if (!err)
-        err = vmfs_checkpoint(vol, NULL);
-    request->freed_bytes += err ? 0 : checking.usage.reclaimable_bytes;
-    if (!err && request->freed_bytes >= BATCH_BYTES)
+    err = vmfs_checkpoint(vol, NULL);
+    if (err)
+        return err;
+
+    request->freed_bytes += checking.usage.reclaimable_bytes;
+    if (request->freed_bytes >= BATCH_BYTES)
         (void)await_space(vol);
-    return err ? err : vmfs_unlink(entry->bin, entry->name);
+    return vmfs_unlink(entry->bin, entry->name);
 }
 
 static bool
@@ -324,16 +375,19 @@ give_way(struct entry *entry, void *arg)
     struct request *request = arg;
     if (!entry->is_kept && !entry->is_gone && !MUTATE(RECLAIM_UNCLAIMED))
         return true;
+
     if (request->room == VMFS_ROOM_NONE && await_space(request->vol)) {
         request->room = VMFS_ROOM_FOUND;
         return false;
     }
+
     int err = purge(request, entry);
     if (unless_gone(err)) {
         log_note("volume %s: entry %s of the recycle bin cannot give way: %s",
                  request->vol->super.label, entry->id, bot_strerror(err));
         return true;
     }
+
     request->room = VMFS_ROOM_MADE;
     /* What another host has begun to purge may have freed enough. */
     return !err && !entry->is_gone && request->freed_bytes < BATCH_BYTES;
@@ -345,15 +399,19 @@ is_hopeless(const struct request *request)
 {
     struct vmfs_recycle_usage usage;
     struct statvfs st;
-    return request->need_bytes && !vmfs_recycle_usage(request->vol, &usage) &&
-           !vmfs_statfs(request->vol, &st) &&
-           request->need_bytes > usage.used_bytes + (uint64_t)st.f_bfree * st.f_frsize;
+
+    if (!request->need_bytes)
+        return false;
+    if (vmfs_recycle_usage(request->vol, &usage) || vmfs_statfs(request->vol, &st))
+        return false;
+    return request->need_bytes > usage.used_bytes + (uint64_t)st.f_bfree * st.f_frsize;
 }
 
 static void *
 run(void *arg)
 {
     struct request *request = arg;
+
     is_purging = true;
     int err = is_hopeless(request) ? 0 : each_entry(request->vol, give_way, request);
     /* Another writer may just have purged the last entry. */
@@ -368,8 +426,10 @@ vmfs_recycle_make_room(struct vmfs_volume *vol, uint64_t need_bytes)
 {
     struct request request = { .vol = vol, .need_bytes = need_bytes };
     pthread_t thread;
+
     if (is_purging || vmfs_check(vol) || vmfs_orphans_are_caller(vol))
         return VMFS_ROOM_NONE;
+
     SCOPED_LOCK(&vmfs_mounted_of(vol)->recycle_mutex);
     if (vol->make_room && !pthread_create(&thread, NULL, run, &request))
         pthread_join(thread, NULL);

@@ -19,6 +19,7 @@ check_slots(struct lun_queue *queue, const struct vmfs_super *super, const char 
 {
     _Alignas(LOCK_PLACE_BYTES) uint8_t place[LOCK_PLACE_BYTES];
     struct slot_state state;
+
     for (uint16_t slot = 0; slot < super->slot_count; slot++) {
         int error = lun_read(queue, VMFS_STATE_OFFSET + slot * (uint64_t)LOCK_PLACE_BYTES, place,
                              sizeof place);
@@ -29,6 +30,7 @@ check_slots(struct lun_queue *queue, const struct vmfs_super *super, const char 
                      bot_strerror(error));
             return error;
         }
+
         if (state.state != LOCK_SLOT_FREE) {
             snprintf(why, why_size, "host %s has the volume mounted: %s", state.host_name, advice);
             return BOT_EREFUSED;
@@ -49,18 +51,21 @@ vmfs_refence_check(struct lun_queue *queue, struct vmfs_super *ret_super, char *
         snprintf(why, why_size, "the volume uses a feature that this version can only read");
         return BOT_EFEATURE;
     }
+
     return check_slots(queue, ret_super,
                        "unmount it there, or run fsck.botella -p if that host has died", why,
                        why_size);
 }
 
-/* Only whether a fence waits.  A host that mounts meanwhile fences as before. */
+/* On a volume that already fences by reservations, records only whether a fence has to wait.  A
+ * host that mounts meanwhile fences as before.  Returns 1 if that has changed, 0, or an error. */
 static int
 update_wait(struct lun_queue *queue, struct vmfs_super *super, const struct lun_verdict *found)
 {
     if (found->pr_type != super->pr_type || found->fence_needs_reset == super->fence_needs_reset ||
         super->fence_wait_ms) /* an earlier probe has seen late writes */
         return 0;
+
     super->fence_needs_reset = found->fence_needs_reset;
     int error = vmfs_super_write(queue, super);
     return error ? error : 1;
@@ -71,22 +76,28 @@ vmfs_refence(struct lun_queue *queue, const struct lun_verdict *found, char *why
 {
     const struct vmfs_mkfs_verdict verdict = vmfs_mkfs_probed(found);
     struct vmfs_super super;
+
     int error = vmfs_refence_check(queue, &super, why, why_size);
     if (error)
         return error;
+
     if (super.fence == LOCK_FENCE_PR)
         return update_wait(queue, &super, found);
     if (found->fence != LUN_FENCE_PR) {
         snprintf(why, why_size, "this LUN cannot fence by reservations; the volume is unchanged");
         return BOT_EREFUSED;
     }
+
     error = vmfs_mkfs_replan_fencing(&queue->lun->info, &verdict, &super, why, why_size);
-    if (!error)
-        error = vmfs_super_write(queue, &super);
-    if (!error)
-        error = check_slots(queue, &super,
-                            "it mounted while the fencing was changed; unmount it there before "
-                            "any other host mounts",
-                            why, why_size);
+    if (error)
+        return error;
+    error = vmfs_super_write(queue, &super);
+    if (error)
+        return error;
+
+    error = check_slots(queue, &super,
+                        "it mounted while the fencing was changed; unmount it there before "
+                        "any other host mounts",
+                        why, why_size);
     return error ? error : 1;
 }

@@ -67,6 +67,7 @@ forget(struct request_poll *poll, unsigned slot)
     const struct slot_beat none = { .request_count = 0 };
     if (!poll->seen[slot].request_count)
         return;
+
     struct slot_beat before = exchange_seen(poll, slot, &none);
     pass_on(poll, &none, &before);
 }
@@ -77,28 +78,41 @@ is_peer(const struct lock_slot_info *info)
     return info->state == LOCK_SLOT_ACTIVE && !info->mine;
 }
 
+/* Whether the BEAT that was read for 'slot' is intact, and of the generation that we know. */
+static bool
+decode_beat(const struct request_poll *poll, unsigned slot, const struct lock_slot_info *info,
+            struct slot_beat *ret_beat)
+{
+    const uint8_t *block = poll->blocks + (size_t)slot * VMFS_BLOCK_BYTES;
+    if (slot_beat_decode(block, (uint16_t)slot, poll->vol->super.volume_key, ret_beat))
+        return false;
+    return ret_beat->generation == info->generation;
+}
+
 /* Returns how many slots it has read, or a negative error. */
 static int
 read_requests(struct request_poll *poll)
 {
     struct vmfs_volume *vol = poll->vol;
     struct lock_slot_info slots[LOCK_SLOTS_MAX];
-    int count = lockspace_slots(vol->ls, slots, LOCK_SLOTS_MAX), first = 0, end = count;
+    int count = lockspace_slots(vol->ls, slots, LOCK_SLOTS_MAX);
+
+    /* One read covers the slots from the first peer to the last. */
+    int first = 0, end = count;
     while (first < end && !is_peer(&slots[first]))
         first++;
     while (first < end && !is_peer(&slots[end - 1]))
         end--;
+
     size_t offset = (size_t)first * VMFS_BLOCK_BYTES;
     int err = vmfs_check(vol);
     if (!err && first < end)
         err = lun_read(vol->queue, VMFS_BEAT_OFFSET + offset, poll->blocks + offset,
                        (size_t)(end - first) * VMFS_BLOCK_BYTES);
+
     for (unsigned slot = 0; (int)slot < count; slot++) {
         struct slot_beat beat;
-        if (err || !is_peer(&slots[slot]) ||
-            slot_beat_decode(poll->blocks + (size_t)slot * VMFS_BLOCK_BYTES, (uint16_t)slot,
-                             vol->super.volume_key, &beat) ||
-            beat.generation != slots[slot].generation) {
+        if (err || !is_peer(&slots[slot]) || !decode_beat(poll, slot, &slots[slot], &beat)) {
             forget(poll, slot);
             continue;
         }
@@ -111,17 +125,21 @@ read_requests(struct request_poll *poll)
 static unsigned
 interval_ms(int slots_read, bool busy)
 {
-    if (slots_read <= 0)
-        return slots_read ? ERROR_MS : ALONE_MS;
+    if (slots_read < 0)
+        return ERROR_MS;
+    if (slots_read == 0)
+        return ALONE_MS;
+
     unsigned steps = ((unsigned)slots_read + SLOTS_PER_STEP - 1) / SLOTS_PER_STEP;
     return steps * (busy ? BUSY_MS : IDLE_MS);
 }
 
-/* False: it is stopped. */
+/* Sleeps until the next poll.  Returns false if the thread is to end. */
 static bool
 wait_for_next(struct request_poll *poll, int slots_read)
 {
     uint64_t began_ms = clock_now_ms();
+
     SCOPED_LOCK(&poll->mutex);
     while (!poll->quit) {
         uint64_t now_ms = clock_now_ms();
@@ -137,8 +155,12 @@ wait_for_next(struct request_poll *poll, int slots_read)
 static void *
 run(void *arg)
 {
-    while (wait_for_next(arg, read_requests(arg)))
-        continue;
+    struct request_poll *poll = arg;
+    int slots_read;
+
+    do
+        slots_read = read_requests(poll);
+    while (wait_for_next(poll, slots_read));
     return NULL;
 }
 
@@ -147,19 +169,24 @@ request_poll_start(struct vmfs_volume *vol)
 {
     if (vol->read_only)
         return 0;
+
     struct request_poll *poll = calloc(1, sizeof *poll);
     if (!poll)
         return -ENOMEM;
+
     poll->vol = vol;
     poll->blocks = aligned_alloc(VMFS_BLOCK_BYTES, (size_t)LOCK_SLOTS_MAX * VMFS_BLOCK_BYTES);
     pthread_mutex_init(&poll->mutex, NULL);
     pthread_cond_init(&poll->changed, NULL);
+
     int err = poll->blocks ? -pthread_create(&poll->thread, NULL, run, poll) : -ENOMEM;
-    if (err)
+    if (err) {
         request_poll_free(poll);
-    else
-        vmfs_mounted_of(vol)->request_poll = poll;
-    return err;
+        return err;
+    }
+
+    vmfs_mounted_of(vol)->request_poll = poll;
+    return 0;
 }
 
 void
@@ -167,6 +194,7 @@ request_poll_stop(struct request_poll *poll)
 {
     if (!poll)
         return;
+
     pthread_mutex_lock(&poll->mutex);
     poll->quit = true;
     pthread_cond_signal(&poll->changed);
@@ -179,6 +207,7 @@ request_poll_free(struct request_poll *poll)
 {
     if (!poll)
         return;
+
     pthread_cond_destroy(&poll->changed);
     pthread_mutex_destroy(&poll->mutex);
     free(poll->blocks);
@@ -190,6 +219,7 @@ request_poll_expect(struct request_poll *poll)
 {
     if (!poll)
         return;
+
     SCOPED_LOCK(&poll->mutex);
     poll->busy_until_ms = clock_now_ms() + BUSY_FOR_MS;
     pthread_cond_signal(&poll->changed);
@@ -200,6 +230,7 @@ request_poll_has_seen(struct request_poll *poll, uint64_t address, unsigned by_s
 {
     if (!poll)
         return false;
+
     SCOPED_LOCK(&poll->mutex);
     const struct slot_beat *beat = &poll->seen[by_slot];
     for (unsigned i = 0; i < beat->request_count; i++)
