@@ -15,6 +15,7 @@
 #include "hypervisor/conf/guest_clone.h"
 #include "hypervisor/conf/guest_conf.h"
 #include "hypervisor/conf/guest_identity.h"
+#include "hypervisor/conf/guest_key.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/files/guest_restore.h"
 #include "hypervisor/files/guest_stage.h"
@@ -27,19 +28,28 @@
 #include <stdio.h>
 #include <string.h>
 
+/* The restore of one guest. */
 struct restore {
     struct backup_job *job;
     const struct backup_restoration *how;
     json_t *report;
     const struct volume_ref *volume;
-    const char *name;
-    bool keep_identity, replaces;
-    char *text; /* guest.conf */
-    struct guest_conf conf;
+    const char *name;   /* of the restored guest */
+    bool keep_identity; /* as asked for, or because it replaces the guest with the point's UUID */
+    bool replaces;      /* a guest of that name exists, and 'replacement' is set */
+    char *text;         /* guest.conf */
+    struct guest_conf conf; /* 'text', as parse_definition() has last read it */
     struct replacement replacement;
     struct guest_stage *stage;
-    char directory[GUEST_STAGE_PATH_SIZE];
+    char directory[GUEST_STAGE_PATH_SIZE]; /* the guest's folder in the stage */
 };
+
+/* Takes over 'text'. */
+static void
+warn(struct restore *restore, json_t *text)
+{
+    json_array_append_new(json_object_get(restore->report, "warnings"), text);
+}
 
 static int
 suggest_salvage(int error, struct target_error *why)
@@ -53,23 +63,35 @@ suggest_salvage(int error, struct target_error *why)
 
 /* --- where to --------------------------------------------------------------------------------- */
 
+/* Returns NULL unless exactly one volume of 'zone' is mounted. */
+static const struct volume_ref *
+only_volume_of(struct backup_job *job, const char *zone)
+{
+    const struct volume_ref *found = NULL;
+    volume_refs_foreach(job->op.volumes, volume) {
+        if (strcmp(volume->zone, zone) != 0)
+            continue;
+        if (found)
+            return NULL;
+        found = volume;
+    }
+    return found;
+}
+
 const struct volume_ref *
 backup_restore_volume(struct backup_job *job, const struct backup_restoration *how, int *ret_error)
 {
     const char *zone = json_str(how->point->manifest, "zone");
-    const char *label = json_text(how->point->manifest, "volume");
+    const char *label = json_str(how->point->manifest, "volume"); /* "" finds no volume */
     const struct volume_ref *volume = op_volume(&job->op, how->volume ? how->volume : label);
-    struct zone_volume from = { 0 }, to;
-    size_t count = 0;
+
     if (!how->volume && (!volume || strcmp(volume->zone, zone))) {
-        volume_refs_foreach(job->op.volumes, other)
-            if (strcmp(other->zone, zone) == 0 && !count++)
-                volume = other;
-        if (count != 1) {
+        volume = only_volume_of(job, zone);
+        if (!volume) {
             *ret_error = backup_fail(&job->why, -ENODEV,
                                      "volume %s of zone %s is not mounted on host %s: mount it, or "
                                      "choose one of that zone with --volume",
-                                     label, text_or_dash(zone), backup_job_host(job));
+                                     text_or_dash(label), text_or_dash(zone), backup_job_host(job));
             return NULL;
         }
     }
@@ -78,7 +100,9 @@ backup_restore_volume(struct backup_job *job, const struct backup_restoration *h
                                  how->volume, backup_job_host(job));
         return NULL;
     }
+
     /* Unlike a copy, a restore is allowed between volumes that both have no zone. */
+    struct zone_volume from = { 0 }, to;
     text_copy(from.zone.name, text_or_dash(zone));
     text_copy(to.name, volume_ref_title(volume));
     text_copy(to.zone.name, text_or_dash(volume->zone));
@@ -108,24 +132,35 @@ static int
 check_replace(struct restore *restore, const json_t *guest)
 {
     const struct backup_restoration *how = restore->how;
-    const char *uuid = json_text(guest, "uuid");
-    restore->replacement =
-        (struct replacement){ restore->job,  how->point,      restore->volume,
-                              restore->name, restore->report, how->keep_identity };
+    const char *uuid = text_or_dash(json_str(guest, "uuid")); /* uuid_lock() needs a name */
+    restore->replacement = (struct replacement){
+        .job = restore->job,
+        .point = how->point,
+        .volume = restore->volume,
+        .name = restore->name,
+        .report = restore->report,
+        .takes_uuid = how->keep_identity,
+    };
     snprintf(restore->replacement.uuid, sizeof restore->replacement.uuid, "%s", uuid);
     restore->replaces = true;
-    restore->keep_identity |= json_says_uuid(how->point->manifest, "uuid", uuid);
+    if (json_says_uuid(how->point->manifest, "uuid", uuid))
+        restore->keep_identity = true;
+
     int error = replace_check(&restore->replacement);
-    return error || !how->live ? error : check_undamaged(how, &restore->job->why);
+    if (error)
+        return error;
+    return how->live ? check_undamaged(how, &restore->job->why) : 0;
 }
 
+/* Checks that the existing 'guest' is not in the way, or may be replaced. */
 static int
 check_guest(struct restore *restore, const json_t *guest)
 {
     struct target_error *why = &restore->job->why;
-    const char *uuid = json_text(restore->how->point->manifest, "uuid");
+    const char *uuid = json_str(restore->how->point->manifest, "uuid");
     bool same_name = json_says(guest, "name", restore->name);
     bool same_volume = json_says(guest, "volume_uuid", restore->volume->uuid);
+
     if (same_name && same_volume && restore->how->replace)
         return check_replace(restore, guest);
     if (same_name && (same_volume || !restore->how->keep_identity))
@@ -142,14 +177,17 @@ check_guest(struct restore *restore, const json_t *guest)
 static int
 check_guests(struct restore *restore)
 {
-    json_t *guests = NULL, *guest;
-    size_t i;
+    json_auto_t *guests = NULL;
     int error = backup_job_guests(restore->job, &guests);
-    json_array_foreach(guests, i, guest)
-        if (!error)
-            error = check_guest(restore, guest);
-    json_decref(guests);
-    return error;
+    if (error)
+        return error;
+
+    for (size_t i = 0; i < json_array_size(guests); i++) {
+        error = check_guest(restore, json_array_get(guests, i));
+        if (error)
+            return error;
+    }
+    return 0;
 }
 
 /* --- the definition --------------------------------------------------------------------------- */
@@ -162,7 +200,9 @@ drop_keys(char *text, const char *key)
     for (char *line = text; *line;) {
         char *next = strchrnul(line, '\n');
         const char *start = text_skip_blanks(line, next);
-        next += *next != '\0';
+        if (*next)
+            next++;
+
         if (strncasecmp(start, key, length) == 0 &&
             (key[length - 1] == '.' || *text_skip_blanks(start + length, next) == '='))
             memmove(line, next, strlen(next) + 1);
@@ -193,23 +233,23 @@ handle_foreign_disks(struct restore *restore)
         char key[24];
         if (!disk->present || !(disk->lun[0] || disk->volume[0]))
             continue;
+
         if (!disk->lun[0] && !is_left_out(restore, n)) {
             snprintf(key, sizeof key, "disk.%u.volume", n);
             drop_keys(restore->text, key);
-            json_array_append_new(json_object_get(restore->report, "warnings"),
-                                  json_sprintf("disk.%u was on volume %s, and is now in the "
-                                               "guest's folder",
-                                               n, disk->volume));
+            warn(restore, json_sprintf("disk.%u was on volume %s, and is now in the "
+                                       "guest's folder",
+                                       n, disk->volume));
             continue;
         }
+
         snprintf(key, sizeof key, "disk.%u.", n);
         if (!restore->keep_identity)
             drop_keys(restore->text, key);
-        json_array_append_new(json_object_get(restore->report, "warnings"),
-                              json_sprintf("disk.%u (%s) is not in the backup and %s", n,
-                                           disk->lun[0] ? "a raw LUN" : "on another volume",
-                                           restore->keep_identity ? "must exist for a start"
-                                                                  : "was detached"));
+        warn(restore,
+             json_sprintf("disk.%u (%s) is not in the backup and %s", n,
+                          disk->lun[0] ? "a raw LUN" : "on another volume",
+                          restore->keep_identity ? "must exist for a start" : "was detached"));
     }
 }
 
@@ -217,24 +257,27 @@ static int
 parse_definition(struct restore *restore)
 {
     char problems[800] = "";
-    struct guest_conf_text collected = { problems, sizeof problems, 0 };
-    const struct guest_conf_report report = { guest_conf_collect, &collected };
+    struct guest_conf_text collected = { .text = problems, .size = sizeof problems };
+    const struct guest_conf_report report = { .say = guest_conf_collect, .arg = &collected };
     int error = guest_conf_parse(restore->text, strlen(restore->text), GUEST_CONF_NAME, &report,
                                  &restore->conf);
     return error ? backup_fail(&restore->job->why, error, "%s", problems) : 0;
 }
 
+/* A guest that tests a backup runs beside the original: without a network or a device of the host,
+ * only on this host, and with a serial console. */
 static int
 isolate(struct restore *restore)
 {
-    static const char *const keys[] = { "nic.",      "passthrough", "qemu.args", "failover",
-                                        "failover.", "start",       "template",  "serial",
-                                        "tags",      "cpu.pin",     "migrate",   "boot.order" };
+    drop_keys(restore->text, "nic.");
+    if (strstr(restore->conf.boot_order, "network"))
+        drop_keys(restore->text, "boot.order");
+    for (const struct guest_key *key = guest_key_next_general(NULL); key;
+         key = guest_key_next_general(key))
+        if (key->not_in[GUEST_DERIVED_BACKUP_TEST])
+            drop_keys(restore->text, key->name);
+
     char *text;
-    /* The boot order stays unless it names the network. */
-    size_t count = ARRAY_SIZE(keys) - !strstr(restore->conf.boot_order, "network");
-    for (size_t i = 0; i < count; i++)
-        drop_keys(restore->text, keys[i]);
     if (asprintf(&text, "%s\nfailover = off\nmigrate = off\nserial = yes\n", restore->text) < 0)
         return backup_fail(&restore->job->why, -ENOMEM, "out of memory");
     free(restore->text);
@@ -243,12 +286,10 @@ isolate(struct restore *restore)
 }
 
 static int
-adapt_definition(struct restore *restore)
+read_definition(struct restore *restore)
 {
     const struct backup_restoration *how = restore->how;
     struct target_error *why = &restore->job->why;
-    uint8_t uuid[16];
-    char *text;
     int error = backup_read_text(how->store, how->point, GUEST_CONF_NAME, GUEST_CONF_BYTES_MAX,
                                  &restore->text, why);
     if (backup_gives_up(how->point, error))
@@ -257,15 +298,20 @@ adapt_definition(struct restore *restore)
                                    why);
     if (error)
         return suggest_salvage(error, why);
-    error = parse_definition(restore);
-    if (!error)
-        handle_foreign_disks(restore);
-    if (!error && how->isolated)
-        error = isolate(restore);
-    if (!error)
-        error = guest_genid_renew(&restore->text, why->text, sizeof why->text);
-    if (error)
-        return error;
+
+    return parse_definition(restore);
+}
+
+/* Gives the definition the guest's name, and a new identity unless that is kept. */
+static int
+set_identity(struct restore *restore)
+{
+    struct target_error *why = &restore->job->why;
+    uint8_t uuid[16];
+    char *text;
+    int error;
+
+    /* guest_conf_edit() leaves no message. */
     backup_fail(why, 0, "the name in " GUEST_CONF_NAME " cannot be changed");
     if (!restore->keep_identity)
         error = guest_clone_conf(restore->text, restore->name, GUEST_CONF_NAME, &text, uuid,
@@ -273,11 +319,38 @@ adapt_definition(struct restore *restore)
     else if (strcmp(restore->conf.name, restore->name))
         error = guest_conf_edit(restore->text, "name", restore->name, GUEST_CONF_NAME, NULL, &text);
     else
-        return parse_definition(restore);
+        return 0;
     if (error)
         return error;
+
     free(restore->text);
     restore->text = text;
+    return 0;
+}
+
+/* Makes the definition of the restored guest from that of the point. */
+static int
+adapt_definition(struct restore *restore)
+{
+    struct target_error *why = &restore->job->why;
+    int error = read_definition(restore);
+    if (error)
+        return error;
+
+    handle_foreign_disks(restore);
+    if (restore->how->isolated) {
+        error = isolate(restore);
+        if (error)
+            return error;
+    }
+
+    error = guest_genid_renew(&restore->text, why->text, sizeof why->text);
+    if (error)
+        return error;
+    error = set_identity(restore);
+    if (error)
+        return error;
+
     return parse_definition(restore);
 }
 
@@ -303,18 +376,23 @@ create_file(struct restore *restore, const char *prefix, const char *name, const
     char path[PATH_MAX];
     if (!backup_is_file_name(name) || strcmp(name, "run.json") == 0)
         return backup_fail(why, BOT_ECORRUPT, "the manifest names a file that a guest cannot have");
+
     guest_restore_path(restore->directory, prefix, name, path);
     CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
                                 (mode_t)(mode & 0666) | 0600);
     if (fd < 0 || ftruncate(fd, json_number(entry, "size")))
         return backup_fail(why, -errno, "cannot create %s: %s", name, bot_strerror(-errno));
-    int error = file < 0 ? 0
-                         : backup_extract(restore->how->store, restore->how->point, (unsigned)file,
-                                          fd, done, why);
+
+    int error = 0;
+    if (file >= 0)
+        error = backup_extract(restore->how->store, restore->how->point, (unsigned)file, fd, done,
+                               why);
     if (error)
         return suggest_salvage(error, why);
+
     /* Whatever header the guest has written to its disk, it stays a raw image. */
-    error = *prefix || json_is_true(json_object_get(entry, "raw")) ? disk_format_mark(path) : 0;
+    if (*prefix || json_flag(entry, "raw"))
+        error = disk_format_mark(path);
     if (!error && fsync(fd))
         error = -errno;
     return error ? backup_fail(why, error, "cannot write %s: %s", name, bot_strerror(error)) : 0;
@@ -328,31 +406,41 @@ can_be_live(struct restore *restore, const struct backup_file *file)
     unsigned count = 0;
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &restore->conf.disks[n];
-        if (guest_disk_is_local(disk) && strcmp(disk->file, file->name) == 0 && !count++)
+        if (!guest_disk_is_local(disk) || strcmp(disk->file, file->name) != 0)
+            continue;
+        if (!found)
             found = disk;
+        count++;
     }
-    bool by_qemu = found &&
-                   (found->backend == GUEST_BACKEND_FILE || found->backend == GUEST_BACKEND_AUTO);
-    if (found && !by_qemu)
-        json_array_append_new(json_object_get(restore->report, "warnings"),
-                              json_sprintf("%s was restored before the start, as it does not have "
-                                           "backend = file or auto",
-                                           file->name));
-    return count == 1 && by_qemu && file->size % 512 == 0 &&
-           strlen(file->name) < NAME_MAX - 2 * sizeof GUEST_RESTORE_SOURCE;
+    if (!found)
+        return false;
+
+    if (found->backend != GUEST_BACKEND_FILE && found->backend != GUEST_BACKEND_AUTO) {
+        warn(restore, json_sprintf("%s was restored before the start, as it does not have "
+                                   "backend = file or auto",
+                                   file->name));
+        return false;
+    }
+
+    /* The names of its three files have a prefix (guest_restore.h). */
+    bool name_fits = strlen(file->name) < NAME_MAX - 2 * sizeof GUEST_RESTORE_SOURCE;
+    return count == 1 && file->size % 512 == 0 && name_fits;
 }
 
 static int
 create_unfinished(struct restore *restore, const struct backup_file *file)
 {
-    const struct unfinished disk = { restore->directory, file->name };
+    const struct unfinished disk = { .folder = restore->directory, .file = file->name };
     const struct backup_restoration *how = restore->how;
     int error = create_file(restore, GUEST_RESTORE_DATA, file->name, file->entry, -1, NULL);
-    if (!error)
-        error = unfinished_create_map(&disk, file->size, &restore->job->why);
-    return error
-               ? error
-               : unfinished_set_source(&disk, &how->store->config, how->point, &restore->job->why);
+    if (error)
+        return error;
+
+    error = unfinished_create_map(&disk, file->size, &restore->job->why);
+    if (error)
+        return error;
+
+    return unfinished_set_source(&disk, &how->store->config, how->point, &restore->job->why);
 }
 
 static int
@@ -363,6 +451,7 @@ create_files(struct restore *restore)
     uint64_t done = 0;
     size_t i;
     int error = 0;
+
     for (unsigned n = 0; !error && n < point->file_count; n++) {
         const struct backup_file *file = &point->files[n];
         bool empty = restore->how->empty_disks && is_disk(restore, file->name);
@@ -371,33 +460,57 @@ create_files(struct restore *restore)
         else if (strcmp(file->name, GUEST_CONF_NAME))
             error = create_file(restore, "", file->name, file->entry, empty ? -1 : (int)n, &done);
     }
+
     json_array_foreach(json_object_get(point->manifest, "left_out"), i, disk) {
         if (error || !rpc_args_text(disk, "file"))
             continue;
-        error = create_file(restore, "", json_text(disk, "file"), disk, -1, &done);
-        json_array_append_new(json_object_get(restore->report, "warnings"),
-                              json_sprintf("%s is not in the backup and is empty",
-                                           json_text(disk, "disk")));
+        error = create_file(restore, "", json_str(disk, "file"), disk, -1, &done);
+        warn(restore,
+             json_sprintf("%s is not in the backup and is empty", json_text(disk, "disk")));
     }
+
     json_object_set_new(restore->report, "data_bytes", json_integer((json_int_t)done));
     return error;
 }
 
-/* Other hosts read the volumes that this one lacks.  One that is lost must not prevent a restore.
- */
+/* Looks for the guest's UUID on the volumes that this host lacks, by asking the other hosts.
+ * A volume that none of them can read must not prevent a restore. */
 static int
 check_unseen(struct restore *restore, const struct bin_survey *survey, char why[BIN_WHY_SIZE])
 {
-    json_auto_t *selector = json_pack("{s:[s]}", "guests", restore->conf.uuid), *selection = NULL;
-    const json_t *guest;
-    size_t i;
+    json_auto_t *selector = json_pack("{s:[s]}", "guests", restore->conf.uuid);
+    json_auto_t *selection = NULL;
     if (!survey->unseen.count || backup_select(restore->job, selector, &selection))
         return 0;
+
+    const json_t *guest;
+    size_t i;
     json_array_foreach(json_object_get(selection, "guests"), i, guest)
         if (!json_object_get(guest, "error") &&
             !survey_volume(survey, json_str(guest, "volume_label")))
             return bin_fail(why, -EEXIST, "guest %s on volume %s has the same UUID",
                             json_text(guest, "name"), json_text(guest, "volume_label"));
+    return 0;
+}
+
+/* Checks that no other guest has the UUID of the restored one.  The caller has locked it. */
+static int
+check_uuid_free(struct restore *restore, const struct volume_ref *home, char why[BIN_WHY_SIZE])
+{
+    const struct bin_survey *survey = &restore->job->survey;
+    const char *uuid = restore->conf.uuid;
+    int error = survey_find_uuid(survey, home, restore->name, uuid, why);
+    if (error)
+        return error;
+    error = check_unseen(restore, survey, why);
+    if (error)
+        return error;
+
+    /* The other site cannot refuse: it may be dead, which is when a backup is needed. */
+    if (survey_check_away(survey, home, uuid, why) == -EEXIST)
+        warn(restore, json_sprintf("this is a copy, and does not start while the other "
+                                   "site has the guest: %s",
+                                   why));
     return 0;
 }
 
@@ -410,51 +523,74 @@ claim_identity(struct restore *restore, struct uuid_lock *lock)
     bool takes_uuid = restore->how->keep_identity;
     const char *uuid = takes_uuid ? restore->conf.uuid : restore->replacement.uuid;
     char why[BIN_WHY_SIZE];
+
     restore->replacement.identity = lock;
     int error = uuid_lock(survey, home, uuid, lock, why);
     if (!error && takes_uuid)
-        error = survey_find_uuid(survey, home, restore->name, uuid, why);
-    if (!error && takes_uuid)
-        error = check_unseen(restore, survey, why);
-    /* That site may be dead, which is when a backup is needed. */
-    if (!error && takes_uuid && survey_check_away(survey, home, uuid, why) == -EEXIST)
-        json_array_append_new(json_object_get(restore->report, "warnings"),
-                              json_sprintf("this is a copy, and does not start while the other "
-                                           "site has the guest: %s",
-                                           why));
+        error = check_uuid_free(restore, home, why);
     return error ? backup_fail(&restore->job->why, error, "%s", why) : 0;
+}
+
+/* Puts the staged guest in the place of the one that has its name. */
+static int
+replace_old_guest(struct restore *restore)
+{
+    char final[GUEST_STAGE_PATH_SIZE];
+    snprintf(final, sizeof final, "%s/%s", guest_stage_path(restore->stage), restore->name);
+    if (rename(restore->directory, final))
+        return backup_fail(&restore->job->why, -errno, "%s: %s", final, bot_strerror(-errno));
+
+    int error = replace_commit(&restore->replacement, restore->stage, &restore->text);
+    if (error)
+        return error;
+    return parse_definition(restore);
+}
+
+/* Leaves restore->stage open and 'identity' locked, as far as it has come. */
+static int
+stage_and_publish(struct restore *restore, struct uuid_lock *identity)
+{
+    struct backup_job *job = restore->job;
+    char *why = job->why.text;
+    const size_t size = sizeof job->why.text;
+    int error = guest_stage_open(restore->volume->mount_point, &restore->stage, why, size);
+    if (error)
+        return error;
+
+    /* A stage refuses the name of a guest that exists. */
+    char interim[BACKUP_NAME_SIZE];
+    snprintf(interim, sizeof interim, "restore-%s", restore->conf.uuid);
+    error = guest_stage_add(restore->stage, restore->replaces ? interim : restore->name,
+                            restore->directory, why, size);
+    if (error)
+        return error;
+
+    error = create_files(restore);
+    if (error)
+        return error;
+    error = backup_job_pause(job, 0);
+    if (error)
+        return error;
+
+    if (restore->keep_identity || restore->replaces) {
+        error = claim_identity(restore, identity);
+        if (error)
+            return error;
+    }
+
+    if (restore->replaces)
+        return replace_old_guest(restore);
+    return guest_stage_publish(restore->stage, restore->name, restore->text, why, size);
 }
 
 static int
 build(struct restore *restore)
 {
     struct backup_job *job = restore->job;
-    char *why = job->why.text, final[GUEST_STAGE_PATH_SIZE], interim[BACKUP_NAME_SIZE];
-    const size_t size = sizeof job->why.text;
     CLEANUP_UUID_UNLOCK struct uuid_lock identity = { 0 };
-    snprintf(interim, sizeof interim, "restore-%s", restore->conf.uuid);
-    int error = guest_stage_open(restore->volume->mount_point, &restore->stage, why, size);
-    if (!error)
-        error = guest_stage_add(restore->stage, restore->replaces ? interim : restore->name,
-                                restore->directory, why, size);
-    if (!error)
-        error = create_files(restore);
-    if (!error)
-        error = backup_job_pause(job, 0);
-    if (!error && (restore->keep_identity || restore->replaces))
-        error = claim_identity(restore, &identity);
-    if (!error && restore->replaces) {
-        snprintf(final, sizeof final, "%s/%s", guest_stage_path(restore->stage), restore->name);
-        if (rename(restore->directory, final))
-            error = backup_fail(&job->why, -errno, "%s: %s", final, bot_strerror(-errno));
-        if (!error)
-            error = replace_commit(&restore->replacement, restore->stage, &restore->text);
-        if (!error)
-            error = parse_definition(restore);
-    } else if (!error) {
-        error = guest_stage_publish(restore->stage, restore->name, restore->text, why, size);
-    }
+    int error = stage_and_publish(restore, &identity);
     guest_stage_close(restore->stage);
+
     if (error == -ENOSPC) {
         const struct target_error cause = job->why;
         unsigned long long mib = backup_point_data_bytes(restore->how->point) >> 20;
@@ -472,12 +608,24 @@ prepare(struct restore *restore)
         return backup_fail(&job->why, -EINVAL,
                            "a guest has a name of 1 to 63 letters, digits, dots, dashes and "
                            "underscores, that begins with no dot or dash");
+
     int error = backup_point_unlock(how->store, how->point, &job->why);
-    if (!error)
-        restore->volume = backup_restore_volume(job, how, &error);
-    if (!error)
-        error = check_guests(restore);
-    return error ? error : adapt_definition(restore);
+    if (error)
+        return error;
+    restore->volume = backup_restore_volume(job, how, &error);
+    if (error)
+        return error;
+    error = check_guests(restore);
+    if (error)
+        return error;
+
+    return adapt_definition(restore);
+}
+
+static const char *
+restored_name(const struct backup_restoration *how)
+{
+    return how->name ? how->name : json_str(how->point->manifest, "guest");
 }
 
 static void
@@ -485,7 +633,7 @@ describe(json_t *report, const char *name, const struct backup_point *point)
 {
     json_object_update_new(report, json_pack("{s:s, s:s, s:s, s:I, s:[]}", "guest", name, "point",
                                              point->id, "session",
-                                             json_text(point->manifest, "session"), "time_ms",
+                                             json_str(point->manifest, "session"), "time_ms",
                                              json_number(point->manifest, "time_ms"), "warnings"));
 }
 
@@ -497,20 +645,24 @@ backup_restore_guest(struct backup_job *job, const struct backup_restoration *ho
     uint64_t began_ms = clock_now_ms();
     if (!restore)
         return backup_fail(&job->why, -ENOMEM, "out of memory");
-    *restore = (struct restore){ job,
-                                 how,
-                                 report,
-                                 NULL,
-                                 how->name ? how->name : json_text(manifest, "guest"),
-                                 how->keep_identity };
+
+    *restore = (struct restore){
+        .job = job,
+        .how = how,
+        .report = report,
+        .name = restored_name(how),
+        .keep_identity = how->keep_identity,
+    };
     describe(report, restore->name, how->point);
     backup_job_activity(job, "restoring %s", json_text(manifest, "guest"));
+
     int error = prepare(restore);
     if (!error)
         error = build(restore);
     free(restore->text);
     if (error)
         return error;
+
     json_object_update_new(report,
                            json_pack("{s:s, s:s, s:s, s:b, s:I}", "uuid", restore->conf.uuid,
                                      "volume", volume_ref_title(restore->volume), "volume_uuid",
@@ -524,16 +676,21 @@ backup_restore_guest(struct backup_job *job, const struct backup_restoration *ho
 static int
 restore_or_resume(struct backup_job *job, struct backup_restoration *how)
 {
-    struct live_guest guest = { how->name ? how->name : json_text(how->point->manifest, "guest"),
-                                NULL, how->store, how->point, job->op.result };
+    struct live_guest guest = {
+        .name = restored_name(how),
+        .store = how->store,
+        .point = how->point,
+        .report = job->op.result,
+    };
     struct backup_point *unfinished = NULL;
     int64_t began_ms = backup_wall_ms();
     int error = 0;
     guest.volume = backup_restore_volume(job, how, &error);
-    if (!error && !how->replace && !text_check_name(guest.name))
+    if (error)
+        return error;
+
+    if (!how->replace && !text_check_name(guest.name))
         error = live_take_up(job, &guest, &unfinished);
-    if (!error && !unfinished)
-        error = backup_restore_guest(job, how, job->op.result);
     if (unfinished) {
         guest.point = unfinished;
         unfinished->lost = json_incref(how->point->lost);
@@ -542,7 +699,10 @@ restore_or_resume(struct backup_job *job, struct backup_restoration *how)
                                json_pack("{s:s, s:s, s:b}", "volume",
                                          volume_ref_title(guest.volume), "volume_uuid",
                                          guest.volume->uuid, "resumed", true));
+    } else if (!error) {
+        error = backup_restore_guest(job, how, job->op.result);
     }
+
     if (!error && (how->live || unfinished)) {
         error = how->live ? live_follow(job, &guest) : live_complete(job, &guest);
         json_object_update_new(job->op.result,
@@ -551,6 +711,7 @@ restore_or_resume(struct backup_job *job, struct backup_restoration *how)
                                          "started_ms", (json_int_t)began_ms, "duration_ms",
                                          (json_int_t)(backup_wall_ms() - began_ms)));
     }
+
     if (!error && how->point->lost)
         salvage_report(job, guest.point, guest.volume, guest.name);
     backup_point_free(unfinished);
@@ -561,20 +722,29 @@ restore_or_resume(struct backup_job *job, struct backup_restoration *how)
 static void
 follow_guest(const struct backup_query *query, struct backup_restoration *how)
 {
-    const char *uuid = json_text(how->point->manifest, "uuid");
-    const json_t *guest, *found = NULL;
-    size_t i, count = 0;
+    const char *uuid = json_str(how->point->manifest, "uuid");
     if (!how->name && query->guest && strcasecmp(query->guest, uuid))
         how->name = query->guest;
-    json_array_foreach(query->guests, i, guest)
-        if (json_says_uuid(guest, "uuid", uuid) &&
-            (!how->name || json_says(guest, "name", how->name)) && !count++)
-            found = guest;
-    if (!how->replace || count != 1)
+    if (!how->replace)
         return;
-    how->name = json_text(found, "name");
+
+    const json_t *guest, *found = NULL;
+    size_t i;
+    json_array_foreach(query->guests, i, guest) {
+        if (!json_says_uuid(guest, "uuid", uuid))
+            continue;
+        if (how->name && !json_says(guest, "name", how->name))
+            continue;
+        if (found)
+            return; /* It is ambiguous. */
+        found = guest;
+    }
+    if (!found)
+        return;
+
+    how->name = json_str(found, "name");
     if (!how->volume)
-        how->volume = json_text(found, "volume_uuid");
+        how->volume = json_str(found, "volume_uuid");
 }
 
 int
@@ -592,17 +762,23 @@ backup_restore(struct backup_job *job)
     };
     if (salvages && how.live)
         return backup_fail(&job->why, -EINVAL, "--salvage does not work with --live");
+
     int error = backup_job_store(job, "from", "credentials", &how.store);
-    if (!error)
-        error = origin_guests(job, &guests);
+    if (error)
+        goto out;
+    error = origin_guests(job, &guests);
+    if (error)
+        goto out;
     query.guests = guests;
-    if (!error)
-        error = backup_find(how.store, &query, &how.point, &job->why);
-    if (!error) {
-        how.point->lost = salvages ? json_array() : NULL;
-        follow_guest(&query, &how);
-        error = restore_or_resume(job, &how);
-    }
+    error = backup_find(how.store, &query, &how.point, &job->why);
+    if (error)
+        goto out;
+
+    how.point->lost = salvages ? json_array() : NULL;
+    follow_guest(&query, &how);
+    error = restore_or_resume(job, &how);
+
+out:
     backup_point_free(how.point);
     backup_store_close(how.store);
     return error;

@@ -3,6 +3,7 @@
 
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_key.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -10,15 +11,18 @@
 
 #define KEY_SIZE 32
 
+/* Replaces '*text' by the result, unless there is nothing to set. */
 static int
 apply(char **text, const json_t *settings, char *why, size_t why_size)
 {
-    char *changed;
     if (!json_object_size(settings))
         return 0;
+
+    char *changed;
     int error = guest_text_apply(*text, settings, &changed, why, why_size);
     if (error)
         return error;
+
     free(*text);
     *text = changed;
     return 0;
@@ -71,11 +75,14 @@ guest_wwns_set(json_t *settings, const json_t *before, const json_t *values)
         snprintf(lun, sizeof lun, "disk.%u.lun", n);
         snprintf(bus, sizeof bus, "disk.%u.bus", n);
         snprintf(wwn, sizeof wwn, "disk.%u.wwn", n);
-        if (json_object_get(before, wwn) && !json_object_get(values, file) &&
-            !json_object_get(values, lun))
+
+        bool is_removed = !json_object_get(values, file) && !json_object_get(values, lun);
+        if (is_removed && json_object_get(before, wwn))
             json_object_set_new(settings, wwn, json_null());
-        if (strcasestr(json_str(values, bus), "lsi-sas") && !json_object_get(values, wwn) &&
-            !strcasestr(json_str(before, bus), "lsi-sas"))
+
+        bool is_new_on_sas = strcasestr(json_str(values, bus), "lsi-sas") &&
+                             !strcasestr(json_str(before, bus), "lsi-sas");
+        if (is_new_on_sas && !json_object_get(values, wwn))
             guest_wwn_set(settings, n);
     }
 }
@@ -83,22 +90,26 @@ guest_wwns_set(json_t *settings, const json_t *before, const json_t *values)
 int
 guest_wwns_add(const char *before, char **text, char *why, size_t why_size)
 {
-    json_auto_t *old = guest_text_values(before), *values = guest_text_values(*text);
+    json_auto_t *old = guest_text_values(before);
+    json_auto_t *values = guest_text_values(*text);
     json_auto_t *settings = json_object();
     guest_wwns_set(settings, old, values);
     return apply(text, settings, why, why_size);
 }
 
+static void
+remove_if_not_in_copy(void *settings, const struct guest_key_ref *ref)
+{
+    char name[KEY_SIZE];
+    if (ref->key->not_in[GUEST_DERIVED_COPY])
+        json_object_set_new(settings, guest_key_name(ref, name, sizeof name), json_null());
+}
+
 void
 guest_identity_renew(json_t *settings, const struct guest_conf *conf)
 {
-    char key[KEY_SIZE];
-    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
-        snprintf(key, sizeof key, "nic.%u.mac", n);
-        json_object_set_new(settings, key, json_null());
-    }
-    json_object_set_new(settings, "smbios.uuid", json_null());
-    json_object_set_new(settings, "smbios.serial", json_null());
+    guest_key_walk(remove_if_not_in_copy, settings);
+
     if (conf->genid[0])
         guest_genid_set(settings);
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)

@@ -28,95 +28,120 @@
 #define ADMIN .class = GUEST_CLASS_ADMIN
 #define AT_ONCE .at_once = true
 #define SINCE(protocol) .later = true, .since = protocol
+#define RATE .is_rate = true
+#define FREE_TEXT .free_text = true
+#define NAMES_GUESTS .names_guests = true
+#define INVISIBLE .invisible = true
+#define SITE_LOCAL .site_local = true
+#define UNIQUE .unique = true
+#define NOT_IN(what) .not_in[GUEST_DERIVED_##what] = true
 #define AUTO_TO_8 "auto|1|2|3|4|5|6|7|8"
 
 static const struct guest_key general_keys[] = {
     { "version", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, version), 1, UINT32_MAX },
     { "uuid", BY(ADMIN), GUEST_KEY_UUID, FIELD(guest_conf, uuid), ADMIN },
     { "name", BY(OWNER), GUEST_KEY_NAME, FIELD(guest_conf, name), ADMIN },
-    { "description", BY(OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, description), ADMIN, AT_ONCE },
-    { "tags", BY(TAGS), GUEST_KEY_NAMES, FIELD(guest_conf, tags), ADMIN, AT_ONCE },
-    { "owner", BY(ZONE_OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, owner), .later = true, ADMIN, AT_ONCE },
+    { "description", BY(OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, description), ADMIN, AT_ONCE, FREE_TEXT },
+    { "tags", BY(TAGS), GUEST_KEY_NAMES, FIELD(guest_conf, tags), ADMIN, AT_ONCE, NOT_IN(BACKUP_TEST) },
+    { "owner", BY(ZONE_OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, owner), .later = true, ADMIN, AT_ONCE,
+      NOT_IN(SITE_TEST) },
     { "zone", BY(OWNER), GUEST_KEY_NAME, FIELD(guest_conf, zone), ADMIN },
-    { "template", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, is_template), .words = YESNO, .later = true, ADMIN },
+    { "template", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, is_template), .words = YESNO, .later = true, ADMIN,
+      NOT_IN(BACKUP_TEST), NOT_IN(SITE_TEST) },
     { "cpu.count", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_count), 1, GUEST_CPUS_MAX },
     { "cpu.max", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_max), 0, GUEST_CPUS_MAX, .later = true },
     { "cpu.sockets", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_sockets), 1, GUEST_CPUS_MAX },
     { "cpu.threads", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_threads), 1, 8 },
     { "cpu.model", BY(OWNER), GUEST_KEY_MODEL, FIELD(guest_conf, cpu_model) },
-    { "cpu.weight", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_weight), 1, 10000 },
-    { "cpu.limit", BY(ADMIN), GUEST_KEY_CPU_LIMIT, FIELD(guest_conf, cpu_limit_percent), 0, GUEST_CPUS_MAX * 100 },
-    { "cpu.pin", BY(ADMIN), GUEST_KEY_CPUS, FIELD(guest_conf, cpu_pin) },
+    { "cpu.weight", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_weight), 1, 10000, INVISIBLE },
+    { "cpu.limit", BY(ADMIN), GUEST_KEY_CPU_LIMIT, FIELD(guest_conf, cpu_limit_percent), 0, GUEST_CPUS_MAX * 100,
+      INVISIBLE },
+    { "cpu.pin", BY(ADMIN), GUEST_KEY_CPUS, FIELD(guest_conf, cpu_pin), INVISIBLE, NOT_IN(BACKUP_TEST) },
     { "memory", BY(OWNER), GUEST_KEY_SIZE, FIELD(guest_conf, memory_bytes), 16ull << 20, 4 * TIB },
     { "memory.max", BY(OWNER), GUEST_KEY_SIZE, FIELD(guest_conf, memory_max_bytes), 0, 4 * TIB, .later = true },
     { "memory.hugepages", BY(ADMIN), GUEST_KEY_WORD, FIELD(guest_conf, memory_hugepages), .words = "no|yes|1G",
-      .later = true },
+      .later = true, .first_words = "no" },
     { "balloon", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, balloon), .words = YESNO, .later = true },
-    { "memory.share", BY(ADMIN), GUEST_KEY_YESNO, FIELD(guest_conf, memory_share), .words = YESNO },
+    { "memory.share", BY(ADMIN), GUEST_KEY_YESNO, FIELD(guest_conf, memory_share), .words = YESNO, INVISIBLE },
     { "machine", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, machine), .words = "q35|pc" },
     { "machine.version", BY(OWNER), GUEST_KEY_VERSION, FIELD(guest_conf, machine_version), SINCE(3) },
     { "hardware", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, hardware), 1, GUEST_HARDWARE_PORTS, SINCE(3) },
-    { "genid", BY(OWNER), GUEST_KEY_UUID, FIELD(guest_conf, genid), SINCE(3) },
-    { "smbios.uuid", BY(OWNER), GUEST_KEY_UUID, FIELD(guest_conf, smbios_uuid), SINCE(3) },
-    { "smbios.serial", BY(OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, smbios_serial), SINCE(3) },
+    { "genid", BY(OWNER), GUEST_KEY_UUID, FIELD(guest_conf, genid), SINCE(3), UNIQUE },
+    { "smbios.uuid", BY(OWNER), GUEST_KEY_UUID, FIELD(guest_conf, smbios_uuid), SINCE(3), UNIQUE, NOT_IN(COPY) },
+    { "smbios.serial", BY(OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, smbios_serial), SINCE(3), FREE_TEXT, NOT_IN(COPY) },
     { "numa", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, numa), .words = "auto|1|2|3|4", SINCE(3) },
     { "iothreads", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, iothreads), .words = AUTO_TO_8 "|none", SINCE(3) },
-    { "firmware", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, firmware), .words = "bios|uefi" },
-    { "secure-boot", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, secure_boot), .words = YESNO, .later = true },
-    { "tpm", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, tpm), .words = YESNO, .later = true },
+    { "firmware", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, firmware), .words = "bios|uefi", .first_words = "bios" },
+    { "secure-boot", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, secure_boot), .words = YESNO, .later = true,
+      .first_words = "no" },
+    { "tpm", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, tpm), .words = YESNO, .later = true, .first_words = "no" },
     { "hotplug", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, hotplug), .words = YESNO, .later = true },
-    { "os", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, os), .words = GUEST_OS_WORDS },
+    { "os", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, os), .words = GUEST_OS_WORDS,
+      .first_words = "linux|windows|other" },
     { "rtc", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, rtc), .words = "utc|local" },
     { "boot.order", BY(OWNER), GUEST_KEY_ORDER, FIELD(guest_conf, boot_order), .words = "disk|cdrom|network" },
     { "boot.kernel", BY(FILE), GUEST_KEY_PATH, FIELD(guest_conf, boot_kernel) },
     { "boot.initrd", BY(FILE), GUEST_KEY_PATH, FIELD(guest_conf, boot_initrd) },
-    { "boot.append", BY(OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, boot_append) },
-    { "cloud-init", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, cloud_init), .words = YESNO, .later = true },
+    { "boot.append", BY(OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, boot_append), FREE_TEXT },
+    { "cloud-init", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, cloud_init), .words = YESNO, .later = true,
+      .first_words = "no" },
     { "display", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, display), .words = "vnc|none" },
-    { "serial", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, serial), .words = YESNO },
-    { "agent", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, agent), .words = YESNO, .later = true },
+    { "serial", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, serial), .words = YESNO, NOT_IN(BACKUP_TEST) },
+    { "agent", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, agent), .words = YESNO, .later = true,
+      .first_words = "no" },
     { "agent.freeze", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, agent_freeze), .words = "auto|yes|copy|no",
       SINCE(3), ADMIN, AT_ONCE },
     { "agent.set-time", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, agent_set_time), .words = YESNO, SINCE(3) },
     { "watchdog", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, watchdog), .words = "none|reset|pause" },
     { "rng", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, rng), .words = YESNO },
     { "usb", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, usb), .words = YESNO },
-    { "passthrough", BY(HOST), GUEST_KEY_PCI, FIELD(guest_conf, passthrough) },
-    { "failover", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, failover), .words = "restart|off", ADMIN, AT_ONCE },
-    { "failover.priority", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_conf, failover_priority), 0, 1000, ADMIN, AT_ONCE },
-    { "failover.limit", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_conf, failover_limit), 0, 100, ADMIN, AT_ONCE },
-    { "failover.hosts", BY(OWNER), GUEST_KEY_NAMES, FIELD(guest_conf, failover_hosts), ADMIN, AT_ONCE },
-    { "start", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, start), .words = "manual|auto", ADMIN, AT_ONCE },
+    { "passthrough", BY(HOST), GUEST_KEY_PCI, FIELD(guest_conf, passthrough), .first_words = "none",
+      NOT_IN(BACKUP_TEST) },
+    { "failover", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, failover), .words = "restart|off", ADMIN, AT_ONCE,
+      NOT_IN(BACKUP_TEST) },
+    { "failover.priority", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_conf, failover_priority), 0, 1000, ADMIN, AT_ONCE,
+      NOT_IN(BACKUP_TEST) },
+    { "failover.limit", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_conf, failover_limit), 0, 100, ADMIN, AT_ONCE,
+      NOT_IN(BACKUP_TEST) },
+    { "failover.hosts", BY(OWNER), GUEST_KEY_NAMES, FIELD(guest_conf, failover_hosts), ADMIN, AT_ONCE, SITE_LOCAL,
+      NOT_IN(BACKUP_TEST) },
+    { "start", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, start), .words = "manual|auto", ADMIN, AT_ONCE,
+      NOT_IN(BACKUP_TEST), NOT_IN(SITE_TEST) },
     { "start.order", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, start_order), 0, 1000, ADMIN, AT_ONCE },
     { "start.delay", BY(OWNER), GUEST_KEY_TIME, FIELD(guest_conf, start_delay_ms), 0, 3600000, ADMIN, AT_ONCE },
     { "shutdown.timeout", BY(OWNER), GUEST_KEY_TIME, FIELD(guest_conf, shutdown_timeout_ms), 1000, 86400000, ADMIN },
-    { "together", BY(ADMIN), GUEST_KEY_NAMES, FIELD(guest_conf, together), .later = true, ADMIN, AT_ONCE },
-    { "apart", BY(ADMIN), GUEST_KEY_NAMES, FIELD(guest_conf, apart), .later = true, ADMIN, AT_ONCE },
-    { "migrate", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, migrate), .words = "live|off", ADMIN },
+    { "together", BY(ADMIN), GUEST_KEY_NAMES, FIELD(guest_conf, together), .later = true, ADMIN, AT_ONCE,
+      NAMES_GUESTS, NOT_IN(SITE_TEST) },
+    { "apart", BY(ADMIN), GUEST_KEY_NAMES, FIELD(guest_conf, apart), .later = true, ADMIN, AT_ONCE, NAMES_GUESTS,
+      NOT_IN(SITE_TEST) },
+    { "migrate", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, migrate), .words = "live|off", ADMIN,
+      NOT_IN(BACKUP_TEST) },
     { "migrate.max-downtime", BY(OWNER), GUEST_KEY_TIME, FIELD(guest_conf, migrate_downtime_ms), 1, 60000, ADMIN },
     { "migrate.bandwidth", BY(ADMIN), GUEST_KEY_SIZE, FIELD(guest_conf, migrate_bandwidth),
-      0, 800 * GBIT_PER_S, ADMIN },
-    { "qemu.args", BY(HOST), GUEST_KEY_TEXT, FIELD(guest_conf, qemu_args) },
+      0, 800 * GBIT_PER_S, ADMIN, RATE },
+    { "qemu.args", BY(HOST), GUEST_KEY_TEXT, FIELD(guest_conf, qemu_args), FREE_TEXT, NOT_IN(BACKUP_TEST) },
 };
 
 static const struct guest_key disk_keys[] = {
     { "file", BY(FILE), GUEST_KEY_FILE, FIELD(guest_disk, file) },
-    { "volume", BY(OWNER), GUEST_KEY_NAME, FIELD(guest_disk, volume) },
-    { "lun", BY(HOST), GUEST_KEY_LUN, FIELD(guest_disk, lun) },
-    { "bus", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_disk, bus), .words = "virtio-blk|scsi|sata|ide|pvscsi|lsi-sas" },
+    { "volume", BY(OWNER), GUEST_KEY_NAME, FIELD(guest_disk, volume), .first_words = "", INVISIBLE, SITE_LOCAL },
+    { "lun", BY(HOST), GUEST_KEY_LUN, FIELD(guest_disk, lun), .first_words = "" },
+    { "bus", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_disk, bus), .words = "virtio-blk|scsi|sata|ide|pvscsi|lsi-sas",
+      .first_words = "virtio-blk|scsi|sata|ide" },
     { "serial", BY(OWNER), GUEST_KEY_TEXT, FIELD(guest_disk, serial) },
     { "wwn", BY(OWNER), GUEST_KEY_WWN, FIELD(guest_disk, wwn), SINCE(3) },
     { "discard", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_disk, discard), .words = YESNO },
-    { "iops", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_disk, iops), 0, 10000000 },
-    { "bandwidth", BY(ADMIN), GUEST_KEY_SIZE, FIELD(guest_disk, bandwidth), 0, 800 * GBIT_PER_S },
+    { "iops", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_disk, iops), 0, 10000000, INVISIBLE },
+    { "bandwidth", BY(ADMIN), GUEST_KEY_SIZE, FIELD(guest_disk, bandwidth), 0, 800 * GBIT_PER_S, RATE, INVISIBLE },
     { "readonly", BY(DISK), GUEST_KEY_YESNO, FIELD(guest_disk, readonly), .words = YESNO },
-    { "shared", BY(ADMIN), GUEST_KEY_YESNO, FIELD(guest_disk, shared), .words = YESNO, .later = true },
+    { "shared", BY(ADMIN), GUEST_KEY_YESNO, FIELD(guest_disk, shared), .words = YESNO, .later = true,
+      .first_words = "no" },
     { "reservations", BY(ADMIN), GUEST_KEY_YESNO, FIELD(guest_disk, reservations), .words = YESNO, SINCE(3) },
     { "backup", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_disk, backup), .words = YESNO, .later = true, ADMIN, AT_ONCE },
     { "hotplug", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_disk, hotplug), .words = YESNO, .later = true },
     { "on-error", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_disk, on_error), .words = "stop|report" },
     { "backend", BY(ADMIN), GUEST_KEY_WORD, FIELD(guest_disk, backend),
-      .words = "file|vhost-user|kernel|auto", .later = true },
+      .words = "file|vhost-user|kernel|auto", .later = true, .first_words = "file|vhost-user|kernel" },
     { "format", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_disk, format), .words = "check|raw", .later = true, AT_ONCE },
 };
 
@@ -126,15 +151,18 @@ static const struct guest_key cdrom_keys[] = {
 };
 
 static const struct guest_key nic_keys[] = {
-    { "network", BY(NIC), GUEST_KEY_NAME, FIELD(guest_nic, network) },
-    { "mac", BY(NIC), GUEST_KEY_MAC, FIELD(guest_nic, mac) },
-    { "model", BY(NIC), GUEST_KEY_WORD, FIELD(guest_nic, model), .words = "virtio-net|e1000e|e1000|rtl8139|vmxnet3" },
+    { "network", BY(NIC), GUEST_KEY_NAME, FIELD(guest_nic, network), INVISIBLE },
+    { "mac", BY(NIC), GUEST_KEY_MAC, FIELD(guest_nic, mac), UNIQUE, NOT_IN(COPY) },
+    { "model", BY(NIC), GUEST_KEY_WORD, FIELD(guest_nic, model), .words = "virtio-net|e1000e|e1000|rtl8139|vmxnet3",
+      .first_words = "virtio-net|e1000e|e1000|rtl8139" },
     { "slot", BY(NIC), GUEST_KEY_NUMBER, FIELD(guest_nic, slot), 0, GUEST_NIC_SLOT_MAX, SINCE(4) },
     { "queues", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_nic, queues), .words = AUTO_TO_8, SINCE(3) },
-    { "limit", BY(ADMIN), GUEST_KEY_SIZE, FIELD(guest_nic, limit), 0, 800 * GBIT_PER_S, .later = true },
+    { "limit", BY(ADMIN), GUEST_KEY_SIZE, FIELD(guest_nic, limit), 0, 800 * GBIT_PER_S, .later = true, RATE,
+      INVISIBLE },
     { "link", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_nic, link), .words = "up|down" },
     { "hotplug", BY(NIC), GUEST_KEY_YESNO, FIELD(guest_nic, hotplug), .words = YESNO, .later = true },
-    { "filter", BY(ADMIN), GUEST_KEY_WORD, FIELD(guest_nic, filter), .words = "none|mac|ip", .later = true, ADMIN },
+    { "filter", BY(ADMIN), GUEST_KEY_WORD, FIELD(guest_nic, filter), .words = "none|mac|ip", .later = true, ADMIN,
+      .first_words = "none" },
     { "addresses", BY(ADMIN), GUEST_KEY_SUBNETS, FIELD(guest_nic, addresses), .later = true, ADMIN },
 };
 
@@ -173,6 +201,13 @@ guest_key_walk(void (*each)(void *arg, const struct guest_key_ref *ref), void *a
         for (unsigned n = 0; n < groups[g].numbers; n++)
             for (size_t k = 0; k < groups[g].count; k++)
                 each(arg, &(struct guest_key_ref){ &groups[g].keys[k], (enum guest_key_group)g, n });
+}
+
+const struct guest_key *
+guest_key_next_general(const struct guest_key *key)
+{
+    const struct guest_key *next = key ? key + 1 : general_keys;
+    return next < general_keys + ARRAY_SIZE(general_keys) ? next : NULL;
 }
 
 static const struct guest_key *
@@ -347,8 +382,7 @@ respell(const struct guest_key *key, const char *value, char to[GUEST_TEXT_SIZE]
 static bool
 means_bits(const struct guest_key *key, const char *value)
 {
-    bool is_rate = strstr(key->name, "bandwidth") || strcmp(key->name, "limit") == 0;
-    return is_rate && quantity_may_be_bits(value);
+    return key->is_rate && quantity_may_be_bits(value);
 }
 
 static bool

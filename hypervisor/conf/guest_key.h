@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The keys of guest.conf: one table says name, kind, place in struct guest_conf, limits; reading, writing and messages
- * come from it.  Internal to guest_conf.c.
+ * come from it.  It also has every property by which other code treats keys differently, so that nobody else lists names.
  */
 #ifndef BOTELLA_HYPERVISOR_CONF_GUEST_KEY_H
 #define BOTELLA_HYPERVISOR_CONF_GUEST_KEY_H
@@ -54,6 +54,14 @@ enum guest_key_setter {
     GUEST_SET_ZONE_OWNER, /* an owner of the guest's zone */
 };
 
+/* Guests whose definition is made from that of another guest. */
+enum guest_derived {
+    GUEST_DERIVED_COPY,         /* one with a UUID of its own: guest_identity_renew() */
+    GUEST_DERIVED_BACKUP_TEST,  /* one that is restored in isolation, to test a backup: backup/worker/restore.c */
+    GUEST_DERIVED_SITE_TEST,    /* one that tests a replica: site_definition_isolate() */
+    GUEST_DERIVED_KINDS,
+};
+
 struct guest_key {
     const char *name;       /* within its group: "memory", or "bus" of disk.N.bus */
     enum guest_key_setter setter;
@@ -64,8 +72,17 @@ struct guest_key {
     const char *reason;     /* UNSUPPORTED: what is missing */
     bool later;             /* older hosts do not know it: they are sent it only if it is not at its default */
     unsigned since;         /* with 'later': the first host protocol that knows it, if that is not 2 */
+    const char *first_words;/* protocol 1 accepts only these values, separated by | ("": none); NULL: 'later' decides */
     enum guest_key_class class;
     bool at_once;           /* a running guest needs no restart for it */
+    bool is_rate;           /* in bytes per second: a value that could mean bits is refused */
+    bool free_text;         /* botellad does not refuse a value that looks like an address with a password */
+    bool names_guests;      /* its members are other guests, and follow their renaming: guest_rules.h */
+    bool invisible;         /* the guest does not see it, so a machine that resumes from saved memory takes the present
+                             * value; GUEST_CLASS_ADMIN and 'at_once' imply that */
+    bool site_local;        /* its value means nothing at another site; GUEST_SET_HOST and GUEST_KEY_CPUS imply that */
+    bool unique;            /* no two guests may have the same value, so it cannot be set for several at once */
+    bool not_in[GUEST_DERIVED_KINDS];   /* such a guest does not inherit it */
 };
 
 /* A key as found in a file: which one and, for disks and so on, which number. */
@@ -87,6 +104,9 @@ void guest_key_value(const struct guest_conf *conf, const struct guest_key_ref *
 
 /* Calls 'each' for every key that may be in a file, in the order of the table, for every number of its group. */
 void guest_key_walk(void (*each)(void *arg, const struct guest_key_ref *ref), void *arg);
+
+/* Returns the key that follows 'key' among those that belong to no device: the first for NULL, and NULL after the last. */
+const struct guest_key *guest_key_next_general(const struct guest_key *key);
 
 /* Writes the full name of 'ref' ("disk.0.bus") into 'to' of 'size' bytes; returns 'to'. */
 const char *guest_key_name(const struct guest_key_ref *ref, char *to, size_t size);

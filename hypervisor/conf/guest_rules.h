@@ -11,7 +11,7 @@
 
 #include "hypervisor/conf/guest_text.h"
 
-bool guest_rules_is_key(const char *key);
+bool guest_rules_is_key(const char *name);
 /* Whether a rule among 'values' ({KEY: text}) has 'member'. */
 bool guest_rules_have(const json_t *values, const char *member);
 

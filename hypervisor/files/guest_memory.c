@@ -77,7 +77,9 @@ guest_memory_parse(const char *text, size_t size, struct guest_memory *ret_memor
                    size_t why_size)
 {
     json_auto_t *header = json_loadb(text, strnlen(text, size), 0, NULL);
-    long long bytes = json_number(header, "bytes"), crc = json_number(header, "crc32c");
+    long long bytes = json_number(header, "bytes");
+    long long crc = json_number(header, "crc32c");
+
     if (json_number(header, "format") > FORMAT) {
         snprintf(why, why_size, "its saved memory was written by a newer release");
         return BOT_EVERSION;
@@ -86,10 +88,18 @@ guest_memory_parse(const char *text, size_t size, struct guest_memory *ret_memor
         snprintf(why, why_size, "the header of its saved memory is damaged");
         return BOT_ECORRUPT;
     }
+
     ret_memory->bytes = (uint64_t)bytes;
     ret_memory->crc = (uint32_t)crc;
     return qemu_config_from_json(json_object_get(header, "config"), &ret_memory->config, why,
                                  why_size);
+}
+
+static int
+complain(int error, const char *path, char *why, size_t why_size)
+{
+    snprintf(why, why_size, "%s: %s", path, bot_strerror(error));
+    return error;
 }
 
 int
@@ -101,17 +111,21 @@ guest_memory_read(const char *folder, const char *snapshot, struct guest_memory 
     CLEANUP_FREE char *text = malloc(GUEST_MEMORY_OFFSET);
     CLEANUP_CLOSE int fd = open(guest_memory_path(folder, snapshot, path),
                                 O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    ssize_t size = fd >= 0 && text && !fstat(fd, &st) ? read(fd, text, GUEST_MEMORY_OFFSET) : -1;
-    if (size < 0) {
-        int error = -errno;
-        snprintf(why, why_size, "%s: %s", path, bot_strerror(error));
-        return error;
-    }
+    ssize_t size = -1;
+    if (fd >= 0 && text && fstat(fd, &st) == 0)
+        size = read(fd, text, GUEST_MEMORY_OFFSET);
+    if (size < 0)
+        return complain(-errno, path, why, why_size);
+
     int error = guest_memory_parse(text, (size_t)size, ret_memory, why, why_size);
-    if (error || (uint64_t)st.st_size >= GUEST_MEMORY_OFFSET + ret_memory->bytes)
+    if (error)
         return error;
-    snprintf(why, why_size, "its saved memory is truncated");
-    return BOT_ECORRUPT;
+
+    if ((uint64_t)st.st_size < GUEST_MEMORY_OFFSET + ret_memory->bytes) {
+        snprintf(why, why_size, "its saved memory is truncated");
+        return BOT_ECORRUPT;
+    }
+    return 0;
 }
 
 int
@@ -122,27 +136,30 @@ guest_memory_stream(const char *folder, const char *snapshot, const struct guest
     CLEANUP_FREE char *data = aligned_alloc(GUEST_MEMORY_ALIGN, CHUNK_BYTES);
     CLEANUP_CLOSE int fd = open(guest_memory_path(folder, snapshot, path),
                                 O_RDONLY | O_DIRECT | O_NOFOLLOW | O_CLOEXEC);
-    int error = !data ? -ENOMEM : fd < 0 ? -errno : 0;
+    if (!data)
+        return complain(-ENOMEM, path, why, why_size);
+    if (fd < 0)
+        return complain(-errno, path, why, why_size);
+
     uint32_t crc = 0;
-    for (uint64_t at = 0; !error && at < memory->bytes; at += CHUNK_BYTES) {
+    for (uint64_t at = 0; at < memory->bytes; at += CHUNK_BYTES) {
         size_t size = (size_t)MIN_OF(memory->bytes - at, (uint64_t)CHUNK_BYTES);
         ssize_t got = pread(fd, data, ROUND_UP(size, GUEST_MEMORY_ALIGN),
                             (off_t)(GUEST_MEMORY_OFFSET + at));
-        if (got < (ssize_t)size) {
-            error = got < 0 ? -errno : -EIO;
-            break;
-        }
+        if (got < (ssize_t)size)
+            return complain(got < 0 ? -errno : -EIO, path, why, why_size);
+
         crc = crc32c_add(crc, data, size);
         if (at + size == memory->bytes && crc != memory->crc) {
             snprintf(why, why_size, "its saved memory is damaged (wrong checksum)");
             return BOT_ECHECKSUM;
         }
-        if ((error = take(arg, data, size, at + size)))
+
+        int error = take(arg, data, size, at + size);
+        if (error)
             return error;
     }
-    if (error)
-        snprintf(why, why_size, "%s: %s", path, bot_strerror(error));
-    return error;
+    return 0;
 }
 
 /* --- the machine ------------------------------------------------------------------------------ */
@@ -154,6 +171,7 @@ guest_memory_check(const struct qemu_config *config, char *why, size_t why_size)
         snprintf(why, why_size, "the state of a PCI device (passthrough) cannot be saved");
         return BOT_EREFUSED;
     }
+
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &config->conf.disks[n];
         if (!disk->present || (!disk->lun[0] && !disk->shared))
@@ -185,13 +203,7 @@ holder_of(const struct guest_conf *conf, const struct guest_key_ref *ref)
 static bool
 is_invisible(const struct guest_key *key)
 {
-    static const char *const names[] = { "cpu.weight",   "cpu.limit", "cpu.pin",
-                                         "memory.share", "volume",    "iops",
-                                         "bandwidth",    "network",   "limit" };
-    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        if (strcmp(key->name, names[i]) == 0)
-            return true;
-    return key->class == GUEST_CLASS_ADMIN || key->at_once;
+    return key->invisible || key->class == GUEST_CLASS_ADMIN || key->at_once;
 }
 
 struct following {
@@ -199,6 +211,7 @@ struct following {
     const struct guest_conf *present;
 };
 
+/* Copies the present value of an invisible key into the saved definition. */
 static void
 follow_key(void *arg, const struct guest_key_ref *ref)
 {
@@ -214,18 +227,26 @@ guest_memory_adapt(struct qemu_config *config, const struct guest_conf *present,
                    size_t why_size)
 {
     struct guest_conf *saved = &config->conf;
-    const json_t *change;
-    size_t i;
     if (strcasecmp(saved->uuid, present->uuid) != 0) {
         snprintf(why, why_size, "its uuid was %s", saved->uuid);
         return BOT_EREFUSED;
     }
-    guest_key_walk(follow_key, &(struct following){ saved, present });
+
+    guest_key_walk(follow_key, &(struct following){ .saved = saved, .present = present });
     if (saved->genid[0] && present->genid[0]) /* QEMU tells the guest of a new one */
         memcpy(saved->genid, present->genid, sizeof saved->genid);
+
     json_auto_t *pending = guest_pending(saved, present);
+    if (!pending) {
+        snprintf(why, why_size, "out of memory");
+        return -ENOMEM;
+    }
+
+    const json_t *change;
+    size_t i;
     json_array_foreach(pending, i, change) {
-        const char *key = json_text(change, "key");
+        /* A device that was added or removed is listed as "disk.1", which is not a key. */
+        const char *key = json_str(change, "key");
         struct guest_key_ref ref;
         if (!guest_key_find(key, &ref, why, why_size) && ref.key->setter == GUEST_SET_OWNER)
             continue;
@@ -233,6 +254,7 @@ guest_memory_adapt(struct qemu_config *config, const struct guest_conf *present,
                  key);
         return BOT_EREFUSED;
     }
-    snprintf(why, why_size, "%s", pending ? "" : "out of memory");
-    return pending ? 0 : -ENOMEM;
+
+    snprintf(why, why_size, "%s", ""); /* guest_key_find() has had the buffer */
+    return 0;
 }

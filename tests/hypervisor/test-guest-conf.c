@@ -252,6 +252,102 @@ every_key_is_found_and_refuses_nonsense(void **state)
     assert_true(count > 200);
 }
 
+/* The keys that have a property, in the order of the table. */
+struct listing {
+    size_t offset; /* of the bool in struct guest_key */
+    char names[1024];
+};
+
+static void
+list_key(void *arg, const struct guest_key_ref *ref)
+{
+    struct listing *listing = arg;
+    char name[64];
+    size_t used = strlen(listing->names);
+    if (ref->number == 0 && *((const bool *)ref->key + listing->offset))
+        snprintf(listing->names + used, sizeof listing->names - used, "%s%s", used ? " " : "",
+                 guest_key_name(ref, name, sizeof name));
+}
+
+static void
+expect_keys(size_t offset, const char *names)
+{
+    struct listing listing = { .offset = offset };
+    guest_key_walk(list_key, &listing);
+    assert_string_equal(listing.names, names);
+}
+
+#define EXPECT_KEYS(property, names) expect_keys(offsetof(struct guest_key, property), names)
+
+static void
+each_property_has_its_keys(void **state)
+{
+    (void)state;
+    EXPECT_KEYS(is_rate, "migrate.bandwidth disk.0.bandwidth nic.0.limit");
+    EXPECT_KEYS(free_text, "description smbios.serial boot.append qemu.args");
+    EXPECT_KEYS(names_guests, "together apart");
+    EXPECT_KEYS(invisible, "cpu.weight cpu.limit cpu.pin memory.share disk.0.volume disk.0.iops "
+                           "disk.0.bandwidth nic.0.network nic.0.limit");
+    EXPECT_KEYS(site_local, "failover.hosts disk.0.volume");
+    EXPECT_KEYS(unique, "genid smbios.uuid nic.0.mac");
+    EXPECT_KEYS(not_in[GUEST_DERIVED_COPY], "smbios.uuid smbios.serial nic.0.mac");
+    EXPECT_KEYS(not_in[GUEST_DERIVED_BACKUP_TEST],
+                "tags template cpu.pin serial passthrough failover failover.priority "
+                "failover.limit failover.hosts start migrate qemu.args");
+    EXPECT_KEYS(not_in[GUEST_DERIVED_SITE_TEST], "owner template start together apart");
+}
+
+static void
+list_first_words(void *arg, const struct guest_key_ref *ref)
+{
+    char name[64];
+    if (ref->number == 0 && ref->key->first_words)
+        fprintf(arg, "%s=%s ", guest_key_name(ref, name, sizeof name), ref->key->first_words);
+}
+
+static void
+the_values_of_protocol_1_stay(void **state)
+{
+    (void)state;
+    char text[1024] = "";
+    FILE *to = fmemopen(text, sizeof text, "w");
+    assert_non_null(to);
+    guest_key_walk(list_first_words, to);
+    assert_int_equal(fclose(to), 0);
+
+    assert_string_equal(text, "memory.hugepages=no firmware=bios secure-boot=no tpm=no "
+                              "os=linux|windows|other cloud-init=no agent=no passthrough=none "
+                              "disk.0.volume= disk.0.lun= disk.0.bus=virtio-blk|scsi|sata|ide "
+                              "disk.0.shared=no disk.0.backend=file|vhost-user|kernel "
+                              "nic.0.model=virtio-net|e1000e|e1000|rtl8139 nic.0.filter=none ");
+}
+
+/* The code that reads these properties looks only at the general keys. */
+static void
+check_general_only(void *arg, const struct guest_key_ref *ref)
+{
+    const struct guest_key **previous = arg;
+    const struct guest_key *key = ref->key;
+    if (ref->group == GUEST_KEYS_GENERAL) {
+        assert_ptr_equal(guest_key_next_general(*previous), key);
+        *previous = key;
+        return;
+    }
+
+    assert_false(key->names_guests);
+    assert_false(key->not_in[GUEST_DERIVED_BACKUP_TEST]);
+    assert_false(key->not_in[GUEST_DERIVED_SITE_TEST]);
+}
+
+static void
+some_properties_are_for_general_keys(void **state)
+{
+    (void)state;
+    const struct guest_key *last = NULL;
+    guest_key_walk(check_general_only, &last);
+    assert_null(guest_key_next_general(last));
+}
+
 int
 main(void)
 {
@@ -260,7 +356,8 @@ main(void)
         cmocka_unit_test(written_is_read_again), cmocka_unit_test(each_error_has_its_line_and_what_is_allowed),
         cmocka_unit_test(all_errors_at_once), cmocka_unit_test(lines_end_where_they_end),
         cmocka_unit_test(edits_keep_the_rest), cmocka_unit_test(files_that_cannot_be_read),
-        cmocka_unit_test(every_key_is_found_and_refuses_nonsense),
+        cmocka_unit_test(every_key_is_found_and_refuses_nonsense), cmocka_unit_test(each_property_has_its_keys),
+        cmocka_unit_test(the_values_of_protocol_1_stay), cmocka_unit_test(some_properties_are_for_general_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
