@@ -39,6 +39,7 @@ guest_freeze_mode(const struct guest_conf *conf)
 {
     if (conf->agent_freeze == GUEST_FREEZE_NO)
         return GUEST_FREEZE_NO;
+
     bool copies = conf->agent_freeze == GUEST_FREEZE_COPY ||
                   (conf->agent_freeze == GUEST_FREEZE_AUTO && conf->hardware >= 2);
     return copies && guest_os_is_windows(conf->os) ? GUEST_FREEZE_COPY : GUEST_FREEZE_YES;
@@ -64,9 +65,12 @@ guest_numa_choose(const struct guest_conf *conf, const struct guest_host_nodes *
     /* With cpu.max, the vCPUs that it starts with would all be in the first nodes. */
     if (conf->numa != GUEST_AUTO || conf->hardware < 2 || conf->cpu_max)
         return conf->numa;
+
     /* Desktop editions of Windows ignore further sockets. */
     unsigned most = guest_os_is_windows(conf->os) && conf->cpu_sockets == 1 ? 2 : GUEST_NODES_MAX;
+    /* Split it further until its share of CPUs and memory fits into one node of the host. */
     unsigned chosen = 1;
+
     for (unsigned nodes = 2; nodes <= most && nodes <= host->count; nodes++) {
         if (conf->cpu_count / chosen <= host->cpus && conf->memory_bytes / chosen <= host->bytes)
             break;
@@ -91,16 +95,20 @@ guest_level_new(const char *version)
                      "machine.version", *version ? version : NULL);
 }
 
+/* Returns the settings that a new guest with 'values' needs to reach 'level'. */
 static json_t *
 lacking(const json_t *values, const json_t *level)
 {
-    json_t *settings = json_object(), *value;
-    const char *key;
+    json_t *settings = json_object();
     if (!level)
         return settings;
+
+    const char *key;
+    json_t *value;
     json_object_foreach((json_t *)level, key, value)
         if (!json_object_get(values, key))
             json_object_set_new(settings, key, json_copy(value));
+
     if (!json_object_get(values, "genid") && !json_says(values, "hardware", "1"))
         guest_genid_set(settings);
     guest_wwns_set(settings, NULL, values);
@@ -117,7 +125,8 @@ int
 guest_level_complete(const char *text, const json_t *level, char **ret_text, char *why,
                      size_t why_size)
 {
-    json_auto_t *values = guest_text_values(text), *settings = lacking(values, level);
+    json_auto_t *values = guest_text_values(text);
+    json_auto_t *settings = lacking(values, level);
     return guest_text_apply(text, settings, ret_text, why, why_size);
 }
 
@@ -129,6 +138,7 @@ guest_level_upgrade(const struct guest_conf *conf, const json_t *level)
         json_object_del(settings, "machine.version");
     if (conf->hardware > GUEST_HARDWARE_LEVEL)
         json_object_del(settings, "hardware");
+
     if (conf->hardware < 2 && !conf->genid[0])
         guest_genid_set(settings);
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)

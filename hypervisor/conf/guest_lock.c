@@ -23,7 +23,7 @@
 
 struct guest_lock {
     int fd;
-    bool bars;
+    bool bars; /* the folder has BAR_MARK, and we must remove it */
     char volume[PATH_SIZE], locks[PATH_SIZE], path[PATH_SIZE], folder[PATH_SIZE];
 };
 
@@ -41,18 +41,25 @@ open_file(const struct guest_lock *lock)
 static int
 attempt(struct guest_lock *lock)
 {
-    struct stat st;
     read_batch_begin(lock->volume);
     int fd = open_file(lock);
     read_batch_end(lock->volume);
     if (fd < 0)
         return fd == -ESTALE || fd == -EBUSY ? -EAGAIN : fd;
-    int error = flock(fd, LOCK_EX | LOCK_NB) || fstat(fd, &st) ? -errno : st.st_nlink ? 0 : -ENOENT;
-    if (error)
+
+    struct stat st;
+    int error = 0;
+    if (flock(fd, LOCK_EX | LOCK_NB) || fstat(fd, &st))
+        error = -errno;
+    else if (st.st_nlink == 0)
+        error = -ENOENT;
+    if (error) {
         close(fd);
-    else
-        lock->fd = fd;
-    return error == -ESTALE || error == -ENOENT || error == -EBUSY ? -EAGAIN : error;
+        return error == -ESTALE || error == -ENOENT || error == -EBUSY ? -EAGAIN : error;
+    }
+
+    lock->fd = fd;
+    return 0;
 }
 
 /* Polls, since a blocking flock() has no time limit. */
@@ -64,11 +71,36 @@ acquire(struct guest_lock *lock, uint64_t wait_ms)
         int error = attempt(lock);
         if (error != -EAGAIN)
             return error;
+
         array_time_ask_path(lock->volume);
         if (array_time_ms() >= until_ms)
             return -EBUSY;
         clock_sleep_ms(pause_ms + arc4random_uniform(pause_ms));
     }
+}
+
+static int
+new_lock(const char *volume, const char *name, uint64_t wait_ms, struct guest_lock **ret_lock)
+{
+    if (strlen(volume) >= GUEST_PATH_SIZE)
+        return -ENAMETOOLONG;
+
+    struct guest_lock *lock = calloc(1, sizeof *lock);
+    if (!lock)
+        return -ENOMEM;
+    snprintf(lock->volume, PATH_SIZE, "%s", volume);
+    snprintf(lock->locks, PATH_SIZE, "%s/" GUEST_LOCK_FOLDER, volume);
+    snprintf(lock->path, PATH_SIZE, "%s/" GUEST_LOCK_FOLDER "/%s", volume, name);
+    snprintf(lock->folder, PATH_SIZE, "%s/vms/%s", volume, name);
+
+    int error = acquire(lock, wait_ms);
+    if (error) {
+        free(lock);
+        return error;
+    }
+
+    *ret_lock = lock;
+    return 0;
 }
 
 static int
@@ -80,15 +112,8 @@ lock_within(const char *volume, const char *name, uint64_t wait_ms, struct guest
                  name);
         return -EINVAL;
     }
-    struct guest_lock *lock = calloc(1, sizeof *lock);
-    int error = !lock ? -ENOMEM : strlen(volume) >= GUEST_PATH_SIZE ? -ENAMETOOLONG : 0;
-    if (!error) {
-        snprintf(lock->volume, PATH_SIZE, "%s", volume);
-        snprintf(lock->locks, PATH_SIZE, "%s/" GUEST_LOCK_FOLDER, volume);
-        snprintf(lock->path, PATH_SIZE, "%s/" GUEST_LOCK_FOLDER "/%s", volume, name);
-        snprintf(lock->folder, PATH_SIZE, "%s/vms/%s", volume, name);
-        error = acquire(lock, wait_ms);
-    }
+
+    int error = new_lock(volume, name, wait_ms, ret_lock);
     if (error == -EBUSY)
         snprintf(why, why_size,
                  "another command is still changing guest %s; see botella tasks, and try again",
@@ -96,10 +121,6 @@ lock_within(const char *volume, const char *name, uint64_t wait_ms, struct guest
     else if (error)
         snprintf(why, why_size, "cannot lock %s/" GUEST_LOCK_FOLDER "/%s: %s", volume, name,
                  bot_strerror(error));
-    if (error)
-        free(lock);
-    else
-        *ret_lock = lock;
     return error;
 }
 
@@ -140,6 +161,8 @@ guest_lock_bars_start(const char *volume, const char *name)
     snprintf(folder, sizeof folder, "%s/vms/%s", volume, name);
     if (lgetxattr(folder, BAR_MARK, NULL, 0) < 0)
         return false;
+
+    /* If the lock is free, the mark is that of a dead command: the unlock removes it. */
     int error = guest_try_lock(volume, name, &lock, why, sizeof why);
     if (!error)
         lock->bars = true;
@@ -151,12 +174,16 @@ guest_unlock(struct guest_lock *lock)
 {
     if (!lock)
         return;
+
     guest_lock_allow_starts(lock);
+
+    /* The lock file of a guest that no longer exists would stay for ever. */
     read_batch_begin(lock->volume);
     bool is_gone = access(lock->folder, F_OK) && errno == ENOENT;
     read_batch_end(lock->volume);
     if (is_gone)
         (void)unlink(lock->path);
+
     /* close() alone would leave it to a child that has not reached exec() yet. */
     (void)flock(lock->fd, LOCK_UN);
     close(lock->fd);

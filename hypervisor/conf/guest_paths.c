@@ -24,6 +24,7 @@ guest_paths_set_volume(const char *mountpoint, const char *label, const char *zo
     struct mounted *added = label ? calloc(1, sizeof *added) : NULL;
     if (label && !added)
         return -ENOMEM;
+
     pthread_mutex_lock(&mutex);
     struct mounted **link = &mounts;
     while (*link && strcmp((*link)->mountpoint, mountpoint) != 0)
@@ -31,6 +32,7 @@ guest_paths_set_volume(const char *mountpoint, const char *label, const char *zo
     struct mounted *old = *link;
     if (old)
         *link = old->next;
+
     if (added) {
         text_copy(added->label, label);
         text_copy(added->zone, zone);
@@ -39,6 +41,7 @@ guest_paths_set_volume(const char *mountpoint, const char *label, const char *zo
         mounts = added;
     }
     pthread_mutex_unlock(&mutex);
+
     free(old);
     return 0;
 }
@@ -55,14 +58,17 @@ guest_paths_zone(const char *mountpoint, char to[GUEST_NAME_SIZE])
     return to;
 }
 
+/* Whether 'target' belongs to a zone other than that of the volume that holds 'folder'.  The
+ * caller holds the mutex. */
 static bool
 is_of_other_zone(const struct mounted *target, const char *folder)
 {
     const struct mounted *home = NULL;
     for (const struct mounted *mount = mounts; mount; mount = mount->next) {
         size_t length = strlen(mount->mountpoint);
-        if (strncmp(folder, mount->mountpoint, length) == 0 && folder[length] == '/' &&
-            (!home || length > strlen(home->mountpoint)))
+        bool holds_folder = strncmp(folder, mount->mountpoint, length) == 0 &&
+                            folder[length] == '/';
+        if (holds_folder && (!home || length > strlen(home->mountpoint)))
             home = mount;
     }
     return home && target->zone[0] && strcmp(home->zone, target->zone) != 0;
@@ -74,16 +80,20 @@ foreign_path(const char *folder, const struct guest_conf *conf, const struct gue
              char *to, size_t size)
 {
     char uuid[sizeof conf->uuid];
-    int length = -ENODEV;
     text_copy(uuid, conf->uuid);
     text_lower(uuid);
+
+    int length = -ENODEV;
     pthread_mutex_lock(&mutex);
-    for (const struct mounted *mount = mounts; mount && length < 0; mount = mount->next)
-        if (strcmp(mount->label, disk->volume) == 0)
-            length = is_of_other_zone(mount, folder)
-                         ? BOT_EZONE
-                         : snprintf(to, size, "%s/" GUEST_DISKS_FOLDER "/%s/%s", mount->mountpoint,
-                                    uuid, disk->file);
+    for (const struct mounted *mount = mounts; mount && length < 0; mount = mount->next) {
+        if (strcmp(mount->label, disk->volume) != 0)
+            continue;
+        if (is_of_other_zone(mount, folder))
+            length = BOT_EZONE;
+        else
+            length = snprintf(to, size, "%s/" GUEST_DISKS_FOLDER "/%s/%s", mount->mountpoint, uuid,
+                              disk->file);
+    }
     pthread_mutex_unlock(&mutex);
     return length;
 }
@@ -93,11 +103,16 @@ guest_disk_path(const char *folder, const struct guest_conf *conf, unsigned n, c
                 size_t size)
 {
     const struct guest_disk *disk = &conf->disks[n];
-    int length = disk->lun[0]      ? -ENOTBLK
-                 : disk->volume[0] ? foreign_path(folder, conf, disk, to, size)
-                                   : snprintf(to, size, "%s/%s", folder, disk->file);
+    int length;
+    if (disk->lun[0])
+        length = -ENOTBLK;
+    else if (disk->volume[0])
+        length = foreign_path(folder, conf, disk, to, size);
+    else
+        length = snprintf(to, size, "%s/%s", folder, disk->file);
     if (length >= 0 && (size_t)length < size)
         return 0;
+
     *to = '\0';
     return length < 0 ? length : -ENAMETOOLONG;
 }

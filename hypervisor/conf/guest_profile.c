@@ -50,22 +50,28 @@ void
 guest_profile_apply(const struct guest_profile *profile, enum guest_machine_type machine,
                     struct guest_conf *conf)
 {
-    bool pc = machine == GUEST_MACHINE_PC;
     conf->machine = profile->machine;
     if (profile->trusted) {
         conf->firmware = GUEST_FIRMWARE_UEFI;
-        conf->secure_boot = conf->tpm = true;
+        conf->secure_boot = true;
+        conf->tpm = true;
     }
     if (!profile->emulated)
         return;
+
     conf->rtc = GUEST_RTC_LOCAL;
     conf->rng = false;
     /* The tablet is on a USB 3 controller, for which Windows has a driver since e1000e's time. */
     conf->usb = profile->nic == GUEST_NIC_E1000E;
+
+    /* The pc machine has neither SATA nor PCI Express, which e1000e needs. */
+    bool pc = machine == GUEST_MACHINE_PC;
+    enum guest_nic_model nic = pc && profile->nic == GUEST_NIC_E1000E ? GUEST_NIC_E1000
+                                                                      : profile->nic;
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
         conf->disks[n].bus = pc ? GUEST_BUS_IDE : GUEST_BUS_SATA;
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
-        conf->nics[n].model = pc && conf->usb ? GUEST_NIC_E1000 : profile->nic;
+        conf->nics[n].model = nic;
 }
 
 const struct guest_minimum *
@@ -80,6 +86,7 @@ guest_profile_minimum(const char *os)
         { "windows-2025", 1, 2, 32 },
         { 0 },
     };
+
     for (const struct guest_minimum *least = all; os && least->os; least++)
         if (strcmp(least->os, os) == 0)
             return least;

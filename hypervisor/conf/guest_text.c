@@ -25,12 +25,19 @@ struct line {
 static bool
 next_line(const char **text, struct line *line)
 {
-    const char *start = *text, *end = strchrnul(start, '\n');
+    const char *start = *text;
+    const char *end = strchrnul(start, '\n');
     const char *key = text_skip_blanks(start, end);
     size_t length = strspn(key, KEY_CHARACTERS);
-    *line = (struct line){ start, (int)(end - start), "", key == end || strchr("#\r", *key) };
+
+    *line = (struct line){
+        .start = start,
+        .length = (int)(end - start),
+        .is_comment = key == end || strchr("#\r", *key),
+    };
     if (length < KEY_SIZE && *text_skip_blanks(key + length, end) == '=')
         memcpy(line->key, key, length);
+
     *text = *end ? end + 1 : end;
     return *start != '\0';
 }
@@ -58,6 +65,7 @@ finish(FILE *to, bool good, char **text, char **ret_text, char *why, size_t why_
         *ret_text = *text;
         return 0;
     }
+
     free(*text);
     snprintf(why, why_size, "out of memory");
     return -ENOMEM;
@@ -67,10 +75,11 @@ int
 guest_text_parse(const char *text, size_t size, const char *path, struct guest_conf *ret_conf,
                  char *why, size_t why_size)
 {
-    struct guest_conf_text collected = { why, why_size, 0 };
-    const struct guest_conf_report report = { guest_conf_collect, &collected };
+    struct guest_conf_text collected = { .text = why, .size = why_size };
+    const struct guest_conf_report report = { .say = guest_conf_collect, .arg = &collected };
     CLEANUP_FREE struct guest_conf *own = ret_conf ? NULL : malloc(sizeof *own);
     struct guest_conf *conf = ret_conf ? ret_conf : own;
+
     int error = conf ? guest_conf_parse(text, size, path, &report, conf) : -ENOMEM;
     if (error && !collected.used)
         snprintf(why, why_size, "%s: %s", path, bot_strerror(error));
@@ -109,9 +118,14 @@ guest_text_values(const char *text)
 json_t *
 guest_text_changes(const char *from, const char *to)
 {
-    json_t *before = guest_text_values(from), *after = guest_text_values(to), *value;
-    json_t *list = before && after ? json_array() : NULL;
+    json_auto_t *before = guest_text_values(from);
+    json_auto_t *after = guest_text_values(to);
+    if (!before || !after)
+        return NULL;
+
+    json_t *list = json_array();
     const char *key;
+    json_t *value;
     json_object_foreach(before, key, value)
         if (!json_equal(value, json_object_get(after, key)))
             json_array_append_new(list, json_pack("{s:s, s:O, s:O?}", "key", key, "from", value,
@@ -120,40 +134,51 @@ guest_text_changes(const char *from, const char *to)
         if (!json_object_get(before, key))
             json_array_append_new(list,
                                   json_pack("{s:s, s:n, s:O}", "key", key, "from", "to", value));
-    json_decref(before);
-    json_decref(after);
     return list;
 }
 
 /* --- applying settings ------------------------------------------------------------------------ */
 
-/* A comment begins at the first "#" at which the line can be cut without changing its value. */
+/* Returns the offset of the line's comment, or its length if it has none.  A comment begins at the
+ * first "#" at which the line can be cut without changing its value. */
 static int
 comment_of(const struct line *line)
 {
-    json_t *whole = value_of(line, line->length);
-    int at = whole && json_string_length(whole) < GUEST_TEXT_SIZE ? 0 : line->length;
-    for (; at < line->length; at++) {
-        json_t *cut = line->start[at] == '#' ? value_of(line, at) : NULL;
-        bool found = json_equal(cut, whole);
-        json_decref(cut);
-        if (found)
-            break;
+    /* Each "#" costs a parse, so a value that is too long to be valid is not searched. */
+    json_auto_t *whole = value_of(line, line->length);
+    if (!whole || json_string_length(whole) >= GUEST_TEXT_SIZE)
+        return line->length;
+
+    for (int at = 0; at < line->length; at++) {
+        if (line->start[at] != '#')
+            continue;
+        json_auto_t *cut = value_of(line, at);
+        if (json_equal(cut, whole))
+            return at;
     }
-    json_decref(whole);
-    return at;
+    return line->length;
 }
 
-/* 'replaced' may be NULL. */
+/* Writes nothing unless 'value' is a string.  The line keeps the comment of 'replaced', which may
+ * be NULL. */
 static bool
 write_setting(FILE *to, const char *key, const json_t *value, const struct line *replaced)
 {
     if (!json_is_string(value))
         return true;
+
     CLEANUP_FREE char *quoted = conf_quote(json_string_value(value));
-    int at = replaced ? comment_of(replaced) : 0, length = replaced ? replaced->length - at : 0;
-    return quoted && fprintf(to, "%s = %s%s%.*s\n", key, quoted, length ? " " : "", length,
-                             length ? replaced->start + at : "") > 0;
+    if (!quoted)
+        return false;
+
+    const char *comment = "";
+    int length = 0;
+    if (replaced) {
+        int at = comment_of(replaced);
+        comment = replaced->start + at;
+        length = replaced->length - at;
+    }
+    return fprintf(to, "%s = %s%s%.*s\n", key, quoted, length ? " " : "", length, comment) > 0;
 }
 
 static bool
@@ -171,20 +196,28 @@ is_removed_by_prefix(json_t *settings, const char *key)
 static bool
 write_applied(FILE *to, const char *text, json_t *settings)
 {
-    json_t *open = json_copy(settings), *value;
-    const char *key;
-    bool good = open != NULL;
-    for (struct line line; good && next_line(&text, &line);) {
+    /* The settings that have no line yet.  Of several lines for one of them, the first stays. */
+    json_auto_t *unwritten = json_copy(settings);
+    if (!unwritten)
+        return false;
+
+    for (struct line line; next_line(&text, &line);) {
+        bool good = true;
         if (json_object_get(settings, line.key))
-            good = write_setting(to, line.key, json_object_get(open, line.key), &line);
+            good = write_setting(to, line.key, json_object_get(unwritten, line.key), &line);
         else if (!is_removed_by_prefix(settings, line.key))
             good = copy_line(to, &line);
-        json_object_del(open, line.key);
+        if (!good)
+            return false;
+        json_object_del(unwritten, line.key);
     }
-    json_object_foreach(open, key, value)
-        good = good && write_setting(to, key, value, NULL);
-    json_decref(open);
-    return good;
+
+    const char *key;
+    json_t *value;
+    json_object_foreach(unwritten, key, value)
+        if (!write_setting(to, key, value, NULL))
+            return false;
+    return true;
 }
 
 int
@@ -194,16 +227,19 @@ guest_text_apply(const char *text, const json_t *settings, char **ret_text, char
     const char *key;
     json_t *value;
     json_object_foreach((json_t *)settings, key, value) {
-        bool is_line = json_is_string(value) && !strpbrk(json_string_value(value), "\r\n");
-        if (!*key || key[strspn(key, KEY_CHARACTERS)])
+        if (!*key || key[strspn(key, KEY_CHARACTERS)]) {
             snprintf(why, why_size, "\"%.64s\" must be a single-line key of guest.conf", key);
-        else if (!is_line && !json_is_null(value))
+            return -EINVAL;
+        }
+
+        bool is_line = json_is_string(value) && !strpbrk(json_string_value(value), "\r\n");
+        if (!is_line && !json_is_null(value)) {
             snprintf(why, why_size,
                      "%.64s must be a single line: guest.conf has single-line values", key);
-        else
-            continue;
-        return -EINVAL;
+            return -EINVAL;
+        }
     }
+
     char *edited = NULL;
     size_t size;
     FILE *to = open_memstream(&edited, &size);
@@ -227,6 +263,7 @@ is_same_device(const struct merge *merge, const struct guest_key_ref *ref)
         return json_object_get(merge->old_values, key) &&
                json_object_get(merge->present_values, key);
     }
+
     snprintf(key, sizeof key, "disk.%u.file", ref->number);
     if (!json_object_get(merge->old_values, key))
         snprintf(key, sizeof key, "disk.%u.lun", ref->number);
@@ -244,53 +281,88 @@ is_kept(const struct merge *merge, const char *key)
         return false;
     if (ref.group != GUEST_KEYS_GENERAL && !is_same_device(merge, &ref))
         return false;
-    return json_object_get(merge->present_values, key) ||
-           (json_object_get(merge->present_values, "uuid") && strcmp(key, "name") != 0);
+
+    /* A text that lacks even the uuid is too damaged for a missing key to mean the default. */
+    bool absence_counts = json_object_get(merge->present_values, "uuid") &&
+                          strcmp(key, "name") != 0;
+    return json_object_get(merge->present_values, key) || absence_counts;
+}
+
+/* Writes what becomes of a line of the present text: itself, the old line for its key, or
+ * nothing. */
+static bool
+merge_line(FILE *to, const struct merge *merge, const struct line *line)
+{
+    if (line->is_comment || is_kept(merge, line->key))
+        return copy_line(to, line);
+
+    const json_t *value = json_object_get(merge->old_values, line->key);
+    if (!value)
+        return true;
+
+    struct line other;
+    bool is_repeated = find_line(merge->present, line->key, &other) && other.start != line->start;
+    if (is_repeated)
+        return true;
+
+    if (json_equal(value, json_object_get(merge->present_values, line->key)))
+        return copy_line(to, line);
+    if (find_line(merge->old, line->key, &other))
+        return copy_line(to, &other);
+    return true;
 }
 
 static bool
 write_merged(FILE *to, const struct merge *merge)
 {
-    struct line line, other;
-    bool good = merge->old_values && merge->present_values;
-    for (const char *text = merge->present; good && next_line(&text, &line);) {
-        if (line.is_comment || is_kept(merge, line.key)) {
-            good = copy_line(to, &line);
+    if (!merge->old_values || !merge->present_values)
+        return false;
+
+    struct line line;
+    for (const char *text = merge->present; next_line(&text, &line);)
+        if (!merge_line(to, merge, &line))
+            return false;
+
+    /* The keys that only the old text has go to the end. */
+    for (const char *text = merge->old; next_line(&text, &line);) {
+        if (!line.key[0] || is_kept(merge, line.key) || guest_text_has(merge->present, line.key))
             continue;
-        }
-        const json_t *value = json_object_get(merge->old_values, line.key);
-        if (!value || (find_line(merge->present, line.key, &other) && other.start != line.start))
-            continue;
-        if (json_equal(value, json_object_get(merge->present_values, line.key)))
-            good = copy_line(to, &line);
-        else if (find_line(merge->old, line.key, &other))
-            good = copy_line(to, &other);
+        if (!copy_line(to, &line))
+            return false;
     }
-    for (const char *text = merge->old; good && next_line(&text, &line);)
-        if (line.key[0] && !is_kept(merge, line.key) &&
-            !find_line(merge->present, line.key, &other))
-            good = copy_line(to, &line);
-    return good;
+    return true;
 }
 
 int
 guest_text_merge(const char *old, const char *present, char **ret_text, char *why, size_t why_size)
 {
-    char *buffer = NULL, *merged = NULL;
-    size_t size;
     int error = guest_text_parse(old, strlen(old), "the saved definition", NULL, why, why_size);
     if (error)
         return error;
-    const struct merge merge = { old, present, guest_text_values(old), guest_text_values(present) };
+
+    json_auto_t *old_values = guest_text_values(old);
+    json_auto_t *present_values = guest_text_values(present);
+    const struct merge merge = {
+        .old = old,
+        .present = present,
+        .old_values = old_values,
+        .present_values = present_values,
+    };
+
+    char *buffer = NULL, *merged = NULL;
+    size_t size;
     FILE *to = open_memstream(&buffer, &size);
-    error = finish(to, to && write_merged(to, &merge), &buffer, &merged, why, why_size);
-    json_decref(merge.old_values);
-    json_decref(merge.present_values);
-    if (!error)
-        error = guest_text_parse(merged, size, GUEST_CONF_NAME, NULL, why, why_size);
+    bool good = to && write_merged(to, &merge);
+    error = finish(to, good, &buffer, &merged, why, why_size);
     if (error)
+        return error;
+
+    error = guest_text_parse(merged, size, GUEST_CONF_NAME, NULL, why, why_size);
+    if (error) {
         free(merged);
-    else
-        *ret_text = merged;
-    return error;
+        return error;
+    }
+
+    *ret_text = merged;
+    return 0;
 }

@@ -17,9 +17,11 @@ subnet_parse(const char *text, struct subnet *ret_subnet)
     if (length >= sizeof address)
         return -EINVAL;
     snprintf(address, sizeof address, "%.*s", (int)length, text);
+
     struct subnet subnet = { .is_v6 = strchr(address, ':') != NULL };
     if (inet_pton(subnet.is_v6 ? AF_INET6 : AF_INET, address, subnet.address) != 1)
         return -EINVAL;
+
     unsigned most = subnet.is_v6 ? 128 : 32;
     subnet.bits = most;
     if (text[length]) {
@@ -31,6 +33,7 @@ subnet_parse(const char *text, struct subnet *ret_subnet)
     }
     if (subnet.bits > most)
         return -EINVAL;
+
     *ret_subnet = subnet;
     return 0;
 }
@@ -40,10 +43,11 @@ subnet_parse_list(const char *text, struct subnet ret_list[SUBNETS_MAX])
 {
     char one[TEXT_SIZE];
     int count = 0;
-    while (*(text += strspn(text, ", "))) {
+    for (text += strspn(text, ", "); *text; text += strspn(text, ", ")) {
         size_t length = strcspn(text, ", ");
         if (count == SUBNETS_MAX || length >= sizeof one)
             return -EINVAL;
+
         snprintf(one, sizeof one, "%.*s", (int)length, text);
         if (subnet_parse(one, &ret_list[count++]))
             return -EINVAL;
@@ -58,6 +62,7 @@ subnet_contains(const char *subnet, const char *address)
     struct subnet net, one;
     if (subnet_parse(subnet, &net) || subnet_parse(address, &one) || net.is_v6 != one.is_v6)
         return false;
+
     for (unsigned bit = 0; bit < net.bits; bit++)
         if ((net.address[bit / 8] ^ one.address[bit / 8]) & (0x80 >> bit % 8))
             return false;

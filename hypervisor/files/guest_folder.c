@@ -23,25 +23,31 @@
 const char *
 guest_folder_path(const char *folder, const char *file, char to[GUEST_FOLDER_PATH_SIZE])
 {
-    snprintf(to, GUEST_FOLDER_PATH_SIZE, "%s%s%s", *file == '/' ? "" : folder,
-             *file == '/' ? "" : "/", file);
+    if (*file == '/')
+        snprintf(to, GUEST_FOLDER_PATH_SIZE, "%s", file);
+    else
+        snprintf(to, GUEST_FOLDER_PATH_SIZE, "%s/%s", folder, file);
     return to;
 }
 
-/* 'with_version': also if the record has it only in the machine type, as those of older hosts. */
+/* Returns the definition in run.json, or NULL.  With 'with_version', its machine.version is that of
+ * the machine type, which is the only place where older hosts recorded it. */
 static struct guest_conf *
 read_last_start(const char *folder, bool with_version)
 {
-    char path[GUEST_FOLDER_PATH_SIZE], why[256];
+    char path[GUEST_FOLDER_PATH_SIZE];
     CLEANUP_FREE char *text = NULL;
-    CLEANUP_FREE struct qemu_config *config = malloc(sizeof *config);
     size_t size;
-    if (!config ||
-        file_read(guest_folder_path(folder, RUN_NAME, path), RUN_BYTES_MAX, &text, &size) ||
-        qemu_config_parse(text, config, why, sizeof why))
+    if (file_read(guest_folder_path(folder, RUN_NAME, path), RUN_BYTES_MAX, &text, &size))
+        return NULL;
+
+    char why[256];
+    CLEANUP_FREE struct qemu_config *config = malloc(sizeof *config);
+    if (!config || qemu_config_parse(text, config, why, sizeof why))
         return NULL;
     if (with_version)
         text_copy(config->conf.machine_version, qemu_machine_version(config->machine));
+
     struct guest_conf *conf = malloc(sizeof *conf);
     if (conf)
         *conf = config->conf;
@@ -73,23 +79,38 @@ bool
 guest_folder_lacks_disk(const char *folder, const struct guest_conf *conf, unsigned n)
 {
     char path[GUEST_DISK_PATH_SIZE];
-    return conf->disks[n].present && !guest_disk_path(folder, conf, n, path, sizeof path) &&
-           guest_folder_lacks(folder, path) && !guest_restore_has(folder, &conf->disks[n]) &&
-           guest_folder_lacks(folder, path); /* the restore may have ended just now */
+    if (!conf->disks[n].present || guest_disk_path(folder, conf, n, path, sizeof path))
+        return false;
+    if (!guest_folder_lacks(folder, path) || guest_restore_has(folder, &conf->disks[n]))
+        return false;
+
+    /* Look again: a restore may have ended between the two checks. */
+    return guest_folder_lacks(folder, path);
+}
+
+static bool
+can_restart_with(const char *folder, const char *name, const struct guest_conf *conf)
+{
+    if (strcmp(conf->name, name) != 0)
+        return false;
+    if (lacks_own(folder, conf->boot_kernel) || lacks_own(folder, conf->boot_initrd))
+        return false;
+
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (guest_folder_lacks_disk(folder, conf, n))
+            return false;
+    return true;
 }
 
 struct guest_conf *
 guest_folder_for_restart(const char *folder, const char *name, const struct guest_conf *edited)
 {
     struct guest_conf *conf = read_last_start(folder, true);
-    bool usable = conf && !strcmp(conf->name, name) && !lacks_own(folder, conf->boot_kernel) &&
-                  !lacks_own(folder, conf->boot_initrd);
-    for (unsigned n = 0; usable && n < GUEST_DISKS_MAX; n++)
-        usable = !guest_folder_lacks_disk(folder, conf, n);
-    if (!usable) {
+    if (!conf || !can_restart_with(folder, name, conf)) {
         free(conf);
         return NULL;
     }
+
     if (edited)
         guest_conf_take_placement(conf, edited);
     return conf;
@@ -102,6 +123,7 @@ was_used_unmarked(const char *folder, const char *file)
     char path[GUEST_FOLDER_PATH_SIZE];
     if (lgetxattr(guest_folder_path(folder, RUN_NAME, path), RUN_MARK, NULL, 0) >= 0)
         return false;
+
     CLEANUP_FREE struct guest_conf *last = guest_folder_last_started(folder);
     for (unsigned n = 0; last && n < GUEST_DISKS_MAX; n++)
         if (last->disks[n].present && !strcmp(last->disks[n].file, file))
@@ -113,14 +135,17 @@ int
 guest_folder_check_disk(const char *folder, const struct guest_conf *conf, unsigned n, char *why,
                         size_t why_size)
 {
-    char path[GUEST_FOLDER_PATH_SIZE], remedy[256] = "unpack it first";
+    char path[GUEST_FOLDER_PATH_SIZE];
     const struct guest_disk *disk = &conf->disks[n];
     if (!disk->present || disk->format == GUEST_FORMAT_RAW ||
         guest_disk_path(folder, conf, n, path, sizeof path))
         return 0;
+
     const struct disk_format *format = disk_format_detect(path);
     if (!format || was_used_unmarked(folder, disk->file))
         return 0;
+
+    char remedy[256] = "unpack it first";
     if (format->qemu)
         snprintf(remedy, sizeof remedy, "convert it: qemu-img convert -f %s -O raw %.150s NEW.img",
                  format->qemu, disk->file);
@@ -135,19 +160,22 @@ void
 guest_folder_mark_disks(const char *folder, const struct guest_conf *conf)
 {
     char path[GUEST_FOLDER_PATH_SIZE];
-    bool all = true;
+    bool all_marked = true;
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         if (!conf->disks[n].present || guest_restore_has(folder, &conf->disks[n]) ||
             guest_disk_path(folder, conf, n, path, sizeof path))
             continue;
+
         int error = disk_format_mark(path);
-        if (error)
+        if (error) {
             log_info("%s cannot be marked as a raw disk: %s", path, bot_strerror(error));
-        all = all && !error;
+            all_marked = false;
+        }
     }
-    /* Without this mark, run.json vouches for the disks. */
+
+    /* As long as run.json has no mark, the disks that it names count as raw without one. */
     guest_folder_path(folder, RUN_NAME, path);
-    if (!all)
+    if (!all_marked)
         (void)lremovexattr(path, RUN_MARK);
     else if (lgetxattr(path, RUN_MARK, NULL, 0) < 0)
         (void)lsetxattr(path, RUN_MARK, "1", 1, 0);

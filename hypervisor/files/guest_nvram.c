@@ -25,6 +25,7 @@ guest_nvram_uefi_name(const struct guest_conf *conf)
     return conf->secure_boot ? GUEST_UEFI_SECURE_VARS_NAME : GUEST_UEFI_VARS_NAME;
 }
 
+/* Creates the UEFI variables from the firmware's template, unless the guest has them. */
 static int
 make_vars(const char *folder, const struct guest_conf *conf, char *why, size_t why_size)
 {
@@ -39,6 +40,7 @@ make_vars(const char *folder, const struct guest_conf *conf, char *why, size_t w
                  bot_strerror(error));
         return error;
     }
+
     guest_folder_path(folder, guest_nvram_uefi_name(conf), path);
     if (stat(path, &st) == 0) {
         if ((size_t)st.st_size == size)
@@ -49,12 +51,14 @@ make_vars(const char *folder, const struct guest_conf *conf, char *why, size_t w
                  path, (long long)st.st_size, size);
         return BOT_ECONFIG;
     }
+
     error = errno == ENOENT ? 0 : -errno;
-    if (!error && conf->secure_boot && secure_boot_can_enroll() &&
-        secure_boot_enroll(bytes, size, why, why_size))
-        return BOT_ECONFIG;
-    if (!error)
+    if (!error) {
+        bool enrolls = conf->secure_boot && secure_boot_can_enroll();
+        if (enrolls && secure_boot_enroll(bytes, size, why, why_size))
+            return BOT_ECONFIG;
         error = file_replace(path, bytes, size, 0600);
+    }
     if (error)
         snprintf(why, why_size, "%s cannot be created: %s; it needs %zu KiB", path,
                  bot_strerror(error), size >> 10);
@@ -73,20 +77,27 @@ make_tpm(const char *folder, char *why, size_t why_size)
         snprintf(why, why_size, "%s cannot be opened: %s", path, bot_strerror(error));
         return error;
     }
+
+    /* Try the mapping here, to explain a failure. */
     void *map = mmap(NULL, 1, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-    if (map != MAP_FAILED)
-        return munmap(map, 1) ? -errno : 0;
-    error = -errno;
-    snprintf(why, why_size, "tpm = yes needs Linux 6.6 or later: %s cannot be mapped: %s", path,
-             bot_strerror(error));
-    return error;
+    if (map == MAP_FAILED) {
+        error = -errno;
+        snprintf(why, why_size, "tpm = yes needs Linux 6.6 or later: %s cannot be mapped: %s", path,
+                 bot_strerror(error));
+        return error;
+    }
+    return munmap(map, 1) ? -errno : 0;
 }
 
 int
 guest_nvram_make(const char *folder, const struct guest_conf *conf, char *why, size_t why_size)
 {
-    int error = conf->firmware == GUEST_FIRMWARE_UEFI ? make_vars(folder, conf, why, why_size) : 0;
-    return error || !conf->tpm ? error : make_tpm(folder, why, why_size);
+    if (conf->firmware == GUEST_FIRMWARE_UEFI) {
+        int error = make_vars(folder, conf, why, why_size);
+        if (error)
+            return error;
+    }
+    return conf->tpm ? make_tpm(folder, why, why_size) : 0;
 }
 
 /* --- certificates ----------------------------------------------------------------------------- */
@@ -112,16 +123,24 @@ guest_nvram_has_certificates(void)
     return secure_boot_can_enroll() || !is_outdated(QEMU_OVMF_SECURE_VARS);
 }
 
-/* In place, as the file holds its snapshots.  Meanwhile 'saved' has the 'old' content. */
+/* Writes in place, because a new file would lose the snapshots of the old one.  Until that is
+ * durable, the file 'saved' has the 'old' content. */
 static int
 overwrite(const char *path, const char *saved, const char *old, const char *new, size_t size)
 {
     CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
-    int error = fd < 0 ? -errno : file_replace(saved, old, size, 0600);
+    if (fd < 0)
+        return -errno;
+
+    int error = file_replace(saved, old, size, 0600);
     if (error)
         return error;
-    errno = ENOSPC; /* after a short write */
-    return write(fd, new, size) != (ssize_t)size || fsync(fd) ? -errno : file_remove(saved);
+
+    errno = ENOSPC; /* A short write sets none. */
+    if (write(fd, new, size) != (ssize_t)size || fsync(fd))
+        return -errno;
+
+    return file_remove(saved);
 }
 
 static bool
@@ -137,6 +156,15 @@ was_interrupted(const char *saved, char *why, size_t why_size)
     return true;
 }
 
+/* Room for the saved copy, and for the blocks that a snapshot shares. */
+static int
+check_room(const char *folder, size_t size, char *why, size_t why_size)
+{
+    char mount[GUEST_FOLDER_PATH_SIZE];
+    snprintf(mount, sizeof mount, "%s", folder); /* MOUNT/vms/NAME */
+    return room_check(dirname(dirname(mount)), 2 * size + ROOM_FILES_BYTES, why, why_size);
+}
+
 int
 guest_nvram_enroll(const char *folder, bool dry_run, bool *ret_changed, char *why, size_t why_size)
 {
@@ -147,23 +175,29 @@ guest_nvram_enroll(const char *folder, bool dry_run, bool *ret_changed, char *wh
     guest_folder_path(folder, GUEST_UEFI_SECURE_VARS_NAME, path);
     if (was_interrupted(guest_folder_path(folder, SAVED_VARS_NAME, saved), why, why_size))
         return BOT_EREFUSED;
+
     bool exists = !guest_folder_lacks(folder, GUEST_UEFI_SECURE_VARS_NAME);
     const char *source = exists ? path : QEMU_OVMF_SECURE_VARS;
     int error = file_read(source, VARS_BYTES_MAX, &old, &size);
-    if (error || !(new = malloc(size + 1))) {
-        snprintf(why, why_size, "%s: %s", source, bot_strerror(error ? error : -ENOMEM));
-        return error ? error : -ENOMEM;
+    if (!error) {
+        new = malloc(size + 1);
+        error = new ? 0 : -ENOMEM;
     }
-    *ret_changed = !secure_boot_is_current(old, size);
-    error = secure_boot_enroll(memcpy(new, old, size), size, why, why_size);
-    /* For the saved copy, and for what a snapshot shares. */
-    if (!error && *ret_changed) {
-        char mount[GUEST_FOLDER_PATH_SIZE];
-        snprintf(mount, sizeof mount, "%s", folder);
-        error = room_check(dirname(dirname(mount)), 2 * size + ROOM_FILES_BYTES, why, why_size);
-    }
-    if (error || dry_run || !*ret_changed)
+    if (error) {
+        snprintf(why, why_size, "%s: %s", source, bot_strerror(error));
         return error;
+    }
+
+    *ret_changed = !secure_boot_is_current(old, size);
+    memcpy(new, old, size);
+    error = secure_boot_enroll(new, size, why, why_size);
+    if (error || !*ret_changed)
+        return error;
+
+    error = check_room(folder, size, why, why_size);
+    if (error || dry_run)
+        return error;
+
     error = exists ? overwrite(path, saved, old, new, size) : file_replace(path, new, size, 0600);
     if (error && !was_interrupted(saved, why, why_size))
         snprintf(why, why_size, "%s: %s", path, bot_strerror(error));

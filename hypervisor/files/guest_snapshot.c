@@ -29,7 +29,9 @@
 #define TEMPORARY "backup-00000000-0T0Z-"
 
 struct paths {
-    char folder[GUEST_PATH_SIZE * 2], conf[GUEST_FOLDER_PATH_SIZE], saved[GUEST_FOLDER_PATH_SIZE];
+    char folder[GUEST_PATH_SIZE * 2];
+    char conf[GUEST_FOLDER_PATH_SIZE];  /* its guest.conf */
+    char saved[GUEST_FOLDER_PATH_SIZE]; /* the snapshot's record */
 };
 
 static struct paths
@@ -40,13 +42,15 @@ paths_of(const struct guest_snapshot *snapshot)
         snprintf(paths.folder, sizeof paths.folder, "%s", snapshot->folder);
     else
         snprintf(paths.folder, sizeof paths.folder, "%s/vms/%s", snapshot->volume, snapshot->guest);
+
     guest_folder_path(paths.folder, GUEST_CONF_NAME, paths.conf);
     snprintf(paths.saved, sizeof paths.saved, "%s/" GUEST_SNAPSHOT_PREFIX "%s.json", paths.folder,
              snapshot->name);
     return paths;
 }
 
-/* Returns the text of a valid definition, or NULL. */
+/* Returns the text of guest.conf, or if that is invalid the definition of the last start, or NULL.
+ * The caller frees it. */
 static char *
 present_definition(const struct paths *paths)
 {
@@ -57,6 +61,7 @@ present_definition(const struct paths *paths)
         !guest_conf_parse(text, size, paths->conf, NULL, conf))
         return text;
     free(text);
+
     CLEANUP_FREE struct guest_conf *last = guest_folder_last_started(paths->folder);
     return last ? guest_conf_format(last) : NULL;
 }
@@ -114,6 +119,7 @@ guest_snapshot_of_file(const char *file, char ret_name[GUEST_NAME_SIZE])
 {
     if (fnmatch(GUEST_SNAPSHOT_PREFIX "?*.json", file, 0) != 0)
         return false;
+
     file += strlen(GUEST_SNAPSHOT_PREFIX);
     int length = snprintf(ret_name, GUEST_NAME_SIZE, "%.*s", (int)(strlen(file) - strlen(".json")),
                           file);
@@ -134,7 +140,7 @@ is_saved_for_any(const char *file, const json_t *snapshots)
     size_t i;
     json_array_foreach(snapshots, i, snapshot) {
         snprintf(saved, sizeof saved, GUEST_SNAPSHOT_PREFIX "%s.json",
-                 json_text(snapshot, "snapshot"));
+                 json_str(snapshot, "snapshot"));
         if (strcmp(saved, file) == 0)
             return true;
     }
@@ -147,12 +153,26 @@ guest_snapshot_sweep(const char *folder, const char *prefix, const json_t *snaps
     DIR *directory = opendir(folder);
     if (!directory)
         return;
-    for (const struct dirent *entry; (entry = readdir(directory));)
-        if (guest_snapshot_is_backup_file(entry->d_name) &&
-            !strncmp(entry->d_name + strlen(GUEST_SNAPSHOT_PREFIX), prefix, strlen(prefix)) &&
-            !is_saved_for_any(entry->d_name, snapshots))
-            (void)unlinkat(dirfd(directory), entry->d_name, 0);
+
+    for (const struct dirent *entry; (entry = readdir(directory));) {
+        const char *file = entry->d_name;
+        if (!guest_snapshot_is_backup_file(file))
+            continue;
+        bool has_prefix = strncmp(file + strlen(GUEST_SNAPSHOT_PREFIX), prefix, strlen(prefix)) ==
+                          0;
+        if (has_prefix && !is_saved_for_any(file, snapshots))
+            (void)unlinkat(dirfd(directory), file, 0);
+    }
     closedir(directory);
+}
+
+static int
+write_record(const char *path, const json_t *record)
+{
+    CLEANUP_FREE char *text = record ? json_dumps(record, JSON_INDENT(2)) : NULL;
+    if (!text)
+        return -ENOMEM;
+    return file_replace(path, text, strlen(text), 0640);
 }
 
 int
@@ -160,14 +180,15 @@ guest_snapshot_save(const struct guest_snapshot *snapshot, json_t *files)
 {
     struct paths paths = paths_of(snapshot);
     CLEANUP_FREE char *conf = present_definition(&paths);
-    json_t *saved = conf ? json_pack("{s:O, s:s}", "files", files, "conf", conf) : NULL;
-    CLEANUP_FREE char *text = saved ? json_dumps(saved, JSON_INDENT(2)) : NULL;
-    json_decref(saved);
-    int error = !conf ? BOT_ECONFIG : !text ? -ENOMEM : 0;
-    if (!error)
-        error = file_replace(paths.saved, text, strlen(text), 0640);
+    int error = BOT_ECONFIG;
+    if (conf) {
+        json_auto_t *record = json_pack("{s:O, s:s}", "files", files, "conf", conf);
+        error = write_record(paths.saved, record);
+    }
+
+    /* The record of an earlier snapshot with this name must not pass for this one's. */
     if (error)
-        guest_snapshot_forget(snapshot); /* of an earlier snapshot with this name */
+        guest_snapshot_forget(snapshot);
     return error;
 }
 
@@ -202,6 +223,7 @@ guest_snapshot_record(const struct guest_snapshot *snapshot, json_t **ret_record
     int error = file_read(paths_of(snapshot).saved, SAVED_BYTES_MAX, &text, &size);
     if (error)
         return error == -EFBIG ? BOT_ECORRUPT : error;
+
     json_auto_t *saved = json_loadb(text, size, 0, NULL);
     if (!json_is_array(json_object_get(saved, "files")))
         return BOT_ECORRUPT;
@@ -226,22 +248,32 @@ struct renaming {
 static int
 rename_in_record(const struct renaming *it, json_t *record)
 {
-    json_auto_t *values = guest_text_values(json_str(record, "conf")), *settings = json_object();
-    json_t *files = json_object_get(record, "files"), *value;
-    CLEANUP_FREE char *conf = NULL;
-    char why[128];
-    const char *key;
+    json_t *files = json_object_get(record, "files");
+    json_t *value;
     size_t i;
+
     json_array_foreach(files, i, value) {
-        const char *name = guest_snapshot_file_name(value), *text = json_string_value(value);
+        const char *text = json_string_value(value);
+        const char *name = guest_snapshot_file_name(value);
         if (strcmp(name, it->from) == 0)
             json_array_set_new(files, i, json_sprintf("%.*s%s", (int)(name - text), text, it->to));
     }
+
+    json_auto_t *values = guest_text_values(json_str(record, "conf"));
+    json_auto_t *settings = json_object();
+    const char *key;
     json_object_foreach(values, key, value)
         if (!fnmatch("disk.*.file", key, 0) && !strcmp(json_string_value(value), it->from))
             json_object_set_new(settings, key, json_string(it->to));
-    int error = guest_text_apply(json_text(record, "conf"), settings, &conf, why, sizeof why);
-    return error ? error : json_object_set_new(record, "conf", json_string(conf)) ? -ENOMEM : 0;
+
+    /* A record without a definition gets "-", which a rollback refuses just the same. */
+    CLEANUP_FREE char *conf = NULL;
+    char why[128];
+    int error = guest_text_apply(text_or_dash(json_str(record, "conf")), settings, &conf, why,
+                                 sizeof why);
+    if (error)
+        return error;
+    return json_object_set_new(record, "conf", json_string(conf)) ? -ENOMEM : 0;
 }
 
 static int
@@ -249,39 +281,41 @@ rename_in_file(void *arg, int folder, const struct dirent *entry)
 {
     const struct renaming *it = arg;
     char name[GUEST_NAME_SIZE];
+    (void)folder;
+    if (!guest_snapshot_of_file(entry->d_name, name))
+        return 0;
+
     const struct guest_snapshot snapshot = { .name = name, .folder = it->folder };
     json_auto_t *record = NULL;
-    (void)folder;
-    int error = guest_snapshot_of_file(entry->d_name, name)
-                    ? guest_snapshot_record(&snapshot, &record)
-                    : -ENOENT;
-    /* In a point that holds a file of that name, the name means that file. */
-    if (error ||
-        json_object_get(json_object_get(json_object_get(record, "site"), "contents"), it->from))
+    int error = guest_snapshot_record(&snapshot, &record);
+    if (error)
         return error == -ENOENT || error == BOT_ECORRUPT ? 0 : error;
+
+    /* In a point of replication that holds a file of that name, the name means that file. */
+    const json_t *contents = json_object_get(json_object_get(record, "site"), "contents");
+    if (json_object_get(contents, it->from))
+        return 0;
+
     json_auto_t *before = json_deep_copy(record);
-    if ((error = rename_in_record(it, record)) || json_equal(before, record))
+    error = rename_in_record(it, record);
+    if (error || json_equal(before, record))
         return error;
-    CLEANUP_FREE char *text = json_dumps(record, JSON_INDENT(2));
-    return text ? file_replace(paths_of(&snapshot).saved, text, strlen(text), 0640) : -ENOMEM;
+    return write_record(paths_of(&snapshot).saved, record);
 }
 
 int
 guest_snapshot_rename_file(const char *folder, const char *from, const char *to)
 {
-    return tree_each(AT_FDCWD, folder, rename_in_file, &(struct renaming){ folder, from, to });
+    struct renaming renaming = { .folder = folder, .from = from, .to = to };
+    return tree_each(AT_FDCWD, folder, rename_in_file, &renaming);
 }
 
 /* Returns the label of the volume on which 'files' has 'name', "" for the folder, or NULL. */
 static const char *
 place_of(const json_t *files, const char *name)
 {
-    const json_t *file;
-    size_t i;
-    json_array_foreach(files, i, file)
-        if (json_says(file, "file", name))
-            return rpc_args_text(file, "volume") ? rpc_args_text(file, "volume") : "";
-    return NULL;
+    const json_t *file = json_find(files, "file", name);
+    return file ? json_str(file, "volume") : NULL;
 }
 
 /* Returns a file that the snapshot had and no longer has, or NULL. */
@@ -300,10 +334,13 @@ lost_file(const json_t *saved, const json_t *files)
 static const char *
 missing_disk(const struct paths *paths, const struct guest_conf *conf)
 {
-    for (unsigned n = 0; conf && n < GUEST_DISKS_MAX; n++)
-        if (conf->disks[n].volume[0] ? guest_folder_lacks_disk(paths->folder, conf, n)
-                                     : guest_folder_lacks(paths->folder, conf->disks[n].file))
-            return conf->disks[n].file;
+    for (unsigned n = 0; conf && n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &conf->disks[n];
+        bool is_missing = disk->volume[0] ? guest_folder_lacks_disk(paths->folder, conf, n)
+                                          : guest_folder_lacks(paths->folder, disk->file);
+        if (is_missing)
+            return disk->file;
+    }
     return NULL;
 }
 
@@ -311,13 +348,15 @@ missing_disk(const struct paths *paths, const struct guest_conf *conf)
 
 struct loading {
     struct paths paths;
-    const json_t *files;
+    const json_t *files;          /* those that have the snapshot now: [{file, volume}] */
     const json_t *recorded;       /* the saved "files" */
     const char *present;          /* the text of guest.conf; "" if it is missing */
     const struct guest_conf *now; /* NULL: that is invalid */
-    struct guest_conf parsed, then;
+    struct guest_conf parsed;     /* what 'now' points to */
+    struct guest_conf then;       /* the saved definition; after adapt(), the resulting one */
 };
 
+/* Whether the snapshot holds 'disk'. */
 static bool
 is_covered(const struct loading *loading, const struct guest_disk *disk)
 {
@@ -335,6 +374,7 @@ follow_move(const struct loading *loading, unsigned n, json_t *settings)
     char key[32];
     if (!disk->present || !place || !json_array_has(loading->recorded, recorded))
         return false;
+
     snprintf(key, sizeof key, "disk.%u.volume", n);
     if (strcmp(place, disk->volume) != 0)
         json_object_set_new(settings, key, *place ? json_string(place) : json_null());
@@ -361,15 +401,22 @@ follow_disk(const struct loading *loading, unsigned n, json_t *settings)
     char key[32];
     if (!disk->present || is_covered(loading, disk) || find_disk(loading->now, disk, false))
         return;
+
     const struct guest_disk *moved = find_disk(loading->now, disk, true);
     if (moved && find_disk(&loading->then, moved, false))
         moved = NULL; /* another disk of the same name */
     if (disk->file[0] && !moved &&
         !guest_folder_lacks_disk(loading->paths.folder, &loading->then, n))
         return;
-    snprintf(key, sizeof key, "disk.%u.%s", n, moved ? "volume" : "");
-    json_object_set_new(settings, key,
-                        moved && moved->volume[0] ? json_string(moved->volume) : json_null());
+
+    if (moved) {
+        snprintf(key, sizeof key, "disk.%u.volume", n);
+        json_object_set_new(settings, key,
+                            moved->volume[0] ? json_string(moved->volume) : json_null());
+    } else {
+        snprintf(key, sizeof key, "disk.%u.", n);
+        json_object_set_new(settings, key, json_null());
+    }
 }
 
 /* A copy with a UUID of its own does not get the original's identity.  The present genid stays
@@ -383,7 +430,7 @@ follow_identity(const struct loading *loading, json_t *settings)
         json_object_set_new(settings, "genid", json_string(loading->now->genid));
 }
 
-/* Leaves the result in loading->then, too. */
+/* Fits the 'saved' definition to the present guest.  Leaves the result in loading->then, too. */
 static int
 adapt(struct loading *loading, const char *saved, const char *name, bool for_clone, char **ret_text,
       char *why, size_t why_size)
@@ -392,21 +439,25 @@ adapt(struct loading *loading, const char *saved, const char *name, bool for_clo
     int error = guest_text_merge(saved, loading->present, &merged, why, why_size);
     if (error)
         return error;
-    json_t *settings = json_pack("{s:s}", "name", name);
-    if (loading->now && !strcmp(loading->now->name, name))
-        json_object_clear(settings);
+
+    json_auto_t *settings = json_object();
+    if (!loading->now || strcmp(loading->now->name, name) != 0)
+        json_object_set_new(settings, "name", json_string(name));
     if (for_clone && !loading->then.is_template)
         json_object_set_new(settings, "template", json_null());
     if (loading->now)
         follow_identity(loading, settings);
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
-        if (!follow_move(loading, n, settings) && loading->now && !for_clone)
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        bool is_held = follow_move(loading, n, settings);
+        if (!is_held && loading->now && !for_clone)
             follow_disk(loading, n, settings);
+    }
+
     error = guest_text_apply(merged, settings, ret_text, why, why_size);
-    json_decref(settings);
-    return error ? error
-                 : guest_text_parse(*ret_text, strlen(*ret_text), GUEST_CONF_NAME, &loading->then,
-                                    why, why_size);
+    if (error)
+        return error;
+    return guest_text_parse(*ret_text, strlen(*ret_text), GUEST_CONF_NAME, &loading->then, why,
+                            why_size);
 }
 
 static json_t *
@@ -421,14 +472,18 @@ describe_disk(const struct guest_disk *disk, unsigned n)
 static void
 add_effects(const struct loading *loading, const char *text, json_t *effects)
 {
-    const struct guest_conf *now = loading->now, *next = text ? &loading->then : now;
-    json_t *detached = json_array(), *unchanged = json_array();
+    const struct guest_conf *now = loading->now;
+    const struct guest_conf *next = text ? &loading->then : now;
+    json_t *detached = json_array();
+    json_t *unchanged = json_array();
+
     for (unsigned n = 0; next && n < GUEST_DISKS_MAX; n++) {
         if (now && now->disks[n].present && !find_disk(next, &now->disks[n], false))
             json_array_append_new(detached, describe_disk(&now->disks[n], n));
         if (next->disks[n].present && !is_covered(loading, &next->disks[n]))
             json_array_append_new(unchanged, describe_disk(&next->disks[n], n));
     }
+
     json_object_set_new(effects, "changes",
                         text ? guest_text_changes(loading->present, text) : json_array());
     json_object_set_new(effects, "detached", detached);
@@ -443,27 +498,30 @@ load_saved(const struct guest_snapshot *snapshot, struct loading *loading, bool 
     CLEANUP_FREE char *text = NULL;
     size_t size;
     int error = file_read(paths->saved, SAVED_BYTES_MAX, &text, &size);
-    json_t *saved = error ? NULL : json_loadb(text, size, 0, NULL);
-    const char *then = snapshot->conf ? snapshot->conf : json_text(saved, "conf");
+    json_auto_t *saved = error ? NULL : json_loadb(text, size, 0, NULL);
+
     const char *lost = error == -ENOENT ? missing_disk(paths, loading->now)
                                         : lost_file(saved, loading->files);
-    if (!error)
-        error = guest_conf_parse(then, strlen(then), GUEST_CONF_NAME, NULL, &loading->then);
     if (lost && !MUTATE(ROLLBACK_INCOMPLETE)) {
         snprintf(why, why_size, "snapshot %s is incomplete: %s is missing from it", snapshot->name,
                  lost);
-        error = BOT_EREFUSED;
-    } else if (error == -ENOENT || (error && MUTATE(ROLLBACK_INVALID))) {
-        error = 0;
-    } else if (error) {
+        return BOT_EREFUSED;
+    }
+
+    /* A record that is damaged or lacks the definition fails here: "" is not a valid one. */
+    const char *then = snapshot->conf ? snapshot->conf : json_str(saved, "conf");
+    if (!error)
+        error = guest_conf_parse(then, strlen(then), GUEST_CONF_NAME, NULL, &loading->then);
+    if (error == -ENOENT || (error && MUTATE(ROLLBACK_INVALID)))
+        return 0;
+    if (error) {
         snprintf(why, why_size, "%s: %s; remove it to keep the present " GUEST_CONF_NAME,
                  paths->saved, bot_strerror(error));
-    } else {
-        loading->recorded = json_object_get(saved, "files");
-        error = adapt(loading, then, snapshot->guest, for_clone, ret_text, why, why_size);
+        return error;
     }
-    json_decref(saved);
-    return error;
+
+    loading->recorded = json_object_get(saved, "files");
+    return adapt(loading, then, snapshot->guest, for_clone, ret_text, why, why_size);
 }
 
 int
@@ -475,31 +533,39 @@ guest_snapshot_load(const struct guest_snapshot *snapshot, const json_t *files, 
     CLEANUP_FREE char *present = NULL;
     size_t size = 0;
     *ret_text = NULL;
+
     int error = loading ? file_read(paths.conf, GUEST_CONF_BYTES_MAX, &present, &size) : -ENOMEM;
     if (error && error != -ENOENT) {
         snprintf(why, why_size, "%s: %s", paths.conf, bot_strerror(error));
         return error;
     }
+
     loading->paths = paths;
     loading->files = files;
     loading->present = present ? present : "";
     if (!guest_conf_parse(loading->present, size, paths.conf, NULL, &loading->parsed))
         loading->now = &loading->parsed;
+
     error = load_saved(snapshot, loading, !effects, ret_text, why, why_size);
     if (!error && effects)
         add_effects(loading, *ret_text, effects);
     return error;
 }
 
+/* A guest_conf_editor that replaces 'text' by 'restored', unless that is NULL, and renews the
+ * genid. */
 static int
 put_back(void *restored, const char *text, size_t size, char **ret_text, char *why, size_t why_size)
 {
     if (!restored && (strlen(text) != size || !guest_text_has(text, "genid")))
         return 0;
+
     *ret_text = strdup(restored ? restored : text);
-    if (!*ret_text)
+    if (!*ret_text) {
         snprintf(why, why_size, "out of memory");
-    return *ret_text ? guest_genid_renew(ret_text, why, why_size) : -ENOMEM;
+        return -ENOMEM;
+    }
+    return guest_genid_renew(ret_text, why, why_size);
 }
 
 static int
@@ -509,8 +575,12 @@ restore(const struct guest_lock *lock, const char *text, char *why, size_t why_s
     int error = guest_conf_update(lock, put_back, (void *)text, why, why_size);
     if (error != -ENOENT)
         return error;
+
+    /* guest.conf is missing. */
     error = put_back((void *)text, "", 0, &renewed, why, why_size);
-    return error || !renewed ? error : guest_conf_create(lock, renewed, why, why_size);
+    if (error || !renewed)
+        return error;
+    return guest_conf_create(lock, renewed, why, why_size);
 }
 
 int
@@ -519,8 +589,9 @@ guest_snapshot_restore(const struct guest_lock *lock, const char *text, char *wh
     int error = restore(lock, text, why, why_size);
     if (error)
         return error;
-    error = snapshot_journal_end_rollback(guest_lock_volume(lock),
-                                          strrchr(guest_lock_folder(lock), '/') + 1);
+
+    const char *guest = strrchr(guest_lock_folder(lock), '/') + 1;
+    error = snapshot_journal_end_rollback(guest_lock_volume(lock), guest);
     if (error)
         snprintf(why, why_size, "its journal cannot be removed: %s", bot_strerror(error));
     return error;

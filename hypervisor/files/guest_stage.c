@@ -43,12 +43,11 @@ complain(int error, const char *path, char *why, size_t why_size)
 static int
 remove_tree(int parent, const char *name)
 {
-    const struct dirent *entry;
-    int error = 0;
     if (!unlinkat(parent, name, 0) || errno == ENOENT)
         return 0;
     if (errno != EISDIR)
         return -errno;
+
     int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
         return -errno;
@@ -57,11 +56,20 @@ remove_tree(int parent, const char *name)
         close(fd);
         return -ENOMEM;
     }
-    while (!error && (entry = readdir(dir)))
-        if (strcmp(entry->d_name, ".") && strcmp(entry->d_name, ".."))
-            error = remove_tree(fd, entry->d_name);
+
+    int error = 0;
+    for (const struct dirent *entry; (entry = readdir(dir));) {
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+            continue;
+        error = remove_tree(fd, entry->d_name);
+        if (error)
+            break;
+    }
     closedir(dir);
-    return error ? error : unlinkat(parent, name, AT_REMOVEDIR) ? -errno : 0;
+    if (error)
+        return error;
+
+    return unlinkat(parent, name, AT_REMOVEDIR) ? -errno : 0;
 }
 
 /* The caller holds the lock.  Its file goes last, so that a failed removal is tried again. */
@@ -71,11 +79,14 @@ remove_stage(const char *path)
     char lock[PATH_SIZE];
     snprintf(lock, sizeof lock, "%s" LOCK_SUFFIX, path);
     int error = remove_tree(AT_FDCWD, path);
-    if (error)
+    if (error) {
         log_warn("%s cannot be removed: %s", path, bot_strerror(error));
-    return !error && !unlink(lock);
+        return false;
+    }
+    return unlink(lock) == 0;
 }
 
+/* Removes the stage of the lock file 'lock_name' if it was abandoned.  Returns whether it did. */
 static bool
 sweep_one(const char *staging, const char *lock_name)
 {
@@ -83,10 +94,12 @@ sweep_one(const char *staging, const char *lock_name)
     if (strlen(lock_name) != ID_LENGTH + strlen(LOCK_SUFFIX) ||
         strcmp(lock_name + ID_LENGTH, LOCK_SUFFIX))
         return false;
+
     snprintf(path, sizeof path, "%s/%.*s" LOCK_SUFFIX, staging, ID_LENGTH, lock_name);
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0 || (flock(fd, LOCK_EX | LOCK_NB) && !MUTATE(SWEEP_LOCKED_STAGE)))
         return false;
+
     path[strlen(path) - strlen(LOCK_SUFFIX)] = '\0';
     if (!remove_stage(path))
         return false;
@@ -104,6 +117,7 @@ guest_stage_sweep(const char *volume)
     DIR *dir = opendir(staging);
     if (!dir)
         return 0;
+
     while ((entry = readdir(dir)))
         count += sweep_one(staging, entry->d_name);
     closedir(dir);
@@ -122,12 +136,19 @@ take_lock(struct guest_stage *stage, int flags)
     int fd = open(lock, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC | flags, 0600);
     if (fd < 0)
         return -errno;
-    int error = flock(fd, LOCK_EX | LOCK_NB) || fstat(fd, &st) ? -errno : st.st_nlink ? 0 : -ENOENT;
-    if (error)
+
+    int error = 0;
+    if (flock(fd, LOCK_EX | LOCK_NB) || fstat(fd, &st))
+        error = -errno;
+    else if (st.st_nlink == 0)
+        error = -ENOENT;
+    if (error) {
         close(fd);
-    else
-        stage->lock_fd = fd;
-    return error == -ESTALE || error == -ENOENT ? -EAGAIN : error;
+        return error == -ESTALE || error == -ENOENT ? -EAGAIN : error;
+    }
+
+    stage->lock_fd = fd;
+    return 0;
 }
 
 /* -EAGAIN: a sweep has taken the new lock file before we could. */
@@ -148,15 +169,18 @@ guest_stage_open(const char *volume, struct guest_stage **ret_stage, char *why, 
     char staging[PATH_SIZE];
     if (strlen(volume) >= GUEST_PATH_SIZE)
         return complain(-ENAMETOOLONG, volume, why, why_size);
+
     snprintf(staging, sizeof staging, "%s/" GUEST_STAGE_FOLDER, volume);
     (void)guest_stage_sweep(volume);
     if (mkdir(staging, 0711) && errno != EEXIST)
         return complain(-errno, staging, why, why_size);
+
     struct guest_stage *stage = calloc(1, sizeof *stage);
     if (!stage)
         return complain(-ENOMEM, staging, why, why_size);
     text_copy(stage->volume, volume);
     stage->lock_fd = -1;
+
     int error = -EAGAIN;
     for (unsigned i = 0; error == -EAGAIN && i < LOCK_TRIES; i++)
         error = try_lock(stage);
@@ -166,8 +190,23 @@ guest_stage_open(const char *volume, struct guest_stage **ret_stage, char *why, 
         guest_stage_close(stage);
         return complain(error, staging, why, why_size);
     }
+
     *ret_stage = stage;
     return 0;
+}
+
+/* -EAGAIN: another process has it open. */
+static int
+make_warm(struct guest_stage *stage, const char *parent)
+{
+    if (mkdir(parent, 0711) && errno != EEXIST)
+        return -errno;
+
+    int error = take_lock(stage, 0);
+    if (error)
+        return error;
+
+    return mkdir(stage->path, 0711) && errno != EEXIST ? -errno : 0;
 }
 
 int
@@ -179,21 +218,22 @@ guest_stage_open_warm(const char *volume, const char *name, struct guest_stage *
         return guest_stage_check_name(volume, name, why, why_size);
     if (strlen(volume) >= GUEST_PATH_SIZE)
         return complain(-ENAMETOOLONG, volume, why, why_size);
+
     struct guest_stage *stage = malloc(sizeof *stage);
     if (!stage)
         return complain(-ENOMEM, volume, why, why_size);
     *stage = (struct guest_stage){ .lock_fd = -1, .is_kept = true };
     text_copy(stage->volume, volume);
     snprintf(stage->path, sizeof stage->path, GUEST_STAGE_WARM_PATH, volume, name);
+
     text_copy(parent, stage->path);
     *strrchr(parent, '/') = '\0';
-    int error = mkdir(parent, 0711) && errno != EEXIST ? -errno : take_lock(stage, 0);
-    if (!error && mkdir(stage->path, 0711) && errno != EEXIST)
-        error = -errno;
+    int error = make_warm(stage, parent);
     if (!error) {
         *ret_stage = stage;
         return 0;
     }
+
     guest_stage_close(stage);
     if (error != -EAGAIN)
         return complain(error, parent, why, why_size);
@@ -250,12 +290,14 @@ guest_stage_check_name(const char *volume, const char *name, char *why, size_t w
                  name);
         return -EINVAL;
     }
+
     snprintf(path, sizeof path, "%s/vms/%s", volume, name);
     if (!lstat(path, &st))
         return complain_taken(volume, name, why, why_size);
     return errno == ENOENT ? 0 : complain(-errno, path, why, why_size);
 }
 
+/* A folder has two links, and one more for each folder in it. */
 static nlink_t
 count_folders(const char *parent, const char *name)
 {
@@ -272,10 +314,12 @@ guest_stage_add(struct guest_stage *stage, const char *name, char ret_folder[GUE
     int error = guest_stage_check_name(stage->volume, name, why, why_size);
     if (error)
         return error;
+
     if (count_folders(stage->volume, "vms") + count_folders(stage->path, "") >= VOLUME_GUESTS_MAX) {
         snprintf(why, why_size, VOLUME_GUESTS_REFUSAL);
         return BOT_EREFUSED;
     }
+
     snprintf(ret_folder, GUEST_STAGE_PATH_SIZE, "%s/%s", stage->path, name);
     return mkdir(ret_folder, 0750) ? complain(-errno, ret_folder, why, why_size) : 0;
 }
@@ -287,6 +331,7 @@ write_new(const char *path, const char *text)
     CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
     if (fd < 0)
         return -errno;
+
     for (size_t left = strlen(text); left;) {
         ssize_t n = write(fd, text, left);
         if (n < 0)
@@ -302,11 +347,12 @@ guest_stage_define(struct guest_stage *stage, const char *name, const char *conf
                    size_t why_size)
 {
     char path[PATH_SIZE];
-    struct guest_conf_text collected = { why, why_size, 0 };
-    const struct guest_conf_report report = { guest_conf_collect, &collected };
+    struct guest_conf_text collected = { .text = why, .size = why_size };
+    const struct guest_conf_report report = { .say = guest_conf_collect, .arg = &collected };
     CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
     if (!conf)
         return complain(-ENOMEM, name, why, why_size);
+
     int error = guest_conf_parse(conf_text, strlen(conf_text), GUEST_CONF_NAME, &report, conf);
     if (error)
         return error;
@@ -314,6 +360,7 @@ guest_stage_define(struct guest_stage *stage, const char *name, const char *conf
         snprintf(why, why_size, "the definition of guest %s has name = %s", name, conf->name);
         return BOT_ECONFIG;
     }
+
     snprintf(path, sizeof path, "%s/%s/" GUEST_CONF_NAME, stage->path, name);
     error = write_new(path, conf_text);
     return error ? complain(error, path, why, why_size) : 0;
@@ -327,6 +374,7 @@ sync_files(const char *folder)
     DIR *dir = opendir(folder);
     if (!dir)
         return -errno;
+
     while (!error && (entry = readdir(dir))) {
         if (entry->d_type != DT_REG && entry->d_type != DT_UNKNOWN)
             continue;
@@ -334,6 +382,7 @@ sync_files(const char *folder)
                                       O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         error = fd < 0 || fsync(fd) ? -errno : 0;
     }
+
     if (!error && fsync(dirfd(dir)))
         error = -errno;
     closedir(dir);
@@ -348,6 +397,7 @@ guest_stage_move(struct guest_stage *stage, const char *name, char *why, size_t 
     int error = file_make_shared_folder(to, 0755);
     if (error)
         return complain(error, to, why, why_size);
+
     snprintf(from, sizeof from, "%s/%s", stage->path, name);
     snprintf(to, sizeof to, "%s/vms/%s", stage->volume, name);
     if (!renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE))
@@ -363,21 +413,26 @@ guest_stage_publish(struct guest_stage *stage, const char *name, const char *con
     char path[PATH_SIZE];
     if (text_check_name(name))
         return guest_stage_check_name(stage->volume, name, why, why_size);
+
     int error = conf_text ? guest_stage_define(stage, name, conf_text, why, why_size) : 0;
     if (error)
         return error;
+
     snprintf(path, sizeof path, "%s/%s", stage->path, name);
     error = sync_files(path);
     if (error)
         return complain(error, path, why, why_size);
+
     error = guest_stage_move(stage, name, why, why_size);
     if (error)
         return error;
+
     snprintf(path, sizeof path, "%s/vms/%s", stage->volume, name);
     error = file_sync_folder_of(path);
-    if (!error)
-        return 0;
-    snprintf(why, why_size, "guest %s was created, but may not survive a crash: %s", name,
-             bot_strerror(error));
-    return BOT_EUNKNOWN;
+    if (error) {
+        snprintf(why, why_size, "guest %s was created, but may not survive a crash: %s", name,
+                 bot_strerror(error));
+        return BOT_EUNKNOWN;
+    }
+    return 0;
 }

@@ -26,7 +26,7 @@ snapshot_identity_set(const char *path, const struct snapshot_alias *aliases, si
     struct snapshot_alias stored[SNAPSHOT_ALIASES_MAX] = { 0 };
     count = MIN_OF(count, ARRAY_SIZE(stored));
     for (size_t i = 0; i < count; i++)
-        stored[i] = (struct snapshot_alias){ htole64(aliases[i].inode),
-                                             htole64(aliases[i].identity) };
+        stored[i] = (struct snapshot_alias){ .inode = htole64(aliases[i].inode),
+                                             .identity = htole64(aliases[i].identity) };
     return lsetxattr(path, ATTRIBUTE, stored, count * sizeof *stored, 0) ? -errno : 0;
 }

@@ -35,17 +35,31 @@ journal_file_read(const char *volume, const char *guest, char **ret_text, size_t
     return file_read(journal_path(volume, guest, path), MOVE_JOURNAL_BYTES_MAX, ret_text, ret_size);
 }
 
+static int
+write_once(const char *volume, const char *guest, const char *text)
+{
+    char path[PATH_MAX];
+    tree_path(path, "%s/" MOVE_FOLDER, volume);
+    if (mkdir(path, 0700) == 0) {
+        int error = file_sync_folder_of(path);
+        if (error)
+            return error;
+    } else if (errno != EEXIST) {
+        return -errno;
+    }
+
+    return file_replace(journal_path(volume, guest, path), text, strlen(text), 0600);
+}
+
 int
 journal_file_write(const char *volume, const char *guest, const char *text)
 {
-    char path[PATH_MAX];
-    int error = text ? -ENOENT : -ENOMEM;
-    for (unsigned turn = 0; error == -ENOENT && turn < JOURNAL_TRIES; turn++) {
-        tree_path(path, "%s/" MOVE_FOLDER, volume);
-        error = mkdir(path, 0700) == 0 ? file_sync_folder_of(path) : errno == EEXIST ? 0 : -errno;
-        if (!error)
-            error = file_replace(journal_path(volume, guest, path), text, strlen(text), 0600);
-    }
+    if (!text)
+        return -ENOMEM;
+
+    int error = -ENOENT;
+    for (unsigned turn = 0; error == -ENOENT && turn < JOURNAL_TRIES; turn++)
+        error = write_once(volume, guest, text);
     return error;
 }
 
@@ -105,6 +119,7 @@ is_valid(const json_t *journal)
         !is_name(json_object_get(journal, "snapshot")) ||
         !are_names(json_object_get(journal, "volumes")))
         return false;
+
     if (snapshot_journal_is(journal, "clone"))
         return has_uuid(clone, "uuid") && is_name(json_object_get(clone, "name")) &&
                is_name(json_object_get(clone, "stage")) &&
@@ -124,6 +139,7 @@ snapshot_journal_parse(const char *text, size_t size, json_t **ret_journal)
         return version < JOURNAL_VERSION ? -ENOENT : BOT_EVERSION;
     if (!is_valid(journal))
         return BOT_ECORRUPT;
+
     *ret_journal = json_incref(journal);
     return 0;
 }
@@ -152,9 +168,12 @@ snapshot_journal_check_start(const char *volume, const char *guest, char *why, s
     }
     if (!error || error == -ENOENT)
         return 0;
+
+    /* Without an index, the guest has no snapshot that spans volumes. */
     tree_path(path, "%s/vms/%s/" SNAPSHOT_INDEX_NAME, volume, guest);
     if (access(path, F_OK) && errno == ENOENT)
         return 0;
+
     snprintf(why, why_size, "%s may record an unfinished rollback, but cannot be read: %s",
              journal_path(volume, guest, path), bot_strerror(error));
     return -EBUSY;
@@ -214,21 +233,28 @@ snapshot_index_add(const char *folder, const json_t *labels, int64_t abandoned_n
     int error = snapshot_index_read(folder, &old);
     if (error && error != -ENOENT)
         return error;
+
     json_auto_t *index = old ? json_deep_copy(old)
                              : json_pack("{s:i, s:[], s:[]}", "version", INDEX_VERSION, "volumes",
                                          "abandoned");
     json_t *volumes = json_object_get(index, "volumes");
     json_t *abandoned = json_object_get(index, "abandoned");
-    bool failed = !index;
-    for (size_t i = 0; i < json_array_size(labels); i++)
-        if (!json_array_has(volumes, json_array_get(labels, i)))
-            failed |= json_array_append(volumes, json_array_get(labels, i)) != 0;
+    if (!index)
+        return -ENOMEM;
+
+    for (size_t i = 0; i < json_array_size(labels); i++) {
+        json_t *label = json_array_get(labels, i);
+        if (!json_array_has(volumes, label) && json_array_append(volumes, label))
+            return -ENOMEM;
+    }
+
     json_auto_t *time = json_integer(abandoned_ns);
-    if (abandoned_ns && !json_array_has(abandoned, time))
-        failed |= json_array_append(abandoned, time) != 0;
+    if (abandoned_ns && !json_array_has(abandoned, time) && json_array_append(abandoned, time))
+        return -ENOMEM;
     if (json_array_size(abandoned) > ABANDONED_MAX)
         json_array_remove(abandoned, 0);
-    return failed ? -ENOMEM : json_equal(index, old) ? 0 : write_index(folder, index);
+
+    return json_equal(index, old) ? 0 : write_index(folder, index);
 }
 
 int
@@ -236,6 +262,9 @@ snapshot_index_remove(const char *folder, const char *label)
 {
     json_auto_t *index = NULL;
     int error = snapshot_index_read(folder, &index);
+    if (error)
+        return error == -ENOENT ? 0 : error;
+
     json_t *volumes = json_object_get(index, "volumes");
     for (size_t i = 0; i < json_array_size(volumes); i++) {
         if (strcmp(json_string_value(json_array_get(volumes, i)), label) == 0) {
@@ -243,5 +272,5 @@ snapshot_index_remove(const char *folder, const char *label)
             return write_index(folder, index);
         }
     }
-    return error == -ENOENT ? 0 : error;
+    return 0;
 }

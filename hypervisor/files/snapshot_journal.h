@@ -20,11 +20,10 @@
 
 #define MOVE_FOLDER ".moves"
 #define MOVE_JOURNAL_BYTES_MAX (1U << 20)
-#define SNAPSHOT_INDEX_NAME \
-    GUEST_SNAPSHOT_PREFIX ".volumes" /* no snapshot's name has a dot first */
+/* No snapshot's name begins with a dot. */
+#define SNAPSHOT_INDEX_NAME GUEST_SNAPSHOT_PREFIX ".volumes"
 
-/* --- VOLUME/.moves/GUEST.json, of either kind; 'volume' is a mount point -----------------------
- */
+/* --- VOLUME/.moves/GUEST.json, of either kind; 'volume' is a mount point ---------------------- */
 
 int journal_file_read(const char *volume, const char *guest, char **ret_text,
                       size_t *ret_size) BOT_CHECK_RESULT;
