@@ -11,9 +11,10 @@ static int
 refuse(struct snapshot_op *s, int error, const char *done)
 {
     struct op *op = &s->change.op;
-    return error ? op_reword(op, error, "guest %s cannot be %s: %s", s->change.name, done,
-                             op_why(op, error))
-                 : 0;
+    if (!error)
+        return 0;
+    return op_reword(op, error, "guest %s cannot be %s: %s", s->change.name, done,
+                     op_why(op, error));
 }
 
 int
@@ -25,12 +26,15 @@ snapshot_read_definition(struct snapshot_op *s, json_t *effects)
     int error = guest_snapshot_check_restored(&snapshot, op->why, sizeof op->why);
     if (error || !s->name[0])
         return snapshot_of_guest(s, error);
+
+    const char *done = effects ? "rolled back" : "cloned";
     error = s->hooks->read_point(s, !effects);
+    if (error)
+        return refuse(s, error, done);
+
     snapshot.conf = s->point_conf;
-    if (!error)
-        error = guest_snapshot_load(&snapshot, files, &s->definition, effects, op->why,
-                                    sizeof op->why);
-    return refuse(s, error, effects ? "rolled back" : "cloned");
+    error = guest_snapshot_load(&snapshot, files, &s->definition, effects, op->why, sizeof op->why);
+    return refuse(s, error, done);
 }
 
 static int
@@ -38,12 +42,23 @@ check_clone(struct snapshot_op *s, const char *to, char **ret_definition)
 {
     struct change *change = &s->change;
     int error = snapshot_prepare(s, "snapshot.clone", s->name);
-    if (!error && s->name[0])
-        error = snapshot_need(s, s->name);
-    if (!error)
-        error = s->hooks->admit_clone(s);
-    if (error || (error = snapshot_read_definition(s, NULL)))
+    if (error)
         return error;
+
+    /* Without a name, the present state is cloned. */
+    if (s->name[0]) {
+        error = snapshot_need(s, s->name);
+        if (error)
+            return error;
+    }
+
+    error = s->hooks->admit_clone(s);
+    if (error)
+        return error;
+    error = snapshot_read_definition(s, NULL);
+    if (error)
+        return error;
+
     error = guest_clone_text(change->volume, change->name, s->definition, to, ret_definition,
                              change->op.why, sizeof change->op.why);
     return refuse(s, error, "cloned");
@@ -57,22 +72,36 @@ snapshot_clone(struct snapshot_op *s)
     const char *to = rpc_args_text(op->args, "to");
     CLEANUP_FREE char *definition = NULL;
     json_auto_t *cloned = NULL;
+
     int error = snapshot_lock_guest(s);
-    if (error || (error = check_clone(s, to, &definition)) || snapshot_ends_dry(s))
+    if (error)
         return error;
-    const struct spread_call call = { "snapshot.clone", spread_call_clone,
-                                      s->name[0] ? s->name : NULL, .to = to,
-                                      .definition = definition };
+    error = check_clone(s, to, &definition);
+    if (error || snapshot_ends_dry(s))
+        return error;
+
+    const struct spread_call call = {
+        .verb = "snapshot.clone",
+        .run = spread_call_clone,
+        .snapshot = s->name[0] ? s->name : NULL,
+        .to = to,
+        .definition = definition,
+    };
     snapshot_announce(s);
     error = spread_run(change, &call, &cloned);
     if (error == -EEXIST)
         return op_reword(op, error, "there is a guest %s on volume %s already", to, s->home->label);
     if (error)
         return snapshot_explain(s, error);
-    change_unlock(change); /* before that of the clone is taken */
-    if (json_object_del(cloned, "defined") &&
-        (error = guest_clone_define(change->volume, to, definition, op->why, sizeof op->why)))
-        return error;
+
+    change_unlock(change); /* before the clone's lock is taken */
+    bool is_defined = json_object_del(cloned, "defined") == 0;
+    if (!is_defined) {
+        error = guest_clone_define(change->volume, to, definition, op->why, sizeof op->why);
+        if (error)
+            return error;
+    }
+
     snapshot_report(s, cloned);
     change_say(change, "clone", "%s", to);
     s->hooks->tell(s, SNAPSHOT_CLONED, to);

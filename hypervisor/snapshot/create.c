@@ -17,7 +17,7 @@
 
 /* --- the guest's file systems ----------------------------------------------------------------- */
 
-/* From the loop: the guest if it runs here. */
+/* From the loop: returns the guest if it runs here, and notes that in s->was_active. */
 static struct guest *
 find_active(struct snapshot_op *s)
 {
@@ -28,6 +28,7 @@ find_active(struct snapshot_op *s)
     return guest;
 }
 
+/* Sets '*mode' by the definition that the guest runs with, if it runs here with an agent. */
 static int
 mode_step(struct change *change, void *mode)
 {
@@ -56,9 +57,16 @@ freeze_step(struct change *change, void *arg)
     struct guest *guest = find_active(s);
     s->wants_freeze = guest && guest_has_agent(guest) && mode != GUEST_FREEZE_NO &&
                       !op_has(&change->op, "no_quiesce");
-    s->freeze = (struct freeze){ (uint32_t)(seconds ? seconds : FREEZE_TIMEOUT_S) * 1000, on_agent,
-                                 s };
-    s->awaits_agent = s->wants_freeze && guest_freeze(guest, mode, &s->freeze);
+
+    s->freeze = (struct freeze){
+        .limit_ms = (uint32_t)(seconds ? seconds : FREEZE_TIMEOUT_S) * 1000,
+        .done = on_agent,
+        .arg = s,
+    };
+    if (!s->wants_freeze)
+        return 0;
+
+    s->awaits_agent = guest_freeze(guest, mode, &s->freeze);
     return s->awaits_agent ? CHANGE_LATER : 0;
 }
 
@@ -70,9 +78,11 @@ freeze_guest(struct snapshot_op *s)
     const struct guest_snapshot guest = spread_snapshot(change, "");
     enum guest_freeze mode = GUEST_FREEZE_AUTO;
     (void)change_call(change, mode_step, &mode);
+
     /* agent.freeze applies without a restart. */
     if (mode != GUEST_FREEZE_AUTO && guest_snapshot_present(&guest, &change->conf))
         mode = guest_freeze_mode(&change->conf);
+
     (void)change_call(change, freeze_step, &mode);
 }
 
@@ -103,6 +113,7 @@ choose_name(const struct snapshot_op *s, char name[GUEST_NAME_SIZE])
     time_t now = time(NULL);
     struct tm utc;
     strftime(stamp, sizeof stamp, "%Y-%m-%dT%H%M%SZ", gmtime_r(&now, &utc));
+
     snprintf(name, GUEST_NAME_SIZE, "%s", stamp);
     for (unsigned n = 2; json_find(s->list, "snapshot", name); n++)
         snprintf(name, GUEST_NAME_SIZE, "%s-%u", stamp, n);
@@ -123,8 +134,11 @@ check_disks(struct snapshot_op *s, const char *name)
     int error = guest_snapshot_check_restored(&snapshot, why, sizeof why);
     if (error)
         return snapshot_refuse(s, error, "%s", why);
-    if (!has_switch(s, "skip_luns") &&
-        (error = guest_snapshot_check_whole(&snapshot, why, sizeof why)))
+    if (has_switch(s, "skip_luns"))
+        return 0;
+
+    error = guest_snapshot_check_whole(&snapshot, why, sizeof why);
+    if (error)
         return snapshot_refuse(
             s, error, "%s; to take a snapshot of its other disks, use --skip-luns or --partial",
             why);
@@ -138,6 +152,7 @@ snapshot_check_new(struct snapshot_op *s, char name[GUEST_NAME_SIZE])
     int error = snapshot_prepare(s, "snapshot.create", name);
     if (error)
         return error;
+
     if (!name[0])
         choose_name(s, name);
     if (json_find(s->list, "snapshot", name))
@@ -147,6 +162,7 @@ snapshot_check_new(struct snapshot_op *s, char name[GUEST_NAME_SIZE])
     if (json_array_size(s->list) >= SNAPSHOTS_MAX && strcmp(snapshot_kind(NULL, name), "user") == 0)
         return op_fail(&change->op, BOT_EREFUSED,
                        "a guest can have at most %d snapshots: delete some first", SNAPSHOTS_MAX);
+
     if (has_switch(s, "partial"))
         return 0;
     read_batch_begin(change->volume);
@@ -160,13 +176,14 @@ int
 snapshot_take(struct snapshot_op *s, const char *name, json_t **ret_taken)
 {
     const struct spread_call call = {
-        "snapshot.create",
-        spread_call_create,
-        name,
+        .verb = "snapshot.create",
+        .run = spread_call_create,
+        .snapshot = name,
         .is_held = s->save,
         .partial = has_switch(s, "partial"),
         .for_backup = has_switch(s, "for_backup"),
     };
+
     int error = spread_run(&s->change, &call, ret_taken);
     if (error == -ENOENT)
         return snapshot_refuse(s, error, "%s; a snapshot or suspend needs at least one disk image",
@@ -178,9 +195,12 @@ static void
 add_consistency(const struct snapshot_op *s, json_t *result)
 {
     bool quiesced = s->wants_freeze && !s->freeze.why[0];
-    const char *consistency = quiesced        ? "quiesced"
-                              : s->was_active ? "crash-consistent"
-                                              : "stopped";
+    const char *consistency = "stopped";
+    if (quiesced)
+        consistency = "quiesced";
+    else if (s->was_active)
+        consistency = "crash-consistent";
+
     json_object_set_new(result, "quiesced", json_boolean(quiesced));
     json_object_set_new(result, "consistency", json_string(consistency));
     if (quiesced)
@@ -194,11 +214,14 @@ snapshot_record(struct snapshot_op *s, const char *name, json_t *taken)
 {
     struct change *change = &s->change;
     const struct guest_snapshot snapshot = spread_snapshot(change, name);
+
     read_batch_begin(change->volume);
     read_batch_guest(change->volume, change->name);
     int error = guest_snapshot_save(&snapshot, json_object_get(taken, "files"));
+    /* The disks of a guest whose memory is saved are those of a running system. */
     s->was_active = s->was_active || s->save || guest_memory_is_suspended(change->folder) > 0;
     read_batch_end(change->volume);
+
     if (error) {
         log_warn("guest %s: snapshot %s holds its disks, but not its guest.conf: %s", change->name,
                  name, bot_strerror(error));
@@ -208,6 +231,7 @@ snapshot_record(struct snapshot_op *s, const char *name, json_t *taken)
     }
     json_object_set_new(taken, "definition", json_boolean(!error));
     add_consistency(s, taken);
+
     if (strcmp(name, GUEST_SUSPENDED) != 0)
         s->hooks->tell(s, SNAPSHOT_TAKEN, name);
 }
@@ -218,14 +242,19 @@ snapshot_create(struct snapshot_op *s)
     const json_t *args = s->change.op.args;
     json_auto_t *taken = NULL;
     int error = snapshot_lock_guest(s);
-    if (error || (error = snapshot_check_new(s, s->name)) || snapshot_ends_dry(s))
+    if (error)
         return error;
+    error = snapshot_check_new(s, s->name);
+    if (error || snapshot_ends_dry(s))
+        return error;
+
     freeze_guest(s);
     snapshot_announce(s);
     error = snapshot_take(s, s->name, &taken);
     thaw_guest(s, !error);
     if (error)
         return error;
+
     snapshot_record(s, s->name, taken);
     snapshot_report(s, taken);
     if (rpc_args_text(args, "job") || rpc_args_text(args, "description"))

@@ -37,12 +37,13 @@ void
 snapshot_report(struct snapshot_op *s, json_t *more)
 {
     json_t *result = s->change.op.result;
-    const json_t *warning;
-    size_t i;
     json_object_update(result, more);
     change_say(&s->change, "volume", "%s", s->home->label);
     if (s->name[0])
         change_say(&s->change, "snapshot", "%s", s->name);
+
+    const json_t *warning;
+    size_t i;
     json_array_foreach(s->point_warnings, i, warning) {
         const char *before = rpc_args_text(result, "warning");
         json_object_set_new(result, "warning",
@@ -66,8 +67,9 @@ run(struct op *op)
 {
     struct snapshot_op *s = (struct snapshot_op *)op;
     int error = s->verb->run(s);
-    if (!op->why[0])
+    if (!op->why[0]) /* The verb has not explained its error. */
         snapshot_of_guest(s, error);
+
     if (s->save)
         memory_save_release(s->save);
     change_let_go(&s->change);
@@ -106,18 +108,24 @@ struct snapshot_op *
 snapshot_op_new(struct changes *changes, const struct snapshot_verb *verb,
                 struct rpc_request *request, const json_t *args)
 {
-    static const struct op_class class = { sizeof(struct snapshot_op), run, answer, clear, wake };
-    const char *name = rpc_args_text(args, "snapshot");
+    static const struct op_class class = {
+        .size = sizeof(struct snapshot_op),
+        .run = run,
+        .done = answer,
+        .clear = clear,
+        .wake = wake,
+    };
     struct snapshot_op *s = change_new(&class, changes, NULL, request, args);
     if (!s) {
         rpc_request_error(request, -ENOMEM, "out of memory");
         return NULL;
     }
+
     s->verb = verb;
     s->kind.call = verb->saves_memory ? GUEST_MEMORY_CHANGE : verb->call;
     s->kind.is_snapshot = !verb->saves_memory;
     s->change.kind = &s->kind;
-    text_copy(s->name, name ? name : "");
+    text_copy(s->name, json_str(args, "snapshot"));
     return s;
 }
 
@@ -125,9 +133,13 @@ void
 snapshot_op_start(struct snapshot_op *s)
 {
     struct change *change = &s->change;
-    if (s->verb->saves_memory &&
-        !(s->save = memory_save_new(change, s->verb->run == snapshot_suspend)))
-        change_answer(change, -ENOMEM);
-    else
-        op_start(&change->op, &change->changes->runner, s->save ? OP_CANCELLABLE | OP_WATCHED : 0);
+    if (s->verb->saves_memory) {
+        s->save = memory_save_new(change, s->verb->run == snapshot_suspend);
+        if (!s->save) {
+            change_answer(change, -ENOMEM);
+            return;
+        }
+    }
+
+    op_start(&change->op, &change->changes->runner, s->save ? OP_CANCELLABLE | OP_WATCHED : 0);
 }

@@ -14,6 +14,7 @@ snapshot_read_tree(struct snapshot_op *s, json_t **ret_tree)
     if (error)
         return snapshot_refuse(s, error, "the notes on its snapshots cannot be read: %s",
                                bot_strerror(error));
+
     *ret_tree = snapshot_tree_update(stored, s->list, clock_wall_ns());
     return *ret_tree ? 0 : -ENOMEM;
 }
@@ -22,35 +23,45 @@ int
 snapshot_write_notes(struct snapshot_op *s, bool has_memory)
 {
     const struct op *op = &s->change.op;
-    const char *description = rpc_args_text(op->args, "description");
+    const char *description = json_str(op->args, "description");
     json_auto_t *tree = NULL;
     int error = snapshot_read_list(s);
-    if (error || (error = snapshot_read_tree(s, &tree)))
+    if (error)
         return error;
+    error = snapshot_read_tree(s, &tree);
+    if (error)
+        return error;
+
     json_object_update_new(snapshot_tree_entry(tree, s->name),
                            json_pack("{s:s*, s:s*, s:o*}", "description",
-                                     description && *description ? description : NULL, "job",
+                                     *description ? description : NULL, "job",
                                      rpc_args_text(op->args, "job"), "memory",
                                      has_memory ? json_true() : NULL));
     json_object_set(op->result, "description", json_object_get(op->args, "description"));
+
     error = snapshot_tree_write(s->change.folder, tree);
-    return error ? snapshot_refuse(s, error, "the notes on its snapshot cannot be written: %s",
-                                   bot_strerror(error))
-                 : 0;
+    if (error)
+        return snapshot_refuse(s, error, "the notes on its snapshot cannot be written: %s",
+                               bot_strerror(error));
+    return 0;
 }
 
+/* Adds the space of the snapshot's files and memory, unless a file was not measured. */
 static void
 add_sums(json_t *snapshot)
 {
-    json_int_t used = json_number(snapshot, "memory_bytes"), freed = used;
+    json_int_t used = json_number(snapshot, "memory_bytes");
+    json_int_t freed = used;
     const json_t *file;
     size_t i;
+
     json_array_foreach(json_object_get(snapshot, "files"), i, file) {
         if (!json_object_get(file, "held_bytes"))
             return;
         used += json_number(file, "held_bytes");
         freed += json_number(file, "exclusive_bytes");
     }
+
     json_object_update_new(snapshot,
                            json_pack("{s:I, s:I}", "used_bytes", used, "freed_bytes", freed));
 }
@@ -62,8 +73,12 @@ snapshot_list(struct snapshot_op *s)
     json_t *snapshot;
     size_t i;
     int error = snapshot_find_guest(s, true, !op_has(&s->change.op, "no_space"));
-    if (error || (error = snapshot_read_tree(s, &tree)))
+    if (error)
         return error;
+    error = snapshot_read_tree(s, &tree);
+    if (error)
+        return error;
+
     snapshot_tree_annotate(s->change.folder, tree, s->list);
     json_array_foreach(s->list, i, snapshot)
         add_sums(snapshot);
@@ -78,17 +93,26 @@ snapshot_set(struct snapshot_op *s)
     json_t *description = json_object_get(op->args, "description");
     json_auto_t *tree = NULL;
     int error = snapshot_lock_guest(s);
-    if (error || (error = snapshot_read_list(s)) || (error = snapshot_read_tree(s, &tree)))
+    if (error)
         return error;
+    error = snapshot_read_list(s);
+    if (error)
+        return error;
+    error = snapshot_read_tree(s, &tree);
+    if (error)
+        return error;
+
     json_t *entry = snapshot_tree_entry(tree, s->name);
     if (!entry)
         return snapshot_refuse(s, -ENOENT, "it has no snapshot %s", s->name);
+
     if (json_string_length(description))
         json_object_set(entry, "description", description);
     else if (description)
         json_object_del(entry, "description");
     if (op_has(op, "keep"))
         json_object_del(entry, "job");
+
     json_object_update_new(op->result, json_pack("{s:s, s:s*}", "snapshot", s->name, "description",
                                                  rpc_args_text(entry, "description")));
     return snapshot_tree_write(s->change.folder, tree);
@@ -99,25 +123,32 @@ snapshot_diff(struct snapshot_op *s)
 {
     const struct op *op = &s->change.op;
     const struct spread_call call = {
-        "snapshot.diff",
-        spread_call_diff,
-        s->name,
+        .verb = "snapshot.diff",
+        .run = spread_call_diff,
+        .snapshot = s->name,
         .to = rpc_args_text(op->args, "to"),
         .file = rpc_args_text(op->args, "file"),
         .offset = json_object_get(op->args, "offset"),
     };
-    json_t *files = NULL;
+
     int error = snapshot_find_guest(s, true, false);
-    if (!error)
-        error = snapshot_need(s, s->name);
-    if (!error && call.to)
-        error = snapshot_need(s, call.to);
     if (error)
         return error;
+    error = snapshot_need(s, s->name);
+    if (error)
+        return error;
+    if (call.to) {
+        error = snapshot_need(s, call.to);
+        if (error)
+            return error;
+    }
+
+    json_t *files = NULL;
     snapshot_announce(s);
     error = spread_run(&s->change, &call, &files);
     if (error == -EINVAL && call.to)
         return snapshot_refuse(s, error, "snapshot %s is not newer than %s", call.to, s->name);
+
     json_object_set_new(op->result, "files", files);
     snapshot_report(s, NULL);
     return snapshot_explain(s, error);

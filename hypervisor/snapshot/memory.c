@@ -20,14 +20,34 @@ int
 snapshot_drop_suspension(struct snapshot_op *s)
 {
     int error = fail_file(s, guest_memory_remove(s->change.folder, GUEST_SUSPENDED));
-    return error ? error : snapshot_discard(s, GUEST_SUSPENDED);
+    if (error)
+        return error;
+    return snapshot_discard(s, GUEST_SUSPENDED);
 }
 
 static int
 acquire_guest(struct snapshot_op *s)
 {
     int error = snapshot_of_guest(s, memory_save_acquire(s->save));
-    return error ? error : snapshot_find_guest(s, false, false);
+    if (error)
+        return error;
+    return snapshot_find_guest(s, false, false);
+}
+
+/* Copies the memory, and takes the snapshot between that and the end of the stream. */
+static int
+save_and_take(struct snapshot_op *s, json_t **ret_taken)
+{
+    int error = memory_save_copy(s->save);
+    if (error)
+        return snapshot_of_guest(s, error);
+
+    error = snapshot_take(s, s->name, ret_taken);
+    if (error)
+        return error;
+
+    error = memory_save_finish(s->save, s->name, s->change.op.result);
+    return snapshot_of_guest(s, error);
 }
 
 /* Takes the snapshot s->name with an unnamed file of memory, or nothing.  'begun' is borrowed. */
@@ -37,17 +57,32 @@ take_with_memory(struct snapshot_op *s, json_t *begun, json_t **ret_taken)
     int error = snapshot_check_new(s, s->name);
     if (error)
         return error;
+
     op_progress(&s->change.op, json_pack("{s:O}", "begun", begun));
-    error = snapshot_of_guest(s, memory_save_copy(s->save));
-    if (!error)
-        error = snapshot_take(s, s->name, ret_taken);
-    if (!error)
-        error = snapshot_of_guest(s, memory_save_finish(s->save, s->name, s->change.op.result));
+    error = save_and_take(s, ret_taken);
     if (error)
         memory_save_abort(s->save);
-    if (*ret_taken)
-        snapshot_record(s, s->name, *ret_taken);
-    return error && *ret_taken ? snapshot_undo(s, s->name, error) : error;
+    if (!*ret_taken)
+        return error;
+
+    snapshot_record(s, s->name, *ret_taken);
+    return error ? snapshot_undo(s, s->name, error) : 0;
+}
+
+/* Gives the unnamed file of memory to the new snapshot. */
+static int
+attach_memory(struct snapshot_op *s)
+{
+    /* A file of that name may be left from a snapshot that was deleted behind botellad's back. */
+    int error = guest_memory_remove(s->change.folder, s->name);
+    if (error)
+        return fail_file(s, error);
+
+    error = snapshot_write_notes(s, true);
+    if (error)
+        return error;
+
+    return fail_file(s, guest_memory_name(s->change.folder, s->name));
 }
 
 int
@@ -56,17 +91,17 @@ snapshot_create_memory(struct snapshot_op *s)
     struct change *change = &s->change;
     json_auto_t *begun = json_pack("{s:s, s:b}", "guest", change->name, "running", true);
     json_auto_t *taken = NULL;
+
     int error = acquire_guest(s);
-    if (error || (error = take_with_memory(s, begun, &taken)))
+    if (error)
         return error;
+    error = take_with_memory(s, begun, &taken);
+    if (error)
+        return error;
+
     snapshot_report(s, taken);
     json_object_set_new(change->op.result, "memory", json_true());
-    /* A file of that name may be left from a snapshot that was deleted behind botellad's back. */
-    error = fail_file(s, guest_memory_remove(change->folder, s->name));
-    if (!error)
-        error = snapshot_write_notes(s, true);
-    if (!error)
-        error = fail_file(s, guest_memory_name(change->folder, s->name));
+    error = attach_memory(s);
     return error ? snapshot_undo(s, s->name, error) : 0;
 }
 
@@ -77,15 +112,25 @@ snapshot_suspend(struct snapshot_op *s)
     json_auto_t *begun = json_pack("{s:s, s:s}", "guest", change->name, "state", "paused");
     json_auto_t *taken = NULL;
     text_copy(s->name, GUEST_SUSPENDED);
+
     int error = acquire_guest(s);
-    if (!error)
-        error = snapshot_drop_suspension(s);
-    if (error || (error = take_with_memory(s, begun, &taken)))
+    if (error)
         return error;
-    if ((error = fail_file(s, guest_memory_name(change->folder, s->name))))
+    error = snapshot_drop_suspension(s);
+    if (error)
+        return error;
+
+    error = take_with_memory(s, begun, &taken);
+    if (error)
+        return error;
+    error = fail_file(s, guest_memory_name(change->folder, s->name));
+    if (error)
         return snapshot_undo(s, s->name, error);
-    if ((error = memory_save_stop(s->save)))
+
+    error = memory_save_stop(s->save);
+    if (error)
         return snapshot_of_guest(s, error);
+
     json_object_update_new(change->op.result,
                            json_pack("{s:s, s:b}", "state", "stopped", "suspended", true));
     s->hooks->tell(s, SNAPSHOT_SUSPENDED, NULL);
@@ -99,16 +144,25 @@ snapshot_suspend_there(struct snapshot_op *s)
     char from[GUEST_FOLDER_PATH_SIZE], to[GUEST_FOLDER_PATH_SIZE];
     char name[GUEST_NAME_SIZE] = GUEST_SUSPENDED;
     json_auto_t *taken = NULL;
+
+    /* The link comes first, because s->name may be the suspension that is dropped below. */
     int error = guest_memory_remove(folder, GUEST_MEMORY_UNNAMED);
-    if (!error && link(guest_memory_path(folder, s->name, from),
-                       guest_memory_path(folder, GUEST_MEMORY_UNNAMED, to)))
-        error = -errno;
-    if (!fail_file(s, error))
-        error = snapshot_drop_suspension(s);
-    if (!error)
-        error = snapshot_check_new(s, name);
-    if (error || (error = snapshot_take(s, name, &taken)))
+    if (error)
+        return fail_file(s, error);
+    if (link(guest_memory_path(folder, s->name, from),
+             guest_memory_path(folder, GUEST_MEMORY_UNNAMED, to)))
+        return fail_file(s, -errno);
+
+    error = snapshot_drop_suspension(s);
+    if (error)
         return error;
+    error = snapshot_check_new(s, name);
+    if (error)
+        return error;
+    error = snapshot_take(s, name, &taken);
+    if (error)
+        return error;
+
     snapshot_record(s, name, taken);
     return fail_file(s, guest_memory_name(folder, name));
 }
@@ -126,9 +180,13 @@ snapshot_resume(struct snapshot_op *s)
     int error = snapshot_find_guest(s, false, false);
     if (error)
         return error;
+
     int suspended = guest_memory_is_suspended(s->change.folder);
-    if (suspended <= 0)
-        return suspended ? fail_file(s, suspended) : refuse_stopped(s);
+    if (suspended < 0)
+        return fail_file(s, suspended);
+    if (!suspended)
+        return refuse_stopped(s);
+
     error = s->hooks->start(s, &started);
     change_set_result(&s->change, started);
     return error;
@@ -144,13 +202,17 @@ snapshot_stop(struct snapshot_op *s)
     if (!home)
         return refuse_stopped(s);
     snapshot_set_home(s, home);
+
     int suspended = guest_memory_is_suspended(change->folder);
     if (!suspended && !op_has(&change->op, "was_wanted"))
         return refuse_stopped(s);
     change_say(change, "state", "stopped");
     if (suspended <= 0)
         return fail_file(s, suspended);
+
     change_say(change, "warning", "its saved memory was discarded");
     int error = snapshot_lock_guest(s);
-    return error ? error : snapshot_drop_suspension(s);
+    if (error)
+        return error;
+    return snapshot_drop_suspension(s);
 }

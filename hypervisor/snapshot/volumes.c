@@ -21,12 +21,17 @@ snapshot_set_home(struct snapshot_op *s, const struct volume_ref *volume)
 static int
 list_at_home(struct snapshot_op *s, bool measures)
 {
-    const struct spread_call call = { "snapshot.list", spread_call_list, .is_held = s->save,
-                                      .measures = measures };
+    const struct spread_call call = {
+        .verb = "snapshot.list",
+        .run = spread_call_list,
+        .is_held = s->save,
+        .measures = measures,
+    };
     json_t *list = NULL;
     int error = spread_run(&s->change, &call, &list);
     if (error)
         return error;
+
     json_decref(s->list);
     s->list = list;
     return 0;
@@ -45,24 +50,33 @@ snapshot_find_guest(struct snapshot_op *s, bool lists, bool measures)
     struct change *change = &s->change;
     const char *name = change->volume[0] ? change->volume
                                          : rpc_args_text(change->op.args, "volume");
-    const struct volume_ref *only = volume_refs_find(&s->mounted, name), *found = NULL;
+    const struct volume_ref *only = volume_refs_find(&s->mounted, name);
+    const struct volume_ref *found = NULL;
+
     volume_refs_foreach(s->mounted, volume) {
         if (name && volume != only)
             continue;
+
         snapshot_set_home(s, volume);
-        int error = lists ? list_at_home(s, measures)
-                          : change_volume_call(change, change->volume, "snapshot.list",
-                                               json_pack("{s:s}", "guest", change->name), NULL);
+        int error;
+        if (lists)
+            error = list_at_home(s, measures);
+        else /* This only asks whether the volume has the guest. */
+            error = change_volume_call(change, change->volume, "snapshot.list",
+                                       json_pack("{s:s}", "guest", change->name), NULL);
         if (error && error != -ENOENT)
             return snapshot_of_guest(s, error);
         op_forget(&change->op);
-        if (!error && found)
+        if (error)
+            continue;
+
+        if (found)
             return op_fail(&change->op, BOT_EREFUSED,
                            "guest %s is on volumes %s and %s: choose one with --volume",
                            change->name, found->label, volume->label);
-        if (!error)
-            found = volume;
+        found = volume;
     }
+
     if (!found)
         return refuse_unknown(s, name);
     snapshot_set_home(s, found);
@@ -75,11 +89,17 @@ snapshot_lock_guest(struct snapshot_op *s)
     struct change *change = &s->change;
     struct op *op = &change->op;
     int error = snapshot_find_guest(s, false, false);
-    if (!error)
-        error = guest_lock(change->volume, change->name, &change->lock, op->why, sizeof op->why);
-    return error ? error
-                 : guest_conf_confirm(change->folder, rpc_args_text(op->args, GUEST_CONF_CHECKED),
-                                      s->name[0], op->why, sizeof op->why);
+    if (error)
+        return error;
+
+    error = guest_lock(change->volume, change->name, &change->lock, op->why, sizeof op->why);
+    if (error)
+        return error;
+
+    /* A verb that names a snapshot may bring back its definition. */
+    bool reverts = s->name[0] != '\0';
+    return guest_conf_confirm(change->folder, rpc_args_text(op->args, GUEST_CONF_CHECKED), reverts,
+                              op->why, sizeof op->why);
 }
 
 int
@@ -95,17 +115,21 @@ snapshot_prepare(struct snapshot_op *s, const char *verb, const char *name)
     struct change *change = &s->change;
     int error = move_check_snapshot_call(change->volume, change->name, verb, name, change->op.why,
                                          sizeof change->op.why);
-    return error ? error : snapshot_read_list(s);
+    if (error)
+        return error;
+    return snapshot_read_list(s);
 }
 
 int
 snapshot_need(struct snapshot_op *s, const char *name)
 {
-    char names[600] = "";
-    size_t i, used = 0;
-    const json_t *entry;
     if (json_find(s->list, "snapshot", name))
         return 0;
+
+    char names[600] = "";
+    size_t used = 0;
+    const json_t *entry;
+    size_t i;
     json_array_foreach(s->list, i, entry)
         if (used < sizeof names - 80)
             used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", i ? ", " : "",
