@@ -38,6 +38,7 @@ find_foreign(const struct guest_conf *conf, unsigned n, char path[GUEST_DISK_PAT
     int error = guest_disk_path("", conf, n, path, GUEST_DISK_PATH_SIZE);
     if (error)
         return error;
+
     size_t inside = strlen("/" GUEST_DISKS_FOLDER "//") + strlen(conf->uuid) +
                     strlen(conf->disks[n].file);
     char *slash = path + strlen(path) - inside;
@@ -46,6 +47,8 @@ find_foreign(const struct guest_conf *conf, unsigned n, char path[GUEST_DISK_PAT
     return 0;
 }
 
+/* Writes the mount point of the volume of disk 'n'.  '*ret_inside' is the disk's path within that
+ * volume, or NULL if the disk is in the guest's folder. */
 static int
 find(const struct guest *guest, const struct guest_conf *conf, unsigned n,
      char volume[GUEST_DISK_PATH_SIZE], const char **ret_inside)
@@ -73,20 +76,22 @@ make_link(const struct guest *guest, unsigned n, const char *volume, char socket
     snprintf(link, sizeof link, "%s/disks", guest->host->run_directory);
     if (mkdir(link, 0711) && errno != EEXIST)
         return -errno;
+
     snprintf(socket, GUEST_PATH_SIZE, "%s/disks/%s.%u.%04x", guest->host->run_directory,
              guest->name, n, crc32c(volume, strlen(volume)) & 0xffff);
     (void)unlink(guest_export_link(guest, n, link, sizeof link));
     return symlink(socket, link) ? -errno : 0;
 }
 
-/* QEMU connects as its own user, and would keep trying. */
+/* Whether every user may pass through the folders above 'socket'.  QEMU connects as its own user,
+ * and would keep trying. */
 static bool
 anyone_reaches(const char *socket)
 {
     char path[GUEST_PATH_SIZE];
     struct stat status;
     snprintf(path, sizeof path, "%s", socket);
-    for (char *slash; (slash = strrchr(path, '/')) && slash != path;) {
+    for (char *slash = strrchr(path, '/'); slash && slash != path; slash = strrchr(path, '/')) {
         *slash = '\0';
         if (stat(path, &status) || !(status.st_mode & S_IXOTH))
             return false;
@@ -110,12 +115,16 @@ guest_export_serve(const struct guest *guest, const struct guest_conf *conf, uns
         .discard = disk->discard,
         .tell_errors = disk->on_error == GUEST_ON_ERROR_REPORT,
     };
+
     int error = find(guest, conf, n, volume, &what.path);
-    if (!error)
-        error = make_link(guest, n, volume, socket);
-    if (!error && disk->backend == GUEST_BACKEND_AUTO && what.user && !anyone_reaches(socket))
-        error = -EACCES;
-    if (!error)
-        config->record->serve(config->record_context, volume, guest->name, &what, done, arg);
-    return error;
+    if (error)
+        return error;
+    error = make_link(guest, n, volume, socket);
+    if (error)
+        return error;
+    if (disk->backend == GUEST_BACKEND_AUTO && what.user && !anyone_reaches(socket))
+        return -EACCES;
+
+    config->record->serve(config->record_context, volume, guest->name, &what, done, arg);
+    return 0;
 }

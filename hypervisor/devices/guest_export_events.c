@@ -10,6 +10,7 @@ guest_export_silent(struct guest_host *host, const char *name)
     struct guest *guest = guest_find(host, name);
     if (!guest || guest->machine.state != GUEST_RUNNING || guest->machine.suspended)
         return;
+
     log_note("guest %s: pausing it briefly, as its QEMU has not resumed using a disk", name);
     guest_feed(guest, GUEST_EV_VOLUME_SUSPENDED);
     guest_feed(guest, GUEST_EV_VOLUME_RESUMED);
@@ -32,6 +33,7 @@ guest_export_waits(struct guest_host *host, const char *name, bool full)
         return false;
     if (!full || guest->machine.state != GUEST_RUNNING || !guest->machine.qmp)
         return guest->machine.paused_by & GUEST_PAUSED_SPACE;
+
     guest_feed(guest, GUEST_EV_NO_SPACE);
     guest_stop_cpus(guest);
     return true;
@@ -41,9 +43,11 @@ void
 guest_export_fails(struct guest_host *host, const char *name)
 {
     struct guest *guest = guest_find(host, name);
-    if (!guest || guest->machine.state != GUEST_RUNNING || !guest->machine.qmp ||
-        guest->machine.suspended || guest->machine.pending_reasons & GUEST_PAUSED_ERROR)
+    if (!guest || guest->machine.state != GUEST_RUNNING || !guest->machine.qmp)
         return;
+    if (guest->machine.suspended || (guest->machine.pending_reasons & GUEST_PAUSED_ERROR))
+        return;
+
     guest_feed(guest, GUEST_EV_IO_ERROR);
     guest_stop_cpus(guest);
 }

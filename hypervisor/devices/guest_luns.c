@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
+ * Starts the NBD servers of a guest's raw LUNs, and of disks that are being restored.
+ *
  * The servers are not in the guest's control group: when QEMU is killed they must still remove
  * their reservation keys.  QEMU waits for them, and reports why a LUN cannot be used.
  */
@@ -26,6 +28,7 @@ guest_lun_source(const char *lun, char *to, size_t size)
 {
     if (strchr(lun, '/'))
         return lun;
+
     /* VMware writes naa.6001..., and multipath 36001... */
     const char *type = strncmp(lun, "naa.", 4) == 0 ? "3" : "";
     const char *id = *type ? lun + 4 : lun;
@@ -46,6 +49,7 @@ on_server_ended(int32_t pidfd, int32_t revents, void *loop)
     return 0;
 }
 
+/* '*ret_fd' is QEMU's end of the socket.  It is the caller's to close, also if the start fails. */
 static int
 spawn_server(const struct guest *guest, const char *const *argv, int log, int *ret_fd)
 {
@@ -55,6 +59,7 @@ spawn_server(const struct guest *guest, const char *const *argv, int log, int *r
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
         return -errno;
     *ret_fd = ends[0];
+
     const struct process_options options = {
         .argv = (char *const *)argv,
         .fds = &ends[1],
@@ -64,9 +69,12 @@ spawn_server(const struct guest *guest, const char *const *argv, int log, int *r
     };
     int error = process_start(&options, &server);
     close(ends[1]);
-    if (!error && qb_loop_poll_add(loop, QB_LOOP_LOW, server.pidfd, POLLIN, loop, on_server_ended))
+    if (error)
+        return error;
+
+    if (qb_loop_poll_add(loop, QB_LOOP_LOW, server.pidfd, POLLIN, loop, on_server_ended))
         process_forget(&server);
-    return error;
+    return 0;
 }
 
 static int
@@ -77,6 +85,7 @@ start_server(const struct guest *guest, unsigned n, struct qemu_place *place, in
     char flags[8];
     if (!host->config.host_id)
         return -EOPNOTSUPP;
+
     snprintf(flags, sizeof flags, "+%s%s%s%s%s", conf->disks[n].shared ? "s" : "",
              place->incoming ? "i" : "", conf->disks[n].readonly ? "r" : "",
              conf->disks[n].reservations ? "p" : "", conf->disks[n].discard ? "d" : "");
@@ -102,6 +111,7 @@ serve_restores(struct guest *guest, struct qemu_place *place, int log)
         text_copy(guest->change, GUEST_RESTORE_CHANGE);
     else if (strcmp(guest->change, GUEST_RESTORE_CHANGE) == 0)
         guest->change[0] = '\0';
+
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &guest->resolved->conf.disks[n];
         if (!(guest->restoring >> n & 1))
@@ -111,6 +121,7 @@ serve_restores(struct guest *guest, struct qemu_place *place, int log)
                       GUEST_RESTORE_UNFINISHED);
             return BOT_ECONFIG;
         }
+
         helper_path(HELPER_BACKUP, program);
         const char *argv[] = { program, GUEST_RESTORE_VERB, guest->directory, disk->file, NULL };
         int error = spawn_server(guest, argv, log, &place->lun_fds[n]);
@@ -127,11 +138,14 @@ guest_luns_open(struct guest *guest, struct qemu_place *place, int log)
 {
     const struct guest_conf *conf = &guest->resolved->conf;
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
-        int error = conf->disks[n].lun[0] ? start_server(guest, n, place, log) : 0;
+        if (!conf->disks[n].lun[0])
+            continue;
+        int error = start_server(guest, n, place, log);
         if (error) {
             guest_say(guest, error, "disk.%u.lun cannot be served: %s", n, bot_strerror(error));
             return error;
         }
     }
+
     return serve_restores(guest, place, log);
 }

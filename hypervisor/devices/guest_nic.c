@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+/* Unless the host's hook knows better, 'network' is the name of a bridge. */
 static int
 find_port(const struct guest *guest, const char *network, struct tap_port *ret_port, char *why,
           size_t why_size)
@@ -15,14 +16,19 @@ find_port(const struct guest *guest, const char *network, struct tap_port *ret_p
     const struct guest_host_config *config = &guest->host->config;
     *ret_port = (struct tap_port){ 0 };
     snprintf(ret_port->bridge, sizeof ret_port->bridge, "%.15s", network);
-    int error = config->ops && config->ops->network
-                    ? config->ops->network(config->context, guest->volume, network, ret_port, why,
-                                           why_size)
-                    : 0;
-    if (error || if_nametoindex(ret_port->bridge))
-        return error;
-    snprintf(why, why_size, "there is no bridge %s: %s", ret_port->bridge, bot_strerror(-ENODEV));
-    return -ENODEV;
+    if (config->ops && config->ops->network) {
+        int error = config->ops->network(config->context, guest->volume, network, ret_port, why,
+                                         why_size);
+        if (error)
+            return error;
+    }
+
+    if (!if_nametoindex(ret_port->bridge)) {
+        snprintf(why, why_size, "there is no bridge %s: %s", ret_port->bridge,
+                 bot_strerror(-ENODEV));
+        return -ENODEV;
+    }
+    return 0;
 }
 
 int
@@ -31,11 +37,14 @@ guest_nic_open(const struct guest *guest, const struct guest_nic *nic, struct ta
 {
     struct tap_port port;
     int error = find_port(guest, nic->network, &port, why, why_size);
-    if (!error)
-        error = tap_open_queues(&port, guest_nic_queues(&guest->resolved->conf, nic), ret_tap, why,
-                                why_size);
     if (error)
         return error;
+
+    unsigned queues = guest_nic_queues(&guest->resolved->conf, nic);
+    error = tap_open_queues(&port, queues, ret_tap, why, why_size);
+    if (error)
+        return error;
+
     error = shape_apply(ret_tap->name, nic, why, why_size);
     if (error)
         tap_close(ret_tap);
@@ -46,14 +55,20 @@ int
 guest_nic_move(const struct guest *guest, const char *tap, const char *from, const char *to,
                char *why, size_t why_size)
 {
-    char reason[GUEST_WHY_SIZE];
     struct tap_port port;
     int error = find_port(guest, to, &port, why, why_size);
     if (error)
         return error;
+
     error = tap_move(tap, &port, why, why_size);
-    if (error && (find_port(guest, from, &port, reason, sizeof reason) ||
-                  tap_move(tap, &port, reason, sizeof reason)))
+    if (!error)
+        return 0;
+
+    char reason[GUEST_WHY_SIZE];
+    int undo_error = find_port(guest, from, &port, reason, sizeof reason);
+    if (!undo_error)
+        undo_error = tap_move(tap, &port, reason, sizeof reason);
+    if (undo_error)
         log_warn("guest %s: %s is disconnected: %s", guest->name, tap, reason);
     return error;
 }
@@ -64,7 +79,11 @@ guest_nic_attach(const struct guest *guest, const struct guest_nic *nic, const c
 {
     struct tap_port port;
     int error = find_port(guest, nic->network, &port, why, why_size);
-    if (!error)
-        error = tap_move(tap, &port, why, why_size);
-    return error ? error : shape_apply(tap, nic, why, why_size);
+    if (error)
+        return error;
+    error = tap_move(tap, &port, why, why_size);
+    if (error)
+        return error;
+
+    return shape_apply(tap, nic, why, why_size);
 }

@@ -28,30 +28,40 @@ usual_uid(const struct guest_confinement *confinement, uid_t shared_uid)
     return own_zone && confinement->zone_uid ? confinement->zone_uid : shared_uid;
 }
 
+static bool
+is_allowed(const struct guest_confinement *confinement, uid_t shared_uid, uid_t uid)
+{
+    if (uid == shared_uid)
+        return !confinement->refuses_shared_user;
+    return uid != 0 && uid == confinement->zone_uid;
+}
+
 int
 guest_confine_user(const struct guest_confinement *confinement, uid_t shared_uid, uid_t owner,
                    uid_t *ret_uid, char *why, size_t why_size)
 {
     uid_t usual = usual_uid(confinement, shared_uid);
-    char whom[32] = "several users";
     *ret_uid = owner == GUEST_OWNER_NONE ? usual : owner;
-    if (*ret_uid == shared_uid ? !confinement->refuses_shared_user
-                               : *ret_uid && *ret_uid == confinement->zone_uid)
+    if (is_allowed(confinement, shared_uid, *ret_uid))
         return 0;
     if (owner != shared_uid && confinement->allows_root) {
         *ret_uid = 0;
         return 0;
     }
+
     *ret_uid = usual;
+    char whom[32] = "several users";
     if (owner != GUEST_OWNER_MIXED)
         snprintf(whom, sizeof whom, "user %u", (unsigned)owner);
+    const char *advice = "";
+    if (owner == shared_uid)
+        advice = ", or see shared-user in guest-policy.conf(5)";
+    else if (!confinement->restricted)
+        advice = ", or see root in guest-policy.conf(5)";
     snprintf(why, why_size,
              "its disks belong to %s, but QEMU runs as user %u on the destination; stop and start "
              "the guest%s",
-             whom, (unsigned)usual,
-             owner == shared_uid       ? ", or see shared-user in guest-policy.conf(5)"
-             : confinement->restricted ? ""
-                                       : ", or see root in guest-policy.conf(5)");
+             whom, (unsigned)usual, advice);
     return BOT_EREFUSED;
 }
 
@@ -75,8 +85,11 @@ check_file(const char *path, char *why, size_t why_size)
 {
     struct stat st;
     bool there = stat(path, &st) == 0;
-    if (there ? S_ISREG(st.st_mode) : errno != ELOOP)
+    if (there && S_ISREG(st.st_mode))
         return 0;
+    if (!there && errno != ELOOP)
+        return 0;
+
     snprintf(why, why_size, "%.300s %s, which a restricted host refuses; name the file itself",
              path, there ? "is not a regular file" : "leads through a symbolic link");
     return BOT_EREFUSED;
@@ -86,6 +99,7 @@ int
 guest_confine_check_files(const char *folder, const struct guest_conf *conf, const json_t *mounts,
                           char *why, size_t why_size)
 {
+    /* The CD images come first, and are filled in below. */
     const char *files[GUEST_CDROMS_MAX + 5] = {
         [GUEST_CDROMS_MAX] = conf->boot_kernel,
         conf->boot_initrd,
@@ -93,18 +107,28 @@ guest_confine_check_files(const char *folder, const struct guest_conf *conf, con
         conf->tpm ? GUEST_TPM_STATE_NAME : NULL,
         conf->cloud_init ? GUEST_CLOUD_INIT_NAME : NULL,
     };
-    char path[GUEST_FOLDER_PATH_SIZE];
-    int error = 0;
     for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
         if (conf->cdroms[n].present && conf->cdroms[n].media == GUEST_MEDIA_INSERTED)
             files[n] = conf->cdroms[n].file;
-    for (size_t i = 0; !error && i < ARRAY_SIZE(files); i++)
-        if (files[i] && *files[i] && (*files[i] != '/' || is_on_volume(mounts, files[i])))
-            error = check_file(guest_folder_path(folder, files[i], path), why, why_size);
-    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++)
-        if (conf->disks[n].present && !guest_disk_path(folder, conf, n, path, sizeof path))
-            error = check_file(path, why, why_size);
-    return error;
+
+    char path[GUEST_FOLDER_PATH_SIZE];
+    for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
+        const char *file = files[i];
+        if (!file || !*file || (*file == '/' && !is_on_volume(mounts, file)))
+            continue;
+        int error = check_file(guest_folder_path(folder, file, path), why, why_size);
+        if (error)
+            return error;
+    }
+
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        if (!conf->disks[n].present || guest_disk_path(folder, conf, n, path, sizeof path))
+            continue;
+        int error = check_file(path, why, why_size);
+        if (error)
+            return error;
+    }
+    return 0;
 }
 
 int
@@ -153,12 +177,13 @@ guest_confine_forget(struct guest *guest)
 bool
 guest_confine_reaches(const struct guest *guest, const char *mount_point)
 {
-    struct guest_confinement now;
     if (!guest->mounts)
         return true;
+
     const json_t *then = json_object_get(guest->mounts, mount_point);
-    bool reaches = !guest_confine_ask(guest, &guest->conf, &now) &&
-                   json_equal(then, json_object_get(now.mounts, mount_point));
+    struct guest_confinement now;
+    int error = guest_confine_ask(guest, &guest->conf, &now);
+    bool reaches = !error && json_equal(then, json_object_get(now.mounts, mount_point));
     guest_confinement_clear(&now);
     return reaches;
 }

@@ -58,9 +58,11 @@ searched(void *arg, const struct rpc_answer *outcome)
     struct search search = *(struct search *)arg;
     (void)outcome;
     free(arg);
+
     struct guest *guest = launch_guest(&search.ticket);
     if (!guest)
         return;
+
     guest->launch.unchecked_media &= ~(1U << search.drive);
     if (search.missing)
         leave_empty(guest, search.drive, "is missing");
@@ -71,10 +73,11 @@ searched(void *arg, const struct rpc_answer *outcome)
 static void
 expired(struct guest *guest)
 {
-    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
-        if (guest->launch.unchecked_media & 1U << n &&
-            !is_on_volume(launch_conf(guest)->cdroms[n].file, guest->volume))
+    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++) {
+        bool is_unchecked = guest->launch.unchecked_media & (1U << n);
+        if (is_unchecked && !is_on_volume(launch_conf(guest)->cdroms[n].file, guest->volume))
             leave_empty(guest, n, "does not respond");
+    }
 }
 
 /* If the search cannot be made, QEMU reports a missing image. */
@@ -83,17 +86,21 @@ launch_check_media(struct guest *guest)
 {
     if (guest->starting_fresh && !guest->rescuing)
         return 0;
+
     launch_may_abandon(guest, SEARCH_MS, expired);
     for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++) {
         const struct guest_cdrom *cdrom = &launch_conf(guest)->cdroms[n];
-        bool inserted = cdrom->present && cdrom->media == GUEST_MEDIA_INSERTED;
-        struct search *search = inserted ? malloc(sizeof *search) : NULL;
+        if (!cdrom->present || cdrom->media != GUEST_MEDIA_INSERTED)
+            continue;
+
+        struct search *search = malloc(sizeof *search);
         if (!search)
             continue;
         *search = (struct search){ .ticket = launch_wait(guest), .cdrom = *cdrom, .drive = n };
         text_copy(search->volume, guest->volume);
         text_copy(search->folder, guest->directory);
         guest->launch.unchecked_media |= 1U << n;
+
         const struct run_config config = {
             .arg = search,
             .done = searched,

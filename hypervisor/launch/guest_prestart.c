@@ -20,30 +20,38 @@
 #define BACKOFF_MAX 6 /* doublings of REVIEW_MS after failures */
 
 struct prestart {
-    char *definition;
+    char *definition;   /* that it was last reviewed with */
     json_t *basis;      /* basis_of() when its QEMU was started */
     uint64_t review_ms; /* when that is compared, or a start is tried, next */
     unsigned failures;
-    bool requested, ending;
-    bool fresh_logs;             /* they exist only for this QEMU */
+    bool requested;  /* in the present prestart_follow() */
+    bool ending;     /* its QEMU was killed, and the placeholder goes when that has exited */
+    bool fresh_logs; /* they exist only for this QEMU */
     struct launch_ticket waiter; /* a launch that needs the control group; id 0: none */
 };
 
 /* --- what can be prestarted ------------------------------------------------------------------- */
 
+static bool
+is_late_option(const char *word, size_t length)
+{
+    static const char *const late[] = { "-chardev", "-mon", "-device", "-global" };
+    for (size_t i = 0; i < ARRAY_SIZE(late); i++)
+        if (strlen(late[i]) == length && strncmp(word, late[i], length) == 0)
+            return true;
+    return false;
+}
+
 /* Whether QEMU acts on all these options only after the wait. */
 static bool
 has_only_late_options(const char *args)
 {
-    static const char *const late[] = { "-chardev", "-mon", "-device", "-global" };
     if (strpbrk(args, "\"\\"))
         return false;
-    while (*(args += strspn(args, " \t"))) {
+
+    for (args += strspn(args, " \t"); *args; args += strspn(args, " \t")) {
         size_t length = strcspn(args, " \t");
-        bool good = *args != '-';
-        for (size_t i = 0; i < ARRAY_SIZE(late); i++)
-            good = good || (strlen(late[i]) == length && strncmp(args, late[i], length) == 0);
-        if (!good)
+        if (*args == '-' && !is_late_option(args, length))
             return false;
         args += length;
     }
@@ -60,6 +68,7 @@ obstacle_of(const struct guest_conf *conf)
         if (conf->disks[n].present && conf->disks[n].backend == GUEST_BACKEND_KERNEL)
             return "it has a disk with backend = kernel";
     }
+
     if (conf->tpm)
         return "it has a TPM";
     if (conf->passthrough[0])
@@ -80,6 +89,7 @@ basis_of(const struct guest *guest)
                           config->vhost_net, "confinement", (json_int_t)rules.zone_uid,
                           rules.prefers_zone_user, rules.refuses_shared_user, rules.paths,
                           rules.paths ? rules.mounts : NULL);
+
     guest_confinement_clear(&rules);
     return basis;
 }
@@ -104,6 +114,8 @@ add(struct guest_host *host, const char *name, const char *volume)
         free(prestart);
         return NULL;
     }
+
+    /* guest_new() has put it at the head of the host's guests. */
     host->guests = holder->next;
     holder->next = host->placeholders;
     host->placeholders = holder;
@@ -156,7 +168,8 @@ fail(struct guest *holder)
     log_note("guest %s has no prestarted QEMU: %s", holder->name, holder->why);
     clean(holder);
     prestart->review_ms = clock_now_ms() + ((uint64_t)REVIEW_MS << prestart->failures);
-    prestart->failures += prestart->failures < BACKOFF_MAX;
+    if (prestart->failures < BACKOFF_MAX)
+        prestart->failures++;
 }
 
 static void
@@ -167,12 +180,14 @@ on_exit_of_qemu(struct guest *holder)
     int status = -1;
     (void)process_ended(&holder->process, &status);
     process_forget(&holder->process);
+
     if (!holder->prestart->ending) {
         guest_say(holder, BOT_EQEMU, "its QEMU exited with %s",
                   process_status_text(status, text, sizeof text));
         fail(holder);
         return;
     }
+
     destroy(holder);
     struct guest *guest = waiter.id ? launch_guest(&waiter) : NULL;
     if (guest)
@@ -187,10 +202,12 @@ prestart_launched(struct guest *holder, int error)
         error = guest_save(holder);
     if (!error)
         error = guest_reap_on_exit(holder, on_exit_of_qemu);
-    if (error && !holder->why[0])
+    if (!error)
+        return;
+
+    if (!holder->why[0])
         guest_say(holder, error, "%s", bot_strerror(error));
-    if (error)
-        fail(holder);
+    fail(holder);
 }
 
 bool
@@ -207,19 +224,26 @@ static json_t *
 resolve(struct guest *holder, const char *definition)
 {
     char why[GUEST_WHY_SIZE] = "";
-    struct guest_conf_text wrong = { why, sizeof why, 0 };
-    const struct guest_conf_report report = { guest_conf_collect, &wrong };
+    struct guest_conf_text wrong = { .text = why, .size = sizeof why };
+    const struct guest_conf_report report = { .say = guest_conf_collect, .arg = &wrong };
     struct guest_conf *conf = &holder->conf;
-    const char *obstacle = "its definition is not valid on this host";
-    guest_say(holder, BOT_ECONFIG, "%s", obstacle);
+
+    /* This reason stays unless a later step gives another one, or a launch begins. */
+    guest_say(holder, BOT_ECONFIG, "its definition is not valid on this host");
     if (guest_conf_parse(definition, strlen(definition), GUEST_CONF_NAME, &report, conf) ||
         strcmp(conf->name, holder->name) != 0)
         return NULL;
-    obstacle = obstacle_of(conf);
-    if (obstacle || guest_may_start(holder, conf, why, sizeof why)) {
-        guest_say(holder, BOT_EREFUSED, "%s", obstacle ? obstacle : why);
+
+    const char *obstacle = obstacle_of(conf);
+    if (obstacle) {
+        guest_say(holder, BOT_EREFUSED, "%s", obstacle);
         return NULL;
     }
+    if (guest_may_start(holder, conf, why, sizeof why)) {
+        guest_say(holder, BOT_EREFUSED, "%s", why);
+        return NULL;
+    }
+
     holder->aio = holder->host->aio;
     return guest_resolve(holder) ? NULL : basis_of(holder);
 }
@@ -239,19 +263,24 @@ review(struct guest *holder, const char *definition)
 {
     struct prestart *prestart = holder->prestart;
     bool same = prestart->definition && strcmp(prestart->definition, definition) == 0;
-    if (holder->launch.id || prestart->ending || (same && clock_now_ms() < prestart->review_ms))
+    bool is_due = !same || clock_now_ms() >= prestart->review_ms;
+    if (holder->launch.id || prestart->ending || !is_due)
         return false;
+
     free(prestart->definition);
     prestart->definition = strdup(definition);
     prestart->review_ms = clock_now_ms() + REVIEW_MS;
+
     json_auto_t *basis = resolve(holder, definition);
     if (has_qemu(holder) && !json_equal(basis, prestart->basis)) {
         prestart->ending = true;
         guest_kill(holder);
     }
-    const struct log_query query = { holder->name, .done = compare_files, .arg = holder };
+
+    const struct log_query query = { .guest = holder->name, .done = compare_files, .arg = holder };
     if (holder->reaping.watched && !holder->reaping.look)
         guest_logs_look(holder->host, &query, &holder->reaping.look);
+
     if (has_qemu(holder) || !basis)
         return false;
     json_decref(prestart->basis);
@@ -277,7 +306,8 @@ is_active(struct guest_host *host, const char *name)
     return guest && !guest_is_down(guest);
 }
 
-/* Returns the request's 'cold'. */
+/* Returns the request's 'cold'.  Takes one of the budget's 'places' unless the guest cannot be
+ * prestarted, and counts the 'starts' that it begins. */
 static const char *
 serve(struct guest_host *host, const struct prestart_request *request, uint64_t *places,
       unsigned *starts)
@@ -287,14 +317,18 @@ serve(struct guest_host *host, const struct prestart_request *request, uint64_t 
         return "the standby's prestart memory is used up";
     if (is_active(host, request->name) || (holder && strcmp(holder->volume, request->volume) != 0))
         return "the standby has another guest of its name";
-    holder = holder ? holder : add(host, request->name, request->volume);
+
+    if (!holder)
+        holder = add(host, request->name, request->volume);
     if (!holder)
         return bot_strerror(-ENOMEM);
     holder->prestart->requested = true;
-    if (*starts < STARTS_MAX)
-        *starts += review(holder, request->definition);
+
+    if (*starts < STARTS_MAX && review(holder, request->definition))
+        ++*starts;
     if (!has_qemu(holder) && holder->why[0])
         return holder->why;
+
     --*places;
     return has_qemu(holder) && !holder->prestart->ending ? NULL : PRESTART_PENDING;
 }
@@ -306,10 +340,12 @@ prestart_follow(struct guest_host *host, struct prestart_request *requests, size
     uint64_t places = budget_bytes / PRESTART_BYTES;
     unsigned starts = 0;
     qsort(requests, count, sizeof *requests, by_priority);
+
     for (struct guest *holder = host->placeholders; holder; holder = holder->next)
         holder->prestart->requested = false;
     for (size_t i = 0; i < count; i++)
         requests[i].cold = serve(host, &requests[i], &places, &starts);
+
     for (struct guest *holder = host->placeholders, *next; holder; holder = next) {
         next = holder->next;
         if (!holder->prestart->requested && !is_active(host, holder->name))
@@ -322,10 +358,13 @@ prestart_follow(struct guest_host *host, struct prestart_request *requests, size
 static bool
 fits(const struct guest *holder, const struct guest *guest)
 {
-    if (!has_qemu(holder) || holder->prestart->ending || guest->launch.incoming ||
-        guest->resuming || guest->restoring || guest->uid != holder->uid ||
-        obstacle_of(&guest->resolved->conf))
+    if (!has_qemu(holder) || holder->prestart->ending)
         return false;
+    if (guest->launch.incoming || guest->resuming || guest->restoring)
+        return false;
+    if (guest->uid != holder->uid || obstacle_of(&guest->resolved->conf))
+        return false;
+
     json_auto_t *basis = basis_of(guest);
     return json_equal(basis, holder->prestart->basis);
 }
@@ -342,17 +381,22 @@ skip_log(void *arg, struct log_view *view)
 static int
 take(struct guest *guest, struct guest *holder)
 {
-    const struct log_query query = { guest->name, .done = skip_log, .arg = guest };
+    const struct log_query query = { .guest = guest->name, .done = skip_log, .arg = guest };
     guest_reap_cancel(holder);
     guest->process = holder->process;
     guest->group = holder->group;
     guest->grouped = holder->grouped;
     guest->log_offset = holder->log_offset;
     memcpy(guest->taps, holder->taps, sizeof guest->taps);
-    guest->prepared = guest->launch.warm = true;
+    guest->prepared = true;
+    guest->launch.warm = true;
+
+    /* The placeholder must not clean up what is now the guest's. */
     holder->process = (struct process)PROCESS_NONE;
-    holder->prepared = holder->prestart->fresh_logs = false;
+    holder->prepared = false;
+    holder->prestart->fresh_logs = false;
     destroy(holder);
+
     log_note("guest %s: takes over the prestarted QEMU %d", guest->name, (int)guest->process.pid);
     int error = guest_watch_process(guest);
     guest_logs_look(guest->host, &query, &guest->reaping.look);
@@ -366,9 +410,15 @@ launch_take_prestarted(struct guest *guest)
     char from[GUEST_PATH_SIZE], to[GUEST_PATH_SIZE];
     if (!holder)
         return 0;
-    if (fits(holder, guest) && rename(guest_run_path(holder, "", from, sizeof from),
-                                      guest_run_path(guest, "", to, sizeof to)) == 0)
-        return take(guest, holder);
+
+    if (fits(holder, guest)) {
+        guest_run_path(holder, "", from, sizeof from);
+        guest_run_path(guest, "", to, sizeof to);
+        if (rename(from, to) == 0)
+            return take(guest, holder);
+    }
+
+    /* The launch needs the control group, so it waits until that QEMU has exited. */
     if (has_qemu(holder)) {
         log_info("guest %s: the prestarted QEMU does not fit this start", guest->name);
         holder->prestart->waiter = launch_wait(guest);
@@ -402,6 +452,7 @@ find_leftover(struct guest *holder)
     if (json_says(state, "boot", host->boot_id))
         (void)!process_find((pid_t)json_number(state, "pid"),
                             (uint64_t)json_number(state, "start_ticks"), &holder->process);
+
     snprintf(path, sizeof path, "%s/guests/%s", host->run_directory, holder->name);
     holder->grouped = access(path, F_OK) != 0 &&
                       cgroup_find(CGROUP_MOUNTS, host->cgroup, holder->name, &holder->group) == 0;
@@ -416,8 +467,11 @@ prestart_sweep(struct guest_host *host)
     DIR *folder = opendir(path);
     if (!folder)
         return;
+
     for (const struct dirent *entry; (entry = readdir(folder));) {
-        struct guest *holder = text_check_name(entry->d_name) ? NULL : add(host, entry->d_name, "");
+        if (text_check_name(entry->d_name))
+            continue;
+        struct guest *holder = add(host, entry->d_name, "");
         if (holder)
             find_leftover(holder);
     }

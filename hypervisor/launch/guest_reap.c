@@ -16,7 +16,8 @@
 static bool
 runs(const struct process *process)
 {
-    return process->pidfd >= 0 && poll(&(struct pollfd){ process->pidfd, POLLIN }, 1, 0) != 1;
+    struct pollfd ended = { .fd = process->pidfd, .events = POLLIN };
+    return process->pidfd >= 0 && poll(&ended, 1, 0) != 1;
 }
 
 /* Returns whether the wait is over. */
@@ -28,14 +29,16 @@ step(struct guest *guest)
     if (runs(&guest->tpm) && waited_ms < SWTPM_MS)
         return false;
     (void)process_signal(&guest->tpm, SIGKILL);
+
     int error = 0;
     if (guest->prepared && guest->grouped) {
         (void)!cgroup_kill(&guest->group);
         error = cgroup_remove(&guest->group);
         guest->grouped = error != 0;
     }
-    return waited_ms >= LIMIT_MS ||
-           (error != -EBUSY && !runs(&guest->process) && !runs(&guest->tpm));
+
+    bool all_ended = error != -EBUSY && !runs(&guest->process) && !runs(&guest->tpm);
+    return all_ended || waited_ms >= LIMIT_MS;
 }
 
 static void
@@ -44,8 +47,14 @@ on_timer(void *data)
     struct guest *guest = data;
     struct reaping *reaping = &guest->reaping;
     reaping->timer = 0;
-    if (step(guest) || qb_loop_timer_add(guest->host->loop, QB_LOOP_MED, POLL_MS * NS_PER_MS, guest,
-                                         on_timer, &reaping->timer))
+    if (step(guest)) {
+        reaping->done(guest);
+        return;
+    }
+
+    int error = qb_loop_timer_add(guest->host->loop, QB_LOOP_MED, POLL_MS * NS_PER_MS, guest,
+                                  on_timer, &reaping->timer);
+    if (error)
         reaping->done(guest);
 }
 
@@ -64,7 +73,7 @@ void
 guest_reap(struct guest *guest, guest_reaped *done)
 {
     guest_reap_cancel(guest);
-    guest->reaping = (struct reaping){ done, .began_ms = clock_now_ms() };
+    guest->reaping = (struct reaping){ .done = done, .began_ms = clock_now_ms() };
     on_timer(guest);
 }
 
@@ -84,7 +93,7 @@ guest_reap_on_exit(struct guest *guest, guest_reaped *done)
     int error = qb_loop_poll_add(guest->host->loop, QB_LOOP_MED, guest->process.pidfd, POLLIN,
                                  guest, on_exit_of_qemu);
     guest_logs_cancel(&guest->reaping.look);
-    guest->reaping = (struct reaping){ done, .watched = !error };
+    guest->reaping = (struct reaping){ .done = done, .watched = !error };
     return error;
 }
 

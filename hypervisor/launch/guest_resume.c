@@ -36,13 +36,15 @@
 #define POLL_MS 5
 #define PROGRESS_MS 500
 
+/* What a runner's thread needs.  It has copies, because the guest belongs to the loop. */
 struct resuming {
     struct guest_host *host;
     struct launch_ticket ticket;
-    pid_t pid;
+    pid_t pid; /* of the QEMU that loads the memory */
     char name[GUEST_NAME_SIZE], volume[GUEST_PATH_SIZE], folder[GUEST_PATH_SIZE * 2];
     char run_directory[RUN_DIRECTORY_SIZE];
-    bool discards, is_loaded;
+    bool discards;  /* the memory is removed instead of loaded */
+    bool is_loaded; /* an earlier botellad has got that far */
     struct guest_conf conf;
     struct guest_memory memory;
     uint64_t sent_bytes, told_ms;
@@ -88,6 +90,7 @@ volume_step(struct run *run, void *arg)
     call->run = run;
     if (!config->record->disk_call)
         return -EOPNOTSUPP;
+
     int error = config->record->disk_call(config->record_context, call->volume, call->verb,
                                           json_deep_copy(call->args), CALL_MS, on_answer, call);
     return error ? error : RUN_LATER;
@@ -113,10 +116,11 @@ static struct guest *
 guest_of(const struct resuming *it)
 {
     struct guest *guest = guest_find(it->host, it->name);
-    return guest && guest->resuming && guest->process.pid == it->pid && guest->qmp &&
-                   guest->machine.state != GUEST_STOPPING
-               ? guest
-               : NULL;
+    if (!guest || !guest->resuming || guest->process.pid != it->pid)
+        return NULL;
+    if (!guest->qmp || guest->machine.state == GUEST_STOPPING)
+        return NULL;
+    return guest;
 }
 
 /* Each sign of progress renews the time limit of the launch. */
@@ -129,9 +133,11 @@ progress_step(struct run *run, void *arg)
     (void)run;
     if (!guest)
         return BOT_ENOTRUNNING;
+
     guest->machine.entered_ms = now_ms;
     if (now_ms - it->told_ms < PROGRESS_MS)
         return 0;
+
     it->told_ms = now_ms;
     for (const struct guest_waiter *waiter = guest->waiters; waiter; waiter = waiter->next)
         if (waiter->request)
@@ -151,6 +157,7 @@ qmp_step(struct run *run, void *arg)
     call->run = run;
     if (!guest)
         return BOT_ENOTRUNNING;
+
     copy.arguments = json_deep_copy(copy.arguments);
     uint32_t limit_ms = guest_time_start_ms(&call->of->conf, CALL_MS);
     int error = qmp_run(guest->qmp, copy, limit_ms, on_answer, call);
@@ -169,7 +176,9 @@ attach_step(struct run *run, void *arg)
 {
     const struct resuming *it = arg;
     int error = guest_transfer_attach(guest_of(it), it->ends[1], on_attached, run);
-    return error == -ENOTCONN ? BOT_ENOTRUNNING : error ? error : RUN_LATER;
+    if (error == -ENOTCONN)
+        return BOT_ENOTRUNNING;
+    return error ? error : RUN_LATER;
 }
 
 static int
@@ -197,7 +206,8 @@ split_path(char *path, const char *file, const char **ret_inside)
     *ret_inside = slash + 1;
 }
 
-/* 'path' ends with 'file', and is overwritten. */
+/* Refuses if the file differs from its snapshot GUEST_SUSPENDED.  'path' ends with 'file', and is
+ * overwritten. */
 static int
 check_file(struct resuming *it, char *path, const char *file)
 {
@@ -206,37 +216,48 @@ check_file(struct resuming *it, char *path, const char *file)
     struct stat now = { 0 }, then = { 0 };
     json_auto_t *diff = NULL;
     guest_memory_then(path, GUEST_SUSPENDED, then_path);
+
     int error = stat(path, &now) || stat(then_path, &then) ? -errno : 0;
     if (error == -ENOENT)
         return fail(it, BOT_EREFUSED, "%s, or its snapshot " GUEST_SUSPENDED ", is missing", file);
+
     split_path(path, file, &inside);
     if (!error)
         error = ask_volume(it->host, path, "snapshot.diff", "path", inside, &diff);
     if (error)
         return fail(it, error, "%s cannot be compared with its snapshot: %s", file,
                     bot_strerror(error));
+
     const json_t *ranges = json_object_get(json_array_get(diff, 0), "ranges");
     if (!json_is_array(ranges) || json_array_size(ranges) || now.st_size != then.st_size)
         return fail(it, BOT_EREFUSED, "%s has changed since its memory was saved", file);
     return 0;
 }
 
-/* The state of a TPM is part of the stream, and swtpm rewrites its file when it ends. */
+/* The file of a TPM is not checked: its state is part of the stream, and swtpm rewrites the file
+ * when it ends. */
 static int
 check_disks(struct resuming *it)
 {
     const struct guest_conf *conf = &it->memory.config.conf;
     char path[GUEST_DISK_PATH_SIZE];
     int error = guest_memory_check(&it->memory.config, it->why, sizeof it->why);
-    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++) {
+    if (error)
+        return error;
+
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         if (!conf->disks[n].present)
             continue;
         error = guest_disk_path(it->folder, conf, n, path, sizeof path);
-        error = error ? fail(it, error, "disk.%u: %s", n, bot_strerror(error))
-                      : check_file(it, path, conf->disks[n].file);
+        if (error)
+            return fail(it, error, "disk.%u: %s", n, bot_strerror(error));
+        error = check_file(it, path, conf->disks[n].file);
+        if (error)
+            return error;
     }
-    if (error || conf->firmware != GUEST_FIRMWARE_UEFI)
-        return error;
+
+    if (conf->firmware != GUEST_FIRMWARE_UEFI)
+        return 0;
     snprintf(path, sizeof path, "%s/%s", it->folder, guest_nvram_uefi_name(conf));
     return check_file(it, path, guest_nvram_uefi_name(conf));
 }
@@ -254,11 +275,17 @@ guest_resume_drop_snapshot(struct guest_host *host, const char *volume, const ch
         split_path(path, disk->file, &inside);
         (void)ask_volume(host, path, "snapshot.delete", "path", inside, NULL);
     }
+
     int error = ask_volume(host, volume, "snapshot.delete", "guest", name, NULL);
-    if (error && error != -ENOENT)
+    if (error && error != -ENOENT) {
         log_warn("guest %s: its snapshot " GUEST_SUSPENDED " stays: %s", name, bot_strerror(error));
-    else
-        guest_snapshot_forget(&(struct guest_snapshot){ volume, name, GUEST_SUSPENDED });
+        return;
+    }
+
+    const struct guest_snapshot snapshot = { .volume = volume,
+                                             .guest = name,
+                                             .name = GUEST_SUSPENDED };
+    guest_snapshot_forget(&snapshot);
 }
 
 static int
@@ -291,7 +318,9 @@ resuming_new(struct guest *guest)
     it->host = guest->host;
     it->pid = guest->process.pid;
     it->conf = *launch_conf(guest);
-    it->ends[0] = it->ends[1] = -1;
+
+    it->ends[0] = -1;
+    it->ends[1] = -1;
     text_copy(it->name, guest->name);
     text_copy(it->volume, guest->volume);
     text_copy(it->folder, guest->directory);
@@ -302,14 +331,18 @@ resuming_new(struct guest *guest)
 static void
 start_work(struct resuming *it, int (*work)(void *arg), run_done *done)
 {
-    const struct run_config config = { it, done, .thread = { work, .drop = resuming_free } };
+    const struct run_config config = {
+        .arg = it,
+        .done = done,
+        .thread = { .work = work, .drop = resuming_free },
+    };
     (void)run_start(&it->host->media_checks, &config);
 }
 
 void
 guest_resume_advise(struct guest *guest, int error, const char *why)
 {
-    char reason[GUEST_WHY_SIZE];
+    char reason[GUEST_WHY_SIZE]; /* 'why' may be the text that guest_say() overwrites */
     snprintf(reason, sizeof reason, "%s", why);
     guest_say(guest, error,
               "it cannot be resumed on %s: %.700s. It stays suspended; to boot it from its disks: "
@@ -324,14 +357,20 @@ check_work(void *arg)
     char path[GUEST_FOLDER_PATH_SIZE];
     if (it->discards)
         return remove_state(it);
+
     int error = guest_conf_read(guest_folder_path(it->folder, GUEST_CONF_NAME, path), NULL,
                                 &it->conf);
     if (error)
         return fail(it, error, GUEST_CONF_NAME ": %s", bot_strerror(error));
+
     error = guest_memory_read(it->folder, GUEST_SUSPENDED, &it->memory, it->why, sizeof it->why);
-    if (!error)
-        error = guest_memory_adapt(&it->memory.config, &it->conf, it->why, sizeof it->why);
-    return error ? error : check_disks(it);
+    if (error)
+        return error;
+    error = guest_memory_adapt(&it->memory.config, &it->conf, it->why, sizeof it->why);
+    if (error)
+        return error;
+
+    return check_disks(it);
 }
 
 /* The launch begins again with the saved hardware. */
@@ -345,7 +384,10 @@ take_hardware(struct guest *guest, struct resuming *it)
     int error = guest_may_start(guest, &config->conf, it->why, sizeof it->why);
     if (error)
         return error;
-    if (!guest->resolved && !(guest->resolved = malloc(sizeof *guest->resolved)))
+
+    if (!guest->resolved)
+        guest->resolved = malloc(sizeof *guest->resolved);
+    if (!guest->resolved)
         return -ENOMEM;
     *guest->resolved = *config;
     guest->conf = config->conf;
@@ -360,16 +402,21 @@ checked(void *arg, const struct rpc_answer *outcome)
 {
     struct resuming *it = arg;
     struct guest *guest = launch_guest(&it->ticket);
+    if (!guest) {
+        resuming_free(it);
+        return;
+    }
+
     int error = outcome->error;
-    if (guest && !error && !it->discards)
+    if (!error && !it->discards)
         error = take_hardware(guest, it);
-    if (guest && error && it->discards)
+    if (error && it->discards)
         guest_say(guest, error, "%s", it->why);
-    else if (guest && error)
+    else if (error)
         guest_resume_advise(guest, error, it->why[0] ? it->why : bot_strerror(error));
+
     resuming_free(it);
-    if (guest)
-        launch_done(guest, error);
+    launch_done(guest, error);
 }
 
 int
@@ -377,6 +424,7 @@ launch_check_memory(struct guest *guest)
 {
     if (!guest->launch.suspended || guest->resuming)
         return 0;
+
     struct resuming *it = resuming_new(guest);
     if (!it)
         return -ENOMEM;
@@ -393,10 +441,12 @@ send_all(int socket, const char *data, size_t size)
 {
     while (size) {
         ssize_t sent = send(socket, data, size, MSG_NOSIGNAL);
-        if (sent < 0 && errno != EINTR)
+        if (sent < 0 && errno == EINTR)
+            continue;
+        if (sent < 0)
             return BOT_ENOTRUNNING; /* QEMU has ended, and its log has the reason */
-        data += MAX_OF(sent, 0);
-        size -= (size_t)MAX_OF(sent, 0);
+        data += sent;
+        size -= (size_t)sent;
     }
     return 0;
 }
@@ -407,28 +457,47 @@ send_piece(void *arg, const char *data, size_t size, uint64_t end)
     struct resuming *it = arg;
     int error = send_all(it->ends[0], data, size);
     it->sent_bytes = end;
-    return error ? error : run_on_loop(progress_step, it);
+    if (error)
+        return error;
+    return run_on_loop(progress_step, it);
+}
+
+/* Has QEMU read the stream from the other end of it->ends[0]. */
+static int
+connect_qemu(struct resuming *it)
+{
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, it->ends))
+        return -errno;
+
+    int error = run_on_loop(attach_step, it);
+    if (error)
+        return error;
+    error = ask_qemu(it, qmp_migration_load(GUEST_TRANSFER_SOCKET), NULL);
+    if (error)
+        return error;
+
+    /* With our copy closed, a send fails once QEMU has ended. */
+    close(it->ends[1]);
+    it->ends[1] = -1;
+    return 0;
 }
 
 static int
 load(struct resuming *it)
 {
-    enum transfer_phase phase = TRANSFER_ACTIVE;
     int error = guest_memory_read(it->folder, GUEST_SUSPENDED, &it->memory, it->why,
                                   sizeof it->why);
-    if (!error && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, it->ends))
-        error = -errno;
-    if (!error)
-        error = run_on_loop(attach_step, it);
-    if (!error)
-        error = ask_qemu(it, qmp_migration_load(GUEST_TRANSFER_SOCKET), NULL);
     if (error)
         return error;
-    close(it->ends[1]);
-    it->ends[1] = -1;
+    error = connect_qemu(it);
+    if (error)
+        return error;
+
     debug_stop_here(it->run_directory, "memory.loading");
     error = guest_memory_stream(it->folder, GUEST_SUSPENDED, &it->memory, send_piece, it, it->why,
                                 sizeof it->why);
+
+    enum transfer_phase phase = TRANSFER_ACTIVE;
     while (!error && phase != TRANSFER_COMPLETED) { /* the launch has a time limit */
         clock_sleep_ms(POLL_MS);
         error = ask_qemu(it, qmp_query_migrate(), &phase);
@@ -456,11 +525,14 @@ load_work(void *arg)
     int error = it->is_loaded ? 0 : load(it);
     if (error)
         return error;
+
     while ((error = run_on_loop(loaded_step, it)) == -EAGAIN)
         clock_sleep_ms(10 * POLL_MS);
-    if (!error)
-        debug_stop_here(it->run_directory, "memory.loaded");
-    return error ? error : remove_state(it);
+    if (error)
+        return error;
+
+    debug_stop_here(it->run_directory, "memory.loaded");
+    return remove_state(it);
 }
 
 static void

@@ -39,14 +39,17 @@ kind_of(const struct guest *guest)
 {
     if (guest->prestart)
         return PRESTART;
-    return guest->launch.incoming ? INCOMING : guest->launch.warm ? WARM : COLD;
+    if (guest->launch.incoming)
+        return INCOMING;
+    return guest->launch.warm ? WARM : COLD;
 }
 
+/* False once the guest was stopped during its launch. */
 static bool
 is_wanted(const struct guest *guest)
 {
-    return guest->prestart ||
-           guest->machine.state == (guest->launch.incoming ? GUEST_INCOMING : GUEST_LAUNCHING);
+    enum guest_state expected = guest->launch.incoming ? GUEST_INCOMING : GUEST_LAUNCHING;
+    return guest->prestart || guest->machine.state == expected;
 }
 
 static void
@@ -64,17 +67,20 @@ end(struct guest *guest)
     if (launch->error && !guest->why[0])
         guest_say(guest, launch->error, "%s: %s", steps[launch->next - 1].name,
                   bot_strerror(launch->error));
+
     if (guest->prestart) {
         launch->id = 0;
         prestart_launched(guest, launch->error);
         return;
     }
+
     if (launch->error)
         log_err("guest %s cannot be started: %s", guest->name, guest->why);
     if (launch->error || !is_wanted(guest)) {
         guest_reap(guest, fail);
         return;
     }
+
     launch->id = 0;
     /* The time limit is for QEMU, however long the storage has taken. */
     guest->machine.entered_ms = clock_now_ms();
@@ -91,6 +97,7 @@ count_done(struct launch *launch, int error)
         launch->error = error;
 }
 
+/* Runs steps until one has to be waited for, or the launch is over. */
 static void
 advance(struct guest *guest)
 {
@@ -101,10 +108,13 @@ advance(struct guest *guest)
             end(guest);
             return;
         }
+
         const struct step *step = &steps[launch->next++];
         if (!(step->kinds & kind_of(guest)))
             continue;
+
         log_debug("guest %s: %s", guest->name, step->name);
+        /* The step itself counts as a wait, so a launch_done() within it does not advance. */
         launch->waits++;
         count_done(launch, step->run(guest));
     }
@@ -114,11 +124,13 @@ void
 launch_begin(struct guest *guest, bool incoming)
 {
     guest->launch = (struct launch){ .id = ++guest->host->launch_ids, .incoming = incoming };
-    guest->starting_fresh = guest->starting_fresh && !incoming;
+    if (incoming)
+        guest->starting_fresh = false;
     guest->resuming = GUEST_RESUME_NONE;
     guest->was_resumed = false;
     guest->why[0] = '\0';
     guest->error = 0;
+
     guest_bypass_close(guest);
     advance(guest);
 }
@@ -127,14 +139,17 @@ struct launch_ticket
 launch_wait(struct guest *guest)
 {
     guest->launch.waits++;
-    return (struct launch_ticket){ guest->host, guest->launch.id };
+    return (struct launch_ticket){ .host = guest->host, .id = guest->launch.id };
 }
 
 struct guest *
 launch_guest(const struct launch_ticket *ticket)
 {
+    if (ticket->host->closing)
+        return NULL;
+
     struct guest *lists[] = { ticket->host->guests, ticket->host->placeholders };
-    for (size_t i = 0; i < ARRAY_SIZE(lists) && !ticket->host->closing; i++)
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         for (struct guest *guest = lists[i]; guest; guest = guest->next)
             if (guest->launch.id == ticket->id)
                 return guest;
@@ -162,11 +177,14 @@ launch_tick(struct guest *guest)
     struct launch *launch = &guest->launch;
     if (!launch->id || !launch->may_abandon)
         return;
+
     if (is_wanted(guest)) {
         if (!launch->expired || array_time_left_ms(launch->until_ms))
             return;
         launch->expired(guest);
     }
+
+    /* A new id voids the tickets that are still out. */
     launch->id = ++guest->host->launch_ids;
     launch->waits = 0;
     advance(guest);

@@ -25,7 +25,7 @@ struct guest_agent {
     struct freezer *freezer;
     struct upkeep upkeep;
     uint64_t behind_ms; /* from when the present pause counts as long; 0: there is none */
-    bool is_behind;
+    bool is_behind;     /* the guest's clock has missed a long pause, and was not set since */
     bool listening;     /* a program in the guest has the port open */
     json_t *interfaces; /* as last reported; may be NULL */
 };
@@ -36,7 +36,6 @@ struct showing {
     json_t *shown;
 };
 
-/* A guest that arrives by migration, or that an earlier botellad has left, may be frozen. */
 static void
 set_listening(struct guest_agent *agent, bool listening)
 {
@@ -46,12 +45,17 @@ set_listening(struct guest_agent *agent, bool listening)
         agent->interfaces = NULL;
         upkeep_reset(&agent->upkeep);
     }
+
+    /* A guest that arrives by migration, or that an earlier botellad has left, may be frozen. */
     freezer_check(agent->freezer, listening);
+    if (!listening)
+        return;
+
     const struct guest_conf *conf = &agent->guest->resolved->conf;
-    if (listening && agent->is_behind && conf->agent_set_time)
+    if (agent->is_behind && conf->agent_set_time)
         upkeep_set_clock(&agent->upkeep);
-    agent->is_behind = agent->is_behind && !listening;
-    if (listening && guest_freeze_mode(conf) == GUEST_FREEZE_COPY)
+    agent->is_behind = false;
+    if (guest_freeze_mode(conf) == GUEST_FREEZE_COPY)
         upkeep_set_vss(&agent->upkeep);
 }
 
@@ -62,7 +66,9 @@ follow_pause(struct guest_agent *agent, const struct vm_event *event)
         agent->behind_ms = clock_now_ms() + LONG_PAUSE_MS;
     if (event->kind != VM_EVENT_CPUS_RESUMED || !agent->behind_ms)
         return;
-    agent->is_behind = agent->is_behind || clock_now_ms() >= agent->behind_ms;
+
+    if (clock_now_ms() >= agent->behind_ms)
+        agent->is_behind = true;
     agent->behind_ms = 0;
 }
 
@@ -90,6 +96,7 @@ guest_agent_open(struct guest *guest)
     char path[GUEST_PATH_SIZE];
     if (!guest_has_agent(guest) || guest->agent)
         return;
+
     struct guest_agent *agent = calloc(1, sizeof *agent);
     struct qga *qga = qga_new(guest->host->loop,
                               guest_run_path(guest, GUEST_AGENT_SOCKET, path, sizeof path));
@@ -101,12 +108,15 @@ guest_agent_open(struct guest *guest)
         free(agent);
         return;
     }
+
     *agent = (struct guest_agent){ .guest = guest, .qga = qga, .freezer = freezer };
-    agent->upkeep = (struct upkeep){ guest->host->loop, qga, guest->name };
+    agent->upkeep = (struct upkeep){ .loop = guest->host->loop, .qga = qga, .guest = guest->name };
+
     /* It was paused under an earlier botellad, or on another host. */
-    if (guest->machine.paused_by || guest->resuming ||
-        (guest->machine.state == GUEST_INCOMING && guest->machine.look_reasons))
+    bool arrives_paused = guest->machine.state == GUEST_INCOMING && guest->machine.look_reasons;
+    if (guest->machine.paused_by || guest->resuming || arrives_paused)
         agent->behind_ms = clock_now_ms();
+
     guest->agent = agent;
     look_at_port(guest);
 }
@@ -129,6 +139,7 @@ guest_agent_close(struct guest *guest)
     struct guest_agent *agent = guest->agent;
     if (!agent)
         return;
+
     guest->agent = NULL;
     upkeep_reset(&agent->upkeep);
     freezer_free(agent->freezer);
@@ -156,6 +167,7 @@ on_shutdown(void *arg, const struct qga_outcome *outcome)
     bool accepted = !outcome->error || (outcome->sent && outcome->error == -ETIMEDOUT);
     if (accepted || !guest->agent || guest->machine.state != GUEST_SHUTTING)
         return;
+
     log_note("guest %s: %s; pressing the power button instead", guest->name, outcome->why);
     guest_command(guest, qmp_system_powerdown());
 }
@@ -187,28 +199,36 @@ on_interfaces(void *arg, const struct qga_outcome *outcome)
         json_decref(showing->agent->interfaces);
         showing->agent->interfaces = qga_interfaces(outcome->result);
     }
+
     bool responds = !outcome->error || outcome->error == BOT_EREFUSED;
     answer(showing, responds ? "running" : "not-responding");
     free(showing);
 }
 
+/* Returns whether on_interfaces() will answer the request. */
 static bool
 ask_interfaces(const struct showing *showing)
 {
     struct qga *qga = showing->agent->qga;
-    struct showing *copy = qga_queued(qga) < SHOWS_MAX ? malloc(sizeof *copy) : NULL;
-    if (copy)
-        *copy = *showing;
-    if (copy && !qga_call(qga, "guest-network-get-interfaces", SHOW_MS, on_interfaces, copy))
-        return true;
-    free(copy);
-    return false;
+    if (qga_queued(qga) >= SHOWS_MAX)
+        return false;
+
+    struct showing *copy = malloc(sizeof *copy);
+    if (!copy)
+        return false;
+    *copy = *showing;
+
+    if (qga_call(qga, "guest-network-get-interfaces", SHOW_MS, on_interfaces, copy)) {
+        free(copy);
+        return false;
+    }
+    return true;
 }
 
 void
 guest_agent_show(struct guest *guest, struct rpc_request *request, json_t *shown)
 {
-    const struct showing showing = { guest->agent, request, shown };
+    const struct showing showing = { .agent = guest->agent, .request = request, .shown = shown };
     if (!guest_has_agent(guest))
         rpc_request_result(request, shown);
     else if (!is_listening(guest))
@@ -239,6 +259,7 @@ guest_freeze(struct guest *guest, enum guest_freeze mode, struct freeze *freeze)
 {
     if (mode == GUEST_FREEZE_AUTO)
         mode = guest_freeze_mode(&guest->resolved->conf);
+
     enum guest_state state = guest->machine.state;
     if (state != GUEST_RUNNING && state != GUEST_MIGRATING)
         snprintf(freeze->why, sizeof freeze->why, "the guest is %s", guest_state_name(state));

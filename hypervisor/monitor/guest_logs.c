@@ -20,18 +20,21 @@
 #define LOOK_MS 2000
 #define BACKLOG_MAX 1024
 
+/* One piece of work for the host's log thread. */
 struct job {
     struct launch_ticket ticket; /* id 0: no launch waits */
     char folder[GUEST_PATH_SIZE], name[GUEST_NAME_SIZE], zone[GUEST_NAME_SIZE], uuid[40];
-    char path[GUEST_PATH_SIZE * 2];
-    int console, qemu, error;
-    bool empty;
-    char program[GUEST_PATH_SIZE];
-    json_t *links; /* that it has read or changed */
+    char path[GUEST_PATH_SIZE * 2]; /* the buffer of path_of() */
+    int console, qemu;              /* the logs that open_work() has opened; else -1 */
+    int error;
+    bool empty;                    /* both were empty then */
+    char program[GUEST_PATH_SIZE]; /* QEMU */
+    json_t *links;                 /* that it has read or changed */
     struct log_view view;
     struct log_look *look;
 };
 
+/* The wait for a job of guest_logs_look(), which may end before the job does. */
 struct log_look {
     struct log_query query;
     struct log_look **handle; /* NULL: nobody waits */
@@ -83,11 +86,14 @@ look_work(void *arg)
     struct log_view *view = &job->view;
     CLEANUP_CLOSE int fd = open(path_of(job, query->console ? "console" : "qemu"),
                                 O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NOATIME);
-    view->end = fd < 0 ? 0 : lseek(fd, 0, SEEK_END);
     view->tail = calloc(1, query->max + 1);
-    off_t from = MAX_OF(query->from, view->end - (off_t)query->max);
-    ssize_t size = fd < 0 || !view->tail ? 0 : pread(fd, view->tail, query->max, from);
-    view->size = size > 0 ? (size_t)size : 0;
+    view->end = fd < 0 ? 0 : lseek(fd, 0, SEEK_END);
+    if (fd >= 0 && view->tail) {
+        off_t from = MAX_OF(query->from, view->end - (off_t)query->max);
+        ssize_t size = pread(fd, view->tail, query->max, from);
+        view->size = size > 0 ? (size_t)size : 0;
+    }
+
     find_inodes(job);
 }
 
@@ -99,10 +105,11 @@ open_work(void *arg)
     if (error)
         log_warn("guest %s: its logs may include those of an earlier guest of that name: %s",
                  job->name, bot_strerror(error));
+
     job->console = open_log(job, "console");
     job->qemu = open_log(job, "qemu");
     job->view.end = job->qemu < 0 ? 0 : lseek(job->qemu, 0, SEEK_END);
-    job->empty = !job->error && !job->view.end && !lseek(job->console, 0, SEEK_END);
+    job->empty = !job->error && job->view.end == 0 && lseek(job->console, 0, SEEK_END) == 0;
     find_inodes(job);
 }
 
@@ -142,6 +149,7 @@ guest_logs_cancel(struct log_look **handle)
     struct log_look *look = *handle;
     if (!look)
         return;
+
     if (look->timer)
         (void)qb_loop_timer_del(look->loop, look->timer);
     *handle = NULL;
@@ -185,6 +193,7 @@ done(void *arg)
     struct guest *guest = job->ticket.id ? launch_guest(&job->ticket) : NULL;
     job->ticket.host->log_jobs--;
     json_object_update(job->ticket.host->log_links, job->links);
+
     if (job->look && job->look->handle)
         conclude(job->look, job->view.tail ? &job->view : NULL);
     if (guest) {
@@ -204,6 +213,7 @@ job_new(struct guest_host *host, const char *name)
     struct job *job = malloc(sizeof *job);
     if (!job)
         return NULL;
+
     *job = (struct job){ .ticket.host = host, .console = -1, .qemu = -1, .links = json_object() };
     text_copy(job->program, host->qemu);
     text_copy(job->folder, host->log_directory);
@@ -217,15 +227,17 @@ submit(struct job *job, void (*work)(void *arg))
 {
     if (!job)
         return;
+
     struct guest_host *host = job->ticket.host;
     host->log_jobs++;
-    if (host->closing || worker_submit(host->log_worker, work, done, drop, job)) {
-        if (job->ticket.id)
-            job->error = -ECANCELED;
-        else
-            work(job);
-        done(job);
-    }
+    if (!host->closing && worker_submit(host->log_worker, work, done, drop, job) == 0)
+        return;
+
+    if (job->ticket.id)
+        job->error = -ECANCELED;
+    else
+        work(job);
+    done(job);
 }
 
 int
@@ -235,8 +247,10 @@ launch_open_logs(struct guest *guest)
     struct job *job = job_new(guest->host, guest->name);
     if (!job)
         return -ENOMEM;
+
     text_copy(job->uuid, guest->resolved->conf.uuid);
     text_copy(job->zone, guest_paths_zone(guest->volume, zone));
+
     job->ticket = launch_wait(guest);
     launch_may_abandon(guest, 0, NULL);
     submit(job, open_work);
@@ -271,8 +285,10 @@ guest_logs_look(struct guest_host *host, const struct log_query *query, struct l
         query->done(query->arg, NULL);
         return;
     }
-    *look = (struct log_look){ *query, handle, host->loop, .owners = 2 };
-    *handle = job->look = look;
+
+    *look = (struct log_look){ .query = *query, .handle = handle, .loop = host->loop, .owners = 2 };
+    job->look = look;
+    *handle = look;
     (void)qb_loop_timer_add(host->loop, QB_LOOP_LOW, LOOK_MS * NS_PER_MS, look, on_late,
                             &look->timer);
     submit(job, look_work);

@@ -32,11 +32,13 @@ read_png(const char *path, struct guest_screen *screen)
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &status))
         return -errno;
+
     size_t size = (size_t)status.st_size;
     if (size > GUEST_SCREEN_BYTES_MAX)
         return -EFBIG;
     if (!S_ISREG(status.st_mode) || status.st_nlink != 1 || size < sizeof png_start + sizeof sides)
         return BOT_EPROTO;
+
     uint8_t *png = malloc(size);
     if (!png)
         return -ENOMEM;
@@ -44,8 +46,14 @@ read_png(const char *path, struct guest_screen *screen)
         free(png);
         return BOT_EPROTO;
     }
+
     memcpy(sides, png + sizeof png_start, sizeof sides);
-    *screen = (struct guest_screen){ png, size, be32toh(sides[0]), be32toh(sides[1]) };
+    *screen = (struct guest_screen){
+        .png = png,
+        .size = size,
+        .width = be32toh(sides[0]),
+        .height = be32toh(sides[1]),
+    };
     return 0;
 }
 
@@ -59,6 +67,7 @@ on_dumped(void *arg, int error, json_t *result, const char *why)
         error = read_png(dump->path, &screen);
         why = error ? bot_strerror(error) : "";
     }
+
     (void)unlink(dump->path);
     dump->done(dump->arg, error == BOT_EUNKNOWN ? -ETIMEDOUT : error, &screen, why);
     free(dump);
@@ -77,6 +86,7 @@ guest_screenshot(struct guest *guest, guest_screen_done *done, void *arg)
         done(arg, BOT_EREFUSED, NULL, "it has no screen; set display = vnc and restart it");
         return;
     }
+
     struct dump *dump = malloc(sizeof *dump);
     if (!dump) {
         done(arg, -ENOMEM, NULL, "out of memory");
@@ -85,6 +95,7 @@ guest_screenshot(struct guest *guest, guest_screen_done *done, void *arg)
     *dump = (struct dump){ .done = done, .arg = arg };
     snprintf(name, sizeof name, "io/screen-%llx.png", (unsigned long long)clock_now_ns());
     guest_run_path(guest, name, dump->path, sizeof dump->path);
+
     int error = qmp_run(qmp, qmp_screendump(dump->path), DUMP_MS, on_dumped, dump);
     if (error)
         on_dumped(dump, error, NULL, bot_strerror(error));

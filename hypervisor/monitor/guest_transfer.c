@@ -34,15 +34,19 @@ on_reply(void *arg, int error, json_t *result, const char *why)
 {
     const struct caller caller = *(struct caller *)arg;
     free(arg);
+
     if (caller.queried) {
         const struct transfer_status status = qmp_migration_status(error ? NULL : result);
         caller.queried(caller.arg, error, &status, why);
     } else if (caller.sampled) {
         int64_t bytes_per_s = 0;
-        error = error ? error : qmp_dirty_rate(result, &bytes_per_s);
+        if (!error)
+            error = qmp_dirty_rate(result, &bytes_per_s);
         caller.sampled(caller.arg, error, bytes_per_s);
     } else {
-        caller.done(caller.arg, !error && caller.check ? caller.check(result) : error, why);
+        if (!error && caller.check)
+            error = caller.check(result);
+        caller.done(caller.arg, error, why);
     }
 }
 
@@ -52,6 +56,7 @@ monitor_of(const struct guest *guest)
     return guest ? guest_qmp(guest) : NULL;
 }
 
+/* Takes over the arguments of 'command', also if it fails. */
 static int
 submit(struct guest *guest, struct qmp_command command, struct caller caller)
 {
@@ -61,6 +66,7 @@ submit(struct guest *guest, struct qmp_command command, struct caller caller)
         json_decref(command.arguments);
         return qmp ? -ENOMEM : -ENOTCONN;
     }
+
     *kept = caller;
     uint32_t limit_ms = guest_time_scan_ms(guest_conf(guest), QMP_TIMEOUT_MS);
     int error = qmp_run(qmp, command, limit_ms, on_reply, kept);
@@ -108,16 +114,19 @@ guest_transfer_use_key(struct guest *guest, const char *id, const char *key, boo
         return -ENOTCONN;
     if (strlen(key) > GUEST_TRANSFER_KEY_MAX)
         return -EINVAL;
+
     snprintf(line, sizeof line, QMP_PSK_USER ":%s\n", key);
     int error = guest_keep_secret(guest, line, directory, sizeof directory);
     explicit_bzero(line, sizeof line);
     if (error)
         return error;
+
     struct qmp_command credentials = qmp_migration_credentials(object_name(id, object), directory,
                                                                listens);
     error = run(guest, credentials, done, arg);
     if (error)
         return error;
+
     error = run(guest, qmp_migration_tls(object), done, arg);
     *ret_steps = error ? 1 : 2;
     return error;
@@ -129,6 +138,7 @@ guest_transfer_forget_key(struct guest *guest, const char *id)
     char object[OBJECT_NAME_SIZE];
     if (!guest)
         return;
+
     guest_forget_secret(guest);
     struct qmp *qmp = guest_qmp(guest);
     if (!qmp)
@@ -149,10 +159,14 @@ int
 guest_transfer_attach(struct guest *guest, int fd, guest_done *done, void *arg)
 {
     struct qmp *qmp = monitor_of(guest);
-    struct caller *kept = qmp ? malloc(sizeof *kept) : NULL;
+    if (!qmp)
+        return -ENOTCONN;
+
+    struct caller *kept = malloc(sizeof *kept);
     if (!kept)
-        return qmp ? -ENOMEM : -ENOTCONN;
+        return -ENOMEM;
     *kept = (struct caller){ .done = done, .arg = arg };
+
     int error = qmp_send_fd(qmp, GUEST_TRANSFER_SOCKET, fd, on_reply, kept);
     if (error)
         free(kept);
@@ -247,8 +261,10 @@ guest_transfer_sample(struct guest *guest)
         return -ENOTCONN;
     if (guest_conf(guest)->memory_bytes <= UNSAMPLED_BYTES)
         return -ENODATA;
+
     uint64_t pages = SAMPLE_PAGES / ((guest_conf(guest)->memory_bytes >> 30) + 1);
-    pages = pages < 128 ? 128 : pages > 4096 ? 4096 : pages;
+    pages = MAX_OF(pages, 128U);
+    pages = MIN_OF(pages, 4096U);
     return qmp_run(qmp, qmp_calc_dirty_rate((unsigned)pages), 0, NULL, NULL);
 }
 
@@ -258,17 +274,27 @@ guest_transfer_dirty_rate(struct guest *guest, guest_transfer_sampled *done, voi
     return submit(guest, qmp_query_dirty_rate(), (struct caller){ .sampled = done, .arg = arg });
 }
 
+/* Reads the beginning of /proc/PID/'file' of its QEMU; 'text' is empty if that fails. */
+static void
+read_proc(const struct guest *guest, const char *file, char *text, size_t size)
+{
+    char path[40];
+    snprintf(path, sizeof path, "/proc/%d/%s", (int)guest_pid(guest), file);
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t length = fd < 0 ? 0 : read(fd, text, size - 1);
+    text[length > 0 ? length : 0] = '\0';
+}
+
 uint64_t
 guest_transfer_resident_bytes(const struct guest *guest)
 {
     const struct guest_conf *conf = guest_conf(guest);
-    char path[40], text[128] = "";
-    snprintf(path, sizeof path, "/proc/%d/statm", (int)guest_pid(guest));
-    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
-    const char *resident = fd >= 0 && read(fd, text, sizeof text - 1) > 0 ? strchr(text, ' ')
-                                                                          : NULL;
-    if (!resident || conf->memory_hugepages) /* those do not count as resident */
+    char text[128];
+    read_proc(guest, "statm", text, sizeof text);
+    const char *resident = strchr(text, ' '); /* the second field, in pages */
+    if (!resident || conf->memory_hugepages)  /* Huge pages do not count as resident. */
         return conf->memory_bytes;
+
     uint64_t bytes = strtoull(resident, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE);
     return MIN_OF(bytes, conf->memory_bytes);
 }
@@ -278,12 +304,13 @@ guest_transfer_growth_bytes(const struct guest *guest)
 {
     static const char key[] = "\nRssShmem:";
     const struct qemu_config *config = guest_resolved(guest);
-    char path[40], text[4096] = "";
+
     if (!config || config->conf.memory_hugepages || !qemu_memory_is_special(&config->conf))
         return 0;
-    snprintf(path, sizeof path, "/proc/%d/status", (int)guest_pid(guest));
-    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
-    const char *line = fd >= 0 && read(fd, text, sizeof text - 1) > 0 ? strstr(text, key) : NULL;
+
+    char text[4096];
+    read_proc(guest, "status", text, sizeof text);
+    const char *line = strstr(text, key);
     uint64_t used = line ? strtoull(line + strlen(key), NULL, 10) << 10 : 0;
     uint64_t all = config->conf.memory_bytes;
     return used < all ? (all - used) >> 20 << 20 : 0; /* whole MiB */

@@ -30,11 +30,12 @@ static const char *const disk_rates[QMP_IO_COUNT] = {
 
 struct sampling {
     json_t *sample, *interfaces;
-    unsigned open;
+    unsigned open; /* queries in progress, and one for the caller while it begins them */
     guest_usage_done *done;
     void *arg;
 };
 
+/* The disk counters of one guest, summed over its QEMU and its volumes. */
 struct query {
     struct sampling *sampling;
     json_t *counters; /* in the sample */
@@ -77,9 +78,12 @@ count_network(const struct guest *guest, const json_t *interfaces, json_t *count
     uint64_t received = 0, sent = 0;
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
         const char *line = json_string_value(json_object_get(interfaces, guest->taps[n]));
-        received += line ? sysfs_field(line, NET_SENT) : 0;
-        sent += line ? sysfs_field(line, NET_RECEIVED) : 0;
+        if (!line)
+            continue;
+        received += sysfs_field(line, NET_SENT);
+        sent += sysfs_field(line, NET_RECEIVED);
     }
+
     count(counters, "net_rx_bytes_per_s", received);
     count(counters, "net_tx_bytes_per_s", sent);
 }
@@ -97,6 +101,7 @@ count_process(pid_t pid, json_t *gauges, json_t *counters)
     (void)fclose(file);
     if (!name_end)
         return;
+
     uint64_t ticks = sysfs_field(name_end + 1, STAT_UTIME) + sysfs_field(name_end + 1, STAT_STIME);
     uint64_t resident = sysfs_field(name_end + 1, STAT_RSS) * (uint64_t)sysconf(_SC_PAGESIZE);
     count(counters, "cpu_percent", ticks * 100 / (uint64_t)sysconf(_SC_CLK_TCK));
@@ -116,9 +121,11 @@ release(struct sampling *sampling)
 static void
 query_end(struct query *query, int error)
 {
-    query->failed = query->failed || error;
+    if (error)
+        query->failed = true;
     if (--query->open)
         return;
+
     for (size_t n = 0; !query->failed && n < ARRAY_SIZE(disk_rates); n++)
         count(query->counters, disk_rates[n], query->sums[n]);
     release(query->sampling);
@@ -134,10 +141,10 @@ on_statistics(void *arg, int error, json_t *result, const char *why)
     const json_t *device;
     size_t i;
     (void)why;
+
     json_array_foreach(result, i, device) {
         const char *guest = json_string_value(json_object_get(device, "guest"));
-        if (guest && (strcmp(guest, query->guest) != 0 ||
-                      !json_is_true(json_object_get(device, "connected"))))
+        if (guest && (strcmp(guest, query->guest) != 0 || !json_flag(device, "connected")))
             continue;
         if (!qmp_add_io_at(result, i, query->sums))
             query->failed = true;
@@ -164,6 +171,7 @@ ask_volume(const struct guest *guest, unsigned n, struct query *query)
     char volume[GUEST_PATH_SIZE];
     if (!config->record->disk_call || guest_export_volume(guest, &guest->resolved->conf, n, volume))
         return -ENODEV;
+
     return config->record->disk_call(config->record_context, volume, "disk.list",
                                      json_pack("{s:s}", "guest", guest->name), QUERY_MS,
                                      on_statistics, query);
@@ -172,8 +180,10 @@ ask_volume(const struct guest *guest, unsigned n, struct query *query)
 static void
 note_asked(struct query *query, int error)
 {
-    query->open += !error;
-    query->failed = query->failed || error;
+    if (error)
+        query->failed = true;
+    else
+        query->open++;
 }
 
 static void
@@ -182,12 +192,16 @@ count_disks(const struct guest *guest, struct sampling *sampling, json_t *counte
     struct qmp *qmp = guest_qmp(guest);
     for (size_t n = 0; n < ARRAY_SIZE(disk_rates); n++)
         json_object_set_new(counters, disk_rates[n], json_null());
-    struct query *query = qmp && qmp_backlog(qmp) < BACKLOG_MAX ? malloc(sizeof *query) : NULL;
+    if (!qmp || qmp_backlog(qmp) >= BACKLOG_MAX)
+        return;
+
+    struct query *query = malloc(sizeof *query);
     if (!query)
         return;
     *query = (struct query){ .sampling = sampling, .counters = counters, .open = 1 };
     text_copy(query->guest, guest->name);
     sampling->open++;
+
     note_asked(query, qmp_run(qmp, qmp_query_blockstats(), QUERY_MS, on_statistics, query));
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
         if (is_first_export(&guest->resolved->conf, n))
@@ -201,6 +215,7 @@ sample_guest(void *arg, struct guest *guest)
     struct sampling *sampling = arg;
     if (!guest->machine.qemu || !guest->resolved || guest->machine.state == GUEST_INCOMING)
         return;
+
     const struct guest_conf *conf = &guest->resolved->conf;
     json_t *entry = json_pack("{s:i, s:{s:s, s:s, s:s, s:I, s:I, s:n}, s:{s:n}}", "pid",
                               (int)guest_pid(guest), "gauges", "guest", guest->name, "uuid",
@@ -210,6 +225,7 @@ sample_guest(void *arg, struct guest *guest)
                               "cpu_percent");
     if (json_object_set_new(sampling->sample, guest->name, entry))
         return;
+
     json_t *counters = json_object_get(entry, "counters");
     count_process(guest_pid(guest), json_object_get(entry, "gauges"), counters);
     count_disks(guest, sampling, counters);
@@ -224,20 +240,31 @@ guest_usage_sample(struct guest_host *host, guest_usage_done *done, void *arg)
         done(arg, NULL);
         return;
     }
-    *sampling = (struct sampling){ json_object(), read_interfaces(), 1, done, arg };
+
+    *sampling = (struct sampling){
+        .sample = json_object(),
+        .interfaces = read_interfaces(),
+        .open = 1,
+        .done = done,
+        .arg = arg,
+    };
     guest_host_each(host, sample_guest, sampling);
     release(sampling);
 }
 
+/* Both are [count, milliseconds].  Returns the growth per second, rounded, or null. */
 static json_t *
 rate(const json_t *before, const json_t *after)
 {
     json_int_t from = json_integer_value(json_array_get(before, 0));
-    json_int_t to = json_integer_value(json_array_get(after, 0)), scaled;
+    json_int_t to = json_integer_value(json_array_get(after, 0));
     json_int_t ms = json_integer_value(json_array_get(after, 1)) -
                     json_integer_value(json_array_get(before, 1));
-    if (!json_is_array(before) || !json_is_array(after) || from < 0 || to < from || ms <= 0 ||
-        __builtin_mul_overflow(to - from, 1000, &scaled))
+    if (!json_is_array(before) || !json_is_array(after) || from < 0 || to < from || ms <= 0)
+        return json_null();
+
+    json_int_t scaled;
+    if (__builtin_mul_overflow(to - from, 1000, &scaled))
         return json_null();
     return json_integer(scaled / ms + (scaled % ms >= (ms + 1) / 2));
 }
@@ -245,12 +272,14 @@ rate(const json_t *before, const json_t *after)
 json_t *
 guest_usage_rates(const json_t *before, json_t *after)
 {
-    json_t *rows = json_array(), *entry, *counter;
+    json_t *rows = json_array();
+    json_t *entry, *counter;
     const char *name, *key;
     json_object_foreach(after, name, entry) {
         const json_t *earlier = json_object_get(before, name);
         bool same = json_number(earlier, "pid") == json_number(entry, "pid");
         const json_t *counters = same ? json_object_get(earlier, "counters") : NULL;
+
         json_t *row = json_copy(json_object_get(entry, "gauges"));
         json_object_foreach(json_object_get(entry, "counters"), key, counter)
             json_object_set_new(row, key, rate(json_object_get(counters, key), counter));
