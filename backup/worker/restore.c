@@ -132,7 +132,7 @@ static int
 check_replace(struct restore *restore, const json_t *guest)
 {
     const struct backup_restoration *how = restore->how;
-    const char *uuid = text_or_dash(json_str(guest, "uuid")); /* uuid_lock() needs a name */
+    const char *uuid = text_or_dash(json_str(guest, "uuid")); /* part of the name of a lock */
     restore->replacement = (struct replacement){
         .job = restore->job,
         .point = how->point,

@@ -255,6 +255,6 @@ guest_memory_adapt(struct qemu_config *config, const struct guest_conf *present,
         return BOT_EREFUSED;
     }
 
-    snprintf(why, why_size, "%s", ""); /* guest_key_find() has had the buffer */
+    snprintf(why, why_size, "%s", "");
     return 0;
 }

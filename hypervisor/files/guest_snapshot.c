@@ -158,9 +158,8 @@ guest_snapshot_sweep(const char *folder, const char *prefix, const json_t *snaps
         const char *file = entry->d_name;
         if (!guest_snapshot_is_backup_file(file))
             continue;
-        bool has_prefix = strncmp(file + strlen(GUEST_SNAPSHOT_PREFIX), prefix, strlen(prefix)) ==
-                          0;
-        if (has_prefix && !is_saved_for_any(file, snapshots))
+        const char *name = file + strlen(GUEST_SNAPSHOT_PREFIX);
+        if (strncmp(name, prefix, strlen(prefix)) == 0 && !is_saved_for_any(file, snapshots))
             (void)unlinkat(dirfd(directory), file, 0);
     }
     closedir(directory);
@@ -251,7 +250,6 @@ rename_in_record(const struct renaming *it, json_t *record)
     json_t *files = json_object_get(record, "files");
     json_t *value;
     size_t i;
-
     json_array_foreach(files, i, value) {
         const char *text = json_string_value(value);
         const char *name = guest_snapshot_file_name(value);
