@@ -45,7 +45,8 @@ INIT
     chmod 644 "$dir/vmlinuz" "$dir/initrd"
 }
 
-type_in() { socat -t 0.5 - "UNIX:$dir/$1/run/botella/guests/$2/serial.sock,shut-none" <<<"$3"; }
+serial_port() { echo "UNIX:$dir/$1/run/botella/guests/$2/serial.sock,shut-none"; }
+type_in() { socat -t 0.5 - "$(serial_port "$1" "$2")" <<<"$3"; }
 answered() { grep -aq "^$3=" "$(console_log "$1" "$2")"; }
 is_booted() { type_in "$1" "$2" "$3 true" && answered "$@"; }
 
@@ -55,8 +56,11 @@ booted() { wait_until is_booted "$1" "$2" "b$RANDOM$RANDOM"; }
 # inside HOST GUEST COMMAND: prints its output as one line.
 inside() {
     local tag=t$RANDOM$RANDOM
-    type_in "$1" "$2" "$tag $3" >/dev/null
+    # The connection stays open, as QEMU drops what the guest has not read when it closes.
+    socat -t 900 - "$(serial_port "$1" "$2")" <<<"$tag $3" >/dev/null &
+    local typist=$!
     wait_until grep -aq "^$tag=.*=" "$(console_log "$1" "$2")"
+    kill "$typist" 2>/dev/null || true
     sed -n "s/^$tag=\(.*\)=.*/\1/p" "$(console_log "$1" "$2")"
 }
 
