@@ -118,7 +118,8 @@ BUSY_TESTS = $(filter tests/lab/test-demo% tests/lab/test-lab-% tests/model-base
 	tests/alarms/test-watchdog.sh tests/files/test-libguestfs.sh tests/import/test-boot.sh \
 	tests/interfaces/test-kinds.sh tests/migration/test-upgrade.sh tests/qualify/test-arrays.sh \
 	tests/templates/test-cloud-init.sh tests/zones/test-uplinks.sh tests/devices/test-move-vhost.sh \
-	tests/release/test-guest.sh tests/hypervisor/test-guest tests/operations/test-join-many.sh
+	tests/release/test-guest.sh tests/hypervisor/test-guest tests/operations/test-join-many.sh \
+	tests/hypervisor/test-qemu-trouble.sh
 
 # These emulate several machines, which need all cores to keep their heartbeats.
 ALONE_TESTS = $(HOSTS_TESTS) $(KVM_TESTS) tests/xen/test-xen.sh tests/nvme/test-nvme.sh \
