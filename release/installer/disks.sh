@@ -67,8 +67,10 @@ has_second_path() {
 is_san() { has_fabric_transport "$1" || has_array_features "$1" || has_second_path "$1"; }
 
 # Any copy of the superblock counts (vmfs/format/format.h), as fsck.botella can restore the others.
+# So does the protective GPT, whose disk GUID has a fixed first field.
 has_botella_volume() {
     local mib
+    case $(probe "$1" PTUUID) in b07e11a0-*) return 0 ;; esac
     for mib in 1 6 $(($(attribute "$1/size") / 2048 - 1)); do
         [ "$mib" -lt 0 ] || [ "$(bytes_at "$1" "$mib" 4 | tr -d '\0')" != VMfs ] || return 0
     done

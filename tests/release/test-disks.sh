@@ -90,6 +90,17 @@ case_volumes() {
     is_refused sdd "has conflicting signatures"
 }
 
+# The kernel shows the partition of the protective GPT.  The table outlasts the superblocks.
+case_protective_table() {
+    local mib
+    disk sda
+    format sda
+    partition sda sda1
+    is_refused sda "has a Botella volume"
+    for mib in 1 6 $((12 * 1024 - 1)); do poke sda $((mib << 20)) '\0\0\0\0'; done
+    is_refused sda "has a Botella volume"
+}
+
 case_other_refusals() {
     disk sda usb1
     mke2fs -q -L BOTELLA_CFG "$DEV/sda" 8M
