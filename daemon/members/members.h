@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Keeps the cluster's record (record.h) on each volume, and tells what follows from it. */
+/* Keeps the cluster's record (daemon/state/record.h) on each volume, and tells what follows from
+ * it: whether this host is still a member, and whether its settings are current. */
 #ifndef BOTELLA_DAEMON_MEMBERS_MEMBERS_H
 #define BOTELLA_DAEMON_MEMBERS_MEMBERS_H
 
@@ -7,19 +8,20 @@
 
 /* Whether automatic starts must wait, as the volume may yet show that this host was removed. */
 bool members_awaits(const struct agent *agent, const struct volume *volume);
-/* Returns why this host cannot show that its settings are current, to be freed; or NULL. */
+/* Returns why this host cannot show that its settings are current, as a new string; or NULL. */
 json_t *members_doubt(struct agent *agent);
 /* Whether a volume has shown a change of that section which this host lacks. */
 bool members_lacks(struct agent *agent, const char *section);
 
-/* These two call 'done' within a limited time, possibly at once. */
+/* These two call 'done' within a limited time, possibly at once.  That does not mean that all
+ * volumes have answered.  'stopping' says that botellad is ending. */
 typedef void members_done(void *arg, bool stopping);
 /* Reads the records anew. */
 void members_check(struct agent *agent, members_done *done, void *arg);
 /* Waits until the volumes know of a change that was just made. */
 void members_flush(struct agent *agent, members_done *done, void *arg);
 
-/* address.c: host.set. */
+/* Registers host.set, and the call with which it checks an address on the host concerned. */
 int members_add_address_verbs(struct agent *agent) BOT_CHECK_RESULT;
 
 #endif

@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A round reads a volume's record and writes it back if this host knows more.  There is one after
- * a mount and after each change; and regularly only while something is amiss, so a healthy cluster
- * reads nothing.  Of two hosts that write at once one wins, and the other's next round repairs
- * that.
+ * Keeps the record on each volume current, in rounds.  A round reads a volume's record and writes
+ * it back if this host knows more.  There is one after a mount and after each change.  Rounds are
+ * repeated only while something is amiss, so a healthy cluster reads nothing.  If two hosts write
+ * at once, one wins, and the other's next round repairs that.
  */
 #include "daemon/members/members.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/mutate.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "base/writer.h"
 #include "daemon/calls/calls.h"
@@ -27,28 +27,41 @@
 #include <errno.h>
 #include <string.h>
 
-#define POLL_MS 10000
+#define POLL_MS 10000 /* between the rounds while something is amiss */
 #define CALL_MS 60000
-#define FLUSH_MS 3000 /* if all hosts get the change over the network */
-#define CHECK_MS 30000
-#define AWAIT_MS 60000 /* an unreadable record must not keep the guests down */
-#define FIRST_RELEASE 5
+#define FLUSH_MS 3000   /* the wait for the volumes if all hosts get the change over the network */
+#define CHECK_MS 30000  /* the wait for the volumes otherwise */
+#define AWAIT_MS 60000  /* an unreadable record must not keep the guests down */
+#define FIRST_RELEASE 5 /* 0.5.0 is the first that records its changes on the volumes */
 
-/* Those of unmounted volumes stay: they are few, and what they have shown remains true. */
+/* What this host knows of the record on one volume.  The copies of unmounted volumes stay: they are
+ * few, and what they have shown remains true. */
 struct copy {
     struct copy *next;
-    struct members *members; /* NULL: the answer frees it */
-    char uuid[37], why[300];
-    uint64_t mounted_ns, read_ns; /* 'known_ns' of the mount that was asked, and has answered */
-    uint64_t asked, done;         /* numbers of rounds */
-    uint64_t due_ms, failing_ms;
-    bool busy, proves, forgets;
-    json_t *changes;
+    struct members *members; /* NULL: the part has closed, and the pending answer frees this */
+    char uuid[37];           /* of the volume */
+
+    /* A volume's 'known_ns' tells one mount of it from the next. */
+    uint64_t mounted_ns; /* the mount that was last asked */
+    uint64_t read_ns;    /* the mount that last answered */
+
+    uint64_t asked;  /* the number of the last round that was begun */
+    uint64_t done;   /* that of the last one that ended; 0 forces another */
+    uint64_t due_ms; /* when the round is repeated if something is amiss */
+    bool busy;       /* a call to the volume is in progress */
+    bool forgets;    /* cluster.accept: this round drops the changes that this host lacks */
+
+    bool proves;         /* the record was read and is this cluster's, so 'changes' is complete */
+    json_t *changes;     /* the marks of the record; may be NULL */
+    uint64_t failing_ms; /* since when the rounds fail; 0 if they do not */
+    char why[300];       /* why they fail */
 };
 
+/* A caller of members_check() or members_flush(). */
 struct waiter {
     struct waiter *next;
-    uint64_t round, until_ms;
+    uint64_t round;    /* it waits until each volume has ended this round, */
+    uint64_t until_ms; /* but no longer than this */
     members_done *done;
     void *arg;
 };
@@ -57,9 +70,17 @@ struct members {
     struct agent *agent;
     struct copy *copies;
     struct waiter *waiters;
-    json_t *marks, *signed_roster;
-    uint64_t counted, round, changed_ms, behind_ms;
+    uint64_t round;     /* the number of the round that each volume should have had; at least 1 */
+    uint64_t behind_ms; /* since when a volume shows a change that this host lacks; 0 if none */
+
+    /* What this host has to record, as of the last refresh(). */
+    json_t *marks;
+    json_t *signed_roster;
+    uint64_t counted;    /* the changes of the settings and jobs, which 'marks' reflects */
+    uint64_t changed_ms; /* when the marks or the roster last changed */
 };
+
+/* Returns NULL unless the volume is mounted and responds. */
 
 static struct volume *
 volume_of(const struct copy *copy)
@@ -95,12 +116,15 @@ refresh(struct members *members)
     uint64_t count = settings_changes(members->agent->settings) + jobs_changes(members->agent);
     if (count == members->counted && signed_roster == members->signed_roster)
         return;
-    json_auto_t *marks = members->marks, *roster = members->signed_roster;
+
+    json_auto_t *old_marks = members->marks;
+    json_auto_t *old_roster = members->signed_roster;
     members->counted = count;
     members->marks = marks_of(members->agent, NULL);
     members->signed_roster = json_incref(signed_roster);
-    if (json_equal(marks, members->marks) && roster == signed_roster)
+    if (json_equal(old_marks, members->marks) && old_roster == signed_roster)
         return;
+
     members->round++;
     members->changed_ms = clock_now_ms();
 }
@@ -117,22 +141,38 @@ free_copy(struct copy *copy)
 }
 
 static void
+note_failure(struct copy *copy, const char *why)
+{
+    if (!copy->failing_ms)
+        copy->failing_ms = clock_now_ms();
+    snprintf(copy->why, sizeof copy->why, "%s", why);
+}
+
+static void
 end_round(void *arg, const struct rpc_answer *answer)
 {
     struct copy *copy = arg;
-    bool failed = answer->error && answer->error != -ENOSYS; /* that is an older mount.botella */
+
     copy->busy = false;
     if (!copy->members) {
         free_copy(copy);
         return;
     }
+
     copy->done = copy->asked;
     copy->due_ms = clock_now_ms() + POLL_MS;
-    copy->proves &= !answer->error;
-    copy->failing_ms = !failed ? 0 : copy->failing_ms ? copy->failing_ms : clock_now_ms();
-    snprintf(copy->why, sizeof copy->why, "%s", failed ? answer->message : "");
-    if (!failed)
+    if (answer->error)
+        copy->proves = false;
+
+    /* An older mount.botella does not know the call.  That proves nothing, but is no failure. */
+    if (answer->error && answer->error != -ENOSYS) {
+        note_failure(copy, answer->message);
+    } else {
+        copy->failing_ms = 0;
+        copy->why[0] = '\0';
         copy->read_ns = copy->mounted_ns;
+    }
+
     advance(copy->members);
 }
 
@@ -148,29 +188,42 @@ is_stored(const struct host *host)
            !writer_is_pending(host_path(host->state_dir, "jobs.json", path, sizeof path));
 }
 
-/* Returns the record to be written, or NULL. */
+static bool
+has_strangers(const struct volume *volume, const struct roster *roster)
+{
+    for (unsigned i = 0; i < VOLUME_SLOTS_MAX; i++)
+        if (volume->slots[i].active && !record_has_member(roster, volume->slots[i].host_uuid))
+            return true;
+    return false;
+}
+
+/* Learns from the record 'stored'.  Returns the record to be written, or NULL. */
 static json_t *
 judge(struct copy *copy, const struct volume *volume, json_t *stored)
 {
     struct members *members = copy->members;
     struct agent *agent = members->agent;
+
+    /* This may replace agent->host.roster, so it comes first. */
     struct roster *recorded = signed_roster_open(agent, stored);
     signed_roster_adopt(agent, recorded);
     refresh(members);
+
     json_auto_t *zone_marks = marks_of(agent, volume->zone);
-    struct record_input input = { stored,
-                                  recorded,
-                                  agent->host.roster,
-                                  agent->host.uuid,
-                                  members->signed_roster,
-                                  members->marks,
-                                  zone_marks,
-                                  .forgets = copy->forgets };
-    for (const struct volume_slot *slot = volume->slots; slot < volume->slots + VOLUME_SLOTS_MAX;
-         slot++)
-        input.has_strangers |= slot->active && !record_has_member(input.roster, slot->host_uuid);
+    const struct record_input input = {
+        .stored = stored,
+        .recorded = recorded,
+        .roster = agent->host.roster,
+        .self = agent->host.uuid,
+        .signed_roster = members->signed_roster,
+        .marks = members->marks,
+        .zone_marks = zone_marks,
+        .has_strangers = has_strangers(volume, agent->host.roster),
+        .forgets = copy->forgets,
+    };
     struct record_verdict verdict = record_step(&input);
     roster_free(recorded);
+
     json_decref(copy->changes);
     copy->changes = verdict.changes;
     copy->proves = verdict.is_ours;
@@ -178,52 +231,107 @@ judge(struct copy *copy, const struct volume *volume, json_t *stored)
     return verdict.next;
 }
 
+/* Returns whether the call was sent.  Its answer ends the round. */
+static bool
+write_record(struct copy *copy, struct volume *volume, json_t *record)
+{
+    if (!is_stored(&copy->members->agent->host))
+        return false;
+
+    const struct rpc_callback callback = { .done = end_round, .data = copy };
+    int error = volume_call(volume, "cluster.record", json_pack("{s:O}", "record", record), CALL_MS,
+                            &callback);
+    return !error;
+}
+
+static void
+end_without_writing(struct copy *copy, const struct rpc_answer *answer)
+{
+    copy->forgets = false;
+    end_round(copy, answer);
+}
+
+/* If this clears 'busy' without ending the round, the next tick repeats the round. */
 static void
 on_read(void *arg, const struct rpc_answer *answer)
 {
     struct copy *copy = arg;
-    struct volume *volume = copy->members && !answer->error ? volume_of(copy) : NULL;
-    json_auto_t *next = volume ? judge(copy, volume, json_object_get(answer->result, "record"))
-                               : NULL;
-    const struct rpc_callback callback = { .done = end_round, .data = copy };
-    if (answer->error || !copy->members || (volume && (!next || volume->read_only))) {
-        copy->forgets = false;
-        end_round(copy, answer);
+    if (answer->error || !copy->members) {
+        end_without_writing(copy, answer);
         return;
     }
-    /* Otherwise the next tick repeats the round. */
-    copy->busy = next && is_stored(&copy->members->agent->host) &&
-                 !volume_call(volume, "cluster.record", json_pack("{s:O}", "record", next), CALL_MS,
-                              &callback);
-    copy->forgets &= !copy->busy;
+
+    struct volume *volume = volume_of(copy);
+    if (!volume) {
+        copy->busy = false;
+        return;
+    }
+
+    json_auto_t *next = judge(copy, volume, json_object_get(answer->result, "record"));
+    if (!next || volume->read_only) {
+        end_without_writing(copy, answer);
+        return;
+    }
+
+    copy->busy = write_record(copy, volume, next);
+    if (copy->busy)
+        copy->forgets = false;
+}
+
+/* Returns NULL without memory. */
+static struct copy *
+find_or_add_copy(struct members *members, const struct volume *volume)
+{
+    struct copy *copy = find_copy(members, volume);
+    if (copy)
+        return copy;
+
+    copy = malloc(sizeof *copy);
+    if (!copy)
+        return NULL;
+
+    *copy = (struct copy){ .next = members->copies, .members = members };
+    text_copy(copy->uuid, volume->uuid);
+    members->copies = copy;
+    return copy;
+}
+
+static bool
+needs_round(const struct copy *copy, const struct volume *volume)
+{
+    if (copy->mounted_ns != volume->known_ns)
+        return true;
+    if (copy->done >= copy->members->round)
+        return false;
+
+    /* A failover has the LUN to itself, unless somebody waits for the record. */
+    bool is_awaited = copy->members->waiters || copy->read_ns != volume->known_ns;
+    return !volume->failing_over || is_awaited;
 }
 
 static void
-begin_round(struct members *members, struct volume *volume)
+begin_round_if_due(struct members *members, struct volume *volume)
 {
-    struct copy *copy = find_copy(members, volume);
-    if (!copy && (copy = malloc(sizeof *copy))) {
-        *copy = (struct copy){ members->copies, members };
-        text_copy(copy->uuid, volume->uuid);
-        members->copies = copy;
-    }
-    if (!copy || copy->busy ||
-        (copy->mounted_ns == volume->known_ns &&
-         (copy->done >= members->round ||
-          (volume->failing_over && !members->waiters && copy->read_ns == volume->known_ns))))
+    struct copy *copy = find_or_add_copy(members, volume);
+    if (!copy || copy->busy || !needs_round(copy, volume))
         return;
+
     if (copy->mounted_ns != volume->known_ns) {
+        copy->mounted_ns = volume->known_ns;
         copy->proves = false;
         copy->failing_ms = 0;
     }
-    copy->mounted_ns = volume->known_ns;
+
+    /* A new mount repeats a round that was done already. */
     copy->asked = members->round;
     copy->done = MIN_OF(copy->done, copy->asked - 1);
-    copy->busy = !volume_call(volume, "cluster.record", json_object(), CALL_MS,
-                              &(struct rpc_callback){ .done = on_read, .data = copy });
+
+    const struct rpc_callback callback = { .done = on_read, .data = copy };
+    int error = volume_call(volume, "cluster.record", json_object(), CALL_MS, &callback);
+    copy->busy = !error;
 }
 
-/* A volume that has not answered in time proves nothing. */
+/* Whether the wait is over.  Volumes that have not answered in time are marked as failing. */
 static bool
 is_over(struct members *members, const struct waiter *waiter)
 {
@@ -232,52 +340,81 @@ is_over(struct members *members, const struct waiter *waiter)
             continue;
         if (clock_now_ms() < waiter->until_ms)
             return false;
+
         copy->proves = false;
-        copy->failing_ms = copy->failing_ms ? copy->failing_ms : clock_now_ms();
-        text_copy(copy->why, "the volume does not respond");
+        note_failure(copy, "the volume does not respond");
     }
     return true;
+}
+
+static void
+release_waiters(struct members *members)
+{
+    struct waiter **link = &members->waiters;
+    while (*link) {
+        struct waiter *waiter = *link;
+        if (!is_over(members, waiter)) {
+            link = &waiter->next;
+            continue;
+        }
+
+        *link = waiter->next;
+        waiter->done(waiter->arg, false);
+        free(waiter);
+        link = &members->waiters; /* the callback may have changed the list */
+    }
 }
 
 static void
 advance(struct members *members)
 {
     struct volumes *volumes = members->agent->volumes;
+
     refresh(members);
     for (struct volume *v = volumes ? volumes_first(volumes) : NULL; v; v = v->next)
         if (volume_is(v, VOLUME_RESPONDING))
-            begin_round(members, v);
-    for (struct waiter **link = &members->waiters, *waiter; (waiter = *link);) {
-        if (!is_over(members, waiter)) {
-            link = &waiter->next;
-            continue;
-        }
-        *link = waiter->next;
-        waiter->done(waiter->arg, false);
-        free(waiter);
-        link = &members->waiters;
-    }
+            begin_round_if_due(members, v);
+    release_waiters(members);
 }
 
+/* Calls 'done' when the present round has ended on all volumes, or at 'until_ms'. */
 static void
 await(struct members *members, uint64_t until_ms, members_done *done, void *arg)
 {
-    struct waiter *waiter = members && clock_now_ms() < until_ms ? malloc(sizeof *waiter) : NULL;
+    struct waiter *waiter = clock_now_ms() < until_ms ? malloc(sizeof *waiter) : NULL;
     if (!waiter) {
         done(arg, false);
         return;
     }
-    *waiter = (struct waiter){ members->waiters, members->round, until_ms, done, arg };
+
+    *waiter = (struct waiter){
+        .next = members->waiters,
+        .round = members->round,
+        .until_ms = until_ms,
+        .done = done,
+        .arg = arg,
+    };
     members->waiters = waiter;
     advance(members);
+}
+
+static bool
+has_absent_host(const struct agent *agent)
+{
+    json_auto_t *absent = gossip_unreachable(agent->gossip);
+    return json_array_size(absent) > 0;
 }
 
 void
 members_check(struct agent *agent, members_done *done, void *arg)
 {
     struct members *members = agent_part_self(agent, &part_members);
-    if (members)
-        members->round++;
+    if (!members) {
+        done(arg, false);
+        return;
+    }
+
+    members->round++;
     await(members, MUTATE(PRUNES_UNREAD) ? 0 : clock_now_ms() + CHECK_MS, done, arg);
 }
 
@@ -285,13 +422,17 @@ void
 members_flush(struct agent *agent, members_done *done, void *arg)
 {
     struct members *members = agent_part_self(agent, &part_members);
-    if (members)
-        refresh(members);
-    json_auto_t *absent = members ? gossip_unreachable(agent->gossip) : NULL;
-    uint64_t wait_ms = json_array_size(absent) ? CHECK_MS : FLUSH_MS;
+    if (!members) {
+        done(arg, false);
+        return;
+    }
+
+    refresh(members);
+
+    uint64_t wait_ms = has_absent_host(agent) ? CHECK_MS : FLUSH_MS;
     if (MUTATE(ANSWERS_UNRECORDED))
         wait_ms = 0;
-    await(members, members ? members->changed_ms + wait_ms : 0, done, arg);
+    await(members, members->changed_ms + wait_ms, done, arg);
 }
 
 /* --- what follows ----------------------------------------------------------------------------- */
@@ -303,37 +444,39 @@ members_awaits(const struct agent *agent, const struct volume *volume)
         return false;
 
     const struct members *members = agent_part_self(agent, &part_members);
-    const struct copy *copy = members ? find_copy(members, volume) : NULL;
-    return members && (!copy || copy->read_ns != volume->known_ns) &&
-           clock_now_ms() < volume->known_ns / NS_PER_MS + AWAIT_MS;
+    if (!members)
+        return false;
+
+    const struct copy *copy = find_copy(members, volume);
+    bool is_read = copy && copy->read_ns == volume->known_ns;
+    return !is_read && clock_now_ms() < volume->known_ns / NS_PER_MS + AWAIT_MS;
 }
 
 bool
 members_lacks(struct agent *agent, const char *section)
 {
     struct members *members = agent_part_self(agent, &part_members);
-    const char *mark;
-    json_t *number;
     if (!members)
         return false;
+
     refresh(members);
     for (const struct copy *copy = members->copies; copy; copy = copy->next)
-        json_object_foreach(copy->changes, mark, number)
-            if (!strncmp(mark, section, strlen(section)) &&
-                json_integer_value(number) > json_number(members->marks, mark))
-                return true;
+        if (record_missing_under(copy->changes, members->marks, section))
+            return true;
     return false;
 }
 
+/* Returns a new string about a change that a volume shows and this host lacks, or NULL. */
 static json_t *
 describe_missing(const struct members *members)
 {
     for (const struct copy *copy = members->copies; copy; copy = copy->next) {
         const char *mark = record_missing(copy->changes, members->marks);
-        const char *slash = mark ? strrchr(mark, '/') : NULL;
-        char text[300];
+        const char *slash = mark ? strrchr(mark, '/') : NULL; /* the host's name follows it */
         if (!slash)
             continue;
+
+        char text[300];
         snprintf(text, sizeof text,
                  "host %.63s has changed %.*s; start a host that has the change, or see botella "
                  "cluster accept",
@@ -365,16 +508,24 @@ members_doubt(struct agent *agent)
     const struct roster *roster = agent->host.roster;
     if (!members || !agent->host.self)
         return json_string("this host is no working member of the cluster");
+
     refresh(members);
-    json_t *doubt = MUTATE(STALE_PRUNES) ? NULL : describe_missing(members);
-    for (const struct roster_host *host = roster->hosts;
-         !doubt && host < roster->hosts + roster->host_count; host++)
-        if (host != agent->host.self && zones_reaches_all(agent, host->name) &&
-            !gossip_is_current(agent->gossip, host->name) && !is_witnessed(members, host))
-            doubt = json_sprintf("host %s cannot be reached, and no volume here shows whether it "
-                                 "has changed the settings",
-                                 host->name);
-    return doubt;
+    json_t *missing = MUTATE(STALE_PRUNES) ? NULL : describe_missing(members);
+    if (missing)
+        return missing;
+
+    for (unsigned i = 0; i < roster->host_count; i++) {
+        const struct roster_host *host = &roster->hosts[i];
+        bool is_other_manager = host != agent->host.self && zones_reaches_all(agent, host->name);
+        if (!is_other_manager || gossip_is_current(agent->gossip, host->name))
+            continue;
+
+        if (!is_witnessed(members, host))
+            return json_sprintf("host %s cannot be reached, and no volume here shows whether it "
+                                "has changed the settings",
+                                host->name);
+    }
+    return NULL;
 }
 
 /* --- the part --------------------------------------------------------------------------------- */
@@ -388,17 +539,20 @@ on_accepted(void *request, bool stopping)
         rpc_request_result(request, json_object());
 }
 
+/* cluster.accept, on each host: gives up the changes that the volumes show and the host lacks. */
 static void
 on_accept(struct rpc_request *request, json_t *args, void *self)
 {
     struct members *members = self;
     char why[400];
     (void)args;
-    if (!strcmp(rpc_request_peer(request)->host, members->agent->host.name) &&
-        zones_check_manager(members->agent, why, sizeof why)) {
+
+    bool is_asked_here = strcmp(rpc_request_peer(request)->host, members->agent->host.name) == 0;
+    if (is_asked_here && zones_check_manager(members->agent, why, sizeof why)) {
         rpc_request_error(request, BOT_EZONE, "%s", why);
         return;
     }
+
     for (struct copy *copy = members->copies; copy; copy = copy->next) {
         copy->forgets = volume_of(copy) != NULL;
         json_decrefp(&copy->changes);
@@ -426,22 +580,30 @@ static void
 on_tick(void *self, const struct inventory_table *table)
 {
     struct members *members = self;
-    json_auto_t *absent = gossip_unreachable(members->agent->gossip),
-                *missing = describe_missing(members);
+    json_auto_t *missing = describe_missing(members);
+    bool is_amiss = missing || has_absent_host(members->agent);
     uint64_t now_ms = clock_now_ms();
     (void)table;
-    members->behind_ms = !missing ? 0 : members->behind_ms ? members->behind_ms : now_ms;
+
+    if (!missing)
+        members->behind_ms = 0;
+    else if (!members->behind_ms)
+        members->behind_ms = now_ms;
+
     for (struct copy *copy = members->copies; copy; copy = copy->next) {
         const struct volume *volume = volume_of(copy);
         if (!volume)
             copy->failing_ms = 0; /* that has an alarm of its own */
-        /* A failover has the LUN to itself. */
-        if (!volume || volume->failing_over || has_late_host(volume) ||
-            (copy->proves && !missing && !json_array_size(absent)))
+
+        /* A failover, which a late host may soon cause, has the LUN to itself. */
+        bool may_poll = volume && !volume->failing_over && !has_late_host(volume);
+        bool needs_poll = is_amiss || !copy->proves;
+        if (!may_poll || !needs_poll)
             copy->due_ms = now_ms + POLL_MS;
         else if (now_ms >= copy->due_ms && !copy->busy)
             copy->done = 0;
     }
+
     advance(members);
 }
 
@@ -461,7 +623,7 @@ on_roster_stored(void *agent, int error, const char *why)
         advance(members);
 }
 
-/* Only the CA's host can sign a roster, so it does that as soon as it may. */
+/* Only the CA's host can sign a roster.  It does so in refresh(), once the roster is stored. */
 static void
 on_roster(void *self)
 {
@@ -477,13 +639,15 @@ add_status(void *self, json_t *status)
     const struct members *members = self;
     json_auto_t *missing = describe_missing(members);
     uint64_t now_ms = clock_now_ms();
-    if (missing && members->behind_ms && now_ms - members->behind_ms >= POLL_MS &&
-        members->agent->host.self && !MUTATE(STALE_SILENTLY))
+
+    bool stays_behind = missing && members->behind_ms && now_ms - members->behind_ms >= POLL_MS;
+    if (stays_behind && members->agent->host.self && !MUTATE(STALE_SILENTLY))
         alarm_raise(status, ALARM_SETTINGS_BEHIND, NULL, "why", json_incref(missing));
+
     for (const struct copy *copy = members->copies; copy; copy = copy->next) {
         const struct volume *volume = volume_of(copy);
-        if (volume && copy->failing_ms && now_ms - copy->failing_ms >= COMPARE_GRACE_MS &&
-            !MUTATE(RECORD_FAILS_SILENTLY))
+        bool keeps_failing = copy->failing_ms && now_ms - copy->failing_ms >= COMPARE_GRACE_MS;
+        if (volume && keeps_failing && !MUTATE(RECORD_FAILS_SILENTLY))
             alarm_raise(status, ALARM_RECORD_FAILED, subject_volume(copy->uuid), "volume",
                         volume->label, "why", copy->why);
     }
@@ -493,16 +657,22 @@ static void
 close_part(void *self)
 {
     struct members *members = self;
-    for (struct waiter *waiter; (waiter = members->waiters); free(waiter)) {
+
+    while (members->waiters) {
+        struct waiter *waiter = members->waiters;
         members->waiters = waiter->next;
         waiter->done(waiter->arg, true);
+        free(waiter);
     }
-    for (struct copy *copy; (copy = members->copies);) {
+
+    while (members->copies) {
+        struct copy *copy = members->copies;
         members->copies = copy->next;
         copy->members = NULL;
         if (!copy->busy)
             free_copy(copy);
     }
+
     json_decref(members->marks);
     json_decref(members->signed_roster);
     free(members);
@@ -511,8 +681,15 @@ close_part(void *self)
 static int
 open_part(struct agent *agent, void **ret_self)
 {
-    struct members *members = agent->settings ? malloc(sizeof *members) : NULL;
-    int error = members ? members_add_address_verbs(agent) : -ENOMEM;
+    if (!agent->settings)
+        return -ENOMEM;
+
+    struct members *members = malloc(sizeof *members);
+    if (!members)
+        return -ENOMEM;
+    *members = (struct members){ .agent = agent, .round = 1 };
+
+    int error = members_add_address_verbs(agent);
     if (!error)
         error = calls_add_merged(agent->calls, "cluster.accept", on_accept, members,
                                  merge_accepted);
@@ -520,7 +697,7 @@ open_part(struct agent *agent, void **ret_self)
         free(members);
         return error;
     }
-    *members = (struct members){ agent, .round = 1 };
+
     *ret_self = members;
     return 0;
 }

@@ -1,12 +1,40 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/state/record.h"
 
+#include "base/json_member.h"
 #include "base/replica.h"
-#include "base/table.h"
 
 #include <string.h>
 
 #define RECORD_VERSION 1
+
+enum record_owner {
+    OWNER_NONE,  /* there is no record, or it names no cluster */
+    OWNER_SELF,  /* this host's cluster */
+    OWNER_OTHER, /* another cluster */
+};
+
+/* A stored record, as far as it counts here.  Only this cluster's has a version and changes. */
+struct record {
+    enum record_owner owner;
+    bool is_newer;   /* a later release has written it, in a version that this one must not write */
+    json_t *changes; /* its marks, borrowed and unchecked; may be NULL */
+};
+
+static struct record
+decode_record(const json_t *stored, const char *cluster)
+{
+    if (!json_object_get(stored, "cluster"))
+        return (struct record){ .owner = OWNER_NONE };
+    if (!json_says(stored, "cluster", cluster))
+        return (struct record){ .owner = OWNER_OTHER };
+
+    return (struct record){
+        .owner = OWNER_SELF,
+        .is_newer = json_number(stored, "version") > RECORD_VERSION,
+        .changes = json_object_get(stored, "changes"),
+    };
+}
 
 bool
 record_has_member(const struct roster *roster, const char *uuid)
@@ -17,66 +45,109 @@ record_has_member(const struct roster *roster, const char *uuid)
     return false;
 }
 
-/* A cluster that was rebuilt from a backup counts its generations from there.  So a removal holds
- * in any generation, and a roster that does not know this host in none. */
+/* A cluster that was rebuilt from a backup counts its generations from that backup.  So a removal
+ * of this host holds whatever its generation is, and a roster that does not know it never does. */
 bool
 record_supersedes(const struct roster *offered, const struct roster *own, const char *self)
 {
     if (strcmp(offered->uuid, own->uuid) != 0 || roster_is_removed(own, self))
         return false;
-    return roster_is_removed(offered, self) ||
-           (offered->generation > own->generation && record_has_member(offered, self));
+    if (roster_is_removed(offered, self))
+        return true;
+    return offered->generation > own->generation && record_has_member(offered, self);
+}
+
+const char *
+record_missing_under(json_t *changes, const json_t *marks, const char *prefix)
+{
+    const char *mark;
+    json_t *number;
+
+    json_object_foreach(changes, mark, number)
+        if (strncmp(mark, prefix, strlen(prefix)) == 0 &&
+            json_integer_value(number) > json_number(marks, mark))
+            return mark;
+    return NULL;
 }
 
 const char *
 record_missing(json_t *changes, const json_t *marks)
 {
-    const char *mark;
-    json_t *number;
-    json_object_foreach(changes, mark, number)
-        if (json_integer_value(number) > json_number(marks, mark))
-            break;
-    return mark;
+    return record_missing_under(changes, marks, "");
 }
 
 static bool
-replaces_roster(const struct record_input *input)
+has_removed_a_host_of(const struct roster *roster, const struct roster *other)
 {
-    const struct roster *recorded = input->recorded;
+    for (unsigned i = 0; i < other->host_count; i++)
+        if (roster_is_removed(roster, other->hosts[i].uuid))
+            return true;
+    return false;
+}
+
+/* Whether this host's roster replaces the recorded one, which may be NULL. */
+static bool
+replaces_roster(const struct roster *own, const struct roster *recorded)
+{
     if (!recorded)
         return true;
-    /* The hosts from before a rebuild give way to those after it. */
-    for (unsigned i = 0; i < recorded->host_count; i++)
-        if (roster_is_removed(input->roster, recorded->hosts[i].uuid))
-            return true;
-    for (unsigned i = 0; i < input->roster->host_count; i++)
-        if (roster_is_removed(recorded, input->roster->hosts[i].uuid))
-            return false;
-    return recorded->generation < input->roster->generation;
+
+    /* The hosts from before a rebuild give way to those after it, in any generation. */
+    if (has_removed_a_host_of(own, recorded))
+        return true;
+    if (has_removed_a_host_of(recorded, own))
+        return false;
+
+    return recorded->generation < own->generation;
+}
+
+/* Returns the marks that the record should have. */
+static json_t *
+merge_changes(const struct record *record, const struct record_input *input)
+{
+    json_t *changes = json_object();
+    replica_raise(changes, record->changes);
+
+    if (input->forgets) {
+        const char *mark;
+        while ((mark = record_missing(changes, input->marks)))
+            json_object_del(changes, mark);
+    }
+
+    replica_raise(changes, input->zone_marks);
+    return changes;
+}
+
+static json_t *
+encode_record(const struct record *record, const struct record_input *input, json_t *changes)
+{
+    json_t *next;
+    if (record->owner == OWNER_SELF)
+        next = json_copy(input->stored); /* keeps the members that this release does not know */
+    else
+        next = json_pack("{s:i, s:s}", "version", RECORD_VERSION, "cluster", input->roster->uuid);
+
+    json_object_set(next, "changes", changes);
+    if (replaces_roster(input->roster, input->recorded))
+        json_object_update(next, input->signed_roster);
+    return next;
 }
 
 struct record_verdict
 record_step(const struct record_input *input)
 {
-    struct record_verdict verdict = { true, json_object(), NULL };
-    bool is_known = json_says(input->stored, "cluster", input->roster->uuid);
-    if (!is_known && json_object_get(input->stored, "cluster") && input->has_strangers) {
-        verdict.is_ours = false;
+    const struct record record = decode_record(input->stored, input->roster->uuid);
+
+    /* Another cluster's record is taken over only when no stranger uses the volume. */
+    if (record.owner == OWNER_OTHER && input->has_strangers)
+        return (struct record_verdict){ .is_ours = false, .changes = json_object() };
+
+    struct record_verdict verdict = { .is_ours = true, .changes = merge_changes(&record, input) };
+    if (record.is_newer || !record_has_member(input->roster, input->self))
         return verdict;
-    }
-    json_auto_t *next = is_known ? json_copy(input->stored)
-                                 : json_pack("{s:i, s:s}", "version", RECORD_VERSION, "cluster",
-                                             input->roster->uuid);
-    replica_raise(verdict.changes, json_object_get(next, "changes"));
-    for (const char *mark;
-         input->forgets && (mark = record_missing(verdict.changes, input->marks));)
-        json_object_del(verdict.changes, mark);
-    replica_raise(verdict.changes, input->zone_marks);
-    json_object_set(next, "changes", verdict.changes);
-    if (replaces_roster(input))
-        json_object_update(next, input->signed_roster);
-    if (!json_equal(next, input->stored) && json_number(next, "version") <= RECORD_VERSION &&
-        record_has_member(input->roster, input->self))
+
+    json_auto_t *next = encode_record(&record, input, verdict.changes);
+    if (!json_equal(next, input->stored))
         verdict.next = json_incref(next);
     return verdict;
 }

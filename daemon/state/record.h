@@ -5,8 +5,12 @@
  *
  *      { version: 1, cluster: UUID, roster?, signature?, changes: { MARK: NUMBER } }
  *
- * Any host of the volume can write it.  So the roster counts only with the CA's signature, and a
- * mark (settings_add_marks()) can only keep a host from deleting.
+ * A mark names a part of the settings and a host that has changed it: "SECTION/HOST", or
+ * "jobs/JOB/HOST".  Its number grows with each such change.  A set of marks is a dictionary
+ * { MARK: NUMBER }, as in base/replica.h; a mark that it lacks has the number 0.
+ *
+ * Any host of the volume can write the record.  So the roster counts only with the CA's signature,
+ * and a mark can only keep a host from deleting.
  */
 #ifndef BOTELLA_DAEMON_STATE_RECORD_H
 #define BOTELLA_DAEMON_STATE_RECORD_H
@@ -15,28 +19,37 @@
 
 #include <jansson.h>
 
+/* Everything is borrowed. */
 struct record_input {
-    json_t *stored;                /* NULL: the volume has none */
-    const struct roster *recorded; /* its roster, if the signature is good */
-    const struct roster *roster;   /* this host's */
-    const char *self;              /* its UUID */
-    json_t *signed_roster;         /* { roster, signature } of 'roster'; NULL: it has none yet */
-    json_t *marks, *zone_marks;    /* all that it has; those for this volume */
-    bool has_strangers;            /* a host that is no member has the volume mounted */
-    bool forgets;                  /* the changes that this host lacks are given up */
+    json_t *stored;                /* the record as it was read; NULL if the volume has none */
+    const struct roster *recorded; /* its roster; NULL unless the signature is good */
+    const struct roster *roster;   /* this host's roster */
+    const char *self;              /* this host's UUID */
+    json_t *signed_roster; /* { roster, signature } of 'roster'; NULL if there is none yet */
+    json_t *marks;         /* all marks that this host has */
+    json_t *zone_marks;    /* those of them that concern the volume's zone */
+    bool has_strangers;    /* a host that is no member has the volume mounted */
+    bool forgets;          /* the changes that this host lacks are given up */
 };
 
+/* The caller owns both objects. */
 struct record_verdict {
     bool is_ours;    /* the record is, or will be, this cluster's */
-    json_t *changes; /* the marks that it has, for record_missing() */
-    json_t *next;    /* to be written; NULL: it is up to date */
+    json_t *changes; /* the record's marks, merged with this host's; empty unless 'is_ours' */
+    json_t *next;    /* the record to write; NULL if it is up to date, or must be left alone */
 };
 
+/* Merges what this host knows into a volume's record.  Unknown members of the record are kept. */
 struct record_verdict record_step(const struct record_input *input);
-/* Returns a mark of 'changes' that 'marks' lacks, or NULL. */
+
+/* Returns a mark, borrowed, whose number is higher in 'changes' than in 'marks'; or NULL. */
 const char *record_missing(json_t *changes, const json_t *marks);
+/* The same, among the marks that begin with 'prefix'. */
+const char *record_missing_under(json_t *changes, const json_t *marks, const char *prefix);
+
 /* Whether 'offered', which the CA has signed, replaces 'own' on the host with the UUID 'self'. */
 bool record_supersedes(const struct roster *offered, const struct roster *own, const char *self);
+/* Whether the host with this UUID is a member. */
 bool record_has_member(const struct roster *roster, const char *uuid);
 
 #endif

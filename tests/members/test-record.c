@@ -36,13 +36,22 @@ push(const struct replica *from, struct replica *to)
     replica_merge(to, entry);
 }
 
+/* Gives 'host' a round on the volume whose record is '*stored'. */
 static bool
 is_behind(const struct replica *host, json_t **stored)
 {
     json_t *marks = json_object_get(entry_of(host), "seen");
-    struct record_verdict verdict =
-        record_step(&(struct record_input){ *stored, NULL, &roster, "self", NULL, marks, marks });
-    json_auto_t *changes = verdict.changes, *old = *stored;
+    const struct record_input input = {
+        .stored = *stored,
+        .roster = &roster,
+        .self = "self",
+        .marks = marks,
+        .zone_marks = marks,
+    };
+    struct record_verdict verdict = record_step(&input);
+
+    json_auto_t *changes = verdict.changes;
+    json_auto_t *old = *stored;
     *stored = verdict.next ? verdict.next : json_incref(old);
     return record_missing(changes, marks);
 }
@@ -53,16 +62,21 @@ test_a_host_is_behind_if_it_lacks_a_change_with_any_clocks(void **state)
     (void)state;
     for (unsigned round = 1; round <= 300; round++) {
         struct replica hosts[HOSTS];
-        uint64_t known[HOSTS] = { 0 }, all = 0;
+
+        /* Each change is a bit. */
+        uint64_t known[HOSTS] = { 0 };
+        uint64_t all = 0;
         json_auto_t *stored = NULL;
         unsigned seed = round;
         for (int i = 0; i < HOSTS; i++)
             replica_init(&hosts[i], (char[]){ (char)('a' + i), 0 });
+
         for (int step = 1; step < 64; step++) {
             int host = rand_r(&seed) % HOSTS, from = rand_r(&seed) % HOSTS;
             if (from == host) {
                 change(&hosts[host], step % 2 ? "x" : "y", step, rand_r(&seed) % 20);
-                all |= known[host] |= 1ULL << step;
+                known[host] |= 1ULL << step;
+                all |= known[host];
             } else {
                 push(&hosts[from], &hosts[host]);
                 known[host] |= known[from];
@@ -70,6 +84,7 @@ test_a_host_is_behind_if_it_lacks_a_change_with_any_clocks(void **state)
             if (is_behind(&hosts[host], &stored) != (known[host] != all))
                 fail_msg("seed %u, step %d", round, step);
         }
+
         for (int i = 0; i < HOSTS; i++)
             replica_clear(&hosts[i]);
     }
@@ -87,21 +102,26 @@ test_only_an_unknown_change_of_the_same_field_is_lost(void **state)
     json_auto_t *losses = json_array(), *expected = json_pack("[[s, s, [s]]]", KEY, "a", "both");
     struct replica a, b;
     (void)state;
+
     replica_init(&a, "a");
     replica_init(&b, "b");
     a.lost = b.lost = on_lost;
     a.data = b.data = losses;
+
     change(&a, "known", 1, 1000);
     push(&a, &b);
+
     change(&a, "both", 1, 2000);
     change(&a, "same", 1, 2001);
     change(&a, "own", 1, 2002);
     change(&b, "known", 2, 3000);
     change(&b, "both", 2, 3001);
     change(&b, "same", 1, 3002);
+
     push(&a, &b);
     push(&b, &a);
     assert_true(json_equal(losses, expected));
+
     replica_clear(&a);
     replica_clear(&b);
 }
@@ -110,8 +130,14 @@ static bool
 writes(const char *cluster, int version, const char *self, bool has_strangers)
 {
     json_auto_t *stored = json_pack("{s:s, s:i}", "cluster", cluster, "version", version);
-    struct record_verdict verdict = record_step(
-        &(struct record_input){ stored, NULL, &roster, self, .has_strangers = has_strangers });
+    const struct record_input input = {
+        .stored = stored,
+        .roster = &roster,
+        .self = self,
+        .has_strangers = has_strangers,
+    };
+    struct record_verdict verdict = record_step(&input);
+
     json_auto_t *next = verdict.next;
     json_decref(verdict.changes);
     return next;
