@@ -11,8 +11,10 @@ struct agent;
  * its name and downtime.  Takes over 'subject' and 'text'. */
 void notices_add_restart(struct agent *agent, const char *cause, const char *volume,
                          json_t *subject, json_t *text);
-/* As 'lost' of struct replica, with the agent as its data. */
+/* A change of the setting 'key' on 'host' was lost to a concurrent one.  This is the hook 'lost' of
+ * struct replica, with the agent as its data.  Only managers keep the notice. */
 void notices_add_conflict(void *data, const char *key, const char *host, json_t *fields);
+/* The import from 'source' has stopped. */
 void notices_add_import(struct agent *agent, const char *source, const char *why);
 
 #endif
