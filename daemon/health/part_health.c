@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Gathers the input of compare.h, and probes what only this host can see: its disk and its keys. */
+/* Gathers the input of daemon/state/compare.h, and probes what only this host can see: its disk,
+ * its keys, and whether its QEMU was replaced. */
 #include "daemon/parts.h"
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/json_member.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "base/worker.h"
 #include "cluster/pki.h"
@@ -20,28 +21,49 @@
 #include "hypervisor/qemu/qemu.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #define PROBE_MS 5000
 
+/* A probe runs on the worker's thread, so it has its own copy of all that it needs. */
 struct probe {
-    struct health *health; /* the loop's */
-    char state_dir[HOST_PATH_SIZE], pki[HOST_PATH_SIZE + 16];
-    char name[ROSTER_NAME_SIZE], uuid[ROSTER_UUID_SIZE];
-    int disk_error;
-    char keys_why[256];
-    struct stat qemu;
+    struct health *health; /* only for the loop's thread */
+    char state_dir[HOST_PATH_SIZE];
+    char pki[HOST_PATH_SIZE + 16]; /* the folder of the keys */
+    char name[ROSTER_NAME_SIZE];   /* of this host */
+    char uuid[ROSTER_UUID_SIZE];
+
+    /* The findings. */
+    int disk_error;     /* 0 if 'state_dir' can be written */
+    char keys_why[256]; /* "" if the keys are valid */
+    struct stat qemu;   /* all zero if the program is missing */
 };
 
 struct health {
     struct agent *agent;
     struct worker *worker;
-    struct probe last;
-    bool busy;
-    uint64_t due_ms;
-    json_t *since;
+    struct probe last; /* the last one that has ended */
+    bool busy;         /* a probe is running */
+    uint64_t due_ms;   /* of the next probe */
+    struct compare_memory differences;
 };
+
+/* The volumes that this host should have mounted.  Their texts are borrowed from 'fstab', the
+ * catalog and the rejoin service, so the list must not be kept beyond the present callback. */
+struct mounts {
+    json_t *fstab; /* fstab_wanted() */
+    struct wanted_mount *items;
+    size_t count;
+};
+
+struct pending {
+    struct pending_setting *items;
+    size_t count;
+};
+
+/* --- probes ----------------------------------------------------------------------------------- */
 
 static void
 probe_work(void *arg)
@@ -61,11 +83,14 @@ probe_done(void *arg)
     CLEANUP_FREE struct probe *probe = arg;
     struct health *health = probe->health;
     const struct guests *guests = health->agent->guests;
-    if (guests && (probe->qemu.st_ino != health->last.qemu.st_ino ||
-                   probe->qemu.st_ctime != health->last.qemu.st_ctime)) {
+
+    bool is_replaced = probe->qemu.st_ino != health->last.qemu.st_ino ||
+                       probe->qemu.st_ctime != health->last.qemu.st_ctime;
+    if (guests && is_replaced) {
         guests_qemu_replaced(guests->qemu);
         fit_forget_cpus(guests->fit);
     }
+
     health->last = *probe;
     health->busy = false;
 }
@@ -74,93 +99,254 @@ static void
 on_tick(void *self, const struct inventory_table *table)
 {
     struct health *health = self;
-    struct probe *probe = health->busy || clock_now_ms() < health->due_ms ? NULL
-                                                                          : malloc(sizeof *probe);
     (void)table;
+    if (health->busy || clock_now_ms() < health->due_ms)
+        return;
+
+    struct probe *probe = malloc(sizeof *probe);
     if (!probe)
         return;
     *probe = health->last;
     health->due_ms = clock_now_ms() + PROBE_MS;
-    health->busy = !worker_submit(health->worker, probe_work, probe_done, free, probe);
-    if (!health->busy)
+
+    int error = worker_submit(health->worker, probe_work, probe_done, free, probe);
+    if (error)
         free(probe);
+    else
+        health->busy = true;
 }
 
-/* The catalog knows which volume a mount point has had. */
-static json_t *
+/* --- what should be mounted ------------------------------------------------------------------- */
+
+/* 'json' is a member of fstab_wanted(), or NULL for a mount of which nothing else is known yet. */
+static struct wanted_mount
+decode_mount(const char *mount_point, const json_t *json)
+{
+    return (struct wanted_mount){
+        .mount_point = mount_point,
+        .uuid = rpc_args_text(json, "uuid"),
+        .label = json_str(json, "label"),
+        .zone = json_str(json, "zone"),
+        .source = json_str(json, "source"),
+        .watchdog = json_str(json, "watchdog"),
+        .why = json_str(json, "why"),
+        .in_fstab = json_flag(json, "in_fstab"),
+    };
+}
+
+static struct wanted_mount *
+find_mount(const struct mounts *mounts, const char *mount_point)
+{
+    for (size_t i = 0; i < mounts->count; i++)
+        if (strcmp(mounts->items[i].mount_point, mount_point) == 0)
+            return &mounts->items[i];
+    return NULL;
+}
+
+/* The catalog knows which volume an empty mount point has had.  This completes the wanted mount
+ * there, or adds one if the volume was lost and is to be mounted again. */
+static void
+add_from_catalog(struct mounts *mounts, const struct agent *agent, const char *uuid,
+                 const json_t *volume)
+{
+    const char *point = json_str(volume, "mount_point");
+    const char *why = agent->guests ? rejoin_failure(agent->guests->rejoin, point) : NULL;
+    struct wanted_mount *mount = find_mount(mounts, point);
+
+    bool is_wanted = mount || why;
+    bool is_for_another = mount && mount->uuid && strcmp(mount->uuid, uuid) != 0;
+    if (!is_wanted || is_for_another)
+        return;
+    if (agent->volumes && volumes_find(agent->volumes, point))
+        return;
+
+    if (!mount) {
+        mount = &mounts->items[mounts->count++];
+        *mount = decode_mount(point, NULL);
+    }
+    mount->uuid = uuid;
+    mount->label = json_str(volume, "label");
+    mount->zone = json_str(volume, "zone");
+    if (why)
+        mount->why = why;
+}
+
+/* The list is empty without memory.  Free it with clear_mounts(). */
+static struct mounts
 wanted_mounts(struct agent *agent)
 {
-    const struct guests *guests = agent->guests;
-    json_t *mounts = fstab_wanted(agent), *volume;
-    const char *uuid;
-    json_object_foreach(catalog_seen(agent->inventory), uuid, volume) {
-        const char *point = json_str(volume, "mount_point");
-        const char *why = guests ? rejoin_failure(guests->rejoin, point) : NULL;
-        json_t *mount = json_object_get(mounts, point);
-        if ((!why && !mount) || (agent->volumes && volumes_find(agent->volumes, point)) ||
-            (rpc_args_text(mount, "uuid") && !json_says(mount, "uuid", uuid)))
-            continue;
-        json_auto_t *more = json_pack("{s:o}", point,
-                                      notice_values("uuid", uuid, "label",
-                                                    json_str(volume, "label"), "zone",
-                                                    json_str(volume, "zone"), "why", why));
-        json_object_update_recursive(mounts, more);
-    }
+    struct mounts mounts = { .fstab = fstab_wanted(agent) };
+    json_t *catalog = catalog_seen(agent->inventory);
+
+    size_t most = json_object_size(mounts.fstab) + json_object_size(catalog);
+    mounts.items = calloc(most + 1, sizeof *mounts.items);
+    if (!mounts.items)
+        return mounts;
+
+    const char *key;
+    json_t *item;
+    json_object_foreach(mounts.fstab, key, item)
+        mounts.items[mounts.count++] = decode_mount(key, item);
+    json_object_foreach(catalog, key, item)
+        add_from_catalog(&mounts, agent, key, item);
     return mounts;
+}
+
+static void
+clear_mounts(struct mounts *mounts)
+{
+    free(mounts->items);
+    json_decref(mounts->fstab);
 }
 
 /* A volume that fails to mount stays in the inventory, and so do its guests. */
 static void
 add_report(void *self, json_t *report)
 {
-    json_auto_t *mounts = wanted_mounts(((struct health *)self)->agent);
-    json_t *volumes = json_object_get(report, "volumes"), *mount;
-    const char *point;
-    json_object_foreach(mounts, point, mount)
-        if (*json_str(mount, "why") && !json_object_get(volumes, json_str(mount, "uuid")))
-            json_object_set_new(volumes, rpc_args_text(mount, "uuid"),
-                                notice_values("label", json_str(mount, "label"), "zone",
-                                              json_str(mount, "zone"), "mount_point", point, "lost",
-                                              (bool)true));
+    const struct health *health = self;
+    struct mounts mounts = wanted_mounts(health->agent);
+    json_t *volumes = json_object_get(report, "volumes");
+
+    for (size_t i = 0; i < mounts.count; i++) {
+        const struct wanted_mount *mount = &mounts.items[i];
+        if (!*mount->why || !mount->uuid || json_object_get(volumes, mount->uuid))
+            continue;
+
+        json_object_set_new(volumes, mount->uuid,
+                            notice_values("label", mount->label, "zone", mount->zone, "mount_point",
+                                          mount->mount_point, "lost", (bool)true));
+    }
+    clear_mounts(&mounts);
+}
+
+/* --- settings that are not in effect ---------------------------------------------------------- */
+
+/* 'zone' and 'why' are borrowed.  Of several reasons for one setting, the last counts. */
+static void
+add_pending(struct pending *pending, const char *kind, const char *name, const char *zone,
+            const char *why)
+{
+    char *what;
+    if (asprintf(&what, "%s %s", kind, name) < 0)
+        return;
+
+    for (size_t i = 0; i < pending->count; i++) {
+        if (strcmp(pending->items[i].what, what) == 0) {
+            pending->items[i].zone = zone;
+            pending->items[i].why = why;
+            free(what);
+            return;
+        }
+    }
+
+    struct pending_setting *items = reallocarray(pending->items, pending->count + 1, sizeof *items);
+    if (!items) {
+        free(what);
+        return;
+    }
+    items[pending->count++] = (struct pending_setting){ .what = what, .zone = zone, .why = why };
+    pending->items = items;
 }
 
 static void
-add_pending(json_t *pending, const char *what, const char *name, const char *zone, const char *why)
+clear_pending(struct pending *pending)
 {
-    json_auto_t *key = json_sprintf("%s %s", what, name);
-    json_object_set_new(pending, json_string_value(key), notice_values("zone", zone, "why", why));
+    for (size_t i = 0; i < pending->count; i++)
+        free(pending->items[i].what);
+    free(pending->items);
 }
 
-static json_t *
-pending_settings(const struct agent *agent, json_t *mounts, const json_t *findings)
+static const char needs_remount[] =
+    "it takes effect at the next mount; evacuate and reboot this host";
+
+/* Returns why 'volume' does not use the source that 'mount' asks for, or NULL. */
+static const char *
+why_source_differs(const struct wanted_mount *mount, const struct volume *volume)
 {
-    static const char remount[] =
-        "it takes effect at the next mount; evacuate and reboot this host";
-    json_t *pending = json_object(), *item;
-    const char *point;
-    size_t i;
+    /* Only URLs are compared: the name of a block device may differ between hosts. */
+    if (!strstr(mount->source, "://"))
+        return NULL;
+
+    if (!strstr(volume->source, "://"))
+        return needs_remount;
+    if (*mount->why)
+        return mount->why;
+    if (strcmp(mount->source, volume->source) != 0)
+        return "run botella volume mount with its label";
+    return NULL;
+}
+
+static bool
+watchdog_differs(const struct wanted_mount *mount, const struct volume *volume)
+{
+    if (!*mount->watchdog)
+        return false;
+
+    bool wants_none = strcmp(mount->watchdog, "off") == 0;
+    return strcmp(volume->watchdog, wants_none ? "armed" : "off") == 0;
+}
+
+/* 'findings' are those about this host's networks.  Free the result with clear_pending(). */
+static struct pending
+pending_settings(const struct agent *agent, const struct mounts *mounts, const json_t *findings)
+{
+    struct pending pending = { 0 };
     if (!agent->volumes || !volumes_first(agent->volumes))
         return pending; /* such a host runs no guests */
-    json_object_foreach(mounts, point, item) {
-        const struct volume *volume = volumes_find(agent->volumes, json_text(item, "uuid"));
-        const char *source = json_str(item, "source"), *watchdog = json_str(item, "watchdog");
-        /* The name of a block device may differ between hosts. */
-        if (volume && strstr(source, "://") && !strstr(volume->source, "://"))
-            add_pending(pending, "the source of volume", volume->label, volume->zone, remount);
-        else if (volume && strstr(source, "://") &&
-                 (*json_str(item, "why") || strcmp(source, volume->source) != 0))
-            add_pending(pending, "the source of volume", volume->label, volume->zone,
-                        *json_str(item, "why") ? json_str(item, "why")
-                                               : "run botella volume mount with its label");
-        if (volume && *watchdog &&
-            !strcmp(volume->watchdog, strcmp(watchdog, "off") ? "off" : "armed"))
-            add_pending(pending, "the watchdog of volume", volume->label, volume->zone, remount);
+
+    for (size_t i = 0; i < mounts->count; i++) {
+        const struct wanted_mount *mount = &mounts->items[i];
+        bool has_uuid = mount->uuid && *mount->uuid;
+        const struct volume *volume = has_uuid ? volumes_find(agent->volumes, mount->uuid) : NULL;
+        if (!volume)
+            continue;
+
+        const char *why = why_source_differs(mount, volume);
+        if (why)
+            add_pending(&pending, "the source of volume", volume->label, volume->zone, why);
+        if (watchdog_differs(mount, volume))
+            add_pending(&pending, "the watchdog of volume", volume->label, volume->zone,
+                        needs_remount);
     }
-    json_array_foreach(findings, i, item)
-        if (rpc_args_text(item, "network"))
-            add_pending(pending, "network", json_str(item, "network"), json_str(item, "zone"),
-                        json_str(item, "text"));
+
+    for (size_t i = 0; i < json_array_size(findings); i++) {
+        const json_t *finding = json_array_get(findings, i);
+        const char *network = rpc_args_text(finding, "network");
+        if (network)
+            add_pending(&pending, "network", network, json_str(finding, "zone"),
+                        json_str(finding, "text"));
+    }
     return pending;
+}
+
+/* --- the part --------------------------------------------------------------------------------- */
+
+/* A former manager's catalog still has the volumes of other zones.  They are left out. */
+static json_t *
+visible_volumes(struct agent *agent)
+{
+    json_t *volumes = json_object();
+    const char *uuid;
+    json_t *volume;
+
+    json_object_foreach(catalog_seen(agent->inventory), uuid, volume) {
+        const char *zone = json_str(volume, "zone");
+        if (!*zone || zones_reaches(agent, agent->host.name, zone))
+            json_object_set(volumes, uuid, volume);
+    }
+    return volumes;
+}
+
+static void
+raise_probed(const struct health *health, json_t *status)
+{
+    const struct agent *agent = health->agent;
+
+    if (health->last.disk_error)
+        alarm_raise(status, ALARM_DISK_UNWRITABLE, NULL, "folder", agent->host.state_dir, "why",
+                    bot_strerror(health->last.disk_error));
+    if (health->last.keys_why[0] && agent->channel)
+        alarm_raise(status, ALARM_KEYS_INVALID, NULL, "why", health->last.keys_why);
 }
 
 static void
@@ -168,48 +354,48 @@ add_status(void *self, json_t *status)
 {
     struct health *health = self;
     struct agent *agent = health->agent;
-    json_auto_t *mounts = wanted_mounts(agent);
-    json_auto_t *settings = pending_settings(agent, mounts,
-                                             json_object_get(status, "network_findings"));
-    json_auto_t *volumes = json_object();
-    const char *uuid;
-    json_t *volume;
-    /* A former manager still remembers the volumes of other zones. */
-    json_object_foreach(catalog_seen(agent->inventory), uuid, volume)
-        if (!*json_str(volume, "zone") ||
-            zones_reaches(agent, agent->host.name, json_str(volume, "zone")))
-            json_object_set(volumes, uuid, volume);
-    const struct guests *guests = agent->guests;
+
+    struct mounts mounts = wanted_mounts(agent);
+    struct pending pending = pending_settings(agent, &mounts,
+                                              json_object_get(status, "network_findings"));
+    json_auto_t *volumes = visible_volumes(agent);
     json_auto_t *protections = json_array();
     AGENT_FOR_PARTS(agent, protections, protections);
+
+    const struct guests *guests = agent->guests;
     const struct compare_input input = {
         .table = inventory_table(agent->inventory),
         .volumes = volumes,
-        .mounts = mounts,
-        .settings = settings,
+        .mounts = mounts.items,
+        .mount_count = mounts.count,
+        .settings = pending.items,
+        .setting_count = pending.count,
         .now_ms = clock_now_ms(),
         .mounted = agent->volumes ? volumes_first(agent->volumes) : NULL,
         .plan = guests && agent->host.roster->host_count > 1 ? plan_placed(guests->plan) : NULL,
         .protections = protections,
         .roster = agent->host.self ? agent->host.roster : NULL,
     };
-    if (health->last.disk_error)
-        alarm_raise(status, ALARM_DISK_UNWRITABLE, NULL, "folder", agent->host.state_dir, "why",
-                    bot_strerror(health->last.disk_error));
-    if (health->last.keys_why[0] && agent->channel)
-        alarm_raise(status, ALARM_KEYS_INVALID, NULL, "why", health->last.keys_why);
-    compare_step(&health->since, &input, status);
+    raise_probed(health, status);
+    compare_step(&health->differences, &input, status);
+
+    clear_pending(&pending);
+    clear_mounts(&mounts);
 }
 
 static int
 open_part(struct agent *agent, void **ret_self)
 {
     struct health *health = calloc(1, sizeof *health);
-    int error = health ? worker_open(agent->loop, &health->worker) : -ENOMEM;
+    if (!health)
+        return -ENOMEM;
+
+    int error = worker_open(agent->loop, &health->worker);
     if (error) {
         free(health);
         return error;
     }
+
     health->agent = agent;
     health->last.health = health;
     text_copy(health->last.state_dir, agent->host.state_dir);
@@ -217,6 +403,7 @@ open_part(struct agent *agent, void **ret_self)
     text_copy(health->last.uuid, agent->host.uuid);
     host_path(agent->host.conf_dir, "pki", health->last.pki, sizeof health->last.pki);
     probe_work(&health->last);
+
     *ret_self = health;
     return 0;
 }
@@ -226,7 +413,7 @@ close_part(void *self)
 {
     struct health *health = self;
     worker_close(health->worker);
-    json_decref(health->since);
+    compare_forget(&health->differences);
     free(health);
 }
 

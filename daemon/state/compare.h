@@ -11,37 +11,71 @@
 
 #include "daemon/state/table.h"
 
-#define COMPARE_GRACE_MS 20000 /* for a difference without a known cause */
-#define COMPARE_GUESTS_MAX 500 /* a report must fit into a message */
+#define COMPARE_GRACE_MS 20000 /* until a difference without a known cause is an alarm */
+#define COMPARE_GUESTS_MAX 500 /* alarms about single guests, as a report must fit into a message \
+                                */
 
 struct roster;
 struct volume;
 
+/* A volume that this host should have mounted.  Except for 'uuid', an unknown text is "". */
+struct wanted_mount {
+    const char *mount_point;
+    const char *uuid; /* NULL if it is not known which volume belongs there */
+    const char *label;
+    const char *zone;
+    const char *source;   /* as the cluster's settings have it */
+    const char *watchdog; /* likewise */
+    const char *why;      /* the error of the last attempt to mount it; "" if there is none */
+    bool in_fstab;        /* fstab asks for it, and not the cluster's settings */
+};
+
+/* A setting that is not in effect on this host. */
+struct pending_setting {
+    char *what; /* unique among them, such as "network lan" */
+    const char *zone;
+    const char *why;
+};
+
+/* Everything is borrowed. */
 struct compare_input {
     const struct inventory_table *table;
-    json_t *volumes; /* those of the cluster, as catalog_seen() */
-    /* What this host should mount: { MOUNT POINT: { uuid?, label?, why?, in_fstab? } }.  "why" is
-     * the error of the last attempt. */
-    json_t *mounts;
-    json_t *settings; /* { NAME: { why, zone } } of those that are not in effect here */
-    uint64_t now_ms;
-    const struct volume *mounted; /* the first on this host */
-    const json_t *plan;           /* plan_placed(); NULL if there is no other host */
+    const struct roster *roster; /* NULL if this host is no member */
+    uint64_t now_ms;             /* on the monotonic clock */
+
+    json_t *volumes;              /* those of catalog_seen() that this host may see */
+    const struct volume *mounted; /* the first of this host's list */
+    const struct wanted_mount *mounts;
+    size_t mount_count;
+    const struct pending_setting *settings;
+    size_t setting_count;
+
+    const json_t *plan; /* plan_placed(); NULL if there is no other host */
     /* The jobs and sites that this host answers for: [{ job or site, max_age_ms, snapshots?, why?,
      * guests: [{ guest, uuid?, volume_uuid?, age_ms, damaged? }] }], with the age of each guest's
      * newest point. */
     const json_t *protections;
-    const struct roster *roster; /* NULL if this host is no member */
 };
 
-/* A point from the future proves nothing either.  A limit of 0 is none. */
+/* The differences that the last step found, and when each began.  All zero at first. */
+struct compare_memory {
+    struct ongoing *items; /* sorted by their keys */
+    size_t count;
+    size_t capacity;
+};
+
+/* Whether the newest restore point is too old.  One from the future proves nothing either.  A
+ * limit of 0 is none. */
 static inline bool
 compare_is_late(json_int_t age_ms, json_int_t max_age_ms)
 {
     return max_age_ms && llabs(age_ms) > max_age_ms;
 }
 
-/* '*since' (NULL at first) has when each difference began. */
-void compare_step(json_t **since, const struct compare_input *input, json_t *status);
+/* Adds the alarms to 'status' and updates 'memory'.  It also reads what other parts have put into
+ * 'status': their alarms, and the hosts in corosync's ring. */
+void compare_step(struct compare_memory *memory, const struct compare_input *input, json_t *status);
+/* Frees what 'memory' holds, and leaves it empty. */
+void compare_forget(struct compare_memory *memory);
 
 #endif

@@ -14,16 +14,20 @@
 #define VOLUME "00000000-0000-4000-8000-000000000001"
 #define OTHER "00000000-0000-4000-8000-000000000002"
 
-/* The texts after 'kind' are JSON with single quotes; NULL leaves that part healthy. */
+/* The texts from 'volume' to 'status' are JSON with single quotes.  NULL leaves a part healthy. */
 struct difference {
     const char *name;
-    const char *kind;                                      /* of the last alarm */
-    const char *volume, *guest, *uplinks;                  /* in the host's report */
-    const char *volumes, *mounts, *settings, *protections; /* in struct compare_input */
+    const char *kind;                     /* of the last alarm */
+    const char *volume, *guest, *uplinks; /* in the host's report */
+    const char *volumes, *protections;    /* in struct compare_input */
     const char *status;
     const struct volume *mounted;
+    const struct wanted_mount *mount;
+    const struct pending_setting *setting;
     unsigned more_guests; /* that are like the first */
 };
+
+#define MOUNT(...) (&(const struct wanted_mount){ .mount_point = "/m", .label = "", __VA_ARGS__ })
 
 static struct difference differences[] = {
     { "healthy" },
@@ -39,9 +43,9 @@ static struct difference differences[] = {
     { "inode", "volume.damaged", .mounted = &(struct volume){ .known = true, .damage.inode = 9 } },
     { "stranger", "volume.stranger",
       .mounted = &(struct volume){ .known = true, .slots[0].active = true } },
-    { "unmounted", "volume.missing", .mounts = "{'/m': {'uuid': '" OTHER "'}}" },
-    { "mount_failed", "volume.mount_failed", .mounts = "{'/m': {'why': 'x'}}" },
-    { "fstab", "volume.unmounted", .mounts = "{'/m': {'why': 'x', 'in_fstab': true}}" },
+    { "unmounted", "volume.missing", .mount = MOUNT(.uuid = OTHER, .why = "") },
+    { "mount_failed", "volume.mount_failed", .mount = MOUNT(.why = "x") },
+    { "fstab", "volume.unmounted", .mount = MOUNT(.why = "x", .in_fstab = true) },
     { "nowhere", "volume.missing", .volumes = "{'" OTHER "': {}}" },
     { "unreadable", "volume.missing", .volume = "{'ok': false}" },
     { "multipath", "volume.multipath", .volume = "{'ok': true, 'paths': {'unsafe': 'x'}}" },
@@ -58,7 +62,9 @@ static struct difference differences[] = {
     { "uplink", "link.uplink_down", .uplinks = "{'br0': false}" },
     { "ring", "corosync.missing",
       .status = "{'corosync': true, 'hosts': [{'name': 'b', 'network': 'heard'}]}" },
-    { "setting", "settings.pending", .settings = "{'network n': {'why': 'x', 'zone': 'z'}}" },
+    { "setting", "settings.pending",
+      .setting =
+          &(struct pending_setting){ .what = (char[]){ "network n" }, .zone = "z", .why = "x" } },
 };
 
 static json_t *
@@ -101,23 +107,27 @@ test_difference(void **state)
     fill_table(&table, it);
 
     json_auto_t *volumes = parse(it->volumes, "{'" VOLUME "': {}}");
-    json_auto_t *mounts = parse(it->mounts, "{'/m': {'uuid': '" VOLUME "'}}");
-    json_auto_t *settings = parse(it->settings, "{}");
+
     json_auto_t *protections = parse(it->protections, "[]");
     struct compare_input input = {
         .table = &table,
         .volumes = volumes,
-        .mounts = mounts,
-        .settings = settings,
+        .mounts = it->mount ? it->mount : MOUNT(.uuid = VOLUME, .why = ""),
+        .mount_count = 1,
+        .settings = it->setting,
+        .setting_count = it->setting ? 1 : 0,
         .mounted = it->mounted,
         .protections = protections,
         .roster = &no_members,
     };
 
-    json_auto_t *since = NULL, *first = parse(it->status, "{}"), *later = parse(it->status, "{}");
+    struct compare_memory since = { 0 };
+    json_auto_t *first = parse(it->status, "{}");
+    json_auto_t *later = parse(it->status, "{}");
     compare_step(&since, &input, first);
     input.now_ms += COMPARE_GRACE_MS;
     compare_step(&since, &input, later);
+    compare_forget(&since);
     inventory_table_clear(&table);
 
     const json_t *alarms = json_object_get(later, "alarm_details");

@@ -65,6 +65,7 @@ set_guest(struct world *world, unsigned n, bool wanted, bool runs, int order)
                                    "phase", "held", "owner", "b", "alive", runs, "wanted",
                                    wanted ? "running" : "stopped");
     inventory_table_read(&world->table, entry, inventory_table_ticket(&world->table), facts, true);
+
     json_object_set_new(json_object_get(json_object_get(world->volumes, VOLUME), "guests"),
                         names[n], json_pack("{s:i, s:b}", "order", order, "expected", wanted));
     if (runs)
@@ -76,14 +77,20 @@ set_guest(struct world *world, unsigned n, bool wanted, bool runs, int order)
 
 /* Returns a bit for each guest that an alarm names. */
 static unsigned
-named(const struct world *world, json_t **since, uint64_t now_ms)
+named(const struct world *world, struct compare_memory *since, uint64_t now_ms)
 {
     json_auto_t *status = json_object();
     const json_t *alarm;
     unsigned bits = 0;
     size_t i;
-    compare_step(since, &(struct compare_input){ &world->table, world->volumes, .now_ms = now_ms },
-                 status);
+
+    const struct compare_input input = {
+        .table = &world->table,
+        .volumes = world->volumes,
+        .now_ms = now_ms,
+    };
+    compare_step(since, &input, status);
+
     json_array_foreach(json_object_get(status, "alarm_details"), i, alarm)
         bits |= 1U << (json_str(json_object_get(alarm, "values"), "guest")[1] - '0');
     return bits;
@@ -94,21 +101,27 @@ test_exactly_the_unconfirmed_guests_are_named(void **state)
 {
     (void)state;
     for (unsigned seed = 1, round = 0; round < 300; round++) {
-        unsigned wanted = (unsigned)rand_r(&seed) & 255, runs = (unsigned)rand_r(&seed) & wanted;
-        json_auto_t *since = NULL;
+        unsigned wanted = (unsigned)rand_r(&seed) & 255;
+        unsigned runs = (unsigned)rand_r(&seed) & wanted;
+        struct compare_memory since = { 0 };
         struct world world;
+
         open_world(&world);
         for (unsigned n = 0; n < GUESTS; n++)
             set_guest(&world, n, wanted >> n & 1, runs >> n & 1, 0);
+
         world.table.hosts[1].reachable = round % 2;
         assert_int_equal(named(&world, &since, 1), 0);
         assert_int_equal(named(&world, &since, COMPARE_GRACE_MS), 0);
         assert_int_equal(named(&world, &since, COMPARE_GRACE_MS + 1),
                          round % 2 ? wanted & ~runs : wanted);
+
         world.table.hosts[1].reachable = true;
         for (unsigned n = 0; n < GUESTS; n++)
             set_guest(&world, n, wanted >> n & 1, wanted >> n & 1, 0);
         assert_int_equal(named(&world, &since, COMPARE_GRACE_MS + 2), 0);
+
+        compare_forget(&since);
         close_world(&world);
     }
 }
@@ -121,10 +134,13 @@ test_exactly_the_unprotected_guests_are_named(void **state)
     (void)state;
     for (unsigned seed = 1, round = 0; round < 300; round++) {
         unsigned exposed = (unsigned)rand_r(&seed) & (round % 3 ? 255 : 7), bits = 0;
-        json_auto_t *since = NULL, *status = json_object(), *guests = json_array();
+        struct compare_memory since = { 0 };
+        json_auto_t *status = json_object();
+        json_auto_t *guests = json_array();
         struct world world;
         json_t *alarm, *subject;
         size_t i, n;
+
         open_world(&world);
         for (n = 0; n < GUESTS; n++)
             json_array_append_new(guests,
@@ -135,17 +151,24 @@ test_exactly_the_unprotected_guests_are_named(void **state)
         json_auto_t *protections = json_pack("[{s:s, s:i, s:O}]", round % 3 == 1 ? "job" : "site",
                                              "x", "max_age_ms", round % 3 ? 1000 : 0, "guests",
                                              guests);
-        struct compare_input input = { &world.table, world.volumes,
-                                       .plan = round % 3 ? NULL : guests,
-                                       .protections = protections };
+        struct compare_input input = {
+            .table = &world.table,
+            .volumes = world.volumes,
+            .plan = round % 3 ? NULL : guests,
+            .protections = protections,
+        };
+
         for (; input.now_ms <= COMPARE_GRACE_MS; input.now_ms += COMPARE_GRACE_MS)
             compare_step(&since, &input, status);
+
         json_array_foreach(json_object_get(status, "alarm_details"), i, alarm) {
             assert_string_equal(json_str(alarm, "kind"), kinds[round % 3]);
             json_array_foreach(json_object_get(alarm, "subjects"), n, subject)
                 bits |= 1U << (json_str(subject, "guest")[1] - '0');
         }
         assert_int_equal(bits, exposed);
+
+        compare_forget(&since);
         close_world(&world);
     }
 }
@@ -160,9 +183,13 @@ test_order_holds_and_each_wait_ends(void **state)
         struct start_order order = { 0 };
         int orders[GUESTS], last = 0;
         struct world world;
+
         open_world(&world);
-        for (unsigned n = 0; n < GUESTS; n++)
-            set_guest(&world, n, true, false, orders[n] = rand_r(&seed) % 4);
+        for (unsigned n = 0; n < GUESTS; n++) {
+            orders[n] = rand_r(&seed) % 4;
+            set_guest(&world, n, true, false, orders[n]);
+        }
+
         for (uint64_t now_ms = 5000; now_ms <= limit_ms; now_ms += 5000) {
             start_order_step(&order, &world.table, world.volumes, now_ms);
             assert_null(start_order_awaits(&order, "another zone", 9, 0));
@@ -170,10 +197,12 @@ test_order_holds_and_each_wait_ends(void **state)
                 if ((started | broken) >> n & 1 || start_order_awaits(&order, "z", orders[n], 0))
                     continue;
                 assert_true(orders[n] >= last);
-                set_guest(&world, n, true, true, last = orders[n]);
+                last = orders[n];
+                set_guest(&world, n, true, true, last);
                 started |= 1U << n;
             }
         }
+
         assert_int_equal(started | broken, 255);
         json_decref(order.guests);
         close_world(&world);
@@ -188,10 +217,12 @@ test_a_witness_has_kept_the_volume(void **state)
     open_world(&world);
     const struct inventory_entry *entry = set_guest(&world, 0, true, true, 0);
     assert_true(witness_is_cold(&world.table, entry));
+
     json_decref(witness_step(&world.table, 1));
     world.table.hosts[1].reachable = false;
     json_decref(witness_step(&world.table, 2));
     assert_false(witness_is_cold(&world.table, entry));
+
     report(&world, "a", false);
     json_decref(witness_step(&world.table, 3));
     report(&world, "a", true);
