@@ -14,16 +14,18 @@ const char *const checklist_calls[] = {
     "alarm.show", "grant.list",    "otp.show",         NULL,
 };
 
-/* A row has the last of these that one of its findings has. */
+/* From best to worst.  A row has the worst state of its findings. */
 enum state { DONE, MANUAL, UNKNOWN, OPEN };
 
+/* A row of the checklist while it is judged.  It begins as DONE. */
 struct row {
     const json_t *facts;
     enum state state;
-    json_t *findings; /* those of that state; in an open row, also the unknown ones */
-    size_t omitted;
+    json_t *findings; /* their texts */
+    size_t omitted;   /* findings beyond CHECKLIST_FINDINGS_MAX */
 };
 
+/* Adds a finding to the row, unless it has the same one already. */
 __attribute__((format(printf, 3, 4))) static void
 note(struct row *row, enum state state, const char *format, ...)
 {
@@ -32,6 +34,8 @@ note(struct row *row, enum state state, const char *format, ...)
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
+
+    /* What is in order is listed only as long as everything is. */
     if (state == DONE && row->state != DONE)
         return;
     if (state != DONE && row->state == DONE) {
@@ -39,6 +43,8 @@ note(struct row *row, enum state state, const char *format, ...)
         row->omitted = 0;
     }
     row->state = MAX_OF(row->state, state);
+
+    /* What is unknown is never omitted. */
     json_auto_t *finding = rpc_json_text(text);
     if (json_array_has(row->findings, finding))
         return;
@@ -65,10 +71,13 @@ typedef void host_judge(struct row *row, const char *host, const json_t *checked
 static void
 each_host(struct row *row, host_judge *judge)
 {
-    const json_t *hosts = json_object_get(row->facts, "hosts"), *host;
+    const json_t *hosts = json_object_get(row->facts, "hosts");
+    const json_t *host;
     size_t i;
+
     if (!json_array_size(hosts))
         note(row, UNKNOWN, "no host was asked");
+
     json_array_foreach(hosts, i, host) {
         const json_t *checked = json_object_get(host, "result");
         if (!checked)
@@ -84,10 +93,14 @@ each_host(struct row *row, host_judge *judge)
 static void
 judge_health(struct row *row, const char *host, const json_t *checked)
 {
-    const json_t *findings = json_object_get(checked, "findings"), *finding;
+    const json_t *findings = json_object_get(checked, "findings");
+    const json_t *finding;
     size_t i;
+
     if (!json_array_size(findings))
         note(row, UNKNOWN, "%s: botella check has no findings", host);
+
+    /* Alarms have a row of their own. */
     json_array_foreach(findings, i, finding)
         if (!json_says(finding, "verdict", "ok") && !json_says(finding, "what", "alarm"))
             note(row, OPEN, "%s: %s: %s", host, json_text(finding, "what"),
@@ -103,9 +116,11 @@ row_hosts(struct row *row)
 static void
 row_alarms(struct row *row)
 {
-    const json_t *status = result_of(row, "status"), *text;
+    const json_t *status = result_of(row, "status");
     const json_t *details = json_object_get(status, "alarm_details");
+    const json_t *text;
     size_t i;
+
     each_host(row, NULL);
     json_array_foreach(json_object_get(status, "alarms"), i, text)
         if (!json_says(json_array_get(details, i), "severity", "info"))
@@ -145,12 +160,18 @@ row_firewall(struct row *row)
 static void
 row_qualified(struct row *row)
 {
+    const json_t *hosts = json_object_get(row->facts, "hosts");
     const json_t *host;
-    char key[80];
     size_t i;
-    json_array_foreach(json_object_get(row->facts, "hosts"), i, host) {
+
+    if (!json_array_size(hosts))
+        note(row, UNKNOWN, "no host was asked");
+
+    json_array_foreach(hosts, i, host) {
+        char key[80];
         snprintf(key, sizeof key, "qualify/%s", json_str(host, "uuid"));
         const json_t *proof = json_object_get(json_object_get(row->facts, "proofs"), key);
+
         if (!proof)
             note(row, OPEN, "%s has not taken part in a qualification", json_text(host, "host"));
         else if (json_says(proof, "verdict", "safe"))
@@ -159,17 +180,18 @@ row_qualified(struct row *row)
             note(row, OPEN, "%s: the last verdict, on %s, was %s", json_text(host, "host"),
                  json_text(proof, "array"), json_text(proof, "verdict"));
     }
-    if (!i)
-        note(row, UNKNOWN, "no host was asked");
 }
 
 static void
 judge_fencing(struct row *row, const char *host, const json_t *checked)
 {
-    const json_t *volumes = json_object_get(checked, "volumes"), *volume;
+    const json_t *volumes = json_object_get(checked, "volumes");
+    const json_t *volume;
     size_t i;
+
     if (!json_array_size(volumes))
         note(row, OPEN, "%s has no volume", host);
+
     json_array_foreach(volumes, i, volume)
         if (*json_str(volume, "watchdog") && !json_says(volume, "watchdog", "armed"))
             note(row, OPEN, "the LUN of volume %s cannot fence, and %s has no watchdog",
@@ -184,23 +206,42 @@ row_fencing(struct row *row)
 
 /* --- failover --------------------------------------------------------------------------------- */
 
+/* Judges the plan for the guests of one host.  Returns how many of them are set to fail over. */
+static size_t
+judge_planned(struct row *row, const json_t *guests)
+{
+    const json_t *guest;
+    size_t planned = 0;
+    size_t i;
+
+    json_array_foreach(guests, i, guest) {
+        if (!json_flag(guest, "restart")) {
+            note(row, DONE, "%s is set not to fail over", json_text(guest, "guest"));
+            continue;
+        }
+
+        planned++;
+        if (!*json_str(guest, "to"))
+            note(row, OPEN, "%s: %s", json_text(guest, "guest"), json_text(guest, "why"));
+    }
+    return planned;
+}
+
 static void
 row_plan(struct row *row)
 {
-    const json_t *plan = result_of(row, "failover.plan"), *host, *guest;
+    const json_t *plan = result_of(row, "failover.plan");
     const json_t *silent = json_object_get(plan, "unreachable");
-    size_t i, n, planned = 0;
+    const json_t *host;
+    size_t i;
+
     json_array_foreach(silent, i, host)
         note(row, UNKNOWN, "no plan from host %s", text_or_dash(json_string_value(host)));
-    json_array_foreach(json_object_get(plan, "hosts"), i, host) {
-        json_array_foreach(json_object_get(host, "guests"), n, guest) {
-            planned += json_flag(guest, "restart");
-            if (!json_flag(guest, "restart"))
-                note(row, DONE, "%s is set not to fail over", json_text(guest, "guest"));
-            else if (!*json_str(guest, "to"))
-                note(row, OPEN, "%s: %s", json_text(guest, "guest"), json_text(guest, "why"));
-        }
-    }
+
+    size_t planned = 0;
+    json_array_foreach(json_object_get(plan, "hosts"), i, host)
+        planned += judge_planned(row, json_object_get(host, "guests"));
+
     if (plan && !planned && !json_array_size(silent))
         note(row, OPEN, "no guest with failover = restart is running");
 }
@@ -209,8 +250,10 @@ row_plan(struct row *row)
 static void
 row_failover(struct row *row)
 {
-    const json_t *history = result_of(row, "failover.history"), *guest;
+    const json_t *history = result_of(row, "failover.history");
+    const json_t *guest;
     const char *name;
+
     for (size_t i = json_array_size(history); i--;) {
         const json_t *failover = json_array_get(history, i);
         json_object_foreach(json_object_get(failover, "guests"), name, guest) {
@@ -221,6 +264,8 @@ row_failover(struct row *row)
             return;
         }
     }
+
+    /* A host that has not answered may know of one. */
     each_host(row, NULL);
     if (row->state == DONE)
         note(row, OPEN, "no failover has restarted a guest yet");
@@ -234,14 +279,19 @@ typedef void job_judge(struct row *row, const json_t *job);
 static const json_t *
 each_job(struct row *row, job_judge *judge)
 {
-    const json_t *list = result_of(row, "job.list"), *job;
-    size_t i, count = 0;
+    const json_t *list = result_of(row, "job.list");
+    const json_t *job;
+    size_t count = 0;
+    size_t i;
+
     json_array_foreach(json_object_get(list, "jobs"), i, job) {
-        if (!json_flag(job, "enabled") || !*json_str(json_object_get(job, "settings"), "to"))
+        bool has_target = *json_str(json_object_get(job, "settings"), "to");
+        if (!json_flag(job, "enabled") || !has_target)
             continue;
         judge(row, job);
         count++;
     }
+
     if (list && !count)
         note(row, OPEN, "there is no enabled backup job");
     return list;
@@ -252,6 +302,7 @@ judge_run(struct row *row, const json_t *job)
 {
     const json_t *run = json_object_get(job, "last_run");
     const char *name = json_text(job, "job");
+
     if (!json_is_object(run))
         note(row, OPEN, "job %s has not run yet", name);
     else if (json_says(run, "state", "running"))
@@ -267,9 +318,11 @@ row_backups(struct row *row)
 {
     const json_t *list = each_job(row, judge_run);
     char names[600];
+
     if (json_number(list, "uncovered_total"))
         note(row, OPEN, "guests without a job (%lld): %s", json_number(list, "uncovered_total"),
              json_list(list, "uncovered", names, sizeof names));
+
     each_host(row, NULL);
 }
 
@@ -282,18 +335,25 @@ length_without_slashes(const char *url)
     return length;
 }
 
+static bool
+is_same_url(const char *a, const char *b)
+{
+    size_t length = length_without_slashes(a);
+    return length_without_slashes(b) == length && strncmp(a, b, length) == 0;
+}
+
 /* Returns the last verification of the target at 'url', or NULL. */
 static const json_t *
 verification_of(const json_t *facts, const char *url)
 {
-    const json_t *proof, *last = NULL;
+    const json_t *last = NULL;
+    const json_t *proof;
     const char *key;
-    size_t length = length_without_slashes(url);
+
     json_object_foreach(json_object_get(facts, "proofs"), key, proof) {
-        const char *verified = json_str(proof, "target");
-        if (json_says(proof, "kind", "verify") && length_without_slashes(verified) == length &&
-            strncmp(verified, url, length) == 0 &&
-            json_number(proof, "time_ms") >= json_number(last, "time_ms"))
+        if (!json_says(proof, "kind", "verify") || !is_same_url(json_str(proof, "target"), url))
+            continue;
+        if (json_number(proof, "time_ms") >= json_number(last, "time_ms"))
             last = proof;
     }
     return last;
@@ -302,10 +362,12 @@ verification_of(const json_t *facts, const char *url)
 static void
 judge_verified(struct row *row, const json_t *job)
 {
+    /* A job's "to" is the name of a target, or a URL. */
     const char *to = json_str(json_object_get(job, "settings"), "to");
     const json_t *targets = result_of(row, "target.list");
     const json_t *named = json_find(json_object_get(targets, "targets"), "target", to);
     const json_t *proof = verification_of(row->facts, named ? json_str(named, "url") : to);
+
     if (targets && !proof)
         note(row, OPEN, "no restore point on %s has been verified", to);
     else if (proof && (json_number(proof, "failed") || !json_number(proof, "ok")))
@@ -320,38 +382,59 @@ row_restore(struct row *row)
 
 /* --- people ----------------------------------------------------------------------------------- */
 
-static void
-row_notifications(struct row *row)
+/* Whether two sets of alarm settings send to the same places in the same way. */
+static bool
+sends_alike(const json_t *a, const json_t *b)
 {
     static const char *const keys[] = { "mail-to",          "mail-server", "mail-from",
                                         "mail-credentials", "syslog",      "hook" };
-    const json_t *shown = result_of(row, "alarm.show"), *now = json_object_get(shown, "settings");
-    const json_t *proof = json_object_get(json_object_get(row->facts, "proofs"), "notify/last");
-    bool is_tested = proof;
+
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        if (strcmp(json_str(a, keys[i]), json_str(b, keys[i])) != 0)
+            return false;
+    return true;
+}
+
+static void
+row_notifications(struct row *row)
+{
+    const json_t *shown = result_of(row, "alarm.show");
     if (!shown)
         return;
-    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
-        is_tested = is_tested && strcmp(json_str(now, keys[i]),
-                                        json_str(json_object_get(proof, "settings"), keys[i])) == 0;
+
+    const json_t *now = json_object_get(shown, "settings");
+    const json_t *proof = json_object_get(json_object_get(row->facts, "proofs"), "notify/last");
     if (!*json_str(now, "mail-to") && !*json_str(now, "syslog") && !*json_str(now, "hook"))
         note(row, OPEN, "no e-mail address, syslog server or hook is set");
-    else if (!is_tested)
+    else if (!proof || !sends_alike(now, json_object_get(proof, "settings")))
         note(row, OPEN, "the present settings have not been tested");
     else if (!json_flag(proof, "ok"))
         note(row, OPEN, "the last test has failed");
 }
 
+/* A token does not count. */
+static bool
+has_administrator(const json_t *grants)
+{
+    const json_t *grant;
+    size_t i;
+
+    json_array_foreach(grants, i, grant) {
+        bool is_token = strncmp(json_str(grant, "group"), "token:", strlen("token:")) == 0;
+        if (!is_token && json_says(grant, "role", "administrator") &&
+            json_says(grant, "scope", "cluster"))
+            return true;
+    }
+    return false;
+}
+
 static void
 row_logins(struct row *row)
 {
-    const json_t *grants = result_of(row, "grant.list"), *otp = result_of(row, "otp.show"), *grant;
-    bool has_person = false;
-    size_t i;
-    json_array_foreach(json_object_get(grants, "grants"), i, grant)
-        has_person |= json_says(grant, "role", "administrator") &&
-                      json_says(grant, "scope", "cluster") &&
-                      strncmp(json_str(grant, "group"), "token:", strlen("token:")) != 0;
-    if (grants && !has_person)
+    const json_t *grants = result_of(row, "grant.list");
+    const json_t *otp = result_of(row, "otp.show");
+
+    if (grants && !has_administrator(json_object_get(grants, "grants")))
         note(row, OPEN, "no user or group is an administrator of the cluster");
     if (otp && !json_flag(otp, "required"))
         note(row, OPEN, "a password alone is enough to log in");
@@ -396,27 +479,54 @@ static const struct item {
       "Keep copies of each backup key, and of /etc/botella/pki/ca.key." },
 };
 
+static const char *const state_names[] = {
+    [DONE] = "done",
+    [MANUAL] = "manual",
+    [UNKNOWN] = "unknown",
+    [OPEN] = "open",
+};
+
+/* Takes over the row's findings. */
+static json_t *
+encode_row(const struct item *item, const struct row *row)
+{
+    if (row->omitted)
+        json_array_append_new(row->findings, json_sprintf("and %zu more", row->omitted));
+
+    return json_pack("{s:s, s:s, s:s, s:o, s:s*}", "id", item->id, "title", item->title, "state",
+                     state_names[row->state], "findings", row->findings, "advice",
+                     row->state == DONE ? NULL : item->advice);
+}
+
+static json_t *
+list_unreachable(const json_t *facts)
+{
+    json_t *names = json_array();
+    const json_t *host;
+    size_t i;
+
+    json_array_foreach(json_object_get(facts, "hosts"), i, host)
+        if (!json_object_get(host, "result"))
+            json_array_append(names, json_object_get(host, "host"));
+    return names;
+}
+
 json_t *
 checklist_step(const json_t *facts)
 {
-    static const char *const states[] = { "done", "manual", "unknown", "open" };
-    json_t *rows = json_array(), *unreachable = json_array(), *host;
+    json_t *rows = json_array();
     enum state worst = DONE;
-    size_t i;
-    for (const struct item *item = items; item < items + ARRAY_SIZE(items); item++) {
-        struct row row = { facts, DONE, json_array(), 0 };
-        item->judge(&row);
-        if (row.omitted)
-            json_array_append_new(row.findings, json_sprintf("and %zu more", row.omitted));
+
+    for (size_t i = 0; i < ARRAY_SIZE(items); i++) {
+        struct row row = { .facts = facts, .state = DONE, .findings = json_array() };
+        items[i].judge(&row);
         worst = MAX_OF(worst, row.state);
-        json_array_append_new(rows, json_pack("{s:s, s:s, s:s, s:o, s:s*}", "id", item->id, "title",
-                                              item->title, "state", states[row.state], "findings",
-                                              row.findings, "advice",
-                                              row.state == DONE ? NULL : item->advice));
+        json_array_append_new(rows, encode_row(&items[i], &row));
     }
-    json_array_foreach(json_object_get(facts, "hosts"), i, host)
-        if (!json_object_get(host, "result"))
-            json_array_append(unreachable, json_object_get(host, "host"));
-    return json_pack("{s:s, s:o, s:o}", "state", states[worst == MANUAL ? DONE : worst], "rows",
-                     rows, "unreachable", unreachable);
+
+    /* What only a person can check does not keep the whole list open. */
+    if (worst == MANUAL)
+        worst = DONE;
+    return json_pack("{s:s, s:o, s:o}", "state", state_names[worst], "rows", rows, "unreachable",
+                     list_unreachable(facts));
 }

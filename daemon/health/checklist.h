@@ -5,7 +5,7 @@
  * An answer is { result }, or { message } if the call has failed.  The facts are:
  *
  *      hosts       [{ host, uuid }], each with the answer of its host.check
- *      proofs      the entries of proofs.h, by their keys
+ *      proofs      the entries of daemon/settings/proofs.h, by their keys
  *      CALL        the answer of each of checklist_calls
  *
  * A row is done only if the facts show that.  What they lack makes it unknown, unless something
@@ -18,10 +18,10 @@
 
 #define CHECKLIST_FINDINGS_MAX 12 /* per row; one more counts the rest */
 
-/* Ends with NULL. */
+/* The verbs whose answers the facts need.  The list ends with NULL. */
 extern const char *const checklist_calls[];
 
-/* Returns the result of cluster.checklist. */
+/* Returns the result of cluster.checklist, as a new object. */
 json_t *checklist_step(const json_t *facts);
 
 #endif

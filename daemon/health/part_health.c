@@ -118,7 +118,8 @@ on_tick(void *self, const struct inventory_table *table)
 
 /* --- what should be mounted ------------------------------------------------------------------- */
 
-/* 'json' is a member of fstab_wanted(), or NULL for a mount of which nothing else is known yet. */
+/* 'json' is a member of fstab_wanted(): the volume's entry in the settings or { in_fstab }, with
+ * "why" added.  It is NULL for a mount of which nothing else is known yet. */
 static struct wanted_mount
 decode_mount(const char *mount_point, const json_t *json)
 {
@@ -355,16 +356,19 @@ add_status(void *self, json_t *status)
     struct health *health = self;
     struct agent *agent = health->agent;
 
-    struct mounts mounts = wanted_mounts(agent);
-    struct pending pending = pending_settings(agent, &mounts,
-                                              json_object_get(status, "network_findings"));
     json_auto_t *volumes = visible_volumes(agent);
     json_auto_t *protections = json_array();
     AGENT_FOR_PARTS(agent, protections, protections);
+    const struct inventory_table *table = inventory_table(agent->inventory);
+
+    /* These borrow texts from other parts, so they come after the calls that run those parts. */
+    struct mounts mounts = wanted_mounts(agent);
+    struct pending pending = pending_settings(agent, &mounts,
+                                              json_object_get(status, "network_findings"));
 
     const struct guests *guests = agent->guests;
     const struct compare_input input = {
-        .table = inventory_table(agent->inventory),
+        .table = table,
         .volumes = volumes,
         .mounts = mounts.items,
         .mount_count = mounts.count,

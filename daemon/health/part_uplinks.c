@@ -3,9 +3,9 @@
 #include "daemon/parts.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/log.h"
-#include "base/scope.h"
-#include "base/table.h"
+#include "base/text.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/local/guests.h"
 #include "daemon/peers/reach.h"
@@ -18,45 +18,93 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SECTION "uplinks" /* settings: { ZONE: { stay: true } } */
-#define MOVE_AFTER_MS 10000
-#define RETRY_MS 30000
-#define SETTLED_MS 3600000 /* until a guest that was moved may be moved again */
+#define SECTION "uplinks"   /* settings: { ZONE: { stay: true } } */
+#define MOVE_AFTER_MS 10000 /* from the loss of the uplink */
+#define RETRY_MS 30000      /* from the end of an attempt to move a guest */
+#define SETTLED_MS 3600000  /* until a guest that was moved may be moved again */
 
-/* Guests are known by their keys in the inventory. */
-struct uplinks {
-    struct guests *guests; /* NULL: closed, and freed when the move ends */
-    json_t *cut_off;       /* { KEY: { guest, volume, zone, bridge, due_ms } } */
-    json_t *before;        /* the same of the last tick */
-    json_t *moved;         /* { KEY: when } */
-    json_t *moving;        /* one at a time */
-    char key[INVENTORY_KEY_SIZE];
+/* A guest that runs here on a bridge whose uplink is down. */
+struct cut_off {
+    struct cut_off *next;
+    char key[INVENTORY_KEY_SIZE]; /* in the inventory */
+    char name[64];
+    char volume[37]; /* a UUID */
+    char zone[64];
+    char bridge[IFNAMSIZ];
+    uint64_t due_ms; /* when to try to move it */
+    bool is_moving;
 };
+
+struct uplinks {
+    struct guests *guests;   /* NULL: the part has closed, and the end of the move frees this */
+    struct cut_off *cut_off; /* as of the last tick */
+    json_t
+        *moved; /* "uplink_moves" of this host's report: { KEY: when it was moved away, in ms } */
+    bool busy;  /* a move is in progress; there is one at a time */
+    struct cut_off moving; /* its guest: a copy, as the guest may leave the list meanwhile */
+};
+
+/* A pass over this host's guests, which makes the list anew. */
+struct survey {
+    struct guests *guests;
+    const struct cut_off *before; /* the old list */
+    struct cut_off **end;         /* of the new one */
+};
+
+static void
+free_list(struct cut_off *list)
+{
+    while (list) {
+        struct cut_off *next = list->next;
+        free(list);
+        list = next;
+    }
+}
+
+static void
+free_uplinks(struct uplinks *uplinks)
+{
+    free_list(uplinks->cut_off);
+    json_decref(uplinks->moved);
+    free(uplinks);
+}
+
+/* Whether the guests of 'zone' are set to stay where they are. */
+static bool
+zone_stays(const struct agent *agent, const char *zone)
+{
+    return *zone && json_flag(settings_get(agent->settings, SECTION, zone), "stay");
+}
 
 /* --- moving guests away ----------------------------------------------------------------------- */
 
 static void
 end_move(struct uplinks *uplinks)
 {
-    json_object_set_new(uplinks->moving, "due_ms",
-                        json_integer((json_int_t)clock_now_ms() + RETRY_MS));
-    json_decrefp(&uplinks->moving);
-    if (uplinks->guests)
+    if (!uplinks->guests) {
+        free_uplinks(uplinks);
         return;
-    json_decref(uplinks->cut_off);
-    json_decref(uplinks->moved);
-    free(uplinks);
+    }
+
+    uplinks->busy = false;
+    for (struct cut_off *guest = uplinks->cut_off; guest; guest = guest->next) {
+        if (guest->is_moving) {
+            guest->is_moving = false;
+            guest->due_ms = clock_now_ms() + RETRY_MS;
+        }
+    }
 }
 
 static void
 on_migrated(void *data, const struct rpc_answer *answer)
 {
     struct uplinks *uplinks = data;
+    const struct cut_off *guest = &uplinks->moving;
+
     if (answer->error)
-        log_warn("guest %s stays without its uplink: %s", json_str(uplinks->moving, "guest"),
-                 answer->message);
+        log_warn("guest %s stays without its uplink: %s", guest->name, answer->message);
     else
-        json_object_set_new(uplinks->moved, uplinks->key, json_integer((json_int_t)clock_now_ms()));
+        json_object_set_new(uplinks->moved, guest->key, json_integer((json_int_t)clock_now_ms()));
     end_move(uplinks);
 }
 
@@ -64,81 +112,138 @@ static void
 on_planned(void *data, json_t *moves)
 {
     struct uplinks *uplinks = data;
-    struct agent *agent = uplinks->guests ? uplinks->guests->agent : NULL;
-    const struct rpc_peer peer = { .kind = RPC_PEER_LOCAL, .uid = geteuid(), .user = "botellad" };
-    const char *to = json_str(json_array_get(moves, 0), "to"),
-               *volume = json_str(uplinks->moving, "volume");
-    const char *guest = json_str(uplinks->moving, "guest"),
-               *bridge = json_str(uplinks->moving, "bridge");
-    if (!agent || !uplinks_has_link(inventory_table_host(agent->known, to), volume, bridge)) {
+    if (!uplinks->guests) {
         end_move(uplinks);
         return;
     }
-    log_note("guest %s: migrating to host %s, as the uplink of bridge %s is down", guest, to,
-             bridge);
-    rpc_verbs_call(agent->client_verbs, "guest.migrate",
-                   notice_values("guest", guest, "volume", volume, "from", agent->host.name, "to",
-                                 to),
-                   &peer, &(struct rpc_callback){ .done = on_migrated, .data = uplinks }, NULL);
+
+    struct agent *agent = uplinks->guests->agent;
+    const struct cut_off *guest = &uplinks->moving;
+    const char *to = json_str(json_array_get(moves, 0), "to");
+    if (!uplinks_has_link(inventory_table_host(agent->known, to), guest->volume, guest->bridge)) {
+        end_move(uplinks);
+        return;
+    }
+
+    log_note("guest %s: migrating to host %s, as the uplink of bridge %s is down", guest->name, to,
+             guest->bridge);
+
+    const struct rpc_peer peer = { .kind = RPC_PEER_LOCAL, .uid = geteuid(), .user = "botellad" };
+    const struct rpc_callback callback = { .done = on_migrated, .data = uplinks };
+    json_t *args = notice_values("guest", guest->name, "volume", guest->volume, "from",
+                                 agent->host.name, "to", to);
+    rpc_verbs_call(agent->client_verbs, "guest.migrate", args, &peer, &callback, NULL);
 }
 
+static void
+begin_move(struct uplinks *uplinks, struct cut_off *guest)
+{
+    guest->is_moving = true;
+    uplinks->busy = true;
+    uplinks->moving = *guest;
+    uplinks->moving.next = NULL;
+
+    int error = plan_moves(uplinks->guests->plan, guest->name, NULL, on_planned, uplinks);
+    if (error) {
+        /* The next tick tries again. */
+        guest->is_moving = false;
+        uplinks->busy = false;
+    }
+}
+
+/* Keeps a guest from going back and forth between hosts whose uplinks fail by turns. */
 static bool
-may_move(const struct agent *agent, const struct inventory_table *table, const char *key,
-         const json_t *guest)
+was_moved_lately(const struct inventory_table *table, const char *key)
 {
     for (size_t i = 0; i < table->host_count; i++)
         if (table->hosts[i].reachable &&
             json_object_get(json_object_get(table->hosts[i].report, "uplink_moves"), key))
-            return false;
-    return (json_int_t)clock_now_ms() >= json_number(guest, "due_ms") &&
-           !json_flag(settings_get(agent->settings, SECTION, json_text(guest, "zone")), "stay");
+            return true;
+    return false;
+}
+
+static bool
+may_move(const struct agent *agent, const struct inventory_table *table,
+         const struct cut_off *guest)
+{
+    return !was_moved_lately(table, guest->key) && clock_now_ms() >= guest->due_ms &&
+           !zone_stays(agent, guest->zone);
 }
 
 static void
 survey_guest(void *arg, struct guest *guest)
 {
-    struct uplinks *uplinks = arg;
-    const struct volume *volume = guests_volume_of(uplinks->guests, guest);
+    struct survey *survey = arg;
+    const struct volume *volume = guests_volume_of(survey->guests, guest);
     const struct qemu_config *running = guest_resolved(guest);
-    char key[INVENTORY_KEY_SIZE];
     struct tap_port port;
-    if (!volume || !running ||
-        !zones_is_cut_off(uplinks->guests->agent, volume->zone, &running->conf, &port))
+    if (!volume || !running)
         return;
-    snprintf(key, sizeof key, "%s/%s", volume->uuid, guest_name(guest));
-    json_t *old = json_object_get(uplinks->before, key);
-    json_object_set_new(uplinks->cut_off, key,
-                        json_says(old, "bridge", port.bridge)
-                            ? json_incref(old)
-                            : notice_values("guest", guest_name(guest), "volume", volume->uuid,
-                                            "zone", volume->zone, "bridge", port.bridge, "due_ms",
-                                            clock_now_ms() + MOVE_AFTER_MS));
+    if (!zones_is_cut_off(survey->guests->agent, volume->zone, &running->conf, &port))
+        return;
+
+    struct cut_off *found = malloc(sizeof *found);
+    if (!found)
+        return;
+
+    *found = (struct cut_off){ .due_ms = clock_now_ms() + MOVE_AFTER_MS };
+    snprintf(found->key, sizeof found->key, "%s/%s", volume->uuid, guest_name(guest));
+    snprintf(found->name, sizeof found->name, "%s", guest_name(guest));
+    text_copy(found->volume, volume->uuid);
+    text_copy(found->zone, volume->zone);
+    text_copy(found->bridge, port.bridge);
+
+    /* A guest that was already cut off from this bridge goes on where it was. */
+    for (const struct cut_off *old = survey->before; old; old = old->next) {
+        if (strcmp(old->key, found->key) == 0 && strcmp(old->bridge, found->bridge) == 0) {
+            *found = *old;
+            found->next = NULL;
+            break;
+        }
+    }
+
+    *survey->end = found;
+    survey->end = &found->next;
+}
+
+static void
+survey_guests(struct uplinks *uplinks)
+{
+    struct cut_off *list = NULL;
+    struct survey survey = { .guests = uplinks->guests, .before = uplinks->cut_off, .end = &list };
+
+    guest_host_each(uplinks->guests->host, survey_guest, &survey);
+    free_list(uplinks->cut_off);
+    uplinks->cut_off = list;
+}
+
+static void
+forget_settled_moves(struct uplinks *uplinks)
+{
+    const char *key;
+    json_t *when;
+    void *next;
+
+    json_object_foreach_safe(uplinks->moved, next, key, when)
+        if (clock_now_ms() - (uint64_t)json_integer_value(when) >= SETTLED_MS)
+            json_object_del(uplinks->moved, key);
 }
 
 static void
 on_tick(void *self, const struct inventory_table *table)
 {
     struct uplinks *uplinks = self;
-    struct guests *guests = uplinks->guests;
-    const char *key;
-    json_t *item;
-    void *next;
-    uplinks->before = uplinks->cut_off;
-    uplinks->cut_off = json_object();
-    guest_host_each(guests->host, survey_guest, uplinks);
-    json_decrefp(&uplinks->before);
-    json_object_foreach_safe(uplinks->moved, next, key, item)
-        if (clock_now_ms() - (uint64_t)json_integer_value(item) >= SETTLED_MS)
-            json_object_del(uplinks->moved, key);
-    json_object_foreach(uplinks->moving || guests->shutting_down ? NULL : uplinks->cut_off, key,
-                        item) {
-        if (!may_move(guests->agent, table, key, item))
-            continue;
-        uplinks->moving = json_incref(item);
-        snprintf(uplinks->key, sizeof uplinks->key, "%s", key);
-        if (plan_moves(guests->plan, json_str(item, "guest"), NULL, on_planned, uplinks))
-            json_decrefp(&uplinks->moving);
+
+    survey_guests(uplinks);
+    forget_settled_moves(uplinks);
+    if (uplinks->busy || uplinks->guests->shutting_down)
         return;
+
+    for (struct cut_off *guest = uplinks->cut_off; guest; guest = guest->next) {
+        if (may_move(uplinks->guests->agent, table, guest)) {
+            begin_move(uplinks, guest);
+            return;
+        }
     }
 }
 
@@ -148,44 +253,63 @@ static void
 add_report(void *self, json_t *report)
 {
     const struct uplinks *uplinks = self;
-    const char *key;
-    json_t *item;
-    json_object_foreach(uplinks->cut_off, key, item)
-        json_object_set(json_object_get(json_object_get(report, "guests"), key), "cut_off",
-                        json_object_get(item, "bridge"));
+    const json_t *guests = json_object_get(report, "guests");
+
+    for (const struct cut_off *guest = uplinks->cut_off; guest; guest = guest->next)
+        json_object_set_new(json_object_get(guests, guest->key), "cut_off",
+                            rpc_json_text(guest->bridge));
     json_object_set_new(report, "uplink_moves", json_copy(uplinks->moved));
 }
 
 static void
+answer_mode(struct rpc_request *request, const char *zone, bool stays)
+{
+    rpc_request_result(request, notice_values("zone", zone, "mode", stays ? "stay" : "migrate"));
+}
+
+/* zone.uplink: sets a zone's mode, or only shows it if none is given. */
+static void
 on_set(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
-    const char *zone = json_str(args, "zone"), *mode = rpc_args_text(args, "mode");
-    bool stay = mode ? !strcmp(mode, "stay")
-                     : json_flag(settings_get(agent->settings, SECTION, zone), "stay");
-    int error;
+    const char *zone = json_str(args, "zone");
+    const char *mode = rpc_args_text(args, "mode");
+
     if (!zones_check_name(agent, request, zone))
         return;
-    if (mode && !stay && strcmp(mode, "migrate") != 0)
+    if (!mode) {
+        answer_mode(request, zone, zone_stays(agent, zone));
+        return;
+    }
+
+    bool stays = strcmp(mode, "stay") == 0;
+    if (!stays && strcmp(mode, "migrate") != 0) {
         rpc_request_error(request, -EINVAL, "the mode is migrate or stay, not \"%.64s\"", mode);
-    else if (mode && (error = settings_set(agent->settings, SECTION, zone,
-                                           json_pack("{s:b}", "stay", stay))))
+        return;
+    }
+
+    int error = settings_set(agent->settings, SECTION, zone, json_pack("{s:b}", "stay", stays));
+    if (error)
         rpc_request_error(request, error, "nothing was changed: %s", settings_strerror(error));
     else
-        rpc_request_result(request, notice_values("zone", zone, "mode", stay ? "stay" : "migrate"));
+        answer_mode(request, zone, stays);
 }
 
 static int
 open_part(struct agent *agent, void **ret_self)
 {
-    struct guests *guests = agent->guests;
-    int error = guests && agent->settings
-                    ? rpc_verbs_add(agent->verbs, "zone.uplink", on_set, agent)
-                    : -ENOENT;
-    struct uplinks *uplinks = error ? NULL : malloc(sizeof *uplinks);
+    if (!agent->guests || !agent->settings)
+        return -ENOENT;
+
+    int error = rpc_verbs_add(agent->verbs, "zone.uplink", on_set, agent);
+    if (error)
+        return error;
+
+    struct uplinks *uplinks = malloc(sizeof *uplinks);
     if (!uplinks)
-        return error ? error : -ENOMEM;
-    *uplinks = (struct uplinks){ guests, .moved = json_object() };
+        return -ENOMEM;
+
+    *uplinks = (struct uplinks){ .guests = agent->guests, .moved = json_object() };
     *ret_self = uplinks;
     return 0;
 }
@@ -194,9 +318,10 @@ static void
 close_part(void *self)
 {
     struct uplinks *uplinks = self;
+
     uplinks->guests = NULL;
-    if (!uplinks->moving)
-        end_move(uplinks);
+    if (!uplinks->busy)
+        free_uplinks(uplinks);
 }
 
 const struct agent_part part_uplinks = {

@@ -38,6 +38,7 @@ parse(const char *quoted)
     CLEANUP_FREE char *text = strdup(quoted);
     for (char *at = text; (at = strchr(at, '\''));)
         *at = '"';
+
     json_t *json = json_loads(text, JSON_DECODE_ANY, NULL);
     assert_non_null(json);
     return json;
@@ -48,12 +49,15 @@ static void
 change(json_t *at, const char *path, const char *value)
 {
     CLEANUP_FREE char *copy = strdup(path);
-    char *rest = copy, *key = strsep(&rest, " ");
+    char *rest = copy;
+    char *key = strsep(&rest, " ");
+
     for (; rest; key = strsep(&rest, " "))
         at = json_is_array(at) ? json_array_get(at, strtoul(key, NULL, 10))
                                : json_object_get(at, key);
-    assert_int_equal(value ? json_object_set_new(at, key, parse(value)) : json_object_del(at, key),
-                     0);
+
+    int error = value ? json_object_set_new(at, key, parse(value)) : json_object_del(at, key);
+    assert_int_equal(error, 0);
 }
 
 /* 'expected' has the rows that are neither done nor manual.  Each must have 'words'. */
@@ -61,9 +65,11 @@ static void
 expect_rows(const json_t *facts, const char *state, const char *expected, const char *words)
 {
     json_auto_t *result = checklist_step(facts);
-    char seen[400] = "", findings[4000];
+    char seen[400] = "";
+    char findings[4000];
     const json_t *row;
     size_t i;
+
     json_array_foreach(json_object_get(result, "rows"), i, row) {
         assert_int_equal(json_says(row, "state", "done"), !*json_str(row, "advice"));
         assert_int_equal(json_says(row, "state", "manual"), json_says(row, "id", "keys"));
@@ -74,6 +80,7 @@ expect_rows(const json_t *facts, const char *state, const char *expected, const 
         if (!strstr(json_list(row, "findings", findings, sizeof findings), words))
             fail_msg("no \"%s\" in \"%s\"", words, findings);
     }
+
     assert_string_equal(seen, expected);
     assert_string_equal(json_str(result, "state"), state);
 }
@@ -83,6 +90,7 @@ a_ready_cluster_is_done(void **state)
 {
     json_auto_t *facts = parse(READY);
     (void)state;
+
     expect_rows(facts, "done", "", "");
     change(facts, "hosts 1 result volumes 0 watchdog", "'armed'");
     expect_rows(facts, "done", "", "");
@@ -125,6 +133,7 @@ each_fault_opens_its_row(void **state)
         { "hosts 0 result firewall", "false", "firewall", "h1" },
     };
     (void)state;
+
     for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
         json_auto_t *facts = parse(READY);
         change(facts, faults[i].path, faults[i].value);
@@ -138,6 +147,7 @@ a_failed_call_is_unknown(void **state)
     static const char *const rows[] = { "alarms",  "plan",          "failover", "backups restore",
                                         "restore", "notifications", "logins",   "logins" };
     (void)state;
+
     assert_null(checklist_calls[ARRAY_SIZE(rows)]);
     for (size_t i = 0; i < ARRAY_SIZE(rows); i++) {
         json_auto_t *facts = parse(READY);
@@ -149,18 +159,23 @@ a_failed_call_is_unknown(void **state)
 static void
 a_host_without_an_answer_is_named(void **state)
 {
-    json_auto_t *facts = parse(READY), *named = parse("['h2']");
+    json_auto_t *facts = parse(READY);
+    json_auto_t *named = parse("['h2']");
     (void)state;
+
     change(facts, "hosts 1 result firewall", NULL);
     expect_rows(facts, "unknown", "firewall", "h2");
+
     change(facts, "hosts 1 result", NULL);
     change(facts, "hosts 1 message", "'its botellad is too old'");
     change(facts, "failover.plan result unreachable", "['h2']");
     expect_rows(facts, "unknown", "hosts alarms kvm fencing plan backups firewall", "host h2");
+
     change(facts, "failover.history result", "[]");
     change(facts, "hosts 0 result accel", "'tcg'");
     expect_rows(facts, "open", "hosts alarms kvm fencing plan failover backups firewall",
                 "host h2");
+
     json_auto_t *result = checklist_step(facts);
     assert_true(json_equal(json_object_get(result, "unreachable"), named));
 }
@@ -180,6 +195,7 @@ many_findings_are_counted(void **state)
     json_auto_t *facts = parse(READY);
     json_t *status = json_object_get(json_object_get(facts, "status"), "result");
     (void)state;
+
     for (int i = 0; i < CHECKLIST_FINDINGS_MAX + 30; i++)
         json_array_append_new(json_object_get(status, "alarms"), json_sprintf("alarm %d", i));
     expect_rows(facts, "open", "alarms", "and 30 more");
