@@ -16,7 +16,7 @@ legacy_is_local(const char *text)
     return strstr(text, "this host");
 }
 
-/* A name may be a number. */
+/* The word after one of these is a name, even if it is a number. */
 static bool
 precedes_name(const char *word)
 {
@@ -33,32 +33,50 @@ is_number(const char *word)
     return *word >= '0' && *word <= '9' && !word[strspn(word, "0123456789.,:-%")];
 }
 
+/* Copies 'text' in the wording that is hashed.  What a host says of another depends on whether it
+ * has heard that one since its own start, but both wordings are one alarm. */
+static void
+normalize(const char *text, char words[TEXT_SIZE])
+{
+    const char *unheard = strstr(text, " is not heard on the network");
+    if (unheard)
+        snprintf(words, TEXT_SIZE, "%.*s is silent on the network", (int)(unheard - text), text);
+    else
+        snprintf(words, TEXT_SIZE, "%s", text);
+}
+
 void
 legacy_id(const char *host, const char *text, char ret_id[ALARM_ID_SIZE])
 {
     static const uint8_t key[16];
-    char words[TEXT_SIZE], identity[TEXT_SIZE + 80], *rest = NULL;
+    char words[TEXT_SIZE];
+    normalize(text, words);
+
+    char identity[TEXT_SIZE + 80];
+    int used = snprintf(identity, sizeof identity, "%.63s", legacy_is_local(text) ? host : "");
+
+    /* Append the words of the first clause, except for each quantity and the word after it. */
     const char *previous = "";
     bool is_unit = false;
     unsigned count = 0;
-    /* What a host says of another depends on whether it has heard it since its own start. */
-    const char *unheard = strstr(text, " is not heard on the network");
-    snprintf(words, sizeof words, "%.*s%s", unheard ? (int)(unheard - text) : TEXT_SIZE, text,
-             unheard ? " is silent on the network" : "");
-    int used = snprintf(identity, sizeof identity, "%.63s", legacy_is_local(text) ? host : "");
+    char *rest = NULL;
     for (char *word = strtok_r(words, " ", &rest); word; word = strtok_r(NULL, " ", &rest)) {
         char *last = word + strlen(word) - 1;
-        bool ends = ++count >= CLAUSE_WORDS_MIN && (*last == ':' || *last == ';');
+        count++;
+        bool ends = count >= CLAUSE_WORDS_MIN && (*last == ':' || *last == ';');
         if (ends)
             *last = '\0';
+
         bool is_quantity = is_number(word) && !precedes_name(previous);
         if (!is_quantity && !is_unit)
             used += snprintf(identity + used, sizeof identity - (size_t)used, " %s", word);
         if (ends)
             break;
+
         is_unit = is_quantity;
         previous = word;
     }
+
     snprintf(ret_id, ALARM_ID_SIZE, "%016llx",
              (unsigned long long)siphash24(key, identity, (size_t)used));
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/state/alarms_seen.h"
 
+#include "base/json_member.h"
 #include "base/rpc.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "daemon/state/alarms_legacy.h"
 
 #include <stdio.h>
@@ -11,6 +11,7 @@
 
 #define TEXT_SIZE 400
 
+/* One call of alarms_observe(). */
 struct round {
     json_t *seen;
     json_t *typed; /* { LEGACY ID: an alarm with a kind that is reported now } */
@@ -28,18 +29,20 @@ find_or_add(const struct round *round, const char *id)
     return json_object_get(round->seen, id);
 }
 
-/* Returns whether 'host' is the first in this round, whose text is taken. */
+/* Notes that 'host' reports the alarm.  The first host in a round gives the alarm its text; returns
+ * whether this is that one. */
 static bool
 add_reporter(const struct round *round, json_t *alarm, const char *host, const char *text,
              bool is_local)
 {
-    char shown[TEXT_SIZE];
     json_t *hosts = json_object_get(alarm, "hosts");
     const char *last = json_string_value(json_array_get(hosts, json_array_size(hosts) - 1));
     if (!last || strcmp(last, host) != 0)
         json_array_append_new(hosts, json_string(host));
     if (last)
         return false;
+
+    char shown[TEXT_SIZE];
     if (is_local)
         snprintf(shown, sizeof shown, "host %s: %s", host, text);
     else
@@ -49,6 +52,7 @@ add_reporter(const struct round *round, json_t *alarm, const char *host, const c
     return true;
 }
 
+/* If 'from' lacks the member, 'to' loses it. */
 static void
 copy_member(json_t *to, const json_t *from, const char *key)
 {
@@ -59,18 +63,24 @@ copy_member(json_t *to, const json_t *from, const char *key)
 static void
 observe_typed(const struct round *round, const char *host, const char *text, const json_t *details)
 {
-    char id[ALARM_ID_SIZE], legacy[ALARM_ID_SIZE];
+    char id[ALARM_ID_SIZE];
+    char legacy[ALARM_ID_SIZE];
     alarm_id(host, details, id);
     legacy_id(host, text, legacy);
-    json_t *alarm = find_or_add(round, id), *before = json_object_get(round->seen, legacy);
+
+    json_t *alarm = find_or_add(round, id);
+    json_t *before = json_object_get(round->seen, legacy);
     if (!add_reporter(round, alarm, host, text, alarm_is_local(details)))
         return;
+
     copy_member(alarm, details, "kind");
     copy_member(alarm, details, "subjects");
     copy_member(alarm, details, "values");
     json_object_set_new(alarm, "legacy_id", json_string(legacy));
     json_object_set(round->typed, legacy, alarm);
-    if (before && before != alarm) { /* an older host has reported it so far */
+
+    /* If an older host has reported it so far, it keeps its age. */
+    if (before && before != alarm) {
         copy_member(alarm, before, "since_ms");
         copy_member(alarm, before, "first_ms");
         json_object_del(round->seen, legacy);
@@ -82,55 +92,87 @@ observe_untyped(const struct round *round, const char *host, const char *text)
 {
     char id[ALARM_ID_SIZE];
     legacy_id(host, text, id);
+
     json_t *alarm = json_object_get(round->typed, id);
-    add_reporter(round, alarm ? alarm : find_or_add(round, id), host, text, legacy_is_local(text));
+    if (!alarm)
+        alarm = find_or_add(round, id);
+    add_reporter(round, alarm, host, text, legacy_is_local(text));
+}
+
+static void
+observe_reports(const struct round *round, json_t *reports)
+{
+    const char *host;
+    json_t *report;
+    json_t *text;
+    size_t i;
+
+    json_object_foreach(reports, host, report)
+        json_array_foreach(json_object_get(report, "alarms"), i, text)
+            if (json_is_string(text) && alarm_details(report, i))
+                observe_typed(round, host, json_string_value(text), alarm_details(report, i));
+
+    /* These come second, so that their text is never shown under another alarm's subjects. */
+    json_object_foreach(reports, host, report)
+        json_array_foreach(json_object_get(report, "alarms"), i, text)
+            if (json_is_string(text) && !alarm_details(report, i))
+                observe_untyped(round, host, json_string_value(text));
 }
 
 void
 alarms_observe(json_t *seen, const json_t *reports, const struct alarm_time *time)
 {
     json_auto_t *typed = json_object();
-    const struct round round = { seen, typed, time };
-    json_t *alarm, *report, *text;
-    const char *id, *host;
+    const struct round round = { .seen = seen, .typed = typed, .time = time };
+    const char *id;
+    json_t *alarm;
     void *next;
-    size_t i;
+
     json_object_foreach(seen, id, alarm)
         json_object_set_new(alarm, "hosts", json_array());
-    json_object_foreach((json_t *)reports, host, report)
-        json_array_foreach(json_object_get(report, "alarms"), i, text)
-            if (json_is_string(text) && alarm_details(report, i))
-                observe_typed(&round, host, json_string_value(text), alarm_details(report, i));
-    /* These come second, so that their text is never shown under another alarm's subjects. */
-    json_object_foreach((json_t *)reports, host, report)
-        json_array_foreach(json_object_get(report, "alarms"), i, text)
-            if (json_is_string(text) && !alarm_details(report, i))
-                observe_untyped(&round, host, json_string_value(text));
-    json_object_foreach_safe(seen, next, id, alarm)
-        if (!json_array_size(json_object_get(alarm, "hosts")) &&
-            time->now_ms - json_number(alarm, "last_ms") >= time->delay_ms)
+    observe_reports(&round, (json_t *)reports);
+
+    json_object_foreach_safe(seen, next, id, alarm) {
+        bool is_reported = json_array_size(json_object_get(alarm, "hosts")) > 0;
+        if (!is_reported && time->now_ms - json_number(alarm, "last_ms") >= time->delay_ms)
             json_object_del(seen, id);
+    }
 }
 
-/* Returns [LEVEL, GUEST...], or NULL. */
+/* The alarm's count, plus one for each threshold that its volume has reached. */
+static json_int_t
+level_of(const json_t *values)
+{
+    static const int percents[] = { 90, 95, 97, 99, 100 };
+    json_int_t level = json_number(values, "count");
+
+    for (size_t i = 0; i < ARRAY_SIZE(percents); i++)
+        if (json_number(values, "used_percent") >= percents[i])
+            level++;
+    return level;
+}
+
+/* Returns [LEVEL, GUEST...], or NULL if the alarm cannot get worse. */
 static json_t *
 extent_of(const json_t *alarm)
 {
-    static const int percents[] = { 90, 95, 97, 99, 100 };
     const struct notice_kind *kind = alarm_kind_find(rpc_args_text(alarm, "kind"));
-    const json_t *values = json_object_get(alarm, "values"), *subject;
-    json_int_t level = json_number(values, "count");
-    size_t i;
-    if (!kind || kind->severity == NOTICE_INFO ||
-        (!json_object_get(values, "count") && !json_object_get(values, "used_percent") &&
-         !(kind->subjects & NOTICE_VARYING)))
+    if (!kind || kind->severity == NOTICE_INFO)
         return NULL;
-    for (i = 0; i < ARRAY_SIZE(percents); i++)
-        level += json_number(values, "used_percent") >= percents[i];
-    json_t *extent = json_pack("[I]", level);
-    if (kind->subjects & NOTICE_VARYING && !alarm_is_notice(alarm))
+
+    const json_t *values = json_object_get(alarm, "values");
+    bool has_level = json_object_get(values, "count") || json_object_get(values, "used_percent");
+    bool subjects_vary = kind->subjects & NOTICE_VARYING;
+    if (!has_level && !subjects_vary)
+        return NULL;
+
+    json_t *extent = json_pack("[I]", level_of(values));
+    if (subjects_vary && !alarm_is_notice(alarm)) {
+        const json_t *subject;
+        size_t i;
         json_array_foreach(json_object_get(alarm, "subjects"), i, subject)
             json_array_append(extent, json_object_get(subject, "guest"));
+    }
     return extent;
 }
 
@@ -144,15 +186,24 @@ bool
 alarm_is_worse(const json_t *alarm, const json_t *record)
 {
     const json_t *before = json_object_get(record, "extent");
-    json_auto_t *now = before ? extent_of(alarm) : NULL;
-    json_int_t level = json_integer_value(json_array_get(now, 0)),
-               was = json_integer_value(json_array_get(before, 0));
+    if (!before)
+        return false;
+
+    json_auto_t *now = extent_of(alarm);
+    json_int_t level = json_integer_value(json_array_get(now, 0));
+    json_int_t old_level = json_integer_value(json_array_get(before, 0));
+    if (level > old_level)
+        return true;
+
     /* If only some guests were named, another may be named because one of those has recovered. */
-    bool may_move_up = level < was && was >= (json_int_t)json_array_size(before);
-    for (size_t i = 1; !may_move_up && i < json_array_size(now); i++)
+    bool named_only_some = old_level >= (json_int_t)json_array_size(before);
+    if (level < old_level && named_only_some)
+        return false;
+
+    for (size_t i = 1; i < json_array_size(now); i++)
         if (!json_array_has(before, json_array_get(now, i)))
             return true;
-    return level > was;
+    return false;
 }
 
 bool

@@ -25,8 +25,9 @@ struct alarm_time {
 /* 'reports' is { HOST: REPORT }, see api/alarm.h.  Drops alarms that were absent for the delay. */
 void alarms_observe(json_t *seen, const json_t *reports, const struct alarm_time *time);
 
-#define ALARM_ACKS \
-    "alarm-acks" /* settings, by ID: {user, time_ms, comment, hosts, extent?, notice?} */
+/* The section of the settings that has the acknowledgements:
+ * { ID: { user, time_ms, comment, hosts, extent?, notice? } }. */
+#define ALARM_ACKS "alarm-acks"
 
 /* Adds "extent" to 'record': how bad 'alarm' { kind, subjects, values } is, if that can change. */
 void alarm_keep_extent(const json_t *alarm, json_t *record);

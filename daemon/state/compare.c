@@ -421,7 +421,6 @@ compare_own(struct round *round, const struct inventory_entry *entry, const char
 static const char *
 cause_of(const struct inventory_table *table, const struct inventory_entry *entry)
 {
-
     if (!strcmp(entry->guest.record.by, RUN_RECORD_GIVEN_UP))
         return "failover.limit was reached: that many hosts in a row failed soon after starting "
                "it; investigate, then run botella start";

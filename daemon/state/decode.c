@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/state/decode.h"
 
+#include "base/json_member.h"
 #include "base/rpc.h"
-#include "base/table.h"
 
 #include <strings.h>
 
@@ -23,11 +23,22 @@ decode_volume(const char *uuid, const json_t *json)
     };
 }
 
+/* Hosts that do not report their release yet are told apart by what else they report. */
+static json_int_t
+decode_release(const json_t *json)
+{
+    if (json_object_get(json, "release"))
+        return json_number(json, "release");
+    if (json_flag(json, "reads_days"))
+        return 4;
+    return json_number(json, "protocol");
+}
+
 bool
 host_report_decode(const json_t *json, struct host_report *ret_report)
 {
-    json_t *volumes = json_object_get(json, "volumes"), *volume;
-    const char *uuid;
+    json_t *volumes = json_object_get(json, "volumes");
+
     *ret_report = (struct host_report){
         .epoch = json_number(json, "epoch"),
         .serial = json_number(json, "serial"),
@@ -37,9 +48,7 @@ host_report_decode(const json_t *json, struct host_report *ret_report)
         .maintenance = json_flag(json, "maintenance"),
         .standby = json_flag(json, "standby"),
         .plans = json_flag(json, "plans"),
-        .release = json_object_get(json, "release") ? json_number(json, "release")
-                   : json_flag(json, "reads_days")  ? 4
-                                                    : json_number(json, "protocol"),
+        .release = decode_release(json),
         .serving = rpc_args_text(json, "serving"),
         .volumes = calloc(json_object_size(volumes) + 1, sizeof *ret_report->volumes),
         .guests = json_object_get(json, "guests"),
@@ -57,6 +66,9 @@ host_report_decode(const json_t *json, struct host_report *ret_report)
     };
     if (!ret_report->volumes)
         return false;
+
+    const char *uuid;
+    json_t *volume;
     json_object_foreach(volumes, uuid, volume)
         ret_report->volumes[ret_report->volume_count++] = decode_volume(uuid, volume);
     return true;
@@ -66,6 +78,7 @@ struct guest_facts
 guest_facts_decode(const json_t *json)
 {
     const json_t *record = json_object_get(json, "record");
+
     return (struct guest_facts){
         .defined = json_flag(json, "defined"),
         .suspended = json_flag(json, "suspended"),
@@ -73,12 +86,12 @@ guest_facts_decode(const json_t *json)
         .uuid = rpc_args_text(json, "uuid"),
         .tags = rpc_args_text(json, "tags"),
         .owner = rpc_args_text(json, "owner"),
+        .starts_itself = json_flag(json, "auto"),
         .placement = json_object_get(json, "placement"),
         .record.phase = rpc_args_text(record, "phase"),
         .record.owner = rpc_args_text(record, "owner"),
         .record.wanted = json_str(record, "wanted"),
         .record.by = json_str(record, "by"),
-        .starts_itself = json_flag(json, "auto"),
         .record.alive = json_flag(record, "alive"),
     };
 }

@@ -12,7 +12,8 @@
 
 struct reported_volume {
     const char *uuid, *label, *zone, *mount_point; /* never NULL */
-    bool ok, read_only, lost, suspended;
+    bool read_only, lost, suspended;
+    bool ok;             /* the host can read it */
     bool old;            /* its mount.botella is of an older release */
     const char *unheard; /* a host that is on the volume, but not connected */
 };
@@ -41,15 +42,16 @@ struct host_report {
 };
 
 struct guest_facts {
-    bool defined, is_template, suspended, starts_itself;
+    bool defined; /* its folder has a guest.conf */
+    bool is_template, suspended, starts_itself;
     const char *uuid, *tags, *owner;
     json_t *placement; /* placing_policy() */
     struct {
-        const char *phase; /* NULL: it cannot be read */
-        const char *owner;
-        const char *wanted; /* never NULL */
+        const char *phase;  /* NULL: the run record cannot be read */
+        const char *owner;  /* the host that it names */
+        const char *wanted; /* "running", "stopped", ...; never NULL */
         const char *by;     /* one of the RUN_RECORD_ texts, or "" */
-        bool alive;
+        bool alive;         /* whether that host is alive on the volume */
     } record;
 };
 

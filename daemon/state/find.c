@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* From the names that users give to guests, volumes and hosts. */
+/* Finds guests and volumes by the names that users give them, and picks a host to ask about a
+ * volume.  The functions are declared in view.h. */
 #include "daemon/state/view.h"
 
 #include "base/rpc.h"
@@ -10,7 +11,28 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Adds the volumes of 'host' that are called 'name' to 'found', which holds two. */
+/* How well an entry fits what a user has typed, from worst to best. */
+enum fit {
+    FIT_NONE,
+    FIT_FOLDER, /* the name of a folder that holds no guest */
+    FIT_UUID,
+    FIT_NAME,
+};
+
+/* How well a host is suited to be asked about a volume, from worst to best. */
+enum suitability {
+    SUITS_NOT,
+    SUITS_READ_ONLY,
+    SUITS_READ_ONLY_SELF,
+    SUITS_UNREADABLE, /* it has the volume mounted, but does not report it as "ok" */
+    SUITS_SET_ASIDE,  /* in maintenance or in quarantine */
+    SUITS_STANDBY,
+    SUITS_WELL,
+    SUITS_SELF,
+};
+
+/* Looks for the volumes of 'host' that are called 'name'.  found[0] gets the UUID of the first, and
+ * found[1] that of any other. */
 static void
 match_volumes(const struct inventory_host *host, const char *name, const char *found[2])
 {
@@ -18,6 +40,7 @@ match_volumes(const struct inventory_host *host, const char *name, const char *f
         const char *uuid = volume->uuid;
         if (strlen(uuid) != 36 || !volume_name_fit(name, uuid, volume->label, volume->mount_point))
             continue;
+
         if (!found[0])
             found[0] = uuid;
         else if (strcmp(found[0], uuid) != 0)
@@ -31,13 +54,17 @@ inventory_find_volume(const struct inventory_table *table, const char *name, cha
 {
     const char *found[2] = { NULL, NULL };
     const struct inventory_host *self = inventory_table_host(table, table->self);
+
     if (strlen(name) == 36 && inventory_host_volume(self, name))
         found[0] = name; /* even if it is also another volume's label */
     else if (self)
         match_volumes(self, name, found);
-    bool is_here = found[0] != NULL;
-    for (size_t i = 0; !is_here && i < table->host_count; i++)
-        match_volumes(&table->hosts[i], name, found);
+
+    /* Other hosts count only if this one has no such volume. */
+    if (!found[0])
+        for (size_t i = 0; i < table->host_count; i++)
+            match_volumes(&table->hosts[i], name, found);
+
     if (!found[0]) {
         snprintf(why, why_size, "no volume %.100s is mounted on any host", name);
         return -ENOENT;
@@ -47,36 +74,49 @@ inventory_find_volume(const struct inventory_table *table, const char *name, cha
                  found[0], found[1]);
         return BOT_EREFUSED;
     }
+
     memmove(ret_uuid, found[0], 37);
     return 0;
 }
 
-/* How well 'entry' fits 'name': a guest's name, a guest's UUID, a folder's name, not at all. */
-static unsigned
+static enum fit
 fit(const struct inventory_table *table, const struct inventory_entry *entry, const char *name)
 {
-    const char *uuid = entry->guest.uuid;
-    if (strcmp(entry->name, name) == 0)
-        return inventory_shows(table, entry)                               ? 3
-               : entry->facts && inventory_pick_host(table, entry->volume) ? 1
-                                                                           : 0;
-    return uuid && strcasecmp(uuid, name) == 0 && inventory_shows(table, entry) ? 2 : 0;
+    if (strcmp(entry->name, name) == 0) {
+        if (inventory_shows(table, entry))
+            return FIT_NAME;
+        if (entry->facts && inventory_pick_host(table, entry->volume))
+            return FIT_FOLDER;
+        return FIT_NONE;
+    }
+
+    if (guest_facts_have_uuid(&entry->guest, name) && inventory_shows(table, entry))
+        return FIT_UUID;
+    return FIT_NONE;
 }
 
 static int
 ambiguous(const struct inventory_table *table, const char *name,
           const struct inventory_entry *const found[2], char *why, size_t why_size)
 {
-    json_t *one = inventory_view(table, found[0]), *other = inventory_view(table, found[1]);
-    const char *a = json_text(one, "volume_label"), *b = json_text(other, "volume_label");
-    if (strcmp(found[0]->volume, found[1]->volume) == 0)
+    if (strcmp(found[0]->volume, found[1]->volume) == 0) {
         snprintf(why, why_size, "guests %s and %s have the same UUID: use the name", found[0]->name,
                  found[1]->name);
-    else
-        snprintf(why, why_size, "guest %.64s is on volumes %s and %s: choose one with --volume",
-                 name, strcmp(a, b) ? a : found[0]->volume, strcmp(a, b) ? b : found[1]->volume);
-    json_decref(one);
-    json_decref(other);
+        return BOT_EREFUSED;
+    }
+
+    json_auto_t *one = inventory_view(table, found[0]);
+    json_auto_t *other = inventory_view(table, found[1]);
+    const char *first = json_text(one, "volume_label");
+    const char *second = json_text(other, "volume_label");
+
+    /* Equal labels would not help the user to choose. */
+    if (strcmp(first, second) == 0) {
+        first = found[0]->volume;
+        second = found[1]->volume;
+    }
+    snprintf(why, why_size, "guest %.64s is on volumes %s and %s: choose one with --volume", name,
+             first, second);
     return BOT_EREFUSED;
 }
 
@@ -85,24 +125,30 @@ inventory_find_guest(const struct inventory_table *table, const char *name, cons
                      const struct inventory_entry **ret_entry, char *why, size_t why_size)
 {
     const struct inventory_entry *found[2] = { NULL, NULL };
-    unsigned best = 0;
+    enum fit best = FIT_NONE;
+
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
-        unsigned fits = !volume || strcmp(entry->volume, volume) == 0 ? fit(table, entry, name) : 0;
+        if (volume && strcmp(entry->volume, volume) != 0)
+            continue;
+
+        enum fit fits = fit(table, entry, name);
         if (fits > best) {
             best = fits;
             found[0] = entry;
             found[1] = NULL;
-        } else if (fits && fits == best) {
+        } else if (fits != FIT_NONE && fits == best) {
             found[1] = entry;
         }
     }
+
     if (!found[0]) {
         snprintf(why, why_size, "there is no guest %.64s", name);
         return -ENOENT;
     }
     if (found[1])
         return ambiguous(table, name, found, why, why_size);
+
     *ret_entry = found[0];
     return 0;
 }
@@ -110,46 +156,47 @@ inventory_find_guest(const struct inventory_table *table, const char *name, cons
 static bool
 is_quarantined(const struct inventory_table *table, const char *name)
 {
-    const json_t *host;
-    size_t n;
     for (size_t i = 0; i < table->host_count; i++)
-        json_array_foreach(table->hosts[i].reported.quarantined, n, host)
-            if (table->hosts[i].reachable && json_is_string(host) &&
-                strcmp(json_string_value(host), name) == 0)
-                return true;
+        if (table->hosts[i].reachable &&
+            json_array_has_text(table->hosts[i].reported.quarantined, name))
+            return true;
     return false;
 }
 
-/* The higher, the better 'host' is suited; 0: it cannot be asked about 'volume'. */
-static unsigned
+static enum suitability
 suitability(const struct inventory_table *table, const struct inventory_host *host,
             const char *volume)
 {
     const struct reported_volume *told = inventory_host_volume(host, volume);
-    bool self = strcmp(host->name, table->self) == 0;
     if (!told || !host->reachable || told->lost)
-        return 0;
+        return SUITS_NOT;
+
+    bool is_self = strcmp(host->name, table->self) == 0;
     if (told->read_only)
-        return 1 + self;
-    if (self)
-        return 7;
+        return is_self ? SUITS_READ_ONLY_SELF : SUITS_READ_ONLY;
+    if (is_self)
+        return SUITS_SELF;
     if (!told->ok)
-        return 3;
+        return SUITS_UNREADABLE;
     if (host->reported.maintenance || is_quarantined(table, host->name))
-        return 4;
-    return host->reported.standby ? 5 : 6;
+        return SUITS_SET_ASIDE;
+    return host->reported.standby ? SUITS_STANDBY : SUITS_WELL;
 }
 
 const char *
 inventory_pick_host_but(const struct inventory_table *table, const char *volume, const char *except)
 {
     const struct inventory_host *picked = NULL;
-    unsigned best = 0;
+    enum suitability best = SUITS_NOT;
+
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
-        unsigned suits = strcmp(host->name, except) ? suitability(table, host, volume) : 0;
-        if (suits > best ||
-            (picked && suits == best && host->reported.used_bytes < picked->reported.used_bytes)) {
+        if (strcmp(host->name, except) == 0)
+            continue;
+
+        enum suitability suits = suitability(table, host, volume);
+        bool is_emptier = picked && host->reported.used_bytes < picked->reported.used_bytes;
+        if (suits > best || (suits == best && is_emptier)) {
             best = suits;
             picked = host;
         }

@@ -4,7 +4,7 @@
  *
  *      guest         its name when the record was made
  *      guest_uuid    null: there was no such guest.  Missing in the records of older versions,
- *                    where first_names.c or else the name decides
+ *                    where daemon/inventory/first_names.c or else the name decides
  *      volume_uuid   its volume at that time
  *      uuid_shared   true if a copy with the same UUID existed
  *

@@ -31,8 +31,7 @@
  */
 json_t *select_guests(const json_t *view, const json_t *selector);
 
-/* Whether the selector means a guest with these properties, all but the name of which may be NULL.
- */
+/* Whether the selector means a guest with these properties.  All but 'name' may be NULL. */
 bool select_matches(const json_t *selector, const char *name, const char *uuid, const char *tags,
                     const char *zone);
 /* Returns the only GUEST with this name or UUID (borrowed), or NULL. */

@@ -15,12 +15,15 @@
 
 /* All zero at first. */
 struct start_order {
-    json_t *guests; /* { KEY: { name, zone, order, delay_ms, up, since_ms?, missed_ms? } } */
-    uint64_t now_ms;
-    long long lowest; /* order among them */
+    /* The guests that are up or expected: { KEY: { name, zone, order, delay_ms, up, since_ms?,
+     * missed_ms? } }.  "since_ms" is when the guest came up, or else when the patience with it
+     * began.  "missed_ms" is when its volume or its facts were last missing. */
+    json_t *guests;
+    uint64_t now_ms;  /* of the last step */
+    long long lowest; /* the lowest start.order among 'guests' */
 };
 
-/* 'volumes' are those of catalog.h.  After a pause of ten seconds, all waits begin anew. */
+/* 'volumes' is catalog_seen().  After ten seconds without a step, all waits begin anew. */
 void start_order_step(struct start_order *order, const struct inventory_table *table,
                       json_t *volumes, uint64_t now_ms);
 /* Returns the name of a guest that one with these keys has to wait for, or NULL. */

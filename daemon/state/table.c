@@ -1,17 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/state/table.h"
 
+#include "base/json_member.h"
 #include "base/maximums.h"
 #include "base/rpc.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
-#define ASSERTIVE_STEP 1000
-#define VERSION_MAX (INT64_MAX / 2)
+#define ASSERTIVE_STEP 1000         /* puts a version above those of concurrent background reads */
+#define VERSION_MAX (INT64_MAX / 2) /* from a peer; it leaves room to count on */
 
 void
 inventory_table_init(struct inventory_table *table, const char *self)
@@ -42,13 +43,16 @@ inventory_table_clear(struct inventory_table *table)
 static size_t
 locate(const struct inventory_table *table, const char *volume, const char *name, bool *ret_found)
 {
-    size_t low = 0, high = table->count;
+    size_t low = 0;
+    size_t high = table->count;
+
     *ret_found = false;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
         int order = strverscmp(name, table->entries[middle]->name);
         if (!order)
             order = strcmp(volume, table->entries[middle]->volume);
+
         if (!order) {
             *ret_found = true;
             return middle;
@@ -72,16 +76,22 @@ inventory_table_find(const struct inventory_table *table, const char *volume, co
 const char *
 inventory_table_refusal(const struct inventory_table *table, const char *volume, size_t more)
 {
-    size_t all = more, there = more;
+    size_t in_cluster = more;
+    size_t on_volume = more;
+
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
-        bool exists = entry->facts || entry->unread;
-        all += exists;
-        there += exists && volume && strcmp(entry->volume, volume) == 0;
+        if (!entry->facts && !entry->unread)
+            continue; /* deleted */
+
+        in_cluster++;
+        if (volume && strcmp(entry->volume, volume) == 0)
+            on_volume++;
     }
-    if (all > INVENTORY_ENTRIES_MAX)
+
+    if (in_cluster > INVENTORY_ENTRIES_MAX)
         return "a cluster can have at most 16384 guests: delete some first";
-    return there > VOLUME_GUESTS_MAX ? VOLUME_GUESTS_REFUSAL : NULL;
+    return on_volume > VOLUME_GUESTS_MAX ? VOLUME_GUESTS_REFUSAL : NULL;
 }
 
 struct inventory_entry *
@@ -93,19 +103,23 @@ inventory_table_get(struct inventory_table *table, const char *volume, const cha
         return table->entries[at];
     if (table->count == INVENTORY_ENTRIES_MAX || text_check_name(name) || strlen(volume) != 36)
         return NULL;
+
     struct inventory_entry **entries = reallocarray(table->entries, table->count + 1,
                                                     sizeof *entries);
     if (!entries)
         return NULL;
     table->entries = entries;
+
     struct inventory_entry *entry = calloc(1, sizeof *entry);
     if (!entry)
         return NULL;
     text_copy(entry->name, name);
     text_copy(entry->volume, volume);
     entry->guest = guest_facts_decode(NULL);
-    memmove(entries + at + 1, entries + at, (table->count++ - at) * sizeof *entries);
+
+    memmove(entries + at + 1, entries + at, (table->count - at) * sizeof *entries);
     entries[at] = entry;
+    table->count++;
     return entry;
 }
 
@@ -116,12 +130,25 @@ inventory_key(const struct inventory_entry *entry, char to[INVENTORY_KEY_SIZE])
     return to;
 }
 
+const char *
+inventory_split_key(const char *key, char ret_volume[37])
+{
+    if (strlen(key) <= 37)
+        return NULL;
+
+    snprintf(ret_volume, 37, "%.36s", key);
+    return key + 37;
+}
+
 /* --- facts ------------------------------------------------------------------------------------ */
 
+/* Whether the entry says just this.  NULL 'facts' mean that there is no such folder. */
 static bool
 has_facts(const struct inventory_entry *entry, const json_t *facts)
 {
-    return entry->version && (facts ? json_equal(entry->facts, facts) : !entry->facts);
+    if (!entry->version)
+        return false;
+    return facts ? json_equal(entry->facts, facts) : !entry->facts;
 }
 
 static void
@@ -132,6 +159,7 @@ store(struct inventory_table *table, struct inventory_entry *entry, json_t *fact
     json_decref(entry->facts);
     entry->facts = facts;
     entry->guest = guest_facts_decode(facts);
+
     entry->version = version;
     snprintf(entry->origin, sizeof entry->origin, "%s", origin);
     entry->change = ++table->changes;
@@ -152,11 +180,13 @@ inventory_table_read(struct inventory_table *table, struct inventory_entry *entr
     bool same = has_facts(entry, facts);
     if (entry->seen > ticket && !same)
         return false;
+
     entry->seen = MAX_OF(entry->seen, ticket);
     entry->unread = false;
-    if (!same || assertive || entry->rival)
-        store(table, entry, facts,
-              MAX_OF(entry->version, entry->rival) + (assertive ? ASSERTIVE_STEP : 1), table->self);
+    if (!same || assertive || entry->rival) {
+        uint64_t highest = MAX_OF(entry->version, entry->rival);
+        store(table, entry, facts, highest + (assertive ? ASSERTIVE_STEP : 1), table->self);
+    }
     entry->rival = 0;
     return true;
 }
@@ -164,7 +194,8 @@ inventory_table_read(struct inventory_table *table, struct inventory_entry *entr
 static int
 by_change(const void *a, const void *b)
 {
-    const struct inventory_entry *x = *(void *const *)a, *y = *(void *const *)b;
+    const struct inventory_entry *x = *(void *const *)a;
+    const struct inventory_entry *y = *(void *const *)b;
     return (x->change > y->change) - (x->change < y->change);
 }
 
@@ -180,58 +211,93 @@ json_t *
 inventory_table_collect(const struct inventory_table *table, uint64_t after, bool all,
                         uint64_t *ret_until)
 {
-    const struct inventory_entry **news = calloc(table->count + 1, sizeof *news);
-    size_t count = 0;
     *ret_until = after;
+    const struct inventory_entry **news = calloc(table->count + 1, sizeof *news);
     if (!news)
         return NULL;
+
+    size_t count = 0;
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
-        if (entry->change > after &&
-            (all || entry->doubted || strcmp(entry->origin, table->self) == 0))
+        bool is_ours_to_send = all || entry->doubted || strcmp(entry->origin, table->self) == 0;
+        if (entry->change > after && is_ours_to_send)
             news[count++] = entry;
     }
     qsort(news, count, sizeof *news, by_change);
+
     json_t *items = count ? json_array() : NULL;
     for (size_t i = 0; i < count && i < INVENTORY_BATCH; i++)
         json_array_append_new(items, item_of(news[i]));
     *ret_until = count > INVENTORY_BATCH ? news[INVENTORY_BATCH - 1]->change : table->changes;
+
     free(news);
     return items;
 }
 
-static void
-apply_item(struct inventory_table *table, const json_t *item, bool all)
+/* Another host's copy of an entry.  The texts and the facts are borrowed. */
+struct item {
+    const char *name;
+    const char *volume;
+    const char *origin;
+    uint64_t version;
+    json_t *facts; /* NULL: there is no such folder */
+    bool doubted;
+};
+
+/* Returns false if it is malformed. */
+static bool
+decode_item(const json_t *json, struct item *ret_item)
 {
-    const char *name = rpc_args_text(item, "name"), *volume = rpc_args_text(item, "volume");
-    const char *origin = rpc_args_text(item, "origin");
-    long long version = json_number(item, "version");
-    json_t *facts = json_object_get(item, "facts");
-    if (!name || !volume || !origin || text_check_name(origin) || version < 1 ||
-        version > VERSION_MAX)
-        return;
-    struct inventory_entry *entry = inventory_table_get(table, volume, name);
+    long long version = json_number(json, "version");
+    json_t *facts = json_object_get(json, "facts");
+
+    *ret_item = (struct item){
+        .name = rpc_args_text(json, "name"),
+        .volume = rpc_args_text(json, "volume"),
+        .origin = rpc_args_text(json, "origin"),
+        .version = (uint64_t)version,
+        .facts = json_is_object(facts) ? facts : NULL,
+        .doubted = json_flag(json, "doubted"),
+    };
+
+    if (!ret_item->name || !ret_item->volume || !ret_item->origin)
+        return false;
+    return text_check_name(ret_item->origin) == 0 && version >= 1 && version <= VERSION_MAX;
+}
+
+static void
+apply_item(struct inventory_table *table, const struct item *item, bool all)
+{
+    struct inventory_entry *entry = inventory_table_get(table, item->volume, item->name);
     if (!entry)
         return;
-    facts = json_is_object(facts) ? facts : NULL;
-    bool same = has_facts(entry, facts), known = entry->version != 0;
-    bool wins = (uint64_t)version > entry->version ||
-                ((uint64_t)version == entry->version && strcmp(origin, entry->origin) > 0);
-    bool concurrent = (uint64_t)version == entry->version;
-    if (wins && !known && !all && facts && entry->unread)
-        entry->due = INVENTORY_NOT_DUE; /* a new folder: one host's read serves all */
+
+    bool same = has_facts(entry, item->facts);
+    bool known = entry->version != 0;
+    bool concurrent = item->version == entry->version;
+    bool wins = item->version > entry->version ||
+                (concurrent && strcmp(item->origin, entry->origin) > 0);
+
     if (wins) {
-        store(table, entry, facts, (uint64_t)version, origin);
+        if (!known && !all && item->facts && entry->unread)
+            entry->due = INVENTORY_NOT_DUE; /* a new folder: one host's read serves all */
+        store(table, entry, item->facts, item->version, item->origin);
         entry->seen = inventory_table_ticket(table);
         entry->unread = false;
     }
+
     /* A copy from a host that has just connected may be of any age, whatever its version. */
-    bool doubted = all || json_is_true(json_object_get(item, "doubted"));
-    if (!known || same || (wins && !concurrent && !doubted))
+    bool doubted = all || item->doubted;
+    bool is_plain_update = wins && !concurrent && !doubted;
+    if (!known || same || is_plain_update)
         return;
-    entry->rival = MAX_OF(entry->rival, (uint64_t)version);
+
+    /* The two copies disagree, and only the volume can say which is right. */
+    entry->rival = MAX_OF(entry->rival, item->version);
     entry->due = INVENTORY_DUE_NOW;
-    if (!wins) { /* this host may be unable to read the volume: the others must know */
+
+    /* This host may be unable to read the volume, so the others must learn of the doubt. */
+    if (!wins) {
         entry->doubted = true;
         entry->change = ++table->changes;
     }
@@ -240,10 +306,11 @@ apply_item(struct inventory_table *table, const json_t *item, bool all)
 void
 inventory_table_apply(struct inventory_table *table, const json_t *items, bool all)
 {
-    const json_t *item;
-    size_t i;
-    json_array_foreach(items, i, item)
-        apply_item(table, item, all);
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        struct item item;
+        if (decode_item(json_array_get(items, i), &item))
+            apply_item(table, &item, all);
+    }
 }
 
 /* --- reports ---------------------------------------------------------------------------------- */
@@ -260,7 +327,10 @@ inventory_table_host(const struct inventory_table *table, const char *host)
 const struct reported_volume *
 inventory_host_volume(const struct inventory_host *host, const char *volume)
 {
-    for (size_t i = 0; host && volume && i < host->reported.volume_count; i++)
+    if (!host || !volume)
+        return NULL;
+
+    for (size_t i = 0; i < host->reported.volume_count; i++)
         if (strcmp(host->reported.volumes[i].uuid, volume) == 0)
             return &host->reported.volumes[i];
     return NULL;
@@ -273,18 +343,22 @@ inventory_host_reads(const struct inventory_host *host, const char *volume)
     return told && told->ok;
 }
 
+/* Finds or inserts the host.  Returns NULL if the table is full or the name is too long. */
 static struct inventory_host *
 get_host(struct inventory_table *table, const char *name)
 {
     size_t at = 0;
     while (at < table->host_count && strverscmp(table->hosts[at].name, name) < 0)
         at++;
+
     struct inventory_host *host = &table->hosts[at];
     if (at < table->host_count && strcmp(host->name, name) == 0)
         return host;
     if (table->host_count == ARRAY_SIZE(table->hosts) || strlen(name) >= sizeof host->name)
         return NULL;
-    memmove(host + 1, host, (table->host_count++ - at) * sizeof *host);
+
+    memmove(host + 1, host, (table->host_count - at) * sizeof *host);
+    table->host_count++;
     *host = (struct inventory_host){ .reachable = strcmp(name, table->self) == 0 };
     text_copy(host->name, name);
     return host;
@@ -294,42 +368,53 @@ void
 inventory_table_report(struct inventory_table *table, const char *name, json_t *report)
 {
     struct inventory_host *host = json_is_object(report) ? get_host(table, name) : NULL;
-    if (!host || (json_number(report, "epoch") == host->reported.epoch &&
-                  json_number(report, "serial") < host->reported.serial))
+    if (!host)
         return;
+
+    bool is_outdated = json_number(report, "epoch") == host->reported.epoch &&
+                       json_number(report, "serial") < host->reported.serial;
+    if (is_outdated)
+        return;
+
     struct host_report decoded;
     if (!host_report_decode(report, &decoded))
         return;
+
     free(host->reported.volumes);
     host->reported = decoded;
     json_incref(report);
     json_decref(host->report);
     host->report = report;
+
     /* A guest that runs has an entry even while its volume cannot be read. */
     const char *key;
     json_t *guest;
     json_object_foreach(decoded.guests, key, guest) {
         char volume[37];
-        if (strlen(key) <= sizeof volume)
-            continue;
-        snprintf(volume, sizeof volume, "%.36s", key);
-        (void)inventory_table_get(table, volume, key + sizeof volume);
+        const char *guest_name = inventory_split_key(key, volume);
+        if (guest_name)
+            (void)inventory_table_get(table, volume, guest_name);
     }
 }
 
 void
 inventory_table_forget_host(struct inventory_table *table, size_t index)
 {
+    assert(index < table->host_count);
+
     struct inventory_host *host = &table->hosts[index];
     json_decref(host->report);
     free(host->reported.volumes);
-    memmove(host, host + 1, (--table->host_count - index) * sizeof *host);
+
+    table->host_count--;
+    memmove(host, host + 1, (table->host_count - index) * sizeof *host);
 }
 
 static bool
 is_needed(const struct inventory_table *table, const struct inventory_entry *entry)
 {
     char key[INVENTORY_KEY_SIZE];
+
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
         if ((entry->facts || entry->unread) && inventory_host_volume(host, entry->volume))
@@ -344,6 +429,7 @@ void
 inventory_table_age(struct inventory_table *table, unsigned ticks)
 {
     size_t kept = 0;
+
     for (size_t i = 0; i < table->count; i++) {
         struct inventory_entry *entry = table->entries[i];
         entry->idle_ticks = is_needed(table, entry) ? 0 : entry->idle_ticks + 1;
@@ -352,5 +438,6 @@ inventory_table_age(struct inventory_table *table, unsigned ticks)
         else
             table->entries[kept++] = entry;
     }
+
     table->count = kept;
 }

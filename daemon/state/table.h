@@ -33,31 +33,32 @@ enum inventory_due {
 };
 
 struct inventory_entry {
-    char name[64], volume[37]; /* the volume's UUID */
-    json_t *facts;             /* NULL: there is no such folder, or version 0: not read yet */
-    struct guest_facts guest;
-    uint64_t version;
-    char origin[ROSTER_NAME_SIZE];
-    uint64_t change; /* the table's 'changes' when it last changed */
-    uint64_t seen;   /* ticket of the last read or update that was applied */
-    uint64_t rival;  /* version of a copy that disagreed: the next read is published above it */
-    bool doubted;    /* it has beaten such a copy, and is sent out again as in doubt */
+    char name[64], volume[37];     /* the volume's UUID */
+    json_t *facts;                 /* NULL: there is no such folder, or it has not been read yet */
+    struct guest_facts guest;      /* decoded from 'facts' */
+    uint64_t version;              /* of the facts; 0: not read yet */
+    char origin[ROSTER_NAME_SIZE]; /* the host that has published this version */
+    uint64_t change;               /* the table's 'changes' when it last changed */
+    uint64_t seen;                 /* ticket of the last read or update that was applied */
+    uint64_t rival; /* version of a copy that disagreed: the next read is published above it */
+    bool doubted;   /* it has beaten such a copy, and is sent out again as in doubt */
     enum inventory_due due;
     unsigned reading;    /* reads in progress */
     bool unread;         /* the last read failed, or it was listed and has not been read */
     bool missing;        /* the last listing of the volume did not have it */
     unsigned idle_ticks; /* for how long nothing has referred to it */
-    /* witness.h */
-    bool witnessed;
-    uint64_t confirmed_ms; /* 0: never */
+
+    /* These are kept by witness.h. */
+    bool witnessed;        /* this host is a witness */
+    uint64_t confirmed_ms; /* when a host last reported the guest as up; 0: never */
     char confirmed_by[ROSTER_NAME_SIZE];
 };
 
 struct inventory_host {
     char name[ROSTER_NAME_SIZE];
-    json_t *report;
-    struct host_report reported;
-    bool reachable; /* its report is current */
+    json_t *report;              /* as it was received */
+    struct host_report reported; /* decoded from 'report' */
+    bool reachable;              /* its report is current */
 };
 
 struct inventory_table {
@@ -66,8 +67,9 @@ struct inventory_table {
     size_t count;
     struct inventory_host hosts[ROSTER_HOSTS_MAX]; /* sorted by name */
     size_t host_count;
-    uint64_t changes, tickets;
-    json_t *first_names; /* see first_names.c; may be NULL */
+    uint64_t changes;    /* counts the changes of entries, for inventory_table_collect() */
+    uint64_t tickets;    /* the last one that was given out */
+    json_t *first_names; /* see daemon/inventory/first_names.c; may be NULL */
 };
 
 void inventory_table_init(struct inventory_table *table, const char *self);
@@ -84,6 +86,8 @@ const char *inventory_table_refusal(const struct inventory_table *table, const c
                                     size_t more);
 /* Writes the key of 'entry' in a report's "guests" into 'to'; returns 'to'. */
 const char *inventory_key(const struct inventory_entry *entry, char to[INVENTORY_KEY_SIZE]);
+/* Splits such a key.  Returns the guest's name, which points into it; NULL if it is too short. */
+const char *inventory_split_key(const char *key, char ret_volume[37]);
 
 /* Returns the ticket for a read of the volume that starts now. */
 uint64_t inventory_table_ticket(struct inventory_table *table);
@@ -103,7 +107,7 @@ void inventory_table_apply(struct inventory_table *table, const json_t *items, b
 /* Stores the report of 'host' (borrowed), unless a later one is known. */
 void inventory_table_report(struct inventory_table *table, const char *host, json_t *report);
 void inventory_table_forget_host(struct inventory_table *table, size_t index);
-/* Returns the report of 'host', or NULL. */
+/* Returns the host of that name, or NULL if it has not reported. */
 const struct inventory_host *inventory_table_host(const struct inventory_table *table,
                                                   const char *host);
 /* Returns what 'host' reports of the volume with this UUID, or NULL. */

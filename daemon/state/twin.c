@@ -3,7 +3,6 @@
 
 #include "base/json_member.h"
 #include "base/rpc.h"
-#include "base/table.h"
 #include "daemon/state/witness.h"
 
 #include <string.h>
@@ -12,7 +11,7 @@ struct search {
     const struct inventory_table *table;
     json_t *catalog;
     const char *volume, *name, *uuid;
-    bool is_cold;
+    bool is_cold; /* the guest that is to start has no witness */
 };
 
 static bool
@@ -44,7 +43,7 @@ forbids(const struct search *search, const struct inventory_entry *entry)
     return has_host && inventory_told(search->table, entry);
 }
 
-/* Of several, one that runs. */
+/* Of several twins, prefers one that runs. */
 static struct twin
 find_in_table(const struct search *search)
 {

@@ -8,7 +8,7 @@
 
 /* Whether 'entry' is a guest that users see; a folder without guest.conf is not. */
 bool inventory_shows(const struct inventory_table *table, const struct inventory_entry *entry);
-/* Returns the guest as guest.list has it. */
+/* Returns the guest as guest.list has it.  This and the next two return new values. */
 json_t *inventory_view(const struct inventory_table *table, const struct inventory_entry *entry);
 /* Returns up to 'limit' guests, after 'offset', of 'volume' (a UUID; NULL: of all). */
 json_t *inventory_list(const struct inventory_table *table, const char *volume, size_t offset,
@@ -25,8 +25,8 @@ const json_t *inventory_told(const struct inventory_table *table,
                              const struct inventory_entry *entry);
 /* Whether such a report is of a guest that has started and is not ending. */
 bool inventory_is_up(const json_t *told);
-/* Returns the member 'what' that some reachable host reports for the guest under "down", or NULL.
- */
+/* Returns the member 'what' that some reachable host reports for the guest under "down", borrowed;
+ * or NULL. */
 json_t *inventory_down(const struct inventory_table *table, const struct inventory_entry *entry,
                        const char *what);
 /* Whether a reachable host can read the volume with this UUID. */

@@ -13,8 +13,10 @@
 
 /* Notes the guests that 'host' has just reported. */
 void witness_report(struct inventory_table *table, const char *host, uint64_t now_ms);
-/* Once a second.  Returns the keys of the witnessed guests that are down, as an object. */
+/* To be called once a second.  Returns the witnessed guests that are down, as a new object
+ * { KEY: true }. */
 json_t *witness_step(struct inventory_table *table, uint64_t now_ms);
+/* Whether neither this host nor a reachable one is a witness.  'entry' may be NULL. */
 bool witness_is_cold(const struct inventory_table *table, const struct inventory_entry *entry);
 
 #endif

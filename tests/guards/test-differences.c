@@ -107,7 +107,6 @@ test_difference(void **state)
     fill_table(&table, it);
 
     json_auto_t *volumes = parse(it->volumes, "{'" VOLUME "': {}}");
-
     json_auto_t *protections = parse(it->protections, "[]");
     struct compare_input input = {
         .table = &table,

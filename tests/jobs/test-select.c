@@ -41,6 +41,7 @@ random_world(unsigned seed)
     struct world world = { .readable = true,
                            .view = json_pack("{s:{}, s:[]}", "volumes", "guests") };
     bool down[VOLUMES];
+
     for (int v = 0; v < VOLUMES; v++) {
         down[v] = one_in(&seed, 6);
         world.readable &= !down[v];
@@ -48,16 +49,24 @@ random_world(unsigned seed)
                             json_pack("{s:s, s:s, s:s*}", "label", volumes[v], "zone", zones[v],
                                       "error", down[v] ? "down" : NULL));
     }
+
     for (int g = 0; g < GUESTS; g++) {
-        int v = world.guests[g].volume = rand_r(&seed) % VOLUMES;
-        bool exists = world.guests[g].exists = !one_in(&seed, 5);
-        bool tagged = world.guests[g].tagged = one_in(&seed, 2);
-        bool invalid = !down[v] && one_in(&seed, 10), forgotten = one_in(&seed, 2);
+        int v = rand_r(&seed) % VOLUMES;
+        bool exists = !one_in(&seed, 5);
+        bool tagged = one_in(&seed, 2);
+        bool invalid = !down[v] && one_in(&seed, 10);
+        bool forgotten = one_in(&seed, 2);
+
+        world.guests[g].volume = v;
+        world.guests[g].exists = exists;
+        world.guests[g].tagged = tagged;
         world.guests[g].readable = !invalid && !down[v];
         if (!exists || (down[v] && forgotten))
             continue;
+
         world.readable &= !invalid;
-        tagged = world.guests[g].readable ? tagged : one_in(&seed, 2);
+        if (!world.guests[g].readable)
+            tagged = one_in(&seed, 2);
         json_array_append_new(json_object_get(world.view, "guests"),
                               json_pack("{s:s, s:s*, s:s, s:s, s:s, s:s*}", "name", names[g],
                                         "uuid", invalid && forgotten ? NULL : uuids[g], "tags",
@@ -65,6 +74,7 @@ random_world(unsigned seed)
                                         volumes[v], "volume_label", volumes[v], "unread",
                                         invalid ? "invalid" : NULL));
     }
+
     return world;
 }
 
@@ -72,17 +82,19 @@ random_world(unsigned seed)
 static unsigned
 selected(const json_t *view, const char *text, bool *ret_fails)
 {
-    json_auto_t *selector = json_loads(text, 0, NULL), *result = select_guests(view, selector);
+    json_auto_t *selector = json_loads(text, 0, NULL);
+    json_auto_t *result = select_guests(view, selector);
     const json_t *item;
     unsigned bits = 0;
     size_t i;
+
     assert_non_null(selector);
     *ret_fails = false;
     json_array_foreach(json_object_get(result, "guests"), i, item) {
         if (json_number(item, "error_number"))
             *ret_fails = true;
         else
-            bits += 1U << (json_text(item, "name")[1] - '0');
+            bits += 1U << (json_str(item, "name")[1] - '0');
     }
     return bits;
 }
@@ -104,6 +116,7 @@ test_away_is_not_deleted(void **state)
                                   "web", "tags", "prod", "zone", "outer", "home", true, "u1",
                                   "name", "visitor", "tags", "prod", "u2");
     (void)state;
+
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         json_auto_t *selector = json_loads(cases[i][0], 0, NULL);
         json_object_set(selector, "away", away);
@@ -127,16 +140,19 @@ test_success_means_all(void **state)
         "{\"guests\": [\"u0\",\"u1\",\"u0\"], \"places\": {\"u0\": \"v0/g2\", \"u1\": \"v1/g1\"}}",
     };
     (void)state;
+
     for (unsigned seed = 1; seed <= 4000; seed++) {
         struct world world = random_world(seed);
         unsigned wanted = 0, possible = 0;
         bool fails;
+
         for (int g = 0; g < GUESTS; g++) {
             const bool matches[] = { true, world.guests[g].tagged, world.guests[g].volume == 2,
                                      g < 2 };
             wanted |= (unsigned)(world.guests[g].exists && matches[seed % 4]) << g;
             possible |= (unsigned)world.guests[g].readable << g;
         }
+
         unsigned got = selected(world.view, selectors[seed % 4], &fails);
         if (got != (wanted & possible) || (got != wanted && !fails) || (world.readable && fails))
             fail_msg("seed %u: got %#x of %#x, fails: %d", seed, got, wanted, fails);
@@ -152,16 +168,20 @@ test_a_copy_is_not_its_original(void **state)
     json_t *guests = json_object_get(view, "guests");
     bool fails;
     (void)state;
+
     for (int g = 0; g < 2; g++)
         json_array_append_new(guests,
                               json_pack("{s:s, s:s, s:s, s:s}", "name", names[g], "uuid", "u",
                                         "volume_uuid", volumes[g], "volume_label", volumes[g]));
+
     assert_int_equal(selected(view, "{\"guests\": [\"u\"]}", &fails), 0);
     assert_true(fails);
+
     json_object_set_new(json_array_get(guests, 0), "ran", json_true());
     assert_int_equal(selected(view, "{\"guests\": [\"u\"]}", &fails), 1);
     assert_int_equal(selected(view, placed, &fails), 2);
     assert_int_equal(selected(view, "{\"all\": true, \"done\": {\"u\": \"v1/g1\"}}", &fails), 1);
+
     json_object_set_new(json_object_get(json_object_get(view, "volumes"), "v1"), "error",
                         json_string("down"));
     assert_int_equal(selected(view, placed, &fails), 0);

@@ -62,9 +62,7 @@ test_a_host_is_behind_if_it_lacks_a_change_with_any_clocks(void **state)
     (void)state;
     for (unsigned round = 1; round <= 300; round++) {
         struct replica hosts[HOSTS];
-
-        /* Each change is a bit. */
-        uint64_t known[HOSTS] = { 0 };
+        uint64_t known[HOSTS] = { 0 }; /* each change is a bit */
         uint64_t all = 0;
         json_auto_t *stored = NULL;
         unsigned seed = round;
