@@ -37,6 +37,7 @@ hosts_of(struct agent *agent, const char *zone)
 {
     const struct inventory_table *table = inventory_table(agent->inventory);
     json_auto_t *all = json_object(), *with_volumes = json_object();
+
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
         const struct roster_host *member = roster_find(agent->host.roster, host->name);
@@ -44,25 +45,25 @@ hosts_of(struct agent *agent, const char *zone)
         if (!host->reachable || !json_is_array(bridges) || !member ||
             (*zone && !roster_zones_have(&member->zones, zone)))
             continue;
+
         json_object_set(all, host->name, bridges);
         if (host->reported.volume_count)
             json_object_set(with_volumes, host->name, bridges);
     }
+
     return json_incref(json_object_size(with_volumes) ? with_volumes : all);
 }
 
 static json_t *
 hosts_without(const struct agent *agent, json_t *hosts, const char *bridge)
 {
-    json_t *missing = json_array(), *bridges, *name;
+    json_t *missing = json_array();
     const char *host;
+    json_t *bridges;
     json_object_foreach(hosts, host, bridges) {
-        /* A report is up to two seconds old. */
-        bool has = strcmp(host, agent->host.name) == 0 && if_nametoindex(bridge);
-        size_t i;
-        json_array_foreach(bridges, i, name)
-            has = has || (json_is_string(name) && strcmp(json_string_value(name), bridge) == 0);
-        if (!has)
+        /* A report is up to two seconds old, so this host also asks its kernel. */
+        bool is_here = strcmp(host, agent->host.name) == 0 && if_nametoindex(bridge);
+        if (!is_here && !json_array_has_text(bridges, bridge))
             json_array_append_new(missing, json_string(host));
     }
     return missing;
@@ -78,10 +79,12 @@ choices_of(struct agent *agent, const char *zone, json_t *hosts)
     struct tap_port port;
     const char *key;
     size_t i;
+
     json_object_foreach(networks, key, item)
         if (!strcmp(text_or_dash(json_str(item, "zone")), zone) &&
             json_says(item, "role", "guests"))
             json_object_set(choices, json_str(item, "name"), json_object_get(item, "bridge"));
+
     json_object_foreach(hosts, key, item) {
         const struct roster_zones *zones = &roster_find(agent->host.roster, key)->zones;
         json_array_foreach(item, i, name)
@@ -112,9 +115,11 @@ bridges_warn_of_bridge(struct agent *agent, const char *zone, const char *bridge
     char names[NAMES_SIZE] = "";
     for (size_t i = 0; i < json_array_size(missing); i++)
         append_name(names, json_string_value(json_array_get(missing, i)));
-    return *names ? json_sprintf("there is no bridge %s on %s: guests that use it cannot run there",
-                                 bridge, names)
-                  : NULL;
+    if (!*names)
+        return NULL;
+
+    return json_sprintf("there is no bridge %s on %s: guests that use it cannot run there", bridge,
+                        names);
 }
 
 json_t *
@@ -124,10 +129,12 @@ bridges_warn_of_network(struct agent *agent, const char *zone, const char *name)
     char names[NAMES_SIZE] = "", why[ZONES_WHY_SIZE];
     const char *bridge = rpc_args_text(choices, name), *key;
     json_t *value;
+
     if (bridge)
         return bridges_warn_of_bridge(agent, zone, bridge);
     if (!zones_check_network(agent, zone, name, why, sizeof why))
         return bridges_warn_of_bridge(agent, zone, name); /* not reported yet */
+
     json_object_foreach(choices, key, value)
         append_name(names, key);
     return json_sprintf("there is no network or bridge %s for this guest, so it will not start%s%s",
@@ -146,7 +153,7 @@ add_choices(struct agent *agent, const char *zone, json_t *list)
         json_array_append_new(list,
                               json_pack("{s:s, s:s, s:O, s:o}", "zone", zone, "name", name,
                                         "bridge", bridge, "missing",
-                                        hosts_without(agent, hosts, json_text(choices, name))));
+                                        hosts_without(agent, hosts, json_str(choices, name))));
 }
 
 static void
@@ -159,12 +166,14 @@ on_choices(struct rpc_request *request, json_t *args, void *data)
     const char *zone;
     size_t n;
     (void)args;
+
     for (unsigned i = 0; i < roster->host_count; i++)
         for (unsigned k = 0; k < roster->hosts[i].zones.count; k++)
             json_object_set_new(zones, roster->hosts[i].zones.names[k], json_true());
     json_array_foreach(volumes, n, item)
         if (!json_string_length(json_object_get(item, "zone")))
             json_object_set_new(zones, "", json_true());
+
     json_object_foreach(zones, zone, item)
         if (!*zone || zones_reaches(agent, agent->host.name, zone))
             add_choices(agent, zone, list);

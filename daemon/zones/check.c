@@ -47,6 +47,7 @@ on_found(void *arg, const char *source, const struct vmfs_super *super, const st
     (void)info;
     if (!super->zone[0] || roster_zones_have(&scan->own, super->zone))
         return;
+
     SCOPED_LOCK(&scan->mutex);
     wiring_add(scan->findings, "error", "lun",
                "it can read volume %s of zone %s at %.300s: mask "
@@ -69,14 +70,18 @@ scan_all(void *arg)
 {
     struct scan *scan = arg;
     const struct lun_options options = { .read_only = true, .initiator = scan->initiator };
-    const struct vmfs_find find = { &options, on_found, on_skipped, scan };
+    const struct vmfs_find find = {
+        .options = &options, .found = on_found, .tell = on_skipped, .arg = scan
+    };
     char why[ZONES_WHY_SIZE];
     const char *place;
     json_t *links = links_list(), *value;
+
     {
         SCOPED_LOCK(&scan->mutex);
         scan->links = links;
     }
+
     json_object_foreach(scan->places, place, value) {
         why[0] = '\0';
         int error = vmfs_find_at(&find, place, why, sizeof why);
@@ -106,11 +111,13 @@ answer_waiters(struct scan *scan, bool complete)
     struct zones *zones = scan->zones;
     json_t *findings, *links, *finding, *status = json_pack("{s:[]}", "alarms");
     size_t i;
+
     {
         SCOPED_LOCK(&scan->mutex);
         findings = json_deep_copy(scan->findings);
         links = json_deep_copy(scan->links ? scan->links : zones->links);
     }
+
     if (!complete)
         wiring_add(findings, "warning", "scan",
                    "the search for LUNs did not end in %d s; run "
@@ -123,9 +130,11 @@ answer_waiters(struct scan *scan, bool complete)
         wiring_add(findings, "warning", "latch", "%s", json_string_value(finding));
     json_array_foreach(findings, i, finding)
         json_object_set_new(finding, "host", json_string(zones->agent->host.name));
+
     agent_timer_stop(zones->agent, &scan->timer);
     while (scan->waiter_count)
         rpc_request_result(scan->waiters[--scan->waiter_count], json_incref(findings));
+
     json_decref(more);
     json_decref(status);
     json_decref(links);
@@ -169,9 +178,12 @@ list_places(struct agent *agent)
          volume; volume = volume->next) {
         if (!volume->known || strncmp(volume->source, "iscsi://", 8) != 0)
             continue;
-        const char *portal = volume->source + 8, *end = portal + strcspn(portal, "/");
+
+        const char *portal = volume->source + 8;
+        const char *end = portal + strcspn(portal, "/");
         const char *login = memrchr(portal, '@', (size_t)(end - portal));
-        portal = login ? login + 1 : portal;
+        if (login)
+            portal = login + 1;
         add_places(places, portal, (size_t)(end - portal));
     }
     return places;
@@ -183,11 +195,15 @@ scan_start(struct zones *zones)
     struct scan *scan = malloc(sizeof *scan);
     if (!scan)
         return NULL;
-    *scan = (struct scan){ zones, .places = list_places(zones->agent),
-                           .mutex = PTHREAD_MUTEX_INITIALIZER, .findings = json_array() };
+
+    *scan = (struct scan){ .zones = zones,
+                           .places = list_places(zones->agent),
+                           .mutex = PTHREAD_MUTEX_INITIALIZER,
+                           .findings = json_array() };
     (void)lun_initiator_of(NULL, NULL, zones->agent->host.uuid, scan->initiator);
     if (zones->agent->host.self)
         scan->own = zones->agent->host.self->zones;
+
     if (!worker_submit(zones->scanner, scan_all, on_scanned, scan_free, scan))
         return scan;
     scan_free(scan);
@@ -199,11 +215,16 @@ on_check(struct rpc_request *request, json_t *args, void *data)
 {
     struct zones *zones = data;
     (void)args;
-    struct scan *scan = zones->scan = zones->scan ? zones->scan : scan_start(zones);
+
+    /* Calls that arrive during a scan share its result. */
+    if (!zones->scan)
+        zones->scan = scan_start(zones);
+    struct scan *scan = zones->scan;
     if (!scan || scan->waiter_count == WAITERS_MAX) {
         rpc_request_error(request, scan ? -EBUSY : -ENOMEM, "cannot start another zone check now");
         return;
     }
+
     scan->waiters[scan->waiter_count++] = request;
     if (!scan->timer)
         agent_timer(zones->agent, &scan->timer, SCAN_MS, on_late, scan);
@@ -224,17 +245,20 @@ int
 check_open(struct zones *zones)
 {
     int error = worker_open(zones->agent->loop, &zones->scanner);
-    return error ? error
-                 : calls_add_merged(zones->agent->calls, "zone.check", on_check, zones, merge);
+    if (error)
+        return error;
+    return calls_add_merged(zones->agent->calls, "zone.check", on_check, zones, merge);
 }
 
 void
 check_close(struct zones *zones)
 {
     struct scan *scan = zones->scan;
-    if (scan)
+    if (scan) {
         agent_timer_stop(zones->agent, &scan->timer);
-    while (scan && scan->waiter_count)
-        rpc_request_error(scan->waiters[--scan->waiter_count], -ESHUTDOWN, "botellad is stopping");
+        while (scan->waiter_count)
+            rpc_request_error(scan->waiters[--scan->waiter_count], -ESHUTDOWN,
+                              "botellad is stopping");
+    }
     worker_close(zones->scanner);
 }

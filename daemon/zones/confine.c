@@ -65,6 +65,14 @@ may_be_saving(struct confine *confine, bool empty)
     return empty && confine->loaded && clock_now_ms() - confine->empty_ms < SAVE_MS;
 }
 
+static bool
+is_unchanged(const struct stat *now, const struct stat *before)
+{
+    return now->st_ino == before->st_ino && now->st_size == before->st_size &&
+           now->st_ctim.tv_sec == before->st_ctim.tv_sec &&
+           now->st_ctim.tv_nsec == before->st_ctim.tv_nsec;
+}
+
 /* A mistake in the file leaves the last good policy in force; without one, nothing is allowed. */
 static const struct policy *
 current_policy(struct agent *agent)
@@ -72,13 +80,13 @@ current_policy(struct agent *agent)
     struct confine *confine = agent->zones->confine;
     char path[HOST_PATH_SIZE * 2];
     struct stat st;
+    (void)mirror_stat(host_path(agent->host.conf_dir, POLICY_NAME, path, sizeof path), &st);
+    if (confine->loaded && !confine->wrong.text[0] && is_unchanged(&st, &confine->file))
+        return &confine->policy;
+
     struct policy policy = { 0 };
     struct conf *conf = NULL;
-    (void)mirror_stat(host_path(agent->host.conf_dir, POLICY_NAME, path, sizeof path), &st);
-    if (confine->loaded && !confine->wrong.text[0] && st.st_ino == confine->file.st_ino &&
-        st.st_size == confine->file.st_size && st.st_ctim.tv_sec == confine->file.st_ctim.tv_sec &&
-        st.st_ctim.tv_nsec == confine->file.st_ctim.tv_nsec)
-        return &confine->policy;
+
     int error = conf_read(path, &conf, &confine->wrong);
     if (!error)
         error = policy_parse(conf, &policy, &confine->wrong);
@@ -90,6 +98,7 @@ current_policy(struct agent *agent)
         policy_clear(&policy);
         return &confine->policy;
     }
+
     if (!error || error == -ENOENT) {
         policy_clear(&confine->policy);
         confine->policy = policy;
@@ -97,6 +106,7 @@ current_policy(struct agent *agent)
     } else if (!confine->loaded) {
         confine->policy.restricted = POLICY_YES;
     }
+
     confine->file = st;
     confine->loaded = true;
     return &confine->policy;
@@ -108,12 +118,13 @@ has_several_zones(const struct agent *agent)
     return agent->host.self && agent->host.self->zones.count > 1;
 }
 
-/* Without volumes and networks. */
+/* The caller adds the volumes and networks if it needs them. */
 static struct policy_host
 this_host(struct agent *agent)
 {
-    return (struct policy_host){ agent->host.name, current_policy(agent),
-                                 has_several_zones(agent) };
+    return (struct policy_host){ .name = agent->host.name,
+                                 .policy = current_policy(agent),
+                                 .several_zones = has_several_zones(agent) };
 }
 
 bool
@@ -141,6 +152,7 @@ store_state(struct agent *agent)
 
 /* --- volumes ---------------------------------------------------------------------------------- */
 
+/* Iterates over the known volumes; with NULL it returns the first. */
 static struct volume *
 next_volume(struct agent *agent, const struct volume *last)
 {
@@ -151,6 +163,8 @@ next_volume(struct agent *agent, const struct volume *last)
     return volume;
 }
 
+/* On a host of several zones, a mount point keeps the zone that it first had, unless the policy
+ * lists it for the new one.  Returns whether 'zone' is accepted, and records it. */
 static bool
 accept_zone(struct agent *agent, const char *mount_point, const char *zone)
 {
@@ -160,6 +174,7 @@ accept_zone(struct agent *agent, const char *mount_point, const char *zone)
         return true;
     if (former && !policy_lists(current_policy(agent), zone, POLICY_VOLUME, mount_point))
         return false;
+
     json_object_set_new(zones, mount_point, json_string(zone));
     store_state(agent);
     return true;
@@ -174,6 +189,7 @@ zones_set_zone(struct agent *agent, struct volume *volume)
     if (agent->zones && !accept_zone(agent, mount_point, zone))
         snprintf(zone, sizeof zone, "%cchanged-%08x)", ZONES_DISPUTED,
                  crc32c(mount_point, strlen(mount_point)));
+
     if (strcmp(zone, volume->zone) == 0)
         return;
     text_copy(volume->zone, zone);
@@ -197,6 +213,7 @@ zones_seal_volumes(struct agent *agent)
                                               MOUNT_ATTR_NOSUID };
     if (!agent->zones || !confine_restricts(agent))
         return;
+
     struct confine *confine = agent->zones->confine;
     if (mounts_changed(confine))
         json_object_clear(confine->sealed);
@@ -204,10 +221,11 @@ zones_seal_volumes(struct agent *agent)
         zones_set_zone(agent, volume);
         if (json_object_get(confine->sealed, volume->mount_point))
             continue;
+
         int failed = mount_setattr(AT_FDCWD, volume->mount_point, 0, &options, sizeof options);
         json_object_set_new(confine->sealed, volume->mount_point,
                             json_integer(failed ? -errno : 0));
-        (void)mounts_changed(confine); /* by that call */
+        (void)mounts_changed(confine); /* consumes the change that our own call caused */
     }
 }
 
@@ -251,6 +269,7 @@ check_means(struct agent *agent, const struct volume *volume, char *why, size_t 
     const struct confine *confine = agent->zones->confine;
     const char *claimed = volume->claimed_zone, *self = agent->host.name;
     int error = (int)json_number(confine->sealed, volume->mount_point);
+
     if (volume->zone[0] == ZONES_DISPUTED)
         snprintf(why, why_size,
                  "the volume on %.200s has changed its zone; if that is intended, add "
@@ -279,10 +298,12 @@ confine_check(struct agent *agent, const struct volume *volume, const struct gue
         snprintf(why, why_size, MIRROR_STALLED_TEXT, agent->host.name);
         return -EAGAIN;
     }
+
     struct policy_host host = this_host(agent);
     int error = policy_restricts(&host) ? check_means(agent, volume, why, why_size) : 0;
     if (error)
         return error;
+
     json_auto_t *volumes = list_volumes(agent);
     json_auto_t *networks = settings_list(agent->settings, ZONES_NETWORKS);
     host.volumes = volumes;
@@ -324,6 +345,7 @@ zones_confine(struct agent *agent, const struct volume *volume, const struct gue
 {
     if (!agent->zones)
         return -EAGAIN;
+
     struct policy_host host = this_host(agent);
     ret->restricted = policy_restricts(&host);
     ret->allows_root = policy_allows_root(&host);
@@ -335,10 +357,12 @@ zones_confine(struct agent *agent, const struct volume *volume, const struct gue
     ret->mounts = confine_mounts(agent);
     if (!ret->restricted)
         return 0;
+
     if (!confine_check(agent, volume, conf, true, ret->no_restore, sizeof ret->no_restore))
         ret->no_restore[0] = '\0';
     if (host.policy->landlock == POLICY_NO)
         return 0;
+
     json_auto_t *volumes = list_volumes(agent);
     host.volumes = volumes;
     ret->paths = policy_paths(&host, volume->zone);
@@ -374,11 +398,14 @@ find_shared_user(struct agent *agent, bool possibly)
         bool related = false;
         for (unsigned z = 0; z < host->zones.count; z++)
             related = related || roster_zones_have(&agent->host.self->zones, host->zones.names[z]);
+        if (!related)
+            continue;
+
         unsigned version = protocol_of(agent, host->name);
+        bool is_old = version && version < ZONE_USERS_PROTOCOL;
         const struct inventory_host *known = inventory_table_host(agent->known, host->name);
         const json_t *count = known ? json_object_get(known->report, REPORT_KEY) : NULL;
-        if (related && (json_integer_value(count) || (possibly && !count) ||
-                        (version && version < ZONE_USERS_PROTOCOL)))
+        if (json_integer_value(count) || (possibly && !count) || is_old)
             return host->name;
     }
     return NULL;
@@ -393,13 +420,14 @@ confine_tick(struct zones *zones)
     if (!has_several_zones(agent) || json_object_get(state, "zone_users") ||
         find_shared_user(agent, true))
         return;
+
     json_object_set_new(state, "zone_users", json_true());
     store_state(agent);
 }
 
 /* --- life ------------------------------------------------------------------------------------- */
 
-/* Returns what the file asks for in vain, or NULL. */
+/* Returns the mistake in the file, or a setting of it that has no effect, or NULL. */
 static const char *
 find_void_setting(struct agent *agent)
 {
@@ -420,10 +448,14 @@ confine_add_alarms(struct zones *zones, json_t *status)
     const char *wrong = find_void_setting(agent);
     if (wrong)
         alarm_raise(status, ALARM_POLICY_INVALID, NULL, "which", agent->host.name, "why", wrong);
+
     bool waits = has_several_zones(agent) && !refuses_shared_user(agent) &&
                  zones->confine->policy.shared_user == POLICY_AUTO;
-    const char *other = waits ? find_shared_user(agent, false) : NULL;
-    if (waits && !other && clock_now_ms() > agent->started_ms + REPORTS_MS)
+    if (!waits)
+        return;
+
+    const char *other = find_shared_user(agent, false);
+    if (!other && clock_now_ms() > agent->started_ms + REPORTS_MS)
         other = find_shared_user(agent, true);
     if (other)
         alarm_raise(status, ALARM_POLICY_SHARED_USER, NULL, "which", agent->host.name, "other",
@@ -437,8 +469,10 @@ confine_open(struct zones *zones)
     struct confine *confine = zones->confine = calloc(1, sizeof *confine);
     if (!confine)
         return -ENOMEM;
+
     confine->mount_table = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC);
     confine->sealed = json_object();
+
     host_path(zones->agent->host.state_dir, STATE_NAME, path, sizeof path);
     confine->state = json_load_file(path, 0, NULL);
     if (!json_is_object(json_object_get(confine->state, "volumes"))) {
@@ -456,6 +490,7 @@ confine_close(struct zones *zones)
     struct confine *confine = zones->confine;
     if (!confine)
         return;
+
     if (confine->mount_table >= 0)
         close(confine->mount_table);
     policy_clear(&confine->policy);

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Whether 'a' and 'b' each name one zone, and not the same. */
 static bool
 differ(const char *a, const char *b)
 {
@@ -34,6 +35,7 @@ check_host(struct agent *agent, const struct volume *volume, const struct guest_
     struct zone_host host = { 0 };
     struct zone_volume on = { 0 };
     struct zone_guest guest = { .volumes = &on, .volume_count = 1 };
+
     text_copy(host.name, agent->host.name);
     for (unsigned i = 0; self && i < self->zones.count; i++)
         text_copy(host.zones[host.zone_count++].name, self->zones.names[i]);
@@ -41,9 +43,11 @@ check_host(struct agent *agent, const struct volume *volume, const struct guest_
     text_copy(guest.zone.name, conf->zone);
     text_copy(on.name, volume->label);
     text_copy(on.zone.name, volume->zone);
+
     int error = zone_allows_start(&host, &guest, why, why_size);
     if (error || !differ(serving, volume->zone))
         return error;
+
     snprintf(why, why_size,
              "guest %s is of zone %s, but standby %s serves zone %s; when its "
              "guests have left: botella zone release %s",
@@ -66,22 +70,37 @@ int
 zones_may_run(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
               char *why, size_t why_size)
 {
-    char reason[ZONES_WHY_SIZE];
-    struct tap_port port;
-    int error = 0;
-    if (volume->zone[0] == ZONES_DISPUTED) /* this also notices that the change is now allowed */
+    int error;
+
+    /* For a disputed volume, this also notices that the change of its zone is now allowed. */
+    if (volume->zone[0] == ZONES_DISPUTED) {
         error = check_policy(agent, volume, conf, why, why_size);
-    /* A volume without a zone is for every host. */
-    if (!error && (volume->zone[0] || conf->zone[0]))
-        error = check_host(agent, volume, conf, why, why_size);
-    for (unsigned n = 0; !error && n < GUEST_NICS_MAX; n++) {
-        if (!conf->nics[n].present || zones_find_network(agent, volume->zone, conf->nics[n].network,
-                                                         &port, reason, sizeof reason) != BOT_EZONE)
-            continue;
-        snprintf(why, why_size, "guest %s: nic.%u: %s", conf->name, n, reason);
-        error = BOT_EZONE;
+        if (error)
+            return error;
     }
-    return error ? error : check_policy(agent, volume, conf, why, why_size);
+
+    /* A volume without a zone is for every host. */
+    if (volume->zone[0] || conf->zone[0]) {
+        error = check_host(agent, volume, conf, why, why_size);
+        if (error)
+            return error;
+    }
+
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+        char reason[ZONES_WHY_SIZE];
+        struct tap_port port;
+        if (!conf->nics[n].present)
+            continue;
+
+        error = zones_find_network(agent, volume->zone, conf->nics[n].network, &port, reason,
+                                   sizeof reason);
+        if (error == BOT_EZONE) {
+            snprintf(why, why_size, "guest %s: nic.%u: %s", conf->name, n, reason);
+            return BOT_EZONE;
+        }
+    }
+
+    return check_policy(agent, volume, conf, why, why_size);
 }
 
 /* --- calls ------------------------------------------------------------------------------------ */
@@ -121,9 +140,11 @@ zones_of_call(struct agent *agent, const struct api_verb *verb, const json_t *ar
     const json_t *names = json_object_get(args, "guests"), *name;
     json_t *zones = json_object();
     size_t i;
+
     add_zone(zones, reach_zone_of(&reach, args));
     if (json_object_size(zones) || strcmp(verb->call, "backup.run") != 0)
         return zones;
+
     json_array_foreach(names, i, name)
         if (json_is_string(name))
             add_zone(zones, reach.lookup->guest(agent, json_string_value(name)));
@@ -167,7 +188,10 @@ check_paths(struct path_check *check)
     size_t i;
     json_array_foreach(check->paths, i, path) {
         const struct volume *volume = volume_at(check->agent, json_string_value(path));
-        json_object_foreach(volume ? check->zones : NULL, zone, unused) {
+        if (!volume)
+            continue;
+
+        json_object_foreach(check->zones, zone, unused) {
             if (!differ(volume->zone, zone))
                 continue;
             snprintf(check->why, sizeof check->why,
@@ -175,7 +199,7 @@ check_paths(struct path_check *check)
                      json_string_value(path), volume->label, volume->zone, zone);
             return BOT_EZONE;
         }
-        if (volume && check->is_copy)
+        if (check->is_copy)
             add_zone(check->zones, volume->zone);
     }
     return 0;
@@ -189,10 +213,13 @@ links_matter(const struct path_check *check)
     json_t *unused;
     json_auto_t *zones = json_copy(check->zones);
     for (const struct volume *volume = first_volume(check->agent); volume; volume = volume->next) {
-        json_object_foreach(volume->known ? zones : NULL, zone, unused)
+        if (!volume->known)
+            continue;
+
+        json_object_foreach(zones, zone, unused)
             if (differ(volume->zone, zone))
                 return json_array_size(check->paths) > 0;
-        if (volume->known && check->is_copy)
+        if (check->is_copy)
             add_zone(zones, volume->zone);
     }
     return false;
@@ -206,6 +233,7 @@ follow_links(void *arg)
     char resolved[PATH_MAX];
     json_t *path;
     size_t i;
+
     json_array_foreach(check->paths, i, path) {
         int error = resolve_path(json_string_value(path), resolved);
         if (!error && json_string_set_nocheck(path, resolved))
@@ -216,6 +244,7 @@ follow_links(void *arg)
             return error;
         }
     }
+
     FILE *mountinfo = fopen("/proc/self/mountinfo", "re");
     int error = mountinfo ? resolve_bind_mounts(mountinfo, check->paths) : -errno;
     if (mountinfo)
@@ -238,7 +267,8 @@ drop_check(void *arg)
 static void
 end_check(struct path_check *check, int error, const char *why)
 {
-    check->callback.done(check->callback.data, &(struct rpc_answer){ error, why, NULL });
+    check->callback.done(check->callback.data,
+                         &(struct rpc_answer){ .error = error, .message = why });
     drop_check(check);
 }
 
@@ -258,17 +288,26 @@ zones_check_call(struct agent *agent, struct runner *runner, const struct api_ve
     struct path_check *check = applies && paths ? malloc(sizeof *check) : NULL;
     if (!check) {
         json_decref(paths);
-        callback->done(callback->data,
-                       &(struct rpc_answer){ applies ? -ENOMEM : 0, "out of memory", NULL });
+        callback->done(callback->data, &(struct rpc_answer){ .error = applies ? -ENOMEM : 0,
+                                                             .message = "out of memory" });
         return;
     }
-    *check = (struct path_check){ agent, *callback, zones_of_call(agent, verb, args), paths,
-                                  strcmp(verb->call, "backup.copy") == 0 };
+
+    *check = (struct path_check){
+        .agent = agent,
+        .callback = *callback,
+        .zones = zones_of_call(agent, verb, args),
+        .paths = paths,
+        .is_copy = strcmp(verb->call, "backup.copy") == 0,
+    };
     int error = check_volumes(agent, verb, args, check->why, sizeof check->why);
-    if (error || (error = check_paths(check)) || !links_matter(check)) {
+    if (!error)
+        error = check_paths(check);
+    if (error || !links_matter(check)) {
         end_check(check, error, check->why);
         return;
     }
+
     const struct run_config config = {
         .arg = check,
         .done = on_links_followed,

@@ -22,12 +22,14 @@ is_socket(const char *path)
     return stat(path, &st) == 0 && S_ISSOCK(st.st_mode);
 }
 
-/* For the 'right' to create a file, 'path' is its folder. */
+/* Sets check->why if QEMU would be denied 'path'.
+ * For the 'right' to create a file, 'path' is its folder. */
 static void
 check_path(struct host_files *check, const char *folder, const char *path, char right)
 {
     CLEANUP_FREE char *real = realpath(path, NULL);
     bool reads = right == 'r';
+
     if (!real) {
         snprintf(check->why, sizeof check->why, "%.300s: %s", path, bot_strerror(-errno));
     } else if (check->paths && !is_socket(real) && !qemu_access_allows(check->paths, real, right)) {
@@ -46,16 +48,21 @@ check_path(struct host_files *check, const char *folder, const char *path, char 
     }
 }
 
+/* QEMU uses PATH.in and PATH.out if both exist, and otherwise PATH itself. */
 static void
 check_pipe(struct host_files *check, const char *folder, const char *path)
 {
     char in[PATH_MAX], out[PATH_MAX];
     snprintf(in, sizeof in, "%s.in", path);
     snprintf(out, sizeof out, "%s.out", path);
+
     bool pair = !access(in, F_OK) && !access(out, F_OK);
-    check_path(check, folder, pair ? in : path, 'w');
-    if (pair)
+    if (pair) {
+        check_path(check, folder, in, 'w');
         check_path(check, folder, out, 'w');
+    } else {
+        check_path(check, folder, path, 'w');
+    }
 }
 
 void
@@ -68,6 +75,7 @@ host_files_check(struct host_files *check, const char *folder)
         char right = *json_string_value(use);
         if (!copy || check->why[0])
             return;
+
         if (right == 'p')
             check_pipe(check, folder, path);
         else if (right == 'c' && (access(path, F_OK) || is_socket(path)))

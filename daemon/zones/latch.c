@@ -39,6 +39,7 @@ count_guest(void *arg, struct guest *guest)
     struct volumes *volumes = census->zones->agent->volumes;
     if (guest_is_down(guest))
         return;
+
     const struct volume *volume = volumes ? volumes_find(volumes, guest_volume(guest)) : NULL;
     if (!volume) { /* it was adopted, and its volume has not answered yet */
         census->guests++;
@@ -46,11 +47,14 @@ count_guest(void *arg, struct guest *guest)
     }
     if (!volume->zone[0])
         return;
-    census->zone = census->zone ? census->zone : volume->zone;
+
+    if (!census->zone)
+        census->zone = volume->zone;
     if (strcmp(census->zone, volume->zone) != 0) {
         census->foreign++;
         return;
     }
+
     census->guests++;
     census->has_qemu |= guest_machine(guest)->qemu;
 }
@@ -58,7 +62,7 @@ count_guest(void *arg, struct guest *guest)
 static struct census
 take_census(struct zones *zones)
 {
-    struct census census = { zones, .zone = zones->serving[0] ? zones->serving : NULL };
+    struct census census = { .zones = zones, .zone = zones->serving[0] ? zones->serving : NULL };
     if (zones->agent->guest_host)
         guest_host_each(zones->agent->guest_host, count_guest, &census);
     return census;
@@ -81,6 +85,7 @@ latch_open(struct zones *zones)
     int error = file_read(zones->latch_path, ROSTER_NAME_SIZE + 2, &text, &size);
     if (error == -ENOENT)
         return;
+
     if (!error)
         text[strcspn(text, "\r\n")] = '\0';
     text_copy(zones->serving, error || text_check_name(text) ? UNREADABLE : text);
@@ -100,6 +105,7 @@ zones_guests_changed(struct agent *agent)
     struct zones *zones = agent->zones;
     if (!has_latch(agent) || zones->committed)
         return;
+
     struct census census = take_census(zones);
     if (!census.guests)
         zones->serving[0] = '\0';
@@ -107,6 +113,7 @@ zones_guests_changed(struct agent *agent)
         text_copy(zones->serving, census.zone);
     if (!census.has_qemu)
         return;
+
     zones->committed = true;
     store(zones);
     agent_event(agent, EVENT_ZONE_LATCHED, notice_values("zone", zones->serving));
@@ -147,6 +154,7 @@ zones_release(struct agent *agent, char *why, size_t why_size)
     char before[ROSTER_NAME_SIZE];
     if (!zones_serving(agent, agent->host.name))
         return 0;
+
     unsigned guests = take_census(zones).guests;
     if (guests) {
         snprintf(why, why_size,
@@ -156,11 +164,13 @@ zones_release(struct agent *agent, char *why, size_t why_size)
                  guests == 1 ? "it" : "them");
         return BOT_EREFUSED;
     }
+
     int error = writer_remove(zones->latch_path, WRITER_PROMISED);
     if (error) {
         snprintf(why, why_size, "cannot remove %s: %s", zones->latch_path, bot_strerror(error));
         return error;
     }
+
     text_copy(before, zones->serving);
     zones->serving[0] = '\0';
     zones->committed = false;
@@ -181,6 +191,7 @@ latch_on_release(struct rpc_request *request, json_t *args, void *data)
                           agent->host.name);
         return;
     }
+
     json_t *result = json_pack("{s:s, s:s?}", "host", agent->host.name, "released",
                                zones_serving(agent, agent->host.name));
     int error = zones_release(agent, why, sizeof why);
@@ -197,6 +208,7 @@ latch_add_alarms(struct zones *zones, json_t *status)
     const char *self = zones->agent->host.name;
     if (!zones_serving(zones->agent, self) || !zones->committed)
         return;
+
     struct census census = take_census(zones);
     if (writer_error(zones->latch_path))
         alarm_raise(status, ALARM_STANDBY_UNWRITABLE, NULL, "which", self, "file",

@@ -54,10 +54,20 @@ zones_check_network(struct agent *agent, const char *zone, const char *network, 
     int error = zones_find_network(agent, zone, network, &port, why, why_size);
     if (error)
         return error;
+
     if (if_nametoindex(port.bridge))
         return port.vlan ? vlan_check(&port, why, why_size) : 0;
     snprintf(why, why_size, "there is no bridge %s", port.bridge);
     return -ENODEV;
+}
+
+/* The list of links may be old, so the kernel confirms that a bridge is missing. */
+static bool
+is_bridge_down(const struct zones *zones, const char *bridge)
+{
+    if (json_is_false(json_object_get(zones->uplinks, bridge)))
+        return true;
+    return !json_object_get(zones->links, bridge) && !if_nametoindex(bridge);
 }
 
 bool
@@ -65,14 +75,19 @@ zones_is_cut_off(struct agent *agent, const char *zone, const struct guest_conf 
                  struct tap_port *ret_port)
 {
     const struct zones *zones = agent->zones;
-    char why[ZONES_WHY_SIZE];
-    for (unsigned n = 0; zones && zones->links && n < GUEST_NICS_MAX; n++)
-        if (conf->nics[n].present &&
-            !zones_find_network(agent, zone, conf->nics[n].network, ret_port, why, sizeof why) &&
-            (json_is_false(json_object_get(zones->uplinks, ret_port->bridge)) ||
-             (!json_object_get(zones->links, ret_port->bridge) &&
-              !if_nametoindex(ret_port->bridge))))
+    if (!zones || !zones->links)
+        return false;
+
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+        char why[ZONES_WHY_SIZE];
+        if (!conf->nics[n].present)
+            continue;
+
+        int error = zones_find_network(agent, zone, conf->nics[n].network, ret_port, why,
+                                       sizeof why);
+        if (!error && is_bridge_down(zones, ret_port->bridge))
             return true;
+    }
     return false;
 }
 
@@ -102,17 +117,23 @@ networks_add_report(struct zones *zones, json_t *report)
     json_object_set(report, "uplinks", zones->uplinks);
 }
 
-/* The second link is used while only it works. */
+/* Returns the address on the second link while only that link works. */
 static const char *
 roster_address(const struct agent *agent, const struct roster_host *host)
 {
     const struct roster *roster = agent->host.roster;
-    struct ping_status ping;
-    for (unsigned i = 0; agent->ping && host->address[1][0] && i < roster->host_count; i++)
-        if ((host == agent->host.self || host == &roster->hosts[i]) &&
-            ping_status(agent->ping, roster->hosts[i].name, &ping) && ping.link_down[0] &&
+    if (!agent->ping || !host->address[1][0])
+        return host->address[0];
+
+    /* This host's own links are judged by its pings of all the hosts. */
+    for (unsigned i = 0; i < roster->host_count; i++) {
+        struct ping_status ping;
+        if (host != agent->host.self && host != &roster->hosts[i])
+            continue;
+        if (ping_status(agent->ping, roster->hosts[i].name, &ping) && ping.link_down[0] &&
             !ping.link_down[1])
             return host->address[1];
+    }
     return host->address[0];
 }
 
@@ -123,6 +144,7 @@ zones_address(struct agent *agent, const char *name, const char *zone, const cha
     char key[NETWORK_KEY_SIZE];
     if (!host)
         return NULL;
+
     const struct inventory_host *known = inventory_table_host(inventory_table(agent->inventory),
                                                               name);
     const char *address = rpc_args_text(known ? known->reported.addresses : NULL,
@@ -168,6 +190,7 @@ networks_tick(struct zones *zones)
 {
     if (zones->watching || zones->ticks++ % WATCH_TICKS)
         return;
+
     struct watch *watch = calloc(1, sizeof *watch);
     if (!watch)
         return;
@@ -195,6 +218,7 @@ on_list(struct rpc_request *request, json_t *args, void *data)
     json_t *networks = all_networks(agent), *list = json_array(), *network;
     const char *key;
     (void)args;
+
     json_object_foreach(networks, key, network)
         if (zones_reaches(agent, agent->host.name, json_text(network, "zone")))
             json_array_append(list, network);
@@ -214,6 +238,7 @@ commit(struct agent *agent, struct rpc_request *request, json_t *network, bool a
         rpc_request_error(request, error, "%s", settings_strerror(error));
         return;
     }
+
     agent_event(agent, adds ? EVENT_NETWORK_ADDED : EVENT_NETWORK_REMOVED, json_copy(network));
     if (adds)
         confirm_setting(agent, request, ZONES_NETWORKS, key, "network", json_incref(network));
@@ -230,9 +255,13 @@ find_zone(struct agent *agent, const json_t *args, const char **ret_zone, char *
     *ret_zone = rpc_args_text(args, "zone");
     if (error || *ret_zone)
         return error;
+
     *ret_zone = agent->host.self->zones.names[0];
-    snprintf(why, why_size, "this host is in several zones: choose one with --zone");
-    return agent->host.self->zones.count == 1 ? 0 : -EINVAL;
+    if (agent->host.self->zones.count != 1) {
+        snprintf(why, why_size, "this host is in several zones: choose one with --zone");
+        return -EINVAL;
+    }
+    return 0;
 }
 
 static void
@@ -242,17 +271,20 @@ on_add(struct rpc_request *request, json_t *args, void *data)
     const char *role = rpc_args_text(args, "role"), *zone;
     char why[ZONES_WHY_SIZE];
     int error = find_zone(agent, args, &zone, why, sizeof why);
+
     json_t *networks = all_networks(agent);
     json_t *network =
         json_pack("{s:s, s:s?, s:s, s:s*, s:O*, s:s*}", "name", json_text(args, "name"), "zone",
                   zone, "role", role ? role : "guests", "bridge", rpc_args_text(args, "bridge"),
                   "vlan", json_object_get(args, "vlan"), "subnet", rpc_args_text(args, "subnet"));
+
     if (!error)
         error = network_check(networks, agent->host.roster, network, why, sizeof why);
     if (error)
         rpc_request_error(request, error, "%s", why);
     else
         commit(agent, request, network, true);
+
     json_decref(network);
     json_decref(networks);
 }
@@ -280,18 +312,21 @@ static void
 on_remove(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
-    const char *name = json_text(args, "name"), *zone, *user;
+    const char *name = json_text(args, "name");
+    const char *zone;
     char why[ZONES_WHY_SIZE], key[NETWORK_KEY_SIZE];
     int error = find_zone(agent, args, &zone, why, sizeof why);
     if (error) {
         rpc_request_error(request, error, "%s", why);
         return;
     }
+
     json_t *network =
         json_incref(settings_get(agent->settings, ZONES_NETWORKS, network_key(zone, name, key)));
+    const char *user = network && !json_flag(args, "force") ? find_user(agent, key) : NULL;
     if (!network)
         rpc_request_error(request, -ENOENT, "zone %.64s has no network %.64s", zone, name);
-    else if (!json_is_true(json_object_get(args, "force")) && (user = find_user(agent, key)))
+    else if (user)
         rpc_request_error(request, BOT_EREFUSED,
                           "guest %s is running on network %s and could not "
                           "be restarted or migrated without it; use --force",
@@ -307,11 +342,17 @@ networks_open(struct zones *zones)
     struct agent *agent = zones->agent;
     zones->links = links_list();
     int error = worker_open(agent->loop, &zones->watcher);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "network.list", on_list, agent);
-    if (!error)
-        error = bridges_add_verbs(agent);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "network.add", on_add, agent);
-    return error ? error : rpc_verbs_add(agent->verbs, "network.remove", on_remove, agent);
+    if (error)
+        return error;
+
+    error = rpc_verbs_add(agent->verbs, "network.list", on_list, agent);
+    if (error)
+        return error;
+    error = bridges_add_verbs(agent);
+    if (error)
+        return error;
+    error = rpc_verbs_add(agent->verbs, "network.add", on_add, agent);
+    if (error)
+        return error;
+    return rpc_verbs_add(agent->verbs, "network.remove", on_remove, agent);
 }

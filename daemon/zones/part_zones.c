@@ -27,6 +27,31 @@ close_part(void *self)
 }
 
 static int
+open_modules(struct zones *zones)
+{
+    struct agent *agent = zones->agent;
+
+    latch_open(zones);
+    int error = confine_open(zones);
+    if (error)
+        return error;
+    error = peers_open(zones);
+    if (error)
+        return error;
+    error = networks_open(zones);
+    if (error)
+        return error;
+
+    error = rpc_verbs_add(agent->verbs, "zone.release", latch_on_release, agent);
+    if (error)
+        return error;
+    error = rpc_verbs_add(agent->verbs, "zone.report", report_on_call, agent);
+    if (error)
+        return error;
+    return check_open(zones);
+}
+
+static int
 open_part(struct agent *agent, void **ret_self)
 {
     struct zones *zones = agent->settings ? calloc(1, sizeof *zones) : NULL;
@@ -34,23 +59,15 @@ open_part(struct agent *agent, void **ret_self)
         return -ENOMEM;
     zones->agent = agent;
     agent->zones = zones;
-    latch_open(zones);
-    int error = confine_open(zones);
-    if (!error)
-        error = peers_open(zones);
-    if (!error)
-        error = networks_open(zones);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "zone.release", latch_on_release, agent);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "zone.report", report_on_call, agent);
-    if (!error)
-        error = check_open(zones);
-    if (error)
+
+    int error = open_modules(zones);
+    if (error) {
         close_part(zones);
-    else
-        *ret_self = zones;
-    return error;
+        return error;
+    }
+
+    *ret_self = zones;
+    return 0;
 }
 
 static void
@@ -67,13 +84,16 @@ add_status(void *self, json_t *status)
     struct agent *agent = zones->agent;
     json_t *findings = networks_findings(zones, zones->links), *finding;
     size_t i;
+
     latch_add_alarms(zones, status);
     confine_add_alarms(zones, status);
     review_add_alarms(zones, status);
+
     json_array_foreach(findings, i, finding)
         if (json_says(finding, "what", "link"))
             alarm_raise(status, ALARM_BOND_DEGRADED, NULL, "port", json_text(finding, "port"),
                         "bond", json_text(finding, "bond"));
+
     json_object_set_new(status, "network_findings", findings);
     json_object_set_new(status, "manager",
                         json_boolean(zones_reaches_all(agent, agent->host.name)));

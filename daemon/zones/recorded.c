@@ -24,9 +24,10 @@ zones_with_entries(const struct settings *settings)
     json_t *names = json_object(), *value;
     const char *key;
     for (const struct section *section = sections; section->name; section++) {
-        json_auto_t *entries = section->flags & SECTION_NAMES_ZONE
-                                   ? settings_list(settings, section->name)
-                                   : NULL;
+        if (!(section->flags & SECTION_NAMES_ZONE))
+            continue;
+
+        json_auto_t *entries = settings_list(settings, section->name);
         json_object_foreach(entries, key, value) {
             const char *zone = rpc_args_text(value, "zone");
             if (zone && !text_check_name(zone) && !json_object_get(value, "forgotten"))
@@ -43,6 +44,7 @@ publish(struct settings *settings, json_t *names)
     json_auto_t *published = settings_list(settings, SECTION);
     const char *zone;
     json_t *unused;
+
     json_object_foreach(names, zone, unused)
         if (!json_object_get(published, zone))
             (void)!settings_note(settings, SECTION, zone, json_true());
@@ -69,6 +71,7 @@ drop_secrets(struct agent *agent, const struct section *section, const json_t *p
                                    !reach_has_host(agent->host.roster, zone)));
         if (is_trace || zones_may_hold(agent, agent->host.name, section->name, key))
             continue;
+
         log_info("dropping a setting of the section %s: this host may not hold it", section->name);
         settings_drop(agent->settings, section->name, key);
     }
@@ -79,8 +82,9 @@ recorded_update(struct zones *zones)
 {
     struct agent *agent = zones->agent;
     const struct roster *roster = agent->host.roster;
-    if (zones->recording) /* for a change that is made below */
+    if (zones->recording) /* this function's own changes call it again, through on_change() */
         return false;
+
     zones->recording = true;
     bool had_hostless = reach_hostless_zone(roster, agent->recorded_zones) != NULL;
     json_decref(agent->recorded_zones);
@@ -89,11 +93,13 @@ recorded_update(struct zones *zones)
         publish(agent->settings, agent->recorded_zones);
     json_auto_t *published = settings_list(agent->settings, SECTION);
     json_object_update(agent->recorded_zones, published);
+
     /* A roster that merely lacks this host may be a mistake, which must not cost the keys. */
     bool is_decided = agent->host.self || roster_is_removed(roster, agent->host.uuid);
     for (const struct section *section = sections; is_decided && section->name; section++)
         if (section->secrets[0])
             drop_secrets(agent, section, published);
+
     zones->recording = false;
     return had_hostless != (reach_hostless_zone(roster, agent->recorded_zones) != NULL);
 }

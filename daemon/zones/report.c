@@ -14,7 +14,7 @@
 struct report {
     struct rpc_request *request;
     json_t *zones; /* by name */
-    unsigned open;
+    unsigned open; /* calls of volume.df without an answer, plus one until all are made */
 };
 
 struct usage {
@@ -34,6 +34,7 @@ zone_named(json_t *zones, const char *name)
     json_t *zone = json_object_get(zones, name);
     if (zone)
         return zone;
+
     zone = json_pack("{s:s}", "name", name);
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
         json_object_set_new(zone, lists[i], json_array());
@@ -54,13 +55,15 @@ static void
 list(json_t *zone, const char *key, const char *name)
 {
     json_t *names = json_object_get(zone, key);
-    size_t at = 0;
-    int order = 1;
-    while (at < json_array_size(names) &&
-           (order = strverscmp(json_string_value(json_array_get(names, at)), name)) < 0)
-        at++;
-    if (order)
-        json_array_insert_new(names, at, rpc_json_text(name));
+    size_t at;
+    for (at = 0; at < json_array_size(names); at++) {
+        int order = strverscmp(json_string_value(json_array_get(names, at)), name);
+        if (order == 0)
+            return;
+        if (order > 0)
+            break;
+    }
+    json_array_insert_new(names, at, rpc_json_text(name));
 }
 
 static void
@@ -72,12 +75,14 @@ add_guest(json_t *zone, const struct inventory_table *table, const struct invent
         add(zone, "templates", 1);
         return;
     }
+
     json_t *view = inventory_view(table, entry);
     add(zone, "guests", 1);
     add(zone, "running", json_says(view, "state", "running"));
     add(zone, "cpus", json_number(view, "cpus"));
     add(zone, "memory_bytes", json_number(view, "memory_bytes"));
     json_decref(view);
+
     while (tags && *(tags += strspn(tags, ", "))) {
         size_t length = strcspn(tags, ", ");
         snprintf(tag, sizeof tag, "%.*s", (int)length, tags);
@@ -86,6 +91,7 @@ add_guest(json_t *zone, const struct inventory_table *table, const struct invent
     }
 }
 
+/* The last one answers the request, with the zones sorted by name, and frees 'report'. */
 static void
 close_one(struct report *report)
 {
@@ -93,6 +99,7 @@ close_one(struct report *report)
     json_t *zone;
     if (--report->open)
         return;
+
     json_t *zones = json_array();
     json_object_foreach(report->zones, name, zone) {
         size_t at = 0;
@@ -101,6 +108,7 @@ close_one(struct report *report)
             at++;
         json_array_insert(zones, at, zone);
     }
+
     rpc_request_result(report->request, json_pack("{s:o}", "zones", zones));
     json_decref(report->zones);
     free(report);
@@ -113,6 +121,7 @@ on_usage(void *data, const struct rpc_answer *answer)
     const json_t *volumes = answer->error ? NULL : json_object_get(answer->result, "volumes");
     const json_t *df = json_array_get(volumes, 0), *guest;
     size_t i;
+
     if (!json_object_get(df, "total_bytes"))
         list(usage->zone, "unmeasured", usage->label);
     add(usage->zone, "size_bytes", json_number(df, "total_bytes"));
@@ -127,19 +136,21 @@ static void
 add_volume(struct agent *agent, struct report *report, const json_t *volume)
 {
     const struct inventory_table *table = inventory_table(agent->inventory);
-    const char *uuid = json_text(volume, "uuid"), *name = rpc_args_text(volume, "zone");
-    json_t *zone = zone_named(report->zones, name ? name : "");
+    const char *uuid = json_str(volume, "uuid");
+    json_t *zone = zone_named(report->zones, json_str(volume, "zone"));
     list(zone, "volumes", json_text(volume, "label"));
     for (size_t i = 0; i < table->count; i++)
         if (!strcmp(table->entries[i]->volume, uuid) && inventory_shows(table, table->entries[i]))
             add_guest(zone, table, table->entries[i]);
+
     struct usage *usage = malloc(sizeof *usage);
     if (!usage) {
         list(zone, "unmeasured", json_text(volume, "label"));
         return;
     }
-    *usage = (struct usage){ report, zone };
+    *usage = (struct usage){ .report = report, .zone = zone };
     snprintf(usage->label, sizeof usage->label, "%s", json_text(volume, "label"));
+
     const struct rpc_callback callback = { .done = on_usage, .data = usage };
     report->open++;
     rpc_verbs_call(agent->client_verbs, "volume.df", json_pack("{s:s}", "volume", uuid),
@@ -160,18 +171,21 @@ report_on_call(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *report = (struct report){ request, json_object(), 1 };
+
+    *report = (struct report){ .request = request, .zones = json_object(), .open = 1 };
     for (const struct roster_host *host = roster->hosts; host < roster->hosts + roster->host_count;
          host++)
         for (unsigned i = 0; i < host->zones.count; i++)
             if (zones_reaches(agent, agent->host.name, host->zones.names[i]))
                 list(zone_named(report->zones, host->zones.names[i]),
                      host->standby ? "standbys" : "hosts", host->name);
+
     json_t *networks = settings_list(agent->settings, ZONES_NETWORKS);
     json_object_foreach(networks, key, item)
         list(json_object_get(report->zones, json_str(item, "zone")), "networks",
              json_text(item, "name"));
     json_decref(networks);
+
     json_t *volumes = inventory_volumes(agent->inventory);
     json_array_foreach(volumes, n, item)
         add_volume(agent, report, item);

@@ -30,6 +30,7 @@
 #define AGAIN_EACH_MS 1000
 #define HOST_FILES_MS 300000
 
+/* One guest under review.  The thread that reads it fills in the fields from 'error' on. */
 struct reading {
     struct zones *zones;
     char key[INVENTORY_KEY_SIZE], volume[37];
@@ -39,7 +40,8 @@ struct reading {
     bool running;
 
     int error;
-    struct guest_conf conf, *started; /* a failover uses the latter */
+    struct guest_conf conf;
+    struct guest_conf *started; /* the definition of its last start, which a failover uses */
     bool restoring;
     char files[ZONES_WHY_SIZE]; /* what is wrong with them */
     struct host_files host;     /* the second step */
@@ -55,6 +57,7 @@ read_guest(void *arg)
     struct guest_conf_text text = { wrong, sizeof wrong, 0 };
     const struct guest_conf_report report = { guest_conf_collect, &text };
     guest_folder_path(reading->folder, GUEST_CONF_NAME, path);
+
     read_batch_begin(reading->mount_point);
     read_batch_guest(reading->mount_point, reading->guest);
     reading->error = guest_conf_read(path, &report, &reading->conf);
@@ -62,12 +65,14 @@ read_guest(void *arg)
         snprintf(reading->files, sizeof reading->files, "%.300s is a symbolic link", path);
     if (reading->running)
         reading->started = guest_folder_last_started(reading->folder);
+
     const struct guest_conf *confs[] = { reading->started, reading->error ? NULL : &reading->conf };
     for (size_t i = 0; i < ARRAY_SIZE(confs); i++) {
         if (!confs[i] || guest_confine_check_files(reading->folder, confs[i], reading->mounts,
                                                    reading->files, sizeof reading->files))
             continue;
-        reading->restoring = reading->restoring || guest_restore_disks(reading->folder, confs[i]);
+        if (!reading->restoring)
+            reading->restoring = guest_restore_disks(reading->folder, confs[i]);
     }
     read_batch_end(reading->mount_point);
 }
@@ -91,16 +96,19 @@ judge(const struct reading *reading, const struct volume *volume, json_t *record
     const struct guest_conf *confs[] = { reading->started, reading->error ? NULL : &reading->conf };
     char why[GUEST_WHY_SIZE] = "";
     int error = 0;
+
     json_object_del(record, "why");
     json_object_del(record, "files");
     if (!reading->error &&
         (reading->conf.is_template || reading->conf.failover == GUEST_FAILOVER_OFF))
         return false;
+
     for (size_t i = 0; !error && i < ARRAY_SIZE(confs); i++)
         if (confs[i])
             error = confine_check(agent, volume, confs[i], reading->restoring, why, sizeof why);
     if (!error && !reading->files[0])
         return true;
+
     json_object_set_new(record, "why", rpc_json_text(error ? why : reading->files));
     json_object_set_new(record, "files", json_boolean(!error || reading->restoring));
     return false;
@@ -143,6 +151,7 @@ on_host_files(void *arg, int error)
         set_due(record, error || reading->host.why[0] ? again_ms(zones) : HOST_FILES_MS);
     if (error)
         return;
+
     json_object_del(record, "denied");
     if (reading->host.why[0])
         json_object_set_new(record, "denied", rpc_json_text(reading->host.why));
@@ -163,11 +172,14 @@ begin_host_files(const struct reading *first, const struct volume *volume)
         qemu_files_add(files, &first->conf);
     if (!json_object_size(files))
         return 0;
+
     struct reading *reading = malloc(sizeof *reading);
     if (!reading)
         return -ENOMEM;
     int error = zones_confine(zones->agent, volume, first->started ? first->started : &first->conf,
                               &confinement);
+
+    /* The first reading keeps what it owns. */
     *reading = *first;
     reading->mounts = NULL;
     reading->started = NULL;
@@ -176,12 +188,15 @@ begin_host_files(const struct reading *first, const struct volume *volume)
     reading->host.user = guest_confine_usual_user(zones->agent->guest_host, &confinement);
     text_copy(reading->host.zone, volume->zone);
     guest_confinement_clear(&confinement);
+
     if (!error)
         error = guest_host_work_alone(zones->agent->guest_host, volume->mount_point,
                                       check_host_files, on_host_files, drop_reading, reading);
-    if (error)
+    if (error) {
         drop_reading(reading);
-    return error ? error : 1;
+        return error;
+    }
+    return 1;
 }
 
 static void
@@ -192,15 +207,18 @@ on_read(void *arg, int error)
     json_t *record = json_object_get(zones->reviews, reading->key);
     struct volumes *volumes = error ? NULL : zones->agent->volumes;
     const struct volume *volume = volumes ? volumes_find(volumes, reading->volume) : NULL;
+
     bool allowed = volume && record && judge(reading, volume, record);
     int begun = allowed ? begin_host_files(reading, volume) : 0;
     if (begun > 0)
-        return;
+        return; /* on_host_files() goes on */
+
     json_object_del(zones->reading, reading->volume);
     if (volume && !begun)
         json_object_del(record, "denied");
-    bool failed = !volume || begun < 0 ||
-                  (reading->error && reading->error != BOT_ECONFIG && reading->error != -ENOENT);
+
+    bool unreadable = reading->error && reading->error != BOT_ECONFIG && reading->error != -ENOENT;
+    bool failed = !volume || begun < 0 || unreadable;
     if (!json_object_get(record, "due") && (failed || json_object_get(record, "why")))
         set_due(record, again_ms(zones));
     if (volume)
@@ -213,20 +231,23 @@ begin_reading(struct zones *zones, const char *key, json_t *record, const struct
     struct reading *reading = calloc(1, sizeof *reading);
     if (!reading)
         return;
+
     reading->zones = zones;
     text_copy(reading->key, key);
     text_copy(reading->volume, volume->uuid);
     text_copy(reading->mount_point, volume->mount_point);
-    text_copy(reading->guest, json_text(record, "guest"));
-    snprintf(reading->folder, sizeof reading->folder, "%s/vms/%.63s", volume->mount_point,
-             json_text(record, "guest"));
+    text_copy(reading->guest, json_str(record, "guest"));
+    snprintf(reading->folder, sizeof reading->folder, "%s/vms/%s", volume->mount_point,
+             reading->guest);
     reading->mounts = confine_mounts(zones->agent);
-    reading->running = json_is_true(json_object_get(record, "running"));
+    reading->running = json_flag(record, "running");
+
     if (guest_host_work_alone(zones->agent->guest_host, volume->mount_point, read_guest, on_read,
                               drop_reading, reading)) {
         drop_reading(reading);
         return;
     }
+
     json_object_del(record, "due");
     json_object_set_new(zones->reading, volume->uuid, json_true());
 }
@@ -241,13 +262,16 @@ note_start(void *starting, struct guest *guest)
 static void
 read_next(struct zones *zones)
 {
-    const char *key;
-    json_t *record;
     bool starting = false;
     guest_host_each(zones->agent->guest_host, note_start, &starting);
-    json_object_foreach(starting ? NULL : zones->reviews, key, record) {
+    if (starting)
+        return;
+
+    const char *key;
+    json_t *record;
+    json_object_foreach(zones->reviews, key, record) {
         uint64_t due_ms = (uint64_t)json_number(record, "due");
-        const char *uuid = json_text(record, "volume");
+        const char *uuid = json_str(record, "volume");
         if (!due_ms || due_ms > clock_now_ms() || json_object_get(zones->reading, uuid))
             continue;
         const struct volume *volume = volumes_find(zones->agent->volumes, uuid);
@@ -278,6 +302,7 @@ review_tick(struct zones *zones, const struct inventory_table *table)
         json_object_clear(zones->reviews);
         return;
     }
+
     json_t *reviews = json_object(), *basis = confine_basis(agent);
     bool outdated = !json_equal(basis, zones->basis);
     for (size_t i = 0; i < table->count; i++) {
@@ -288,10 +313,12 @@ review_tick(struct zones *zones, const struct inventory_table *table)
         json_t *record = json_object_get(zones->reviews, inventory_key(entry, key));
         json_object_set_new(reviews, key, update_record(record, entry, outdated));
     }
+
     json_decref(zones->reviews);
     json_decref(zones->basis);
     zones->reviews = reviews;
     zones->basis = basis;
+
     if (!zones->reading)
         zones->reading = json_object();
     read_next(zones);
@@ -303,7 +330,7 @@ zones_refused_files(struct agent *agent, const struct volume *volume, const char
     char key[INVENTORY_KEY_SIZE];
     snprintf(key, sizeof key, "%s/%.63s", volume->uuid, guest);
     const json_t *record = agent->zones ? json_object_get(agent->zones->reviews, key) : NULL;
-    return json_is_true(json_object_get(record, "files")) ? json_text(record, "why") : NULL;
+    return json_flag(record, "files") ? json_text(record, "why") : NULL;
 }
 
 void
@@ -316,8 +343,8 @@ review_add_alarms(struct zones *zones, json_t *status)
         const char *why = rpc_args_text(record, json_object_get(record, "why") ? "why" : "denied");
         if (why)
             alarm_raise(status, ALARM_POLICY_REFUSES,
-                        inventory_subject(table, json_text(record, "volume"),
-                                          json_text(record, "guest")),
+                        inventory_subject(table, json_str(record, "volume"),
+                                          json_str(record, "guest")),
                         "which", zones->agent->host.name, "why", why);
     }
 }
