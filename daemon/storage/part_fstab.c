@@ -67,7 +67,8 @@ struct fstab {
     struct runner runner;
 };
 
-/* 'source' NULL: any. */
+/* Whether the mount table in the file 'table' has 'dir' without "noauto".  With a 'source', the
+ * line must also have that. */
 static bool
 lists(const char *table, const char *source, const char *dir)
 {
@@ -87,12 +88,15 @@ static void
 note_mounted(struct entry *entry)
 {
     char type[] = "botella";
-    struct mntent line = { entry->stamp, entry->dir, type, type, 0, 0 };
+    struct mntent line = {
+        .mnt_fsname = entry->stamp, .mnt_dir = entry->dir, .mnt_type = type, .mnt_opts = type
+    };
     FILE *file = setmntent(entry->fstab->noted, "ae");
     if (!file || addmntent(file, &line))
         log_warn("%s: %s", entry->fstab->noted, strerror(errno));
     if (file)
         endmntent(file);
+
     entry->done = true;
     entry->unseen = false;
     entry->at_ms = 0;
@@ -104,6 +108,7 @@ attempt_work(void *arg)
     struct attempt *attempt = arg;
     char program[] = "/bin/mount", fstab[] = "--fstab", target[] = "--target";
     char *const argv[] = { program, fstab, attempt->table, target, attempt->given, NULL };
+
     if (!realpath(attempt->given, attempt->dir)) /* not on the loop: it may block */
         text_copy(attempt->dir, attempt->given);
     if (!mounts_have(attempt->dir))
@@ -117,12 +122,14 @@ attempt_done(void *arg)
     struct entry *entry = attempt->entry;
     entry->busy = false;
     entry->at_ms = clock_now_ms() + RETRY_MS;
+
     /* With "nofail", mount(8) also succeeds if it does not find the source. */
     const char *why = attempt->error || attempt->why[0] ? attempt->why : "its LUN was not found";
     if (mounts_have(attempt->dir))
         note_mounted(entry);
     else if (strcmp(entry->why, why) != 0)
         log_warn("%s cannot be mounted yet: %s; retrying", entry->dir, why);
+
     text_copy(entry->why, why);
     free(attempt);
 }
@@ -133,6 +140,7 @@ try_mount(struct entry *entry)
     struct attempt *attempt = calloc(1, sizeof *attempt);
     if (!attempt)
         return;
+
     attempt->entry = entry;
     text_copy(attempt->table, entry->fstab->table);
     text_copy(attempt->given, entry->dir);
@@ -147,12 +155,14 @@ new_entry(struct fstab *fstab, const char *stamp, const char *dir)
     struct entry *entry = calloc(1, sizeof *entry);
     if (!entry)
         return NULL;
+
     text_copy(entry->stamp, stamp);
     text_copy(entry->dir, dir);
     entry->fstab = fstab;
     entry->done = lists(fstab->noted, stamp, dir);
     entry->next = fstab->first;
-    return fstab->first = entry;
+    fstab->first = entry;
+    return entry;
 }
 
 /* --- the volumes of this host's zones --------------------------------------------------------- */
@@ -180,6 +190,7 @@ on_mounted(void *arg, const struct rpc_answer *outcome)
 {
     struct entry *entry = arg;
     entry->busy = false;
+
     const json_t *record = json_object_get(outcome->result, "record");
     if (record) { /* nothing was mounted; without a good signature, the next try does that */
         struct roster *roster = signed_roster_open(entry->fstab->agent, record);
@@ -189,10 +200,13 @@ on_mounted(void *arg, const struct rpc_answer *outcome)
         answer(entry, BOT_EREFUSED, "the volume records that this host was removed");
         return;
     }
+
     entry->unseen = !outcome->error;
-    if (volume_of(entry) && !volume_of(entry)->away_ns)
-        volume_of(entry)->away_extra_ms = 0;
+    struct volume *volume = volume_of(entry);
+    if (volume && !volume->away_ns)
+        volume->away_extra_ms = 0;
     entry->at_ms = clock_now_ms() + (entry->unseen ? UNSEEN_MS : RETRY_MS);
+
     if (outcome->error && strncmp(entry->why, outcome->message, sizeof entry->why - 1) != 0)
         log_warn("%s cannot be mounted yet: %s; retrying", entry->dir, outcome->message);
     snprintf(entry->why, sizeof entry->why, "%s", outcome->error ? outcome->message : "");
@@ -218,6 +232,7 @@ entry_of(struct fstab *fstab, const json_t *wanted)
     for (struct entry *entry = fstab->first; entry; entry = entry->next)
         if (entry->wanted && json_equal(entry->wanted, wanted))
             return entry;
+
     snprintf(stamp, sizeof stamp, "%.36s@%lld", json_text(wanted, "uuid"),
              json_number(wanted, "since_ms"));
     json_t *copy = json_deep_copy(wanted);
@@ -227,11 +242,13 @@ entry_of(struct fstab *fstab, const json_t *wanted)
         json_decref(copy);
         return NULL;
     }
+
     entry->wanted = copy;
     entry->at_ms = fstab->agent->started_ms + GOSSIP_MS;
     const struct volume *volume = volume_of(entry);
     if (!volume)
         return entry;
+
     /* The first host to return from a suspension would fence those that wait for their turn. */
     if (!volume->suspended_ns)
         entry->at_ms = clock_now_ms() + (uint64_t)(volume->self_slot + 2) * TURN_MS;
@@ -249,34 +266,49 @@ is_being_mounted(const struct entry *entry)
     return false;
 }
 
+/* Only a mounted iscsi:// volume can follow its setting to other portals or another secret. */
+static bool
+can_reconnect(const struct entry *entry, const struct volume *volume)
+{
+    return strstr(volume->source, "://") && strstr(json_str(entry->wanted, "source"), "://");
+}
+
+/* Whether the entry's setting is unchanged, and is of one of this host's zones. */
+static bool
+is_current(const struct entry *entry)
+{
+    const struct agent *agent = entry->fstab->agent;
+    const json_t *now = settings_get(agent->settings, ZONE_MOUNTS_SECTION,
+                                     json_str(entry->wanted, "label"));
+    return json_equal(now, entry->wanted) && is_ours(agent, now);
+}
+
 static void
 follow_setting(struct entry *entry)
 {
     struct fstab *fstab = entry->fstab;
-    const json_t *now = settings_get(fstab->agent->settings, ZONE_MOUNTS_SECTION,
-                                     json_text(entry->wanted, "label"));
     struct volume *volume = volume_of(entry);
-    if (volume && (entry->unseen || !strstr(volume->source, "://") ||
-                   !strstr(json_str(entry->wanted, "source"), "://"))) {
+    if (volume && (entry->unseen || !can_reconnect(entry, volume))) {
         if (volume->away_ns)
             return;
         volume->away_extra_ms = 0;
         note_mounted(entry);
         answer(entry, 0, NULL);
-    } else if (!json_equal(now, entry->wanted) || !is_ours(fstab->agent, now)) {
+    } else if (!is_current(entry)) {
         entry->done = true;
         answer(entry, BOT_ESTALE, "another command has changed the volume's settings");
     } else if (clock_now_ms() >= entry->at_ms && !is_being_mounted(entry)) {
         entry->busy = true;
         if (volume)
             volume->away_extra_ms = RECONNECT_MS;
+
         const char *ca_host = fstab->agent->host.roster->ca_host;
         json_auto_t *args = json_copy(entry->wanted);
         json_object_set_new(args, "unless_removed",
                             json_boolean(!entry->was_accused && !entry->request &&
                                          !gossip_is_current(fstab->agent->gossip, ca_host)));
         zone_mounts_run(fstab->agent, &fstab->runner, volume ? "reconnect" : "mount", args,
-                        (struct run_config){ entry, on_mounted });
+                        (struct run_config){ .arg = entry, .done = on_mounted });
     }
 }
 
@@ -289,6 +321,7 @@ fstab_mount_now(struct agent *agent, const char *uuid, struct rpc_request *reque
         rpc_request_error(request, -EAGAIN, "it has not received the cluster settings yet");
         return;
     }
+
     answer(entry, BOT_ESTALE, "another command is mounting the volume");
     entry->request = request;
     entry->done = false;
@@ -312,13 +345,17 @@ static void
 release(struct entry *entry, const struct inventory_table *table)
 {
     const struct inventory_host *self = inventory_table_host(table, table->self);
-    if (!entry->wanted || entry->released || !volume_of(entry) || is_being_mounted(entry) ||
-        (self && self->reported.used_bytes) || (!entry->unseen && clock_now_ms() < entry->at_ms))
+    if (!entry->wanted || entry->released || !volume_of(entry) || is_being_mounted(entry))
         return;
+    if (self && self->reported.used_bytes)
+        return;
+    if (!entry->unseen && clock_now_ms() < entry->at_ms)
+        return;
+
     entry->unseen = false;
     entry->busy = true;
     zone_mounts_run(entry->fstab->agent, &entry->fstab->runner, "release", entry->wanted,
-                    (struct run_config){ entry, on_released });
+                    (struct run_config){ .arg = entry, .done = on_released });
 }
 
 /* --- the part --------------------------------------------------------------------------------- */
@@ -333,6 +370,7 @@ on_inventory(void *self, const struct inventory_table *table)
     json_t *wanted;
     json_object_foreach(all, label, wanted)
         (void)entry_of(fstab, wanted);
+
     for (struct entry *entry = fstab->first; entry; entry = entry->next) {
         if (!fstab->agent->host.self && !MUTATE(REMOVED_KEEPS_VOLUMES))
             release(entry, table);
@@ -349,19 +387,27 @@ on_inventory(void *self, const struct inventory_table *table)
     }
 }
 
+/* A line of fstab is reported only while its volume is not mounted. */
+static bool
+is_reported(const struct entry *entry)
+{
+    const struct agent *agent = entry->fstab->agent;
+    if (entry->wanted)
+        return is_current(entry);
+    if (agent->volumes && volumes_find(agent->volumes, entry->dir))
+        return false;
+    return lists(entry->fstab->table, NULL, entry->dir);
+}
+
 json_t *
 fstab_wanted(struct agent *agent)
 {
     const struct fstab *fstab = agent_part_self(agent, &part_fstab);
     json_t *mounts = json_object();
     for (const struct entry *entry = fstab ? fstab->first : NULL; entry; entry = entry->next) {
-        const json_t *now = entry->wanted ? settings_get(agent->settings, ZONE_MOUNTS_SECTION,
-                                                         json_text(entry->wanted, "label"))
-                                          : NULL;
-        if (entry->wanted ? !json_equal(now, entry->wanted) || !is_ours(agent, now)
-                          : (agent->volumes && volumes_find(agent->volumes, entry->dir)) ||
-                                !lists(fstab->table, NULL, entry->dir))
+        if (!is_reported(entry))
             continue;
+
         json_t *mount = entry->wanted ? json_copy(entry->wanted)
                                       : json_pack("{s:b}", "in_fstab", true);
         json_object_set_new(mount, "why", rpc_json_text(entry->done ? "" : entry->why));
@@ -376,6 +422,7 @@ add_entry(struct fstab *fstab, const char *dir)
     struct entry *entry = new_entry(fstab, FROM_FSTAB, dir);
     if (!entry)
         return -ENOMEM;
+
     entry->at_ms = clock_now_ms() + RETRY_MS;
     return worker_open(fstab->agent->loop, &entry->worker);
 }
@@ -404,21 +451,25 @@ open_part(struct agent *agent, void **ret_self)
     int error = 0;
     if (!fstab)
         return -ENOMEM;
+
     fstab->agent = agent;
-    fstab->runner = (struct runner){ agent->loop };
+    fstab->runner = (struct runner){ .loop = agent->loop };
     snprintf(fstab->table, sizeof fstab->table, "%.4000s/../fstab", agent->host.conf_dir);
     snprintf(fstab->noted, sizeof fstab->noted, "%.4000s/fstab-mounted", agent->host.run_dir);
+
     FILE *file = setmntent(fstab->table, "re");
     while (file && !error && getmntent_r(file, &entry, line, sizeof line))
         if (strcmp(entry.mnt_type, "botella") == 0 && !hasmntopt(&entry, "noauto"))
             error = add_entry(fstab, entry.mnt_dir);
     if (file)
         endmntent(file);
-    if (error)
+    if (error) {
         close_part(fstab);
-    else
-        *ret_self = fstab;
-    return error;
+        return error;
+    }
+
+    *ret_self = fstab;
+    return 0;
 }
 
 const struct agent_part part_fstab = {

@@ -26,12 +26,14 @@
 #define SLOTS_MIN 16
 #define SLOTS_MAX 64
 
+/* Returns a member of job->common, or "-". */
 static const char *
 common(const struct volume_job *job, const char *key)
 {
     return json_text(job->common, key);
 }
 
+/* Copies those of 'keys', which end with NULL, that 'from' has and that are not null. */
 static void
 copy_members(json_t *to, const json_t *from, const char *const *keys)
 {
@@ -55,6 +57,7 @@ choose_zone(struct volume_job *job)
         return op_fail(&job->op, -EINVAL, "there are several zones: choose one with --zone");
     if (zone && !json_object_get(zones, zone))
         return op_fail(&job->op, -ENOENT, "no host is in zone %.64s", zone);
+
     json_object_set_new(job->common, "zone",
                         json_string(zone ? zone : json_object_iter_key(json_object_iter(zones))));
     return 0;
@@ -69,6 +72,7 @@ choose_host(struct volume_job *job, const char *zone)
     if (host && !json_array_has_text(hosts, host))
         return op_fail(&job->op, BOT_EREFUSED, "%.64s is not a reachable host%s%s", host,
                        *zone ? " of zone " : "", zone);
+
     if (!host)
         host = json_array_has_text(hosts, self) ? self
                                                 : json_string_value(json_array_get(hosts, 0));
@@ -86,6 +90,7 @@ check_label(struct volume_job *job)
     if (text_check_name(label))
         return op_fail(&job->op, -EINVAL,
                        "\"%.64s\" cannot be a label: use 1 to 63 of A-Z a-z 0-9 . _ -", label);
+
     json_object_foreach(json_object_get(job->view, "volumes"), uuid, volume)
         if (json_says(volume, "label", label) && strcmp(uuid, common(job, "uuid")) != 0)
             return op_fail(&job->op, -EEXIST, "the cluster already has a volume %s (%s)", label,
@@ -119,6 +124,7 @@ check_hosts(struct volume_job *job, bool empty)
     int error = volume_job_announce(job, "checking the LUN on each host");
     if (!error)
         error = volume_job_steps(job, up, "check", json_pack("{s:b}", "empty", empty), &calls);
+
     json_array_foreach(calls, i, item)
         json_array_append_new(hosts,
                               json_pack("{s:s, s:s, s:s*}", "host", json_text(item, "host"),
@@ -134,43 +140,53 @@ check_hosts(struct volume_job *job, bool empty)
 static int
 check_guests(struct volume_job *job)
 {
+    int error = volume_job_check_readable(job, common(job, "zone"));
+    if (error)
+        return error;
+
+    /* Each volume is read by one of its hosts: { HOST: [VOLUME UUID] }. */
     json_auto_t *shares = json_object();
     const char *key;
     json_t *value;
-    int error = volume_job_check_readable(job, common(job, "zone"));
     json_object_foreach(json_object_get(job->view, "volumes"), key, value) {
         const json_t *hosts = json_object_get(value, "hosts");
         const char *host = json_array_has_text(hosts, common(job, "by"))
                                ? common(job, "by")
                                : json_string_value(json_array_get(hosts, 0));
-        if (host && !json_object_get(shares, host))
+        if (!host)
+            continue;
+        if (!json_object_get(shares, host))
             json_object_set_new(shares, host, json_array());
-        if (host)
-            json_array_append_new(json_object_get(shares, host), json_string(key));
+        json_array_append_new(json_object_get(shares, host), json_string(key));
     }
+
     json_object_foreach(shares, key, value) {
         /* The secret stays in its zone. */
         json_auto_t *ours = volume_job_hosts(job, common(job, "zone"), true);
         json_t *more = json_pack("{s:O}", "uuids", value);
         if (!json_array_has_text(ours, key))
             json_object_set_new(more, "chap", json_null());
+
+        error = volume_job_step(job, key, "check-guests", more, NULL);
         if (error)
-            json_decref(more);
-        else
-            error = volume_job_step(job, key, "check-guests", more, NULL);
+            return error;
     }
-    return error;
+    return 0;
 }
 
 static int
 check_unused(struct volume_job *job)
 {
     int error = volume_job_look(job);
-    if (!error)
-        error = check_label(job);
-    if (!error)
-        error = check_hosts(job, true);
-    return error ? error : check_guests(job);
+    if (error)
+        return error;
+    error = check_label(job);
+    if (error)
+        return error;
+    error = check_hosts(job, true);
+    if (error)
+        return error;
+    return check_guests(job);
 }
 
 static int
@@ -185,10 +201,13 @@ read_all(struct volume_job *job)
         json_auto_t *progress = json_pack("{s:s, s:I, s:I}", "text", "looking for data on the LUN",
                                           "done_bytes", offset, "total_bytes", size);
         run_progress(progress);
-        int error = job->op.cancelled
-                        ? volume_job_announce(job, "cancelling")
-                        : volume_job_step(job, common(job, "by"), "read",
-                                          json_pack("{s:I}", "offset", offset), &told);
+
+        int error;
+        if (job->op.cancelled)
+            error = volume_job_announce(job, "cancelling");
+        else
+            error = volume_job_step(job, common(job, "by"), "read",
+                                    json_pack("{s:I}", "offset", offset), &told);
         if (error)
             return error;
         if (json_number(told, "offset") <= offset)
@@ -227,20 +246,22 @@ choose_features(struct run *run, void *arg)
 static int
 format(struct volume_job *job)
 {
-    size_t hosts = json_array_size(json_object_get(job->op.result, "hosts"));
-    size_t slots = MAX_OF(2 * hosts, (size_t)SLOTS_MIN);
-    json_auto_t *told = NULL;
     int error = volume_job_announce(job, "probing and formatting the LUN");
-    if (!error)
-        error = run_on_loop(choose_features, job);
-    if (!error)
-        error = volume_job_step(job, common(job, "by"), "format",
-                                json_pack("{s:i, s:s*}", "slots",
-                                          (int)MIN_OF(slots, (size_t)SLOTS_MAX), "profile",
-                                          rpc_args_text(job->op.args, "profile")),
-                                &told);
     if (error)
         return error;
+    error = run_on_loop(choose_features, job);
+    if (error)
+        return error;
+
+    size_t hosts = json_array_size(json_object_get(job->op.result, "hosts"));
+    size_t slots = MAX_OF(2 * hosts, (size_t)SLOTS_MIN);
+    json_t *more = json_pack("{s:i, s:s*}", "slots", (int)MIN_OF(slots, (size_t)SLOTS_MAX),
+                             "profile", rpc_args_text(job->op.args, "profile"));
+    json_auto_t *told = NULL;
+    error = volume_job_step(job, common(job, "by"), "format", more, &told);
+    if (error)
+        return error;
+
     const json_t *volume = json_object_get(told, "volume");
     copy_members(job->common, volume, (const char *const[]){ "uuid", NULL });
     copy_members(job->op.result, volume, (const char *const[]){ "lockop", "fence", NULL });
@@ -263,11 +284,13 @@ store(struct run *run, void *arg)
     const json_t *old = settings_get(agent->settings, ZONE_MOUNTS_SECTION, label);
     if (old && !json_says(old, "uuid", common(job, "uuid")))
         return -EEXIST;
+
     json_auto_t *entry = json_pack("{s:I}", "since_ms",
                                    (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS));
     copy_members(entry, job->common,
                  (const char *const[]){ "label", "uuid", "zone", "source", "id", "initiator",
                                         "chap", "watchdog", "trust_fua", NULL });
+
     /* The catalog first, so that `volume forget` finds every entry. */
     int error = settings_set(agent->settings, CATALOG_SECTION, common(job, "uuid"),
                              json_pack("{s:s, s:s}", "zone", common(job, "zone"), "label", label));
@@ -275,6 +298,7 @@ store(struct run *run, void *arg)
         error = settings_set(agent->settings, ZONE_MOUNTS_SECTION, label, json_deep_copy(entry));
     if (error)
         return error;
+
     confirm_exchange(agent, on_exchanged, run);
     return RUN_LATER;
 }
@@ -288,17 +312,19 @@ record(struct volume_job *job)
     const json_t *now = json_object_get(json_object_get(job->view, "mounts"), common(job, "label"));
     if (!error && !json_says(now, "uuid", common(job, "uuid")))
         error = -EEXIST;
+
     if (error == -EEXIST)
         return op_reword(&job->op, error,
                          "the LUN holds volume %s, but another volume has its label: change "
                          "that with botella volume resign --label, and use botella volume "
                          "mount",
                          common(job, "uuid"));
-    return error ? op_reword(&job->op, error,
-                             "the LUN holds the volume, but it is not mounted: %s; continue "
-                             "with botella volume mount",
-                             settings_strerror(error))
-                 : 0;
+    if (error)
+        return op_reword(&job->op, error,
+                         "the LUN holds the volume, but it is not mounted: %s; continue "
+                         "with botella volume mount",
+                         settings_strerror(error));
+    return 0;
 }
 
 /* The first host mounts alone, as it sets the reservation. */
@@ -329,14 +355,41 @@ finish(struct volume_job *job)
     json_object_set(job->op.result, "volume", json_object_get(job->common, "label"));
     json_object_set_new(job->op.result, "dry_run", json_boolean(dry_run));
     copy_members(job->op.result, job->common, (const char *const[]){ "uuid", "zone", NULL });
-    int error = dry_run ? 0 : record(job);
-    if (!error && !dry_run)
-        mount_everywhere(job);
-    return error;
+    if (dry_run)
+        return 0;
+
+    int error = record(job);
+    if (error)
+        return error;
+    mount_everywhere(job);
+    return 0;
 }
 
+/* The order matters: two keys name the LUN, two log in to it, and the rest apply to any LUN. */
 static const char *const lun_keys[] = { "source",   "id",        "initiator", "chap",
                                         "watchdog", "trust_fua", NULL };
+#define FIRST_LOGIN_KEY 2
+#define FIRST_GENERAL_KEY 4
+
+/* Chooses the zone and the host, and finds the LUN there. */
+static int
+find_new_lun(struct volume_job *job)
+{
+    int error = volume_job_look(job);
+    if (error)
+        return error;
+    error = check_label(job);
+    if (error)
+        return error;
+
+    error = choose_zone(job);
+    if (error)
+        return error;
+    error = choose_host(job, common(job, "zone"));
+    if (error)
+        return error;
+    return identify(job);
+}
 
 int
 volume_create(struct volume_job *job)
@@ -344,32 +397,42 @@ volume_create(struct volume_job *job)
     copy_members(job->common, job->op.args, lun_keys);
     copy_members(job->common, job->op.args,
                  (const char *const[]){ "label", "no_probe", "no_xcopy", NULL });
-    int error = volume_job_look(job);
-    if (!error)
-        error = check_label(job);
-    if (!error)
-        error = choose_zone(job);
-    if (!error)
-        error = choose_host(job, common(job, "zone"));
-    if (!error)
-        error = identify(job);
-    if (!error)
+
+    int error = find_new_lun(job);
+    if (error)
+        return error;
+    error = check_unused(job);
+    if (error)
+        return error;
+    if (op_has(&job->op, "dry_run"))
+        return finish(job);
+
+    if (!op_has(&job->op, "quick")) {
+        error = read_all(job);
+        if (error)
+            return error;
+
+        /* Reading takes long, and the LUN may have come into use meanwhile. */
         error = check_unused(job);
-    if (error || op_has(&job->op, "dry_run"))
-        return error ? error : finish(job);
-    if (!op_has(&job->op, "quick") && !(error = read_all(job)))
-        error = check_unused(job);
-    if (!error)
-        error = format(job);
-    return error ? error : finish(job);
+        if (error)
+            return error;
+    }
+
+    error = format(job);
+    if (error)
+        return error;
+    return finish(job);
 }
 
 /* Options that the command does not name stay. */
 static void
 inherit_options(struct volume_job *job, json_t *old)
 {
+    if (op_has(&job->op, "reset"))
+        return;
+
     bool logs_in = strstr(common(job, "source"), "://");
-    for (const char *const *key = lun_keys + (logs_in ? 2 : 4); *key && !op_has(&job->op, "reset");
+    for (const char *const *key = lun_keys + (logs_in ? FIRST_LOGIN_KEY : FIRST_GENERAL_KEY); *key;
          key++)
         if (!json_object_get(job->common, *key))
             json_object_set(job->common, *key, json_object_get(old, *key));
@@ -395,13 +458,16 @@ take_source(struct volume_job *job, const char **ret_zone)
     if (!known && !strchr(source, '/'))
         return op_fail(&job->op, -ENOENT, "no LUN is recorded for a volume %.64s: name its LUN",
                        source);
+
     copy_members(job->common, known, (const char *const[]){ "source", "id", NULL });
-    copy_members(job->common, job->op.args, lun_keys + (known != NULL));
+    /* For a recorded volume, the argument "source" is its name and must not replace the LUN. */
+    copy_members(job->common, job->op.args, known ? lun_keys + 1 : lun_keys);
     json_object_foreach(known ? NULL : json_object_get(job->view, "mounts"), label, entry) {
         const char *unit = unit_of(source), *recorded = unit_of(json_str(entry, "source"));
         if (unit && recorded && strcmp(unit, recorded) == 0)
             known = entry; /* its login is needed to look at the LUN */
     }
+
     inherit_options(job, known);
     *ret_zone = known ? json_text(known, "zone") : "";
     return 0;
@@ -415,7 +481,7 @@ note_pending(struct volume_job *job)
     const json_t *volume = json_object_get(json_object_get(job->view, "volumes"),
                                            common(job, "uuid"));
     json_t *hosts = json_object_get(volume, "hosts");
-    for (const char *const *key = lun_keys + 2; *key && json_array_size(hosts); key++)
+    for (const char *const *key = lun_keys + FIRST_LOGIN_KEY; *key && json_array_size(hosts); key++)
         if (strcmp(json_str(old, *key), json_str(job->common, *key)) != 0 &&
             (strcmp(*key, "chap") != 0 || !*json_str(job->common, *key)))
             json_object_set(job->op.result, "pending_on", hosts);
@@ -426,14 +492,18 @@ volume_mount(struct volume_job *job)
 {
     const char *zone = "";
     int error = volume_job_look(job);
-    if (!error)
-        error = take_source(job, &zone);
-    if (!error)
-        error = choose_host(job, zone);
-    if (!error)
-        error = identify(job);
     if (error)
         return error;
+    error = take_source(job, &zone);
+    if (error)
+        return error;
+    error = choose_host(job, zone);
+    if (error)
+        return error;
+    error = identify(job);
+    if (error)
+        return error;
+
     const json_t *lun = json_object_get(job->op.result, "lun");
     const json_t *volume = json_object_get(lun, "volume");
     if (!json_says(lun, "content", "botella"))
@@ -445,18 +515,23 @@ volume_mount(struct volume_job *job)
         !json_string_length(json_object_get(volume, "label")))
         return op_fail(&job->op, BOT_EREFUSED,
                        "the volume lacks a label or a zone: mount it through /etc/fstab");
+
     copy_members(job->common, volume, (const char *const[]){ "label", "uuid", "zone", NULL });
     json_t *old = json_object_get(json_object_get(job->view, "mounts"), common(job, "label"));
     if (json_says(old, "uuid", common(job, "uuid")))
         inherit_options(job, old);
+
     json_auto_t *hosts = volume_job_hosts(job, common(job, "zone"), true);
     if (!json_array_size(hosts))
         return op_fail(&job->op, BOT_EZONE,
                        "the volume belongs to zone %s, which has no reachable host",
                        common(job, "zone"));
+
     error = check_label(job);
     if (!error)
         error = check_hosts(job, false);
     note_pending(job);
-    return error ? error : finish(job);
+    if (error)
+        return error;
+    return finish(job);
 }

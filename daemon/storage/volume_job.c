@@ -58,6 +58,7 @@ view_volumes(struct agent *agent)
             if (told)
                 json_array_append_new(reads ? hosts : others, json_string(host->name));
         }
+
         json_object_set_new(volumes, uuid,
                             json_pack("{s:s, s:s, s:o, s:o}", "label", label ? label : uuid, "zone",
                                       zone ? zone : "", "hosts", hosts, "others", others));
@@ -72,6 +73,7 @@ look(struct run *run, void *arg)
     struct agent *agent = job->fanout.agent;
     json_auto_t *mounts = settings_list(agent->settings, ZONE_MOUNTS_SECTION);
     (void)run;
+
     json_decref(job->view);
     job->view = json_pack("{s:s, s:o, s:o, s:o}", "self", agent->host.name, "hosts",
                           view_hosts(agent), "volumes", view_volumes(agent), "mounts",
@@ -93,7 +95,7 @@ volume_job_hosts(const struct volume_job *job, const char *zone, bool up)
     size_t i;
     json_array_foreach(json_object_get(job->view, "hosts"), i, host)
         if ((!*zone || json_object_get(json_object_get(host, "zones"), zone)) &&
-            json_is_true(json_object_get(host, "up")) == up)
+            json_flag(host, "up") == up)
             json_array_append(names, json_object_get(host, "name"));
     return names;
 }
@@ -129,8 +131,12 @@ outcome_of(struct volume_job *job, const json_t *call)
         return op_reword(&job->op, BOT_EREFUSED, "host %s: %s", host, refused);
     if (result)
         return 0;
-    return op_reword(&job->op, error < 0 ? error : BOT_EUNKNOWN, "%s%s%s%s", host ? "host " : "",
-                     host ? host : "", host ? ": " : "", json_text(call, "message"));
+
+    if (error >= 0)
+        error = BOT_EUNKNOWN;
+    if (host)
+        return op_reword(&job->op, error, "host %s: %s", host, json_text(call, "message"));
+    return op_reword(&job->op, error, "%s", json_text(call, "message"));
 }
 
 int
@@ -140,15 +146,18 @@ volume_job_steps(struct volume_job *job, const json_t *hosts, const char *step, 
     json_auto_t *calls = json_array(), *args = json_pack("{s:s}", "step", step);
     json_t *item;
     size_t i;
+
     json_object_update(args, job->common);
     json_object_update_new(args, more);
     json_array_foreach(hosts, i, item)
         json_array_append_new(calls, json_pack("{s:O, s:O}", "host", item, "args", args));
     if (json_array_size(calls) != json_array_size(hosts))
         return op_fail(&job->op, -ENOMEM, "out of memory");
+
     fanout_call(&job->fanout, calls);
     if (ret_calls)
         *ret_calls = json_incref(calls);
+
     json_array_foreach(calls, i, item) {
         int error = outcome_of(job, item);
         if (error)
@@ -163,11 +172,14 @@ volume_job_step(struct volume_job *job, const char *host, const char *step, json
 {
     json_auto_t *hosts = json_pack("[s]", host), *calls = NULL;
     int error = volume_job_steps(job, hosts, step, more, &calls);
-    if (!error && !json_array_size(calls))
+    if (error)
+        return error;
+    if (!json_array_size(calls))
         return op_fail(&job->op, -ENOMEM, "out of memory");
-    if (!error && ret_result)
+
+    if (ret_result)
         *ret_result = json_incref(json_object_get(json_array_get(calls, 0), "result"));
-    return error;
+    return 0;
 }
 
 int

@@ -24,7 +24,7 @@
 static const json_t *
 the_volume(const struct volume_job *job)
 {
-    return json_object_get(json_object_get(job->view, "volumes"), json_text(job->common, "uuid"));
+    return json_object_get(json_object_get(job->view, "volumes"), json_str(job->common, "uuid"));
 }
 
 static int
@@ -38,6 +38,7 @@ find_volume(struct volume_job *job)
         if (the_volume(job))
             return op_fail(&job->op, BOT_EREFUSED, "it is ambiguous: use its UUID, %s or %s", uuid,
                            json_text(job->common, "uuid"));
+
         json_object_update_new(job->common, json_pack("{s:s, s:s, s:b}", "uuid", uuid, "label",
                                                       json_text(volume, "label"), "keep_files",
                                                       op_has(&job->op, "keep_files")));
@@ -85,8 +86,9 @@ check_slots(struct volume_job *job)
     int error = volume_job_verb(job, "volume.show",
                                 json_pack("{s:s}", "volume", json_text(job->common, "uuid")),
                                 &shown);
+
     json_array_foreach(json_object_get(shown, "slots"), i, slot)
-        if (!json_says(slot, "state", "free") && !is_ours(job, json_text(slot, "host")))
+        if (!json_says(slot, "state", "free") && !is_ours(job, json_str(slot, "host")))
             return op_fail(&job->op, BOT_EREFUSED,
                            "host %s has slot %lld on it, but the cluster cannot unmount it "
                            "there; see botella volume show",
@@ -94,6 +96,7 @@ check_slots(struct volume_job *job)
     return error;
 }
 
+/* Whether the setting 'key' = 'value' names the volume, or a path on it on any host. */
 static bool
 names_volume(const struct volume_job *job, const json_t *calls, const char *key, const char *value)
 {
@@ -101,13 +104,15 @@ names_volume(const struct volume_job *job, const json_t *calls, const char *key,
     struct target_url url;
     const json_t *call;
     size_t i;
+
     if (strcmp(key, "volume") == 0 && volume_name_fit_json(value, NULL, job->common))
         return true;
+
     if (!target_url_parse(value, &url, &why) && url.kind == TARGET_DIRECTORY)
         value = url.path;
     json_array_foreach(calls, i, call) {
-        const char *dir = json_text(json_object_get(call, "result"), "directory");
-        if (path_is_below(value, dir))
+        const char *dir = json_str(json_object_get(call, "result"), "directory");
+        if (*dir && path_is_below(value, dir))
             return true;
     }
     return false;
@@ -130,14 +135,17 @@ check_settings(struct volume_job *job, const json_t *calls, const char *kind, co
         int error = volume_job_verb(job, verb, json_pack("{s:O*}", "cursor", cursor), &page);
         if (error)
             return error;
-        json_array_foreach(json_object_get(page, list), i, item)
-            json_object_foreach(json_object_get(item, "url") ? item
-                                                             : json_object_get(item, "settings"),
-                                key, value)
+
+        json_array_foreach(json_object_get(page, list), i, item) {
+            json_t *settings = json_object_get(item, "url") ? item
+                                                            : json_object_get(item, "settings");
+            json_object_foreach(settings, key, value)
                 if (json_is_string(value) &&
                     names_volume(job, calls, key, json_string_value(value)))
                     return op_fail(&job->op, BOT_EREFUSED, "%s %s uses it (%s = %s)", kind,
                                    json_text(item, kind), key, json_string_value(value));
+        }
+
         const json_t *items = json_object_get(page, list);
         json_decref(cursor);
         cursor = json_incref(
@@ -150,18 +158,27 @@ static int
 prove(struct volume_job *job, json_t **ret_calls)
 {
     int error = volume_job_announce(job, "checking that nothing needs the volume");
-    if (!error)
-        error = check_hosts(job);
-    if (!error)
-        error = volume_job_steps(job, json_object_get(the_volume(job), "hosts"), "check-needs",
-                                 NULL, ret_calls);
-    if (!error)
-        error = check_slots(job);
-    if (!error)
-        error = check_settings(job, *ret_calls, "job", "job.list", "jobs");
-    if (!error)
-        error = check_settings(job, *ret_calls, "target", "target.list", "targets");
-    return error ? error : check_settings(job, *ret_calls, "site", "site.list", "sites");
+    if (error)
+        return error;
+
+    error = check_hosts(job);
+    if (error)
+        return error;
+    error = volume_job_steps(job, json_object_get(the_volume(job), "hosts"), "check-needs", NULL,
+                             ret_calls);
+    if (error)
+        return error;
+    error = check_slots(job);
+    if (error)
+        return error;
+
+    error = check_settings(job, *ret_calls, "job", "job.list", "jobs");
+    if (error)
+        return error;
+    error = check_settings(job, *ret_calls, "target", "target.list", "targets");
+    if (error)
+        return error;
+    return check_settings(job, *ret_calls, "site", "site.list", "sites");
 }
 
 /* --- changes ---------------------------------------------------------------------------------- */
@@ -173,9 +190,11 @@ undo(struct volume_job *job, int error, size_t count)
     const json_t *hosts = json_object_get(the_volume(job), "hosts");
     json_auto_t *why = rpc_json_text(job->op.why), *left = json_pack("{s:[]}", "hosts");
     char names[600];
+
     for (size_t i = 0; i < count; i++)
         if (volume_job_step(job, json_string_value(json_array_get(hosts, i)), "mount", NULL, NULL))
             json_array_append(json_object_get(left, "hosts"), json_array_get(hosts, i));
+
     if (!json_array_size(json_object_get(left, "hosts")))
         return op_reword(&job->op, error, "%s", json_string_value(why));
     return op_reword(&job->op, error, "%s; repeat the command, or mount it again on %s",
@@ -190,9 +209,12 @@ unmount(struct volume_job *job)
     int error = volume_job_announce(job, "unmounting the volume");
     if (error)
         return error;
-    json_array_foreach(json_object_get(the_volume(job), "hosts"), i, host)
-        if ((error = volume_job_step(job, json_string_value(host), "unmount", NULL, NULL)))
+
+    json_array_foreach(json_object_get(the_volume(job), "hosts"), i, host) {
+        error = volume_job_step(job, json_string_value(host), "unmount", NULL, NULL);
+        if (error)
             return undo(job, error, i);
+    }
     return 0;
 }
 
@@ -210,11 +232,12 @@ unlist(struct volume_job *job, const json_t *calls)
         json_array_foreach(calls, n, call)
             if (json_equal(json_object_get(call, "host"), host))
                 dir = rpc_args_text(json_object_get(call, "result"), "directory");
+
         int error = volume_job_step(job, json_string_value(host), "unlist",
                                     json_pack("{s:s*}", "directory", dir), &told);
         if (error)
             return error;
-        if (json_is_true(json_object_get(told, "changed")))
+        if (json_flag(told, "changed"))
             json_array_append(json_object_get(job->op.result, "fstab"), host);
     }
     return 0;
@@ -232,21 +255,32 @@ forget(struct volume_job *job)
     return error;
 }
 
+static int
+prove_and_unmount(struct volume_job *job, bool dry_run, json_t **ret_calls)
+{
+    int error = volume_job_look(job);
+    if (error)
+        return error;
+    error = find_volume(job);
+    if (error)
+        return error;
+    error = prove(job, ret_calls);
+    if (error)
+        return error;
+
+    return dry_run ? 0 : unmount(job);
+}
+
 int
 volume_retire(struct volume_job *job)
 {
     bool dry_run = op_has(&job->op, "dry_run");
     json_auto_t *calls = NULL;
-    int error = volume_job_look(job);
-    if (!error)
-        error = find_volume(job);
-    if (!error)
-        error = prove(job, &calls);
-    if (!error && !dry_run)
-        error = unmount(job);
+    int error = prove_and_unmount(job, dry_run, &calls);
     if (error)
         return op_reword(&job->op, error, "volume %.64s is not retired: %s",
                          json_text(job->op.args, "name"), job->op.why);
+
     json_object_update_new(
         job->op.result,
         json_pack("{s:s, s:s, s:O, s:O, s:[], s:b}", "volume", json_text(job->common, "label"),
@@ -254,7 +288,13 @@ volume_retire(struct volume_job *job)
                   json_object_get(the_volume(job), "hosts"), "files",
                   json_object_get(json_object_get(json_array_get(calls, 0), "result"), "files"),
                   "fstab", "dry_run", dry_run));
-    if (!dry_run && ((error = unlist(job, calls)) || (error = forget(job))))
+    if (dry_run)
+        return 0;
+
+    error = unlist(job, calls);
+    if (!error)
+        error = forget(job);
+    if (error)
         return op_reword(&job->op, error,
                          "the volume is unmounted, but: %s; remove it from /etc/fstab, and "
                          "finish with botella volume forget",
