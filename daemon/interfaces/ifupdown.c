@@ -59,12 +59,15 @@ read_text(const char *path, char **ret_text, char why[INTERFACE_WHY_SIZE])
 {
     size_t size;
     int error = file_read(path, TEXT_MAX, ret_text, &size);
-    if (!error && strlen(*ret_text) != size) {
+    if (error)
+        return fail(error, "read", path, why);
+
+    if (strlen(*ret_text) != size) { /* it contains a NUL */
         free(*ret_text);
         *ret_text = NULL;
-        error = BOT_ECONFIG;
+        return fail(BOT_ECONFIG, "read", path, why);
     }
-    return error ? fail(error, "read", path, why) : 0;
+    return 0;
 }
 
 /* Appends the files that 'text', which is that of 'path', includes. */
@@ -72,7 +75,10 @@ static int
 include(const char *path, const char *text, unsigned depth, FILE *to, char why[INTERFACE_WHY_SIZE])
 {
     char word[STANZA_WORD_SIZE], folder[PATH_MAX], pattern[PATH_MAX + STANZA_WORD_SIZE + 4];
-    int error = depth > DEPTH_MAX ? fail(-ELOOP, "read", path, why) : 0;
+    if (depth > DEPTH_MAX)
+        return fail(-ELOOP, "read", path, why);
+
+    int error = 0;
     for (struct stanza_line line = { text }; !error && stanza_next(&line);) {
         bool whole_folder = !strcmp(line.key, "source-directory") ||
                             !strcmp(line.key, "source-dir");
@@ -80,17 +86,20 @@ include(const char *path, const char *text, unsigned depth, FILE *to, char why[I
         struct stat status;
         if (!whole_folder && strcmp(line.key, "source") != 0)
             continue;
+
         snprintf(folder, sizeof folder, "%s", path);
         stanza_word(&line, 1, word);
         snprintf(pattern, sizeof pattern, "%s/%s%s", *word == '/' ? "" : dirname(folder), word,
                  whole_folder ? "/*" : "");
         (void)glob(pattern, 0, NULL, &found);
+
         for (size_t i = 0; !error && i < found.gl_pathc; i++) {
             CLEANUP_FREE char *more = NULL;
             const char *file = found.gl_pathv[i];
             if (stat(file, &status) || !S_ISREG(status.st_mode) ||
                 (whole_folder && strpbrk(strrchr(file, '/'), ".~")))
                 continue;
+
             error = read_text(file, &more, why);
             if (error)
                 break;
@@ -107,7 +116,8 @@ ifupdown_read(struct ifupdown *ret_files, char why[INTERFACE_WHY_SIZE])
 {
     struct stat status;
     size_t size;
-    *ret_files = (struct ifupdown){ find_manager() };
+
+    *ret_files = (struct ifupdown){ .manager = find_manager() };
     if (strcmp(ret_files->manager, "ifupdown") != 0) {
         snprintf(why, INTERFACE_WHY_SIZE,
                  "Botella can change a host's network only through ifupdown, and this host uses "
@@ -115,16 +125,20 @@ ifupdown_read(struct ifupdown *ret_files, char why[INTERFACE_WHY_SIZE])
                  strcmp(ret_files->manager, "unknown") ? ret_files->manager : "something else");
         return BOT_EREFUSED;
     }
+
     if (lstat(INTERFACES_PATH, &status) == 0 && !S_ISREG(status.st_mode)) {
         snprintf(why, INTERFACE_WHY_SIZE,
                  INTERFACES_PATH " is not a regular file, so another tool may manage it");
         return BOT_EREFUSED;
     }
+
     int error = read_text(INTERFACES_PATH, &ret_files->text, why);
     if (error)
         return error;
+
     FILE *to = open_memstream(&ret_files->included, &size);
-    error = to ? include(INTERFACES_PATH, ret_files->text, 0, to, why) : 0;
+    if (to)
+        error = include(INTERFACES_PATH, ret_files->text, 0, to, why);
     if (!to || fclose(to))
         error = fail(-ENOMEM, "read", INTERFACES_PATH, why);
     if (error)
@@ -147,10 +161,11 @@ static int
 write_copy(const char *path, const char *text, char why[INTERFACE_WHY_SIZE])
 {
     struct stat status;
-    int error = stat(INTERFACES_PATH, &status)
-                    ? -errno
-                    : file_replace_for(path, text, strlen(text), status.st_mode & 0777,
-                                       status.st_uid, status.st_gid);
+    if (stat(INTERFACES_PATH, &status))
+        return fail(-errno, "write", path, why);
+
+    int error = file_replace_for(path, text, strlen(text), status.st_mode & 0777, status.st_uid,
+                                 status.st_gid);
     return error ? fail(error, "write", path, why) : 0;
 }
 
@@ -163,19 +178,23 @@ ifupdown_begin_trial(const char *text, char why[INTERFACE_WHY_SIZE])
 int
 ifupdown_keep(const char *old_text, char why[INTERFACE_WHY_SIZE])
 {
-    CLEANUP_FREE char *now = NULL;
     int error = write_copy(IFUPDOWN_BACKUP_PATH, old_text, why);
-    if (!error)
-        error = read_text(INTERFACES_PATH, &now, why);
     if (error)
         return error;
+
+    CLEANUP_FREE char *now = NULL;
+    error = read_text(INTERFACES_PATH, &now, why);
+    if (error)
+        return error;
+
     if (strcmp(now, old_text) != 0) {
         snprintf(why, INTERFACE_WHY_SIZE, INTERFACES_PATH " was edited meanwhile");
         return BOT_ESTALE;
     }
-    return rename(IFUPDOWN_TRIAL_PATH, INTERFACES_PATH)
-               ? fail(-errno, "replace", INTERFACES_PATH, why)
-               : 0;
+
+    if (rename(IFUPDOWN_TRIAL_PATH, INTERFACES_PATH))
+        return fail(-errno, "replace", INTERFACES_PATH, why);
+    return 0;
 }
 
 int
@@ -187,18 +206,22 @@ ifupdown_sync(char why[INTERFACE_WHY_SIZE])
 
 /* --- running ---------------------------------------------------------------------------------- */
 
+/* Runs a program for the interface 'name'.  If it fails, 'why' gets the end of its output. */
 static int
 run(char *const *argv, const char *name, uint32_t limit_ms, char why[INTERFACE_WHY_SIZE])
 {
     CLEANUP_FREE char *output = NULL;
-    int status = 0, error = process_run(argv, limit_ms, &output, &status);
+    int status = 0;
+    int error = process_run(argv, limit_ms, &output, &status);
     if (!error && !status)
         return 0;
+
     size_t length = output ? strlen(output) : 0;
     while (length && output[length - 1] == '\n')
         output[--length] = '\0';
     for (char *at = output; at && (at = strchr(at, '\n'));)
         *at = ' ';
+
     snprintf(why, INTERFACE_WHY_SIZE, "%s %s failed: %.400s", strrchr(argv[0], '/') + 1, name,
              error ? bot_strerror(error) : output + (length > 400 ? length - 400 : 0));
     return error ? error : -EIO;
@@ -216,7 +239,8 @@ run_each(const char *program, const char *file, const json_t *names, bool revers
         const char *name = json_string_value(json_array_get(names, reverse ? count - 1 - i : i));
         const char *argv[] = { program, "--force", "-i", file, name, NULL };
         int error = run((char *const *)argv, name, limit_ms, first ? later : why);
-        first = first ? first : error;
+        if (!first)
+            first = error;
     }
     return first;
 }
@@ -232,7 +256,8 @@ run_commands(const json_t *commands, char why[INTERFACE_WHY_SIZE])
         const char *argv[] = { "/bin/sh", "-c", "PATH=/usr/sbin:/usr/bin:/sbin:/bin; eval \"$0\"",
                                command, NULL };
         int error = run((char *const *)argv, command, REVERT_STEP_MS, first ? later : why);
-        first = first ? first : error;
+        if (!first)
+            first = error;
     }
     return first;
 }
@@ -242,22 +267,31 @@ await_link(const char *name, char why[INTERFACE_WHY_SIZE])
 {
     const char *argv[] = { IP, "link", "set", "dev", name, "up", NULL };
     int error = run((char *const *)argv, name, REVERT_STEP_MS, why);
-    for (uint64_t until_ms = clock_now_ms() + LINK_MS; !error && clock_now_ms() < until_ms;) {
+    if (error)
+        return error;
+
+    for (uint64_t until_ms = clock_now_ms() + LINK_MS; clock_now_ms() < until_ms;) {
         clock_sleep_ms(100);
         json_auto_t *link = links_get(name);
         if (json_flag(link, "carrier"))
             return 0;
         snprintf(why, INTERFACE_WHY_SIZE, "%s has no link", name);
     }
-    return error ? error : -ENOLINK;
+    return -ENOLINK;
 }
 
 int
 ifupdown_apply(const json_t *steps, uint32_t limit_ms, char why[INTERFACE_WHY_SIZE])
 {
-    int error = *json_str(steps, "needs_link") ? await_link(json_str(steps, "needs_link"), why) : 0;
-    if (error || (error = run_commands(json_object_get(steps, "commands"), why)))
+    const char *needs_link = json_str(steps, "needs_link");
+    int error = *needs_link ? await_link(needs_link, why) : 0;
+    if (error)
         return error;
+
+    error = run_commands(json_object_get(steps, "commands"), why);
+    if (error)
+        return error;
+
     /* ifdown complains about addresses that are gone with their link.  The result is checked. */
     if (run_each(IFDOWN, INTERFACES_PATH, json_object_get(steps, "down"), false, limit_ms, why))
         log_note("%s", why);
@@ -271,7 +305,7 @@ restore_lower(const json_t *steps)
     const char *name;
     json_t *was;
     json_object_foreach(json_object_get(steps, "lower"), name, was) {
-        const char *state = json_is_true(json_object_get(was, "up")) ? "up" : "down";
+        const char *state = json_flag(was, "up") ? "up" : "down";
         const char *argv[] = { IP, "link", "set", "dev", name, "mtu", mtu, state, NULL };
         snprintf(mtu, sizeof mtu, "%lld", json_number(was, "mtu"));
         (void)run((char *const *)argv, name, REVERT_STEP_MS, ignored);
@@ -284,11 +318,13 @@ ifupdown_revert(const json_t *steps, char why[INTERFACE_WHY_SIZE])
     const json_t *down = json_object_get(steps, "down"), *up = json_object_get(steps, "up");
     const char *name = json_text(steps, "name");
     const char *delete[] = { IP, "link", "del", "dev", name, NULL };
+
     if (json_object_get(steps, "undo")) {
         int error = run_commands(json_object_get(steps, "undo"), why);
         restore_lower(steps);
         return error;
     }
+
     /* These fail for whatever had not been done yet. */
     (void)run_each(IFDOWN, IFUPDOWN_TRIAL_PATH, up, true, REVERT_STEP_MS, why);
     (void)run_each(IFDOWN, INTERFACES_PATH, down, false, REVERT_STEP_MS, why);

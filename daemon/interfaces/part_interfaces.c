@@ -59,8 +59,9 @@ static void
 add_nic_details(json_t *nic)
 {
     char folder[64], path[96], driver[256] = "";
-    snprintf(folder, sizeof folder, "/sys/class/net/%.15s", json_text(nic, "name"));
+    snprintf(folder, sizeof folder, "/sys/class/net/%.15s", json_str(nic, "name"));
     snprintf(path, sizeof path, "%s/device/driver", folder);
+
     uint64_t speed = sysfs_number(folder, "speed"); /* -1 without a link */
     if (speed && speed < INT32_MAX)
         json_object_set_new(nic, "speed_mbit", json_integer((json_int_t)speed));
@@ -72,16 +73,18 @@ static int
 list_work(void *arg)
 {
     struct listing *listing = arg;
-    struct ifupdown files = { "unknown" };
+    struct ifupdown files = { .manager = "unknown" };
     char why[INTERFACE_WHY_SIZE] = RELOCATED;
     json_auto_t *links = links_list();
     if (!links)
         return -EIO;
+
     int error = listing->relocated ? BOT_EREFUSED : ifupdown_read(&files, why);
     json_t *list = interfaces_describe(links, error ? "" : files.text);
     for (size_t i = 0; i < json_array_size(list); i++)
         if (json_says(json_array_get(list, i), "kind", "nic"))
             add_nic_details(json_array_get(list, i));
+
     listing->result = json_pack("{s:s, s:s, s:o*, s:o}", "host", listing->host, "manager",
                                 files.manager, "read_only", error ? rpc_json_text(why) : NULL,
                                 "interfaces", list);
@@ -119,6 +122,7 @@ on_list(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
+
     listing->request = request;
     listing->relocated = is_relocated(self->agent);
     text_copy(listing->host, self->agent->host.name);
@@ -172,6 +176,7 @@ list_candidates(const struct agent *agent)
             if (host->address[link][0])
                 add_candidate(list, "host ", host->name, host->address[link],
                               (int)strlen(host->address[link]), roster->port);
+
     for (const struct volume *volume = first_volume(agent); volume; volume = volume->next)
         add_portals(list, volume);
     return list;
@@ -184,11 +189,12 @@ own_networks(const struct agent *agent)
     json_t *list = json_array(), *network;
     const char *key;
     json_object_foreach(all, key, network)
-        if (roster_zones_have(&agent->host.self->zones, json_text(network, "zone")))
+        if (roster_zones_have(&agent->host.self->zones, json_str(network, "zone")))
             json_array_append(list, network);
     return list;
 }
 
+/* Whether this host has no guests but crashed ones, and is in maintenance if it has volumes. */
 static bool
 is_idle(struct agent *agent)
 {
@@ -225,11 +231,13 @@ change_done(void *arg, const struct rpc_answer *outcome)
     struct rpc_request *request = self->request;
     json_auto_t *args = self->args;
     const char *name = json_text(args, "name");
+
     self->run = NULL;
     self->request = NULL;
     self->args = NULL;
     self->unconfirmed = false;
     self->recover_ms = 0;
+
     if (!outcome->error) {
         json_t *result = json_copy(outcome->result);
         json_object_set_new(result, "host", json_string(self->agent->host.name));
@@ -238,7 +246,8 @@ change_done(void *arg, const struct rpc_answer *outcome)
         rpc_request_result(request, result);
         return;
     }
-    /* Without an answer of the helper, the recovery tells. */
+
+    /* If the helper has not answered, the recovery raises the event. */
     bool lost = outcome->error == BOT_EUNKNOWN || self->changes.stopped;
     if (self->applied && !lost)
         tell_reverted(self->agent, name, outcome->message);
@@ -263,27 +272,46 @@ start_helper(struct interfaces *self, const char *call, json_t *args, run_done *
     json_decref(args);
 }
 
+/* Returns why this host cannot change its network now, or NULL. */
+static const char *
+find_obstacle(const struct interfaces *self)
+{
+    const struct agent *agent = self->agent;
+    if (is_relocated(agent))
+        return RELOCATED;
+    if (self->run)
+        return "it is changing its network already; see botella tasks";
+    if (!agent->host.self || !agent->settings)
+        return "it does not know the cluster's networks; see botella status";
+    return NULL;
+}
+
+static enum event_kind
+event_of(const char *verb)
+{
+    if (strcmp(verb, "add") == 0)
+        return EVENT_INTERFACE_ADDED;
+    if (strcmp(verb, "set") == 0)
+        return EVENT_INTERFACE_CHANGED;
+    return EVENT_INTERFACE_REMOVED;
+}
+
 static void
 on_change(struct rpc_request *request, json_t *args, void *data)
 {
     struct interfaces *self = data;
     struct agent *agent = self->agent;
     const struct roster_host *own = agent->host.self;
-    const char *obstacle = is_relocated(agent) ? RELOCATED
-                           : self->run ? "it is changing its network already; see botella tasks"
-                           : !own || !agent->settings
-                               ? "it does not know the cluster's networks; see botella status"
-                               : NULL;
+    const char *obstacle = find_obstacle(self);
     if (obstacle) {
         rpc_request_error(request, BOT_EREFUSED, "host %s: %s", agent->host.name, obstacle);
         return;
     }
+
     self->request = request;
     self->args = json_incref(args);
     const char *verb = strchr(rpc_request_verb(request), '.') + 1;
-    self->event = !strcmp(verb, "add")   ? EVENT_INTERFACE_ADDED
-                  : !strcmp(verb, "set") ? EVENT_INTERFACE_CHANGED
-                                         : EVENT_INTERFACE_REMOVED;
+    self->event = event_of(verb);
     self->applied = false;
     start_helper(self, verb,
                  json_pack("{s:O, s:o, s:[s, s*], s:o, s:b, s:b}", "args", args, "networks",
@@ -316,6 +344,7 @@ on_confirm(struct rpc_request *request, json_t *args, void *data)
                           name, self->agent->host.name);
         return;
     }
+
     self->unconfirmed = false;
     int error = run_call_process(self->run, "confirm", json_object(),
                                  &(struct rpc_callback){ .done = on_confirmed, .data = request });
@@ -343,6 +372,7 @@ on_tick(void *data, const struct inventory_table *table)
     (void)table;
     if (self->run || clock_now_ms() < self->recover_ms)
         return;
+
     self->recover_ms = clock_now_ms() + RECOVER_AGAIN_MS;
     if (access(host_path(self->agent->host.run_dir, TRIAL_JOURNAL, path, sizeof path), F_OK) == 0)
         start_helper(self, "recover", json_object(), recover_done);
@@ -372,14 +402,17 @@ part_open(struct agent *agent, void **ret_self)
     if (!self)
         return -ENOMEM;
     *self = (struct interfaces){ agent, { agent->loop, LISTS_MAX, "listings" }, { agent->loop } };
-    int error = 0;
-    for (size_t i = 0; !error && i < ARRAY_SIZE(calls); i++)
-        error = rpc_verbs_add(agent->verbs, calls[i].call, calls[i].handler, self);
-    if (error)
-        free(self);
-    else
-        *ret_self = self;
-    return error;
+
+    for (size_t i = 0; i < ARRAY_SIZE(calls); i++) {
+        int error = rpc_verbs_add(agent->verbs, calls[i].call, calls[i].handler, self);
+        if (error) {
+            free(self);
+            return error;
+        }
+    }
+
+    *ret_self = self;
+    return 0;
 }
 
 const struct agent_part part_interfaces = {

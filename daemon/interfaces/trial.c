@@ -62,6 +62,7 @@ listen_for(struct trial *trial, int ms, char why[INTERFACE_WHY_SIZE])
             snprintf(why, INTERFACE_WHY_SIZE, message ? "cancelled" : "botellad has stopped");
             return -ECANCELED;
         }
+
         if (json_says(message, "call", "confirm"))
             trial->confirm_id = json_number(message, "id");
         ms = 0;
@@ -88,6 +89,7 @@ is_in_order(const struct trial *trial, char why[INTERFACE_WHY_SIZE])
     json_auto_t *links = links_list();
     if (!interface_plan_is_met(trial->plan.steps, links, why))
         return false;
+
     const json_t *lost = contact_lost(trial->witnesses);
     if (lost)
         snprintf(why, INTERFACE_WHY_SIZE, "the host lost contact with %s at %s",
@@ -99,23 +101,30 @@ is_in_order(const struct trial *trial, char why[INTERFACE_WHY_SIZE])
 static int
 judge(struct trial *trial, uint64_t limit_ms, char why[INTERFACE_WHY_SIZE])
 {
-    bool needs_confirmation = json_is_true(json_object_get(trial->args, "confirm"));
+    bool needs_confirmation = json_flag(trial->args, "confirm");
     uint64_t until_ms = clock_now_ms() + limit_ms;
     report(trial, TRIAL_CHECKING, "checking contact with the other hosts and the array");
+
     for (unsigned good = 0;;) {
         good = is_in_order(trial, why) ? good + 1 : 0;
         int error = listen_for(trial, 0, why);
-        if (error || (good >= GOOD_ROUNDS && (!needs_confirmation || trial->confirm_id)))
+        if (error)
             return error;
+        if (good >= GOOD_ROUNDS && (!needs_confirmation || trial->confirm_id))
+            return 0;
+
+        /* A first good round earns another, even after the deadline. */
         if (clock_now_ms() >= until_ms && good != 1) {
             if (good)
                 snprintf(why, INTERFACE_WHY_SIZE, "it was not confirmed within %u s",
                          (unsigned)(limit_ms / 1000));
             return -ETIMEDOUT;
         }
+
         if (good == GOOD_ROUNDS)
             report(trial, TRIAL_UNCONFIRMED, "waiting for botella interface confirm");
-        if ((error = listen_for(trial, ROUND_MS, why)))
+        error = listen_for(trial, ROUND_MS, why);
+        if (error)
             return error;
     }
 }
@@ -125,13 +134,16 @@ static int
 revert_once(const json_t *steps, char why[INTERFACE_WHY_SIZE])
 {
     int error = ifupdown_revert(steps, why);
-    for (unsigned round = 0; !error && round < REVERT_ROUNDS; round++) {
+    if (error)
+        return error;
+
+    for (unsigned round = 0; round < REVERT_ROUNDS; round++) {
         json_auto_t *links = links_list();
         if (interface_plan_is_undone(steps, links, why))
             return 0;
         clock_sleep_ms(ROUND_MS);
     }
-    return error ? error : -EIO;
+    return -EIO;
 }
 
 /* Sets trial->op.why.  If botellad cannot be told, the journal stays for the next one. */
@@ -142,6 +154,7 @@ revert(struct trial *trial, json_t *steps, const char *reason)
     int error = revert_once(steps, why);
     for (unsigned tries = 1; error && tries < REVERT_TRIES; tries++)
         error = revert_once(steps, why);
+
     if (error)
         snprintf(trial->op.why, sizeof trial->op.why,
                  "%s; reverting failed, too (%s): " INTERFACES_PATH " is unchanged, so a reboot "
@@ -150,12 +163,43 @@ revert(struct trial *trial, json_t *steps, const char *reason)
     else
         snprintf(trial->op.why, sizeof trial->op.why, "%s; the change was reverted", reason);
     log_warn("%s: %s", json_text(steps, "name"), trial->op.why);
+
     json_object_set_new(steps, "why", rpc_json_text(trial->op.why));
     (void)listen_for(trial, 0, why);
-    trial->journal_stays = trial->orphaned && !write_journal(trial, steps, why);
+    trial->journal_stays = false;
+    if (trial->orphaned)
+        trial->journal_stays = write_journal(trial, steps, why) == 0;
     if (!trial->journal_stays)
         (void)unlink(trial->journal);
     (void)unlink(IFUPDOWN_TRIAL_PATH);
+}
+
+/* Writes the trial's file and the journal.  The network is not touched yet. */
+static int
+prepare(struct trial *trial)
+{
+    int error = listen_for(trial, ANSWER_MS, trial->op.why);
+    if (error)
+        return error;
+
+    error = ifupdown_begin_trial(trial->plan.text, trial->op.why);
+    if (error)
+        return error;
+    return write_journal(trial, trial->plan.steps, trial->op.why);
+}
+
+/* After an error, the caller must revert the change. */
+static int
+apply_and_keep(struct trial *trial, uint32_t limit_ms, char why[INTERFACE_WHY_SIZE])
+{
+    int error = ifupdown_apply(trial->plan.steps, MAX_OF(limit_ms, TRIAL_DEFAULT_S * 1000U), why);
+    if (error)
+        return error;
+
+    error = judge(trial, limit_ms, why);
+    if (error)
+        return error;
+    return ifupdown_keep(trial->files.text, why);
 }
 
 static int
@@ -164,29 +208,25 @@ try_change(struct trial *trial, json_t *result)
     long long seconds = json_number(trial->args, "timeout");
     uint32_t limit_ms = (uint32_t)(seconds ? seconds : TRIAL_DEFAULT_S) * 1000;
     char why[INTERFACE_WHY_SIZE];
+
     op_progress(&trial->op, json_pack("{s:O}", "begun", result));
-    int error = listen_for(trial, ANSWER_MS, trial->op.why);
-    if (!error)
-        error = ifupdown_begin_trial(trial->plan.text, trial->op.why);
-    if (!error)
-        error = write_journal(trial, trial->plan.steps, trial->op.why);
+    int error = prepare(trial);
     if (error) {
         (void)unlink(IFUPDOWN_TRIAL_PATH);
         return error;
     }
+
     report(trial, TRIAL_APPLYING, "applying the change");
-    error = ifupdown_apply(trial->plan.steps, MAX_OF(limit_ms, TRIAL_DEFAULT_S * 1000U), why);
-    if (!error)
-        error = judge(trial, limit_ms, why);
-    if (!error)
-        error = ifupdown_keep(trial->files.text, why);
+    error = apply_and_keep(trial, limit_ms, why);
     if (error) {
         report(trial, TRIAL_REVERTING, why);
         revert(trial, trial->plan.steps, why);
         return error;
     }
+
     (void)unlink(trial->journal);
-    if ((error = ifupdown_sync(why)))
+    error = ifupdown_sync(why);
+    if (error)
         snprintf(trial->op.why, sizeof trial->op.why,
                  "the change is in effect, but may not last: %s", why);
     return error;
@@ -205,12 +245,28 @@ stanzas_of(const char *text, const char *name)
 }
 
 static int
+make_plan(struct trial *trial, const struct interface_host *host, const char *verb)
+{
+    if (!host->links) {
+        text_copy(trial->plan.why, "cannot list the host's interfaces");
+        return -EIO;
+    }
+
+    if (strcmp(verb, "set") == 0)
+        return interface_plan_set(host, trial->args, &trial->plan);
+    if (strcmp(verb, "remove") == 0)
+        return interface_plan_remove(host, trial->args, &trial->plan);
+    return interface_plan_add(host, trial->args, &trial->plan);
+}
+
+static int
 change(struct trial *trial, const char *verb, json_t **ret_result)
 {
     bool adds = strcmp(verb, "remove") != 0;
     int error = ifupdown_read(&trial->files, trial->op.why);
     if (error)
         return error;
+
     trial->witnesses = contact_find(json_object_get(trial->op.args, "candidates"));
     json_auto_t *links = links_list();
     const struct interface_host host = {
@@ -220,19 +276,16 @@ change(struct trial *trial, const char *verb, json_t **ret_result)
         .networks = json_object_get(trial->op.args, "networks"),
         .addresses = json_object_get(trial->op.args, "addresses"),
         .witnesses = trial->witnesses,
-        .several_zones = json_is_true(json_object_get(trial->op.args, "several_zones")),
-        .idle = json_is_true(json_object_get(trial->op.args, "idle")),
+        .several_zones = json_flag(trial->op.args, "several_zones"),
+        .idle = json_flag(trial->op.args, "idle"),
     };
-    text_copy(trial->plan.why, "cannot list the host's interfaces");
-    error = !links                 ? -EIO
-            : !strcmp(verb, "set") ? interface_plan_set(&host, trial->args, &trial->plan)
-            : adds                 ? interface_plan_add(&host, trial->args, &trial->plan)
-                                   : interface_plan_remove(&host, trial->args, &trial->plan);
+    error = make_plan(trial, &host, verb);
     if (error) {
         text_copy(trial->op.why, trial->plan.why);
         return error;
     }
-    bool dry_run = json_is_true(json_object_get(trial->args, "dry_run"));
+
+    bool dry_run = json_flag(trial->args, "dry_run");
     const json_t *steps = trial->plan.steps;
     *ret_result = json_pack(
         "{s:s, s:s, s:O, s:I, s:b, s:o}", "name", json_text(steps, "name"), "kind",
@@ -265,6 +318,7 @@ serve(struct trial *trial, const char *verb, json_t **ret_result)
     char path[PATH_MAX];
     snprintf(trial->journal, sizeof trial->journal, "%s/" TRIAL_JOURNAL, folder);
     snprintf(path, sizeof path, "%s/" TRIAL_LOCK, folder);
+
     CLEANUP_CLOSE int lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (lock < 0 || flock(lock, LOCK_EX)) {
         int error = -errno;
@@ -272,6 +326,7 @@ serve(struct trial *trial, const char *verb, json_t **ret_result)
                  bot_strerror(error));
         return error;
     }
+
     json_t *recovered = recover(trial);
     if (recovers) {
         *ret_result = recovered;
@@ -291,6 +346,7 @@ run(struct op *op, const char *call)
     json_object_update_new(op->result, result);
     if (trial->confirm_id)
         op_serve_answer(op, trial->confirm_id, error);
+
     json_decref(trial->witnesses);
     interface_plan_clear(&trial->plan);
     ifupdown_clear(&trial->files);
