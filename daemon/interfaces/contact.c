@@ -34,6 +34,7 @@ begin_connection(const json_t *witness)
     struct addrinfo *to = resolve(witness, AI_NUMERICHOST);
     if (!to)
         return -1;
+
     int fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd >= 0 && connect(fd, to->ai_addr, to->ai_addrlen) && errno != EINPROGRESS)
         scope_close(&fd);
@@ -45,12 +46,19 @@ begin_connection(const json_t *witness)
 static bool
 is_answered(int fd, uint64_t until_ms)
 {
+    if (fd < 0)
+        return false;
+
     uint64_t now_ms = clock_now_ms();
-    int error = 0, left_ms = now_ms < until_ms ? (int)(until_ms - now_ms) : 0;
+    int left_ms = now_ms < until_ms ? (int)(until_ms - now_ms) : 0;
+    if (poll(&(struct pollfd){ .fd = fd, .events = POLLOUT }, 1, left_ms) <= 0)
+        return false;
+
+    int error = 0;
     socklen_t size = sizeof error;
-    return fd >= 0 && poll(&(struct pollfd){ .fd = fd, .events = POLLOUT }, 1, left_ms) > 0 &&
-           getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) == 0 &&
-           (!error || error == ECONNREFUSED);
+    if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size))
+        return false;
+    return !error || error == ECONNREFUSED;
 }
 
 /* Tries all at once.  Returns how many entries of 'ret_answered' it has set. */
@@ -61,6 +69,7 @@ probe(const json_t *witnesses, bool ret_answered[WITNESSES_MAX])
     int fds[WITNESSES_MAX];
     for (size_t i = 0; i < count; i++)
         fds[i] = begin_connection(json_array_get(witnesses, i));
+
     uint64_t until_ms = clock_now_ms() + CONNECT_MS;
     for (size_t i = 0; i < count; i++) {
         ret_answered[i] = is_answered(fds[i], until_ms);
@@ -76,17 +85,18 @@ add_numeric(json_t *list, const json_t *candidate)
     struct addrinfo *found = resolve(candidate, 0);
     if (!found)
         return;
+
     int error = getnameinfo(found->ai_addr, found->ai_addrlen, address, sizeof address, NULL, 0,
                             NI_NUMERICHOST);
     freeaddrinfo(found);
-    json_auto_t *witness = error ? NULL
-                                 : json_pack("{s:s, s:s, s:I}", "name",
-                                             json_text(candidate, "name"), "address", address,
-                                             "port", (json_int_t)json_number(candidate, "port"));
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (json_equal(json_array_get(list, i), witness))
-            return;
-    json_array_append(list, witness);
+    if (error)
+        return;
+
+    json_auto_t *witness = json_pack("{s:s, s:s, s:I}", "name", json_text(candidate, "name"),
+                                     "address", address, "port",
+                                     (json_int_t)json_number(candidate, "port"));
+    if (!json_array_has(list, witness))
+        json_array_append(list, witness);
 }
 
 static void
@@ -111,9 +121,11 @@ contact_find(const json_t *candidates)
     json_auto_t *all = json_array();
     json_t *witnesses = json_array();
     bool answered[WITNESSES_MAX];
+
     for (size_t i = 0; i < json_array_size(candidates); i++)
         add_numeric(all, json_array_get(candidates, i));
     add_kernel_portals(all);
+
     for (size_t i = 0, count = probe(all, answered); i < count; i++)
         if (answered[i])
             json_array_append(witnesses, json_array_get(all, i));

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Describes the host's interfaces for interface.list. */
 #include "daemon/interfaces/plan_private.h"
 
 #include "base/rpc.h"
@@ -25,15 +26,17 @@ describe(const json_t *links, const char *name, const json_t *link, const char *
         else
             json_array_append_new(ports, rpc_json_text(port));
     }
+
     json_t *item =
         json_pack("{s:o, s:s, s:b, s:O*, s:O*, s:O*, s:s*, s:s*, s:O*, s:o, s:I, s:b}", "name",
                   rpc_json_text(name), "kind", plan_is_nic(link) ? "nic" : json_text(link, "kind"),
-                  "link", json_is_true(json_object_get(link, "carrier")), "mac",
-                  json_object_get(link, "mac"), "mtu", json_object_get(link, "mtu"), "addresses",
-                  json_object_get(link, "subnets"), "master", plan_related(links, link, "master"),
-                  "parent", plan_related(links, link, "parent"), "vlan",
-                  json_object_get(link, "vlan"), "ports", ports, "guest_ports", taps, "removable",
+                  "link", json_flag(link, "carrier"), "mac", json_object_get(link, "mac"), "mtu",
+                  json_object_get(link, "mtu"), "addresses", json_object_get(link, "subnets"),
+                  "master", plan_related(links, link, "master"), "parent",
+                  plan_related(links, link, "parent"), "vlan", json_object_get(link, "vlan"),
+                  "ports", ports, "guest_ports", taps, "removable",
                   stanzas_option(text, name, STANZA_KIND, kind)[0] != '\0');
+
     if (json_says(link, "kind", "bridge"))
         json_object_set_new(item, "vlan_filtering",
                             json_boolean(json_number(link, "vlan_filtering")));
@@ -53,6 +56,7 @@ interfaces_describe(const json_t *links, const char *text)
         if (json_object_get(link, "mac") && !json_says(link, "kind", "tun") &&
             !json_says(link, "kind", "ifb"))
             json_array_append_new(list, describe(links, name, link, text));
+
     /* What did not come up must still be removable. */
     for (struct stanza_line line = { text }; stanza_next(&line);)
         if (!strcmp(line.key, STANZA_KIND) && !json_object_get(links, line.iface))

@@ -12,7 +12,9 @@
 const char *
 interface_kind_name(enum interface_kind kind)
 {
-    return kind == INTERFACE_BRIDGE ? "bridge" : kind == INTERFACE_BOND ? "bond" : "vlan";
+    if (kind == INTERFACE_BRIDGE)
+        return "bridge";
+    return kind == INTERFACE_BOND ? "bond" : "vlan";
 }
 
 static void
@@ -39,6 +41,7 @@ copy_renamed(FILE *to, const struct stanza_line *line, const char *name)
         copy_line(to, line);
 }
 
+/* Closes the stream of open_memstream().  Returns its text, or NULL after an error. */
 static char *
 finish(FILE *to, char **text)
 {
@@ -73,12 +76,14 @@ write_bridge(FILE *to, const struct interface_wish *wish)
             wish->range_count ? " vlan_filtering 1" : "");
     if (!wish->port_count)
         return;
+
     /* Otherwise its MAC address would change as guests come and go. */
     fprintf(to, "    pre-up ip link set dev %s address $(cat /sys/class/net/%s/address)\n",
             wish->name, port);
     if (wish->mtu)
         fprintf(to, "    pre-up ip link set dev %s mtu %u\n", port, wish->mtu);
     fprintf(to, "    pre-up ip link set dev %s master %s up\n", port, wish->name);
+
     for (unsigned i = 0; i < wish->range_count; i++) {
         fprintf(to, "    pre-up bridge vlan add dev %s vid %u", port, wish->ranges[i][0]);
         if (wish->ranges[i][1] != wish->ranges[i][0])
@@ -119,6 +124,7 @@ write_link(FILE *to, const struct interface_wish *wish)
             interface_kind_name(wish->kind));
     if (wish->moves_addresses)
         fprintf(to, "    " STANZA_ADDRESSES_FROM " %s\n", wish->ports[0]);
+
     fprintf(to, "    pre-up test -d /sys/class/net/%s || ", name);
     if (wish->kind == INTERFACE_BRIDGE)
         write_bridge(to, wish);
@@ -128,6 +134,7 @@ write_link(FILE *to, const struct interface_wish *wish)
         write_vlan(to, wish);
     if (wish->mtu)
         fprintf(to, "    pre-up ip link set dev %s mtu %u\n", name, wish->mtu);
+
     /* Otherwise its guests would reach the host, by its other addresses or a link-local one. */
     bool closes = wish->kind == INTERFACE_BRIDGE && !wish->moves_addresses;
     if (closes && !wish->address[0])
@@ -137,6 +144,7 @@ write_link(FILE *to, const struct interface_wish *wish)
                 "    pre-up test ! -d /proc/sys/net/ipv6 || "
                 "echo 1 >/proc/sys/net/ipv6/conf/%s/disable_ipv6\n",
                 name);
+
     fprintf(to, "    post-down test ! -d /sys/class/net/%s || ip link del dev %s\n", name, name);
 }
 
@@ -150,17 +158,20 @@ interfaces_with(const char *text, const struct interface_wish *wish)
     FILE *to = open_memstream(&result, &size);
     if (!to)
         return NULL;
+
     for (struct stanza_line line = { text }; stanza_next(&line);) {
         if (gives_address(&line, source))
             continue;
         source_stays |= stanza_is_of(&line, source);
         copy_line(to, &line);
     }
+
     fprintf(to, "\n");
     /* Its "auto" or "allow-hotplug" line needs a stanza. */
     if (wish->moves_addresses && !source_stays)
         fprintf(to, "iface %s inet manual\n    " STANZA_PORT_OF " %s\n", source, wish->name);
     write_link(to, wish);
+
     for (struct stanza_line line = { text }; stanza_next(&line);)
         if (gives_address(&line, source))
             copy_renamed(to, &line, wish->name);
@@ -183,6 +194,7 @@ runs(const struct stanza_line *line, const char *iface, const char *pattern)
     char text[2 * STANZA_WORD_SIZE];
     if (!stanza_is_of(line, iface) || strcmp(line->key, "pre-up") != 0)
         return false;
+
     snprintf(text, sizeof text, "%.*s", (int)strcspn(line->raw, "\n"), line->raw);
     const char *command = strstr(text, "pre-up ");
     return command && !fnmatch(pattern, command + strlen("pre-up "), 0);
@@ -222,6 +234,7 @@ interfaces_with_bridge(const char *text, const struct interface_wish *wish, bool
     FILE *to = open_memstream(&result, &size);
     if (!to)
         return NULL;
+
     for (struct stanza_line line = { text }; stanza_next(&line);) {
         if (runs(&line, name, PORT_LINE) || runs(&line, name, VLAN_LINE) ||
             runs(&line, name, "ip link set dev * address $(cat *)") ||
@@ -232,6 +245,7 @@ interfaces_with_bridge(const char *text, const struct interface_wish *wish, bool
             copy_line(to, &line);
             continue;
         }
+
         if (starts_port)
             fprintf(to, "    pre-up test -d /sys/class/net/%s || ifup %s\n", wish->ports[0],
                     wish->ports[0]);
@@ -277,11 +291,13 @@ is_separator(const struct stanza_line *line, const char *name)
 char *
 interfaces_without(const char *text, const char *name)
 {
-    char source[STANZA_WORD_SIZE], *result = NULL;
+    char source[STANZA_WORD_SIZE];
+    char *result = NULL;
     size_t size;
     FILE *to = open_memstream(&result, &size);
     if (!to)
         return NULL;
+
     stanzas_option(text, name, STANZA_ADDRESSES_FROM, source);
     for (struct stanza_line line = { text }; stanza_next(&line);) {
         struct stanza_line after = line;

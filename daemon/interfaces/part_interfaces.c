@@ -401,7 +401,11 @@ part_open(struct agent *agent, void **ret_self)
     struct interfaces *self = malloc(sizeof *self);
     if (!self)
         return -ENOMEM;
-    *self = (struct interfaces){ agent, { agent->loop, LISTS_MAX, "listings" }, { agent->loop } };
+    *self = (struct interfaces){
+        .agent = agent,
+        .lists = { .loop = agent->loop, .limit = LISTS_MAX, .what = "listings" },
+        .changes = { .loop = agent->loop },
+    };
 
     for (size_t i = 0; i < ARRAY_SIZE(calls); i++) {
         int error = rpc_verbs_add(agent->verbs, calls[i].call, calls[i].handler, self);

@@ -45,7 +45,7 @@ link_with(const json_t *links, const char *key, long long value)
     return NULL;
 }
 
-/* The link's "master" or "parent". */
+/* Returns the name of the link's "master" or "parent", as 'key' says; or NULL. */
 const char *
 plan_related(const json_t *links, const json_t *link, const char *key)
 {
@@ -92,7 +92,7 @@ static bool
 has_witness(const struct interface_host *host, const char *subnet)
 {
     for (size_t i = 0; i < json_array_size(host->witnesses); i++)
-        if (subnet_contains(subnet, json_text(json_array_get(host->witnesses, i), "address")))
+        if (subnet_contains(subnet, json_str(json_array_get(host->witnesses, i), "address")))
             return true;
     return false;
 }
@@ -105,8 +105,8 @@ is_witnessed(const struct interface_host *host, const json_t *subnets)
     size_t i;
     json_array_foreach(host->witnesses, i, witness)
         for (size_t n = 0; n < json_array_size(subnets); n++)
-            if (subnet_contains(text_at(subnets, n), json_text(witness, "address")) &&
-                !any_has_address(host->links, json_text(witness, "address")))
+            if (subnet_contains(text_at(subnets, n), json_str(witness, "address")) &&
+                !any_has_address(host->links, json_str(witness, "address")))
                 return true;
     return false;
 }
@@ -133,6 +133,7 @@ plan_begin_steps(const struct interface_host *host, const char *name, const char
                             name, "kind", kind, "adds", adds, "existed",
                             json_object_get(host->links, name) != NULL, "down", "up", "ports",
                             "addresses", "old_addresses", "lower", "disruptive", false);
+
     for (size_t i = 0; i < json_array_size(host->addresses); i++) {
         if (!any_has_address(host->links, text_at(host->addresses, i)))
             continue;
@@ -160,7 +161,7 @@ plan_remember_lower(const struct interface_host *host, const char *name,
     const json_t *link = json_object_get(host->links, name);
     json_object_set_new(json_object_get(plan->steps, "lower"), name,
                         json_pack("{s:I, s:b}", "mtu", (json_int_t)json_number(link, "mtu"), "up",
-                                  json_is_true(json_object_get(link, "up"))));
+                                  json_flag(link, "up")));
 }
 
 /* For a change that can cut the host off from 'subnets'. */
@@ -173,7 +174,7 @@ plan_check_disruption(const struct interface_host *host, const json_t *args, con
         return interface_refuse(plan, BOT_EREFUSED,
                                 "this change can interrupt the host's cluster or storage traffic: "
                                 "evacuate it first, and leave it in maintenance");
-    if (!is_witnessed(host, subnets) && !json_is_true(json_object_get(args, "confirm")))
+    if (!is_witnessed(host, subnets) && !json_flag(args, "confirm"))
         return interface_refuse(plan, BOT_EREFUSED,
                                 "this change can cut the host off, and no other host or iSCSI "
                                 "portal in that subnet could show it: use --confirm");
@@ -210,6 +211,7 @@ is_movable(const struct stanza_line *line)
         return !stanza_word(line, 4, word)[0] &&
                (!strcmp(line->method, "static") || !strcmp(line->method, "dhcp") ||
                 !strcmp(line->method, "auto"));
+
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         if (strcmp(line->key, keys[i]) == 0)
             return true;
@@ -228,6 +230,7 @@ configures(const char *text, const char *name, const char *address)
         if (!strcmp(line.key, "iface") && strcmp(line.method, "static") != 0 &&
             !strcmp(stanza_word(&line, 2, word), family))
             return true;
+
         plain_address(stanza_word(&line, 1, word), given);
         if (!strcmp(line.key, "address") && subnet_contains(given, address))
             return true;
@@ -253,12 +256,14 @@ plan_check_addresses(const struct interface_host *host, const char *name,
     const json_t *subnets = subnets_of(host, name);
     char address[STANZA_WORD_SIZE];
     int found = 0;
+
     for (struct stanza_line line = { host->included }; stanza_next(&line);)
         if (stanza_is_of(&line, name) && strcmp(line.method, "manual") != 0)
             return interface_refuse(plan, BOT_EREFUSED,
                                     "the addresses of %s are in an included file: move its stanzas "
                                     "to " INTERFACES_PATH " first",
                                     name);
+
     for (struct stanza_line line = { host->text }; stanza_next(&line);) {
         if (!stanza_is_of(&line, name) || !strcmp(line.method, "manual"))
             continue;
@@ -269,6 +274,7 @@ plan_check_addresses(const struct interface_host *host, const char *name,
                                     line.key, name);
         found = 1;
     }
+
     for (size_t i = 0; i < json_array_size(subnets); i++) {
         plain_address(text_at(subnets, i), address);
         if (is_needed(host, text_at(subnets, i)) && !configures(host->text, name, address))
@@ -280,12 +286,16 @@ plan_check_addresses(const struct interface_host *host, const char *name,
     return found;
 }
 
+/* Refuses an interface that a reboot would not bring back. */
 static int
 check_lasting(const struct interface_host *host, const char *name, struct interface_plan *plan)
 {
-    if (plan_is_nic(json_object_get(host->links, name)) ||
-        ((stanzas_define(host->text, name) || stanzas_define(host->included, name)) &&
-         (stanzas_start(host->text, name) || stanzas_start(host->included, name))))
+    if (plan_is_nic(json_object_get(host->links, name)))
+        return 0;
+
+    bool is_defined = stanzas_define(host->text, name) || stanzas_define(host->included, name);
+    bool is_started = stanzas_start(host->text, name) || stanzas_start(host->included, name);
+    if (is_defined && is_started)
         return 0;
     return interface_refuse(plan, BOT_EREFUSED,
                             "%s needs a stanza and an \"auto\" line in " INTERFACES_PATH
@@ -301,6 +311,7 @@ plan_check_port(const struct interface_host *host, const struct interface_wish *
     const char *parent = plan_related(host->links, link, "parent");
     const json_t *below = parent ? json_object_get(host->links, parent) : NULL;
     bool for_bridge = wish->kind == INTERFACE_BRIDGE;
+
     if (!link)
         return interface_refuse(plan, -ENOENT, "there is no interface %s", name);
     if (!plan_is_nic(link) &&
@@ -312,6 +323,7 @@ plan_check_port(const struct interface_host *host, const struct interface_wish *
                                 "%s is a VLAN of %s, so this would join two bridges: use botella "
                                 "network add --vlan instead",
                                 name, parent);
+
     if (check_lasting(host, name, plan))
         return BOT_EREFUSED;
     return check_unused(host, name, plan);
@@ -325,7 +337,10 @@ check_ports(const struct interface_host *host, const json_t *args, struct interf
     char first[IFNAMSIZ];
     for (unsigned i = 0; i < wish->port_count; i++) {
         int error = plan_check_port(host, wish, wish->ports[i], plan);
-        int addressed = error ? error : plan_check_addresses(host, wish->ports[i], plan);
+        if (error)
+            return error;
+
+        int addressed = plan_check_addresses(host, wish->ports[i], plan);
         if (addressed < 0)
             return addressed;
         if (!addressed)
@@ -333,11 +348,12 @@ check_ports(const struct interface_host *host, const json_t *args, struct interf
         if (wish->moves_addresses)
             return interface_refuse(plan, BOT_EREFUSED, "both %s and %s have addresses",
                                     wish->ports[0], wish->ports[i]);
-        if (!json_is_true(json_object_get(args, "move_addresses")))
+        if (!json_flag(args, "move_addresses"))
             return interface_refuse(plan, BOT_EREFUSED,
                                     "%s has addresses, which a port cannot keep: use "
                                     "--move-addresses to give them to %s",
                                     wish->ports[i], wish->name);
+
         wish->moves_addresses = true;
         memcpy(first, wish->ports[i], IFNAMSIZ);
         memmove(wish->ports[i], wish->ports[0], IFNAMSIZ);
@@ -350,9 +366,12 @@ static int
 check_parent(const struct interface_host *host, struct interface_wish *wish,
              struct interface_plan *plan)
 {
-    const json_t *link = json_object_get(host->links, wish->parent), *item;
-    const char *master = plan_related(host->links, link, "master"), *name;
+    const json_t *link = json_object_get(host->links, wish->parent);
+    const char *master = plan_related(host->links, link, "master");
+    const char *name;
+    const json_t *item;
     size_t i;
+
     wish->parent_is_bridge = json_says(link, "kind", "bridge");
     if (!link)
         return interface_refuse(plan, -ENOENT, "there is no interface %s", wish->parent);
@@ -368,10 +387,12 @@ check_parent(const struct interface_host *host, struct interface_wish *wish,
     if (wish->parent_is_bridge && wish->vlan == json_number(link, "default_vlan"))
         return interface_refuse(plan, -EINVAL, "VLAN %u is the untagged one of %s", wish->vlan,
                                 wish->parent);
+
     json_object_foreach((json_t *)host->links, name, item)
         if (json_number(item, "parent") == json_number(link, "index") &&
             json_number(item, "vlan") == wish->vlan)
             return interface_refuse(plan, -EEXIST, "%s is that VLAN already", name);
+
     json_array_foreach(host->networks, i, item)
         if (json_says(item, "role", "guests") && json_says(item, "bridge", wish->parent) &&
             json_number(item, "vlan") == wish->vlan)
@@ -390,6 +411,7 @@ check_new_address(const struct interface_host *host, const struct interface_wish
     json_t *link;
     if (wish->moves_addresses)
         return interface_refuse(plan, -EINVAL, "give either --address or --move-addresses");
+
     json_object_foreach((json_t *)host->links, name, link) {
         const json_t *subnets = json_object_get(link, "subnets");
         for (size_t i = 0; i < json_array_size(subnets); i++)
@@ -397,6 +419,7 @@ check_new_address(const struct interface_host *host, const struct interface_wish
                 return interface_refuse(plan, BOT_EREFUSED, "%s overlaps %s of %s", wish->address,
                                         text_at(subnets, i), name);
     }
+
     plain_address(wish->address, address);
     if (has_witness(host, address))
         return interface_refuse(plan, BOT_EREFUSED,
@@ -413,15 +436,15 @@ check_bridge_address(const struct interface_host *host, const char *bridge, cons
     const json_t *network;
     size_t i;
     json_array_foreach(host->networks, i, network) {
-        bool for_guests = json_says(network, "role", "guests"),
-             is_its = json_says(network, "bridge", bridge);
+        bool for_guests = json_says(network, "role", "guests");
+        bool is_its = json_says(network, "bridge", bridge);
         if (for_guests && is_its && host->several_zones && !json_number(network, "vlan"))
             return interface_refuse(plan, BOT_EZONE,
                                     "this would put a host of several zones on the guests' network "
                                     "%s of zone %s",
                                     json_text(network, "name"), json_text(network, "zone"));
         if (!for_guests && (!is_its || json_number(network, "vlan")) &&
-            overlap(address, json_text(network, "subnet")))
+            overlap(address, json_str(network, "subnet")))
             return interface_refuse(plan, BOT_EZONE,
                                     "this would open the %s network %s of zone %s to guests: add "
                                     "that network with --bridge %s first",
@@ -457,6 +480,7 @@ add_steps(const struct interface_host *host, struct interface_wish *wish,
         if (!wish->mtu && !text_u64(stanzas_option(host->text, wish->ports[0], "mtu", word), &mtu))
             wish->mtu = (unsigned)mtu;
     }
+
     append(plan, "up", wish->name);
     for (unsigned i = 0; i < wish->port_count; i++) {
         append(plan, "ports", wish->ports[i]);
@@ -464,6 +488,36 @@ add_steps(const struct interface_host *host, struct interface_wish *wish,
     }
     if (wish->parent[0])
         plan_remember_lower(host, wish->parent, plan);
+}
+
+static int
+check_addition(const struct interface_host *host, const json_t *args, struct interface_wish *wish,
+               struct interface_plan *plan)
+{
+    int error = wish->kind == INTERFACE_VLAN ? check_parent(host, wish, plan)
+                                             : check_ports(host, args, wish, plan);
+    if (error)
+        return error;
+
+    if (wish->address[0]) {
+        error = check_new_address(host, wish, plan);
+        if (error)
+            return error;
+    }
+    if (wish->kind == INTERFACE_BRIDGE) {
+        error = check_bridge(host, wish, plan);
+        if (error)
+            return error;
+    }
+
+    if (wish->moves_addresses)
+        return plan_check_disruption(host, args, subnets_of(host, wish->ports[0]), plan);
+    if (!has_witness(host, wish->address))
+        return 0;
+
+    /* The new subnet would take over the route to a witness. */
+    json_auto_t *new_subnets = json_pack("[s]", wish->address);
+    return plan_check_disruption(host, args, new_subnets, plan);
 }
 
 int
@@ -478,20 +532,12 @@ interface_plan_add(const struct interface_host *host, const json_t *args,
     if (json_object_get(host->links, wish.name) || stanzas_define(host->text, wish.name) ||
         stanzas_define(host->included, wish.name))
         return interface_refuse(plan, -EEXIST, "there is an interface %s already", wish.name);
+
     plan_begin_steps(host, wish.name, interface_kind_name(wish.kind), true, plan);
-    error = wish.kind == INTERFACE_VLAN ? check_parent(host, &wish, plan)
-                                        : check_ports(host, args, &wish, plan);
-    if (!error && wish.address[0])
-        error = check_new_address(host, &wish, plan);
-    if (!error && wish.kind == INTERFACE_BRIDGE)
-        error = check_bridge(host, &wish, plan);
-    json_auto_t *new_subnets = json_pack("[s]", wish.address);
-    if (!error && wish.moves_addresses)
-        error = plan_check_disruption(host, args, subnets_of(host, wish.ports[0]), plan);
-    else if (!error && has_witness(host, wish.address))
-        error = plan_check_disruption(host, args, new_subnets, plan);
+    error = check_addition(host, args, &wish, plan);
     if (error)
         return error;
+
     add_steps(host, &wish, plan);
     plan->text = interfaces_with(host->text, &wish);
     return plan->text && plan->steps ? 0 : interface_refuse(plan, -ENOMEM, "out of memory");
@@ -516,6 +562,7 @@ check_no_guests(const struct interface_host *host, const json_t *args, const cha
     const json_t *link = json_object_get(host->links, name), *item;
     const char *port;
     size_t i;
+
     json_object_foreach((json_t *)host->links, port, item)
         if (link && json_number(item, "master") == json_number(link, "index") &&
             !is_own_port(host->text, name, port))
@@ -525,8 +572,9 @@ check_no_guests(const struct interface_host *host, const json_t *args, const cha
                     ? "a guest is attached to %s (port %s): migrate or stop it first"
                     : "%s has the port %s, which is not in its configuration: detach it first",
                 name, port);
+
     json_array_foreach(host->networks, i, item)
-        if (json_says(item, "bridge", name) && !json_is_true(json_object_get(args, "force")))
+        if (json_says(item, "bridge", name) && !json_flag(args, "force"))
             return interface_refuse(plan, BOT_EREFUSED,
                                     "network %s of zone %s uses %s, so its guests could not run on "
                                     "this host; use --force",
@@ -543,13 +591,34 @@ check_loss(const struct interface_host *host, const json_t *args, const char *na
     const json_t *subnets = json_object_get(link, "subnets");
     char gateway[STANZA_WORD_SIZE];
     bool disruptive = stanzas_option(host->text, name, "gateway", gateway)[0];
+
     for (size_t i = 0; i < json_array_size(host->addresses); i++)
         if (has_address(link, text_at(host->addresses, i)))
             return interface_refuse(plan, BOT_EREFUSED, "%s has the host's cluster address %s",
                                     name, text_at(host->addresses, i));
+
     for (size_t i = 0; i < json_array_size(subnets); i++)
         disruptive |= has_witness(host, text_at(subnets, i));
     return disruptive ? plan_check_disruption(host, args, subnets, plan) : 0;
+}
+
+static int
+check_removal(const struct interface_host *host, const json_t *args, const char *name,
+              bool returns_addresses, struct interface_plan *plan)
+{
+    int error = check_unused(host, name, plan);
+    if (error)
+        return error;
+    error = check_no_guests(host, args, name, plan);
+    if (error)
+        return error;
+    if (!returns_addresses)
+        return check_loss(host, args, name, plan);
+
+    int addressed = plan_check_addresses(host, name, plan);
+    if (addressed < 0)
+        return addressed;
+    return plan_check_disruption(host, args, subnets_of(host, name), plan);
 }
 
 int
@@ -562,6 +631,7 @@ interface_plan_remove(const struct interface_host *host, const json_t *args,
     if (!interface_name_is_good(name) ||
         (!json_object_get(host->links, name) && !stanzas_define(host->text, name)))
         return interface_refuse(plan, -ENOENT, "there is no interface %.64s", name);
+
     stanzas_option(host->text, name, STANZA_ADDRESSES_FROM, source);
     if (!interface_name_is_good(stanzas_option(host->text, name, STANZA_KIND, kind)) ||
         (source[0] && !interface_name_is_good(source)) || stanzas_define(host->included, name))
@@ -569,17 +639,12 @@ interface_plan_remove(const struct interface_host *host, const json_t *args,
                                 "%s was not created by botella interface add: edit the host's "
                                 "network configuration instead",
                                 name);
+
     plan_begin_steps(host, name, kind, false, plan);
-    int error = check_unused(host, name, plan);
-    if (!error)
-        error = check_no_guests(host, args, name, plan);
-    if (!error && source[0])
-        error = MIN_OF(plan_check_addresses(host, name, plan), 0);
-    if (!error)
-        error = source[0] ? plan_check_disruption(host, args, subnets_of(host, name), plan)
-                          : check_loss(host, args, name, plan);
+    int error = check_removal(host, args, name, source[0] != '\0', plan);
     if (error)
         return error;
+
     append(plan, "down", name);
     expect_addresses(subnets_of(host, name), "old_addresses", plan);
     if (source[0]) {
@@ -587,6 +652,7 @@ interface_plan_remove(const struct interface_host *host, const json_t *args,
         append(plan, "up", source);
         expect_addresses(subnets_of(host, name), "addresses", plan);
     }
+
     plan->text = interfaces_without(host->text, name);
     return plan->text && plan->steps ? 0 : interface_refuse(plan, -ENOMEM, "out of memory");
 }
@@ -617,14 +683,16 @@ has_addresses(const json_t *links, const json_t *addresses, char why[INTERFACE_W
 bool
 interface_plan_is_met(const json_t *steps, const json_t *links, char why[INTERFACE_WHY_SIZE])
 {
-    const char *name = json_text(steps, "name");
-    const json_t *link = json_object_get(links, name), *ports = json_object_get(steps, "ports");
-    bool adds = json_is_true(json_object_get(steps, "adds"));
+    const char *name = json_str(steps, "name");
+    const json_t *link = json_object_get(links, name);
+    const json_t *ports = json_object_get(steps, "ports");
+    bool adds = json_flag(steps, "adds");
+    bool came_up = json_says(link, "kind", json_str(steps, "kind")) && json_flag(link, "up");
+
     snprintf(why, INTERFACE_WHY_SIZE, "%s %s", name, adds ? "did not come up" : "still exists");
-    if (!links || (adds ? !json_says(link, "kind", json_text(steps, "kind")) ||
-                              !json_is_true(json_object_get(link, "up"))
-                        : link != NULL))
+    if (!links || (adds && !came_up) || (!adds && link))
         return false;
+
     for (size_t i = 0; i < json_array_size(ports); i++) {
         snprintf(why, INTERFACE_WHY_SIZE, "%s did not become a port of %s", text_at(ports, i),
                  name);
@@ -639,10 +707,17 @@ bool
 interface_plan_is_undone(const json_t *steps, const json_t *links, char why[INTERFACE_WHY_SIZE])
 {
     const char *name = json_text(steps, "name");
-    bool adds = json_is_true(json_object_get(steps, "adds")), exists = json_object_get(links, name);
+    bool adds = json_flag(steps, "adds");
+    bool exists = json_object_get(links, name);
     snprintf(why, INTERFACE_WHY_SIZE, "%s %s", name, adds ? "still exists" : "did not come back");
-    adds = adds && !json_object_get(steps, "commands");
-    if (!links || (adds ? exists : !exists && json_is_true(json_object_get(steps, "existed"))))
+    if (!links)
+        return false;
+
+    /* Steps with "commands" change a bridge that stays. */
+    bool creates = adds && !json_object_get(steps, "commands");
+    if (creates && exists)
+        return false;
+    if (!creates && !exists && json_flag(steps, "existed"))
         return false;
     return has_addresses(links, json_object_get(steps, "old_addresses"), why);
 }

@@ -69,7 +69,10 @@ stanza_next(struct stanza_line *line)
 {
     if (!*line->next)
         return false;
-    const char *at = line->raw = line->next;
+
+    /* A backslash at its end continues a line, unless that is a comment. */
+    line->raw = line->next;
+    const char *at = line->raw;
     bool is_comment = at[strspn(at, " \t")] == '#';
     for (bool continues = true; continues && *at;) {
         size_t length = strcspn(at, "\n");
@@ -79,6 +82,7 @@ stanza_next(struct stanza_line *line)
     }
     line->next = at;
     line->size = (size_t)(at - line->raw);
+
     stanza_word(line, 0, line->key);
     if (is_comment) {
         line->key[0] = '\0';
@@ -139,6 +143,7 @@ stanzas_find_user(const char *text, const char *iface, char ret_user[STANZA_WORD
         if (!line.key[0] || !line.iface[0] || stanza_is_of(&line, iface) ||
             strcmp(line.key, STANZA_PORT_OF) == 0 || strcmp(line.key, STANZA_KIND) == 0)
             continue;
+
         /* Its own ports name it, too, in the style of ifenslave. */
         if (strcmp(line.key, "bond-master") != 0 && stanza_has_word(&line, iface, ".:")) {
             memcpy(ret_user, line.iface, STANZA_WORD_SIZE);

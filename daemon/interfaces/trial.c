@@ -287,11 +287,12 @@ change(struct trial *trial, const char *verb, json_t **ret_result)
 
     bool dry_run = json_flag(trial->args, "dry_run");
     const json_t *steps = trial->plan.steps;
-    *ret_result = json_pack(
-        "{s:s, s:s, s:O, s:I, s:b, s:o}", "name", json_text(steps, "name"), "kind",
-        json_text(steps, "kind"), "disruptive", json_object_get(steps, "disruptive"), "witnesses",
-        (json_int_t)json_array_size(trial->witnesses), "dry_run", dry_run, "stanzas",
-        stanzas_of(adds ? trial->plan.text : trial->files.text, json_text(steps, "name")));
+    *ret_result =
+        json_pack("{s:s, s:s, s:O, s:I, s:b, s:o}", "name", json_text(steps, "name"), "kind",
+                  json_text(steps, "kind"), "disruptive", json_object_get(steps, "disruptive"),
+                  "witnesses", (json_int_t)json_array_size(trial->witnesses), "dry_run", dry_run,
+                  "stanzas",
+                  stanzas_of(adds ? trial->plan.text : trial->files.text, json_str(steps, "name")));
     return dry_run ? 0 : try_change(trial, *ret_result);
 }
 

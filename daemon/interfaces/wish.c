@@ -68,6 +68,7 @@ read_ports(const char *text, struct interface_wish *wish, struct interface_plan 
     for (const char *at = text; *(at += strspn(at, ", ")); at += strcspn(at, ", ")) {
         if (wish->port_count == INTERFACE_PORTS_MAX)
             return interface_refuse(plan, -EINVAL, "the limit is %d ports", INTERFACE_PORTS_MAX);
+
         char *port = wish->ports[wish->port_count];
         if (read_name(at, strcspn(at, ", "), port, plan))
             return -EINVAL;
@@ -104,10 +105,21 @@ read_ranges(const char *text, struct interface_wish *wish, struct interface_plan
                                     "--vlans needs up to %d IDs or ranges from 2 to %d, such as "
                                     "10-20,30; VLAN 1 is the untagged one",
                                     INTERFACE_RANGES_MAX, NETWORK_VLAN_MAX);
+
         wish->ranges[wish->range_count][0] = first;
         wish->ranges[wish->range_count++][1] = last;
     }
     return 0;
+}
+
+/* Excludes 0.0.0.0/8, loopback and multicast, and the IPv6 prefixes 00, fe and ff. */
+static bool
+is_ordinary_unicast(const struct subnet *subnet)
+{
+    unsigned first = subnet->address[0];
+    if (first == 0)
+        return false;
+    return subnet->is_v6 ? first < 0xfe : first != 127 && first < 224;
 }
 
 static int
@@ -116,9 +128,7 @@ read_address(const char *text, struct interface_wish *wish, struct interface_pla
     char plain[INET6_ADDRSTRLEN];
     struct subnet subnet;
     if (!strchr(text, '/') || subnet_parse(text, &subnet) || subnet.bits < 8 ||
-        subnet.address[0] == 0 ||
-        (subnet.is_v6 ? subnet.address[0] >= 0xfe
-                      : subnet.address[0] == 127 || subnet.address[0] >= 224) ||
+        !is_ordinary_unicast(&subnet) ||
         !inet_ntop(subnet.is_v6 ? AF_INET6 : AF_INET, subnet.address, plain, sizeof plain))
         return interface_refuse(plan, -EINVAL,
                                 "--address needs a unicast address with its prefix length, such "
@@ -135,12 +145,13 @@ read_bond(const json_t *args, struct interface_wish *wish, struct interface_plan
     const char *mode = rpc_args_text(args, "mode");
     if (!wish->port_count)
         return interface_refuse(plan, -EINVAL, "a bond needs --ports");
+
     for (size_t i = 0; i < ARRAY_SIZE(modes); i++)
         if (strcmp(mode ? mode : modes[0], modes[i]) == 0)
             wish->mode = modes[i];
-    return wish->mode
-               ? 0
-               : interface_refuse(plan, -EINVAL, "--mode is active-backup, 802.3ad or balance-xor");
+    if (!wish->mode)
+        return interface_refuse(plan, -EINVAL, "--mode is active-backup, 802.3ad or balance-xor");
+    return 0;
 }
 
 static int
@@ -154,6 +165,7 @@ read_vlan(const json_t *args, struct interface_wish *wish, struct interface_plan
                                 NETWORK_VLAN_MAX);
     if (read_name(parent, strlen(parent), wish->parent, plan))
         return -EINVAL;
+
     wish->vlan = (unsigned)id;
     snprintf(usual, sizeof usual, "%s.%u", wish->parent, wish->vlan);
     if (strchr(wish->name, '.') && strcmp(wish->name, usual) != 0)
@@ -177,10 +189,12 @@ read_kind(const json_t *args, struct interface_wish *wish, struct interface_plan
         { "parent", 1 << INTERFACE_VLAN },
         { "vlan", 1 << INTERFACE_VLAN },
     };
+
     const char *kind = json_str(args, "kind");
     while (strcmp(kind, interface_kind_name(wish->kind)) != 0)
         if (wish->kind++ == INTERFACE_VLAN)
             return interface_refuse(plan, -EINVAL, "the kind is bridge, bond or vlan");
+
     for (size_t i = 0; i < ARRAY_SIZE(options); i++)
         if (json_object_get(args, options[i].key) && !(options[i].kinds & 1U << wish->kind))
             return interface_refuse(plan, -EINVAL, "--%s is not for a %s", options[i].key, kind);
@@ -189,20 +203,43 @@ read_kind(const json_t *args, struct interface_wish *wish, struct interface_plan
     return 0;
 }
 
+/* Returns 0, or -EINVAL with plan->why. */
+static int
+read_options(const json_t *args, struct interface_wish *wish, struct interface_plan *plan)
+{
+    const char *ports = rpc_args_text(args, "ports");
+    const char *vlans = rpc_args_text(args, "vlans");
+    const char *address = rpc_args_text(args, "address");
+
+    if (read_kind(args, wish, plan))
+        return -EINVAL;
+    if (ports && read_ports(ports, wish, plan))
+        return -EINVAL;
+    if (vlans && read_ranges(vlans, wish, plan))
+        return -EINVAL;
+    if (address && read_address(address, wish, plan))
+        return -EINVAL;
+
+    if (wish->kind == INTERFACE_BOND)
+        return read_bond(args, wish, plan);
+    if (wish->kind == INTERFACE_VLAN)
+        return read_vlan(args, wish, plan);
+    return 0;
+}
+
 int
 interface_wish_read(const json_t *args, struct interface_wish *ret_wish,
                     struct interface_plan *plan)
 {
-    const char *name = json_text(args, "name"), *ports = rpc_args_text(args, "ports");
-    const char *vlans = rpc_args_text(args, "vlans"), *address = rpc_args_text(args, "address");
+    const char *name = json_str(args, "name");
     long long mtu = json_number(args, "mtu");
     struct interface_wish wish = { .mtu = (unsigned)mtu };
-    if (read_name(name, strlen(name), wish.name, plan) || read_kind(args, &wish, plan) ||
-        (ports && read_ports(ports, &wish, plan)) || (vlans && read_ranges(vlans, &wish, plan)) ||
-        (address && read_address(address, &wish, plan)) ||
-        (wish.kind == INTERFACE_BOND && read_bond(args, &wish, plan)) ||
-        (wish.kind == INTERFACE_VLAN && read_vlan(args, &wish, plan)))
+
+    if (read_name(name, strlen(name), wish.name, plan))
         return -EINVAL;
+    if (read_options(args, &wish, plan))
+        return -EINVAL;
+
     if (is_reserved(name))
         return interface_refuse(plan, -EINVAL, "%s is a keyword: choose a name such as %s0", name,
                                 interface_kind_name(wish.kind));
@@ -213,6 +250,7 @@ interface_wish_read(const json_t *args, struct interface_wish *ret_wish,
         return interface_refuse(plan, -EINVAL,
                                 "a bridge has one port, as two could join separate networks or "
                                 "form a loop: put them into a bond first");
+
     *ret_wish = wish;
     return 0;
 }
