@@ -20,17 +20,22 @@ static void
 on_answer(void *data, const struct rpc_answer *answer)
 {
     const struct fanout_pending *pending = data;
-    const char *message = answer->error == -ENOSYS ? "its botellad is too old" : answer->message;
-    json_object_update_new(pending->call,
-                           answer->error
-                               ? json_pack("{s:i, s:o}", "error", answer->error, "message",
-                                           rpc_json_text(message))
-                               : json_pack("{s:o}", "result", json_deep_copy(answer->result)));
+    json_t *outcome;
+    if (answer->error) {
+        const char *message = answer->error == -ENOSYS ? "its botellad is too old"
+                                                       : answer->message;
+        outcome = json_pack("{s:i, s:o}", "error", answer->error, "message",
+                            rpc_json_text(message));
+    } else {
+        outcome = json_pack("{s:o}", "result", json_deep_copy(answer->result));
+    }
+    json_object_update_new(pending->call, outcome);
+
     if (!--pending->fanout->unanswered)
         run_reply(pending->fanout->run, 0);
 }
 
-/* What a step asks the administrator to do. */
+/* Passes on what a step asks the administrator to do. */
 static void
 on_progress(void *data, json_t *progress)
 {
@@ -52,13 +57,15 @@ send_call(struct fanout_pending *pending)
                                            .data = pending };
     const char *host = rpc_args_text(pending->call, "host");
     json_t *args = json_deep_copy(json_object_get(pending->call, "args"));
+
     if (!host)
-        rpc_verbs_call(agent->client_verbs, json_text(pending->call, "verb"), args, caller,
+        rpc_verbs_call(agent->client_verbs, json_str(pending->call, "verb"), args, caller,
                        &callback, NULL);
     else if (strcmp(host, agent->host.name) == 0)
         rpc_verbs_call(agent->verbs, fanout->step_call, args, caller, &callback, NULL);
     else if (agent_call_host(agent, host, fanout->step_call, args, fanout->step_ms, &callback))
-        on_answer(pending, &(struct rpc_answer){ -EHOSTUNREACH, "it cannot be reached" });
+        on_answer(pending, &(struct rpc_answer){ .error = -EHOSTUNREACH,
+                                                 .message = "it cannot be reached" });
 }
 
 static int
@@ -66,6 +73,8 @@ send_calls(struct run *run, void *arg)
 {
     struct fanout *fanout = arg;
     fanout->run = run;
+
+    /* The extra count keeps calls that are answered at once from ending the wait. */
     fanout->unanswered = json_array_size(fanout->calls) + 1;
     for (size_t i = 0; i < json_array_size(fanout->calls); i++) {
         fanout->pending[i] = (struct fanout_pending){ fanout, json_array_get(fanout->calls, i) };

@@ -27,12 +27,14 @@ fanout_part_open(const struct fanout_part *model, const struct fanout_verb *verb
     int error = 0;
     if (!part)
         return -ENOMEM;
+
     *part = *model;
     for (const struct fanout_verb *verb = verbs; !error && verb->call; verb++) {
         error = rpc_verbs_add(part->agent->verbs, verb->call, verb->handler, part);
         if (!error && verb->for_peers)
             error = rpc_verbs_add(part->agent->peer_verbs, verb->call, verb->handler, part);
     }
+
     if (error)
         free(part);
     else

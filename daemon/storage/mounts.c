@@ -37,12 +37,15 @@ mounts_run(char *const *argv, char *why, size_t why_size)
                                              .output = output,
                                              .keeps_oom_score = true };
     struct process process = PROCESS_NONE;
-    int status = 0, error = output < 0 ? -errno : process_start(&options, &process);
+    int error = output < 0 ? -errno : process_start(&options, &process);
     if (error) {
         snprintf(why, why_size, "%s: %s", argv[0], bot_strerror(error));
         return error;
     }
-    uint64_t until_ms = array_time_ms() + PROGRAM_MS, left_ms = PROGRAM_MS;
+
+    int status = 0;
+    uint64_t until_ms = array_time_ms() + PROGRAM_MS;
+    uint64_t left_ms = PROGRAM_MS;
     while (left_ms && !process_wait(&process, (unsigned)left_ms, &status))
         left_ms = array_time_left_ms(until_ms);
     if (!left_ms) {
@@ -52,7 +55,10 @@ mounts_run(char *const *argv, char *why, size_t why_size)
     } else if (status) {
         error = BOT_EREFUSED;
     }
+
     process_forget(&process);
+
+    /* The first line of its output is the reason. */
     ssize_t got = pread(output, why, why_size - 1, 0);
     why[got > 0 ? got : 0] = '\0';
     why[strcspn(why, "\n")] = '\0';

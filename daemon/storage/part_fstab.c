@@ -236,7 +236,7 @@ entry_of(struct fstab *fstab, const json_t *wanted)
     snprintf(stamp, sizeof stamp, "%.36s@%lld", json_text(wanted, "uuid"),
              json_number(wanted, "since_ms"));
     json_t *copy = json_deep_copy(wanted);
-    zone_mounts_dir(fstab->agent, json_text(wanted, "label"), dir);
+    zone_mounts_dir(fstab->agent, json_str(wanted, "label"), dir);
     struct entry *entry = copy ? new_entry(fstab, stamp, dir) : NULL;
     if (!entry) {
         json_decref(copy);

@@ -71,6 +71,7 @@ survey_new(struct watch *watch)
         count += is_on_device(volume);
     if (!count)
         return NULL;
+
     struct survey *survey = calloc(1, sizeof *survey + count * sizeof(struct device));
     if (!survey)
         return NULL;
@@ -92,10 +93,16 @@ on_tick(void *self, const struct inventory_table *table)
     (void)table;
     if (watch->busy || !watch->agent->volumes || clock_now_ms() < watch->due_ms)
         return;
+
     watch->due_ms = clock_now_ms() + INTERVAL_MS;
     struct survey *survey = survey_new(watch);
-    watch->busy = survey && (watch->worker || !worker_open(watch->agent->loop, &watch->worker)) &&
-                  !worker_submit(watch->worker, survey_work, survey_done, free, survey);
+    if (!survey)
+        return;
+
+    int error = watch->worker ? 0 : worker_open(watch->agent->loop, &watch->worker);
+    if (!error)
+        error = worker_submit(watch->worker, survey_work, survey_done, free, survey);
+    watch->busy = !error;
     if (!watch->busy)
         free(survey);
 }
@@ -114,6 +121,7 @@ paths_of(const struct watch *watch, const struct volume *volume)
                                  map->failed_count, "device", map->name, "unsafe",
                                  multipath_is_unsafe(map, why, sizeof why) ? why : NULL);
     }
+
     if (!volume->paths_down || iscsi_source_parse(volume->source, &iscsi, why, sizeof why))
         return NULL;
     json_t *portals = json_array();

@@ -74,7 +74,8 @@ on_inventory(void *self, const struct inventory_table *table)
 static void
 on_told(void *data, const struct rpc_answer *answer)
 {
-    (void)data, (void)answer; /* the volume reports its loss; else the hint comes again */
+    /* The volume reports its loss by itself.  If the call has failed, the hint comes again. */
+    (void)data, (void)answer;
 }
 
 static void
@@ -87,11 +88,14 @@ on_hint(void *self, const struct roster_host *from, const json_t *hint)
     struct volume *volume = what && uuid ? volumes_find(agent->volumes, uuid) : NULL;
     if (!volume || slot < 0 || slot >= VOLUME_SLOTS_MAX)
         return;
+
     if (strcmp(what, "suspended") == 0 && volume->slots[slot].generation > generation)
         agent_hint(agent, hint_new("recovered", volume, slot, generation));
+
     if (strcmp(what, "recovered") != 0 || !is_suspended(volume) || slot != volume->self_slot ||
         generation != volume->self_generation)
         return;
+
     const struct rpc_callback callback = { .done = on_told };
     json_t *args = json_pack("{s:I, s:I}", "slot", slot, "generation", generation);
     log_note("volume %s: host %s reports that this host was fenced", volume->label, from->name);

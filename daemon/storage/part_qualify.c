@@ -36,9 +36,9 @@ on_step(struct rpc_request *request, json_t *args, void *data)
                                    host->uuid, "run_dir", host->run_dir, "fast",
                                    host->roster->profile == ROSTER_FAST);
     const struct run_config config = {
-        request,
-        fanout_answer,
-        request,
+        .arg = request,
+        .done = fanout_answer,
+        .request = request,
         .cancellable = true,
         .idle_ms = STEP_MS,
         .process = { HELPER_QUALIFY, STEP_CALL, .args = input, .grace_ms = GRACE_MS },
@@ -61,10 +61,12 @@ add_public(struct job *job)
     json_t *report = job->qualify.op.result, *item;
     json_auto_t *calls = json_array(), *facts = json_object();
     size_t i;
+
     json_array_foreach(job->qualify.hosts, i, item)
         json_array_append_new(calls, json_pack("{s:s, s:{s:O}}", "verb", "host.facts", "args",
                                                "host", item));
     fanout_call(&job->fanout, calls);
+
     json_array_foreach(calls, i, item)
         json_object_set(facts, json_str(json_object_get(item, "args"), "host"),
                         json_object_get(item, "result"));
@@ -122,6 +124,7 @@ choose_hosts(const struct agent *agent, struct rpc_request *request, const json_
     const struct roster *roster = agent->host.roster;
     bool named[ROSTER_HOSTS_MAX] = { false };
     json_auto_t *hosts = json_array();
+
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
         const struct roster_host *host = name ? roster_find(roster, name) : NULL;
@@ -131,9 +134,11 @@ choose_hosts(const struct agent *agent, struct rpc_request *request, const json_
         }
         named[host - roster->hosts] = true;
     }
+
     for (unsigned i = 0; i < roster->host_count; i++)
         if (json_array_size(names) ? named[i] : shares_a_zone(&roster->hosts[i], agent->host.self))
             json_array_append_new(hosts, json_string(roster->hosts[i].name));
+
     if (json_array_size(hosts) >= 2)
         return json_incref(hosts);
     rpc_request_error(request, BOT_EREFUSED, "a qualification needs at least two hosts");
@@ -144,7 +149,7 @@ static void
 on_qualify(struct rpc_request *request, json_t *args, void *data)
 {
     struct fanout_part *part = data;
-    const char *source = json_text(args, "source");
+    const char *source = json_str(args, "source");
     char why[400];
     if (*source != '/' && strncmp(source, "iscsi://", 8) != 0) {
         rpc_request_error(request, -EINVAL,
@@ -155,14 +160,19 @@ on_qualify(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, BOT_EZONE, "%s", why);
         return;
     }
+
     json_auto_t *hosts = choose_hosts(part->agent, request, json_object_get(args, "hosts"));
     struct job *job = hosts ? op_new(&class, request, args) : NULL;
     if (!job)
         return;
+
     job->qualify.hosts = json_deep_copy(hosts);
     job->qualify.call = call_from_thread;
     text_copy(job->cluster, part->agent->host.roster->cluster);
-    job->fanout = (struct fanout){ part->agent, request, STEP_CALL, STEP_MS + 4 * GRACE_MS };
+    job->fanout = (struct fanout){ .agent = part->agent,
+                                   .request = request,
+                                   .step_call = STEP_CALL,
+                                   .step_ms = STEP_MS + 4 * GRACE_MS };
     fanout_part_start(part, &job->qualify.op);
 }
 
@@ -174,9 +184,11 @@ open_part(struct agent *agent, void **ret_self)
         { "volume.qualify", on_qualify },
         { 0 },
     };
-    const struct fanout_part model = { agent,
-                                       { agent->loop, 1, "qualifications" },
-                                       { agent->loop, STEPS_MAX, "qualification steps" } };
+    const struct fanout_part model = {
+        .agent = agent,
+        .tasks = { .loop = agent->loop, .limit = 1, .what = "qualifications" },
+        .steps = { .loop = agent->loop, .limit = STEPS_MAX, .what = "qualification steps" },
+    };
     return fanout_part_open(&model, verbs, ret_self);
 }
 

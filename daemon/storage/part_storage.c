@@ -57,6 +57,7 @@ run(struct op *op)
     if (job->relayed_to[0])
         storage_warn(&job->storage, "the volume is not mounted here; \"this host\" below is %s",
                      job->relayed_to);
+
     int error = storage_run(&job->storage, job->call, op->args, &op->result);
     if (!error && job->relayed_to[0])
         json_object_set_new(op->result, "answered_by", json_string(job->relayed_to));
@@ -84,6 +85,7 @@ on_call(struct rpc_request *request, json_t *args, void *data)
     struct job *job = op_new(&class, request, args);
     if (!job)
         return;
+
     struct op *op = &job->storage.op;
     job->call = verb->call;
     job->storage.run_dir = job->run_dir;
@@ -95,6 +97,7 @@ on_call(struct rpc_request *request, json_t *args, void *data)
     snprintf(job->state_dir, sizeof job->state_dir, "%s", host->state_dir);
     if (from[0] && strcmp(from, host->name))
         snprintf(job->relayed_to, sizeof job->relayed_to, "%s", host->name);
+
     if (job->storage.cancel_fd < 0)
         op_answer(op, op_fail(op, -ENOMEM, "out of memory or file descriptors"));
     else if (api_mutates(verb, args)) /* not cancellable: the audit log needs its outcome */
@@ -118,9 +121,13 @@ storage_open(struct agent *agent, void **ret_self)
     struct storage *storage = calloc(1, sizeof *storage);
     if (!storage)
         return -ENOMEM;
+
     storage->agent = agent;
-    storage->queries = (struct runner){ agent->loop, QUERIES_MAX, "storage queries" };
-    storage->changes = (struct runner){ agent->loop, CHANGES_MAX, "storage changes" };
+    storage->queries =
+        (struct runner){ .loop = agent->loop, .limit = QUERIES_MAX, .what = "storage queries" };
+    storage->changes =
+        (struct runner){ .loop = agent->loop, .limit = CHANGES_MAX, .what = "storage changes" };
+
     int error = 0;
     for (size_t i = 0; !error && storage_call_at(i); i++)
         error = rpc_verbs_add(agent->verbs, storage_call_at(i), on_call, storage);
@@ -128,6 +135,7 @@ storage_open(struct agent *agent, void **ret_self)
         storage_close(storage);
         return error;
     }
+
     *ret_self = storage;
     return 0;
 }

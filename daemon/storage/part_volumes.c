@@ -36,11 +36,12 @@ objection(const json_t *args)
     const char *source = rpc_args_text(args, "source"), *chap = rpc_args_text(args, "chap");
     const char *watchdog = rpc_args_text(args, "watchdog");
     const char *profile = rpc_args_text(args, "profile");
+
     if (source && strchr(source, '/') && *source != '/' && strncmp(source, "iscsi://", 8) != 0)
         return "SOURCE must be an absolute path or iscsi://PORTAL/IQN/LUN";
     if (chap && (strcspn(chap, ":") >= strcspn(chap, "\r\n") || *chap == ':'))
         return "the CHAP secret must begin with the line user:password";
-    if (strpbrk(json_text(args, "initiator"), ", \t\n"))
+    if (strpbrk(json_str(args, "initiator"), ", \t\n"))
         return "an initiator name cannot contain a comma or a blank";
     if (watchdog && (strchr(watchdog, ',') || (*watchdog != '/' && strcmp(watchdog, "off") != 0)))
         return "--watchdog takes a device or off";
@@ -58,7 +59,9 @@ objection(const json_t *args)
 static void
 run_step(struct fanout_part *part, struct rpc_request *request, const char *step, json_t *args)
 {
-    const struct run_config config = { request, fanout_answer, request,
+    const struct run_config config = { .arg = request,
+                                       .done = fanout_answer,
+                                       .request = request,
                                        .cancellable = strcmp(step, "list") == 0 };
     zone_mounts_run(part->agent, &part->steps, step, args, config);
 }
@@ -110,6 +113,7 @@ on_task(struct rpc_request *request, json_t *args, void *data)
     char why[400];
     while (strcmp(kind->call, rpc_request_verb(request)) != 0)
         kind++;
+
     if (objection(args)) {
         rpc_request_error(request, -EINVAL, "%s", objection(args));
         return;
@@ -118,11 +122,15 @@ on_task(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, BOT_EZONE, "%s", why);
         return;
     }
+
     struct volume_job *job = op_new(&class, request, args);
     if (!job)
         return;
     job->run = kind->work;
-    job->fanout = (struct fanout){ part->agent, request, VOLUME_STEP_CALL, ANSWER_MS };
+    job->fanout = (struct fanout){ .agent = part->agent,
+                                   .request = request,
+                                   .step_call = VOLUME_STEP_CALL,
+                                   .step_ms = ANSWER_MS };
     if (part->agent->settings)
         fanout_part_start(part, &job->op);
     else
@@ -142,9 +150,11 @@ open_part(struct agent *agent, void **ret_self)
         { "volume.retire", on_task },
         { 0 },
     };
-    const struct fanout_part model = { agent,
-                                       { agent->loop, TASKS_MAX, "tasks on volumes" },
-                                       { agent->loop, STEPS_MAX, "steps on LUNs" } };
+    const struct fanout_part model = {
+        .agent = agent,
+        .tasks = { .loop = agent->loop, .limit = TASKS_MAX, .what = "tasks on volumes" },
+        .steps = { .loop = agent->loop, .limit = STEPS_MAX, .what = "steps on LUNs" },
+    };
     return fanout_part_open(&model, verbs, ret_self);
 }
 

@@ -68,7 +68,7 @@ static int
 choose_host(struct volume_job *job, const char *zone)
 {
     json_auto_t *hosts = volume_job_hosts(job, zone, true);
-    const char *host = rpc_args_text(job->op.args, "host"), *self = json_text(job->view, "self");
+    const char *host = rpc_args_text(job->op.args, "host"), *self = json_str(job->view, "self");
     if (host && !json_array_has_text(hosts, host))
         return op_fail(&job->op, BOT_EREFUSED, "%.64s is not a reachable host%s%s", host,
                        *zone ? " of zone " : "", zone);
@@ -337,7 +337,7 @@ mount_everywhere(struct volume_job *job)
     json_array_foreach(hosts, i, host) {
         if (!json_says(host, "state", "ready"))
             continue;
-        int error = volume_job_step(job, json_text(host, "host"), "mount", NULL, NULL);
+        int error = volume_job_step(job, json_str(host, "host"), "mount", NULL, NULL);
         json_object_set_new(host, "state", json_string(error ? "failed" : "mounted"));
         if (!error)
             continue;

@@ -84,7 +84,7 @@ check_slots(struct volume_job *job)
     const json_t *slot;
     size_t i;
     int error = volume_job_verb(job, "volume.show",
-                                json_pack("{s:s}", "volume", json_text(job->common, "uuid")),
+                                json_pack("{s:s}", "volume", json_str(job->common, "uuid")),
                                 &shown);
 
     json_array_foreach(json_object_get(shown, "slots"), i, slot)
@@ -250,7 +250,7 @@ forget(struct volume_job *job)
     for (int tries = 0; error == BOT_EREFUSED && tries < FORGET_TRIES; tries++) {
         clock_sleep_ms(FORGET_MS);
         error = volume_job_verb(job, "volume.forget",
-                                json_pack("{s:s}", "name", json_text(job->common, "uuid")), NULL);
+                                json_pack("{s:s}", "name", json_str(job->common, "uuid")), NULL);
     }
     return error;
 }
