@@ -38,6 +38,7 @@ discard(struct screenshot *shot)
         link = &(*link)->next;
     if (*link)
         *link = shot->next;
+
     agent_timer_stop(shot->monitor->agent, &shot->timer);
     monitor_release(shot->monitor);
     free(shot->screen.png);
@@ -52,7 +53,7 @@ on_expired(void *data)
     discard(shot);
 }
 
-/* The oldest one makes room. */
+/* Keeps the screenshot for the calls that fetch its other pieces.  The oldest one makes room. */
 static void
 keep(struct screenshot *shot)
 {
@@ -61,6 +62,7 @@ keep(struct screenshot *shot)
     for (; *link; link = &(*link)->next)
         count++;
     *link = shot;
+
     agent_timer(shot->monitor->agent, &shot->timer, KEEP_MS, on_expired, shot);
     if (count == KEPT_MAX)
         discard(shot->monitor->screenshots);
@@ -79,6 +81,7 @@ send_piece(const struct screenshot *shot, struct rpc_request *request, size_t of
         rpc_request_error(request, -ENOMEM, "out of memory");
         return false;
     }
+
     json_t *result = json_pack("{s:s, s:s, s:I, s:I, s:I, s:s#}", "guest", shot->guest, "image",
                                shot->id, "width", (json_int_t)screen->width, "height",
                                (json_int_t)screen->height, "size_bytes", (json_int_t)screen->size,
@@ -94,11 +97,15 @@ static void
 on_taken(void *arg, int error, const struct guest_screen *screen, const char *why)
 {
     struct screenshot *shot = arg;
-    if (error)
+    if (error) {
         rpc_request_error(shot->request, error, "guest %s: no screenshot: %s", shot->guest, why);
-    else
-        shot->screen = *screen;
-    if (!error && send_piece(shot, shot->request, 0) && !shot->monitor->closed)
+        discard(shot);
+        return;
+    }
+
+    shot->screen = *screen;
+    bool more = send_piece(shot, shot->request, 0);
+    if (more && !shot->monitor->closed)
         keep(shot);
     else
         discard(shot);
@@ -111,6 +118,7 @@ fetch(struct monitor *monitor, struct rpc_request *request, const json_t *args)
     size_t offset = (size_t)json_number(args, "offset");
     while (shot && (!json_says(args, "image", shot->id) || !json_says(args, "guest", shot->guest)))
         shot = shot->next;
+
     if (!shot)
         rpc_request_error(request, -ENOENT, "the screenshot has expired; take another one");
     else if (offset >= shot->screen.size)
@@ -138,11 +146,13 @@ monitor_on_screenshot(struct rpc_request *request, json_t *args, void *data)
         fetch(monitor, request, args);
         return;
     }
+
     struct guest *guest = guests_find_active(monitor->agent, name, rpc_args_text(args, "volume"));
     if (!guest) {
         refuse_down(monitor->agent, request, args);
         return;
     }
+
     struct screenshot *shot = malloc(sizeof *shot);
     if (!shot) {
         rpc_request_error(request, -ENOMEM, "out of memory");

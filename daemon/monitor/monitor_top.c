@@ -61,17 +61,26 @@ static json_t *
 rank(json_t *rows, const json_t *args)
 {
     const struct order *order = order_of(args);
-    size_t count = json_array_size(rows), limit = (size_t)json_number(args, "limit");
+    size_t count = json_array_size(rows);
+    size_t limit = (size_t)json_number(args, "limit");
+    if (!limit)
+        limit = LIMIT_DEFAULT;
+
     struct ranked *ranked = calloc(count + 1, sizeof *ranked);
-    json_t *first = ranked ? json_array() : NULL;
-    for (size_t i = 0; first && i < count; i++) {
+    if (!ranked) {
+        json_decref(rows);
+        return NULL;
+    }
+
+    for (size_t i = 0; i < count; i++) {
         ranked[i].row = json_array_get(rows, i);
         for (size_t k = 0; k < ARRAY_SIZE(order->keys) && order->keys[k]; k++)
             ranked[i].load += (double)json_number(ranked[i].row, order->keys[k]);
     }
-    if (first)
-        qsort(ranked, count, sizeof *ranked, by_load);
-    for (size_t i = 0; first && i < count && i < (limit ? limit : LIMIT_DEFAULT); i++)
+    qsort(ranked, count, sizeof *ranked, by_load);
+
+    json_t *first = json_array();
+    for (size_t i = 0; i < count && i < limit; i++)
         json_array_append(first, ranked[i].row);
     free(ranked);
     json_decref(rows);
@@ -100,6 +109,7 @@ discard(struct top *top)
         link = &(*link)->next;
     if (*link)
         *link = top->next;
+
     monitor_release(top->monitor);
     json_decref(top->args);
     json_decref(top->before);
@@ -125,6 +135,7 @@ on_second(void *arg, json_t *sample)
         cancel(top);
         return;
     }
+
     json_array_foreach(rows, i, row)
         json_object_set_new(row, "host", json_string(top->monitor->agent->host.name));
     json_int_t total = (json_int_t)json_array_size(rows);
@@ -166,16 +177,20 @@ monitor_on_top(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -ENOENT, "there is no host %s in the cluster", host);
         return;
     }
+
     if (!monitor->host || (host && strcmp(host, monitor->agent->host.name) != 0)) {
         rpc_request_result(request, json_pack("{s:[], s:i}", "guests", "total", 0));
         return;
     }
+
     struct top *top = malloc(sizeof *top);
     if (!top) {
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *top = (struct top){ monitor->tops, monitor, request, .args = json_incref(args) };
+    *top = (struct top){
+        .next = monitor->tops, .monitor = monitor, .request = request, .args = json_incref(args)
+    };
     monitor->tops = top;
     monitor->references++;
     guest_usage_sample(monitor->host, on_first, top);

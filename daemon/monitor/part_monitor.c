@@ -41,6 +41,7 @@ open_part(struct agent *agent, void **ret_self)
     if (!monitor)
         return -ENOMEM;
     *monitor = (struct monitor){ .agent = agent, .host = guest_host(agent), .references = 1 };
+
     int error = rpc_verbs_add(agent->verbs, "guest.screenshot", monitor_on_screenshot, monitor);
     if (!error)
         error = calls_add_merged(agent->calls, "guest.top", monitor_on_top, monitor,
@@ -49,6 +50,7 @@ open_part(struct agent *agent, void **ret_self)
         close_part(monitor);
         return error;
     }
+
     *ret_self = monitor;
     return 0;
 }
@@ -71,7 +73,8 @@ on_status(void *self, json_t *status)
 {
     const struct monitor *monitor = self;
     if (monitor->host)
-        guest_host_each(monitor->host, add_alarm, &(struct walk){ monitor->agent, status });
+        guest_host_each(monitor->host, add_alarm,
+                        &(struct walk){ .agent = monitor->agent, .status = status });
 }
 
 const struct agent_part part_monitor = {

@@ -31,6 +31,7 @@ connect_to(const char *path)
         return -errno;
     if (!S_ISSOCK(st.st_mode) || st.st_nlink != 1)
         return -ENOTSOCK;
+
     snprintf(by_descriptor, sizeof by_descriptor, "/proc/self/fd/%d", fd);
     return rpc_unix_connect(by_descriptor);
 }
@@ -46,6 +47,7 @@ make_room(struct streams *streams, enum stream_kind kind, const char *guest)
         next = stream->next;
         if (of_guest && kind == STREAM_SERIAL)
             stream_end(stream, -EUSERS);
+
         all += stream->fd >= 0 && stream->kind != STREAM_UPLOAD;
         same += stream->fd >= 0 && of_guest;
         if (stream->fd < 0 && ++ended > ENDED_MAX)
@@ -70,6 +72,7 @@ attach(struct streams *streams, struct rpc_request *request, const struct guest 
                           gone ? "it is starting or stopping" : bot_strerror(error));
         return;
     }
+
     snprintf(stream->guest, sizeof stream->guest, "%s", guest_name(guest));
     snprintf(stream->volume, sizeof stream->volume, "%s", volume ? volume : "");
     rpc_request_result(request, json_pack("{s:s, s:s*, s:s, s:s}", "guest", stream->guest, "volume",
@@ -81,12 +84,13 @@ void
 console_on_open(struct rpc_request *request, json_t *args, void *data)
 {
     struct streams *streams = data;
-    const char *name = json_text(args, "guest"), *volume = rpc_args_text(args, "volume");
-    const char *device = json_text(args, "device");
-    enum stream_kind kind = strcmp(device, "screen") == 0 ? STREAM_SCREEN : STREAM_SERIAL;
+    const char *name = json_text(args, "guest");
+    const char *volume = rpc_args_text(args, "volume");
+    enum stream_kind kind = json_says(args, "device", "screen") ? STREAM_SCREEN : STREAM_SERIAL;
     const struct guest *guest = guests_find_active(streams->agent, name, volume);
     const struct qemu_config *config = guest ? guest_resolved(guest) : NULL;
-    if (kind == STREAM_SERIAL && strcmp(device, "serial") != 0)
+
+    if (kind == STREAM_SERIAL && !json_says(args, "device", "serial"))
         rpc_request_error(request, -EINVAL, "\"device\" must be screen or serial");
     else if (!guest && !inventory_table_find(inventory_table(streams->agent->inventory),
                                              json_text(args, "volume"), name))

@@ -17,6 +17,7 @@ streams_open_upload(struct agent *agent, char ret_id[STREAM_ID_SIZE], int *ret_f
     int fds[2];
     if (!streams)
         return -ENOSYS;
+
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds))
         return -errno;
     int error = stream_open(streams, STREAM_UPLOAD, fds[0], &stream);
@@ -24,6 +25,7 @@ streams_open_upload(struct agent *agent, char ret_id[STREAM_ID_SIZE], int *ret_f
         close(fds[1]);
         return error;
     }
+
     text_copy_into(ret_id, STREAM_ID_SIZE, stream->id);
     *ret_fd = fds[1];
     return 0;
@@ -57,6 +59,7 @@ open_part(struct agent *agent, void **ret_self)
         { "console.write", console_on_write }, { "console.close", console_on_close },
         { "iso.write", on_upload_write },
     };
+
     struct streams *streams = calloc(1, sizeof *streams);
     int error = streams ? 0 : -ENOMEM;
     for (size_t i = 0; !error && i < ARRAY_SIZE(calls); i++)
@@ -65,6 +68,7 @@ open_part(struct agent *agent, void **ret_self)
         free(streams);
         return error;
     }
+
     streams->agent = agent;
     *ret_self = streams;
     return 0;

@@ -34,6 +34,7 @@ answer_reader(struct stream *stream)
         refuse(request, stream->error);
         return;
     }
+
     json_t *data = bytes_to_json(size ? stream->in.data + stream->in.at : "", size);
     rpc_buffer_take(&stream->in, size);
     rpc_request_result(request, json_pack("{s:o}", "data", data));
@@ -45,12 +46,14 @@ stream_end(struct stream *stream, int error)
     struct rpc_request *writer = stream->writer;
     if (stream->fd < 0)
         return;
+
     (void)qb_loop_poll_del(stream->streams->agent->loop, stream->fd);
     close(stream->fd);
     stream->fd = -1;
     stream->error = error;
     stream->writer = NULL;
     rpc_buffer_free(&stream->out);
+
     if (writer)
         refuse(writer, error);
     if (stream->reader)
@@ -64,6 +67,7 @@ stream_free(struct stream *stream)
     while (*link != stream)
         link = &(*link)->next;
     *link = stream->next;
+
     stream_end(stream, -EPIPE);
     agent_timer_stop(stream->streams->agent, &stream->idle_timer);
     rpc_buffer_free(&stream->in);
@@ -96,6 +100,7 @@ receive(struct stream *stream)
         stream_end(stream, -EPIPE);
         return;
     }
+
     stream->in.end += (size_t)n;
     /* A serial port that is not read stalls the guest, so its oldest output is dropped instead. */
     if (stream->reader)
@@ -118,6 +123,7 @@ transmit(struct stream *stream)
             return;
         rpc_buffer_take(out, (size_t)n);
     }
+
     stream->writer = NULL;
     rpc_request_result(request, json_object());
 }
@@ -161,34 +167,50 @@ int
 stream_open(struct streams *streams, enum stream_kind kind, int fd, struct stream **ret_stream)
 {
     struct stream *stream = calloc(1, sizeof *stream);
-    int error = stream ? pki_random_hex(stream->id, STREAM_ID_SIZE / 2) : -ENOMEM;
+    if (!stream) {
+        close(fd);
+        return -ENOMEM;
+    }
+
+    int error = pki_random_hex(stream->id, STREAM_ID_SIZE / 2);
     if (!error)
         error = qb_loop_poll_add(streams->agent->loop, QB_LOOP_MED, fd, POLLIN, stream, on_ready);
-    if (error || !stream) {
+    if (error) {
         close(fd);
         free(stream);
         return error;
     }
+
     stream->next = streams->first;
     stream->streams = streams;
     stream->kind = kind;
     stream->fd = fd;
-    streams->first = *ret_stream = stream;
+    streams->first = stream;
+    *ret_stream = stream;
     note_use(stream);
     return 0;
 }
 
 /* The caller's rights were checked for the guest in 'args', so it must be the stream's. */
+static bool
+is_named_by(const struct stream *stream, const json_t *args)
+{
+    const char *guest = rpc_args_text(args, "guest");
+    const char *volume = rpc_args_text(args, "volume");
+    bool wants_upload = !guest;
+    return json_says(args, "stream", stream->id) &&
+           (stream->kind == STREAM_UPLOAD) == wants_upload &&
+           strcmp(stream->guest, guest ? guest : "") == 0 &&
+           strcmp(stream->volume, volume ? volume : "") == 0;
+}
+
 struct stream *
 stream_find(struct streams *streams, struct rpc_request *request, const json_t *args)
 {
-    const char *guest = rpc_args_text(args, "guest"), *volume = rpc_args_text(args, "volume");
     struct stream *stream = streams->first;
-    while (stream && (!json_says(args, "stream", stream->id) ||
-                      strcmp(stream->guest, guest ? guest : "") != 0 ||
-                      (stream->kind == STREAM_UPLOAD) != !guest ||
-                      strcmp(stream->volume, volume ? volume : "") != 0))
+    while (stream && !is_named_by(stream, args))
         stream = stream->next;
+
     if (stream)
         note_use(stream);
     else
@@ -211,6 +233,7 @@ stream_read(struct stream *stream, struct rpc_request *request)
         rpc_request_error(request, -EBUSY, "another read of this stream is in progress");
         return;
     }
+
     stream->reader = request;
     if (stream->error || rpc_buffer_pending(&stream->in))
         answer_reader(stream);

@@ -101,7 +101,7 @@ own_addresses(const struct zones *zones)
     char name[NETWORK_KEY_SIZE];
     const char *key;
     json_object_foreach(networks, key, network) {
-        const char *zone = json_text(network, "zone"), *role = json_text(network, "role");
+        const char *zone = json_str(network, "zone"), *role = json_str(network, "role");
         const char *address = wiring_address(zones->links, json_text(network, "subnet"));
         if (address && self && roster_zones_have(&self->zones, zone) && strcmp(role, "guests") != 0)
             json_object_set_new(addresses, network_key(zone, role, name), json_string(address));
@@ -230,7 +230,7 @@ on_list(struct rpc_request *request, json_t *args, void *data)
 static void
 commit(struct agent *agent, struct rpc_request *request, json_t *network, bool adds)
 {
-    const char *zone = json_text(network, "zone"), *name = json_text(network, "name");
+    const char *zone = json_str(network, "zone"), *name = json_str(network, "name");
     char key[NETWORK_KEY_SIZE];
     int error = settings_set(agent->settings, ZONES_NETWORKS, network_key(zone, name, key),
                              adds ? json_incref(network) : NULL);

@@ -38,6 +38,7 @@ void latch_open(struct zones *zones);
 void latch_add_alarms(struct zones *zones, json_t *status);
 void latch_on_release(struct rpc_request *request, json_t *args, void *agent);
 
+/* gate.c: admits the calls of other hosts, and serves zone.manager. */
 int peers_open(struct zones *zones) BOT_CHECK_RESULT;
 void peers_close(struct zones *zones);
 /* The roster or the managers have changed. */

@@ -23,6 +23,7 @@ uplinks_check(struct agent *agent, const struct volume *volume, const struct gue
     struct tap_port port;
     if (!zones_is_cut_off(agent, volume->zone, conf, &port))
         return 0;
+
     for (const struct inventory_host *host = table->hosts; host < table->hosts + table->host_count;
          host++) {
         if (!strcmp(host->name, table->self) || agent_is_silent(agent, host->name) ||
