@@ -63,6 +63,7 @@ static const struct named_kind setting_keys[] = {
     { 0 },
 };
 
+/* Returns OTHER for a name that is NULL or not in the table. */
 static enum kind
 look_up(const struct named_kind *table, const char *name)
 {
@@ -110,9 +111,11 @@ check_text(enum kind kind, const char *text, struct target_error *why)
         return target_fail(why, -EINVAL,
                            "it must not contain a password: put that into a file, and set "
                            "credentials=FILE");
+
     bool is_server = kind == SERVERS || (kind == LUN && strspn(text, "/") != 1);
     if (!redact_finds(text) && !(is_server && strchr(text, '@')))
         return 0;
+
     return target_fail(why, -EINVAL,
                        "an address must not contain a user name or password, nor anything else "
                        "that may be one: %s",
@@ -127,12 +130,17 @@ check(enum kind kind, json_t *value, const char **name, struct target_error *why
     const char *key;
     json_t *item;
     size_t i;
+
     if (json_is_string(value))
         return check_text(kind, json_string_value(value), why);
+
     json_array_foreach(value, i, item)
         if (check(kind, item, name, why))
             return -EINVAL;
-    json_object_foreach(kind == FREE_TEXT ? NULL : value, key, item) {
+
+    if (kind == FREE_TEXT)
+        return 0;
+    json_object_foreach(value, key, item) {
         if (check_text(OTHER, key, why))
             return -EINVAL;
         if (check(look_up(setting_keys, key), item, name, why)) {
@@ -140,6 +148,7 @@ check(enum kind kind, json_t *value, const char **name, struct target_error *why
             return -EINVAL;
         }
     }
+
     return 0;
 }
 
@@ -152,6 +161,7 @@ addresses_screen(const struct api_verb *verb, json_t *args, char *why, size_t wh
         struct target_error reason;
         if (!check(kind_of(param, args), json_object_get(args, param->key), &name, &reason))
             continue;
+
         if (!error)
             snprintf(why, why_size, "\"%.64s\": %s", name, reason.text);
         error = -EINVAL;
@@ -171,6 +181,7 @@ add_target(json_t *paths, const char *text, const char *session)
     struct target_error why;
     if (target_url_parse(text, &url, &why) || url.kind != TARGET_DIRECTORY)
         return;
+
     json_array_append_new(paths, json_string_nocheck(*url.path ? url.path : "/"));
     char folder[TARGET_URL_MAX + API_TEXT_MAX + 1];
     snprintf(folder, sizeof folder, "%s/%s", url.path, session ? session : "default");
@@ -186,18 +197,25 @@ add_paths(json_t *paths, enum kind kind, const char *text, const json_t *args)
         add_target(paths, text, rpc_args_text(args, "session"));
         return;
     }
-    for (size_t length; *text; text += length + (text[length] != '\0')) {
-        length = strcspn(text, kind == PATHS ? "," : "");
+
+    while (*text) {
+        size_t length = kind == PATHS ? strcspn(text, ",") : strlen(text);
         if (*text == '/')
             json_array_append_new(paths, json_stringn_nocheck(text, length));
+
+        text += length;
+        if (*text == ',')
+            text++;
     }
 }
 
 json_t *
 addresses_paths(const struct api_verb *verb, const json_t *args)
 {
-    json_t *paths = json_array(), *setting;
+    json_t *paths = json_array();
     const char *key;
+    json_t *setting;
+
     for (const struct api_param *param = verb->params; param->key; param++) {
         json_t *value = json_object_get(args, param->key);
         add_paths(paths, kind_of(param, args), json_string_value(value), args);

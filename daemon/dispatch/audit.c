@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Anybody can cause refusals, and must not be able to push other records out of the log. */
 #define AUDIT_BYTES_MAX (16 << 20)
+/* Anybody can cause refusals, and must not be able to push other records out of the log. */
 #define REFUSAL_MS 1000
 #define REFUSAL_BURST 2000
 #define ARGS_BYTES_MAX 8192
@@ -43,8 +43,10 @@ static json_t *
 args_of(const struct call *call)
 {
     size_t room = is_refused(call) ? REFUSED_ARGS_BYTES_MAX : ARGS_BYTES_MAX;
-    json_t *args = api_known_args(call->verb, call->args, API_PRIVATE), *value;
+    json_t *args = api_known_args(call->verb, call->args, API_PRIVATE);
+    json_t *value;
     const char *key;
+
     json_object_set(args, "keys", json_object_get(call->result, "stored"));
     json_object_foreach(args, key, value) {
         size_t size = json_dumpb(value, NULL, 0, JSON_COMPACT | JSON_ENCODE_ANY);
@@ -61,19 +63,36 @@ outcome_of(const struct call *call, int error)
 {
     if (call->denied || (is_refused(call) && (error == BOT_EAUTH || error == -EAGAIN)))
         return "denied";
+    if (error == BOT_EUNKNOWN)
+        return "unknown";
+    if (error == -ECANCELED)
+        return "cancelled";
     if (error)
-        return error == BOT_EUNKNOWN ? "unknown" : error == -ECANCELED ? "cancelled" : "failed";
+        return "failed";
     return call->no_wait && call->route.host[0] ? "started" : "done";
+}
+
+static bool
+has_private_args(const struct call *call)
+{
+    for (const struct api_param *param = call->verb->params; param->key; param++)
+        if (param->flags & API_PRIVATE && json_object_get(call->args, param->key))
+            return true;
+    return false;
 }
 
 json_t *
 audit_call(struct audit *audit, const struct call *call, const char *self)
 {
     bool is_audited = api_mutates(call->verb, call->args) || call->verb->flags & API_AUDITED;
+    if (!is_audited && !call->denied)
+        return NULL;
+
     /* Without arguments the call was not valid, so it may well be anybody's. */
     bool is_limited = is_refused(call) || !call->args;
-    if ((!is_audited && !call->denied) || (is_limited && !admit_refusal(audit)))
+    if (is_limited && !admit_refusal(audit))
         return NULL;
+
     const char *message = call->message;
     int error = call->error ? call->error : api_incomplete(call->result, &message);
     json_t *record = json_pack("{s:I, s:s, s:I, s:s*, s:s, s:o, s:s, s:s*, s:s, s:I}", "time_ms",
@@ -84,6 +103,7 @@ audit_call(struct audit *audit, const struct call *call, const char *self)
                                "task", call->task_id[0] ? call->task_id : NULL, "outcome",
                                outcome_of(call, error), "duration_ms",
                                (json_int_t)(clock_now_ms() - call->began_ms));
+
     json_object_set_new(record, "id", json_string(call->id));
     json_object_update(record, call->subject);
     if (call->caller.uid == CALLER_NO_UID)
@@ -91,16 +111,18 @@ audit_call(struct audit *audit, const struct call *call, const char *self)
     if (call->verb->flags & API_NO_LOGIN && rpc_args_text(call->result, "user"))
         json_object_set_new(record, "actor",
                             json_sprintf("%s@%s", rpc_args_text(call->result, "user"), self));
+
     if (audit->omitted)
         json_object_set_new(record, "refusals_omitted", json_integer(audit->omitted));
     audit->omitted = 0;
-    bool quotes_secret = false;
-    for (const struct api_param *param = call->verb->params; param->key; param++)
-        quotes_secret |= param->flags & API_PRIVATE && json_object_get(call->args, param->key);
-    /* A message may repeat the argument that it is about. */
-    if (error)
-        json_object_set_new(record, "error",
-                            rpc_error_body(error, quotes_secret ? bot_strerror(error) : message));
+
+    if (error) {
+        /* A message may repeat the argument that it is about. */
+        if (has_private_args(call))
+            message = bot_strerror(error);
+        json_object_set_new(record, "error", rpc_error_body(error, message));
+    }
+
     record = redact_json(record);
     char *line = json_dumps(record, JSON_COMPACT);
     writer_append(audit->path, line, AUDIT_BYTES_MAX);

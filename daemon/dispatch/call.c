@@ -20,6 +20,7 @@ call_new(const struct api_verb *verb, const struct rpc_peer *caller)
     uuid_t id;
     if (!call)
         return NULL;
+
     call->verb = verb;
     call->caller = *caller;
     uuid_generate_random(id);
@@ -46,6 +47,7 @@ call_keep_outcome(struct call *call, const struct rpc_answer *outcome)
     if (call->error == BOT_EAUTH && call->viewer.identity &&
         !(call->verb->flags & (API_NO_LOGIN | API_NO_ROLE)))
         call->error = BOT_EREFUSED;
+
     snprintf(call->message, sizeof call->message, "%s", outcome->message);
     redact_text(call->message, sizeof call->message);
     json_decref(call->result);
@@ -57,6 +59,7 @@ call_free(struct call *call, qb_loop_t *loop)
 {
     if (call->yields)
         (void)qb_loop_timer_del(loop, call->timer);
+
     viewer_clear(&call->viewer);
     page_clear(&call->page);
     json_decref(call->result);
@@ -69,7 +72,9 @@ call_free(struct call *call, qb_loop_t *loop)
 json_t *
 caller_relay(const struct call *call)
 {
-    json_t *args = json_copy(call->args), *caller = caller_to_json(&call->caller);
+    json_t *args = json_copy(call->args);
+    json_t *caller = caller_to_json(&call->caller);
+
     if (call->caller.uid != 0)
         json_object_set(caller, "groups", json_object_get(call->viewer.identity, "groups"));
     json_object_set_new(caller, "id", json_string(call->id));
@@ -84,7 +89,13 @@ caller_note_relay(struct call *call, const struct rpc_peer *peer, const json_t *
     const char *id = rpc_args_text(json_object_get(args, "caller"), "id");
     long long hops = json_number(args, "hops");
     uuid_t parsed;
-    call->hops = hops < 1 ? 1 : hops > ROUTE_HOPS_MAX ? ROUTE_HOPS_MAX : (unsigned)hops;
+
+    if (hops < 1)
+        hops = 1;
+    if (hops > ROUTE_HOPS_MAX)
+        hops = ROUTE_HOPS_MAX;
+    call->hops = (unsigned)hops;
+
     text_copy(call->via, peer->host);
     if (id && uuid_parse(id, parsed) == 0)
         text_copy(call->id, id);

@@ -24,6 +24,7 @@ visit_text(conf_arg_visitor *visit, void *arg, const json_t *pieces)
     struct conf_error why;
     if (!text || conf_parse("", text, strlen(text), &conf, &why))
         return;
+
     for (size_t i = 0; i < conf->count; i++)
         visit_set(visit, arg, conf->entries[i].key, conf->entries[i].value);
     conf_free(conf);
@@ -34,6 +35,7 @@ conf_args_each(const struct api_verb *verb, const json_t *args, conf_arg_visitor
 {
     const char *key;
     json_t *value;
+
     if (api_verb_param(verb, "conf"))
         json_object_foreach(json_object_get(args, "conf"), key, value)
             visit_set(visit, arg, key, json_string_value(value));

@@ -53,19 +53,24 @@ read_saved(void *data)
     struct reading *reading = data;
     CLEANUP_FREE char *text = NULL;
     size_t size;
+
     int error = file_read(reading->path, SAVED_BYTES_MAX, &text, &size);
     json_t *saved = error ? NULL : json_loadb(text, size, 0, NULL);
+
     /* Rights are needed only for what a rollback or clone would bring back. */
-    const char *conf = rpc_args_text(saved, "conf"), *present = json_text(reading->result, "text");
+    const char *conf = rpc_args_text(saved, "conf");
+    const char *present = json_text(reading->result, "text");
     CLEANUP_FREE char *merged = NULL;
     CLEANUP_ARRIVAL struct site_arrival point = { 0 };
     struct target_error why;
     char unused[1];
-    if (!site_arrive_snapshot(SITE_TO_ROLL_BACK, saved, reading->pairings, present, &point, &why) &&
-        point.text)
+    int refusal = site_arrive_snapshot(SITE_TO_ROLL_BACK, saved, reading->pairings, present, &point,
+                                       &why);
+    if (!refusal && point.text)
         conf = point.text;
     if (conf && !guest_text_merge(conf, present, &merged, unused, sizeof unused))
         conf = merged;
+
     if (!error && json_object_set_new(reading->result, "saved", json_string(conf)))
         error = BOT_ECONFIG;
     reading->error = error == -ENOENT ? 0 : error;
@@ -77,16 +82,22 @@ submit(struct reading *reading, const char *snapshot)
 {
     struct agent *agent = reading->agent;
     const struct volume *volume =
-        agent->volumes ? volumes_find(agent->volumes, json_text(reading->args, "volume")) : NULL;
-    if (!volume || !reading->result)
-        return volume ? -ENOMEM : -ENODEV;
+        agent->volumes ? volumes_find(agent->volumes, json_str(reading->args, "volume")) : NULL;
+    if (!volume)
+        return -ENODEV;
+    if (!reading->result)
+        return -ENOMEM;
+
+    /* json_text() keeps a missing name from leading to the folder vms/ itself. */
     snprintf(reading->path, sizeof reading->path,
              "%s/vms/%.64s/" GUEST_SNAPSHOT_PREFIX "%.64s.json", volume->mount_point,
              json_text(reading->args, "guest"), snapshot);
     reading->pairings = sites_copy_pairings(agent);
+
     int error = *reading->worker ? 0 : worker_open(agent->loop, reading->worker);
-    return error ? error
-                 : worker_submit(*reading->worker, read_saved, finish, reading_free, reading);
+    if (error)
+        return error;
+    return worker_submit(*reading->worker, read_saved, finish, reading_free, reading);
 }
 
 static void
@@ -94,12 +105,14 @@ on_present(void *data, const struct rpc_answer *answer)
 {
     struct reading *reading = data;
     const char *snapshot = rpc_args_text(reading->args, "snapshot");
+
     /* The handler refuses an invalid name. */
     if (answer->error || !snapshot || text_check_name(snapshot)) {
         reading->callback.done(reading->callback.data, answer);
         reading_free(reading);
         return;
     }
+
     reading->result = json_deep_copy(answer->result);
     int error = submit(reading, snapshot);
     if (error) {
@@ -117,7 +130,13 @@ definition_read(struct agent *agent, struct worker **worker, const json_t *args,
         callback->done(callback->data, &(struct rpc_answer){ -ENOMEM, "out of memory", NULL });
         return;
     }
-    *reading = (struct reading){ agent, worker, args, *callback };
+
+    *reading = (struct reading){
+        .agent = agent,
+        .worker = worker,
+        .args = args,
+        .callback = *callback,
+    };
     rpc_verbs_call(agent->verbs, "guest.edit",
                    json_pack("{s:s, s:s*, s:b}", "guest", json_text(args, "guest"), "volume",
                              rpc_args_text(args, "volume"), "dry_run", true),

@@ -57,6 +57,7 @@ new_call(struct dispatcher *dispatcher, const struct api_verb *verb, const struc
     struct call *call = call_new(verb, caller);
     if (!call)
         return NULL;
+
     call->dispatcher = dispatcher;
     call->caller.call_id = ++dispatcher->last_call_id;
     call->next = dispatcher->calls.first;
@@ -64,44 +65,61 @@ new_call(struct dispatcher *dispatcher, const struct api_verb *verb, const struc
     return call;
 }
 
+/* Whether the verb describes a guest and changes nothing. */
+static bool
+only_shows(const struct api_verb *verb)
+{
+    return verb->flags & API_SHOWS && !(verb->flags & API_MUTATES);
+}
+
 /* --- the answer ------------------------------------------------------------------------------- */
 
 static void route_or_yield(void *arg);
 static void check_definition(struct call *call);
 
+/* Ends the call: records its outcome, answers the caller and frees it.  A list that needs older
+ * records to fill its page runs again instead. */
 static void
 answer(void *arg)
 {
-    struct call *call = arg, **link = &call->dispatcher->calls.first;
+    struct call *call = arg;
     struct dispatcher *dispatcher = call->dispatcher;
+
     bool is_list = call->verb->list && !call->error;
     if (is_list && !shown_to_caller(dispatcher->agent, call)) {
         route_or_yield(call);
         return;
     }
+
+    struct call **link = &dispatcher->calls.first;
     while (*link != call)
         link = &(*link)->next;
     *link = call->next;
     if (dispatcher->calls.current == call)
         dispatcher->calls.current = NULL;
+
     if (!call->error)
         shown_complete(dispatcher->agent, call);
     if (!call->subject || !call->error) /* it may have created the guest */
         names_identify(dispatcher->agent, call);
+
     durable_list_as_task(call, dispatcher->tasks);
-    if (call->task)
+    if (call->task) {
         task_set_guest(call->task, call->verb, call->subject);
-    if (call->task)
         task_end(call->task, &(struct rpc_answer){ call->error, call->message, call->result });
+    }
+
     json_auto_t *record = audit_call(&dispatcher->audit, call, dispatcher->agent->host.name);
     if (record)
         calls_notify(&dispatcher->calls, "audit", record);
     if (!call->error && api_mutates(call->verb, call->args))
         dispatcher->calls.changed = true;
+
     if (call->request && !call->error && !is_list)
         (void)shown_to_caller(dispatcher->agent, call);
     if (!call->error && !call->hops)
         conform_log(call->verb, call->result, call->no_wait && call->request ? CONFORM_STARTED : 0);
+
     durable_answer(call, record, &(struct rpc_answer){ call->error, call->message, call->result });
     call_free(call, dispatcher->agent->loop);
 }
@@ -109,10 +127,12 @@ answer(void *arg)
 static void
 fail(struct call *call, int error, const char *why)
 {
-    call_keep_outcome(call, &(struct rpc_answer){ error, why, NULL });
+    call_keep_outcome(call, &(struct rpc_answer){ .error = error, .message = why });
+
     bool unreachable = error == -EHOSTUNREACH || error == -ENOTCONN || error == BOT_EUNKNOWN;
-    if (unreachable && call->verb->flags & API_SHOWS && !(call->verb->flags & API_MUTATES))
+    if (unreachable && only_shows(call->verb))
         (void)shown_from_cache(call->dispatcher->agent, call);
+
     answer(call);
 }
 
@@ -147,11 +167,13 @@ on_relayed(void *data, const struct rpc_answer *outcome)
         on_outcome(call, outcome);
         return;
     }
+
     /* A long wait is relayed in rounds, so that it ends soon after its caller has gone. */
     if (outcome->error == -EINPROGRESS && rpc_request_conn(call->request)) {
         relay(call);
         return;
     }
+
     if (outcome->error == -ENOSYS)
         snprintf(why, sizeof why,
                  "host %s runs an older botellad without %s: run the command on that host",
@@ -178,9 +200,12 @@ on_relayed_progress(void *data, json_t *progress)
 static void
 relay(struct call *call)
 {
-    const struct rpc_callback callback = { on_relayed, on_relayed_progress, call };
-    bool only_shows = call->verb->flags & API_SHOWS && !(call->verb->flags & API_MUTATES);
+    const struct rpc_callback callback = { .done = on_relayed,
+                                           .progress = on_relayed_progress,
+                                           .data = call };
+    uint64_t limit_ms = only_shows(call->verb) ? RELAY_SHOW_MS : RELAY_MS;
     char why[200];
+
     unsigned count = 0;
     for (const struct call *other = call->dispatcher->calls.first; other; other = other->next)
         count += strcmp(other->route.host, call->route.host) == 0;
@@ -191,11 +216,12 @@ relay(struct call *call)
         fail(call, -EBUSY, why);
         return;
     }
+
     int error = agent_call_host(call->dispatcher->agent, call->route.host, call->verb->call,
-                                caller_relay(call), only_shows ? RELAY_SHOW_MS : RELAY_MS,
-                                &callback);
+                                caller_relay(call), limit_ms, &callback);
     if (!error)
         return;
+
     snprintf(why, sizeof why, "host %s cannot be reached: %s", call->route.host,
              bot_strerror(error));
     fail(call, error, why);
@@ -208,6 +234,7 @@ ask_all(void *arg)
     struct call *call = arg;
     const struct dispatcher *dispatcher = call->dispatcher;
     const struct rpc_callback callback = { .done = on_outcome, .data = call };
+
     for (unsigned i = 0; i < dispatcher->calls.merge_count; i++) {
         if (strcmp(dispatcher->calls.merges[i].call, call->verb->call) != 0)
             continue;
@@ -217,6 +244,7 @@ ask_all(void *arg)
         json_decref(args);
         return;
     }
+
     fail(call, -ENOSYS, "the answers of the hosts cannot be merged");
 }
 
@@ -230,10 +258,12 @@ publish(struct call *call)
     bool for_all = call->verb->route == API_ROUTE_ALL && !call->hops && !call->error;
     void (*next)(void *arg) = for_all ? ask_all : answer;
     const char *const names[] = { call->route.guest, rpc_args_text(call->result, "clone"), NULL };
+
     if (api_mutates(call->verb, call->args) && call->error != -EINVAL) {
         inventory_publish(agent->inventory, call->route.volume, names, next, call);
         return;
     }
+
     if (call->route.guest[0])
         inventory_refresh(agent->inventory, call->route.volume, call->route.guest);
     next(call);
@@ -248,16 +278,19 @@ on_handled(void *data, const struct rpc_answer *outcome)
     call->query = NULL;
     if (call->task)
         *task_request(call->task) = NULL;
+
     if (outcome->error == BOT_ESTALE && call->checked && call->checks < CHECKS_MAX) {
         check_definition(call);
         return;
     }
+
     call_keep_outcome(call, outcome);
     shown_learn_guest(agent, call);
     if (call->task)
         json_object_set_new(call->result, "task", json_string(call->task_id));
     if (call->verb->object == API_OBJECT_GUEST && !(call->verb->flags & API_SHOWS))
         json_object_set_new(call->result, "host", json_string(agent->host.name));
+
     durable_wait(call, publish);
 }
 
@@ -266,11 +299,17 @@ on_progress(void *data, json_t *progress)
 {
     struct call *call = data;
     json_t *begun = json_object_get(progress, "begun");
-    if (!begun && call->task)
-        task_progress(call->task, progress);
-    if (!begun && call->request)
-        rpc_request_progress(call->request, json_incref(progress));
-    if (!begun || !call->no_wait || !call->request)
+
+    if (!begun) {
+        if (call->task)
+            task_progress(call->task, progress);
+        if (call->request)
+            rpc_request_progress(call->request, json_incref(progress));
+        return;
+    }
+
+    /* A caller that does not wait for the end is answered as soon as the work has begun. */
+    if (!call->no_wait || !call->request)
         return;
     json_auto_t *result = shown_begun(call->dispatcher->agent, call, begun);
     conform_log(call->verb, result, CONFORM_STARTED);
@@ -291,23 +330,31 @@ static void
 run_handler(struct call *call, bool resumed)
 {
     struct dispatcher *dispatcher = call->dispatcher;
-    const struct rpc_callback callback = { on_handled, on_progress, call };
+    const struct rpc_callback callback = { .done = on_handled,
+                                           .progress = on_progress,
+                                           .data = call };
+
     json_t *args = json_copy(call->args);
     if (call->task)
         json_object_del(args, "no_wait");
     json_object_set(args, GUEST_CONF_CHECKED, call->checked);
     if (resumed)
         json_object_set_new(args, "resumed", json_true());
-    bool is_query = !call->task && !api_mutates(call->verb, call->args);
-    if (is_query)
+
+    /* The handler's request is kept where the one who may cancel it will look. */
+    struct rpc_request **cancellable = NULL;
+    if (call->task) {
+        cancellable = task_request(call->task);
+    } else if (!api_mutates(call->verb, call->args)) {
+        cancellable = &call->query;
         rpc_request_on_gone(call->request, on_caller_gone, call);
+    }
+
     call->running = true;
     call->mark = writer_mark();
     dispatcher->calls.current = call;
     rpc_verbs_call(dispatcher->agent->verbs, call->verb->call, args, &call->caller, &callback,
-                   call->task ? task_request(call->task)
-                   : is_query ? &call->query
-                              : NULL);
+                   cancellable);
     dispatcher->calls.current = NULL;
 }
 
@@ -330,12 +377,17 @@ on_zones_checked(void *data, const struct rpc_answer *outcome)
         fail(call, outcome->error, outcome->message);
         return;
     }
+
     const char *refusal = maximums_of_cluster(call->dispatcher->agent, call->verb, call->args);
-    if (refusal ||
-        protocol_check_call(call->dispatcher->agent, call->verb, call->args, why, sizeof why)) {
-        fail(call, BOT_EREFUSED, refusal ? refusal : why);
+    if (refusal) {
+        fail(call, BOT_EREFUSED, refusal);
         return;
     }
+    if (protocol_check_call(call->dispatcher->agent, call->verb, call->args, why, sizeof why)) {
+        fail(call, BOT_EREFUSED, why);
+        return;
+    }
+
     if (!call->task && api_is_task(call->verb, call->args)) {
         int error = task_begin(call->dispatcher->tasks, call->verb, call->args, call->subject,
                                &call->caller, &call->task, why, sizeof why);
@@ -343,9 +395,11 @@ on_zones_checked(void *data, const struct rpc_answer *outcome)
             fail(call, error, why);
             return;
         }
+
         snprintf(call->task_id, sizeof call->task_id, "%s", task_id(call->task));
         rpc_request_progress(call->request, json_pack("{s:s}", "task", call->task_id));
     }
+
     rules_before_call(call->dispatcher->agent, &call->dispatcher->reader, call, run_now);
 }
 
@@ -359,6 +413,7 @@ run(struct call *call)
         fail(call, error, why);
         return;
     }
+
     zones_check_call(dispatcher->agent, &dispatcher->path_checks, call->verb, call->args,
                      addresses_paths(call->verb, call->args),
                      &(struct rpc_callback){ .done = on_zones_checked, .data = call });
@@ -375,9 +430,11 @@ authorize(struct call *call, const json_t *definition)
         fail(call, -ECANCELED, "botellad is stopping");
         return false;
     }
-    const json_t *task = call->verb->route == API_ROUTE_TASK
-                             ? tasks_find(call->dispatcher->tasks, json_text(call->args, "task"))
-                             : NULL;
+
+    const json_t *task = NULL;
+    if (call->verb->route == API_ROUTE_TASK)
+        task = tasks_find(call->dispatcher->tasks, json_str(call->args, "task"));
+
     int error = authorize_call(call, task, definition, why);
     if (error == -EACCES)
         deny(call, why);
@@ -394,17 +451,23 @@ on_definition(void *data, const struct rpc_answer *outcome)
     const char *text = rpc_args_text(outcome->result, "text");
     json_t *checksum = json_object_get(outcome->result, "checksum");
     const json_t *expected = json_object_get(call->args, "checksum");
+
     if (outcome->error || !text) {
         fail(call, outcome->error ? outcome->error : BOT_EPROTO, outcome->message);
-    } else if (json_is_string(expected) && !json_equal(expected, checksum)) {
-        fail(call, BOT_ESTALE, "its guest.conf was changed in the meantime");
-    } else if (authorize(call, outcome->result)) {
-        if (api_verb_param(call->verb, "checksum"))
-            json_object_set(call->args, "checksum", checksum);
-        else
-            call->checked = json_incref(json_object_get(outcome->result, "text"));
-        run(call);
+        return;
     }
+    if (json_is_string(expected) && !json_equal(expected, checksum)) {
+        fail(call, BOT_ESTALE, "its guest.conf was changed in the meantime");
+        return;
+    }
+    if (!authorize(call, outcome->result))
+        return;
+
+    if (api_verb_param(call->verb, "checksum"))
+        json_object_set(call->args, "checksum", checksum);
+    else
+        call->checked = json_incref(json_object_get(outcome->result, "text"));
+    run(call);
 }
 
 static void
@@ -425,6 +488,7 @@ on_routed(void *arg, int error, const char *why, const struct route *route)
     names_identify(call->dispatcher->agent, call);
     if (!authorize(call, NULL))
         return;
+
     if (call->refusal[0])
         fail(call, -EINVAL, call->refusal);
     else if (error)
@@ -449,12 +513,18 @@ route_or_yield(void *arg)
     struct dispatcher *dispatcher = call->dispatcher;
     uint64_t now = clock_now_ms();
     uint64_t until = MIN_OF(dispatcher->calls.yield_until_ms, call->began_ms + YIELD_MAX_MS);
-    call->yields = api_verb_lists_guests(call->verb) && call->viewer.identity && now < until &&
-                   !qb_loop_timer_add(dispatcher->agent->loop, QB_LOOP_LOW,
+
+    call->yields = false;
+    if (api_verb_lists_guests(call->verb) && call->viewer.identity && now < until) {
+        int error = qb_loop_timer_add(dispatcher->agent->loop, QB_LOOP_LOW,
                                       (until - now) * NS_PER_MS, call, route_or_yield,
                                       &call->timer);
-    if (call->yields)
-        return;
+        if (!error) {
+            call->yields = true;
+            return;
+        }
+    }
+
     if (dispatcher->stopped)
         fail(call, -ECANCELED, "botellad is stopping");
     else
@@ -468,6 +538,7 @@ on_call(struct rpc_request *request, json_t *args, void *data)
     struct agent *agent = dispatcher->agent;
     if (calls_defer(agent, on_call, request, args, data))
         return;
+
     const struct rpc_peer *peer = rpc_request_peer(request);
     struct rpc_peer caller = caller_of(peer, args, agent->host.name);
     struct call *call = new_call(dispatcher, api_verb_by_call(rpc_request_verb(request)), &caller);
@@ -476,6 +547,7 @@ on_call(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
+
     call->request = request;
     if (peer->kind == RPC_PEER_HOST && !peer->user[0])
         caller_note_relay(call, peer, args);
@@ -483,21 +555,33 @@ on_call(struct rpc_request *request, json_t *args, void *data)
                            calls_find(&dispatcher->calls, peer))) {
         call->denied = api_mutates(call->verb, NULL);
         fail(call, BOT_EAUTH, IDENTITY_INVALID);
-    } else if (api_validate(call->verb, args, why, sizeof why)) {
-        fail(call, -EINVAL, why);
-    } else if (!call_take_args(call, args)) {
-        fail(call, -ENOMEM, "out of memory");
-    } else if (!authorize_is_possible(call)) {
-        deny(call, "no role has been granted; ask an administrator, or see botella login");
-    } else {
-        call->no_wait = api_is_task(call->verb, call->args) &&
-                        json_is_true(json_object_get(args, "no_wait"));
-        if (!call->hops &&
-            page_begin(&call->page, call->verb, call->args, filter_hides(call), why, sizeof why))
-            fail(call, -EINVAL, why);
-        else
-            route_or_yield(call);
+        return;
     }
+
+    if (api_validate(call->verb, args, why, sizeof why)) {
+        fail(call, -EINVAL, why);
+        return;
+    }
+    if (!call_take_args(call, args)) {
+        fail(call, -ENOMEM, "out of memory");
+        return;
+    }
+    if (!authorize_is_possible(call)) {
+        deny(call, "no role has been granted; ask an administrator, or see botella login");
+        return;
+    }
+
+    call->no_wait = api_is_task(call->verb, call->args) && json_flag(args, "no_wait");
+    if (!call->hops) {
+        int error = page_begin(&call->page, call->verb, call->args, filter_hides(call), why,
+                               sizeof why);
+        if (error) {
+            fail(call, -EINVAL, why);
+            return;
+        }
+    }
+
+    route_or_yield(call);
 }
 
 /* --- interface -------------------------------------------------------------------------------- */
@@ -509,14 +593,18 @@ resume(void *arg, struct task *task, const struct api_verb *verb, json_t *args,
     struct call *call = new_call(arg, verb, caller);
     if (!call)
         return false;
+
     viewer_init(&call->viewer, call->dispatcher->agent, NULL, caller_may(caller, verb, geteuid()));
     call->args = json_incref(args);
     call->task = task;
     snprintf(call->task_id, sizeof call->task_id, "%s", task_id(task));
+
     if (verb->object == API_OBJECT_GUEST) {
+        /* A missing name becomes "-", because an empty one would mean that there is no guest. */
         snprintf(call->route.guest, sizeof call->route.guest, "%s", json_text(args, "guest"));
         snprintf(call->route.volume, sizeof call->route.volume, "%s", json_text(args, "volume"));
     }
+
     run_handler(call, true);
     return true;
 }
@@ -536,14 +624,38 @@ dispatch_add_alarms(const struct dispatcher *dispatcher, json_t *status)
                     "why", bot_strerror(dispatcher->users_socket_error));
 }
 
+/* Makes the dispatcher the handler of every call of the API. */
+static int
+add_verbs(struct dispatcher *dispatcher)
+{
+    struct agent *agent = dispatcher->agent;
+    const struct api_verb *verb;
+
+    for (size_t i = 0; (verb = api_verb_at(i)); i++) {
+        if (!verb->call)
+            continue;
+
+        int error = rpc_verbs_add(agent->client_verbs, verb->call, on_call, dispatcher);
+        if (error)
+            return error;
+
+        if (verb->route == API_ROUTE_LOCAL)
+            continue;
+        error = rpc_verbs_add(agent->peer_verbs, verb->call, on_call, dispatcher);
+        if (error)
+            return error;
+    }
+    return 0;
+}
+
 int
 dispatch_open(struct agent *agent, struct dispatcher **ret_dispatcher)
 {
     char path[HOST_PATH_SIZE + 32];
-    const struct api_verb *verb;
     struct dispatcher *dispatcher = calloc(1, sizeof *dispatcher);
     if (!dispatcher)
         return -ENOMEM;
+
     dispatcher->agent = agent;
     dispatcher->calls.agent = agent;
     agent->calls = &dispatcher->calls;
@@ -551,24 +663,25 @@ dispatch_open(struct agent *agent, struct dispatcher **ret_dispatcher)
     host_path(agent->host.state_dir, "audit.jsonl", dispatcher->audit.path,
               sizeof dispatcher->audit.path);
     sessions_open(&dispatcher->calls.sessions, &agent->host);
+
     int error = tasks_open(agent, &dispatcher->tasks);
-    if (!error)
-        error = subscribers_open(&dispatcher->subscribers, agent, &dispatcher->calls.sessions);
-    for (size_t i = 0; !error && (verb = api_verb_at(i)); i++) {
-        if (!verb->call)
-            continue;
-        error = rpc_verbs_add(agent->client_verbs, verb->call, on_call, dispatcher);
-        if (!error && verb->route != API_ROUTE_LOCAL)
-            error = rpc_verbs_add(agent->peer_verbs, verb->call, on_call, dispatcher);
-    }
-    if (error) {
-        dispatch_close(dispatcher);
-        return error;
-    }
+    if (error)
+        goto failed;
+    error = subscribers_open(&dispatcher->subscribers, agent, &dispatcher->calls.sessions);
+    if (error)
+        goto failed;
+    error = add_verbs(dispatcher);
+    if (error)
+        goto failed;
+
     host_path(agent->host.run_dir, "users.sock", path, sizeof path);
     dispatcher->users_socket_error = rpc_server_open_public(agent->server, path);
     *ret_dispatcher = dispatcher;
     return 0;
+
+failed:
+    dispatch_close(dispatcher);
+    return error;
 }
 
 void
@@ -576,6 +689,7 @@ dispatch_stop(struct dispatcher *dispatcher)
 {
     if (!dispatcher)
         return;
+
     dispatcher->stopped = true;
     subscribers_stop(&dispatcher->subscribers);
     tasks_stop(dispatcher->tasks);
@@ -586,14 +700,17 @@ dispatch_close(struct dispatcher *dispatcher)
 {
     if (!dispatcher)
         return;
+
     worker_close(dispatcher->reader);
     runner_stop(&dispatcher->path_checks);
+
     /* Handlers that were dropped with their threads have left their calls unanswered. */
     while (dispatcher->calls.first) {
         struct call *call = dispatcher->calls.first;
         dispatcher->calls.first = call->next;
         call_free(call, dispatcher->agent->loop);
     }
+
     tasks_close(dispatcher->tasks);
     sessions_close(&dispatcher->calls.sessions);
     dispatcher->agent->calls = NULL;

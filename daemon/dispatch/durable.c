@@ -44,6 +44,7 @@ on_stored(void *arg, int error, const char *why)
         call->stored(call);
         return;
     }
+
     members_flush(call->viewer.agent, on_recorded, call);
 }
 
@@ -62,9 +63,11 @@ durable_answer(struct call *call, bool is_recorded, const struct rpc_answer *out
 {
     struct rpc_request *request = call->request;
     bool has_only_begun = call->running && may_promise(call);
+
     call->request = NULL;
     if (!request)
         return;
+
     if (is_recorded || call->task)
         writer_answer(has_only_begun ? call->mark : writer_mark(), request, outcome);
     else if (outcome->error)
@@ -82,15 +85,19 @@ durable_add_alarms(const struct agent *agent, const struct audit *audit, json_t 
         alarm_raise(status, ALARM_DISK_STALLED, NULL, "folder", agent->host.state_dir);
 }
 
-/* The snapshots of a backup belong to its task. */
 void
 durable_list_as_task(struct call *call, struct tasks *tasks)
 {
     char why[200];
-    if (call->verb->flags & API_LISTED && !call->error && !call->route.host[0] &&
-        api_mutates(call->verb, call->args) &&
-        !guest_snapshot_is_backup_base(json_str(call->args, "snapshot")) &&
-        !task_begin(tasks, call->verb, call->args, call->subject, &call->caller, &call->task, why,
-                    sizeof why))
+
+    bool is_listed = call->verb->flags & API_LISTED && !call->error && !call->route.host[0] &&
+                     api_mutates(call->verb, call->args);
+    /* The snapshots of a backup belong to its task. */
+    if (!is_listed || guest_snapshot_is_backup_base(json_str(call->args, "snapshot")))
+        return;
+
+    int error = task_begin(tasks, call->verb, call->args, call->subject, &call->caller, &call->task,
+                           why, sizeof why);
+    if (!error)
         task_backdate(call->task, clock_now_ms() - call->began_ms);
 }

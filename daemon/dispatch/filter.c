@@ -70,20 +70,22 @@ sees_zone(const struct filter *filter, json_t *zone)
 static bool
 sees_volume(const struct filter *filter, json_t *volume)
 {
-    const char *zone = rpc_args_text(volume, "zone");
-    return json_object_get(filter->zones, zone ? zone : "");
+    return json_object_get(filter->zones, json_str(volume, "zone"));
 }
 
 /* 'item' has the host's name as "name" or "host". */
 static bool
 sees_host(const struct filter *filter, json_t *item)
 {
-    const char *name = json_text(item, rpc_args_text(item, "name") ? "name" : "host");
+    const char *name = json_str(item, rpc_args_text(item, "name") ? "name" : "host");
     const struct roster_host *host = roster_find(filter->viewer->agent->host.roster, name);
-    for (unsigned i = 0; host && i < host->zones.count; i++)
+    if (!host)
+        return false;
+
+    for (unsigned i = 0; i < host->zones.count; i++)
         if (json_object_get(filter->zones, host->zones.names[i]))
             return true;
-    return host && json_object_get(filter->zones, "");
+    return json_object_get(filter->zones, "");
 }
 
 static bool
@@ -92,6 +94,7 @@ sees_image(const struct filter *filter, json_t *image)
     char uuid[37], why[200];
     if (inventory_find_volume(filter->table, json_text(image, "volume"), uuid, why, sizeof why))
         return false;
+
     keep_if(filter, json_object_get(image, "used_by"), sees_named_guest);
     json_object_del(image, "needed_by");
     return json_object_get(filter->zones, viewer_zone_of(filter->table, uuid));
@@ -130,6 +133,7 @@ keep_keys(json_t *object, const char *const *keys, size_t count)
     const char *key;
     json_t *value;
     void *next;
+
     json_object_foreach_safe(object, next, key, value) {
         size_t i = 0;
         while (i < count && strcmp(keys[i], key) != 0)
@@ -149,6 +153,7 @@ filter_status(const struct filter *filter, json_t *status)
     static const char *const failover_keys[] = { "armed", "hosts" };
     json_t *guests = inventory_list(filter->table, NULL, 0, SIZE_MAX, NULL);
     json_t *failover = json_object_get(status, "failover");
+
     keep_keys(status, keys, ARRAY_SIZE(keys));
     keep_keys(failover, failover_keys, ARRAY_SIZE(failover_keys));
     keep_if(filter, json_object_get(failover, "hosts"), sees_host);
@@ -156,9 +161,10 @@ filter_status(const struct filter *filter, json_t *status)
     alarm_keep_if(status, sees_subjects, filter);
     keep_if(filter, json_object_get(status, "migrations"), sees_named_guest);
     keep_if(filter, json_object_get(status, "cluster_volumes"), sees_volume);
+
     keep_if(filter, guests, sees_guest);
     json_object_set_new(status, "guests_total", json_integer((json_int_t)json_array_size(guests)));
-    bool no_guests = json_is_true(json_object_get(filter->call->args, "no_guests"));
+    bool no_guests = json_flag(filter->call->args, "no_guests");
     keep_first(guests, no_guests ? 0 : STATUS_GUESTS_MAX);
     json_object_set_new(status, "guests", guests);
 }
@@ -231,13 +237,19 @@ filter_result(struct call *call)
 {
     if (call->hops || !call->viewer.identity)
         return;
-    struct filter filter = { call, &call->viewer, inventory_table(call->viewer.agent->inventory) };
+
+    struct filter filter = {
+        .call = call,
+        .viewer = &call->viewer,
+        .table = inventory_table(call->viewer.agent->inventory),
+    };
     const struct rule *rule = filter_hides(call) ? rule_of(call->verb) : NULL;
     if (rule) {
         /* A handler's result may share members with the daemon's own state. */
         json_t *result = json_deep_copy(call->result);
         json_decref(call->result);
         call->result = result;
+
         filter.zones = viewer_zones(filter.viewer, filter.table);
         if (rule->apply)
             rule->apply(&filter, result);
@@ -245,5 +257,6 @@ filter_result(struct call *call)
             keep_if(&filter, call_items(call), rule->test);
         json_decref(filter.zones);
     }
+
     add_roles(&filter, call->result);
 }

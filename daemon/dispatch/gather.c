@@ -19,7 +19,8 @@ struct gathering {
     json_t *args;
     calls_merge *merge;
     struct rpc_callback callback;
-    unsigned open, count;
+    unsigned open;  /* answers that are awaited, plus one until all hosts have been asked */
+    unsigned count; /* of 'asked' */
     struct asked asked[ROSTER_HOSTS_MAX + 1];
 };
 
@@ -34,7 +35,9 @@ close_one(struct gathering *gathering)
 {
     if (--gathering->open)
         return;
-    json_t *parts = json_object(), *unreachable = json_array();
+
+    json_t *parts = json_object();
+    json_t *unreachable = json_array();
     qsort(gathering->asked, gathering->count, sizeof gathering->asked[0], by_host);
     for (unsigned i = 0; i < gathering->count; i++) {
         const struct asked *asked = &gathering->asked[i];
@@ -43,9 +46,11 @@ close_one(struct gathering *gathering)
         else
             json_array_append_new(unreachable, json_string(asked->host));
     }
+
     json_t *result = gathering->merge(parts, unreachable, gathering->args);
     gathering->callback.done(gathering->callback.data,
                              &(struct rpc_answer){ result ? 0 : -ENOMEM, "out of memory", result });
+
     json_decref(result);
     json_decref(parts);
     json_decref(unreachable);
@@ -71,20 +76,31 @@ gather(struct agent *agent, const char *call, json_t *args, json_t *own, calls_m
         callback->done(callback->data, &(struct rpc_answer){ -ENOMEM, "out of memory", NULL });
         return;
     }
-    *gathering = (struct gathering){ json_incref(args), merge, *callback, .open = 1, .count = 1 };
+
+    *gathering = (struct gathering){
+        .args = json_incref(args),
+        .merge = merge,
+        .callback = *callback,
+        .open = 1,
+        .count = 1,
+    };
     gathering->asked[0].result = json_incref(own);
     memcpy(gathering->asked[0].host, agent->host.name, ROSTER_NAME_SIZE);
+
     for (unsigned i = 0; i < roster->host_count; i++) {
         const char *host = roster->hosts[i].name;
         if (strcmp(host, agent->host.name) == 0)
             continue;
+
         struct asked *asked = &gathering->asked[gathering->count++];
         const struct rpc_callback answered = { .done = on_answer, .data = asked };
         asked->gathering = gathering;
         memcpy(asked->host, host, ROSTER_NAME_SIZE);
-        if (!agent_is_silent(agent, host) &&
-            !agent_call_host(agent, host, call, json_incref(args), GATHER_MS, &answered))
+        if (agent_is_silent(agent, host))
+            continue;
+        if (!agent_call_host(agent, host, call, json_incref(args), GATHER_MS, &answered))
             gathering->open++;
     }
+
     close_one(gathering);
 }

@@ -18,6 +18,7 @@ names_identify(struct agent *agent, struct call *call)
                                                : rpc_args_text(call->args, "volume");
     if (!name || text_check_name(name) || rpc_args_text(call->subject, "guest_uuid"))
         return;
+
     json_decref(call->subject);
     call->subject = inventory_mark_shared(table, inventory_subject(table, volume, name));
 }
@@ -27,16 +28,22 @@ names_identify(struct agent *agent, struct call *call)
 static void
 update_timeline(const struct inventory_table *table, json_t *timeline)
 {
-    json_t *guests = json_object(), *times;
+    json_t *guests = json_object();
+    json_t *times;
     const char *name;
+
     json_object_foreach(json_object_get(timeline, "guests"), name, times) {
-        const char *key = name, *uuid = rpc_args_text(times, "guest_uuid");
-        const struct inventory_entry *entry = inventory_identify(table, times), *other;
+        const char *key = name;
+        const char *uuid = rpc_args_text(times, "guest_uuid");
+        const struct inventory_entry *entry = inventory_identify(table, times);
+        const struct inventory_entry *other;
         char why[200];
+
         if (entry)
             key = entry->name;
         else if (uuid && !inventory_find_guest(table, name, NULL, &other, why, sizeof why))
             key = uuid;
+
         inventory_update_name(table, times);
         json_object_set(guests, uuid && json_object_get(guests, key) ? uuid : key, times);
     }
@@ -50,8 +57,10 @@ names_update(struct agent *agent, struct call *call)
     const struct inventory_table *table = agent->known;
     json_t *item;
     size_t n;
+
     if (call->hops)
         return;
+
     if (call->verb->route == API_ROUTE_TASK)
         inventory_update_name(table, call->result);
     if (kind == API_ITEMS_FAILOVERS)

@@ -44,6 +44,7 @@ visit_tidied(struct walk *walk, enum quantity_kind kind, const char *key, const 
     CLEANUP_FREE char *text = value ? strdup(value) : NULL;
     if (!text)
         return;
+
     text_tidy(text);
     size_t skip = strncasecmp(text, "every ", strlen("every ")) == 0 ? strlen("every ") : 0;
     walk->visit(walk, kind, key, text + skip + strspn(text + skip, " "));
@@ -56,6 +57,7 @@ visit_guest_key(void *walk, const char *key, const char *value)
     char why[GUEST_TEXT_SIZE];
     if (guest_key_find(key, &ref, why, sizeof why))
         return;
+
     if (ref.key->kind == GUEST_KEY_TIME)
         visit_tidied(walk, QUANTITY_DURATION, key, value);
     else if (ref.key->kind == GUEST_KEY_SIZE)
@@ -81,21 +83,29 @@ add_warning(struct walk *walk, enum quantity_kind kind, const char *key, const c
     json_array_append_new(walk->found, quantity_warning(kind, prefix, text));
 }
 
+/* 'item' is the value of 'param' or an item of its list: a text, or an object that has a size. */
+static void
+warn_of_item(json_t *warnings, const struct api_param *param, const json_t *item)
+{
+    if (json_is_object(item))
+        item = json_object_get(item, "size");
+    if (json_is_string(item))
+        json_array_append_new(warnings, api_quantity_warning(param, json_string_value(item)));
+}
+
 json_t *
 quantities_warnings(const struct api_verb *verb, const json_t *args)
 {
-    struct walk walk = { verb, add_warning, json_array() };
+    struct walk walk = { .verb = verb, .visit = add_warning, .found = json_array() };
+
     for (const struct api_param *param = verb->params; param->key; param++) {
         const json_t *value = json_object_get(args, param->key);
-        /* An item of a list is a size, or an object that has one. */
-        for (size_t i = 0; i < (json_is_array(value) ? json_array_size(value) : 1); i++) {
-            const json_t *item = json_is_array(value) ? json_array_get(value, i) : value;
-            item = json_is_object(item) ? json_object_get(item, "size") : item;
-            if (json_is_string(item))
-                json_array_append_new(walk.found,
-                                      api_quantity_warning(param, json_string_value(item)));
-        }
+        if (!json_is_array(value))
+            warn_of_item(walk.found, param, value);
+        for (size_t i = 0; i < json_array_size(value); i++)
+            warn_of_item(walk.found, param, json_array_get(value, i));
     }
+
     visit_stored(&walk, args);
     return walk.found;
 }
@@ -113,7 +123,7 @@ note_days(struct walk *walk, enum quantity_kind kind, const char *key, const cha
 json_t *
 quantities_stored_in_days(const struct api_verb *verb, const json_t *args)
 {
-    struct walk walk = { verb, note_days, NULL };
+    struct walk walk = { .verb = verb, .visit = note_days };
     visit_stored(&walk, args);
     return walk.found;
 }

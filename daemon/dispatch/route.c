@@ -27,19 +27,22 @@ struct routing {
     void *arg;
 };
 
+/* Like send_to(), this ends the routing and frees it. */
 __attribute__((format(printf, 3, 4))) static void
 refuse(struct routing *routing, int error, const char *format, ...)
 {
     char why[600];
     va_list list;
+
     va_start(list, format);
     vsnprintf(why, sizeof why, format, list);
     va_end(list);
+
     routing->done(routing->arg, error, why, &routing->route);
     free(routing);
 }
 
-/* 'host' NULL: this one. */
+/* Ends the routing and frees it.  If 'host' is NULL, the call stays on this host. */
 static void
 send_to(struct routing *routing, const char *host)
 {
@@ -51,6 +54,7 @@ send_to(struct routing *routing, const char *host)
         }
         snprintf(routing->route.host, sizeof routing->route.host, "%s", host);
     }
+
     routing->done(routing->arg, 0, "", &routing->route);
     free(routing);
 }
@@ -91,7 +95,8 @@ send_to_volume(struct routing *routing)
     if (host && holds_namesake(table, &routing->route, host) &&
         !has_record(table, &routing->route, host)) {
         const char *other = inventory_pick_host_but(table, routing->route.volume, host);
-        host = other ? other : host;
+        if (other)
+            host = other;
     }
 
     if (host || routing->hops)
@@ -122,8 +127,14 @@ send_to_owner(struct routing *routing, const char *owner)
     struct agent *agent = routing->agent;
     bool optional = routing->verb->flags & API_ANY_HOST;
     bool self = strcmp(owner, agent->host.name) == 0;
-    if (self || (agent_is_connected(agent, owner) && may_pass_on(routing, owner) &&
-                 !(optional && agent_is_silent(agent, owner))))
+
+    if (self) {
+        send_to(routing, owner);
+        return;
+    }
+
+    bool is_usable = agent_is_connected(agent, owner) && may_pass_on(routing, owner);
+    if (is_usable && !(optional && agent_is_silent(agent, owner)))
         send_to(routing, owner);
     else if (optional)
         send_to_volume(routing);
@@ -152,12 +163,13 @@ on_record(void *data, const struct rpc_answer *answer)
     const struct inventory_entry *entry = inventory_table_find(table, routing->route.volume,
                                                                routing->route.guest);
     const json_t *owner = json_object_get(answer->result, "owner");
-    const char *host = json_is_true(json_object_get(owner, "alive")) ? rpc_args_text(owner, "host")
-                                                                     : NULL;
+    const char *host = json_flag(owner, "alive") ? rpc_args_text(owner, "host") : NULL;
     bool unknown = answer->error && answer->error != -ENOENT;
+
     /* The record is still free while a host is only beginning to start the guest. */
     if (entry && (unknown || (!host && !routing->hops && is_starting(table, entry))))
         host = inventory_owner(table, entry);
+
     if (host)
         send_to_owner(routing, host);
     else if (unknown && !(routing->verb->flags & API_ANY_HOST))
@@ -169,6 +181,8 @@ on_record(void *data, const struct rpc_answer *answer)
         send_to(routing, NULL);
 }
 
+/* Routes to the host that runs the guest.  Where the inventory does not settle that, the guest's
+ * run record is read from its volume. */
 static void
 find_owner(struct routing *routing, const struct inventory_table *table)
 {
@@ -177,14 +191,16 @@ find_owner(struct routing *routing, const struct inventory_table *table)
     const struct inventory_entry *entry = inventory_table_find(table, route->volume, route->guest);
     const char *owner = entry ? inventory_owner(table, entry) : NULL;
     struct volume *volume = agent->volumes ? volumes_find(agent->volumes, route->volume) : NULL;
+
+    bool is_writable_here = volume && !volume->read_only;
     if (entry && inventory_holds(table, entry, table->self)) {
         send_to(routing, NULL);
     } else if (!routing->hops && owner && inventory_holds(table, entry, owner) &&
                inventory_table_host(table, owner)->reachable) {
         send_to(routing, owner);
-    } else if ((!volume || volume->read_only) && chosen_host(routing) && !routing->hops) {
+    } else if (!is_writable_here && chosen_host(routing) && !routing->hops) {
         send_to_chosen(routing, table, chosen_host(routing));
-    } else if (!volume || volume->read_only) {
+    } else if (!is_writable_here) {
         send_to_volume(routing);
     } else {
         const struct rpc_callback callback = { .done = on_record, .data = routing };
@@ -192,7 +208,8 @@ find_owner(struct routing *routing, const struct inventory_table *table)
         int error = volume_call(volume, "guest.show", json_pack("{s:s}", "name", route->guest),
                                 limit_ms, &callback);
         if (error)
-            on_record(routing, &(struct rpc_answer){ error, "its volume does not respond", NULL });
+            on_record(routing, &(struct rpc_answer){ .error = error,
+                                                     .message = "its volume does not respond" });
     }
 }
 
@@ -236,10 +253,12 @@ send_to_both(struct routing *routing, const struct inventory_table *table, const
         refuse(routing, error, "%s", why);
         return;
     }
+
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
-        if (host->reachable && has_volume(host, uuid) && has_volume(host, routing->route.volume) &&
-            (!found || strcmp(host->name, table->self) == 0))
+        if (!host->reachable || !has_volume(host, uuid) || !has_volume(host, routing->route.volume))
+            continue;
+        if (!found || strcmp(host->name, table->self) == 0)
             found = host->name;
     }
     if (!found) {
@@ -247,6 +266,7 @@ send_to_both(struct routing *routing, const struct inventory_table *table, const
                other, routing->route.guest);
         return;
     }
+
     json_object_set_new(routing->args, "destination", json_string(uuid));
     send_to(routing, found);
 }
@@ -272,6 +292,7 @@ guest_found(struct routing *routing, const struct inventory_table *table, const 
     text_copy(routing->route.guest, name);
     json_object_set_new(routing->args, "guest", json_string(routing->route.guest));
     json_object_set_new(routing->args, "volume", json_string(routing->route.volume));
+
     if (routing->verb->route == API_ROUTE_OWNER)
         find_owner(routing, table);
     else if (chosen_host(routing))
@@ -303,10 +324,15 @@ find_guest(void *arg)
     const struct inventory_table *table = inventory_table(routing->agent->inventory);
     const char *name = rpc_args_text(routing->args, "guest");
     const char *only = rpc_args_text(routing->args, "volume");
-    const struct inventory_entry *entry =
-        only ? NULL : running_on(table, name, rpc_args_text(routing->args, "from"));
+    const struct inventory_entry *entry = NULL;
     char volume[37], why[400];
-    int error = only ? inventory_find_volume(table, only, volume, why, sizeof why) : 0;
+    int error = 0;
+
+    if (only)
+        error = inventory_find_volume(table, only, volume, why, sizeof why);
+    else
+        entry = running_on(table, name, rpc_args_text(routing->args, "from"));
+
     if (!error && !entry) {
         error = inventory_find_guest(table, name, only ? volume : NULL, &entry, why, sizeof why);
         if (error == -ENOENT) {
@@ -320,6 +346,7 @@ find_guest(void *arg)
             return;
         }
     }
+
     if (error || !entry) {
         refuse(routing, error, "%s", why);
     } else if (strcmp(entry->name, name) != 0 && !routing->rechecked) {
@@ -338,6 +365,7 @@ route_guest(struct routing *routing)
     const char *name = rpc_args_text(routing->args, "guest");
     const char *volume = rpc_args_text(routing->args, "volume");
     uuid_t parsed;
+
     if (!name || text_check_name(name))
         send_to(routing, NULL); /* the handler says what is wrong */
     else if (routing->hops && volume && uuid_parse(volume, parsed) == 0)
@@ -354,16 +382,24 @@ route_volume(struct routing *routing)
 {
     const struct inventory_table *table = inventory_table(routing->agent->inventory);
     const char *name = rpc_args_text(routing->args, "volume");
-    char *volume = routing->route.volume, why[400];
+    char *volume = routing->route.volume;
+    char why[400];
+
     int error = name ? inventory_find_volume(table, name, volume, why, sizeof why) : -ENOENT;
-    if (error && error != -ENOENT) {
+    if (error == -ENOENT) {
+        send_to(routing, NULL);
+        return;
+    }
+    if (error) {
         refuse(routing, error, "%s", why);
         return;
     }
-    bool is_here = !error &&
-                   inventory_host_volume(inventory_table_host(table, table->self), volume);
-    const char *host = error || is_here || routing->hops ? NULL
-                                                         : inventory_pick_host(table, volume);
+
+    bool is_here = inventory_host_volume(inventory_table_host(table, table->self), volume);
+    const char *host = NULL;
+    if (!is_here && !routing->hops)
+        host = inventory_pick_host(table, volume);
+
     if (host || (is_here && routing->verb->object == API_OBJECT_GUEST))
         json_object_set_new(routing->args, "volume", json_string(volume));
     send_to(routing, host);
@@ -387,11 +423,15 @@ static void
 route_task(struct routing *routing)
 {
     char host[ROSTER_NAME_SIZE];
-    const char *id = json_text(routing->args, "task"), *colon = strchr(id, ':');
+    const char *id = json_str(routing->args, "task");
+    const char *colon = strchr(id, ':');
+
     if (!colon || colon == id || colon - id >= (int)sizeof host) {
-        refuse(routing, -EINVAL, "\"%.64s\" is not a task id such as h1:17; see botella tasks", id);
+        refuse(routing, -EINVAL, "\"%.64s\" is not a task id such as h1:17; see botella tasks",
+               json_text(routing->args, "task"));
         return;
     }
+
     snprintf(host, sizeof host, "%.*s", (int)(colon - id), id);
     route_host(routing, host);
 }
@@ -419,10 +459,14 @@ static void
 resolve_mount_point(const struct agent *agent, const struct api_verb *verb, json_t *args)
 {
     const struct api_param *param = api_verb_param(verb, "name");
-    const char *name = json_text(args, "name");
+    const char *name = json_str(args, "name");
     char uuid[37], why[400];
-    if (param && param->value && strcmp(param->value, "VOLUME") == 0 && *name == '/' &&
-        !inventory_find_volume(inventory_table(agent->inventory), name, uuid, why, sizeof why))
+
+    bool names_volume = param && param->value && strcmp(param->value, "VOLUME") == 0;
+    if (!names_volume || *name != '/')
+        return;
+
+    if (!inventory_find_volume(inventory_table(agent->inventory), name, uuid, why, sizeof why))
         json_object_set_new(args, "name", json_string(uuid));
 }
 
@@ -435,9 +479,18 @@ route_find(struct agent *agent, const struct api_verb *verb, json_t *args, unsig
         done(arg, -ENOMEM, "out of memory", &(struct route){ 0 });
         return;
     }
-    *routing = (struct routing){ agent, verb, args, hops, .done = done, .arg = arg };
+    *routing = (struct routing){
+        .agent = agent,
+        .verb = verb,
+        .args = args,
+        .hops = hops,
+        .done = done,
+        .arg = arg,
+    };
+
     resolve_hosts(agent, verb, args);
     resolve_mount_point(agent, verb, args);
+
     if (verb->route == API_ROUTE_OWNER || verb->route == API_ROUTE_GUEST)
         route_guest(routing);
     else if (verb->route == API_ROUTE_VOLUME)

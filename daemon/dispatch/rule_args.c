@@ -20,9 +20,11 @@ volume_of(const struct agent *agent, const struct call *call)
     const char *name = rpc_args_text(call->args, "destination");
     if (!name)
         name = rpc_args_text(call->args, "volume");
-    const struct volume *volume = !agent->volumes ? NULL
-                                  : name          ? volumes_find(agent->volumes, name)
-                                                  : volumes_first(agent->volumes);
+    if (!agent->volumes)
+        return "";
+
+    const struct volume *volume = name ? volumes_find(agent->volumes, name)
+                                       : volumes_first(agent->volumes);
     return volume ? volume->uuid : "";
 }
 
@@ -33,6 +35,7 @@ store_args(struct agent *agent, struct call *call)
     bool single = api_verb_checks(call->verb, API_CHECK_KEY) && guest_rules_is_key(key);
     if (!single && !rules_are_among(json_object_get(call->args, "conf")))
         return;
+
     json_t *map = rules_map_for_storing(agent, volume_of(agent, call));
     json_t *conf = json_copy(json_object_get(call->args, "conf"));
     json_t *one = single ? json_pack("{s:O*}", key, json_object_get(call->args, "value")) : NULL;
@@ -40,6 +43,7 @@ store_args(struct agent *agent, struct call *call)
         json_object_set(call->args, "conf", conf);
     if (guest_rules_map(one, map, GUEST_TEXT_SIZE))
         json_object_set(call->args, "value", json_object_get(one, key));
+
     json_decref(one);
     json_decref(conf);
     json_decref(map);
@@ -71,7 +75,7 @@ bind_all(void *data)
     char why[512];
     size_t i;
     json_array_foreach(binding->guests, i, guest)
-        if (referrers_rewrite(json_text(guest, "mount_point"), json_text(guest, "guest"),
+        if (referrers_rewrite(json_str(guest, "mount_point"), json_str(guest, "guest"),
                               json_object_get(guest, "map"), why, sizeof why))
             log_warn("the placement rules of guest %s keep their names: %s",
                      json_text(guest, "guest"), why);
@@ -87,9 +91,10 @@ publish_next(void *data)
         binding_free(binding);
         return;
     }
+
     json_array_remove(binding->guests, 0);
-    inventory_publish(binding->agent->inventory, json_text(guest, "volume"),
-                      (const char *const[]){ json_text(guest, "guest"), NULL }, publish_next,
+    inventory_publish(binding->agent->inventory, json_str(guest, "volume"),
+                      (const char *const[]){ json_str(guest, "guest"), NULL }, publish_next,
                       binding);
     json_decref(guest);
 }
@@ -98,11 +103,13 @@ publish_next(void *data)
 static json_t *
 guests_to_bind(struct agent *agent, const struct route *route)
 {
-    json_t *all = rules_map_for_storing(agent, route->volume), *guests = json_array();
+    json_t *all = rules_map_for_storing(agent, route->volume);
+    json_t *guests = json_array();
     json_t *one = json_pack("{s:O*}", route->guest, json_object_get(all, route->guest));
     const struct inventory_table *table = inventory_table(agent->inventory);
     const struct inventory_entry *self = inventory_table_find(table, route->volume, route->guest);
     bool is_stopped = self && !inventory_owner(table, self);
+
     for (size_t i = 0; is_stopped && i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
         const struct volume *volume = rules_writable_volume(agent, entry->volume);
@@ -115,9 +122,21 @@ guests_to_bind(struct agent *agent, const struct route *route)
                                                     volume->mount_point, "map", map));
         json_decref(rules);
     }
+
     json_decref(one);
     json_decref(all);
     return guests;
+}
+
+/* Returns whether the worker has taken 'binding' over. */
+static bool
+start_binding(struct binding *binding, struct worker **worker)
+{
+    if (!json_array_size(binding->guests))
+        return false;
+    if (!*worker && worker_open(binding->agent->loop, worker))
+        return false;
+    return !worker_submit(*worker, bind_all, publish_next, binding_free, binding);
 }
 
 void
@@ -125,15 +144,21 @@ rules_before_call(struct agent *agent, struct worker **worker, struct call *call
                   void (*next)(struct call *call))
 {
     store_args(agent, call);
+
     bool binds = call->verb->flags & API_DELETES_GUEST && api_mutates(call->verb, call->args) &&
                  protocol_of_cluster(agent) >= PROTOCOL_UUID_RULES;
     struct binding *binding = binds ? malloc(sizeof *binding) : NULL;
     if (binding) {
-        *binding = (struct binding){ agent, call, next, guests_to_bind(agent, &call->route) };
-        if (json_array_size(binding->guests) && (*worker || !worker_open(agent->loop, worker)) &&
-            !worker_submit(*worker, bind_all, publish_next, binding_free, binding))
+        *binding = (struct binding){
+            .agent = agent,
+            .call = call,
+            .next = next,
+            .guests = guests_to_bind(agent, &call->route),
+        };
+        if (start_binding(binding, worker))
             return;
         binding_free(binding);
     }
+
     next(call);
 }

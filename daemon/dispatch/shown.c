@@ -32,10 +32,12 @@ copy_keys(json_t *to, const json_t *from, const char *const *keys, size_t count)
 static void
 add_stored(struct call *call)
 {
-    json_t *conf = json_object_get(call->args, "conf"), *value;
+    json_t *conf = json_object_get(call->args, "conf");
+    json_t *value;
     const char *key;
     if (!api_verb_checks(call->verb, API_CHECK_KEY) || call->route.host[0] || !conf)
         return;
+
     json_t *keys = json_array();
     json_object_foreach(conf, key, value)
         json_array_append_new(keys, json_string(key));
@@ -49,18 +51,22 @@ complete_guest(struct agent *agent, struct call *call)
                                           "stale", "stale_why",    "template" };
     static const char *const running[] = { "state", "wanted", "paused_by", "suspended" };
     static const char *const relative[] = { "held", "volume" };
-    json_t *view = cached(agent, &call->route), *result = call->result;
+    json_t *view = cached(agent, &call->route);
+    json_t *result = call->result;
+
     add_stored(call);
     rules_show(agent, result, call->route.volume);
     if (!view || !json_is_object(result)) {
         json_decref(view);
         return;
     }
+
     bool relayed = call->route.host[0];
     if (!relayed || !json_object_get(result, "volume_uuid"))
         copy_keys(result, view, always, ARRAY_SIZE(always));
-    if (!relayed && !json_is_true(json_object_get(result, "held")))
+    if (!relayed && !json_flag(result, "held"))
         copy_keys(result, view, running, ARRAY_SIZE(running));
+
     if (!rpc_args_text(view, "host") && json_says(view, "wanted", "running"))
         json_object_set(result, "why", json_object_get(view, "why"));
     if (!*json_str(result, "zone"))
@@ -68,6 +74,7 @@ complete_guest(struct agent *agent, struct call *call)
                             json_string(viewer_zone_of(agent->known, call->route.volume)));
     if (!json_object_get(result, "record"))
         json_object_set(result, "record", json_object_get(view, "record"));
+
     if (relayed) { /* these are relative to the host that the user has asked */
         json_t *record = json_object_get(result, "record");
         copy_keys(result, view, relative, ARRAY_SIZE(relative));
@@ -107,6 +114,7 @@ shown_from_cache(struct agent *agent, struct call *call)
     call->result = cached(agent, &call->route);
     if (!call->result)
         return false;
+
     json_object_set_new(call->result, "stale", json_true());
     if (!json_object_get(call->result, "stale_why"))
         json_object_set_new(call->result, "stale_why", rpc_json_text(call->message));
@@ -126,6 +134,7 @@ shown_to_caller(struct agent *agent, struct call *call)
 {
     if (shows_records(call)) /* before the filter, which would let a viewer guess */
         call->result = redact_json(call->result);
+
     json_auto_t *whole = json_incref(call->result);
     filter_result(call);
     names_update(agent, call);
@@ -137,10 +146,11 @@ shown_learn_guest(struct agent *agent, struct call *call)
 {
     struct volumes *volumes = agent->volumes;
     const char *name = rpc_args_text(call->result, "name");
-    const struct volume *volume = volumes ? volumes_find(volumes, json_text(call->result, "volume"))
+    const struct volume *volume = volumes ? volumes_find(volumes, json_str(call->result, "volume"))
                                           : NULL;
     if (call->route.guest[0] || !(call->verb->flags & API_SHOWS) || !name || !volume)
         return;
+
     snprintf(call->route.guest, sizeof call->route.guest, "%s", name);
     text_copy(call->route.volume, volume->uuid);
 }

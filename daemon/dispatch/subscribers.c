@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/dispatch/subscribers.h"
 
+#include "base/json_member.h"
 #include "daemon/calls/calls.h"
 #include "daemon/calls/viewer.h"
 #include "daemon/inventory/inventory.h"
@@ -27,16 +28,21 @@ may_get(void *data, struct rpc_conn *conn, const json_t *context, const char *na
         rpc_conn_subscribe(conn, false, NULL);
         return false;
     }
+
     if (strcmp(name, PROBE) == 0) {
         json_decref(identity);
         subscribers->present = true;
         return false;
     }
+
     struct viewer viewer;
     viewer_init(&viewer, agent, identity, false);
-    bool gets = event ? viewer.rights.cluster ||
-                            viewer_sees_event(&viewer, inventory_table(agent->inventory), event)
-                      : json_is_true(json_object_get(context, "hints"));
+    bool gets;
+    if (event)
+        gets = viewer.rights.cluster ||
+               viewer_sees_event(&viewer, inventory_table(agent->inventory), event);
+    else
+        gets = json_flag(context, "hints");
     viewer_clear(&viewer);
     return gets;
 }
@@ -47,13 +53,16 @@ on_tick(void *data)
     struct subscribers *subscribers = data;
     struct agent *agent = subscribers->agent;
     uint64_t changes = inventory_table(agent->inventory)->changes;
+
     subscribers->timer = 0;
     subscribers->present = false;
     rpc_server_hint(agent->server, PROBE);
+
     if (subscribers->agent->calls->changed || changes != subscribers->changes)
         rpc_server_hint(agent->server, "cluster.changed");
     subscribers->agent->calls->changed = false;
     subscribers->changes = changes;
+
     if (subscribers->present)
         agent_timer(agent, &subscribers->timer, HINT_MS, on_tick, subscribers);
 }
@@ -66,9 +75,10 @@ context_of(const struct subscribers *subscribers, struct rpc_conn *conn, const j
     json_t *identity = token ? identity_of_token(subscribers->agent, subscribers->sessions,
                                                  json_string_value(token))
                              : identity_of_process(conn);
-    return identity ? json_pack("{s:O*, s:o, s:b}", "token", token, "identity", identity, "hints",
-                                json_is_true(json_object_get(args, "hints")))
-                    : NULL;
+    if (!identity)
+        return NULL;
+    return json_pack("{s:O*, s:o, s:b}", "token", token, "identity", identity, "hints",
+                     json_flag(args, "hints"));
 }
 
 static void
@@ -78,10 +88,12 @@ on_subscribe(struct rpc_request *request, json_t *args, void *data)
     struct rpc_conn *conn = rpc_request_conn(request);
     const json_t *on = json_object_get(args, "on");
     uid_t uid = rpc_request_peer(request)->uid;
+
     if (!json_is_boolean(on) || !conn) {
         rpc_request_error(request, -EINVAL, "rpc.events wants {\"on\":true} or {\"on\":false}");
         return;
     }
+
     bool is_root = !json_object_get(args, "auth") && (uid == 0 || uid == geteuid());
     bool needs_context = json_is_true(on) && !is_root;
     json_t *context = needs_context ? context_of(subscribers, conn, args) : NULL;
@@ -90,6 +102,7 @@ on_subscribe(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, BOT_EAUTH, IDENTITY_INVALID);
         return;
     }
+
     rpc_conn_subscribe(conn, json_is_true(on), context);
     if (context && !subscribers->timer) {
         subscribers->changes = inventory_table(subscribers->agent->inventory)->changes;
@@ -103,7 +116,7 @@ int
 subscribers_open(struct subscribers *subscribers, struct agent *agent,
                  const struct sessions *sessions)
 {
-    *subscribers = (struct subscribers){ agent, sessions };
+    *subscribers = (struct subscribers){ .agent = agent, .sessions = sessions };
     rpc_server_set_filter(agent->server, may_get, subscribers);
     return rpc_verbs_replace(agent->client_verbs, "rpc.events", on_subscribe, subscribers);
 }

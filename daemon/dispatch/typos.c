@@ -44,19 +44,20 @@ check_network(const struct review *review, const char *network)
     json_auto_t *volumes = inventory_volumes(review->agent->inventory);
     const json_t *volume;
     size_t i;
-    json_array_foreach(volumes, i, volume) {
-        const char *zone = rpc_args_text(volume, "zone");
-        if (network && json_says(volume, "uuid", review->call->route.volume))
-            add(review, bridges_warn_of_network(review->agent, zone ? zone : "", network));
-    }
+
+    if (!network)
+        return;
+    json_array_foreach(volumes, i, volume)
+        if (json_says(volume, "uuid", review->call->route.volume))
+            add(review, bridges_warn_of_network(review->agent, json_str(volume, "zone"), network));
 }
 
 static json_t *
 warn_of_host(struct agent *agent, const char *host)
 {
-    return roster_find(agent->host.roster, host)
-               ? NULL
-               : json_sprintf("there is no host %s; see botella host ls", host);
+    if (roster_find(agent->host.roster, host))
+        return NULL;
+    return json_sprintf("there is no host %s; see botella host ls", host);
 }
 
 /* 'list' is separated by commas, and may be NULL. */
@@ -76,22 +77,31 @@ static json_t *
 warn_of_failover(const struct review *review, const char *list)
 {
     const struct inventory_table *table = review->agent->known;
-    const char *zone = viewer_zone_of(table, review->call->route.volume), *name, *only = NULL;
+    const char *zone = viewer_zone_of(table, review->call->route.volume);
     json_auto_t *names = access_split_tags(list);
-    unsigned count = 0;
+    const char *only = NULL;
+    const char *name;
     json_t *value;
+
+    if (!json_object_size(names))
+        return NULL;
+
     json_object_foreach(names, name, value) {
         const struct roster_host *host = roster_find(review->agent->host.roster, name);
-        if (host && (!zone || !*zone || roster_zones_have(&host->zones, zone)) && !count++)
-            only = name;
+        bool is_in_zone = host && (!zone || !*zone || roster_zones_have(&host->zones, zone));
+        if (!is_in_zone)
+            continue;
+        if (only)
+            return NULL; /* there are at least two */
+        only = name;
     }
-    if (count > 1 || !json_object_size(names))
-        return NULL;
-    return only ? json_sprintf("failover.hosts allows only host %s: if the guest runs there "
-                               "and that host fails, it stays down",
-                               only)
-                : json_string("failover.hosts allows no host of the guest's zone: it stays "
-                              "down after a host failure");
+
+    if (only)
+        return json_sprintf("failover.hosts allows only host %s: if the guest runs there "
+                            "and that host fails, it stays down",
+                            only);
+    return json_string("failover.hosts allows no host of the guest's zone: it stays "
+                       "down after a host failure");
 }
 
 /* Each of those guests takes a host, and one more host may fail. */
@@ -101,8 +111,10 @@ warn_of_apart(const struct review *review, const char *list)
     const struct inventory_table *table = review->agent->known;
     json_auto_t *names = access_split_tags(list);
     size_t hosts = 0;
+
     for (size_t i = 0; i < table->host_count; i++)
         hosts += inventory_host_volume(&table->hosts[i], review->call->route.volume) != NULL;
+
     if (!json_object_size(names) || hosts > json_object_size(names) + 1)
         return NULL;
     return json_sprintf("with %zu host%s on its volume, apart may leave the guest without a "
@@ -118,8 +130,10 @@ warn_of_size(const struct review *review, const char *os)
     const char *size =
         json_string_value(json_array_get(json_object_get(review->call->args, "disks"), 0));
     uint64_t disk_bytes = UINT64_MAX;
+
     if (!least || !json_number(guest, "cpus") || (size && text_size(size, &disk_bytes)))
         return NULL;
+
     if (json_number(guest, "cpus") >= least->cpus &&
         json_number(guest, "memory_bytes") >> 30 >= least->memory_gib &&
         disk_bytes >> 30 >= least->disk_gib)
@@ -178,7 +192,8 @@ static void
 check_ssh_keys(const struct review *review, const json_t *args)
 {
     CLEANUP_FREE char *text = pieces_join(json_object_get(args, "ssh_keys"));
-    json_auto_t *keys = json_array(), *warnings = json_array();
+    json_auto_t *keys = json_array();
+    json_auto_t *warnings = json_array();
     char why[100];
     if (text && ssh_keys_read(text, keys, warnings, why, sizeof why) == 0)
         json_array_extend(review->warnings, warnings);
@@ -195,17 +210,21 @@ typos_warn(struct agent *agent, struct call *call)
         { API_WARN_NETWORK, check_nic },   { API_WARN_BRIDGE, check_bridge },
         { API_WARN_GROUPS, check_groups },
     };
-    json_auto_t *warnings = json_array(), *of_values = quantities_warnings(call->verb, call->args);
-    const struct review review = { agent, call, warnings };
+    json_auto_t *warnings = json_array();
+    json_auto_t *of_values = quantities_warnings(call->verb, call->args);
+    const struct review review = { .agent = agent, .call = call, .warnings = warnings };
+
     for (size_t i = 0; i < json_array_size(of_values); i++)
         add(&review, json_incref(json_array_get(of_values, i)));
     for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
         if (call->verb->warns & checks[i].of)
             checks[i].check(&review, call->args);
+
     /* On a copy: a handler may answer with an object that the settings store. */
     json_t *result = json_array_size(warnings) ? json_copy(call->result) : NULL;
     if (!result)
         return;
+
     json_object_set(result, "name_warnings", warnings);
     json_decref(call->result);
     call->result = result;

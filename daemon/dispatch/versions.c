@@ -26,6 +26,7 @@ need_key(void *arg, const char *key, const char *value)
     unsigned version = value && *value ? guest_protocol_of(key, value) : 1;
     if (version <= need->version)
         return;
+
     need->version = version;
     snprintf(need->what, sizeof need->what, "this value of %.64s", key);
 }
@@ -37,6 +38,7 @@ need_since(struct need *need, const struct api_since *since, const char *value)
         need_key(need, since->like_key, value);
     if (since->version <= need->version || (since->unless && strcmp(since->unless, value) == 0))
         return;
+
     need->version = since->version;
     snprintf(need->what, sizeof need->what, "%s", since->what ? since->what : "this command");
 }
@@ -44,7 +46,8 @@ need_since(struct need *need, const struct api_since *since, const char *value)
 static struct need
 need_of(const struct api_verb *verb, json_t *args)
 {
-    struct need need = { 1, "" };
+    struct need need = { .version = 1 };
+
     if (verb->since)
         need_since(&need, verb->since, "");
     for (const struct api_param *param = verb->params; param->key; param++)
@@ -63,6 +66,7 @@ check_days(struct agent *agent, const struct api_verb *verb, const json_t *args,
     const char *name = key ? protocol_host_before(agent, 4) : NULL;
     if (!name)
         return 0;
+
     snprintf(why, why_size,
              "%s in days or weeks needs Botella 0.4.0 on every host, but host %s is older or "
              "has not reported yet: give it in hours, such as 48h",
@@ -75,24 +79,28 @@ check_dry_run(struct agent *agent, const struct api_verb *verb, const json_t *ar
               size_t why_size)
 {
     const char *name = rpc_args_text(args, "host");
-    if (!(verb->flags & API_DRY_RUN_0_4) || !json_is_true(json_object_get(args, "dry_run")) ||
-        !name || !roster_find(agent->host.roster, name) || protocol_release_of(agent, name) >= 4)
+    if (!(verb->flags & API_DRY_RUN_0_4) || !json_flag(args, "dry_run"))
         return 0;
+    if (!name || !roster_find(agent->host.roster, name) || protocol_release_of(agent, name) >= 4)
+        return 0;
+
     snprintf(why, why_size,
              "--dry-run needs Botella 0.4.0, but host %s is older or has not reported yet", name);
     return BOT_EREFUSED;
 }
 
-int
-protocol_check_call(struct agent *agent, const struct api_verb *verb, json_t *args, char *why,
-                    size_t why_size)
+static int
+check_protocol(struct agent *agent, const struct api_verb *verb, json_t *args, char *why,
+               size_t why_size)
 {
     const struct roster *roster = agent->host.roster;
     struct need need = need_of(verb, args);
+
     for (unsigned i = 0; need.version > 1 && i < roster->host_count; i++) {
         unsigned has = protocol_of(agent, roster->hosts[i].name);
         if (has >= need.version)
             continue;
+
         if (has)
             snprintf(why, why_size,
                      "%s needs protocol version %u on every host, but host %s has %u: upgrade it "
@@ -105,10 +113,18 @@ protocol_check_call(struct agent *agent, const struct api_verb *verb, json_t *ar
                      need.what, need.version, roster->hosts[i].name);
         return BOT_EREFUSED;
     }
+    return 0;
+}
+
+static int
+check_section(struct agent *agent, const struct api_verb *verb, const json_t *args, char *why,
+              size_t why_size)
+{
     /* Switching a feature off may be the way back in. */
-    unsigned release = verb->section && !json_says(args, "state", "off")
-                           ? section_find(verb->section)->since
-                           : 0;
+    unsigned release = 0;
+    if (verb->section && !json_says(args, "state", "off"))
+        release = section_find(verb->section)->since;
+
     const char *old = protocol_host_before(agent, release);
     if (old) {
         snprintf(why, why_size,
@@ -117,8 +133,24 @@ protocol_check_call(struct agent *agent, const struct api_verb *verb, json_t *ar
                  release, old);
         return BOT_EREFUSED;
     }
+
     if (release)
         protocol_remember(agent);
-    int error = check_dry_run(agent, verb, args, why, why_size);
-    return error ? error : check_days(agent, verb, args, why, why_size);
+    return 0;
+}
+
+int
+protocol_check_call(struct agent *agent, const struct api_verb *verb, json_t *args, char *why,
+                    size_t why_size)
+{
+    int error = check_protocol(agent, verb, args, why, why_size);
+    if (error)
+        return error;
+    error = check_section(agent, verb, args, why, why_size);
+    if (error)
+        return error;
+    error = check_dry_run(agent, verb, args, why, why_size);
+    if (error)
+        return error;
+    return check_days(agent, verb, args, why, why_size);
 }
