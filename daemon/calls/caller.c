@@ -16,11 +16,14 @@
 static uid_t
 login_uid(pid_t pid, uid_t uid)
 {
-    char path[64], *text;
+    char path[64];
+    char *text;
     size_t size;
+
     snprintf(path, sizeof path, "/proc/%d/loginuid", (int)pid);
     if (pid <= 0 || file_read(path, 32, &text, &size))
         return uid;
+
     uid_t login = (uid_t)strtoul(text, NULL, 10);
     free(text);
     return login == CALLER_NO_UID ? uid : login;
@@ -33,6 +36,7 @@ caller_name_user(struct rpc_peer *caller, uid_t uid)
     FILE *file = mirror_stream("/etc/passwd");
     struct passwd entry, *user;
     char buffer[1024];
+
     snprintf(caller->user, sizeof caller->user, "uid-%u", (unsigned)uid);
     while (file && fgetpwent_r(file, &entry, buffer, sizeof buffer, &user) == 0) {
         if (user->pw_uid == uid && strlen(user->pw_name) < sizeof caller->user &&
@@ -41,6 +45,7 @@ caller_name_user(struct rpc_peer *caller, uid_t uid)
             break;
         }
     }
+
     if (file)
         fclose(file);
 }
@@ -52,8 +57,10 @@ caller_is_local_user(const char *name)
     struct passwd entry, *user;
     char buffer[1024];
     bool found = false;
+
     while (file && !found && fgetpwent_r(file, &entry, buffer, sizeof buffer, &user) == 0)
         found = strcmp(user->pw_name, name) == 0;
+
     if (file)
         fclose(file);
     return found;
@@ -71,13 +78,19 @@ caller_is_user_name(const char *name)
 struct rpc_peer
 caller_from_json(const json_t *json, const char *fallback_host)
 {
-    const char *user = rpc_args_text(json, "user"), *host = rpc_args_text(json, "host");
+    const char *user = rpc_args_text(json, "user");
+    const char *host = rpc_args_text(json, "host");
     const json_t *uid = json_object_get(json, "uid");
     json_int_t number = json_is_integer(uid) ? json_integer_value(uid) : -1;
     struct rpc_peer caller = { .kind = RPC_PEER_HOST, .pid = -1, .gid = (gid_t)-1 };
-    /* An older botellad names no caller, and only root could use its socket. */
-    bool has_uid = number >= 0 && number < CALLER_NO_UID;
-    caller.uid = !json ? 0 : has_uid ? (uid_t)number : CALLER_NO_UID;
+
+    if (!json)
+        caller.uid = 0; /* an older botellad names no caller, and only root could use its socket */
+    else if (number >= 0 && number < CALLER_NO_UID)
+        caller.uid = (uid_t)number;
+    else
+        caller.uid = CALLER_NO_UID;
+
     snprintf(caller.user, sizeof caller.user, "%s",
              user && caller_is_user_name(user) ? user : "unknown");
     snprintf(caller.host, sizeof caller.host, "%s",
@@ -89,10 +102,12 @@ struct rpc_peer
 caller_of(const struct rpc_peer *peer, const json_t *args, const char *self)
 {
     struct rpc_peer caller = *peer;
+
     if (peer->user[0]) /* a handler calls on its own caller's behalf */
         return caller;
     if (peer->kind == RPC_PEER_HOST)
         return caller_from_json(json_object_get(args, "caller"), peer->host);
+
     caller_name_user(&caller, login_uid(peer->pid, peer->uid));
     snprintf(caller.host, sizeof caller.host, "%s", self);
     return caller;

@@ -28,8 +28,10 @@ calls_add_merged(struct calls *calls, const char *call, rpc_handler *handler, vo
 {
     if (calls->merge_count == CALLS_MERGES_MAX)
         return -ENOSPC;
+
     calls->merges[calls->merge_count].call = call;
-    calls->merges[calls->merge_count++].merge = merge;
+    calls->merges[calls->merge_count].merge = merge;
+    calls->merge_count++;
     return rpc_verbs_add(calls->agent->verbs, call, handler, data);
 }
 
@@ -47,7 +49,9 @@ const char *
 calls_actor(const struct calls *calls, const char *guest)
 {
     const struct call *call = call_changing(calls, guest);
-    return call ? call->actor : calls->current ? calls->current->actor : NULL;
+    if (!call)
+        call = calls->current;
+    return call ? call->actor : NULL;
 }
 
 json_t *
@@ -75,11 +79,17 @@ calls_sees_guest(const struct calls *calls, const struct rpc_peer *caller, const
 const struct viewer *
 calls_viewer(const struct calls *calls, const struct rpc_peer *caller)
 {
-    static const struct viewer nobody, root = { .rights = { API_RIGHT_ADMIN, API_RIGHT_ADMIN } };
+    static const struct viewer nobody;
+    static const struct viewer root = {
+        .rights = { .cluster = API_RIGHT_ADMIN, .best = API_RIGHT_ADMIN },
+    };
+
     const struct call *call = calls_find(calls, caller);
     if (call)
         return &call->viewer;
-    return caller->user[0] && (caller->uid == 0 || caller->uid == geteuid()) ? &root : &nobody;
+
+    bool is_root = caller->user[0] && (caller->uid == 0 || caller->uid == geteuid());
+    return is_root ? &root : &nobody;
 }
 
 struct sessions *

@@ -21,6 +21,7 @@ struct deferred {
     qb_loop_timer_handle timer;
 };
 
+/* The request whose handler is being called again, and which must not be deferred once more. */
 static const struct rpc_request *resumed;
 
 static void
@@ -36,10 +37,12 @@ resume(void *arg)
 {
     struct deferred *call = arg;
     call->timer = 0;
+
     if (mirror_is(MIRROR_ANY_TOPIC, MIRROR_BEHIND) && clock_now_ms() < call->until_ms) {
         agent_timer(call->agent, &call->timer, POLL_MS, resume, call);
         return;
     }
+
     rpc_request_on_gone(call->request, NULL, NULL);
     resumed = call->request;
     call->handler(call->request, call->args, call->data);
@@ -54,12 +57,21 @@ calls_defer(struct agent *agent, rpc_handler *handler, struct rpc_request *reque
     if (request == resumed || !rpc_request_conn(request) ||
         !mirror_is(MIRROR_ANY_TOPIC, MIRROR_BEHIND))
         return false;
+
     struct deferred *call = malloc(sizeof *call);
     if (!call) {
         rpc_request_error(request, -ENOMEM, "out of memory");
         return true;
     }
-    *call = (struct deferred){ agent, handler, request, args, data, clock_now_ms() + DEFER_MS };
+
+    *call = (struct deferred){
+        .agent = agent,
+        .handler = handler,
+        .request = request,
+        .args = args,
+        .data = data,
+        .until_ms = clock_now_ms() + DEFER_MS,
+    };
     agent_timer(agent, &call->timer, POLL_MS, resume, call);
     rpc_request_on_gone(request, cancel, call);
     return true;

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Holds a call back while base/mirror.h reads a changed file, so that its handler sees the change.
- */
+/* Holds a call back while base/mirror.h reads a changed file, so that its handler sees it. */
 #ifndef BOTELLA_DAEMON_CALLS_DEFER_H
 #define BOTELLA_DAEMON_CALLS_DEFER_H
 

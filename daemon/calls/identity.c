@@ -34,7 +34,7 @@ has_expired(const json_t *record)
 
 /* --- sessions --------------------------------------------------------------------------------- */
 
-/* If that fails, no file is better than one with sessions that have ended. */
+/* If it cannot be written, the file is removed, as it may hold sessions that have ended. */
 void
 sessions_store(const struct sessions *sessions)
 {
@@ -42,6 +42,7 @@ sessions_store(const struct sessions *sessions)
     int error = text ? file_replace(sessions->path, text, strlen(text), 0600) : -ENOMEM;
     if (!error)
         return;
+
     log_warn("cannot write %s: %s; a restart ends all sessions", sessions->path,
              bot_strerror(error));
     (void)unlink(sessions->path);
@@ -52,12 +53,13 @@ sessions_open(struct sessions *sessions, const struct host *host)
 {
     CLEANUP_FREE char *text = NULL;
     size_t size;
+
     host_path(host->run_dir, "sessions.json", sessions->path, sizeof sessions->path);
-    sessions->all = file_read(sessions->path, SESSIONS_BYTES_MAX, &text, &size)
-                        ? NULL
-                        : json_loadb(text, size, 0, NULL);
+    int error = file_read(sessions->path, SESSIONS_BYTES_MAX, &text, &size);
+    sessions->all = error ? NULL : json_loadb(text, size, 0, NULL);
     if (json_is_object(sessions->all))
         return;
+
     json_decref(sessions->all);
     sessions->all = json_object();
 }
@@ -77,13 +79,18 @@ sessions_end(struct sessions *sessions, const char *key, const char *value)
     const char *digest;
     json_t *identity;
     void *next;
+
     json_object_foreach_safe(sessions->all, next, digest, identity) {
         bool expired = has_expired(identity);
-        if (!expired && (!key || !json_says(identity, key, value)))
+        bool is_selected = key && json_says(identity, key, value);
+        if (!expired && !is_selected)
             continue;
-        count += !expired;
+
+        if (!expired)
+            count++;
         json_object_del(sessions->all, digest);
     }
+
     if (json_object_size(sessions->all) != before)
         sessions_store(sessions);
     return count;
@@ -93,22 +100,33 @@ int
 sessions_add(struct sessions *sessions, json_t *identity, char token[SECRET_SIZE])
 {
     char digest[SECRET_DIGEST_SIZE];
-    const char *key, *oldest = NULL;
+    const char *key;
+    const char *oldest = NULL;
     unsigned count = 0;
     json_t *other;
+
     (void)sessions_end(sessions, NULL, NULL);
-    json_object_foreach(sessions->all, key, other)
-        if (strcmp(json_str(other, "user"), json_str(identity, "user")) == 0 && count++ == 0)
+
+    /* A JSON object keeps its members in the order of insertion, so the first is the oldest. */
+    json_object_foreach(sessions->all, key, other) {
+        if (strcmp(json_str(other, "user"), json_str(identity, "user")) != 0)
+            continue;
+        if (!oldest)
             oldest = key;
+        count++;
+    }
+
     if (count >= SESSIONS_PER_USER)
         json_object_del(sessions->all, oldest);
     if (json_object_size(sessions->all) >= SESSIONS_MAX)
         return -EBUSY;
+
     if (secret_new(NULL, token) || secret_digest(token, digest))
         return -EIO;
     if (json_object_set_new(identity, "session", json_string(digest)) ||
         json_object_set(sessions->all, digest, identity))
         return -ENOMEM;
+
     sessions_store(sessions);
     return 0;
 }
@@ -122,13 +140,16 @@ identity_with_groups(const struct agent *agent, json_t *identity)
     /* A directory session from before 0.3.0 has no SIDs. */
     if (!identity || !agent->settings || (!sids && json_says(identity, "kind", "directory")))
         return json_incref(identity);
+
     json_auto_t *recorded = settings_list(agent->settings, SETTINGS_SIDS);
     json_auto_t *subjects = settings_list(agent->settings, SETTINGS_SUBJECTS);
     json_auto_t *copy = json_copy(identity);
-    if (!recorded || !subjects ||
-        json_object_set_new(copy, "groups",
-                            sids ? access_groups_of_sids(sids, recorded)
-                                 : access_groups_of_names(identity, recorded, subjects)))
+    if (!recorded || !subjects)
+        return NULL;
+
+    json_t *groups = sids ? access_groups_of_sids(sids, recorded)
+                          : access_groups_of_names(identity, recorded, subjects);
+    if (json_object_set_new(copy, "groups", groups))
         return NULL;
     return json_incref(copy);
 }
@@ -139,15 +160,19 @@ identity_of_token(const struct agent *agent, const struct sessions *sessions, co
     char digest[SECRET_DIGEST_SIZE], name[SECRET_NAME_SIZE];
     if (!token || secret_digest(token, digest))
         return NULL;
+
     if (!secret_token_name(token, name)) {
         json_t *identity = json_object_get(sessions->all, digest);
         return has_expired(identity) ? NULL : identity_with_groups(agent, identity);
     }
+
     const json_t *record = agent->settings ? settings_get(agent->settings, SETTINGS_TOKENS, name)
                                            : NULL;
     if (!json_says(record, "sha256", digest) || has_expired(record))
         return NULL;
-    json_t *user = json_sprintf("token:%s", name), *groups = json_pack("[O]", user);
+
+    json_t *user = json_sprintf("token:%s", name);
+    json_t *groups = json_pack("[O]", user);
     json_array_extend(groups, json_object_get(record, "groups"));
     return json_pack("{s:o, s:s, s:o, s:O*}", "user", user, "kind", "token", "groups", groups,
                      "expires_ms", json_object_get(record, "expires_ms"));
@@ -160,6 +185,7 @@ add_group_names(json_t *names, gid_t primary, const gid_t *gids, int count)
     CLEANUP_FREE char *buffer = malloc(GROUP_LINE_MAX);
     FILE *file = buffer ? mirror_stream("/etc/group") : NULL;
     struct group entry, *group;
+
     while (file && fgetgrent_r(file, &entry, buffer, GROUP_LINE_MAX, &group) == 0) {
         bool is_member = group->gr_gid == primary;
         for (int i = 0; i < count; i++)
@@ -167,6 +193,7 @@ add_group_names(json_t *names, gid_t primary, const gid_t *gids, int count)
         if (is_member)
             json_array_append_new(names, json_string(group->gr_name));
     }
+
     if (file)
         fclose(file);
 }
@@ -177,6 +204,7 @@ identity_of_process(const struct rpc_conn *conn)
     CLEANUP_FREE gid_t *gids = NULL;
     struct rpc_peer peer = *rpc_conn_peer(conn);
     caller_name_user(&peer, peer.uid);
+
     json_t *groups = json_pack("[o]", json_sprintf("user:%s", peer.user));
     int count = rpc_conn_groups(conn, &gids);
     add_group_names(groups, peer.gid, gids, count);

@@ -28,17 +28,20 @@ is_at(const json_t *record, const struct inventory_entry *entry)
            json_says(record, "name", entry->name);
 }
 
-/* Only a read of its folder shows that: the volume may be unmounted, or not listed yet. */
+/* Whether the guest has left the recorded place.  Only a read of its folder shows that: the volume
+ * may be unmounted, or not listed yet. */
 static bool
 has_left(const struct agent *agent, const struct inventory_table *table, const json_t *record)
 {
-    const char *volume = json_text(record, "volume");
+    const char *volume = json_str(record, "volume");
     const struct inventory_entry *entry = inventory_table_find(table, volume,
-                                                               json_text(record, "name"));
+                                                               json_str(record, "name"));
+
     if (json_object_get(settings_get(agent->settings, CATALOG_SECTION, volume), "forgotten"))
         return true;
-    return inventory_pick_host(table, volume) && entry && entry->version &&
-           (!inventory_shows(table, entry) || inventory_uuid(table, entry));
+
+    bool was_read = inventory_pick_host(table, volume) && entry && entry->version;
+    return was_read && (!inventory_shows(table, entry) || inventory_uuid(table, entry));
 }
 
 bool
@@ -53,8 +56,12 @@ originals_has(const struct agent *agent, const struct inventory_table *table,
               const struct inventory_entry *entry)
 {
     const json_t *record = record_of(agent, entry);
-    return is_at(record, entry) ||
-           (!originals_is_shared(table, entry) && (!record || has_left(agent, table, record)));
+
+    if (is_at(record, entry))
+        return true;
+    if (originals_is_shared(table, entry))
+        return false;
+    return !record || has_left(agent, table, record);
 }
 
 static int
@@ -77,6 +84,7 @@ originals_add(struct agent *agent, const struct inventory_table *table,
                  entry->name);
         return BOT_EREFUSED;
     }
+
     int error = store(agent, entry);
     if (error)
         snprintf(why, why_size, "cannot store the change: %s", settings_strerror(error));
@@ -91,12 +99,17 @@ drop_unused(struct agent *agent, const struct inventory_table *table, const json
     json_auto_t *records = settings_list(agent->settings, SETTINGS_ORIGINALS);
     const char *uuid;
     json_t *record;
-    int error = 0;
-    json_object_foreach(records, uuid, record)
-        if (!error && !json_object_get(granted, uuid) &&
-            !inventory_table_find(table, json_str(record, "volume"), json_text(record, "name")))
-            error = settings_set(agent->settings, SETTINGS_ORIGINALS, uuid, NULL);
-    return error;
+
+    json_object_foreach(records, uuid, record) {
+        if (json_object_get(granted, uuid) ||
+            inventory_table_find(table, json_str(record, "volume"), json_str(record, "name")))
+            continue;
+
+        int error = settings_set(agent->settings, SETTINGS_ORIGINALS, uuid, NULL);
+        if (error)
+            return error;
+    }
+    return 0;
 }
 
 void
@@ -104,11 +117,15 @@ originals_follow(struct agent *agent, const struct inventory_table *table)
 {
     if (!zones_reaches_all(agent, agent->host.name))
         return;
-    json_auto_t *grants = settings_list(agent->settings, SETTINGS_GRANTS), *granted = json_object();
+
+    json_auto_t *grants = settings_list(agent->settings, SETTINGS_GRANTS);
+    json_auto_t *granted = json_object();
     const char *key;
     json_t *grant;
+
     json_object_foreach(grants, key, grant)
         json_object_set(granted, rpc_args_text(grant, "uuid"), grant);
+
     int error = drop_unused(agent, table, granted);
     for (size_t i = 0; !error && json_object_size(granted) && i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
@@ -116,6 +133,7 @@ originals_follow(struct agent *agent, const struct inventory_table *table)
             inventory_shows(table, entry) && originals_has(agent, table, entry))
             error = store(agent, entry);
     }
+
     if (error)
         log_debug("cannot record where a guest with a grant is: %s", settings_strerror(error));
 }

@@ -15,7 +15,8 @@ bool
 rules_reach(const struct inventory_table *table, const struct inventory_entry *entry,
             const char *volume)
 {
-    const char *zone = viewer_zone_of(table, volume), *other = viewer_zone_of(table, entry->volume);
+    const char *zone = viewer_zone_of(table, volume);
+    const char *other = viewer_zone_of(table, entry->volume);
     return zone && other && strcmp(zone, other) == 0 && inventory_shows(table, entry);
 }
 
@@ -46,20 +47,24 @@ names_by_uuid(const struct inventory_table *table, const char *volume)
 json_t *
 rules_map_for_storing(struct agent *agent, const char *volume)
 {
-    json_t *names = names_by_uuid(inventory_table(agent->inventory), volume), *list, *name;
-    const char *uuid;
-    size_t i;
+    json_t *names = names_by_uuid(inventory_table(agent->inventory), volume);
     if (protocol_of_cluster(agent) < PROTOCOL_UUID_RULES)
         return names;
+
     json_t *uuids = json_object();
+    json_t *list, *name;
+    const char *uuid;
+    size_t i;
     json_object_foreach(names, uuid, list)
         json_array_foreach(list, i, name)
             add_to(uuids, json_string_value(name), uuid);
+
     /* Only the name tells a copy from its original. */
     json_object_foreach(names, uuid, list)
         json_array_foreach(list, i, name)
             if (json_array_size(list) > 1 || strcmp(uuid, "-") == 0)
                 json_object_del(uuids, json_string_value(name));
+
     json_decref(names);
     return uuids;
 }
@@ -81,12 +86,15 @@ rules_show(struct agent *agent, json_t *values, const char *volume)
 {
     if (!rules_are_among(values))
         return;
-    json_t *names = names_by_uuid(agent->known, volume), *list;
+
+    json_t *names = names_by_uuid(agent->known, volume);
+    json_t *list;
     const char *uuid;
     void *next;
     json_object_foreach_safe(names, next, uuid, list)
         if (json_array_size(list) > 1)
             json_object_del(names, uuid);
+
     (void)guest_rules_map(values, names, SIZE_MAX);
     json_decref(names);
 }
@@ -106,17 +114,21 @@ rules_check_rename(struct agent *agent, const char *volume, const char *name,
 {
     const struct inventory_table *table = inventory_table(agent->inventory);
     *ret_has_namesake = false;
+
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
         const json_t *placement = entry->guest.placement;
+
         /* The zone of a volume that was unmounted everywhere is not known any more. */
         bool was_seen = !viewer_zone_of(table, entry->volume) && guest_rules_have(placement, name);
         if (strcmp(entry->volume, volume) == 0 || (!was_seen && !rules_reach(table, entry, volume)))
             continue;
+
         *ret_has_namesake |= strcmp(entry->name, name) == 0;
         if (rules_writable_volume(agent, entry->volume) ||
             (placement && !guest_rules_have(placement, name)))
             continue;
+
         json_t *view = inventory_view(table, entry);
         snprintf(why, why_size,
                  "guest %s was not renamed: guest %s %s it in a placement rule, and its volume %s "
@@ -138,8 +150,10 @@ rules_lag(struct agent *agent, const char *volume, const char *name, const char 
     const char *owner = entry ? inventory_owner(table, entry) : NULL;
     const struct inventory_host *host = owner ? inventory_table_host(table, owner) : NULL;
     char key[INVENTORY_KEY_SIZE];
+
     if (!host || !host->reachable || entry->guest.placement)
         return false;
+
     const json_t *guests = host->reported.guests;
     const json_t *spec = json_object_get(json_object_get(guests, inventory_key(entry, key)),
                                          "plan");

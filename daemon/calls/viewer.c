@@ -14,11 +14,13 @@ void
 viewer_init(struct viewer *viewer, struct agent *agent, json_t *identity, bool is_root)
 {
     *viewer = (struct viewer){ .agent = agent, .identity = identity };
+
     if (identity) {
         json_t *grants = agent->settings ? settings_list(agent->settings, SETTINGS_GRANTS) : NULL;
         access_rights_init(&viewer->rights, grants, json_object_get(identity, "groups"));
         json_decref(grants);
     }
+
     if (is_root || json_is_true(json_object_get(identity, "root")))
         viewer->rights.cluster = viewer->rights.best = API_RIGHT_ADMIN;
 }
@@ -56,6 +58,13 @@ viewer_guest_of(const struct viewer *viewer, const struct inventory_table *table
     };
 }
 
+static bool
+has_name_or_uuid(const struct inventory_entry *entry, const char *text)
+{
+    return strcmp(entry->name, text) == 0 ||
+           (entry->guest.uuid && strcmp(entry->guest.uuid, text) == 0);
+}
+
 static enum api_right
 role_on(const struct viewer *viewer, const struct inventory_table *table,
         const struct inventory_entry *entry)
@@ -69,26 +78,33 @@ viewer_role(const struct viewer *viewer, const struct inventory_table *table, co
             const char *name)
 {
     char uuid[37], why[200];
+
     if (volume && inventory_find_volume(table, volume, uuid, why, sizeof why))
         return viewer->rights.cluster;
+
     const struct inventory_entry *entry = volume && name ? inventory_table_find(table, uuid, name)
                                                          : NULL;
     if (entry)
         return role_on(viewer, table, entry);
+
+    /* Several guests may be meant, so the lowest role counts. */
     enum api_right lowest = API_RIGHT_ADMIN;
     bool found = false;
     for (size_t i = 0; name && i < table->count; i++) {
         entry = table->entries[i];
-        if (!entry->facts || (volume && strcmp(entry->volume, uuid) != 0) ||
-            (strcmp(entry->name, name) != 0 &&
-             (!entry->guest.uuid || strcmp(entry->guest.uuid, name) != 0)))
+        if (!entry->facts || !has_name_or_uuid(entry, name))
             continue;
+        if (volume && strcmp(entry->volume, uuid) != 0)
+            continue;
+
         enum api_right role = role_on(viewer, table, entry);
         lowest = MIN_OF(lowest, role);
         found = true;
     }
-    return found ? lowest
-                 : access_on_zone(&viewer->rights, volume ? viewer_zone_of(table, uuid) : NULL);
+
+    if (found)
+        return lowest;
+    return access_on_zone(&viewer->rights, volume ? viewer_zone_of(table, uuid) : NULL);
 }
 
 enum api_right
@@ -105,10 +121,13 @@ viewer_best_role(const struct viewer *viewer, const struct inventory_table *tabl
 json_t *
 viewer_zones(const struct viewer *viewer, const struct inventory_table *table)
 {
-    json_t *zones = json_object(), *role;
+    json_t *zones = json_object();
+    json_t *role;
     const char *zone;
+
     json_object_foreach(viewer->rights.zones, zone, role)
         json_object_set_new(zones, zone, json_true());
+
     for (size_t i = 0; i < table->count; i++) {
         zone = viewer_zone_of(table, table->entries[i]->volume);
         if (zone && !json_object_get(zones, zone) && role_on(viewer, table, table->entries[i]))
@@ -132,8 +151,10 @@ viewer_record_role(const struct viewer *viewer, const struct inventory_table *ta
 {
     const struct inventory_entry *entry = inventory_identify(table, record);
     const char *volume = rpc_args_text(record, "volume_uuid");
+
     if (entry)
         return role_on(viewer, table, entry);
+
     if (!volume)
         volume = rpc_args_text(record, "volume");
     /* A mount point of another host means nothing here. */
@@ -149,6 +170,7 @@ viewer_sees_subjects(const struct viewer *viewer, const struct inventory_table *
     const json_t *subject;
     bool sees = viewer->rights.cluster;
     size_t i;
+
     json_array_foreach(subjects, i, subject) {
         if (rpc_args_text(subject, "host"))
             continue;
@@ -164,6 +186,7 @@ viewer_sees_event(const struct viewer *viewer, const struct inventory_table *tab
                   const json_t *event)
 {
     unsigned subjects = event_subjects(event);
+
     if (viewer->rights.cluster || subjects & NOTICE_CLUSTER)
         return viewer->rights.cluster;
     if (viewer_is(viewer, rpc_args_text(event, "actor")))
@@ -180,10 +203,11 @@ viewer_task_role(const struct viewer *viewer, const struct inventory_table *tabl
 {
     if (viewer_is(viewer, rpc_args_text(task, "owner")))
         return API_RIGHT_ADMIN;
+
     /* A deployment names guests that the viewers of its template need not see. */
     const struct api_verb *verb = api_verb_by_call(json_str(task, "call"));
-    if ((verb && access_find_check(verb, NULL, API_CHECK_TEMPLATE)) ||
-        !rpc_args_text(task, "guest"))
+    bool is_deployment = verb && access_find_check(verb, NULL, API_CHECK_TEMPLATE);
+    if (is_deployment || !rpc_args_text(task, "guest"))
         return viewer_role(viewer, table, rpc_args_text(task, "volume"), NULL);
     return viewer_record_role(viewer, table, task);
 }
