@@ -24,10 +24,11 @@ is_in(const json_t *summary, const char *state)
 static size_t
 ended_limit(const json_t *args)
 {
+    if (json_flag(args, "running"))
+        return 0;
+
     long long limit = json_number(args, "limit");
-    return json_is_true(json_object_get(args, "running")) ? 0
-           : limit                                        ? (size_t)limit
-                                                          : LIST_DEFAULT;
+    return limit ? (size_t)limit : LIST_DEFAULT;
 }
 
 static void
@@ -36,19 +37,28 @@ on_list(struct rpc_request *request, json_t *args, void *data)
     const struct tasks *tasks = data;
     json_t *list = json_array();
     size_t ended = 0;
-    for (const struct task *task = tasks->newest; task; task = task->next)
-        if (task->restart || ended++ < ended_limit(args))
-            json_array_insert_new(list, 0, json_copy(task->summary));
+
+    for (const struct task *task = tasks->newest; task; task = task->next) {
+        if (!task->restart) {
+            ended++;
+            if (ended > ended_limit(args))
+                continue;
+        }
+        json_array_insert_new(list, 0, json_copy(task->summary));
+    }
     rpc_request_result(request, list);
 }
 
+/* Sorts the tasks of all hosts by when they started. */
 static json_t *
 merge_lists(json_t *parts, json_t *unreachable, const json_t *args)
 {
-    json_t *all = json_array(), *part, *task;
+    json_t *all = json_array();
+    json_t *part, *task;
     const char *host;
     size_t i;
     (void)args;
+
     json_object_foreach(parts, host, part) {
         json_array_foreach(part, i, task) {
             size_t at = json_array_size(all);
@@ -58,6 +68,7 @@ merge_lists(json_t *parts, json_t *unreachable, const json_t *args)
             json_array_insert(all, at, task);
         }
     }
+
     return json_pack("{s:o, s:O}", "tasks", all, "unreachable", unreachable);
 }
 
@@ -108,7 +119,8 @@ answer_waiter(const struct task *task, struct rpc_request *request, bool cancels
 void
 task_answer_waiters(struct task *task)
 {
-    for (struct task_waiter *waiter; (waiter = task->waiters);) {
+    while (task->waiters) {
+        struct task_waiter *waiter = task->waiters;
         task->waiters = waiter->next;
         agent_timer_stop(task->tasks->agent, &waiter->timer);
         answer_waiter(task, waiter->request, waiter->cancels);
@@ -120,10 +132,13 @@ task_answer_waiters(struct task *task)
 static void
 stop_waiting(void *data)
 {
-    struct task_waiter *waiter = data, **link = &waiter->task->waiters;
+    struct task_waiter *waiter = data;
+    struct task_waiter **link = &waiter->task->waiters;
+
     while (*link != waiter)
         link = &(*link)->next;
     *link = waiter->next;
+
     agent_timer_stop(waiter->task->tasks->agent, &waiter->timer);
     rpc_request_error(waiter->request, -EINPROGRESS, "task %s is still running",
                       task_id(waiter->task));
@@ -144,13 +159,20 @@ wait_for(struct task *task, struct rpc_request *request, bool cancels)
     unsigned count = 0;
     for (const struct task_waiter *other = task->waiters; other; other = other->next)
         count++;
+
     struct task_waiter *waiter = count < WAITERS_MAX ? malloc(sizeof *waiter) : NULL;
     if (!waiter) {
         rpc_request_error(request, -EBUSY, "task %s has reached the limit of %d waiting callers",
                           task_id(task), WAITERS_MAX);
         return;
     }
-    *waiter = (struct task_waiter){ task->waiters, task, .request = request, .cancels = cancels };
+
+    *waiter = (struct task_waiter){
+        .next = task->waiters,
+        .task = task,
+        .request = request,
+        .cancels = cancels,
+    };
     task->waiters = waiter;
     rpc_request_on_gone(request, stop_waiting, waiter);
     if (!cancels && rpc_request_peer(request)->kind == RPC_PEER_HOST)
@@ -161,10 +183,13 @@ static void
 on_wait(struct rpc_request *request, json_t *args, void *data)
 {
     struct task *task = find(data, request, args);
-    if (task && !task->restart)
-        answer_waiter(task, request, false);
-    else if (task)
+    if (!task)
+        return;
+
+    if (task->restart)
         wait_for(task, request, false);
+    else
+        answer_waiter(task, request, false);
 }
 
 static void
@@ -173,6 +198,7 @@ on_cancel(struct rpc_request *request, json_t *args, void *data)
     struct task *task = find(data, request, args);
     if (!task)
         return;
+
     /* Without a request its handler has answered already, and the task is about to end. */
     bool again = json_object_get(task->restart, "cancelled");
     if (task->request && !again && !rpc_request_cancel(task->request)) {
@@ -180,14 +206,16 @@ on_cancel(struct rpc_request *request, json_t *args, void *data)
                           json_text(task->summary, "call"));
         return;
     }
+
     if (task->restart && !again) { /* the next botellad must not continue it */
         json_object_set_new(task->restart, "cancelled", json_true());
         if (task_store(task, NULL))
             log_warn("task %s: its cancellation cannot be stored", task_id(task));
     }
+
     if (!task->restart)
         answer_waiter(task, request, true);
-    else if (json_is_true(json_object_get(args, "no_wait")))
+    else if (json_flag(args, "no_wait"))
         task_answer_full(task, request);
     else
         wait_for(task, request, true);
@@ -197,12 +225,18 @@ int
 tasks_add_verbs(struct tasks *tasks)
 {
     struct rpc_verbs *verbs = tasks->agent->verbs;
+
     int error = calls_add_merged(tasks->agent->calls, "task.list", on_list, tasks, merge_lists);
-    if (!error)
-        error = rpc_verbs_add(verbs, "task.show", on_show, tasks);
-    if (!error)
-        error = rpc_verbs_add(verbs, "task.summary", on_summary, tasks);
-    if (!error)
-        error = rpc_verbs_add(verbs, "task.wait", on_wait, tasks);
-    return error ? error : rpc_verbs_add(verbs, "task.cancel", on_cancel, tasks);
+    if (error)
+        return error;
+    error = rpc_verbs_add(verbs, "task.show", on_show, tasks);
+    if (error)
+        return error;
+    error = rpc_verbs_add(verbs, "task.summary", on_summary, tasks);
+    if (error)
+        return error;
+    error = rpc_verbs_add(verbs, "task.wait", on_wait, tasks);
+    if (error)
+        return error;
+    return rpc_verbs_add(verbs, "task.cancel", on_cancel, tasks);
 }

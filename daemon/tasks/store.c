@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Tasks in files.  They are not synced: a restart of
- * botellad loses none that was answered, a power failure may lose the latest. */
+/* Keeps each task in a file.  The files are not synced: a restart of botellad loses no task that
+ * was answered, but a power failure may lose the latest. */
 #include "daemon/tasks/private.h"
 
 #include "base/scope.h"
@@ -31,6 +31,7 @@ task_store(const struct task *task, json_t *result)
     json_t *stored = json_copy(task->summary);
     json_object_set(stored, "result", result);
     json_object_set(stored, "restart", task->restart);
+
     path_of(task->tasks, task->number, path);
     CLEANUP_FREE char *text = json_dumps(stored, JSON_COMPACT);
     json_decref(stored);
@@ -82,13 +83,15 @@ task_answer_full(const struct task *task, struct rpc_request *request)
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *loading = (struct loading){ request, json_deep_copy(task->summary) };
+
+    *loading = (struct loading){ .request = request, .task = json_deep_copy(task->summary) };
     const struct run_config config = {
-        loading,
-        on_loaded,
-        request,
+        .arg = loading,
+        .done = on_loaded,
+        .request = request,
         .thread = { load_result, .drop = drop_loading },
     };
+
     bool in_memory = writer_is_pending(path_of(task->tasks, task->number, loading->path));
     rpc_request_on_gone(request, NULL, NULL);
     if (in_memory)
@@ -111,14 +114,18 @@ load_one(struct tasks *tasks, uint64_t number)
 {
     char path[PATH_SIZE];
     json_t *stored = json_load_file(path_of(tasks, number, path), 0, NULL);
-    bool valid = rpc_args_text(stored, "id") && rpc_args_text(stored, "state");
-    struct task *task = valid ? calloc(1, sizeof *task) : NULL, **link = &tasks->newest;
-    if (!task) {
+    if (!rpc_args_text(stored, "id") || !rpc_args_text(stored, "state")) {
         json_decref(stored);
-        if (!valid)
-            (void)unlink(path);
+        (void)unlink(path);
         return;
     }
+
+    struct task *task = calloc(1, sizeof *task);
+    if (!task) {
+        json_decref(stored);
+        return;
+    }
+
     task->tasks = tasks;
     task->number = number;
     task->summary = stored;
@@ -126,8 +133,11 @@ load_one(struct tasks *tasks, uint64_t number)
         json_t *restart = json_object_get(stored, "restart");
         task->restart = restart ? json_incref(restart) : json_object();
     }
+
     json_object_del(stored, "restart");
     json_object_del(stored, "result");
+
+    struct task **link = &tasks->newest;
     while (*link && (*link)->number > number)
         link = &(*link)->next;
     task->next = *link;
@@ -140,6 +150,7 @@ tasks_load(struct tasks *tasks)
     DIR *folder = opendir(tasks->folder);
     if (!folder)
         return;
+
     for (const struct dirent *entry; (entry = readdir(folder));) {
         char *end;
         uint64_t number = strtoull(entry->d_name, &end, 10);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The life of tasks. */
+/* Begins and ends tasks, and resumes those that a restart of botellad has interrupted. */
 #include "daemon/tasks/private.h"
 
 #include "api/args.h"
@@ -46,11 +46,17 @@ static void
 forget_old(struct tasks *tasks)
 {
     unsigned ended = 0;
-    for (struct task **link = &tasks->newest, *task; (task = *link);) {
-        if (task->restart || ++ended <= TASKS_KEPT) {
+    struct task **link = &tasks->newest;
+
+    while (*link) {
+        struct task *task = *link;
+        if (!task->restart)
+            ended++;
+        if (task->restart || ended <= TASKS_KEPT) {
             link = &task->next;
             continue;
         }
+
         *link = task->next;
         task_unstore(task);
         task_free(task);
@@ -64,6 +70,7 @@ target_of(const struct api_verb *verb, const json_t *args)
     const json_t *first = verb->params[0].key ? json_object_get(args, verb->params[0].key) : NULL;
     size_t count = json_array_size(first);
     const char *text = json_string_value(count ? json_array_get(first, 0) : first);
+
     if (!text)
         text = rpc_args_text(args, rpc_args_text(args, "tag") ? "tag" : "zone");
     if (!text || strlen(text) > 128)
@@ -75,8 +82,10 @@ target_of(const struct api_verb *verb, const json_t *args)
 static void
 add_object(json_t *summary, const struct api_verb *verb, const json_t *args)
 {
-    const char *guest = rpc_args_text(args, "guest"), *volume = rpc_args_text(args, "volume");
+    const char *guest = rpc_args_text(args, "guest");
+    const char *volume = rpc_args_text(args, "volume");
     bool of_guest = verb->route == API_ROUTE_OWNER || verb->route == API_ROUTE_GUEST;
+
     /* Then the target is a tag or zone, and not the guest of that name. */
     if (api_verb_param(verb, "guests") && !json_array_size(json_object_get(args, "guests")))
         json_object_set_new(summary, "by_selector", json_true());
@@ -106,13 +115,41 @@ tasks_find(const struct tasks *tasks, const char *id)
     return NULL;
 }
 
+/* Returns a running task that is in no list yet, or NULL without memory. */
+static struct task *
+task_new(struct tasks *tasks, const struct api_verb *verb, const json_t *args,
+         const struct rpc_peer *caller)
+{
+    const char *self = tasks->agent->host.name;
+    char owner[CALLER_TEXT_SIZE];
+    struct task *task = calloc(1, sizeof *task);
+    if (!task)
+        return NULL;
+
+    task->tasks = tasks;
+    task->number = sequence_next(&tasks->sequence);
+    task->summary = json_pack("{s:o, s:s, s:s, s:o, s:s, s:s, s:o}", "id",
+                              json_sprintf("%s:%llu", self, (unsigned long long)task->number),
+                              "host", self, "call", verb->call, "target", target_of(verb, args),
+                              "owner", caller_text(caller, owner), "state", "running", "started_ms",
+                              wall_ms());
+    task->restart = json_pack("{s:o, s:o}", "args", api_known_args(verb, args, API_PRIVATE),
+                              "caller", caller_to_json(caller));
+
+    if (!task->summary || !task->restart) {
+        task_free(task);
+        return NULL;
+    }
+    return task;
+}
+
 int
 task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args, json_t *guest,
            const struct rpc_peer *caller, struct task **ret_task, char *why, size_t why_size)
 {
     const char *self = tasks->agent->host.name;
-    char owner[CALLER_TEXT_SIZE];
     unsigned running = 0;
+
     for (const struct task *other = tasks->newest; other; other = other->next)
         running += other->restart != NULL;
     if (running >= TASKS_RUNNING_MAX) {
@@ -121,29 +158,19 @@ task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args,
                  TASKS_RUNNING_MAX);
         return -EBUSY;
     }
+
     forget_old(tasks);
-    struct task *task = calloc(1, sizeof *task);
-    if (task) {
-        task->tasks = tasks;
-        task->number = sequence_next(&tasks->sequence);
-        task->summary = json_pack("{s:o, s:s, s:s, s:o, s:s, s:s, s:o}", "id",
-                                  json_sprintf("%s:%llu", self, (unsigned long long)task->number),
-                                  "host", self, "call", verb->call, "target", target_of(verb, args),
-                                  "owner", caller_text(caller, owner), "state", "running",
-                                  "started_ms", wall_ms());
-        task->restart = json_pack("{s:o, s:o}", "args", api_known_args(verb, args, API_PRIVATE),
-                                  "caller", caller_to_json(caller));
-    }
-    if (!task || !task->summary || !task->restart) {
-        if (task)
-            task_free(task);
+    struct task *task = task_new(tasks, verb, args, caller);
+    if (!task) {
         snprintf(why, why_size, "out of memory");
         return -ENOMEM;
     }
+
     task->next = tasks->newest;
     tasks->newest = task;
     add_object(task->summary, verb, args);
     task_set_guest(task, verb, guest);
+
     store(task, NULL);
     calls_notify(tasks->agent->calls, "task", task->summary);
     *ret_task = task;
@@ -153,7 +180,7 @@ task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args,
 const char *
 task_id(const struct task *task)
 {
-    return json_text(task->summary, "id");
+    return json_str(task->summary, "id");
 }
 
 struct rpc_request **
@@ -170,24 +197,48 @@ task_progress(struct task *task, json_t *progress)
         rpc_request_progress(waiter->request, json_incref(progress));
 }
 
+static const char *
+state_after(int error)
+{
+    if (!error)
+        return "done";
+    return error == -ECANCELED ? "cancelled" : "failed";
+}
+
 void
 task_end(struct task *task, const struct rpc_answer *outcome)
 {
     const char *message = outcome->message;
     int error = outcome->error ? outcome->error : api_incomplete(outcome->result, &message);
+
+    /* It stays stored as running, for tasks_resume() in the next botellad. */
     if (task->tasks->stopped && error)
         return;
-    const char *state = !error ? "done" : error == -ECANCELED ? "cancelled" : "failed";
-    json_object_set_new(task->summary, "state", json_string(state));
+
+    json_object_set_new(task->summary, "state", json_string(state_after(error)));
     json_object_set_new(task->summary, "ended_ms", wall_ms());
     json_object_del(task->summary, "progress");
     if (error)
         json_object_set_new(task->summary, "error", rpc_error_body(error, message));
+
     json_decref(task->restart);
     task->restart = NULL;
     store(task, outcome->result);
+
     calls_notify(task->tasks->agent->calls, "task", task->summary);
     task_answer_waiters(task);
+}
+
+static bool
+can_resume(const struct tasks *tasks, const struct api_verb *verb, json_t *args)
+{
+    char why[200];
+
+    if (!verb || !(verb->flags & API_RESUMES))
+        return false;
+    if (tasks->rebooted && !(verb->flags & API_OUTLIVES_BOOT))
+        return false;
+    return json_is_object(args) && !api_validate(verb, args, why, sizeof why);
 }
 
 void
@@ -200,23 +251,22 @@ tasks_resume(struct tasks *tasks,
     for (struct task *task = tasks->newest; task; task = task->next) {
         if (!task->restart)
             continue;
+
         const struct api_verb *verb = api_verb_by_call(json_str(task->summary, "call"));
         json_t *args = json_object_get(task->restart, "args");
         struct rpc_peer caller = caller_from_json(json_object_get(task->restart, "caller"),
                                                   tasks->agent->host.name);
-        bool resumes = verb && verb->flags & API_RESUMES &&
-                       (!tasks->rebooted || verb->flags & API_OUTLIVES_BOOT) &&
-                       json_is_object(args) && !api_validate(verb, args, why, sizeof why);
-        if (resumes && resume(arg, task, verb, args, &caller)) {
+        if (can_resume(tasks, verb, args) && resume(arg, task, verb, args, &caller)) {
             if (task->request && json_object_get(task->restart, "cancelled"))
                 (void)rpc_request_cancel(task->request);
             continue;
         }
+
         snprintf(why, sizeof why,
                  "%s was restarted before the task finished; check its effect, and run the "
                  "command again if necessary",
                  tasks->rebooted ? "the host" : "botellad");
-        task_end(task, &(struct rpc_answer){ BOT_EUNKNOWN, why, NULL });
+        task_end(task, &(struct rpc_answer){ .error = BOT_EUNKNOWN, .message = why });
     }
 }
 
@@ -227,18 +277,23 @@ tasks_open(struct agent *agent, struct tasks **ret_tasks)
     struct tasks *tasks = calloc(1, sizeof *tasks);
     if (!tasks)
         return -ENOMEM;
+
     tasks->agent = agent;
     tasks->loads = (struct runner){ agent->loop, TASKS_KEPT, "task queries" };
     host_path(agent->host.state_dir, "tasks", tasks->folder, sizeof tasks->folder);
+
     int error = file_make_folder(tasks->folder, 0700);
     if (error)
         log_warn("cannot create %s: %s; tasks are not stored", tasks->folder, bot_strerror(error));
+
     /* The run directory does not outlive a reboot. */
     tasks->rebooted = mkdir(host_path(agent->host.run_dir, "tasks", path, sizeof path), 0700) == 0;
+
     tasks_load(tasks);
     sequence_open(&tasks->sequence,
                   host_path(agent->host.state_dir, "tasks.seq", path, sizeof path),
                   tasks->newest ? tasks->newest->number : 0);
+
     *ret_tasks = tasks;
     return tasks_add_verbs(tasks);
 }
@@ -257,6 +312,7 @@ tasks_close(struct tasks *tasks)
 {
     if (!tasks)
         return;
+
     sequence_close(&tasks->sequence);
     while (tasks->newest) {
         struct task *task = tasks->newest;
