@@ -36,18 +36,23 @@ json_t *
 accounts_of_token(const struct agent *agent, const json_t *token)
 {
     char user[ACCESS_GROUP_SIZE];
+
+    /* An older token records only its creator, as USER@HOST.  That may be another token. */
     while (!json_object_get(token, "account")) {
-        const char *actor = json_text(token, "created_by"), *at = strrchr(actor, '@');
+        const char *actor = json_str(token, "created_by");
+        const char *at = strrchr(actor, '@');
         snprintf(user, sizeof user, "%.*s", at ? (int)(at - actor) : 0, actor);
         if (strcmp(user, "root") == 0)
             return json_pack("{s:b}", "root", true);
         if (at && strncmp(user, "token:", 6) != 0)
             return json_pack("{s:s, s:s, s:b}", "user", user, "host", at + 1, "by_name", true);
+
         const json_t *parent = at ? settings_get(agent->settings, SETTINGS_TOKENS, user + 6) : NULL;
         if (!parent || json_number(parent, "created_ms") >= json_number(token, "created_ms"))
             return json_object(); /* it was revoked, and its name may be in use again */
         token = parent;
     }
+
     return json_deep_copy(json_object_get(token, "account"));
 }
 
@@ -92,11 +97,14 @@ key_of_name(const struct agent *agent, const char *name)
 static const char *
 key_of(const struct agent *agent, const json_t *account, char to[ACCESS_GROUP_SIZE])
 {
-    const char *key = key_of_name(agent, user_of(account, to)), *user = json_text(account, "user");
+    const char *key = key_of_name(agent, user_of(account, to));
+    const char *user = json_text(account, "user");
+
     if (key && json_object_get(account, "by_name"))
         return key;
     if (json_object_get(account, "sid"))
         return key ? rpc_args_text(account, "sid") : NULL;
+
     if (!is_here(agent, account) || json_object_get(account, "has_password") ||
         local_account_state(user) != LOCAL_ACCOUNT_MISSING)
         return NULL;
@@ -111,9 +119,12 @@ tokens_to_check(struct agent *agent)
 {
     if (!zones_reaches_all(agent, agent->host.name))
         return NULL;
+
     json_auto_t *stored = settings_list(agent->settings, SETTINGS_TOKENS);
-    json_t *tokens = json_deep_copy(stored), *token;
+    json_t *tokens = json_deep_copy(stored);
+    json_t *token;
     const char *name;
+
     json_object_foreach(tokens, name, token)
         json_object_set_new(token, "account", accounts_of_token(agent, token));
     return tokens;
@@ -122,9 +133,13 @@ tokens_to_check(struct agent *agent)
 static json_t *
 names_to_check(struct agent *agent, json_t *tokens)
 {
-    json_t *names = tokens ? sids_names_in_use(agent) : NULL, *token;
+    if (!tokens)
+        return NULL;
+
+    json_t *names = sids_names_in_use(agent);
     char user[ACCESS_GROUP_SIZE];
     const char *key;
+    json_t *token;
     json_object_foreach(tokens, key, token) {
         const json_t *account = json_object_get(token, "account");
         if (json_object_get(account, "by_name"))
@@ -136,12 +151,17 @@ names_to_check(struct agent *agent, json_t *tokens)
 json_t *
 accounts_queries(struct agent *agent)
 {
-    json_auto_t *tokens = tokens_to_check(agent), *names = names_to_check(agent, tokens);
+    json_auto_t *tokens = tokens_to_check(agent);
+    json_auto_t *names = names_to_check(agent, tokens);
     struct sessions *sessions = calls_sessions(agent->calls);
-    json_t *queries = json_object(), *item;
+    json_t *queries = json_object();
     char user[ACCESS_GROUP_SIZE];
     const char *key;
+    json_t *item;
+
     (void)sessions_end(sessions, NULL, NULL);
+
+    /* Where there is nobody to ask, the key is NULL, and json_object_set() adds nothing. */
     json_object_foreach(names, key, item)
         json_object_set(queries, key_of_name(agent, key), json_false());
     json_object_foreach(tokens, key, item)
@@ -151,6 +171,7 @@ accounts_queries(struct agent *agent)
         json_auto_t *account = accounts_of_session(agent, item);
         json_object_set(queries, key_of(agent, account, user), json_true());
     }
+
     return queries;
 }
 
@@ -160,21 +181,23 @@ verdict_on(const struct agent *agent, const json_t *account, const json_t *answe
 {
     char buffer[ACCESS_GROUP_SIZE];
     const char *key = key_of(agent, account, buffer);
+
     if (key || !is_here(agent, account))
         return rpc_args_text(json_object_get(answers, key), "closed");
+
     switch (local_account_state(json_text(account, "user"))) {
     case LOCAL_ACCOUNT_MISSING:
         return json_object_get(account, "has_password") ? "removed" : NULL;
     case LOCAL_ACCOUNT_EXPIRED:
         return "expired";
     case LOCAL_ACCOUNT_LOCKED:
-        return json_is_true(json_object_get(account, "has_password")) ? "disabled" : NULL;
+        return json_flag(account, "has_password") ? "disabled" : NULL;
     default:
         return NULL;
     }
 }
 
-/* Whether nobody can tell if a token's account is closed.  An outage is not meant. */
+/* Whether nobody can tell if a token's account is closed, for a reason other than an outage. */
 static bool
 is_unchecked(struct agent *agent, const json_t *token, const json_t *answers)
 {
@@ -182,12 +205,14 @@ is_unchecked(struct agent *agent, const json_t *token, const json_t *answers)
     char buffer[ACCESS_GROUP_SIZE];
     const char *key = key_of(agent, account, buffer);
     json_int_t expires_ms = json_number(token, "expires_ms");
+
     if (json_object_get(account, "root") || (expires_ms && expires_ms <= identity_now_ms()))
         return false;
     if (key)
         return json_object_get(json_object_get(answers, key), "unknown");
     if (!is_here(agent, account))
-        return !zones_reaches_all(agent, json_text(account, "host"));
+        return !zones_reaches_all(agent, json_str(account, "host"));
+
     /* It may never have had a password. */
     return !json_object_get(account, "has_password") &&
            local_account_state(json_text(account, "user")) == LOCAL_ACCOUNT_LOCKED;
@@ -203,14 +228,18 @@ apply_to_sessions(struct agent *agent, const json_t *answers, json_int_t asked_m
     unsigned count = 0;
     json_t *identity;
     json_object_foreach(all, digest, identity) {
+
         json_auto_t *account = accounts_of_session(agent, identity);
         const json_t *answer = json_object_get(answers, key_of(agent, account, user));
         const char *verdict = json_object_get(answer, "unknown")
                                   ? "unknown"
                                   : verdict_on(agent, account, answers);
         json_t *sids = json_object_get(answer, "sids");
+
+        /* The answers may be older than this login. */
         if (json_number(identity, "started_ms") > asked_ms)
             continue;
+
         if (verdict) {
             count += sessions_end(sessions, "session", digest);
             agent_event(agent, EVENT_SESSION_REVOKED,
@@ -232,7 +261,8 @@ apply_to_names(struct agent *agent, json_t *tokens, const json_t *answers)
     json_t *value;
     json_object_foreach(names, name, value) {
         const json_t *answer = json_object_get(answers, key_of_name(agent, name));
-        const char *known = sids_find(agent, name), *sid = rpc_args_text(answer, "sid");
+        const char *known = sids_find(agent, name);
+        const char *sid = rpc_args_text(answer, "sid");
         if (answer && (known || sid))
             sids_record(agent, name, known ? known : sid, rpc_args_text(answer, "name"));
     }
@@ -245,6 +275,7 @@ accounts_apply(struct agent *agent, const json_t *answers, json_int_t asked_ms,
     json_auto_t *tokens = tokens_to_check(agent);
     const char *name;
     json_t *token;
+
     outcome->sessions = apply_to_sessions(agent, answers, asked_ms);
     json_object_foreach(tokens, name, token) {
         const json_t *account = json_object_get(token, "account");
@@ -253,8 +284,10 @@ accounts_apply(struct agent *agent, const json_t *answers, json_int_t asked_ms,
         if (!verdict && is_unchecked(agent, token, answers))
             snprintf(outcome->unchecked + used, sizeof outcome->unchecked - used, "%s%s",
                      used ? ", " : "", name);
+
         if (!verdict || json_number(token, "created_ms") > asked_ms)
             continue;
+
         int error = tokens_revoke(agent, name);
         if (error)
             return error;
@@ -263,6 +296,7 @@ accounts_apply(struct agent *agent, const json_t *answers, json_int_t asked_ms,
                     notice_values("name", name, "user", json_text(account, "user"), "state",
                                   verdict));
     }
+
     apply_to_names(agent, tokens, answers);
     return 0;
 }

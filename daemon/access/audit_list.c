@@ -46,6 +46,7 @@ read_files(void *data)
     static const char *const names[] = { "audit.jsonl", "audit.jsonl.1" };
     struct query *query = data;
     size_t bytes = 0, count = 0;
+
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         char path[HOST_PATH_SIZE + 32];
         CLEANUP_FREE char *text = NULL;
@@ -57,6 +58,8 @@ read_files(void *data)
         else if (error != -ENOENT)
             query->error = error;
     }
+
+    /* The record that exceeds the limit is kept, which tells merge() that there may be more. */
     for (; count < json_array_size(query->records) && bytes <= AUDIT_ANSWER_BYTES_MAX; count++)
         bytes += json_dumpb(json_array_get(query->records, count), NULL, 0, JSON_COMPACT);
     while (json_array_size(query->records) > count)
@@ -69,6 +72,7 @@ on_read(void *data)
     struct query *query = data;
     struct rpc_request *request = *query->request;
     *query->request = NULL;
+
     if (query->error)
         rpc_request_error(request, query->error, "cannot read the audit log in %s: %s",
                           query->folder, bot_strerror(query->error));
@@ -86,10 +90,14 @@ submit(struct audit_reader *reader, struct rpc_request *request, const json_t *a
         place++;
     if (place == QUERIES_MAX)
         return -EBUSY;
+
     int error = reader->worker ? 0 : worker_open(reader->agent->loop, &reader->worker);
-    struct query *query = error ? NULL : calloc(1, sizeof *query);
+    if (error)
+        return error;
+    struct query *query = calloc(1, sizeof *query);
     if (!query)
-        return error ? error : -ENOMEM;
+        return -ENOMEM;
+
     query->request = &reader->requests[place];
     query->args = json_deep_copy(args);
     if (rpc_args_text(args, "guest"))
@@ -99,6 +107,7 @@ submit(struct audit_reader *reader, struct rpc_request *request, const json_t *a
     query->records = json_array();
     query->since_ms = since_ms;
     text_copy(query->folder, reader->agent->host.state_dir);
+
     error = worker_submit(reader->worker, read_files, on_read, query_free, query);
     if (error)
         query_free(query);
@@ -111,11 +120,13 @@ static void
 on_list(struct rpc_request *request, json_t *args, void *reader)
 {
     const char *since = rpc_args_text(args, "since");
-    uint64_t now_ms = (uint64_t)identity_now_ms(), ms = now_ms;
+    uint64_t now_ms = (uint64_t)identity_now_ms();
+    uint64_t ms = now_ms;
     if (since && text_time(since, &ms)) {
         rpc_request_error(request, -EINVAL, "--since takes a time such as 30min, 2h or 7d");
         return;
     }
+
     int error = submit(reader, request, args, (json_int_t)(now_ms - MIN_OF(ms, now_ms)));
     if (error)
         rpc_request_error(request, error, "cannot read the audit log now: %s", bot_strerror(error));
@@ -135,12 +146,15 @@ int
 audit_reader_open(struct agent *agent, struct audit_reader **ret_reader)
 {
     struct audit_reader *reader = calloc(1, sizeof *reader);
-    int error = reader ? calls_add_merged(agent->calls, "audit.list", on_list, reader, merge)
-                       : -ENOMEM;
+    if (!reader)
+        return -ENOMEM;
+
+    int error = calls_add_merged(agent->calls, "audit.list", on_list, reader, merge);
     if (error) {
         free(reader);
         return error;
     }
+
     reader->agent = agent;
     *ret_reader = reader;
     return 0;
@@ -151,6 +165,7 @@ audit_reader_close(struct audit_reader *reader)
 {
     if (!reader)
         return;
+
     worker_close(reader->worker);
     for (size_t i = 0; i < QUERIES_MAX; i++)
         if (reader->requests[i])

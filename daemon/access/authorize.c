@@ -36,6 +36,7 @@ authorize_identify(struct call *call, struct agent *agent, const struct sessions
     bool is_local = conn && peer->kind == RPC_PEER_LOCAL;
     bool has_token = is_local && json_object_get(args, "auth");
     bool is_root = !has_token && caller_may(caller, call->verb, geteuid());
+
     json_t *identity = NULL;
     if (has_token && !(call->verb->flags & API_NO_LOGIN))
         identity = identity_of_token(agent, sessions, rpc_args_text(args, "auth"));
@@ -45,17 +46,22 @@ authorize_identify(struct call *call, struct agent *agent, const struct sessions
         identity = json_incref(parent->viewer.identity);
     else if (!is_root && call->hops)
         identity = relayed_identity(caller, args);
+
     viewer_init(&call->viewer, agent, identity, is_root);
+    /* The name must not be empty: that marks a peer whose caller has not been identified. */
     if (identity)
         snprintf(caller->user, sizeof caller->user, "%s", json_text(identity, "user"));
-    /* As under sudo, an administrator acts as root under his own name.  Hosts of every version
+
+    /* As under sudo, an administrator acts as root under their own name.  Hosts of every version
      * accept that, and so does a task that is resumed. */
     if (!is_root && call->viewer.rights.cluster == API_RIGHT_ADMIN)
         caller->uid = 0;
     else if (has_token)
         caller->uid = CALLER_NO_UID;
     caller_text(caller, call->actor);
-    return has_token && !identity && !(call->verb->flags & API_NO_LOGIN) ? BOT_EAUTH : 0;
+
+    bool has_bad_token = has_token && !identity && !(call->verb->flags & API_NO_LOGIN);
+    return has_bad_token ? BOT_EAUTH : 0;
 }
 
 bool
@@ -64,9 +70,11 @@ authorize_is_possible(const struct call *call)
     const struct viewer *viewer = &call->viewer;
     if (call->verb->flags & API_NO_LOGIN || viewer->rights.best)
         return true;
-    return viewer->identity &&
-           (call->verb->flags & API_NO_ROLE ||
-            viewer_best_role(viewer, inventory_table(viewer->agent->inventory)));
+
+    if (!viewer->identity)
+        return false;
+    return call->verb->flags & API_NO_ROLE ||
+           viewer_best_role(viewer, inventory_table(viewer->agent->inventory));
 }
 
 /* --- what ------------------------------------------------------------------------------------- */
@@ -87,12 +95,16 @@ find_guest(const struct call *call, const struct inventory_table *table)
     const struct inventory_entry *entry = NULL;
     const char *name = rpc_args_text(call->args, "guest");
     char volume[37], why[200];
+
     if (call->verb->route == API_ROUTE_OWNER || call->verb->route == API_ROUTE_GUEST)
         return inventory_table_find(table, call->route.volume, call->route.guest);
+    if (!name || call->verb->route == API_ROUTE_VOLUME)
+        return NULL;
+
     bool has_volume = rpc_args_text(call->args, "volume");
-    if (!name || call->verb->route == API_ROUTE_VOLUME ||
-        (has_volume && !find_volume(call, table, "volume", volume)) ||
-        inventory_find_guest(table, name, has_volume ? volume : NULL, &entry, why, sizeof why))
+    if (has_volume && !find_volume(call, table, "volume", volume))
+        return NULL;
+    if (inventory_find_guest(table, name, has_volume ? volume : NULL, &entry, why, sizeof why))
         return NULL;
     return entry;
 }
@@ -102,9 +114,11 @@ static void
 default_volume(struct call *call, const struct inventory_table *table)
 {
     const struct inventory_host *self = inventory_table_host(table, table->self);
-    if (access_find_check(call->verb, call->args, API_CHECK_CREATES) &&
-        call->verb->route == API_ROUTE_VOLUME && !rpc_args_text(call->args, "volume") && self &&
-        self->reported.volume_count == 1)
+    bool lacks_volume = access_find_check(call->verb, call->args, API_CHECK_CREATES) &&
+                        call->verb->route == API_ROUTE_VOLUME &&
+                        !rpc_args_text(call->args, "volume");
+
+    if (lacks_volume && self && self->reported.volume_count == 1)
         json_object_set_new(call->args, "volume", json_string(self->reported.volumes[0].uuid));
 }
 
@@ -119,8 +133,7 @@ mount_points_of(const struct inventory_table *table, const char *zone)
     return mount_points;
 }
 
-/* Returns { NAME: true } for the names that the call gives to guests.  A deployment numbers them.
- */
+/* Returns { NAME: true } for the names that the call gives to guests; a deployment numbers them. */
 static json_t *
 new_names(const struct call *call)
 {
@@ -131,6 +144,7 @@ new_names(const struct call *call)
     bool numbered = json_is_integer(count) || json_is_integer(first);
     char name[SERIES_NAME_SIZE], why[200];
     json_t *names = json_object();
+
     for (unsigned i = 0; check && (i == 0 || i < json_integer_value(count)); i++)
         if (!series_name(json_text(call->args, check->param), numbered, from + i, name, why,
                          sizeof why))
@@ -138,12 +152,15 @@ new_names(const struct call *call)
     return names;
 }
 
+/* Sets target->namesake to the guest on which the caller has the lowest role, among those that have
+ * a name which the call gives, or that run here under the name of the call's guest. */
 static void
 find_namesake(const struct call *call, const struct inventory_table *table,
               struct access_target *target)
 {
     json_auto_t *names = new_names(call);
     bool runs_here = call->route.guest[0] && !call->route.host[0];
+
     for (size_t i = 0; (json_object_size(names) || runs_here) && i < table->count; i++) {
         const struct inventory_entry *other = table->entries[i];
         bool is_taken = json_object_get(names, other->name) && inventory_shows(table, other);
@@ -152,6 +169,7 @@ find_namesake(const struct call *call, const struct inventory_table *table,
                              inventory_holds(table, other, table->self);
         if (!is_taken && !is_in_the_way)
             continue;
+
         enum api_right role = viewer_role(&call->viewer, table, other->volume, other->name);
         if (target->namesake.name && role >= target->namesake.role)
             continue;
@@ -172,7 +190,7 @@ latched_by(const struct call *call, const char *name)
     return is_spare && (!zone || roster_zones_have(&host->zones, zone)) ? host : NULL;
 }
 
-/* Whether the call may bring its guest to 'host'; see access_decide_latch(). */
+/* Returns 0 if the call may bring its guest to 'host'; see access_decide_latch(). */
 static int
 may_bring_to(const struct call *call, const char *host, char why[ACCESS_WHY_SIZE])
 {
@@ -184,10 +202,14 @@ static void
 avoid_standby(struct call *call, const struct inventory_table *table)
 {
     char why[ACCESS_WHY_SIZE];
-    if (!access_find_check(call->verb, call->args, API_CHECK_STARTS) || !call->route.guest[0] ||
-        call->hops || call->route.host[0] || rpc_args_text(call->args, "on") ||
-        !may_bring_to(call, table->self, why))
+
+    if (!access_find_check(call->verb, call->args, API_CHECK_STARTS) || !call->route.guest[0])
         return;
+
+    bool has_host = call->hops || call->route.host[0] || rpc_args_text(call->args, "on");
+    if (has_host || may_bring_to(call, table->self, why) == 0)
+        return;
+
     const char *other = inventory_pick_other_host(table, call->route.volume);
     if (other)
         snprintf(call->route.host, sizeof call->route.host, "%s", other);
@@ -197,9 +219,9 @@ static const struct roster_host *
 find_standby(const struct call *call, const struct inventory_table *table)
 {
     const struct api_check *to = access_find_check(call->verb, call->args, API_CHECK_DESTINATION);
-    return latched_by(call, to                    ? json_text(call->args, to->param)
-                            : call->route.host[0] ? call->route.host
-                                                  : table->self);
+    if (to)
+        return latched_by(call, json_str(call->args, to->param));
+    return latched_by(call, call->route.host[0] ? call->route.host : table->self);
 }
 
 static int
@@ -209,12 +231,16 @@ decide(struct call *call, const struct inventory_table *table, const json_t *def
     const struct inventory_entry *entry = find_guest(call, table);
     const struct access_guest guest = entry ? viewer_guest_of(viewer, table, entry)
                                             : (struct access_guest){ 0 };
+
     const char *name = rpc_args_text(call->args, "host");
     const struct roster_host *host = name ? roster_find(viewer->agent->host.roster, name) : NULL;
+
     const char *key = rpc_args_text(call->args, "destination") ? "destination" : "volume";
     char volume[37];
     const char *zone = find_volume(call, table, key, volume) ? viewer_zone_of(table, volume) : NULL;
-    json_auto_t *zones = viewer_zones(viewer, table), *mount_points = mount_points_of(table, zone);
+    json_auto_t *zones = viewer_zones(viewer, table);
+    json_auto_t *mount_points = mount_points_of(table, zone);
+
     struct access_target target = {
         .guest = entry ? &guest : NULL,
         .is_template = entry && entry->guest.is_template,
@@ -229,6 +255,7 @@ decide(struct call *call, const struct inventory_table *table, const json_t *def
         .has_copy = entry && originals_is_shared(table, entry),
         .standby = find_standby(call, table),
     };
+
     find_namesake(call, table, &target);
     access_complete_args(&viewer->rights, call->verb, call->args, &target);
     return access_decide(&viewer->rights, call->verb, call->args, &target, why);
@@ -241,12 +268,15 @@ authorize_call(struct call *call, const json_t *task, const json_t *definition,
     const struct viewer *viewer = &call->viewer;
     bool is_admin = viewer->rights.cluster == API_RIGHT_ADMIN;
     struct access_target target = { .is_root = is_admin && !viewer->identity && !call->hops };
+
     if (viewer->identity && mirror_is(MIRROR_ACCOUNTS, MIRROR_STALLED)) {
         snprintf(why, ACCESS_WHY_SIZE, MIRROR_STALLED_TEXT, viewer->agent->host.name);
         return -EAGAIN;
     }
+
     if (is_admin || call->verb->flags & API_NO_LOGIN) /* nothing else needs to be looked up */
         return access_decide(&viewer->rights, call->verb, call->args, &target, why);
+
     const struct inventory_table *table = inventory_table(viewer->agent->inventory);
     if (call->verb->route == API_ROUTE_TASK) {
         target.task.verb = api_verb_by_call(json_str(task, "call"));
@@ -254,6 +284,7 @@ authorize_call(struct call *call, const json_t *task, const json_t *definition,
         target.task.is_elsewhere = call->route.host[0];
         return access_decide(&viewer->rights, call->verb, call->args, &target, why);
     }
+
     default_volume(call, table);
     avoid_standby(call, table);
     return decide(call, table, definition, why);
@@ -265,8 +296,10 @@ authorize_destination(struct calls *calls, const struct rpc_peer *caller, const 
 {
     struct call *call = calls_find(calls, caller);
     char reason[ACCESS_WHY_SIZE];
+
     if (!call || !may_bring_to(call, host, reason))
         return 0;
+
     call->denied = true;
     snprintf(why, why_size, "permission denied: %s", reason);
     return -EACCES;

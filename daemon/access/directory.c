@@ -28,20 +28,24 @@ describe(const struct agent *agent)
 static json_t *
 split_servers(const char *list)
 {
-    json_t *names = access_split_tags(list), *servers = json_array(), *value;
-    bool valid = json_object_size(names) && json_object_size(names) <= DIRECTORY_SERVERS_MAX;
+    json_auto_t *names = access_split_tags(list);
+    if (!json_object_size(names) || json_object_size(names) > DIRECTORY_SERVERS_MAX)
+        return NULL;
+
+    json_t *servers = json_array();
     const char *name;
+    json_t *value;
     json_object_foreach(names, name, value) {
         const char *host = strncasecmp(name, "ldaps://", 8) == 0 ? name + 8 : name;
         size_t length = strspn(host, HOST_CHARACTERS);
-        valid = valid && length && length < 256 && (!host[length] || !strcmp(host + length, "/"));
+        bool ends_there = !host[length] || strcmp(host + length, "/") == 0;
+        if (!length || length >= 256 || !ends_there) {
+            json_decref(servers);
+            return NULL;
+        }
         json_array_append_new(servers, json_sprintf("ldaps://%.*s", (int)length, host));
     }
-    json_decref(names);
-    if (valid)
-        return servers;
-    json_decref(servers);
-    return NULL;
+    return servers;
 }
 
 json_t *
@@ -52,22 +56,27 @@ directory_read_ca(const json_t *pieces)
     const json_t *piece;
     gnutls_x509_crt_t *certificates;
     unsigned count;
+
     json_array_foreach(pieces, i, piece) {
         if (!json_is_string(piece) || json_string_length(piece) > CA_BYTES_MAX - length)
             return NULL;
         memcpy(text + length, json_string_value(piece), json_string_length(piece));
         length += json_string_length(piece);
     }
+
     const gnutls_datum_t data = { (unsigned char *)text, (unsigned)length };
     if (!length ||
         gnutls_x509_crt_list_import2(&certificates, &count, &data, GNUTLS_X509_FMT_PEM, 0) < 0)
         return NULL;
+
     bool valid = count > 0;
     for (i = 0; i < count; i++) {
         size_t size = sizeof pem - used;
-        valid = valid &&
-                !gnutls_x509_crt_export(certificates[i], GNUTLS_X509_FMT_PEM, pem + used, &size);
-        used += valid ? size : 0;
+        if (valid)
+            valid = !gnutls_x509_crt_export(certificates[i], GNUTLS_X509_FMT_PEM, pem + used,
+                                            &size);
+        if (valid)
+            used += size;
         gnutls_x509_crt_deinit(certificates[i]);
     }
     gnutls_free(certificates);
@@ -82,6 +91,7 @@ on_set(struct rpc_request *request, json_t *args, void *data)
     json_t *servers = split_servers(rpc_args_text(args, "servers"));
     json_t *ca = json_is_array(pieces) ? directory_read_ca(pieces) : NULL;
     char domain[ACCOUNT_DOMAIN_SIZE];
+
     if (text_check_name(rpc_args_text(args, "domain"))) {
         rpc_request_error(request, -EINVAL, "the domain must be a DNS name such as example.org");
     } else if (!servers) {
@@ -100,6 +110,7 @@ on_set(struct rpc_request *request, json_t *args, void *data)
                           : -ENOMEM;
         access_answer(request, error, describe(agent));
     }
+
     json_decref(servers);
     json_decref(ca);
 }
@@ -124,7 +135,10 @@ int
 directory_add_verbs(struct agent *agent)
 {
     int error = rpc_verbs_add(agent->verbs, "directory.set", on_set, agent);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "directory.show", on_show, agent);
-    return error ? error : rpc_verbs_add(agent->verbs, "directory.remove", on_remove, agent);
+    if (error)
+        return error;
+    error = rpc_verbs_add(agent->verbs, "directory.show", on_show, agent);
+    if (error)
+        return error;
+    return rpc_verbs_add(agent->verbs, "directory.remove", on_remove, agent);
 }

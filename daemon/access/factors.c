@@ -27,7 +27,9 @@ struct factors {
 struct use {
     struct agent *agent;
     struct rpc_request *request;
-    json_t *identity, *record, *recovery;
+    json_t *identity;
+    json_t *record;   /* the secret, as it was stored after this use */
+    json_t *recovery; /* the new recovery codes; NULL except at the first use */
 };
 
 /* PAM may know the directory's accounts, with their domain or without. */
@@ -46,19 +48,25 @@ is_same_name(const struct agent *agent, const char *local, const char *in_direct
 static const char *
 key_of(const struct agent *agent, const json_t *identity, char to[SETTINGS_KEY_MAX + 1])
 {
-    const char *sid = json_str(json_object_get(identity, "account"), "sid"),
-               *user = json_str(identity, "user"), *key;
+    const char *sid = json_str(json_object_get(identity, "account"), "sid");
+    const char *user = json_str(identity, "user");
     bool is_local = json_says(identity, "kind", "local");
     json_auto_t *enrolled = settings_list(agent->settings, USERS);
-    json_int_t newest_ms = 0;
-    json_t *other;
+
     snprintf(to, SETTINGS_KEY_MAX + 1, "%s/%s", json_str(identity, "kind"), *sid ? sid : user);
     if (!is_local && json_object_get(enrolled, to))
         return to;
+
+    /* Look for the newest factor of the same person in the other realm. */
+    json_int_t newest_ms = 0;
+    const char *key;
+    json_t *other;
     json_object_foreach(enrolled, key, other) {
         const char *name = json_str(other, "user");
-        if (is_local == !strncmp(key, "local/", 6) || json_number(other, "since_ms") < newest_ms ||
-            !is_same_name(agent, is_local ? user : name, is_local ? name : user))
+        bool other_is_local = strncmp(key, "local/", 6) == 0;
+        if (is_local == other_is_local || json_number(other, "since_ms") < newest_ms)
+            continue;
+        if (!is_same_name(agent, is_local ? user : name, is_local ? name : user))
             continue;
         newest_ms = json_number(other, "since_ms");
         snprintf(to, SETTINGS_KEY_MAX + 1, "%s", key);
@@ -97,6 +105,7 @@ factors_enroll(struct factors *factors, struct rpc_request *request, const json_
 {
     struct agent *agent = factors->agent;
     char key[SETTINGS_KEY_MAX + 1], issuer[100];
+
     if (check_manager(agent, request))
         return;
     if (settings_get(agent->settings, USERS, key_of(agent, identity, key))) {
@@ -105,11 +114,13 @@ factors_enroll(struct factors *factors, struct rpc_request *request, const json_
                "botella otp reset");
         return;
     }
+
     json_auto_t *record = otp_new();
     if (json_object_size(factors->pending) >= PENDING_MAX)
         json_object_del(factors->pending, json_object_iter_key(json_object_iter(factors->pending)));
     json_object_set_new(record, "offered_ms", json_integer(identity_now_ms()));
     snprintf(issuer, sizeof issuer, "Botella %s", agent->host.roster->cluster);
+
     if (json_object_set(factors->pending, key, record))
         refuse(request, -EIO, "no secret can be generated");
     else
@@ -120,7 +131,10 @@ static void
 on_exchanged(void *arg)
 {
     CLEANUP_FREE struct use *it = arg;
-    json_auto_t *identity = it->identity, *record = it->record, *recovery = it->recovery;
+    json_auto_t *identity = it->identity;
+    json_auto_t *record = it->record;
+    json_auto_t *recovery = it->recovery;
+
     if (json_equal(record, settings_get(it->agent->settings, SETTINGS_OTP_SECRETS,
                                         json_str(identity, "factor"))))
         session_start(it->agent, it->request, identity, recovery);
@@ -129,29 +143,54 @@ on_exchanged(void *arg)
 }
 
 static int
+store_factor(const struct use *use, const char *key, bool is_first)
+{
+    struct settings *settings = use->agent->settings;
+    const char *user = json_str(use->identity, "user");
+
+    int error = settings_set(settings, SETTINGS_OTP_SECRETS, key, json_incref(use->record));
+    if (error)
+        return error;
+
+    if (is_first) {
+        error = settings_set(settings, USERS, key,
+                             json_pack("{s:s, s:I}", "user", user, "since_ms", identity_now_ms()));
+        if (error)
+            return error;
+    }
+
+    bool was_renamed = json_says(use->identity, "kind", "directory") &&
+                       !json_says(settings_get(settings, USERS, key), "user", user);
+    if (!was_renamed)
+        return 0;
+
+    json_auto_t *name = json_pack("{s:s}", "user", user);
+    return settings_change(settings, USERS, key, name);
+}
+
+/* Stores that a code was used, and has the request answered.  'use' is borrowed. */
+static int
 store_use(struct use use, const char *key, bool is_first)
 {
-    struct settings *settings = use.agent->settings;
     json_auto_t *recovery = is_first ? otp_add_recovery(use.record) : NULL;
-    struct use *it = !is_first || recovery ? malloc(sizeof *it) : NULL;
+    bool lacks_recovery = is_first && !recovery;
+    struct use *it = lacks_recovery ? NULL : malloc(sizeof *it);
+
     json_object_set_new(use.record, "host", json_string(use.agent->host.name));
-    int error = it ? settings_set(settings, SETTINGS_OTP_SECRETS, key, json_incref(use.record))
-                   : -ENOMEM;
-    if (!error && is_first)
-        error = settings_set(settings, USERS, key,
-                             json_pack("{s:s, s:I}", "user", json_str(use.identity, "user"),
-                                       "since_ms", identity_now_ms()));
-    json_auto_t *name = json_pack("{s:s}", "user", json_str(use.identity, "user"));
-    if (!error && json_says(use.identity, "kind", "directory") &&
-        !json_says(settings_get(settings, USERS, key), "user", json_str(name, "user")))
-        error = settings_change(settings, USERS, key, name);
+    int error = it ? store_factor(&use, key, is_first) : -ENOMEM;
     if (error) {
         free(it);
         access_answer(use.request, error, NULL);
         return error;
     }
-    *it = (struct use){ use.agent, use.request, json_incref(use.identity), json_incref(use.record),
-                        json_incref(recovery) };
+
+    *it = (struct use){
+        .agent = use.agent,
+        .request = use.request,
+        .identity = json_incref(use.identity),
+        .record = json_incref(use.record),
+        .recovery = json_incref(recovery),
+    };
     confirm_exchange(use.agent, on_exchanged, it);
     return 0;
 }
@@ -163,15 +202,18 @@ factors_log_in(struct factors *factors, struct rpc_request *request, json_t *ide
     struct agent *agent = factors->agent;
     char key[SETTINGS_KEY_MAX + 1];
     bool enrolled = settings_get(agent->settings, USERS, key_of(agent, identity, key));
+
     if (!enrolled && !*code && !is_required(agent)) {
         session_start(agent, request, identity, NULL);
         return 0;
     }
+
     if (check_manager(agent, request))
         return BOT_EZONE;
     json_auto_t *record =
         json_deep_copy(enrolled ? settings_get(agent->settings, SETTINGS_OTP_SECRETS, key)
                                 : json_object_get(factors->pending, key));
+
     if (!enrolled && (!*code || identity_now_ms() - json_number(record, "offered_ms") > PENDING_MS))
         return refuse(
             request, API_OTP_UNSET,
@@ -180,9 +222,16 @@ factors_log_in(struct factors *factors, struct rpc_request *request, json_t *ide
         return refuse(request, API_OTP_NEEDED, "this account needs a one-time code");
     if (!otp_use(record, code, identity_now_ms() / 1000))
         return refuse(request, BOT_EAUTH, WRONG);
+
     json_object_del(factors->pending, key);
     json_object_update_new(identity, json_pack("{s:b, s:s}", "otp", true, "factor", key));
-    return store_use((struct use){ agent, request, identity, record }, key, !enrolled);
+    const struct use use = {
+        .agent = agent,
+        .request = request,
+        .identity = identity,
+        .record = record,
+    };
+    return store_use(use, key, !enrolled);
 }
 
 /* --- administration --------------------------------------------------------------------------- */
@@ -191,8 +240,10 @@ static json_t *
 describe(const struct agent *agent)
 {
     json_auto_t *stored = settings_list(agent->settings, USERS);
-    json_t *users = json_array(), *user;
+    json_t *users = json_array();
+    json_t *user;
     const char *key;
+
     json_object_foreach(stored, key, user) {
         const json_t *codes =
             json_object_get(settings_get(agent->settings, SETTINGS_OTP_SECRETS, key), "recovery");
@@ -202,6 +253,7 @@ describe(const struct agent *agent)
                                         codes ? json_integer((json_int_t)json_array_size(codes))
                                               : NULL));
     }
+
     return json_pack("{s:b, s:o}", "required", is_required(agent), "users", users);
 }
 
@@ -221,6 +273,7 @@ on_require(struct rpc_request *request, json_t *args, void *data)
         refuse(request, -EINVAL, "give on or off");
         return;
     }
+
     int error = settings_set(agent->settings, POLICY, "required", on ? json_true() : NULL);
     access_answer(request, error, describe(agent));
 }
@@ -234,11 +287,16 @@ on_reset(struct rpc_request *request, json_t *args, void *data)
     const char *key;
     json_t *user;
     int error = -ENOENT;
+
     (void)access_group_normalize(json_str(args, "user"), name);
-    json_object_foreach(stored, key, user)
-        if (json_says(user, "user", name) &&
-            !(error = settings_set(agent->settings, USERS, key, NULL)))
+    json_object_foreach(stored, key, user) {
+        if (!json_says(user, "user", name))
+            continue;
+        error = settings_set(agent->settings, USERS, key, NULL);
+        if (!error)
             error = settings_set(agent->settings, SETTINGS_OTP_SECRETS, key, NULL);
+    }
+
     if (error == -ENOENT)
         refuse(request, error, "this user has no second factor; see botella otp show");
     else
@@ -254,6 +312,7 @@ on_policy(void *data, const char *section, const char *key, json_t *value)
     json_auto_t *all = is_required(agent) ? json_copy(sessions->all) : NULL;
     const char *session;
     json_t *identity;
+
     (void)section, (void)key, (void)value;
     json_object_foreach(all, session, identity)
         if (!json_flag(identity, "otp") && !json_says(identity, "kind", "sso"))
@@ -270,6 +329,7 @@ on_user(void *data, const char *section, const char *key, json_t *value)
     char own[SETTINGS_KEY_MAX + 1];
     const char *session;
     json_t *identity;
+
     (void)section;
     json_object_foreach(all, session, identity)
         if (json_says(identity, "factor", key) || !strcmp(key_of(agent, identity, own), key))
@@ -279,18 +339,26 @@ on_user(void *data, const char *section, const char *key, json_t *value)
 int
 factors_open(struct agent *agent, struct factors **ret_factors)
 {
-    struct factors *factors = *ret_factors = malloc(sizeof *factors);
+    struct factors *factors = malloc(sizeof *factors);
+    *ret_factors = factors;
     if (!factors)
         return -ENOMEM;
-    *factors = (struct factors){ agent, json_object() };
+    *factors = (struct factors){ .agent = agent, .pending = json_object() };
+
     int error = settings_watch(agent->settings, POLICY, on_policy, factors);
-    if (!error)
-        error = settings_watch(agent->settings, USERS, on_user, factors);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "otp.show", on_show, agent);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "otp.require", on_require, agent);
-    return error ? error : rpc_verbs_add(agent->verbs, "otp.reset", on_reset, agent);
+    if (error)
+        return error;
+    error = settings_watch(agent->settings, USERS, on_user, factors);
+    if (error)
+        return error;
+
+    error = rpc_verbs_add(agent->verbs, "otp.show", on_show, agent);
+    if (error)
+        return error;
+    error = rpc_verbs_add(agent->verbs, "otp.require", on_require, agent);
+    if (error)
+        return error;
+    return rpc_verbs_add(agent->verbs, "otp.reset", on_reset, agent);
 }
 
 void

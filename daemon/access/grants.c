@@ -17,7 +17,9 @@
 
 struct grant {
     char group[ACCESS_GROUP_SIZE];
-    const char *scope, *name, *uuid;
+    const char *scope; /* "guest", "tag", "zone" or "cluster" */
+    const char *name;  /* "" for the cluster */
+    const char *uuid;  /* of a guest, once it has been found; else NULL */
 };
 
 void
@@ -52,7 +54,8 @@ static bool
 read_grant(struct rpc_request *request, const json_t *args, struct grant *grant)
 {
     static const char *const scopes[] = { "guest", "tag", "zone" };
-    unsigned count = json_is_true(json_object_get(args, "cluster"));
+    unsigned count = json_flag(args, "cluster");
+
     *grant = (struct grant){ .scope = "cluster", .name = "" };
     for (size_t i = 0; i < ARRAY_SIZE(scopes); i++) {
         if (!rpc_args_text(args, scopes[i]))
@@ -61,6 +64,7 @@ read_grant(struct rpc_request *request, const json_t *args, struct grant *grant)
         grant->name = rpc_args_text(args, scopes[i]);
         count++;
     }
+
     if (!access_group_normalize(rpc_args_text(args, "group"), grant->group))
         rpc_request_error(request, -EINVAL,
                           "\"%.200s\" is not a group; use NAME, NAME@DOMAIN, user:NAME or "
@@ -83,16 +87,21 @@ find_guest(struct agent *agent, const json_t *args, struct grant *grant, char *w
     const struct inventory_entry *entry;
     const char *only = rpc_args_text(args, "volume");
     char volume[37];
+
     int error = only ? inventory_find_volume(table, only, volume, why, why_size) : 0;
     if (!error)
         error = inventory_find_guest(table, grant->name, only ? volume : NULL, &entry, why,
                                      why_size);
     if (error)
         return error;
+
     grant->name = entry->name;
     grant->uuid = entry->guest.uuid;
-    snprintf(why, why_size, "guest %s has no valid guest.conf; see botella check", entry->name);
-    return grant->uuid ? originals_add(agent, table, entry, why, why_size) : BOT_ECONFIG;
+    if (!grant->uuid) {
+        snprintf(why, why_size, "guest %s has no valid guest.conf; see botella check", entry->name);
+        return BOT_ECONFIG;
+    }
+    return originals_add(agent, table, entry, why, why_size);
 }
 
 static bool
@@ -101,6 +110,7 @@ is_zone(struct agent *agent, const char *name)
     const struct roster *roster = agent->host.roster;
     json_t *volumes = inventory_volumes(agent->inventory);
     bool found = false;
+
     for (unsigned i = 0; i < roster->host_count; i++)
         for (unsigned j = 0; j < roster->hosts[i].zones.count; j++)
             found = found || strcmp(roster->hosts[i].zones.names[j], name) == 0;
@@ -115,10 +125,12 @@ check_exists(struct agent *agent, const json_t *args, struct grant *grant, char 
              size_t why_size)
 {
     const char *token = strncmp(grant->group, "token:", 6) == 0 ? grant->group + 6 : NULL;
+
     if (token && !settings_get(agent->settings, SETTINGS_TOKENS, token)) {
         snprintf(why, why_size, "there is no token %s; see botella token ls", token);
         return -ENOENT;
     }
+
     if (sids_other_name(agent, grant->group)) {
         snprintf(why, why_size,
                  "%s stands for %.70s, which no longer has that name; remove its grants, or give "
@@ -126,10 +138,12 @@ check_exists(struct agent *agent, const json_t *args, struct grant *grant, char 
                  grant->group, sids_find(agent, grant->group));
         return BOT_EREFUSED;
     }
+
     if (strcmp(grant->scope, "zone") == 0 && !is_zone(agent, grant->name)) {
         snprintf(why, why_size, "there is no zone %s; see botella zone ls", grant->name);
         return -ENOENT;
     }
+
     return strcmp(grant->scope, "guest") == 0 ? find_guest(agent, args, grant, why, why_size) : 0;
 }
 
@@ -140,18 +154,26 @@ on_add(struct rpc_request *request, json_t *args, void *data)
     enum api_right role = access_role_parse(rpc_args_text(args, "role"));
     struct grant grant;
     char key[KEY_SIZE], why[400];
+
     if (!read_grant(request, args, &grant))
         return;
-    snprintf(why, sizeof why, "the role must be viewer, operator, owner or administrator");
-    int error = role ? check_exists(agent, args, &grant, why, sizeof why) : -EINVAL;
+    if (!role) {
+        rpc_request_error(request, -EINVAL,
+                          "the role must be viewer, operator, owner or administrator");
+        return;
+    }
+    int error = check_exists(agent, args, &grant, why, sizeof why);
     if (error) {
         rpc_request_error(request, error, "%s", why);
         return;
     }
+
     json_t *json = to_json(&grant, role);
-    error = json ? settings_set(agent->settings, SETTINGS_GRANTS, key_of(&grant, key),
-                                json_copy(json))
-                 : -ENOMEM;
+    if (!json) {
+        access_answer(request, -ENOMEM, NULL);
+        return;
+    }
+    error = settings_set(agent->settings, SETTINGS_GRANTS, key_of(&grant, key), json_copy(json));
     access_answer(request, error, json);
 }
 
@@ -160,19 +182,25 @@ static json_t *
 current_grants(struct agent *agent)
 {
     const struct inventory_table *table = inventory_table(agent->inventory);
-    json_t *stored = settings_list(agent->settings, SETTINGS_GRANTS), *grant;
-    json_t *grants = json_deep_copy(stored), *names = json_object();
+    json_t *stored = settings_list(agent->settings, SETTINGS_GRANTS);
+    json_t *grants = json_deep_copy(stored);
+    json_t *names = json_object(); /* by the UUIDs of guests */
+    json_t *grant;
     const char *key;
+
     json_object_foreach(grants, key, grant)
         json_object_set(names, rpc_args_text(grant, "uuid"), json_object_get(grant, "name"));
+
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
         const char *uuid = text_or_dash(entry->guest.uuid);
         if (json_object_get(names, uuid) && originals_has(agent, table, entry))
             json_object_set_new(names, uuid, json_string(entry->name));
     }
+
     json_object_foreach(grants, key, grant)
         json_object_set(grant, "name", json_object_get(names, json_str(grant, "uuid")));
+
     json_decref(stored);
     json_decref(names);
     return grants;
@@ -185,26 +213,40 @@ remove_grant(struct agent *agent, const char *key, const char *group)
     return error ? error : sids_release(agent, group);
 }
 
+/* Whether the stored 'grant' is the one that the caller means, who may give a guest's UUID. */
+static bool
+is_wanted(const json_t *grant, const struct grant *wanted)
+{
+    if (!json_says(grant, "group", wanted->group) || !json_says(grant, "scope", wanted->scope))
+        return false;
+
+    const char *uuid = rpc_args_text(grant, "uuid");
+    return strcmp(json_str(grant, "name"), wanted->name) == 0 ||
+           (uuid && strcasecmp(uuid, wanted->name) == 0);
+}
+
 /* The guest may have been deleted, so it is looked for among the grants. */
 static void
 on_remove(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
     struct grant wanted;
-    const char *key, *found = NULL;
+    const char *key;
+    const char *found = NULL;
     unsigned count = 0;
+
     if (!read_grant(request, args, &wanted))
         return;
-    json_t *grants = current_grants(agent), *grant;
+
+    json_t *grants = current_grants(agent);
+    json_t *grant;
     json_object_foreach(grants, key, grant) {
-        const char *name = rpc_args_text(grant, "name"), *uuid = rpc_args_text(grant, "uuid");
-        if (!json_says(grant, "group", wanted.group) || !json_says(grant, "scope", wanted.scope) ||
-            (strcmp(name ? name : "", wanted.name) != 0 &&
-             (!uuid || strcasecmp(uuid, wanted.name) != 0)))
+        if (!is_wanted(grant, &wanted))
             continue;
         found = key;
         count++;
     }
+
     if (count == 1)
         access_answer(request, remove_grant(agent, found, wanted.group),
                       json_incref(json_object_get(grants, found)));
@@ -223,15 +265,19 @@ on_remove(struct rpc_request *request, json_t *args, void *data)
 static void
 on_list(struct rpc_request *request, json_t *args, void *agent)
 {
-    json_t *grants = current_grants(agent), *list = json_array(), *grant;
+    json_t *grants = current_grants(agent);
+    json_t *list = json_array();
+    json_t *grant;
     const char *key;
+
     (void)args;
     json_object_foreach(grants, key, grant) {
-        const char *group = json_text(grant, "group");
+        const char *group = json_str(grant, "group");
         json_object_set_new(grant, "sid", json_string(sids_find(agent, group)));
         json_object_set_new(grant, "group_now", json_string(sids_other_name(agent, group)));
         json_array_append(list, grant);
     }
+
     json_decref(grants);
     rpc_request_result(request, json_pack("{s:o}", "grants", list));
 }
@@ -265,21 +311,30 @@ grants_role_on_cluster(const struct agent *agent, const char *group)
 int
 grants_remove_group(struct agent *agent, const char *group)
 {
-    json_t *grants = settings_list(agent->settings, SETTINGS_GRANTS), *grant;
+    json_auto_t *grants = settings_list(agent->settings, SETTINGS_GRANTS);
+    if (!grants)
+        return -ENOMEM;
+
     const char *key;
-    int error = grants ? 0 : -ENOMEM;
-    json_object_foreach(grants, key, grant)
-        if (!error && json_says(grant, "group", group))
-            error = settings_set(agent->settings, SETTINGS_GRANTS, key, NULL);
-    json_decref(grants);
-    return error;
+    json_t *grant;
+    json_object_foreach(grants, key, grant) {
+        if (!json_says(grant, "group", group))
+            continue;
+        int error = settings_set(agent->settings, SETTINGS_GRANTS, key, NULL);
+        if (error)
+            return error;
+    }
+    return 0;
 }
 
 int
 grants_add_verbs(struct agent *agent)
 {
     int error = rpc_verbs_add(agent->verbs, "grant.add", on_add, agent);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "grant.remove", on_remove, agent);
-    return error ? error : rpc_verbs_add(agent->verbs, "grant.list", on_list, agent);
+    if (error)
+        return error;
+    error = rpc_verbs_add(agent->verbs, "grant.remove", on_remove, agent);
+    if (error)
+        return error;
+    return rpc_verbs_add(agent->verbs, "grant.list", on_list, agent);
 }

@@ -23,14 +23,16 @@ static void
 add_file(json_t *known, const char *path, const char *prefix)
 {
     FILE *file = mirror_stream(path);
+    if (!file)
+        return;
+
     CLEANUP_FREE char *line = NULL;
     size_t size = 0;
-    while (file && getline(&line, &size, file) > 0) {
+    while (getline(&line, &size, file) > 0) {
         line[strcspn(line, ":\n")] = '\0';
         add(known, prefix, line, "unix");
     }
-    if (file)
-        fclose(file);
+    fclose(file);
 }
 
 static void
@@ -46,10 +48,13 @@ known_groups(struct agent *agent)
 {
     json_auto_t *sids = settings_list(agent->settings, SETTINGS_SIDS);
     json_auto_t *tokens = settings_list(agent->settings, SETTINGS_TOKENS);
-    json_t *known = json_object(), *item;
+    json_t *known = json_object();
+    json_t *item;
     const char *key;
+
     add_file(known, "/etc/group", "");
     add_file(known, "/etc/passwd", "user:");
+
     json_object_foreach(sids, key, item)
         add(known, "", key, "directory");
     json_object_foreach(calls_sessions(agent->calls)->all, key, item) {
@@ -67,11 +72,13 @@ groups_warn(struct agent *agent, const char *group)
     char name[ACCESS_GROUP_SIZE];
     if (!agent->settings || !access_group_normalize(group, name))
         return NULL;
+
     json_auto_t *known = known_groups(agent);
     const json_t *directory = settings_get(agent->settings, SETTINGS_DIRECTORY, DIRECTORY_KEY);
     const char *domain = strrchr(name, '@');
     if (json_object_get(known, name))
         return NULL;
+
     if (!domain)
         return json_sprintf("host %s does not know %s: check the spelling with botella grant "
                             "groups",
@@ -94,9 +101,11 @@ static void
 on_groups(struct rpc_request *request, json_t *args, void *agent)
 {
     json_auto_t *known = known_groups(agent);
-    json_t *list = json_array(), *source;
+    json_t *list = json_array();
+    json_t *source;
     const char *group;
     (void)args;
+
     json_object_foreach(known, group, source)
         json_array_append_new(list, json_pack("{s:s, s:O}", "group", group, "source", source));
     rpc_request_result(request, list);

@@ -44,7 +44,7 @@ struct login {
     json_t *directory; /* NULL: by PAM */
     size_t first_server, tried;
     char user_key[THROTTLE_KEY_SIZE], source_key[THROTTLE_KEY_SIZE];
-    bool started; /* its botella-login */
+    bool started; /* botella-login runs; false if on_checked() is called because it cannot */
 };
 
 static void
@@ -74,6 +74,7 @@ identity_of(const struct login *login, const json_t *result)
                                         json_object_get(result, "groups"), login->args);
     if (!identity)
         return NULL;
+
     json_t *account = login->directory ? json_pack("{s:s, s:s}", "user", json_str(identity, "user"),
                                                    "sid", rpc_args_text(result, "sid"))
                                        : accounts_local(login->logins->agent, name);
@@ -94,13 +95,19 @@ succeed(struct login *login, const json_t *result)
         give_up(login, BOT_EPROTO, "no session can be started for this account");
         return;
     }
+
     if (strcmp(rpc_request_verb(login->request), "session.enroll") == 0)
         factors_enroll(logins->factors, login->request, identity);
     else
         error = factors_log_in(logins->factors, login->request, identity,
                                json_str(login->args, "otp"));
+
+    /* Only a wrong code counts as a failed attempt, and only a whole login clears the count. */
     if (error != BOT_EAUTH) {
-        (error ? throttle_refund : throttle_reset)(logins->users, login->user_key);
+        if (error)
+            throttle_refund(logins->users, login->user_key);
+        else
+            throttle_reset(logins->users, login->user_key);
         throttle_refund(logins->sources, login->source_key);
     }
     login_free(login);
@@ -129,8 +136,8 @@ server_of(const struct login *login)
 static json_t *
 ldap_args(const struct login *login)
 {
-    const char *typed = json_text(login->args, "user");
-    const char *domain = json_text(login->directory, "domain");
+    const char *typed = json_str(login->args, "user");
+    const char *domain = json_str(login->directory, "domain");
     json_t *user = login->account.has_domain ? json_string(typed)
                                              : json_sprintf("%s@%s", typed, domain);
     return json_pack("{s:o, s:O*, s:s, s:O*}", "user", user, "server", server_of(login), "domain",
@@ -150,7 +157,7 @@ logins_pam_folder(const struct agent *agent)
 static json_t *
 pam_args(const struct login *login)
 {
-    return json_pack("{s:s, s:o*}", "user", json_text(login->args, "user"), "folder",
+    return json_pack("{s:s, s:o*}", "user", json_str(login->args, "user"), "folder",
                      logins_pam_folder(login->logins->agent));
 }
 
@@ -167,6 +174,7 @@ check(struct login *login)
         .idle_ms = login->directory ? SERVER_MS : PAM_MS,
         .process = { HELPER_LOGIN, login->directory ? "ldap" : "pam", args, .quiet = true },
     };
+
     login->started = false;
     if (run_start(&login->logins->runner, &config))
         login->started = true;
@@ -178,15 +186,18 @@ on_server_failed(struct login *login, const struct rpc_answer *answer)
     struct logins *logins = login->logins;
     const char *server = json_string_value(server_of(login));
     char why[sizeof logins->directory_error];
+
     if (answer->error == BOT_EUNKNOWN)
         snprintf(why, sizeof why, "%.270s: no answer", server ? server : "");
     else
         snprintf(why, sizeof why, "%s", answer->message);
     log_warn("login: %s", why);
+
     if (++login->tried < server_count(login)) {
         check(login);
         return;
     }
+
     text_copy(logins->directory_error, why);
     give_up(login, -EHOSTUNREACH,
             "no domain controller can be used; local accounts still work, and botella status "
@@ -205,6 +216,7 @@ on_checked(void *arg, const struct rpc_answer *answer)
         give_up(login, -EIO, answer->message);
         return;
     }
+
     if (login->directory && answer->error && answer->error != BOT_EAUTH) {
         on_server_failed(login, answer);
         return;
@@ -213,10 +225,12 @@ on_checked(void *arg, const struct rpc_answer *answer)
         login->logins->first_server = server_index(login);
         login->logins->directory_error[0] = '\0';
     }
+
     if (!answer->error) {
         succeed(login, answer->result);
         return;
     }
+
     log_note("login of %s from %s failed: %s", login->account.name, login->source_key,
              answer->message);
     if (answer->error == BOT_EAUTH)
@@ -233,10 +247,12 @@ choose_realm(struct login *login)
     const char *realm = rpc_args_text(login->args, "realm");
     json_t *directory = settings_get(login->logins->agent->settings, SETTINGS_DIRECTORY,
                                      DIRECTORY_KEY);
+
     if (realm && strcmp(realm, "local") != 0 && strcmp(realm, "directory") != 0)
         return "the realm must be local or directory";
     if (realm && !directory && strcmp(realm, "directory") == 0)
         return "no directory is configured; see botella directory set";
+
     bool is_local = realm ? strcmp(realm, "local") == 0
                           : !login->account.has_domain && caller_is_local_user(login->account.name);
     login->directory = is_local ? NULL : json_incref(directory);
@@ -249,47 +265,61 @@ admit(struct login *login)
 {
     struct logins *logins = login->logins;
     uint64_t now_ms = clock_now_ms();
+
     snprintf(login->user_key, sizeof login->user_key, "%c:%s", login->directory ? 'd' : 'l',
              login->account.name);
     text_lower(login->user_key);
     snprintf(login->source_key, sizeof login->source_key, "%.64s", session_source(login->args));
+
     uint64_t wait_ms = MAX_OF(throttle_wait_ms(logins->users, login->user_key, now_ms),
                               throttle_wait_ms(logins->sources, login->source_key, now_ms));
     if (wait_ms)
         return wait_ms;
+
     throttle_begin(logins->users, login->user_key, now_ms);
     throttle_begin(logins->sources, login->source_key, now_ms);
     return 0;
 }
 
-static void
-begin(struct login *login)
+/* Returns whether the password may be checked; if not, the request is answered. */
+static bool
+prepare(struct login *login)
 {
-    const char *wrong = NULL;
-    uint64_t wait_ms = 0;
-    if (!account_parse(rpc_args_text(login->args, "user"), &login->account) ||
-        !json_string_length(json_object_get(login->args, "password"))) {
+    bool has_account = account_parse(rpc_args_text(login->args, "user"), &login->account);
+    if (!has_account || !json_string_length(json_object_get(login->args, "password"))) {
         rpc_request_error(login->request, BOT_EAUTH, WRONG);
-    } else if ((wrong = choose_realm(login))) {
+        return false;
+    }
+
+    const char *wrong = choose_realm(login);
+    if (wrong) {
         rpc_request_error(login->request, -EINVAL, "%s", wrong);
-    } else if ((wait_ms = admit(login))) {
+        return false;
+    }
+
+    uint64_t wait_ms = admit(login);
+    if (wait_ms) {
         rpc_request_error(login->request, -EAGAIN, "too many failed logins; try again in %u s",
                           (unsigned)((wait_ms + 999) / 1000));
-    } else {
-        check(login);
-        return;
+        return false;
     }
-    login_free(login);
+    return true;
 }
 
+/* Allocates '*throttle' unless it exists.  Returns false without memory. */
 static bool
-has_throttle(struct throttle **throttle, unsigned free_attempts, uint64_t decay_ms)
+ensure_throttle(struct throttle **throttle, unsigned free_attempts, uint64_t decay_ms)
 {
-    if (!*throttle && (*throttle = calloc(1, sizeof **throttle))) {
-        (*throttle)->free_attempts = free_attempts;
-        (*throttle)->decay_ms = decay_ms;
-    }
-    return *throttle;
+    if (*throttle)
+        return true;
+
+    *throttle = calloc(1, sizeof **throttle);
+    if (!*throttle)
+        return false;
+
+    (*throttle)->free_attempts = free_attempts;
+    (*throttle)->decay_ms = decay_ms;
+    return true;
 }
 
 static void
@@ -301,13 +331,16 @@ on_login(struct rpc_request *request, json_t *args, void *data)
                           LOGINS_MAX);
         return;
     }
-    bool ready = has_throttle(&logins->users, FREE_ATTEMPTS_PER_USER, 0) &&
-                 has_throttle(&logins->sources, FREE_ATTEMPTS_PER_SOURCE, SOURCE_DECAY_MS);
+
+    bool ready = ensure_throttle(&logins->users, FREE_ATTEMPTS_PER_USER, 0);
+    if (ready)
+        ready = ensure_throttle(&logins->sources, FREE_ATTEMPTS_PER_SOURCE, SOURCE_DECAY_MS);
     struct login *login = ready ? malloc(sizeof *login) : NULL;
     if (!login) {
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
+
     *login = (struct login){
         .logins = logins,
         .request = request,
@@ -315,7 +348,11 @@ on_login(struct rpc_request *request, json_t *args, void *data)
         .first_server = logins->first_server,
     };
     logins->count++;
-    begin(login);
+
+    if (prepare(login))
+        check(login);
+    else
+        login_free(login);
 }
 
 void
@@ -330,16 +367,23 @@ int
 logins_open(struct agent *agent, struct logins **ret_logins)
 {
     struct logins *logins = calloc(1, sizeof *logins);
-    int error = logins ? rpc_verbs_add(agent->verbs, "session.login", on_login, logins) : -ENOMEM;
+    if (!logins)
+        return -ENOMEM;
+
+    int error = rpc_verbs_add(agent->verbs, "session.login", on_login, logins);
     if (error) {
         free(logins);
         return error;
     }
+
     logins->agent = agent;
     logins->runner.loop = agent->loop;
     *ret_logins = logins;
+
     error = rpc_verbs_add(agent->verbs, "session.enroll", on_login, logins);
-    return error ? error : factors_open(agent, &logins->factors);
+    if (error)
+        return error;
+    return factors_open(agent, &logins->factors);
 }
 
 void

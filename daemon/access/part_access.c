@@ -2,6 +2,7 @@
 /* The part of botellad for logins, grants, API tokens and reading the audit log. */
 #include "daemon/parts.h"
 
+#include "base/scope.h"
 #include "daemon/access/groups.h"
 #include "daemon/access/private.h"
 #include "daemon/access/sso.h"
@@ -42,44 +43,62 @@ close_part(void *self)
     free(part);
 }
 
+/* After an error, close_part() closes what has been opened. */
+static int
+open_features(struct access_part *part)
+{
+    static int (*const add_verbs[])(struct agent *) = {
+        sessions_add_verbs, grants_add_verbs,    groups_add_verbs,
+        tokens_add_verbs,   directory_add_verbs, sids_add_verbs,
+    };
+    static const char *const watched[] = { SETTINGS_DIRECTORY, SETTINGS_SIDS, SETTINGS_GRANTS };
+    struct agent *agent = part->agent;
+
+    int error = logins_open(agent, &part->logins);
+    if (error)
+        return error;
+    error = sso_open(agent, &part->sso);
+    if (error)
+        return error;
+    error = audit_reader_open(agent, &part->audit);
+    if (error)
+        return error;
+
+    for (size_t i = 0; i < ARRAY_SIZE(add_verbs); i++) {
+        error = add_verbs[i](agent);
+        if (error)
+            return error;
+    }
+
+    error = account_review_open(agent, &part->review);
+    if (error)
+        return error;
+
+    for (size_t i = 0; i < ARRAY_SIZE(watched); i++) {
+        error = settings_watch(agent->settings, watched[i], on_change, part);
+        if (error)
+            return error;
+    }
+    return 0;
+}
+
 static int
 open_part(struct agent *agent, void **ret_self)
 {
     if (!agent->settings)
         return -ENODATA;
+
     struct access_part *part = calloc(1, sizeof *part);
     if (!part)
         return -ENOMEM;
     part->agent = agent;
-    int error = logins_open(agent, &part->logins);
-    if (!error)
-        error = sso_open(agent, &part->sso);
-    if (!error)
-        error = audit_reader_open(agent, &part->audit);
-    if (!error)
-        error = sessions_add_verbs(agent);
-    if (!error)
-        error = grants_add_verbs(agent);
-    if (!error)
-        error = groups_add_verbs(agent);
-    if (!error)
-        error = tokens_add_verbs(agent);
-    if (!error)
-        error = directory_add_verbs(agent);
-    if (!error)
-        error = sids_add_verbs(agent);
-    if (!error)
-        error = account_review_open(agent, &part->review);
-    if (!error)
-        error = settings_watch(agent->settings, SETTINGS_DIRECTORY, on_change, part);
-    if (!error)
-        error = settings_watch(agent->settings, SETTINGS_SIDS, on_change, part);
-    if (!error)
-        error = settings_watch(agent->settings, SETTINGS_GRANTS, on_change, part);
+
+    int error = open_features(part);
     if (error) {
         close_part(part);
         return error;
     }
+
     *ret_self = part;
     return 0;
 }

@@ -35,6 +35,7 @@ struct account_review {
     char problem[600]; /* of the last round; "": none */
     json_t *login;     /* the version of the credentials that were tried last */
     char refusal[400]; /* of those; "": none */
+
     /* The round in progress, if there are 'queries'. */
     json_t *queries, *answers, *directory;
     json_t *pending; /* the queries that the present server has yet to answer */
@@ -62,8 +63,10 @@ find_problem(const struct account_review *review)
     json_t *value;
     json_object_foreach(review->queries, key, value) {
         const json_t *answer = json_object_get(review->answers, key);
-        if (!answer || rpc_args_text(answer, "problem"))
-            return answer ? json_text(answer, "problem") : review->why;
+        if (!answer)
+            return review->why;
+        if (rpc_args_text(answer, "problem"))
+            return json_text(answer, "problem");
     }
     return NULL;
 }
@@ -74,12 +77,14 @@ finish(struct account_review *review)
     struct agent *agent = review->agent;
     struct accounts_outcome outcome = { 0 };
     int error = accounts_apply(agent, review->answers, review->asked_ms, &outcome);
+
     const char *problem = error ? settings_strerror(error) : find_problem(review);
     text_copy(review->problem, problem ? problem : "");
     if (outcome.unchecked[0])
         snprintf(review->problem, sizeof review->problem,
                  "revoke or recreate the tokens whose creators cannot be checked: %s%s%.320s",
                  outcome.unchecked, problem ? "; " : "", problem ? problem : "");
+
     json_auto_t *result = json_pack("{s:s, s:i, s:i, s:i}", "host", agent->host.name, "looked_up",
                                     (int)json_object_size(review->answers), "sessions_ended",
                                     (int)outcome.sessions, "tokens_revoked", (int)outcome.tokens);
@@ -93,6 +98,7 @@ finish(struct account_review *review)
         else
             rpc_request_result(request, json_copy(result));
     }
+
     clear_round(review);
 }
 
@@ -110,6 +116,7 @@ is_still_refused(struct account_review *review, const char *path, const char *do
     (void)mirror_stat(path, &st);
     json_t *login = json_pack("[s, I, I, I]", domain, (json_int_t)st.st_ino,
                               (json_int_t)st.st_mtim.tv_sec, (json_int_t)st.st_mtim.tv_nsec);
+
     if (review->served || !json_equal(login, review->login))
         review->refusal[0] = '\0';
     json_decref(review->login);
@@ -121,10 +128,11 @@ is_still_refused(struct account_review *review, const char *path, const char *do
 static json_t *
 lookup_args(struct account_review *review)
 {
-    const char *domain = json_text(review->directory, "domain");
+    const char *domain = json_str(review->directory, "domain");
     char path[HOST_PATH_SIZE + 32];
     struct credentials login;
     struct target_error why;
+
     host_path(review->agent->host.conf_dir, CREDENTIALS_NAME, path, sizeof path);
     if (is_still_refused(review, path, domain)) {
         snprintf(review->why, sizeof review->why,
@@ -136,6 +144,7 @@ lookup_args(struct account_review *review)
         snprintf(review->why, sizeof review->why, "it needs a service account: %.500s", why.text);
         return NULL;
     }
+
     json_t *user = strpbrk(login.user, "@\\=") ? json_string(login.user)
                                                : json_sprintf("%s@%s", login.user, domain);
     json_t *args = json_pack("{s:o, s:s, s:O, s:s, s:O*, s:O}", "user", user, "password",
@@ -143,6 +152,7 @@ lookup_args(struct account_review *review)
                              "domain", domain, "ca", json_object_get(review->directory, "ca"),
                              "queries", review->pending);
     explicit_bzero(&login, sizeof login);
+
     if (!args)
         snprintf(review->why, sizeof review->why, "%.500s is not UTF-8", path);
     return args;
@@ -177,11 +187,20 @@ ask_next_server(struct account_review *review)
 {
     const char *key;
     json_t *value;
+
     json_object_clear(review->pending);
     json_object_foreach(review->queries, key, value)
         if (!is_for_pam(key) && !json_object_get(json_object_get(review->answers, key), "sid"))
             json_object_set(review->pending, key, value);
-    if (json_object_size(review->pending) && server_at(review, review->next_server++))
+
+    if (!json_object_size(review->pending)) {
+        finish(review);
+        return;
+    }
+
+    const json_t *server = server_at(review, review->next_server);
+    review->next_server++;
+    if (server)
         ask(review);
     else
         finish(review);
@@ -194,8 +213,10 @@ on_answer(void *arg, const struct rpc_answer *answer)
     size_t before = json_object_size(review->pending);
     const char *key;
     json_t *value;
+
     if (review->runner.stopped)
         return;
+
     json_object_foreach(json_object_get(answer->result, "answers"), key, value)
         if (json_object_del(review->pending, key) == 0)
             json_object_set(review->answers, key, value);
@@ -206,6 +227,8 @@ on_answer(void *arg, const struct rpc_answer *answer)
         finish(review);
         return;
     }
+
+    /* A server that has answered only some queries is asked for the rest. */
     if (json_object_size(review->pending) && json_object_size(review->pending) < before)
         ask(review);
     else
@@ -218,6 +241,7 @@ on_pam_answer(void *arg, const struct rpc_answer *answer)
     struct account_review *review = arg;
     if (review->runner.stopped)
         return;
+
     json_object_update(review->answers, json_object_get(answer->result, "answers"));
     if (answer->error)
         snprintf(review->why, sizeof review->why, "PAM: %s", answer->message);
@@ -229,6 +253,7 @@ ask_pam(struct account_review *review)
 {
     const char *key;
     json_t *value;
+
     json_object_foreach(review->queries, key, value)
         if (is_for_pam(key))
             json_object_set(review->pending, key, value);
@@ -236,6 +261,7 @@ ask_pam(struct account_review *review)
         ask_next_server(review);
         return;
     }
+
     json_auto_t *args = json_pack("{s:O, s:o*}", "queries", review->pending, "folder",
                                   logins_pam_folder(review->agent));
     const struct run_config config = {
@@ -253,6 +279,7 @@ account_review_tick(struct account_review *review)
     struct agent *agent = review->agent;
     if (review->queries || (clock_now_ms() < review->due_ms && !review->waiter_count))
         return;
+
     review->due_ms = clock_now_ms() + PERIOD_MS;
     review->asked_ms = identity_now_ms();
     review->served = review->waiter_count;
@@ -261,10 +288,12 @@ account_review_tick(struct account_review *review)
     review->queries = accounts_queries(agent);
     if (review->served && review->directory) /* so that the command always tries the login */
         json_object_set(review->queries, SID_OF_USERS, json_false());
+
     review->answers = json_object();
     review->pending = json_object();
     review->next_server = 0;
     text_copy(review->why, "no server has answered");
+
     ask_pam(review);
 }
 
@@ -283,6 +312,7 @@ on_check(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -EBUSY, "%d checks are waiting; try again", WAITERS_MAX);
         return;
     }
+
     review->waiters[review->waiter_count++] = request;
     account_review_tick(review);
 }
@@ -298,12 +328,16 @@ int
 account_review_open(struct agent *agent, struct account_review **ret_review)
 {
     struct account_review *review = malloc(sizeof *review);
-    int error = review ? rpc_verbs_add(agent->verbs, "directory.check", on_check, review) : -ENOMEM;
+    if (!review)
+        return -ENOMEM;
+
+    int error = rpc_verbs_add(agent->verbs, "directory.check", on_check, review);
     if (error) {
         free(review);
         return error;
     }
-    *review = (struct account_review){ agent, .runner = { agent->loop } };
+
+    *review = (struct account_review){ .agent = agent, .runner = { .loop = agent->loop } };
     *ret_review = review;
     return 0;
 }
@@ -313,6 +347,7 @@ account_review_close(struct account_review *review)
 {
     if (!review)
         return;
+
     runner_stop(&review->runner);
     for (unsigned i = 0; i < review->waiter_count; i++)
         rpc_request_error(review->waiters[i], -ECANCELED, "botellad is stopping");

@@ -28,11 +28,14 @@ session_describe(const struct viewer *viewer)
 {
     const struct access_rights *rights = &viewer->rights;
     const json_t *identity = viewer->identity;
-    json_t *groups = json_array(), *group;
+    json_t *groups = json_array();
+    json_t *group;
     size_t i;
+
     json_array_foreach(json_object_get(identity, "groups"), i, group)
         if (json_is_string(group) && !strchr(json_string_value(group), ':'))
             json_array_append(groups, group);
+
     bool can_create = rights->cluster >= API_RIGHT_OWN || has_owner_role(rights->zones) ||
                       has_owner_role(rights->tags);
     return json_pack("{s:s, s:s, s:o, s:O*, s:s, s:o, s:b}", "user", json_text(identity, "user"),
@@ -57,13 +60,17 @@ session_identity(const char *name, const char *kind, const json_t *groups, const
     char user[ACCESS_GROUP_SIZE];
     json_t *group;
     size_t i;
+
     if (!access_group_normalize(name, user) || !caller_is_user_name(user) || strchr(user, ':'))
         return NULL;
+
     json_t *all = json_pack("[o]", json_sprintf("user:%s", user));
     json_array_foreach(groups, i, group)
         if (json_is_string(group) && !strchr(json_string_value(group), ':'))
             json_array_append(all, group);
-    json_int_t now_ms = identity_now_ms(), seconds = json_number(args, "seconds");
+
+    json_int_t now_ms = identity_now_ms();
+    json_int_t seconds = json_number(args, "seconds");
     return json_pack("{s:s, s:s, s:o, s:s, s:I, s:I}", "user", user, "kind", kind, "groups", all,
                      "source", session_source(args), "started_ms", now_ms, "expires_ms",
                      now_ms + 1000 * (seconds ? seconds : API_SESSION_SECONDS));
@@ -75,6 +82,7 @@ session_start(struct agent *agent, struct rpc_request *request, json_t *identity
 {
     char token[SECRET_SIZE];
     struct viewer viewer;
+
     int error = identity ? sessions_add(calls_sessions(agent->calls), identity, token) : BOT_EPROTO;
     if (error) {
         rpc_request_error(request, error,
@@ -82,14 +90,17 @@ session_start(struct agent *agent, struct rpc_request *request, json_t *identity
                                           : "no session can be started for this account");
         return;
     }
+
     sids_learn(agent, json_object_get(identity, "sids"));
     viewer_init(&viewer, agent, identity_with_groups(agent, identity), false);
     sids_learn_subject(agent, viewer.identity);
+
     json_t *own = json_array_get(json_object_get(identity, "groups"), 0);
     if (!json_array_has_text(json_object_get(viewer.identity, "groups"), json_string_value(own)))
         log_warn("the grants of %s are bound to another SID or subject than this login has; see "
                  "botella directory rebind",
                  json_string_value(own));
+
     json_t *session = session_describe(&viewer);
     viewer_clear(&viewer);
     json_object_set_new(session, "token", json_string(token));
@@ -125,8 +136,10 @@ on_list(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
     struct sessions *sessions = calls_sessions(agent->calls);
-    json_t *list = json_array(), *identity;
+    json_t *list = json_array();
+    json_t *identity;
     const char *digest;
+
     (void)args;
     (void)sessions_end(sessions, NULL, NULL);
     json_object_foreach(sessions->all, digest, identity)
@@ -154,9 +167,9 @@ merge_lists(json_t *parts, json_t *unreachable, const json_t *args)
 static const char *
 sid_of(const json_t *identity)
 {
-    return json_str(json_object_get(identity, "sid") ? identity
-                                                     : json_object_get(identity, "account"),
-                    "sid");
+    if (json_object_get(identity, "sid"))
+        return json_str(identity, "sid");
+    return json_str(json_object_get(identity, "account"), "sid");
 }
 
 /* By the name at the login or at the provider, or by a name that is bound to the same person. */
@@ -168,8 +181,12 @@ is_called(const struct agent *agent, json_t *identity, const char *user)
     size_t length = strlen(user);
     char group[ACCESS_GROUP_SIZE + 8];
     snprintf(group, sizeof group, "user:%s", user);
-    return !strcmp(name, user) || json_array_has_text(json_object_get(present, "groups"), group) ||
-           (strchr(user, '@') && !strncmp(name, user, length) && name[length] == '@');
+
+    if (strcmp(name, user) == 0 || json_array_has_text(json_object_get(present, "groups"), group))
+        return true;
+
+    /* Single sign-on appends its own domain to a name that has another. */
+    return strchr(user, '@') && strncmp(name, user, length) == 0 && name[length] == '@';
 }
 
 static void
@@ -177,26 +194,34 @@ on_revoke(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
     struct sessions *sessions = calls_sessions(agent->calls);
-    json_auto_t *all = json_copy(sessions->all), *persons = json_object();
-    const char *digest, *similar = NULL;
+    json_auto_t *all = json_copy(sessions->all);
+    json_auto_t *persons = json_object();
+    const char *digest;
+    const char *similar = NULL;
     char user[ACCESS_GROUP_SIZE];
     unsigned count = 0;
     json_t *identity;
+
     if (!access_group_normalize(rpc_args_text(args, "user"), user)) {
         rpc_request_error(request, -EINVAL, "name the user as botella session ls shows it");
         return;
     }
+
+    /* Collect the digests, SIDs and subjects of the sessions of that name, so that the same
+     * person's sessions under other names end too.  A missing SID or subject must match none. */
     json_object_foreach(all, digest, identity)
         if (is_called(agent, identity, user))
             json_object_update_new(persons, json_pack("{s:n, s:n, s:n}", digest, sid_of(identity),
                                                       json_str(identity, "subject")));
     json_object_del(persons, "");
+
     json_object_foreach(all, digest, identity)
         if (json_object_get(persons, digest) || json_object_get(persons, sid_of(identity)) ||
             json_object_get(persons, json_str(identity, "subject")))
             count += sessions_end(sessions, "session", digest);
         else if (!strncasecmp(json_str(identity, "user"), user, strcspn(user, "@")))
             similar = json_str(identity, "user");
+
     rpc_request_result(request,
                        json_pack("{s:i, s:s*}", "revoked", (int)count, "similar", similar));
 }
@@ -205,13 +230,17 @@ static json_t *
 merge_revoked(json_t *parts, json_t *unreachable, const json_t *args)
 {
     json_int_t count = 0;
-    const char *host, *similar = "";
+    const char *host;
+    const char *similar = "";
     char why[600], hosts[400];
     json_t *part;
+
     json_object_foreach(parts, host, part) {
         count += json_number(part, "revoked");
-        similar = *similar ? similar : json_str(part, "similar");
+        if (!*similar)
+            similar = json_str(part, "similar");
     }
+
     json_t *result = json_pack("{s:I, s:O}", "revoked", count, "unreachable", unreachable);
     if (json_array_size(unreachable)) {
         snprintf(
@@ -231,11 +260,13 @@ int
 sessions_add_verbs(struct agent *agent)
 {
     int error = rpc_verbs_add(agent->verbs, "session.show", on_show, agent);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "session.logout", on_logout, agent);
-    if (!error)
-        error = calls_add_merged(agent->calls, "session.list", on_list, agent, merge_lists);
-    if (!error)
-        error = calls_add_merged(agent->calls, "session.revoke", on_revoke, agent, merge_revoked);
-    return error;
+    if (error)
+        return error;
+    error = rpc_verbs_add(agent->verbs, "session.logout", on_logout, agent);
+    if (error)
+        return error;
+    error = calls_add_merged(agent->calls, "session.list", on_list, agent, merge_lists);
+    if (error)
+        return error;
+    return calls_add_merged(agent->calls, "session.revoke", on_revoke, agent, merge_revoked);
 }

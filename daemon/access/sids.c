@@ -33,8 +33,10 @@ sids_names_in_use(struct agent *agent)
 {
     const struct inventory_table *table = agent->known;
     json_auto_t *grants = settings_list(agent->settings, SETTINGS_GRANTS);
-    json_t *names = json_object(), *grant;
+    json_t *names = json_object();
+    json_t *grant;
     const char *key;
+
     json_object_foreach(grants, key, grant)
         add_name(names, rpc_args_text(grant, "group"));
     for (size_t i = 0; i < table->count; i++)
@@ -55,10 +57,12 @@ sids_record(struct agent *agent, const char *name, const char *sid, const char *
     json_auto_t *record = json_pack("{s:s, s:s}", "sid", sid, "now",
                                     access_group_normalize(now, normal) ? normal : "");
     const json_t *old = settings_get(agent->settings, SETTINGS_SIDS, name);
+
     if (!old || json_flag(old, "strict"))
         json_object_set_new(record, "strict", json_true());
     if (!record || json_equal(record, old))
         return;
+
     int error = settings_set(agent->settings, SETTINGS_SIDS, name, json_incref(record));
     if (error)
         log_warn("cannot record the SID of %s: %s", name, settings_strerror(error));
@@ -76,6 +80,7 @@ sids_learn(struct agent *agent, json_t *sids)
 {
     if (!sids || !zones_reaches_all(agent, agent->host.name))
         return;
+
     json_auto_t *names = sids_names_in_use(agent);
     char name[ACCESS_GROUP_SIZE];
     const char *sid;
@@ -84,6 +89,7 @@ sids_learn(struct agent *agent, json_t *sids)
         if (!access_group_normalize(json_string_value(value), name) ||
             !json_object_get(names, name))
             continue;
+
         const char *known = sids_find(agent, name);
         if (!known || strcmp(known, sid) == 0)
             sids_record(agent, name, sid, name);
@@ -95,16 +101,19 @@ sids_learn(struct agent *agent, json_t *sids)
 void
 sids_learn_subject(struct agent *agent, const json_t *identity)
 {
-    const char *subject = rpc_args_text(identity, "subject"), *name;
-    json_auto_t *names = subject && zones_reaches_all(agent, agent->host.name)
-                             ? sids_names_in_use(agent)
-                             : NULL;
+    const char *subject = rpc_args_text(identity, "subject");
+    if (!subject || !zones_reaches_all(agent, agent->host.name))
+        return;
+
+    json_auto_t *names = sids_names_in_use(agent);
+    const char *name;
     json_t *unused;
     json_object_foreach(names, name, unused) {
         if (strncmp(name, "user:", 5) != 0 ||
             !json_array_has_text(json_object_get(identity, "groups"), name) ||
             json_says(settings_get(agent->settings, SETTINGS_SUBJECTS, name), "subject", subject))
             continue;
+
         int error = settings_set(agent->settings, SETTINGS_SUBJECTS, name,
                                  json_pack("{s:s}", "subject", subject));
         if (error)
@@ -115,9 +124,9 @@ sids_learn_subject(struct agent *agent, const json_t *identity)
 static int
 forget(struct agent *agent, const char *section, const char *name)
 {
-    return settings_get(agent->settings, section, name)
-               ? settings_set(agent->settings, section, name, NULL)
-               : 0;
+    if (!settings_get(agent->settings, section, name))
+        return 0;
+    return settings_set(agent->settings, section, name, NULL);
 }
 
 int
@@ -126,8 +135,23 @@ sids_release(struct agent *agent, const char *name)
     json_auto_t *names = sids_names_in_use(agent);
     if (!names || json_object_get(names, name))
         return 0;
+
     int error = forget(agent, SETTINGS_SIDS, name);
-    return error ? error : forget(agent, SETTINGS_SUBJECTS, name);
+    if (error)
+        return error;
+    return forget(agent, SETTINGS_SUBJECTS, name);
+}
+
+static int
+unbind(struct agent *agent, const char *name)
+{
+    int error = forget(agent, SETTINGS_SIDS, name);
+    if (error)
+        return error;
+
+    if (sso_provider(agent) && strncmp(name, "user:", 5) == 0)
+        return settings_set(agent->settings, SETTINGS_SUBJECTS, name, json_object());
+    return forget(agent, SETTINGS_SUBJECTS, name);
 }
 
 static void
@@ -143,13 +167,10 @@ on_rebind(struct rpc_request *request, json_t *args, void *data)
             json_text(args, "group"));
         return;
     }
+
     json_t *result = json_pack("{s:s, s:s}", "group", name, "old_sid",
                                text_or_dash(sids_find(agent, name)));
-    int error = forget(agent, SETTINGS_SIDS, name);
-    if (!error)
-        error = sso_provider(agent) && !strncmp(name, "user:", 5)
-                    ? settings_set(agent->settings, SETTINGS_SUBJECTS, name, json_object())
-                    : forget(agent, SETTINGS_SUBJECTS, name);
+    int error = unbind(agent, name);
     access_answer(request, error, result);
 }
 

@@ -47,10 +47,12 @@ digest(const char *purpose, const char *text, char to[DIGEST_SIZE])
     struct base64_encode_ctx base64;
     struct sha256_ctx sha;
     uint8_t hash[SHA256_DIGEST_SIZE];
+
     sha256_init(&sha);
     sha256_update(&sha, strlen(purpose), (const uint8_t *)purpose);
     sha256_update(&sha, strlen(text), (const uint8_t *)text);
     sha256_digest(&sha, sizeof hash, hash);
+
     base64url_encode_init(&base64);
     size_t length = base64_encode_update(&base64, to, sizeof hash, hash);
     to[length + base64_encode_final(&base64, to + length) - 1] = '\0';
@@ -67,6 +69,7 @@ ask_provider(struct exchange wanted, const char *call, json_t *input, run_done *
         rpc_request_error(wanted.request, -ENOMEM, "out of memory");
         return;
     }
+
     *it = wanted;
     json_object_set(args, "provider", json_incref(it->provider));
     const struct run_config config = {
@@ -118,6 +121,7 @@ on_discovered(void *arg, const struct rpc_answer *answer)
         rpc_request_error(it->request, BOT_ECONFIG, "nothing was changed: %s", answer->message);
         return;
     }
+
     json_object_update(provider, answer->result);
     int error = settings_set(agent->settings, SECTION, KEY, json_incref(provider));
     access_answer(it->request, error, describe(agent));
@@ -134,6 +138,7 @@ on_set(struct rpc_request *request, json_t *args, void *sso)
         json_object_set_new(provider, options[i].key,
                             json_string(*given ? given : options[i].otherwise));
     }
+
     if (!is_https(json_str(provider, "issuer")) || !*json_str(provider, "client_id"))
         rpc_request_error(request, -EINVAL,
                           "give the issuer as an https:// URL, and the client's ID");
@@ -146,8 +151,9 @@ on_set(struct rpc_request *request, json_t *args, void *sso)
     else if (json_is_array(pieces) && !json_object_get(provider, "ca"))
         rpc_request_error(request, -EINVAL, DIRECTORY_CA_RULE);
     else
-        ask_provider((struct exchange){ sso, request, args, provider }, "oidc.discover",
-                     json_object(), on_discovered);
+        ask_provider(
+            (struct exchange){ .sso = sso, .request = request, .args = args, .provider = provider },
+            "oidc.discover", json_object(), on_discovered);
 }
 
 static void
@@ -188,16 +194,21 @@ on_methods(struct rpc_request *request, json_t *args, void *sso)
 static json_t *
 admit(const struct sso *sso, struct rpc_request *request, const json_t *args)
 {
-    if (!sso_provider(sso->agent))
+    json_t *provider = sso_provider(sso->agent);
+
+    if (!provider) {
         rpc_request_error(request, BOT_ECONFIG,
                           "single sign-on is not configured; see botella sso set");
-    else if (!is_https(json_str(args, "redirect_uri")))
+        return NULL;
+    }
+    if (!is_https(json_str(args, "redirect_uri"))) {
         rpc_request_error(request, -EINVAL, "the redirect URI must be an https:// URL");
-    else
-        return sso_provider(sso->agent);
-    return NULL;
+        return NULL;
+    }
+    return provider;
 }
 
+/* The ticket is EXPIRY.RANDOM, with the expiry in milliseconds of the wall clock. */
 static void
 on_begin(struct rpc_request *request, json_t *args, void *sso)
 {
@@ -206,18 +217,24 @@ on_begin(struct rpc_request *request, json_t *args, void *sso)
     const json_t *provider = admit(sso, request, args);
     if (!provider)
         return;
+
     if (secret_new(NULL, random)) {
         rpc_request_error(request, -EIO, "no random numbers are available");
         return;
     }
+
     snprintf(ticket, sizeof ticket, "%lld.%s", identity_now_ms() + TICKET_MS, random);
-    json_auto_t *fields =
-        json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}", "response_type", "code", "client_id",
-                  json_str(provider, "client_id"), "redirect_uri", json_str(args, "redirect_uri"),
-                  "scope", json_str(provider, "scopes"), "state", digest("state", ticket, state),
-                  "nonce", digest("nonce", ticket, nonce), "code_challenge",
-                  digest("", digest("verifier", ticket, verifier), challenge),
-                  "code_challenge_method", "S256");
+    digest("state", ticket, state);
+    digest("nonce", ticket, nonce);
+    digest("verifier", ticket, verifier);
+    digest("", verifier, challenge);
+
+    json_auto_t *fields = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s}", "response_type",
+                                    "code", "client_id", json_str(provider, "client_id"),
+                                    "redirect_uri", json_str(args, "redirect_uri"), "scope",
+                                    json_str(provider, "scopes"), "state", state, "nonce", nonce,
+                                    "code_challenge", challenge, "code_challenge_method", "S256");
+
     CLEANUP_FREE char *query = url_query(fields);
     const char *endpoint = json_str(provider, "authorization_endpoint");
     rpc_request_result(request,
@@ -240,9 +257,11 @@ check_ticket(struct sso *sso, const json_t *args)
     const char *key;
     json_t *expires;
     void *next;
+
     json_object_foreach_safe(sso->used, next, key, expires)
         if (json_integer_value(expires) < now_ms)
             json_object_del(sso->used, key);
+
     if (!json_says(args, "state", digest("state", json_str(args, "ticket"), state)))
         return "this login was not begun in this browser tab; log in again";
     if (expiry_ms(args) < now_ms || expiry_ms(args) > now_ms + TICKET_MS)
@@ -258,9 +277,14 @@ qualify(const char *given, const char *domain)
     char text[ACCESS_GROUP_SIZE + 4] = "", name[ACCESS_GROUP_SIZE];
     const char *at = given ? strrchr(given, '@') : NULL;
     size_t used = 0;
-    for (const char *c = given; c && *c && used < ACCESS_GROUP_SIZE; c++)
-        used += (size_t)snprintf(text + used, 4, strchr(",:", *c) ? "%%%02x" : "%c",
-                                 *c == '\\' ? '/' : *c);
+
+    for (const char *c = given; c && *c && used < ACCESS_GROUP_SIZE; c++) {
+        if (*c == ',' || *c == ':')
+            used += (size_t)snprintf(text + used, 4, "%%%02x", *c);
+        else
+            text[used++] = *c == '\\' ? '/' : *c;
+    }
+
     if (!at || strcasecmp(at + 1, domain) != 0)
         snprintf(text + used, sizeof text - used, "@%s", domain);
     return access_group_normalize(text, name) ? json_string(name) : NULL;
@@ -272,6 +296,7 @@ add_doubled_names(struct agent *agent, json_t *groups, const char *domain)
 {
     json_auto_t *in_use = sids_names_in_use(agent);
     char name[2 * ACCESS_GROUP_SIZE];
+
     for (size_t i = json_array_size(groups); i-- > 0;) {
         snprintf(name, sizeof name, "%s@%s", json_string_value(json_array_get(groups, i)), domain);
         text_lower(name);
@@ -284,16 +309,22 @@ static json_t *
 identity_of(const struct exchange *it, const json_t *result)
 {
     const char *domain = json_str(it->provider, "domain");
-    json_auto_t *user = qualify(json_str(result, "user"), domain), *groups = json_array();
+    json_auto_t *user = qualify(json_str(result, "user"), domain);
+    json_auto_t *groups = json_array();
     char issuer[DIGEST_SIZE], subject[DIGEST_SIZE];
     const json_t *group;
     size_t i;
+
     json_array_foreach(json_object_get(result, "groups"), i, group)
         if (json_array_append_new(groups, qualify(json_string_value(group), domain)))
             log_note("single sign-on: a group is ignored, as its name is empty or too long");
+
     json_t *identity = session_identity(json_string_value(user), "sso", groups, it->args);
     add_doubled_names(it->sso->agent, json_object_get(identity, "groups"), domain);
-    digest(digest("", json_str(it->provider, "issuer"), issuer), json_str(result, "sub"), subject);
+
+    /* A subject is unique only within its issuer. */
+    digest("", json_str(it->provider, "issuer"), issuer);
+    digest(issuer, json_str(result, "sub"), subject);
     json_object_update_new(identity, json_pack("{s:{s:s}, s:s, s:O*}", "account", "user",
                                                json_str(identity, "user"), "subject", subject,
                                                "sid", json_object_get(result, "sid")));
@@ -312,6 +343,7 @@ start_session(const struct exchange *it, const json_t *result)
     struct viewer viewer;
     if (why)
         log_warn("single sign-on: %s has no groups: %s", json_text(identity, "user"), why);
+
     viewer_init(&viewer, agent, identity_with_groups(agent, identity), false);
     if (why == overage && !json_array_size(viewer.rights.grants))
         rpc_request_error(it->request, BOT_EAUTH, "%s", overage);
@@ -326,11 +358,13 @@ on_redeemed(void *arg, const struct rpc_answer *answer)
     CLEANUP_FREE struct exchange *it = arg;
     json_auto_t *provider = it->provider;
     struct sso *sso = it->sso;
+
     const char *why = answer->error ? answer->message : check_ticket(sso, it->args);
     if (!why && !json_equal(provider, sso_provider(sso->agent)))
         why = "the provider was changed meanwhile; log in again";
     if (why)
         log_note("single sign-on has failed: %s", why);
+
     if (answer->error && answer->error != BOT_EAUTH) {
         rpc_request_error(
             it->request, -EHOSTUNREACH,
@@ -347,18 +381,30 @@ on_redeemed(void *arg, const struct rpc_answer *answer)
 static void
 on_login(struct rpc_request *request, json_t *args, void *sso)
 {
-    const char *ticket = json_str(args, "ticket"), *why = check_ticket(sso, args);
-    char nonce[DIGEST_SIZE], verifier[DIGEST_SIZE];
+    const char *why = check_ticket(sso, args);
     json_t *provider = admit(sso, request, args);
-    if (provider && why)
+    if (!provider)
+        return;
+    if (why) {
         rpc_request_error(request, BOT_EAUTH, "%s", why);
-    else if (provider)
-        ask_provider((struct exchange){ sso, request, args, provider }, "oidc.redeem",
-                     json_pack("{s:s, s:s, s:s, s:s}", "code", json_str(args, "code"),
-                               "redirect_uri", json_str(args, "redirect_uri"), "nonce",
-                               digest("nonce", ticket, nonce), "verifier",
-                               digest("verifier", ticket, verifier)),
-                     on_redeemed);
+        return;
+    }
+
+    const char *ticket = json_str(args, "ticket");
+    char nonce[DIGEST_SIZE], verifier[DIGEST_SIZE];
+    digest("nonce", ticket, nonce);
+    digest("verifier", ticket, verifier);
+
+    const struct exchange exchange = {
+        .sso = sso,
+        .request = request,
+        .args = args,
+        .provider = provider,
+    };
+    json_t *input = json_pack("{s:s, s:s, s:s, s:s}", "code", json_str(args, "code"),
+                              "redirect_uri", json_str(args, "redirect_uri"), "nonce", nonce,
+                              "verifier", verifier);
+    ask_provider(exchange, "oidc.redeem", input, on_redeemed);
 }
 
 int
@@ -375,11 +421,20 @@ sso_open(struct agent *agent, struct sso **ret_sso)
         { "session.sso_begin", on_begin },
         { "session.sso", on_login },
     };
-    struct sso *sso = *ret_sso = malloc(sizeof *sso);
+
+    struct sso *sso = malloc(sizeof *sso);
+    *ret_sso = sso;
     if (!sso)
         return -ENOMEM;
-    *sso = (struct sso){ agent, { agent->loop, REQUESTS_MAX, "logins" }, json_object() };
-    int error = sso->used ? settings_watch(agent->settings, SECTION, on_change, sso) : -ENOMEM;
+    *sso = (struct sso){
+        .agent = agent,
+        .runner = { agent->loop, REQUESTS_MAX, "logins" },
+        .used = json_object(),
+    };
+    if (!sso->used)
+        return -ENOMEM;
+
+    int error = settings_watch(agent->settings, SECTION, on_change, sso);
     for (size_t i = 0; !error && i < ARRAY_SIZE(calls); i++)
         error = rpc_verbs_add(agent->verbs, calls[i].call, calls[i].handler, sso);
     return error;
@@ -390,6 +445,7 @@ sso_close(struct sso *sso)
 {
     if (!sso)
         return;
+
     runner_stop(&sso->runner);
     settings_unwatch(sso->agent->settings, sso);
     json_decref(sso->used);

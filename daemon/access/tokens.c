@@ -29,6 +29,7 @@ describe(const struct agent *agent, const char *name, json_t *record)
     char group[ACCESS_GROUP_SIZE];
     enum api_right role = grants_role_on_cluster(agent, group_of(name, group));
     json_t *token = json_pack("{s:s, s:s}", "name", name, "role", access_role_name(role));
+
     json_object_update(token, record);
     json_auto_t *account = accounts_of_token(agent, record);
     json_object_del(token, "account");
@@ -41,18 +42,19 @@ describe(const struct agent *agent, const char *name, json_t *record)
 static json_t *
 split_groups(const char *list)
 {
-    json_t *names = access_split_tags(list), *groups = json_array(), *value;
+    json_auto_t *names = access_split_tags(list);
+    json_t *groups = json_array();
     char group[ACCESS_GROUP_SIZE];
     const char *name;
+    json_t *value;
+
     json_object_foreach(names, name, value) {
         if (!access_group_normalize(name, group) || strchr(group, ':')) {
             json_decref(groups);
-            groups = NULL;
-            break;
+            return NULL;
         }
         json_array_append_new(groups, json_string(group));
     }
-    json_decref(names);
     return groups;
 }
 
@@ -60,12 +62,14 @@ split_groups(const char *list)
 static json_t *
 read_record(const struct agent *agent, struct rpc_request *request, const json_t *args)
 {
-    const char *name = rpc_args_text(args, "name"), *expires = rpc_args_text(args, "expires");
+    const char *name = rpc_args_text(args, "name");
+    const char *expires = rpc_args_text(args, "expires");
     const char *role = rpc_args_text(args, "role");
     json_t *groups = split_groups(rpc_args_text(args, "groups"));
     json_int_t now_ms = identity_now_ms();
     char actor[CALLER_TEXT_SIZE];
     uint64_t ms = 0;
+
     if (text_check_name(name))
         rpc_request_error(request, -EINVAL, "a token's name is 1 to 63 of A-Z a-z 0-9 . _ -");
     else if (!groups)
@@ -92,12 +96,32 @@ static json_t *
 account_of(const struct agent *agent, const struct rpc_request *request)
 {
     const json_t *identity = calls_viewer(agent->calls, rpc_request_peer(request))->identity;
-    if (!identity || json_is_true(json_object_get(identity, "root")))
+
+    if (!identity || json_flag(identity, "root"))
         return json_pack("{s:b}", "root", true);
     if (!json_says(identity, "kind", "token"))
         return accounts_of_session(agent, identity);
-    const char *name = json_text(identity, "user") + strlen("token:");
+
+    const char *name = json_str(identity, "user") + strlen("token:");
     return accounts_of_token(agent, settings_get(agent->settings, SETTINGS_TOKENS, name));
+}
+
+static int
+store_token(struct agent *agent, const char *name, enum api_right role, json_t *record)
+{
+    char group[ACCESS_GROUP_SIZE];
+
+    /* It must not inherit what a failed revocation or creation has left. */
+    int error = grants_remove_group(agent, group_of(name, group));
+    if (error)
+        return error;
+
+    if (role) {
+        error = grants_set_on_cluster(agent, group, role);
+        if (error)
+            return error;
+    }
+    return settings_set(agent->settings, SETTINGS_TOKENS, name, json_incref(record));
 }
 
 static void
@@ -106,23 +130,25 @@ on_create(struct rpc_request *request, json_t *args, void *data)
     struct agent *agent = data;
     const char *name = rpc_args_text(args, "name");
     enum api_right role = access_role_parse(rpc_args_text(args, "role"));
-    char secret[SECRET_SIZE] = "", digest[SECRET_DIGEST_SIZE] = "", group[ACCESS_GROUP_SIZE];
+    char secret[SECRET_SIZE] = "";
+    char digest[SECRET_DIGEST_SIZE] = "";
     json_t *record = read_record(agent, request, args);
+
     if (!record)
         return;
-    int error = secret_new(name, secret) || secret_digest(secret, digest) ? -EIO : 0;
+
+    int error = 0;
+    if (secret_new(name, secret) || secret_digest(secret, digest))
+        error = -EIO;
     json_object_set_new(record, "sha256", json_string(digest));
     json_object_set_new(record, "account", account_of(agent, request));
-    /* It must not inherit what a failed revocation or creation has left. */
     if (!error)
-        error = grants_remove_group(agent, group_of(name, group));
-    if (!error && role)
-        error = grants_set_on_cluster(agent, group, role);
-    if (!error)
-        error = settings_set(agent->settings, SETTINGS_TOKENS, name, json_incref(record));
+        error = store_token(agent, name, role, record);
+
     json_t *result = describe(agent, name, record);
     json_object_set_new(result, "token", json_string(secret));
     json_decref(record);
+
     if (error)
         access_answer(request, error, result);
     else
@@ -134,7 +160,9 @@ tokens_revoke(struct agent *agent, const char *name)
 {
     char group[ACCESS_GROUP_SIZE];
     int error = settings_set(agent->settings, SETTINGS_TOKENS, name, NULL);
-    return error ? error : grants_remove_group(agent, group_of(name, group));
+    if (error)
+        return error;
+    return grants_remove_group(agent, group_of(name, group));
 }
 
 static void
@@ -153,9 +181,12 @@ static void
 on_list(struct rpc_request *request, json_t *args, void *data)
 {
     const struct agent *agent = data;
-    json_t *stored = settings_list(agent->settings, SETTINGS_TOKENS), *list = json_array(), *record;
+    json_t *stored = settings_list(agent->settings, SETTINGS_TOKENS);
+    json_t *list = json_array();
+    json_t *record;
     const char *name;
     (void)args;
+
     json_object_foreach(stored, name, record)
         json_array_append_new(list, describe(agent, name, record));
     json_decref(stored);
@@ -166,7 +197,10 @@ int
 tokens_add_verbs(struct agent *agent)
 {
     int error = rpc_verbs_add(agent->verbs, "token.create", on_create, agent);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "token.revoke", on_revoke, agent);
-    return error ? error : rpc_verbs_add(agent->verbs, "token.list", on_list, agent);
+    if (error)
+        return error;
+    error = rpc_verbs_add(agent->verbs, "token.revoke", on_revoke, agent);
+    if (error)
+        return error;
+    return rpc_verbs_add(agent->verbs, "token.list", on_list, agent);
 }
