@@ -13,7 +13,7 @@
 
 struct exchange {
     struct agent *agent;
-    unsigned awaited;
+    unsigned awaited; /* answers, plus one until all hosts have been asked */
     void (*done)(void *arg);
     void *arg;
 };
@@ -33,6 +33,7 @@ on_flushed(void *data, const struct rpc_answer *answer)
     (void)answer;
     if (--exchange->awaited)
         return;
+
     exchange->done(exchange->arg);
     free(exchange);
 }
@@ -43,12 +44,15 @@ on_sent(void *arg)
     struct exchange *exchange = arg;
     struct agent *agent = exchange->agent;
     const struct rpc_callback callback = { .done = on_flushed, .data = exchange };
+
     for (unsigned i = 0; i < agent->host.roster->host_count; i++) {
         const char *host = agent->host.roster->hosts[i].name;
-        if (strcmp(host, agent->host.name) != 0 && gossip_is_current(agent->gossip, host) &&
-            !agent_call_host(agent, host, "gossip.flush", json_object(), FLUSH_MS, &callback))
+        if (strcmp(host, agent->host.name) == 0 || !gossip_is_current(agent->gossip, host))
+            continue;
+        if (!agent_call_host(agent, host, "gossip.flush", json_object(), FLUSH_MS, &callback))
             exchange->awaited++;
     }
+
     on_flushed(exchange, NULL);
 }
 
@@ -60,7 +64,8 @@ confirm_exchange(struct agent *agent, void (*done)(void *arg), void *arg)
         done(arg);
         return;
     }
-    *exchange = (struct exchange){ agent, 1, done, arg };
+
+    *exchange = (struct exchange){ .agent = agent, .awaited = 1, .done = done, .arg = arg };
     gossip_barrier(agent->gossip, on_sent, exchange);
 }
 
@@ -74,6 +79,7 @@ on_exchanged(void *arg)
         rpc_request_error(it->request, -EEXIST,
                           "%s %s was created or removed by another command at the same time",
                           it->what, it->key);
+
     json_decref(it->value);
     json_decref(it->result);
     free(it);
@@ -89,8 +95,16 @@ confirm_setting(struct agent *agent, struct rpc_request *request, const char *se
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
+
     json_t *value = json_incref(settings_get(agent->settings, section, key));
-    *it = (struct confirmation){ agent, request, section, what, value, result };
+    *it = (struct confirmation){
+        .agent = agent,
+        .request = request,
+        .section = section,
+        .what = what,
+        .value = value,
+        .result = result,
+    };
     text_copy(it->key, key);
     confirm_exchange(agent, on_exchanged, it);
 }

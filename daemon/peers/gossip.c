@@ -64,6 +64,7 @@ find_peer(const struct gossip *gossip, const char *name)
 static void
 start_over(struct peer *peer)
 {
+
     memset(peer->acked, 0, sizeof peer->acked);
     peer->all = true;
     peer->reset = peer->busy;
@@ -111,18 +112,21 @@ apply(struct gossip *gossip, const char *from, const json_t *message)
 {
     struct peer *peer = find_peer(gossip, from);
     json_int_t epoch = json_number(message, "epoch");
-    bool again = json_is_true(json_object_get(message, "again"));
-    if (peer && peer->greeted && (again || (peer->epoch && peer->epoch != epoch)))
-        start_over(peer);
-    if (peer)
+    bool again = json_flag(message, "again");
+
+    if (peer) {
+        bool has_restarted = peer->epoch && peer->epoch != epoch;
+        if (peer->greeted && (again || has_restarted))
+            start_over(peer);
         peer->epoch = epoch;
+    }
+
     for (unsigned i = 0; i < gossip->count; i++) {
         const char *name = gossip->sources[i]->name;
         json_t *changes = zones_filter_gossip(gossip->agent, from, name,
                                               json_incref(json_object_get(message, name)), true);
         if (changes)
-            gossip->sources[i]->apply(gossip->selves[i], from, changes,
-                                      json_is_true(json_object_get(message, "all")));
+            gossip->sources[i]->apply(gossip->selves[i], from, changes, json_flag(message, "all"));
         json_decref(changes);
     }
 }
@@ -134,8 +138,10 @@ on_push(struct rpc_request *request, json_t *args, void *data)
     json_t *answer = json_pack("{s:I}", "epoch", gossip->epoch);
     uint64_t until;
     const char *from = rpc_request_peer(request)->host;
+
     apply(gossip, from, args);
-    for (unsigned i = 0; json_is_true(json_object_get(args, "hello")) && i < gossip->count; i++) {
+
+    for (unsigned i = 0; json_flag(args, "hello") && i < gossip->count; i++) {
         const struct gossip_source *source = gossip->sources[i];
         if (!source->in_greeting)
             continue;
@@ -143,6 +149,7 @@ on_push(struct rpc_request *request, json_t *args, void *data)
         json_object_set_new(answer, source->name,
                             zones_filter_gossip(gossip->agent, from, source->name, changes, false));
     }
+
     rpc_request_result(request, answer);
 }
 
@@ -167,9 +174,11 @@ pushed(void *data, const struct rpc_answer *answer)
     struct peer *peer = data;
     struct gossip *gossip = peer->gossip;
     bool reset = peer->reset;
+
     peer->busy = peer->reset = false;
     if (gossip->stopped)
         return;
+
     if (answer->error == -ENOSYS) {
         log_warn("host %s runs an older botellad: its guests and events are not known here",
                  peer->name);
@@ -184,6 +193,7 @@ pushed(void *data, const struct rpc_answer *answer)
         peer->greeted = true;
         peer->old = false;
     }
+
     gossip_changed(gossip);
 }
 
@@ -193,6 +203,8 @@ collect(struct peer *peer, unsigned i)
 {
     const struct gossip_source *source = peer->gossip->sources[i];
     void *self = peer->gossip->selves[i];
+
+    /* A batch may hold nothing that the peer may see; then the next one is tried. */
     for (;;) {
         uint64_t after = peer->sent[i];
         json_t *changes = source->collect_for
@@ -217,6 +229,7 @@ push(struct peer *peer)
     bool any = !peer->greeted || peer->asks_all;
     if (peer->asks_all)
         json_object_set_new(message, "again", json_true());
+
     for (unsigned i = 0; message && i < gossip->count; i++) {
         const struct gossip_source *source = gossip->sources[i];
         peer->sent[i] = peer->acked[i];
@@ -226,14 +239,17 @@ push(struct peer *peer)
         any |= changes != NULL;
         json_object_set_new(message, source->name, changes);
     }
+
     if (message && !any) {
         memcpy(peer->acked, peer->sent, sizeof peer->acked);
         peer->all = false;
         json_decref(message);
         return;
     }
-    peer->busy = !agent_call_host(gossip->agent, peer->name, "gossip.push", message, PUSH_MS,
-                                  &callback);
+
+    int error = agent_call_host(gossip->agent, peer->name, "gossip.push", message, PUSH_MS,
+                                &callback);
+    peer->busy = !error;
     if (!peer->busy)
         peer->retry_ms = clock_now_ms() + RETRY_MS;
 }
@@ -253,15 +269,19 @@ is_passed(const struct gossip *gossip, const struct barrier *barrier)
 static void
 pass_barriers(struct gossip *gossip)
 {
-    for (struct barrier **link = &gossip->barriers, *barrier; (barrier = *link);) {
+    struct barrier **link = &gossip->barriers;
+
+    while (*link) {
+        struct barrier *barrier = *link;
         if (!is_passed(gossip, barrier)) {
             link = &barrier->next;
             continue;
         }
+
         *link = barrier->next;
         barrier->done(barrier->arg);
         free(barrier);
-        link = &gossip->barriers;
+        link = &gossip->barriers; /* the callback may have changed the list */
     }
 }
 
@@ -273,6 +293,7 @@ work(struct gossip *gossip)
     for (struct peer *peer = gossip->peers; peer; peer = peer->next)
         if (peer->up && !peer->busy && clock_now_ms() >= peer->retry_ms)
             push(peer);
+
     pass_barriers(gossip);
     agent_timer(gossip->agent, &gossip->timer, gossip->barriers ? BARRIER_POLL_MS : RETRY_MS,
                 on_timer, gossip);
@@ -318,6 +339,7 @@ gossip_barrier(struct gossip *gossip, void (*done)(void *arg), void *arg)
         done(arg);
         return;
     }
+
     *barrier = (struct barrier){ .next = gossip->barriers,
                                  .until_ms = clock_now_ms() + GOSSIP_BARRIER_MS,
                                  .done = done,
@@ -328,18 +350,30 @@ gossip_barrier(struct gossip *gossip, void (*done)(void *arg), void *arg)
     gossip_changed(gossip);
 }
 
+/* Returns NULL without memory. */
+static struct peer *
+add_peer(struct gossip *gossip, const char *host)
+{
+    struct peer *peer = calloc(1, sizeof *peer);
+    if (!peer)
+        return NULL;
+
+    peer->next = gossip->peers;
+    peer->gossip = gossip;
+    snprintf(peer->name, sizeof peer->name, "%s", host);
+    gossip->peers = peer;
+    return peer;
+}
+
 void
 gossip_channel(struct gossip *gossip, const char *host, bool up)
 {
     struct peer *peer = find_peer(gossip, host);
-    if (!peer && up && (peer = calloc(1, sizeof *peer))) {
-        peer->next = gossip->peers;
-        peer->gossip = gossip;
-        snprintf(peer->name, sizeof peer->name, "%s", host);
-        gossip->peers = peer;
-    }
+    if (!peer && up)
+        peer = add_peer(gossip, host);
     if (!peer)
         return;
+
     peer->up = up;
     peer->greeted = false;
     start_over(peer);
@@ -361,8 +395,10 @@ gossip_open(struct agent *agent, struct gossip **ret_gossip)
     struct gossip *gossip = calloc(1, sizeof *gossip);
     if (!gossip)
         return -ENOMEM;
+
     gossip->agent = agent;
     gossip->epoch = clock_wall_ns();
+
     int error = rpc_verbs_add(agent->peer_verbs, "gossip.push", on_push, gossip);
     if (!error)
         error = rpc_verbs_add(agent->peer_verbs, "gossip.flush", on_flush, gossip);
@@ -370,6 +406,7 @@ gossip_open(struct agent *agent, struct gossip **ret_gossip)
         free(gossip);
         return error;
     }
+
     *ret_gossip = gossip;
     return 0;
 }
@@ -379,6 +416,7 @@ gossip_stop(struct gossip *gossip)
 {
     if (!gossip)
         return;
+
     gossip->stopped = true;
     agent_timer_stop(gossip->agent, &gossip->soon);
     agent_timer_stop(gossip->agent, &gossip->timer);

@@ -29,12 +29,16 @@ protocol_load(struct agent *agent)
 static json_int_t
 remembered(const struct agent *agent, const char *part, const struct roster_host *member)
 {
-    const json_t *own = agent->protocols,
-                 *shared = agent->settings
-                               ? settings_get(agent->settings, SHARED_SECTION, SHARED_KEY)
-                               : NULL;
-    return MAX_OF(json_number(part ? json_object_get(own, part) : own, member->uuid),
-                  json_number(part ? json_object_get(shared, part) : shared, member->uuid));
+    const json_t *own = agent->protocols;
+    const json_t *shared = NULL;
+    if (agent->settings)
+        shared = settings_get(agent->settings, SHARED_SECTION, SHARED_KEY);
+
+    if (part) {
+        own = json_object_get(own, part);
+        shared = json_object_get(shared, part);
+    }
+    return MAX_OF(json_number(own, member->uuid), json_number(shared, member->uuid));
 }
 
 unsigned
@@ -44,6 +48,7 @@ protocol_of(struct agent *agent, const char *host)
         return PROTOCOL_VERSION;
     if (gossip_is_unknown_to(agent->gossip, host))
         return 1;
+
     const struct inventory_host *known = inventory_table_host(agent->known, host);
     unsigned version = known ? (unsigned)known->reported.protocol : 0;
     const struct roster_host *member = roster_find(agent->host.roster, host);
@@ -57,6 +62,7 @@ protocol_release_of(struct agent *agent, const char *name)
 {
     const struct inventory_host *host = inventory_table_host(agent->known, name);
     const struct roster_host *member = roster_find(agent->host.roster, name);
+
     if (strcmp(name, agent->host.name) == 0)
         return PROTOCOL_RELEASE;
     if (gossip_is_unknown_to(agent->gossip, name))
@@ -72,22 +78,28 @@ protocol_remember(struct agent *agent)
     const struct roster *roster = agent->host.roster;
     char path[HOST_PATH_SIZE * 2];
     json_t *versions = json_pack("{s:{}}", "releases");
-    for (const struct roster_host *host = roster->hosts; host < roster->hosts + roster->host_count;
-         host++) {
+
+    for (unsigned i = 0; i < roster->host_count; i++) {
+        const struct roster_host *host = &roster->hosts[i];
         json_object_set_new(versions, host->uuid, json_integer(protocol_of(agent, host->name)));
         json_object_set_new(json_object_get(versions, "releases"), host->uuid,
                             json_integer(protocol_release_of(agent, host->name)));
     }
+
     bool same = json_equal(versions, agent->protocols);
-    CLEANUP_FREE char *text = same ? NULL : json_dumps(versions, 0);
     json_decref(agent->protocols);
     agent->protocols = versions;
+    if (same)
+        return;
+
+    CLEANUP_FREE char *text = json_dumps(versions, 0);
     host_path(agent->host.state_dir, VERSIONS_NAME, path, sizeof path);
     if (text)
         writer_replace(path, text, 0644, WRITER_SYNCED);
-    if (!same && agent->settings && !strcmp(roster->ca_host, agent->host.name))
+
+    if (agent->settings && strcmp(roster->ca_host, agent->host.name) == 0)
         (void)!settings_note(agent->settings, SHARED_SECTION, SHARED_KEY, json_deep_copy(versions));
-    if (!same && agent->zones)
+    if (agent->zones)
         zones_offer_settings(agent);
 }
 
@@ -105,16 +117,28 @@ protocol_of_cluster(struct agent *agent)
 }
 
 /* Release 0.4.0 did not store the hosts' releases, but its sections needed it on all of them. */
+static bool
+uses_section_of_0_4(const struct agent *agent)
+{
+    if (!agent->settings)
+        return false;
+
+    for (const struct section *section = sections; section->name; section++) {
+        if (section->since != 4)
+            continue;
+        json_auto_t *entries = settings_list(agent->settings, section->name);
+        if (json_object_size(entries))
+            return true;
+    }
+    return false;
+}
+
 bool
 protocol_knows_release(struct agent *agent, const char *host, unsigned release)
 {
     json_int_t known = protocol_release_of(agent, host);
-    for (const struct section *section = sections; !known && agent->settings && section->name;
-         section++) {
-        json_auto_t *entries = section->since == 4 ? settings_list(agent->settings, section->name)
-                                                   : NULL;
-        known = json_object_size(entries) ? 4 : 0;
-    }
+    if (!known && uses_section_of_0_4(agent))
+        known = 4;
     return release <= 3 || known >= release;
 }
 

@@ -20,7 +20,11 @@
 static const char *
 join_zones(const char *found, const char *zone)
 {
-    return !found ? zone : !zone || strcmp(found, zone) == 0 ? found : REACH_SEVERAL;
+    if (!found)
+        return zone;
+    if (!zone || strcmp(found, zone) == 0)
+        return found;
+    return REACH_SEVERAL;
 }
 
 static const struct volume *
@@ -45,14 +49,18 @@ zone_of_volume(void *data, const char *name)
 {
     struct agent *agent = data;
     const struct inventory_table *table = agent->known;
-    const char *zone = zone_of_mounted(agent, name), *by_label = NULL;
+    const char *zone = zone_of_mounted(agent, name);
+    const char *by_label = NULL;
     uuid_t parsed;
+
     if (zone)
         return zone;
+
     for (const struct volume *volume = first_volume(agent); volume; volume = volume->next)
         if (volume->known &&
             volume_name_fit(name, volume->uuid, volume->label, volume->mount_point))
             zone = join_zones(zone, volume->zone);
+
     for (size_t i = 0; i < table->host_count; i++) {
         host_report_foreach_volume(table->hosts[i].reported, told) {
             if (volume_name_fit(name, told->uuid, NULL, NULL) &&
@@ -62,6 +70,7 @@ zone_of_volume(void *data, const char *name)
                 by_label = join_zones(by_label, told->zone);
         }
     }
+
     return zone ? zone : by_label;
 }
 
@@ -72,6 +81,7 @@ zone_of_guest(void *data, const char *name)
     const struct inventory_table *table = agent->known;
     bool may_be_uuid = strlen(name) == ROSTER_UUID_SIZE - 1;
     const char *zone = NULL;
+
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
         if (strcmp(entry->name, name) == 0 ||
@@ -89,6 +99,7 @@ zone_of_held(void *data, const char *name)
     const struct guest *guest = guests ? guest_find(guests, name) : NULL;
     if (!guest || guest_is_down(guest))
         return NULL;
+
     const char *zone = zone_of_volume(agent, guest_volume(guest));
     return zone ? zone : REACH_SEVERAL;
 }
@@ -104,12 +115,22 @@ zones_is_appointed(void *data, const struct roster_host *host)
 struct reach
 peers_reach(struct agent *agent, const char *peer)
 {
-    static const struct reach_lookup lookup = { zone_of_volume, zone_of_guest, zone_of_held,
-                                                zones_is_appointed, zone_of_mounted };
+    static const struct reach_lookup lookup = {
+        .volume = zone_of_volume,
+        .guest = zone_of_guest,
+        .held = zone_of_held,
+        .is_manager = zones_is_appointed,
+        .mounted = zone_of_mounted,
+    };
     const struct roster *roster = agent->host.roster;
+
     return (struct reach){
-        roster, agent->host.self,     peer ? roster_find(roster, peer) : NULL, &lookup,
-        agent,  agent->recorded_zones
+        .roster = roster,
+        .self = agent->host.self,
+        .peer = peer ? roster_find(roster, peer) : NULL,
+        .lookup = &lookup,
+        .data = agent,
+        .recorded = agent->recorded_zones,
     };
 }
 
@@ -131,6 +152,7 @@ zones_check_manager(struct agent *agent, char *why, size_t why_size)
 {
     if (zones_reaches_all(agent, agent->host.name))
         return 0;
+
     const struct reach reach = peers_reach(agent, NULL);
     const char *zone = reach_hostless_zone(reach.roster, reach.recorded);
     snprintf(why, why_size,
@@ -147,16 +169,21 @@ zones_check_name(struct agent *agent, struct rpc_request *request, const char *z
     const struct roster *roster = agent->host.roster;
     bool exists = false;
     char why[400];
+
     for (unsigned i = 0; i < roster->host_count; i++)
         exists = exists || roster_zones_have(&roster->hosts[i].zones, zone);
-    if (!exists)
+
+    if (!exists) {
         rpc_request_error(request, -ENOENT, "there is no zone %.64s; see botella zone ls", zone);
-    else if (!zones_reaches(agent, agent->host.name, zone) &&
-             zones_check_manager(agent, why, sizeof why))
+        return false;
+    }
+
+    if (!zones_reaches(agent, agent->host.name, zone) &&
+        zones_check_manager(agent, why, sizeof why)) {
         rpc_request_error(request, BOT_EZONE, "%s", why);
-    else
-        return true;
-    return false;
+        return false;
+    }
+    return true;
 }
 
 /* --- replication ------------------------------------------------------------------------------ */
@@ -169,16 +196,18 @@ zones_filter_gossip(struct agent *agent, const char *host, const char *source, j
     json_t *kept;
     if (!changes || reach_is_manager(&reach, reach.peer))
         return changes;
+
     if (strcmp(source, "report") == 0)
         kept = reach_report(&reach, changes, incoming);
     else if (strcmp(source, "facts") == 0)
         kept = reach_facts(&reach, changes);
     else if (strcmp(source, "events") == 0)
         kept = reach_events(&reach, changes, incoming);
-    else /* These two decide for each entry; nothing else is taken from such a host. */
-        kept = !incoming || !strcmp(source, "jobs") || !strcmp(source, "settings")
-                   ? json_incref(changes)
-                   : NULL;
+    else if (!incoming || strcmp(source, "jobs") == 0 || strcmp(source, "settings") == 0)
+        kept = json_incref(changes); /* these two sources decide for each entry */
+    else
+        kept = NULL; /* nothing else is taken from such a host */
+
     json_decref(changes);
     return kept;
 }
@@ -211,7 +240,9 @@ bool
 zones_may_hold(struct agent *agent, const char *host, const char *section, const char *key)
 {
     const json_t *value = settings_get(agent->settings, section, key);
-    const char *zone = rpc_args_text(value, "zone"), *guest = rpc_args_text(value, "uuid");
+    const char *zone = rpc_args_text(value, "zone");
+    const char *guest = rpc_args_text(value, "uuid");
+
     switch (section_find(section)->holders) {
     case SECTION_ALL:
         return zones_reaches(agent, host, "");
@@ -240,9 +271,10 @@ may_receive(void *agent, const char *host, const char *name, const char *key)
         return true;
 
     const struct section *section = section_find(name);
-    return zones_may_hold(agent, host, name, key) &&
-           (!section->secrets[0] || protocol_knows_release(agent, host, section->since) ||
-            MUTATE(SECRET_TO_OLD_RELEASE));
+    if (!zones_may_hold(agent, host, name, key))
+        return false;
+    return !section->secrets[0] || protocol_knows_release(agent, host, section->since) ||
+           MUTATE(SECRET_TO_OLD_RELEASE);
 }
 
 void
