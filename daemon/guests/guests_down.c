@@ -17,8 +17,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DISMISS_MS 3000 /* for each host to see it at a tick */
+#define DISMISS_MS 3000 /* long enough for each host to see the dismissal at a tick */
 
+/* One such command.  It is freed when the request is answered or handed on. */
 struct down {
     struct guests *guests;
     struct rpc_request *request;
@@ -26,6 +27,7 @@ struct down {
     char guest[GUEST_NAME_SIZE], volume[37];
 };
 
+/* Calls the daemon of the guest's volume.  Takes over 'args', also if it fails. */
 static int
 call_volume(struct down *down, const char *verb, json_t *args,
             void (*done)(void *data, const struct rpc_answer *answer))
@@ -61,6 +63,7 @@ stop_if_starting(struct down *down)
     if (!volume || strcmp(volume->uuid, down->volume) != 0 || guest_is_down(guest) ||
         guest_machine_is_leftover(guest_machine(guest)))
         return false;
+
     int error = guest_wish_by(guest, GUEST_EV_STOP, "botella stop", on_stopped, down, why,
                               sizeof why);
     if (error) {
@@ -95,7 +98,8 @@ set_unwanted(struct down *down)
                              "botella stop");
     int error = call_volume(down, "guest.set_wanted", args, on_unwanted);
     if (error)
-        on_unwanted(down, &(struct rpc_answer){ error, "its volume does not respond", NULL });
+        on_unwanted(down, &(struct rpc_answer){ .error = error,
+                                                .message = "its volume does not respond" });
 }
 
 /* Has all hosts drop their automatic start of the guest, or its failure.  Returns whether any had
@@ -105,38 +109,52 @@ dismiss(const struct down *down)
 {
     const struct inventory_table *table = inventory_table(down->guests->agent->inventory);
     const struct inventory_entry *entry = inventory_table_find(table, down->volume, down->guest);
-    char key[INVENTORY_KEY_SIZE];
-    if (!entry ||
-        !(inventory_down(table, entry, "failed") || inventory_down(table, entry, "pending") ||
-          run_record_is_failure(entry->guest.record.by)))
+    if (!entry)
         return false;
+
+    bool has_start = inventory_down(table, entry, "failed") ||
+                     inventory_down(table, entry, "pending") ||
+                     run_record_is_failure(entry->guest.record.by);
+    if (!has_start)
+        return false;
+
+    char key[INVENTORY_KEY_SIZE];
     json_object_set_new(down->guests->dismissed, inventory_key(entry, key),
                         json_integer((json_int_t)clock_now_ms() + DISMISS_MS));
     return true;
 }
 
+/* Decides by the guest's run record what is left to do for the command. */
 static void
 on_record(void *data, const struct rpc_answer *answer)
 {
     struct down *down = data;
     const char *verb = rpc_request_verb(down->request);
-    const json_t *owner = json_object_get(answer->result, "owner");
+    const json_t *record = answer->result;
     bool stops = strcmp(verb, "guest.stop") == 0 || strcmp(verb, "guest.shutdown") == 0;
-    if (stops && stop_if_starting(down))
-        return;
-    bool was_pending = stops && dismiss(down);
-    if (!json_is_true(json_object_get(owner, "alive")))
-        owner = json_object_get(answer->result, "other"); /* its source died in a hand-over */
+    bool was_pending = false;
+
+    if (stops) {
+        if (stop_if_starting(down))
+            return;
+        was_pending = dismiss(down);
+    }
+
+    const json_t *owner = json_object_get(record, "owner");
+    if (!json_flag(owner, "alive"))
+        owner = json_object_get(record, "other"); /* its source died in a hand-over */
+    bool is_taken = json_flag(owner, "alive") && !json_flag(record, "mine");
+    bool needs_stop_recorded = (was_pending && !answer->error) ||
+                               json_says(record, "wanted", "running") ||
+                               run_record_is_failure(json_str(record, "wanted_by"));
+
     if (answer->error && answer->error != -ENOENT) {
         rpc_request_error(down->request, answer->error, "cannot tell where guest %s runs: %s",
                           down->guest, answer->message);
-    } else if (json_is_true(json_object_get(owner, "alive")) &&
-               !json_is_true(json_object_get(answer->result, "mine"))) {
+    } else if (is_taken) {
         rpc_request_error(down->request, -EBUSY, "host %s has just taken guest %s; try again",
                           json_text(owner, "host"), down->guest);
-    } else if (stops &&
-               ((was_pending && !answer->error) || json_says(answer->result, "wanted", "running") ||
-                run_record_is_failure(json_str(answer->result, "wanted_by")))) {
+    } else if (stops && needs_stop_recorded) {
         set_unwanted(down);
         return;
     } else if (was_pending) {
@@ -156,18 +174,22 @@ void
 guests_not_running(void *context, struct rpc_request *request, json_t *args)
 {
     struct guests *guests = context;
-    const char *name = json_text(args, "guest");
-    const struct guest *guest = guest_find(guests->host, name);
+    const struct guest *guest = guest_find(guests->host, json_str(args, "guest"));
     const struct volume *volume = guest ? guests_volume_of(guests, guest) : NULL;
     struct down *down = volume ? malloc(sizeof *down) : NULL;
     if (!down) {
-        rpc_request_error(request, BOT_ENOTRUNNING, "guest %s is not running", name);
+        rpc_request_error(request, BOT_ENOTRUNNING, "guest %s is not running",
+                          json_text(args, "guest"));
         return;
     }
+
     *down = (struct down){ .guests = guests, .request = request, .args = args };
     text_copy(down->guest, guest_name(guest));
     text_copy(down->volume, volume->uuid);
-    int error = call_volume(down, "guest.show", json_pack("{s:s}", "name", name), on_record);
+
+    int error = call_volume(down, "guest.show", json_pack("{s:s}", "name", guest_name(guest)),
+                            on_record);
     if (error)
-        on_record(down, &(struct rpc_answer){ error, "its volume does not respond", NULL });
+        on_record(down,
+                  &(struct rpc_answer){ .error = error, .message = "its volume does not respond" });
 }

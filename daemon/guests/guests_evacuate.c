@@ -20,10 +20,11 @@
 
 #define POLL_MS 250
 #define BUSY_MS 60000 /* in all, for guests that are starting or migrating already */
-#define RECONNECT_MS \
-    3000 /* after a restart, so that it does not just take the first host to answer */
+/* After a restart, wait this long, so that the guests do not all go to the first host to answer. */
+#define RECONNECT_MS 3000
 #define RESUMED_MS 15000 /* after a restart, until volumes and other hosts are known */
 
+/* Room for one of the migrations that run in parallel. */
 struct slot {
     struct evacuation *evacuation;
     char guest[GUEST_NAME_SIZE]; /* being migrated; "": none */
@@ -39,10 +40,13 @@ struct evacuation {
     json_t *avoid; /* guest -> host -> why its migration there has failed */
     struct slot slots[API_MIGRATE_PARALLEL_MAX];
     unsigned parallel;
-    bool planning, outdated; /* a migration has ended since the plan was asked for */
-    uint64_t waited_ms, patient_until_ms;
+    bool planning;             /* a plan has been asked for and has not arrived */
+    bool outdated;             /* a migration has ended since the plan was asked for */
+    uint64_t waited_ms;        /* so far, for guests that are not ready to go */
+    uint64_t patient_until_ms; /* until then, a guest that no host takes is waited for too */
     qb_loop_timer_handle timer;
-    bool cancelled, resumed;
+    bool cancelled;
+    bool resumed; /* botellad was restarted during the evacuation */
 };
 
 static void step(void *data);
@@ -68,7 +72,8 @@ guests_close_evacuation(struct guests *guests)
     release(guests->evacuation);
 }
 
-/* 'plan' has the guests that are still here. */
+/* Answers the call and frees 'evacuation'.  'plan' has the guests that are still here, and is
+ * changed into the member "left" of the result. */
 static void
 finish(struct evacuation *evacuation, json_t *plan)
 {
@@ -77,6 +82,7 @@ finish(struct evacuation *evacuation, json_t *plan)
     char why[200];
     json_t *left;
     size_t i;
+
     json_array_foreach(plan, i, left) {
         json_t *tried = json_object_get(evacuation->tried, json_str(left, "guest"));
         if (tried)
@@ -86,6 +92,7 @@ finish(struct evacuation *evacuation, json_t *plan)
         json_object_del(left, "to");
         json_object_del(left, "soon");
     }
+
     json_t *result = json_pack("{s:s, s:O, s:O}", "host", self, "moved", evacuation->moved, "left",
                                plan);
     if (evacuation->resumed) /* "moved" has only those since the restart */
@@ -95,6 +102,7 @@ finish(struct evacuation *evacuation, json_t *plan)
              json_array_size(plan) == 1 ? " is" : "s are", self);
     if (json_array_size(plan))
         api_set_incomplete(result, evacuation->cancelled ? -ECANCELED : BOT_EPEER, why);
+
     release(evacuation);
     rpc_request_result(request, result);
 }
@@ -111,6 +119,7 @@ note_failure(struct evacuation *evacuation, const struct slot *slot,
         json_object_set_new(evacuation->tried, slot->guest, why);
         return;
     }
+
     if (!json_object_get(evacuation->avoid, slot->guest))
         json_object_set_new(evacuation->avoid, slot->guest, json_object());
     json_object_set_new(json_object_get(evacuation->avoid, slot->guest), slot->to, why);
@@ -132,6 +141,7 @@ on_migrated(void *data, const struct rpc_answer *answer)
                                                     json_text(answer->result, "to")),
                                        "moved", answer->result));
     }
+
     slot->guest[0] = '\0';
     evacuation->outdated = true;
     agent_timer(evacuation->guests->agent, &evacuation->timer, 0, step, evacuation);
@@ -169,10 +179,14 @@ static void
 migrate(struct evacuation *evacuation, struct slot *slot, const json_t *planned)
 {
     struct agent *agent = evacuation->guests->agent;
-    const struct rpc_callback callback = { on_migrated, on_progress, slot };
+    const struct rpc_callback callback = { .done = on_migrated,
+                                           .progress = on_progress,
+                                           .data = slot };
+
     slot->evacuation = evacuation;
-    snprintf(slot->guest, sizeof slot->guest, "%s", json_text(planned, "guest"));
-    snprintf(slot->to, sizeof slot->to, "%s", json_text(planned, "to"));
+    snprintf(slot->guest, sizeof slot->guest, "%s", json_str(planned, "guest"));
+    snprintf(slot->to, sizeof slot->to, "%s", json_str(planned, "to"));
+
     json_t *args = json_pack("{s:s, s:s, s:s}", "guest", slot->guest, "to", slot->to, "from",
                              agent->host.name);
     rpc_verbs_call(agent->client_verbs, "guest.migrate",
@@ -187,14 +201,17 @@ start_migrations(struct evacuation *evacuation, const json_t *plan)
     const json_t *planned;
     bool busy = false;
     size_t i;
+
     json_array_foreach(plan, i, planned) {
-        const char *guest = json_text(planned, "guest");
+        const char *guest = json_str(planned, "guest");
         bool tried = json_object_get(evacuation->tried, guest);
         struct slot *slot = slot_of(evacuation, "");
         if (slot && !tried && rpc_args_text(planned, "to") && !slot_of(evacuation, guest))
             migrate(evacuation, slot, planned);
-        busy = busy || json_is_true(json_object_get(planned, "soon")) ||
-               (!tried && array_time_ms() < evacuation->patient_until_ms);
+
+        if (json_flag(planned, "soon") ||
+            (!tried && array_time_ms() < evacuation->patient_until_ms))
+            busy = true;
     }
     return busy;
 }
@@ -206,11 +223,13 @@ patience_ms(const struct evacuation *evacuation, const json_t *plan)
     uint64_t longest_ms = 0;
     const json_t *planned;
     size_t i;
+
     json_array_foreach(plan, i, planned) {
         const struct guest *guest = guest_find(evacuation->guests->host,
-                                               json_text(planned, "guest"));
-        if (!guest || !json_is_true(json_object_get(planned, "soon")))
+                                               json_str(planned, "guest"));
+        if (!guest || !json_flag(planned, "soon"))
             continue;
+
         enum guest_state state = guest_machine(guest)->state;
         uint64_t ms = state == GUEST_MIGRATING || state == GUEST_INCOMING
                           ? migration_limit_ms((struct migration_limit){ 0 }, guest)
@@ -225,14 +244,19 @@ on_planned(void *data, json_t *plan)
 {
     struct evacuation *evacuation = data;
     struct agent *agent = evacuation->guests->agent;
+
     evacuation->planning = false;
     if (!plan) /* botellad is stopping */
         return;
+
     /* Turning maintenance off takes the evacuation back. */
     if (!maintenance_is_on(&evacuation->guests->maintenance))
         evacuation->cancelled = true;
-    bool busy = !evacuation->outdated && !evacuation->cancelled &&
-                start_migrations(evacuation, plan);
+
+    bool busy = false;
+    if (!evacuation->outdated && !evacuation->cancelled)
+        busy = start_migrations(evacuation, plan);
+
     if (evacuation->outdated) {
         agent_timer(agent, &evacuation->timer, 0, step, evacuation);
     } else if (is_migrating(evacuation)) {
@@ -254,10 +278,12 @@ step(void *data)
     evacuation->timer = 0;
     if (evacuation->planning)
         return;
+
     evacuation->outdated = false;
-    evacuation->planning = !plan_moves(evacuation->guests->plan, NULL, evacuation->avoid,
-                                       on_planned, evacuation);
-    if (!evacuation->planning)
+    int error = plan_moves(evacuation->guests->plan, NULL, evacuation->avoid, on_planned,
+                           evacuation);
+    evacuation->planning = !error;
+    if (error)
         agent_timer(evacuation->guests->agent, &evacuation->timer, POLL_MS, step, evacuation);
 }
 
@@ -286,16 +312,18 @@ guests_on_evacuate(struct rpc_request *request, json_t *args, void *data)
 {
     struct guests *guests = data;
     const char *self = guests->agent->host.name;
-    bool resumed = json_is_true(json_object_get(args, "resumed"));
+    bool resumed = json_flag(args, "resumed");
     long long parallel = json_number(args, "parallel");
+
     if (!migration_limit_parse(request, args, &(struct migration_limit){ 0 }))
         return;
-    if (json_is_true(json_object_get(args, "dry_run"))) {
+    if (json_flag(args, "dry_run")) {
         int error = plan_moves(guests->plan, NULL, NULL, on_dry_run, request);
         if (error)
             rpc_request_error(request, error, "cannot plan: %s", bot_strerror(error));
         return;
     }
+
     if (guests->evacuation) {
         rpc_request_error(request, -EBUSY, "host %s is being evacuated already; see botella tasks",
                           self);
@@ -303,6 +331,7 @@ guests_on_evacuate(struct rpc_request *request, json_t *args, void *data)
     }
     if (!resumed && !guests_set_maintenance(guests, request, true))
         return;
+
     struct evacuation *evacuation = malloc(sizeof *evacuation);
     if (!evacuation) {
         rpc_request_error(request, -ENOMEM, "out of memory");
@@ -320,6 +349,7 @@ guests_on_evacuate(struct rpc_request *request, json_t *args, void *data)
         .resumed = resumed,
     };
     guests->evacuation = evacuation;
+
     rpc_request_on_gone(request, on_cancel, evacuation);
     rpc_request_progress(request, json_pack("{s:{s:s}}", "begun", "host", self));
     agent_timer(guests->agent, &evacuation->timer, resumed ? RECONNECT_MS : 0, step, evacuation);

@@ -28,6 +28,7 @@
 #define RESUME_POLL_MS 200
 #define RESUME_MS 120000
 
+/* One call of guest.migrate, from its arrival until finish() answers and frees it. */
 struct move {
     struct move *next;
     struct guests *guests;
@@ -35,10 +36,12 @@ struct move {
     char guest[GUEST_NAME_SIZE], volume[37];
     char to[ROSTER_NAME_SIZE]; /* "": any host; not chosen yet */
     struct migration_limit limit;
-    bool dry_run, started, cancelled;
-    uint64_t until_ms;
+    bool dry_run;
+    bool started; /* migrate/ has been given the migration, so cancelling must tell it */
+    bool cancelled;
+    uint64_t until_ms; /* array time at which the wait for QEMU's exit or the run record ends */
     qb_loop_timer_handle timer;
-    json_t *result;
+    json_t *result; /* NULL until it has succeeded */
 };
 
 static struct move *
@@ -49,11 +52,11 @@ new_move(struct guests *guests, struct rpc_request *request, const json_t *args)
         rpc_request_error(request, -ENOMEM, "out of memory");
         return NULL;
     }
+
     *move = (struct move){ .next = guests->moves, .guests = guests, .request = request };
-    snprintf(move->guest, sizeof move->guest, "%s", json_text(args, "guest"));
+    snprintf(move->guest, sizeof move->guest, "%s", json_str(args, "guest"));
     snprintf(move->volume, sizeof move->volume, "%s", json_text(args, "volume"));
-    if (rpc_args_text(args, "to"))
-        snprintf(move->to, sizeof move->to, "%s", rpc_args_text(args, "to"));
+    snprintf(move->to, sizeof move->to, "%s", json_str(args, "to"));
     guests->moves = move;
     return move;
 }
@@ -66,10 +69,12 @@ finish(struct move *move, int error, const char *why)
         link = &(*link)->next;
     *link = move->next;
     agent_timer_stop(move->guests->agent, &move->timer);
+
     if (error)
         rpc_request_error(move->request, error, "%s", why);
     else
         rpc_request_result(move->request, json_incref(move->result));
+
     json_decref(move->result);
     free(move);
 }
@@ -103,11 +108,18 @@ await_exit(void *data)
     struct move *move = data;
     struct agent *agent = move->guests->agent;
     const struct rpc_callback callback = { .done = on_flushed, .data = move };
+
     move->timer = 0;
-    if (is_in_state(move, GUEST_STOPPING) && array_time_ms() < move->until_ms)
+    if (is_in_state(move, GUEST_STOPPING) && array_time_ms() < move->until_ms) {
         agent_timer(agent, &move->timer, EXIT_POLL_MS, await_exit, move);
-    else if (agent_call_host(agent, json_text(move->result, "to"), "gossip.flush", NULL,
-                             2 * GOSSIP_BARRIER_MS, &callback))
+        return;
+    }
+
+    /* The destination tells all hosts that it runs the guest.  If it cannot be asked, the guest has
+     * moved nevertheless. */
+    int error = agent_call_host(agent, json_str(move->result, "to"), "gossip.flush", NULL,
+                                2 * GOSSIP_BARRIER_MS, &callback);
+    if (error)
         finish(move, 0, "");
 }
 
@@ -119,26 +131,29 @@ on_migrated(void *data, const struct rpc_answer *answer)
         finish(move, answer->error, answer->message);
         return;
     }
+
     move->result = json_copy(answer->result);
     const struct guest *guest = guest_find(move->guests->host, move->guest);
     move->until_ms = array_time_ms() + EXIT_MS + (guest ? guest_machine(guest)->memory_ms : 0);
     agent_timer(move->guests->agent, &move->timer, 0, await_exit, move);
 }
 
-/* --- after a restart of botellad: migrate/ completes or undoes it, and the record says which ---
- */
+/* --- after a restart of botellad -------------------------------------------------------------- */
 
 static void await_outcome(void *data);
 
+/* migrate/ has completed or undone the migration by now, and the run record says which. */
 static void
 on_record(void *data, const struct rpc_answer *answer)
 {
     struct move *move = data;
     const char *self = move->guests->agent->host.name;
     const json_t *owner = json_object_get(answer->result, "owner");
-    const char *host = json_is_true(json_object_get(owner, "alive")) ? rpc_args_text(owner, "host")
-                                                                     : NULL;
+    const char *host = json_flag(owner, "alive") ? rpc_args_text(owner, "host") : NULL;
+    bool has_arrived = host && strcmp(host, self) != 0 &&
+                       (!move->to[0] || strcmp(host, move->to) == 0);
     char why[300];
+
     if (answer->error && array_time_ms() < move->until_ms) {
         agent_timer(move->guests->agent, &move->timer, RESUME_POLL_MS, await_outcome, move);
     } else if (answer->error) {
@@ -147,10 +162,10 @@ on_record(void *data, const struct rpc_answer *answer)
                  "now: %.100s",
                  move->guest, answer->message);
         finish(move, BOT_EUNKNOWN, why);
-    } else if (host && strcmp(host, self) != 0 && (!move->to[0] || strcmp(host, move->to) == 0)) {
+    } else if (has_arrived) {
         json_t *result = json_pack("{s:s, s:s, s:s, s:n, s:n, s:b}", "guest", move->guest, "from",
                                    self, "to", host, "total_ms", "downtime_ms", "resumed", true);
-        on_migrated(move, &(struct rpc_answer){ 0, "", result });
+        on_migrated(move, &(struct rpc_answer){ .message = "", .result = result });
         json_decref(result);
     } else {
         snprintf(why, sizeof why, "botellad was restarted during the migration: guest %s %s%s",
@@ -165,12 +180,20 @@ await_outcome(void *data)
     struct move *move = data;
     struct volume *volume = volumes_find(move->guests->agent->volumes, move->volume);
     const struct rpc_callback callback = { .done = on_record, .data = move };
+
     move->timer = 0;
-    if (is_in_state(move, GUEST_MIGRATING))
+    if (is_in_state(move, GUEST_MIGRATING)) {
         agent_timer(move->guests->agent, &move->timer, RESUME_POLL_MS, await_outcome, move);
-    else if (!volume || volume_call(volume, "guest.show", json_pack("{s:s}", "name", move->guest),
-                                    SHOW_MS, &callback))
-        on_record(move, &(struct rpc_answer){ -ENODEV, "its volume is not mounted", NULL });
+        return;
+    }
+
+    int error = -ENODEV;
+    if (volume)
+        error = volume_call(volume, "guest.show", json_pack("{s:s}", "name", move->guest), SHOW_MS,
+                            &callback);
+    if (error)
+        on_record(move,
+                  &(struct rpc_answer){ .error = -ENODEV, .message = "its volume is not mounted" });
 }
 
 /* --- starting --------------------------------------------------------------------------------- */
@@ -202,7 +225,8 @@ refuse(struct move *move, int error, const char *format, ...)
     finish(move, error, why);
 }
 
-/* After a wait.  Returns NULL if the move has ended. */
+/* Looks the guest up again after a wait.  If the move was cancelled or the guest is down, this ends
+ * the move and returns NULL. */
 static struct guest *
 still_here(struct move *move)
 {
@@ -216,16 +240,29 @@ still_here(struct move *move)
     return NULL;
 }
 
+/* 'move' may have been freed: only its address is compared. */
+static bool
+is_listed(const struct guests *guests, const struct move *move)
+{
+    for (const struct move *other = guests->moves; other; other = other->next)
+        if (other == move)
+            return true;
+    return false;
+}
+
 static void
 start(struct move *move, struct guest *guest)
 {
     struct guests *guests = move->guests;
     char why[GUEST_WHY_SIZE] = "";
-    const struct rpc_callback callback = { on_migrated, on_progress, move };
+    const struct rpc_callback callback = { .done = on_migrated,
+                                           .progress = on_progress,
+                                           .data = move };
     struct rpc_request *inner = rpc_request_new("guest.migrate", json_object(),
                                                 rpc_request_peer(move->request), &callback);
     if (!inner)
         return;
+
     move->started = true;
     int error = migrations_start(guests->migrations, guest, move->to, move->limit, inner, why,
                                  sizeof why);
@@ -233,15 +270,15 @@ start(struct move *move, struct guest *guest)
         rpc_request_error(inner, error, "%s", why);
         return;
     }
-    /* It may have failed already, and then 'move' is gone. */
-    for (const struct move *other = guests->moves; other; other = other->next) {
-        if (other != move)
-            continue;
-        failover_sends(guests->failover, move->to, guest_conf(guest)->memory_bytes);
-        rpc_request_progress(move->request,
-                             json_pack("{s:{s:s, s:s, s:s}}", "begun", "guest", move->guest, "from",
-                                       guests->agent->host.name, "to", move->to));
-    }
+
+    /* The migration may have failed already, and then 'move' is gone. */
+    if (!is_listed(guests, move))
+        return;
+
+    failover_sends(guests->failover, move->to, guest_conf(guest)->memory_bytes);
+    rpc_request_progress(move->request,
+                         json_pack("{s:{s:s, s:s, s:s}}", "begun", "guest", move->guest, "from",
+                                   guests->agent->host.name, "to", move->to));
 }
 
 /* Whether 'guest' may go there, as far as the cluster is concerned; else the move has ended. */
@@ -254,6 +291,7 @@ may_go(struct move *move, struct guest *guest)
     const struct volume *volume = guests_volume_of(guests, guest);
     uint64_t since_ns = failover_quarantined_ns(guests->failover, to);
     char age[32];
+
     if (volume && volume->claimed_zone[0] && host &&
         !roster_zones_have(&host->zones, volume->claimed_zone))
         refuse(move, BOT_EZONE, "host %s is not in zone %s, to which guest %s belongs", to,
@@ -278,6 +316,7 @@ on_surveyed(void *data, int error, const char *why, json_t *forecast)
         refuse(move, error, "guest %s cannot be migrated to %s: %s", move->guest, move->to, why);
         return;
     }
+
     json_object_set_new(forecast, "timeout_ms", json_integer((json_int_t)move->limit.ms));
     json_object_set_new(forecast, "on_timeout",
                         json_string(move->limit.pause ? "pause" : "cancel"));
@@ -297,9 +336,12 @@ on_fit(void *data, json_t *reasons)
         finish(move, error, why);
         return;
     }
+
     struct guest *guest = still_here(move);
-    error = guest ? migrations_survey(move->guests->migrations, guest, move->to, on_surveyed, move)
-                  : 0;
+    if (!guest)
+        return;
+
+    error = migrations_survey(move->guests->migrations, guest, move->to, on_surveyed, move);
     if (error)
         on_surveyed(move, error, bot_strerror(error), NULL);
 }
@@ -332,25 +374,33 @@ static void
 on_planned(void *data, json_t *plan)
 {
     struct move *move = data;
-    const char *to = rpc_args_text(json_array_get(plan, 0), "to");
-    const char *reason = rpc_args_text(json_array_get(plan, 0), "why");
-    char why[GUEST_WHY_SIZE];
     if (!plan) {
         finish(move, -ECANCELED, "botellad is stopping");
         return;
     }
+
     struct guest *guest = still_here(move);
-    if (guest && !to) {
+    if (!guest)
+        return;
+
+    const char *to = rpc_args_text(json_array_get(plan, 0), "to");
+    if (!to) {
+        const char *reason = rpc_args_text(json_array_get(plan, 0), "why");
         refuse(move, BOT_EREFUSED, "no host can take guest %s: %s", move->guest,
                reason ? reason : "its volume is unavailable");
-    } else if (guest &&
-               authorize_destination(move->guests->agent->calls, rpc_request_peer(move->request),
-                                     to, why, sizeof why)) {
-        finish(move, -EACCES, why);
-    } else if (guest) {
-        snprintf(move->to, sizeof move->to, "%s", to);
-        go(move, guest);
+        return;
     }
+
+    /* The call named no destination, so the caller's right to this one is still unchecked. */
+    char why[GUEST_WHY_SIZE];
+    if (authorize_destination(move->guests->agent->calls, rpc_request_peer(move->request), to, why,
+                              sizeof why)) {
+        finish(move, -EACCES, why);
+        return;
+    }
+
+    snprintf(move->to, sizeof move->to, "%s", to);
+    go(move, guest);
 }
 
 static void
@@ -359,12 +409,14 @@ migrate(struct guests *guests, struct rpc_request *request, const json_t *args, 
     struct migration_limit limit;
     if (!migration_limit_parse(request, args, &limit))
         return;
+
     struct move *move = new_move(guests, request, args);
     if (!move)
         return;
     move->limit = (struct migration_limit){ true, migration_limit_ms(limit, guest), limit.pause };
-    move->dry_run = json_is_true(json_object_get(args, "dry_run"));
+    move->dry_run = json_flag(args, "dry_run");
     rpc_request_on_gone(request, on_cancel, move);
+
     if (move->to[0]) {
         go(move, guest);
         return;
@@ -377,8 +429,9 @@ migrate(struct guests *guests, struct rpc_request *request, const json_t *args, 
 static void
 cancel(struct guests *guests, struct rpc_request *request, const json_t *args)
 {
-    const char *name = json_text(args, "guest");
-    bool waits = !json_is_true(json_object_get(args, "no_wait"));
+    const char *name = json_str(args, "guest");
+    bool waits = !json_flag(args, "no_wait");
+
     int error = migrations_cancel(guests->migrations, name, waits ? request : NULL);
     if (error == -EALREADY)
         rpc_request_error(request, error, "the migration of guest %s is being cancelled already",
@@ -393,10 +446,13 @@ cancel(struct guests *guests, struct rpc_request *request, const json_t *args)
 static struct guest *
 find_here(struct guests *guests, const json_t *args)
 {
-    struct guest *guest = guest_find(guests->host, json_text(args, "guest"));
-    const struct volume *volume = guest ? guests_volume_of(guests, guest) : NULL;
+    struct guest *guest = guest_find(guests->host, json_str(args, "guest"));
+    if (!guest || guest_is_down(guest))
+        return NULL;
+
+    const struct volume *volume = guests_volume_of(guests, guest);
     const char *meant = rpc_args_text(args, "volume");
-    if (!guest || guest_is_down(guest) || (meant && (!volume || strcmp(volume->uuid, meant) != 0)))
+    if (meant && (!volume || strcmp(volume->uuid, meant) != 0))
         return NULL;
     return guest;
 }
@@ -404,13 +460,16 @@ find_here(struct guests *guests, const json_t *args)
 static void
 refuse_absent(struct guests *guests, struct rpc_request *request, const json_t *args)
 {
-    const char *name = json_text(args, "guest"), *volume = rpc_args_text(args, "volume");
+    const char *name = json_text(args, "guest");
+    const char *volume = rpc_args_text(args, "volume");
     const struct inventory_table *table = inventory_table(guests->agent->inventory);
-    const struct inventory_entry *entry = volume ? inventory_table_find(table, volume, name) : NULL;
+    const struct inventory_entry *entry =
+        volume ? inventory_table_find(table, volume, json_str(args, "guest")) : NULL;
     const char *owner = entry ? inventory_owner(table, entry) : NULL;
+
     if (!entry || !entry->facts)
         rpc_request_error(request, -ENOENT, "there is no guest %.64s", name);
-    else if (json_is_true(json_object_get(args, "cancel")) &&
+    else if (json_flag(args, "cancel") &&
              (owner || rpc_request_peer(request)->kind == RPC_PEER_HOST))
         rpc_request_error(request, BOT_EREFUSED, "guest %s is not being migrated", name);
     else
@@ -418,27 +477,38 @@ refuse_absent(struct guests *guests, struct rpc_request *request, const json_t *
                           owner ? " on " : "", owner ? guests->agent->host.name : "");
 }
 
+/* Continues a call that was in progress when botellad was restarted. */
+static void
+resume(struct guests *guests, struct rpc_request *request, const json_t *args)
+{
+    struct move *move = new_move(guests, request, args);
+    if (!move)
+        return;
+
+    move->until_ms = array_time_ms() + RESUME_MS;
+    move->started = true;
+    rpc_request_on_gone(request, on_cancel, move);
+    await_outcome(move);
+}
+
 void
 guests_on_migrate(struct rpc_request *request, json_t *args, void *data)
 {
     struct guests *guests = data;
-    const char *to = rpc_args_text(args, "to"), *from = rpc_args_text(args, "from");
+    const char *to = rpc_args_text(args, "to");
+    const char *from = rpc_args_text(args, "from");
     const struct roster *roster = guests->agent->host.roster;
     struct guest *guest = find_here(guests, args);
-    struct move *move;
-    if (json_is_true(json_object_get(args, "resumed"))) {
-        if ((move = new_move(guests, request, args))) {
-            move->until_ms = array_time_ms() + RESUME_MS;
-            move->started = true;
-            rpc_request_on_gone(request, on_cancel, move);
-            await_outcome(move);
-        }
-    } else if ((to && !roster_find(roster, to)) || (from && !roster_find(roster, from))) {
-        rpc_request_error(request, -ENOENT, "there is no host %.64s in the cluster",
-                          to && !roster_find(roster, to) ? to : from);
+
+    if (json_flag(args, "resumed")) {
+        resume(guests, request, args);
+    } else if (to && !roster_find(roster, to)) {
+        rpc_request_error(request, -ENOENT, "there is no host %.64s in the cluster", to);
+    } else if (from && !roster_find(roster, from)) {
+        rpc_request_error(request, -ENOENT, "there is no host %.64s in the cluster", from);
     } else if (!guest) {
         refuse_absent(guests, request, args);
-    } else if (json_is_true(json_object_get(args, "cancel"))) {
+    } else if (json_flag(args, "cancel")) {
         cancel(guests, request, args);
     } else if (from && strcmp(from, guests->agent->host.name) != 0) {
         rpc_request_error(request, BOT_ENOTRUNNING, "guest %s is not running on %s",

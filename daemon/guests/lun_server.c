@@ -35,8 +35,9 @@
 
 struct server {
     char **argv;
-    bool shared, incoming, readonly, reservations, claimed;
-    uint64_t base;
+    bool shared, incoming, readonly, reservations; /* from GUEST_LUN_FLAGS */
+    bool claimed;                                  /* 'fence' is held and must be released */
+    uint64_t base;                                 /* lun_fence_base() of the guest */
     struct lun *lun;
     struct lun_queue *queue;
     struct lun_fence fence;
@@ -69,6 +70,7 @@ admit_path(struct server *server, unsigned path)
         error = lun_fence_renew(server->queue, &server->fence, path);
     else
         error = lun_path_allow(server->queue, path, true);
+
     if (error == BOT_ERESERVED) {
         log_err("%s: this host's reservation key is gone; writes fail until the guest is restarted",
                 server->argv[GUEST_LUN_SOURCE]);
@@ -80,6 +82,7 @@ admit_path(struct server *server, unsigned path)
     }
 }
 
+/* The thread that admits the paths which have come back, until the server ends. */
 static void *
 keep_paths(void *arg)
 {
@@ -102,6 +105,7 @@ take_lock(struct server *server)
     static const uint8_t seed[16] = "botella lun lock";
     const struct lun_info *info = &server->lun->info;
     char path[PATH_MAX];
+
     snprintf(path, sizeof path, "%s/luns", server->argv[GUEST_LUN_RUN_DIR]);
     (void)mkdir(path, 0700);
     snprintf(path, sizeof path, "%s/luns/%016" PRIx64 ".%s", server->argv[GUEST_LUN_RUN_DIR],
@@ -110,6 +114,7 @@ take_lock(struct server *server)
     server->lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (server->lock < 0)
         return -errno;
+
     for (int waited_ms = 0; waited_ms < LOCK_WAIT_MS; waited_ms += RETRY_MS) {
         if (flock(server->lock, LOCK_EX | LOCK_NB) == 0)
             return 0;
@@ -127,6 +132,7 @@ check_unused(struct server *server)
     bool read_only;
     char said[WHY_SIZE];
     int error = vmfs_super_read(server->lun, server->queue, &super, &read_only, said, sizeof said);
+
     if (error != BOT_EMAGIC) {
         bool volume = !error || error == BOT_EVERSION || error == BOT_EFEATURE ||
                       error == BOT_EIDENTITY || error == BOT_ECHECKSUM;
@@ -134,6 +140,7 @@ check_unused(struct server *server)
                  volume ? "it holds a Botella volume" : said);
         return BOT_EREFUSED;
     }
+
     if (server->shared && server->lun->info.block_bytes != 512) {
         snprintf(server->why, sizeof server->why, "a shared LUN must have blocks of 512 bytes");
         return BOT_EREFUSED;
@@ -154,6 +161,7 @@ open_lun(struct server *server)
         .secret_file = access(server->secret, F_OK) ? NULL : server->secret,
         .timeout_ms = IO_TIMEOUT_MS,
     };
+
     int error = lun_open(source, &options, &server->lun, server->why, sizeof server->why);
     if (error)
         return error;
@@ -161,9 +169,12 @@ open_lun(struct server *server)
         snprintf(server->why, sizeof server->why, "an NVMe namespace can only hold a volume");
         return -EOPNOTSUPP;
     }
+
     error = take_lock(server);
     if (error || server->lun->info.reach != LUN_REACH_BLOCK)
         return error;
+
+    /* An exclusive open of a block device fails while the kernel or another program claims it. */
     CLEANUP_CLOSE int fd = open(source, O_RDONLY | O_EXCL | O_CLOEXEC);
     if (fd < 0 && errno == EBUSY) {
         snprintf(server->why, sizeof server->why, "this host has mounted it, or uses it otherwise");
@@ -178,13 +189,19 @@ prepare(struct server *server)
     const struct lun_queue_options options = { .role = server->role,
                                                .event = on_event,
                                                .arg = server };
+
     int error = open_lun(server);
-    if (!error)
-        error = lun_queue_open(server->lun, &options, &server->queue);
-    if (!error)
-        error = check_unused(server);
-    if (error || server->readonly)
+    if (error)
         return error;
+    error = lun_queue_open(server->lun, &options, &server->queue);
+    if (error)
+        return error;
+    error = check_unused(server);
+    if (error)
+        return error;
+
+    if (server->readonly)
+        return 0;
     if (server->reservations)
         return lun_share_join(server->queue, server->argv[GUEST_LUN_VOLUME],
                               server->argv[GUEST_LUN_GUEST], server->incoming, &server->share,
@@ -203,6 +220,7 @@ serve(struct server *server)
     int error = -pthread_create(&keeper, NULL, keep_paths, server);
     if (error)
         return error;
+
     const struct lun_scsi_disk disk = {
         .queue = server->queue,
         .share = server->share,
@@ -212,9 +230,23 @@ serve(struct server *server)
         lun_vhost_serve(PROCESS_FD_FIRST, &disk);
     else
         lun_nbd_serve(PROCESS_FD_FIRST, server->queue);
+
     server->ending = true;
     sem_post(&server->wake);
     return -pthread_join(keeper, NULL);
+}
+
+/* Tells QEMU, or its log, why the LUN is not served. */
+static void
+report_refusal(const struct server *server, int error)
+{
+    char text[WHY_SIZE * 2];
+    snprintf(text, sizeof text, "LUN %.300s cannot be used: %s", server->argv[GUEST_LUN_SOURCE],
+             server->why[0] ? server->why : bot_strerror(error));
+    if (server->reservations) /* vhost-user cannot carry a message */
+        (void)fprintf(stderr, GUEST_LUN_REFUSAL "%s\n", text);
+    else
+        lun_nbd_refuse(PROCESS_FD_FIRST, text);
 }
 
 int
@@ -222,6 +254,7 @@ lun_server_main(int argc, char **argv)
 {
     if (argc != GUEST_LUN_ARGUMENTS)
         return 2;
+
     struct server server = { .argv = argv, .lock = -1 };
     server.shared = strchr(argv[GUEST_LUN_FLAGS], 's') != NULL;
     server.incoming = strchr(argv[GUEST_LUN_FLAGS], 'i') != NULL;
@@ -229,27 +262,26 @@ lun_server_main(int argc, char **argv)
     server.reservations = strchr(argv[GUEST_LUN_FLAGS], 'p') != NULL;
     server.base = lun_fence_base(argv[GUEST_LUN_GUEST], server.shared);
     snprintf(server.role, sizeof server.role, "g%08" PRIx32, (uint32_t)(server.base >> 16));
+
     (void)prctl(PR_SET_NAME, "botella-lun");
     log_open("botella-lun", true, false); /* into the log of its QEMU */
     sem_init(&server.wake, 0, 0);
+
     int error = prepare(&server);
     if (!error)
         error = serve(&server);
-    if (lun_share_leave(server.share) ||
-        (server.claimed && lun_fence_release(server.queue, &server.fence)))
+
+    int key_error = lun_share_leave(server.share);
+    if (!key_error && server.claimed)
+        key_error = lun_fence_release(server.queue, &server.fence);
+    if (key_error)
         log_warn("%s: the reservation key is left behind", argv[GUEST_LUN_SOURCE]);
     lun_queue_close(server.queue);
     lun_close(server.lun);
     if (server.lock >= 0)
         close(server.lock);
-    if (error) {
-        char text[WHY_SIZE * 2];
-        snprintf(text, sizeof text, "LUN %.300s cannot be used: %s", argv[GUEST_LUN_SOURCE],
-                 server.why[0] ? server.why : bot_strerror(error));
-        if (server.reservations) /* vhost-user cannot carry a message */
-            (void)fprintf(stderr, GUEST_LUN_REFUSAL "%s\n", text);
-        else
-            lun_nbd_refuse(PROCESS_FD_FIRST, text);
-    }
+
+    if (error)
+        report_refusal(&server, error);
     return error ? 1 : 0;
 }

@@ -43,24 +43,29 @@ value_of(char *line, const char *key)
 {
     if (strncmp(line, key, strlen(key)) != 0)
         return NULL;
+
     char *at = line + strlen(key);
     at += strspn(at, " \t");
     if (*at != ':' && *at != '=')
         return NULL;
+
     at += 1 + strspn(at + 1, " \t\"'");
     at[strcspn(at, "\"'\n")] = '\0';
     return at;
 }
 
+/* Returns the first value of 'key' in the file 'name', or "".  It is stored in 'line'. */
 static const char *
 find_value(const char *root, const char *name, const char *key, char *line, int size)
 {
     FILE *file = open_below(root, name);
+    if (!file)
+        return "";
+
     const char *value = NULL;
-    while (file && !value && fgets(line, size, file))
+    while (!value && fgets(line, size, file))
         value = value_of(line, key);
-    if (file)
-        (void)fclose(file);
+    (void)fclose(file);
     return value ? value : "";
 }
 
@@ -71,6 +76,7 @@ count_cpus(const char *root, json_t *hardware)
     char line[4096], socket[32] = "", core[80];
     FILE *file = open_below(root, "proc/cpuinfo");
     uint64_t threads = 0;
+
     while (file && fgets(line, sizeof line, file)) {
         const char *value;
         if (value_of(line, "processor")) {
@@ -85,6 +91,7 @@ count_cpus(const char *root, json_t *hardware)
     }
     if (file)
         (void)fclose(file);
+
     set_count(hardware, "sockets", json_object_size(sockets));
     set_count(hardware, "cores", json_object_size(cores));
     set_count(hardware, "threads", threads);
@@ -99,6 +106,7 @@ machine_hardware(const char *root)
                                           { "firmware", "sys/class/dmi/id/bios_version" } };
     json_t *hardware = json_object();
     char text[256];
+
     for (size_t i = 0; i < ARRAY_SIZE(dmi); i++)
         set_text(hardware, dmi[i][0], sysfs_text(root, dmi[i][1], text, sizeof text));
     set_text(hardware, "cpu", find_value(root, "proc/cpuinfo", "model name", text, sizeof text));
@@ -117,14 +125,17 @@ ask_version(const char *root, const char *program, const char *option, json_t *v
     char path[PATH_MAX];
     CLEANUP_FREE char *output = NULL;
     const char *argv[] = { path, option, NULL };
+
     snprintf(path, sizeof path, "%s%s", root, program);
-    char *at = process_output((char *const *)argv, PROGRAM_MS, &output)
-                   ? NULL
-                   : strstr(output, "version ");
+    if (process_output((char *const *)argv, PROGRAM_MS, &output))
+        return;
+
+    char *at = strstr(output, "version ");
     if (!at)
         return;
     at += strlen("version ");
-    at += *at == '\'';
+    if (*at == '\'')
+        at++;
     at[strcspn(at, "'\n")] = '\0';
     set_text(versions, key, at);
 }

@@ -17,14 +17,18 @@
 static void
 add_hardware(struct agent *agent, json_t *host)
 {
-    const char *name = json_text(host, "name");
+    const char *name = json_str(host, "name");
     const struct inventory_host *known = inventory_table_host(inventory_table(agent->inventory),
                                                               name);
-    const json_t *report = known ? known->report : NULL, *offer = json_object_get(report, "offer");
+    const json_t *report = known ? known->report : NULL;
+    const json_t *offer = json_object_get(report, "offer");
     unsigned protocol = protocol_of(agent, name);
+
     json_object_set_new(host, "protocol", protocol ? json_integer(protocol) : json_null());
     json_object_set(host, "cpu_model", json_array_get(json_object_get(offer, "cpus"), 0));
     json_object_set(host, "ksm_saved_bytes", json_object_get(report, "ksm_saved_bytes"));
+
+    /* Reports are rounded down to KSM_STEP_BYTES, but this host knows its exact figure. */
     if (strcmp(name, agent->host.name) == 0)
         json_object_set_new(host, "ksm_saved_bytes", json_integer((json_int_t)ksm_saved_bytes()));
 }
@@ -36,6 +40,7 @@ list_hosts(struct agent *agent)
     api_join_host_states(status);
     json_t *hosts = json_incref(json_object_get(status, "hosts"));
     json_decref(status);
+
     for (size_t i = 0; i < json_array_size(hosts); i++)
         add_hardware(agent, json_array_get(hosts, i));
     return hosts;
@@ -55,18 +60,24 @@ static json_t *
 list_zones(struct agent *agent)
 {
     const struct roster *roster = agent->host.roster;
-    json_t *zones = json_array(), *volumes = inventory_volumes(agent->inventory), *volume;
+    json_t *zones = json_array();
+    json_t *volumes = inventory_volumes(agent->inventory);
+    json_t *volume;
     size_t n;
+
     for (unsigned i = 0; i < roster->host_count; i++)
         for (unsigned j = 0; j < roster->hosts[i].zones.count; j++)
             add_to_zone(zones, roster->hosts[i].zones.names[j], "hosts", roster->hosts[i].name);
+
+    /* Volumes without a zone are listed under the zone "-". */
     json_array_foreach(volumes, n, volume)
         add_to_zone(zones, json_text(volume, "zone"), "volumes", json_text(volume, "label"));
     json_decref(volumes);
+
     for (n = 0; n < json_array_size(zones); n++) {
         struct qemu_zone common;
         json_t *zone = json_array_get(zones, n);
-        zone_hardware_choose(agent, json_text(zone, "name"), 0, &common);
+        zone_hardware_choose(agent, json_str(zone, "name"), 0, &common);
         json_object_set_new(zone, "cpu_model", json_string(common.cpu_name));
         json_object_set_new(zone, "machine", json_string(common.machine_q35));
     }
@@ -84,8 +95,11 @@ static void
 on_host_show(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
-    const char *given = rpc_args_text(args, "host"), *name = given ? given : agent->host.name;
-    json_t *hosts = list_hosts(agent), *host = json_find(hosts, "name", name);
+    const char *given = rpc_args_text(args, "host");
+    const char *name = given ? given : agent->host.name;
+    json_t *hosts = list_hosts(agent);
+
+    json_t *host = json_find(hosts, "name", name);
     if (!host)
         host = json_find(hosts, "uuid", name);
     if (host)
@@ -106,7 +120,8 @@ static void
 on_zone_show(struct rpc_request *request, json_t *args, void *agent)
 {
     const char *name = json_text(args, "zone");
-    json_t *zones = list_zones(agent), *zone = json_find(zones, "name", name);
+    json_t *zones = list_zones(agent);
+    json_t *zone = json_find(zones, "name", name);
     if (zone)
         rpc_request_result(request, json_incref(zone));
     else
@@ -117,15 +132,18 @@ on_zone_show(struct rpc_request *request, json_t *args, void *agent)
 static int
 part_open(struct agent *agent, void **ret_self)
 {
-    int error = rpc_verbs_add(agent->verbs, "host.list", on_host_list, agent);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "host.show", on_host_show, agent);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "zone.list", on_zone_list, agent);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "zone.show", on_zone_show, agent);
     *ret_self = agent;
-    return error;
+
+    int error = rpc_verbs_add(agent->verbs, "host.list", on_host_list, agent);
+    if (error)
+        return error;
+    error = rpc_verbs_add(agent->verbs, "host.show", on_host_show, agent);
+    if (error)
+        return error;
+    error = rpc_verbs_add(agent->verbs, "zone.list", on_zone_list, agent);
+    if (error)
+        return error;
+    return rpc_verbs_add(agent->verbs, "zone.show", on_zone_show, agent);
 }
 
 static void
@@ -141,6 +159,7 @@ part_report(void *self, json_t *report)
 {
     const struct agent *agent = self;
     uint64_t saved = ksm_saved_bytes() / KSM_STEP_BYTES * KSM_STEP_BYTES;
+
     json_object_set_new(report, "protocol", json_integer(PROTOCOL_VERSION));
     json_object_set_new(report, "version", json_string(PACKAGE_VERSION));
     json_object_set_new(report, "reads_days", json_true());

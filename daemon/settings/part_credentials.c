@@ -11,37 +11,14 @@
 
 #include <errno.h>
 
-static struct stored_login
-find(const struct agent *agent, const char *name)
-{
-    return (struct stored_login){ agent, SETTINGS_CREDENTIALS, name,
-                                  settings_get(agent->settings, SETTINGS_CREDENTIALS, name) };
-}
-
-void
-stored_login_resolve(const struct agent *agent, json_t *settings, const char *key)
-{
-    const struct stored_login login = find(agent, json_str(settings, key));
-    if (!text_check_name(login.name))
-        json_object_set_new(settings, key, stored_login_path(&login, "login"));
-}
-
-int
-stored_login_check(const struct agent *agent, const char *text, struct target_error *why)
-{
-    if (text_check_name(text) || find(agent, text).value)
-        return 0;
-    return target_fail(
-        why, BOT_ECONFIG,
-        "there are no credentials %s; see botella credentials set, or give an absolute path", text);
-}
-
 static json_t *
 describe(struct agent *agent, const char *name)
 {
     json_auto_t *jobs = jobs_all_settings(agent);
-    json_t *users = json_array(), *settings;
+    json_t *users = json_array();
+    json_t *settings;
     const char *job;
+
     if (json_says(settings_get(agent->settings, "alarms", "config"), "mail-credentials", name))
         json_array_append_new(users, json_string("alarms"));
     if (json_says(settings_get(agent->settings, "history", "config"), "credentials", name))
@@ -49,10 +26,13 @@ describe(struct agent *agent, const char *name)
     json_object_foreach(jobs, job, settings)
         if (json_says(settings, "mail-credentials", name))
             json_array_append_new(users, json_sprintf("job %s", job));
-    return json_pack("{s:s, s:O*, s:o}", "name", name, "zone",
-                     json_object_get(find(agent, name).value, "zone"), "used_by", users);
+
+    const json_t *value = stored_login_find(agent, name).value;
+    return json_pack("{s:s, s:O*, s:o}", "name", name, "zone", json_object_get(value, "zone"),
+                     "used_by", users);
 }
 
+/* Stores 'value', or removes the credentials if it is NULL, and answers the call. */
 static void
 store(struct agent *agent, struct rpc_request *request, const json_t *args, json_t *value)
 {
@@ -68,10 +48,11 @@ store(struct agent *agent, struct rpc_request *request, const json_t *args, json
 static void
 on_set(struct rpc_request *request, json_t *args, void *agent)
 {
-    const struct stored_login old = find(agent, json_str(args, "name"));
+    const struct stored_login old = stored_login_find(agent, json_str(args, "name"));
     json_auto_t *value = old.value ? json_deep_copy(old.value)
                                    : json_pack("{s:s}", "zone", SECTION_MANAGERS_ONLY);
     struct target_error why;
+
     int error = stored_login_take(agent, value, args, &why);
     if (error)
         rpc_request_error(request, error, "%s", why.text);
@@ -85,9 +66,10 @@ on_set(struct rpc_request *request, json_t *args, void *agent)
 static void
 on_remove(struct rpc_request *request, json_t *args, void *agent)
 {
-    const struct stored_login old = find(agent, json_str(args, "name"));
+    const struct stored_login old = stored_login_find(agent, json_str(args, "name"));
     json_auto_t *shown = describe(agent, old.name);
     char users[400];
+
     if (!old.value)
         rpc_request_error(request, -ENOENT,
                           "there are no credentials %.64s; see botella credentials ls", old.name);
@@ -103,9 +85,11 @@ on_list(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
     json_auto_t *all = settings_list(agent->settings, SETTINGS_CREDENTIALS);
-    json_t *list = json_array(), *value;
+    json_t *list = json_array();
+    json_t *value;
     const char *name;
     (void)args;
+
     json_object_foreach(all, name, value)
         json_array_append_new(list, describe(agent, name));
     rpc_request_result(request, json_pack("{s:o}", "credentials", list));
@@ -114,7 +98,8 @@ on_list(struct rpc_request *request, json_t *args, void *data)
 static void
 write_files(void *agent, const char *section, const char *name, json_t *value)
 {
-    stored_login_write(&(struct stored_login){ agent, section, name, value });
+    stored_login_write(
+        &(struct stored_login){ .agent = agent, .kind = section, .name = name, .value = value });
 }
 
 static int
@@ -122,6 +107,8 @@ open_part(struct agent *agent, void **ret_self)
 {
     if (!agent->settings)
         return -ENODATA;
+
+    /* The files of an earlier run may belong to credentials that are gone. */
     json_auto_t *all = settings_list(agent->settings, SETTINGS_CREDENTIALS);
     const char *name;
     json_t *value;
@@ -129,13 +116,19 @@ open_part(struct agent *agent, void **ret_self)
     json_object_foreach(all, name, value)
         write_files(agent, SETTINGS_CREDENTIALS, name, value);
     *ret_self = agent;
-    if (!error)
-        error = settings_watch(agent->settings, SETTINGS_CREDENTIALS, write_files, agent);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "credentials.set", on_set, agent);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "credentials.list", on_list, agent);
-    return error ? error : rpc_verbs_add(agent->verbs, "credentials.remove", on_remove, agent);
+    if (error)
+        return error;
+
+    error = settings_watch(agent->settings, SETTINGS_CREDENTIALS, write_files, agent);
+    if (error)
+        return error;
+    error = rpc_verbs_add(agent->verbs, "credentials.set", on_set, agent);
+    if (error)
+        return error;
+    error = rpc_verbs_add(agent->verbs, "credentials.list", on_list, agent);
+    if (error)
+        return error;
+    return rpc_verbs_add(agent->verbs, "credentials.remove", on_remove, agent);
 }
 
 const struct agent_part part_credentials = { .name = "credentials", .open = open_part };

@@ -7,6 +7,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/writer.h"
+#include "daemon/settings/settings.h"
 #include "templates/pieces.h"
 #include "zones/reach.h"
 #include "zones/sections.h"
@@ -30,6 +31,7 @@ stored_login_path(const struct stored_login *login, const char *member)
                         member);
 }
 
+/* Returns the text of the credentials file: the login, and a line for each attachment. */
 static json_t *
 text_of(const struct stored_login *login)
 {
@@ -37,7 +39,9 @@ text_of(const struct stored_login *login)
     for (size_t i = 0; text && i < ARRAY_SIZE(attachments); i++) {
         if (!*json_str(login->value, attachments[i].member))
             continue;
-        json_auto_t *before = text, *path = stored_login_path(login, attachments[i].member);
+
+        json_auto_t *before = text;
+        json_auto_t *path = stored_login_path(login, attachments[i].member);
         text = json_pack("s++++", json_string_value(before), "\n", attachments[i].key, " = ",
                          json_string_value(path));
     }
@@ -47,10 +51,15 @@ text_of(const struct stored_login *login)
 void
 stored_login_write_file(const struct stored_login *login, const char *member, const json_t *text)
 {
-    json_auto_t *path = text_check_name(login->name) ? NULL : stored_login_path(login, member);
-    if (path && json_string_length(text))
+    if (text_check_name(login->name))
+        return;
+    json_auto_t *path = stored_login_path(login, member);
+    if (!path)
+        return;
+
+    if (json_string_length(text))
         writer_replace(json_string_value(path), json_string_value(text), 0600, WRITER_UNSYNCED);
-    else if (path)
+    else
         writer_remove(json_string_value(path), WRITER_UNSYNCED);
 }
 
@@ -71,24 +80,38 @@ stored_login_file(const struct stored_login *login)
     return json_string_length(text) ? stored_login_path(login, "login") : NULL;
 }
 
+static bool
+mentions_encryption(const char *login)
+{
+    const char *line = login + strspn(login, " \t\r\n");
+    while (*line) {
+        if (!strncmp(line, "encrypt", strlen("encrypt")))
+            return true;
+        line += strcspn(line, "\n");
+        line += strspn(line, " \t\r\n");
+    }
+    return false;
+}
+
 /* A new login that does not mention SMB encryption must not switch it off. */
 static void
 keep_encryption(json_t *target, const json_t *old)
 {
     CLEANUP_FREE char *before = strdup(json_str(old, "login"));
     const char *login = json_str(target, "login");
+    if (!*login || !before)
+        return;
+
     struct credentials parsed;
     struct target_error why;
-    if (!*login || !before ||
-        credentials_parse("login", before, strlen(before), &parsed, why.text, sizeof why.text) ||
-        !parsed.encrypt)
+    if (credentials_parse("login", before, strlen(before), &parsed, why.text, sizeof why.text))
         return;
-    for (const char *line = login; *(line += strspn(line, " \t\r\n")); line += strcspn(line, "\n"))
-        if (!strncmp(line, "encrypt", strlen("encrypt")))
-            return;
-    json_object_set_new(target, "login", json_pack("s+", login, "\nencrypt = yes"));
+
+    if (parsed.encrypt && !mentions_encryption(login))
+        json_object_set_new(target, "login", json_pack("s+", login, "\nencrypt = yes"));
 }
 
+/* Sets which hosts hold the login.  If the call does not say, 'value' keeps its zone. */
 static int
 take_holders(const struct agent *agent, json_t *value, const json_t *args, struct target_error *why)
 {
@@ -97,6 +120,7 @@ take_holders(const struct agent *agent, json_t *value, const json_t *args, struc
         return target_fail(why, -EINVAL, "give only one of --zone, --managers and --all-hosts");
     if (zone && !reach_has_host(agent->host.roster, zone))
         return target_fail(why, -ENOENT, "there is no zone %.64s; see botella zone ls", zone);
+
     json_object_set_new(value, "zone",
                         json_string(json_flag(args, "managers") ? SECTION_MANAGERS_ONLY : zone));
     if (json_flag(args, "all_hosts"))
@@ -110,6 +134,7 @@ stored_login_take(const struct agent *agent, json_t *value, const json_t *args,
 {
     json_auto_t *old = json_copy(value);
     struct credentials parsed;
+
     json_object_set_new(value, "login", json_string(rpc_args_text(args, "login")));
     for (size_t i = 0; i < ARRAY_SIZE(attachments); i++) {
         const json_t *pieces = json_object_get(args, attachments[i].member);
@@ -119,6 +144,7 @@ stored_login_take(const struct agent *agent, json_t *value, const json_t *args,
             return target_fail(why, -EINVAL, "its %s is too large, or no text", attachments[i].key);
     }
     keep_encryption(value, old);
+
     CLEANUP_FREE char *login = strdup(json_str(value, "login"));
     if (!login)
         return target_fail(why, -ENOMEM, "out of memory");
@@ -126,6 +152,7 @@ stored_login_take(const struct agent *agent, json_t *value, const json_t *args,
         return -EINVAL;
     if (*parsed.key_file || *parsed.known_hosts || *parsed.ca_file)
         return target_fail(why, -EINVAL, "the login must not name files: send their contents");
+
     return take_holders(agent, value, args, why);
 }
 
@@ -134,6 +161,7 @@ stored_login_named(const json_t *args)
 {
     static const char *const texts[] = { "url", "passphrase", "login", "zone" };
     json_t *named = json_object();
+
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
         if (rpc_args_text(args, texts[i]))
             json_object_set(named, texts[i], json_true());
@@ -143,4 +171,33 @@ stored_login_named(const json_t *args)
     if (json_flag(args, "managers") || json_flag(args, "all_hosts"))
         json_object_set(named, "zone", json_true());
     return named;
+}
+
+struct stored_login
+stored_login_find(const struct agent *agent, const char *name)
+{
+    return (struct stored_login){
+        .agent = agent,
+        .kind = SETTINGS_CREDENTIALS,
+        .name = name,
+        .value = settings_get(agent->settings, SETTINGS_CREDENTIALS, name),
+    };
+}
+
+void
+stored_login_resolve(const struct agent *agent, json_t *settings, const char *key)
+{
+    const struct stored_login login = stored_login_find(agent, json_str(settings, key));
+    if (!text_check_name(login.name))
+        json_object_set_new(settings, key, stored_login_path(&login, "login"));
+}
+
+int
+stored_login_check(const struct agent *agent, const char *text, struct target_error *why)
+{
+    if (text_check_name(text) || stored_login_find(agent, text).value)
+        return 0;
+    return target_fail(
+        why, BOT_ECONFIG,
+        "there are no credentials %s; see botella credentials set, or give an absolute path", text);
 }

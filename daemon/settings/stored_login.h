@@ -20,10 +20,12 @@ struct stored_login {
     const json_t *value; /* NULL: it does not exist */
 };
 
+/* Returns the path of the file for 'member', as a new JSON string. */
 json_t *stored_login_path(const struct stored_login *login, const char *member);
 /* Writes that file; without a 'text', removes it. */
 void stored_login_write_file(const struct stored_login *login, const char *member,
                              const json_t *text);
+/* Writes or removes its credentials file and the files that this names. */
 void stored_login_write(const struct stored_login *login);
 /* Returns the path of its credentials file, or NULL if that would be empty. */
 json_t *stored_login_file(const struct stored_login *login);
@@ -33,8 +35,10 @@ int stored_login_take(const struct agent *agent, json_t *value, const json_t *ar
 /* Returns the fields that a call sets, for settings_update(). */
 json_t *stored_login_named(const json_t *args);
 
-/* --- part_credentials.c --- */
+/* --- Named credentials ------------------------------------------------------------------------ */
 
+/* Looks up the credentials 'name'.  The result borrows 'name' and the value in the settings. */
+struct stored_login stored_login_find(const struct agent *agent, const char *name);
 /* Replaces a name in that member of 'settings' by the path of its file. */
 void stored_login_resolve(const struct agent *agent, json_t *settings, const char *key);
 /* Fails if 'text' is a name that no stored credentials have. */
