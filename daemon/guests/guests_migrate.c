@@ -413,7 +413,11 @@ migrate(struct guests *guests, struct rpc_request *request, const json_t *args, 
     struct move *move = new_move(guests, request, args);
     if (!move)
         return;
-    move->limit = (struct migration_limit){ true, migration_limit_ms(limit, guest), limit.pause };
+    move->limit = (struct migration_limit){
+        .given = true,
+        .ms = migration_limit_ms(limit, guest),
+        .pause = limit.pause,
+    };
     move->dry_run = json_flag(args, "dry_run");
     rpc_request_on_gone(request, on_cancel, move);
 

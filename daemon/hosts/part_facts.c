@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The call host.facts: hardware, versions, certificate, initiator names and the paths to each LUN.
- */
+/* The call host.facts: this host's hardware, versions, certificate and initiator names, and the
+ * paths to each of its LUNs. */
 #include "daemon/parts.h"
 
 #include "base/runner.h"
@@ -50,8 +50,9 @@ state_of(const json_t *status, unsigned path)
     for (size_t i = 0; i < json_array_size(down); i++)
         if (json_integer_value(json_array_get(down, i)) == path)
             return "down";
+
     bool answers = json_is_object(json_object_get(status, "array_error")); /* but with errors */
-    return json_is_true(json_object_get(status, "suspended")) && !answers ? "down" : "up";
+    return json_flag(status, "suspended") && !answers ? "down" : "up";
 }
 
 static void
@@ -67,20 +68,25 @@ add_multipath(json_t *paths, const struct multipath *map)
     }
 }
 
+/* Adds the "transport" and "paths" of 'lun'.  It waits for the mount daemon, so it runs on the
+ * thread. */
 static void
 survey_lun(json_t *lun)
 {
-    const char *source = json_text(lun, "source"), *transport = "file";
+    const char *source = json_text(lun, "source"); /* it may be shown as the only path */
+    const char *transport;
     json_t *paths = json_array();
     json_auto_t *status = NULL;
     struct rpc_client *client;
     struct iscsi_source iscsi;
     struct multipath map;
     char why[MULTIPATH_WHY_SIZE];
-    if (rpc_client_open(json_text(lun, "socket"), &client) == 0) {
+
+    if (rpc_client_open(json_str(lun, "socket"), &client) == 0) {
         (void)!rpc_client_call(client, "volume.status", NULL, STATUS_MS, NULL, &status);
         rpc_client_close(client);
     }
+
     bool is_device = strncmp(source, "/dev/", strlen("/dev/")) == 0;
     if (iscsi_source_parse(source, &iscsi, why, sizeof why) == 0) {
         transport = "iscsi";
@@ -90,9 +96,10 @@ survey_lun(json_t *lun)
         transport = map.is_nvme ? "nvme" : "multipath";
         add_multipath(paths, &map);
     } else {
-        transport = is_device ? "block" : transport;
+        transport = is_device ? "block" : "file";
         json_array_append_new(paths, path_item(source, state_of(status, 0)));
     }
+
     json_object_set_new(lun, "transport", json_string(transport));
     json_object_set_new(lun, "paths", paths);
     json_object_del(lun, "socket");
@@ -105,6 +112,7 @@ survey_work(void *arg)
     json_t *luns = json_object_get(survey->result, "luns");
     json_object_set_new(survey->result, "hardware", machine_hardware(""));
     json_object_update_new(json_object_get(survey->result, "versions"), machine_versions(""));
+
     size_t portals = 2; /* what most sites have, before the first volume tells */
     for (size_t i = 0; i < json_array_size(luns); i++) {
         json_t *lun = json_array_get(luns, i);
@@ -112,6 +120,7 @@ survey_work(void *arg)
         if (json_says(lun, "transport", "iscsi"))
             portals = MAX_OF(portals, json_array_size(json_object_get(lun, "paths")));
     }
+
     const struct lun_options host = { .host_id = survey->host_id };
     json_object_set_new(survey->result, "initiators",
                         lun_initiators_list(&host, (unsigned)portals));
@@ -137,19 +146,22 @@ survey_done(void *arg, const struct rpc_answer *outcome)
     survey_drop(survey);
 }
 
-/* Shares nothing with the loop's data. */
+/* Returns the facts that the loop has.  The result shares nothing with the loop's data, as the
+ * thread changes it. */
 static json_t *
 known_facts(const struct agent *agent)
 {
     char folder[HOST_PATH_SIZE + 16];
     struct pki_identity identity;
     json_t *luns = json_array();
+
     for (const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
          volume; volume = volume->next)
         if (volume->known)
             json_array_append_new(luns, json_pack("{s:s, s:s, s:s, s:s}", "volume", volume->label,
                                                   "volume_uuid", volume->uuid, "source",
                                                   volume->source, "socket", volume->path));
+
     host_path(agent->host.conf_dir, "pki", folder, sizeof folder);
     json_t *expires = pki_host_identity(folder, &identity) ? json_null()
                                                            : json_integer(identity.until);
@@ -169,8 +181,10 @@ on_facts(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *survey = (struct survey){ request, known_facts(facts->agent) };
+
+    *survey = (struct survey){ .request = request, .result = known_facts(facts->agent) };
     text_copy(survey->host_id, facts->agent->host.uuid);
+
     (void)run_start(&facts->runner,
                     &(struct run_config){ .arg = survey,
                                           .done = survey_done,
@@ -184,13 +198,19 @@ part_open(struct agent *agent, void **ret_self)
     struct facts *facts = malloc(sizeof *facts);
     if (!facts)
         return -ENOMEM;
-    *facts = (struct facts){ agent, { agent->loop, SURVEYS_MAX, "queries for facts" } };
+    *facts = (struct facts){
+        .agent = agent,
+        .runner = { .loop = agent->loop, .limit = SURVEYS_MAX, .what = "queries for facts" },
+    };
+
     int error = rpc_verbs_add(agent->verbs, "host.facts", on_facts, facts);
-    if (error)
+    if (error) {
         free(facts);
-    else
-        *ret_self = facts;
-    return error;
+        return error;
+    }
+
+    *ret_self = facts;
+    return 0;
 }
 
 static void

@@ -13,26 +13,31 @@
 #include "migrate/volumes.h"
 
 struct guests {
-    struct agent *agent;
-    struct guest_host *host;
-    struct migrations *migrations;
-    struct failover *failover;
-    struct rejoin *rejoin;
-    struct net_lease *net_lease;
-    struct fit *fit;          /* plan/fit.h */
-    struct plan *plan;        /* plan/plan.h */
-    bool memory_is_set;       /* by `host capacity` */
-    bool may_overcommit;      /* plan/capacity.h */
-    bool shutting_down;       /* operations/shutdown.c */
-    bool maintenance_ordered; /* while this host was down */
-    json_t *dismissed;        /* guests_down.c: { inventory key: until when that is reported } */
-    bool rehearsing;          /* plan/rehearse.h */
-    struct guests_watch *watch;
-    struct guests_qemu *qemu;
-    struct maintenance maintenance;
-    struct run_record_rpc record;
-    struct move *moves;            /* guests_migrate.c */
-    struct evacuation *evacuation; /* guests_evacuate.c; NULL: none */
+    struct agent *agent;           /* the daemon that this belongs to */
+    struct guest_host *host;       /* runs this host's guests (hypervisor/guest.h) */
+    struct migrations *migrations; /* live migrations from and to this host */
+    struct failover *failover;     /* restarts the guests of hosts that have failed */
+    struct rejoin *rejoin;         /* mounts lost volumes again (storage/rejoin.h) */
+    struct net_lease *net_lease;   /* this host's network lease (local/net_lease.h) */
+    struct fit *fit;               /* checks whether a host can run a guest (plan/fit.h) */
+    struct plan *plan;             /* where this host's guests would go (plan/plan.h) */
+
+    bool memory_is_set;       /* `host capacity` has given the memory for guests a size */
+    bool may_overcommit;      /* `host capacity` has removed the limit (plan/capacity.h) */
+    bool shutting_down;       /* cluster.shutdown is in force (operations/shutdown.c) */
+    bool maintenance_ordered; /* maintenance is on because of an order in the cluster settings */
+    bool rehearsing;          /* a rehearsal is in progress (plan/rehearse.h) */
+
+    /* The guests whose automatic start, or its failure, all hosts are to drop:
+     * { inventory key: the clock_now_ms() until which this host's report says so }. */
+    json_t *dismissed;
+
+    struct guests_watch *watch;     /* checks the files of running guests (guests_watch.h) */
+    struct guests_qemu *qemu;       /* what this host's QEMU can do (guests_qemu.h) */
+    struct maintenance maintenance; /* whether this host is in maintenance, and so gets no guests */
+    struct run_record_rpc record;   /* reaches the run records through the volumes' daemons */
+    struct move *moves;             /* the calls of guest.migrate in progress, as a list */
+    struct evacuation *evacuation;  /* the call of host.evacuate in progress, or NULL */
 };
 
 /* --- starts.c --------------------------------------------------------------------------------- */
@@ -49,8 +54,8 @@ int guests_may_start(struct guests *guests, const char *volume, const struct gue
 /* As guest_host_ops.may_start. */
 int guests_check_start(void *guests, const char *volume, const struct guest_conf *conf, char *why,
                        size_t why_size);
-/* What a start checks besides the feasibility (plan/fit.h): guest_host_ops.is_unique and may_start.
- */
+/* Makes the checks of a start other than its feasibility (plan/fit.h): guest_host_ops.is_unique and
+ * may_start. */
 int guests_admit(struct guests *guests, const char *volume, const struct guest_conf *conf,
                  char *why, size_t why_size);
 
@@ -59,9 +64,11 @@ void guests_note_restart(void *guests, struct guest *guest, uint64_t crashed_ms)
 
 /* --- guests_report.c -------------------------------------------------------------------------- */
 
-/* The hooks 'report' and 'inventory' of the part, and what follows a change of a guest's state. */
+/* The part's hook 'report': adds this host's guests and modes to its report. */
 void guests_add_report(void *guests, json_t *report);
+/* The part's hook 'inventory': forgets idle guests about which there is nothing left to tell. */
 void guests_tidy(void *guests, const struct inventory_table *table);
+/* Tells the inventory that 'guest' has left the state 'before'. */
 void guests_report_change(struct guests *guests, const struct guest *guest,
                           enum guest_state before);
 
@@ -74,10 +81,12 @@ struct guest *guests_find_active(const struct agent *agent, const char *name, co
 
 /* --- guests_hardware.c ------------------------------------------------------------------------ */
 
-/* As guest_host_ops.zone; and volumes that may hold disks of other volumes' guests. */
+/* As guest_host_ops.zone. */
 int guests_zone(void *guests, const char *mount_point, const struct guest_conf *conf,
                 struct qemu_zone *ret_zone, char *why, size_t why_size);
+/* Lets the guests of other volumes have disks on 'volume'. */
 void guests_disks_came(const struct volume *volume);
+/* Undoes that, and tells the guests of its zone that such disks are lost. */
 void guests_disks_gone(struct guests *guests, struct volume *volume);
 
 #endif

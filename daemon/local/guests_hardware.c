@@ -22,12 +22,14 @@ check_volume(struct volumes *volumes, const struct volume *home, const char *lab
             found = volume;
             count++;
         }
+
     if (count != 1) {
         snprintf(why, why_size, "it has a disk on volume %s, %s", label,
                  count ? "and several volumes have this label"
                        : "which is not mounted on this host");
         return -ENODEV;
     }
+
     if (strcmp(found->zone, home->zone) == 0)
         return 0;
     snprintf(why, why_size, "it has a disk on volume %s, which belongs to another zone", label);
@@ -40,13 +42,17 @@ guests_zone(void *context, const char *mount_point, const struct guest_conf *con
 {
     struct agent *agent = ((struct guests *)context)->agent;
     const struct volume *home = volumes_find(agent->volumes, mount_point);
-    int error = 0;
-    for (unsigned n = 0; n < GUEST_DISKS_MAX && home && !error; n++)
-        if (conf->disks[n].volume[0])
-            error = check_volume(agent->volumes, home, conf->disks[n].volume, why, why_size);
-    if (!error)
-        zone_hardware_choose(agent, home ? home->zone : "", conf->hardware, ret_zone);
-    return error;
+
+    for (unsigned n = 0; home && n < GUEST_DISKS_MAX; n++) {
+        if (!conf->disks[n].volume[0])
+            continue;
+        int error = check_volume(agent->volumes, home, conf->disks[n].volume, why, why_size);
+        if (error)
+            return error;
+    }
+
+    zone_hardware_choose(agent, home ? home->zone : "", conf->hardware, ret_zone);
+    return 0;
 }
 
 void
@@ -60,7 +66,8 @@ guests_disks_came(const struct volume *volume)
 static void
 end_if_on(void *arg, struct guest *guest)
 {
-    const struct volume *gone = arg, *home = volumes_find(gone->volumes, guest_volume(guest));
+    const struct volume *gone = arg;
+    const struct volume *home = volumes_find(gone->volumes, guest_volume(guest));
     if (!home || strcmp(home->zone, gone->zone) == 0)
         guest_lose_disks(guest, gone->label);
 }

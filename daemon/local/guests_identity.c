@@ -19,6 +19,7 @@ struct reporting {
     json_t *macs; /* "ZONE/NETWORK/MAC": the guest's key in the inventory */
 };
 
+/* Writes the MAC address of interface 'n' to 'ret_mac', and its key in a report to 'to'. */
 static const char *
 mac_key(const struct volume *volume, const struct guest_conf *conf, unsigned n, char ret_mac[18],
         char to[MAC_KEY_SIZE])
@@ -39,8 +40,11 @@ report_guest(void *arg, struct guest *guest)
     const struct qemu_config *resolved = guest_resolved(guest);
     const struct guest_conf *conf = resolved ? &resolved->conf : guest_conf(guest);
     const struct volume *volume = guests_volume_of(reporting->guests, guest);
+    if (!volume || guest_is_down(guest))
+        return;
+
     char key[MAC_KEY_SIZE], mac[18];
-    for (unsigned n = 0; volume && !guest_is_down(guest) && n < GUEST_NICS_MAX; n++)
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
         if (conf->nics[n].present)
             json_object_set_new(reporting->macs, mac_key(volume, conf, n, mac, key),
                                 json_sprintf("%s/%s", volume->uuid, guest_name(guest)));
@@ -49,7 +53,7 @@ report_guest(void *arg, struct guest *guest)
 void
 guests_identity_report(struct guests *guests, json_t *report)
 {
-    struct reporting reporting = { guests, json_object() };
+    struct reporting reporting = { .guests = guests, .macs = json_object() };
     guest_host_each(guests->host, report_guest, &reporting);
     json_object_set_new(report, "macs", reporting.macs);
 }
@@ -78,6 +82,7 @@ check_uuid(const struct inventory_table *table, const struct volume *volume,
     const struct inventory_entry *self = inventory_table_find(table, volume->uuid, conf->name);
     bool is_new = !self || !self->facts || was_never_started(self);
     char other[160];
+
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
         if (entry == self || !guest_facts_have_uuid(&entry->guest, conf->uuid) ||
@@ -85,6 +90,7 @@ check_uuid(const struct inventory_table *table, const struct volume *volume,
             continue;
         if (!inventory_owner(table, entry) && (!is_new || was_never_started(entry)))
             continue;
+
         snprintf(why, why_size,
                  "guest %s has the same UUID as guest %s: give the copy a new uuid (from uuidgen) "
                  "in its guest.conf, or delete one of them; " REMEDY,
@@ -101,12 +107,14 @@ check_mac(const struct inventory_table *table, const struct volume *volume,
     char key[MAC_KEY_SIZE], mac[18], self[INVENTORY_KEY_SIZE];
     mac_key(volume, conf, n, mac, key);
     snprintf(self, sizeof self, "%s/%s", volume->uuid, conf->name);
+
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
-        const char *user = json_text(host->reported.macs, key);
+        const char *user = json_str(host->reported.macs, key);
         const char *slash = strchr(user, '/');
         if (!host->reachable || !slash || !strcmp(user, self))
             continue;
+
         snprintf(why, why_size,
                  "guest %s: MAC address %s is in use on network %s by guest %s on host %s: %s "
                  "nic.%u.mac in guest.conf",
@@ -125,6 +133,7 @@ guests_identity_check(void *self, const char *mount_point, const struct guest_co
     const struct volume *volume = volumes_find(guests->agent->volumes, mount_point);
     if (!volume)
         return 0;
+
     const struct inventory_table *table = inventory_table(guests->agent->inventory);
     int error = check_uuid(table, volume, conf, why, why_size);
     for (unsigned n = 0; !error && n < GUEST_NICS_MAX; n++)
@@ -177,12 +186,14 @@ guests_identity_alarms(struct guests *guests, json_t *status)
     json_t *seen = json_object(); /* UUID: index of its first entry */
     char uuid[37];
     size_t count = 0;
+
     for (size_t i = 0; i < table->count && count < ALARMS_MAX; i++) {
         const struct inventory_entry *entry = table->entries[i];
-        snprintf(uuid, sizeof uuid, "%s", text_or_dash(entry->guest.uuid));
+        snprintf(uuid, sizeof uuid, "%s", entry->guest.uuid ? entry->guest.uuid : "");
         text_lower(uuid);
         if (strlen(uuid) != 36 || !inventory_shows(table, entry))
             continue;
+
         const json_t *first = json_object_get(seen, uuid);
         if (!first) {
             json_object_set_new(seen, uuid, json_integer((json_int_t)i));
@@ -192,6 +203,7 @@ guests_identity_alarms(struct guests *guests, json_t *status)
         pairs[count++][1] = entry;
     }
     json_decref(seen);
+
     for (size_t i = 0; i < count; i++) {
         raise_same_uuid(status, table, pairs[i][0], pairs[i][1]);
         inventory_refresh(inventory, pairs[i][0]->volume, pairs[i][0]->name);

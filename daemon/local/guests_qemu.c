@@ -35,11 +35,12 @@ struct survey {
 
 struct guests_qemu {
     struct guests *guests;
-    struct survey known, *finished;
-    struct worker *worker; /* during an attempt */
-    uint64_t due_ms;
-    unsigned delay_ms;
-    bool is_replaced; /* the program has changed since the last attempt began */
+    struct survey known;
+    struct survey *finished; /* the result of an attempt, until it is adopted */
+    struct worker *worker;   /* during an attempt */
+    uint64_t due_ms;         /* of the next attempt */
+    unsigned delay_ms;       /* between attempts; 0 until the first is adopted */
+    bool is_replaced;        /* the program has changed since the last attempt began */
 };
 
 /* --- an attempt ------------------------------------------------------------------------------- */
@@ -50,7 +51,7 @@ choose_accel(struct survey *survey)
     struct accel_verdict *verdict = &survey->verdict;
     accel_decide(QEMU_PROGRAM, survey->wish, survey->run_dir, verdict);
     if (verdict->timed_out && survey->had_kvm)
-        *verdict = (struct accel_verdict){ ACCEL_KVM,
+        *verdict = (struct accel_verdict){ .accel = ACCEL_KVM,
                                            .why = "the trial was slow, but KVM has worked before" };
     if (verdict->accel == ACCEL_KVM)
         survey->has_offered = false;
@@ -63,11 +64,16 @@ attempt(void *arg)
     survey->why[0] = '\0';
     survey->is_usable = false;
     survey->has_certificates = guest_nvram_has_certificates();
+
     if (survey->verdict.accel != ACCEL_KVM)
         choose_accel(survey);
-    if (!survey->facts.machine_q35[0] &&
-        qemu_facts_query(QEMU_PROGRAM, &survey->facts, survey->why, sizeof survey->why))
-        return;
+
+    if (!survey->facts.machine_q35[0]) {
+        int error = qemu_facts_query(QEMU_PROGRAM, &survey->facts, survey->why, sizeof survey->why);
+        if (error)
+            return;
+    }
+
     enum accel accel = survey->verdict.accel;
     if (accel == ACCEL_KVM && access("/dev/kvm", R_OK | W_OK)) {
         snprintf(survey->why, sizeof survey->why,
@@ -75,6 +81,7 @@ attempt(void *arg)
         return;
     }
     survey->is_usable = true;
+
     if (survey->has_offered)
         return;
     survey->offer = qemu_offer_probe(QEMU_PROGRAM, accel);
@@ -101,23 +108,26 @@ attempted(void *arg)
     survey->qemu->finished = survey;
 }
 
-/* Returns false if it has to wait. */
+/* Makes the result of an attempt the known one.  Returns false if it has to wait. */
 static bool
 adopt(struct guests_qemu *qemu, const struct survey *survey)
 {
     struct agent *agent = qemu->guests->agent;
     if (!guest_host_set_qemu(qemu->guests->host, survey->verdict.accel, &survey->facts))
         return false;
+
     if (!qemu->delay_ms || survey->verdict.accel != qemu->known.verdict.accel)
         log_note("guests run with %s: %s", accel_name(survey->verdict.accel), survey->verdict.why);
     if (survey->why[0] && strcmp(survey->why, qemu->known.why) != 0)
         log_err("%s", survey->why);
+
     if (survey->offer) {
         json_decref(agent->offer);
         agent->offer = survey->offer;
     }
     qemu->known = *survey;
     qemu->known.offer = NULL;
+
     qemu->delay_ms = qemu->delay_ms ? MIN_OF(2 * qemu->delay_ms, RETRY_LAST_MS) : RETRY_FIRST_MS;
     qemu->due_ms = clock_now_ms() + qemu->delay_ms;
     return true;
@@ -134,8 +144,8 @@ has_fallen_back(const struct survey *known)
 bool
 guests_qemu_is_ready(const struct guests_qemu *qemu)
 {
-    const char *offered = json_text(qemu->guests->agent->offer, "accel");
-    return qemu->known.is_usable && strcmp(offered, accel_name(qemu->known.verdict.accel)) == 0;
+    const char *accel = accel_name(qemu->known.verdict.accel);
+    return qemu->known.is_usable && json_says(qemu->guests->agent->offer, "accel", accel);
 }
 
 int
@@ -145,6 +155,7 @@ guests_qemu_can_run(const struct guests_qemu *qemu, const struct guest_conf *con
     const struct agent *agent = qemu->guests->agent;
     char type[GUEST_NAME_SIZE];
     qemu_machine_name(conf->machine, conf->machine_version, type);
+
     if (!guests_qemu_is_ready(qemu))
         snprintf(why, why_size, "host %s cannot start guests: %s", agent->host.name,
                  qemu->known.why);
@@ -171,6 +182,7 @@ count_guest(void *arg, struct guest *guest)
     const struct qemu_config *config = guest_resolved(guest);
     if (!config)
         return;
+
     census->secure_boot |= config->conf.secure_boot;
     census->shared_memory |= config->accel == ACCEL_KVM && qemu_memory_is_passed(&config->conf);
     if (census->status && config->accel == ACCEL_TCG &&
@@ -183,8 +195,9 @@ void
 guests_qemu_alarms(const struct guests_qemu *qemu, json_t *status)
 {
     const struct survey *known = &qemu->known;
-    struct census census = { qemu, status };
+    struct census census = { .qemu = qemu, .status = status };
     guest_host_each(qemu->guests->host, count_guest, &census);
+
     if (!guests_qemu_is_ready(qemu))
         alarm_raise(status, ALARM_QEMU_UNUSABLE, NULL, "why", known->why);
     else if (known->why[0])
@@ -205,10 +218,12 @@ end_attempt(struct guests_qemu *qemu)
     struct guests *guests = qemu->guests;
     if (!adopt(qemu, qemu->finished))
         return;
+
     free(qemu->finished);
     worker_close(qemu->worker);
     qemu->finished = NULL;
     qemu->worker = NULL;
+
     inventory_changed(guests->agent->inventory);
     guests_start_waiting(guests);
 }
@@ -216,7 +231,7 @@ end_attempt(struct guests_qemu *qemu)
 static bool
 lacks_something(const struct guests_qemu *qemu)
 {
-    struct census census = { qemu };
+    struct census census = { .qemu = qemu };
     if (!qemu->known.has_certificates)
         guest_host_each(qemu->guests->host, count_guest, &census);
     return qemu->known.why[0] || has_fallen_back(&qemu->known) || census.secure_boot;
@@ -228,28 +243,39 @@ guests_qemu_replaced(struct guests_qemu *qemu)
     qemu->is_replaced = true;
 }
 
-void
-guests_qemu_tick(struct guests_qemu *qemu)
+static void
+begin_attempt(struct guests_qemu *qemu)
 {
-    if (qemu->finished)
-        end_attempt(qemu);
-    if (qemu->worker ||
-        (!qemu->is_replaced && (clock_now_ms() < qemu->due_ms || !lacks_something(qemu))))
-        return;
     struct survey *survey = malloc(sizeof *survey);
     if (!survey)
         return;
     *survey = qemu->known;
     if (qemu->is_replaced) {
         survey->facts.machine_q35[0] = '\0';
-        survey->has_offered = qemu->is_replaced = false;
+        survey->has_offered = false;
+        qemu->is_replaced = false;
     }
-    if (!worker_open(qemu->guests->agent->loop, &qemu->worker) &&
-        !worker_submit(qemu->worker, attempt, attempted, drop, survey))
+
+    int error = worker_open(qemu->guests->agent->loop, &qemu->worker);
+    if (!error)
+        error = worker_submit(qemu->worker, attempt, attempted, drop, survey);
+    if (error) {
+        worker_close(qemu->worker);
+        qemu->worker = NULL;
+        free(survey);
+    }
+}
+
+void
+guests_qemu_tick(struct guests_qemu *qemu)
+{
+    if (qemu->finished)
+        end_attempt(qemu);
+    if (qemu->worker)
         return;
-    worker_close(qemu->worker);
-    qemu->worker = NULL;
-    free(survey);
+
+    if (qemu->is_replaced || (clock_now_ms() >= qemu->due_ms && lacks_something(qemu)))
+        begin_attempt(qemu);
 }
 
 static enum accel_wish
@@ -273,11 +299,14 @@ guests_qemu_open(struct guests *guests, struct guests_qemu **ret_qemu)
     struct guests_qemu *qemu = calloc(1, sizeof *qemu);
     if (!qemu)
         return -ENOMEM;
+
     qemu->guests = guests;
     agent->offer = json_incref(zone_hardware_last_offer(agent));
-    struct survey survey = { qemu, .wish = wish_of(&agent->host),
+    struct survey survey = { .qemu = qemu,
+                             .wish = wish_of(&agent->host),
                              .had_kvm = json_says(agent->offer, "accel", "kvm") };
     text_copy(survey.run_dir, agent->host.run_dir);
+
     attempt(&survey);
     (void)adopt(qemu, &survey); /* there are no guests yet */
     *ret_qemu = qemu;

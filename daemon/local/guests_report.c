@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Between this host's guests and the inventory. */
+/* Puts this host's guests into its report for the inventory, and forgets those that the inventory
+ * shows to be outdated. */
 #include "daemon/local/guests.h"
 
 #include "base/clock.h"
@@ -51,6 +52,7 @@ guests_find_active(const struct agent *agent, const char *name, const char *volu
         return NULL;
     if (!volume)
         return guest;
+
     const struct volume *on = volumes_find(agent->volumes, volume);
     return on && !strcmp(on->mount_point, guest_volume(guest)) ? guest : NULL;
 }
@@ -63,6 +65,7 @@ report_guest(void *arg, struct guest *guest)
     const struct volume *volume = guests_volume_of(reporting->guests, guest);
     if (!volume)
         return;
+
     snprintf(key, sizeof key, "%s/%s", volume->uuid, guest_name(guest));
     if (guest_autostart_is_pending(guest))
         inventory_report_down(reporting->report, key, "pending", json_true());
@@ -71,10 +74,13 @@ report_guest(void *arg, struct guest *guest)
         inventory_report_down(reporting->report, key, "why",
                               rpc_json_text(guest_autostart_failure(guest)));
     }
-    json_t *told = guest_machine(guest)->state == GUEST_STOPPED ? NULL
-                                                                : guest_to_json(guest, false);
+
+    if (guest_machine(guest)->state == GUEST_STOPPED)
+        return;
+    json_t *told = guest_to_json(guest, false);
     if (!told)
         return;
+
     if (guest_is_hung(guest))
         json_object_set_new(told, "hung", json_true());
     json_object_del(told, "name");
@@ -91,8 +97,10 @@ report_orphans(const struct guests *guests, json_t *report)
     char key[INVENTORY_KEY_SIZE];
     const json_t *orphan;
     size_t i;
+
     json_array_foreach(orphans, i, orphan) {
-        const char *volume = json_str(orphan, "volume"), *reason = json_str(orphan, "reason");
+        const char *volume = json_str(orphan, "volume");
+        const char *reason = json_str(orphan, "reason");
         snprintf(key, sizeof key, "%s/%s", volume, json_str(orphan, "guest"));
         if (i >= COMPARE_GUESTS_MAX || !volumes_find(guests->agent->volumes, volume))
             continue;
@@ -103,18 +111,10 @@ report_orphans(const struct guests *guests, json_t *report)
     }
 }
 
-void
-guests_add_report(void *self, json_t *report)
+/* Reports the dismissals that are still current, and drops the others. */
+static void
+report_dismissed(struct guests *guests, json_t *report)
 {
-    struct guests *guests = self;
-    const struct roster *roster = guests->agent->host.roster;
-    struct reporting reporting = { guests, json_object(), 0, report };
-    json_t *quarantined = json_array();
-    guest_host_each(guests->host, report_guest, &reporting);
-    for (unsigned i = 0; i < roster->host_count; i++)
-        if (failover_quarantined_ns(guests->failover, roster->hosts[i].name))
-            json_array_append_new(quarantined, json_string(roster->hosts[i].name));
-    report_orphans(guests, report);
     const char *key;
     json_t *until;
     void *next;
@@ -123,6 +123,23 @@ guests_add_report(void *self, json_t *report)
             inventory_report_down(report, key, "dismissed", json_true());
         else
             json_object_del(guests->dismissed, key);
+}
+
+void
+guests_add_report(void *self, json_t *report)
+{
+    struct guests *guests = self;
+    const struct roster *roster = guests->agent->host.roster;
+    struct reporting reporting = { .guests = guests, .running = json_object(), .report = report };
+    json_t *quarantined = json_array();
+
+    guest_host_each(guests->host, report_guest, &reporting);
+    for (unsigned i = 0; i < roster->host_count; i++)
+        if (failover_quarantined_ns(guests->failover, roster->hosts[i].name))
+            json_array_append_new(quarantined, json_string(roster->hosts[i].name));
+    report_orphans(guests, report);
+    report_dismissed(guests, report);
+
     json_object_set_new(report, "shutting_down", json_boolean(guests->shutting_down));
     json_object_set_new(report, "maintenance_ordered", json_boolean(guests->maintenance_ordered));
     json_object_set_new(report, "guests", reporting.running);
@@ -139,35 +156,38 @@ guests_report_change(struct guests *guests, const struct guest *guest, enum gues
     enum guest_state state = guest_machine(guest)->state;
     bool arrived = (state == GUEST_RUNNING || state == GUEST_PAUSED) && before != GUEST_RUNNING &&
                    before != GUEST_PAUSED;
+
     inventory_changed(guests->agent->inventory);
     if (volume && (arrived || guest_is_down(guest))) /* its run record has changed */
         inventory_refresh(guests->agent->inventory, volume->uuid, guest_name(guest));
 }
 
-/* A crash or a failed start on this host is old news once the guest is deleted or runs elsewhere.
- */
+/* Forgets a crash or a failed start on this host once the guest is deleted or runs elsewhere. */
 static void
 tidy_guest(void *arg, struct guest *guest)
 {
     const struct tidying *tidying = arg;
     const json_t *migration;
     size_t i;
+
     const struct volume *volume = guests_volume_of(tidying->guests, guest);
     const struct inventory_entry *entry =
         volume ? inventory_table_find(tidying->table, volume->uuid, guest_name(guest)) : NULL;
     bool dismissed = entry && inventory_down(tidying->table, entry, "dismissed");
     if (dismissed)
         guest_autostart_dismiss(guest);
+
     if (!guest_is_idle(guest))
         return;
     json_array_foreach(tidying->migrations, i, migration)
         if (json_says(migration, "guest", guest_name(guest)))
             return; /* it may yet be started from the definition that came with it */
+
     bool outdated = entry && entry->version &&
                     (!inventory_shows(tidying->table, entry) ||
                      inventory_owner(tidying->table, entry));
-    if (outdated || dismissed ||
-        (guest_machine(guest)->state == GUEST_STOPPED && !guest_why(guest)[0]))
+    bool has_nothing_to_tell = guest_machine(guest)->state == GUEST_STOPPED && !guest_why(guest)[0];
+    if (outdated || dismissed || has_nothing_to_tell)
         guest_forget(guest);
 }
 
@@ -175,7 +195,9 @@ void
 guests_tidy(void *self, const struct inventory_table *table)
 {
     struct guests *guests = self;
-    struct tidying tidying = { guests, table, migrations_list(guests->migrations) };
+    struct tidying tidying = { .guests = guests,
+                               .table = table,
+                               .migrations = migrations_list(guests->migrations) };
     guest_host_each(guests->host, tidy_guest, &tidying);
     json_decref(tidying.migrations);
 }

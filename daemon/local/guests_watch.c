@@ -39,8 +39,8 @@ struct round {
 struct guests_watch {
     struct guest_host *host;
     struct worker *worker;
-    struct round *last;
-    bool busy;
+    struct round *last; /* the latest that has ended, or NULL */
+    bool busy;          /* the thread has a round */
 };
 
 /* --- on the thread ---------------------------------------------------------------------------- */
@@ -72,9 +72,11 @@ check_definition(struct watched *guest)
     int error = stat(guest_folder_path(guest->folder, GUEST_CONF_NAME, path), &st) ? -errno : 0;
     if (!error && is_unchanged(&st, &guest->read))
         return;
+
     CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
     if (!error)
         error = conf ? guest_conf_read(path, NULL, conf) : -ENOMEM;
+
     /* Other errors are the volume's, which has alarms of its own. */
     if (!error)
         compare(guest, conf);
@@ -82,7 +84,9 @@ check_definition(struct watched *guest)
         snprintf(guest->fault, FAULT_SIZE, "the file is missing");
     else if (error == BOT_ECONFIG || error == BOT_EVERSION || error == -EFBIG)
         snprintf(guest->fault, FAULT_SIZE, "see botella check %s", guest->name);
-    guest->read = error || guest->fault[0] ? (struct stat){ 0 } : st;
+
+    bool is_good = !error && !guest->fault[0];
+    guest->read = is_good ? st : (struct stat){ 0 };
 }
 
 static void
@@ -92,6 +96,7 @@ round_work(void *arg)
     for (struct watched *guest = round->guests; guest; guest = guest->next) {
         if (!guest->due)
             continue;
+
         guest->fault[0] = '\0';
         read_batch_begin(guest->volume);
         read_batch_guest(guest->volume, guest->name);
@@ -143,9 +148,11 @@ add_guest(void *arg, struct guest *guest)
     enum guest_state state = guest_machine(guest)->state;
     if (!resolved || (state != GUEST_RUNNING && state != GUEST_PAUSED))
         return;
+
     struct watched *new = calloc(1, sizeof *new);
     if (!new)
         return;
+
     const struct guest_conf *conf = &resolved->conf;
     snprintf(new->name, sizeof new->name, "%s", guest_name(guest));
     snprintf(new->volume, sizeof new->volume, "%s", guest_volume(guest));
@@ -156,10 +163,13 @@ add_guest(void *arg, struct guest *guest)
     for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
         if (conf->cdroms[n].media == GUEST_MEDIA_INSERTED)
             memcpy(new->images[n], conf->cdroms[n].file, GUEST_PATH_SIZE);
+
+    /* A guest whose files are the same keeps its findings and the time of its last check. */
     const struct round *last = round->watch->last;
     for (const struct watched *old = last ? last->guests : NULL; old; old = old->next)
         if (uses_same_files(old, new))
             *new = *old;
+
     new->due = !new->checked_ms || clock_now_ms() - new->checked_ms >= round->period_ms;
     if (new->due)
         new->checked_ms = clock_now_ms();
@@ -173,11 +183,14 @@ guests_watch_tick(struct guests_watch *watch, size_t running_in_cluster)
     struct round *round = watch->busy ? NULL : calloc(1, sizeof *round);
     if (!round)
         return;
+
     round->watch = watch;
     round->period_ms = running_in_cluster * CHECK_INTERVAL_MS;
     guest_host_each(watch->host, add_guest, round);
-    watch->busy = !worker_submit(watch->worker, round_work, round_done, round_free, round);
-    if (!watch->busy)
+
+    int error = worker_submit(watch->worker, round_work, round_done, round_free, round);
+    watch->busy = !error;
+    if (error)
         round_free(round);
 }
 
@@ -188,6 +201,7 @@ guests_watch_alarms(const struct guests_watch *watch, const struct agent *agent,
         const struct guest *guest = guest_find(watch->host, g->name);
         if (!guest || guest_is_down(guest))
             continue;
+
         if (g->fault[0])
             alarm_raise(status, ALARM_CONF_INVALID, guests_subject(agent, guest), "why", g->fault);
         for (size_t n = 0; n < ARRAY_SIZE(g->images); n++)
@@ -205,11 +219,15 @@ int
 guests_watch_open(qb_loop_t *loop, struct guest_host *host, struct guests_watch **ret_watch)
 {
     struct guests_watch *watch = calloc(1, sizeof *watch);
-    int error = watch ? worker_open(loop, &watch->worker) : -ENOMEM;
+    if (!watch)
+        return -ENOMEM;
+
+    int error = worker_open(loop, &watch->worker);
     if (error) {
         free(watch);
         return error;
     }
+
     watch->host = host;
     *ret_watch = watch;
     return 0;

@@ -18,12 +18,8 @@ static json_t *
 hosts_of(void *agent, const char *uuid)
 {
     json_auto_t *cluster_volumes = inventory_volumes(((struct agent *)agent)->inventory);
-    const json_t *volume;
-    size_t i;
-    json_array_foreach(cluster_volumes, i, volume)
-        if (json_says(volume, "uuid", uuid))
-            return json_deep_copy(json_object_get(volume, "hosts"));
-    return NULL;
+    const json_t *volume = json_find(cluster_volumes, "uuid", uuid);
+    return json_deep_copy(json_object_get(volume, "hosts"));
 }
 
 static int
@@ -72,7 +68,14 @@ protocol(void *context)
     return protocol_of_cluster(context);
 }
 
-static const struct changes_ops ops = { copy_volumes, hosts_of, call, publish, tell, protocol };
+static const struct changes_ops ops = {
+    .volumes = copy_volumes,
+    .hosts = hosts_of,
+    .call = call,
+    .publish = publish,
+    .tell = tell,
+    .protocol = protocol,
+};
 
 static int
 open_part(struct agent *agent, void **ret_self)
@@ -93,7 +96,8 @@ close_part(void *self)
 static void
 add_status(void *self, json_t *status)
 {
-    json_t *stuck = changes_stuck(self), *move;
+    json_t *stuck = changes_stuck(self);
+    json_t *move;
     size_t i;
     json_array_foreach(stuck, i, move)
         alarm_raise(status,

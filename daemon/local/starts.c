@@ -37,8 +37,11 @@ guests_may_start(struct guests *guests, const char *volume_path, const struct gu
                  conf->name);
         return BOT_EREFUSED;
     }
+
     int error = zones_may_run(guests->agent, volume, conf, why, why_size);
-    return error ? error : net_lease_allows(guests->net_lease, volume, conf, why, why_size);
+    if (error)
+        return error;
+    return net_lease_allows(guests->net_lease, volume, conf, why, why_size);
 }
 
 int
@@ -47,10 +50,14 @@ guests_check_start(void *context, const char *volume, const struct guest_conf *c
 {
     struct guests *guests = context;
     int error = guests_may_start(guests, volume, conf, why, why_size);
-    if (!error)
-        error = sites_may_start(guests->agent, volumes_find(guests->agent->volumes, volume), conf,
-                                why, why_size);
-    return error ? error : guests_qemu_can_run(guests->qemu, conf, why, why_size);
+    if (error)
+        return error;
+
+    error = sites_may_start(guests->agent, volumes_find(guests->agent->volumes, volume), conf, why,
+                            why_size);
+    if (error)
+        return error;
+    return guests_qemu_can_run(guests->qemu, conf, why, why_size);
 }
 
 int
@@ -58,7 +65,9 @@ guests_admit(struct guests *guests, const char *volume, const struct guest_conf 
              size_t why_size)
 {
     int error = guests_identity_check(guests, volume, conf, why, why_size);
-    return error ? error : guests_check_start(guests, volume, conf, why, why_size);
+    if (error)
+        return error;
+    return guests_check_start(guests, volume, conf, why, why_size);
 }
 
 /* Names a life of this host on the volume. */
@@ -72,20 +81,23 @@ life_name(const struct volume *volume, int slot, uint32_t generation, char to[80
 void
 guests_autostart(struct guests *guests, struct volume *volume)
 {
-    char mount[80], lost[80];
-    const char *before = volume->lost_slot < 0
-                             ? NULL
-                             : life_name(volume, volume->lost_slot, volume->lost_generation, lost);
     const char *serving = zones_serving(guests->agent, guests->agent->host.name);
     if (volume->zone[0] &&
         (zones_is_spare(guests->agent) || (serving && strcmp(serving, volume->zone) != 0)))
         return; /* the order of mounts must not decide which zone a standby serves */
+
     volume->starts_wait = maintenance_is_on(&guests->maintenance) ||
                           !guests_qemu_is_ready(guests->qemu);
-    if (!volume->starts_wait &&
-        !guest_host_autostart(guests->host, volume->mount_point,
-                              life_name(volume, volume->self_slot, volume->self_generation, mount),
-                              before))
+    if (volume->starts_wait)
+        return;
+
+    char mount[80], lost[80];
+    const char *life = life_name(volume, volume->self_slot, volume->self_generation, mount);
+    const char *before = NULL;
+    if (volume->lost_slot >= 0)
+        before = life_name(volume, volume->lost_slot, volume->lost_generation, lost);
+
+    if (!guest_host_autostart(guests->host, volume->mount_point, life, before))
         log_info("volume %s: its guests with start = auto have been started before", volume->label);
 }
 
@@ -99,7 +111,8 @@ guests_start_waiting(struct guests *guests)
             guests_autostart(guests, volume);
 }
 
-/* Without a witness, this host knows only a part of the downtime. */
+/* Returns the text "NAME (DOWNTIME s)".  Without a witness, this host knows only a part of the
+ * downtime, which ">" marks. */
 static json_t *
 with_downtime(struct guests *guests, const struct volume *volume, const char *name,
               uint64_t crashed_ms)
@@ -111,11 +124,14 @@ with_downtime(struct guests *guests, const struct volume *volume, const char *na
     bool is_exact = entry && entry->witnessed;
     uint64_t beat_ms =
         is_exact ? failover_last_beat_ns(guests->failover, entry->confirmed_by) / NS_PER_MS : 0;
+    bool is_same_failure = beat_ms && beat_ms + SAME_FAILURE_MS > since_ms &&
+                           beat_ms < since_ms + SAME_FAILURE_MS;
+
     if (crashed_ms)
         since_ms = crashed_ms;
-    else if (beat_ms && beat_ms + SAME_FAILURE_MS > since_ms &&
-             beat_ms < since_ms + SAME_FAILURE_MS)
+    else if (is_same_failure)
         since_ms = beat_ms;
+
     return json_sprintf("%s (%s%.1f s)", name, is_exact || crashed_ms ? "" : "> ",
                         (double)(clock_now_ms() - since_ms) / 1000);
 }

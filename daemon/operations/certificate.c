@@ -34,23 +34,29 @@ read_expiry(struct certificate *certificate)
     return error;
 }
 
-/* Returns the answer to roster.renew. */
+/* Signs the certificate request of 'host'.  '*ret_signed' becomes the answer to roster.renew. */
 static int
 sign(const struct certificate *certificate, const struct roster_host *host, const char *request,
      json_t **ret_signed)
 {
     CLEANUP_FREE char *pem = NULL, *ca = NULL;
-    time_t now = time(NULL), until = now + (time_t)PKI_HOST_DAYS * PKI_DAY_S;
+    time_t now = time(NULL);
+    time_t until = now + (time_t)PKI_HOST_DAYS * PKI_DAY_S;
     struct pki_identity own;
+
     /* If a clock far ahead has caused the renewal, the result is still valid when it returns. */
     time_t from = pki_host_identity(certificate->folder, &own) ? now : own.from;
     int error = pki_sign(certificate->folder, request, host->name, host->uuid,
                          MIN_OF(from, now - PKI_DAY_S), until, &pem);
-    if (!error)
-        error = pki_ca_lasting(certificate->folder, until, &ca);
-    if (!error)
-        *ret_signed = json_pack("{s:s, s:s}", "certificate", pem, "ca", ca);
-    return error;
+    if (error)
+        return error;
+
+    error = pki_ca_lasting(certificate->folder, until, &ca);
+    if (error)
+        return error;
+
+    *ret_signed = json_pack("{s:s, s:s}", "certificate", pem, "ca", ca);
+    return 0;
 }
 
 static void
@@ -61,9 +67,10 @@ on_sign(struct rpc_request *request, json_t *args, void *data)
     const struct roster_host *host = roster_find(certificate->agent->host.roster, peer->host);
     const char *pem = rpc_args_text(args, "request");
     json_t *result = NULL;
-    int error = host && pem && strcmp(host->uuid, peer->host_uuid) == 0
-                    ? sign(certificate, host, pem, &result)
-                    : BOT_EAUTH;
+
+    int error = BOT_EAUTH;
+    if (host && pem && strcmp(host->uuid, peer->host_uuid) == 0)
+        error = sign(certificate, host, pem, &result);
     if (error)
         rpc_request_error(request, error, "it cannot sign with %s/ca.key: %s", certificate->folder,
                           bot_strerror(error));
@@ -71,7 +78,7 @@ on_sign(struct rpc_request *request, json_t *args, void *data)
         rpc_request_result(request, result);
 }
 
-/* 'why' may be NULL. */
+/* Ends a renewal, and answers the call that asked for it, if any.  'why' may be NULL. */
 static void
 finish(struct certificate *certificate, int error, const char *why)
 {
@@ -79,6 +86,7 @@ finish(struct certificate *certificate, int error, const char *why)
     struct rpc_request *request = certificate->request;
     certificate->request = NULL;
     certificate->busy = false;
+
     if (error) {
         snprintf(certificate->why, sizeof certificate->why, "host %s, which holds the CA: %.200s",
                  agent->host.roster->ca_host, why ? why : bot_strerror(error));
@@ -88,6 +96,7 @@ finish(struct certificate *certificate, int error, const char *why)
                               certificate->why);
         return;
     }
+
     certificate->why[0] = '\0';
     agent_event(agent, EVENT_HOST_RENEWED, notice_values("days", days_left(certificate)));
     if (request)
@@ -95,15 +104,26 @@ finish(struct certificate *certificate, int error, const char *why)
                                               (json_int_t)certificate->until));
 }
 
+/* Puts the newly installed certificate to use. */
+static int
+reload(struct certificate *certificate)
+{
+    if (certificate->agent->channel) {
+        int error = channel_reload_certificate(certificate->agent->channel, certificate->folder);
+        if (error)
+            return error;
+    }
+    return read_expiry(certificate);
+}
+
 static void
 on_installed(void *data, int error, const char *why)
 {
     struct certificate *certificate = data;
     (void)why;
-    if (!error && certificate->agent->channel)
-        error = channel_reload_certificate(certificate->agent->channel, certificate->folder);
+
     if (!error)
-        error = read_expiry(certificate);
+        error = reload(certificate);
     if (!error && days_left(certificate) < PKI_RENEW_DAYS)
         finish(certificate, BOT_EVERSION, "it has not renewed the CA's certificate; upgrade it");
     else
@@ -114,15 +134,21 @@ on_installed(void *data, int error, const char *why)
 static void
 install(struct certificate *certificate, const json_t *answer)
 {
-    const char *pem = rpc_args_text(answer, "certificate"), *renewed = rpc_args_text(answer, "ca");
+    const char *pem = rpc_args_text(answer, "certificate");
+    const char *renewed = rpc_args_text(answer, "ca");
     char path[sizeof certificate->folder + 16];
     CLEANUP_FREE char *ca = NULL;
     uint64_t mark = writer_mark();
     size_t size;
+
     int error = mirror_read(host_path(certificate->folder, "ca.crt", path, sizeof path),
                             PKI_TEXT_MAX, &ca, &size);
-    if (!error)
-        error = pem ? pki_install(certificate->folder, renewed ? renewed : ca, pem) : BOT_EPROTO;
+    if (error || !pem) {
+        finish(certificate, error ? error : BOT_EPROTO, NULL);
+        return;
+    }
+
+    error = pki_install(certificate->folder, renewed ? renewed : ca, pem);
     if (error)
         finish(certificate, error, NULL);
     else
@@ -145,23 +171,28 @@ renew(struct certificate *certificate, struct rpc_request *for_request)
     const char *ca_host = agent->host.roster->ca_host;
     CLEANUP_FREE char *request = NULL;
     json_auto_t *answer = NULL;
+
     certificate->request = for_request;
     certificate->busy = true;
     certificate->next_try_ms = clock_now_ms() + RETRY_MS;
-    int error = agent->host.self ? pki_request(certificate->folder, agent->host.name, &request)
-                                 : BOT_EAUTH;
-    if (!error && strcmp(ca_host, agent->host.name) == 0) {
-        error = sign(certificate, agent->host.self, request, &answer);
-        if (error)
-            finish(certificate, error, NULL);
-        else
-            install(certificate, answer);
+
+    int error = BOT_EAUTH;
+    if (agent->host.self)
+        error = pki_request(certificate->folder, agent->host.name, &request);
+    if (error) {
+        finish(certificate, error, NULL);
         return;
     }
-    if (!error)
+
+    if (strcmp(ca_host, agent->host.name) == 0) {
+        error = sign(certificate, agent->host.self, request, &answer);
+        if (!error)
+            install(certificate, answer);
+    } else {
         error = agent_call_host(agent, ca_host, "roster.renew",
                                 json_pack("{s:s}", "request", request), CALL_MS,
                                 &(struct rpc_callback){ .done = on_signed, .data = certificate });
+    }
     if (error)
         finish(certificate, error, NULL);
 }
@@ -191,16 +222,18 @@ add_web_alarms(const struct agent *agent, json_t *status)
 {
     char path[HOST_PATH_SIZE + 32], text[WEB_STATUS_BYTES], date[32];
     struct tm end;
+
     snprintf(path, sizeof path, "%s" WEB_STATUS_SUFFIX "/" WEB_STATUS_NAME, agent->host.run_dir);
     int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     ssize_t size = fd < 0 ? 0 : read(fd, text, sizeof text);
     scope_close(&fd);
     json_auto_t *served = size > 0 ? json_loadb(text, (size_t)size, 0, NULL) : NULL;
+
     time_t expires = (time_t)json_number(served, "expires_s");
     if (served && json_number(served, "alarm_s") <= time(NULL) && gmtime_r(&expires, &end) &&
         strftime(date, sizeof date, "%F", &end))
         alarm_raise(status, ALARM_WEB_CERTIFICATE_EXPIRING, NULL, "date", date);
-    if (json_is_true(json_object_get(served, "reload_failed")))
+    if (json_flag(served, "reload_failed"))
         alarm_raise(status, ALARM_WEB_CERTIFICATE_UNUSABLE, NULL);
 }
 
@@ -209,9 +242,11 @@ certificate_add_alarm(const struct certificate *certificate, json_t *status)
 {
     char date[16];
     struct tm end;
+
     add_web_alarms(certificate->agent, status);
     if (!certificate->until || days_left(certificate) >= PKI_ALARM_DAYS || !certificate->why[0])
         return;
+
     strftime(date, sizeof date, "%F", gmtime_r(&certificate->until, &end));
     alarm_raise(status, ALARM_CERTIFICATE_EXPIRING, NULL, "date", date, "why", certificate->why);
 }
@@ -222,6 +257,9 @@ certificate_open(struct certificate *certificate, struct agent *agent)
     *certificate = (struct certificate){ .agent = agent };
     host_path(agent->host.conf_dir, "pki", certificate->folder, sizeof certificate->folder);
     (void)read_expiry(certificate); /* the agent has an alarm for a damaged one */
+
     int error = rpc_verbs_add(agent->verbs, "host.renew", on_renew, certificate);
-    return error ? error : rpc_verbs_add(agent->peer_verbs, "roster.renew", on_sign, certificate);
+    if (error)
+        return error;
+    return rpc_verbs_add(agent->peer_verbs, "roster.renew", on_sign, certificate);
 }

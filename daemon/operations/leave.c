@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/operations/leave.h"
 
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/text.h"
 
@@ -23,6 +24,7 @@ remove_leaver(void *data)
         roster_free(roster);
     else
         error = agent_set_roster(leave->agent, roster);
+
     if (error)
         log_err("host %s has left, but is still in the roster: %s; run: botella host remove %s",
                 leave->leaver, bot_strerror(error), leave->leaver);
@@ -41,6 +43,7 @@ on_peer_leaves(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -EAGAIN, "it cannot change the roster now; try again");
         return;
     }
+
     text_copy(leave->leaver, rpc_request_peer(request)->host);
     agent_timer(leave->agent, &leave->remove_timer, ANSWER_MS, remove_leaver, leave);
     rpc_request_result(request, NULL);
@@ -63,12 +66,14 @@ on_told(void *data, const struct rpc_answer *answer)
     const struct host *host = &leave->agent->host;
     struct rpc_request *request = leave->request;
     leave->request = NULL;
+
     if (answer->error && !leave->forced) {
         rpc_request_error(request, answer->error,
                           "host %s, which holds the CA: %s; try again, or use --force",
                           host->roster->ca_host, answer->message);
         return;
     }
+
     agent_timer(leave->agent, &leave->exit_timer, ANSWER_MS, exit_botellad, leave);
     rpc_request_result(request, json_pack("{s:b}", "removed", !answer->error));
 }
@@ -81,27 +86,32 @@ on_leave(struct rpc_request *request, json_t *args, void *data)
     const struct roster *roster = agent->host.roster;
     const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
     bool has_ca = strcmp(roster->ca_host, agent->host.name) == 0;
-    if (volume || (has_ca && roster->host_count > 1) || leave->request) {
-        if (volume)
-            rpc_request_error(request, BOT_EREFUSED,
-                              "%s is still mounted: run botella host drain --unmount first",
-                              volume->mount_point);
-        else
-            rpc_request_error(request, BOT_EREFUSED, "%s",
-                              has_ca ? "this host holds the cluster's CA, so it can only leave last"
-                                     : "this host is already leaving");
+
+    if (volume) {
+        rpc_request_error(request, BOT_EREFUSED,
+                          "%s is still mounted: run botella host drain --unmount first",
+                          volume->mount_point);
         return;
     }
+    if ((has_ca && roster->host_count > 1) || leave->request) {
+        rpc_request_error(request, BOT_EREFUSED, "%s",
+                          has_ca ? "this host holds the cluster's CA, so it can only leave last"
+                                 : "this host is already leaving");
+        return;
+    }
+
     leave->request = request;
-    leave->forced = json_is_true(json_object_get(args, "force"));
+    leave->forced = json_flag(args, "force");
+
     if (has_ca || !agent->host.self) {
         on_told(leave, &(struct rpc_answer){ 0 });
         return;
     }
+
     int error = agent_call_host(agent, roster->ca_host, "roster.leave", json_object(), CALL_MS,
                                 &(struct rpc_callback){ .done = on_told, .data = leave });
     if (error)
-        on_told(leave, &(struct rpc_answer){ error, bot_strerror(error), NULL });
+        on_told(leave, &(struct rpc_answer){ .error = error, .message = bot_strerror(error) });
 }
 
 int
@@ -109,7 +119,9 @@ leave_open(struct leave *leave, struct agent *agent)
 {
     *leave = (struct leave){ .agent = agent };
     int error = rpc_verbs_add(agent->verbs, "host.leave", on_leave, leave);
-    return error ? error : rpc_verbs_add(agent->peer_verbs, "roster.leave", on_peer_leaves, leave);
+    if (error)
+        return error;
+    return rpc_verbs_add(agent->peer_verbs, "roster.leave", on_peer_leaves, leave);
 }
 
 void

@@ -34,9 +34,13 @@ edit_text(const char *path, const char *text, size_t size, char **ret_text, stru
 {
     json_auto_t *settings = json_pack("{s:s}", "accel", "kvm");
     struct conf *conf = NULL;
+
+    /* The text is parsed only so that a damaged file is refused. */
     int error = conf_parse(path, text, size, &conf, why);
     conf_free(conf);
-    return error ? error : guest_text_apply(text, settings, ret_text, why->text, sizeof why->text);
+    if (error)
+        return error;
+    return guest_text_apply(text, settings, ret_text, why->text, sizeof why->text);
 }
 
 /* The file may have been edited since botellad read it, so all other lines are kept. */
@@ -44,18 +48,22 @@ static int
 run_change(struct op *op)
 {
     const struct change *change = (struct change *)op;
-    CLEANUP_FREE char *text = NULL, *edited = NULL, *path = realpath(change->path, NULL);
+    CLEANUP_FREE char *text = NULL, *edited = NULL;
     struct conf_error why;
     struct stat old;
     size_t size = 0;
+
+    CLEANUP_FREE char *path = realpath(change->path, NULL);
     if (!path || stat(path, &old))
         return op_fail_at(op, -errno, change->path);
     int error = file_read(path, CONF_SIZE_MAX, &text, &size);
     if (error)
         return op_fail_at(op, error, path);
+
     error = edit_text(path, text, size, &edited, &why);
     if (error)
         return op_fail(op, error, "%s", why.text);
+
     error = file_replace_for(path, edited, strlen(edited), old.st_mode & ACCESSPERMS, old.st_uid,
                              old.st_gid);
     return error ? op_fail_at(op, error, path) : 0;
@@ -72,11 +80,14 @@ changed(struct op *op, int error)
 static void
 on_require(struct rpc_request *request, json_t *args, void *data)
 {
-    static const struct op_class class = { sizeof(struct change), run_change, changed };
+    static const struct op_class class = { .size = sizeof(struct change),
+                                           .run = run_change,
+                                           .done = changed };
     struct editor *self = data;
     struct host *host = &self->agent->host;
     const struct guests *guests = self->agent->guests;
     (void)args;
+
     if (!guests || !guests_qemu_is_ready(guests->qemu) ||
         !json_says(self->agent->offer, "accel", "kvm")) {
         rpc_request_error(request, BOT_EREFUSED,
@@ -85,6 +96,7 @@ on_require(struct rpc_request *request, json_t *args, void *data)
                           host->name);
         return;
     }
+
     struct change *change = op_new(&class, request, NULL);
     if (!change)
         return;
@@ -100,13 +112,19 @@ open_part(struct agent *agent, void **ret_self)
     struct editor *self = malloc(sizeof *self);
     if (!self)
         return -ENOMEM;
-    *self = (struct editor){ agent, { agent->loop, 1, "changes of botella.conf" } };
+    *self = (struct editor){
+        .agent = agent,
+        .runner = { .loop = agent->loop, .limit = 1, .what = "changes of botella.conf" },
+    };
+
     int error = rpc_verbs_add(agent->verbs, "host.require_kvm", on_require, self);
-    if (error)
+    if (error) {
         free(self);
-    else
-        *ret_self = self;
-    return error;
+        return error;
+    }
+
+    *ret_self = self;
+    return 0;
 }
 
 static void

@@ -18,14 +18,19 @@ static int
 open_part(struct agent *agent, void **ret_self)
 {
     struct operations *self = calloc(1, sizeof *self);
-    int error = self ? certificate_open(&self->certificate, agent) : -ENOMEM;
+    if (!self)
+        return -ENOMEM;
+
+    int error = certificate_open(&self->certificate, agent);
     if (!error)
         error = leave_open(&self->leave, agent);
-    if (error)
+    if (error) {
         free(self);
-    else
-        *ret_self = self;
-    return error;
+        return error;
+    }
+
+    *ret_self = self;
+    return 0;
 }
 
 static void
@@ -36,6 +41,7 @@ close_part(void *data)
     free(self);
 }
 
+/* A renewal that has failed is tried again as soon as the host with the CA connects. */
 static void
 on_channel(void *data, const char *host, bool up)
 {

@@ -59,8 +59,10 @@ save(struct shutdown *it)
 static json_t *
 running_orders(const struct inventory_table *table, const char *zone)
 {
-    json_t *orders = json_array(), *told;
+    json_t *orders = json_array();
+    json_t *told;
     const char *key;
+
     for (const struct inventory_host *host = table->hosts; host < table->hosts + table->host_count;
          host++)
         json_object_foreach(host->reachable ? host->reported.guests : NULL, key, told) {
@@ -79,6 +81,7 @@ is_its_turn(const struct shutdown *it, const struct volume *volume, const char *
     const struct inventory_entry *entry = inventory_table_find(table, volume->uuid, name);
     json_int_t own = json_number(entry ? entry->guest.placement : NULL, "order");
     json_auto_t *running = running_orders(table, volume->claimed_zone);
+
     uint64_t began_ms = (uint64_t)json_number(it->state, "began_ms");
     uint64_t total_ms = (uint64_t)json_number(it->state, "stop_ms") - began_ms;
     return pace_may_shut_down(json_object_get(it->state, "orders"), running, own,
@@ -97,15 +100,20 @@ bring_down(void *arg, struct guest *guest)
     bool is_wanted = machine->wanted == GUEST_WANT_RUNNING;
     bool is_late = (json_int_t)clock_now_ms() >= json_number(it->state, "stop_ms");
     json_t *guests = json_object_get(it->state, "guests");
+
     if (machine->state == GUEST_MIGRATING)
         (void)!migrations_cancel(it->guests->migrations, name, NULL);
-    if (guest_is_down(guest) || !volume ||
-        (!is_late && (!is_wanted || !is_its_turn(it, volume, name))))
+    if (guest_is_down(guest) || !volume)
         return;
-    if (guest_wish_by(guest, is_late ? GUEST_EV_STOP : GUEST_EV_SHUTDOWN_FORCE,
-                      is_wanted ? run_record_parked_on(it->guests->agent->host.name, by) : NULL,
-                      NULL, NULL, why, sizeof why))
+    if (!is_late && (!is_wanted || !is_its_turn(it, volume, name)))
+        return;
+
+    const char *parked = is_wanted ? run_record_parked_on(it->guests->agent->host.name, by) : NULL;
+    int error = guest_wish_by(guest, is_late ? GUEST_EV_STOP : GUEST_EV_SHUTDOWN_FORCE, parked,
+                              NULL, NULL, why, sizeof why);
+    if (error)
         return; /* the next tick tries again */
+
     json_object_set_new(guests, name, json_boolean(is_late));
     save(it);
 }
@@ -125,14 +133,20 @@ on_tick(void *self, const struct inventory_table *table)
     struct shutdown *it = self;
     if (!it->state)
         return;
+
     guest_host_each(it->guests->host, bring_down, it);
+
     json_auto_t *running = running_orders(table, NULL);
     bool is_over = !json_array_size(running) ||
                    (json_int_t)clock_now_ms() >= json_number(it->state, "stop_ms");
     it->idle_ticks = is_over ? it->idle_ticks + 1 : 0;
-    if (it->idle_ticks >= LINGER_TICKS && json_flag(it->state, "power_off") && !it->worker &&
-        (worker_open(it->guests->agent->loop, &it->worker) ||
-         worker_submit(it->worker, power_off, free, free, NULL)))
+    if (it->idle_ticks < LINGER_TICKS || !json_flag(it->state, "power_off") || it->worker)
+        return;
+
+    int error = worker_open(it->guests->agent->loop, &it->worker);
+    if (!error)
+        error = worker_submit(it->worker, power_off, free, free, NULL);
+    if (error)
         log_err("cannot power this host off: out of memory");
 }
 
@@ -144,11 +158,13 @@ begin(struct shutdown *it, uint64_t timeout_ms, bool powers_off)
 {
     json_int_t stop_ms =
         (json_int_t)(clock_now_ms() + timeout_ms - MIN_OF(timeout_ms / 3, FINISH_MS));
+
     if (!it->state)
         it->state =
             notice_values("began_ms", clock_now_ms(), "stop_ms", stop_ms, "guests", json_object(),
                           "orders",
                           running_orders(inventory_table(it->guests->agent->inventory), NULL));
+
     json_object_set_new(it->state, "stop_ms",
                         json_integer(MIN_OF(stop_ms, json_number(it->state, "stop_ms"))));
     json_object_set_new(it->state, "power_off", json_boolean(powers_off));
@@ -161,14 +177,35 @@ add_running(void *names, struct guest *guest)
         json_array_append_new(names, json_string(guest_name(guest)));
 }
 
+/* Returns this host's part of the result. */
+static json_t *
+describe(const struct shutdown *it)
+{
+    json_t *guests = json_object_get(it->state, "guests");
+    json_t *forced = json_array();
+    json_t *running = json_array();
+    const char *name;
+    json_t *was_forced;
+
+    json_object_foreach(guests, name, was_forced)
+        if (json_is_true(was_forced))
+            json_array_append_new(forced, json_string(name));
+    guest_host_each(it->guests->host, add_running, running);
+
+    return notice_values("host", it->guests->agent->host.name, "shut_down",
+                         json_object_size(guests), "forced", forced, "running", running,
+                         "power_off", json_flag(it->state, "power_off"));
+}
+
 static void
 on_call(struct rpc_request *request, json_t *args, void *data)
 {
     struct shutdown *it = data;
     struct agent *agent = it->guests->agent;
-    const char *timeout = rpc_args_text(args, "timeout"), *name;
+    const char *timeout = rpc_args_text(args, "timeout");
     uint64_t timeout_ms = TIMEOUT_MS;
     char why[600];
+
     if (timeout && (text_time(timeout, &timeout_ms) || timeout_ms < TIMEOUT_MIN_MS ||
                     timeout_ms > TIMEOUT_MAX_MS)) {
         rpc_request_error(request, -EINVAL, "--timeout needs a time from 10s to 24h, such as 5min");
@@ -179,27 +216,20 @@ on_call(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, BOT_EZONE, "%s", why);
         return;
     }
+
     if (json_flag(args, "cancel"))
         json_decrefp(&it->state);
     else
         begin(it, timeout_ms, it->has_systemd && !json_flag(args, "keep_hosts"));
     save(it);
-    json_t *forced = json_array(), *running = json_array(),
-           *guests = json_object_get(it->state, "guests"), *was_forced;
-    json_object_foreach(guests, name, was_forced)
-        if (json_is_true(was_forced))
-            json_array_append_new(forced, json_string(name));
-    guest_host_each(it->guests->host, add_running, running);
-    rpc_request_result(request,
-                       notice_values("host", agent->host.name, "shut_down",
-                                     json_object_size(guests), "forced", forced, "running", running,
-                                     "power_off", json_flag(it->state, "power_off")));
+    rpc_request_result(request, describe(it));
 }
 
 static json_t *
 merge(json_t *parts, json_t *unreachable, const json_t *args)
 {
-    json_t *hosts = json_array(), *part;
+    json_t *hosts = json_array();
+    json_t *part;
     const char *host;
     json_object_foreach(parts, host, part)
         json_array_append(hosts, part);
@@ -215,12 +245,16 @@ add_status(void *self, json_t *status)
     unsigned count = 0;
     const char *key;
     json_t *told;
-    for (size_t i = 0; it->state && i < table->host_count; i++)
-        json_object_foreach(table->hosts[i].reachable ? table->hosts[i].reported.guests : NULL, key,
-                            told)
+    if (!it->state)
+        return;
+
+    for (size_t i = 0; i < table->host_count; i++) {
+        if (!table->hosts[i].reachable)
+            continue;
+        json_object_foreach(table->hosts[i].reported.guests, key, told)
             count += !json_says(told, "state", "crashed");
-    if (it->state)
-        alarm_raise(status, ALARM_CLUSTER_SHUTDOWN, NULL, "waiting", count);
+    }
+    alarm_raise(status, ALARM_CLUSTER_SHUTDOWN, NULL, "waiting", count);
 }
 
 static void
@@ -237,18 +271,22 @@ open_part(struct agent *agent, void **ret_self)
 {
     struct guests *guests = agent->guests;
     struct shutdown *it = guests ? calloc(1, sizeof *it) : NULL;
-    char systemd[HOST_PATH_SIZE + 32];
-    int error = it ? calls_add_merged(agent->calls, "cluster.shutdown", on_call, it, merge)
-                   : -ENOENT;
+    if (!it)
+        return -ENOENT;
+
+    int error = calls_add_merged(agent->calls, "cluster.shutdown", on_call, it, merge);
     if (error) {
         free(it);
         return error;
     }
     it->guests = guests;
+
+    char systemd[HOST_PATH_SIZE + 32];
     /* Neither a host of a lab nor one under --root may switch the machine off. */
     it->has_systemd =
         getppid() == 1 && getenv("INVOCATION_ID") &&
         !access(host_path(agent->host.run_dir, "../systemd/system", systemd, sizeof systemd), F_OK);
+
     it->state =
         json_load_file(host_path(agent->host.run_dir, "shutdown.json", it->path, sizeof it->path),
                        0, NULL);
