@@ -64,9 +64,11 @@ open_part(struct agent *agent, void **ret_self)
         .data = agent,
         .lost = notices_add_conflict,
     };
+
     int error = settings_open(&config, &agent->settings);
     if (error)
         return error;
+
     gossip_add(agent->gossip, &source, agent);
     *ret_self = agent;
     return 0;

@@ -54,7 +54,8 @@ form_check_login(const char *key, const char *text, struct target_error *why)
 static int
 check_hosts(const struct agent *agent, const char *text, struct target_error *why)
 {
-    json_t *names = job_words(text), *name;
+    json_t *names = job_words(text);
+    json_t *name;
     int error = 0;
     size_t i;
     json_array_foreach(names, i, name)
@@ -65,24 +66,32 @@ check_hosts(const struct agent *agent, const char *text, struct target_error *wh
     return error;
 }
 
+/* Checks the new 'text' of a field, and puts it into 'values'.  NULL or "" resets the field. */
 static int
 change_one(const struct form *form, const struct agent *agent, json_t *values, const char *key,
            const char *text, struct target_error *why)
 {
     const struct form_field *field = find_field(form, key);
-    struct suggestion meant = { key };
-    for (const struct form_field *other = form->fields; !field && other->key; other++)
-        suggest(&meant, other->key);
-    if (!field)
+    if (!field) {
+        struct suggestion meant = { key };
+        for (const struct form_field *other = form->fields; other->key; other++)
+            suggest(&meant, other->key);
         return target_fail(why, BOT_ECONFIG, "%.64s is not a setting%s", key,
                            *meant.text ? meant.text : "; --help lists them");
+    }
+
     if (!text || !*text) {
         json_object_set_new(values, key, json_null());
         return 0;
     }
-    if (field->check(key, text, why) || (!strcmp(key, "hosts") && check_hosts(agent, text, why)) ||
-        (field->check == form_check_login && stored_login_check(agent, text, why)))
+
+    if (field->check(key, text, why))
         return -EINVAL;
+    if (!strcmp(key, "hosts") && check_hosts(agent, text, why))
+        return -EINVAL;
+    if (field->check == form_check_login && stored_login_check(agent, text, why))
+        return -EINVAL;
+
     json_object_set_new(values, key, json_string(text));
     return 0;
 }
@@ -94,13 +103,16 @@ form_change(const struct form *form, struct agent *agent, const json_t *changes,
     json_auto_t *values = json_object();
     json_t *value;
     const char *key;
+
     json_object_foreach((json_t *)changes, key, value) {
-        if (!json_is_string(value) && !json_is_null(value))
+        if (!json_is_string(value) && !json_is_null(value)) {
             target_fail(why, BOT_ECONFIG, "the value of %.64s must be a text", key);
-        else if (!change_one(form, agent, values, key, json_string_value(value), why))
-            continue;
-        return -EINVAL;
+            return -EINVAL;
+        }
+        if (change_one(form, agent, values, key, json_string_value(value), why))
+            return -EINVAL;
     }
+
     int error = settings_change(agent->settings, form->section, KEY, values);
     return error ? target_fail(why, error, "nothing was changed: %s", settings_strerror(error)) : 0;
 }

@@ -8,7 +8,8 @@
 json_t *
 sites_paired(const struct agent *agent)
 {
-    json_t *all = settings_list(agent->settings, SITE_SECTION), *pairing;
+    json_t *all = settings_list(agent->settings, SITE_SECTION);
+    json_t *pairing;
     const char *name;
     void *next;
     json_object_foreach_safe(all, next, name, pairing)
@@ -29,8 +30,10 @@ sites_claims(const struct agent *agent)
 {
     if (!agent->sites)
         return json_object();
+
     json_auto_t *paired = sites_paired(agent);
-    json_t *claims = json_object(), *pairing;
+    json_t *claims = json_object();
+    json_t *pairing;
     const char *site;
     json_object_foreach(paired, site, pairing) {
         const json_t *theirs = json_object_get(json_object_get(agent->site_watches, site),

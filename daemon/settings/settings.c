@@ -71,6 +71,7 @@ split_key(const char *full, char section[SECTION_SIZE])
     return !text_check_name(section) && is_key(slash + 1) ? slash + 1 : NULL;
 }
 
+/* Returns the key within 'full' if that belongs to 'section', else NULL. */
 static const char *
 key_in(const char *full, const char *section)
 {
@@ -103,15 +104,19 @@ json_t *
 settings_list(const struct settings *settings, const char *section)
 {
     CLEANUP_FREE void *memory = calloc(json_object_size(settings->map.entries) + 1, sizeof(char *));
-    const char **keys = memory, *full;
-    json_t *list = json_object(), *entry;
+    const char **keys = memory;
+    const char *full;
+    json_t *list = json_object();
+    json_t *entry;
     size_t count = 0;
     if (!keys)
         return list;
+
     json_object_foreach(settings->map.entries, full, entry)
         if (key_in(full, section) && replica_get(&settings->map, full))
             keys[count++] = full;
     qsort(memory, count, sizeof *keys, compare_keys);
+
     for (size_t i = 0; i < count; i++)
         json_object_set(list, key_in(keys[i], section), json_object_get(settings->values, keys[i]));
     return list;
@@ -133,6 +138,7 @@ settings_add_marks(const struct settings *settings, const char *zone, json_t *ma
     char mark[FULL_KEY_SIZE];
     const char *full, *host;
     json_t *entry, *number;
+
     json_object_foreach(settings->map.entries, full, entry) {
         if (zone &&
             !reaches_zone(section_find(full), json_object_get(settings->values, full), zone))
@@ -152,8 +158,9 @@ update_value(struct settings *settings, const char *full)
     json_auto_t *value = replica_plain(replica_get(&settings->map, full));
     if (!value)
         return !json_object_del(settings->values, full);
-    return !json_equal(value, json_object_get(settings->values, full)) &&
-           !json_object_set(settings->values, full, value);
+    if (json_equal(value, json_object_get(settings->values, full)))
+        return false;
+    return !json_object_set(settings->values, full, value);
 }
 
 /* --- the file --------------------------------------------------------------------------------- */
@@ -163,6 +170,7 @@ save(struct settings *settings, enum writer_class kind)
 {
     if (!settings->path[0])
         return 0;
+
     json_t *file = json_pack("{s:i, s:o}", "version", FILE_VERSION, "entries",
                              replica_entries(&settings->map));
     CLEANUP_FREE char *text = json_dumps(file, JSON_COMPACT);
@@ -177,13 +185,19 @@ load(struct settings *settings)
     json_error_t error;
     const json_t *entry;
     size_t i;
+
     if (!settings->path[0] || (access(settings->path, F_OK) && errno == ENOENT))
         return;
+
     json_t *file = json_load_file(settings->path, 0, &error);
     if (json_number(file, "version") == FILE_VERSION) {
-        json_array_foreach(json_object_get(file, "entries"), i, entry)
-            if (split_key(json_text(entry, "key"), section) && replica_merge(&settings->map, entry))
-                update_value(settings, json_text(entry, "key"));
+        json_array_foreach(json_object_get(file, "entries"), i, entry) {
+            const char *full = json_str(entry, "key");
+            if (!split_key(full, section))
+                continue;
+            if (replica_merge(&settings->map, entry))
+                update_value(settings, full);
+        }
     } else {
         /* The parser's message is left out: it quotes the file, which holds secrets. */
         log_warn("cannot read %s: %s", settings->path, file ? "unknown version" : "invalid JSON");
@@ -249,27 +263,34 @@ settings_may_receive(const struct settings *settings, const char *host, const ch
     return !policy->may_receive || policy->may_receive(policy->data, host, section, key);
 }
 
-/* Concurrent writes on several hosts can pass a limit; a write that adds nothing is then allowed.
- */
+/* Checks the limits after 'full' has replaced 'old'.  Concurrent writes on several hosts can pass a
+ * limit, so a write that adds nothing is allowed even then. */
 static int
 check_room(const struct settings *settings, const char *section, const char *full,
            const json_t *old)
 {
-    size_t bytes = value_bytes(replica_get(&settings->map, full)), count = 0;
+    size_t bytes = value_bytes(replica_get(&settings->map, full));
+    size_t count = 0; /* of the other keys in the section */
     const char *key;
     json_t *entry;
+
     if (bytes > SETTINGS_VALUE_MAX)
         return -E2BIG;
     if (bytes <= value_bytes(old))
         return 0;
+
     json_object_foreach(settings->map.entries, key, entry) {
         const json_t *other = strcmp(key, full) != 0 ? replica_get(&settings->map, key) : NULL;
         bytes += value_bytes(other);
         count += other && key_in(key, section);
     }
-    return bytes > SETTINGS_BYTES_MAX || (!old && count >= SETTINGS_KEYS_MAX) ? -EDQUOT : 0;
+
+    bool is_full = bytes > SETTINGS_BYTES_MAX || (!old && count >= SETTINGS_KEYS_MAX);
+    return is_full ? -EDQUOT : 0;
 }
 
+/* 'value' is the whole new value if 'whole', else only the fields that change.  After a failure,
+ * the entries are as before. */
 static int
 write_and_save(struct settings *settings, const char *section, const char *key, json_t *value,
                bool whole, enum writer_class kind)
@@ -279,9 +300,11 @@ write_and_save(struct settings *settings, const char *section, const char *key, 
         return -EINVAL;
     if (!may_write(settings, settings->map.self, section, key))
         return -EACCES;
+
     json_t *before = json_copy(settings->map.entries);
     if (!before)
         return -ENOMEM;
+
     const json_t *old = replica_get(&settings->map, full);
     int64_t now_ms = settings->config.now_ms(settings->config.data);
     bool is_state = section_find(section)->flags & SECTION_STATE;
@@ -291,6 +314,7 @@ write_and_save(struct settings *settings, const char *section, const char *key, 
         replica_write(&settings->map, full, json_deep_copy(value), now_ms);
     if (!is_state)
         replica_mark(&settings->map, full);
+
     int error = json_object_get(settings->map.entries, full)
                     ? check_room(settings, section, full, old)
                     : -EINVAL;
@@ -301,6 +325,7 @@ write_and_save(struct settings *settings, const char *section, const char *key, 
         settings->map.entries = before;
         return error;
     }
+
     json_decref(before);
     update_value(settings, full);
     announce(settings);
@@ -339,6 +364,7 @@ settings_update(struct settings *settings, const char *section, const char *key,
     json_t *unused;
     if (!fields)
         return settings_set(settings, section, key, json_incref(value));
+
     json_object_foreach(named, field, unused) {
         json_t *content = json_object_get(value, field);
         json_object_set(fields, field, content ? content : json_null());
@@ -353,10 +379,12 @@ settings_drop(struct settings *settings, const char *section, const char *key)
     json_t *entries = settings->map.entries;
     if (!join_key(section, key, full) || !json_object_get(entries, full))
         return;
+
     if (section_find(section)->holders == SECTION_CHOSEN)
         json_object_set_new(entries, full, replica_blank(json_object_get(entries, full)));
     else
         json_object_del(entries, full);
+
     update_value(settings, full);
     (void)save(settings, WRITER_SYNCED);
     notify(settings, full);
@@ -394,7 +422,9 @@ settings_watch(struct settings *settings, const char *section, settings_watch_fn
 void
 settings_unwatch(struct settings *settings, void *data)
 {
-    for (struct watch **link = &settings->watches, *watch; (watch = *link);) {
+    struct watch **link = &settings->watches;
+    while (*link) {
+        struct watch *watch = *link;
         if (watch->data != data) {
             link = &watch->next;
             continue;
@@ -442,8 +472,9 @@ json_t *
 settings_collect(const struct settings *settings, const char *to, uint64_t after,
                  uint64_t *ret_until)
 {
-    const struct receiver receiver = { settings, to };
-    json_t *batch = replica_collect(&settings->map, after, is_sent, &receiver, ret_until), *entry;
+    const struct receiver receiver = { .settings = settings, .host = to };
+    json_t *batch = replica_collect(&settings->map, after, is_sent, &receiver, ret_until);
+    json_t *entry;
     size_t i;
     json_array_foreach(batch, i, entry)
         if (!is_for(&receiver, json_str(entry, "key")))
@@ -451,26 +482,43 @@ settings_collect(const struct settings *settings, const char *to, uint64_t after
     return batch;
 }
 
+/* Merges an entry that the host 'from' has sent.  Returns whether its value has changed. */
+static bool
+merge_entry(struct settings *settings, const char *from, const json_t *entry)
+{
+    char section[SECTION_SIZE];
+    const char *full = json_str(entry, "key");
+    const char *key = split_key(full, section);
+
+    if (!key || value_bytes(json_object_get(entry, "value")) > SETTINGS_VALUE_MAX)
+        return false;
+    if (!may_write(settings, from, section, key))
+        return false;
+
+    if (!replica_merge(&settings->map, entry))
+        return false;
+    return update_value(settings, full);
+}
+
 void
 settings_merge(struct settings *settings, const char *from, const json_t *entries)
 {
-    char section[SECTION_SIZE];
-    json_t *changed = json_array(), *entry;
+    json_t *changed = json_array();
+    json_t *entry;
     uint64_t before = settings->map.changes;
     size_t i;
-    json_array_foreach(entries, i, entry) {
-        const char *key = split_key(json_text(entry, "key"), section);
-        if (key && value_bytes(json_object_get(entry, "value")) <= SETTINGS_VALUE_MAX &&
-            may_write(settings, from, section, key) && replica_merge(&settings->map, entry) &&
-            update_value(settings, json_text(entry, "key")))
+
+    json_array_foreach(entries, i, entry)
+        if (merge_entry(settings, from, entry))
             json_array_append(changed, entry);
-    }
+
     if (settings->map.changes != before) {
         (void)save(settings, WRITER_SYNCED);
         announce(settings);
     }
+
     json_array_foreach(changed, i, entry)
-        notify(settings, json_text(entry, "key"));
+        notify(settings, json_str(entry, "key"));
     json_decref(changed);
 }
 
@@ -482,12 +530,14 @@ settings_open(const struct settings_config *config, struct settings **ret_settin
     struct settings *settings = calloc(1, sizeof *settings);
     if (!settings)
         return -ENOMEM;
+
     settings->config = *config;
     text_copy(settings->path, config->path ? config->path : "");
     replica_init(&settings->map, config->host);
     settings->map.lost = config->lost;
     settings->map.data = config->data;
     settings->values = json_object();
+
     load(settings);
     *ret_settings = settings;
     return 0;

@@ -19,17 +19,23 @@ signed_roster_get(struct agent *agent)
 {
     const struct host *host = &agent->host;
     char path[HOST_PATH_SIZE + 16];
+
     /* A roster leaves this host only once it is stored, or a crash could reuse its generation. */
     if (agent->signed_roster || !agent->settings ||
         writer_is_pending(host_path(host->conf_dir, "cluster.conf", path, sizeof path)))
         return agent->signed_roster;
+
     const char *signature = json_string_value(settings_get(agent->settings, SECTION, KEY));
-    CLEANUP_FREE char *text = roster_text(host->roster), *made = NULL;
+    CLEANUP_FREE char *text = roster_text(host->roster);
+    CLEANUP_FREE char *made = NULL;
     host_path(host->conf_dir, "pki", path, sizeof path);
-    if (text && !ca_signature_is_good(path, text, signature))
-        signature = made = strcmp(host->roster->ca_host, host->name)
-                               ? NULL
-                               : ca_signature_make(path, text);
+    if (text && !ca_signature_is_good(path, text, signature)) {
+        /* Only the host with the CA can sign.  The others have nothing to offer until it has. */
+        if (strcmp(host->roster->ca_host, host->name) == 0)
+            made = ca_signature_make(path, text);
+        signature = made;
+    }
+
     agent->signed_roster = json_pack("{s:s, s:s}", "roster", text, "signature", signature);
     if (made)
         (void)!settings_note(agent->settings, SECTION, KEY, json_string(made));
@@ -43,6 +49,7 @@ signed_roster_open(const struct agent *agent, const json_t *offer)
     char folder[HOST_PATH_SIZE + 16];
     struct conf_error ignored;
     struct roster *roster;
+
     host_path(agent->host.conf_dir, "pki", folder, sizeof folder);
     if (!ca_signature_is_good(folder, text, rpc_args_text(offer, "signature")) &&
         !MUTATE(ROSTER_UNSIGNED))
@@ -53,9 +60,10 @@ signed_roster_open(const struct agent *agent, const json_t *offer)
 void
 signed_roster_adopt(struct agent *agent, const struct roster *roster)
 {
-    struct roster *copy = roster && record_supersedes(roster, agent->host.roster, agent->host.uuid)
-                              ? roster_copy(roster)
-                              : NULL;
+    if (!roster || !record_supersedes(roster, agent->host.roster, agent->host.uuid))
+        return;
+
+    struct roster *copy = roster_copy(roster);
     if (copy)
         (void)agent_set_roster(agent, copy); /* it reports a failure */
 }

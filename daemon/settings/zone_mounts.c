@@ -26,9 +26,9 @@ int
 zone_mounts_remove(struct agent *agent, const char *uuid)
 {
     json_auto_t *entry = json_incref(zone_mounts_find(agent, uuid));
-    return entry
-               ? settings_set(agent->settings, ZONE_MOUNTS_SECTION, json_text(entry, "label"), NULL)
-               : 0;
+    if (!entry)
+        return 0;
+    return settings_set(agent->settings, ZONE_MOUNTS_SECTION, json_text(entry, "label"), NULL);
 }
 
 /* The length of --root in front of the configuration directory. */
@@ -51,16 +51,20 @@ zone_mounts_run(struct agent *agent, struct runner *runner, const char *step, js
 {
     const struct host *host = &agent->host;
     char dir[PATH_MAX];
+
+    /* Without a label, the mount point is vmfs/-, and not vmfs/ itself. */
     json_auto_t *input = json_pack("{s:s, s:s, s:s, s:s, s:s#, s:s, s:o}", "step", step, "host",
                                    host->name, "host_uuid", host->uuid, "run_dir", host->run_dir,
                                    "root", host->conf_dir, root_length(host), "mount_point",
                                    zone_mounts_dir(agent, json_text(args, "label"), dir), "volumes",
                                    volumes_encode(agent->volumes, VOLUME_RESPONDING));
-    const struct volume *mounted = agent->volumes
-                                       ? volumes_find(agent->volumes, json_text(args, "uuid"))
-                                       : NULL;
+
+    const char *uuid = json_str(args, "uuid");
+    const struct volume *mounted = agent->volumes && *uuid ? volumes_find(agent->volumes, uuid)
+                                                           : NULL;
     json_object_set_new(input, "socket", mounted ? json_string(mounted->path) : json_null());
     json_object_update_missing(input, args);
+
     config.idle_ms = ZONE_MOUNTS_STEP_MS;
     config.process.helper = HELPER_LUN;
     config.process.args = input;
