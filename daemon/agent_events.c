@@ -32,8 +32,9 @@ struct event {
     json_int_t time_ms, seq;
     uint64_t change; /* its place in the order of arrival */
     bool has_guest;
-    char host[ROSTER_NAME_SIZE], which[ROSTER_NAME_SIZE];
-    char line[]; /* as JSON */
+    char host[ROSTER_NAME_SIZE];  /* the host that has raised it */
+    char which[ROSTER_NAME_SIZE]; /* the host whose failure it reports, or "" */
+    char line[];                  /* as JSON */
 };
 
 struct agent_events {
@@ -59,16 +60,19 @@ compare(const struct event *a, const struct event *b)
 static bool
 trim(struct agent_events *events, const struct event *added)
 {
-    size_t count = 0, oldest = 0;
+    size_t count = 0;
+    size_t oldest = 0;
     for (size_t i = events->count; i-- > 0;)
         if (strcmp(events->kept[i]->host, added->host) == 0 && ++count > KEEP_PER_HOST)
             oldest = i;
     if (count <= KEEP_PER_HOST && events->count <= KEEP)
         return false;
+
     bool is_added = events->kept[oldest] == added;
     free(events->kept[oldest]);
+    events->count--;
     memmove(events->kept + oldest, events->kept + oldest + 1,
-            (--events->count - oldest) * sizeof events->kept[0]);
+            (events->count - oldest) * sizeof events->kept[0]);
     return is_added;
 }
 
@@ -77,13 +81,14 @@ static bool
 keep(struct agent_events *events, const json_t *json)
 {
     const char *host = rpc_args_text(json, "host");
-    size_t size = json_is_object(json) ? json_dumpb(json, NULL, 0, JSON_COMPACT) : 0,
-           at = events->count;
-    struct event *event = host && size && size <= EVENT_BYTES_MAX
-                              ? calloc(1, sizeof *event + size + 1)
-                              : NULL;
+    size_t size = json_is_object(json) ? json_dumpb(json, NULL, 0, JSON_COMPACT) : 0;
+    if (!host || !size || size > EVENT_BYTES_MAX)
+        return false;
+
+    struct event *event = calloc(1, sizeof *event + size + 1);
     if (!event)
         return false;
+
     event->time_ms = json_number(json, "time_ms");
     event->seq = json_number(json, "seq");
     /* A host cannot report its own failure. */
@@ -92,17 +97,21 @@ keep(struct agent_events *events, const json_t *json)
     snprintf(event->which, sizeof event->which, "%s", is_failure ? json_str(json, "which") : "");
     event->has_guest = json_object_get(json, "guest");
     snprintf(event->host, sizeof event->host, "%s", host);
+
+    size_t at = events->count;
     while (at && compare(events->kept[at - 1], event) > 0)
         at--;
     if (at && compare(events->kept[at - 1], event) == 0) {
         free(event);
         return false;
     }
+
     json_dumpb(json, event->line, size, JSON_COMPACT);
     event->change = ++events->changes;
     memmove(events->kept + at + 1, events->kept + at,
-            (events->count++ - at) * sizeof events->kept[0]);
+            (events->count - at) * sizeof events->kept[0]);
     events->kept[at] = event;
+    events->count++;
     return !trim(events, event);
 }
 
@@ -114,6 +123,7 @@ load(struct agent_events *events, const char *path, bool current)
     char *text, *at;
     size_t size;
     json_int_t highest = 0, number = 0;
+
     if (file_read(path, 2 * FILE_MAX, &text, &size))
         return 0;
     for (at = text; at < text + size; at++) {
@@ -149,6 +159,7 @@ collect(void *self, uint64_t after, bool all, uint64_t *ret_until)
     const struct agent_events *events = self;
     const struct agent *agent = events->agent;
     json_t *list = json_array();
+
     for (*ret_until = after; *ret_until < events->changes && !json_array_size(list);) {
         after = *ret_until;
         *ret_until = MIN_OF(after + BATCH, events->changes);
@@ -160,6 +171,7 @@ collect(void *self, uint64_t after, bool all, uint64_t *ret_until)
                 json_array_append_new(list, json_loads(event->line, 0, NULL));
         }
     }
+
     if (json_array_size(list))
         return list;
     json_decref(list);
@@ -175,6 +187,7 @@ apply(void *self, const char *from, json_t *list, bool all)
     json_t *event;
     size_t i;
     (void)from;
+
     json_array_foreach(redacted, i, event) {
         /* An older host sends only the name, which is unambiguous while the event is new. */
         if (!all && !json_object_get(event, "guest_uuid") && inventory_identify(table, event))
@@ -184,7 +197,12 @@ apply(void *self, const char *from, json_t *list, bool all)
     }
 }
 
-static const struct gossip_source source = { "events", changes, collect, apply, false };
+static const struct gossip_source source = {
+    .name = "events",
+    .changes = changes,
+    .collect = collect,
+    .apply = apply,
+};
 
 /* --- interface -------------------------------------------------------------------------------- */
 
@@ -196,12 +214,14 @@ agent_events_open(struct agent *agent)
     struct agent_events *events = calloc(1, sizeof *events);
     if (!events)
         return NULL;
+
     events->agent = agent;
     uint64_t before = load(events, host_path(folder, "events.jsonl.1", path, sizeof path), false);
     uint64_t used = load(events, host_path(folder, "events.jsonl", path, sizeof path), true);
     text_copy(events->path, path);
     sequence_open(&events->sequence, host_path(folder, "events.seq", path, sizeof path),
                   MAX_OF(before, used));
+
     gossip_add(agent->gossip, &source, events);
     return events;
 }
@@ -217,23 +237,33 @@ agent_events_close(struct agent_events *events)
     free(events);
 }
 
+/* Returns a copy of 'event' without its arrays, objects and long texts. */
+static json_t *
+without_details(json_t *event)
+{
+    json_t *copy = json_copy(event);
+    const char *key;
+    json_t *value;
+    void *next;
+
+    json_object_foreach_safe(copy, next, key, value)
+        if (json_is_array(value) || json_is_object(value) ||
+            json_string_length(value) > TEXT_BYTES_MAX)
+            json_object_del(copy, key);
+    json_object_set_new(copy, "truncated", json_true());
+    return copy;
+}
+
 void
 agent_events_add(struct agent_events *events, json_t *event)
 {
     json_object_set_new(event, "seq", json_integer((json_int_t)sequence_next(&events->sequence)));
     CLEANUP_FREE char *line = json_dumps(event, JSON_COMPACT);
     writer_append(events->path, line, FILE_MAX);
+
     /* One that is too long is kept without its details, which the file has. */
-    json_t *kept = line && strlen(line) > EVENT_BYTES_MAX ? json_copy(event) : json_incref(event),
-           *value;
-    const char *key;
-    void *next;
-    json_object_foreach_safe(kept != event ? kept : NULL, next, key, value)
-        if (json_is_array(value) || json_is_object(value) ||
-            json_string_length(value) > TEXT_BYTES_MAX)
-            json_object_del(kept, key);
-    if (kept != event)
-        json_object_set_new(kept, "truncated", json_true());
+    bool is_too_long = line && strlen(line) > EVENT_BYTES_MAX;
+    json_t *kept = is_too_long ? without_details(event) : json_incref(event);
     if (keep(events, kept))
         gossip_changed(events->agent->gossip);
     json_decref(kept);
@@ -245,12 +275,15 @@ agent_events_last(const struct agent_events *events, size_t limit, json_int_t be
 {
     json_t *list = json_array();
     for (size_t i = events->count; list && i-- > 0 && json_array_size(list) < limit;) {
-        if ((before_ms && events->kept[i]->time_ms >= before_ms) ||
-            (host && strcmp(events->kept[i]->host, host) != 0 &&
-             strcmp(events->kept[i]->which, host) != 0) ||
-            (guest && !events->kept[i]->has_guest))
+        const struct event *kept = events->kept[i];
+        if (before_ms && kept->time_ms >= before_ms)
             continue;
-        json_t *event = json_loads(events->kept[i]->line, 0, NULL);
+        if (host && strcmp(kept->host, host) != 0 && strcmp(kept->which, host) != 0)
+            continue;
+        if (guest && !kept->has_guest)
+            continue;
+
+        json_t *event = json_loads(kept->line, 0, NULL);
         inventory_upgrade_record(events->agent->known, event);
         if (!guest || subject_selects(guest, event))
             json_array_insert(list, 0, event);

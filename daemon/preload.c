@@ -51,9 +51,10 @@ preload(struct agent *agent)
         { host->conf_dir, "pki", MIRROR_FOLDER, MIRROR_CONFIG },
         { host->corosync_dir, "authkey", MIRROR_FILE, MIRROR_CONFIG },
         { host->corosync_dir, "corosync.conf", MIRROR_FILE, MIRROR_CONFIG },
-        { host->state_dir, "space", MIRROR_FOLDER, MIRROR_NO_TOPIC, 0755 },
-        { host->state_dir, "tokens", MIRROR_FOLDER, MIRROR_JOIN_TOKENS, 0700 },
+        { host->state_dir, "space", MIRROR_FOLDER, MIRROR_NO_TOPIC, .mode = 0755 },
+        { host->state_dir, "tokens", MIRROR_FOLDER, MIRROR_JOIN_TOKENS, .mode = 0700 },
     };
+
     char path[HOST_PATH_SIZE + 32];
     int error = 0;
     for (size_t i = 0; !error && i < ARRAY_SIZE(files); i++) {
@@ -64,6 +65,7 @@ preload(struct agent *agent)
             (void)!file_make_folder(path, files[i].mode); /* its first use reports a failure */
         error = mirror_add(path, files[i].kind, files[i].topic, files[i].filter);
     }
+
     protocol_load(agent);
     zone_hardware_load(agent);
     tzset();

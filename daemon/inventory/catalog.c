@@ -39,6 +39,7 @@ save(struct catalog *catalog)
 {
     if (!catalog->dirty)
         return;
+
     json_auto_t *file = json_pack("{s:i, s:O}", "version", FILE_VERSION, "volumes",
                                   catalog->volumes);
     CLEANUP_FREE char *text = json_dumps(file, JSON_COMPACT);
@@ -51,11 +52,13 @@ load(struct catalog *catalog)
     json_auto_t *file = json_load_file(catalog->path, 0, NULL);
     const char *uuid;
     json_t *volume;
+
     if (json_number(file, "version") != FILE_VERSION) {
         if (access(catalog->path, F_OK) == 0)
             log_warn("cannot read %s: it will be rebuilt", catalog->path);
         return;
     }
+
     json_object_foreach(json_object_get(file, "volumes"), uuid, volume)
         if (json_is_object(json_object_get(volume, "guests")))
             json_object_set(catalog->volumes, uuid, volume);
@@ -63,6 +66,7 @@ load(struct catalog *catalog)
 
 /* --- following the table ---------------------------------------------------------------------- */
 
+/* Returns the volume's entry in the cluster settings, or NULL. */
 static json_t *
 entered(const struct agent *agent, const char *uuid)
 {
@@ -72,9 +76,10 @@ entered(const struct agent *agent, const char *uuid)
 static bool
 is_forgotten(const json_t *entry)
 {
-    return json_is_true(json_object_get(entry, "forgotten"));
+    return json_flag(entry, "forgotten");
 }
 
+/* Sets a member of 'object', a part of the catalog, to the borrowed 'value', if there is one. */
 static void
 note(struct catalog *catalog, json_t *object, const char *key, json_t *value)
 {
@@ -89,12 +94,15 @@ note_volumes(struct catalog *catalog, const struct inventory_host *host, const c
         const char *uuid = told->uuid;
         if (!host->reachable || told->lost)
             continue;
+
         if (!json_object_get(catalog->volumes, uuid)) {
             json_object_set_new(catalog->volumes, uuid, json_pack("{s:{}}", "guests"));
             catalog->changes = 0; /* its guests may have arrived before it */
         }
+
         json_t *volume = json_object_get(catalog->volumes, uuid);
-        json_auto_t *label = json_string(told->label), *zone = json_string(told->zone);
+        json_auto_t *label = json_string(told->label);
+        json_auto_t *zone = json_string(told->zone);
         note(catalog, volume, "label", label);
         json_auto_t *mount_point = strcmp(host->name, self) ? NULL : json_string(told->mount_point);
         note(catalog, volume, "mount_point", mount_point);
@@ -111,6 +119,7 @@ note_guest(struct catalog *catalog, const struct inventory_entry *entry)
     json_auto_t *guest = json_pack("{s:s, s:s*}", "uuid", entry->guest.uuid, "tags",
                                    entry->guest.tags);
     const struct guest_facts *facts = &entry->guest;
+
     json_object_set(guest, "order", json_object_get(facts->placement, "order"));
     json_object_set(guest, "delay_ms", json_object_get(facts->placement, "delay_ms"));
     if (facts->starts_itself)
@@ -118,6 +127,7 @@ note_guest(struct catalog *catalog, const struct inventory_entry *entry)
     if (run_record_is_parked(facts->record.by) || !strcmp(facts->record.by, RUN_RECORD_DRAINED) ||
         (!strcmp(facts->record.wanted, "running") && json_flag(facts->placement, "restart")))
         json_object_set_new(guest, "expected", json_true());
+
     if (entry->facts)
         note(catalog, guests, entry->name, guest);
     else
@@ -148,8 +158,8 @@ catalog_follow(struct inventory *inventory)
     json_object_clear(catalog->news);
 }
 
-/* A failure is retried with the next tick.  Settings that were lost must stay empty for their
- * alarm. */
+/* Enters a mounted volume in the cluster settings.  A failure is retried with the next tick.
+ * Settings that were lost must stay empty for their alarm. */
 static void
 enter(struct agent *agent, const char *uuid, const json_t *volume)
 {
@@ -159,6 +169,7 @@ enter(struct agent *agent, const char *uuid, const json_t *volume)
     if (!entry || json_equal(old, entry) || !agent->settings || settings_fault(agent->settings) ||
         !zones_reaches_all(agent, agent->host.name))
         return;
+
     if (protocol_of_cluster(agent) < FILTERING_PROTOCOL) {
         if (old && !is_forgotten(old))
             return;
@@ -175,9 +186,13 @@ prune(struct inventory *inventory, const char *uuid, json_t *guests)
     const char *name;
     json_t *guest;
     void *next;
-    if (reader && reader->mounted ? !reader->loaded
-                                  : (inventory->ticks + 1) % PRUNE_EVERY_TICKS != 0)
+
+    bool is_read_here = reader && reader->mounted;
+    if (is_read_here && !reader->loaded)
         return;
+    if (!is_read_here && (inventory->ticks + 1) % PRUNE_EVERY_TICKS != 0)
+        return;
+
     json_object_foreach_safe(guests, next, name, guest)
         if (!inventory_table_find(&inventory->table, uuid, name))
             inventory->catalog->dirty |= json_object_del(guests, name) == 0;
@@ -191,6 +206,7 @@ recall(struct inventory_table *table, const char *uuid, json_t *guests)
         inventory_host_volume(inventory_table_host(table, table->self), uuid);
     const char *name;
     json_t *guest;
+
     json_object_foreach(own && own->lost ? guests : NULL, name, guest) {
         struct inventory_entry *entry = inventory_table_get(table, uuid, name);
         if (entry && !entry->version) {
@@ -213,6 +229,7 @@ catalog_tick(struct inventory *inventory)
     const char *uuid;
     json_t *volume;
     void *next;
+
     note_table(inventory);
     json_object_foreach_safe(catalog->volumes, next, uuid, volume) {
         if (inventory_pick_host(&inventory->table, uuid)) {
@@ -224,6 +241,7 @@ catalog_tick(struct inventory *inventory)
             recall(&inventory->table, uuid, json_object_get(volume, "guests"));
         }
     }
+
     save(catalog);
 }
 
@@ -235,11 +253,13 @@ catalog_volumes(struct inventory *inventory)
     const char *uuid;
     json_t *volume;
     void *next;
+
     catalog_tick(inventory);
     json_t *all = agent->settings ? settings_list(agent->settings, CATALOG_SECTION) : json_object();
     for (size_t i = 0; i < table->host_count; i++)
         json_object_update(all, json_object_get(table->hosts[i].report, "volumes"));
     json_object_update(all, inventory->catalog->volumes);
+
     json_object_foreach_safe(all, next, uuid, volume)
         if (!inventory_pick_host(table, uuid) &&
             (is_forgotten(entered(agent, uuid)) ||
@@ -253,8 +273,10 @@ catalog_volumes(struct inventory *inventory)
 static void
 forget(struct agent *agent, struct rpc_request *request, const char *uuid, const json_t *volume)
 {
-    const char *label = rpc_args_text(volume, "label"), *name;
+    const char *label = rpc_args_text(volume, "label");
+    const char *name;
     json_t *guest;
+
     int error = zone_mounts_remove(agent, uuid);
     if (!error)
         error = settings_set(agent->settings, CATALOG_SECTION, uuid,
@@ -264,9 +286,11 @@ forget(struct agent *agent, struct rpc_request *request, const char *uuid, const
         rpc_request_error(request, error, "it is not forgotten: %s", settings_strerror(error));
         return;
     }
+
     json_t *result = json_pack("{s:s, s:s, s:s*}", "volume", label ? label : uuid, "volume_uuid",
                                uuid, "zone", rpc_args_text(volume, "zone"));
     agent_event(agent, EVENT_VOLUME_FORGOTTEN, json_copy(result));
+
     json_t *names = json_array();
     json_object_foreach(json_object_get(volume, "guests"), name, guest)
         json_array_append_new(names, json_string(name));
@@ -280,18 +304,26 @@ on_forget(struct rpc_request *request, json_t *args, void *data)
 {
     struct inventory *inventory = data;
     json_auto_t *volumes = catalog_volumes(inventory);
-    const char *name = json_text(args, "name"), *uuid, *found = NULL, *other = NULL, *user = NULL;
+    const char *name = json_text(args, "name");
+    const char *found = NULL; /* the UUID of a match that is not mounted */
+    const char *other = NULL; /* that of another such match */
+    const char *user = NULL;  /* a host that has mounted a match */
+    const char *uuid;
     json_t *volume;
     char why[400];
+
     json_object_foreach(volumes, uuid, volume) {
         if (!volume_name_fit_json(name, uuid, volume))
             continue;
         const char *host = inventory_pick_host(&inventory->table, uuid);
         if (host)
             user = host;
+        else if (!found)
+            found = uuid;
         else
-            *(found ? &other : &found) = uuid;
+            other = uuid;
     }
+
     if (zones_check_manager(inventory->agent, why, sizeof why))
         rpc_request_error(request, BOT_EZONE, "%s", why);
     else if (other)
@@ -321,9 +353,11 @@ int
 catalog_open(struct inventory *inventory)
 {
     struct agent *agent = inventory->agent;
-    struct catalog *catalog = inventory->catalog = malloc(sizeof *catalog);
+    struct catalog *catalog = malloc(sizeof *catalog);
+    inventory->catalog = catalog;
     if (!catalog)
         return -ENOMEM;
+
     *catalog = (struct catalog){ .volumes = json_object(), .news = json_object() };
     host_path(agent->host.state_dir, "catalog.json", catalog->path, sizeof catalog->path);
     load(catalog);

@@ -10,8 +10,9 @@
 struct viewing {
     const struct inventory_table *table;
     const struct readers *readers;
-    const json_t *known, *checks;
-    json_t *volumes, *guests;
+    const json_t *known;      /* from catalog_volumes() */
+    const json_t *checks;     /* the argument of catalog_view(); it may be NULL */
+    json_t *volumes, *guests; /* the result */
 };
 
 /* Returns why the volume cannot be read, or NULL. */
@@ -19,9 +20,12 @@ static json_t *
 volume_error(const struct viewing *it, const char *uuid, const char *label)
 {
     const json_t *check = json_object_get(it->checks, uuid);
-    const char *why = rpc_args_text(check, "error"), *down = NULL, *failing = NULL;
+    const char *why = rpc_args_text(check, "error");
     if (why)
         return json_sprintf("volume %s cannot be read: %s", label, why);
+
+    const char *down = NULL;    /* a host that had mounted it and does not respond */
+    const char *failing = NULL; /* a host that responds but cannot read it */
     for (size_t i = 0; i < it->table->host_count; i++) {
         const struct inventory_host *host = &it->table->hosts[i];
         const struct reported_volume *told = inventory_host_volume(host, uuid);
@@ -30,8 +34,12 @@ volume_error(const struct viewing *it, const char *uuid, const char *label)
         if (host->reachable && told->ok)
             return it->checks && !check ? json_sprintf("volume %s has not been read yet", label)
                                         : NULL;
-        *(host->reachable ? &failing : &down) = host->name;
+        if (host->reachable)
+            failing = host->name;
+        else
+            down = host->name;
     }
+
     if (failing)
         return json_sprintf("volume %s cannot be read on host %s; see: botella status", label,
                             failing);
@@ -56,7 +64,8 @@ set_uuid(json_t *guest, const char *uuid)
         json_object_set_new(guest, "uuid", json_string(uuid));
 }
 
-/* 'unread' is taken over. */
+/* Returns the new guest, which belongs to the result, or NULL.  'unread' says why its definition is
+ * not known; it may be NULL, and is taken over. */
 static json_t *
 add_guest(struct viewing *it, const char *volume, const char *name, json_t *unread)
 {
@@ -81,6 +90,7 @@ is_moving(const struct inventory_table *table, size_t index)
 {
     const struct inventory_entry *entry = table->entries[index];
     unsigned folders = 0;
+
     while (index && strcmp(table->entries[index - 1]->name, entry->name) == 0)
         index--;
     for (; index < table->count && strcmp(table->entries[index]->name, entry->name) == 0; index++)
@@ -112,6 +122,7 @@ add_entry(struct viewing *it, size_t index)
     const char *wanted = entry->guest.record.wanted;
     bool ran = *wanted && strcmp(wanted, "nothing") != 0;
     json_t *unread = NULL;
+
     if (is_outdated(it, entry))
         unread = json_string("its folder on the volume could not be read");
     else if (is_undefined(entry) && remembered(it, entry->volume, entry->name) &&
@@ -123,6 +134,7 @@ add_entry(struct viewing *it, size_t index)
         return;
     else if (!entry->guest.uuid)
         unread = json_sprintf("its guest.conf is invalid; see: botella check %s", entry->name);
+
     json_t *guest = add_guest(it, entry->volume, entry->name, unread);
     json_object_set_new(guest, "ran", json_boolean(ran));
     if (unread && inventory_owner(it->table, entry)) {
@@ -144,6 +156,7 @@ add_absent(struct viewing *it, const char *uuid, const json_t *volume)
             add_guest(it, uuid, name, NULL);
         return;
     }
+
     json_object_foreach(versions_of(it, uuid), name, value)
         if (!inventory_table_find(it->table, uuid, name))
             add_guest(it, uuid, name, json_string("it is not in this host's inventory yet"));
@@ -153,23 +166,33 @@ json_t *
 catalog_view(struct inventory *inventory, const json_t *checks)
 {
     json_auto_t *known = catalog_volumes(inventory);
-    struct viewing it = { &inventory->table, &inventory->readers, known, checks,
-                          json_object(),     json_array() };
+    struct viewing it = {
+        .table = &inventory->table,
+        .readers = &inventory->readers,
+        .known = known,
+        .checks = checks,
+        .volumes = json_object(),
+        .guests = json_array(),
+    };
     const char *uuid;
     json_t *volume;
+
     json_object_foreach(known, uuid, volume) {
-        const char *label = rpc_args_text(volume, "label");
-        label = label && *label ? label : uuid;
+        const char *label = json_str(volume, "label");
+        if (!*label)
+            label = uuid;
         json_object_set_new(it.volumes, uuid,
                             json_pack("{s:s, s:s*, s:o*}", "label", label, "zone",
                                       rpc_args_text(volume, "zone"), "error",
                                       volume_error(&it, uuid, label)));
     }
+
     for (size_t i = 0; i < it.table->count; i++) {
         volume = json_object_get(it.volumes, it.table->entries[i]->volume);
         if (volume && !json_object_get(volume, "error"))
             add_entry(&it, i);
     }
+
     json_object_foreach(it.volumes, uuid, volume)
         add_absent(&it, uuid, volume);
     return json_pack("{s:o, s:o}", "volumes", it.volumes, "guests", it.guests);

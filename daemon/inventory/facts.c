@@ -18,16 +18,22 @@ static json_t *
 record_facts(const json_t *record)
 {
     const json_t *owner = json_object_get(record, "owner");
-    const char *phase = rpc_args_text(record, "phase"), *host = rpc_args_text(owner, "host");
-    const char *wanted = rpc_args_text(record, "wanted"), *error = rpc_args_text(record, "error");
+    const char *error = rpc_args_text(record, "error");
     if (error)
         return json_pack("{s:s}", "error", error);
+
+    const char *phase = rpc_args_text(record, "phase");
+    const char *wanted = rpc_args_text(record, "wanted");
+    const char *host = rpc_args_text(owner, "host");
+    bool is_alive = host && json_flag(owner, "alive");
+    if (!json_is_object(owner) || !phase)
+        phase = "free";
+
     const char *by = json_str(record, "wanted_by");
     bool matters = run_record_is_failure(by) || run_record_is_parked(by) ||
                    !strcmp(by, RUN_RECORD_DRAINED);
-    return json_pack("{s:s*, s:s, s:s, s:b, s:s}", "by", matters ? by : NULL, "phase",
-                     json_is_object(owner) && phase ? phase : "free", "owner", host ? host : "",
-                     "alive", host && json_is_true(json_object_get(owner, "alive")), "wanted",
+    return json_pack("{s:s*, s:s, s:s, s:b, s:s}", "by", matters ? by : NULL, "phase", phase,
+                     "owner", host ? host : "", "alive", is_alive, "wanted",
                      wanted ? wanted : "nothing");
 }
 
@@ -37,11 +43,15 @@ from_hex(const char *hex, size_t *ret_size)
 {
     size_t size = strlen(hex) / 2;
     char *bytes = malloc(size + 1);
-    for (size_t i = 0; bytes && i < size; i++)
-        bytes[i] = (char)strtoul((const char[]){ hex[2 * i], hex[2 * i + 1], '\0' }, NULL, 16);
-    if (bytes)
-        bytes[size] = '\0';
     *ret_size = size;
+    if (!bytes)
+        return NULL;
+
+    for (size_t i = 0; i < size; i++) {
+        const char digits[] = { hex[2 * i], hex[2 * i + 1], '\0' };
+        bytes[i] = (char)strtoul(digits, NULL, 16);
+    }
+    bytes[size] = '\0';
     return bytes;
 }
 
@@ -68,11 +78,12 @@ static void
 add_definition(json_t *facts, const char *name, const char *hex, const char *read_error)
 {
     char path[GUEST_NAME_SIZE + 32], errors[ERRORS_BYTES] = "";
-    struct guest_conf_text collected = { errors, sizeof errors, 0 };
-    const struct guest_conf_report report = { guest_conf_collect, &collected };
+    struct guest_conf_text collected = { .text = errors, .size = sizeof errors };
+    const struct guest_conf_report report = { .say = guest_conf_collect, .arg = &collected };
     size_t size = 0;
     char *text = hex ? from_hex(hex, &size) : NULL;
     struct guest_conf *conf = malloc(sizeof *conf);
+
     snprintf(path, sizeof path, "vms/%s/" GUEST_CONF_NAME, name);
     if (!text || !conf) {
         snprintf(errors, sizeof errors, "%s: cannot be read: %.200s", path,
@@ -96,6 +107,7 @@ add_definition(json_t *facts, const char *name, const char *hex, const char *rea
     } else if (!errors[0]) {
         snprintf(errors, sizeof errors, "%s is invalid; see: botella check %s", path, name);
     }
+
     if (errors[0])
         json_object_set_new(facts, "errors", rpc_json_text(errors));
     free(text);
@@ -107,11 +119,12 @@ inventory_facts(const char *name, const json_t *described)
 {
     const char *hex = rpc_args_text(described, "conf_hex");
     const char *read_error = rpc_args_text(described, "conf_error");
-    if (!json_is_true(json_object_get(described, "exists")))
+    if (!json_flag(described, "exists"))
         return NULL;
+
     json_t *facts = json_pack("{s:b, s:o}", "defined", hex || read_error, "record",
                               record_facts(json_object_get(described, "record")));
-    if (json_is_true(json_object_get(described, "suspended")))
+    if (json_flag(described, "suspended"))
         json_object_set_new(facts, "suspended", json_true());
     if (facts && (hex || read_error))
         add_definition(facts, name, hex, read_error);

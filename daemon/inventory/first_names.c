@@ -40,10 +40,14 @@ first_names_learn(struct inventory *inventory)
 {
     const struct inventory_table *table = &inventory->table;
     json_t *guests = json_object_get(table->first_names, "guests");
+
     if (json_number(table->first_names, "since_ms") < wall_ms() - LEARN_MS ||
         inventory->names_changes == table->changes)
         return;
+
     inventory->names_changes = table->changes;
+
+    /* The table is sorted by name, so the guests of one name follow each other. */
     const char *previous = "";
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
@@ -64,6 +68,7 @@ first_names_save(struct inventory *inventory)
     char path[HOST_PATH_SIZE + 32];
     if (!inventory->names_dirty)
         return;
+
     inventory->names_dirty = false;
     host_path(inventory->agent->host.state_dir, FILE_NAME, path, sizeof path);
     CLEANUP_FREE char *text = json_dumps(inventory->table.first_names, JSON_COMPACT);

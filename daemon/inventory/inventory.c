@@ -45,6 +45,7 @@ report_volumes(const struct inventory *inventory)
     for (struct volume *volume = all ? volumes_first(all) : NULL; volume; volume = volume->next) {
         if (!volume->known || (volume->lost && volumes_find(all, volume->uuid)))
             continue;
+
         const struct reader *reader = readers_find(&inventory->readers, volume->uuid);
         json_object_set_new(volumes, volume->uuid,
                             json_pack("{s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:s*}", "label",
@@ -66,6 +67,7 @@ inventory_report_down(json_t *report, const char *key, const char *what, json_t 
     json_object_update_recursive(report, more);
 }
 
+/* Builds this host's report anew, and publishes it under the next serial if it has changed. */
 static void
 update_report(struct inventory *inventory)
 {
@@ -73,16 +75,19 @@ update_report(struct inventory *inventory)
     json_t *report = json_pack("{s:o, s:n, s:b}", "volumes", report_volumes(inventory), "alarms",
                                "standby", agent->host.self && agent->host.self->standby);
     json_object_update(report, inventory->alarms);
+
     const char *key;
     json_t *value;
     json_object_foreach(inventory->witnessed, key, value)
         inventory_report_down(report, key, "witnessed", json_true());
+
     if (report)
         AGENT_FOR_PARTS(agent, report, report);
     if (!report || json_equal(report, inventory->report)) {
         json_decref(report);
         return;
     }
+
     json_decref(inventory->report);
     inventory->report = report;
     json_t *numbered = json_copy(report);
@@ -110,6 +115,7 @@ inventory_table(struct inventory *inventory)
     struct inventory_table *table = &inventory->table;
     if (inventory->readers.stopped)
         return table;
+
     update_report(inventory);
     for (size_t i = table->host_count; i-- > 0;) {
         struct inventory_host *host = &table->hosts[i];
@@ -172,22 +178,34 @@ apply_facts(void *self, const char *from, json_t *items, bool all)
     size_t i;
     (void)from;
     inventory_table_apply(&inventory->table, items, all);
+
     json_array_foreach(all ? NULL : items, i, item) {
-        struct reader *reader = readers_find(&inventory->readers, json_text(item, "volume"));
+        struct reader *reader = readers_find(&inventory->readers, json_str(item, "volume"));
         reader_yield(reader);
         if (reader && !json_is_object(json_object_get(item, "facts")))
             reader->stamp[0] = '\0'; /* the next listing confirms that it is gone */
     }
+
     /* A host that was away may bring back guests that were deleted long ago. */
     for (struct reader *reader = inventory->readers.first; all && reader; reader = reader->next)
         reader->stamp[0] = '\0';
     inventory_kick(inventory);
 }
 
-static const struct gossip_source reports = { "report", report_changes, collect_report,
-                                              apply_report, true };
-static const struct gossip_source facts = { "facts", facts_changes, collect_facts, apply_facts,
-                                            false };
+static const struct gossip_source reports = {
+    .name = "report",
+    .changes = report_changes,
+    .collect = collect_report,
+    .apply = apply_report,
+    .in_greeting = true,
+};
+
+static const struct gossip_source facts = {
+    .name = "facts",
+    .changes = facts_changes,
+    .collect = collect_facts,
+    .apply = apply_facts,
+};
 
 /* --- work ------------------------------------------------------------------------------------- */
 
@@ -224,9 +242,11 @@ on_tick(void *data)
 {
     struct inventory *inventory = data;
     inventory->tick = 0;
+
     if (++inventory->ticks % AGE_EVERY_TICKS == 0)
         inventory_table_age(&inventory->table, AGE_LIMIT);
     first_names_save(inventory);
+
     (void)inventory_table(inventory);
     json_decref(inventory->witnessed);
     inventory->witnessed = witness_step(&inventory->table, clock_now_ms());
@@ -272,11 +292,13 @@ inventory_is_quiet(struct inventory *inventory, const char *volume)
     const struct volume *mounted = volumes_find(inventory->agent->volumes, volume);
     if (!mounted || unheard_host(inventory, mounted))
         return false;
+
     if (reader->event_ms) {
         if (clock_now_ms() - reader->event_ms >= EVENT_SETTLE_MS)
             reader->event_ms = 0;
         return false;
     }
+
     const struct inventory_table *table = inventory_table(inventory);
     for (size_t i = 0; i < table->count; i++)
         if (strcmp(table->entries[i]->volume, volume) == 0 &&
@@ -293,6 +315,7 @@ inventory_guests_of(struct inventory *inventory, const char *host, const char *v
     /* A host that has never reported has not published its starts either. */
     if (!reader || !reader->loaded || reader->too_many || !inventory_table_host(table, host))
         return NULL;
+
     json_auto_t *names = json_array();
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
@@ -316,6 +339,7 @@ inventory_awaits(struct inventory *inventory, const char *uuid, const char *name
     const json_t *guest = json_object_get(json_object_get(volume, "guests"), name);
     if (!witness_is_cold(table, entry) || (entry && inventory_is_up(inventory_told(table, entry))))
         return NULL;
+
     if (clock_now_ms() - inventory->order.now_ms >= ORDER_MS)
         start_order_step(&inventory->order, inventory_table(inventory), catalog_seen(inventory),
                          clock_now_ms());
@@ -356,13 +380,16 @@ inventory_add_status(struct inventory *inventory, json_t *status, bool no_guests
         if (table->hosts[i].reachable && strcmp(table->hosts[i].name, table->self) != 0)
             json_object_set(others, table->hosts[i].name, table->hosts[i].report);
     alarm_merge(status, others);
-    size_t total, n, used = json_dumpb(status, NULL, 0, JSON_COMPACT);
+
+    size_t used = json_dumpb(status, NULL, 0, JSON_COMPACT);
+    size_t total;
     json_t *guests = inventory_list(table, NULL, 0, no_guests ? 0 : STATUS_GUESTS_MAX, &total);
     /* Long tags and error texts could make even these too many. */
     while (json_array_size(guests) > STATUS_GUESTS_SAFE &&
            used + json_dumpb(guests, NULL, 0, JSON_COMPACT) > RPC_LINE_MAX * 3 / 4)
-        for (n = json_array_size(guests) / 4; n > 0; n--)
+        for (size_t n = json_array_size(guests) / 4; n > 0; n--)
             json_array_remove(guests, json_array_size(guests) - 1);
+
     json_object_set_new(status, "guests", guests);
     json_object_set_new(status, "guests_total", json_integer((json_int_t)total));
     json_object_set_new(status, "cluster_volumes", inventory_list_volumes(table));
@@ -374,7 +401,8 @@ struct listing {
     json_t *args;
 };
 
-/* `host undrain` starts them when their turn has come. */
+/* Marks the drained ones of 'guests' whose turn has not come; `host undrain` starts them when it
+ * has.  Returns 'guests'. */
 static json_t *
 with_turns(struct inventory *inventory, json_t *guests)
 {
@@ -400,14 +428,16 @@ list_settled(void *arg)
     size_t offset = (size_t)json_number(listing->args, "offset");
     size_t limit = (size_t)json_number(listing->args, "limit");
     char volume[37], why[300];
+
     int error = name ? inventory_find_volume(table, name, volume, why, sizeof why) : 0;
-    if (error)
+    if (error) {
         rpc_request_error(listing->request, error, "%s", why);
-    else
-        rpc_request_result(listing->request,
-                           with_turns(listing->inventory,
-                                      inventory_list(table, name ? volume : NULL, offset,
-                                                     limit ? limit : SIZE_MAX, NULL)));
+        return;
+    }
+
+    json_t *guests = inventory_list(table, name ? volume : NULL, offset, limit ? limit : SIZE_MAX,
+                                    NULL);
+    rpc_request_result(listing->request, with_turns(listing->inventory, guests));
 }
 
 static void
@@ -418,8 +448,9 @@ on_list(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *listing = (struct listing){ data, request, args };
-    if (json_is_true(json_object_get(args, "refresh")))
+
+    *listing = (struct listing){ .inventory = data, .request = request, .args = args };
+    if (json_flag(args, "refresh"))
         inventory_reread(data, list_settled, listing);
     else
         inventory_settle(data, NULL, list_settled, listing);
@@ -431,17 +462,22 @@ int
 inventory_open(struct agent *agent, struct inventory **ret_inventory)
 {
     struct inventory *inventory = calloc(1, sizeof *inventory);
-    int error = inventory ? rpc_verbs_add(agent->verbs, "guest.list", on_list, inventory) : -ENOMEM;
+    if (!inventory)
+        return -ENOMEM;
+
+    int error = rpc_verbs_add(agent->verbs, "guest.list", on_list, inventory);
     if (error) {
         free(inventory);
         return error;
     }
+
     inventory->agent = agent;
     inventory_table_init(&inventory->table, agent->host.name);
     first_names_load(inventory);
     inventory->readers = (struct readers){
         .agent = agent, .table = &inventory->table, .progress = on_progress, .arg = inventory
     };
+
     inventory->pages = json_object();
     error = catalog_open(inventory);
     if (!error)
@@ -451,6 +487,7 @@ inventory_open(struct agent *agent, struct inventory **ret_inventory)
         inventory_close(inventory);
         return error;
     }
+
     gossip_add(agent->gossip, &reports, inventory);
     gossip_add(agent->gossip, &facts, inventory);
     agent_timer(agent, &inventory->tick, TICK_MS, on_tick, inventory);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What inventory.c and waits.c share. */
+/* What the files of daemon/inventory/ share. */
 #ifndef BOTELLA_DAEMON_INVENTORY_PRIVATE_H
 #define BOTELLA_DAEMON_INVENTORY_PRIVATE_H
 
@@ -18,11 +18,12 @@ struct inventory {
     struct catalog *catalog;
     json_t *witnessed; /* by witness_step() */
     struct start_order order;
-    json_t *pages; /* selection.c: the rest of long answers */
-    qb_loop_timer_handle tick, soon;
+    json_t *pages;             /* selection.c: the rest of long answers */
+    qb_loop_timer_handle tick; /* the periodic work */
+    qb_loop_timer_handle soon; /* the work that inventory_kick() asks for */
     unsigned ticks;
     uint64_t names_changes; /* of the table, when first_names_learn() last read it */
-    bool names_dirty;
+    bool names_dirty;       /* first_names_save() has something to write */
 };
 
 /* inventory.c: has reads started, waits checked and changes sent, from the loop. */

@@ -66,6 +66,7 @@ facts_of(const struct reading *reading, const struct rpc_answer *answer)
 {
     if (!reading->old_daemon)
         return inventory_facts(reading->entry->name, answer->result);
+
     json_t *described = json_pack("{s:b, s:O?, s:s}", "exists", !answer->error, "record",
                                   answer->result, "conf_error", "mount.botella is too old");
     json_t *facts = inventory_facts(reading->entry->name, described);
@@ -91,12 +92,14 @@ on_read(void *data, const struct rpc_answer *answer)
     struct reading reading = *(struct reading *)data;
     struct readers *readers = reading.reader->readers;
     struct inventory_entry *entry = reading.entry;
+
     free(data);
     reading.reader->reading--;
     entry->reading--;
     entry->missing = entry->missing && entry->due;
     if (readers->stopped)
         return;
+
     if (answer->error && !(reading.old_daemon && answer->error == -ENOENT)) {
         log_debug("inventory: guest %s: %s", entry->name, answer->message);
         entry->unread = true; /* the next round tries again */
@@ -114,18 +117,29 @@ on_read(void *data, const struct rpc_answer *answer)
 static void
 start_read(struct reader *reader, struct inventory_entry *entry, bool assertive)
 {
-    struct reading *reading = malloc(sizeof *reading);
-    const struct rpc_callback callback = { .done = on_read, .data = reading };
     entry->due = INVENTORY_NOT_DUE;
-    if (reading)
-        *reading = (struct reading){ reader, entry, inventory_table_ticket(reader->readers->table),
-                                     assertive, reader->old_daemon };
-    if (!reading || call(reader, reader->old_daemon ? "guest.show" : "guest.describe",
-                         json_pack("{s:s}", "name", entry->name), &callback)) {
+    struct reading *reading = malloc(sizeof *reading);
+    if (!reading) {
+        entry->unread = true;
+        return;
+    }
+    *reading = (struct reading){
+        .reader = reader,
+        .entry = entry,
+        .ticket = inventory_table_ticket(reader->readers->table),
+        .assertive = assertive,
+        .old_daemon = reader->old_daemon,
+    };
+
+    const struct rpc_callback callback = { .done = on_read, .data = reading };
+    int error = call(reader, reader->old_daemon ? "guest.show" : "guest.describe",
+                     json_pack("{s:s}", "name", entry->name), &callback);
+    if (error) {
         free(reading);
         entry->unread = true;
         return;
     }
+
     reader->reading++;
     entry->reading++;
 }
@@ -172,6 +186,7 @@ compare(struct reader *reader, json_t *names)
     struct inventory_table *table = reader->readers->table;
     const char *name;
     json_t *value;
+
     json_object_foreach(names, name, value) {
         struct inventory_entry *entry = inventory_table_get(table, reader->volume, name);
         if (entry && !entry->facts) {
@@ -179,6 +194,7 @@ compare(struct reader *reader, json_t *names)
             entry->unread = true;
         }
     }
+
     for (size_t i = 0; i < table->count; i++) {
         struct inventory_entry *entry = table->entries[i];
         if (!entry->facts || !is_of(reader, entry))
@@ -194,12 +210,14 @@ compare(struct reader *reader, json_t *names)
 static void
 take_listing(struct reader *reader, const json_t *result)
 {
-    const json_t *list = reader->old_daemon ? result : json_object_get(result, "names"), *item;
-    const char *stamp = rpc_args_text(result, "stamp");
+    const json_t *list = reader->old_daemon ? result : json_object_get(result, "names");
+    const json_t *item;
     size_t i;
-    snprintf(reader->stamp, sizeof reader->stamp, "%s", stamp ? stamp : "");
+
+    snprintf(reader->stamp, sizeof reader->stamp, "%s", json_str(result, "stamp"));
     if (!json_is_array(list))
         return; /* unchanged */
+
     json_t *names = json_object();
     json_array_foreach(list, i, item) {
         const char *name = reader->old_daemon ? rpc_args_text(item, "name")
@@ -207,7 +225,8 @@ take_listing(struct reader *reader, const json_t *result)
         if (name)
             json_object_set_new(names, name, json_true());
     }
-    reader->too_many = json_is_true(json_object_get(result, "more"));
+
+    reader->too_many = json_flag(result, "more");
     compare(reader, names);
     json_decref(names);
     reader->loaded = true;
@@ -219,14 +238,17 @@ static void
 on_listing(void *data, const struct rpc_answer *answer)
 {
     struct reader *reader = data;
+
     reader->asked_ms = 0;
     if (reader->readers->stopped)
         return;
+
     if (answer->error == -ENOSYS && !reader->old_daemon) {
         reader->old_daemon = true;
         start_listing(reader);
         return;
     }
+
     reader->listed = reader->asked;
     reader->failed = answer->error != 0;
     if (!answer->error && reader->mounted)
@@ -238,10 +260,12 @@ static void
 start_listing(struct reader *reader)
 {
     const struct rpc_callback callback = { .done = on_listing, .data = reader };
+
     reader->wanted = false;
     reader->asked = inventory_table_ticket(reader->readers->table);
-    if (call(reader, reader->old_daemon ? "guest.list" : "guest.names",
-             json_pack("{s:s}", "stamp", reader->loaded ? reader->stamp : ""), &callback) == 0) {
+    int error = call(reader, reader->old_daemon ? "guest.list" : "guest.names",
+                     json_pack("{s:s}", "stamp", reader->loaded ? reader->stamp : ""), &callback);
+    if (!error) {
         reader->asked_ms = array_time_ms();
         return;
     }
@@ -264,15 +288,19 @@ has_lost_owner(const struct volume *volume, const struct inventory_entry *entry)
     return true;
 }
 
+/* Asks for a listing, and makes due the guests that are unread or have lost their owner, and one
+ * more in turn. */
 static void
 background_round(struct reader *reader, const struct volume *volume)
 {
     const struct inventory_table *table = reader->readers->table;
     bool swept = false;
     size_t start = reader->sweep;
+
     reader->next_ms = clock_now_ms() + (reader->old_daemon ? OLD_PERIOD_MS : READER_PERIOD_MS);
     reader->round_ms = clock_now_ms();
     reader->wanted = true;
+
     for (size_t n = 0; n < table->count; n++) {
         size_t at = (start + n) % table->count;
         struct inventory_entry *entry = table->entries[at];
@@ -288,18 +316,25 @@ background_round(struct reader *reader, const struct volume *volume)
     }
 }
 
+/* Ranks a mount as a source of facts: 0 is the best. */
+static unsigned
+handicap(bool read_only, bool old_daemon)
+{
+    return (old_daemon ? 2 : 0) + (read_only ? 1 : 0);
+}
+
 /* An old mount.botella tells no definitions, and a read-only mount cannot tell which owners are
  * alive.  They are read only if no host has anything better. */
 static bool
 is_ours_to_read(const struct reader *reader, const struct volume *volume)
 {
     const struct inventory_table *table = reader->readers->table;
-    unsigned ours = volume->read_only +
-                    2 * (reader->old_daemon && reader->daemon == volume->daemon);
+    unsigned ours = handicap(volume->read_only,
+                             reader->old_daemon && reader->daemon == volume->daemon);
     for (size_t i = 0; ours && i < table->host_count; i++) {
         const struct reported_volume *told = inventory_host_volume(&table->hosts[i], volume->uuid);
         if (table->hosts[i].reachable && strcmp(table->hosts[i].name, table->self) != 0 && told &&
-            told->ok && told->read_only + 2U * told->old < ours)
+            told->ok && handicap(told->read_only, told->old) < ours)
             return false;
     }
     return true;
@@ -317,6 +352,7 @@ follow_mount(struct reader *reader, const struct volume *volume)
         reader->sweep =
             (size_t)(gossip_epoch(reader->readers->agent->gossip) / 1000 % INVENTORY_ENTRIES_MAX);
     }
+
     if (volume && volume->daemon != reader->daemon) { /* restarted, perhaps after an upgrade */
         reader->daemon = volume->daemon;
         reader->loaded = reader->loaded && !reader->old_daemon;
@@ -344,25 +380,30 @@ readers_work(struct readers *readers)
     struct volumes *volumes = readers->agent->volumes;
     if (readers->stopped || !volumes)
         return;
+
     for (struct volume *volume = volumes_first(volumes); volume; volume = volume->next) {
-        struct reader *reader;
-        if (!volume->known || readers_find(readers, volume->uuid) ||
-            !(reader = calloc(1, sizeof *reader)))
+        if (!volume->known || readers_find(readers, volume->uuid))
+            continue;
+        struct reader *reader = calloc(1, sizeof *reader);
+        if (!reader)
             continue;
         *reader = (struct reader){ .next = readers->first, .readers = readers };
         text_copy(reader->volume, volume->uuid);
         readers->first = reader;
     }
+
     for (struct reader *reader = readers->first; reader; reader = reader->next) {
         const struct volume *volume = volumes_find(volumes, reader->volume);
         follow_mount(reader, volume);
         if (!volume || !reader->mounted)
             continue;
+
         bool yields = volume->failing_over && reader->loaded;
         if (!yields && clock_now_ms() >= reader->next_ms)
             background_round(reader, volume);
         if (reader->wanted && !reader->asked_ms)
             start_listing(reader);
+
         bool awaited = readers->waiting || readers->publishing;
         if (!reader->loaded || (yields && !awaited && is_restarting(readers->table, volume->uuid)))
             continue;

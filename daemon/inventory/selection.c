@@ -21,9 +21,10 @@ struct selection {
     struct inventory *inventory;
     struct rpc_request *request;
     json_t *selector;
-    json_t *checks; /* as in catalog_view() */
-    json_t *before; /* the view at the start of this round */
-    unsigned rounds, awaited;
+    json_t *checks;   /* as in catalog_view() */
+    json_t *before;   /* the view at the start of this round */
+    unsigned rounds;  /* begun so far */
+    unsigned awaited; /* the volumes being read, and 1 while begin_round() runs */
 };
 
 struct reread {
@@ -45,6 +46,7 @@ check_of(const struct inventory *inventory, const char *volume)
         return json_pack("{s:o}", "error", json_sprintf("host %s cannot list it", table->self));
     if (reader->too_many || table->count >= INVENTORY_ENTRIES_MAX)
         return json_pack("{s:s}", "error", "there are too many guests to list");
+
     json_t *versions = json_object();
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
@@ -70,8 +72,9 @@ selection_on_reread(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
+
     *reread = (struct reread){ .inventory = data, .request = request };
-    snprintf(reread->volume, sizeof reread->volume, "%s", json_text(args, "volume"));
+    snprintf(reread->volume, sizeof reread->volume, "%s", json_str(args, "volume"));
     inventory_reread(data, on_read_for_peer, reread);
 }
 
@@ -91,9 +94,14 @@ static void
 on_read_there(void *data, const struct rpc_answer *answer)
 {
     CLEANUP_FREE struct reread *reread = data;
-    json_t *check = answer->error == -ENOSYS ? json_object()
-                    : answer->error ? json_pack("{s:o}", "error", rpc_json_text(answer->message))
-                                    : json_incref(answer->result);
+    json_t *check;
+    if (answer->error == -ENOSYS)
+        check = json_object();
+    else if (answer->error)
+        check = json_pack("{s:o}", "error", rpc_json_text(answer->message));
+    else
+        check = json_incref(answer->result);
+
     json_object_set_new(reread->selection->checks, reread->volume, check);
     end_round(reread->selection);
 }
@@ -124,14 +132,19 @@ read_volume(struct selection *selection, const char *volume)
     struct reread *reread = host ? malloc(sizeof *reread) : NULL;
     if (!reread)
         return;
-    *reread = (struct reread){ inventory, selection };
+
+    *reread = (struct reread){ .inventory = inventory, .selection = selection };
     snprintf(reread->volume, sizeof reread->volume, "%s", volume);
     selection->awaited++;
     if (strcmp(host, inventory->table.self) == 0) {
         inventory_reread(inventory, on_read_here, reread);
-    } else if (agent_call_host(inventory->agent, host, "inventory.reread",
-                               json_pack("{s:s}", "volume", volume), REREAD_CALL_MS,
-                               &(struct rpc_callback){ .done = on_read_there, .data = reread })) {
+        return;
+    }
+
+    int error = agent_call_host(inventory->agent, host, "inventory.reread",
+                                json_pack("{s:s}", "volume", volume), REREAD_CALL_MS,
+                                &(struct rpc_callback){ .done = on_read_there, .data = reread });
+    if (error) {
         selection->awaited--;
         free(reread);
     }
@@ -140,14 +153,18 @@ read_volume(struct selection *selection, const char *volume)
 static void
 begin_round(struct selection *selection, json_t *view)
 {
-    const char *zone = rpc_args_text(selection->selector, "zone"), *uuid;
+    const char *zone = rpc_args_text(selection->selector, "zone");
+    const char *uuid;
     json_t *volume;
+
     json_decref(selection->before);
     json_decref(selection->checks);
     selection->before = json_incref(view);
     selection->checks = json_object();
     selection->rounds++;
     selection->awaited = 1;
+
+    /* The zone "-" selects the volumes that have none. */
     json_object_foreach(json_object_get(view, "volumes"), uuid, volume)
         if (!zone || !strcmp(text_or_dash(json_str(volume, "zone")), zone))
             read_volume(selection, uuid);
@@ -156,17 +173,20 @@ begin_round(struct selection *selection, json_t *view)
 
 /* --- deciding --------------------------------------------------------------------------------- */
 
-/* Keeps the guests that do not fit one answer. */
+/* Answers with the first PAGE_GUESTS guests, and keeps the rest for a call with "more". */
 static void
 send_page(struct inventory *inventory, struct rpc_request *request, json_t *result)
 {
-    json_t *page = json_array(), *guest;
+    json_t *page = json_array();
+    json_t *guest;
     json_auto_t *rest = json_array();
     char more[24];
     size_t i;
+
     json_array_foreach(json_object_get(result, "guests"), i, guest)
         json_array_append(i < PAGE_GUESTS ? page : rest, guest);
     json_object_set_new(result, "guests", page);
+
     if (json_array_size(rest)) {
         snprintf(more, sizeof more, "%llu",
                  (unsigned long long)inventory_table_ticket(&inventory->table));
@@ -188,6 +208,7 @@ has_changed(const json_t *before, const json_t *after)
     const char *uuid;
     json_t *value;
     size_t i;
+
     json_array_foreach(json_object_get(before, "guests"), i, value) {
         uuid = json_str(value, "uuid");
         json_object_set_new(counts, uuid, json_integer(json_number(counts, uuid) + 1));
@@ -196,6 +217,7 @@ has_changed(const json_t *before, const json_t *after)
         json_t *count = json_object_get(counts, json_str(value, "uuid"));
         json_integer_set(count, json_integer_value(count) - 1);
     }
+
     json_object_foreach(counts, uuid, value)
         if (json_integer_value(value))
             return true;
@@ -210,8 +232,10 @@ is_final(const struct selection *selection, const json_t *view, const json_t *re
     const json_t *guest;
     bool fails = false;
     size_t i;
+
     json_array_foreach(json_object_get(result, "guests"), i, guest)
         fails |= json_object_get(guest, "error") != NULL;
+
     if (!selection->rounds)
         return json_array_size(json_object_get(selection->selector, "guests")) && !fails &&
                !json_array_size(json_object_get(result, "deleted"));
@@ -234,6 +258,7 @@ decide(void *arg)
         }
         send_page(selection->inventory, selection->request, result);
     }
+
     json_decref(selection->selector);
     json_decref(selection->checks);
     json_decref(selection->before);
@@ -260,18 +285,22 @@ selection_answer(struct inventory *inventory, struct rpc_request *request, json_
             rpc_request_error(request, BOT_ESTALE, "the selection has expired; try again");
         return;
     }
-    int kinds = (json_array_size(json_object_get(selector, "guests")) > 0) +
-                json_is_true(json_object_get(selector, "all")) +
-                (rpc_args_text(selector, "tag") || rpc_args_text(selector, "zone"));
-    if (kinds != 1) {
+
+    bool by_name = json_array_size(json_object_get(selector, "guests")) > 0;
+    bool by_filter = rpc_args_text(selector, "tag") || rpc_args_text(selector, "zone");
+    if (by_name + by_filter + json_flag(selector, "all") != 1) {
         rpc_request_error(request, -EINVAL, "name the guests, or use --tag, --zone or --all");
         return;
     }
+
     struct selection *selection = malloc(sizeof *selection);
     if (!selection) {
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *selection = (struct selection){ inventory, request, json_incref(selector) };
+
+    *selection = (struct selection){ .inventory = inventory,
+                                     .request = request,
+                                     .selector = json_incref(selector) };
     inventory_settle(inventory, NULL, decide, selection);
 }

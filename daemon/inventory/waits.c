@@ -19,12 +19,18 @@
 #define UNDEFINED_MAX 16 /* folders without guest.conf that a listing looks into again */
 #define NAMES_MAX 2
 
-enum kind { SETTLE, REREAD, PUBLISH };
+enum kind {
+    SETTLE,  /* until new and vanished guests have been read */
+    REREAD,  /* until every guest has been read again, and the other hosts know */
+    PUBLISH, /* until the named guests have been read again, and the other hosts know */
+};
 
 struct inventory_wait {
     struct inventory_wait *next;
     enum kind kind;
-    uint64_t began_ms, until_ms, ticket;
+    uint64_t began_ms;         /* by clock_now_ms() */
+    uint64_t until_ms;         /* by array_time_ms() */
+    uint64_t ticket;           /* only a listing with a later ticket counts */
     char volume[37];           /* PUBLISH */
     char names[NAMES_MAX][64]; /* none: every guest */
     void (*done)(void *arg);
@@ -68,6 +74,7 @@ is_over(const struct inventory *inventory, const struct inventory_wait *wait)
 {
     if (inventory->readers.stopped || array_time_ms() >= wait->until_ms)
         return true;
+
     for (const struct reader *reader = inventory->readers.first; reader; reader = reader->next)
         if (awaits_listing(wait, reader))
             return false;
@@ -85,10 +92,12 @@ end(struct inventory *inventory, const struct inventory_wait *wait)
         if (array_time_ms() >= wait->until_ms &&
             awaits_entry(inventory, wait, inventory->table.entries[i]))
             inventory->table.entries[i]->unread = true;
+
     if (wait->kind == SETTLE || inventory->readers.stopped) {
         wait->done(wait->arg);
         return;
     }
+
     inventory_take_alarms(inventory);
     gossip_barrier(inventory->agent->gossip, wait->done, wait->arg);
 }
@@ -97,24 +106,29 @@ void
 inventory_check_waits(struct inventory *inventory)
 {
     uint64_t until_ms = clock_now_ms() + SLICE_MS;
-    for (struct inventory_wait **link = &inventory->waits, *wait; (wait = *link);) {
+    struct inventory_wait **link = &inventory->waits;
+    while (*link) {
+        struct inventory_wait *wait = *link;
         if (!is_over(inventory, wait)) {
             link = &wait->next;
             continue;
         }
+
         *link = wait->next;
         inventory->readers.waiting -= wait->kind != PUBLISH;
         inventory->readers.publishing -= wait->kind == PUBLISH;
         end(inventory, wait);
         free(wait);
+
         if (!inventory->readers.stopped && clock_now_ms() > until_ms) {
             inventory_kick(inventory);
             return;
         }
-        link = &inventory->waits;
+        link = &inventory->waits; /* the callback may have changed the list */
     }
 }
 
+/* Queues a wait.  If that is impossible, it calls 'done' at once and returns NULL. */
 static struct inventory_wait *
 begin(struct inventory *inventory, enum kind kind, uint64_t limit_ms, void (*done)(void *arg),
       void *arg)
@@ -124,16 +138,19 @@ begin(struct inventory *inventory, enum kind kind, uint64_t limit_ms, void (*don
         done(arg);
         return NULL;
     }
+
     *wait = (struct inventory_wait){ .kind = kind,
                                      .began_ms = clock_now_ms(),
                                      .until_ms = array_time_ms() + limit_ms,
                                      .ticket = inventory_table_ticket(&inventory->table),
                                      .done = done,
                                      .arg = arg };
+
     struct inventory_wait **last = &inventory->waits; /* in order: calls must not overtake */
     while (*last)
         last = &(*last)->next;
     *last = wait;
+
     inventory->readers.waiting += kind != PUBLISH;
     inventory->readers.publishing += kind == PUBLISH;
     for (struct reader *reader = inventory->readers.first; reader; reader = reader->next)
@@ -149,6 +166,7 @@ inventory_settle(struct inventory *inventory, const char *name, void (*done)(voi
     if (!wait)
         return;
     snprintf(wait->names[0], sizeof wait->names[0], "%s", name ? name : "");
+
     /* A guest.conf written into an existing folder does not show in a listing. */
     for (size_t i = 0, count = 0; i < inventory->table.count && count < UNDEFINED_MAX; i++) {
         struct inventory_entry *entry = inventory->table.entries[i];
@@ -163,7 +181,10 @@ void
 inventory_reread(struct inventory *inventory, void (*done)(void *arg), void *arg)
 {
     struct inventory_wait *wait = begin(inventory, REREAD, REREAD_MS, done, arg);
-    for (size_t i = 0; wait && i < inventory->table.count; i++)
+    if (!wait)
+        return;
+
+    for (size_t i = 0; i < inventory->table.count; i++)
         if (concerns(inventory, wait, inventory->table.entries[i]))
             inventory->table.entries[i]->due = INVENTORY_DUE_NOW;
 }
@@ -173,9 +194,13 @@ inventory_publish(struct inventory *inventory, const char *volume, const char *c
                   void (*done)(void *arg), void *arg)
 {
     struct inventory_wait *wait = begin(inventory, PUBLISH, PUBLISH_MS, done, arg);
-    struct reader *reader = wait ? readers_find(&inventory->readers, volume) : NULL;
-    if (!wait || !reader || !reader->mounted)
+    if (!wait)
         return;
+
+    struct reader *reader = readers_find(&inventory->readers, volume);
+    if (!reader || !reader->mounted)
+        return;
+
     text_copy(wait->volume, reader->volume);
     for (unsigned i = 0; i < NAMES_MAX && names[i]; i++) {
         struct inventory_entry *entry = inventory_table_get(&inventory->table, volume, names[i]);

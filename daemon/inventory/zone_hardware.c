@@ -33,11 +33,13 @@ collect(struct agent *agent, const struct inventory_table *table)
     for (unsigned i = 0; i < roster->host_count; i++) {
         const char *name = roster->hosts[i].name;
         const struct inventory_host *host = inventory_table_host(table, name);
-        json_t *last = last_offer(agent, name), *offer = host ? host->reported.offer : NULL;
+        json_t *last = last_offer(agent, name);
+        json_t *offer = host ? host->reported.offer : NULL;
         if (strcmp(name, agent->host.name) == 0)
             offer = agent->offer;
         if (!offer)
             offer = last;
+
         if (host &&
             (!host->reported.guests || (!offer && host->reported.protocol >= GUEST_LEVEL_PROTOCOL)))
             continue; /* it cannot run guests at all */
@@ -54,6 +56,7 @@ zone_hardware_keep(struct agent *agent, const struct inventory_table *table)
     CLEANUP_FREE char *text = json_equal(offers, agent->offers) ? NULL : json_dumps(offers, 0);
     json_decref(agent->offers);
     agent->offers = offers;
+
     host_path(agent->host.state_dir, OFFERS_NAME, path, sizeof path);
     if (text)
         writer_replace(path, text, 0644, WRITER_SYNCED);
@@ -64,20 +67,21 @@ zone_hardware_choose(struct agent *agent, const char *zone, uint64_t hardware,
                      struct qemu_zone *ret_zone)
 {
     const struct roster *roster = agent->host.roster;
-    json_t *all = collect(agent, inventory_table(agent->inventory)), *offers = json_array();
+    json_t *all = collect(agent, inventory_table(agent->inventory));
+    json_t *offers = json_array();
     for (unsigned i = 0; i < roster->host_count; i++) {
         json_t *offer = json_object_get(all, roster->hosts[i].name);
         if (offer && (!*zone || roster_zones_have(&roster->hosts[i].zones, zone)))
             json_array_append(offers, offer);
     }
-    const char *accel =
-        json_string_value(json_object_get(json_object_get(all, agent->host.name), "accel"));
+
+    bool emulates = json_says(json_object_get(all, agent->host.name), "accel", "tcg");
     bool has_levels = protocol_of_cluster(agent) >= GUEST_LEVEL_PROTOCOL;
     if (!hardware)
         hardware = has_levels ? GUEST_HARDWARE_LEVEL : 1;
-    qemu_offer_choose(offers, accel && strcmp(accel, "tcg") == 0 ? ACCEL_TCG : ACCEL_KVM, hardware,
-                      ret_zone);
+    qemu_offer_choose(offers, emulates ? ACCEL_TCG : ACCEL_KVM, hardware, ret_zone);
     ret_zone->has_levels = has_levels;
+
     json_decref(offers);
     json_decref(all);
 }
