@@ -7,7 +7,7 @@
  * seen itself in catalog.json, which serves to name and await what is missing:
  *
  *      { version: 1, volumes: { UUID: { label, zone, guests: { NAME: GUEST }, mount_point? } } }
- *      GUEST: { uuid, tags, order, delay_ms, expected?, auto? }; see start_order.h
+ *      GUEST: { uuid, tags, order, delay_ms, expected?, auto? }; see daemon/state/start_order.h
  */
 #ifndef BOTELLA_DAEMON_INVENTORY_CATALOG_H
 #define BOTELLA_DAEMON_INVENTORY_CATALOG_H
@@ -16,7 +16,8 @@
 
 #define CATALOG_SECTION "volumes"
 
-/* Returns the VIEW of select.h.  'checks' (may be NULL) has what the volumes' hosts have just read:
+/* Returns the VIEW of daemon/state/select.h.  'checks' (may be NULL) has what the volumes' hosts
+ * have just read:
  * { VOLUME UUID: { error } or { versions: { NAME: of its facts; 0: it could not be read } } }. */
 json_t *catalog_view(struct inventory *inventory, const json_t *checks);
 

@@ -57,7 +57,8 @@ bool inventory_is_quiet(struct inventory *inventory, const char *volume);
  * none, or the inventory may lack some. */
 json_t *inventory_guests_of(struct inventory *inventory, const char *host, const char *volume);
 
-/* Returns the guest that an automatic start of 'name' has to wait for (start_order.h), or NULL. */
+/* Returns the guest that an automatic start of 'name' has to wait for, or NULL.  See
+ * daemon/state/start_order.h. */
 const char *inventory_awaits(struct inventory *inventory, const char *volume, const char *name);
 /* For the hook 'report': sets a member, taken over, of a guest under "down". */
 void inventory_report_down(json_t *report, const char *key, const char *what, json_t *value);

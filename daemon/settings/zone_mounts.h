@@ -5,7 +5,7 @@
  *      { label, uuid, zone, source, id, since_ms, initiator?, chap?, watchdog?, trust_fua? }
  *
  * "id" is the identity of the LUN.  A new "since_ms" makes hosts mount a volume that they have
- * unmounted.  part_fstab.c mounts them.
+ * unmounted.  daemon/storage/part_fstab.c mounts them.
  */
 #ifndef BOTELLA_DAEMON_SETTINGS_ZONE_MOUNTS_H
 #define BOTELLA_DAEMON_SETTINGS_ZONE_MOUNTS_H
