@@ -18,12 +18,13 @@
 #define LIST_MAX 1000
 #define COMMENT_MAX 500
 
+/* An alarm.test in progress: one attempt for each configured channel. */
 struct trial {
     struct rpc_request *request;
     struct agent *agent;
     json_t *result;
     json_t *settings; /* those that are tested */
-    unsigned open;
+    unsigned open;    /* attempts in progress, and one more while on_test() starts them */
     struct attempt {
         struct trial *trial;
         json_t *outcome; /* in the result */
@@ -38,12 +39,14 @@ list_item(const struct alarms *alarms, const json_t *alarm)
     json_t *item = json_object();
     for (const char *const *key = keys; *key; key++)
         json_object_set(item, *key, json_object_get(alarm, *key));
+
     const json_t *ack = settings_get(alarms->agent->settings, ALARM_ACKS, json_str(alarm, "id"));
     if (ack && !alarm_is_worse(alarm, ack))
         json_object_set_new(item, "acknowledged",
                             json_pack("{s:s, s:I, s:s}", "user", json_str(ack, "user"), "time_ms",
                                       json_number(ack, "time_ms"), "comment",
                                       json_str(ack, "comment")));
+
     return alarm_annotate(item);
 }
 
@@ -51,14 +54,17 @@ static void
 on_list(struct rpc_request *request, json_t *args, void *data)
 {
     struct alarms *alarms = data;
-    json_t *list = json_array(), *alarm;
+    json_t *list = json_array();
+    json_t *alarm;
     const char *id;
     (void)args;
+
     json_object_foreach(alarms->seen, id, alarm) {
         json_t *hosts = json_object_get(alarm, "hosts");
         if (json_array_size(hosts) && json_array_size(list) < LIST_MAX)
             json_array_append_new(list, list_item(alarms, alarm));
     }
+
     rpc_request_result(request, json_pack("{s:o, s:o}", "alarms", list, "unreachable",
                                           gossip_unreachable(alarms->agent->gossip)));
 }
@@ -70,6 +76,7 @@ choose(const struct alarms *alarms, const char *word, json_t *chosen)
     bool found = false;
     const char *id;
     json_t *alarm;
+
     json_object_foreach(alarms->seen, id, alarm)
         if (json_array_size(json_object_get(alarm, "hosts")) &&
             (strcmp(id, word) == 0 || json_says(alarm, "kind", word)))
@@ -94,11 +101,13 @@ on_ack(struct rpc_request *request, json_t *args, void *data)
     json_t *word, *alarm;
     const char *id;
     size_t i;
+
     if (!is_comment(json_str(args, "comment"))) {
         rpc_request_error(request, -EINVAL, "a comment is one line of at most %d bytes",
                           COMMENT_MAX);
         return;
     }
+
     json_array_foreach(json_object_get(args, "alarms"), i, word) {
         const char *text = text_or_dash(json_string_value(word));
         if (choose(alarms, text, chosen))
@@ -107,6 +116,7 @@ on_ack(struct rpc_request *request, json_t *args, void *data)
                           text);
         return;
     }
+
     json_object_foreach(chosen, id, alarm) {
         json_auto_t *ack = json_pack("{s:o, s:I, s:s, s:o}", "user",
                                      rpc_json_text(rpc_request_peer(request)->user), "time_ms",
@@ -116,15 +126,18 @@ on_ack(struct rpc_request *request, json_t *args, void *data)
         alarm_keep_extent(alarm, ack);
         if (alarm_is_notice(alarm))
             json_object_set_new(ack, "notice", json_true());
+
         int error = settings_set(alarms->agent->settings, ALARM_ACKS, id,
                                  json_flag(args, "undo") ? NULL : json_incref(ack));
         if (error) {
             rpc_request_error(request, error, "cannot store it: %s", settings_strerror(error));
             return;
         }
+
         if (json_array_size(list) < API_ITEMS_MAX)
             json_array_append_new(list, list_item(alarms, alarm));
     }
+
     rpc_request_result(request, json_pack("{s:O}", "alarms", list));
 }
 
@@ -135,10 +148,12 @@ alarms_drop_acks(struct alarms *alarms, const json_t *away)
     const char *id;
     json_t *ack, *host;
     size_t i;
+
     json_object_foreach(acks, id, ack) {
         bool may_last = json_object_get(alarms->seen, id);
         json_array_foreach(json_object_get(ack, "hosts"), i, host)
             may_last |= json_object_get(away, json_string_value(host)) != NULL;
+
         if (!may_last || alarm_is_worse(json_object_get(alarms->seen, id), ack))
             (void)!settings_note(alarms->agent->settings, ALARM_ACKS, id, NULL);
     }
@@ -171,6 +186,7 @@ release(struct trial *trial)
 {
     if (--trial->open)
         return;
+
     proofs_note(trial->agent, "notify", "last",
                 json_pack("{s:b, s:o}", "ok", !json_object_get(trial->result, "incomplete"),
                           "settings", trial->settings));
@@ -198,8 +214,11 @@ try_channel(struct alarms *alarms, struct trial *trial, enum alarm_channel chann
                                 "text", "this is a test of alarm notifications", "hosts",
                                 alarms->agent->host.name, "time_ms",
                                 (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS));
-    *attempt = (struct attempt){ trial,
-                                 json_pack("{s:s}", "channel", alarms_channel_name(channel)) };
+
+    *attempt = (struct attempt){
+        .trial = trial,
+        .outcome = json_pack("{s:s}", "channel", alarms_channel_name(channel)),
+    };
     json_array_append_new(json_object_get(trial->result, "channels"), attempt->outcome);
     trial->open++;
     alarms_send(alarms, channel, notices, on_tried, attempt);
@@ -210,16 +229,19 @@ on_test(struct rpc_request *request, json_t *args, void *data)
 {
     struct alarms *alarms = data;
     (void)args;
+
     if (!alarms_is_configured(alarms, CHANNEL_EVENT)) {
         rpc_request_error(request, BOT_ECONFIG,
                           "no notification is configured; see botella alarm set --help");
         return;
     }
+
     struct trial *trial = malloc(sizeof *trial);
     if (!trial) {
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
+
     *trial = (struct trial){
         .request = request,
         .agent = alarms->agent,
@@ -227,6 +249,7 @@ on_test(struct rpc_request *request, json_t *args, void *data)
         .result = json_pack("{s:s, s:[]}", "host", alarms->agent->host.name, "channels"),
         .open = 1,
     };
+
     for (unsigned channel = CHANNEL_SYSLOG; channel < CHANNEL_COUNT; channel++)
         if (alarms_is_configured(alarms, channel))
             try_channel(alarms, trial, channel);
@@ -236,15 +259,18 @@ on_test(struct rpc_request *request, json_t *args, void *data)
 int
 alarms_add_verbs(struct alarms *alarms)
 {
-    struct rpc_verbs *verbs = alarms->agent->verbs;
-    int error = rpc_verbs_add(verbs, "alarm.list", on_list, alarms);
-    if (!error)
-        error = rpc_verbs_add(verbs, "alarm.ack", on_ack, alarms);
-    if (!error)
-        error = rpc_verbs_add(verbs, "alarm.show", on_show, alarms);
-    if (!error)
-        error = rpc_verbs_add(verbs, "alarm.set", on_set, alarms);
-    if (!error)
-        error = rpc_verbs_add(verbs, "alarm.test", on_test, alarms);
-    return error;
+    static const struct {
+        const char *call;
+        rpc_handler *handler;
+    } verbs[] = {
+        { "alarm.list", on_list }, { "alarm.ack", on_ack },   { "alarm.show", on_show },
+        { "alarm.set", on_set },   { "alarm.test", on_test },
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
+        int error = rpc_verbs_add(alarms->agent->verbs, verbs[i].call, verbs[i].handler, alarms);
+        if (error)
+            return error;
+    }
+    return 0;
 }

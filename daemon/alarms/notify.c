@@ -43,7 +43,9 @@ is_state(const json_t *notice, const char *state)
 static const char *
 label_of(const json_t *notice)
 {
-    return is_state(notice, "raised") ? "ALARM" : is_state(notice, "cleared") ? "CLEARED" : "TEST";
+    if (is_state(notice, "raised"))
+        return "ALARM";
+    return is_state(notice, "cleared") ? "CLEARED" : "TEST";
 }
 
 static const char *
@@ -75,25 +77,32 @@ level_of(const json_t *notice)
     return json_says(notice, "severity", "critical") ? LOG_CRIT : LOG_ERR;
 }
 
+/* Returns a socket, or a negative error with the reason for the last address in 'why'. */
 static int
 connect_to(const struct syslog_url *url, struct target_error *why)
 {
     const struct addrinfo hints = { .ai_socktype = url->tcp ? SOCK_STREAM : SOCK_DGRAM };
     const struct timeval timeout = { .tv_sec = SOCKET_TIMEOUT_S };
     struct addrinfo *addresses;
-    int fd = -1, error = getaddrinfo(url->host, url->port, &hints, &addresses);
+
+    int error = getaddrinfo(url->host, url->port, &hints, &addresses);
     if (error)
         return target_fail(why, -EIO, "cannot resolve %s: %s", url->host, gai_strerror(error));
+
+    int fd = -1;
     for (const struct addrinfo *at = addresses; at && fd < 0; at = at->ai_next) {
         fd = socket(at->ai_family, at->ai_socktype | SOCK_CLOEXEC, 0);
         if (fd >= 0 && !setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout) &&
             !connect(fd, at->ai_addr, at->ai_addrlen))
             break;
-        errno = errno == EINPROGRESS ? ETIMEDOUT : errno;
+
+        if (errno == EINPROGRESS) /* this is how connect() reports that SO_SNDTIMEO has expired */
+            errno = ETIMEDOUT;
         error = target_fail(why, -EIO, "cannot connect to %s port %s: %m", url->host, url->port);
         scope_close(&fd);
         fd = -1;
     }
+
     freeaddrinfo(addresses);
     return fd >= 0 ? fd : error;
 }
@@ -106,10 +115,12 @@ send_syslog(struct delivery *delivery)
     struct syslog_url url;
     json_t *notice;
     size_t i;
-    bool remote = syslog_url_parse(json_text(delivery->settings, "syslog"), &url);
+
+    bool remote = syslog_url_parse(json_str(delivery->settings, "syslog"), &url);
     CLEANUP_CLOSE int fd = remote ? connect_to(&url, &delivery->why) : -1;
     if (remote && fd < 0)
         return -EIO;
+
     openlog(SYSLOG_NAME, 0, LOG_DAEMON);
     json_array_foreach(delivery->notices, i, notice) {
         int level = level_of(notice);
@@ -117,7 +128,9 @@ send_syslog(struct delivery *delivery)
                             "<%d>1 %s %.63s " SYSLOG_NAME " - %.32s - %s\n", LOG_DAEMON | level,
                             date_of(notice, date), delivery->host, json_text(notice, "id"),
                             line_of(notice, line));
-        size -= remote && !url.tcp;
+        if (remote && !url.tcp)
+            size--; /* a datagram needs no line feed */
+
         if (!remote)
             syslog(level, "%s", line);
         else if (send(fd, message, (size_t)size, 0) != size)
@@ -136,6 +149,7 @@ write_body(FILE *out, const struct delivery *delivery)
     char line[LINE_SIZE], hosts[LINE_SIZE], date[32];
     const json_t *notice;
     size_t i;
+
     json_array_foreach(delivery->notices, i, notice) {
         fprintf(out, "%s\n  Time:         %s\n", line_of(notice, line), date_of(notice, date));
         if (rpc_args_text(notice, "runbook"))
@@ -152,13 +166,18 @@ send_mail(struct delivery *delivery)
 {
     char subject[300], line[LINE_SIZE], more[40] = "";
     const json_t *first = NULL, *notice;
-    size_t i, size, count = json_array_size(delivery->notices);
+    size_t count = json_array_size(delivery->notices);
+    size_t i, size;
     CLEANUP_FREE char *body = NULL;
+
     FILE *out = open_memstream(&body, &size);
-    if (out)
-        write_body(out, delivery);
-    if (!out || fclose(out))
+    if (!out)
         return target_fail(&delivery->why, -ENOMEM, "out of memory");
+    write_body(out, delivery);
+    if (fclose(out))
+        return target_fail(&delivery->why, -ENOMEM, "out of memory");
+
+    /* The subject names the first raised alarm, or else the first notice. */
     json_array_foreach(delivery->notices, i, notice)
         if (!first || (!is_state(first, "raised") && is_state(notice, "raised")))
             first = notice;
@@ -166,6 +185,7 @@ send_mail(struct delivery *delivery)
         snprintf(more, sizeof more, " (and %zu more)", count - 1);
     snprintf(subject, sizeof subject, "[%.63s] %.120s%s", delivery->cluster, line_of(first, line),
              more);
+
     int error = mail_send(delivery->settings, delivery->host, subject, body, &delivery->mail,
                           &delivery->why);
     if (delivery->mail.sent)
@@ -185,17 +205,19 @@ run_hook(struct delivery *delivery, json_t *notice)
                   rpc_args_text(notice, "severity"), "BOTELLA_ALARM_ID", json_text(notice, "id"),
                   "BOTELLA_ALARM_STATE", json_text(notice, "state"), "BOTELLA_ALARM_TEXT",
                   json_text(notice, "text"));
-    struct hook hook = { .program = json_text(delivery->settings, "hook"),
+    struct hook hook = { .program = json_str(delivery->settings, "hook"),
                          .environment = environment,
                          .input = input,
                          .timeout_ms = job_duration_ms(delivery->settings, "hook-timeout") };
     json_object_set_new(input, "cluster", json_string(delivery->cluster));
+
     int error = hook_run(&hook, &delivery->why);
     const char *last_line = strrchr(hook.output, '\n');
     size_t used = strlen(delivery->why.text);
     if (error && hook.output[0])
         snprintf(delivery->why.text + used, sizeof delivery->why.text - used, ": %.150s",
                  last_line ? last_line + 1 : hook.output);
+
     json_decref(environment);
     json_decref(input);
     return error;
@@ -209,13 +231,14 @@ send_to_hook(struct delivery *delivery)
     json_t *notice;
     int failure = 0;
     size_t i;
+
     json_array_foreach(delivery->notices, i, notice) {
         if (failure == -ETIMEDOUT || json_says(notice, "id", failed_id))
             continue;
         int error = run_hook(delivery, notice);
         if (error) {
             failure = error;
-            failed_id = json_text(notice, "id");
+            failed_id = json_str(notice, "id");
         } else {
             json_array_append(delivery->sent, notice);
         }
@@ -235,9 +258,15 @@ deliver(struct op *op, const char *call)
                                  .host = json_text(input, "host"),
                                  .sent = json_array(),
                                  .mail.deferred = json_array() };
-    int error = strcmp(channel, "mail") == 0   ? send_mail(&delivery)
-                : strcmp(channel, "hook") == 0 ? send_to_hook(&delivery)
-                                               : send_syslog(&delivery);
+
+    int error;
+    if (strcmp(channel, "mail") == 0)
+        error = send_mail(&delivery);
+    else if (strcmp(channel, "hook") == 0)
+        error = send_to_hook(&delivery);
+    else
+        error = send_syslog(&delivery);
+
     json_object_update_new(op->result,
                            json_pack("{s:o, s:b, s:o}", "sent", delivery.sent, "final",
                                      delivery.mail.sent, "deferred", delivery.mail.deferred));

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* Changed settings may have mended a failing channel, so it is tried again at once. */
 static void
 on_settings(void *data, const char *section, const char *key, json_t *value)
 {
@@ -21,8 +22,10 @@ on_settings(void *data, const char *section, const char *key, json_t *value)
 static void
 add_watchdog_alarms(struct volumes *volumes, json_t *status)
 {
-    for (const struct volume *volume = volumes ? volumes_first(volumes) : NULL; volume;
-         volume = volume->next)
+    if (!volumes)
+        return;
+
+    for (const struct volume *volume = volumes_first(volumes); volume; volume = volume->next)
         if (!volume->lost && strcmp(volume->watchdog, "missing") == 0)
             alarm_raise(status, ALARM_NO_WATCHDOG, subject_volume(volume->uuid), "volume",
                         volume->label);
@@ -70,14 +73,17 @@ open_part(struct agent *agent, void **ret_self)
     struct alarms *alarms = malloc(sizeof *alarms);
     if (!alarms)
         return -ENOMEM;
-    *alarms = (struct alarms){ .agent = agent,
-                               .runner = { agent->loop, .limit = 16, .what = "notifications" },
-                               .seen = json_object(),
-                               .told = json_object(),
-                               .deferred = json_object(),
-                               .taken = json_object() };
+
+    *alarms =
+        (struct alarms){ .agent = agent,
+                         .runner = { .loop = agent->loop, .limit = 16, .what = "notifications" },
+                         .seen = json_object(),
+                         .told = json_object(),
+                         .deferred = json_object(),
+                         .taken = json_object() };
     for (unsigned channel = 0; channel < CHANNEL_COUNT; channel++)
         alarms->routes[channel] = (struct alarm_route){ .alarms = alarms, .channel = channel };
+
     int error = settings_watch(agent->settings, alarms_form.section, on_settings, alarms);
     if (!error)
         error = alarms_add_verbs(alarms);
@@ -85,6 +91,7 @@ open_part(struct agent *agent, void **ret_self)
         close_part(alarms);
         return error;
     }
+
     *ret_self = alarms;
     return 0;
 }

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The alarm settings, the election of the sender, and the delivery of notices with retries. */
 #include "daemon/alarms/private.h"
 
 #include "backup/jobs/settings.h"
@@ -63,12 +64,18 @@ check_duration(const char *key, const char *text, struct target_error *why)
 static int
 check_limit(const char *key, const char *text, struct target_error *why)
 {
-    bool is_age = strcmp(key, "snapshot-age") == 0;
-    uint64_t value = 0;
-    bool has_unit = *quantity_unit(text);
-    if (strcmp(text, "off") == 0 ||
-        (has_unit && !(is_age ? text_time(text, &value) : text_size(text, &value)) && value))
+    if (strcmp(text, "off") == 0)
         return 0;
+
+    bool is_age = strcmp(key, "snapshot-age") == 0;
+    bool has_unit = *quantity_unit(text);
+    if (has_unit) {
+        uint64_t value = 0;
+        int error = is_age ? text_time(text, &value) : text_size(text, &value);
+        if (!error && value)
+            return 0;
+    }
+
     return target_fail(why, BOT_ECONFIG, "%s must be %s, or off", key,
                        is_age ? "a duration such as 14d" : "a size such as 100G");
 }
@@ -122,6 +129,7 @@ send_with(struct alarms *alarms, enum alarm_channel channel, json_t *settings, j
 {
     const struct agent *agent = alarms->agent;
     stored_login_resolve(agent, settings, "mail-credentials");
+
     uint64_t hooks_ms = json_array_size(notices) * duration_ms(alarms, "hook-timeout");
     json_auto_t *input = json_pack("{s:s, s:o, s:s, s:s, s:o}", "channel", channels[channel].name,
                                    "settings", settings, "cluster", agent->host.roster->cluster,
@@ -149,11 +157,13 @@ defer(struct alarms *alarms, const json_t *addresses, json_t *sent)
     const char *address;
     json_t *item;
     size_t i;
+
     json_array_foreach(addresses, i, item)
         if (!json_object_get(alarms->deferred, json_string_value(item)))
             json_object_set_new(alarms->deferred, json_string_value(item),
                                 json_pack("{s:[], s:I}", "notices", "due_ms",
                                           (json_int_t)clock_now_ms() + RETRY_MIN_MS));
+
     json_object_foreach(alarms->deferred, address, item) {
         json_t *notices = json_object_get(item, "notices");
         json_array_extend(notices, sent);
@@ -169,9 +179,11 @@ on_retried(void *data, const struct rpc_answer *outcome)
     json_t *item = json_object_get(alarms->deferred, alarms->retried);
     json_int_t attempts = json_number(item, "attempts") + 1;
     alarms->routes[CHANNEL_MAIL].busy = false;
+
     json_object_set_new(item, "attempts", json_integer(attempts));
     json_object_set_new(item, "due_ms",
                         json_integer((json_int_t)clock_now_ms() + (RETRY_MIN_MS << attempts)));
+
     if (outcome->error && attempts < DEFERRED_ATTEMPTS)
         return;
     if (outcome->error)
@@ -182,18 +194,23 @@ on_retried(void *data, const struct rpc_answer *outcome)
 static void
 retry_deferred(struct alarms *alarms)
 {
+    if (alarms->routes[CHANNEL_MAIL].busy)
+        return;
+
     const char *address;
     json_t *item;
-    json_object_foreach(alarms->routes[CHANNEL_MAIL].busy ? NULL : alarms->deferred, address, item)
+    json_object_foreach(alarms->deferred, address, item)
         if ((uint64_t)json_number(item, "due_ms") <= clock_now_ms())
             break;
-    if (!address)
+    if (!address) /* none is due */
         return;
+
     text_copy(alarms->retried, address);
     if (!job_has_word(form_text(&alarms_form, alarms->agent, "mail-to"), address)) {
         json_object_del(alarms->deferred, alarms->retried);
         return;
     }
+
     json_t *settings = form_values(&alarms_form, alarms->agent);
     json_t *notices = json_object_get(json_object_get(alarms->deferred, address), "notices");
     json_object_set_new(settings, "mail-to", json_string(address));
@@ -205,18 +222,34 @@ retry_deferred(struct alarms *alarms)
 static void
 save(struct alarms *alarms)
 {
+    if (!alarms->adopted)
+        return;
+
     struct settings *settings = alarms->agent->settings;
-    const char *self = alarms->agent->host.name, *host;
-    json_t *states = alarms->adopted ? settings_list(settings, STATE_SECTION) : NULL, *state;
+    const char *self = alarms->agent->host.name;
+    json_auto_t *states = settings_list(settings, STATE_SECTION);
+    if (!states)
+        return;
+
     json_t *stored = json_object_get(states, self);
-    int error = 0;
-    if (states && (stored ? !json_equal(stored, alarms->told) : json_object_size(alarms->told)))
-        error = settings_note(settings, STATE_SECTION, self, json_incref(alarms->told));
-    json_object_foreach(states, host, state)
-        if (!error && strcmp(host, self) != 0 && clock_now_ms() - alarms->taken_ms >= SETTLE_MS &&
-            json_equal(state, json_object_get(alarms->taken, host)))
-            error = settings_note(settings, STATE_SECTION, host, NULL);
-    json_decref(states);
+    bool has_changed = stored ? !json_equal(stored, alarms->told)
+                              : json_object_size(alarms->told) > 0;
+    if (has_changed) {
+        if (settings_note(settings, STATE_SECTION, self, json_incref(alarms->told)))
+            return;
+    }
+
+    /* Our stored state now includes those of earlier senders, so theirs can be deleted. */
+    const char *host;
+    json_t *state;
+    json_object_foreach(states, host, state) {
+        bool has_settled = clock_now_ms() - alarms->taken_ms >= SETTLE_MS;
+        bool is_adopted = json_equal(state, json_object_get(alarms->taken, host));
+        if (strcmp(host, self) == 0 || !has_settled || !is_adopted)
+            continue;
+        if (settings_note(settings, STATE_SECTION, host, NULL))
+            return;
+    }
 }
 
 static void
@@ -226,34 +259,41 @@ on_sent(void *data, const struct rpc_answer *outcome)
     const char *error = outcome->error ? outcome->message : NULL;
     const json_t *notice;
     size_t i;
-    bool is_mailed = json_is_true(json_object_get(outcome->result, "final"));
+
+    bool is_mailed = json_flag(outcome->result, "final");
     if (is_mailed)
         defer(route->alarms, json_object_get(outcome->result, "deferred"),
               json_object_get(outcome->result, "sent"));
+
     /* One wrong address must not delay the mail of the others. */
     if (error && is_mailed) {
         log_warn("alarm notification: %s", error);
         error = NULL;
     }
+
     json_array_foreach(json_object_get(outcome->result, "sent"), i, notice)
         told_confirm(route->alarms->told, 1u << route->channel, notice);
+
     snprintf(route->error, sizeof route->error, "%s", error ? error : "");
     route->backoff_ms = error ? MAX_OF(route->backoff_ms * 2, (uint64_t)RETRY_MIN_MS) : 0;
     route->backoff_ms = MIN_OF(route->backoff_ms, (uint64_t)RETRY_MAX_MS);
     route->retry_ms = clock_now_ms() + route->backoff_ms;
     route->busy = false;
+
     save(route->alarms);
 }
 
 static void
 tell_events(struct alarms *alarms)
 {
-    json_t *notices = told_pending(alarms->told, 1u << CHANNEL_EVENT), *notice;
+    json_t *notices = told_pending(alarms->told, 1u << CHANNEL_EVENT);
+    json_t *notice;
     size_t i;
+
     json_array_foreach(notices, i, notice) {
         bool raised = json_says(notice, "state", "raised");
         agent_event(alarms->agent, raised ? EVENT_ALARM_RAISED : EVENT_ALARM_CLEARED,
-                    notice_values("alarm", json_text(notice, "id"), "alarm_kind",
+                    notice_values("alarm", json_str(notice, "id"), "alarm_kind",
                                   rpc_args_text(notice, "kind"), "message",
                                   json_text(notice, "text")));
         told_confirm(alarms->told, 1u << CHANNEL_EVENT, notice);
@@ -266,15 +306,17 @@ deliver(struct alarms *alarms, struct alarm_route *route)
 {
     if (route->busy)
         return;
-    json_t *notices = alarms_is_configured(alarms, route->channel)
-                          ? told_pending(alarms->told, 1u << route->channel)
-                          : NULL;
+
+    json_t *notices = NULL;
+    if (alarms_is_configured(alarms, route->channel))
+        notices = told_pending(alarms->told, 1u << route->channel);
     if (!json_array_size(notices))
         route->error[0] = '\0';
     if (!json_array_size(notices) || clock_now_ms() < route->retry_ms) {
         json_decref(notices);
         return;
     }
+
     route->busy = true;
     alarms_send(alarms, route->channel, notices, on_sent, route);
 }
@@ -294,19 +336,27 @@ update_rank(struct alarms *alarms, const struct alarm_time *time)
 {
     struct agent *agent = alarms->agent;
     uint64_t now_ms = (uint64_t)time->now_ms;
-    json_t *unreachable = alarms->ready_ms ? NULL : gossip_unreachable(agent->gossip);
-    if (unreachable &&
-        (!json_array_size(unreachable) || now_ms > agent->started_ms + WAIT_FOR_HOSTS_MS))
-        alarms->ready_ms = now_ms;
-    json_decref(unreachable);
+
+    if (!alarms->ready_ms) {
+        json_auto_t *unreachable = gossip_unreachable(agent->gossip);
+        bool has_waited = now_ms > agent->started_ms + WAIT_FOR_HOSTS_MS;
+        if (unreachable && (!json_array_size(unreachable) || has_waited))
+            alarms->ready_ms = now_ms;
+    }
+
     uint64_t wait_ms = MAX_OF((uint64_t)time->delay_ms, (uint64_t)WAIT_FOR_STATE_MS);
     if (!alarms->rank && (!alarms->ready_ms || now_ms < alarms->ready_ms + wait_ms))
         return;
-    bool listed = job_has_word(form_text(&alarms_form, agent, "hosts"), agent->host.name);
+
     int before = alarms->rank;
-    alarms->rank = RANK_ANY + (listed ? RANK_LISTED : 0) +
-                   (strcmp(alarms->sender, agent->host.name) ? 0 : RANK_SENDER) +
-                   (is_manager(agent) ? RANK_MANAGER : 0);
+    alarms->rank = RANK_ANY;
+    if (job_has_word(form_text(&alarms_form, agent, "hosts"), agent->host.name))
+        alarms->rank += RANK_LISTED;
+    if (strcmp(alarms->sender, agent->host.name) == 0)
+        alarms->rank += RANK_SENDER;
+    if (is_manager(agent))
+        alarms->rank += RANK_MANAGER;
+
     if (alarms->rank != before)
         (void)inventory_table(agent->inventory); /* sends the report */
 }
@@ -319,6 +369,7 @@ elect(struct alarms *alarms, const struct inventory_table *table)
     long long best = 0;
     if (sender && !sender->reachable && clock_now_ms() - alarms->sender_seen_ms < TAKEOVER_MS)
         return;
+
     alarms->sender_seen_ms = clock_now_ms();
     alarms->sender[0] = '\0';
     for (size_t i = 0; i < table->host_count && alarms->agent->host.self; i++) {
@@ -334,26 +385,33 @@ elect(struct alarms *alarms, const struct inventory_table *table)
 static void
 adopt(struct alarms *alarms)
 {
-    json_t *states = settings_list(alarms->agent->settings, STATE_SECTION), *state;
+    json_t *states = settings_list(alarms->agent->settings, STATE_SECTION);
+    json_t *state;
     const char *host;
+
     json_object_foreach(states, host, state) {
         bool is_own = strcmp(host, alarms->agent->host.name) == 0;
-        if (is_own ? !alarms->adopted : !json_equal(state, json_object_get(alarms->taken, host))) {
+        bool is_new = is_own ? !alarms->adopted
+                             : !json_equal(state, json_object_get(alarms->taken, host));
+        if (is_new) {
             told_adopt(alarms->told, state);
             alarms->taken_ms = clock_now_ms();
         }
     }
+
     json_decref(alarms->taken);
     alarms->taken = states;
     alarms->adopted = true;
 }
 
+/* Updates alarms->seen from the hosts' reports, and adds the hosts that have none to 'away'. */
 static void
 observe(struct alarms *alarms, const struct inventory_table *table, json_t *away,
         const struct alarm_time *time)
 {
     const struct roster *roster = alarms->agent->host.roster;
     json_t *reports = json_object();
+
     for (unsigned i = 0; i < roster->host_count; i++) {
         const char *name = roster->hosts[i].name;
         const struct inventory_host *host = inventory_table_host(table, name);
@@ -363,6 +421,7 @@ observe(struct alarms *alarms, const struct inventory_table *table, json_t *away
         else
             json_object_set_new(away, name, json_true());
     }
+
     alarms_observe(alarms->seen, reports, time);
     json_decref(reports);
 }
@@ -376,13 +435,16 @@ alarms_tick(struct alarms *alarms, const struct inventory_table *table)
         .seen = alarms->seen,
         .away = away,
         .has_older_hosts = protocol_of_cluster(alarms->agent) < KINDS_PROTOCOL,
-        .time = { (int64_t)clock_now_ms(), clock_wall_ns() / (int64_t)NS_PER_MS,
-                  (int64_t)duration_ms(alarms, "delay") },
+        .time = { .now_ms = (int64_t)clock_now_ms(),
+                  .wall_ms = clock_wall_ns() / (int64_t)NS_PER_MS,
+                  .delay_ms = (int64_t)duration_ms(alarms, "delay") },
     };
+
     observe(alarms, table, away, &input.time);
     elect(alarms, table);
     update_rank(alarms, &input.time);
     input.may_raise = strcmp(alarms->sender, alarms->agent->host.name) == 0;
+
     if (input.may_raise && is_manager(alarms->agent)) {
         adopt(alarms);
         alarms_drop_acks(alarms, away);
@@ -391,16 +453,19 @@ alarms_tick(struct alarms *alarms, const struct inventory_table *table)
         json_object_clear(alarms->taken);
         alarms->adopted = false;
     }
+
     for (unsigned channel = 0; channel < CHANNEL_COUNT; channel++)
         input.channels |= (unsigned)alarms_is_configured(alarms, channel) << channel;
     if (input.channels)
         told_step(alarms->told, &input);
     else
         json_object_clear(alarms->told);
+
     tell_events(alarms);
     for (unsigned channel = CHANNEL_SYSLOG; channel < CHANNEL_COUNT; channel++)
         deliver(alarms, &alarms->routes[channel]);
     retry_deferred(alarms);
+
     save(alarms);
     json_decref(away);
 }

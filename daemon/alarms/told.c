@@ -58,14 +58,18 @@ static json_t *
 by_key(const json_t *state, const struct told_input *input)
 {
     json_auto_t *linked = json_object(); /* { ID: KEY } */
-    json_t *alarms = json_object(), *entry, *alarm;
+    json_t *alarms = json_object();
+    json_t *entry, *alarm;
     const char *id, *key;
+
     json_object_foreach((json_t *)state, key, entry)
         json_object_set_new(linked, rpc_args_text(entry, "alarm"), json_string(key));
+
     json_object_foreach((json_t *)input->seen, id, alarm) {
         const char *legacy = rpc_args_text(alarm, "legacy_id");
         entry = json_object_get(state, legacy);
         bool is_free = entry ? !json_object_get(entry, "alarm") : input->has_older_hosts;
+
         key = json_object_get(state, id) ? id : rpc_args_text(linked, id);
         if (!key)
             key = legacy && is_free && !json_object_get(alarms, legacy) ? legacy : id;
@@ -74,23 +78,27 @@ by_key(const json_t *state, const struct told_input *input)
     return alarms;
 }
 
-/* Returns false if there is no room.  '*used' is the size of 'state'; NULL: there is no limit. */
-static bool
-raise_alarm(json_t *state, const char *id, const json_t *alarm, size_t *used)
+/* Follows a known alarm that has come back or got worse.  'used' is as for raise_alarm(). */
+static void
+update_entry(json_t *entry, const char *id, const json_t *alarm, size_t *used)
 {
-    json_t *entry = json_object_get(state, id);
-    if (entry && has_cleared(entry)) {
+    /* A channel that has been told of the clearing must be told of the alarm again. */
+    if (has_cleared(entry)) {
         set_bits(entry, "raised", bits(entry, "raised") & ~bits(entry, "cleared"));
         set_bits(entry, "cleared", 0);
         json_object_set(entry, "raised_ms", json_object_get(alarm, "since_ms"));
         json_object_del(entry, "cleared_ms");
     }
-    if (entry && used && !json_object_get(entry, "kind") && *used < TOLD_BYTES_MAX) {
+    if (!used)
+        return;
+
+    if (!json_object_get(entry, "kind") && *used < TOLD_BYTES_MAX) {
         *used -= bytes_of(entry);
         link_entry(entry, id, alarm);
         *used += bytes_of(entry);
     }
-    if (entry && used && alarm_is_worse(alarm, entry)) {
+
+    if (alarm_is_worse(alarm, entry)) {
         *used -= bytes_of(entry);
         set_bits(entry, "raised", 0);
         alarm_keep_extent(alarm, entry);
@@ -98,22 +106,35 @@ raise_alarm(json_t *state, const char *id, const json_t *alarm, size_t *used)
             json_object_set(entry, "text", json_object_get(alarm, "text"));
         *used += bytes_of(entry);
     }
-    if (entry)
+}
+
+/* Returns false if there is no room.  '*used' is the size of 'state'; NULL: there is no limit. */
+static bool
+raise_alarm(json_t *state, const char *id, const json_t *alarm, size_t *used)
+{
+    json_t *entry = json_object_get(state, id);
+    if (entry) {
+        update_entry(entry, id, alarm, used);
         return true;
+    }
+
     entry = json_pack("{s:s, s:O, s:O*, s:I, s:i, s:i}", "text", json_text(alarm, "text"), "hosts",
                       json_object_get(alarm, "hosts"), "host", json_object_get(alarm, "host"),
                       "raised_ms", json_number(alarm, "since_ms"), "raised", 0, "cleared", 0);
     link_entry(entry, id, alarm);
     alarm_keep_extent(alarm, entry);
-    size_t needed = bytes_of(entry) + ALARM_ID_SIZE + 4;
-    /* Notices that nobody acknowledges must leave room for what is broken now. */
-    if (used &&
-        !make_room(state, needed + (alarm_is_notice(alarm) ? TOLD_BYTES_MAX / 2 : 0), used)) {
-        json_decref(entry);
-        return false;
-    }
-    if (used)
+
+    if (used) {
+        size_t needed = bytes_of(entry) + ALARM_ID_SIZE + 4;
+        /* Notices that nobody acknowledges must leave room for what is broken now. */
+        size_t reserve = alarm_is_notice(alarm) ? TOLD_BYTES_MAX / 2 : 0;
+        if (!make_room(state, needed + reserve, used)) {
+            json_decref(entry);
+            return false;
+        }
         *used += needed;
+    }
+
     json_object_set_new(state, id, entry);
     return true;
 }
@@ -126,10 +147,12 @@ raise_due(json_t *state, json_t *alarms, const struct told_input *input)
     bool overflow = false;
     const char *id;
     json_t *alarm;
+
     json_object_foreach(alarms, id, alarm)
         if (json_array_size(json_object_get(alarm, "hosts")) &&
             input->time.now_ms - json_number(alarm, "first_ms") >= input->time.delay_ms)
             overflow |= !raise_alarm(state, id, alarm, &used);
+
     if (overflow) {
         const struct notice_kind *kind = &alarm_kinds[ALARM_OVERFLOW];
         alarm = notice_values("kind", kind->name, "text", kind->message, "hosts", json_array(),
@@ -146,8 +169,10 @@ told_step(json_t *state, const struct told_input *input)
     const char *id;
     json_t *entry;
     void *next;
+
     json_auto_t *alarms = by_key(state, input);
     bool overflow = input->may_raise && raise_due(state, alarms, input);
+
     json_object_foreach_safe(state, next, id, entry) {
         bool stands = json_object_get(alarms, id) ||
                       json_object_get(input->away, json_str(entry, "host")) ||
@@ -171,8 +196,10 @@ notice_of(const char *id, const json_t *entry, const char *state, const char *ti
 json_t *
 told_pending(const json_t *state, unsigned channel)
 {
-    json_t *notices = json_array(), *entry;
+    json_t *notices = json_array();
+    json_t *entry;
     const char *id;
+
     json_object_foreach((json_t *)state, id, entry) {
         if (!(bits(entry, "raised") & channel))
             json_array_append_new(notices, notice_of(id, entry, "raised", "raised_ms"));
@@ -186,8 +213,9 @@ void
 told_confirm(json_t *state, unsigned channel, const json_t *notice)
 {
     json_t *entry = json_object_get(state, json_str(notice, "id"));
-    bool is_current = json_says(notice, "text",
-                                json_text(entry, "text")); /* else it got worse meanwhile */
+    /* The text that was shown differs if the alarm has got worse while the notice was sent. */
+    bool is_current = json_says(notice, "text", json_text(entry, "text"));
+
     if (json_says(notice, "state", "raised"))
         set_bits(entry, "raised", bits(entry, "raised") | (is_current ? channel : 0));
     else if (has_cleared(entry))
