@@ -29,8 +29,8 @@ struct advising {
 
 /* The thread's part. */
 struct job {
-    struct balancer *balancer; /* these two for the loop only */
-    struct advising *advising;
+    struct balancer *balancer; /* only the loop may use it */
+    struct advising *advising; /* likewise */
     int error;
     size_t count;
     struct zone_job {
@@ -59,6 +59,7 @@ why_moved(const struct survey *survey, const struct balance_move *move, const ch
     const char *from = survey->hosts[move->from].place.name;
     const char *to = survey->hosts[move->to].place.name;
     const char *other = guest_name_at(survey, move->other);
+
     if (move->companion)
         return json_sprintf("it must stay together with %s", leader);
     switch (move->reason) {
@@ -81,11 +82,16 @@ static json_t *
 show_moves(const struct survey *survey, const struct balance_plan *plan)
 {
     json_t *moves = json_array();
-    const char *leader = NULL;
-    for (size_t i = 0; !survey->wait && i < plan->move_count; i++) {
+    if (survey->wait)
+        return moves;
+
+    const char *leader = NULL; /* the guest that the following companions move with */
+    for (size_t i = 0; i < plan->move_count; i++) {
         const struct balance_move *move = &plan->moves[i];
         const struct place_guest *guest = &survey->guests[move->guest].place;
-        leader = move->companion ? leader : guest->name;
+        if (!move->companion)
+            leader = guest->name;
+
         json_t *shown = json_pack("{s:s, s:s*, s:s, s:s, s:s, s:s, s:o, s:s*, s:I}", "guest",
                                   guest->name, "guest_uuid", guest->uuid, "volume",
                                   json_str(guest->data, "volume"), "from",
@@ -95,6 +101,7 @@ show_moves(const struct survey *survey, const struct balance_plan *plan)
                                   "why", why_moved(survey, move, leader), "other",
                                   move->companion ? leader : guest_name_at(survey, move->other),
                                   "duration_ms", (json_int_t)(move->cost_s * 1000));
+
         if (!move->companion && (move->reason == BALANCE_CPU || move->reason == BALANCE_MEMORY))
             json_object_update_new(shown,
                                    json_pack("{s:I, s:I}", "from_percent", percent(move->from_load),
@@ -110,6 +117,7 @@ why_blocked(const struct survey *survey, const struct balance_note *note)
     const char *host = survey->hosts[note->host].place.name;
     const char *guest = guest_name_at(survey, note->guest);
     const char *other = guest_name_at(survey, note->other);
+
     switch (note->reason) {
     case BALANCE_APART:
         return json_sprintf("%s and %s must be apart, but neither can be migrated from %s", guest,
@@ -129,7 +137,10 @@ static json_t *
 show_notes(const struct survey *survey, const struct balance_plan *plan)
 {
     json_t *notes = json_array();
-    for (size_t i = 0; !survey->wait && i < plan->note_count; i++) {
+    if (survey->wait)
+        return notes;
+
+    for (size_t i = 0; i < plan->note_count; i++) {
         const struct balance_note *note = &plan->notes[i];
         json_array_append_new(notes, json_pack("{s:s, s:s, s:s*, s:s*, s:o}", "reason",
                                                reason_names[note->reason], "host",
@@ -141,20 +152,30 @@ show_notes(const struct survey *survey, const struct balance_plan *plan)
     return notes;
 }
 
+static const char *
+host_state(const struct place_host *host)
+{
+    if (host->maintenance)
+        return "maintenance";
+    if (host->quarantined)
+        return "quarantined";
+    return host->standby ? "standby" : "active";
+}
+
 static json_t *
 show_hosts(const struct survey *survey, const struct balance_plan *plan)
 {
     json_t *hosts = json_array();
     int counts[BALANCE_HOSTS_MAX] = { 0 };
+
     for (size_t i = 0; i < survey->zone.guest_count; i++)
         counts[survey->guests[i].place.host]++;
+
     for (size_t i = 0; i < survey->zone.host_count; i++) {
         const struct place_host *host = &survey->hosts[i].place;
-        const double *now = plan->before[i], *after = survey->wait ? now : plan->after[i];
-        const char *state = host->maintenance   ? "maintenance"
-                            : host->quarantined ? "quarantined"
-                            : host->standby     ? "standby"
-                                                : "active";
+        const double *now = plan->before[i];
+        const double *after = survey->wait ? now : plan->after[i];
+        const char *state = host_state(host);
         json_array_append_new(hosts,
                               json_pack("{s:s, s:s, s:i, s:I, s:I, s:I, s:I}", "host", host->name,
                                         "state", state, "guests", counts[i], "cpu_percent",
@@ -174,6 +195,7 @@ show(struct agent *agent, const struct survey *survey, const struct balance_plan
         measuring += !survey->guests[i].measured;
         held += survey->guests[i].held;
     }
+
     return json_pack("{s:s, s:s, s:I, s:s?, s:s?, s:o?, s:i, s:i, s:o, s:o, s:o}", "zone",
                      survey->name, "mode", policy_mode_name(policy_mode(agent, survey->name)),
                      "window_ms", (json_int_t)policy_window_ms(agent, survey->name), "balancer",
@@ -210,6 +232,7 @@ end_advising(struct balancer *balancer, struct advising *advising, int error, js
     while (*link != advising)
         link = &(*link)->next;
     *link = advising->next;
+
     advising->done(advising->arg, error, error ? NULL : plans, error ? NULL : layouts);
     free(advising);
 }
@@ -219,47 +242,76 @@ on_worked(void *arg)
 {
     struct job *job = arg;
     json_auto_t *plans = json_array(), *layouts = json_array();
-    for (const struct zone_job *zone = job->zones; !job->error && zone < job->zones + job->count;
-         zone++)
-        if (json_array_append_new(plans, show(job->balancer->agent, zone->survey, &zone->plan)) ||
-            json_array_append_new(layouts, survey_layout(zone->survey)))
+
+    for (size_t i = 0; !job->error && i < job->count; i++) {
+        const struct zone_job *zone = &job->zones[i];
+        json_t *plan = show(job->balancer->agent, zone->survey, &zone->plan);
+        if (json_array_append_new(plans, plan))
             job->error = -ENOMEM;
+        if (json_array_append_new(layouts, survey_layout(zone->survey)))
+            job->error = -ENOMEM;
+    }
+
     end_advising(job->balancer, job->advising, job->error, plans, layouts);
     free_job(job);
+}
+
+/* Returns a job with a survey of each of 'zones', or NULL without memory. */
+static struct job *
+new_job(struct balancer *balancer, const json_t *zones, enum survey_purpose purpose)
+{
+    size_t count = json_array_size(zones);
+    struct job *job = calloc(1, sizeof *job + count * sizeof *job->zones);
+    if (!job)
+        return NULL;
+
+    job->balancer = balancer;
+    for (size_t i = 0; i < count; i++) {
+        const char *zone = json_string_value(json_array_get(zones, i));
+        struct survey *survey = survey_take(balancer->agent, zone, purpose, NULL);
+        if (!survey) {
+            free_job(job);
+            return NULL;
+        }
+        job->zones[job->count++].survey = survey;
+    }
+    return job;
 }
 
 int
 advice_make(struct balancer *balancer, const json_t *zones, enum survey_purpose purpose,
             advice_done *done, void *arg)
 {
-    size_t count = json_array_size(zones), waiting = 0;
+    size_t waiting = 0;
     for (const struct advising *other = balancer->advisings; other; other = other->next)
         waiting++;
     if (waiting >= ADVISINGS_MAX)
         return -EBUSY;
-    int error = balancer->worker ? 0 : worker_open(balancer->agent->loop, &balancer->worker);
-    if (error)
-        return error;
-    struct job *job = calloc(1, sizeof *job + count * sizeof *job->zones);
+
+    if (!balancer->worker) {
+        int error = worker_open(balancer->agent->loop, &balancer->worker);
+        if (error)
+            return error;
+    }
+
     struct advising *advising = malloc(sizeof *advising);
-    error = job && advising ? 0 : -ENOMEM;
-    for (size_t i = 0; !error && i < count; i++) {
-        const char *zone = json_string_value(json_array_get(zones, i));
-        job->zones[job->count++].survey = survey_take(balancer->agent, zone, purpose, NULL);
-        error = job->zones[i].survey ? 0 : -ENOMEM;
+    if (!advising)
+        return -ENOMEM;
+    struct job *job = new_job(balancer, zones, purpose);
+    if (!job) {
+        free(advising);
+        return -ENOMEM;
     }
-    if (!error) {
-        job->balancer = balancer;
-        job->advising = advising;
-        error = worker_submit(balancer->worker, work, on_worked, free_job, job);
-    }
+
+    job->advising = advising;
+    int error = worker_submit(balancer->worker, work, on_worked, free_job, job);
     if (error) {
-        if (job)
-            free_job(job);
+        free_job(job);
         free(advising);
         return error;
     }
-    *advising = (struct advising){ balancer->advisings, done, arg };
+
+    *advising = (struct advising){ .next = balancer->advisings, .done = done, .arg = arg };
     balancer->advisings = advising;
     return 0;
 }
@@ -290,6 +342,7 @@ reached_zones(struct agent *agent)
     const struct roster *roster = agent->host.roster;
     json_auto_t *seen = json_object();
     json_t *zones = json_array();
+
     for (unsigned i = 0; i < roster->host_count; i++)
         for (unsigned n = 0; n < roster->hosts[i].zones.count; n++) {
             const char *zone = roster->hosts[i].zones.names[n];
@@ -307,6 +360,7 @@ advice_on_plan(struct rpc_request *request, json_t *args, void *data)
     const char *zone = rpc_args_text(args, "zone");
     if (zone && !zones_check_name(balancer->agent, request, zone))
         return;
+
     json_auto_t *zones = zone ? json_pack("[s]", zone) : reached_zones(balancer->agent);
     int error = advice_make(balancer, zones, SURVEY_SHOW, on_planned, request);
     if (error)

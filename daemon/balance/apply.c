@@ -30,6 +30,7 @@ struct applying {
     bool automatic, migrating, cancelled;
 };
 
+/* Unlinks 'applying'.  It is freed now, or by on_migrated() if a migration is in progress. */
 static void
 release(struct applying *applying)
 {
@@ -43,6 +44,7 @@ release(struct applying *applying)
         applying->balancer = NULL;
         balancer->applied = true;
     }
+
     if (applying->migrating)
         return;
     json_decref(applying->moves);
@@ -67,12 +69,14 @@ finish(struct applying *applying, int error, const char *why)
     struct rpc_request *request = applying->request;
     size_t left = json_array_size(applying->moves);
     char text[1000];
+
     json_t *result = json_pack("{s:s, s:O, s:O}", "zone", applying->zone, "moved", applying->moved,
                                "left", applying->moves);
     snprintf(text, sizeof text, "%zu of %zu migrations not made: %.900s", left,
              left + json_array_size(applying->moved), why);
     if (error)
         api_set_incomplete(result, error, text);
+
     release(applying);
     rpc_request_result(request, result);
 }
@@ -82,7 +86,7 @@ finish(struct applying *applying, int error, const char *why)
 static const char *
 key_of(const json_t *move, char key[INVENTORY_KEY_SIZE])
 {
-    snprintf(key, INVENTORY_KEY_SIZE, "%s/%s", json_text(move, "volume"), json_text(move, "guest"));
+    snprintf(key, INVENTORY_KEY_SIZE, "%s/%s", json_str(move, "volume"), json_str(move, "guest"));
     return key;
 }
 
@@ -96,14 +100,16 @@ note_failure(const struct applying *applying, const json_t *move, int error)
     json_int_t window_ms = (json_int_t)policy_window_ms(balancer->agent, applying->zone);
     json_t *failed = json_deep_copy(balancer->failed);
     char key[INVENTORY_KEY_SIZE];
+
     bool again = json_object_get(failed, key_of(move, key));
     if (!again)
         json_object_set_new(failed, key, json_object());
-    json_object_set_new(json_object_get(failed, key), json_text(move, "to"),
+    json_object_set_new(json_object_get(failed, key), json_str(move, "to"),
                         json_integer(now_ms + BALANCE_HOLD_WINDOWS * window_ms));
     if (again || error == -ETIMEDOUT || error == -ECANCELED)
         json_object_set_new(json_object_get(failed, key), BALANCE_ANY_HOST,
                             json_integer(now_ms + BALANCE_RETURN_WINDOWS * window_ms));
+
     json_decref(balancer->failed);
     balancer->failed = failed ? failed : json_object();
 }
@@ -111,8 +117,10 @@ note_failure(const struct applying *applying, const json_t *move, int error)
 void
 apply_tick(struct balancer *balancer)
 {
-    json_t *kept = json_object(), *hosts, *until;
+    json_t *kept = json_object();
+    json_t *hosts, *until;
     const char *key, *host;
+
     json_object_foreach(balancer->failed, key, hosts)
         json_object_foreach(hosts, host, until) {
             if ((uint64_t)json_integer_value(until) <= clock_now_ms())
@@ -121,6 +129,7 @@ apply_tick(struct balancer *balancer)
                 json_object_set_new(kept, key, json_object());
             json_object_set(json_object_get(kept, key), host, until);
         }
+
     json_decref(balancer->failed);
     balancer->failed = kept;
 }
@@ -145,12 +154,15 @@ on_migrated(void *data, const struct rpc_answer *answer)
     struct applying *applying = data;
     json_t *move = json_array_get(applying->moves, 0);
     char key[INVENTORY_KEY_SIZE];
+
     applying->migrating = false;
     applying->task[0] = '\0';
+
     if (!applying->balancer) {
         release(applying);
         return;
     }
+
     struct agent *agent = applying->balancer->agent;
     if (answer->error) {
         if (answer->error != -EACCES)
@@ -158,11 +170,13 @@ on_migrated(void *data, const struct rpc_answer *answer)
         finish(applying, applying->cancelled ? -ECANCELED : BOT_EPEER, answer->message);
         return;
     }
+
     agent_event(agent, EVENT_BALANCE_MOVED,
-                notice_values("guest", json_text(move, "guest"), "volume_uuid",
-                              json_text(move, "volume"), "from", json_text(move, "from"), "to",
-                              json_text(move, "to"), "reason", json_text(move, "reason"), "why",
+                notice_values("guest", json_str(move, "guest"), "volume_uuid",
+                              json_str(move, "volume"), "from", json_str(move, "from"), "to",
+                              json_str(move, "to"), "reason", json_str(move, "reason"), "why",
                               json_text(move, "why")));
+
     json_array_set(json_object_get(applying->layout, key_of(move, key)), 0,
                    json_object_get(move, "to"));
     json_array_append(applying->moved, move);
@@ -203,8 +217,10 @@ on_progress(void *data, json_t *progress)
     struct applying *applying = data;
     if (!applying->balancer)
         return;
+
     if (rpc_args_text(progress, "text"))
         rpc_request_progress(applying->request, json_incref(progress));
+
     if (!rpc_args_text(progress, "task") || applying->task[0])
         return;
     snprintf(applying->task, sizeof applying->task, "%s", rpc_args_text(progress, "task"));
@@ -216,16 +232,19 @@ on_progress(void *data, json_t *progress)
 static void
 migrate(struct applying *applying, const json_t *move)
 {
-    const struct rpc_callback callback = { on_migrated, on_progress, applying };
+    const struct rpc_callback callback = { .done = on_migrated,
+                                           .progress = on_progress,
+                                           .data = applying };
     rpc_request_progress(applying->request,
                          json_pack("{s:o}", "text",
                                    json_sprintf("%s: migrating to %s: %s", json_text(move, "guest"),
                                                 json_text(move, "to"), json_text(move, "why"))));
+
     applying->migrating = true;
     rpc_verbs_call(applying->balancer->agent->client_verbs, "guest.migrate",
-                   json_pack("{s:s, s:s, s:s, s:s}", "guest", json_text(move, "guest"), "volume",
-                             json_text(move, "volume"), "from", json_text(move, "from"), "to",
-                             json_text(move, "to")),
+                   json_pack("{s:s, s:s, s:s, s:s}", "guest", json_str(move, "guest"), "volume",
+                             json_str(move, "volume"), "from", json_str(move, "from"), "to",
+                             json_str(move, "to")),
                    rpc_request_peer(applying->request), &callback, NULL);
 }
 
@@ -235,14 +254,17 @@ step(void *data)
     struct applying *applying = data;
     struct agent *agent = applying->balancer->agent;
     applying->timer = 0;
+
     if (!json_array_size(applying->moves)) {
         finish(applying, 0, "");
         return;
     }
+
     struct survey *survey = survey_take(agent, applying->zone, SURVEY_APPLY, NULL);
     json_auto_t *layout = survey ? survey_layout(survey) : NULL;
     json_auto_t *wait = survey ? survey_wait_text(survey) : NULL;
     survey_free(survey);
+
     if (applying->cancelled)
         finish(applying, -ECANCELED, "the task was cancelled");
     else if (applying->automatic && policy_mode(agent, applying->zone) != BALANCE_AUTOMATIC)
@@ -263,11 +285,16 @@ on_planned(void *data, int error, json_t *plans, json_t *layouts)
 {
     struct applying *applying = data;
     const json_t *plan = json_array_get(plans, 0);
-    if (error || rpc_args_text(plan, "waits_for")) {
-        refuse(applying, error ? error : -EBUSY,
-               error ? bot_strerror(error) : json_text(plan, "why"));
+
+    if (error) {
+        refuse(applying, error, bot_strerror(error));
         return;
     }
+    if (rpc_args_text(plan, "waits_for")) {
+        refuse(applying, -EBUSY, json_text(plan, "why"));
+        return;
+    }
+
     json_array_extend(applying->moves, json_object_get(plan, "moves"));
     applying->layout = json_incref(json_array_get(layouts, 0));
     rpc_request_progress(applying->request,
@@ -282,28 +309,32 @@ apply_on_call(struct rpc_request *request, json_t *args, void *data)
     const char *zone = json_text(args, "zone");
     if (!zones_check_name(balancer->agent, request, zone))
         return;
+
     for (const struct applying *other = balancer->applyings; other; other = other->next)
         if (strcmp(other->zone, zone) == 0) {
             rpc_request_error(request, -EBUSY,
                               "zone %s is being balanced already; see botella tasks", zone);
             return;
         }
+
     struct applying *applying = malloc(sizeof *applying);
     if (!applying) {
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
+
     *applying = (struct applying){
         .next = balancer->applyings,
         .balancer = balancer,
         .request = request,
         .moves = json_array(),
         .moved = json_array(),
-        .automatic = json_is_true(json_object_get(args, "automatic")),
+        .automatic = json_flag(args, "automatic"),
     };
     snprintf(applying->zone, sizeof applying->zone, "%s", zone);
     balancer->applyings = applying;
     rpc_request_on_gone(request, on_cancel, applying);
+
     json_auto_t *zones = json_pack("[s]", zone);
     int error = advice_make(balancer, zones, SURVEY_APPLY, on_planned, applying);
     if (error)

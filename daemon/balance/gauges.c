@@ -46,6 +46,7 @@ find(const struct balancer *balancer, const char *guest)
     return gauge;
 }
 
+/* Returns the value of 'key' that was last reported if 'value' is close to it, else 'value'. */
 static json_int_t
 steady(const json_t *load, const char *key, json_int_t value, json_int_t noise)
 {
@@ -57,11 +58,13 @@ steady(const json_t *load, const char *key, json_int_t value, json_int_t noise)
 static void
 describe(const struct round *round, struct gauge *gauge, const struct guest_conf *conf)
 {
-    double cpus = (double)conf->cpu_count, limit = (double)conf->cpu_limit_percent / 100;
+    double cpus = (double)conf->cpu_count;
+    double limit = (double)conf->cpu_limit_percent / 100;
     struct demand demand = demand_average(&gauge->window, round->window_ms,
                                           limit > 0 ? MIN_OF(cpus, limit) : cpus);
     const json_t *arrival = json_object_get(round->balancer->arrivals, gauge->guest);
     uint64_t age_ms = round->now_ms - (uint64_t)json_number(arrival, "at_ms");
+
     json_t *load = json_pack("{s:I, s:b, s:b, s:s*}", "bytes",
                              steady(gauge->load, "bytes", (json_int_t)demand.bytes, 0), "measured",
                              demand.complete, "held",
@@ -72,6 +75,7 @@ describe(const struct round *round, struct gauge *gauge, const struct guest_conf
                             json_integer(steady(gauge->load, "millicpus",
                                                 (json_int_t)(demand.cpus * 1000),
                                                 NOISE_MILLICPUS)));
+
     json_decref(gauge->load);
     gauge->load = load;
 }
@@ -84,17 +88,24 @@ measure(void *arg, struct guest *guest)
     enum guest_state state = guest_machine(guest)->state;
     struct gauge *gauge = find(balancer, guest_name(guest));
     struct demand_sample sample;
-    if (!guest_resolved(guest) || guest_pid(guest) <= 0 ||
-        (gauge ? gauge->pid != guest_pid(guest) : state != GUEST_RUNNING && state != GUEST_PAUSED))
+
+    if (!guest_resolved(guest) || guest_pid(guest) <= 0)
         return;
+    if (gauge && gauge->pid != guest_pid(guest))
+        return; /* the gauge of an earlier QEMU stays unseen, and is dropped */
+
     if (!gauge) {
-        if (!(gauge = calloc(1, sizeof *gauge)))
+        if (state != GUEST_RUNNING && state != GUEST_PAUSED)
+            return;
+        gauge = calloc(1, sizeof *gauge);
+        if (!gauge)
             return;
         *gauge = (struct gauge){ .next = balancer->gauges, .pid = guest_pid(guest) };
         snprintf(gauge->guest, sizeof gauge->guest, "%s", guest_name(guest));
         balancer->gauges = gauge;
     }
     gauge->seen = true;
+
     if (!round->due && gauge->load)
         return;
     if (demand_read(gauge->pid, round->now_ms, &sample))
@@ -132,12 +143,12 @@ forget_arrivals(const struct round *round, const struct inventory_table *table)
     const char *name;
     json_t *arrival;
     void *next;
+
     json_object_foreach_safe(balancer->arrivals, next, name, arrival) {
         const struct guest *guest = guest_find(balancer->guests->host, name);
-        if (!guest || guest_is_down(guest) ||
-            is_in_maintenance(table, json_text(arrival, "from")) ||
-            round->now_ms - (uint64_t)json_number(arrival, "at_ms") >=
-                BALANCE_RETURN_WINDOWS * round->window_ms)
+        uint64_t age_ms = round->now_ms - (uint64_t)json_number(arrival, "at_ms");
+        if (!guest || guest_is_down(guest) || is_in_maintenance(table, json_str(arrival, "from")) ||
+            age_ms >= BALANCE_RETURN_WINDOWS * round->window_ms)
             json_object_del(balancer->arrivals, name);
     }
 }
@@ -170,13 +181,18 @@ void
 gauges_tick(struct balancer *balancer, const struct inventory_table *table)
 {
     struct agent *agent = balancer->agent;
-    struct round round = { balancer, clock_now_ms(),
-                           policy_window_ms(agent, policy_zone_of(agent, agent->host.name)) };
+    struct round round = {
+        .balancer = balancer,
+        .now_ms = clock_now_ms(),
+        .window_ms = policy_window_ms(agent, policy_zone_of(agent, agent->host.name)),
+    };
+
     round.due = round.now_ms - balancer->sampled_ms >= round.window_ms / DEMAND_SAMPLES_PER_WINDOW;
     if (round.due) {
         balancer->sampled_ms = round.now_ms;
         json_decrefp(&balancer->size);
     }
+
     forget_arrivals(&round, table);
     guest_host_each(balancer->guests->host, measure, &round);
     drop_unseen(balancer);
@@ -191,6 +207,7 @@ report_guest(void *arg, struct guest *guest)
     char key[INVENTORY_KEY_SIZE];
     if (!volume || guest_is_down(guest))
         return;
+
     snprintf(key, sizeof key, "%s/%s", volume->uuid, guest_name(guest));
     json_t *told = json_object_get(round->reported, key);
     if (gauge && gauge->pid == guest_pid(guest))
@@ -202,9 +219,10 @@ report_guest(void *arg, struct guest *guest)
 void
 gauges_report(struct balancer *balancer, json_t *report)
 {
-    struct round round = { balancer, .reported = json_object_get(report, "guests") };
+    struct round round = { .balancer = balancer, .reported = json_object_get(report, "guests") };
     json_auto_t *capacity = failover_capacity(balancer->guests->failover);
     guest_host_each(balancer->guests->host, report_guest, &round);
+
     if (!balancer->size)
         balancer->size = host_size();
     json_t *balance = json_object_get(report, "balance");

@@ -26,15 +26,18 @@ on_advice(void *arg, int error, json_t *plans, json_t *layouts)
     struct balancer *balancer = arg;
     struct agent *agent = balancer->agent;
     json_t *plan = json_array_get(plans, 0);
-    const char *zone = json_text(plan, "zone");
+    const char *zone = json_str(plan, "zone");
     struct rpc_peer peer = { .kind = RPC_PEER_LOCAL, .uid = geteuid(), .user = "botellad" };
     (void)layouts;
+
     balancer->advising = false;
     if (error || rpc_args_text(plan, "waits_for"))
         return;
+
     json_decref(balancer->advice);
     balancer->advice = json_incref(plan);
     balancer->applied = false;
+
     if (policy_mode(agent, zone) != BALANCE_AUTOMATIC ||
         !json_array_size(json_object_get(plan, "moves")))
         return;
@@ -50,19 +53,24 @@ on_inventory(void *self, const struct inventory_table *table)
     struct balancer *balancer = self;
     struct agent *agent = balancer->agent;
     const char *zone = policy_zone_of(agent, agent->host.name);
+
     if (balancer->guests)
         gauges_tick(balancer, table);
     apply_tick(balancer);
-    const char *leader = policy_mode(agent, zone) ? survey_balancer(agent, table, zone) : NULL;
+
+    bool is_on = policy_mode(agent, zone) != BALANCE_OFF;
+    const char *leader = is_on ? survey_balancer(agent, table, zone) : NULL;
     uint64_t now_ms = clock_now_ms();
     if (!leader || strcmp(leader, agent->host.name) != 0) {
         json_decrefp(&balancer->advice);
         balancer->advised_ms = now_ms; /* a new balancer first hears from all hosts */
         return;
     }
+
     if (balancer->advising ||
         now_ms - balancer->advised_ms < policy_window_ms(agent, zone) / BALANCE_PLANS_PER_WINDOW)
         return;
+
     json_auto_t *zones = json_pack("[s]", zone);
     balancer->advised_ms = now_ms;
     balancer->advising = !advice_make(balancer, zones, SURVEY_SHOW, on_advice, balancer);
@@ -72,12 +80,16 @@ static void
 on_status(void *self, json_t *status)
 {
     const struct balancer *balancer = self;
-    const char *zone = json_text(balancer->advice, "zone");
+    const char *zone = json_str(balancer->advice, "zone");
     enum balance_mode mode = balancer->advice ? policy_mode(balancer->agent, zone) : BALANCE_OFF;
-    size_t moves = json_array_size(json_object_get(balancer->advice, "moves")), broken = 0, i;
+    size_t moves = json_array_size(json_object_get(balancer->advice, "moves"));
+    size_t broken = 0; /* rules between two guests that no migration can restore */
+    size_t i;
     const json_t *note;
+
     json_array_foreach(json_object_get(balancer->advice, "blocked"), i, note)
         broken += rpc_args_text(note, "other") != NULL;
+
     if (mode == BALANCE_ADVISE && moves && !balancer->applied)
         alarm_raise(status, ALARM_BALANCE_ADVISED, subject_zone(zone), "zone", zone, "count",
                     moves);
@@ -100,7 +112,7 @@ static void
 on_event(void *self, json_t *event)
 {
     if (event_kind_find(rpc_args_text(event, "event")) == &event_kinds[EVENT_MIGRATE_ARRIVED])
-        gauges_arrived(self, json_text(event, "guest"), json_text(event, "from"));
+        gauges_arrived(self, json_str(event, "guest"), json_str(event, "from"));
 }
 
 static void
@@ -133,15 +145,23 @@ open_part(struct agent *agent, void **ret_self)
     int error = 0;
     if (!balancer)
         return -ENOMEM;
-    *balancer = (struct balancer){ agent, .arrivals = json_object(), .failed = json_object(),
-                                   .starting = json_object(), .advised_ms = clock_now_ms() };
-    balancer->guests = agent->guests;
+
+    *balancer = (struct balancer){
+        .agent = agent,
+        .guests = agent->guests,
+        .arrivals = json_object(),
+        .failed = json_object(),
+        .starting = json_object(),
+        .advised_ms = clock_now_ms(),
+    };
+
     for (size_t i = 0; !error && i < ARRAY_SIZE(verbs); i++)
         error = rpc_verbs_add(agent->verbs, verbs[i].call, verbs[i].handler, balancer);
     if (error) {
         close_part(balancer);
         return error;
     }
+
     agent->balancer = balancer;
     *ret_self = balancer;
     return 0;

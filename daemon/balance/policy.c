@@ -36,7 +36,7 @@ stored(const struct agent *agent, const char *zone)
 enum balance_mode
 policy_mode(const struct agent *agent, const char *zone)
 {
-    int mode = parse_mode(json_text(stored(agent, zone), "mode"));
+    int mode = parse_mode(json_str(stored(agent, zone), "mode"));
     return mode < 0 ? BALANCE_OFF : (enum balance_mode)mode;
 }
 
@@ -64,10 +64,12 @@ void
 policy_on_set(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = ((struct balancer *)data)->agent;
-    const char *zone = json_text(args, "zone"), *window = rpc_args_text(args, "window");
-    int mode = parse_mode(json_text(args, "mode"));
+    const char *zone = json_text(args, "zone");
+    const char *window = rpc_args_text(args, "window");
+    int mode = parse_mode(json_str(args, "mode"));
     uint64_t window_ms = policy_window_ms(agent, zone);
     char why[400];
+
     if (mode < 0) {
         rpc_request_error(request, -EINVAL, "the mode is off, advise or automatic, not \"%.64s\"",
                           json_text(args, "mode"));
@@ -84,6 +86,7 @@ policy_on_set(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, BOT_EZONE, "%s", why);
         return;
     }
+
     json_auto_t *fields = json_pack("{s:s}", "mode", mode_names[mode]);
     if (window)
         json_object_set_new(fields, "window_ms", json_integer((json_int_t)window_ms));
@@ -92,6 +95,7 @@ policy_on_set(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, error, "%s", settings_strerror(error));
         return;
     }
+
     agent_event(agent, EVENT_BALANCE_SET, notice_values("zone", zone, "mode", mode_names[mode]));
     rpc_request_result(request, json_pack("{s:s, s:s, s:I}", "zone", zone, "mode", mode_names[mode],
                                           "window_ms", (json_int_t)window_ms));

@@ -15,9 +15,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define STARTING_MS                                                              \
-    5000 /* until the chosen host reports the guest, unless the start has failed \
-          */
+/* How long a placed guest counts at most while the chosen host does not report it. */
+#define STARTING_MS 5000
 
 struct placement {
     struct agent *agent; /* its balancer may close meanwhile */
@@ -58,9 +57,11 @@ static json_t *
 list_starting(struct balancer *balancer, const struct placement *placement)
 {
     const struct inventory_table *table = inventory_table(balancer->agent->inventory);
-    json_t *specs = json_array(), *spec;
+    json_t *specs = json_array();
+    json_t *spec;
     const char *key;
     void *next;
+
     json_object_foreach_safe(balancer->starting, next, key, spec) {
         if (clock_now_ms() - (uint64_t)json_number(spec, "at_ms") > STARTING_MS ||
             placing_is_same(spec, placement->spec) ||
@@ -84,27 +85,45 @@ choose(struct survey *survey, const json_t *answers)
     return balance_place(&survey->zone);
 }
 
+/* Notes the choice for list_starting(). */
+static void
+note_starting(struct balancer *balancer, const struct placement *placement, const char *host)
+{
+    json_int_t version = version_of(balancer->agent->known, placement->spec);
+    char key[INVENTORY_KEY_SIZE];
+
+    snprintf(key, sizeof key, "%s/%s", placement->volume, placement->name);
+    json_object_update_new(placement->spec, json_pack("{s:s, s:I}", "host", host, "at_ms",
+                                                      (json_int_t)clock_now_ms()));
+    json_object_set_new(placement->spec, "version", json_integer(version));
+    json_object_set(balancer->starting, key, placement->spec);
+}
+
 static void
 on_answers(void *arg, json_t *answers)
 {
     struct placement *placement = arg;
     struct balancer *balancer = placement->agent->balancer;
-    char key[INVENTORY_KEY_SIZE];
-    json_auto_t *more = balancer ? list_starting(balancer, placement) : NULL;
-    struct survey *survey = json_array_append(more, placement->spec)
-                                ? NULL
-                                : survey_take(placement->agent, placement->zone, SURVEY_START,
-                                              more);
-    int index = survey ? choose(survey, json_object_get(answers, placement->name)) : -1;
-    const char *host = index >= 0 ? survey->hosts[index].place.name : NULL;
-    if (host && balancer) {
-        json_int_t version = version_of(balancer->agent->known, placement->spec);
-        snprintf(key, sizeof key, "%s/%s", placement->volume, placement->name);
-        json_object_update_new(placement->spec, json_pack("{s:s, s:I}", "host", host, "at_ms",
-                                                          (json_int_t)clock_now_ms()));
-        json_object_set_new(placement->spec, "version", json_integer(version));
-        json_object_set(balancer->starting, key, placement->spec);
+    if (!balancer) {
+        finish(placement, NULL);
+        return;
     }
+
+    /* choose() expects the guest to be the last of the survey. */
+    json_auto_t *more = list_starting(balancer, placement);
+    struct survey *survey = NULL;
+    if (json_array_append(more, placement->spec) == 0)
+        survey = survey_take(placement->agent, placement->zone, SURVEY_START, more);
+    if (!survey) {
+        finish(placement, NULL);
+        return;
+    }
+
+    int index = choose(survey, json_object_get(answers, placement->name));
+    const char *host = index >= 0 ? survey->hosts[index].place.name : NULL;
+    if (host)
+        note_starting(balancer, placement, host);
+
     finish(placement, host);
     survey_free(survey);
 }
@@ -118,13 +137,16 @@ on_look(void *arg)
     const struct volume *volume = guests ? volumes_find(agent->volumes, placement->volume) : NULL;
     const struct guest_look *look =
         volume ? guest_host_looked(guests->host, volume->mount_point, placement->name) : NULL;
+
     if (!look || look->error || look->conf_error || look->conf.is_template ||
         strcmp(look->conf.name, placement->name) != 0) {
         finish(placement, NULL);
         return;
     }
+
     placement->spec = placing_spec(&look->conf, volume->uuid, volume->claimed_zone);
     json_object_set_new(placement->spec, "cpus", json_integer((json_int_t)look->conf.cpu_count));
+
     json_auto_t *questions = json_pack("[o]", fit_question(volume, &look->conf, NULL));
     json_auto_t *hosts = json_pack("[s]", agent->host.name);
     fit_add_candidates(guests->fit, placement->zone, hosts);
@@ -147,7 +169,8 @@ balance_start(struct agent *agent, const char *uuid, const char *name, balance_s
         done(arg, NULL);
         return;
     }
-    *placement = (struct placement){ agent, .done = done, .arg = arg };
+
+    *placement = (struct placement){ .agent = agent, .done = done, .arg = arg };
     snprintf(placement->zone, sizeof placement->zone, "%s", zone);
     snprintf(placement->volume, sizeof placement->volume, "%s", uuid);
     snprintf(placement->name, sizeof placement->name, "%s", name);

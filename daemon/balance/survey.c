@@ -30,6 +30,7 @@ static const struct {
     [SURVEY_UPGRADE] = { "upgrade", "runs an older botellad" },
 };
 
+/* The state of survey_take(). */
 struct taking {
     struct survey *survey;
     enum survey_purpose purpose;
@@ -101,18 +102,22 @@ add_host(struct taking *taking, struct agent *agent, const struct roster_host *m
     struct survey *survey = taking->survey;
     const json_t *size = json_object_get(report, "balance");
     const char *serving = member->zones.count > 1 ? zones_serving(agent, member->name) : NULL;
-    long long bytes = json_number(size, "memory_bytes"), ram = json_number(size, "ram_bytes");
+    bool serves_zone = !serving || strcmp(serving, survey->name) == 0;
+    long long bytes = json_number(size, "memory_bytes");
+    long long ram = json_number(size, "ram_bytes");
+
     struct balance_host *host = &survey->hosts[survey->zone.host_count];
     taking->reports[survey->zone.host_count++] = report;
     *host = (struct balance_host){
         .place = { .alive = true,
                    .standby = member->standby,
                    .maintenance = json_flag(report, "maintenance"),
-                   .zones = { !serving || !strcmp(serving, survey->name) ? survey->name : NULL },
+                   .zones = { serves_zone ? survey->name : NULL },
                    .memory_bytes = (uint64_t)bytes },
         .size = { (double)json_number(size, "cpus"), (double)MIN_OF(bytes, ram) },
     };
     text_copy(host->place.name, member->name);
+
     if (json_flag(size, "rehearsing"))
         wait_for(survey, SURVEY_REHEARSAL, member->name);
     if (json_flag(size, "evacuating"))
@@ -136,6 +141,7 @@ add_hosts(struct taking *taking, struct agent *agent)
         else if (agent_is_connected(agent, member->name) && protocol_of(agent, member->name) < 3)
             wait_for(survey, SURVEY_UPGRADE, member->name);
     }
+
     if (rolling_record_runner(agent))
         wait_for(survey, SURVEY_ROLLING, rolling_record_runner(agent));
 }
@@ -145,13 +151,17 @@ static void
 hear_host(struct taking *taking, const struct inventory_host *host)
 {
     struct survey *survey = taking->survey;
-    json_t *balance = host->reported.balance, *name;
+    json_t *balance = host->reported.balance;
+    json_t *name;
     size_t i;
+
     if (json_flag(json_object_get(balance, "applying"), survey->name) &&
         (taking->purpose != SURVEY_APPLY || strcmp(host->name, taking->table->self) != 0))
         wait_for(survey, SURVEY_BALANCING, host->name);
+
     json_auto_t *failed = json_deep_copy(json_object_get(balance, "failed"));
     json_object_update_recursive(taking->failed, failed);
+
     json_array_foreach(host->reported.quarantined, i, name) {
         int index = json_is_string(name) ? survey_host(survey, json_string_value(name)) : -1;
         if (index >= 0)
@@ -168,7 +178,8 @@ find_shunned(struct taking *taking)
         unsigned failures = 0;
         json_object_foreach(taking->failed, key, hosts)
             failures += json_object_get(hosts, taking->survey->hosts[i].place.name) != NULL;
-        taking->shunned |= failures >= FAILURES_MAX ? PLACE_BIT(i) : 0;
+        if (failures >= FAILURES_MAX)
+            taking->shunned |= PLACE_BIT(i);
     }
 }
 
@@ -182,19 +193,24 @@ collect_guests(struct taking *taking, struct agent *agent, size_t index)
     bool takes_zoneless = strcmp(policy_zone_of(agent, host->name), survey->name) == 0;
     const char *key;
     json_t *told;
+
     json_object_foreach(json_object_get(taking->reports[index], "guests"), key, told) {
         json_t *spec = json_object_get(told, "plan");
         if (!json_is_object(spec))
             continue; /* it is down */
+
         const char *name = json_str(spec, "guest"), *zone = json_str(spec, "zone");
         uint64_t hosts = (uint64_t)json_number(taking->namesakes, name) | PLACE_BIT(index);
         json_object_set_new(taking->namesakes, name, json_integer((json_int_t)hosts));
         host->used_bytes += (uint64_t)json_number(spec, "memory_bytes");
-        if (*zone ? strcmp(zone, survey->name) != 0 : !takes_zoneless)
+
+        bool is_in_zone = *zone ? strcmp(zone, survey->name) == 0 : takes_zoneless;
+        if (!is_in_zone)
             continue;
         if (json_says(told, "state", guest_state_name(GUEST_MIGRATING)) ||
             json_says(told, "state", guest_state_name(GUEST_INCOMING)))
             wait_for(survey, SURVEY_MIGRATION, host->name);
+
         spec = plan_freshen(taking->table, json_copy(spec));
         json_object_set_new(spec, "host", json_string(host->name));
         if (!json_array_append_new(survey->specs, spec))
@@ -217,6 +233,7 @@ collect_more(struct taking *taking, const json_t *more)
     }
 }
 
+/* Returns the hosts, as bits, that cannot write to the volume 'uuid'. */
 static uint64_t
 lacking(const struct taking *taking, const char *uuid)
 {
@@ -239,7 +256,8 @@ hosts_in(const struct survey *survey, json_t *object)
     json_t *value;
     json_object_foreach(object, name, value) {
         int host = survey_host(survey, name);
-        hosts |= host >= 0 ? PLACE_BIT(host) : 0;
+        if (host >= 0)
+            hosts |= PLACE_BIT(host);
     }
     return hosts;
 }
@@ -249,12 +267,14 @@ set_load(const struct taking *taking, const json_t *told, struct balance_guest *
 {
     const json_t *load = json_object_get(told, "load");
     int left = survey_host(taking->survey, json_str(load, "left"));
+
     guest->cpus = (double)json_number(told, "cpus");
     guest->measured = json_flag(load, "measured");
     guest->held = json_flag(load, "held");
     guest->left = left >= 0 ? PLACE_BIT(left) : 0;
     guest->load[BALANCE_CPUS] = (double)MAX_OF(json_number(load, "millicpus"), 0LL) / 1000;
     guest->load[BALANCE_BYTES] = (double)MAX_OF(json_number(load, "bytes"), 0LL);
+
     bool may_grow = taking->purpose == SURVEY_START && !guest->measured;
     if (may_grow)
         guest->load[BALANCE_CPUS] = MAX_OF(guest->load[BALANCE_CPUS], guest->cpus * UNKNOWN_BUSY);
@@ -265,6 +285,7 @@ set_load(const struct taking *taking, const json_t *told, struct balance_guest *
                                             (double)guest->place.memory_bytes);
 }
 
+/* Fills in the guest at 'index'.  'lacks' caches the results of lacking() by volume. */
 static void
 describe(const struct taking *taking, size_t index, json_t *lacks)
 {
@@ -272,21 +293,28 @@ describe(const struct taking *taking, size_t index, json_t *lacks)
     struct balance_guest *guest = &survey->guests[index];
     json_t *spec = json_array_get(survey->specs, index);
     const json_t *told = json_array_get(taking->told, index);
-    const char *volume = json_str(spec, "volume"), *state = rpc_args_text(told, "state");
+    const char *volume = json_str(spec, "volume");
+    const char *state = rpc_args_text(told, "state");
     char key[INVENTORY_KEY_SIZE];
+
     placing_describe(spec, &survey->lists[index], &guest->place);
     if (!json_object_get(lacks, volume))
         json_object_set_new(lacks, volume, json_integer((json_int_t)lacking(taking, volume)));
+
     snprintf(key, sizeof key, "%s/%s", volume, guest->place.name);
     guest->place.host = survey_host(survey, json_str(spec, "host"));
     guest->place.lacking = (uint64_t)json_number(lacks, volume);
     guest->place.unfit = hosts_in(survey, json_object_get(spec, "unfit"));
+
     guest->refused = (uint64_t)json_number(taking->namesakes, guest->place.name);
     if (guest->place.host >= 0)
         guest->refused |= taking->shunned | hosts_in(survey, json_object_get(taking->failed, key));
-    guest->fixed = json_flag(told, "stays") ||
-                   (state && strcmp(state, guest_state_name(GUEST_RUNNING)) != 0) ||
-                   (guest->place.host >= 0 && guest->place.lacking & PLACE_BIT(guest->place.host));
+
+    bool is_in_other_state = state && strcmp(state, guest_state_name(GUEST_RUNNING)) != 0;
+    bool lacks_volume = guest->place.host >= 0 &&
+                        (guest->place.lacking & PLACE_BIT(guest->place.host));
+    guest->fixed = json_flag(told, "stays") || is_in_other_state || lacks_volume;
+
     set_load(taking, told, guest);
 }
 
@@ -300,18 +328,28 @@ survey_take(struct agent *agent, const char *zone, enum survey_purpose purpose, 
     json_auto_t *lacks = json_object();
     if (!survey)
         return NULL;
-    struct taking taking = { survey,       purpose,   inventory_table(agent->inventory),
-                             .told = told, namesakes, failed };
+
+    struct taking taking = {
+        .survey = survey,
+        .purpose = purpose,
+        .table = inventory_table(agent->inventory),
+        .told = told,
+        .namesakes = namesakes,
+        .failed = failed,
+    };
     snprintf(survey->name, sizeof survey->name, "%s", zone);
     survey->specs = json_array();
     add_hosts(&taking, agent);
+
     for (size_t i = 0; i < taking.table->host_count; i++)
         if (taking.table->hosts[i].reachable)
             hear_host(&taking, &taking.table->hosts[i]);
     find_shunned(&taking);
+
     for (size_t i = 0; i < survey->zone.host_count; i++)
         collect_guests(&taking, agent, i);
     collect_more(&taking, more);
+
     size_t count = json_array_size(survey->specs);
     survey->guests = calloc(count + 1, sizeof *survey->guests);
     survey->lists = calloc(count + 1, sizeof *survey->lists);
@@ -319,6 +357,7 @@ survey_take(struct agent *agent, const char *zone, enum survey_purpose purpose, 
         survey_free(survey);
         return NULL;
     }
+
     for (size_t i = 0; i < count; i++)
         describe(&taking, i, lacks);
     survey->zone.hosts = survey->hosts;
@@ -341,15 +380,18 @@ survey_free(struct survey *survey)
 json_t *
 survey_layout(const struct survey *survey)
 {
-    json_t *layout = json_object(), *spec;
+    json_t *layout = json_object();
+    json_t *spec;
     char key[INVENTORY_KEY_SIZE];
     size_t i;
+
     for (i = 0; i < survey->zone.host_count; i++) {
         const struct place_host *host = &survey->hosts[i].place;
         json_object_set_new(layout, host->name,
                             json_pack("[b, b, b, I]", host->maintenance, host->quarantined,
                                       host->zones[0] != NULL, (json_int_t)host->memory_bytes));
     }
+
     json_array_foreach(survey->specs, i, spec) {
         const struct place_guest *guest = &survey->guests[i].place;
         snprintf(key, sizeof key, "%s/%s", json_str(spec, "volume"), guest->name);
