@@ -64,6 +64,7 @@ drop_copies(const struct query *query, json_t *records)
     const struct inventory_table *table = history->agent->known;
     const struct viewer *viewer = calls_viewer(history->agent->calls,
                                                rpc_request_peer(query->request));
+
     for (size_t i = json_array_size(records); i-- > 0;) {
         const json_t *record = json_array_get(records, i);
         if ((query->selected && !subject_selects(query->selected, record)) ||
@@ -77,6 +78,7 @@ on_result(void *data, json_t *result)
 {
     struct query *query = data;
     drop_copies(query, json_object_get(result, "records"));
+
     if (rpc_args_text(result, "error"))
         rpc_request_error(query->request, -EIO, "cannot read this host's history: %s",
                           json_text(result, "error"));
@@ -84,6 +86,7 @@ on_result(void *data, json_t *result)
         rpc_request_result(query->request, json_pack("{s:[O]}", "items", query->item));
     else
         rpc_request_result(query->request, json_incref(result));
+
     json_decref(query->item);
     json_decref(query->selected);
     free(query);
@@ -94,16 +97,23 @@ static void
 run_query(struct history *history, struct rpc_request *request, history_op *op, json_t *input,
           json_t *item)
 {
-    struct query *query = history_queue_length(history->queue) < QUERIES_MAX ? malloc(sizeof *query)
-                                                                             : NULL;
+    struct query *query = NULL;
+    if (history_queue_length(history->queue) < QUERIES_MAX)
+        query = malloc(sizeof *query);
     if (!query) {
         json_decref(input);
         json_decref(item);
         rpc_request_error(request, -EBUSY, "too many history queries are waiting; try again");
         return;
     }
-    *query = (struct query){ history, json_deep_copy(json_object_get(input, "selected")), request,
-                             item };
+
+    *query = (struct query){
+        .history = history,
+        .selected = json_deep_copy(json_object_get(input, "selected")),
+        .request = request,
+        .item = item,
+    };
+
     history_flush(history, NULL);
     history_queue_run(history->queue, op, input, on_result, query);
 }
@@ -125,15 +135,24 @@ find_guest(const struct history *history, const struct rpc_request *request, con
            const struct inventory_entry **ret_entry, char why[WHY_SIZE])
 {
     const struct inventory_table *table = inventory_table(history->agent->inventory);
-    const char *volume = rpc_args_text(args, "volume"), *name = json_text(args, "guest");
+    const char *volume = rpc_args_text(args, "volume");
+    const char *name = json_text(args, "guest");
     char uuid[37];
-    int error = volume ? inventory_find_volume(table, volume, uuid, why, WHY_SIZE) : 0;
-    if (!error)
-        error = inventory_find_guest(table, name, volume ? uuid : NULL, ret_entry, why, WHY_SIZE);
-    if (error || sees_guest(history, request, (*ret_entry)->volume, (*ret_entry)->name))
+
+    if (volume) {
+        int error = inventory_find_volume(table, volume, uuid, why, WHY_SIZE);
+        if (error)
+            return error;
+    }
+    int error = inventory_find_guest(table, name, volume ? uuid : NULL, ret_entry, why, WHY_SIZE);
+    if (error)
         return error;
-    snprintf(why, WHY_SIZE, "there is no guest %.64s", name);
-    return BOT_EREFUSED;
+
+    if (!sees_guest(history, request, (*ret_entry)->volume, (*ret_entry)->name)) {
+        snprintf(why, WHY_SIZE, "there is no guest %.64s", name);
+        return BOT_EREFUSED;
+    }
+    return 0;
 }
 
 /* --- records ---------------------------------------------------------------------------------- */
@@ -157,7 +176,6 @@ visible_guests(const struct history *history, const struct rpc_request *request)
     return uuids;
 }
 
-/* The name of a guest that no longer exists is still a filter. */
 /* The events that a role on their guest is enough for. */
 static json_t *
 guest_events(void)
@@ -177,15 +195,19 @@ on_records(struct rpc_request *request, json_t *args, void *data)
     const char *since = rpc_args_text(args, "since"), *guest = rpc_args_text(args, "guest");
     char why[WHY_SIZE];
     uint64_t age_ms = 0;
+
     if (since && text_time(since, &age_ms)) {
         rpc_request_error(request, -EINVAL, "--since takes a duration such as 90min, 2h or 30d");
         return;
     }
+
+    /* The name of a guest that no longer exists is still a filter. */
     int error = guest ? find_guest(history, request, args, &entry, why) : 0;
     if (error && error != -ENOENT) {
         refuse(history, request, error, why);
         return;
     }
+
     const struct inventory_table *table = history->agent->known;
     const char *uuid = entry ? inventory_uuid(table, entry) : NULL;
     json_int_t since_ms = since ? now_ms() - (int64_t)MIN_OF(age_ms, (uint64_t)now_ms()) : 0;
@@ -197,11 +219,13 @@ on_records(struct rpc_request *request, json_t *args, void *data)
                               "type", rpc_args_text(args, "type"), "guest", uuid ? NULL : guest,
                               "guest_uuid", uuid ? uuid : guest, "visible",
                               sees_all(history, request) ? NULL : visible_guests(history, request));
+
     if (json_object_get(input, "visible") && json_says(input, "kind", "events"))
         json_object_set_new(input, "types", guest_events());
     if (uuid)
         json_object_set_new(input, "selected",
                             inventory_selection(table, entry->volume, entry->name));
+
     run_query(history, request, history_records, input, NULL);
 }
 
@@ -215,34 +239,45 @@ merge_records(json_t *parts, json_t *unreachable, const json_t *args)
 
 /* --- figures ---------------------------------------------------------------------------------- */
 
-/* Sets '*ret_item' to { kind, name, uuid, host, volume? }.  A deleted guest is found by its UUID.
- */
+static json_t *
+new_item(const struct history *history, const char *kind, const char *name, const char *uuid,
+         const char *volume)
+{
+    return json_pack("{s:s, s:s, s:s, s:s, s:s*}", "kind", kind, "name", name, "uuid", uuid, "host",
+                     history->agent->host.name, "volume", volume);
+}
+
+/* Sets '*ret_item' to { kind, name, uuid, host, volume? } for the guest or host in 'args'. */
 static int
 find_object(const struct history *history, const struct rpc_request *request, const json_t *args,
             json_t **ret_item, char why[WHY_SIZE])
 {
-    const char *guest = rpc_args_text(args, "guest"), *name = json_text(args, "host");
-    const struct roster_host *host = roster_find(history->agent->host.roster, name);
+    const char *guest = rpc_args_text(args, "guest");
+    if (!guest) {
+        const char *name = json_str(args, "host");
+        const struct roster_host *host = roster_find(history->agent->host.roster, name);
+        if (!host) {
+            snprintf(why, WHY_SIZE, "there is no host %.64s in the cluster", text_or_dash(name));
+            return -ENOENT;
+        }
+        *ret_item = new_item(history, "host", name, host->uuid, NULL);
+        return 0;
+    }
+
     const struct inventory_entry *entry = NULL;
     uuid_t binary;
-    int error = 0;
-    if (guest) {
-        error = find_guest(history, request, args, &entry, why);
-        if (error == -ENOENT && sees_all(history, request) && uuid_parse(guest, binary) == 0)
-            error = 0;
-    } else if (!host) {
-        snprintf(why, WHY_SIZE, "there is no host %.64s in the cluster", name);
-        error = -ENOENT;
-    }
-    if (error)
+    int error = find_guest(history, request, args, &entry, why);
+    /* A deleted guest is found by its UUID. */
+    bool is_deleted = error == -ENOENT && sees_all(history, request) &&
+                      uuid_parse(guest, binary) == 0;
+    if (error && !is_deleted)
         return error;
-    const char *uuid = entry ? text_or_dash(entry->guest.uuid) : guest ? guest : host->uuid;
-    *ret_item = json_pack("{s:s, s:s, s:s, s:s, s:s*}", "kind", guest ? "guest" : "host", "name",
-                          entry   ? entry->name
-                          : guest ? guest
-                                  : name,
-                          "uuid", uuid, "host", history->agent->host.name, "volume",
-                          entry ? entry->volume : NULL);
+
+    if (entry)
+        *ret_item = new_item(history, "guest", entry->name, text_or_dash(entry->guest.uuid),
+                             entry->volume);
+    else
+        *ret_item = new_item(history, "guest", guest, guest, NULL);
     return 0;
 }
 
@@ -253,25 +288,35 @@ on_metrics(struct rpc_request *request, json_t *args, void *data)
     const struct history_range *range = history_range(rpc_args_text(args, "range"));
     char why[WHY_SIZE];
     json_t *item;
-    if (!range || !rpc_args_text(args, "guest") == !rpc_args_text(args, "host")) {
-        rpc_request_error(request, -EINVAL, "%s",
-                          range ? "name either a guest or --host HOST"
-                                : "--range takes hour, day, week, month or year");
+
+    if (!range) {
+        rpc_request_error(request, -EINVAL, "--range takes hour, day, week, month or year");
         return;
     }
+    bool has_guest = rpc_args_text(args, "guest");
+    bool has_host = rpc_args_text(args, "host");
+    if (has_guest == has_host) {
+        rpc_request_error(request, -EINVAL, "name either a guest or --host HOST");
+        return;
+    }
+
     int error = find_object(history, request, args, &item, why);
     if (error) {
         refuse(history, request, error, why);
         return;
     }
+
     int64_t from_s = history_range_start(range, now_ms() / 1000) - range->step_s;
-    json_t *input = json_pack("{s:s, s:I, s:I}", "uuid", json_text(item, "uuid"), "step_s",
+    json_t *input = json_pack("{s:s, s:I, s:I}", "uuid", json_str(item, "uuid"), "step_s",
                               (json_int_t)range->step_s, "from_s", (json_int_t)from_s);
-    json_t *guest = subject_guest(json_text(item, "uuid"), NULL, json_text(item, "name"));
+
+    /* A copy has the UUID of its original; then the name tells their figures apart. */
+    json_t *guest = subject_guest(json_str(item, "uuid"), NULL, json_str(item, "name"));
     inventory_mark_shared(history->agent->known, guest);
     if (json_object_get(guest, "uuid_shared"))
-        json_object_set_new(input, "name", json_string(json_text(item, "name")));
+        json_object_set_new(input, "name", json_string(json_str(item, "name")));
     json_decref(guest);
+
     run_query(history, request, history_points, input, item);
 }
 
@@ -289,18 +334,24 @@ join(json_t *parts, const char *key)
 static json_t *
 merge_metrics(json_t *parts, json_t *unreachable, const json_t *args)
 {
-    json_t *items = join(parts, "items"), *points = json_array(), *hosts = json_array(), *item;
+    json_t *items = join(parts, "items");
+    json_t *points = json_array();
+    json_t *hosts = json_array();
+    json_t *item;
     size_t i;
+
     json_array_foreach(items, i, item) {
         json_array_extend(points, json_object_get(item, "points"));
         if (json_array_size(json_object_get(item, "points")))
             json_array_append(hosts, json_object_get(item, "host"));
     }
+
     item = json_array_get(items, 0);
     json_t *result = json_pack("{s:s, s:s, s:o, s:O}", "kind", json_text(item, "kind"), "name",
                                json_text(item, "name"), "hosts", hosts, "unreachable", unreachable);
     json_object_update_new(result, history_chart(history_range(rpc_args_text(args, "range")),
                                                  now_ms() / 1000, points));
+
     json_decref(points);
     json_decref(items);
     return result;
@@ -315,10 +366,12 @@ on_latest(struct rpc_request *request, json_t *args, void *data)
     json_t *guests = json_array(), *guest;
     size_t i;
     (void)args;
+
     json_array_foreach(json_object_get(latest, "guests"), i, guest)
         if (all ||
-            sees_guest(history, request, json_text(guest, "volume"), json_text(guest, "guest")))
+            sees_guest(history, request, json_str(guest, "volume"), json_str(guest, "guest")))
             json_array_append(guests, guest);
+
     rpc_request_result(request, json_pack("{s:o, s:O*}", "guests", guests, "hosts",
                                           all ? json_object_get(latest, "hosts") : NULL));
 }
@@ -327,15 +380,20 @@ on_latest(struct rpc_request *request, json_t *args, void *data)
 static json_t *
 merge_latest(json_t *parts, json_t *unreachable, const json_t *args)
 {
-    json_t *all = join(parts, "guests"), *last = json_object(), *guests = json_array(), *guest;
+    json_t *all = join(parts, "guests");
+    json_t *last = json_object(); /* { UUID: sample } */
+    json_t *guests = json_array();
+    json_t *guest;
     const char *uuid;
     size_t i;
     (void)args;
+
     json_array_foreach(all, i, guest) {
-        uuid = json_text(guest, "uuid");
+        uuid = json_str(guest, "uuid");
         if (json_number(guest, "time_ms") >= json_number(json_object_get(last, uuid), "time_ms"))
             json_object_set(last, uuid, guest);
     }
+
     json_object_foreach(last, uuid, guest)
         json_array_append(guests, guest);
     json_decref(last);
@@ -370,6 +428,7 @@ merge_status(json_t *parts, json_t *unreachable, const json_t *args)
     json_t *settings = json_incref(json_object_get(json_array_get(hosts, 0), "settings"));
     size_t i;
     (void)args;
+
     json_array_foreach(hosts, i, host)
         json_object_del(host, "settings");
     return json_pack("{s:o?, s:o, s:O}", "settings", settings, "hosts", hosts, "unreachable",
@@ -428,11 +487,16 @@ history_add_verbs(struct history *history)
         { "history.test", on_test },
     };
     struct agent *agent = history->agent;
-    int error = 0;
-    for (size_t i = 0; !error && i < ARRAY_SIZE(calls); i++)
-        error = calls[i].merge
-                    ? calls_add_merged(agent->calls, calls[i].call, calls[i].handler, history,
-                                       calls[i].merge)
-                    : rpc_verbs_add(agent->verbs, calls[i].call, calls[i].handler, history);
-    return error;
+
+    for (size_t i = 0; i < ARRAY_SIZE(calls); i++) {
+        int error;
+        if (calls[i].merge)
+            error = calls_add_merged(agent->calls, calls[i].call, calls[i].handler, history,
+                                     calls[i].merge);
+        else
+            error = rpc_verbs_add(agent->verbs, calls[i].call, calls[i].handler, history);
+        if (error)
+            return error;
+    }
+    return 0;
 }

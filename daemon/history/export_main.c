@@ -16,9 +16,11 @@ run(struct op *op, const char *call)
     struct credentials credentials;
     struct target_error why;
     (void)call;
+
     if (credentials_read(rpc_args_text(op->args, "credentials"), &credentials, why.text,
                          sizeof why.text))
         return op_fail(op, -EIO, "%s", why.text);
+
     json_t *result = history_export(json_str(op->args, "connection"), credentials.user,
                                     credentials.password, op->args);
     return json_object_update_new(op->result, result) ? -ENOMEM : 0;

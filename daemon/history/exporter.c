@@ -39,6 +39,7 @@ check_connection(const char *key, const char *text, struct target_error *why)
                            "%s must not contain a password: put it into a file, and set "
                            "credentials=FILE",
                            key);
+
     if (strlen(text) > CONNECTION_MAX ||
         !(has_attribute(text, "DSN") || has_attribute(text, "Driver")))
         return target_fail(why, BOT_ECONFIG,
@@ -85,6 +86,7 @@ history_send(struct history *history, json_t *rows, run_done *done, void *data)
     json_object_update_new(input, json_pack("{s:s, s:s, s:s, s:o}", "cluster",
                                             agent->host.roster->cluster, "host", agent->host.name,
                                             "host_uuid", agent->host.uuid, "rows", rows));
+
     const struct run_config config = {
         .arg = data,
         .done = done,
@@ -116,6 +118,7 @@ on_sent(void *data, const struct rpc_answer *outcome)
         pause_export(history, true);
         return;
     }
+
     history->exported_ms = clock_wall_ns() / (int64_t)NS_PER_MS;
     history_queue_run(history->queue, history_outbox, json_pack("{s:I}", "sent", history->sending),
                       on_rows, history);
@@ -140,9 +143,11 @@ history_export_tick(struct history *history)
         history->export_error[0] = '\0';
         return;
     }
+
     if (history->exporting || clock_now_ms() < history->retry_ms ||
         !json_number(history->usage, "outbox_rows"))
         return;
+
     history->exporting = true;
     history_queue_run(history->queue, history_outbox, json_object(), on_rows, history);
 }

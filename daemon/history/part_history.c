@@ -93,27 +93,37 @@ open_part(struct agent *agent, void **ret_self)
     struct history *history = malloc(sizeof *history);
     if (!history)
         return -ENOMEM;
-    *history =
-        (struct history){ .agent = agent,
-                          .pending = json_object(),
-                          .writing = json_object(),
-                          .sampler = sampler_open(history),
-                          .runner = { agent->loop, .limit = 16, .what = "history exports" } };
+
+    *history = (struct history){
+        .agent = agent,
+        .pending = json_object(),
+        .writing = json_object(),
+        .sampler = sampler_open(history),
+        .runner = { .loop = agent->loop, .limit = 16, .what = "history exports" }
+    };
     host_path(agent->host.state_dir, "history.db", history->path, sizeof history->path);
-    int error = history->sampler ? history_queue_open(agent->loop, history->path, &history->queue)
-                                 : -ENOMEM;
-    if (!error)
-        error = settings_watch(agent->settings, history_form.section, on_settings, history);
-    if (!error)
-        error = history_add_verbs(history);
-    if (error) {
-        close_part(history);
-        return error;
-    }
+
+    int error = -ENOMEM;
+    if (!history->sampler)
+        goto fail;
+    error = history_queue_open(agent->loop, history->path, &history->queue);
+    if (error)
+        goto fail;
+    error = settings_watch(agent->settings, history_form.section, on_settings, history);
+    if (error)
+        goto fail;
+    error = history_add_verbs(history);
+    if (error)
+        goto fail;
+
     recover_events(history);
     calls_observe(agent->calls, on_dispatched, history);
     *ret_self = history;
     return 0;
+
+fail:
+    close_part(history);
+    return error;
 }
 
 const struct agent_part part_history = {

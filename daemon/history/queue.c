@@ -4,6 +4,7 @@
 #include "base/scope.h"
 #include "base/worker.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -22,7 +23,7 @@ struct history_queue {
         history_done *done;
         void *data;
     } waiters[HISTORY_QUEUE_MAX];
-    unsigned first, count;
+    unsigned first, count; /* 'waiters' is a ring, in the order of the jobs */
 };
 
 struct job {
@@ -52,6 +53,8 @@ fail(struct waiter waiter, const char *why)
 static struct waiter
 pop(struct history_queue *queue)
 {
+    assert(queue->count > 0);
+
     struct waiter waiter = queue->waiters[queue->first];
     queue->first = (queue->first + 1) % HISTORY_QUEUE_MAX;
     queue->count--;
@@ -93,20 +96,29 @@ void
 history_queue_run(struct history_queue *queue, history_op *op, json_t *input, history_done *done,
                   void *data)
 {
-    const struct waiter waiter = { done, data };
-    struct job *job = queue->worker && queue->count < HISTORY_QUEUE_MAX ? malloc(sizeof *job)
-                                                                        : NULL;
-    if (job) {
-        *job = (struct job){ queue, op, json_deep_copy(input) }; /* it shares nothing */
-        queue->references++;
+    const struct waiter waiter = { .done = done, .data = data };
+    struct job *job = NULL;
+    if (queue->worker && queue->count < HISTORY_QUEUE_MAX)
+        job = malloc(sizeof *job);
+    if (!job) {
+        json_decref(input);
+        goto refuse;
     }
+
+    /* The thread gets a copy, so that it shares no JSON with the loop. */
+    *job = (struct job){ .queue = queue, .op = op, .input = json_deep_copy(input) };
+    queue->references++;
     json_decref(input);
-    if (job && !worker_submit(queue->worker, work, finish, drop, job)) {
-        queue->waiters[(queue->first + queue->count++) % HISTORY_QUEUE_MAX] = waiter;
-        return;
-    }
-    if (job)
+    if (worker_submit(queue->worker, work, finish, drop, job)) {
         drop(job);
+        goto refuse;
+    }
+
+    queue->waiters[(queue->first + queue->count) % HISTORY_QUEUE_MAX] = waiter;
+    queue->count++;
+    return;
+
+refuse:
     fail(waiter, "too many requests are waiting");
 }
 
@@ -122,9 +134,11 @@ history_queue_open(qb_loop_t *loop, const char *path, struct history_queue **ret
     struct history_queue *queue = calloc(1, sizeof *queue);
     if (!queue)
         return -ENOMEM;
+
     queue->references = 1;
     pthread_mutex_init(&queue->mutex, NULL);
     queue->store = history_store_new(path);
+
     int error = queue->store ? worker_open(loop, &queue->worker) : -ENOMEM;
     if (error)
         release(queue);
@@ -139,6 +153,7 @@ write_and_close(struct history_queue *queue, const json_t *last)
     const struct timespec until = { .tv_sec = time(NULL) + CLOSE_S };
     if (pthread_mutex_timedlock(&queue->mutex, &until))
         return;
+
     if (last)
         json_decref(history_store_run(queue->store, history_write, last));
     history_store_free(queue->store);

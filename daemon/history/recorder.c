@@ -23,6 +23,7 @@ history_record(struct history *history, const char *kind, const json_t *original
         history->lost++;
         return;
     }
+
     json_t *row = history_row(kind, original);
     json_object_set_new(history->pending, json_str(row, "id"), row);
 }
@@ -45,6 +46,7 @@ on_written(void *data, json_t *result)
     const char *error = rpc_args_text(result, "error");
     json_t *row;
     size_t i;
+
     snprintf(history->store_error, sizeof history->store_error, "%s", error ? error : "");
     json_array_foreach(write->rows, i, row) {
         if (error)
@@ -55,6 +57,7 @@ on_written(void *data, json_t *result)
         json_decref(history->usage);
         history->usage = json_incref(result);
     }
+
     json_decref(write->rows);
     free(write);
 }
@@ -72,11 +75,13 @@ history_flush(struct history *history, json_t *sample)
         json_decref(sample);
         return;
     }
-    *write = (struct write){ history, json_array() };
+
+    *write = (struct write){ .history = history, .rows = json_array() };
     json_object_foreach(history->pending, id, row)
         json_array_append(write->rows, row);
     json_object_update(history->writing, history->pending);
     json_object_clear(history->pending);
+
     history->dirty = false;
     history_queue_run(history->queue, history_write, write_input(history, write->rows, sample),
                       on_written, write);
@@ -85,12 +90,15 @@ history_flush(struct history *history, json_t *sample)
 json_t *
 history_last_write(const struct history *history)
 {
-    json_t *rows = json_array(), *row;
+    json_t *rows = json_array();
+    json_t *row;
     const char *id;
+
     json_object_foreach(history->writing, id, row)
         json_array_append(rows, row);
     json_object_foreach(history->pending, id, row)
         json_array_append(rows, row);
+
     json_t *input = json_array_size(rows) ? write_input(history, rows, NULL) : NULL;
     json_decref(rows);
     return input;

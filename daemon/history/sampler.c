@@ -35,28 +35,39 @@ static void
 read_start(const char *path, char *text, size_t size)
 {
     FILE *file = fopen(path, "re");
-    text[file ? fread(text, 1, size - 1, file) : 0] = '\0';
-    if (file)
-        (void)fclose(file);
+    if (!file) {
+        text[0] = '\0';
+        return;
+    }
+
+    size_t length = fread(text, 1, size - 1, file);
+    text[length] = '\0';
+    (void)fclose(file);
 }
 
+/* Returns how busy the CPUs were since the last call, or JSON's null if that is not known. */
 static json_t *
 host_cpu_percent(struct sampler *sampler)
 {
-    char text[256], *at = text + strlen("cpu");
+    char text[256];
+    char *at = text + strlen("cpu");
     uint64_t total = 0, idle = 0;
+
     read_start("/proc/stat", text, sizeof text);
     for (int field = 0; field < STAT_FIELDS && strncmp(text, "cpu ", 4) == 0; field++) {
         uint64_t ticks = strtoull(at, &at, 10);
         total += ticks;
-        idle += field == STAT_IDLE || field == STAT_IOWAIT ? ticks : 0;
+        if (field == STAT_IDLE || field == STAT_IOWAIT)
+            idle += ticks;
     }
+
     uint64_t passed = total - sampler->cpu_total, idled = idle - sampler->cpu_idle;
     bool known = sampler->cpu_total && total > sampler->cpu_total && idled <= passed;
     sampler->cpu_total = total;
     sampler->cpu_idle = idle;
     if (!known)
         return json_null();
+
     uint64_t per_mille = (passed - idled) * 1000 / passed;
     return json_real((double)per_mille / 10);
 }
@@ -79,6 +90,7 @@ host_figures(struct sampler *sampler, const json_t *guests)
                              (int)json_array_size(guests), "cpu_percent", host_cpu_percent(sampler),
                              "memory_bytes", memory, "resident_bytes",
                              memory - meminfo_bytes(text, "MemAvailable:"));
+
     for (size_t metric = HISTORY_METRIC_FIRST_IO; metric < HISTORY_METRICS; metric++) {
         json_int_t sum = 0;
         for (size_t i = 0; i < json_array_size(guests); i++)
@@ -92,8 +104,10 @@ static const char *
 volume_of(const struct agent *agent, const char *name)
 {
     const struct guest *guest = guest_find(guest_host(agent), name);
-    for (const struct volume *volume = guest ? volumes_first(agent->volumes) : NULL; volume;
-         volume = volume->next)
+    if (!guest)
+        return NULL;
+
+    for (const struct volume *volume = volumes_first(agent->volumes); volume; volume = volume->next)
         if (strcmp(volume->mount_point, guest_volume(guest)) == 0)
             return volume->uuid;
     return NULL;
@@ -116,8 +130,10 @@ static void
 on_sample(void *arg, json_t *counters)
 {
     struct sampler *sampler = arg;
-    json_t *guests = guest_usage_rates(sampler->counters, counters), *guest;
+    json_t *guests = guest_usage_rates(sampler->counters, counters);
+    json_t *guest;
     size_t i;
+
     json_decref(sampler->counters);
     sampler->counters = counters;
     sampler->busy = false;
@@ -126,16 +142,18 @@ on_sample(void *arg, json_t *counters)
         sampler_close(sampler);
         return;
     }
+
     const struct agent *agent = sampler->history->agent;
     json_t *host = host_figures(sampler, guests);
     json_t *objects =
         json_pack("[o]", object_of(sampler, host, "host", agent->host.name, agent->host.uuid));
     json_array_foreach(guests, i, guest) {
-        const char *name = json_text(guest, "guest");
+        const char *name = json_str(guest, "guest");
         json_object_set_new(guest, "volume", json_string(volume_of(agent, name)));
         json_array_append_new(objects,
                               object_of(sampler, guest, "guest", name, json_text(guest, "uuid")));
     }
+
     json_decref(sampler->latest);
     sampler->latest = json_pack("{s:o, s:[o]}", "guests", guests, "hosts", host);
     /* Rates are those of the period that has just ended. */
@@ -148,9 +166,11 @@ void
 sampler_tick(struct sampler *sampler)
 {
     struct guest_host *host = guest_host(sampler->history->agent);
-    int64_t now_s = clock_wall_ns() / (int64_t)NS_PER_S, slot_s = now_s - now_s % HISTORY_SAMPLE_S;
+    int64_t now_s = clock_wall_ns() / (int64_t)NS_PER_S;
+    int64_t slot_s = now_s - now_s % HISTORY_SAMPLE_S;
     if (sampler->busy || slot_s == sampler->slot_s)
         return;
+
     sampler->slot_s = slot_s;
     sampler->busy = true;
     if (host)
