@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/op.h"
 
+#include "base/json_member.h"
 #include "base/text.h"
 #include "base/time_limit.h"
 
@@ -18,11 +19,14 @@ void *
 op_new(const struct op_class *class, struct rpc_request *request, const json_t *args)
 {
     struct op *op = calloc(1, class->size);
-    if (op && (op->args = args ? json_deep_copy(args) : json_object())) {
+    if (op)
+        op->args = args ? json_deep_copy(args) : json_object();
+    if (op && op->args) {
         op->class = class;
         op->request = request;
         return op;
     }
+
     free(op);
     if (request)
         rpc_request_error(request, -ENOMEM, "out of memory");
@@ -85,7 +89,11 @@ on_done(void *arg, const struct rpc_answer *outcome)
     struct op *op = arg;
     if (outcome->message[0])
         text_copy(op->why, outcome->message);
-    (op->class->done ? op->class->done : op_answer)(op, outcome->error);
+
+    if (op->class->done)
+        op->class->done(op, outcome->error);
+    else
+        op_answer(op, outcome->error);
 }
 
 bool
@@ -98,7 +106,10 @@ op_start(struct op *op, struct runner *runner, unsigned flags)
         .request = op->request,
         .cancellable = flags & OP_CANCELLABLE,
         .idle_ms = flags & OP_WATCHED ? RUN_TASK_IDLE_MS : 0,
-        .thread = { on_run, on_cancel, polls ? on_poll : NULL, on_drop },
+        .thread = { .work = on_run,
+                    .cancel = on_cancel,
+                    .poll = polls ? on_poll : NULL,
+                    .drop = on_drop },
     };
     return run_start(runner, &config);
 }
@@ -165,7 +176,7 @@ op_progress(const struct op *op, json_t *progress)
 bool
 op_has(const struct op *op, const char *key)
 {
-    return json_is_true(json_object_get(op->args, key));
+    return json_flag(op->args, key);
 }
 
 const struct volume_ref *
@@ -189,12 +200,14 @@ op_call(struct op *op, const struct volume_ref *volume, const char *call, json_t
 {
     struct rpc_client *client = NULL;
     json_t *result = NULL;
+
     int error = rpc_client_open(volume->socket, &client);
     if (error) {
         json_decref(args);
         return op_fail(op, -ENOTCONN, "volume %s does not respond: %s", volume->label,
                        bot_strerror(error));
     }
+
     uint64_t limit_ms = time_limit_volume_call_ms(call, args, CALL_MS);
     error = rpc_client_call(client, call, args, limit_ms, NULL, &result);
     if (error)
@@ -203,6 +216,7 @@ op_call(struct op *op, const struct volume_ref *volume, const char *call, json_t
         *ret_result = result;
     else
         json_decref(result);
+
     rpc_client_close(client);
     return error;
 }

@@ -53,6 +53,7 @@ warn_of_time(enum quantity_kind kind, const char *prefix, const char *text)
     uint64_t ms;
     if (text_time(text, &ms) || !ms)
         return NULL;
+
     if (!*unit)
         return json_sprintf("%s%s has no unit, so it means seconds (%.*s s); write s, min, h or d "
                             "after the number",
@@ -67,11 +68,13 @@ warn_of_time(enum quantity_kind kind, const char *prefix, const char *text)
 static json_t *
 warn_of_size(enum quantity_kind kind, const char *prefix, const char *text)
 {
-    const char *unit = quantity_unit(text), *point = strchr(text, '.');
+    const char *unit = quantity_unit(text);
+    const char *point = strchr(text, '.');
     char shown[32];
     uint64_t bytes;
     if (text_size(text, &bytes) || !bytes)
         return NULL;
+
     text_format_size(bytes, shown, sizeof shown);
     if (kind == QUANTITY_RATE && (!*unit || quantity_may_be_bits(text)))
         return json_sprintf("%s%s means bytes per second, not bits (%s/s, about %.0f Mbit/s); "
@@ -93,8 +96,9 @@ quantity_warning(enum quantity_kind kind, const char *prefix, const char *text)
 {
     if (kind == QUANTITY_NONE || !text)
         return NULL;
-    return kind == QUANTITY_DURATION || kind == QUANTITY_AGE ? warn_of_time(kind, prefix, text)
-                                                             : warn_of_size(kind, prefix, text);
+    if (kind == QUANTITY_DURATION || kind == QUANTITY_AGE)
+        return warn_of_time(kind, prefix, text);
+    return warn_of_size(kind, prefix, text);
 }
 
 void

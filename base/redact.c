@@ -18,7 +18,8 @@ struct span {
 /* DOUBTFUL: "KEY:12" may be a host and a port, or begin "KEY:12/ab@host". */
 enum authority { PLAIN, DOUBTFUL, CREDENTIALS };
 
-/* Punctuation of the sentence around it may follow a port. */
+/* Says whether the 'length' bytes after "://" have a login.  A sentence's punctuation may follow a
+ * port. */
 static enum authority
 classify(const char *at, size_t length)
 {
@@ -26,12 +27,14 @@ classify(const char *at, size_t length)
                       (at[strspn(at, "0123456789.")] == ':' && strcspn(at, ".") < strcspn(at, ":"));
     enum authority kind = PLAIN;
     bool in_brackets = false;
+
     for (const char *end = at + length; at < end; at++) {
         in_brackets = *at == '[' || (in_brackets && *at != ']');
         if (*at == '@' || (*at == '%' && !in_brackets))
             return CREDENTIALS;
         if (*at != ':' || in_brackets)
             continue;
+
         const char *after = at + 1 + strspn(at + 1, "0123456789");
         if (after < end && !strchr(",;:.)'`\"", *after))
             return CREDENTIALS;
@@ -49,6 +52,7 @@ find_login(const char *at, bool is_iscsi, bool is_address)
     enum authority kind = classify(at, length);
     size_t reach = is_address ? strlen(at) : strcspn(at, kind == CREDENTIALS ? "\n" : BLANKS);
     const char *sign = memrchr(at, '@', reach);
+
     if (sign && (kind != PLAIN || is_iscsi || strchrnul(at + length, ':') < sign))
         return (struct span){ at, sign };
     if (kind == CREDENTIALS)
@@ -70,6 +74,7 @@ find_option(const char *at, bool is_address)
     return (struct span){ 0 };
 }
 
+/* Whether 'span' has a secret that has not been replaced yet. */
 static bool
 is_left(struct span span)
 {
@@ -81,7 +86,8 @@ is_left(struct span span)
 static struct span
 find_bare_login(const char *text)
 {
-    const char *at = text + strspn(text, "/\\"), *sign = strrchr(at, '@');
+    const char *at = text + strspn(text, "/\\");
+    const char *sign = strrchr(at, '@');
     const char *separator = at + strcspn(at, *text == '/' ? ":%/" : ":%");
     bool is_path = *text == '/' && (text[1] != '/' || *separator == '/');
     return sign && separator < sign && !is_path ? (struct span){ at, sign } : (struct span){ 0 };
@@ -94,13 +100,18 @@ find(const char *text, bool is_address)
     const char *at = strstr(text, "://");
     if (!at && is_address && is_left(find_bare_login(text)))
         return find_bare_login(text);
+
     for (; at; at = strstr(at, "://")) {
         bool is_iscsi = at - text >= 5 && strncasecmp(at - 5, "iscsi", 5) == 0;
         at += strlen("://");
         if (*at == '/')
             continue; /* a file or a socket of this host */
+
         struct span span = find_login(at, is_iscsi, is_address);
-        if (is_left(span) || is_left(span = find_option(at, is_address)))
+        if (is_left(span))
+            return span;
+        span = find_option(at, is_address);
+        if (is_left(span))
             return span;
     }
     return (struct span){ 0 };
@@ -110,11 +121,16 @@ find(const char *text, bool is_address)
 static void
 redact(char *text, size_t size, bool is_address)
 {
-    struct span span;
-    for (unsigned round = 1; (span = find(text, is_address)).start; round++) {
-        size_t start = (size_t)(span.start - text), room = size - start - 1;
+    for (unsigned round = 1;; round++) {
+        struct span span = find(text, is_address);
+        if (!span.start)
+            return;
+
+        size_t start = (size_t)(span.start - text);
+        size_t room = size - start - 1;
         size_t mark = MIN_OF(strlen(REDACTED), room);
         size_t rest = round == ROUNDS_MAX ? 0 : MIN_OF(strlen(span.end), room - mark);
+
         memmove(text + start + mark, span.end, rest);
         memcpy(text + start, REDACTED, mark); /* NOLINT(bugprone-not-null-terminated-result) */
         text[start + mark + rest] = '\0';
@@ -132,7 +148,8 @@ redact_text(char *text, size_t size)
 static char *
 copy_of(const char *text, bool is_address)
 {
-    size_t length = strlen(text), size = length + ROUNDS_MAX * sizeof REDACTED;
+    size_t length = strlen(text);
+    size_t size = length + ROUNDS_MAX * sizeof REDACTED;
     char *copy = malloc(size);
     if (copy)
         redact(memcpy(copy, text, length + 1), size, is_address);
@@ -174,24 +191,33 @@ clean_string(const char *text, bool is_address)
 static json_t *
 clean(json_t *json, bool is_address)
 {
-    json_t *copy = NULL, *member, *changed;
+    json_t *copy = NULL;
+    json_t *member;
     const char *key;
     size_t i;
+
     if (json_is_string(json) && find(json_string_value(json), is_address).start)
         return clean_string(json_string_value(json), is_address);
+
     json_array_foreach(json, i, member) {
-        if (!(changed = clean(member, is_address)))
+        json_t *changed = clean(member, is_address);
+        if (!changed)
             continue;
-        copy = copy ? copy : json_copy(json);
+        if (!copy)
+            copy = json_copy(json);
         if (json_array_set_new(copy, i, changed))
             return json_null();
     }
+
     json_object_foreach(json, key, member) {
         bool in_key = redact_finds(key); /* from a word KEY=VALUE that was meant as an address */
-        if (!in_key && !(changed = clean(member, names_address(key))))
+        json_t *changed = in_key ? NULL : clean(member, names_address(key));
+        if (!in_key && !changed)
             continue;
-        copy = copy ? copy : json_copy(json);
-        if (in_key ? json_object_del(copy, key) : json_object_set_new(copy, key, changed))
+        if (!copy)
+            copy = json_copy(json);
+        int error = in_key ? json_object_del(copy, key) : json_object_set_new(copy, key, changed);
+        if (error)
             return json_null();
     }
     return copy;

@@ -12,9 +12,12 @@
 static int
 append(const char *text, size_t size, void *buffer)
 {
-    char *room = size ? rpc_buffer_room(buffer, size) : NULL;
+    if (!size)
+        return 0;
+
+    char *room = rpc_buffer_room(buffer, size);
     if (!room)
-        return size ? -1 : 0;
+        return -1;
     memcpy(room, text, size);
     ((struct rpc_buffer *)buffer)->end += size;
     return 0;
@@ -26,10 +29,13 @@ rpc_parts_make(json_int_t id, const json_t *result, char **ret_lines, size_t *re
     /* In ASCII, no cut falls inside a character. */
     CLEANUP_FREE char *text = json_dumps(result,
                                          JSON_COMPACT | JSON_ENSURE_ASCII | JSON_ENCODE_ANY);
+    if (!text)
+        return -ENOMEM;
+    size_t size = strlen(text);
+    if (size > RPC_RESULT_MAX)
+        return -EMSGSIZE;
+
     struct rpc_buffer lines = { 0 };
-    size_t size = text ? strlen(text) : 0;
-    if (!text || size > RPC_RESULT_MAX)
-        return text ? -EMSGSIZE : -ENOMEM;
     for (size_t at = 0; at < size; at += PART_BYTES) {
         json_auto_t *part = json_pack("{s:I, s:n, s:s%}", "id", id,
                                       size - at > PART_BYTES ? "progress" : "result", "part",
@@ -40,6 +46,7 @@ rpc_parts_make(json_int_t id, const json_t *result, char **ret_lines, size_t *re
             return -ENOMEM;
         }
     }
+
     *ret_lines = lines.data;
     *ret_size = lines.end;
     return 0;
@@ -51,12 +58,14 @@ rpc_parts_take(struct rpc_buffer *parts, struct rpc_message *message)
     const json_t *part = json_object_get(message->root, "part");
     if (!json_is_string(part) || (message->kind != RPC_PROGRESS && message->kind != RPC_RESULT))
         return 0;
+
     if (parts->end + json_string_length(part) > RPC_RESULT_MAX)
         return -EMSGSIZE;
     if (append(json_string_value(part), json_string_length(part), parts))
         return -ENOMEM;
     if (message->kind == RPC_PROGRESS)
         return 1;
+
     json_t *result = json_loadb(parts->data, parts->end, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY,
                                 NULL);
     rpc_buffer_free(parts);

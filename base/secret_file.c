@@ -37,6 +37,7 @@ secret_file_check(const struct secret_kind *kind, const char *path, const struct
                   char *why, size_t why_size)
 {
     bool is_stream = S_ISFIFO(status->st_mode) || S_ISSOCK(status->st_mode);
+
     if (!(S_ISREG(status->st_mode) || (kind->may_be_pipe && is_stream)) ||
         status->st_size > SECRET_FILE_BYTES_MAX)
         return fail(why, why_size, BOT_ECONFIG, "%s %s must be a regular file of at most %d KiB",
@@ -60,8 +61,10 @@ secret_file_decode(const struct secret_kind *kind, const char *path, const char 
     if (!whole)
         return fail(why, why_size, BOT_ECONFIG,
                     "%s %s is neither UTF-8 nor valid UTF-16: save it as UTF-8", kind->name, path);
+
     char *text = encoding_skip_bom(whole);
-    *ret_file = (struct secret_file){ whole, text, size - (size_t)(text - whole) };
+    *ret_file =
+        (struct secret_file){ .whole = whole, .text = text, .size = size - (size_t)(text - whole) };
     return 0;
 }
 
@@ -71,6 +74,7 @@ read_all(int fd, char *to, struct stat *status)
 {
     if (fcntl(fd, F_SETFL, 0))
         return -errno;
+
     for (status->st_size = 0; status->st_size <= SECRET_FILE_BYTES_MAX;) {
         ssize_t count = read(fd, to + status->st_size,
                              (size_t)(SECRET_FILE_BYTES_MAX + 1 - status->st_size));
@@ -89,18 +93,29 @@ secret_file_read(const struct secret_kind *kind, const char *path, struct secret
 {
     struct stat status;
     CLEANUP_FREE char *data = malloc(SECRET_FILE_BYTES_MAX + 1);
+
     /* O_NONBLOCK: a FIFO in the file's place must not hang a daemon. */
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | (kind->may_be_pipe ? 0 : O_NONBLOCK));
     if (!data || fd < 0 || fstat(fd, &status))
         return fail(why, why_size, -errno, "cannot open the %s %s: %m", kind->name, path);
+
     if (secret_file_check(kind, path, &status, why, why_size))
         return BOT_ECONFIG;
+
     int error = read_all(fd, data, &status);
-    if (error)
+    if (error) {
         fail(why, why_size, error, "cannot read the %s %s: %s", kind->name, path, strerror(-error));
-    else if (!(error = secret_file_check(kind, path, &status, why, why_size)))
-        error = secret_file_decode(kind, path, data, (size_t)status.st_size, ret_file, why,
-                                   why_size);
+        goto out;
+    }
+
+    /* Only now is the size of a pipe known, or that of a file that has grown. */
+    error = secret_file_check(kind, path, &status, why, why_size);
+    if (error)
+        goto out;
+    error = secret_file_decode(kind, path, data, (size_t)status.st_size, ret_file, why, why_size);
+
+out:
+
     explicit_bzero(data, SECRET_FILE_BYTES_MAX + 1);
     return error;
 }
@@ -121,11 +136,13 @@ secret_file_hold(const char *text, char *path, size_t path_size)
     int fd = memfd_create("secret", MFD_CLOEXEC);
     if (fd < 0)
         return -errno;
+
     if (fchmod(fd, 0600) || dprintf(fd, "%s", text) < 0) {
         int error = -errno;
         close(fd);
         return error;
     }
+
     snprintf(path, path_size, "/proc/%d/fd/%d", (int)getpid(), fd);
     return 0;
 }
@@ -133,15 +150,20 @@ secret_file_hold(const char *text, char *path, size_t path_size)
 void
 secret_read_line(FILE *from, char *to, size_t size)
 {
-    static const struct secret_kind kind = { "line" };
+    static const struct secret_kind kind = { .name = "line" };
     CLEANUP_SECRET struct secret_file line = { 0 };
     char data[LINE_BYTES_MAX], why[100];
     size_t length = 0;
-    for (int byte; length < sizeof data && (byte = getc(from)) != EOF;) {
+
+    while (length < sizeof data) {
+        int byte = getc(from);
+        if (byte == EOF)
+            break;
         data[length++] = (char)byte;
         if ((byte == '\n' || !byte) && is_whole_line(data, length))
             break;
     }
+
     *to = '\0';
     if (length < sizeof data &&
         secret_file_decode(&kind, "", data, length, &line, why, sizeof why) == 0 && line.text) {
@@ -149,6 +171,7 @@ secret_read_line(FILE *from, char *to, size_t size)
         if (strlen(line.text) < size)
             text_copy_into(to, size, line.text);
     }
+
     explicit_bzero(data, length);
 }
 
@@ -156,14 +179,19 @@ secret_read_line(FILE *from, char *to, size_t size)
 static size_t
 find_core(const char *text, const char **ret_start)
 {
-    const char *end = text + strlen(text), *last = NULL;
+    const char *end = text + strlen(text);
+    const char *last = NULL; /* the end of the last byte that is no blank */
     *ret_start = text;
+
     for (const char *at = text; at < end;) {
         size_t blank = *at == '\r' || *at == '\n' ? 1 : text_blank(at, end);
-        if (!blank && !last)
+        if (blank) {
+            at += blank;
+            continue;
+        }
+        if (!last)
             *ret_start = at;
-        at += blank ? blank : 1;
-        last = blank ? last : at;
+        last = ++at;
     }
     return last ? (size_t)(last - *ret_start) : 0;
 }
@@ -172,7 +200,8 @@ char *
 secret_trim(char *text)
 {
     const char *start;
-    size_t length = find_core(text, &start), before = strlen(text);
+    size_t length = find_core(text, &start);
+    size_t before = strlen(text);
     memmove(text, start, length);
     memset(text + length, 0, before - length);
     return text;

@@ -7,7 +7,8 @@
 
 #include <stdio.h>
 
-#define RESERVE 1000 /* is renewed when half of it is used, so that nobody waits for the disk */
+/* How many numbers the file reserves.  It is renewed at half, so that nobody waits for the disk. */
+#define RESERVE 1000
 #define SEQUENCE_MAX (1ULL << 52)
 
 static void
@@ -22,11 +23,15 @@ save(struct sequence *sequence, uint64_t reserved)
 void
 sequence_open(struct sequence *sequence, const char *path, uint64_t used)
 {
+    snprintf(sequence->path, sizeof sequence->path, "%s", path);
+
     char *text = NULL;
     size_t size;
-    snprintf(sequence->path, sizeof sequence->path, "%s", path);
-    uint64_t saved = file_read(path, 32, &text, &size) ? 0 : strtoull(text, NULL, 10);
+    uint64_t saved = 0;
+    if (file_read(path, 32, &text, &size) == 0)
+        saved = strtoull(text, NULL, 10);
     free(text);
+
     sequence->last = saved < SEQUENCE_MAX ? saved : 0;
     if (used < SEQUENCE_MAX && used > sequence->last)
         sequence->last = used;

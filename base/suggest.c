@@ -19,7 +19,10 @@ distance(const char *a, size_t rows, const char *b, size_t columns)
 {
     unsigned table[3][SUGGEST_WORD_SIZE] = { 0 }; /* its last three rows */
     for (size_t i = 0; i <= rows; i++) {
-        unsigned *row = table[i % 3], *above = table[(i + 2) % 3], *before = table[(i + 1) % 3];
+        unsigned *row = table[i % 3];
+        const unsigned *above = table[(i + 2) % 3];
+        const unsigned *before = table[(i + 1) % 3];
+
         for (size_t k = 0; k <= columns; k++) {
             row[k] = (unsigned)(i + k);
             if (!i || !k)
@@ -33,20 +36,32 @@ distance(const char *a, size_t rows, const char *b, size_t columns)
     return table[rows % 3][columns];
 }
 
+static unsigned
+mistakes_allowed(size_t length)
+{
+    if (length < 2)
+        return 0;
+    return length < 7 ? 1 : 2;
+}
+
 void
 suggest(struct suggestion *it, const char *candidate)
 {
-    size_t typed = strlen(it->typed), length = candidate ? strlen(candidate) : 0;
+    size_t typed = strlen(it->typed);
+    size_t length = candidate ? strlen(candidate) : 0;
     if (it->is_known || !length || MAX_OF(typed, length) >= SUGGEST_WORD_SIZE)
         return;
-    if ((it->is_known = strcmp(it->typed, candidate) == 0)) {
+
+    it->is_known = strcmp(it->typed, candidate) == 0;
+    if (it->is_known) {
         it->text[0] = '\0';
         return;
     }
+
     unsigned found = distance(it->typed, typed, candidate, length);
-    unsigned most = typed < 2 ? 0 : typed < 7 ? 1 : 2;
-    if (found > most || (it->text[0] && found >= it->distance))
+    if (found > mistakes_allowed(typed) || (it->text[0] && found >= it->distance))
         return;
+
     it->distance = found;
     snprintf(it->text, sizeof it->text, "; did you mean %s?", candidate);
 }

@@ -15,9 +15,11 @@ sysfs_text(const char *directory, const char *file, char *to, size_t size)
 {
     char path[PATH_MAX];
     snprintf(path, sizeof path, "%s/%s", directory, file);
+
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
     ssize_t length = fd < 0 ? 0 : read(fd, to, size - 1);
     to[MAX_OF(length, 0)] = '\0';
+
     to[strcspn(to, "\n")] = '\0';
     text_tidy(to);
     return to;

@@ -10,8 +10,10 @@
 static void
 put_escaped(FILE *to, const char *text)
 {
-    for (const unsigned char *at = (const unsigned char *)text; *at; at++)
-        fprintf(to, (isascii(*at) && isalnum(*at)) || strchr("-._~", *at) ? "%c" : "%%%02X", *at);
+    for (const unsigned char *at = (const unsigned char *)text; *at; at++) {
+        bool is_unreserved = (isascii(*at) && isalnum(*at)) || strchr("-._~", *at);
+        fprintf(to, is_unreserved ? "%c" : "%%%02X", *at);
+    }
 }
 
 static char *
@@ -21,14 +23,17 @@ encode(const char *first, json_t *fields)
     size_t size = 0;
     const char *key;
     json_t *value;
+
     FILE *to = open_memstream(&text, &size);
     if (!to)
         return NULL;
+
     put_escaped(to, first);
     json_object_foreach(fields, key, value) {
         fprintf(to, "%s%s=", ftell(to) ? "&" : "", key);
         put_escaped(to, json_str(fields, key));
     }
+
     if (fclose(to) == 0)
         return text;
     free(text);

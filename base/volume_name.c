@@ -27,6 +27,7 @@ is_same_path(const char *one, const char *other)
 {
     if (*one != '/' || *other != '/')
         return strcmp(one, other) == 0;
+
     for (size_t length = 1; length; one += length, other += length) {
         one = next_component(one);
         other = next_component(other);
@@ -41,14 +42,21 @@ enum volume_fit
 volume_name_fit(const char *name, const char *uuid, const char *label, const char *mount_point)
 {
     bool is_uuid = false;
-    const char *tag = name ? volume_name_tag(name, &is_uuid) : NULL, *text = tag ? tag : name;
+    const char *tag = name ? volume_name_tag(name, &is_uuid) : NULL;
+    const char *text = tag ? tag : name;
     if (!text || !*text)
         return VOLUME_FIT_NONE;
-    if ((uuid && (!tag || is_uuid) && strcasecmp(text, uuid) == 0) ||
-        (mount_point && !tag && is_same_path(text, mount_point)))
+
+    /* A name without a tag may be any of the three. */
+    bool may_be_uuid = !tag || is_uuid;
+    bool may_be_label = !tag || !is_uuid;
+    if (uuid && may_be_uuid && strcasecmp(text, uuid) == 0)
         return VOLUME_FIT_UNIQUE;
-    return label && !(tag && is_uuid) && strcmp(text, label) == 0 ? VOLUME_FIT_LABEL
-                                                                  : VOLUME_FIT_NONE;
+    if (mount_point && !tag && is_same_path(text, mount_point))
+        return VOLUME_FIT_UNIQUE;
+    if (label && may_be_label && strcmp(text, label) == 0)
+        return VOLUME_FIT_LABEL;
+    return VOLUME_FIT_NONE;
 }
 
 enum volume_fit
@@ -65,6 +73,7 @@ volume_name_find(const char *name, const json_t *volumes)
     enum volume_fit best = VOLUME_FIT_NONE;
     json_t *volume, *found = NULL;
     size_t i;
+
     json_array_foreach(volumes, i, volume) {
         enum volume_fit fit = volume_name_fit_json(name, NULL, volume);
         if (fit > best) {

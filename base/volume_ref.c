@@ -10,6 +10,7 @@ volume_refs_find(const struct volume_refs *refs, const char *name)
 {
     enum volume_fit best = VOLUME_FIT_NONE;
     const struct volume_ref *found = NULL;
+
     for (size_t i = 0; i < refs->count; i++) {
         const struct volume_ref *volume = &refs->items[i];
         enum volume_fit fit = volume_name_fit(name, volume->uuid, volume->label,
@@ -44,8 +45,11 @@ volume_refs_encode(const struct volume_refs *refs)
 struct volume_refs
 volume_refs_decode(const json_t *array)
 {
-    struct volume_refs refs = { calloc(json_array_size(array) + 1, sizeof *refs.items), 0 };
-    for (; refs.items && refs.count < json_array_size(array); refs.count++) {
+    struct volume_refs refs = { .items = calloc(json_array_size(array) + 1, sizeof *refs.items) };
+    if (!refs.items)
+        return refs;
+
+    for (; refs.count < json_array_size(array); refs.count++) {
         const json_t *item = json_array_get(array, refs.count);
         struct volume_ref *ref = &refs.items[refs.count];
         text_copy(ref->label, json_str(item, "label"));
