@@ -30,12 +30,14 @@ static const struct kind {
 static void
 hint(struct command *command, const struct kind *kind, const char *word)
 {
-    struct suggestion meant = { word };
+    struct suggestion meant = { .typed = word };
     json_auto_t *result = NULL;
     const json_t *item;
     size_t i;
+
     if (rpc_client_call(command->client, kind->call, json_object(), LIST_MS, NULL, &result))
         return;
+
     json_array_foreach(kind->list ? json_object_get(result, kind->list) : result, i, item)
         suggest(&meant, rpc_args_text(item, kind->name));
     if (*meant.text)
@@ -45,10 +47,17 @@ hint(struct command *command, const struct kind *kind, const char *word)
 void
 hints_after_failure(struct command *command)
 {
+    if (!command->client)
+        return;
+
     json_int_t error = json_number(json_object_get(command->failure, "error"), "number");
-    for (unsigned i = 0; command->client && command->verb->params[i].key; i++) {
-        const char *placeholder = command->verb->params[i].value, *word = command->values[i];
-        for (size_t k = 0; placeholder && word && k < ARRAY_SIZE(kinds); k++)
+    for (unsigned i = 0; command->verb->params[i].key; i++) {
+        const char *placeholder = command->verb->params[i].value;
+        const char *word = command->values[i];
+        if (!placeholder || !word)
+            continue;
+
+        for (size_t k = 0; k < ARRAY_SIZE(kinds); k++)
             if (error == kinds[k].error && strcmp(placeholder, kinds[k].placeholder) == 0)
                 hint(command, &kinds[k], word);
     }

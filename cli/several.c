@@ -52,6 +52,7 @@ find_tagged(struct command *command, const char *tag, json_t *guests)
                                 &page);
         if (code)
             return code;
+
         json_array_foreach(page, count, guest)
             if (several_has_tag(guest, tag) && !json_flag(guest, "template"))
                 json_array_append_new(guests,
@@ -59,8 +60,10 @@ find_tagged(struct command *command, const char *tag, json_t *guests)
                                                 "volume", json_str(guest, "volume_uuid"), "state",
                                                 settled_state(guest)));
     }
-    return json_array_size(guests) ? 0
-                                   : command_fail(command, -ENOENT, "no guest has the tag %s", tag);
+
+    if (!json_array_size(guests))
+        return command_fail(command, -ENOENT, "no guest has the tag %s", tag);
+    return 0;
 }
 
 /* A tag selects guests in any state, so one that needs no change is no failure. */
@@ -68,7 +71,8 @@ static bool
 is_done(const struct command *command, const json_t *guest)
 {
     const char *verb = command->verb->name;
-    bool starts = !strcmp(verb, "start"), resumes = !strcmp(verb, "resume");
+    bool starts = strcmp(verb, "start") == 0;
+    bool resumes = strcmp(verb, "resume") == 0;
     return (json_says(guest, "state", "running") && (starts || resumes)) ||
            (json_says(guest, "state", "stopped") && !starts);
 }
@@ -80,9 +84,11 @@ run_one(struct command *command, const json_t *guest, json_t *results)
     int code = run_args(command, &args);
     if (code)
         return code;
+
     json_object_set(args, "guest", json_object_get(guest, "guest"));
     json_object_set(args, "volume", json_object_get(guest, "volume"));
     command->task[0] = '\0';
+
     if (is_done(command, guest))
         result = json_pack("{s:s, s:s}", "guest", json_str(guest, "guest"), "state",
                            json_str(guest, "state"));
@@ -93,12 +99,14 @@ run_one(struct command *command, const json_t *guest, json_t *results)
                            json_object_get(command->failure, "error"));
     json_decrefp(&command->failure);
     json_array_append(results, result);
+
     if (rpc_args_text(result, "warning"))
         command_warn(command, json_str(result, "warning"));
-    if (!code && !command->json)
+    if (!code && !command->json) {
+        const char *task = command_has(command, "no-wait") ? json_str(result, "task") : "";
         printf("%s: %s%s%s\n", json_str(guest, "guest"), json_text(result, "state"),
-               command_has(command, "no-wait") && *json_str(result, "task") ? ", task " : "",
-               command_has(command, "no-wait") ? json_str(result, "task") : "");
+               *task ? ", task " : "", task);
+    }
     (void)fflush(stdout);
     return code;
 }
@@ -110,20 +118,28 @@ several_run(struct command *command)
     const char *tag = command_option(command, "tag");
     const json_t *guest;
     size_t i;
+
     if (tag && command->arg_count)
         return command_fail(command, -EINVAL, "give either guests or --tag");
-    int first = tag ? find_tagged(command, tag, guests) : 0;
-    if (first)
-        return first;
+
+    if (tag) {
+        int code = find_tagged(command, tag, guests);
+        if (code)
+            return code;
+    }
     for (i = 0; i < command->arg_count; i++) {
         json_auto_t *named = json_pack("{s:o}", "guest", rpc_json_text(command->args[i]));
         json_array_append(guests, named);
     }
+
+    int first_failure = 0;
     json_array_foreach(guests, i, guest) {
         int code = command->was_interrupted ? EXIT_FAILED : run_one(command, guest, results);
-        first = first ? first : code;
+        if (!first_failure)
+            first_failure = code;
     }
+
     if (command->json && (json_dumpf(results, stdout, JSON_INDENT(2)) || putchar('\n') == EOF))
         return EXIT_FAILED;
-    return first;
+    return first_failure;
 }

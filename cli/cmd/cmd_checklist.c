@@ -12,6 +12,7 @@ show(const json_t *result)
 {
     const json_t *row, *finding;
     size_t i, n, open = 0, unknown = 0;
+
     json_array_foreach(json_object_get(result, "rows"), i, row) {
         printf("%-8s %s\n", json_text(row, "state"), json_text(row, "title"));
         json_array_foreach(json_object_get(row, "findings"), n, finding)
@@ -21,6 +22,7 @@ show(const json_t *result)
         open += json_says(row, "state", "open");
         unknown += json_says(row, "state", "unknown");
     }
+
     if (open || unknown)
         printf("\nNot ready: %zu open, %zu unknown.\n", open, unknown);
     else
@@ -32,9 +34,13 @@ cmd_checklist(struct command *command)
 {
     json_auto_t *result = NULL;
     int code = run_request(command, &result);
-    if (!code)
-        code = run_report_with(command, json_incref(result), show);
-    if (code || json_says(result, "state", "done"))
+    if (code)
         return code;
+    code = run_report_with(command, json_incref(result), show);
+    if (code)
+        return code;
+
+    if (json_says(result, "state", "done"))
+        return 0;
     return json_says(result, "state", "open") ? EXIT_FAILED : EXIT_UNKNOWN;
 }

@@ -27,16 +27,20 @@ cmd_targets_find(const struct command *command, const char *name)
     json_t *target;
     size_t i;
     int error = 0;
+
     if ((name && text_check_name(name)) || host_init(&host, command->root))
         return NULL;
+
     if (!host_read(&host, &ignored) && !credentials_connect(&host, &client))
         error = rpc_client_call(client, "target.list", json_object(), LIST_MS, NULL, &result);
     rpc_client_close(client);
     host_clear(&host);
+
     const json_t *targets = json_object_get(result, "targets");
     json_array_foreach(targets, i, target)
         if (name ? json_says(target, "target", name) : json_array_size(targets) == 1)
             return json_incref(target);
+
     /* A zone's administrator may use targets, but not list them: botellad resolves the name. */
     return error == -EACCES && name ? json_object() : NULL;
 }
@@ -51,6 +55,7 @@ attach(struct command *command, json_t *args, const char *key, const char *path)
     if (error)
         return command_fail(command, error, "cannot store %s, which may have 24 KiB: %s", path,
                             bot_strerror(error));
+
     if (json_object_set_new(args, key, pieces_split(text ? text : "", size)))
         return command_fail(command, -EINVAL, "%s is not a UTF-8 text file", path);
     return 0;
@@ -62,8 +67,10 @@ add_login(struct command *command, const char *path, json_t *args)
     struct credentials login;
     struct target_error why;
     char uid[40] = "", gid[40] = "";
+
     if (credentials_read(path, &login, why.text, sizeof why.text))
         return command_fail(command, BOT_ECONFIG, "%s", why.text);
+
     if (login.uid >= 0)
         snprintf(uid, sizeof uid, "uid = %lld\n", (long long)login.uid);
     if (login.gid >= 0)
@@ -74,10 +81,14 @@ add_login(struct command *command, const char *path, json_t *args)
                                          login.user, login.password, login.domain, login.region,
                                          login.encrypt ? "yes" : "no", uid, gid)))
         return command_fail(command, -EINVAL, "%s is not a UTF-8 text file", path);
+
     int code = attach(command, args, "ssh_key", login.key_file);
-    if (!code)
-        code = attach(command, args, "known_hosts", login.known_hosts);
-    return code ? code : attach(command, args, "ca_pem", login.ca_file);
+    if (code)
+        return code;
+    code = attach(command, args, "known_hosts", login.known_hosts);
+    if (code)
+        return code;
+    return attach(command, args, "ca_pem", login.ca_file);
 }
 
 /* It must be the same bytes that --key-file of a backup would use. */
@@ -86,9 +97,11 @@ add_passphrase(struct command *command, const char *path, json_t *args)
 {
     CLEANUP_SECRET struct secret_file file = { 0 };
     struct target_error why;
-    if (secret_file_read(&(struct secret_kind){ "key file" }, path, &file, why.text,
+
+    if (secret_file_read(&(struct secret_kind){ .name = "key file" }, path, &file, why.text,
                          sizeof why.text))
         return command_fail(command, BOT_ECONFIG, "%s", why.text);
+
     size_t length = strcspn(file.whole, "\r\n");
     if (!length || strlen(file.text) != file.size || *secret_trim(file.whole + length) ||
         json_object_set_new(args, "passphrase", json_stringn(file.whole, length)))
@@ -100,15 +113,26 @@ static int
 cmd_store(struct command *command)
 {
     json_auto_t *args = NULL;
-    json_t *result = NULL;
     int code = run_args(command, &args);
-    if (!code && command_has(command, "credentials"))
+    if (code)
+        return code;
+
+    if (command_has(command, "credentials")) {
         code = add_login(command, command_option(command, "credentials"), args);
-    if (!code && api_verb_param(command->verb, "key_file") && command_has(command, "key-file"))
+        if (code)
+            return code;
+    }
+    if (api_verb_param(command->verb, "key_file") && command_has(command, "key-file")) {
         code = add_passphrase(command, command_option(command, "key-file"), args);
-    if (!code)
-        code = run_call(command, json_incref(args), &result);
-    return code ? code : run_report(command, result);
+        if (code)
+            return code;
+    }
+
+    json_t *result = NULL;
+    code = run_call(command, json_incref(args), &result);
+    if (code)
+        return code;
+    return run_report(command, result);
 }
 
 static void
@@ -127,6 +151,7 @@ show_list(const json_t *result)
     const json_t *target;
     char jobs[400];
     size_t i;
+
     json_array_foreach(json_object_get(result, "targets"), i, target)
         table_row(table, "%s|%s|%s|%s|%s", json_text(target, "target"), json_text(target, "url"),
                   json_text(target, "zone"), json_object_get(target, "key_file") ? "yes" : "no",
@@ -152,6 +177,7 @@ show_removed(const json_t *result)
     printf("Target %s is removed. Its backups remain.\n", json_text(result, "target"));
 }
 
+/* 'result' is a list, or the one entry that "credentials set" has stored. */
 static void
 show_credentials(const json_t *result)
 {

@@ -14,9 +14,11 @@ static void __attribute__((format(printf, 2, 3))) row(const char *label, const c
 {
     char text[2048];
     va_list list;
+
     va_start(list, format);
     vsnprintf(text, sizeof text, format, list);
     va_end(list);
+
     for (char *at = text; *at; at++)
         if ((unsigned char)*at < ' ')
             *at = ' ';
@@ -38,11 +40,13 @@ show_hardware(const json_t *guest)
     char size[32], used[32], label[32];
     const json_t *item;
     size_t i;
+
     printf("\nHardware\n");
     row("CPUs", "%lld", json_number(guest, "cpus"));
     row("Memory", "%s", size_of(guest, "memory_bytes", size));
     row("Firmware", "%s", json_str(guest, "firmware"));
     row("Boot order", "%s", json_str(guest, "boot_order"));
+
     json_array_foreach(json_object_get(guest, "disks"), i, item) {
         snprintf(label, sizeof label, "disk.%lld", json_number(item, "number"));
         if (*json_str(item, "lun"))
@@ -53,6 +57,7 @@ show_hardware(const json_t *guest)
                 json_text(item, "bus"), size_of(item, "size_bytes", size),
                 size_of(item, "used_bytes", used), json_flag(item, "missing") ? ": MISSING" : "");
     }
+
     json_array_foreach(json_object_get(guest, "nics"), i, item) {
         snprintf(label, sizeof label, "nic.%lld", json_number(item, "number"));
         row(label, "%s, %s", json_text(item, "network"), json_text(item, "mac"));
@@ -65,6 +70,7 @@ show_availability(const json_t *guest)
     const json_t *failover = json_object_get(guest, "failover");
     if (!failover)
         return;
+
     printf("\nAvailability\n");
     row("Failover", "%s, priority %lld", json_flag(failover, "restart") ? "restart" : "off",
         json_number(failover, "priority"));
@@ -80,7 +86,8 @@ guest_page_show_pending(const json_t *guest)
     const json_t *change;
     size_t i;
     json_array_foreach(json_object_get(guest, "pending"), i, change) {
-        printf("%s", i ? "" : "Pending until its next start:\n");
+        if (i == 0)
+            printf("Pending until its next start:\n");
         row(json_text(change, "key"), "%s (now %s)", json_text(change, "next"),
             json_text(change, "current"));
     }
@@ -92,11 +99,13 @@ guest_page_show(const json_t *guest)
     char list[1024];
     printf("%s %s\n", json_flag(guest, "template") ? "Template" : "Guest",
            json_text(guest, "name"));
+
     guest_table_color(guest_table_is_down(guest));
     row("State", "%s%s", json_flag(guest, "suspended") ? "suspended" : json_text(guest, "state"),
         guest_table_is_down(guest) ? ", but it should be running" : "");
     row("Reason", "%s", json_str(guest, "why"));
     guest_table_color(false);
+
     row("Paused by", "%s", json_list(guest, "paused_by", list, sizeof list));
     row("Stale", "%s", json_str(guest, "stale_why"));
     row("Errors", "%s", json_str(guest, "errors"));
@@ -108,8 +117,11 @@ guest_page_show(const json_t *guest)
     row("Tags", "%s", json_str(guest, "tags"));
     row("Owner", "%s", json_str(guest, "owner"));
     row("UUID", "%s", json_str(guest, "uuid"));
+
     show_hardware(guest);
     show_availability(guest);
-    printf("%s", json_array_size(json_object_get(guest, "pending")) ? "\n" : "");
+
+    if (json_array_size(json_object_get(guest, "pending")))
+        printf("\n");
     guest_page_show_pending(guest);
 }

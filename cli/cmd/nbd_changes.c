@@ -37,9 +37,11 @@ struct export
 {
     struct command *command;
     const json_t *args;
-    json_t *words;
-    int count, first;
-    off_t first_size;
+    json_t *words; /* the server's command line */
+    int count;     /* of the files so far */
+    /* The default export is disk0.img, or else the largest file. */
+    int default_image;
+    off_t default_rank;
 };
 
 static void
@@ -53,19 +55,23 @@ mark(int commands, long long from, long long to)
 static int
 mark_changes(const struct export *it, const char *name, long long size, int commands)
 {
-    const json_t *args = it->args, *range;
+    const json_t *args = it->args;
+    const json_t *range;
     size_t i;
+
     for (json_int_t offset = 0; offset < size;) {
         json_auto_t *page = NULL;
         int code = command_call(
             it->command, "snapshot.diff",
             json_pack("{s:s, s:s*, s:s, s:s, s:s, s:I}", "guest", json_text(args, "guest"),
-                      "volume", rpc_args_text(args, "volume"), "snapshot", json_text(args, "since"),
+                      "volume", rpc_args_text(args, "volume"), "snapshot", json_str(args, "since"),
                       "to", json_text(args, "snapshot"), "file", name, "offset", offset),
             &page);
-        const json_t *file = json_array_get(json_object_get(page, "files"), 0);
         if (code)
             return code;
+
+        const json_t *file = json_array_get(json_object_get(page, "files"), 0);
+
         if (!file)
             mark(commands, offset, size);
         json_array_foreach(json_object_get(file, "ranges"), i, range) {
@@ -94,17 +100,21 @@ write_bitmap(const struct export *it, const char *name, long long size, const ch
     struct stat older = { 0 };
     int status = 1;
     pid_t pid;
+
     (void)stat(path_in(it, "since", name, path), &older);
     mark(commands, older.st_size, size);
     int code = mark_changes(it, name, MIN_OF(size, (long long)older.st_size), commands);
-    const char *argv[] = { "sh", "-c", make_bitmap, image, bytes, json_text(it->args, "since"),
-                           path, NULL };
+    if (code)
+        return code;
+
     snprintf(bytes, sizeof bytes, "%lld", size);
     snprintf(path, sizeof path, "/proc/self/fd/%d", commands);
-    if (!code && (posix_spawnp(&pid, *argv, NULL, NULL, (char **)argv, environ) ||
-                  waitpid(pid, &status, 0) < 0 || status))
+    const char *argv[] = { "sh", "-c", make_bitmap, image, bytes, json_str(it->args, "since"),
+                           path, NULL };
+    int error = posix_spawnp(&pid, *argv, NULL, NULL, (char **)argv, environ);
+    if (error || waitpid(pid, &status, 0) < 0 || status)
         return command_fail(it->command, -EIO, "qemu-img cannot create the bitmap of %s", name);
-    return code;
+    return 0;
 }
 
 static void
@@ -127,7 +137,7 @@ add_export(const struct export *it, int image, const char *name)
     add_option(it, "--export=",
                json_pack("{s:s, s:O, s:o, s:s, s:[{s:O, s:s}]}", "type", "nbd", "id", node,
                          "node-name", json_sprintf("data%d", image), "name", name, "bitmaps",
-                         "node", node, "name", json_text(it->args, "since")));
+                         "node", node, "name", json_str(it->args, "since")));
 }
 
 /* Its image stays open until this process exits. */
@@ -136,12 +146,14 @@ add_file(struct export *it, const char *name)
 {
     char path[PATH_MAX], image[32];
     struct stat status;
+
     if (stat(path_in(it, "snapshot", name, path), &status))
         return command_fail(it->command, -EIO, "%s: %s", path, strerror(errno));
     if (!S_ISREG(status.st_mode) || !status.st_size)
         return 0;
     if (it->count++ == FILES_MAX)
         return command_fail(it->command, -E2BIG, "there are more than %d files", FILES_MAX);
+
     int n = memfd_create("bitmap", 0);
     snprintf(image, sizeof image, "/proc/self/fd/%d", n);
     add_option(it, "--blockdev=",
@@ -149,9 +161,12 @@ add_file(struct export *it, const char *name)
                          json_sprintf("data%d", n), "read-only", true, "locking", "off", "filename",
                          path));
     add_export(it, n, name);
+
     off_t rank = strcmp(name, "disk0.img") ? status.st_size : INT64_MAX;
-    it->first = rank > it->first_size ? n : it->first;
-    it->first_size = MAX_OF(rank, it->first_size);
+    if (rank > it->default_rank) {
+        it->default_image = n;
+        it->default_rank = rank;
+    }
     return write_bitmap(it, name, status.st_size, image);
 }
 
@@ -159,17 +174,20 @@ static int
 add_files(struct export *it)
 {
     char path[PATH_MAX];
-    DIR *folder = access(path_in(it, "since", "", path), F_OK)
-                      ? NULL
-                      : opendir(path_in(it, "snapshot", "", path));
-    int code = 0;
+    DIR *folder = NULL;
+    if (access(path_in(it, "since", "", path), F_OK) == 0)
+        folder = opendir(path_in(it, "snapshot", "", path));
+
     if (!folder)
         return command_fail(it->command, -ENOENT, "cannot open the snapshot %s: %s", path,
                             strerror(errno));
+
+    int code = 0;
     for (const struct dirent *entry; !code && (entry = readdir(folder));)
         code = add_file(it, entry->d_name);
     closedir(folder);
-    add_export(it, it->first, "");
+
+    add_export(it, it->default_image, "");
     return code;
 }
 
@@ -177,21 +195,30 @@ int
 nbd_export_changes(struct command *command, const json_t *args)
 {
     const char *given = rpc_args_text(args, "socket");
-    struct sockaddr_un address = { AF_UNIX };
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
     char folder[] = "/tmp/botella-nbd-XXXXXX", number[16];
+
     CLEANUP_CLOSE int listener = socket(AF_UNIX, SOCK_STREAM, 0);
     snprintf(number, sizeof number, "%d", listener);
     json_auto_t *words = json_pack("[s, s, s, s, s, s, s, s+]", "bash", "-c", serve,
                                    json_str(args, "run"), "setpriv", "--pdeathsig=TERM",
                                    "qemu-storage-daemon",
                                    "--nbd-server=addr.type=fd,addr.str=", number);
+
     if (given && strlen(given) >= sizeof address.sun_path)
         return command_fail(command, -EINVAL, "the path of the socket is too long");
-    int code = add_files(&(struct export){ command, args, words });
-    if (code || (!given && !mkdtemp(folder)))
-        return code ? code : command_fail(command, -EIO, "%s: %s", folder, strerror(errno));
-    snprintf(address.sun_path, sizeof address.sun_path, given ? "%s" : "%s/socket",
-             given ? given : folder);
+
+    int code = add_files(&(struct export){ .command = command, .args = args, .words = words });
+    if (code)
+        return code;
+
+    if (given)
+        snprintf(address.sun_path, sizeof address.sun_path, "%s", given);
+    else if (mkdtemp(folder))
+        snprintf(address.sun_path, sizeof address.sun_path, "%s/socket", folder);
+    else
+        return command_fail(command, -EIO, "%s: %s", folder, strerror(errno));
+
     json_auto_t *uri = json_pack("s+", "nbd+unix://?socket=", address.sun_path);
     if (!uri || fchmod(listener, 0600) ||
         bind(listener, (struct sockaddr *)&address, sizeof address) ||
@@ -200,6 +227,7 @@ nbd_export_changes(struct command *command, const json_t *args)
         code = command_fail(command, -EIO, "%s: %s", address.sun_path, strerror(errno));
     else
         code = nbd_export_run(command, words, address.sun_path, &listener);
+
     if (!given)
         (void)rmdir(folder);
     return code;
