@@ -21,7 +21,8 @@
 static char *
 random_text(size_t size)
 {
-    char bytes[SECRET_BYTES], *text = NULL;
+    char bytes[SECRET_BYTES];
+    char *text = NULL;
     if (getrandom(bytes, size, 0) != (ssize_t)size)
         return NULL;
     return oath_base32_encode(bytes, size, &text, NULL) == OATH_OK ? text : NULL;
@@ -34,12 +35,14 @@ otp_new(void)
     return json_pack("{s:s}", "secret", secret);
 }
 
+/* Returns the QR code of 'text' as rows of '0' and '1'; none if 'text' is NULL or too long. */
 static json_t *
 qr_rows(const char *text)
 {
     QRcode *code = text ? QRcode_encodeString8bit(text, 0, QR_ECLEVEL_L) : NULL;
     size_t width = code ? (size_t)code->width : 0;
     json_t *rows = json_array();
+
     for (size_t i = 0; i < width * width; i++)
         code->data[i] = code->data[i] & 1 ? '1' : '0';
     for (size_t y = 0; y < width; y++)
@@ -66,23 +69,29 @@ otp_add_recovery(json_t *record)
     for (unsigned i = 0; i < OTP_RECOVERY_CODES; i++) {
         CLEANUP_FREE char *code = random_text(RECOVERY_BYTES);
         char digest[SECRET_DIGEST_SIZE];
-        if (code)
-            text_lower(code);
-        if (!code || secret_digest(code, digest) ||
-            json_array_append_new(digests, json_string(digest)))
+        if (!code)
+            return NULL;
+
+        text_lower(code);
+        if (secret_digest(code, digest))
+            return NULL;
+        if (json_array_append_new(digests, json_string(digest)))
             return NULL;
         json_array_append_new(codes, json_sprintf("%.4s-%.4s-%.4s-%.4s", code, code + 4, code + 8,
                                                   code + 12));
     }
+
     return json_object_set(record, "recovery", digests) ? NULL : json_incref(codes);
 }
 
 static bool
 use_recovery(json_t *record, const char *code)
 {
-    json_t *digests = json_object_get(record, "recovery"), *stored;
+    json_t *digests = json_object_get(record, "recovery");
+    json_t *stored;
     char digest[SECRET_DIGEST_SIZE];
     size_t i;
+
     if (secret_digest(code, digest))
         return false;
     json_array_foreach(digests, i, stored)
@@ -98,13 +107,21 @@ use_code(json_t *record, const char *code, int64_t now_s)
     CLEANUP_FREE char *secret = NULL;
     size_t size = 0;
     uint64_t step = 0;
-    if (oath_base32_decode(text, strlen(text), &secret, &size) != OATH_OK || size != SECRET_BYTES ||
-        oath_init() != OATH_OK)
+
+    if (oath_base32_decode(text, strlen(text), &secret, &size) != OATH_OK || size != SECRET_BYTES)
         return false;
+    if (oath_init() != OATH_OK)
+        return false;
+
     int position = oath_totp_validate3(secret, size, now_s, STEP_S, 0, 1, NULL, &step, code);
     oath_done();
-    return position >= 0 && (json_int_t)step > json_number(record, "step") &&
-           !json_object_set_new(record, "step", json_integer((json_int_t)step));
+    if (position < 0)
+        return false;
+
+    /* The last step that was used is recorded, so that no code works twice. */
+    if ((json_int_t)step <= json_number(record, "step"))
+        return false;
+    return json_object_set_new(record, "step", json_integer((json_int_t)step)) == 0;
 }
 
 bool
@@ -112,9 +129,11 @@ otp_use(json_t *record, const char *typed, int64_t now_s)
 {
     char code[40] = "";
     size_t length = 0;
+
     for (; *typed && length < sizeof code - 1; typed++)
         if (!strchr(" \t-", *typed))
             code[length++] = *typed;
+
     text_lower(code);
     return length == DIGITS ? use_code(record, code, now_s) : use_recovery(record, code);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "zones/resolve.h"
 
+#include "base/json_member.h"
 #include "base/scope.h"
 
 #include <errno.h>
@@ -18,15 +19,22 @@ resolve_path(const char *path, char to[PATH_MAX])
     size_t used = 0;
     if (snprintf(rest, sizeof rest, "%s", path) >= PATH_MAX)
         return -ENAMETOOLONG;
+
+    /* 'to' has the 'used' bytes that are resolved, and 'at' is what remains. */
     for (const char *at = rest; *(at += strspn(at, "/"));) {
-        size_t length = strcspn(at, "/"), parent = used;
+        size_t length = strcspn(at, "/");
+        size_t parent = used;
         const char *name = at;
         at += length;
-        if (length <= 2 && strncmp(name, "..", length) == 0) {
-            while (length == 2 && used && to[--used] != '/')
+
+        if (length == 1 && name[0] == '.')
+            continue;
+        if (length == 2 && name[0] == '.' && name[1] == '.') {
+            while (used && to[--used] != '/')
                 continue;
             continue;
         }
+
         if (used + 1 + length >= PATH_MAX)
             return -ENAMETOOLONG;
         used += (size_t)snprintf(to + used, PATH_MAX - used, "/%.*s", (int)length, name);
@@ -35,6 +43,8 @@ resolve_path(const char *path, char to[PATH_MAX])
             return -errno;
         if (size <= 0)
             continue;
+
+        /* The link's target takes its place, in front of what remains. */
         if (++links > LINKS_MAX)
             return -ELOOP;
         if ((size_t)size + strlen(at) >= sizeof link)
@@ -43,6 +53,7 @@ resolve_path(const char *path, char to[PATH_MAX])
         at = memcpy(rest, link, strlen(link) + 1);
         used = *at == '/' ? 0 : parent;
     }
+
     snprintf(to + used, PATH_MAX - used, "%s", used ? "" : "/");
     return 0;
 }
@@ -67,10 +78,13 @@ read_mounts(FILE *mountinfo)
 {
     CLEANUP_FREE char *line = NULL;
     json_auto_t *mounts = json_array();
+
     for (size_t size = 0; getline(&line, &size, mountinfo) > 0;) {
-        char *fields[5], *rest = line;
+        char *fields[5];
+        char *rest = line;
         if (!strstr(line, " - fuse.botella "))
             continue;
+
         for (size_t i = 0; i < ARRAY_SIZE(fields); i++)
             fields[i] = strsep(&rest, " ");
         if (rest && json_array_append_new(mounts, json_pack("{s:o, s:o, s:o}", "device",
@@ -82,26 +96,24 @@ read_mounts(FILE *mountinfo)
     return json_incref(mounts);
 }
 
-static const char *
-member(const json_t *mount, const char *key)
-{
-    return json_string_value(json_object_get(mount, key));
-}
-
+/* If 'path' is below the mount 'bind', adds its names below other mounts of the whole volume. */
 static int
 add_other_names(const json_t *mounts, const json_t *bind, const char *path, json_t *paths)
 {
-    const char *point = member(bind, "point");
-    size_t i, length = strlen(point);
+    const char *point = json_str(bind, "point");
+    size_t length = strlen(point);
+    size_t i;
     const json_t *whole;
+
     if (strncmp(path, point, length) != 0 || (path[length] && path[length] != '/'))
         return 0;
+
     json_array_foreach(mounts, i, whole) {
         char name[3 * PATH_MAX];
-        if (whole == bind || *member(whole, "root") ||
-            strcmp(member(whole, "device"), member(bind, "device")) != 0)
+        if (whole == bind || *json_str(whole, "root") || !json_same(whole, bind, "device"))
             continue;
-        snprintf(name, sizeof name, "%s%s%s", member(whole, "point"), member(bind, "root"),
+
+        snprintf(name, sizeof name, "%s%s%s", json_str(whole, "point"), json_str(bind, "root"),
                  path + length);
         name[PATH_MAX - 1] = '\0'; /* its beginning tells the volume */
         if (json_array_append_new(paths, json_string_nocheck(name)))
@@ -114,10 +126,19 @@ int
 resolve_bind_mounts(FILE *mountinfo, json_t *paths)
 {
     json_auto_t *mounts = read_mounts(mountinfo);
-    int error = !mounts ? -ENOMEM : ferror(mountinfo) ? -EIO : 0;
-    for (size_t i = 0, count = json_array_size(paths); i < count; i++)
-        for (size_t n = 0; !error && n < json_array_size(mounts); n++)
-            error = add_other_names(mounts, json_array_get(mounts, n),
-                                    json_string_value(json_array_get(paths, i)), paths);
-    return error;
+    if (!mounts)
+        return -ENOMEM;
+    if (ferror(mountinfo))
+        return -EIO;
+
+    size_t count = json_array_size(paths); /* the names that are added are not examined */
+    for (size_t i = 0; i < count; i++) {
+        const char *path = json_string_value(json_array_get(paths, i));
+        for (size_t n = 0; n < json_array_size(mounts); n++) {
+            int error = add_other_names(mounts, json_array_get(mounts, n), path, paths);
+            if (error)
+                return error;
+        }
+    }
+    return 0;
 }

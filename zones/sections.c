@@ -16,7 +16,8 @@ const struct section sections[] = {
     { "alarm-state", 2, SECTION_MANAGERS, SECTION_STATE },
     { "alarms", 2, SECTION_ALL },
     { "balance", 3, SECTION_ALL },
-    { "credentials", 5, SECTION_CHOSEN, 0, { "login", "ssh_key" }, "credentials.*" },
+    { "credentials", 5, SECTION_CHOSEN, .secrets = { "login", "ssh_key" },
+      .files = "credentials.*" },
     { "directory", 2, SECTION_ALL },
     { "directory-sids", 3, SECTION_ALL, SECTION_STATE },
     { "granted-guests", 3, SECTION_BY_KEY, SECTION_STATE },
@@ -25,23 +26,24 @@ const struct section sections[] = {
     { "maintenance", 2, SECTION_ALL, SECTION_STATE | SECTION_OF_HOSTS },
     { "maintenance-orders", 5, SECTION_ALL, SECTION_STATE | SECTION_OF_HOSTS },
     { "managers", 2, SECTION_ALL },
-    { "mounts", 3, SECTION_ZONE, SECTION_NAMES_ZONE, { "chap" }, "chap-*" },
+    { "mounts", 3, SECTION_ZONE, SECTION_NAMES_ZONE, .secrets = { "chap" }, .files = "chap-*" },
     { "networks", 2, SECTION_ALL, SECTION_NAMES_ZONE },
     { "otp", 4, SECTION_ALL },
-    { "otp-secrets", 4, SECTION_MANAGERS, SECTION_STATE, { "*" } },
+    { "otp-secrets", 4, SECTION_MANAGERS, SECTION_STATE, .secrets = { "*" } },
     { "otp-users", 4, SECTION_ALL },
     { "proofs", 5, SECTION_MANAGERS, SECTION_STATE | SECTION_OF_HOSTS },
     { "roster", 5, SECTION_ALL, SECTION_STATE | SECTION_OF_HOSTS },
     { "site-rules", 3, SECTION_ZONE },
-    { "sites", 3, SECTION_ZONE, SECTION_NAMES_ZONE, { "key" } },
-    { "sso", 4, SECTION_ALL, 0, { "secret" } },
+    { "sites", 3, SECTION_ZONE, SECTION_NAMES_ZONE, .secrets = { "key" } },
+    { "sso", 4, SECTION_ALL, .secrets = { "secret" } },
     { "sso-subjects", 5, SECTION_ALL, SECTION_STATE },
-    { "targets", 4, SECTION_CHOSEN, 0, { "login", "ssh_key", "passphrase*" }, "target.*" },
-    { "tokens", 2, SECTION_ALL, 0, { "sha256" } },
+    { "targets", 4, SECTION_CHOSEN, .secrets = { "login", "ssh_key", "passphrase*" },
+      .files = "target.*" },
+    { "tokens", 2, SECTION_ALL, .secrets = { "sha256" } },
     { "uplinks", 5, SECTION_ALL },
     { "volumes", 3, SECTION_ZONE, SECTION_STATE | SECTION_NAMES_ZONE },
     { "zones", 3, SECTION_ALL, SECTION_STATE },
-    { NULL, 0, SECTION_MANAGERS, 0, { "*" } },
+    { .holders = SECTION_MANAGERS, .secrets = { "*" } },
 };
 
 const struct section *
@@ -60,13 +62,19 @@ section_remove_files(const struct section *section, const char *run_dir)
     if (MUTATE(SECRET_FILES_STAY))
         return 0;
 
-    DIR *dir = section->files ? opendir(run_dir) : NULL;
-    int error = 0;
+    if (!section->files)
+        return 0;
+    DIR *dir = opendir(run_dir);
     if (!dir)
-        return !section->files || errno == ENOENT ? 0 : -errno;
-    for (const struct dirent *entry; (entry = readdir(dir));)
-        if (!fnmatch(section->files, entry->d_name, 0) && unlinkat(dirfd(dir), entry->d_name, 0))
+        return errno == ENOENT ? 0 : -errno;
+
+    int error = 0;
+    for (const struct dirent *entry; (entry = readdir(dir));) {
+        if (fnmatch(section->files, entry->d_name, 0) != 0)
+            continue;
+        if (unlinkat(dirfd(dir), entry->d_name, 0))
             error = -errno;
+    }
     closedir(dir);
     return error;
 }
@@ -82,8 +90,8 @@ sections_redact(json_t *file)
     size_t i;
     json_array_foreach(json_object_get(file, "entries"), i, entry) {
         json_t *value = json_object_get(entry, "value");
-        for (const char *const *secret = section_find(json_str(entry, "key"))->secrets; *secret;
-             secret++)
+        const struct section *section = section_find(json_str(entry, "key"));
+        for (const char *const *secret = section->secrets; *secret; secret++)
             json_object_foreach(value, field, content)
                 if (!fnmatch(*secret, field, 0))
                     json_object_set_new(value, field, json_string(REDACTED));
