@@ -15,7 +15,7 @@ has_ended(struct command *command)
 {
     json_t *task = NULL, *args = json_pack("{s:s}", "task", command->task);
     bool ended = command_call_aside(command, "task.show", args, &task) == 0 &&
-                 strcmp(json_text(task, "state"), "running") != 0;
+                 !json_says(task, "state", "running");
     json_decref(task);
     return ended;
 }

@@ -50,7 +50,7 @@ expiry_of(const json_t *object, char to[FIELDS_DATE_SIZE])
 static const char *
 scope_of(const json_t *grant, char to[CELL_SIZE])
 {
-    bool is_cluster = strcmp(json_text(grant, "scope"), "cluster") == 0;
+    bool is_cluster = json_says(grant, "scope", "cluster");
     snprintf(to, CELL_SIZE, "%s %s", is_cluster ? "the" : json_text(grant, "scope"),
              json_text(grant, is_cluster ? "scope" : "name"));
     return printable(to);
@@ -288,7 +288,7 @@ cmd_login(struct command *command)
     json_decref(args);
     if (code)
         return code;
-    int error = stores ? store_session(path, json_text(session, "token")) : 0;
+    int error = stores ? store_session(path, json_str(session, "token")) : 0;
     if (!error)
         return run_report_with(command, session, stores ? show_session : show_session_token);
     json_decref(session);
@@ -374,7 +374,7 @@ cmd_directory_set(struct command *command)
 static const char *
 action_of(const json_t *record, char to[CELL_SIZE])
 {
-    const struct api_verb *verb = api_verb_by_call(json_text(record, "call"));
+    const struct api_verb *verb = api_verb_by_call(json_str(record, "call"));
     json_t *args = json_object_get(record, "args"), *value;
     char name[SYNTAX_NAME_SIZE];
     const char *key;
@@ -403,7 +403,7 @@ show_audit(const json_t *result)
     size_t i;
     json_array_foreach(json_object_get(result, "records"), i, record) {
         const json_t *error = json_object_get(record, "error");
-        bool explains = error && strcmp(json_text(record, "outcome"), "denied") != 0;
+        bool explains = error && !json_says(record, "outcome", "denied");
         table_row(table, "%s|%s|%s|%s|%s|%s", fields_date(json_number(record, "time_ms"), date),
                   cell(record, "actor", actor), json_text(record, "host"),
                   json_text(record, "outcome"), action_of(record, action),

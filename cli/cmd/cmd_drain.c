@@ -161,14 +161,14 @@ has_same_uuid(const json_t *a, const json_t *b)
 static json_t *
 reference_to(const json_t *guest)
 {
-    return json_pack("{s:s, s:s, s:s*}", "guest", json_text(guest, "name"), "volume",
-                     json_text(guest, "volume_uuid"), "uuid", uuid_of(guest));
+    return json_pack("{s:s, s:s, s:s*}", "guest", json_str(guest, "name"), "volume",
+                     json_str(guest, "volume_uuid"), "uuid", uuid_of(guest));
 }
 
 static bool
 is_in_state(const json_t *guest, const char *state)
 {
-    return strcmp(json_text(guest, "state"), state) == 0;
+    return json_says(guest, "state", state);
 }
 
 static bool
@@ -240,9 +240,8 @@ cancel_evacuation(const struct drain *drain)
     (void)try_call(drain, "task.list", json_pack("{s:b}", "running", true),
                    time_until(drain->stop_ms, CANCEL_MS), &list);
     json_array_foreach(json_object_get(list, "tasks"), i, task)
-        if (strcmp(json_text(task, "call"), "host.evacuate") == 0 &&
-            strcmp(json_text(task, "host"), drain->host.name) == 0)
-            (void)order(drain, "task.cancel", json_pack("{s:s}", "task", json_text(task, "id")),
+        if (json_says(task, "call", "host.evacuate") && json_says(task, "host", drain->host.name))
+            (void)order(drain, "task.cancel", json_pack("{s:s}", "task", json_str(task, "id")),
                         NULL);
     json_decref(list);
 }
@@ -382,7 +381,7 @@ unmount_all(const struct drain *drain)
     json_array_foreach(volumes, i, volume) {
         /* A volume that hangs must leave time for the others. */
         uint64_t ms = time_until(drain->end_ms, TIMEOUT_MAX_MS) / (json_array_size(volumes) - i);
-        const char *path = json_text(volume, "mount_point");
+        const char *path = json_str(volume, "mount_point");
         if (!unmount(path, clock_now_ms() + ms))
             code = command_fail(drain->command, -EBUSY, "cannot unmount %s", path);
     }
@@ -515,8 +514,7 @@ is_readable(const json_t *status, const char *uuid)
     size_t i;
     bool found = false;
     json_array_foreach(json_object_get(status, "cluster_volumes"), i, volume)
-        found |= strcmp(json_text(volume, "uuid"), uuid) == 0 &&
-                 !json_is_true(json_object_get(volume, "stale"));
+        found |= json_says(volume, "uuid", uuid) && !json_is_true(json_object_get(volume, "stale"));
     return found;
 }
 
@@ -529,8 +527,8 @@ find_noted(const struct drain *drain, const json_t *guests, json_t *noted, const
     size_t i, by_uuid = 0;
     bool unread = false;
     json_array_foreach(guests, i, guest) {
-        bool on_volume = !strcmp(json_text(guest, "volume_uuid"), json_text(noted, "volume"));
-        if (on_volume && strcmp(json_text(guest, "name"), json_text(noted, "guest")) == 0)
+        bool on_volume = !strcmp(json_str(guest, "volume_uuid"), json_str(noted, "volume"));
+        if (on_volume && strcmp(json_str(guest, "name"), json_str(noted, "guest")) == 0)
             by_name = guest;
         unread |= on_volume && !uuid_of(guest) && !json_object_get(guest, "errors");
         if (has_same_uuid(guest, noted)) {
@@ -544,7 +542,7 @@ find_noted(const struct drain *drain, const json_t *guests, json_t *noted, const
         *ret_guest = by_name;
         return 0;
     }
-    if (unread || !is_readable(drain->status, json_text(noted, "volume")))
+    if (unread || !is_readable(drain->status, json_str(noted, "volume")))
         return -EAGAIN;
     if (by_uuid)
         return by_uuid == 1 ? 0 : -ENOTUNIQ;
@@ -566,8 +564,8 @@ start_noted(const struct drain *drain, const json_t *guests, json_t *noted, json
         return command_fail(drain->command, BOT_EREFUSED,
                             "guest %s is not started: several guests have its UUID %s",
                             json_text(noted, "guest"), json_text(noted, "uuid"));
-    if (error || strcmp(json_text(guest, "state"), "unknown") == 0 ||
-        json_flag(guest, "awaits_turn") || json_is_true(json_object_get(guest, "stale")))
+    if (error || json_says(guest, "state", "unknown") || json_flag(guest, "awaits_turn") ||
+        json_is_true(json_object_get(guest, "stale")))
         return -EAGAIN;
     for (size_t i = 0; i < json_array_size(started); i++)
         if (has_same_uuid(json_array_get(started, i), guest))

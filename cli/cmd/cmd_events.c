@@ -54,7 +54,7 @@ was_listed(const struct follower *follower, const json_t *event)
     json_array_foreach(follower->listed, i, listed)
         if (json_number(listed, "seq") == json_number(event, "seq") &&
             json_number(listed, "time_ms") == json_number(event, "time_ms") &&
-            strcmp(json_text(listed, "host"), json_text(event, "host")) == 0)
+            strcmp(json_str(listed, "host"), json_str(event, "host")) == 0)
             return true;
     return false;
 }
@@ -63,9 +63,9 @@ static bool
 is_selected(const struct follower *follower, const json_t *event)
 {
     const char *guest = command_option(follower->command, "guest");
-    return (!follower->host || strcmp(json_text(event, "host"), follower->host) == 0) &&
+    return (!follower->host || json_says(event, "host", follower->host)) &&
            (follower->guest ? subject_selects(follower->guest, event)
-                            : !guest || strcmp(json_text(event, "guest"), guest) == 0);
+                            : !guest || json_says(event, "guest", guest));
 }
 
 static void

@@ -159,7 +159,7 @@ show_listing(const json_t *result)
 {
     const json_t *entries = json_object_get(result, "entries"), *entry;
     size_t i;
-    if (strcmp(json_text(result, "directory"), "/") == 0)
+    if (json_says(result, "directory", "/"))
         show_filesystems(entries);
     else
         json_array_foreach(entries, i, entry)
@@ -208,7 +208,7 @@ check_destination(struct command *command, const json_t *files, const char *to)
     struct stat status;
     size_t i;
     json_array_foreach(files, i, other)
-        if (strcmp(json_text(other, "to"), to) == 0)
+        if (json_says(other, "to", to))
             return command_fail(command, -EINVAL, "two files would be copied to %s", to);
     if (lstat(to, &status))
         return errno == ENOENT ? 0 : command_fail(command, -EIO, "cannot write %s: %m", to);
@@ -263,7 +263,7 @@ static int
 transfer(const struct reading *reading, const json_t *file, int fd)
 {
     struct command *command = reading->command;
-    const char *path = json_text(file, "path");
+    const char *path = json_str(file, "path");
     json_int_t size = json_number(file, "size");
     uint64_t began_ms = clock_now_ms();
     int code = 0;
@@ -305,7 +305,7 @@ static int
 save(struct reading *reading, const json_t *file, json_int_t mtime_ms)
 {
     struct command *command = reading->command;
-    const char *to = json_text(file, "to"), *slash = strrchr(to, '/');
+    const char *to = json_str(file, "to"), *slash = strrchr(to, '/');
     const struct timespec times[] = { { .tv_nsec = UTIME_NOW },
                                       { mtime_ms / 1000, mtime_ms % 1000 * 1000000 } };
     snprintf(reading->partial, sizeof reading->partial, "%.*s" PARTIAL_NAME,
@@ -330,7 +330,7 @@ copy_out(struct reading *reading, json_t *file)
 {
     json_auto_t *opened = NULL;
     char size[32];
-    int code = call_view(reading, "files.open", json_pack("{s:s}", "path", json_text(file, "path")),
+    int code = call_view(reading, "files.open", json_pack("{s:s}", "path", json_str(file, "path")),
                          &opened);
     if (code)
         return code;

@@ -109,7 +109,7 @@ show_facts(const json_t *facts)
 static const char *
 details_of(const json_t *item, char *to, size_t size)
 {
-    const char *kind = json_text(item, "kind");
+    const char *kind = json_str(item, "kind");
     char ports[200];
     json_list(item, "ports", ports, sizeof ports);
     to[0] = '\0';

@@ -42,7 +42,7 @@ show_luns(const json_t *result)
     struct table *table = table_new("SOURCE|ID|>SIZE|>PATHS|CONTENT|DETAIL");
     json_array_foreach(luns, i, item) {
         const json_t *volume = json_object_get(item, "volume");
-        bool is_ours = strcmp(json_text(item, "content"), "botella") == 0;
+        bool is_ours = json_says(item, "content", "botella");
         table_row(table, "%s|%s|%s|%lld|%s|%s%s", json_text(item, "source"), json_text(item, "id"),
                   size_of(item, "size_bytes", size), json_number(item, "paths"),
                   json_text(item, "content"), is_ours ? "volume " : "",
@@ -73,7 +73,7 @@ show_added(const json_t *result)
         printf("Pending on %s: the new options take effect when a host mounts the "
                "volume again. Evacuate and reboot these hosts in turn.\n",
                json_list(result, "pending_on", hosts, sizeof hosts));
-    if (strcmp(json_text(result, "fence"), "time") == 0)
+    if (json_says(result, "fence", "time"))
         printf("Warning: this LUN cannot fence a host. Each host needs a watchdog: botella volume "
                "mount %s --watchdog /dev/watchdog\n",
                json_text(result, "volume"));

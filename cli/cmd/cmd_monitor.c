@@ -27,7 +27,7 @@
 static bool
 append_piece(FILE *image, const json_t *result)
 {
-    CLEANUP_FREE char *text = strdup(json_text(result, "png_base64"));
+    CLEANUP_FREE char *text = strdup(json_str(result, "png_base64"));
     gnutls_datum_t bytes;
     if (!text ||
         gnutls_base64_decode2(&(gnutls_datum_t){ (uint8_t *)text, (unsigned)strlen(text) }, &bytes))
@@ -78,7 +78,7 @@ save_image(const char *path, const char *png, size_t size)
 static void
 show_screenshot(const json_t *result)
 {
-    if (strcmp(json_text(result, "file"), "-") != 0)
+    if (!json_says(result, "file", "-"))
         printf("%s: saved %s (%lld x %lld)\n", json_text(result, "guest"),
                json_text(result, "file"), json_number(result, "width"),
                json_number(result, "height"));

@@ -17,14 +17,14 @@
 static bool
 has_state(const json_t *task, const char *state)
 {
-    return strcmp(json_text(task, "state"), state) == 0;
+    return json_says(task, "state", state);
 }
 
 /* The words that a user types for the task's call. */
 static const char *
 verb_of(const json_t *task, char to[SYNTAX_NAME_SIZE])
 {
-    const struct api_verb *verb = api_verb_by_call(json_text(task, "call"));
+    const struct api_verb *verb = api_verb_by_call(json_str(task, "call"));
     return verb && verb->name ? syntax_verb_name(verb, to) : json_text(task, "call");
 }
 
@@ -71,7 +71,7 @@ show_task_list(const json_t *result)
 static void
 show_result(const json_t *task)
 {
-    const struct api_verb *verb = api_verb_by_call(json_text(task, "call"));
+    const struct api_verb *verb = api_verb_by_call(json_str(task, "call"));
     const json_t *result = json_object_get(task, "result");
     verb_formatter *show = verb ? verb_code(verb)->show : NULL;
     if (result && !json_is_null(result))

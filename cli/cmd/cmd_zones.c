@@ -125,7 +125,7 @@ run_zone_check(struct command *command)
         return code;
     bool failed = count_of(result, "unreachable") > 0;
     json_array_foreach(json_object_get(result, "findings"), i, finding)
-        failed |= strcmp(json_text(finding, "level"), "error") == 0;
+        failed |= json_says(finding, "level", "error");
     code = run_report(command, result);
     return code ? code : failed ? EXIT_FAILED : EXIT_DONE;
 }

@@ -14,7 +14,7 @@
 static bool
 has_state(const json_t *guest, const char *state)
 {
-    return strcmp(json_text(guest, "state"), state) == 0;
+    return json_says(guest, "state", state);
 }
 
 void
@@ -31,7 +31,7 @@ bool
 guest_table_is_down(const json_t *guest)
 {
     return (has_state(guest, "stopped") || has_state(guest, "crashed")) &&
-           strcmp(json_text(guest, "wanted"), "running") == 0;
+           json_says(guest, "wanted", "running");
 }
 
 static bool

@@ -47,7 +47,7 @@ check_args(struct command *command, const json_t *args)
         return command_fail(command, -EINVAL, "give --socket or --run");
     if (socket && lstat(socket, &status) == 0)
         return command_fail(command, -EEXIST, "%s already exists", socket);
-    if (rpc_args_text(args, "since") && (from || text_check_name(json_text(args, "since"))))
+    if (rpc_args_text(args, "since") && (from || text_check_name(json_str(args, "since"))))
         return command_fail(command, -EINVAL,
                             "--since needs --snapshot, and the name of an older snapshot");
     if (from && rpc_args_text(args, "volume"))
@@ -69,7 +69,7 @@ is_mounted(const json_t *status, const char *uuid)
     json_array_foreach(json_object_get(status, "cluster_volumes"), i, volume)
         json_array_foreach(json_object_get(volume, "hosts"), k, host)
             if (json_equal(host, json_object_get(status, "host")) &&
-                strcmp(json_text(volume, "uuid"), uuid) == 0)
+                json_says(volume, "uuid", uuid))
                 return true;
     return false;
 }
@@ -85,7 +85,7 @@ add_snapshot(struct command *command, json_t *args, json_t *words)
                             &guest);
     if (!code)
         code = command_call(command, "status", NULL, &status);
-    if (!code && !is_mounted(status, json_text(guest, "volume_uuid")))
+    if (!code && !is_mounted(status, json_str(guest, "volume_uuid")))
         code = command_fail(command, -ENODEV, "volume %s is not mounted on this host",
                             json_text(guest, "volume_label"));
     json_object_set_new(args, "folder",

@@ -288,7 +288,7 @@ is_mounted_here(struct storage_session *session, const char *name, json_t *args)
     size_t i;
     json_array_foreach(volumes, i, volume) {
         named = named || storage_volume_is(volume, name);
-        if (is_same_source(json_text(volume, "source"), name))
+        if (*json_str(volume, "source") && is_same_source(json_str(volume, "source"), name))
             uuid = json_object_get(volume, "uuid");
     }
     if (named || uuid)
