@@ -20,13 +20,6 @@ refuse(int error, char *why, size_t why_size, const char *format, ...)
     return error;
 }
 
-static bool
-has(const json_t *network, const char *key, const char *text)
-{
-    const char *value = json_string_value(json_object_get(network, key));
-    return value && strcmp(value, text) == 0;
-}
-
 const char *
 network_key(const char *zone, const char *name, char to[NETWORK_KEY_SIZE])
 {
@@ -40,7 +33,7 @@ network_with_role(const json_t *networks, const char *zone, const char *role)
     const char *key;
     json_t *network;
     json_object_foreach((json_t *)networks, key, network)
-        if (has(network, "zone", zone) && has(network, "role", role))
+        if (json_says(network, "zone", zone) && json_says(network, "role", role))
             return network;
     return NULL;
 }
@@ -51,12 +44,12 @@ check_form(const json_t *network, char *why, size_t why_size)
     const char *bridge = json_string_value(json_object_get(network, "bridge"));
     const char *text = json_string_value(json_object_get(network, "subnet"));
     long long vlan = json_number(network, "vlan");
-    bool for_guests = has(network, "role", "guests");
+    bool for_guests = json_says(network, "role", "guests");
     struct subnet subnet;
-    if (text_check_name(json_text(network, "name")))
+    if (text_check_name(json_str(network, "name")))
         return refuse(-EINVAL, why, why_size, "a network name has 1 to 63 of A-Z a-z 0-9 . _ -");
-    if (!for_guests && !has(network, "role", "management") && !has(network, "role", "migration") &&
-        !has(network, "role", "backup"))
+    if (!for_guests && !json_says(network, "role", "management") &&
+        !json_says(network, "role", "migration") && !json_says(network, "role", "backup"))
         return refuse(-EINVAL, why, why_size,
                       "the role must be guests, management, migration or backup");
     if (bridge && (text_check_name(bridge) || strlen(bridge) >= IFNAMSIZ))
@@ -92,23 +85,25 @@ common_host(const struct roster *roster, const char *a, const char *b)
 static bool
 conflicts(const json_t *network, const json_t *other)
 {
-    bool guests = has(network, "role", "guests"), other_guests = has(other, "role", "guests");
-    return guests != other_guests || (guests && !has(other, "zone", json_text(network, "zone")));
+    bool guests = json_says(network, "role", "guests");
+    bool other_guests = json_says(other, "role", "guests");
+    return guests != other_guests ||
+           (guests && !json_says(other, "zone", json_str(network, "zone")));
 }
 
 int
 network_check(const json_t *networks, const struct roster *roster, const json_t *network, char *why,
               size_t why_size)
 {
-    const char *zone = json_text(network, "zone"), *role = json_text(network, "role"), *key;
+    const char *zone = json_str(network, "zone"), *role = json_str(network, "role"), *key;
     char own_key[NETWORK_KEY_SIZE];
     json_t *other;
     int error = check_form(network, why, why_size);
     if (error)
         return error;
     if (!common_host(roster, zone, zone))
-        return refuse(-ENOENT, why, why_size, "no host belongs to zone %.64s", zone);
-    if (json_object_get(networks, network_key(zone, json_text(network, "name"), own_key)))
+        return refuse(-ENOENT, why, why_size, "no host belongs to zone %.64s", text_or_dash(zone));
+    if (json_object_get(networks, network_key(zone, json_str(network, "name"), own_key)))
         return refuse(-EEXIST, why, why_size, "zone %s already has a network %s", zone,
                       json_text(network, "name"));
     const json_t *same = strcmp(role, "guests") ? network_with_role(networks, zone, role) : NULL;
@@ -116,8 +111,8 @@ network_check(const json_t *networks, const struct roster *roster, const json_t 
         return refuse(-EEXIST, why, why_size, "zone %s already has the %s network %s", zone, role,
                       json_text(same, "name"));
     json_object_foreach((json_t *)networks, key, other) {
-        const char *host = common_host(roster, zone, json_text(other, "zone"));
-        if (host && has(other, "bridge", json_text(network, "bridge")) &&
+        const char *host = common_host(roster, zone, json_str(other, "zone"));
+        if (host && json_says(other, "bridge", json_str(network, "bridge")) &&
             json_number(other, "vlan") == json_number(network, "vlan") && conflicts(network, other))
             return refuse(BOT_EZONE, why, why_size,
                           "on host %s it would be the same segment as the %s network %s of zone "
@@ -131,7 +126,7 @@ network_check(const json_t *networks, const struct roster *roster, const json_t 
 static bool
 is_usable(const json_t *network, const char *zone)
 {
-    return has(network, "zone", zone) && has(network, "role", "guests");
+    return json_says(network, "zone", zone) && json_says(network, "role", "guests");
 }
 
 static int
@@ -165,22 +160,21 @@ network_resolve(const json_t *networks, const struct roster_zones *zones, const 
     if (own && !is_usable(own, zone))
         return refuse_network(own, "the name", name, why, why_size);
     if (own)
-        return set_port(ret_port, json_text(own, "bridge"), json_number(own, "vlan"), why,
-                        why_size);
+        return set_port(ret_port, json_str(own, "bridge"), json_number(own, "vlan"), why, why_size);
     /* Hosts of other zones may use the same names for other wires, so only this host's count. */
     json_object_foreach((json_t *)networks, key, network) {
-        if (!roster_zones_have(zones, json_text(network, "zone")))
+        if (!roster_zones_have(zones, json_str(network, "zone")))
             continue;
-        bool on_bridge = has(network, "bridge", name);
+        bool on_bridge = json_says(network, "bridge", name);
         if (on_bridge && is_usable(network, zone) && !json_number(network, "vlan"))
             return set_port(ret_port, name, 0, why, why_size);
         /* A bare name is the untagged segment; another zone's trunk is closed as a whole. */
-        bool closes = !has(network, "zone", zone) || !json_number(network, "vlan");
-        if ((on_bridge && closes && !is_usable(network, zone)) || has(network, "name", name))
+        bool closes = !json_says(network, "zone", zone) || !json_number(network, "vlan");
+        if ((on_bridge && closes && !is_usable(network, zone)) || json_says(network, "name", name))
             taken = network;
     }
     if (taken)
-        return refuse_network(taken, has(taken, "name", name) ? "the name" : "bridge", name, why,
-                              why_size);
+        return refuse_network(taken, json_says(taken, "name", name) ? "the name" : "bridge", name,
+                              why, why_size);
     return set_port(ret_port, name, 0, why, why_size);
 }

@@ -3,6 +3,7 @@
 
 #include "api/alarm.h"
 #include "api/verb.h"
+#include "base/rpc.h"
 #include "base/scope.h"
 
 #include <stdio.h>
@@ -13,12 +14,6 @@
 /* These calls concern one host and its own guests. */
 static const char *const of_host[] = { "host.maintenance", "host.evacuate", "host.plan",
                                        "host.capacity",    "host.release",  NULL };
-
-static const char *
-text_of(const json_t *object, const char *key)
-{
-    return json_string_value(json_object_get(object, key));
-}
 
 static bool
 is_listed(const char *const *list, const char *name)
@@ -119,7 +114,7 @@ is_foreign(const struct reach *reach, const char *zone)
 static const char *
 zone_of_target(const struct reach *reach, const json_t *task)
 {
-    const char *call = text_of(task, "call"), *target = text_of(task, "target");
+    const char *call = rpc_args_text(task, "call"), *target = rpc_args_text(task, "target");
     const struct api_verb *verb = call && target ? api_verb_by_call(call) : NULL;
     const char *key = verb && verb->params[0].key ? verb->params[0].key : "";
     if (strcmp(key, "guest") == 0 ||
@@ -137,11 +132,11 @@ reach_zone_of(const struct reach *reach, const json_t *item)
     } keys[] = {
         { "volume_uuid", true }, { "volume", true }, { "guest_uuid", false }, { "guest", false }
     };
-    const char *zone = text_of(item, "zone"), *several = NULL;
+    const char *zone = rpc_args_text(item, "zone"), *several = NULL;
     if (zone && *zone)
         return zone;
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
-        const char *name = text_of(item, keys[i].key);
+        const char *name = rpc_args_text(item, keys[i].key);
         zone = !name               ? NULL
                : keys[i].is_volume ? reach->lookup->volume(reach->data, name)
                                    : reach->lookup->guest(reach->data, name);
@@ -170,7 +165,7 @@ sees_subjects(const void *arg, const json_t *subjects)
     const json_t *subject;
     size_t i;
     json_array_foreach(subjects, i, subject) {
-        const char *host = text_of(subject, "host");
+        const char *host = rpc_args_text(subject, "host");
         if (host ? !sees_host(reach, roster_find(reach->roster, host))
                  : !reach_has(reach, reach->peer, reach_zone_of(reach, subject)))
             return false;
@@ -193,7 +188,7 @@ has_no_foreign_subject(const void *reach, const json_t *subjects)
 static bool
 is_host_event(const struct reach *reach, const json_t *event)
 {
-    const char *which = text_of(event, "which");
+    const char *which = rpc_args_text(event, "which");
     unsigned subjects = event_subjects(event);
     if (subjects & NOTICE_PEER)
         return which && reach_covers(reach, roster_find(reach->roster, which));
@@ -205,11 +200,11 @@ reach_sees(const struct reach *reach, const json_t *item)
 {
     if (reach_is_equal(reach))
         return true;
-    if (text_of(item, "event") && event_subjects(item) & NOTICE_CLUSTER)
+    if (rpc_args_text(item, "event") && event_subjects(item) & NOTICE_CLUSTER)
         return false;
     if (json_object_get(item, "subjects"))
         return sees_subjects(reach, json_object_get(item, "subjects"));
-    const char *zone = reach_zone_of(reach, item), *name = text_of(item, "host");
+    const char *zone = reach_zone_of(reach, item), *name = rpc_args_text(item, "host");
     if (zone)
         return !is_foreign(reach, zone);
     const struct roster_host *host = name ? roster_find(reach->roster, name) : NULL;
@@ -217,13 +212,13 @@ reach_sees(const struct reach *reach, const json_t *item)
     /* Such a host knows nothing that is beyond the peer's reach. */
     if (reach_covers(reach, host) && !reach_is_manager(reach, host))
         return true;
-    if (!sees_host(reach, host) || text_of(item, "guest") || text_of(item, "volume"))
+    if (!sees_host(reach, host) || rpc_args_text(item, "guest") || rpc_args_text(item, "volume"))
         return false;
-    if (text_of(item, "event"))
+    if (rpc_args_text(item, "event"))
         return is_host_event(reach, item);
-    if (text_of(item, "call"))
-        return reach_covers(reach, host) && is_listed(of_host, text_of(item, "call"));
-    return !text_of(item, "target");
+    if (rpc_args_text(item, "call"))
+        return reach_covers(reach, host) && is_listed(of_host, rpc_args_text(item, "call"));
+    return !rpc_args_text(item, "target");
 }
 
 /* Whether 'key' is "VOLUME UUID", "VOLUME UUID/..." or "ZONE/..." of another zone. */
@@ -314,7 +309,7 @@ reach_facts(const struct reach *reach, json_t *json)
     json_t *kept = json_array(), *item;
     size_t i;
     json_array_foreach(json, i, item) {
-        const char *volume = text_of(item, "volume");
+        const char *volume = rpc_args_text(item, "volume");
         if (reach_has(reach, reach->peer,
                       volume ? reach->lookup->volume(reach->data, volume) : NULL))
             json_array_append(kept, item);
@@ -328,10 +323,11 @@ reach_events(const struct reach *reach, json_t *json, bool incoming)
     json_t *kept = json_array(), *event;
     size_t i;
     json_array_foreach(json, i, event) {
-        const char *name = text_of(event, "host");
+        const char *name = rpc_args_text(event, "host");
         const struct roster_host *host = name ? roster_find(reach->roster, name) : NULL;
-        bool may_tell = reach_covers(reach, host) && !is_foreign(reach, text_of(event, "zone"));
-        const struct notice_kind *kind = event_kind_find(text_of(event, "event"));
+        bool may_tell = reach_covers(reach, host) &&
+                        !is_foreign(reach, rpc_args_text(event, "zone"));
+        const struct notice_kind *kind = event_kind_find(rpc_args_text(event, "event"));
         if (kind && kind->subjects & NOTICE_CLUSTER && !reach_is_manager(reach, reach->peer))
             continue;
         if (incoming ? may_tell : reach_sees(reach, event))
@@ -356,7 +352,7 @@ reach_may_write_job(const struct reach *reach, const char *key, const char *zone
 static int
 count_targets(const struct reach *reach, const json_t *args)
 {
-    const char *volume = text_of(args, "volume"), *guest = text_of(args, "guest");
+    const char *volume = rpc_args_text(args, "volume"), *guest = rpc_args_text(args, "guest");
     const char *zone = NULL;
     const json_t *item;
     size_t i;
@@ -365,7 +361,7 @@ count_targets(const struct reach *reach, const json_t *args)
     else if (guest)
         zone = reach->lookup->guest(reach->data, guest);
     /* A name is unique on a host, so a handler may find a running guest on any volume. */
-    if (is_foreign(reach, zone) || is_foreign(reach, text_of(args, "zone")) ||
+    if (is_foreign(reach, zone) || is_foreign(reach, rpc_args_text(args, "zone")) ||
         (guest && is_foreign(reach, reach->lookup->held(reach->data, guest))))
         return -1;
     if (volume && *volume && !zone)
@@ -403,7 +399,7 @@ reach_call(const struct reach *reach, const char *call, enum reach_kind kind, co
     if (kind == REACH_QUERY)
         return REACH_FILTERED;
     if (is_listed(of_host, call)) {
-        const char *name = strcmp(call, "host.release") ? NULL : text_of(args, "host");
+        const char *name = strcmp(call, "host.release") ? NULL : rpc_args_text(args, "host");
         const struct roster_host *host = name ? roster_find(reach->roster, name) : reach->self;
         return reach_covers(reach, host) ? REACH_ALLOWED : REACH_REFUSED;
     }
@@ -412,7 +408,7 @@ reach_call(const struct reach *reach, const char *call, enum reach_kind kind, co
     if (kind == REACH_OTHER || (uses_host && !reach_covers(reach, reach->self)))
         return REACH_REFUSED;
     /* The router looks up anything else in the inventory, to which the peer contributes. */
-    const char *volume = text_of(args, "volume");
+    const char *volume = rpc_args_text(args, "volume");
     if (kind == REACH_ROUTED && (!volume || !reach->lookup->mounted(reach->data, volume)))
         return REACH_REFUSED;
     int count = count_targets(reach, args);

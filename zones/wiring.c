@@ -99,7 +99,7 @@ static void
 check_network(json_t *findings, const json_t *links, const json_t *network,
               const struct roster_host *host)
 {
-    const char *name = rpc_args_text(network, "bridge"), *role = json_text(network, "role");
+    const char *name = rpc_args_text(network, "bridge"), *role = json_str(network, "role");
     const char *subnet = json_text(network, "subnet");
     const json_t *bridge = name ? json_object_get(links, name) : NULL;
     long long vlan = json_number(network, "vlan");
@@ -126,8 +126,8 @@ check_network(json_t *findings, const json_t *links, const json_t *network,
     wiring_add(findings, "error", "network", "%s network %s of zone %s: %s", role,
                json_text(network, "name"), json_text(network, "zone"), problem);
     json_object_update_new(json_array_get(findings, json_array_size(findings) - 1),
-                           json_pack("{s:s, s:s}", "network", json_text(network, "name"), "zone",
-                                     json_text(network, "zone")));
+                           json_pack("{s:s, s:s}", "network", json_str(network, "name"), "zone",
+                                     json_str(network, "zone")));
 }
 
 json_t *
@@ -147,7 +147,7 @@ wiring_check(const json_t *links, const json_t *networks, const struct roster_ho
             check_bond(findings, links, name, item);
     }
     json_object_foreach((json_t *)networks, name, item)
-        if (links && host && roster_zones_have(&host->zones, json_text(item, "zone")))
+        if (links && host && roster_zones_have(&host->zones, json_str(item, "zone")))
             check_network(findings, links, item, host);
     return findings;
 }
