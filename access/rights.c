@@ -87,7 +87,7 @@ name_suffices(const json_t *identity, const char *name, const json_t *record, co
 json_t *
 access_groups_of_names(const json_t *identity, json_t *recorded, json_t *subjects)
 {
-    const char *sid = json_text(identity, "sid"), *subject = json_text(identity, "subject"), *key;
+    const char *sid = json_str(identity, "sid"), *subject = json_str(identity, "subject"), *key;
     json_t *groups = json_array(), *value;
     char name[ACCESS_GROUP_SIZE];
     size_t i;

@@ -141,6 +141,7 @@ hash_subjects(const json_t *subjects)
     size_t i;
     json_array_foreach(subjects, i, subject) {
         const char *guest = rpc_args_text(subject, "guest_uuid") ? "guest_uuid" : "guest";
+        /* A missing member is hashed as "-".  Every release must compute the same IDs. */
         json_auto_t *parts = json_pack("[ssss]", json_text(subject, guest),
                                        json_text(subject, "volume_uuid"), json_text(subject, "job"),
                                        json_text(subject, "zone"));

@@ -86,7 +86,9 @@ supersedes(const json_t *a, const json_t *b)
 static json_t *
 stamp_of(const json_t *entry)
 {
-    return json_pack("[I, s]", json_number(entry, "version"), json_text(entry, "origin"));
+    /* Without an entry the origin is "-", which is stored and sent to other hosts. */
+    const char *origin = text_or_dash(json_str(entry, "origin"));
+    return json_pack("[I, s]", json_number(entry, "version"), origin);
 }
 
 static json_t *
@@ -325,7 +327,7 @@ bool
 replica_merge(struct replica *replica, const json_t *entry)
 {
     const char *key = json_string_value(json_object_get(entry, "key"));
-    const char *origin = json_text(entry, "origin");
+    const char *origin = json_str(entry, "origin");
     json_int_t version = json_number(entry, "version");
     if (!key || text_check_name(origin) || version <= 0 || version > VERSION_MAX)
         return false;

@@ -374,8 +374,8 @@ complete_row(const json_t *input, const json_t *queued)
 {
     json_t *row = json_copy((json_t *)queued);
     json_object_set_new(row, "id",
-                        json_sprintf("%s/%s", json_text(input, "host_uuid"),
-                                     json_text(queued, "id")));
+                        json_sprintf("%s/%s", json_str(input, "host_uuid"),
+                                     json_str(queued, "id")));
     json_object_set(row, "cluster_name", json_object_get(input, "cluster"));
     json_object_set(row, "recorded_by", json_object_get(input, "host"));
     for (int metric = 0; metric < HISTORY_COLUMNS; metric++) {

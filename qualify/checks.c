@@ -25,7 +25,7 @@ check_probe(struct qualify *q, size_t host)
     json_object_set(q->op.result, "probe", json_object_get(made, "reasons"));
     if (outcome)
         return outcome;
-    snprintf(q->uuid, sizeof q->uuid, "%s", json_text(made, "uuid"));
+    snprintf(q->uuid, sizeof q->uuid, "%s", json_str(made, "uuid"));
     json_object_set(q->op.result, "fencing", json_object_get(made, "fencing"));
     q->by_cable = json_number(made, "nvme");
     q->by_intents = json_number(made, "intents");
@@ -86,7 +86,7 @@ confirm_writes(struct qualify *q, size_t host, const json_t *written, const json
     json_auto_t *seen = NULL;
     long long sum = 0;
     int outcome = qualify_step(q, host + 1, "read",
-                               json_pack("{s:s}", "file", json_text(written, "file")), &seen);
+                               json_pack("{s:s}", "file", json_str(written, "file")), &seen);
     if (outcome)
         return outcome;
     const char *fault = judge_records(acknowledged, json_object_get(seen, "rings"));

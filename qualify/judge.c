@@ -49,7 +49,7 @@ judge_verdict(const json_t *checks)
 {
     size_t passed = 0;
     for (size_t i = 0; i < json_array_size(checks); i++) {
-        const char *outcome = json_text(json_array_get(checks, i), "outcome");
+        const char *outcome = json_str(json_array_get(checks, i), "outcome");
         if (strcmp(outcome, "failed") == 0)
             return "unsafe";
         passed += strcmp(outcome, "passed") == 0;

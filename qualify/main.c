@@ -56,7 +56,7 @@ step_run(struct step *step, const char **argv)
 static bool
 step_read(struct step *step)
 {
-    return load_read(step, json_text(step->op.args, "file"));
+    return load_read(step, json_str(step->op.args, "file"));
 }
 
 static bool
@@ -112,8 +112,8 @@ run(struct op *op, const char *call)
     (void)call;
     const char *pattern = rpc_args_text(args, "initiator");
     step->source = json_text(args, "source");
-    step->host = json_text(args, "host");
-    step->options = (struct lun_options){ .host_id = json_text(args, "host_uuid"),
+    step->host = json_str(args, "host");
+    step->options = (struct lun_options){ .host_id = json_str(args, "host_uuid"),
                                           .initiator = pattern ? step->initiator : NULL,
                                           .secret_file = rpc_args_text(args, "secret_file") };
     (void)lun_initiator_of(pattern, step->host, step->options.host_id, step->initiator);

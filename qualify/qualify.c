@@ -51,7 +51,7 @@ inspect(struct qualify *q)
                              json_text(one, "refused"));
         json_array_append(json_object_get(q->op.result, "hosts"), json_object_get(one, "host"));
         if (rpc_args_text(one, "uuid"))
-            snprintf(q->uuid, sizeof q->uuid, "%s", json_text(one, "uuid"));
+            snprintf(q->uuid, sizeof q->uuid, "%s", json_str(one, "uuid"));
     }
     json_object_set(q->op.result, "lun", lun);
     return error;

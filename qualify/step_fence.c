@@ -20,7 +20,7 @@ signal_path(const struct step *step, const char *signal, char to[PATH_MAX])
 {
     char name[LOAD_NAME_SIZE];
     snprintf(to, PATH_MAX, "%s/%s", step->mount_point,
-             load_name(signal, json_text(step->op.args, "victim"), name));
+             load_name(signal, json_str(step->op.args, "victim"), name));
     return to;
 }
 
@@ -131,7 +131,7 @@ fence(struct step *step, const char *victim)
 bool
 step_fence(struct step *step)
 {
-    const char *victim = json_text(step->op.args, "victim");
+    const char *victim = json_str(step->op.args, "victim");
     char file[LOAD_NAME_SIZE];
     struct load load;
     bool good = load_start(step, "survivor", &load) &&

@@ -29,7 +29,7 @@ days_to_full(struct storage_op *op, const char *uuid, uint64_t free_bytes)
 static void
 add_usage(struct storage_op *op, const json_t *volume, json_t *usages)
 {
-    const char *label = json_text(volume, "label"), *uuid = json_text(volume, "uuid");
+    const char *label = json_text(volume, "label"), *uuid = json_str(volume, "uuid");
     json_t *usage;
     int error = storage_volume_ask(op, volume, "volume.usage", NULL, USAGE_MS, &usage);
     if (error) {

@@ -27,22 +27,21 @@ struct fencing {
 static bool
 is_target(const struct fencing *fencing, const json_t *slot)
 {
-    const char *uuid = json_text(slot, "host_uuid");
     const char *known_uuid = rpc_args_text(fencing->args, "host_uuid");
     return !json_says(slot, "state", "free") &&
-           (json_says(slot, "host", fencing->host) || !strcmp(uuid, fencing->host) ||
-            (known_uuid && !strcmp(uuid, known_uuid)));
+           (json_says(slot, "host", fencing->host) || json_says(slot, "host_uuid", fencing->host) ||
+            (known_uuid && json_says(slot, "host_uuid", known_uuid)));
 }
 
 /* Whether the host was on 'volume' at the dry run.  It may have been recovered since. */
 static bool
 was_planned(const struct fencing *fencing, const json_t *volume)
 {
-    const char *uuid = json_text(volume, "uuid");
+    const char *uuid = json_str(volume, "uuid");
     const json_t *item;
     size_t i;
     json_array_foreach(json_object_get(fencing->args, "plan"), i, item)
-        if (json_is_string(item) && !strncmp(json_string_value(item), uuid, strlen(uuid)))
+        if (*uuid && json_is_string(item) && !strncmp(json_string_value(item), uuid, strlen(uuid)))
             return true;
     return false;
 }

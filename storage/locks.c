@@ -52,12 +52,12 @@ storage_lock_list(struct storage_op *op, const json_t *args, json_t **ret_result
 static json_t *
 lock_args(const json_t *volume, const char *what)
 {
-    const char *mount = json_text(volume, "mount_point");
+    const char *mount = json_str(volume, "mount_point");
     size_t size = strlen(mount);
     uint64_t address;
     if (!text_u64(what, &address))
         return json_pack("{s:I}", "address", (json_int_t)address);
-    if (!strncmp(what, mount, size) && (what[size] == '/' || !what[size]))
+    if (size && !strncmp(what, mount, size) && (what[size] == '/' || !what[size]))
         what = what[size] ? what + size : "/";
     if (strchr(what, '/'))
         return json_pack("{s:s}", "path", what);

@@ -40,7 +40,7 @@ stale_keys(const json_t *registrations, const json_t *args)
     json_t *stale = json_array(), *key;
     size_t i;
     json_array_foreach(json_object_get(registrations, "keys"), i, key)
-        if (!json_flag(key, "in_use") && storage_is_planned(args, json_text(key, "key")))
+        if (!json_flag(key, "in_use") && storage_is_planned(args, json_str(key, "key")))
             json_array_append(stale, json_object_get(key, "key"));
     return stale;
 }

@@ -24,7 +24,7 @@ storage_dead_after_ms(const json_t *volume)
 const char *
 storage_slot_id(const json_t *volume, const json_t *slot, char to[STORAGE_SLOT_ID_SIZE])
 {
-    snprintf(to, STORAGE_SLOT_ID_SIZE, "%.36s/%lld/%lld", json_text(volume, "uuid"),
+    snprintf(to, STORAGE_SLOT_ID_SIZE, "%.36s/%lld/%lld", json_str(volume, "uuid"),
              json_number(slot, "slot"), json_number(slot, "generation"));
     return to;
 }

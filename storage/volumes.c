@@ -111,7 +111,7 @@ int
 storage_volume_ask(struct storage_op *op, const json_t *volume, const char *verb, json_t *args,
                    uint64_t timeout_ms, json_t **ret_result)
 {
-    return storage_ask(op, json_text(volume, "socket"), verb, args, timeout_ms, ret_result);
+    return storage_ask(op, json_str(volume, "socket"), verb, args, timeout_ms, ret_result);
 }
 
 void

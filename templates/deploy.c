@@ -356,7 +356,7 @@ grow_disk(struct deployment *job, unsigned index)
 {
     char path[WORK_PATH_SIZE];
     snprintf(path, sizeof path, "%s/%s/%s", guest_stage_path(job->to),
-             json_text(json_array_get(job->guests, index), "name"), job->disk);
+             json_str(json_array_get(job->guests, index), "name"), job->disk);
     return truncate(path, (off_t)job->disk_bytes) ? op_fail_at(&job->work->op, -errno, path) : 0;
 }
 
@@ -395,7 +395,7 @@ publish(struct deployment *job)
     size_t count = 0;
     int error = 0;
     for (; !error && count < job->plan.count; count += !error)
-        error = guest_stage_move(job->to, json_text(json_array_get(job->guests, count), "name"),
+        error = guest_stage_move(job->to, json_str(json_array_get(job->guests, count), "name"),
                                  work->op.why, sizeof work->op.why);
     while (json_array_size(job->guests) > count)
         json_array_remove(job->guests, json_array_size(job->guests) - 1);
@@ -432,8 +432,8 @@ deploy(struct deployment *job)
         json_object_set_new(work->op.result, "dry_run", json_true());
     else
         work->event =
-            notice_values("first", json_text(json_array_get(job->guests, 0), "name"), "last",
-                          count > 1 ? json_text(json_array_get(job->guests, count - 1), "name")
+            notice_values("first", json_str(json_array_get(job->guests, 0), "name"), "last",
+                          count > 1 ? json_str(json_array_get(job->guests, count - 1), "name")
                                     : NULL);
     return 0;
 }

@@ -280,7 +280,7 @@ iso_verify(struct work *work)
             work->total_bytes += (uint64_t)json_number(image, "size_bytes");
     json_array_foreach(images, i, image) {
         const char *stored = rpc_args_text(image, "sha256"), *state = "no checksum";
-        error = stored ? copy_with_checksum(work, json_text(image, "path"), NULL, checksum) : 0;
+        error = stored ? copy_with_checksum(work, json_str(image, "path"), NULL, checksum) : 0;
         if (error == -ECANCELED)
             return error;
         bool bad = stored && (error || strcmp(stored, checksum));
@@ -331,7 +331,7 @@ check_removal(struct work *work, json_t *images)
                                    work->op.why);
     if (error || MUTATE(ISO_IN_USE))
         return error;
-    return file_check_unused(json_text(image, "path"), work->op.why, sizeof work->op.why);
+    return file_check_unused(json_str(image, "path"), work->op.why, sizeof work->op.why);
 }
 
 int
@@ -347,7 +347,7 @@ iso_remove(struct work *work)
         return error;
     if (op_has(&work->op, "dry_run"))
         return json_object_set_new(image, "dry_run", json_true()) ? -ENOMEM : 0;
-    work->event = notice_values("image", json_text(image, "name"));
-    error = file_remove(json_text(image, "path"));
+    work->event = notice_values("image", json_str(image, "name"));
+    error = file_remove(json_str(image, "path"));
     return error ? op_fail_at(&work->op, error, json_text(image, "path")) : 0;
 }

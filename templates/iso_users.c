@@ -72,7 +72,7 @@ look_at_guest(void *arg, const struct registered *guest)
     CLEANUP_FREE struct guest_conf *running = runs ? guest_folder_last_started(guest->folder)
                                                    : NULL;
     json_array_foreach(search->images, i, image) {
-        snprintf(tail, sizeof tail, "/" ISO_FOLDER "/%s", json_text(image, "name"));
+        snprintf(tail, sizeof tail, "/" ISO_FOLDER "/%s", json_str(image, "name"));
         if ((valid ? has_inserted(work, conf, image, tail) : strstr(guest->text, tail) != NULL) ||
             has_inserted(work, running, image, tail))
             add_user(image, guest);

@@ -82,7 +82,7 @@ ask_volume(struct client *client)
     const json_t *volume = json_array_get(volumes, scrape->volume++);
     if (volume) {
         link_call(client->now.link, "volume.df",
-                  json_pack("{s:s}", "volume", json_text(volume, "uuid")), CALL_MS, on_volume);
+                  json_pack("{s:s}", "volume", json_str(volume, "uuid")), CALL_MS, on_volume);
         return;
     }
     note(client, "volume.df", !scrape->volume_failed);

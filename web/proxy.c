@@ -95,10 +95,10 @@ on_opened(void *data, const struct rpc_answer *answer)
     uint64_t now_ms = clock_now_ms();
     uint64_t patience_ms = answer->error == BOT_ENOTRUNNING ? STOPPED_MS : UNREACHABLE_MS;
     if (!answer->error) {
-        proxy->stream = json_pack("{s:s, s:s, s:s*, s:s}", "guest", json_text(result, "guest"),
-                                  "host", json_text(result, "host"), "volume",
+        proxy->stream = json_pack("{s:s, s:s, s:s*, s:s}", "guest", json_str(result, "guest"),
+                                  "host", json_str(result, "host"), "volume",
                                   rpc_args_text(result, "volume"), "stream",
-                                  json_text(result, "stream"));
+                                  json_str(result, "stream"));
         if (proxy->ended_ms && client->now.route.kind == ROUTE_SCREEN)
             client_close_websocket(client, CLOSE_MOVED, "the guest has moved; connect again");
     } else if (proxy->ended_ms && may_have_moved(answer->error) &&

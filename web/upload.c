@@ -46,7 +46,7 @@ on_written(void *data, const struct rpc_answer *answer)
     /* -EPIPE: the task has ended, and knows why. */
     if (answer->error == -EPIPE || (!answer->error && upload->sent == client->now.length))
         link_call(client->now.link, "task.wait",
-                  json_pack("{s:s}", "task", json_text(upload->begun, "task")), 0, on_finished);
+                  json_pack("{s:s}", "task", json_str(upload->begun, "task")), 0, on_finished);
     else if (answer->error)
         client_fail(client, 0, answer->error, "%s", answer->message);
     else
@@ -62,8 +62,8 @@ on_tick(struct client *client, uint64_t now_ms)
     (void)now_ms;
     if (upload->busy || !size)
         return;
-    json_t *args = json_pack("{s:s, s:s, s:o}", "host", json_text(upload->begun, "host"), "stream",
-                             json_text(upload->begun, "stream"), "data",
+    json_t *args = json_pack("{s:s, s:s, s:o}", "host", json_str(upload->begun, "host"), "stream",
+                             json_str(upload->begun, "stream"), "data",
                              bytes_to_json(in->data + in->at, size));
     rpc_buffer_take(in, size);
     upload->sent += size;
@@ -107,8 +107,8 @@ on_end(struct client *client)
     struct upload *upload = client->now.state;
     if (upload->begun && upload->sent < client->now.length)
         link_call(client->now.link, "task.cancel",
-                  json_pack("{s:s, s:b}", "task", json_text(upload->begun, "task"), "no_wait", 1),
-                  0, NULL);
+                  json_pack("{s:s, s:b}", "task", json_str(upload->begun, "task"), "no_wait", 1), 0,
+                  NULL);
     json_decref(upload->begun);
 }
 

@@ -352,7 +352,7 @@ answer_queries(struct directory *directory, json_t *queries, json_t *result)
     json_object_set(result, "answers", answers);
     json_object_foreach(queries, key, with_groups) {
         json_auto_t *answer = json_object();
-        int error = look_up(directory, json_text(result, "sid"), key, json_is_true(with_groups),
+        int error = look_up(directory, json_str(result, "sid"), key, json_is_true(with_groups),
                             answer);
         json_object_set(answers, key, answer);
         bytes += strlen(key) + json_dumpb(answer, NULL, 0, JSON_COMPACT);

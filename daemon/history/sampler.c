@@ -150,8 +150,9 @@ on_sample(void *arg, json_t *counters)
     json_array_foreach(guests, i, guest) {
         const char *name = json_str(guest, "guest");
         json_object_set_new(guest, "volume", json_string(volume_of(agent, name)));
-        json_array_append_new(objects,
-                              object_of(sampler, guest, "guest", name, json_text(guest, "uuid")));
+        /* A guest without a UUID is stored under "-", as find_object() of calls.c expects. */
+        const char *uuid = text_or_dash(json_str(guest, "uuid"));
+        json_array_append_new(objects, object_of(sampler, guest, "guest", name, uuid));
     }
 
     json_decref(sampler->latest);

@@ -75,7 +75,7 @@ try_disk(void *arg, const char *source)
 {
     struct step *step = arg;
     if (!has_wanted(step) &&
-        (starts_with(source, MAPPER) || !starts_with(json_text(step->op.args, "source"), MAPPER)))
+        (starts_with(source, MAPPER) || !starts_with(json_str(step->op.args, "source"), MAPPER)))
         (void)!step_open(step, source);
 }
 
@@ -230,7 +230,7 @@ add_path(const struct step *step, json_t *known)
         return false;
     if (json_says(known, "source", step->source))
         return true;
-    if (iscsi_source_parse(json_text(known, "source"), &all, NULL, 0) ||
+    if (iscsi_source_parse(json_str(known, "source"), &all, NULL, 0) ||
         iscsi_source_parse(step->source, &more, NULL, 0))
         return false;
     unsigned before = all.path_count;

@@ -81,8 +81,8 @@ run(struct op *op, const char *call)
     step->options.read_only = true;
     /* Without a host ID each session gets a random ISID, and so replaces no other. */
     step->options.initiator = lun_initiator_of(rpc_args_text(args, "initiator"),
-                                               json_text(args, "host"),
-                                               json_text(args, "host_uuid"), step->initiator);
+                                               json_str(args, "host"), json_str(args, "host_uuid"),
+                                               step->initiator);
     if (!(set_secret(step) && dispatch(step)) && !json_object_get(step->op.result, "refused"))
         step_note(step, "error", "the step has failed");
     step_close(step);

@@ -212,7 +212,7 @@ finds_removal(struct step *step)
     struct vmfs_volume *vol;
     char why[300], key[64];
     if (vmfs_mount(step->lun,
-                   &(struct vmfs_mount_options){ .host_name = json_text(step->op.args, "host"),
+                   &(struct vmfs_mount_options){ .host_name = json_str(step->op.args, "host"),
                                                  .read_only = true },
                    &vol, why, sizeof why))
         return false;
@@ -272,7 +272,7 @@ step_reconnect(struct step *step)
     for (uint64_t until_ms = clock_now_ms() + RECONNECT_MS; clock_now_ms() < until_ms;
          clock_sleep_ms(POLL_MS)) {
         struct rpc_client *client;
-        if (rpc_client_open(json_text(step->op.args, "socket"), &client))
+        if (rpc_client_open(json_str(step->op.args, "socket"), &client))
             continue;
         error = rpc_client_call(client, "volume.reconnect", json_incref(args), RECONNECT_MS, NULL,
                                 &result);
