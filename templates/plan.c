@@ -5,6 +5,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_key.h"
 #include "hypervisor/conf/guest_text.h"
 #include "hypervisor/qemu/qemu_config.h"
 #include "templates/pieces.h"
@@ -40,13 +41,13 @@ add_own_settings(struct plan *plan, char *why, size_t why_size)
     const char *key;
     json_t *value;
     json_object_foreach(json_object_get(plan->args, "conf"), key, value) {
-        const char *dot = strrchr(key, '.');
         if (!strcmp(key, "name") || !strcmp(key, "uuid")) {
             snprintf(why, why_size, "%s cannot be set: each new guest gets its own", key);
             return -EINVAL;
         }
-        bool unique = (dot && !strcmp(dot, ".mac")) || !strcmp(key, "smbios.uuid") ||
-                      !strcmp(key, "genid");
+        struct guest_key_ref ref;
+        char unused[1];
+        bool unique = !guest_key_find(key, &ref, unused, sizeof unused) && ref.key->unique;
         if (plan->count > 1 && unique && json_string_length(value)) {
             snprintf(why, why_size, "%.64s cannot be set for several guests at once", key);
             return -EINVAL;

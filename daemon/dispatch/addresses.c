@@ -6,6 +6,7 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_key.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -49,18 +50,10 @@ static const struct named_kind param_keys[] = {
     { "to_key_file", NO_FILE }, { 0 },
 };
 
-/* Keys of guest.conf, of jobs and of other settings. */
+/* Keys of jobs and of other settings.  Those of guest.conf have their own table. */
 static const struct named_kind setting_keys[] = {
-    { "description", FREE_TEXT },
-    { "boot.append", FREE_TEXT },
-    { "qemu.args", FREE_TEXT },
-    { "smbios.serial", FREE_TEXT },
-    { "to", TARGET },
-    { "mail-server", SERVERS },
-    { "syslog", SERVERS },
-    { "addresses", SERVERS },
-    { "connection", ODBC },
-    { 0 },
+    { "to", TARGET },         { "mail-server", SERVERS }, { "syslog", SERVERS },
+    { "addresses", SERVERS }, { "connection", ODBC },     { 0 },
 };
 
 /* Returns OTHER for a name that is NULL or not in the table. */
@@ -72,12 +65,22 @@ look_up(const struct named_kind *table, const char *name)
     return table->kind;
 }
 
+static enum kind
+setting_kind(const char *key)
+{
+    struct guest_key_ref ref;
+    char unused[1];
+    if (key && !guest_key_find(key, &ref, unused, sizeof unused) && ref.key->free_text)
+        return FREE_TEXT;
+    return look_up(setting_keys, key);
+}
+
 /* Passwords, uploads and user data are private, and so are settings, which may hold addresses. */
 static enum kind
 kind_of(const struct api_param *param, const json_t *args)
 {
     if (strcmp(param->key, "value") == 0)
-        return look_up(setting_keys, rpc_args_text(args, "key"));
+        return setting_kind(rpc_args_text(args, "key"));
     if (param->flags & API_PRIVATE && param->type != API_SETTINGS)
         return FREE_TEXT;
     enum kind kind = look_up(param_keys, param->key);
@@ -143,7 +146,7 @@ check(enum kind kind, json_t *value, const char **name, struct target_error *why
     json_object_foreach(value, key, item) {
         if (check_text(OTHER, key, why))
             return -EINVAL;
-        if (check(look_up(setting_keys, key), item, name, why)) {
+        if (check(setting_kind(key), item, name, why)) {
             *name = key;
             return -EINVAL;
         }
@@ -220,7 +223,7 @@ addresses_paths(const struct api_verb *verb, const json_t *args)
         json_t *value = json_object_get(args, param->key);
         add_paths(paths, kind_of(param, args), json_string_value(value), args);
         json_object_foreach(value, key, setting)
-            add_paths(paths, look_up(setting_keys, key), json_string_value(setting), value);
+            add_paths(paths, setting_kind(key), json_string_value(setting), value);
     }
     return paths;
 }

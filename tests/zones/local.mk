@@ -18,10 +18,12 @@ tests_zones_fuzz_zones_LDADD = $(zones_test_libs)
 check_PROGRAMS += tests/zones/test-addresses tests/zones/fuzz-addresses
 TESTS += tests/zones/test-addresses tests/zones/fuzz-addresses
 tests_zones_test_addresses_SOURCES = tests/zones/test-addresses.c daemon/dispatch/addresses.c
-tests_zones_test_addresses_LDADD = backup/target/libtargeturl.a $(ZONES_LIBS) $(TEST_LIBS)
+tests_zones_test_addresses_LDADD = backup/target/libtargeturl.a hypervisor/libhypervisor.a \
+	$(ZONES_LIBS) $(TEST_LIBS)
 tests_zones_fuzz_addresses_SOURCES = tests/zones/fuzz-addresses.c daemon/dispatch/addresses.c \
 	$(FUZZ_DRIVER)
-tests_zones_fuzz_addresses_LDADD = backup/target/libtargeturl.a $(ZONES_LIBS)
+tests_zones_fuzz_addresses_LDADD = backup/target/libtargeturl.a hypervisor/libhypervisor.a \
+	$(ZONES_LIBS)
 
 zones_system_tests = tests/zones/test-zones.sh tests/zones/test-standby.sh \
 	tests/zones/test-managers.sh tests/zones/test-targets.sh \
