@@ -135,7 +135,8 @@ daemon_botellad_SOURCES = \
 	daemon/migration/part_migration.c \
 	daemon/migration/private.h \
 	daemon/migration/rolling.c \
-	daemon/migration/rolling_record.c \
+	daemon/migration/rolling_order.c daemon/migration/rolling_order.h \
+	daemon/migration/rolling_record.c daemon/migration/rolling_record.h \
 	daemon/migration/rolling_step.c daemon/migration/rolling_step.h \
 	daemon/monitor/monitor_screen.c \
 	daemon/monitor/monitor_top.c \

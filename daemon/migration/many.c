@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* One migration at a time. */
 struct slot {
     struct many *many;
     const char *guest; /* NULL: the slot is free */
@@ -23,8 +24,12 @@ struct many {
     struct many *next;
     struct migration_part *part; /* NULL: closed, and only waits for its calls */
     struct rpc_request *request;
-    json_t *args, *moved, *left;
-    size_t begun, parallel, busy;
+    json_t *args;         /* of the call; most are passed on to each migration */
+    json_t *guests;       /* in 'args': different names or UUIDs */
+    json_t *moved, *left; /* for the result */
+    size_t begun;         /* of 'guests' */
+    size_t parallel;      /* slots that may be used */
+    size_t busy;          /* slots that are in use */
     struct slot slots[API_MIGRATE_PARALLEL_MAX];
     qb_loop_timer_handle timer;
     bool cancelled;
@@ -43,8 +48,10 @@ release(struct many *many)
         agent_timer_stop(many->part->agent, &many->timer);
         many->part = NULL;
     }
+
     if (many->busy)
         return;
+
     json_decref(many->args);
     json_decref(many->moved);
     json_decref(many->left);
@@ -79,11 +86,13 @@ on_migrated(void *data, const struct rpc_answer *answer)
 {
     struct slot *slot = data;
     struct many *many = slot->many;
+
     many->busy--;
     if (!many->part) {
         release(many);
         return;
     }
+
     if (answer->error) {
         leave(many, slot->guest, answer->message);
     } else {
@@ -94,6 +103,7 @@ on_migrated(void *data, const struct rpc_answer *answer)
                                                     json_text(answer->result, "to")),
                                        "moved", answer->result));
     }
+
     slot->guest = NULL;
     wake(many);
 }
@@ -104,6 +114,7 @@ on_progress(void *data, json_t *progress)
     struct slot *slot = data;
     if (!slot->many->part)
         return;
+
     if (rpc_args_text(progress, "task"))
         snprintf(slot->task, sizeof slot->task, "%s", rpc_args_text(progress, "task"));
     if (rpc_args_text(progress, "text"))
@@ -115,9 +126,12 @@ on_progress(void *data, json_t *progress)
 static void
 migrate(struct many *many, struct slot *slot, const char *guest)
 {
-    const struct rpc_callback callback = { on_migrated, on_progress, slot };
+    const struct rpc_callback callback = { .done = on_migrated,
+                                           .progress = on_progress,
+                                           .data = slot };
     *slot = (struct slot){ .many = many, .guest = guest };
     many->busy++;
+
     json_t *args = json_pack("{s:s, s:s*, s:s*}", "guest", guest, "to",
                              rpc_args_text(many->args, "to"), "volume",
                              rpc_args_text(many->args, "volume"));
@@ -143,18 +157,22 @@ cancel(struct many *many, struct slot *slot)
 }
 
 static void
-finish(struct many *many, const json_t *guests)
+finish(struct many *many)
 {
     struct rpc_request *request = many->request;
-    char why[100];
-    for (size_t i = many->begun; i < json_array_size(guests); i++)
-        leave(many, json_string_value(json_array_get(guests, i)), "cancelled");
+    size_t count = json_array_size(many->guests);
+
+    for (size_t i = many->begun; i < count; i++)
+        leave(many, json_string_value(json_array_get(many->guests, i)), "cancelled");
+
     json_t *result = json_pack("{s:O, s:O}", "moved", many->moved, "left", many->left);
-    snprintf(why, sizeof why, "%s%zu of %zu guests not migrated",
-             many->cancelled ? "cancelled: " : "", json_array_size(many->left),
-             json_array_size(guests));
-    if (json_array_size(many->left))
+    if (json_array_size(many->left)) {
+        char why[100];
+        snprintf(why, sizeof why, "%s%zu of %zu guests not migrated",
+                 many->cancelled ? "cancelled: " : "", json_array_size(many->left), count);
         api_set_incomplete(result, many->cancelled ? -ECANCELED : BOT_EPEER, why);
+    }
+
     release(many);
     rpc_request_result(request, result);
 }
@@ -163,16 +181,19 @@ static void
 step(void *data)
 {
     struct many *many = data;
-    const json_t *guests = json_object_get(many->args, "guests");
+    size_t count = json_array_size(many->guests);
+
     many->timer = 0;
     for (struct slot *slot = many->slots; slot < many->slots + many->parallel; slot++) {
-        if (many->cancelled && slot->guest && slot->task[0] && !slot->told)
+        bool can_be_told = slot->guest && slot->task[0] && !slot->told;
+        if (many->cancelled && can_be_told)
             cancel(many, slot);
-        else if (!many->cancelled && !slot->guest && many->begun < json_array_size(guests))
-            migrate(many, slot, json_string_value(json_array_get(guests, many->begun++)));
+        else if (!many->cancelled && !slot->guest && many->begun < count)
+            migrate(many, slot, json_string_value(json_array_get(many->guests, many->begun++)));
     }
-    if (!many->busy && (many->cancelled || many->begun == json_array_size(guests)))
-        finish(many, guests);
+
+    if (!many->busy && (many->cancelled || many->begun == count))
+        finish(many);
 }
 
 static void
@@ -189,17 +210,18 @@ is_good_list(struct rpc_request *request, const json_t *guests)
 {
     for (size_t i = 0; i < json_array_size(guests); i++) {
         const json_t *guest = json_array_get(guests, i);
-        size_t first = 0;
-        while (!json_equal(json_array_get(guests, first), guest))
-            first++;
-        if (json_is_string(guest) && first == i)
-            continue;
-        if (json_is_string(guest))
-            rpc_request_error(request, -EINVAL, "guest %.64s is named twice",
-                              json_string_value(guest));
-        else
+        if (!json_is_string(guest)) {
             rpc_request_error(request, -EINVAL, "guests: expected names or UUIDs");
-        return false;
+            return false;
+        }
+
+        for (size_t earlier = 0; earlier < i; earlier++) {
+            if (json_equal(json_array_get(guests, earlier), guest)) {
+                rpc_request_error(request, -EINVAL, "guest %.64s is named twice",
+                                  json_string_value(guest));
+                return false;
+            }
+        }
     }
     return true;
 }
@@ -208,25 +230,33 @@ void
 many_on_call(struct rpc_request *request, json_t *args, void *data)
 {
     struct migration_part *part = data;
+    json_t *guests = json_object_get(args, "guests");
     long long parallel = json_number(args, "parallel");
-    if (!is_good_list(request, json_object_get(args, "guests")) ||
-        !migration_limit_parse(request, args, &(struct migration_limit){ 0 }))
+
+    if (!is_good_list(request, guests))
         return;
+    /* Each migration parses the time limit again; a wrong one is refused before any begins. */
+    if (!migration_limit_parse(request, args, &(struct migration_limit){ 0 }))
+        return;
+
     struct many *many = malloc(sizeof *many);
     if (!many) {
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
+
     *many = (struct many){
         .next = part->batches,
         .part = part,
         .request = request,
         .args = json_incref(args),
+        .guests = guests,
         .moved = json_array(),
         .left = json_array(),
         .parallel = parallel ? (size_t)parallel : API_MIGRATE_PARALLEL,
     };
     part->batches = many;
+
     rpc_request_on_gone(request, on_cancel, many);
     rpc_request_progress(request, json_pack("{s:{}}", "begun"));
     wake(many);

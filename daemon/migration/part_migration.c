@@ -32,18 +32,27 @@ open_part(struct agent *agent, void **ret_self)
         { "cluster.upgrade", rolling_on_upgrade }, { "host.hook_run", hook_on_run },
         { "host.hook_status", hook_on_status },
     };
+
     struct migration_part *part = malloc(sizeof *part);
-    int error = 0;
     if (!part)
         return -ENOMEM;
-    *part = (struct migration_part){ .agent = agent, .hook = PROCESS_NONE };
-    part->hook_reads = (struct runner){ agent->loop, HOOK_READS_MAX, "maintenance hook calls" };
-    for (size_t i = 0; !error && i < ARRAY_SIZE(verbs); i++)
-        error = rpc_verbs_add(agent->verbs, verbs[i].call, verbs[i].handler, part);
-    if (error) {
-        close_part(part);
-        return error;
+
+    *part = (struct migration_part){
+        .agent = agent,
+        .hook = PROCESS_NONE,
+        .hook_reads = { .loop = agent->loop,
+                        .limit = HOOK_READS_MAX,
+                        .what = "maintenance hook calls" },
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
+        int error = rpc_verbs_add(agent->verbs, verbs[i].call, verbs[i].handler, part);
+        if (error) {
+            close_part(part);
+            return error;
+        }
     }
+
     *ret_self = part;
     return 0;
 }

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The calls host.rolling and cluster.upgrade: carry out rolling_step.h for one host after the
- * other.  Answers are acted on from a timer, so that calls which fail because botellad is stopping
- * change nothing.
+ * The task of host.rolling and cluster.upgrade.  It looks at the present host, asks rolling_step.h
+ * what to do, does that, and keeps its progress in the record (rolling_record.h).
+ *
+ * Answers are acted on from a timer, so that calls which fail because botellad is stopping change
+ * nothing.
  */
 #include "daemon/migration/private.h"
 
@@ -13,10 +15,11 @@
 #include "base/table.h"
 #include "base/writer.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/migration/rolling_step.h"
+#include "daemon/migration/rolling_order.h"
 #include "daemon/peers/confirm.h"
 #include "daemon/settings/settings.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -29,12 +32,12 @@
 struct rolling {
     struct migration_part *part; /* NULL: closed, and only waits for its call */
     struct rpc_request *request;
-    json_t *record;
-    enum rolling_phase phase;
-    enum rolling_outcome outcome;
-    uint64_t since_ms; /* in this phase, not counting evacuations */
-    char alarm[300];   /* that keeps the host from being healthy */
-    bool calling, cancelled;
+    struct rolling_record record;
+    enum rolling_outcome outcome; /* of the last call, until a step has seen it */
+    uint64_t since_ms;            /* in this phase, not counting evacuations */
+    char alarm[300];              /* that keeps the host from being healthy */
+    bool calling;                 /* a callback is outstanding, so the struct must not be freed */
+    bool cancelled;
     char task[96];   /* of the evacuation in progress, until it is told to cancel */
     char shown[440]; /* the last progress */
     char why[1000];  /* with ROLLING_FAILED */
@@ -51,9 +54,11 @@ release(struct rolling *rolling)
         rolling->part->rolling = NULL;
         rolling->part = NULL;
     }
+
     if (rolling->calling)
         return;
-    json_decref(rolling->record);
+
+    rolling_record_clear(&rolling->record);
     free(rolling);
 }
 
@@ -72,60 +77,45 @@ wake(struct rolling *rolling, uint64_t ms)
     agent_timer(rolling->part->agent, &rolling->timer, ms, step, rolling);
 }
 
-/* Returns NULL when all are done. */
-static const char *
-host_of(const struct rolling *rolling)
-{
-    return json_string_value(json_array_get(json_object_get(rolling->record, "hosts"),
-                                            (size_t)json_number(rolling->record, "next")));
-}
-
-static void
-add_to(json_t *record, const char *key, size_t count)
-{
-    json_object_set_new(record, key, json_integer(json_number(record, key) + (json_int_t)count));
-}
-
 static int
-store(struct rolling *rolling, const char *state)
+store(struct rolling *rolling, enum rolling_state state)
 {
-    struct agent *agent = rolling->part->agent;
-    json_object_update_new(rolling->record,
-                           json_pack("{s:s, s:s, s:s}", "by", agent->host.name, "state", state,
-                                     "phase", rolling_phase_name(rolling->phase)));
-    int error = rolling_record_store(agent, rolling->record);
+    int error = rolling_record_store(rolling->part->agent, &rolling->record, state);
     if (error)
         log_warn("rolling maintenance: cannot store its progress: %s", settings_strerror(error));
     return error;
 }
 
-/* {done, left, skipped: [HOST], migrations} */
+/* Returns {done, left, skipped: [HOST], migrations}. */
 static json_t *
-result_of(const json_t *record)
+result_of(const struct rolling_record *record)
 {
-    json_t *done = json_array(), *left = json_array(), *host;
-    size_t i;
-    long long next = json_says(record, "phase", "check") ? 0 : json_number(record, "next");
-    json_array_foreach(json_object_get(record, "hosts"), i, host)
-        json_array_append((long long)i < next ? done : left, host);
+    /* A host that has only been checked is not done. */
+    size_t done_count = record->phase == ROLLING_CHECK ? 0 : record->next;
+    json_t *done = json_array();
+    json_t *left = json_array();
+    for (size_t i = 0; i < record->host_count; i++)
+        json_array_append_new(i < done_count ? done : left, json_string(record->hosts[i]));
+
     return json_pack("{s:o, s:o, s:O?, s:I}", "done", done, "left", left, "skipped",
-                     json_object_get(record, "skipped"), "migrations",
-                     (json_int_t)json_number(record, "migrations"));
+                     record->skipped, "migrations", (json_int_t)record->migrations);
 }
 
 static void
 finish(struct rolling *rolling, int error, const char *why)
 {
     struct rpc_request *request = rolling->request;
-    json_t *result = result_of(rolling->record);
-    char text[sizeof rolling->why + 200];
+    const struct rolling_record *record = &rolling->record;
+
+    json_t *result = result_of(record);
     if (error) {
+        char text[sizeof rolling->why + 200];
         snprintf(text, sizeof text, "stopped at host %s: %s; to continue: botella %s --resume",
-                 host_of(rolling), why,
-                 json_flag(rolling->record, "upgrade") ? "cluster upgrade" : "host rolling");
+                 rolling_record_host(record), why, rolling_record_command(record));
         api_set_incomplete(result, error, text);
     }
-    (void)store(rolling, error ? "stopped" : "done");
+
+    (void)store(rolling, error ? ROLLING_STOPPED : ROLLING_DONE);
     release(rolling);
     rpc_request_result(request, result);
 }
@@ -140,46 +130,84 @@ may_pass(int error)
            error == -EBUSY || error == -ECANCELED || error == -ENOBUFS;
 }
 
+/* What the task needs of the answer to any of its calls. */
+struct reply {
+    enum rolling_outcome outcome;
+    bool reboot_pending; /* says a hook that is done */
+    size_t migrations;   /* that an evacuation has made, even if it is incomplete */
+};
+
+/* Of a call that has not failed.  Only the calls about hooks have a "state". */
 static enum rolling_outcome
-outcome_of(struct rolling *rolling, const struct rpc_answer *answer)
+outcome_of_result(const json_t *result)
 {
-    const char *why = answer->message, *hook = rpc_args_text(answer->result, "state");
-    const json_t *left = json_array_get(json_object_get(answer->result, "left"), 0);
-    if (may_pass(answer->error))
-        return ROLLING_NO_OUTCOME;
-    if (answer->error || api_incomplete(answer->result, &why)) {
-        if (left)
-            snprintf(rolling->why, sizeof rolling->why, "%s (%s: %s)", why,
-                     json_text(left, "guest"), json_text(left, "why"));
-        else
-            snprintf(rolling->why, sizeof rolling->why, "%s", why);
-        return ROLLING_FAILED;
-    }
-    if (!hook || strcmp(hook, "done") == 0)
+    const char *state = rpc_args_text(result, "state");
+    if (!state)
         return ROLLING_SUCCEEDED;
-    return strcmp(hook, "none") == 0 ? ROLLING_NO_OUTCOME : ROLLING_HOOK_BUSY;
+
+    switch (hook_state_parse(state)) {
+    case HOOK_DONE:
+        return ROLLING_SUCCEEDED;
+    case HOOK_NONE:
+        return ROLLING_NO_OUTCOME;
+    default:
+        return ROLLING_HOOK_BUSY;
+    }
+}
+
+/* Fills in 'why' only for ROLLING_FAILED. */
+static struct reply
+parse_reply(const struct rpc_answer *answer, char *why, size_t why_size)
+{
+    struct reply reply = {
+        .outcome = ROLLING_NO_OUTCOME,
+        .reboot_pending = json_flag(answer->result, "reboot_pending"),
+        .migrations = json_array_size(json_object_get(answer->result, "moved")),
+    };
+    if (may_pass(answer->error))
+        return reply;
+
+    const char *message = answer->message;
+    if (!answer->error && !api_incomplete(answer->result, &message)) {
+        reply.outcome = outcome_of_result(answer->result);
+        return reply;
+    }
+
+    /* The first guest that an evacuation has left behind serves as an example. */
+    const json_t *left = json_array_get(json_object_get(answer->result, "left"), 0);
+    if (left)
+        snprintf(why, why_size, "%s (%s: %s)", message, json_text(left, "guest"),
+                 json_text(left, "why"));
+    else
+        snprintf(why, why_size, "%s", message);
+    reply.outcome = ROLLING_FAILED;
+    return reply;
 }
 
 static void
 on_answer(void *data, const struct rpc_answer *answer)
 {
     struct rolling *rolling = data;
+    struct rolling_record *record = &rolling->record;
+
     rolling->calling = false;
     if (!rolling->part) {
         release(rolling);
         return;
     }
+
+    const struct reply reply = parse_reply(answer, rolling->why, sizeof rolling->why);
     rolling->task[0] = '\0';
-    rolling->outcome = outcome_of(rolling, answer);
-    if (rolling->phase == ROLLING_EVACUATE)
+    rolling->outcome = reply.outcome;
+    record->migrations += (long long)reply.migrations;
+    if (record->phase == ROLLING_EVACUATE)
         rolling->since_ms = clock_now_ms();
-    if (rolling->outcome == ROLLING_SUCCEEDED)
-        json_object_set_new(rolling->record, "must_reboot",
-                            json_boolean(rolling->phase == ROLLING_INSTALL &&
-                                         json_flag(answer->result, "reboot_pending")));
-    add_to(rolling->record, "migrations",
-           json_array_size(json_object_get(answer->result, "moved")));
-    wake(rolling, rolling->outcome == ROLLING_SUCCEEDED ? 0 : POLL_MS);
+    if (reply.outcome == ROLLING_SUCCEEDED) {
+        bool must_reboot = record->phase == ROLLING_INSTALL && reply.reboot_pending;
+        record->reboot = must_reboot ? ROLLING_REBOOT_NEEDED : ROLLING_REBOOT_NEEDLESS;
+    }
+
+    wake(rolling, reply.outcome == ROLLING_SUCCEEDED ? 0 : POLL_MS);
 }
 
 static void
@@ -188,20 +216,26 @@ on_progress(void *data, json_t *progress)
     struct rolling *rolling = data;
     if (!rolling->part)
         return;
-    if (rpc_args_text(progress, "task"))
-        snprintf(rolling->task, sizeof rolling->task, "%s", rpc_args_text(progress, "task"));
+
+    const char *task = rpc_args_text(progress, "task");
+    if (task)
+        snprintf(rolling->task, sizeof rolling->task, "%s", task);
     if (rpc_args_text(progress, "text"))
         rpc_request_progress(rolling->request, json_incref(progress));
+
+    /* A cancellation may have been waiting for the name of the task. */
     if (rolling->cancelled)
         wake(rolling, 0);
 }
 
-/* 'args' is taken over, and gets the host. */
+/* Calls 'verb' for the present host.  'args' is taken over. */
 static void
 call(struct rolling *rolling, const char *verb, json_t *args)
 {
-    const struct rpc_callback callback = { on_answer, on_progress, rolling };
-    json_object_set_new(args, "host", json_string(host_of(rolling)));
+    const struct rpc_callback callback = { .done = on_answer,
+                                           .progress = on_progress,
+                                           .data = rolling };
+    json_object_set_new(args, "host", json_string(rolling_record_host(&rolling->record)));
     rolling->calling = true;
     rpc_verbs_call(rolling->part->agent->client_verbs, verb, args,
                    rpc_request_peer(rolling->request), &callback, NULL);
@@ -223,7 +257,7 @@ cancel_evacuation(struct rolling *rolling)
                    NULL);
 }
 
-/* --- steps ------------------------------------------------------------------------------------ */
+/* --- looking at the present host -------------------------------------------------------------- */
 
 static bool
 is_usable(const struct reported_volume *volume)
@@ -231,76 +265,102 @@ is_usable(const struct reported_volume *volume)
     return volume && !volume->lost;
 }
 
-/* Its critical alarms: {KIND AND SUBJECTS: TEXT} */
+/* Returns its critical alarms, as in rolling_record.alarms.  The keys are stored, and other
+ * releases compare them with their own, so their form must not change. */
 static json_t *
-errors_of(const struct inventory_host *host)
+critical_alarms(const struct inventory_host *host)
 {
-    json_t *errors = json_object(), *text;
+    json_t *alarms = json_object();
+    json_t *text;
     size_t i;
+
     json_array_foreach(host->reported.alarms, i, text) {
         const json_t *details = alarm_details(host->report, i);
+        if (!json_says(details, "severity", "critical"))
+            continue;
+
         CLEANUP_FREE char *subjects = json_dumps(json_object_get(details, "subjects"),
                                                  JSON_SORT_KEYS);
-        json_auto_t *key = json_sprintf("%s %s", json_text(details, "kind"),
+        json_auto_t *key = json_sprintf("%s %s", text_or_dash(json_str(details, "kind")),
                                         subjects ? subjects : "");
-        if (json_says(details, "severity", "critical"))
-            json_object_set(errors, json_string_value(key), text);
+        json_object_set(alarms, json_string_value(key), text);
     }
-    return errors;
+    return alarms;
+}
+
+/* Records the volumes and alarms that the host has before the work on it begins. */
+static void
+note_baseline(struct rolling *rolling, const struct inventory_host *host)
+{
+    struct rolling_record *record = &rolling->record;
+
+    record->volumes = json_array();
+    host_report_foreach_volume(host->reported, told)
+        if (is_usable(told))
+            json_array_append_new(record->volumes, json_string(told->uuid));
+    json_decref(record->alarms);
+    record->alarms = critical_alarms(host);
+
+    (void)store(rolling, ROLLING_RUNNING);
 }
 
 static bool
-is_healthy(struct rolling *rolling, const struct inventory_host *host)
+has_its_volumes(const struct rolling_record *record, const struct inventory_host *host)
 {
-    json_auto_t *errors = errors_of(host);
-    const char *kind;
-    json_t *text;
-    rolling->alarm[0] = '\0';
-    json_object_foreach(errors, kind, text)
-        if (!json_object_get(json_object_get(rolling->record, "alarms"), kind))
-            snprintf(rolling->alarm, sizeof rolling->alarm, "it has a new alarm: %s",
-                     json_text(errors, kind));
-    return !rolling->alarm[0] && host->reported.alarms &&
-           clock_now_ms() >= rolling->since_ms + SETTLE_MS;
+    for (size_t i = 0; i < json_array_size(record->volumes); i++) {
+        const char *uuid = json_string_value(json_array_get(record->volumes, i));
+        if (uuid && !is_usable(inventory_host_volume(host, uuid)))
+            return false;
+    }
+    return true;
 }
 
-/* The first look at a host notes its volumes and alarms. */
+/* Sets 'alarm' to a critical alarm that the host did not have before, or to "". */
+static void
+find_new_alarm(struct rolling *rolling, const struct inventory_host *host)
+{
+    json_auto_t *alarms = critical_alarms(host);
+    const char *key;
+    json_t *text;
+
+    rolling->alarm[0] = '\0';
+    json_object_foreach(alarms, key, text)
+        if (!json_object_get(rolling->record.alarms, key))
+            snprintf(rolling->alarm, sizeof rolling->alarm, "it has a new alarm: %s",
+                     json_text(alarms, key));
+}
+
+/* The first look at a host that responds also stores its baseline. */
 static struct rolling_view
 look(struct rolling *rolling)
 {
+    const struct rolling_record *record = &rolling->record;
     const struct inventory_table *table = inventory_table(rolling->part->agent->inventory);
-    const struct inventory_host *host = inventory_table_host(table, host_of(rolling));
-    uint64_t timeout_ms = (uint64_t)json_number(rolling->record, "timeout_ms");
+    const struct inventory_host *host = inventory_table_host(table, rolling_record_host(record));
     struct rolling_view view = {
-        .upgrades = json_flag(rolling->record, "upgrade"),
-        .must_reboot = json_flag(rolling->record, "must_reboot"),
-        .is_overdue = timeout_ms && clock_now_ms() > rolling->since_ms + timeout_ms,
-        .uses_hook = json_is_true(json_object_get(rolling->record, "hook")),
+        .upgrades = record->upgrades,
+        .must_reboot = record->reboot == ROLLING_REBOOT_NEEDED,
+        .is_overdue = record->timeout_ms && clock_now_ms() > rolling->since_ms + record->timeout_ms,
+        .uses_hook = record->uses_hook,
         .reachable = host && host->reachable && host->report,
         .has_volumes = true,
         .outcome = rolling->outcome,
     };
-    json_t *volume;
-    size_t i;
     if (!view.reachable)
         return view;
+
     view.in_maintenance = host->reported.maintenance;
-    if (!json_object_get(rolling->record, "volumes")) {
-        json_t *volumes = json_array();
-        host_report_foreach_volume(host->reported, told)
-            if (is_usable(told))
-                json_array_append_new(volumes, json_string(told->uuid));
-        json_object_set_new(rolling->record, "volumes", volumes);
-        json_object_set_new(rolling->record, "alarms", errors_of(host));
-        (void)store(rolling, "running");
-    }
-    json_array_foreach(json_object_get(rolling->record, "volumes"), i, volume)
-        if (json_is_string(volume) &&
-            !is_usable(inventory_host_volume(host, json_string_value(volume))))
-            view.has_volumes = false;
-    view.is_healthy = is_healthy(rolling, host);
+    if (!record->volumes)
+        note_baseline(rolling, host);
+    view.has_volumes = has_its_volumes(record, host);
+
+    find_new_alarm(rolling, host);
+    bool has_settled = host->reported.alarms && clock_now_ms() >= rolling->since_ms + SETTLE_MS;
+    view.is_healthy = has_settled && !rolling->alarm[0];
     return view;
 }
+
+/* --- steps ------------------------------------------------------------------------------------ */
 
 static const char *
 activity(const struct rolling *rolling, const struct rolling_view *view)
@@ -314,39 +374,44 @@ activity(const struct rolling *rolling, const struct rolling_view *view)
         [ROLLING_INSTALL] = "installing packages and restarting its volumes",
         [ROLLING_HEALTH] = "checking its health",
     };
+    enum rolling_phase phase = rolling->record.phase;
+
     if (!view->reachable)
         return "waiting for it to respond";
-    if (rolling->phase == ROLLING_WORK && view->uses_hook)
-        return json_flag(rolling->record, "reboot") ? "rebooting"
-                                                    : "waiting for its maintenance hook";
-    if (rolling->phase == ROLLING_HEALTH && !view->has_volumes)
+    if (phase == ROLLING_WORK && view->uses_hook)
+        return rolling->record.reboots ? "rebooting" : "waiting for its maintenance hook";
+    if (phase == ROLLING_HEALTH && !view->has_volumes)
         return texts[ROLLING_RETURN];
-    if (rolling->phase == ROLLING_HEALTH && rolling->alarm[0])
+    if (phase == ROLLING_HEALTH && rolling->alarm[0])
         return rolling->alarm;
-    return texts[rolling->phase];
+    return texts[phase];
 }
 
+/* Tells the caller and the event log what is going on, if that has changed. */
 static void
 show(struct rolling *rolling, const struct rolling_view *view)
 {
-    const char *host = host_of(rolling), *phase = rolling_phase_name(rolling->phase);
+    const struct rolling_record *record = &rolling->record;
+    const char *host = rolling_record_host(record);
+    const char *phase = rolling_phase_name(record->phase);
+    const char *doing = activity(rolling, view);
+
     char text[sizeof rolling->shown];
-    snprintf(text, sizeof text, "host %s (%lld of %zu): %s", host,
-             json_number(rolling->record, "next") + 1,
-             json_array_size(json_object_get(rolling->record, "hosts")), activity(rolling, view));
+    snprintf(text, sizeof text, "host %s (%zu of %zu): %s", host, record->next + 1,
+             record->host_count, doing);
     if (strcmp(text, rolling->shown) == 0)
         return;
     memcpy(rolling->shown, text, sizeof text);
+
     agent_event(rolling->part->agent, EVENT_HOST_ROLLING,
-                notice_values("which", host, "phase", phase, "activity", activity(rolling, view),
-                              "number", json_number(rolling->record, "next") + 1, "count",
-                              json_array_size(json_object_get(rolling->record, "hosts"))));
+                notice_values("which", host, "phase", phase, "activity", doing, "number",
+                              record->next + 1, "count", record->host_count));
     rpc_request_progress(rolling->request,
                          json_pack("{s:s, s:{s:s, s:s, s:s}}", "text", text, "step", "host", host,
                                    "phase", phase, "text", text));
 }
 
-/* After a failure the other hosts still have the record. */
+/* The work goes on even if the write has failed, since the other hosts still have the record. */
 static void
 on_stored(void *arg, int error, const char *why)
 {
@@ -356,56 +421,111 @@ on_stored(void *arg, int error, const char *why)
     wake(rolling, 0);
 }
 
-static json_t *
-hook_args(const struct rolling *rolling)
+/* Takes the next step only when the new phase is on the disk. */
+static void
+begin_phase(struct rolling *rolling)
 {
-    const char *action = rolling->phase != ROLLING_WORK         ? rolling_phase_name(rolling->phase)
-                         : json_flag(rolling->record, "reboot") ? "reboot"
-                                                                : NULL;
-    return json_pack("{s:s+, s:s*}", "id", json_text(rolling->record, "id"), action ? action : "",
-                     "action", action);
+    uint64_t mark = writer_mark();
+
+    rolling->since_ms = clock_now_ms();
+    (void)store(rolling, ROLLING_RUNNING);
+
+    rolling->calling = true;
+    writer_wait(mark, writer_mark(), on_stored, rolling);
+}
+
+/* The record already has the phase in which that host begins. */
+static void
+begin_next_host(struct rolling *rolling)
+{
+    struct rolling_record *record = &rolling->record;
+
+    record->next++;
+    json_decref(record->volumes);
+    record->volumes = NULL;
+
+    /* Once all hosts are checked, the installation begins with the first one. */
+    if (record->phase == ROLLING_CHECK && !rolling_record_host(record)) {
+        record->phase = ROLLING_INSTALL;
+        record->next = 0;
+    }
+
+    begin_phase(rolling);
+}
+
+static void
+skip_removed_host(struct rolling *rolling)
+{
+    struct rolling_record *record = &rolling->record;
+    if (record->phase != ROLLING_CHECK)
+        record->phase = record->upgrades ? ROLLING_INSTALL : ROLLING_EVACUATE;
+    begin_next_host(rolling);
+}
+
+static json_t *
+evacuate_args(const struct rolling_record *record)
+{
+    json_t *args = json_object();
+    if (record->parallel)
+        json_object_set_new(args, "parallel", json_integer(record->parallel));
+    return args;
+}
+
+/* The action is part of the ID, so that a host runs each action once. */
+static json_t *
+hook_args(const struct rolling_record *record)
+{
+    const char *action = NULL; /* the administrator's hook */
+    if (record->phase != ROLLING_WORK)
+        action = rolling_phase_name(record->phase);
+    else if (record->reboots)
+        action = "reboot";
+
+    return json_pack("{s:s+, s:s*}", "id", record->id, action ? action : "", "action", action);
+}
+
+static void
+give_up(struct rolling *rolling)
+{
+    /* With the same ID, --resume does not repeat a reboot that is only late. */
+    if (rolling->record.phase != ROLLING_WORK)
+        rolling_record_renew_id(&rolling->record);
+
+    const char *doing = strchr(rolling->shown, ':');
+    assert(doing); /* show() precedes every step */
+    snprintf(rolling->why, sizeof rolling->why, "timed out%s", doing);
+    finish(rolling, BOT_EPEER, rolling->why);
 }
 
 static void
 carry_out(struct rolling *rolling, enum rolling_action action)
 {
-    json_t *record = rolling->record;
-    json_t *parallel = json_number(record, "parallel") ? json_object_get(record, "parallel") : NULL;
-    uint64_t mark = writer_mark();
+    struct rolling_record *record = &rolling->record;
+
     switch (action) {
     case ROLLING_DO_WAIT:
         wake(rolling, POLL_MS);
         break;
     case ROLLING_DO_EVACUATE:
-        call(rolling, "host.evacuate", json_pack("{s:O*}", "parallel", parallel));
+        call(rolling, "host.evacuate", evacuate_args(record));
         break;
     case ROLLING_DO_RUN_HOOK:
+        call(rolling, "host.hook_run", hook_args(record));
+        break;
     case ROLLING_DO_ASK_HOOK:
-        call(rolling, action == ROLLING_DO_RUN_HOOK ? "host.hook_run" : "host.hook_status",
-             hook_args(rolling));
+        call(rolling, "host.hook_status", hook_args(record));
         break;
     case ROLLING_DO_REOPEN:
         call(rolling, "host.maintenance", json_pack("{s:b}", "on", false));
         break;
     case ROLLING_DO_NEXT_HOST:
-        add_to(record, "next", 1);
-        json_object_del(record, "volumes");
-        if (rolling->phase == ROLLING_CHECK && !host_of(rolling)) {
-            rolling->phase = ROLLING_INSTALL;
-            json_object_set_new(record, "next", json_integer(0));
-        }
-        __attribute__((fallthrough));
+        begin_next_host(rolling);
+        break;
     case ROLLING_DO_STORE:
-        rolling->since_ms = clock_now_ms();
-        (void)store(rolling, "running");
-        rolling->calling = true;
-        writer_wait(mark, writer_mark(), on_stored, rolling);
+        begin_phase(rolling);
         break;
     case ROLLING_DO_GIVE_UP:
-        if (rolling->phase != ROLLING_WORK) /* a late reboot is not repeated */
-            rolling_record_renew_id(record);
-        snprintf(rolling->why, sizeof rolling->why, "timed out%s", strchr(rolling->shown, ':'));
-        finish(rolling, BOT_EPEER, rolling->why);
+        give_up(rolling);
         break;
     case ROLLING_DO_STOP:
         rolling_record_renew_id(record);
@@ -418,31 +538,36 @@ static void
 step(void *data)
 {
     struct rolling *rolling = data;
-    const char *rival = rolling_record_rival(rolling->part->agent);
+    struct agent *agent = rolling->part->agent;
+
     rolling->timer = 0;
     if (rolling->calling) {
         if (rolling->cancelled && rolling->task[0])
             cancel_evacuation(rolling);
-    } else if (rival) {
+        return;
+    }
+
+    const char *rival = rolling_record_rival(agent);
+    const char *host = rolling_record_host(&rolling->record);
+    if (rival) {
         rpc_request_error(rolling->request, -ECANCELED, "host %.64s has taken the work over",
                           rival);
         release(rolling);
-    } else if (!host_of(rolling)) {
+    } else if (!host) {
         finish(rolling, 0, "");
     } else if (rolling->cancelled) {
         finish(rolling, -ECANCELED, "cancelled");
-    } else if (!roster_find(rolling->part->agent->host.roster, host_of(rolling))) {
-        if (rolling->phase != ROLLING_CHECK) /* it was removed from the cluster */
-            rolling->phase = json_flag(rolling->record, "upgrade") ? ROLLING_INSTALL
-                                                                   : ROLLING_EVACUATE;
-        carry_out(rolling, ROLLING_DO_NEXT_HOST);
+    } else if (!roster_find(agent->host.roster, host)) {
+        skip_removed_host(rolling);
     } else {
         const struct rolling_view view = look(rolling);
         show(rolling, &view);
         rolling->outcome = ROLLING_NO_OUTCOME;
-        carry_out(rolling, rolling_step(&rolling->phase, &view));
+        carry_out(rolling, rolling_step(&rolling->record.phase, &view));
     }
 }
+
+/* --- beginning -------------------------------------------------------------------------------- */
 
 static void
 on_cancel(void *data)
@@ -457,62 +582,88 @@ static void
 on_exchanged(void *arg)
 {
     struct rolling *rolling = arg;
+
     rolling->calling = false;
     if (!rolling->part) {
         release(rolling);
         return;
     }
+
     if (!rolling_record_rival(rolling->part->agent))
         rpc_request_progress(rolling->request, json_pack("{s:{}}", "begun"));
     wake(rolling, 0);
 }
 
-void
-rolling_on_call(struct rpc_request *request, json_t *args, void *data)
+/* Stores the record as this host's, and exchanges it with the other hosts before the first step. */
+static void
+claim_work(struct rolling *rolling)
 {
-    struct migration_part *part = data;
-    if (part->rolling) {
-        rpc_request_error(request, -EBUSY, "a rolling maintenance is running; see botella tasks");
-        return;
-    }
-    json_t *record = rolling_record_open(part->agent, request, args);
-    if (!record)
-        return;
-    bool dry_run = json_is_true(json_object_get(args, "dry_run"));
-    struct rolling *rolling = dry_run ? NULL : calloc(1, sizeof *rolling);
-    if (!rolling) {
-        if (dry_run)
-            rpc_request_result(request, result_of(record));
-        else
-            rpc_request_error(request, -ENOMEM, "out of memory");
-        json_decref(record);
-        return;
-    }
-    *rolling = (struct rolling){ .part = part, .request = request, .record = record };
-    rolling->phase = rolling_phase_parse(json_text(record, "phase"));
-    rolling->since_ms = clock_now_ms();
-    part->rolling = rolling;
-    /* After a restart a write would hide that another host has taken over meanwhile. */
-    bool restarted = json_is_true(json_object_get(args, "resumed"));
-    int error = restarted ? 0 : store(rolling, "running");
+    struct rpc_request *request = rolling->request;
+
+    int error = store(rolling, ROLLING_RUNNING);
     if (error) {
         release(rolling);
         rpc_request_error(request, error, "cannot store the rolling maintenance: %s",
                           settings_strerror(error));
         return;
     }
+
     rpc_request_on_gone(request, on_cancel, rolling);
-    rolling->calling = !restarted;
-    if (restarted)
+    rolling->calling = true;
+    confirm_exchange(rolling->part->agent, on_exchanged, rolling);
+}
+
+static void
+begin(struct migration_part *part, struct rpc_request *request, const struct rolling_order *order)
+{
+    if (part->rolling) {
+        rpc_request_error(request, -EBUSY, "a rolling maintenance is running; see botella tasks");
+        return;
+    }
+
+    struct rolling_record record;
+    if (!rolling_order_accept(part->agent, request, order, &record))
+        return;
+    if (order->dry_run) {
+        rpc_request_result(request, result_of(&record));
+        rolling_record_clear(&record);
+        return;
+    }
+
+    struct rolling *rolling = malloc(sizeof *rolling);
+    if (!rolling) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+        rolling_record_clear(&record);
+        return;
+    }
+    *rolling = (struct rolling){
+        .part = part,
+        .request = request,
+        .record = record,
+        .since_ms = clock_now_ms(),
+    };
+    part->rolling = rolling;
+
+    if (order->restarted) {
+        /* A write would now hide that another host has taken over meanwhile. */
+        rpc_request_on_gone(request, on_cancel, rolling);
         wake(rolling, RESTART_MS);
-    else
-        confirm_exchange(part->agent, on_exchanged, rolling);
+    } else {
+        claim_work(rolling);
+    }
+}
+
+void
+rolling_on_call(struct rpc_request *request, json_t *args, void *part)
+{
+    const struct rolling_order order = rolling_order_parse(args);
+    begin(part, request, &order);
 }
 
 void
 rolling_on_upgrade(struct rpc_request *request, json_t *args, void *part)
 {
-    json_auto_t *marked = json_copy(args);
-    json_object_set_new(marked, "upgrade", json_true());
-    rolling_on_call(request, marked, part);
+    struct rolling_order order = rolling_order_parse(args);
+    order.upgrade = true;
+    begin(part, request, &order);
 }

@@ -3,8 +3,11 @@
 
 #include <string.h>
 
-static const char *const names[ROLLING_PHASES] = { "evacuate", "work",    "return", "reopen",
-                                                   "check",    "install", "health" };
+static const char *const names[ROLLING_PHASES] = {
+    [ROLLING_EVACUATE] = "evacuate", [ROLLING_WORK] = "work",   [ROLLING_RETURN] = "return",
+    [ROLLING_REOPEN] = "reopen",     [ROLLING_CHECK] = "check", [ROLLING_INSTALL] = "install",
+    [ROLLING_HEALTH] = "health",
+};
 
 static enum rolling_action
 enter(enum rolling_phase *phase, enum rolling_phase next)
@@ -18,14 +21,17 @@ step_work(enum rolling_phase *phase, const struct rolling_view *view)
 {
     if (!view->uses_hook)
         return view->in_maintenance ? ROLLING_DO_WAIT : enter(phase, ROLLING_RETURN);
+
     if (view->outcome == ROLLING_SUCCEEDED)
         return enter(phase, ROLLING_RETURN);
     if (view->outcome == ROLLING_HOOK_BUSY)
         return ROLLING_DO_ASK_HOOK;
+
     /* If somebody has ended the maintenance, the host may have guests again. */
     return view->in_maintenance ? ROLLING_DO_RUN_HOOK : enter(phase, ROLLING_EVACUATE);
 }
 
+/* CHECK and INSTALL each run a hook until it has succeeded; HEALTH only waits. */
 static enum rolling_action
 step_upgrade(enum rolling_phase *phase, const struct rolling_view *view)
 {
@@ -35,6 +41,7 @@ step_upgrade(enum rolling_phase *phase, const struct rolling_view *view)
         return ROLLING_DO_NEXT_HOST;
     if (*phase == ROLLING_INSTALL)
         return enter(phase, ROLLING_HEALTH);
+
     if (!view->has_volumes || !view->is_healthy)
         return ROLLING_DO_WAIT;
     if (view->must_reboot)
@@ -47,12 +54,14 @@ enum rolling_action
 rolling_step(enum rolling_phase *phase, const struct rolling_view *view)
 {
     bool succeeded = view->outcome == ROLLING_SUCCEEDED;
+
     if (view->outcome == ROLLING_FAILED)
         return ROLLING_DO_STOP;
     if (view->is_overdue && !succeeded)
         return ROLLING_DO_GIVE_UP;
     if (!view->reachable)
         return ROLLING_DO_WAIT;
+
     switch (*phase) {
     case ROLLING_EVACUATE: /* a report from before the evacuation must not end WORK */
         return succeeded && view->in_maintenance ? enter(phase, ROLLING_WORK) : ROLLING_DO_EVACUATE;

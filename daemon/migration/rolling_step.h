@@ -17,12 +17,12 @@
 
 enum rolling_phase {
     ROLLING_EVACUATE,
-    ROLLING_WORK,   /* the hook runs, or an administrator works and then ends the maintenance */
-    ROLLING_RETURN, /* until the host is back with its volumes */
-    ROLLING_REOPEN,
-    ROLLING_CHECK,
-    ROLLING_INSTALL,
-    ROLLING_HEALTH,
+    ROLLING_WORK,    /* the hook runs, or an administrator works and then ends the maintenance */
+    ROLLING_RETURN,  /* until the host is back with its volumes */
+    ROLLING_REOPEN,  /* its maintenance is ended */
+    ROLLING_CHECK,   /* the host checks and downloads the upgrade */
+    ROLLING_INSTALL, /* it installs the packages while its guests run */
+    ROLLING_HEALTH,  /* until it has its volumes and no new critical alarm */
     ROLLING_PHASES,
 };
 
@@ -34,13 +34,17 @@ enum rolling_outcome {
     ROLLING_FAILED,
 };
 
+/* What a step knows about the task and its present host. */
 struct rolling_view {
-    bool uses_hook;
-    bool reachable; /* the following two are current */
-    bool in_maintenance, has_volumes;
+    bool uses_hook; /* a program works on the empty host, not an administrator */
+    bool reachable; /* if not, what the host has reported is not current */
+    bool in_maintenance;
+    bool has_volumes; /* all that it had before the work */
     enum rolling_outcome outcome;
-    bool upgrades, must_reboot, is_healthy;
-    bool is_overdue; /* the host has had its time for this phase */
+    bool upgrades;    /* the task is an upgrade */
+    bool must_reboot; /* says the installation that has just ended */
+    bool is_healthy;  /* it has no new critical alarm, and has had time to report one */
+    bool is_overdue;  /* the host has had its time for this phase */
 };
 
 enum rolling_action {
@@ -49,12 +53,13 @@ enum rolling_action {
     ROLLING_DO_RUN_HOOK,
     ROLLING_DO_ASK_HOOK,
     ROLLING_DO_REOPEN,
-    ROLLING_DO_STORE, /* the phase has changed */
-    ROLLING_DO_NEXT_HOST,
-    ROLLING_DO_STOP,
-    ROLLING_DO_GIVE_UP, /* the host is overdue */
+    ROLLING_DO_STORE,     /* the phase has changed */
+    ROLLING_DO_NEXT_HOST, /* the phase is now the one in which that host begins */
+    ROLLING_DO_STOP,      /* a call has failed */
+    ROLLING_DO_GIVE_UP,   /* the host is overdue */
 };
 
+/* Returns what to do next, and may advance '*phase'. */
 enum rolling_action rolling_step(enum rolling_phase *phase, const struct rolling_view *view);
 
 const char *rolling_phase_name(enum rolling_phase phase);
