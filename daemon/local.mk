@@ -163,6 +163,7 @@ daemon_botellad_SOURCES = \
 	daemon/plan/newcomers.c daemon/plan/newcomers.h \
 	daemon/plan/part_plan.c \
 	daemon/plan/plan.c daemon/plan/plan.h \
+	daemon/plan/reason.c daemon/plan/reason.h \
 	daemon/plan/rehearse.c daemon/plan/rehearse.h \
 	daemon/plan/standby.c daemon/plan/standby.h \
 	daemon/settings/form.c daemon/settings/form.h \

@@ -10,11 +10,10 @@
 #include "daemon/local/guests.h"
 #include "daemon/plan/capacity.h"
 #include "daemon/plan/newcomers.h"
+#include "daemon/plan/reason.h"
 #include "daemon/sites/sites.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_rpc.h"
-#include "migrate/failover.h"
-#include "migrate/placing.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -22,12 +21,22 @@
 
 /* --- guest.start and guest.check -------------------------------------------------------------- */
 
+/*
+ * One call, on its way to the handler of hypervisor/guest_rpc.h:
+ *
+ *      guest.start: read guest.conf -> ask the other sites -> ask this host -> pass_on()
+ *      guest.check: read guest.conf -> ask this host -> ask the other hosts -> pass_on()
+ *
+ * Where a step cannot be taken, the call is passed on at once, and that handler says what is wrong.
+ */
 struct vetting {
     struct guests *guests;
     struct rpc_request *request;
-    json_t *args, *questions;
+    json_t *args;                 /* the request's */
+    json_t *questions;            /* the one about the guest, once its guest.conf has been read */
     json_t *hosts;                /* { HOST: [reason] } */
-    bool check, has_asked;        /* the other sites */
+    bool check;                   /* the call is guest.check */
+    bool has_asked;               /* the other sites */
     char warning[GUEST_WHY_SIZE]; /* for the result of a start */
 };
 
@@ -39,48 +48,70 @@ release(struct vetting *vetting)
     free(vetting);
 }
 
+static bool
+has_willing_host(json_t *hosts)
+{
+    const char *host;
+    json_t *reasons;
+    json_object_foreach(hosts, host, reasons)
+        if (!json_array_size(reasons))
+            return true;
+    return false;
+}
+
+/* Gives a reason from this host's 'own' to all other hosts. */
+static void
+share_reason(json_t *hosts, const json_t *own, json_t *reason)
+{
+    const char *host;
+    json_t *reasons;
+    json_object_foreach(hosts, host, reasons)
+        if (reasons != own)
+            json_array_append(reasons, reason);
+}
+
 /* A guest is good if its definition is, and some host could start it. */
 static void
-on_checked(void *data, const struct rpc_answer *answer)
+amend_check(const struct vetting *vetting, json_t *result)
 {
-    struct vetting *vetting = data;
-    json_t *result = answer->error ? NULL : json_deep_copy(answer->result), *reasons, *reason;
     json_t *errors = json_object_get(result, "errors");
     json_t *own = json_object_get(vetting->hosts, vetting->guests->agent->host.name);
-    bool fits = !own, shared = false;
-    const char *host;
+    bool fits = !own || has_willing_host(vetting->hosts); /* without 'own', nobody was asked */
+    bool is_good = fits;
+    json_t *json;
     size_t i;
-    json_object_foreach(vetting->hosts, host, reasons)
-        fits = fits || !json_array_size(reasons);
-    json_array_foreach(own, i, reason) {
-        bool everywhere = json_is_true(json_object_get(reason, "shared"));
-        shared = shared || everywhere;
-        if ((everywhere || !fits) && !json_array_has_text(errors, json_text(reason, "text")))
-            json_array_append(errors, json_object_get(reason, "text"));
-        json_object_foreach(vetting->hosts, host, reasons)
-            if (everywhere && reasons != own)
-                json_array_append(reasons, reason);
+
+    json_array_foreach(own, i, json) {
+        const struct reason reason = reason_parse(json);
+        if ((reason.shared || !fits) && !json_array_has_text(errors, reason.text))
+            json_array_append(errors, json_object_get(json, "text"));
+        if (reason.shared) {
+            share_reason(vetting->hosts, own, json);
+            is_good = false;
+        }
     }
-    if (shared || !fits)
+
+    if (!is_good)
         json_object_set_new(result, "good", json_false());
     json_object_set(result, "hosts", vetting->hosts);
-    if (answer->error)
-        rpc_request_error(vetting->request, answer->error, "%s", answer->message);
-    else
-        rpc_request_result(vetting->request, result);
-    release(vetting);
 }
 
 static void
-on_started(void *data, const struct rpc_answer *answer)
+on_handled(void *data, const struct rpc_answer *answer)
 {
     struct vetting *vetting = data;
-    json_t *result = answer->error ? NULL : json_deep_copy(answer->result);
-    json_object_set_new(result, "warning", rpc_json_text(vetting->warning));
-    if (answer->error)
+    if (answer->error) {
         rpc_request_error(vetting->request, answer->error, "%s", answer->message);
+        release(vetting);
+        return;
+    }
+
+    json_t *result = json_deep_copy(answer->result);
+    if (vetting->check)
+        amend_check(vetting, result);
     else
-        rpc_request_result(vetting->request, result);
+        json_object_set_new(result, "warning", rpc_json_text(vetting->warning));
+    rpc_request_result(vetting->request, result);
     release(vetting);
 }
 
@@ -98,20 +129,27 @@ pass_on(struct vetting *vetting)
     struct guests *guests = vetting->guests;
     struct rpc_request *request = vetting->request;
     json_t *args = vetting->args;
+
     if (fit_is_stopped(guests->fit)) {
         rpc_request_error(request, -ECANCELED, "botellad is stopping");
         release(vetting);
         return;
     }
-    const struct rpc_callback amend = { vetting->check ? on_checked : on_started, on_progress,
-                                        vetting };
-    if (vetting->check || vetting->warning[0])
-        request = rpc_request_new(rpc_request_verb(request), json_incref(args),
-                                  rpc_request_peer(request), &amend);
-    else
+
+    bool amends_result = vetting->check || vetting->warning[0];
+    if (!amends_result) {
         release(vetting);
-    if (request)
         guest_rpc_handle(request, args, guests->host);
+        return;
+    }
+
+    const struct rpc_callback callback = { .done = on_handled,
+                                           .progress = on_progress,
+                                           .data = vetting };
+    struct rpc_request *inner = rpc_request_new(rpc_request_verb(request), json_incref(args),
+                                                rpc_request_peer(request), &callback);
+    if (inner)
+        guest_rpc_handle(inner, args, guests->host);
 }
 
 static void
@@ -128,8 +166,8 @@ advice(const struct vetting *vetting)
 {
     const json_t *question = json_array_get(vetting->questions, 0);
     const struct inventory_entry *entry = inventory_table_find(vetting->guests->agent->known,
-                                                               json_text(question, "volume"),
-                                                               json_text(question, "guest"));
+                                                               json_str(question, "volume"),
+                                                               json_str(question, "guest"));
     if (!entry || !entry->guest.suspended)
         return "";
     return ". It stays suspended: choose another host with --on, change what it needs with botella "
@@ -138,29 +176,41 @@ advice(const struct vetting *vetting)
 }
 
 static void
+ask_others(struct vetting *vetting)
+{
+    struct fit *fit = vetting->guests->fit;
+    json_auto_t *others = json_array();
+
+    fit_add_candidates(fit, json_str(json_array_get(vetting->questions, 0), "zone"), others);
+    if (fit_ask(fit, FIT_CHECK, vetting->questions, others, on_others, vetting))
+        pass_on(vetting);
+}
+
+static void
 on_own(void *arg, json_t *answers)
 {
     struct vetting *vetting = arg;
-    struct guests *guests = vetting->guests;
-    const char *guest = json_text(vetting->args, "guest"), *self = guests->agent->host.name;
-    char why[2 * GUEST_WHY_SIZE];
+    const char *guest = json_str(vetting->args, "guest");
+    const char *self = vetting->guests->agent->host.name;
+
     json_object_update(vetting->hosts, json_object_get(answers, guest));
+    if (vetting->check) {
+        ask_others(vetting);
+        return;
+    }
+
+    char why[2 * GUEST_WHY_SIZE];
     int error = fit_refusal(json_object_get(vetting->hosts, self), guest, self, why, sizeof why);
-    if (error && !vetting->check) {
+    if (error) {
         rpc_request_error(vetting->request, error, "%s%s", why, advice(vetting));
         release(vetting);
         return;
     }
-    json_t *others = json_array();
-    fit_add_candidates(guests->fit, json_str(json_array_get(vetting->questions, 0), "zone"),
-                       others);
-    if (!vetting->check ||
-        fit_ask(guests->fit, FIT_CHECK, vetting->questions, others, on_others, vetting))
-        pass_on(vetting);
-    json_decref(others);
+    pass_on(vetting);
 }
 
-/* Whether a start is refused for a reason that says more than the feasibility check would. */
+/* Whether the guest is up, or a host that responds holds it.  The handler's refusal of a start
+ * then says more than the feasibility check would. */
 static bool
 has_host(struct guests *guests, const struct volume *volume, const struct guest *guest)
 {
@@ -168,8 +218,11 @@ has_host(struct guests *guests, const struct volume *volume, const struct guest 
     const struct inventory_entry *entry = inventory_table_find(table, volume->uuid,
                                                                guest_name(guest));
     const char *owner = entry ? inventory_owner(table, entry) : NULL;
-    return !guest_is_down(guest) || (owner && inventory_holds(table, entry, owner) &&
-                                     inventory_table_host(table, owner)->reachable);
+
+    if (!guest_is_down(guest))
+        return true;
+    return owner && inventory_holds(table, entry, owner) &&
+           inventory_table_host(table, owner)->reachable;
 }
 
 static void on_look(void *arg);
@@ -192,9 +245,30 @@ on_sites_asked(void *arg, int error, const char *why)
         look_at(vetting);
         return;
     }
+
     rpc_request_error(vetting->request, error, "guest %s: %s", json_text(vetting->args, "guest"),
                       why);
     release(vetting);
+}
+
+/* Whether 'look' has found the definition of a guest 'name' that could be started. */
+static bool
+is_startable(const struct guest_look *look, const char *name)
+{
+    return !look->error && !look->conf_error && !look->not_raw && !look->conf.is_template &&
+           strcmp(look->conf.name, name) == 0;
+}
+
+static void
+ask_self(struct vetting *vetting, const struct volume *volume, const struct guest_conf *conf)
+{
+    struct guests *guests = vetting->guests;
+    json_auto_t *self = json_pack("[s]", guests->agent->host.name);
+
+    capacity_warn(guests, conf->memory_bytes, vetting->warning, sizeof vetting->warning);
+    json_array_append_new(vetting->questions, fit_question(volume, conf, NULL));
+    if (fit_ask(guests->fit, FIT_START, vetting->questions, self, on_own, vetting))
+        pass_on(vetting);
 }
 
 static void
@@ -202,47 +276,65 @@ on_look(void *arg)
 {
     struct vetting *vetting = arg;
     struct guests *guests = vetting->guests;
-    const char *name = json_text(vetting->args, "guest");
-    const struct guest_look *look = NULL;
-    char why[GUEST_WHY_SIZE];
+    const char *name = json_str(vetting->args, "guest");
     struct guest *guest = NULL;
-    if (!guest_get(guests->host, name, rpc_args_text(vetting->args, "volume"), &guest, why,
-                   sizeof why))
-        look = guest_host_looked(guests->host, guest_volume(guest), name);
-    const struct volume *volume = look ? guests_volume_of(guests, guest) : NULL;
-    if (!volume || look->error || look->conf_error || look->not_raw || look->conf.is_template ||
-        strcmp(look->conf.name, name) != 0 ||
-        (!vetting->check && has_host(guests, volume, guest))) {
+    char why[GUEST_WHY_SIZE];
+
+    if (guest_get(guests->host, name, rpc_args_text(vetting->args, "volume"), &guest, why,
+                  sizeof why)) {
         pass_on(vetting);
         return;
     }
-    if (!vetting->check && !vetting->has_asked &&
-        sites_ask_start(guests->agent, volume, &look->conf, on_sites_asked, vetting))
-        return;
-    capacity_warn(guests, look->conf.memory_bytes, vetting->warning, sizeof vetting->warning);
-    json_t *self = json_pack("[s]", guests->agent->host.name);
-    json_array_append_new(vetting->questions, fit_question(volume, &look->conf, NULL));
-    if (fit_ask(guests->fit, FIT_START, vetting->questions, self, on_own, vetting))
+
+    const struct guest_look *look = guest_host_looked(guests->host, guest_volume(guest), name);
+    const struct volume *volume = guests_volume_of(guests, guest);
+    if (!look || !volume || !is_startable(look, name)) {
         pass_on(vetting);
-    json_decref(self);
+        return;
+    }
+
+    bool starts = !vetting->check;
+    if (starts && has_host(guests, volume, guest)) {
+        pass_on(vetting);
+        return;
+    }
+    if (starts && !vetting->has_asked) {
+        /* 'look' does not outlast this callback, so on_sites_asked() reads the guest again. */
+        if (sites_ask_start(guests->agent, volume, &look->conf, on_sites_asked, vetting))
+            return;
+    }
+
+    ask_self(vetting, volume, &look->conf);
 }
 
 static void
 on_start_or_check(struct rpc_request *request, json_t *args, void *data)
 {
     struct guests *guests = data;
-    const char *const names[] = { rpc_args_text(args, "guest") };
+    const char *name = rpc_args_text(args, "guest");
     const char *named = rpc_args_text(args, "volume");
     const struct volume *volume = named ? volumes_find(guests->agent->volumes, named) : NULL;
-    const struct guest *known = names[0] ? guest_find(guests->host, names[0]) : NULL;
+    const struct guest *known = name ? guest_find(guests->host, name) : NULL;
     bool check = strcmp(rpc_request_verb(request), "guest.check") == 0;
-    bool needless = !names[0] || (named && !volume) || (!check && known && !guest_is_down(known));
-    struct vetting *vetting = needless ? NULL : malloc(sizeof *vetting);
+
+    bool is_unknown = !name || (named && !volume);
+    bool is_started_already = !check && known && !guest_is_down(known);
+    struct vetting *vetting = NULL;
+    if (!is_unknown && !is_started_already)
+        vetting = malloc(sizeof *vetting);
     if (!vetting) {
         guest_rpc_handle(request, args, guests->host);
         return;
     }
-    *vetting = (struct vetting){ guests, request, args, json_array(), json_object(), check };
+
+    *vetting = (struct vetting){
+        .guests = guests,
+        .request = request,
+        .args = args,
+        .questions = json_array(),
+        .hosts = json_object(),
+        .check = check,
+    };
     if (volume)
         json_object_set_new(args, "volume", json_string(volume->mount_point));
     look_at(vetting);
@@ -271,6 +363,7 @@ on_plan(struct rpc_request *request, json_t *args, void *data)
 {
     struct guests *guests = data;
     const char *host = rpc_args_text(args, "host");
+
     if (host && !roster_find(guests->agent->host.roster, host))
         rpc_request_error(request, -ENOENT, "there is no host %.64s in the cluster", host);
     else if (!is_meant(args, guests->agent->host.name))
@@ -279,40 +372,64 @@ on_plan(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -ENOMEM, "out of memory");
 }
 
+/* Whether each guest that is to be restarted has a host for that. */
+static bool
+is_complete(const json_t *specs)
+{
+    for (size_t i = 0; i < json_array_size(specs); i++) {
+        const json_t *spec = json_array_get(specs, i);
+        if (json_flag(spec, "restart") && !rpc_args_text(spec, "to"))
+            return false;
+    }
+    return true;
+}
+
 static json_t *
 merge_plans(json_t *parts, json_t *unreachable, const json_t *args)
 {
-    json_t *hosts = json_array(), *silent = json_array(), *part, *item;
-    const char *host;
+    json_t *hosts = json_array();
     bool all_ok = true;
-    size_t i;
+    const char *host;
+    json_t *part;
     json_object_foreach(parts, host, part) {
-        bool ok = true;
-        json_array_foreach(part, i, item)
-            ok = ok &&
-                 (rpc_args_text(item, "to") || !json_is_true(json_object_get(item, "restart")));
+        bool ok = is_complete(part);
         all_ok = all_ok && ok;
         if (is_meant(args, host))
             json_array_append_new(hosts, json_pack("{s:s, s:b, s:O}", "host", host, "ok", ok,
                                                    "guests", part));
     }
-    json_array_foreach(unreachable, i, item)
-        if (is_meant(args, json_string_value(item)))
-            json_array_append(silent, item);
+
+    json_t *silent = json_array();
+    json_t *name;
+    size_t i;
+    json_array_foreach(unreachable, i, name)
+        if (is_meant(args, json_string_value(name)))
+            json_array_append(silent, name);
+
     return json_pack("{s:b, s:o, s:o}", "ok", all_ok, "hosts", hosts, "unreachable", silent);
 }
 
 int
 plan_add_verbs(struct guests *guests)
 {
+    static const struct {
+        const char *call;
+        rpc_handler *handler;
+    } verbs[] = {
+        { "guest.start", on_start_or_check },
+        { "guest.check", on_start_or_check },
+        { "site.fit", newcomers_on_call },
+    };
     struct agent *agent = guests->agent;
-    int error = rpc_verbs_add(agent->verbs, "guest.start", on_start_or_check, guests);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "guest.check", on_start_or_check, guests);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "site.fit", newcomers_on_call, guests);
-    if (!error)
-        error = capacity_open(guests);
-    return error ? error
-                 : calls_add_merged(agent->calls, "failover.plan", on_plan, guests, merge_plans);
+
+    for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
+        int error = rpc_verbs_add(agent->verbs, verbs[i].call, verbs[i].handler, guests);
+        if (error)
+            return error;
+    }
+
+    int error = capacity_open(guests);
+    if (error)
+        return error;
+    return calls_add_merged(agent->calls, "failover.plan", on_plan, guests, merge_plans);
 }

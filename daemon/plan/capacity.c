@@ -4,7 +4,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/scope.h"
-#include "base/table.h"
+#include "base/json_member.h"
 #include "base/text.h"
 #include "base/writer.h"
 #include "daemon/local/guests.h"
@@ -16,11 +16,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define MEMORY_NAME "guest-memory"
-#define PRESTART_NAME "prestart-memory"
+/* Two files in STATE_DIR hold the settings. */
+#define MEMORY_NAME "guest-memory"      /* for all guests; missing: automatic */
+#define PRESTART_NAME "prestart-memory" /* a standby's budget for prestarted QEMUs */
 #define MEMORY_MIN (16ull << 20)
 #define MEMORY_MAX (1ull << 50)
-#define UNSET "unset" /* in that file, instead of a size */
+#define UNSET "unset" /* in MEMORY_NAME, instead of a size: the host may overcommit */
 
 static const char *
 memory_path(const struct host *host, char to[HOST_PATH_SIZE + 16])
@@ -48,6 +49,7 @@ load_memory(struct guests *guests)
     CLEANUP_FREE char *text = NULL;
     uint64_t bytes = 0;
     size_t size;
+
     guests->may_overcommit = false;
     if (file_read(memory_path(&guests->agent->host, path), 64, &text, &size) == 0) {
         text[strcspn(text, "\n")] = '\0';
@@ -63,9 +65,15 @@ load_memory(struct guests *guests)
 static bool
 parse_budget(const char *text, uint64_t *ret_bytes)
 {
-    *ret_bytes = strcmp(text, "auto") == 0 ? STANDBY_BUDGET_BYTES : 0;
-    return *ret_bytes || strcmp(text, "off") == 0 ||
-           (strlen(text) < 32 && parse_memory(text, ret_bytes));
+    if (strcmp(text, "auto") == 0) {
+        *ret_bytes = STANDBY_BUDGET_BYTES;
+        return true;
+    }
+    if (strcmp(text, "off") == 0) {
+        *ret_bytes = 0;
+        return true;
+    }
+    return strlen(text) < 32 && parse_memory(text, ret_bytes);
 }
 
 static void
@@ -75,10 +83,12 @@ load_budget(struct guests *guests)
     CLEANUP_FREE char *text = NULL;
     uint64_t bytes;
     size_t size;
+
     guests->fit->standby.budget_bytes = STANDBY_BUDGET_BYTES;
     host_path(guests->agent->host.state_dir, PRESTART_NAME, path, sizeof path);
     if (file_read(path, 64, &text, &size))
         return;
+
     text[strcspn(text, "\n")] = '\0';
     if (parse_budget(text, &bytes))
         guests->fit->standby.budget_bytes = bytes;
@@ -93,6 +103,7 @@ set_budget(struct guests *guests, struct rpc_request *request, const char *text)
     const struct host *host = &guests->agent->host;
     char path[HOST_PATH_SIZE + 16];
     uint64_t bytes;
+
     if (!parse_budget(text, &bytes)) {
         rpc_request_error(request, -EINVAL,
                           "--prestart: \"%.64s\" is not auto, off or a size from 16M to 1024T",
@@ -104,13 +115,39 @@ set_budget(struct guests *guests, struct rpc_request *request, const char *text)
                           host->name);
         return false;
     }
+
     host_path(host->state_dir, PRESTART_NAME, path, sizeof path);
     int error = writer_replace(path, text, 0644, WRITER_PROMISED);
-    if (error)
+    if (error) {
         rpc_request_error(request, error, "%s cannot be changed: %s", path, bot_strerror(error));
+        return false;
+    }
+    guests->fit->standby.budget_bytes = bytes;
+    return true;
+}
+
+/* 'bytes' of 0 means automatic.  Returns false after answering 'request' with an error. */
+static bool
+change_memory(struct guests *guests, struct rpc_request *request, uint64_t bytes)
+{
+    char path[HOST_PATH_SIZE + 16];
+    char text[32];
+    memory_path(&guests->agent->host, path);
+    snprintf(text, sizeof text, "%llu\n", (unsigned long long)bytes);
+
+    int error;
+    if (bytes)
+        error = writer_replace(path, text, 0644, WRITER_PROMISED);
     else
-        guests->fit->standby.budget_bytes = bytes;
-    return !error;
+        error = writer_remove(path, WRITER_PROMISED);
+    if (error) {
+        rpc_request_error(request, error, "%s cannot be changed: %s", path, bot_strerror(error));
+        return false;
+    }
+
+    guests->may_overcommit = false;
+    set_memory(guests, bytes);
+    return true;
 }
 
 static void
@@ -118,31 +155,21 @@ on_capacity(struct rpc_request *request, json_t *args, void *data)
 {
     struct guests *guests = data;
     const char *size = rpc_args_text(args, "size");
-    char path[HOST_PATH_SIZE + 16], text[32];
+    const char *prestart = rpc_args_text(args, "prestart");
+
     uint64_t bytes = 0;
-    int error = 0;
     if (size && strcmp(size, "auto") != 0 && !parse_memory(size, &bytes)) {
         rpc_request_error(request, -EINVAL,
                           "\"%.64s\" is neither auto nor a size from 16M to 1024T, such as 256G",
                           size);
         return;
     }
-    if (rpc_args_text(args, "prestart") &&
-        !set_budget(guests, request, json_text(args, "prestart")))
+
+    if (prestart && !set_budget(guests, request, prestart))
         return;
-    snprintf(text, sizeof text, "%llu\n", (unsigned long long)bytes);
-    memory_path(&guests->agent->host, path);
-    if (size)
-        error = bytes ? writer_replace(path, text, 0644, WRITER_PROMISED)
-                      : writer_remove(path, WRITER_PROMISED);
-    if (error) {
-        rpc_request_error(request, error, "%s cannot be changed: %s", path, bot_strerror(error));
+    if (size && !change_memory(guests, request, bytes))
         return;
-    }
-    if (size) {
-        guests->may_overcommit = false;
-        set_memory(guests, bytes);
-    }
+
     json_t *result = failover_capacity(guests->failover);
     json_object_set_new(result, "host", json_string(guests->agent->host.name));
     json_object_set_new(result, "automatic", json_boolean(!guests->memory_is_set));
@@ -171,9 +198,11 @@ void
 capacity_upgrade(const struct host *host)
 {
     char path[HOST_PATH_SIZE + 16];
-    if (!has_state_file(host, "events.jsonl") || has_state_file(host, "events.seq") ||
-        has_state_file(host, MEMORY_NAME))
+    bool was_first_release = has_state_file(host, "events.jsonl") &&
+                             !has_state_file(host, "events.seq");
+    if (!was_first_release || has_state_file(host, MEMORY_NAME))
         return;
+
     int error = file_replace(memory_path(host, path), UNSET "\n", strlen(UNSET "\n"), 0644);
     if (error)
         log_warn("cannot write %s: %s; this host does not overcommit memory", path,
@@ -196,8 +225,10 @@ capacity_check(struct guests *guests, uint64_t bytes, char *why, size_t why_size
     char sizes[3][32];
     measure(guests, &all, &used);
     uint64_t left = all > used ? all - used : 0;
+
     if (bytes <= left || guests->may_overcommit)
         return 0;
+
     snprintf(why, why_size,
              "not enough memory: it needs %s, and %s of %s are free (see botella host capacity %s)",
              text_format_size(bytes, sizes[0], sizeof sizes[0]),

@@ -8,10 +8,8 @@
 #include "base/text.h"
 #include "daemon/plan/plan.h"
 #include "migrate/failover.h"
-#include "migrate/placing.h"
 
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -19,36 +17,29 @@
 struct fit_round {
     struct fit_round *next;
     struct fit *fit;
-    json_t *answers;
-    unsigned open; /* calls */
+    json_t *answers; /* { GUEST: { HOST: [reason] } } */
+    unsigned open;   /* calls, and one more while fit_ask() is still sending them */
     qb_loop_timer_handle timer;
     fit_answered *done;
     void *arg;
 };
 
+/* One call of guest.fit. */
 struct call {
     struct fit_round *round;
     char host[ROSTER_NAME_SIZE];
     json_t *questions;
 };
 
-json_t *
-fit_add_reason(json_t *reasons, const char *check, int error, const char *format, ...)
-{
-    char text[GUEST_WHY_SIZE];
-    va_list list;
-    va_start(list, format);
-    vsnprintf(text, sizeof text, format, list);
-    va_end(list);
-    json_t *reason = json_pack("{s:s, s:o, s:i}", "check", check, "text", rpc_json_text(text),
-                               "error", error);
-    return json_array_append_new(reasons, reason) ? NULL : reason;
-}
-
 const char *
 fit_purpose_name(enum fit_purpose purpose)
 {
-    static const char *const names[] = { "start", "check", "migrate", "failover" };
+    static const char *const names[] = {
+        [FIT_START] = "start",
+        [FIT_CHECK] = "check",
+        [FIT_MIGRATE] = "migrate",
+        [FIT_FAILOVER] = "failover",
+    };
     return names[purpose];
 }
 
@@ -70,18 +61,14 @@ fit_question(const struct volume *volume, const struct guest_conf *conf,
 int
 fit_refusal(const json_t *reasons, const char *guest, const char *host, char *why, size_t why_size)
 {
-    const json_t *reason;
-    size_t i;
     if (!json_array_size(reasons))
         return 0;
+
     snprintf(why, why_size, "host %s cannot run guest %s", host, guest);
-    json_array_foreach(reasons, i, reason) {
-        size_t length = strlen(why);
-        snprintf(why + length, why_size - length, "%s %s", i ? ";" : ":",
-                 json_text(reason, "text"));
-    }
-    long long error = json_number(json_array_get(reasons, 0), "error");
-    return error < 0 && error > INT32_MIN ? (int)error : BOT_EREFUSED;
+    reason_append_texts(reasons, why, why_size);
+
+    const struct reason first = reason_parse(json_array_get(reasons, 0));
+    return first.error ? first.error : BOT_EREFUSED;
 }
 
 void
@@ -90,11 +77,9 @@ fit_add_candidates(const struct fit *fit, const char *zone, json_t *hosts)
     const struct host *self = &fit->guests->agent->host;
     for (unsigned i = 0; i < self->roster->host_count; i++) {
         const struct roster_host *host = &self->roster->hosts[i];
-        bool wanted = strcmp(host->name, self->name) != 0 &&
-                      (!*zone || roster_zones_have(&host->zones, zone));
-        for (size_t n = 0; wanted && n < json_array_size(hosts); n++)
-            wanted = strcmp(json_string_value(json_array_get(hosts, n)), host->name) != 0;
-        if (wanted)
+        bool is_other = strcmp(host->name, self->name) != 0;
+        bool is_in_zone = !*zone || roster_zones_have(&host->zones, zone);
+        if (is_other && is_in_zone && !json_array_has_text(hosts, host->name))
             json_array_append_new(hosts, json_string(host->name));
     }
 }
@@ -110,10 +95,13 @@ reasons_of(const struct fit_round *round, const json_t *question, const char *ho
 static void
 end_round(void *data)
 {
-    struct fit_round *round = data, **link = &round->fit->rounds;
+    struct fit_round *round = data;
+
+    struct fit_round **link = &round->fit->rounds;
     while (*link != round)
         link = &(*link)->next;
     *link = round->next;
+
     round->timer = 0;
     round->done(round->arg, round->answers);
     json_decref(round->answers);
@@ -131,7 +119,10 @@ static void
 note_prestart(const struct call *call, const char *guest, json_t *told)
 {
     json_t *all = call->round->fit->prestarts;
-    if (told && !json_object_get(all, guest))
+    if (!told)
+        return;
+
+    if (!json_object_get(all, guest))
         json_object_set_new(all, guest, json_object());
     json_object_set(json_object_get(all, guest), call->host, told);
 }
@@ -140,21 +131,25 @@ static void
 on_answer(void *data, const struct rpc_answer *answer)
 {
     CLEANUP_FREE struct call *call = data;
-    const json_t *all = json_object_get(answer->result, "reasons"), *question;
+    const json_t *all = json_object_get(answer->result, "reasons");
+    const json_t *prestarts = json_object_get(answer->result, "prestarts");
+    const json_t *question;
     size_t i;
+
     json_array_foreach(call->questions, i, question) {
         json_t *reasons = reasons_of(call->round, question, call->host);
-        note_prestart(call, json_text(question, "guest"),
-                      json_array_get(json_object_get(answer->result, "prestarts"), i));
+        note_prestart(call, json_str(question, "guest"), json_array_get(prestarts, i));
         if (!answer->error)
             json_array_extend(reasons, json_array_get(all, i));
-        else if (answer->error != -ENOSYS)
-            fit_add_reason(reasons, "reachability", -ENOTCONN, "host %s cannot be reached: %s",
-                           call->host, answer->message);
+        else if (answer->error != -ENOSYS) /* a host that is too old to be asked */
+            reason_add(reasons, REASON_REACHABILITY, -ENOTCONN, "host %s cannot be reached: %s",
+                       call->host, answer->message);
     }
+
     if (!answer->error)
         failover_capacity_told(call->round->fit->guests->failover, call->host,
                                json_object_get(answer->result, "capacity"));
+
     json_decref(call->questions);
     close_call(call->round);
 }
@@ -169,12 +164,13 @@ send_batch(struct fit_round *round, enum fit_purpose purpose, const char *host, 
         json_decref(questions);
         return;
     }
+
     *call = (struct call){ .round = round, .questions = questions };
     snprintf(call->host, sizeof call->host, "%s", host);
     const struct rpc_callback callback = { .done = on_answer, .data = call };
     json_t *args = json_pack("{s:s, s:s, s:O}", "purpose", fit_purpose_name(purpose), "volume",
-                             json_text(json_array_get(questions, 0), "volume"), "guests",
-                             questions);
+                             json_str(json_array_get(questions, 0), "volume"), "guests", questions);
+
     round->open++;
     if (strcmp(host, agent->host.name) == 0) {
         const struct rpc_peer self = { .kind = RPC_PEER_LOCAL };
@@ -183,11 +179,12 @@ send_batch(struct fit_round *round, enum fit_purpose purpose, const char *host, 
             fit_on_call(request, args, round->fit);
         return;
     }
+
     /* The callee waits for its files by its own latency, which may be higher than ours. */
     uint64_t timeout_ms = array_time_latency_ms() ? RPC_PATIENT_MS : FIT_ASK_MS;
     int error = agent_call_host(agent, host, "guest.fit", args, timeout_ms, &callback);
     if (error)
-        on_answer(call, &(struct rpc_answer){ -ENOTCONN, bot_strerror(error), NULL });
+        on_answer(call, &(struct rpc_answer){ .error = -ENOTCONN, .message = bot_strerror(error) });
 }
 
 /* Adds what can be seen from here.  Returns whether the host is to be asked. */
@@ -197,33 +194,38 @@ judge_from_here(const struct fit *fit, const json_t *question, const char *name,
     const struct agent *agent = fit->guests->agent;
     const struct roster_host *host = roster_find(agent->host.roster, name);
     const char *zone = json_str(question, "zone");
+
     if (strcmp(name, agent->host.name) == 0)
         return true;
+
     if (!host)
-        fit_add_reason(reasons, "reachability", -ENOENT, "there is no host %s", name);
+        reason_add(reasons, REASON_REACHABILITY, -ENOENT, "there is no host %s", name);
     else if (*zone && !roster_zones_have(&host->zones, zone))
-        fit_add_reason(reasons, "zone", BOT_EZONE, "host %s is not in zone %s", name, zone);
+        reason_add(reasons, REASON_ZONE, BOT_EZONE, "host %s is not in zone %s", name, zone);
     else if (!agent_is_connected(agent, name) || agent_is_silent(agent, name))
-        fit_add_reason(reasons, "reachability", -ENOTCONN, "host %s cannot be reached", name);
+        reason_add(reasons, REASON_REACHABILITY, -ENOTCONN, "host %s cannot be reached", name);
     else if (failover_quarantined_ns(fit->guests->failover, name))
-        fit_add_reason(reasons, "quarantine", BOT_EREFUSED,
-                       "host %s is in quarantine; after fixing the cause: botella host release %s",
-                       name, name);
+        reason_add(reasons, REASON_QUARANTINE, BOT_EREFUSED,
+                   "host %s is in quarantine; after fixing the cause: botella host release %s",
+                   name, name);
     return !json_array_size(reasons);
 }
 
 static void
 ask_host(struct fit_round *round, enum fit_purpose purpose, json_t *questions, const char *host)
 {
-    json_t *batches = json_object(), *question, *batch;
+    json_t *batches = json_object(); /* { VOLUME: [question] } that have not been sent yet */
+    json_t *question, *batch;
     const char *volume;
     size_t i;
+
     json_array_foreach(questions, i, question) {
         json_t *of_guest = json_object_get(round->answers, json_str(question, "guest"));
         json_object_set_new(of_guest, host, json_array());
         if (!judge_from_here(round->fit, question, host, json_object_get(of_guest, host)))
             continue;
-        volume = json_text(question, "volume");
+
+        volume = json_str(question, "volume");
         if (!json_object_get(batches, volume))
             json_object_set_new(batches, volume, json_array());
         batch = json_object_get(batches, volume);
@@ -233,6 +235,7 @@ ask_host(struct fit_round *round, enum fit_purpose purpose, json_t *questions, c
             json_object_del(batches, volume);
         }
     }
+
     json_object_foreach(batches, volume, batch)
         send_batch(round, purpose, host, json_incref(batch));
     json_decref(batches);
@@ -242,24 +245,38 @@ int
 fit_ask(struct fit *fit, enum fit_purpose purpose, json_t *questions, const json_t *hosts,
         fit_answered *done, void *arg)
 {
-    struct fit_round *round = fit->stopped ? NULL : malloc(sizeof *round);
+    if (fit->stopped)
+        return -ECANCELED;
+
+    struct fit_round *round = malloc(sizeof *round);
+    if (!round)
+        return -ENOMEM;
+    *round = (struct fit_round){
+        .next = fit->rounds,
+        .fit = fit,
+        .answers = json_object(),
+        .open = 1,
+        .done = done,
+        .arg = arg,
+    };
+    fit->rounds = round;
+
     const json_t *item;
     size_t i;
-    if (!round)
-        return fit->stopped ? -ECANCELED : -ENOMEM;
-    *round = (struct fit_round){ fit->rounds, fit, json_object(), 1, .done = done, .arg = arg };
-    fit->rounds = round;
     json_array_foreach(questions, i, item)
         json_object_set_new(round->answers, json_str(item, "guest"), json_object());
     json_array_foreach(hosts, i, item)
         ask_host(round, purpose, questions, json_string_value(item));
-    if (purpose == FIT_START && round->open == 1)
+
+    bool all_answered = round->open == 1;
+    if (purpose == FIT_START && all_answered)
         end_round(round);
     else
         close_call(round);
     return 0;
 }
 
+/* One fit_ask_migration(). */
 struct single {
     char guest[GUEST_NAME_SIZE], host[ROSTER_NAME_SIZE];
     fit_done *done;
@@ -280,22 +297,23 @@ int
 fit_ask_migration(struct fit *fit, const struct guest *guest, const char *host, fit_done *done,
                   void *arg)
 {
-    const struct volume *volume = guests_volume_of(fit->guests, guest);
-    json_t *question = volume ? plan_question(fit->guests->plan, guest, FIT_MIGRATE) : NULL;
+    json_auto_t *questions = json_array();
+    if (guests_volume_of(fit->guests, guest))
+        json_array_append_new(questions, plan_question(fit->guests->plan, guest, FIT_MIGRATE));
+
+    json_auto_t *hosts = json_pack("[s]", host);
+    if (!hosts)
+        return -ENOMEM;
     struct single *single = malloc(sizeof *single);
-    json_t *questions = json_array(), *hosts = json_pack("[s]", host);
-    int error = single && hosts ? 0 : -ENOMEM;
-    json_array_append_new(questions, question);
-    if (!error) {
-        *single = (struct single){ .done = done, .arg = arg };
-        text_copy(single->guest, guest_name(guest));
-        snprintf(single->host, sizeof single->host, "%s", host);
-        error = fit_ask(fit, FIT_MIGRATE, questions, hosts, on_single, single);
-    }
+    if (!single)
+        return -ENOMEM;
+    *single = (struct single){ .done = done, .arg = arg };
+    text_copy(single->guest, guest_name(guest));
+    snprintf(single->host, sizeof single->host, "%s", host);
+
+    int error = fit_ask(fit, FIT_MIGRATE, questions, hosts, on_single, single);
     if (error)
         free(single);
-    json_decref(questions);
-    json_decref(hosts);
     return error;
 }
 
@@ -307,9 +325,8 @@ fit_open(struct guests *guests, struct fit **ret_fit)
     struct fit *fit = malloc(sizeof *fit);
     if (!fit)
         return -ENOMEM;
-    *fit = (struct fit){ .guests = guests, .cpus = json_object() };
-    fit->standby.known = json_object();
-    fit->prestarts = json_object();
+
+    *fit = (struct fit){ .guests = guests, .cpus = json_object(), .prestarts = json_object() };
     *ret_fit = fit;
     return rpc_verbs_add(guests->agent->peer_verbs, "guest.fit", fit_on_call, fit);
 }
@@ -320,8 +337,10 @@ fit_stop(struct fit *fit)
 {
     if (!fit)
         return;
+
     fit->stopped = true;
     fit_end_exams(fit);
+
     while (fit->rounds) {
         struct fit_round *round = fit->rounds;
         const char *guest, *host;
@@ -329,8 +348,9 @@ fit_stop(struct fit *fit)
         json_object_foreach(round->answers, guest, hosts)
             json_object_foreach(hosts, host, reasons) {
                 json_array_clear(reasons);
-                fit_add_reason(reasons, "reachability", -ECANCELED, "botellad is stopping");
+                reason_add(reasons, REASON_REACHABILITY, -ECANCELED, "botellad is stopping");
             }
+
         agent_timer_stop(fit->guests->agent, &round->timer);
         end_round(round);
     }
@@ -342,7 +362,7 @@ fit_close(struct fit *fit)
     if (!fit)
         return;
     json_decref(fit->cpus);
-    json_decref(fit->standby.known);
+    standby_clear(&fit->standby);
     json_decref(fit->prestarts);
     free(fit);
 }

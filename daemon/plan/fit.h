@@ -5,10 +5,8 @@
  *      check, start, migrate, evacuate, the plan -> fit_ask() -> "guest.fit" -> fit_here.c
  *                                                                                `-> fit_probe.c
  *
- * The answer is a list of *reasons* against it: { check, text, error }.  'check' is one of
- * reachability, maintenance, quarantine, volume, zone, lease, definition, memory, cpu, network,
- * disk, iso, boot, device, rule.  A reason with "shared" holds for every host.  A host that is too
- * old to be asked has only the reasons that the asking host can see.
+ * The answer is a list of *reasons* against it (reason.h).  A host that is too old to be asked has
+ * only the reasons that the asking host can see.
  *
  * Callbacks are called exactly once, from the loop and never from within the call, after at most
  * FIT_ASK_MS; also when botellad stops.  Their JSON is borrowed.
@@ -39,8 +37,9 @@ bool fit_is_stopped(const struct fit *fit);
 /* Forgets which CPU models QEMU has run. */
 void fit_forget_cpus(struct fit *fit);
 
-/* Describes a guest for fit_ask().  'running' is NULL unless it keeps the machine that it has.  If
- * its folder does not exist yet, add "files": the names of those that will be put in place. */
+/* Describes a guest for fit_ask(): { guest, volume, zone, conf, running: { machine, cpu, accel } }.
+ * 'running' is NULL unless it keeps the machine that it has.  If its folder does not exist yet, add
+ * "files": the names of those that will be put in place. */
 json_t *fit_question(const struct volume *volume, const struct guest_conf *conf,
                      const struct qemu_config *running);
 

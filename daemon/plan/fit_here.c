@@ -41,27 +41,39 @@ struct fit_exam {
     struct fit *fit;
     struct rpc_request *request;
     enum fit_purpose purpose;
-    json_t *reasons; /* an array for each guest */
-    json_t *probes;  /* { index, check, what, shared } and what fit_probe() needs */
-    json_t *prestarts;
+    json_t *reasons;   /* for the result: an array for each guest */
+    json_t *prestarts; /* for the result: a standby_asked() for each guest */
+    struct fit_probe *probes;
+    size_t probe_count;
     struct worker *worker;
     qb_loop_timer_handle timer;
 };
 
-/* One guest of it. */
+/* A fit_question() as it has arrived; the pointers are borrowed from it. */
+struct question {
+    const char *guest;      /* what the asking host calls it */
+    const char *definition; /* its guest.conf; NULL: missing */
+    const json_t *files;    /* the names in a folder that does not exist yet; else NULL */
+    bool is_running;        /* it keeps its machine, which the following describe */
+    const char *machine, *cpu, *accel;
+};
+
+/* One guest of a call. */
 struct subject {
     struct fit_exam *exam;
     struct guests *guests;
-    const struct volume *volume;
-    const json_t *running;
-    const json_t *files; /* of a folder that does not exist yet; else NULL */
-    json_t *reasons;
-    struct guest_conf conf;
+    const struct volume *volume; /* NULL: it is not mounted */
+    size_t number;               /* of the question in its call */
+    struct question question;
+    struct guest_conf conf; /* from its definition */
+    json_t *reasons;        /* its array in those of the exam */
 };
 
+/* The work of a thread, which may outlast its exam. */
 struct probing {
     struct fit_exam *exam; /* for the loop only */
-    json_t *probes;        /* the thread's own copy */
+    size_t count;
+    struct fit_probe probes[]; /* the thread's own copy */
 };
 
 static atomic_uint threads;
@@ -83,31 +95,42 @@ static int
 check_rules(struct guests *guests, const struct volume *volume, const struct guest_conf *conf,
             bool placed, char *why, size_t why_size)
 {
-    json_t *spec = placing_spec(conf, volume->uuid, volume->zone);
-    json_t *residents = plan_residents(guests->plan);
-    const json_t *resident, *rival = NULL, *away = NULL, *near = NULL;
+    json_auto_t *spec = placing_spec(conf, volume->uuid, volume->zone);
+    json_auto_t *residents = plan_residents(guests->plan);
+    const json_t *resident;
     size_t i;
+
     /* A migration brings the rules that the guest was started with; they may have changed. */
     json_array_foreach(residents, i, resident)
         if (placed && placing_is_same(spec, resident))
             placing_set_policy(spec, resident);
+
+    const json_t *rival = NULL;        /* runs here, and must be apart from it */
+    const json_t *partner_away = NULL; /* runs elsewhere, and must be together with it */
+    bool has_partner_here = false;
     json_array_foreach(residents, i, resident) {
         bool here = json_says(resident, "host", guests->agent->host.name);
-        if (here && placing_are_related(spec, resident, "apart"))
+        if (here && placing_are_related(spec, resident, "apart")) {
             rival = resident;
-        else if (!placed && placing_are_related(spec, resident, "together"))
-            *(here ? &near : &away) = resident;
+        } else if (!placed && placing_are_related(spec, resident, "together")) {
+            if (here)
+                has_partner_here = true;
+            else
+                partner_away = resident;
+        }
     }
-    if (rival)
+
+    if (rival) {
         snprintf(why, why_size, "it must be apart from guest %s, which runs on host %s",
                  json_text(rival, "guest"), json_text(rival, "host"));
-    else if (away && !near)
+        return BOT_EREFUSED;
+    }
+    if (partner_away && !has_partner_here) {
         snprintf(why, why_size, "it must be together with guest %s, which runs on host %s",
-                 json_text(away, "guest"), json_text(away, "host"));
-    int error = rival || (away && !near) ? BOT_EREFUSED : 0;
-    json_decref(residents);
-    json_decref(spec);
-    return error;
+                 json_text(partner_away, "guest"), json_text(partner_away, "host"));
+        return BOT_EREFUSED;
+    }
+    return 0;
 }
 
 int
@@ -116,56 +139,110 @@ fit_has_room(void *context, const char *mount_point, const struct guest_conf *co
 {
     struct guests *guests = context;
     const struct volume *volume = volumes_find(guests->agent->volumes, mount_point);
-    int error = volume ? check_memory(guests, volume, conf, why, why_size) : 0;
-    if (!error && volume)
-        error = uplinks_check(guests->agent, volume, conf, why, why_size);
-    return error || !volume ? error : check_rules(guests, volume, conf, placed, why, why_size);
+    if (!volume)
+        return 0;
+
+    int error = check_memory(guests, volume, conf, why, why_size);
+    if (error)
+        return error;
+    error = uplinks_check(guests->agent, volume, conf, why, why_size);
+    if (error)
+        return error;
+    return check_rules(guests, volume, conf, placed, why, why_size);
+}
+
+/* --- probes ----------------------------------------------------------------------------------- */
+
+/* Returns the new probe, which is valid until the next one is added, or NULL without memory. */
+static struct fit_probe *
+add_probe(const struct subject *subject, enum fit_probe_kind kind, enum reason_check check,
+          const char *what)
+{
+    struct fit_exam *exam = subject->exam;
+    struct fit_probe *probes = reallocarray(exam->probes, exam->probe_count + 1, sizeof *probes);
+    if (!probes)
+        return NULL;
+    exam->probes = probes;
+
+    struct fit_probe *probe = &probes[exam->probe_count++];
+    *probe = (struct fit_probe){
+        .kind = kind, .guest = subject->number, .check = check, .error = -EAGAIN
+    };
+    snprintf(probe->what, sizeof probe->what, "%s", what);
+    return probe;
+}
+
+/* Returns as add_probe(). */
+static struct fit_probe *
+probe_exists(const struct subject *subject, enum reason_check check, const char *what,
+             const char *path)
+{
+    struct fit_probe *probe = add_probe(subject, FIT_PROBE_EXISTS, check, what);
+    if (probe)
+        snprintf(probe->path, sizeof probe->path, "%s", path);
+    return probe;
+}
+
+static void
+probe_writable(const struct subject *subject, const char *path)
+{
+    struct fit_probe *probe = add_probe(subject, FIT_PROBE_WRITABLE, REASON_DEVICE, path);
+    if (probe)
+        snprintf(probe->path, sizeof probe->path, "%s", path);
+}
+
+static void
+probe_cpu(const struct subject *subject, const char *model, const char *accel)
+{
+    char what[QEMU_CPU_MODEL_SIZE + 32];
+    snprintf(what, sizeof what, "CPU model %s", model);
+
+    struct fit_probe *probe = add_probe(subject, FIT_PROBE_CPU, REASON_CPU, what);
+    if (!probe)
+        return;
+    snprintf(probe->cpu, sizeof probe->cpu, "%s", model);
+    snprintf(probe->accel, sizeof probe->accel, "%s", accel);
+    probe->confined = zones_uses_landlock(subject->guests->agent);
 }
 
 /* --- hardware --------------------------------------------------------------------------------- */
 
-static void
-add_probe(const struct subject *subject, const char *check, const char *what, json_t *probe)
+/* Whether this host is known to run 'model': its whole zone has it, or QEMU has run it here. */
+static bool
+is_proven(const struct subject *subject, const struct qemu_zone *zone, const char *model)
 {
-    json_object_set_new(probe, "index",
-                        json_integer((json_int_t)json_array_size(subject->exam->reasons) - 1));
-    json_object_set_new(probe, "check", json_string(check));
-    json_object_set_new(probe, "what", rpc_json_text(what));
-    json_array_append_new(subject->exam->probes, probe);
+    char common[QEMU_CPU_MODEL_SIZE];
+    snprintf(common, sizeof common, "%s%s", zone->cpu_model ? zone->cpu_model : zone->cpu_name,
+             zone->cpu_flags);
+    return strcmp(model, common) == 0 || json_object_get(subject->exam->fit->cpus, model);
 }
 
 static void
 check_cpu(const struct subject *subject, const struct qemu_zone *zone)
 {
-    const json_t *offer = subject->guests->agent->offer, *running = subject->running;
-    const char *model = running ? json_text(running, "cpu") : subject->conf.cpu_model;
+    const struct question *question = &subject->question;
+    const json_t *offer = subject->guests->agent->offer;
     const char *accel = rpc_args_text(offer, "accel");
+    const char *model = question->is_running ? question->cpu : subject->conf.cpu_model;
     unsigned level = guest_profile(subject->conf.os)->cpu_level;
-    char what[QEMU_CPU_MODEL_SIZE + 32];
-    snprintf(what, sizeof what, "CPU model %s", model);
-    char why[GUEST_WHY_SIZE], common[QEMU_CPU_MODEL_SIZE];
-    snprintf(common, sizeof common, "%s%s", zone->cpu_model ? zone->cpu_model : zone->cpu_name,
-             zone->cpu_flags);
+    char why[GUEST_WHY_SIZE];
+
     if (guests_qemu_can_run(subject->guests->qemu, &subject->conf, why, sizeof why)) {
-        fit_add_reason(subject->reasons, "cpu", BOT_EREFUSED, "%s", why);
-    } else if (running && accel && !json_says(running, "accel", accel)) {
-        fit_add_reason(subject->reasons, "cpu", BOT_EREFUSED,
-                       "it runs with %s, but this host has %s", json_text(running, "accel"), accel);
-    } else if (running && !qemu_offer_has_machine(offer, json_text(running, "machine"))) {
-        fit_add_reason(subject->reasons, "cpu", BOT_EREFUSED,
-                       "this host's QEMU does not have machine type %s",
-                       json_text(running, "machine"));
+        reason_add(subject->reasons, REASON_CPU, BOT_EREFUSED, "%s", why);
+    } else if (question->is_running && accel && strcmp(question->accel, accel) != 0) {
+        reason_add(subject->reasons, REASON_CPU, BOT_EREFUSED,
+                   "it runs with %s, but this host has %s", question->accel, accel);
+    } else if (question->is_running && !qemu_offer_has_machine(offer, question->machine)) {
+        reason_add(subject->reasons, REASON_CPU, BOT_EREFUSED,
+                   "this host's QEMU does not have machine type %s", question->machine);
     } else if (strcmp(model, "zone") == 0) {
         if (level > zone->cpu_level)
-            fit_add_reason(subject->reasons, "cpu", BOT_ECONFIG,
-                           "its os needs a CPU of level x86-64-v%u, but the best model that all "
-                           "hosts of its zone have is %s (see botella host show); set cpu.model",
-                           level, zone->cpu_name);
-    } else if (accel && strcmp(model, common) != 0 &&
-               !json_object_get(subject->exam->fit->cpus, model)) {
-        add_probe(subject, "cpu", what,
-                  json_pack("{s:s, s:s, s:b}", "cpu", model, "accel", accel, "confined",
-                            zones_uses_landlock(subject->guests->agent)));
+            reason_add(subject->reasons, REASON_CPU, BOT_ECONFIG,
+                       "its os needs a CPU of level x86-64-v%u, but the best model that all "
+                       "hosts of its zone have is %s (see botella host show); set cpu.model",
+                       level, zone->cpu_name);
+    } else if (accel && !is_proven(subject, zone, model)) {
+        probe_cpu(subject, model, accel);
     }
 }
 
@@ -173,45 +250,66 @@ static void
 check_networks(const struct subject *subject)
 {
     char why[GUEST_WHY_SIZE];
-    size_t before = json_array_size(subject->reasons);
+    bool has_networks = true;
+
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
         const struct guest_nic *nic = &subject->conf.nics[n];
-        int error = nic->present
-                        ? zones_check_network(subject->guests->agent, subject->volume->zone,
-                                              nic->network, why, sizeof why)
-                        : 0;
-        if (error)
-            fit_add_reason(subject->reasons, "network", error, "nic.%u (network %s): %s", n,
-                           nic->network, why);
+        if (!nic->present)
+            continue;
+
+        int error = zones_check_network(subject->guests->agent, subject->volume->zone, nic->network,
+                                        why, sizeof why);
+        if (error) {
+            reason_add(subject->reasons, REASON_NETWORK, error, "nic.%u (network %s): %s", n,
+                       nic->network, why);
+            has_networks = false;
+        }
     }
-    if (json_array_size(subject->reasons) == before &&
-        uplinks_check(subject->guests->agent, subject->volume, &subject->conf, why, sizeof why))
-        fit_add_reason(subject->reasons, "network", BOT_EREFUSED, "%s", why);
+    if (!has_networks)
+        return;
+
+    if (uplinks_check(subject->guests->agent, subject->volume, &subject->conf, why, sizeof why))
+        reason_add(subject->reasons, REASON_NETWORK, BOT_EREFUSED, "%s", why);
+}
+
+static void
+check_hugepages(const struct subject *subject)
+{
+    const struct guest_conf *conf = &subject->conf;
+    const struct guest *known = guest_find(subject->guests->host, conf->name);
+    bool has_them_already = known && !guest_is_down(known);
+    if (!conf->memory_hugepages || has_them_already)
+        return;
+
+    uint64_t page_bytes = conf->memory_hugepages == GUEST_HUGEPAGES_1G ? 1u << 30 : 2u << 20;
+    char why[GUEST_WHY_SIZE];
+    if (hugepages_check(HUGEPAGES_POOLS, page_bytes, conf->memory_bytes, why, sizeof why))
+        reason_add(subject->reasons, REASON_MEMORY, -ENOMEM, "%s", why);
 }
 
 static void
 check_devices(const struct subject *subject)
 {
     const struct guest_conf *conf = &subject->conf;
-    const struct guest *known = guest_find(subject->guests->host, conf->name);
-    uint64_t page_bytes = conf->memory_hugepages == GUEST_HUGEPAGES_1G ? 1u << 30 : 2u << 20;
-    char list[GUEST_NAME_SIZE], why[GUEST_WHY_SIZE];
-    if (conf->memory_hugepages && (!known || guest_is_down(known)) &&
-        hugepages_check(HUGEPAGES_POOLS, page_bytes, conf->memory_bytes, why, sizeof why))
-        fit_add_reason(subject->reasons, "memory", -ENOMEM, "%s", why);
+    char list[GUEST_NAME_SIZE];
+    char why[GUEST_WHY_SIZE];
+
     text_copy(list, conf->passthrough);
-    for (char *rest = *list ? list : NULL; rest;)
-        if (vfio_group(VFIO_DEVICES, strsep(&rest, ","), why, sizeof why) < 0)
-            fit_add_reason(subject->reasons, "device", -ENODEV, "%s", why);
+    for (char *rest = *list ? list : NULL; rest;) {
+        const char *device = strsep(&rest, ",");
+        if (vfio_group(VFIO_DEVICES, device, why, sizeof why) < 0)
+            reason_add(subject->reasons, REASON_DEVICE, -ENODEV, "%s", why);
+    }
+
     if (conf->firmware == GUEST_FIRMWARE_UEFI)
-        add_probe(subject, "boot", "firmware = uefi needs the package ovmf",
-                  json_pack("{s:s}", "path", qemu_firmware(conf)));
+        probe_exists(subject, REASON_BOOT, "firmware = uefi needs the package ovmf",
+                     qemu_firmware(conf));
     if (conf->tpm)
-        add_probe(subject, "device", "tpm = yes needs the package swtpm: " SWTPM_PROGRAM,
-                  json_pack("{s:s}", "path", SWTPM_PROGRAM));
+        probe_exists(subject, REASON_DEVICE, "tpm = yes needs the package swtpm: " SWTPM_PROGRAM,
+                     SWTPM_PROGRAM);
 }
 
-/* What a start would find out by itself. */
+/* A start would find this out by itself, but the plan must know it beforehand. */
 static void
 check_host(const struct subject *subject)
 {
@@ -219,12 +317,12 @@ check_host(const struct subject *subject)
     bool has_nic = false;
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
         has_nic |= subject->conf.nics[n].present;
-    const char *const paths[] = { agent->host.run_dir, has_nic ? "/dev/net/tun" : NULL,
-                                  json_says(agent->offer, "accel", "kvm") ? "/dev/kvm" : NULL };
-    for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
-        if (paths[i])
-            add_probe(subject, "device", paths[i],
-                      json_pack("{s:s, s:b}", "path", paths[i], "write", true));
+
+    probe_writable(subject, agent->host.run_dir);
+    if (has_nic)
+        probe_writable(subject, "/dev/net/tun");
+    if (json_says(agent->offer, "accel", "kvm"))
+        probe_writable(subject, "/dev/kvm");
 }
 
 /* --- files ------------------------------------------------------------------------------------ */
@@ -240,67 +338,109 @@ is_on_volume(struct volumes *volumes, const char *path)
     return false;
 }
 
-/* The plan asks again and again, and would keep the volumes busy. */
+/* Only a start or a migration looks at files on the volumes.  The plan asks again and again, and
+ * would keep them busy. */
 static void
-need_file(const struct subject *subject, const char *check, const char *key, const char *path)
+need_file(const struct subject *subject, enum reason_check check, const char *key, const char *path)
 {
     enum fit_purpose purpose = subject->exam->purpose;
     bool shared = is_on_volume(subject->guests->agent->volumes, path);
+    if (shared && purpose != FIT_START && purpose != FIT_MIGRATE)
+        return;
+
     char what[GUEST_WHY_SIZE];
     snprintf(what, sizeof what, "%s: %.900s", key, path);
-    if (!shared || purpose == FIT_START || purpose == FIT_MIGRATE)
-        add_probe(subject, check, what,
-                  json_pack("{s:o, s:b}", "path", rpc_json_text(path), "shared", shared));
+    struct fit_probe *probe = probe_exists(subject, check, what, path);
+    if (probe)
+        probe->shared = shared;
 }
 
 /* 'file' is absolute, or in the guest's 'folder'. */
 static void
-need_named(const struct subject *subject, const char *check, const char *key, const char *folder,
-           const char *file)
+need_named(const struct subject *subject, enum reason_check check, const char *key,
+           const char *folder, const char *file)
 {
+    const json_t *files = subject->question.files;
     char path[GUEST_FOLDER_PATH_SIZE];
-    if (!subject->files || *file == '/')
+
+    if (!files || *file == '/')
         need_file(subject, check, key, guest_folder_path(folder, file, path));
-    else if (!json_array_has_text(subject->files, file))
-        fit_add_reason(subject->reasons, check, -ENOENT, "%s: %s is not among its files", key,
-                       file);
+    else if (!json_array_has_text(files, file))
+        reason_add(subject->reasons, check, -ENOENT, "%s: %s is not among its files", key, file);
+}
+
+static void
+check_disks(const struct subject *subject, const char *folder)
+{
+    const struct guest_conf *conf = &subject->conf;
+    const struct guest_look *scan = guest_host_looked(subject->guests->host,
+                                                      subject->volume->mount_point, conf->name);
+
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &conf->disks[n];
+        if (!disk->present)
+            continue;
+
+        char path[GUEST_FOLDER_PATH_SIZE];
+        char key[32];
+        snprintf(key, sizeof key, "disk.%u.%s", n, disk->lun[0] ? "lun" : "file");
+        bool is_local_lun = disk->lun[0] && !strstr(disk->lun, "://");
+        if (is_local_lun) {
+            need_file(subject, REASON_DISK, key, guest_lun_source(disk->lun, path, sizeof path));
+            continue;
+        }
+
+        /* The disks of a running guest cannot be removed, and are slow to look at from here. */
+        if (subject->exam->purpose != FIT_START)
+            continue;
+        bool was_seen = scan && scan->disks[n].there;
+        if (was_seen || json_array_has_text(subject->question.files, disk->file))
+            continue;
+        if (guest_disk_path(folder, conf, n, path, sizeof path) == 0)
+            need_file(subject, REASON_DISK, key, path);
+    }
+}
+
+static void
+check_cdroms(const struct subject *subject, const char *folder)
+{
+    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++) {
+        const struct guest_cdrom *cdrom = &subject->conf.cdroms[n];
+        char key[32];
+        snprintf(key, sizeof key, "cdrom.%u.file", n);
+        if (cdrom->present && cdrom->file[0] && cdrom->media == GUEST_MEDIA_INSERTED)
+            need_named(subject, REASON_ISO, key, folder, cdrom->file);
+    }
 }
 
 static void
 check_files(const struct subject *subject)
 {
     const struct guest_conf *conf = &subject->conf;
-    enum fit_purpose purpose = subject->exam->purpose;
-    char folder[GUEST_PATH_SIZE * 2], path[GUEST_FOLDER_PATH_SIZE], key[32];
-    const struct guest_look *scan = guest_host_looked(subject->guests->host,
-                                                      subject->volume->mount_point, conf->name);
+    char folder[GUEST_PATH_SIZE * 2];
     snprintf(folder, sizeof folder, "%s/vms/%s", subject->volume->mount_point, conf->name);
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
-        const struct guest_disk *disk = &conf->disks[n];
-        snprintf(key, sizeof key, "disk.%u.%s", n, disk->lun[0] ? "lun" : "file");
-        /* The disks of a running guest cannot be removed, and are slow to look at from here. */
-        if (disk->present && disk->lun[0] && !strstr(disk->lun, "://"))
-            need_file(subject, "disk", key, guest_lun_source(disk->lun, path, sizeof path));
-        else if (disk->present && purpose == FIT_START && !(scan && scan->disks[n].there) &&
-                 !json_array_has_text(subject->files, disk->file) &&
-                 !guest_disk_path(folder, conf, n, path, sizeof path))
-            need_file(subject, "disk", key, path);
-    }
-    for (unsigned n = 0; n < GUEST_CDROMS_MAX && purpose != FIT_FAILOVER; n++) {
-        const struct guest_cdrom *cdrom = &conf->cdroms[n];
-        snprintf(key, sizeof key, "cdrom.%u.file", n);
-        if (cdrom->present && cdrom->file[0] && cdrom->media == GUEST_MEDIA_INSERTED)
-            need_named(subject, "iso", key, folder, cdrom->file);
-    }
+
+    check_disks(subject, folder);
+    if (subject->exam->purpose != FIT_FAILOVER)
+        check_cdroms(subject, folder);
     if (conf->cloud_init)
-        need_named(subject, "iso", "cloud-init", folder, GUEST_CLOUD_INIT_NAME);
+        need_named(subject, REASON_ISO, "cloud-init", folder, GUEST_CLOUD_INIT_NAME);
     if (conf->boot_kernel[0])
-        need_named(subject, "boot", "boot.kernel", folder, conf->boot_kernel);
+        need_named(subject, REASON_BOOT, "boot.kernel", folder, conf->boot_kernel);
     if (conf->boot_initrd[0])
-        need_named(subject, "boot", "boot.initrd", folder, conf->boot_initrd);
+        need_named(subject, REASON_BOOT, "boot.initrd", folder, conf->boot_initrd);
 }
 
 /* --- one guest -------------------------------------------------------------------------------- */
+
+/* Names the check for an 'error' of guests_may_start(). */
+static enum reason_check
+check_of_refusal(const struct guest_conf *conf, int error)
+{
+    if (conf->is_template)
+        return REASON_DEFINITION;
+    return error == BOT_EZONE ? REASON_ZONE : REASON_LEASE;
+}
 
 static void
 check_guest(const struct subject *subject)
@@ -310,134 +450,169 @@ check_guest(const struct subject *subject)
     const char *mount_point = subject->volume->mount_point;
     enum fit_purpose purpose = subject->exam->purpose;
     char why[GUEST_WHY_SIZE] = "";
-    struct qemu_zone zone;
+
     if (guest_host_is_open(guests->host, why, sizeof why))
-        fit_add_reason(subject->reasons, "maintenance", BOT_EREFUSED, "%s", why);
+        reason_add(subject->reasons, REASON_MAINTENANCE, BOT_EREFUSED, "%s", why);
+
     int error = guests_may_start(guests, mount_point, conf, why, sizeof why);
-    if (error) {
-        const char *check = error == BOT_EZONE ? "zone" : "lease";
-        fit_add_reason(subject->reasons, conf->is_template ? "definition" : check, error, "%s",
-                       why);
-    }
+    if (error)
+        reason_add(subject->reasons, check_of_refusal(conf, error), error, "%s", why);
     if (error == BOT_EZONE)
         return; /* its paths may lead into another zone */
     const char *refused = zones_refused_files(guests->agent, subject->volume, conf->name);
     if (refused && purpose == FIT_FAILOVER)
-        fit_add_reason(subject->reasons, "zone", BOT_EZONE, "%s", refused);
+        reason_add(subject->reasons, REASON_ZONE, BOT_EZONE, "%s", refused);
+
+    struct qemu_zone zone;
     error = guests_zone(guests, mount_point, conf, &zone, why, sizeof why);
     if (error)
-        fit_add_reason(subject->reasons, "disk", error, "%s", why);
+        reason_add(subject->reasons, REASON_DISK, error, "%s", why);
     else
         check_cpu(subject, &zone);
+
     check_networks(subject);
+    check_hugepages(subject);
     check_devices(subject);
     if (purpose == FIT_FAILOVER)
         check_host(subject);
     check_files(subject);
+
     if (check_memory(guests, subject->volume, conf, why, sizeof why))
-        fit_add_reason(subject->reasons, "memory", BOT_EREFUSED, "%s", why);
-    if (check_rules(guests, subject->volume, conf, purpose >= FIT_MIGRATE, why, sizeof why))
-        fit_add_reason(subject->reasons, "rule", BOT_EREFUSED, "%s", why);
+        reason_add(subject->reasons, REASON_MEMORY, BOT_EREFUSED, "%s", why);
+    bool placed = purpose == FIT_MIGRATE || purpose == FIT_FAILOVER;
+    if (check_rules(guests, subject->volume, conf, placed, why, sizeof why))
+        reason_add(subject->reasons, REASON_RULE, BOT_EREFUSED, "%s", why);
+}
+
+/* A missing part of "running" becomes "-", which no host has, so it gives a reason. */
+static struct question
+parse_question(const json_t *json)
+{
+    const json_t *running = json_object_get(json, "running");
+    return (struct question){
+        .guest = json_str(json, "guest"),
+        .definition = rpc_args_text(json, "conf"),
+        .files = json_object_get(json, "files"),
+        .is_running = running != NULL,
+        .machine = text_or_dash(json_str(running, "machine")),
+        .cpu = text_or_dash(json_str(running, "cpu")),
+        .accel = text_or_dash(json_str(running, "accel")),
+    };
+}
+
+/* Returns false after adding the first mistake as a reason. */
+static bool
+parse_definition(struct subject *subject)
+{
+    /* A missing definition must fail, and not count as one with all defaults. */
+    const char *text = text_or_dash(subject->question.definition);
+    char wrong[GUEST_WHY_SIZE / 2] = "";
+    struct guest_conf_text collected = { .text = wrong, .size = sizeof wrong };
+    const struct guest_conf_report report = { .say = guest_conf_collect, .arg = &collected };
+
+    if (guest_conf_parse(text, strlen(text), GUEST_CONF_NAME, &report, &subject->conf) == 0)
+        return true;
+    reason_add(subject->reasons, REASON_DEFINITION, BOT_ECONFIG, "%.*s", (int)strcspn(wrong, "\n"),
+               wrong);
+    return false;
 }
 
 static void
 examine(struct subject *subject, const json_t *question)
 {
-    const char *text = json_text(question, "conf");
-    char wrong[GUEST_WHY_SIZE / 2] = "";
-    struct guest_conf_text collected = { wrong, sizeof wrong, 0 };
-    const struct guest_conf_report report = { guest_conf_collect, &collected };
-    subject->running = json_object_get(question, "running");
-    subject->files = json_object_get(question, "files");
+    struct fit_exam *exam = subject->exam;
+    const struct volume *volume = subject->volume;
+
+    subject->question = parse_question(question);
+    subject->number = json_array_size(exam->reasons);
     subject->reasons = json_array();
-    if (json_array_append_new(subject->exam->reasons, subject->reasons))
+    if (json_array_append_new(exam->reasons, subject->reasons))
         return;
-    if (subject->volume && subject->exam->purpose == FIT_FAILOVER)
-        json_array_append_new(subject->exam->prestarts,
-                              standby_asked(subject->guests, subject->volume->uuid, question));
-    if (!subject->volume || subject->volume->read_only)
-        fit_add_reason(subject->reasons, "volume", BOT_EREFUSED, "its volume is %s on host %s",
-                       subject->volume ? "read-only" : "not mounted",
-                       subject->guests->agent->host.name);
-    else if (guest_conf_parse(text, strlen(text), GUEST_CONF_NAME, &report, &subject->conf))
-        fit_add_reason(subject->reasons, "definition", BOT_ECONFIG, "%.*s",
-                       (int)strcspn(wrong, "\n"), wrong);
-    else
+
+    if (volume && exam->purpose == FIT_FAILOVER)
+        json_array_append_new(exam->prestarts,
+                              standby_asked(subject->guests, volume->uuid, subject->question.guest,
+                                            subject->question.definition));
+
+    if (!volume || volume->read_only) {
+        reason_add(subject->reasons, REASON_VOLUME, BOT_EREFUSED, "its volume is %s on host %s",
+                   volume ? "read-only" : "not mounted", subject->guests->agent->host.name);
+        return;
+    }
+    if (parse_definition(subject))
         check_guest(subject);
 }
 
 /* --- one call --------------------------------------------------------------------------------- */
 
-/* 'probes' have their "error", unless they have not ended.  What is not known stops only a
- * migration: a start would find out by itself. */
 static void
-finish(struct fit_exam *exam, json_t *probes)
+judge_probe(struct fit_exam *exam, const struct fit_probe *probe)
+{
+    json_t *reasons = json_array_get(exam->reasons, probe->guest);
+
+    if (!probe->error) {
+        if (probe->kind == FIT_PROBE_CPU)
+            json_object_set_new(exam->fit->cpus, probe->cpu, json_true());
+        return;
+    }
+
+    /* What is not known stops only a migration: a start would find out by itself. */
+    if (probe->error == -EAGAIN) {
+        if (exam->purpose == FIT_MIGRATE)
+            reason_add(reasons, probe->check, -EAGAIN, "%s: %s", probe->what,
+                       "it cannot be checked now; try again");
+        return;
+    }
+
+    json_t *reason = reason_add(reasons, probe->check, probe->error, "%s: %s", probe->what,
+                                text_or_dash(probe->why));
+    if (probe->shared)
+        json_object_set_new(reason, "shared", json_true());
+}
+
+/* Answers the call, whether or not its thread has ended, and frees 'exam'. */
+static void
+finish(struct fit_exam *exam)
 {
     struct fit *fit = exam->fit;
+
+    for (size_t i = 0; i < exam->probe_count; i++)
+        judge_probe(exam, &exam->probes[i]);
+
     struct fit_exam **link = &fit->exams;
-    json_t *probe;
-    size_t i;
-    json_array_foreach(probes, i, probe) {
-        json_t *reasons = json_array_get(exam->reasons, (size_t)json_number(probe, "index"));
-        int error = json_object_get(probe, "error") ? (int)json_number(probe, "error") : -EAGAIN;
-        bool unknown = error == -EAGAIN;
-        if (!error && rpc_args_text(probe, "cpu"))
-            json_object_set_new(fit->cpus, json_str(probe, "cpu"), json_true());
-        if (!error || (unknown && exam->purpose != FIT_MIGRATE))
-            continue;
-        json_t *reason = fit_add_reason(reasons, json_text(probe, "check"), error, "%s: %s",
-                                        json_text(probe, "what"),
-                                        unknown ? "it cannot be checked now; try again"
-                                                : json_text(probe, "why"));
-        if (!unknown && json_is_true(json_object_get(probe, "shared")))
-            json_object_set_new(reason, "shared", json_true());
-    }
     while (*link != exam)
         link = &(*link)->next;
     *link = exam->next;
     agent_timer_stop(fit->guests->agent, &exam->timer);
     worker_close(exam->worker);
+
     rpc_request_result(exam->request, json_pack("{s:o, s:o, s:o}", "reasons", exam->reasons,
                                                 "prestarts", exam->prestarts, "capacity",
                                                 failover_capacity(fit->guests->failover)));
-    json_decref(exam->probes);
+    free(exam->probes);
     free(exam);
 }
 
 static void
 probe_all(void *arg)
 {
-    const struct probing *probing = arg;
-    json_t *probe;
-    size_t i;
-    json_array_foreach(probing->probes, i, probe) {
-        char why[GUEST_WHY_SIZE / 2] = "";
-        const json_t *before = i ? json_array_get(probing->probes, i - 1) : NULL;
-        if (json_equal(json_object_get(before, "cpu"), json_object_get(probe, "cpu"))) {
-            json_object_set(probe, "error", json_object_get(before, "error"));
-            json_object_set(probe, "why", json_object_get(before, "why"));
-            continue;
-        }
-        json_object_set_new(probe, "error", json_integer(fit_probe(probe, why, sizeof why)));
-        json_object_set_new(probe, "why", rpc_json_text(why));
-    }
+    struct probing *probing = arg;
+    fit_probe_all(probing->probes, probing->count);
 }
 
 static void
-drop_probing(void *arg)
+drop_probing(void *probing)
 {
-    struct probing *probing = arg;
-    json_decref(probing->probes);
     free(probing);
     atomic_fetch_sub(&threads, 1);
 }
 
 static void
-on_late(void *data)
+on_timer(void *data)
 {
     struct fit_exam *exam = data;
     exam->timer = 0;
-    finish(exam, exam->probes);
+    finish(exam);
 }
 
 /* The worker is closed from a timer, not from within its own callback. */
@@ -446,45 +621,58 @@ on_probed(void *arg)
 {
     struct probing *probing = arg;
     struct fit_exam *exam = probing->exam;
-    json_decref(exam->probes);
-    exam->probes = json_incref(probing->probes);
+
+    memcpy(exam->probes, probing->probes, probing->count * sizeof *exam->probes);
     drop_probing(probing);
-    agent_timer(exam->fit->guests->agent, &exam->timer, 0, on_late, exam);
+    agent_timer(exam->fit->guests->agent, &exam->timer, 0, on_timer, exam);
 }
 
+/* Returns false if no thread has begun, so that the outcomes stay unknown. */
 static bool
 begin_probing(struct fit_exam *exam)
 {
     struct agent *agent = exam->fit->guests->agent;
-    if (!json_array_size(exam->probes) || atomic_load(&threads) >= THREADS_MAX ||
-        worker_open(agent->loop, &exam->worker))
+    if (!exam->probe_count || atomic_load(&threads) >= THREADS_MAX)
         return false;
-    struct probing *probing = malloc(sizeof *probing);
+    if (worker_open(agent->loop, &exam->worker))
+        return false;
+
+    size_t bytes = exam->probe_count * sizeof *exam->probes;
+    struct probing *probing = malloc(sizeof *probing + bytes);
     if (!probing)
         return false;
-    *probing = (struct probing){ exam, json_deep_copy(exam->probes) };
+    *probing = (struct probing){ .exam = exam, .count = exam->probe_count };
+    memcpy(probing->probes, exam->probes, bytes);
+
     atomic_fetch_add(&threads, 1);
     if (worker_submit(exam->worker, probe_all, on_probed, drop_probing, probing)) {
         drop_probing(probing);
         return false;
     }
-    agent_timer(agent, &exam->timer, array_time_scale(FIT_PROBE_MS), on_late, exam);
+    agent_timer(agent, &exam->timer, array_time_scale(FIT_PROBE_MS), on_timer, exam);
     return true;
+}
+
+/* An unknown name gives FIT_FAILOVER. */
+static enum fit_purpose
+parse_purpose(const char *name)
+{
+    for (enum fit_purpose purpose = FIT_START; purpose < FIT_FAILOVER; purpose++)
+        if (strcmp(name, fit_purpose_name(purpose)) == 0)
+            return purpose;
+    return FIT_FAILOVER;
 }
 
 void
 fit_on_call(struct rpc_request *request, json_t *args, void *data)
 {
     struct fit *fit = data;
-    const json_t *questions = json_object_get(args, "guests"), *question;
-    enum fit_purpose purpose = FIT_START;
-    size_t i;
-    while (purpose < FIT_FAILOVER && !json_says(args, "purpose", fit_purpose_name(purpose)))
-        purpose++;
+    const json_t *questions = json_object_get(args, "guests");
     if (json_array_size(questions) > FIT_BATCH) {
         rpc_request_error(request, -EINVAL, "at most %d guests can be checked at once", FIT_BATCH);
         return;
     }
+
     struct fit_exam *exam = malloc(sizeof *exam);
     CLEANUP_FREE struct subject *subject = malloc(sizeof *subject);
     if (!exam || !subject) {
@@ -492,21 +680,29 @@ fit_on_call(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *exam = (struct fit_exam){ fit->exams, fit, request, purpose, json_array(), json_array() };
-    exam->prestarts = json_array();
+    *exam = (struct fit_exam){
+        .next = fit->exams,
+        .fit = fit,
+        .request = request,
+        .purpose = parse_purpose(json_str(args, "purpose")),
+        .reasons = json_array(),
+        .prestarts = json_array(),
+    };
     fit->exams = exam;
+
     subject->exam = exam;
     subject->guests = fit->guests;
-    subject->volume = volumes_find(fit->guests->agent->volumes, json_text(args, "volume"));
-    json_array_foreach(questions, i, question)
-        examine(subject, question);
+    subject->volume = volumes_find(fit->guests->agent->volumes, json_str(args, "volume"));
+    for (size_t i = 0; i < json_array_size(questions); i++)
+        examine(subject, json_array_get(questions, i));
+
     if (!begin_probing(exam))
-        finish(exam, exam->probes);
+        finish(exam);
 }
 
 void
 fit_end_exams(struct fit *fit)
 {
     while (fit->exams)
-        finish(fit->exams, fit->exams->probes);
+        finish(fit->exams);
 }

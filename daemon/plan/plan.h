@@ -33,9 +33,13 @@ const json_t *plan_placed(const struct plan *plan);
 /* Applies a later `set` to a spec from a host's report.  Returns 'spec'. */
 json_t *plan_freshen(const struct inventory_table *table, json_t *spec);
 
-/* For struct failover_config. */
+/* The next three are for struct failover_config; the caller owns the arrays. */
+/* Returns the residents (placing.h) of this host and of all hosts that respond. */
 json_t *plan_residents(struct plan *plan);
+/* Returns the specs from the last report of 'host', for its guests on the volume with this UUID
+ * that no other host holds; or NULL if that report does not tell. */
 json_t *plan_of_host(struct plan *plan, const char *host, const char *volume);
+/* Whether another host is restarting guests of the volume with this UUID. */
 bool plan_is_busy_elsewhere(struct plan *plan, const char *volume);
 
 /* Returns the fit_question() about a guest that runs here, or NULL. */
@@ -49,7 +53,8 @@ int plan_moves(struct plan *plan, const char *name, const json_t *avoid, plan_do
                void *arg) BOT_CHECK_RESULT;
 
 /* Reads the guests' definitions and asks the hosts now.  'done' gets the placed specs in start
- * order, or NULL if botellad stops.  Returns as fit_ask(). */
+ * order, or NULL if botellad stops.  Returns 0, or -ENOMEM, also after fit_stop(): then 'done' is
+ * not called.  'done' may be NULL. */
 int plan_refresh(struct plan *plan, plan_done *done, void *arg) BOT_CHECK_RESULT;
 
 /* calls.c: guest.check, guest.start, failover.plan, site.fit and host.capacity. */

@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
-#include "base/table.h"
+#include "base/json_member.h"
 #include "base/text.h"
 #include "daemon/plan/fit_private.h"
 #include "daemon/state/table.h"
@@ -17,32 +17,95 @@
 #define DEFINITION_MAX 32768
 #define FORGET_MS 300000 /* a definition that no plan uses */
 
+/* A guest that another host's plan may send here. */
+struct standby_guest {
+    struct standby_guest *next;
+    char key[INVENTORY_KEY_SIZE]; /* VOLUME/GUEST */
+    uint64_t asked_ms;
+    bool prestarted;   /* as of the last tick */
+    char *cold;        /* why it is not; NULL: no tick has said */
+    char definition[]; /* its guest.conf */
+};
+
 static bool
 is_standby(const struct guests *guests)
 {
     return guests->agent->host.self && guests->agent->host.self->standby;
 }
 
-json_t *
-standby_asked(struct guests *guests, const char *volume, const json_t *question)
+static void
+forget(struct standby *standby, struct standby_guest **link)
 {
-    json_t *all = guests->fit->standby.known, *conf = json_object_get(question, "conf");
-    const char *name = json_text(question, "guest");
-    char key[INVENTORY_KEY_SIZE];
-    if (!is_standby(guests) || text_check_name(name) || !json_is_string(conf))
+    struct standby_guest *known = *link;
+    *link = known->next;
+    standby->known_count--;
+    free(known->cold);
+    free(known);
+}
+
+void
+standby_clear(struct standby *standby)
+{
+    while (standby->known)
+        forget(standby, &standby->known);
+}
+
+/* Returns the link to the guest 'key', or else the end of the list. */
+static struct standby_guest **
+find_link(struct standby *standby, const char *key)
+{
+    struct standby_guest **link = &standby->known;
+    while (*link && strcmp((*link)->key, key) != 0)
+        link = &(*link)->next;
+    return link;
+}
+
+/* Returns NULL if there is no room.  A guest whose definition has changed counts as a new one. */
+static struct standby_guest *
+remember(struct standby *standby, const char *key, const char *definition)
+{
+    struct standby_guest **link = find_link(standby, key);
+    if (*link && strcmp((*link)->definition, definition) == 0)
+        return *link;
+    if (*link)
+        forget(standby, link);
+
+    size_t length = strlen(definition);
+    if (standby->known_count >= KNOWN_MAX || length > DEFINITION_MAX)
+        return NULL;
+    struct standby_guest *known = calloc(1, sizeof *known + length + 1);
+    if (!known)
+        return NULL;
+    text_copy(known->key, key);
+    memcpy(known->definition, definition, length + 1);
+
+    *find_link(standby, key) = known;
+    standby->known_count++;
+    return known;
+}
+
+static json_t *
+answer_cold(const char *why)
+{
+    return json_pack("{s:b, s:o}", "prestarted", false, "cold", rpc_json_text(why));
+}
+
+json_t *
+standby_asked(struct guests *guests, const char *volume, const char *name, const char *definition)
+{
+    if (!is_standby(guests) || text_check_name(name) || !definition)
         return json_null();
+
+    char key[INVENTORY_KEY_SIZE];
     snprintf(key, sizeof key, "%.36s/%.63s", volume, name);
-    if (!json_equal(conf, json_object_get(json_object_get(all, key), "conf"))) {
-        json_object_del(all, key);
-        if (json_object_size(all) < KNOWN_MAX && json_string_length(conf) <= DEFINITION_MAX)
-            json_object_set_new(all, key, json_pack("{s:O}", "conf", conf));
-    }
-    json_t *known = json_object_get(all, key);
-    json_object_set_new(known, "asked_ms", json_integer((json_int_t)clock_now_ms()));
-    if (json_is_true(json_object_get(known, "prestarted")))
+    struct standby_guest *known = remember(&guests->fit->standby, key, definition);
+    if (!known)
+        return answer_cold("too many or too large definitions");
+
+    known->asked_ms = clock_now_ms();
+    if (known->prestarted)
         return json_pack("{s:b}", "prestarted", true);
-    const char *cold = known ? rpc_args_text(known, "cold") : "too many or too large definitions";
-    return json_pack("{s:b, s:s}", "prestarted", false, "cold", cold ? cold : PRESTART_PENDING);
+    return answer_cold(known->cold ? known->cold : PRESTART_PENDING);
 }
 
 /* The last report of a host outlasts its recovery. */
@@ -63,11 +126,13 @@ is_planned(const struct guests *guests, const struct inventory_table *table, con
     char uuid[37];
     snprintf(uuid, sizeof uuid, "%.36s", key);
     const struct volume *volume = volumes_find(guests->agent->volumes, uuid);
+
     for (size_t i = 0; volume && i < table->host_count; i++) {
         const json_t *told = table->hosts[i].reported.guests;
         const json_t *plan = json_object_get(json_object_get(told, key), "plan");
         if (!json_says(plan, "to", table->self) || !is_member(volume, table->hosts[i].name))
             continue;
+
         request->name = strchr(key, '/') + 1;
         request->volume = volume->mount_point;
         request->priority = (unsigned)json_number(plan, "priority");
@@ -80,32 +145,42 @@ void
 standby_tick(struct guests *guests, const struct inventory_table *table)
 {
     struct standby *standby = &guests->fit->standby;
-    CLEANUP_FREE struct prestart_request *requests = calloc(json_object_size(standby->known) + 1,
-                                                            sizeof *requests);
-    const char *key;
-    json_t *known;
-    void *next;
-    if (!requests || fit_is_stopped(guests->fit) || failover_is_busy(guests->failover))
+    if (fit_is_stopped(guests->fit) || failover_is_busy(guests->failover))
         return;
-    standby->planned = standby->ready = 0;
-    json_object_foreach_safe(standby->known, next, key, known) {
+    CLEANUP_FREE struct prestart_request *requests = calloc(standby->known_count + 1,
+                                                            sizeof *requests);
+    if (!requests)
+        return;
+
+    standby->planned = 0;
+    for (struct standby_guest **link = &standby->known; *link;) {
+        struct standby_guest *known = *link;
+        known->prestarted = false;
+        free(known->cold);
+        known->cold = NULL;
+
         struct prestart_request *request = &requests[standby->planned];
-        *request = (struct prestart_request){ .definition = json_text(known, "conf"),
-                                              .context = known };
-        json_object_del(known, "prestarted");
-        json_object_del(known, "cold");
-        if (is_standby(guests) && is_planned(guests, table, key, request))
+        *request = (struct prestart_request){ .definition = known->definition, .context = known };
+        if (is_standby(guests) && is_planned(guests, table, known->key, request)) {
             standby->planned++;
-        else if (clock_now_ms() - (uint64_t)json_number(known, "asked_ms") > FORGET_MS)
-            json_object_del(standby->known, key);
+        } else if (clock_now_ms() - known->asked_ms > FORGET_MS) {
+            forget(standby, link);
+            continue;
+        }
+        link = &known->next;
     }
+
+    standby->ready = 0;
     prestart_follow(guests->host, requests, standby->planned, standby->budget_bytes);
-    for (const struct prestart_request *one = requests; one < requests + standby->planned; one++) {
-        standby->ready += !one->cold;
-        if (one->cold)
-            json_object_set_new(one->context, "cold", rpc_json_text(one->cold));
-        else
-            json_object_set_new(one->context, "prestarted", json_true());
+
+    for (unsigned i = 0; i < standby->planned; i++) {
+        struct standby_guest *known = requests[i].context;
+        if (requests[i].cold) {
+            known->cold = strdup(requests[i].cold);
+        } else {
+            known->prestarted = true;
+            standby->ready++;
+        }
     }
 }
 
@@ -115,6 +190,7 @@ standby_status(const struct guests *guests)
     const struct standby *standby = &guests->fit->standby;
     if (!is_standby(guests))
         return NULL;
+
     return json_pack("{s:I, s:I, s:i, s:i}", "budget_bytes", (json_int_t)standby->budget_bytes,
                      "used_bytes", (json_int_t)standby->ready * PRESTART_BYTES, "planned",
                      (int)standby->planned, "ready", (int)standby->ready);

@@ -16,14 +16,19 @@ struct guests;
 struct inventory_table;
 
 struct standby {
-    json_t *known; /* { "VOLUME/GUEST": { conf, asked_ms, prestarted, cold } } */
-    uint64_t budget_bytes;
-    unsigned planned, ready; /* guests */
+    struct standby_guest *known; /* those that this host was asked about, oldest first */
+    size_t known_count;
+    uint64_t budget_bytes; /* for all prestarted QEMUs */
+    unsigned planned;      /* guests that a plan sends here */
+    unsigned ready;        /* those of them that have a QEMU */
 };
 
-/* Notes a fit_question() about a guest of the volume with this UUID.  Returns { prestarted, cold },
- * or null on a host that is no standby. */
-json_t *standby_asked(struct guests *guests, const char *volume, const json_t *question);
+/* Notes the guest.conf (may be NULL) from a question about a guest of the volume with this UUID.
+ * Returns { prestarted, cold }, or null on a host that is no standby. */
+json_t *standby_asked(struct guests *guests, const char *volume, const char *name,
+                      const char *definition);
+/* Forgets all guests. */
+void standby_clear(struct standby *standby);
 /* To be called once a second. */
 void standby_tick(struct guests *guests, const struct inventory_table *table);
 /* Returns { budget_bytes, used_bytes, planned, ready }, or NULL on a host that is no standby. */
