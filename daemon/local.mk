@@ -166,6 +166,7 @@ daemon_botellad_SOURCES = \
 	daemon/plan/reason.c daemon/plan/reason.h \
 	daemon/plan/rehearse.c daemon/plan/rehearse.h \
 	daemon/plan/standby.c daemon/plan/standby.h \
+	daemon/plan/trial.c daemon/plan/trial.h \
 	daemon/settings/form.c daemon/settings/form.h \
 	daemon/settings/job_ledger.c daemon/settings/job_ledger.h \
 	daemon/settings/pairings.c daemon/settings/pairings.h \

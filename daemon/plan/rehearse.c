@@ -12,11 +12,13 @@
 #include "daemon/local/guests.h"
 #include "daemon/plan/island.h"
 #include "daemon/plan/plan.h"
+#include "daemon/plan/trial.h"
 #include "daemon/zones/zones.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/monitor/guest_logs.h"
 #include "migrate/placing.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -30,31 +32,49 @@
 #define LEFTOVERS_AGAIN_MS 60000
 #define CONSOLE_BYTES (256u << 10) /* at its end, that are searched */
 
-enum phase { IDLE, CLONE, START, WATCH, VERIFY, STOP, DELETE };
+/* A *round* takes the trials of one host through the phases, in this order. */
+enum phase {
+    IDLE,
+    CLONE,
+    START,
+    WATCH,  /* repeated until every clone has an outcome */
+    VERIFY, /* that each name is still that of the clone; leftovers begin here */
+    STOP,
+    DELETE,
+};
 
-/* A *trial* is { guest, guest_uuid, volume, host, clone, clone_uuid, outcome, why, sign, boot_ms }.
- * While it has "exists", its clone may exist; "began_ms" says that it was started, and "unverified"
- * that the guest of the clone's name may be another one. */
+/* The arguments of failover.rehearse.  The texts are borrowed from them; NULL: not given. */
+struct order {
+    const char *failed;  /* only the guests of this host */
+    const char *only;    /* only this guest */
+    const char *expect;  /* the text that each serial console must show */
+    bool is_routed;      /* the call names the host for the clones, which is therefore this one */
+    uint64_t timeout_ms; /* for each boot */
+};
+
 struct rehearsal {
     struct guests *guests;
-    char journal[HOST_PATH_SIZE + 32];
-    struct rpc_request *request; /* NULL: it only removes leftovers */
-    json_t *waiting;             /* specs of the guests that come later, in start order */
-    json_t *trials;              /* of the present host */
-    json_t *results;
+    char journal[HOST_PATH_SIZE + 32]; /* its path */
+    struct rpc_request *request;       /* NULL: it only removes leftovers */
+    struct order order;                /* of 'request' */
+    struct trial *waiting;             /* for later rounds, by host and in start order */
+    struct trial *trials;              /* of this round */
+    struct trial *present;             /* in 'trials'; NULL: the phase has seen all */
+    json_t *results;                   /* trial_to_result() of those of earlier rounds */
+    size_t failed_count;               /* in 'results' */
     enum phase phase;
-    size_t at; /* in 'trials' */
-    const char *expect;
-    uint64_t timeout_ms;
-    char stop_why[160]; /* why it ends early; "": it does not */
-    bool was_spare;     /* the host was not latched before */
-    bool watching;      /* some clone is still booting */
-    bool runs, agent;   /* of the present clone */
-    bool calling, closed;
-    struct log_look *look;
+    char stop_why[160];  /* why it ends early; "": it does not */
+    bool was_spare;      /* the host was not latched before */
+    bool watching;       /* some clone is still booting */
+    bool runs;           /* the present clone does */
+    bool agent_responds; /* that of the present clone, and that counts as a sign */
+    bool calling;        /* a callback is outstanding, which frees the struct if it is 'closed' */
+    bool closed;
+    struct log_look *look; /* at the present clone's console */
     qb_loop_timer_handle timer;
 };
 
+/* island_confine() on a thread. */
 struct confining {
     struct rehearsal *rehearsal;
     char volume[VOLUME_PATH_SIZE], name[GUEST_NAME_SIZE], why[GUEST_WHY_SIZE];
@@ -69,68 +89,107 @@ later(struct rehearsal *rehearsal, uint64_t ms)
     agent_timer(rehearsal->guests->agent, &rehearsal->timer, ms, step, rehearsal);
 }
 
-static json_t *
-present(const struct rehearsal *rehearsal)
-{
-    return json_array_get(rehearsal->trials, rehearsal->at);
-}
-
+/* Gives the present trial its outcome.  'why' may be NULL. */
 static void
-conclude(struct rehearsal *rehearsal, const char *outcome, const char *why)
+conclude(struct rehearsal *rehearsal, enum trial_outcome outcome, const char *why)
 {
-    json_t *trial = present(rehearsal);
-    json_object_set_new(trial, "outcome", json_string(outcome));
-    if (why)
-        json_object_set_new(trial, "why", rpc_json_text(why));
-    if (rehearsal->request)
-        rpc_request_progress(rehearsal->request,
-                             json_pack("{s:o}", "text",
-                                       json_sprintf("%s: %s", json_text(trial, "guest"), outcome)));
-}
+    struct trial *trial = rehearsal->present;
+    assert(trial->outcome == TRIAL_OPEN);
 
-/* --- calls ------------------------------------------------------------------------------------ */
+    trial->outcome = outcome;
+    trial->why = why ? strdup(why) : NULL;
+    if (!rehearsal->request)
+        return;
 
-/* Returns the present trial, or NULL if the rehearsal was closed during the call. */
-static json_t *
-end_call(struct rehearsal *rehearsal)
-{
-    rehearsal->calling = false;
-    if (!rehearsal->closed)
-        return present(rehearsal);
-    free(rehearsal);
-    return NULL;
+    json_t *text = json_sprintf("%s: %s", trial->guest, trial_outcome_name(outcome));
+    rpc_request_progress(rehearsal->request, json_pack("{s:o}", "text", text));
 }
 
 static void
 advance(struct rehearsal *rehearsal)
 {
-    rehearsal->at++;
+    rehearsal->present = rehearsal->present->next;
     later(rehearsal, 0);
 }
 
-/* Calls 'verb' for the guest that 'key' of the present trial names; 'args' is taken over. */
+/* Ends the present trial, and goes on with the next. */
 static void
-call(struct rehearsal *rehearsal, const char *verb, const char *key, json_t *args,
+fail(struct rehearsal *rehearsal, const char *why)
+{
+    conclude(rehearsal, TRIAL_FAILED, why);
+    advance(rehearsal);
+}
+
+/* --- calls ------------------------------------------------------------------------------------ */
+
+/* Returns the present trial.  If the rehearsal was closed during the call, frees it instead and
+ * returns NULL. */
+static struct trial *
+end_call(struct rehearsal *rehearsal)
+{
+    rehearsal->calling = false;
+    if (!rehearsal->closed)
+        return rehearsal->present;
+    free(rehearsal);
+    return NULL;
+}
+
+/* Calls 'verb' for 'guest' on the volume of the present trial; 'args' is taken over. */
+static void
+call(struct rehearsal *rehearsal, const char *verb, const char *guest, json_t *args,
      void (*done)(void *data, const struct rpc_answer *answer))
 {
     const struct rpc_peer self = { .kind = RPC_PEER_LOCAL, .pid = getpid(), .uid = geteuid() };
     const struct rpc_callback callback = { .done = done, .data = rehearsal };
-    json_object_set(args, "guest", json_object_get(present(rehearsal), key));
-    json_object_set(args, "volume", json_object_get(present(rehearsal), "volume"));
+
+    json_object_set_new(args, "guest", json_string(guest));
+    json_object_set_new(args, "volume", json_string(rehearsal->present->volume));
     rehearsal->calling = true;
     rpc_verbs_call(rehearsal->guests->agent->client_verbs, verb, args, &self, &callback, NULL);
 }
 
+/* --- the journal ------------------------------------------------------------------------------ */
+
 static int
 write_journal(const struct rehearsal *rehearsal)
 {
-    json_auto_t *journal = json_pack("{s:O, s:b}", "trials", rehearsal->trials, "was_spare",
+    json_t *trials = json_array();
+    for (const struct trial *trial = rehearsal->trials; trial; trial = trial->next)
+        json_array_append_new(trials, trial_to_journal(trial));
+
+    json_auto_t *journal = json_pack("{s:o, s:b}", "trials", trials, "was_spare",
                                      rehearsal->was_spare);
     CLEANUP_FREE char *text = json_dumps(journal, 0);
     return writer_replace(rehearsal->journal, text, 0600, WRITER_PROMISED);
 }
 
+/* Returns false if there is none.  It is not written again before its clones are gone. */
+static bool
+read_journal(struct rehearsal *rehearsal)
+{
+    json_auto_t *journal = json_load_file(rehearsal->journal, 0, NULL);
+    if (!journal)
+        return false;
+
+    const json_t *trials = json_object_get(journal, "trials");
+    struct trial **end = &rehearsal->trials;
+    for (size_t i = 0; i < json_array_size(trials); i++) {
+        *end = trial_from_journal(json_array_get(trials, i));
+        if (*end)
+            end = &(*end)->next;
+    }
+    rehearsal->was_spare = json_flag(journal, "was_spare");
+    return true;
+}
+
 /* --- one trial -------------------------------------------------------------------------------- */
+
+/* Returns NULL if it is not mounted here. */
+static const struct volume *
+volume_of(const struct rehearsal *rehearsal, const struct trial *trial)
+{
+    return volumes_find(rehearsal->guests->agent->volumes, trial->volume);
+}
 
 static void
 confine(void *arg)
@@ -147,154 +206,205 @@ on_confined(void *arg, int error)
     struct rehearsal *rehearsal = confining->rehearsal;
     if (!end_call(rehearsal))
         return;
-    if (error || confining->error)
-        conclude(rehearsal, "failed", error ? "its volume became unavailable" : confining->why);
-    advance(rehearsal);
+
+    if (error)
+        fail(rehearsal, "its volume became unavailable");
+    else if (confining->error)
+        fail(rehearsal, confining->why);
+    else
+        advance(rehearsal);
+}
+
+/* Returns whether on_confined() will be called. */
+static bool
+begin_confining(struct rehearsal *rehearsal, const struct trial *trial)
+{
+    const struct volume *volume = volume_of(rehearsal, trial);
+    if (!volume)
+        return false;
+
+    struct confining *confining = calloc(1, sizeof *confining);
+    if (!confining)
+        return false;
+    confining->rehearsal = rehearsal;
+    text_copy(confining->volume, volume->mount_point);
+    text_copy(confining->name, trial->clone);
+
+    if (guest_host_work_alone(rehearsal->guests->host, volume->mount_point, confine, on_confined,
+                              free, confining)) {
+        free(confining);
+        return false;
+    }
+    rehearsal->calling = true;
+    return true;
 }
 
 static void
 on_cloned(void *data, const struct rpc_answer *answer)
 {
     struct rehearsal *rehearsal = data;
-    json_t *trial = end_call(rehearsal);
+    struct trial *trial = end_call(rehearsal);
     if (!trial)
         return;
-    struct guests *guests = rehearsal->guests;
-    if (!answer->error) {
-        json_auto_t *own = inventory_subject(inventory_table(guests->agent->inventory),
-                                             json_text(trial, "volume"), json_text(trial, "clone"));
-        json_object_set(trial, "clone_uuid", json_object_get(own, "guest_uuid"));
-        write_journal(rehearsal);
-    }
-    const struct volume *volume = volumes_find(guests->agent->volumes, json_text(trial, "volume"));
-    struct confining *confining = volume && !answer->error ? calloc(1, sizeof *confining) : NULL;
-    if (confining) {
-        confining->rehearsal = rehearsal;
-        text_copy(confining->volume, volume->mount_point);
-        snprintf(confining->name, sizeof confining->name, "%s", json_text(trial, "clone"));
-        rehearsal->calling = !guest_host_work_alone(guests->host, volume->mount_point, confine,
-                                                    on_confined, free, confining);
-    }
-    if (rehearsal->calling)
+    if (answer->error) {
+        fail(rehearsal, answer->message);
         return;
-    free(confining);
-    conclude(rehearsal, "failed",
-             answer->error ? answer->message : "its volume became unavailable");
-    advance(rehearsal);
+    }
+
+    const struct inventory_table *table = inventory_table(rehearsal->guests->agent->inventory);
+    json_auto_t *clone = inventory_subject(table, trial->volume, trial->clone);
+    snprintf(trial->clone_uuid, sizeof trial->clone_uuid, "%s", json_str(clone, "guest_uuid"));
+    trial->was_cloned = true;
+    write_journal(rehearsal);
+
+    if (!begin_confining(rehearsal, trial))
+        fail(rehearsal, "its volume became unavailable");
 }
 
-/* A guest may be renamed, moved or deleted while it waits for its turn. */
+/* A guest may be renamed, moved or deleted while it waits for its turn.  Returns false if it is
+ * gone. */
 static bool
-follow_guest(const struct rehearsal *rehearsal, json_t *trial)
+follow_guest(const struct rehearsal *rehearsal, struct trial *trial)
 {
-    const struct inventory_entry *entry =
-        inventory_identify(inventory_table(rehearsal->guests->agent->inventory), trial);
-    return entry && !json_object_update_new(trial, json_pack("{s:s, s:s}", "guest", entry->name,
-                                                             "volume", entry->volume));
+    json_auto_t *record = trial_to_result(trial);
+    const struct inventory_table *table = inventory_table(rehearsal->guests->agent->inventory);
+    const struct inventory_entry *entry = inventory_identify(table, record);
+    if (!entry)
+        return false;
+
+    snprintf(trial->guest, sizeof trial->guest, "%s", entry->name);
+    snprintf(trial->volume, sizeof trial->volume, "%s", entry->volume);
+    return true;
 }
 
 static void
 on_journaled(void *arg, int error, const char *why)
 {
-    json_t *clone = json_object_get(present(arg), "clone");
+    struct rehearsal *rehearsal = arg;
+    struct trial *trial = rehearsal->present;
     (void)why;
-    if (!error) {
-        call(arg, "snapshot.clone", "guest", json_pack("{s:O}", "to", clone), on_cloned);
+
+    if (error) {
+        trial->may_exist = false;
+        fail(rehearsal, bot_strerror(error));
         return;
     }
-    json_object_del(present(arg), "exists");
-    conclude(arg, "failed", bot_strerror(error));
-    advance(arg);
+    call(rehearsal, "snapshot.clone", trial->guest, json_pack("{s:s}", "to", trial->clone),
+         on_cloned);
 }
 
+/* The clone is made only when the journal that names it is on the disk. */
 static void
-begin_clone(struct rehearsal *rehearsal, json_t *trial)
+begin_clone(struct rehearsal *rehearsal, struct trial *trial)
 {
     uint64_t mark = writer_mark();
-    bool gone = !follow_guest(rehearsal, trial);
-    if (gone || !volumes_find(rehearsal->guests->agent->volumes, json_text(trial, "volume"))) {
-        conclude(rehearsal, "failed",
-                 gone ? "it no longer exists" : "its volume is not mounted on this host");
-        advance(rehearsal);
-    } else if (json_object_set_new(trial, "exists", json_true()) || write_journal(rehearsal)) {
-        on_journaled(rehearsal, -ENOMEM, NULL);
-    } else {
-        writer_wait(mark, writer_mark(), on_journaled, rehearsal);
+
+    if (!follow_guest(rehearsal, trial)) {
+        fail(rehearsal, "it no longer exists");
+        return;
     }
+    if (!volume_of(rehearsal, trial)) {
+        fail(rehearsal, "its volume is not mounted on this host");
+        return;
+    }
+
+    trial->may_exist = true;
+    if (write_journal(rehearsal))
+        on_journaled(rehearsal, -ENOMEM, NULL);
+    else
+        writer_wait(mark, writer_mark(), on_journaled, rehearsal);
 }
 
 static void
 on_started(void *data, const struct rpc_answer *answer)
 {
-    json_t *trial = end_call(data);
+    struct rehearsal *rehearsal = data;
+    struct trial *trial = end_call(rehearsal);
     if (!trial)
         return;
-    if (answer->error)
-        conclude(data, "failed", answer->message);
-    else
-        json_object_set_new(trial, "began_ms", json_integer((json_int_t)clock_now_ms()));
-    advance(data);
+    if (answer->error) {
+        fail(rehearsal, answer->message);
+        return;
+    }
+
+    trial->began_ms = clock_now_ms();
+    advance(rehearsal);
 }
 
+/* 'console' is NULL if it could not be read. */
 static void
 judge_boot(void *data, struct log_view *console)
 {
     struct rehearsal *rehearsal = data;
-    json_t *trial = present(rehearsal);
-    const char *expect = rehearsal->expect, *text = expect ? expect : "login:";
-    uint64_t ms = clock_now_ms() - (uint64_t)json_number(trial, "began_ms");
-    if (rehearsal->agent || (console && memmem(console->tail, console->size, text, strlen(text)))) {
-        json_object_set_new(trial, "sign", json_string(rehearsal->agent ? "agent" : "console"));
-        json_object_set_new(trial, "boot_ms", json_integer((json_int_t)ms));
-        conclude(rehearsal, "booted", NULL);
+    struct trial *trial = rehearsal->present;
+    const char *expect = rehearsal->order.expect;
+    const char *text = expect ? expect : "login:";
+    bool shows_text = console && memmem(console->tail, console->size, text, strlen(text));
+    uint64_t ms = clock_now_ms() - trial->began_ms;
+
+    if (rehearsal->agent_responds || shows_text) {
+        trial->by_agent = rehearsal->agent_responds;
+        trial->boot_ms = ms;
+        conclude(rehearsal, TRIAL_BOOTED, NULL);
     } else if (!rehearsal->runs) {
-        conclude(rehearsal, "failed", "it did not keep running");
-    } else if (ms < rehearsal->timeout_ms) {
+        conclude(rehearsal, TRIAL_FAILED, "it did not keep running");
+    } else if (ms < rehearsal->order.timeout_ms) {
         rehearsal->watching = true;
     } else if (expect) {
-        conclude(rehearsal, "failed", "its serial console did not show the expected text in time");
+        conclude(rehearsal, TRIAL_FAILED,
+                 "its serial console did not show the expected text in time");
     } else {
-        conclude(rehearsal, "running", "no agent responds, and no login prompt on its serial port");
+        conclude(rehearsal, TRIAL_RUNNING,
+                 "no agent responds, and no login prompt on its serial port");
     }
     advance(rehearsal);
 }
 
-/* With --expect, only the console counts: the agent starts before most services. */
 static void
 on_shown(void *data, const struct rpc_answer *answer)
 {
     struct rehearsal *rehearsal = data;
-    const char *clone = rpc_args_text(end_call(rehearsal), "clone");
-    const char *agent = json_text(json_object_get(answer->result, "agent"), "state");
-    const struct log_query query = { clone, true, 0, CONSOLE_BYTES, judge_boot, data };
-    if (clone && answer->error) {
-        conclude(rehearsal, "failed", answer->message);
-        advance(rehearsal);
-    } else if (clone) {
-        rehearsal->runs = json_says(answer->result, "state", "running");
-        rehearsal->agent = !rehearsal->expect && strcmp(agent, "running") == 0;
-        guest_logs_look(rehearsal->guests->host, &query, &rehearsal->look);
+    const struct trial *trial = end_call(rehearsal);
+    if (!trial)
+        return;
+    if (answer->error) {
+        fail(rehearsal, answer->message);
+        return;
     }
+
+    /* With --expect, only the console counts: the agent starts before most services. */
+    const json_t *agent = json_object_get(answer->result, "agent");
+    rehearsal->agent_responds = !rehearsal->order.expect && json_says(agent, "state", "running");
+    rehearsal->runs = json_says(answer->result, "state", "running");
+
+    const struct log_query query = {
+        .guest = trial->clone,
+        .console = true,
+        .max = CONSOLE_BYTES,
+        .done = judge_boot,
+        .arg = rehearsal,
+    };
+    guest_logs_look(rehearsal->guests->host, &query, &rehearsal->look);
 }
 
 /* Only the clone itself is deleted, and only under its own name: whoever renames it keeps it. */
 static void
 on_verified(void *data, const struct rpc_answer *answer)
 {
-    json_t *trial = end_call(data);
-    const char *uuid = rpc_args_text(answer->result, "uuid");
+    struct rehearsal *rehearsal = data;
+    struct trial *trial = end_call(rehearsal);
     if (!trial)
         return;
-    json_object_del(trial, "unverified");
-    if (answer->error != -ENOENT && (!uuid || !*uuid)) {
-        json_object_set_new(trial, "unverified", json_true());
-        log_warn("rehearsal: clone %s is kept until its guest.conf can be read",
-                 json_text(trial, "clone"));
-    } else if (uuid && !json_says_uuid(trial, "clone_uuid", uuid)) {
-        json_object_del(trial, "exists");
-        log_note("rehearsal: guest %s is not its clone, and is kept", json_text(trial, "clone"));
+
+    const char *uuid = rpc_args_text(answer->result, "uuid");
+    trial->unverified = answer->error != -ENOENT && (!uuid || !*uuid);
+    if (trial->unverified) {
+        log_warn("rehearsal: clone %s is kept until its guest.conf can be read", trial->clone);
+    } else if (uuid && strcasecmp(trial->clone_uuid, uuid) != 0) {
+        trial->may_exist = false;
+        log_note("rehearsal: guest %s is not its clone, and is kept", trial->clone);
     }
-    advance(data);
+    advance(rehearsal);
 }
 
 static void
@@ -305,168 +415,216 @@ on_stopped(void *data, const struct rpc_answer *answer)
         advance(data);
 }
 
-/* The logs of a clone that has failed are kept. */
-static void
-remove_logs(const struct rehearsal *rehearsal, const json_t *trial)
-{
-    if (!json_says(trial, "outcome", "failed"))
-        guest_logs_remove(rehearsal->guests->host, json_text(trial, "clone"));
-}
-
 static void
 on_deleted(void *data, const struct rpc_answer *answer)
 {
     struct rehearsal *rehearsal = data;
-    json_t *trial = end_call(rehearsal);
+    struct trial *trial = end_call(rehearsal);
     if (!trial)
         return;
-    if (!answer->error ||
-        (answer->error == -ENOENT &&
-         volumes_find(rehearsal->guests->agent->volumes, json_text(trial, "volume")))) {
-        json_object_del(trial, "exists");
-        remove_logs(rehearsal, trial);
+
+    /* That it is not found proves nothing while its volume is not mounted. */
+    bool is_gone = !answer->error || (answer->error == -ENOENT && volume_of(rehearsal, trial));
+    if (is_gone) {
+        trial->may_exist = false;
+        if (trial->outcome != TRIAL_FAILED) /* else its logs may tell why */
+            guest_logs_remove(rehearsal->guests->host, trial->clone);
     } else {
-        log_warn("rehearsal: clone %s cannot be deleted yet: %s", json_text(trial, "clone"),
-                 answer->message);
+        log_warn("rehearsal: clone %s cannot be deleted yet: %s", trial->clone, answer->message);
     }
     advance(rehearsal);
 }
 
-/* Returns false if the phase has nothing to do for 'trial'. */
+/* Whether the phase has something to do for 'trial'. */
 static bool
-work_on(struct rehearsal *rehearsal, json_t *trial)
+needs_work(const struct rehearsal *rehearsal, const struct trial *trial)
 {
-    bool open = !rpc_args_text(trial, "outcome") && !rehearsal->stop_why[0];
-    bool exists = json_object_get(trial, "exists");
-    bool is_ours = exists && !json_object_get(trial, "unverified");
-    if (rehearsal->phase == CLONE && open)
+    switch (rehearsal->phase) {
+    case CLONE:
+    case START:
+    case WATCH:
+        return trial->outcome == TRIAL_OPEN && !rehearsal->stop_why[0];
+    case VERIFY:
+        return trial->may_exist && trial->clone_uuid[0];
+    case STOP:
+    case DELETE:
+        return trial->may_exist && !trial->unverified;
+    case IDLE:
+        break;
+    }
+    return false;
+}
+
+/* Begins the phase's work on the present trial.  That work ends with advance(). */
+static void
+work(struct rehearsal *rehearsal)
+{
+    struct trial *trial = rehearsal->present;
+
+    switch (rehearsal->phase) {
+    case CLONE:
         begin_clone(rehearsal, trial);
-    else if (rehearsal->phase == START && open)
-        call(rehearsal, "guest.start", "clone",
+        break;
+    case START:
+        call(rehearsal, "guest.start", trial->clone,
              json_pack("{s:s}", "on", rehearsal->guests->agent->host.name), on_started);
-    else if (rehearsal->phase == WATCH && open)
-        call(rehearsal, "guest.show", "clone", json_object(), on_shown);
-    else if (rehearsal->phase == VERIFY && exists && rpc_args_text(trial, "clone_uuid"))
-        call(rehearsal, "guest.show", "clone", json_object(), on_verified);
-    else if (rehearsal->phase == STOP && is_ours)
-        call(rehearsal, "guest.stop", "clone", json_object(), on_stopped);
-    else if (rehearsal->phase == DELETE && is_ours)
-        call(rehearsal, "guest.delete", "clone",
+        break;
+    case WATCH:
+        call(rehearsal, "guest.show", trial->clone, json_object(), on_shown);
+        break;
+    case VERIFY:
+        call(rehearsal, "guest.show", trial->clone, json_object(), on_verified);
+        break;
+    case STOP:
+        call(rehearsal, "guest.stop", trial->clone, json_object(), on_stopped);
+        break;
+    case DELETE:
+        call(rehearsal, "guest.delete", trial->clone,
              json_pack("{s:b, s:b}", "all", true, "purge", true), on_deleted);
-    else
-        return false;
-    return true;
+        break;
+    case IDLE:
+        break;
+    }
 }
 
 /* --- one host after the other ----------------------------------------------------------------- */
 
-/* Takes the guests of the next host from 'waiting'. */
+static void
+enter(struct rehearsal *rehearsal, enum phase phase)
+{
+    rehearsal->phase = phase;
+    rehearsal->present = rehearsal->trials;
+}
+
+/* Takes the trials of the next host from 'waiting', and names their clones. */
 static void
 begin_round(struct rehearsal *rehearsal)
 {
-    char host[ROSTER_NAME_SIZE], suffix[37];
+    assert(!rehearsal->trials);
+
+    char suffix[TRIAL_UUID_SIZE];
     uuid_t random;
     uuid_generate_random(random);
     uuid_unparse_lower(random, suffix);
-    snprintf(host, sizeof host, "%s", json_text(json_array_get(rehearsal->waiting, 0), "host"));
-    for (const json_t *spec;
-         (spec = json_array_get(rehearsal->waiting, 0)) && json_says(spec, "host", host);) {
-        json_t *clone = json_sprintf("rehearsal-%.20s-%.6s%zu", json_text(spec, "guest"), suffix,
-                                     json_array_size(rehearsal->trials));
-        json_array_append_new(rehearsal->trials,
-                              json_pack("{s:s, s:s*, s:s, s:s, s:o}", "guest",
-                                        json_text(spec, "guest"), "guest_uuid",
-                                        rpc_args_text(spec, "guest_uuid"), "volume",
-                                        json_text(spec, "volume"), "host", host, "clone", clone));
-        json_array_remove(rehearsal->waiting, 0);
+
+    rehearsal->trials = rehearsal->waiting;
+    struct trial **link = &rehearsal->trials;
+    for (unsigned n = 0; *link && strcmp((*link)->host, rehearsal->trials->host) == 0; n++) {
+        struct trial *trial = *link;
+        snprintf(trial->clone, sizeof trial->clone, "rehearsal-%.20s-%.6s%u", trial->guest, suffix,
+                 n);
+        link = &trial->next;
     }
+    rehearsal->waiting = *link;
+    *link = NULL;
+
     rehearsal->was_spare = zones_is_spare(rehearsal->guests->agent);
-    rehearsal->phase = CLONE;
+    enter(rehearsal, CLONE);
 }
 
 static void
 answer(struct rehearsal *rehearsal)
 {
-    const json_t *trial;
-    size_t i, failed = 0;
-    char why[256];
-    json_array_foreach(rehearsal->results, i, trial)
-        failed += json_says(trial, "outcome", "failed");
+    size_t failed = rehearsal->failed_count;
     json_t *result = json_pack("{s:s, s:o}", "on", rehearsal->guests->agent->host.name, "guests",
                                rehearsal->results);
-    snprintf(why, sizeof why, "the rehearsal failed for %zu guest%s", failed,
-             failed == 1 ? "" : "s");
-    if (rehearsal->stop_why[0])
+    if (rehearsal->stop_why[0]) {
         api_set_incomplete(result, -ECANCELED, rehearsal->stop_why);
-    else if (failed)
+    } else if (failed) {
+        char why[256];
+        snprintf(why, sizeof why, "the rehearsal failed for %zu guest%s", failed,
+                 failed == 1 ? "" : "s");
         api_set_incomplete(result, BOT_EQEMU, why);
+    }
+
     struct rpc_request *request = rehearsal->request;
     rehearsal->request = NULL;
     rehearsal->guests->rehearsing = false;
     rehearsal->results = json_array();
-    json_array_clear(rehearsal->waiting);
+    rehearsal->failed_count = 0;
+    trial_free_all(&rehearsal->waiting);
     rpc_request_result(request, result);
 }
 
-/* Clones that could not be deleted stay in 'trials', and are tried again. */
+/* Notes the outcomes.  Only the trials whose clones could not be deleted stay in 'trials'. */
+static void
+collect_trials(struct rehearsal *rehearsal)
+{
+    for (struct trial **link = &rehearsal->trials; *link;) {
+        struct trial *trial = *link;
+        if (rehearsal->request && trial->outcome != TRIAL_OPEN) {
+            json_array_append_new(rehearsal->results, trial_to_result(trial));
+            rehearsal->failed_count += trial->outcome == TRIAL_FAILED;
+        }
+
+        if (trial->may_exist) {
+            link = &trial->next;
+        } else {
+            *link = trial->next;
+            trial_free(trial);
+        }
+    }
+}
+
 static void
 end_round(struct rehearsal *rehearsal)
 {
-    json_t *left = json_array(), *trial;
-    size_t i;
-    json_array_foreach(rehearsal->trials, i, trial) {
-        if (json_object_get(trial, "exists"))
-            json_array_append_new(left, json_copy(trial));
-        json_object_del(trial, "exists");
-        json_object_del(trial, "began_ms");
-        if (rehearsal->request && rpc_args_text(trial, "outcome"))
-            json_array_append(rehearsal->results, trial);
-    }
-    json_decref(rehearsal->trials);
-    rehearsal->trials = left;
-    if (json_array_size(left))
+    collect_trials(rehearsal);
+
+    if (rehearsal->trials) {
         snprintf(rehearsal->stop_why, sizeof rehearsal->stop_why,
                  "clone %.64s could not be deleted; botellad keeps trying",
-                 json_text(json_array_get(left, 0), "clone"));
-    if (!rehearsal->stop_why[0] && json_array_size(rehearsal->waiting)) {
+                 rehearsal->trials->clone);
+        enter(rehearsal, VERIFY);
+        later(rehearsal, LEFTOVERS_AGAIN_MS);
+    } else if (rehearsal->waiting && !rehearsal->stop_why[0]) {
         begin_round(rehearsal);
         later(rehearsal, 0);
         return;
-    }
-    rehearsal->phase = json_array_size(left) ? VERIFY : IDLE;
-    if (rehearsal->phase == IDLE) {
+    } else {
+        enter(rehearsal, IDLE);
         island_close();
         writer_remove(rehearsal->journal, WRITER_SYNCED);
-    } else {
-        later(rehearsal, LEFTOVERS_AGAIN_MS);
     }
+
     if (rehearsal->request)
         answer(rehearsal);
+}
+
+static void
+end_phase(struct rehearsal *rehearsal)
+{
+    bool again = rehearsal->watching && !rehearsal->stop_why[0];
+    rehearsal->watching = false;
+
+    if (rehearsal->phase == DELETE) {
+        end_round(rehearsal);
+        return;
+    }
+    if (rehearsal->phase == STOP && rehearsal->was_spare) {
+        /* It stays latched if a real guest has come meanwhile. */
+        char why[GUEST_WHY_SIZE];
+        if (zones_release(rehearsal->guests->agent, why, sizeof why))
+            log_note("rehearsal: %s", why);
+    }
+
+    enter(rehearsal, again ? rehearsal->phase : rehearsal->phase + 1);
+    later(rehearsal, again ? POLL_MS : 0);
 }
 
 static void
 step(void *data)
 {
     struct rehearsal *rehearsal = data;
-    char why[GUEST_WHY_SIZE];
     rehearsal->timer = 0;
-    for (; present(rehearsal); rehearsal->at++)
-        if (work_on(rehearsal, present(rehearsal)))
-            return;
-    bool again = rehearsal->watching && !rehearsal->stop_why[0];
-    rehearsal->at = 0;
-    rehearsal->watching = false;
-    if (rehearsal->phase == DELETE) {
-        end_round(rehearsal);
-        return;
-    }
-    /* It stays latched if a real guest has come meanwhile. */
-    if (rehearsal->phase == STOP && rehearsal->was_spare &&
-        zones_release(rehearsal->guests->agent, why, sizeof why))
-        log_note("rehearsal: %s", why);
-    if (!again)
-        rehearsal->phase++;
-    later(rehearsal, again ? POLL_MS : 0);
+
+    while (rehearsal->present && !needs_work(rehearsal, rehearsal->present))
+        rehearsal->present = rehearsal->present->next;
+
+    if (rehearsal->present)
+        work(rehearsal);
+    else
+        end_phase(rehearsal);
 }
 
 /* --- the call --------------------------------------------------------------------------------- */
@@ -474,62 +632,111 @@ step(void *data)
 static int
 by_host_and_order(const void *a, const void *b)
 {
-    const json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
-    struct pace_item first = placing_pace(x), second = placing_pace(y);
+    const json_t *x = *(json_t *const *)a;
+    const json_t *y = *(json_t *const *)b;
+
     int order = strverscmp(json_str(x, "host"), json_str(y, "host"));
-    return order ? order : pace_compare(&first, &second);
+    if (order)
+        return order;
+
+    struct pace_item first = placing_pace(x);
+    struct pace_item second = placing_pace(y);
+    return pace_compare(&first, &second);
+}
+
+/* Whether the guest with this resident 'spec' is to be rehearsed on 'host'. */
+static bool
+is_chosen(const json_t *spec, const struct order *order, const struct roster_host *host)
+{
+    const char *zone = json_str(spec, "zone");
+
+    if (!json_flag(spec, "restart") || json_says(spec, "host", host->name))
+        return false;
+    if (*zone && !roster_zones_have(&host->zones, zone))
+        return false;
+    if (order->failed && !json_says(spec, "host", order->failed))
+        return false;
+    return !order->only || json_says(spec, "guest", order->only);
+}
+
+/* Returns NULL without memory. */
+static struct trial *
+make_trial(const struct guests *guests, const json_t *spec)
+{
+    struct trial *trial = calloc(1, sizeof *trial);
+    if (!trial)
+        return NULL;
+
+    const char *volume = json_str(spec, "volume");
+    json_auto_t *subject = inventory_subject(guests->agent->known, volume, json_str(spec, "guest"));
+    snprintf(trial->guest, sizeof trial->guest, "%s", json_str(subject, "guest"));
+    snprintf(trial->guest_uuid, sizeof trial->guest_uuid, "%s", json_str(subject, "guest_uuid"));
+    snprintf(trial->volume, sizeof trial->volume, "%s", volume);
+    snprintf(trial->host, sizeof trial->host, "%s", json_str(spec, "host"));
+    return trial;
+}
+
+/* Returns the list of the trials for 'host', in their order. */
+static struct trial *
+choose_guests(struct guests *guests, const struct order *order, const struct roster_host *host)
+{
+    json_auto_t *residents = plan_residents(guests->plan);
+    CLEANUP_FREE json_t **sorted = calloc(json_array_size(residents) + 1, sizeof(json_t *));
+    if (!sorted)
+        return NULL;
+
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(residents); i++)
+        if (is_chosen(json_array_get(residents, i), order, host))
+            sorted[count++] = json_array_get(residents, i);
+    qsort(sorted, count, sizeof(json_t *), by_host_and_order);
+
+    struct trial *trials = NULL;
+    struct trial **end = &trials;
+    for (size_t i = 0; i < count; i++) {
+        *end = make_trial(guests, sorted[i]);
+        if (*end)
+            end = &(*end)->next;
+    }
+    return trials;
 }
 
 static bool
-is_meant(const json_t *args, const char *key, const char *value)
+has_work(struct guests *guests, const struct order *order, const struct roster_host *host)
 {
-    return !rpc_args_text(args, key) || json_says(args, key, value);
+    json_auto_t *residents = plan_residents(guests->plan);
+    for (size_t i = 0; i < json_array_size(residents); i++)
+        if (is_chosen(json_array_get(residents, i), order, host))
+            return true;
+    return false;
 }
 
-/* Returns the specs of the guests to rehearse on 'host', in their order. */
-static json_t *
-choose_guests(struct guests *guests, const json_t *args, const struct roster_host *host)
-{
-    json_t *residents = plan_residents(guests->plan), *chosen = json_array(), *spec;
-    CLEANUP_FREE json_t **sorted = calloc(json_array_size(residents) + 1, sizeof(json_t *));
-    size_t i, count = 0;
-    json_array_foreach(residents, i, spec) {
-        const char *zone = json_str(spec, "zone");
-        if (sorted && json_is_true(json_object_get(spec, "restart")) &&
-            !json_says(spec, "host", host->name) &&
-            (!*zone || roster_zones_have(&host->zones, zone)) &&
-            is_meant(args, "failed", json_text(spec, "host")) &&
-            is_meant(args, "only", json_text(spec, "guest")))
-            sorted[count++] = spec;
-    }
-    if (count)
-        qsort(sorted, count, sizeof(json_t *), by_host_and_order);
-    for (i = 0; i < count; i++) {
-        spec = inventory_subject(guests->agent->known, json_text(sorted[i], "volume"),
-                                 json_text(sorted[i], "guest"));
-        json_object_update_missing(spec, sorted[i]);
-        json_array_append_new(chosen, spec);
-    }
-    json_decref(residents);
-    return chosen;
-}
-
-/* Returns a standby that has something to rehearse, or NULL. */
+/* Returns the host that is to boot the clones, or NULL after answering 'request'. */
 static const struct roster_host *
-choose_standby(struct guests *guests, const json_t *args, bool *ret_any)
+choose_host(struct guests *guests, struct rpc_request *request, const struct order *order)
 {
     const struct agent *agent = guests->agent;
+    bool has_candidate = order->is_routed;
+
     for (unsigned i = 0; i < agent->host.roster->host_count; i++) {
         const struct roster_host *host = &agent->host.roster->hosts[i];
-        if (!host->standby || (host != agent->host.self && !agent_is_connected(agent, host->name)))
+        bool is_self = host == agent->host.self;
+        bool is_standby = host->standby && (is_self || agent_is_connected(agent, host->name));
+        bool is_candidate = order->is_routed ? is_self : is_standby;
+        if (!is_candidate)
             continue;
-        json_t *chosen = choose_guests(guests, args, host);
-        size_t count = json_array_size(chosen);
-        json_decref(chosen);
-        *ret_any = true;
-        if (count)
+
+        has_candidate = true;
+        if (has_work(guests, order, host))
             return host;
     }
+
+    if (!has_candidate)
+        rpc_request_error(request, BOT_EREFUSED, "no standby is reachable; name a host with --on");
+    else
+        rpc_request_error(request, BOT_EREFUSED,
+                          "nothing to rehearse: no such guest with failover = restart runs on "
+                          "another host of the standby's zones");
     return NULL;
 }
 
@@ -570,8 +777,10 @@ static void
 on_relay_progress(void *data, json_t *progress)
 {
     struct relay *relay = data;
-    if (!relay->task[0] && rpc_args_text(progress, "task")) {
-        snprintf(relay->task, sizeof relay->task, "%s", json_text(progress, "task"));
+    const char *task = rpc_args_text(progress, "task");
+
+    if (task && !relay->task[0]) {
+        snprintf(relay->task, sizeof relay->task, "%s", task);
         rpc_request_on_gone(relay->outer, on_relay_cancel, relay);
         rpc_request_progress(relay->outer, json_pack("{s:{}}", "begun"));
     }
@@ -587,8 +796,11 @@ relay_to(struct agent *agent, struct rpc_request *request, json_t *args, const c
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *relay = (struct relay){ agent, request };
-    const struct rpc_callback callback = { on_relayed, on_relay_progress, relay };
+    *relay = (struct relay){ .agent = agent, .outer = request };
+
+    const struct rpc_callback callback = { .done = on_relayed,
+                                           .progress = on_relay_progress,
+                                           .data = relay };
     json_t *passed = json_copy(args);
     json_object_del(passed, "no_wait");
     json_object_set_new(passed, "host", json_string(host));
@@ -604,10 +816,11 @@ on_cancel(void *data)
 }
 
 static void
-begin(struct rehearsal *rehearsal, struct rpc_request *request, const json_t *args)
+begin(struct rehearsal *rehearsal, struct rpc_request *request, const struct order *order)
 {
     struct agent *agent = rehearsal->guests->agent;
     char why[GUEST_WHY_SIZE];
+
     int error = guest_host_is_open(rehearsal->guests->host, why, sizeof why);
     if (!error)
         error = island_open(why, sizeof why);
@@ -615,17 +828,53 @@ begin(struct rehearsal *rehearsal, struct rpc_request *request, const json_t *ar
         rpc_request_error(request, error, "%s", why);
         return;
     }
-    json_decref(rehearsal->waiting);
-    rehearsal->waiting = choose_guests(rehearsal->guests, args, agent->host.self);
+
+    rehearsal->waiting = choose_guests(rehearsal->guests, order, agent->host.self);
     rehearsal->request = request;
+    rehearsal->order = *order;
     rehearsal->guests->rehearsing = true;
-    rehearsal->expect = rpc_args_text(args, "expect");
     rehearsal->stop_why[0] = '\0';
     begin_round(rehearsal);
     write_journal(rehearsal); /* for the bridge; it is written again before each clone */
+
     rpc_request_on_gone(request, on_cancel, rehearsal);
     rpc_request_progress(request, json_pack("{s:{s:s}}", "begun", "host", agent->host.name));
     later(rehearsal, 0);
+}
+
+static bool
+parse_timeout(const char *text, uint64_t *ret_ms)
+{
+    return text_time(text, ret_ms) == 0 && *ret_ms > 0 && *ret_ms <= TIMEOUT_MAX_MS;
+}
+
+/* Returns false after answering 'request'. */
+static bool
+parse_order(const struct agent *agent, struct rpc_request *request, const json_t *args,
+            struct order *order)
+{
+    const char *timeout = rpc_args_text(args, "timeout");
+    *order = (struct order){
+        .failed = rpc_args_text(args, "failed"),
+        .only = rpc_args_text(args, "only"),
+        .expect = rpc_args_text(args, "expect"),
+        .is_routed = rpc_args_text(args, "host") != NULL,
+        .timeout_ms = TIMEOUT_MS,
+    };
+
+    if (timeout && !parse_timeout(timeout, &order->timeout_ms)) {
+        rpc_request_error(request, -EINVAL, "--timeout takes a time of up to 1h, such as 90s");
+        return false;
+    }
+    if (order->expect && !*order->expect) {
+        rpc_request_error(request, -EINVAL, "--expect takes a text that is not empty");
+        return false;
+    }
+    if (order->failed && !roster_find(agent->host.roster, order->failed)) {
+        rpc_request_error(request, -ENOENT, "there is no host %.64s in the cluster", order->failed);
+        return false;
+    }
+    return true;
 }
 
 static void
@@ -633,37 +882,22 @@ on_rehearse(struct rpc_request *request, json_t *args, void *data)
 {
     struct rehearsal *rehearsal = data;
     struct agent *agent = rehearsal->guests->agent;
-    const char *timeout = rpc_args_text(args, "timeout"), *expect = rpc_args_text(args, "expect");
-    const char *failed = rpc_args_text(args, "failed");
-    uint64_t timeout_ms = TIMEOUT_MS;
-    bool any = rpc_args_text(args, "host");
-    const struct roster_host *host = any ? agent->host.self
-                                         : choose_standby(rehearsal->guests, args, &any);
-    json_t *chosen = host ? choose_guests(rehearsal->guests, args, host) : NULL;
-    size_t count = json_array_size(chosen);
-    json_decref(chosen);
-    if (timeout && (text_time(timeout, &timeout_ms) || !timeout_ms || timeout_ms > TIMEOUT_MAX_MS))
-        rpc_request_error(request, -EINVAL, "--timeout takes a time of up to 1h, such as 90s");
-    else if (expect && !*expect)
-        rpc_request_error(request, -EINVAL, "--expect takes a text that is not empty");
-    else if (failed && !roster_find(agent->host.roster, failed))
-        rpc_request_error(request, -ENOENT, "there is no host %.64s in the cluster", failed);
-    else if (!any)
-        rpc_request_error(request, BOT_EREFUSED, "no standby is reachable; name a host with --on");
-    else if (!count)
-        rpc_request_error(request, BOT_EREFUSED,
-                          "nothing to rehearse: no such guest with failover = restart runs on "
-                          "another host of the standby's zones");
-    else if (host != agent->host.self)
+
+    struct order order;
+    if (!parse_order(agent, request, args, &order))
+        return;
+    const struct roster_host *host = choose_host(rehearsal->guests, request, &order);
+    if (!host)
+        return;
+
+    if (host != agent->host.self)
         relay_to(agent, request, args, host->name);
     else if (rehearsal->phase != IDLE)
         rpc_request_error(request, -EBUSY,
                           "host %s is busy with a rehearsal, or with removing its clones",
                           host->name);
-    else {
-        rehearsal->timeout_ms = timeout_ms;
-        begin(rehearsal, request, args);
-    }
+    else
+        begin(rehearsal, request, &order);
 }
 
 /* --- life ------------------------------------------------------------------------------------- */
@@ -682,24 +916,22 @@ rehearsal_open(struct guests *guests, struct rehearsal **ret_rehearsal)
 {
     struct agent *agent = guests->agent;
     struct rehearsal *rehearsal = calloc(1, sizeof *rehearsal);
-    int error = rehearsal ? rpc_verbs_add(agent->verbs, "failover.rehearse", on_rehearse, rehearsal)
-                          : -ENOMEM;
+    if (!rehearsal)
+        return -ENOMEM;
+    int error = rpc_verbs_add(agent->verbs, "failover.rehearse", on_rehearse, rehearsal);
     if (error) {
         free(rehearsal);
         return error;
     }
+
     rehearsal->guests = guests;
     rehearsal->results = json_array();
-    rehearsal->trials = json_array();
     host_path(agent->host.state_dir, JOURNAL_NAME, rehearsal->journal, sizeof rehearsal->journal);
-    json_t *journal = json_load_file(rehearsal->journal, 0, NULL);
-    if (journal) {
-        json_array_extend(rehearsal->trials, json_object_get(journal, "trials"));
-        rehearsal->was_spare = json_is_true(json_object_get(journal, "was_spare"));
-        rehearsal->phase = VERIFY;
+    if (read_journal(rehearsal)) {
+        enter(rehearsal, VERIFY);
         later(rehearsal, LEFTOVERS_MS);
     }
-    json_decref(journal);
+
     *ret_rehearsal = rehearsal;
     return 0;
 }
@@ -711,9 +943,12 @@ rehearsal_close(struct rehearsal *rehearsal)
     guest_logs_cancel(&rehearsal->look);
     if (rehearsal->request)
         rpc_request_error(rehearsal->request, -ECANCELED, "botellad is stopping");
-    json_decref(rehearsal->waiting);
-    json_decref(rehearsal->trials);
+
+    trial_free_all(&rehearsal->waiting);
+    trial_free_all(&rehearsal->trials);
+    rehearsal->present = NULL;
     json_decref(rehearsal->results);
+
     rehearsal->closed = true;
     if (!rehearsal->calling)
         free(rehearsal);
