@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 migration_programs = tests/migration/test-forecast tests/migration/test-dial \
-	tests/migration/test-rolling-step tests/migration/test-cipher
+	tests/migration/test-rolling-record tests/migration/test-rolling-step \
+	tests/migration/test-cipher
 check_PROGRAMS += $(migration_programs)
 TESTS += $(migration_programs)
 tests_migration_test_forecast_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_migration_test_cipher_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_migration_test_dial_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+tests_migration_test_rolling_record_SOURCES = tests/migration/test-rolling-record.c \
+	daemon/migration/rolling_record.c daemon/migration/rolling_step.c
+tests_migration_test_rolling_record_LDADD = $(CLUSTER_LIBS) $(TEST_LIBS)
 tests_migration_test_rolling_step_SOURCES = tests/migration/test-rolling-step.c \
 	daemon/migration/rolling_step.c
 tests_migration_test_rolling_step_LDADD = $(BASE_LIBS) $(TEST_LIBS)
