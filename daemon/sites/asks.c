@@ -35,20 +35,25 @@ struct site_asker {
 
 static void run(struct sites *sites, const char *site);
 
-/* A callback may ask again. */
+/* Answers the askers that need wait no longer, or 'all'.  A callback may ask again, so the walk
+ * starts anew after each. */
 static void
 release(struct sites *sites, bool all)
 {
-    for (struct site_asker **link = &sites->askers, *asker; (asker = *link);) {
+    struct site_asker **link = &sites->askers;
+    while (*link) {
+        struct site_asker *asker = *link;
         if (!all && json_object_size(asker->sites) && clock_now_ms() < asker->until_ms) {
             link = &asker->next;
             continue;
         }
+
         *link = asker->next;
         if (all)
             asker->done(asker->arg, -ECANCELED, "botellad is stopping");
         else
             asker->done(asker->arg, *asker->why ? BOT_EREFUSED : 0, asker->why);
+
         json_decref(asker->guest);
         json_decref(asker->sites);
         free(asker);
@@ -60,13 +65,15 @@ static void
 on_asked(struct sites *sites, json_t *ask, struct rpc_request *request,
          const struct rpc_answer *answer)
 {
-    const char *site = json_text(ask, "site");
+    const char *site = json_str(ask, "site");
     const json_t *result = answer->error ? NULL : answer->result;
     json_t *watch = json_object_get(sites->watches, site);
     (void)request;
+
     json_object_set_new(ask, "silent", json_boolean(json_object_get(result, "silent")));
     json_object_set(watch, "started", json_object_get(ask, "starting"));
     watches_take_away(watch, result);
+
     for (struct site_asker *asker = sites->askers; asker; asker = asker->next) {
         const json_t *found = json_object_get(json_object_get(result, "superseded"), asker->uuid);
         if (!json_is_true(json_object_get(asker->sites, site)))
@@ -80,6 +87,7 @@ on_asked(struct sites *sites, json_t *ask, struct rpc_request *request,
             json_object_del(json_object_get(watch, "superseded"), asker->uuid);
         }
     }
+
     release(sites, false);
     run(sites, site);
 }
@@ -95,14 +103,17 @@ connect_ms(const json_t *watch, const json_t *ask)
     return trip_ms ? MIN_OF(margin_ms + 4 * trip_ms, (json_int_t)CONNECT_MS) : CONNECT_MS;
 }
 
+/* Starts a run for the askers of 'site' that have none yet, unless one is under way. */
 static void
 run(struct sites *sites, const char *site)
 {
-    json_t *watch = json_object_get(sites->watches, site), *ask = json_object_get(watch, "ask");
+    json_t *watch = json_object_get(sites->watches, site);
+    json_t *ask = json_object_get(watch, "ask");
     json_auto_t *starting = json_object();
     bool lists_away = false;
     if (!watch || json_object_get(ask, "running"))
         return;
+
     for (struct site_asker *asker = sites->askers; asker; asker = asker->next) {
         if (!json_is_false(json_object_get(asker->sites, site)))
             continue;
@@ -112,6 +123,7 @@ run(struct sites *sites, const char *site)
     }
     if (!lists_away && !json_object_size(starting))
         return;
+
     json_t *args = watches_args(sites, site);
     json_object_update_new(args, json_pack("{s:O, s:b, s:I}", "starting", starting, "lists_away",
                                            lists_away, "connect_ms", connect_ms(watch, ask)));
@@ -120,7 +132,8 @@ run(struct sites *sites, const char *site)
     sites_run(sites, "site.watch", args, ask, NULL, on_asked);
 }
 
-/* 'asker' is copied, and its members are taken over. */
+/* 'asker' is copied, and its members are taken over.  Returns false if it will not be called: it
+ * waits for no site, or memory is short. */
 static bool
 enqueue(struct sites *sites, struct site_asker asker)
 {
@@ -128,15 +141,18 @@ enqueue(struct sites *sites, struct site_asker asker)
     struct site_asker *copy = json_object_size(names) ? malloc(sizeof *copy) : NULL;
     const char *site;
     json_t *value;
+
     if (!copy) {
         json_decref(asker.guest);
         json_decref(asker.sites);
         return false;
     }
+
     asker.next = sites->askers;
     asker.until_ms = clock_now_ms() + WAIT_MS;
     *copy = asker;
     sites->askers = copy;
+
     json_object_foreach(names, site, value) {
         if (!json_object_get(sites->watches, site))
             json_object_set_new(sites->watches, site, json_object());
@@ -151,6 +167,7 @@ sites_ask_start(struct agent *agent, const struct volume *volume, const struct g
 {
     if (!agent->sites)
         return false;
+
     json_auto_t *paired = sites_paired(agent);
     struct site_asker asker = {
         .guest = json_pack("{s:s, s:s}", "name", conf->name, "volume_uuid", volume->uuid),
@@ -160,6 +177,7 @@ sites_ask_start(struct agent *agent, const struct volume *volume, const struct g
     };
     const char *site;
     json_t *pairing;
+
     text_copy(asker.uuid, conf->uuid);
     text_lower(asker.uuid);
     json_object_foreach(paired, site, pairing)
@@ -173,10 +191,12 @@ sites_ask_away(struct agent *agent, sites_asked *done, void *arg)
 {
     if (!agent->sites)
         return false;
+
     json_auto_t *paired = sites_paired(agent);
     struct site_asker asker = { .sites = json_object(), .done = done, .arg = arg };
     const char *site;
     json_t *pairing;
+
     json_object_foreach(paired, site, pairing)
         json_object_set_new(asker.sites, site, json_false());
     return enqueue(agent->sites, asker);

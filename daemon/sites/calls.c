@@ -1,4 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The site.* verbs.  Those that change a pairing or a rule are carried out here, on a manager; the
+ * others are handed to a worker.  The key of a rule is SITE/all, SITE/tag/TAG or SITE/guest/UUID.
+ */
 #include "daemon/sites/private.h"
 
 #include "base/clock.h"
@@ -59,18 +63,29 @@ rule_of(const char *key, const char *site)
 static json_t *
 away_of(json_t *away, const char *site, const char *key, json_t *rule)
 {
-    json_auto_t *rules = json_pack("{s:O}", key, rule), *names = json_array();
+    json_auto_t *rules = json_pack("{s:O}", key, rule);
+    json_auto_t *names = json_array();
     bool by_uuid = *rule_of(key, site) == 'g';
     const char *uuid;
     json_t *guest;
-    json_object_foreach(away, uuid, guest)
-        if (json_says(guest, "site", site) && json_array_size(names) < AWAY_MAX &&
-            (by_uuid ? !strcmp(strrchr(key, '/') + 1, uuid)
-                     : json_is_true(json_object_get(guest, "home")) &&
-                           site_rpo_of(rules, site, uuid, rpc_args_text(guest, "tags"))))
-            json_array_append_new(names, json_string(rpc_args_text(guest, "name")
-                                                         ? json_text(guest, "name")
-                                                         : uuid));
+
+    json_object_foreach(away, uuid, guest) {
+        if (!json_says(guest, "site", site) || json_array_size(names) >= AWAY_MAX)
+            continue;
+
+        bool is_meant;
+        if (by_uuid)
+            is_meant = !strcmp(strrchr(key, '/') + 1, uuid);
+        else
+            is_meant = json_flag(guest, "home") &&
+                       site_rpo_of(rules, site, uuid, rpc_args_text(guest, "tags"));
+        if (!is_meant)
+            continue;
+
+        const char *name = rpc_args_text(guest, "name") ? json_text(guest, "name") : uuid;
+        json_array_append_new(names, json_string(name));
+    }
+
     return json_array_size(names) ? json_incref(names) : NULL;
 }
 
@@ -81,23 +96,31 @@ describe(const struct sites *sites, const char *site)
     const json_t *stored = settings_get(sites->agent->settings, SITE_SECTION, site);
     json_auto_t *all = settings_list(sites->agent->settings, SITE_RULE_SECTION);
     json_auto_t *away = sites_away(sites->agent);
-    const char *key, *zone = rpc_args_text(stored, "zone");
-    json_t *rules = json_array(), *value;
+    json_t *rules = json_array();
+    const char *key;
+    json_t *value;
+
     json_object_foreach(all, key, value) {
-        const char *rule = rule_of(key, site), *slash = rule ? strchr(rule, '/') : NULL;
+        const char *rule = rule_of(key, site);
+        if (!rule)
+            continue;
+
+        /* A rule has a guest's UUID.  It is shown by its name while the guest is here. */
+        const char *slash = strchr(rule, '/');
         const char *name = slash ? slash + 1 : NULL;
         const struct inventory_entry *entry;
         char why[WHY_SIZE];
         if (name && *rule == 'g' && !inventory_find_guest(table, name, NULL, &entry, why, WHY_SIZE))
             name = entry->name;
-        if (rule)
-            json_array_append_new(rules, json_pack("{s:s%, s:s*, s:I, s:O*, s:o*}", "kind", rule,
-                                                   strcspn(rule, "/"), "name", name, "rpo_ms",
-                                                   json_number(value, "rpo_ms"), "group",
-                                                   json_object_get(value, "group"), "away",
-                                                   away_of(away, site, key, value)));
+
+        json_array_append_new(rules, json_pack("{s:s%, s:s*, s:I, s:O*, s:o*}", "kind", rule,
+                                               strcspn(rule, "/"), "name", name, "rpo_ms",
+                                               json_number(value, "rpo_ms"), "group",
+                                               json_object_get(value, "group"), "away",
+                                               away_of(away, site, key, value)));
     }
-    json_t *item = json_pack("{s:s, s:s, s:o, s:o}", "site", site, "zone", zone ? zone : "",
+
+    json_t *item = json_pack("{s:s, s:s, s:o, s:o}", "site", site, "zone", json_str(stored, "zone"),
                              "settings", site_settings(stored), "rules", rules);
     watches_describe(sites, site, item);
     return item;
@@ -111,8 +134,10 @@ on_list(struct rpc_request *request, json_t *args, void *data)
     json_t *list = json_array(), *stored;
     const char *site;
     (void)args;
+
     json_object_foreach(all, site, stored)
         json_array_append_new(list, describe(sites, site));
+
     rpc_request_result(request, json_pack("{s:o}", "sites", list));
 }
 
@@ -152,9 +177,11 @@ only_zone(const struct sites *sites, json_t **ret_zone, char why[WHY_SIZE])
     json_auto_t *volumes = inventory_volumes(sites->agent->inventory);
     const json_t *zone = json_object_get(json_array_get(volumes, 0), "zone"), *volume;
     size_t i;
+
     json_array_foreach(volumes, i, volume)
         if (!json_equal(json_object_get(volume, "zone"), zone))
             return FAIL(-EINVAL, "the cluster has several zones: choose one with --zone");
+
     *ret_zone = zone ? json_deep_copy(zone) : json_string("");
     return 0;
 }
@@ -168,6 +195,7 @@ our_addresses(const struct agent *agent, const json_t *args, const char *zone,
     char text[SITE_ADDRESSES_MAX * SITE_ADDRESS_SIZE];
     struct site_addresses parsed;
     size_t length = (size_t)snprintf(text, sizeof text, "%s", agent->host.self->address[0]);
+
     for (unsigned i = 0, count = 1; i < roster->host_count && count < SITE_ADDRESSES_MAX; i++) {
         const struct roster_host *host = &roster->hosts[i];
         if (host == agent->host.self || (*zone && !roster_zones_have(&host->zones, zone)))
@@ -175,6 +203,7 @@ our_addresses(const struct agent *agent, const json_t *args, const char *zone,
         length += (size_t)snprintf(text + length, sizeof text - length, ",%s", host->address[0]);
         count++;
     }
+
     const char *chosen = rpc_args_text(args, "addresses") ? json_text(args, "addresses") : text;
     if (!site_addresses_parse(chosen, &parsed))
         return FAIL(-EINVAL, "addresses: expected 1 to 16 IP addresses, separated by commas");
@@ -189,6 +218,7 @@ prepare(struct sites *sites, const char *site, const json_t *args, json_t *pairi
 {
     json_auto_t *all = settings_list(sites->agent->settings, SITE_SECTION);
     json_t *old = json_object_get(all, site);
+
     if (text_check_name(site) || !sites->agent->host.self)
         return FAIL(-EINVAL, "a site's name is 1 to 63 of A-Z a-z 0-9 . _ -");
     if (!old && json_object_size(all) >= SITES_MAX)
@@ -198,10 +228,12 @@ prepare(struct sites *sites, const char *site, const json_t *args, json_t *pairi
     if (old && !site_is_of_zone(pairing, json_str(old, "zone")))
         return FAIL(BOT_EZONE, "site %s is paired for zone %s; choose another name", site,
                     json_text(old, "zone"));
+
     json_object_set_new(pairing, "volume", label_of(sites, json_object_get(args, "volume")));
     json_object_update_missing(pairing, old);
     json_object_del(pairing, "expires_ms");
     json_object_set_new(pairing, "format", json_integer(SITE_FORMAT));
+
     return check_volume(sites, pairing, rpc_args_text(pairing, "volume"), why);
 }
 
@@ -214,14 +246,22 @@ invite(struct sites *sites, const char *site, json_t *args, json_t **ret_result,
     int error = json_is_string(zone) ? 0 : only_zone(sites, &zone, why);
     if (error)
         return error;
-    if ((error = pki_random_hex(id, SITE_ID_BYTES)) ||
-        (error = pki_random_hex(key, SITE_KEY_BYTES)))
+
+    error = pki_random_hex(id, SITE_ID_BYTES);
+    if (!error)
+        error = pki_random_hex(key, SITE_KEY_BYTES);
+    if (error)
         return FAIL(error, "no random numbers: %s", bot_strerror(error));
+
     json_auto_t *pairing = json_pack("{s:O, s:s, s:s, s:b}", "zone", zone, "id", id, "key", key,
                                      "inviter", true);
-    if ((error = prepare(sites, site, args, pairing, why)) ||
-        (error = our_addresses(sites->agent, args, json_string_value(zone), &addresses, why)))
+    error = prepare(sites, site, args, pairing, why);
+    if (error)
         return error;
+    error = our_addresses(sites->agent, args, json_string_value(zone), &addresses, why);
+    if (error)
+        return error;
+
     json_object_set_new(pairing, "expires_ms", json_integer(expires_ms));
     json_auto_t *invitation = json_pack("{s:O, s:i, s:O, s:s, s:s}", "addresses", addresses, "port",
                                         sites_port(sites->agent), "zone", zone, "id", id, "key",
@@ -240,12 +280,14 @@ complete(struct sites *sites, const char *site, json_t *pairing, char why[WHY_SI
     return error;
 }
 
+/* Completes an invitation with the key and the addresses of the site that has used its token. */
 static int
 paired(struct sites *sites, const char *site, json_t *args, json_t **ret_result, char why[WHY_SIZE])
 {
     struct site_addresses parsed;
     json_t *stored;
     (void)ret_result;
+
     int error = find(sites, site, &stored, why);
     if (error)
         return error;
@@ -255,6 +297,7 @@ paired(struct sites *sites, const char *site, json_t *args, json_t **ret_result,
     if (!site_is_hex(rpc_args_text(args, "key"), SITE_KEY_BYTES) ||
         !site_addresses_parse(rpc_args_text(args, "addresses"), &parsed))
         return FAIL(-EINVAL, "the key or the addresses are malformed");
+
     json_auto_t *pairing = json_copy(stored);
     json_object_del(pairing, "expires_ms");
     json_object_set(pairing, "key", json_object_get(args, "key"));
@@ -269,13 +312,38 @@ on_key_confirmed(struct sites *sites, json_t *state, struct rpc_request *request
 {
     json_t *pairing = json_object_get(state, "pairing");
     char why[WHY_SIZE];
+
     json_object_set(pairing, "key", json_object_get(answer->result, "key"));
-    int error = answer->error ? FAIL(answer->error, "%s", answer->message)
-                              : complete(sites, json_text(state, "site"), pairing, why);
+    if (answer->error) {
+        snprintf(why, sizeof why, "%s", answer->message);
+        rpc_request_error(request, answer->error, "%s", why);
+        return;
+    }
+
+    const char *site = json_text(state, "site");
+    int error = complete(sites, site, pairing, why);
     if (error)
         rpc_request_error(request, error, "%s", why);
     else
-        sites_reply(sites, request, describe(sites, json_text(state, "site")));
+        sites_reply(sites, request, describe(sites, site));
+}
+
+/* Completes 'pairing', which is what the token said, or NULL if it was malformed. */
+static int
+accept_token(struct sites *sites, const char *site, const json_t *args, json_t *pairing,
+             json_t **ret_addresses, char why[WHY_SIZE])
+{
+    if (!pairing)
+        return FAIL(-EINVAL, "that is not a token of botella site invite");
+    int error = zones_check_manager(sites->agent, why, WHY_SIZE);
+    if (error)
+        return error;
+
+    json_object_set_new(pairing, "inviter", json_false());
+    error = prepare(sites, site, args, pairing, why);
+    if (error)
+        return error;
+    return our_addresses(sites->agent, args, rpc_args_text(pairing, "zone"), ret_addresses, why);
 }
 
 static void
@@ -283,17 +351,16 @@ on_pair(struct rpc_request *request, json_t *args, void *data)
 {
     struct sites *sites = data;
     const char *site = json_text(args, "site");
-    json_auto_t *pairing = site_token_parse(json_text(args, "token")), *addresses = NULL;
+    json_auto_t *pairing = site_token_parse(json_str(args, "token"));
+    json_auto_t *addresses = NULL;
     char why[WHY_SIZE];
-    json_object_set_new(pairing, "inviter", json_false());
-    int error = pairing ? zones_check_manager(sites->agent, why, sizeof why)
-                        : FAIL(-EINVAL, "that is not a token of botella site invite");
-    if (error || (error = prepare(sites, site, args, pairing, why)) ||
-        (error = our_addresses(sites->agent, args, rpc_args_text(pairing, "zone"), &addresses,
-                               why))) {
+
+    int error = accept_token(sites, site, args, pairing, &addresses, why);
+    if (error) {
         rpc_request_error(request, error, "%s", why);
         return;
     }
+
     json_auto_t *state = json_pack("{s:s, s:O}", "site", site, "pairing", pairing);
     json_t *named = json_copy(pairing);
     json_object_set_new(named, "name", json_string(site));
@@ -310,19 +377,30 @@ set(struct sites *sites, const char *site, json_t *args, json_t **ret_result, ch
     json_t *stored, *ours;
     const char *theirs;
     (void)ret_result;
+
     json_object_set_new(changes, "volume", label_of(sites, json_object_get(changes, "volume")));
     int error = find(sites, site, &stored, why);
-    json_auto_t *pairing = json_copy(stored);
-    if (!error)
-        error = site_settings_apply(pairing, changes, why, WHY_SIZE);
-    if (!error && json_object_get(changes, "volume"))
-        error = check_volume(sites, pairing, rpc_args_text(pairing, "volume"), why);
-    json_auto_t *map = site_network_map(changes, "volumes");
-    json_object_foreach(map, theirs, ours)
-        if (!error)
-            error = check_volume(sites, pairing, json_string_value(ours), why);
     if (error)
         return error;
+
+    /* The changes are tried on a copy first. */
+    json_auto_t *pairing = json_copy(stored);
+    error = site_settings_apply(pairing, changes, why, WHY_SIZE);
+    if (error)
+        return error;
+
+    if (json_object_get(changes, "volume")) {
+        error = check_volume(sites, pairing, rpc_args_text(pairing, "volume"), why);
+        if (error)
+            return error;
+    }
+    json_auto_t *map = site_network_map(changes, "volumes");
+    json_object_foreach(map, theirs, ours) {
+        error = check_volume(sites, pairing, json_string_value(ours), why);
+        if (error)
+            return error;
+    }
+
     error = settings_update(sites->agent->settings, SITE_SECTION, site, pairing, changes);
     return error ? FAIL(error, "%s", settings_strerror(error)) : 0;
 }
@@ -334,12 +412,22 @@ unpair(struct sites *sites, const char *site, json_t *args, json_t **ret_result,
     const char *key;
     json_t *value;
     (void)args;
+
     int error = find(sites, site, &value, why);
-    json_object_foreach(rules, key, value)
-        if (!error && rule_of(key, site))
-            error = store(sites, SITE_RULE_SECTION, key, NULL, why);
-    if (error || (error = store(sites, SITE_SECTION, site, NULL, why)))
+    if (error)
         return error;
+
+    json_object_foreach(rules, key, value) {
+        if (!rule_of(key, site))
+            continue;
+        error = store(sites, SITE_RULE_SECTION, key, NULL, why);
+        if (error)
+            return error;
+    }
+    error = store(sites, SITE_SECTION, site, NULL, why);
+    if (error)
+        return error;
+
     agent_event(sites->agent, EVENT_SITE_UNPAIRED, notice_values("site", site));
     *ret_result = json_pack("{s:s}", "site", site);
     return 0;
@@ -347,6 +435,7 @@ unpair(struct sites *sites, const char *site, json_t *args, json_t **ret_result,
 
 /* --- rules ------------------------------------------------------------------------------------ */
 
+/* Finds a guest that can be replicated by 'pairing': one of its zone, with a UUID of its own. */
 static int
 find_guest(struct sites *sites, const json_t *pairing, const char *word, const char *volume,
            const struct inventory_entry **ret_entry, char why[WHY_SIZE])
@@ -355,6 +444,7 @@ find_guest(struct sites *sites, const json_t *pairing, const char *word, const c
     int error = inventory_find_guest(table, word, volume, ret_entry, why, WHY_SIZE);
     if (error)
         return error;
+
     const char *zone = sites_zone_of(table, (*ret_entry)->volume);
     const char *uuid = (*ret_entry)->guest.uuid;
     if (!zone || !site_is_of_zone(pairing, zone))
@@ -362,6 +452,7 @@ find_guest(struct sites *sites, const json_t *pairing, const char *word, const c
                     json_text(pairing, "zone"));
     if (!uuid)
         return FAIL(BOT_ECONFIG, "guest %.64s has no valid definition; see botella check", word);
+
     for (size_t i = 0; i < table->count; i++)
         if (table->entries[i] != *ret_entry && inventory_shows(table, table->entries[i]) &&
             guest_facts_have_uuid(&table->entries[i]->guest, uuid))
@@ -390,6 +481,7 @@ name_rules(struct sites *sites, const char *site, const json_t *args, json_t *ke
     char key[KEY_SIZE];
     json_t *pairing;
     size_t i;
+
     int error = find(sites, site, &pairing, why);
     if (error)
         return error;
@@ -397,23 +489,43 @@ name_rules(struct sites *sites, const char *site, const json_t *args, json_t *ke
         return FAIL(BOT_EREFUSED, "site %s has not used its token yet", site);
     if ((json_array_size(guests) > 0) + (tag != NULL) + all != 1 || (tag && text_check_name(tag)))
         return FAIL(-EINVAL, "give either guests, --tag with a valid name, or --all");
+
     snprintf(key, sizeof key, "%s/%s%s", site, all ? "all" : "tag/", tag ? tag : "");
     if (all || tag)
         json_object_set_new(keys, key, json_string(all ? "--all" : tag));
+
     json_array_foreach(guests, i, word) {
         const struct inventory_entry *entry = NULL;
         const char *uuid = json_is_string(word) ? json_string_value(word) : "";
-        if (!site_is_uuid(uuid) && (error = find_guest(sites, pairing, uuid, NULL, &entry, why)))
-            return error;
+        if (!site_is_uuid(uuid)) {
+            error = find_guest(sites, pairing, uuid, NULL, &entry, why);
+            if (error)
+                return error;
+        }
         /* A UUID may be that of a guest which is at the other site now. */
         if (!entry && find_guest(sites, pairing, uuid, NULL, &entry, why))
             entry = NULL;
-        if (entry && json_is_true(json_object_get(args, "if_needed")) && rpo_of(sites, site, entry))
+        if (entry && json_flag(args, "if_needed") && rpo_of(sites, site, entry))
             continue;
+
         snprintf(key, sizeof key, "%s/guest/%s", site,
                  entry ? text_or_dash(entry->guest.uuid) : uuid);
         text_lower(strchr(key, '/'));
         json_object_set_new(keys, key, entry ? json_string(entry->name) : json_null());
+    }
+    return 0;
+}
+
+/* Stores 'rule' under each of 'keys'.  NULL deletes the rules. */
+static int
+store_rules(struct sites *sites, json_t *keys, json_t *rule, char why[WHY_SIZE])
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(keys, key, value) {
+        int error = store(sites, SITE_RULE_SECTION, key, rule, why);
+        if (error)
+            return error;
     }
     return 0;
 }
@@ -427,9 +539,14 @@ protect(struct sites *sites, const char *site, json_t *args, json_t **ret_result
     json_t *value;
     uint64_t rpo_ms;
     (void)ret_result;
+
     int error = site_rpo_parse(rpc_args_text(args, "rpo"), &rpo_ms, why, WHY_SIZE);
-    if (error || (error = name_rules(sites, site, args, keys, why)))
+    if (error)
         return error;
+    error = name_rules(sites, site, args, keys, why);
+    if (error)
+        return error;
+
     json_object_foreach(keys, key, value)
         if (json_is_null(value) && !json_is_true(json_object_get(args, "if_needed")))
             return FAIL(-ENOENT, "no single guest of that zone has the UUID %s",
@@ -437,16 +554,15 @@ protect(struct sites *sites, const char *site, json_t *args, json_t **ret_result
     bool group = json_is_true(json_object_get(args, "group"));
     if (group && !rpc_args_text(args, "tag"))
         return FAIL(-EINVAL, "--group needs --tag");
+
     json_auto_t *rule =
         json_pack("{s:I, s:O}", "rpo_ms", (json_int_t)rpo_ms, "zone",
                   json_object_get(settings_get(sites->agent->settings, SITE_SECTION, site),
                                   "zone"));
     if (group)
         json_object_set_new(rule, "group", json_true());
-    json_object_foreach(keys, key, value)
-        if (!error)
-            error = store(sites, SITE_RULE_SECTION, key, rule, why);
-    return error;
+
+    return store_rules(sites, keys, rule, why);
 }
 
 static int
@@ -457,15 +573,16 @@ unprotect(struct sites *sites, const char *site, json_t *args, json_t **ret_resu
     const char *key;
     json_t *value;
     (void)ret_result;
+
     int error = name_rules(sites, site, args, keys, why);
+    if (error)
+        return error;
     json_object_foreach(keys, key, value)
-        if (!error && !settings_get(sites->agent->settings, SITE_RULE_SECTION, key))
-            error = FAIL(-ENOENT, "no rule names %s; see botella site ls",
-                         json_is_string(value) ? json_string_value(value) : strrchr(key, '/') + 1);
-    json_object_foreach(keys, key, value)
-        if (!error)
-            error = store(sites, SITE_RULE_SECTION, key, NULL, why);
-    return error;
+        if (!settings_get(sites->agent->settings, SITE_RULE_SECTION, key))
+            return FAIL(-ENOENT, "no rule names %s; see botella site ls",
+                        json_is_string(value) ? json_string_value(value) : strrchr(key, '/') + 1);
+
+    return store_rules(sites, keys, NULL, why);
 }
 
 static const struct {
@@ -483,6 +600,7 @@ on_change(struct rpc_request *request, json_t *args, void *data)
     const char *site = json_text(args, "site");
     json_auto_t *result = NULL;
     char why[WHY_SIZE];
+
     int error = zones_check_manager(sites->agent, why, sizeof why);
     for (size_t i = 0; !error && i < ARRAY_SIZE(changes); i++)
         if (strcmp(changes[i].call, rpc_request_verb(request)) == 0)
@@ -491,6 +609,7 @@ on_change(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, error, "%s", why);
         return;
     }
+
     streams_update(sites, inventory_table(sites->agent->inventory));
     sites_reply(sites, request, result ? json_incref(result) : describe(sites, site));
 }
@@ -519,25 +638,31 @@ on_worked(struct sites *sites, json_t *state, struct rpc_request *request,
         rpc_request_error(request, answer->error ? answer->error : -ENOMEM, "%s", answer->message);
         return;
     }
+
     if (rpc_args_text(state, "uuid"))
         streams_note(sites, json_text(state, "site"), json_text(state, "uuid"), answer->result);
-    *settling = (struct settling){ request, json_incref(answer->result) };
+    *settling = (struct settling){ .request = request, .result = json_incref(answer->result) };
     inventory_settle(sites->agent->inventory, NULL, on_settled, settling);
 }
 
+/* Replaces the guest and the volume, as the user named them, by what a cycle needs. */
 static int
 add_guest(struct sites *sites, json_t *args, char why[WHY_SIZE])
 {
     const struct inventory_entry *entry;
     char volume[37] = "";
-    int error = rpc_args_text(args, "volume")
-                    ? inventory_find_volume(inventory_table(sites->agent->inventory),
-                                            json_text(args, "volume"), volume, why, WHY_SIZE)
-                    : 0;
-    if (error ||
-        (error = find_guest(sites, json_object_get(args, "pairing"), json_text(args, "guest"),
-                            *volume ? volume : NULL, &entry, why)))
+
+    if (rpc_args_text(args, "volume")) {
+        int error = inventory_find_volume(inventory_table(sites->agent->inventory),
+                                          json_text(args, "volume"), volume, why, WHY_SIZE);
+        if (error)
+            return error;
+    }
+    int error = find_guest(sites, json_object_get(args, "pairing"), json_text(args, "guest"),
+                           *volume ? volume : NULL, &entry, why);
+    if (error)
         return error;
+
     json_object_update_new(args,
                            json_pack("{s:s, s:s, s:s, s:I}", "guest", entry->name, "volume",
                                      entry->volume, "uuid", text_or_dash(entry->guest.uuid),
@@ -556,13 +681,16 @@ on_work(struct rpc_request *request, json_t *given, void *data)
     json_auto_t *args = json_copy(given);
     char why[WHY_SIZE];
     json_t *stored;
+
+    /* The replicas of a site that is no longer paired can still be listed and removed. */
     int error = find(sites, site, &stored, why);
     bool is_former = error == -ENOENT && site_list_has("site.replicas,site.remove", call);
-    if (!json_object_set_new(args, "pairing",
-                             (is_former ? sites_former_pairing : sites_pairing)(sites, site)))
+    json_t *pairing = is_former ? sites_former_pairing(sites, site) : sites_pairing(sites, site);
+    if (json_object_set_new(args, "pairing", pairing) == 0)
         error = 0;
     if (!error && sites->runner.count >= COMMANDS_MAX)
         error = FAIL(-EBUSY, "too many site commands are running on this host; try again");
+
     json_object_set_new(args, "rules", settings_list(sites->agent->settings, SITE_RULE_SECTION));
     json_object_set_new(args, "silent_round_trip_ms",
                         json_integer(watches_silent_round_trip_ms(sites, site)));
@@ -572,6 +700,7 @@ on_work(struct rpc_request *request, json_t *given, void *data)
         rpc_request_error(request, error, "%s", why);
         return;
     }
+
     json_auto_t *state = json_pack("{s:s, s:s*}", "site", site, "uuid",
                                    rpc_args_text(args, "uuid"));
     sites_run(sites, call, json_incref(args), state, request, on_worked);
@@ -580,9 +709,10 @@ on_work(struct rpc_request *request, json_t *given, void *data)
 static void
 on_status(struct rpc_request *request, json_t *args, void *data)
 {
+    struct sites *sites = data;
     (void)args;
-    streams_update(data, inventory_table(((struct sites *)data)->agent->inventory));
-    rpc_request_result(request, json_pack("{s:o}", "guests", streams_list(data)));
+    streams_update(sites, inventory_table(sites->agent->inventory));
+    rpc_request_result(request, json_pack("{s:o}", "guests", streams_list(sites)));
 }
 
 static json_t *
@@ -591,6 +721,7 @@ merge_status(json_t *parts, json_t *unreachable, const json_t *args)
     json_t *guests = json_array(), *part;
     const char *host;
     (void)args;
+
     json_object_foreach(parts, host, part)
         json_array_extend(guests, json_object_get(part, "guests"));
     return json_pack("{s:o, s:O}", "guests", guests, "unreachable", unreachable);
@@ -603,6 +734,7 @@ sites_add_verbs(struct sites *sites)
                                          "site.switchover", "site.failback", "site.test",
                                          "site.demote",     "site.remove" };
     struct rpc_verbs *verbs = sites->agent->verbs;
+
     int error = rpc_verbs_add(verbs, "site.list", on_list, sites);
     if (!error)
         error = rpc_verbs_add(verbs, "site.pair", on_pair, sites);
@@ -612,7 +744,8 @@ sites_add_verbs(struct sites *sites)
         error = rpc_verbs_add(verbs, changes[i].call, on_change, sites);
     for (size_t i = 0; !error && i < ARRAY_SIZE(works); i++)
         error = rpc_verbs_add(verbs, works[i], on_work, sites);
-    return error ? error
-                 : calls_add_merged(sites->agent->calls, "site.status", on_status, sites,
-                                    merge_status);
+    if (error)
+        return error;
+
+    return calls_add_merged(sites->agent->calls, "site.status", on_status, sites, merge_status);
 }

@@ -39,8 +39,10 @@ members_handle(struct rpc_request *request, json_t *args, void *data)
     };
     const struct agent *agent = ((const struct sites *)data)->agent;
     const char *key = rpc_args_text(args, "disk_volume") ? "disk_volume" : "volume";
-    const char *name = json_text(args, key), *call = NULL;
+    const char *name = json_text(args, key);
     struct volume *volume = agent->volumes ? volumes_find(agent->volumes, name) : NULL;
+
+    const char *call = NULL;
     for (size_t i = 0; i < ARRAY_SIZE(calls); i++)
         if (json_says(args, "action", calls[i]))
             call = calls[i];
@@ -48,9 +50,11 @@ members_handle(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -EINVAL, "action: expected a call about snapshots");
         return;
     }
+
     json_auto_t *inner = json_object();
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         json_object_set(inner, keys[i], json_object_get(args, keys[i]));
+
     const struct rpc_callback callback = { on_answer, on_progress, request };
     uint64_t limit_ms = time_limit_volume_call_ms(call, inner, CALL_MS);
     int error = volume ? volume_call(volume, call, json_incref(inner), limit_ms, &callback)

@@ -1,4 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Runs the workers of the part "sites", completes the stored pairings for them, and keeps the
+ * worker that listens for other sites up to date with those pairings.
+ */
 #include "daemon/parts.h"
 
 #include "base/clock.h"
@@ -43,15 +47,18 @@ static void update_server(struct sites *sites);
 static void
 on_done(void *data, const struct rpc_answer *answer)
 {
-    struct site_work *work = data, **link = &work->sites->works;
+    struct site_work *work = data;
+    struct site_work **link = &work->sites->works;
     while (*link != work)
         link = &(*link)->next;
     *link = work->next;
+
     json_object_del(work->state, "running");
     if (work->sites->runner.stopped || work->is_own)
         rpc_request_error(work->request, -ECANCELED, "botellad is stopping");
     if (!work->sites->runner.stopped)
         work->done(work->sites, work->state, work->is_own ? NULL : work->request, answer);
+
     json_decref(work->state);
     free(work);
 }
@@ -63,6 +70,7 @@ tell(struct agent *agent, json_t *progress, const char *key, enum event_kind kin
     const json_t *values = json_object_get(progress, key);
     if (!values)
         return;
+
     inventory_refresh(agent->inventory, json_text(values, "volume"), json_text(values, "guest"));
     agent_event(agent, kind, json_deep_copy(values));
     json_object_set_new(progress, "text", json_sprintf("%s: %s", json_text(values, "guest"), key));
@@ -75,12 +83,14 @@ on_progress(void *data, json_t *progress)
     struct site_work *work = data;
     json_int_t total = json_number(progress, "total_bytes");
     const json_t *activated = json_object_get(progress, "activated");
+
     if (activated && !work->is_own)
         json_object_set_new(work->state, json_str(activated, "uuid"), json_true());
     if (rpc_args_text(progress, "changed"))
         watches_hurry(work->sites, json_text(progress, "changed"));
     tell(work->sites->agent, progress, "activated", EVENT_SITE_ACTIVATED);
     tell(work->sites->agent, progress, "demoted", EVENT_SITE_DEMOTED);
+
     if (json_object_get(progress, "listening")) {
         json_object_del(work->state, "failures");
         json_object_set_new(work->state, "listening", json_true());
@@ -102,20 +112,31 @@ sites_run(struct sites *sites, const char *call, json_t *args, json_t *state,
           struct rpc_request *request, site_done *done)
 {
     static const struct rpc_callback nobody = { .done = ignore_answer };
+
+    /* A work that nobody has asked for gets a request of its own, by which it can be cancelled. */
     struct site_work *work = malloc(sizeof *work);
-    struct rpc_request *handle =
-        request || !work ? request
-                         : rpc_request_new(call, json_object(), &(struct rpc_peer){ 0 }, &nobody);
+    struct rpc_request *handle = request;
+    if (work && !request)
+        handle = rpc_request_new(call, json_object(), &(struct rpc_peer){ 0 }, &nobody);
     if (!work || !handle) {
         free(work);
         json_decref(args);
         done(sites, state, request, &(struct rpc_answer){ -ENOMEM, "out of memory" });
         return;
     }
-    *work = (struct site_work){ sites->works, sites, json_incref(state), handle, !request, done };
+
+    *work = (struct site_work){
+        .next = sites->works,
+        .sites = sites,
+        .state = json_incref(state),
+        .request = handle,
+        .is_own = !request,
+        .done = done,
+    };
     sites->works = work;
     json_object_set_new(state, "running", json_true());
     json_object_set_new(args, "context", backup_worker_context(sites->agent));
+
     const struct run_config config = {
         .arg = work,
         .done = on_done,
@@ -186,6 +207,8 @@ is_mounted(const struct agent *agent, const char *uuid)
     return volume_is(volume, VOLUME_WRITABLE);
 }
 
+/* Names a volume of the pairing's zone that this host cannot write to: as "elsewhere" if another
+ * host can, else as "lost". */
 static void
 note_absent(const struct sites *sites, json_t *pairing, const char *uuid, const json_t *volume)
 {
@@ -194,6 +217,7 @@ note_absent(const struct sites *sites, json_t *pairing, const char *uuid, const 
     if (!site_is_of_zone(pairing, json_str(volume, "zone")) || !rpc_args_text(volume, "label") ||
         is_mounted(sites->agent, uuid))
         return;
+
     for (size_t i = 0; i < table->host_count; i++)
         elsewhere |= sites_can_use(&table->hosts[i], uuid);
     json_object_set(pairing, elsewhere ? "elsewhere" : "lost", json_object_get(volume, "label"));
@@ -206,12 +230,14 @@ add_volumes(const struct sites *sites, json_t *pairing)
     json_auto_t *catalog = settings_list(agent->settings, CATALOG_SECTION);
     json_t *volumes = volumes_encode(agent->volumes, VOLUME_WRITABLE), *entry;
     const char *uuid;
+
     for (size_t i = json_array_size(volumes); i-- > 0;) {
         entry = json_array_get(volumes, i);
         json_object_del(entry, "total_bytes"); /* a change would restart the listener */
         if (!site_is_of_zone(pairing, json_str(entry, "zone")))
             json_array_remove(volumes, i);
     }
+
     json_object_set(pairing, SITE_VOLUME_MAP, json_object_get(pairing, "volumes"));
     json_object_set_new(pairing, "volumes", volumes);
     json_object_foreach(catalog, uuid, entry)
@@ -240,6 +266,7 @@ sites_pairing(const struct sites *sites, const char *name)
     json_t *stored = settings_get(sites->agent->settings, SITE_SECTION, name);
     if (json_number(stored, "format") != SITE_FORMAT)
         return NULL;
+
     json_t *pairing = json_copy(stored);
     json_object_set_new(pairing, "name", json_string(name));
     add_volumes(sites, pairing);
@@ -255,6 +282,7 @@ sites_former_pairing(const struct sites *sites, const char *name)
 {
     struct volumes *volumes = sites->agent->volumes;
     const char *zone = NULL;
+
     for (const struct volume *at = volumes ? volumes_first(volumes) : NULL; at; at = at->next) {
         if (!is_mounted(sites->agent, at->uuid))
             continue;
@@ -262,6 +290,7 @@ sites_former_pairing(const struct sites *sites, const char *name)
             return NULL;
         zone = at->zone;
     }
+
     if (!zone || text_check_name(name))
         return NULL;
     json_t *pairing = json_pack("{s:s, s:s, s:b}", "name", name, "zone", zone, "former", true);
@@ -274,9 +303,11 @@ sites_former_pairing(const struct sites *sites, const char *name)
 static void
 send_replies(struct sites *sites)
 {
-    for (struct site_reply *reply; (reply = sites->replies); free(reply)) {
+    while (sites->replies) {
+        struct site_reply *reply = sites->replies;
         sites->replies = reply->next;
         rpc_request_result(reply->request, reply->result);
+        free(reply);
     }
 }
 
@@ -286,16 +317,21 @@ on_server_ended(struct sites *sites, json_t *server, struct rpc_request *request
 {
     (void)request;
     json_object_del(server, "listening");
-    if (!json_object_del(server, "outdated")) {
+
+    /* A listener that was stopped for new arguments has not failed. */
+    if (json_object_get(server, "outdated")) {
+        json_object_del(server, "outdated");
         update_server(sites);
         return;
     }
+
     json_object_update_new(server, json_pack("{s:o, s:I}", "error", rpc_json_text(answer->message),
                                              "failures", json_number(server, "failures") + 1));
     if (json_number(server, "failures") >= LISTEN_FAILURES)
         send_replies(sites);
 }
 
+/* Starts, restarts or stops the listener, so that it has the present pairings. */
 static void
 update_server(struct sites *sites)
 {
@@ -303,6 +339,7 @@ update_server(struct sites *sites)
     json_auto_t *all = settings_list(agent->settings, SITE_SECTION), *pairings = json_array();
     const char *name;
     json_t *stored;
+
     json_object_foreach(all, name, stored) {
         json_int_t expires_ms = json_number(stored, "expires_ms");
         if (!expires_ms || expires_ms > clock_wall_ns() / (json_int_t)NS_PER_MS)
@@ -311,6 +348,7 @@ update_server(struct sites *sites)
     json_auto_t *args = json_pack("{s:O, s:s, s:i, s:b}", "pairings", pairings, "listen",
                                   agent->host.listen, "port", sites_port(agent), "manager",
                                   zones_reaches_all(agent, agent->host.name));
+
     if (json_object_get(sites->server, "running")) {
         if (!json_equal(args, json_object_get(sites->server, "args"))) {
             json_object_set_new(sites->server, "outdated", json_true());
@@ -336,7 +374,8 @@ sites_reply(struct sites *sites, struct rpc_request *request, json_t *result)
         rpc_request_result(request, result);
         return;
     }
-    *reply = (struct site_reply){ sites->replies, request, result };
+
+    *reply = (struct site_reply){ .next = sites->replies, .request = request, .result = result };
     sites->replies = reply;
     update_server(sites);
 }
@@ -377,10 +416,12 @@ close_part(void *self)
     struct sites *sites = self;
     sites->agent->sites = NULL;
     sites->agent->site_watches = NULL;
+
     settings_unwatch(sites->agent->settings, sites);
     runner_stop(&sites->runner);
     asks_update(sites);
     send_replies(sites);
+
     json_decref(sites->server);
     json_decref(sites->streams);
     json_decref(sites->watches);
@@ -394,17 +435,26 @@ open_part(struct agent *agent, void **ret_self)
     struct sites *sites = malloc(sizeof *sites);
     if (!sites)
         return -ENOMEM;
-    *sites = (struct sites){ agent,         { agent->loop }, NULL,
-                             json_object(), json_object(),   json_object() };
-    sites->verdicts = json_object();
+    *sites = (struct sites){
+        .agent = agent,
+        .runner = { agent->loop },
+        .server = json_object(),
+        .streams = json_object(),
+        .watches = json_object(),
+        .verdicts = json_object(),
+    };
+
     int error = sites_add_verbs(sites);
-    if (error ||
-        (error = settings_watch(agent->settings, SITE_SECTION, on_pairing_changed, sites))) {
+    if (!error)
+        error = settings_watch(agent->settings, SITE_SECTION, on_pairing_changed, sites);
+    if (error) {
         close_part(sites);
         return error;
     }
+
     agent->site_watches = sites->watches;
-    *ret_self = agent->sites = sites;
+    agent->sites = sites;
+    *ret_self = sites;
     return 0;
 }
 

@@ -59,7 +59,7 @@ json_t *sites_pairing(const struct sites *sites, const char *name);
  * this host's volumes are of one zone. */
 json_t *sites_former_pairing(const struct sites *sites, const char *name);
 int sites_port(const struct agent *agent);
-/* Returns the zone of a volume, as json_text() does; NULL if it is unknown. */
+/* Returns the zone of a volume: "-" for the one without a name, NULL if it is unknown. */
 const char *sites_zone_of(const struct inventory_table *table, const char *volume);
 /* Whether 'host' is reachable and can write to 'volume'. */
 bool sites_can_use(const struct inventory_host *host, const char *volume);

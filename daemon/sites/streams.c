@@ -55,10 +55,12 @@ succeed(json_t *stream, const json_t *cycle)
     json_object_del(last, "site");
     json_object_del(last, "guest");
     json_object_set_new(stream, "last", last);
+
     if (before_ms)
         set_number(stream, "age_max_ms",
                    MAX_OF(json_number(stream, "age_max_ms"), now_ms() - before_ms));
     set_number(stream, "current_ms", MAX_OF(before_ms, now_ms() - json_number(cycle, "age_ms")));
+
     json_object_del(stream, "error");
     json_object_del(stream, "failures");
     json_object_del(stream, "retry_ms");
@@ -79,8 +81,8 @@ static json_int_t
 due_ms(const json_t *stream)
 {
     json_int_t current_ms = json_number(stream, "current_ms");
-    return MAX_OF(json_number(stream, "retry_ms"),
-                  current_ms ? current_ms + json_number(stream, "rpo_ms") / 2 - TICK_MS : 0);
+    json_int_t next_ms = current_ms ? current_ms + json_number(stream, "rpo_ms") / 2 - TICK_MS : 0;
+    return MAX_OF(json_number(stream, "retry_ms"), next_ms);
 }
 
 static json_int_t
@@ -108,17 +110,21 @@ on_cycle(struct sites *sites, json_t *stream, struct rpc_request *request,
     start_due(sites);
 }
 
+/* Returns the due stream with the earliest deadline for which there is room, or NULL.  A stream is
+ * proven once a cycle has succeeded on this host. */
 static json_t *
 most_urgent(const struct sites *sites)
 {
     json_t *stream, *best = NULL, *best_proven = NULL;
     unsigned running = 0, unproven = 0;
     const char *key;
+
     json_object_foreach(sites->streams, key, stream) {
         bool proven = json_number(stream, "current_ms") != 0;
         if (json_object_get(stream, "running")) {
             running++;
-            unproven += !proven && json_object_get(stream, "percent");
+            if (!proven && json_object_get(stream, "percent"))
+                unproven++;
         } else if (due_ms(stream) <= now_ms()) {
             if (!best || deadline_ms(stream) < deadline_ms(best))
                 best = stream;
@@ -126,25 +132,31 @@ most_urgent(const struct sites *sites)
                 best_proven = stream;
         }
     }
-    return running >= CYCLES_MAX ? NULL : unproven >= LONG_CYCLES_MAX ? best_proven : best;
+
+    if (running >= CYCLES_MAX)
+        return NULL;
+    return unproven >= LONG_CYCLES_MAX ? best_proven : best;
 }
 
 static void
 start_due(struct sites *sites)
 {
     for (json_t *stream; (stream = most_urgent(sites));) {
-        json_t *pairing = sites_pairing(sites, json_text(stream, "site"));
-        if (!pairing || json_object_get(stream, "shared")) {
-            fail(stream, pairing ? "another guest has the same UUID; see \"A copied guest\" in the "
-                                   "runbooks"
-                                 : "the pairing is gone");
+        json_t *pairing = sites_pairing(sites, json_str(stream, "site"));
+        if (!pairing) {
+            fail(stream, "the pairing is gone");
+            continue;
+        }
+        if (json_object_get(stream, "shared")) {
+            fail(stream, "another guest has the same UUID; see \"A copied guest\" in the runbooks");
             json_decref(pairing);
             continue;
         }
+
         sites_run(sites, "site.sync",
                   json_pack("{s:o, s:s, s:s, s:s, s:I, s:I, s:O*}", "pairing", pairing, "guest",
-                            json_text(stream, "guest"), "uuid", json_text(stream, "guest_uuid"),
-                            "volume", json_text(stream, "volume_uuid"), "rpo_ms",
+                            json_str(stream, "guest"), "uuid", json_str(stream, "guest_uuid"),
+                            "volume", json_str(stream, "volume_uuid"), "rpo_ms",
                             json_number(stream, "rpo_ms"), "attempt",
                             json_number(stream, "failures"), "members",
                             json_object_get(stream, "members")),
@@ -170,6 +182,7 @@ is_ours(const struct inventory_table *table, const struct inventory_entry *entry
     const struct inventory_host *host = owner ? inventory_table_host(table, owner) : NULL;
     if (host && host->reachable)
         return strcmp(owner, table->self) == 0;
+
     for (size_t i = 0; i < table->host_count; i++)
         if (sites_can_use(&table->hosts[i], entry->volume))
             return strcmp(table->hosts[i].name, table->self) == 0;
@@ -182,7 +195,8 @@ group_of(const json_t *rules, const char *site, const struct inventory_entry *en
     return site_group_of(rules, site, entry->guest.tags);
 }
 
-/* '*ret_leader' is the member whose stream it is. */
+/* Returns the members of the guest's group, or NULL if it is in none.  '*ret_leader' is the guest
+ * whose stream it is. */
 static json_t *
 list_members(const struct inventory_table *table, const json_t *rules, const char *site,
              const struct inventory_entry *entry, const struct inventory_entry **ret_leader)
@@ -191,6 +205,7 @@ list_members(const struct inventory_table *table, const json_t *rules, const cha
     const char *zone = sites_zone_of(table, entry->volume);
     json_t *members = group && zone ? json_array() : NULL;
     *ret_leader = members ? NULL : entry;
+
     for (size_t i = 0; members && i < table->count; i++) {
         const struct inventory_entry *other = table->entries[i];
         json_auto_t *theirs = group_of(rules, site, other);
@@ -198,6 +213,7 @@ list_members(const struct inventory_table *table, const json_t *rules, const cha
         if (!their_zone || strcmp(zone, their_zone) != 0 || !json_equal(group, theirs) ||
             !inventory_shows(table, other))
             continue;
+
         const char *uuid = text_or_dash(other->guest.uuid);
         json_array_append_new(members, json_pack("{s:s, s:s, s:s, s:I}", "guest", other->name,
                                                  "uuid", uuid, "volume", other->volume, "rpo_ms",
@@ -224,6 +240,7 @@ keep_invalid(const struct sites *sites, const struct inventory_entry *entry, con
 {
     const char *key;
     json_t *stream;
+
     json_object_foreach(sites->streams, key, stream)
         if (json_says(stream, "guest", entry->name) &&
             json_says(stream, "volume_uuid", entry->volume) &&
@@ -231,33 +248,40 @@ keep_invalid(const struct sites *sites, const struct inventory_entry *entry, con
             json_object_set(next, key, stream);
 }
 
+/* Enters the guest's stream to 'site' into 'next', if it has a rule and leads its group. */
 static void
 add_stream(struct sites *sites, const struct inventory_entry *entry, const char *site,
            const json_t *rules, json_t *next)
 {
     const char *uuid = text_or_dash(entry->guest.uuid);
     json_int_t rpo_ms = (json_int_t)site_rpo_of(rules, site, uuid, entry->guest.tags);
-    json_t *pairing = settings_get(sites->agent->settings, SITE_SECTION, site), *member;
+    json_t *pairing = settings_get(sites->agent->settings, SITE_SECTION, site);
+    json_t *member;
     const struct inventory_entry *leader;
     json_auto_t *members = list_members(sites->agent->known, rules, site, entry, &leader);
     size_t i;
+
     if (!rpo_ms || leader != entry)
         return;
     json_array_foreach(members, i, member)
         rpo_ms = MIN_OF(rpo_ms, json_number(member, "rpo_ms"));
+
     char key[KEY_SIZE];
     json_t *stream = json_incref(json_object_get(sites->streams, key_of(site, uuid, key)));
     if (!stream)
         stream = json_pack("{s:s, s:s, s:I}", "site", site, "guest_uuid", uuid, "since_ms",
                            now_ms());
+
     /* A new key, address or limit applies at once; the cycle resumes. */
     if (!json_equal(json_object_get(stream, "pairing"), pairing)) {
         sites_cancel(sites, stream);
         json_object_del(stream, "retry_ms");
     }
+
     json_object_update_new(stream,
                            json_pack("{s:s, s:s, s:I, s:O}", "guest", entry->name, "volume_uuid",
                                      entry->volume, "rpo_ms", rpo_ms, "pairing", pairing));
+
     /* A new member has no replica yet. */
     json_t *before = json_object_get(stream, "members");
     if ((members || before) && !json_equal(members, before)) {
@@ -265,6 +289,7 @@ add_stream(struct sites *sites, const struct inventory_entry *entry, const char 
         json_object_del(stream, "current_ms");
         set_number(stream, "since_ms", now_ms());
     }
+
     json_object_del(stream, "members");
     json_object_del(stream, "group");
     json_object_set(stream, "members", members);
@@ -272,33 +297,36 @@ add_stream(struct sites *sites, const struct inventory_entry *entry, const char 
     json_object_set_new(next, key, stream);
 }
 
-/* Also for a single guest. */
+/* Returns the stream's guests as [{guest, uuid, volume}], also if it has only one. */
 static json_t *
 members_of(const json_t *stream)
 {
     json_t *members = json_object_get(stream, "members");
-    return members ? json_incref(members)
-                   : json_pack("[{s:s, s:s, s:s}]", "guest", json_text(stream, "guest"), "uuid",
-                               json_text(stream, "guest_uuid"), "volume",
-                               json_text(stream, "volume_uuid"));
+    if (members)
+        return json_incref(members);
+    return json_pack("[{s:s, s:s, s:s}]", "guest", json_str(stream, "guest"), "uuid",
+                     json_str(stream, "guest_uuid"), "volume", json_str(stream, "volume_uuid"));
 }
 
+/* Sets "shared" in the streams of which a guest has the same UUID as another guest. */
 static void
 mark_shared(json_t *streams, const struct inventory_table *table)
 {
     json_auto_t *counts = json_object();
     const char *key;
     json_t *stream;
+
     for (size_t i = 0; json_object_size(streams) && i < table->count; i++) {
         const char *uuid = table->entries[i]->guest.uuid;
         if (uuid && inventory_shows(table, table->entries[i]))
             set_number(counts, uuid, json_number(counts, uuid) + 1);
     }
+
     json_object_foreach(streams, key, stream) {
         json_auto_t *members = members_of(stream);
         bool shared = false;
         for (size_t i = 0; i < json_array_size(members); i++)
-            shared |= json_number(counts, json_text(json_array_get(members, i), "uuid")) > 1;
+            shared |= json_number(counts, json_str(json_array_get(members, i), "uuid")) > 1;
         if (shared)
             json_object_set_new(stream, "shared", json_true());
         else
@@ -313,23 +341,29 @@ streams_update(struct sites *sites, const struct inventory_table *table)
     json_auto_t *paired = sites_paired(sites->agent);
     json_t *next = json_object(), *pairing, *stream;
     const char *name;
+
     for (size_t i = 0; json_object_size(rules) && i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
         const char *uuid = entry->guest.uuid;
         const char *zone = sites_zone_of(table, entry->volume);
         if (!zone || !inventory_shows(table, entry) || !is_ours(table, entry))
             continue;
-        if (!uuid)
+
+        if (!uuid) {
             keep_invalid(sites, entry, paired, next);
+            continue;
+        }
         json_object_foreach(paired, name, pairing)
-            if (uuid && site_is_of_zone(pairing, zone))
+            if (site_is_of_zone(pairing, zone))
                 add_stream(sites, entry, name, rules, next);
     }
+
     json_object_foreach(sites->streams, name, stream)
         if (!json_object_get(next, name))
             sites_cancel(sites, stream);
     json_decref(sites->streams);
     sites->streams = next;
+
     mark_shared(next, table);
     start_due(sites);
 }
@@ -352,17 +386,28 @@ is_late(const json_t *stream)
     return compare_is_late(age_of(stream), json_number(stream, "rpo_ms"));
 }
 
+static const char *
+state_of(const json_t *stream)
+{
+    if (is_late(stream))
+        return "late";
+    return json_number(stream, "current_ms") ? "ok" : "pending";
+}
+
 json_t *
 streams_replicated(const struct sites *sites, const char *site)
 {
     json_t *uuids = json_object(), *stream;
     const char *key;
+
     json_object_foreach(sites->streams, key, stream) {
-        bool counts = json_number(stream, "current_ms") && json_says(stream, "site", site);
-        json_auto_t *members = counts ? members_of(stream) : NULL;
+        if (!json_number(stream, "current_ms") || !json_says(stream, "site", site))
+            continue;
+
+        json_auto_t *members = members_of(stream);
         char uuid[37];
         for (size_t i = 0; i < json_array_size(members); i++) {
-            snprintf(uuid, sizeof uuid, "%s", json_text(json_array_get(members, i), "uuid"));
+            snprintf(uuid, sizeof uuid, "%s", json_str(json_array_get(members, i), "uuid"));
             text_lower(uuid);
             json_object_set_new(uuids, uuid, json_true());
         }
@@ -376,13 +421,12 @@ streams_list(const struct sites *sites)
     static const char *const keys[] = { "group", "site", "rpo_ms", "percent", "error", "last" };
     json_t *list = json_array(), *stream;
     const char *key;
+
     json_object_foreach(sites->streams, key, stream) {
         json_int_t current_ms = json_number(stream, "current_ms");
         json_auto_t *members = members_of(stream);
         json_auto_t *item = json_pack("{s:s, s:s}", "host", sites->agent->host.name, "state",
-                                      is_late(stream) ? "late"
-                                      : current_ms    ? "ok"
-                                                      : "pending");
+                                      state_of(stream));
         for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
             json_object_set(item, keys[i], json_object_get(stream, keys[i]));
         if (current_ms) {
@@ -390,13 +434,14 @@ streams_list(const struct sites *sites)
             set_number(item, "age_max_ms",
                        MAX_OF(json_number(stream, "age_max_ms"), json_number(item, "age_ms")));
         }
+
         for (size_t i = 0; i < json_array_size(members); i++) {
             const json_t *member = json_array_get(members, i);
-            json_t *row = json_pack("{s:s, s:s, s:s}", "guest", json_text(member, "guest"),
-                                    "guest_uuid", json_text(member, "uuid"), "volume_uuid",
-                                    json_text(member, "volume"));
+            json_t *row = json_pack("{s:s, s:s, s:s}", "guest", json_str(member, "guest"),
+                                    "guest_uuid", json_str(member, "uuid"), "volume_uuid",
+                                    json_str(member, "volume"));
             json_object_update(row, item);
-            verdicts_describe(sites, json_text(stream, "site"), json_text(member, "uuid"), row);
+            verdicts_describe(sites, json_str(stream, "site"), json_str(member, "uuid"), row);
             json_array_append_new(list, row);
         }
     }
@@ -413,7 +458,7 @@ streams_add_alarms(const struct sites *sites, json_t *status)
         const json_t *member;
         size_t i;
         json_array_foreach(members, i, member)
-            verdicts_add_alarm(sites, json_text(stream, "site"), member, status);
+            verdicts_add_alarm(sites, json_str(stream, "site"), member, status);
     }
 }
 
@@ -423,16 +468,17 @@ streams_add_protections(void *sites, json_t *list)
     const char *key;
     json_t *stream, *member;
     size_t i;
+
     json_object_foreach(((struct sites *)sites)->streams, key, stream) {
         json_auto_t *members = members_of(stream);
         json_t *guests = json_array();
         json_array_foreach(members, i, member)
-            json_array_append_new(guests, notice_values("guest", json_text(member, "guest"), "uuid",
-                                                        json_text(member, "uuid"), "volume_uuid",
-                                                        json_text(member, "volume"), "age_ms",
+            json_array_append_new(guests, notice_values("guest", json_str(member, "guest"), "uuid",
+                                                        json_str(member, "uuid"), "volume_uuid",
+                                                        json_str(member, "volume"), "age_ms",
                                                         age_of(stream)));
         json_array_append_new(list,
-                              notice_values("site", json_text(stream, "site"), "max_age_ms",
+                              notice_values("site", json_str(stream, "site"), "max_age_ms",
                                             json_number(stream, "rpo_ms"), "why",
                                             rpc_args_text(stream, "error"), "guests", guests));
     }

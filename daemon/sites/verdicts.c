@@ -35,6 +35,7 @@ on_answered(struct sites *sites, json_t *state, struct rpc_request *request,
     json_int_t rest_ms = (now_ms - json_number(state, "began_ms")) * IDLE_FACTOR *
                          sites->agent->host.roster->host_count;
     (void)request;
+
     json_object_del(state, "guests");
     json_object_update(state, answer->error ? NULL : answer->result);
     json_object_update_new(state, json_pack("{s:I, s:I}", "ended_ms", now_ms, "rest_ms",
@@ -44,21 +45,26 @@ on_answered(struct sites *sites, json_t *state, struct rpc_request *request,
 static void
 update(struct sites *sites, const char *site, json_t *state)
 {
-    json_int_t now_ms = (json_int_t)clock_now_ms(),
-               idle_ms = now_ms - json_number(state, "ended_ms");
+    json_int_t now_ms = (json_int_t)clock_now_ms();
+    json_int_t idle_ms = now_ms - json_number(state, "ended_ms");
     if (json_object_get(state, "running") || idle_ms < NEW_PAUSE_MS)
         return;
+
     json_auto_t *uuids = streams_replicated(sites, site);
+    if (!json_object_size(uuids)) {
+        json_object_clear(state);
+        return;
+    }
+
     bool has_new = false;
     const char *uuid;
     json_t *value;
     json_object_foreach(uuids, uuid, value)
         has_new |= !json_object_get(json_object_get(state, "asked"), uuid);
     json_int_t pause_ms = MAX_OF(json_number(state, "rest_ms"), has_new ? 0LL : PAUSE_MS);
-    if (!json_object_size(uuids))
-        json_object_clear(state);
-    if (!json_object_size(uuids) || idle_ms < MIN_OF(pause_ms, (json_int_t)PAUSE_MAX_MS))
+    if (idle_ms < MIN_OF(pause_ms, (json_int_t)PAUSE_MAX_MS))
         return;
+
     json_object_update_new(state, json_pack("{s:O, s:I}", "asked", uuids, "began_ms", now_ms));
     sites_run(sites, "site.verdicts",
               json_pack("{s:o, s:O}", "pairing", sites_pairing(sites, site), "uuids", uuids), state,
@@ -72,12 +78,14 @@ verdicts_update(struct sites *sites)
     const char *site;
     json_t *value;
     void *next;
+
     json_object_foreach_safe(sites->verdicts, next, site, value) {
         if (json_object_get(paired, site))
             continue;
         sites_cancel(sites, value);
         json_object_del(sites->verdicts, site);
     }
+
     json_object_foreach(paired, site, value) {
         if (!json_object_get(sites->verdicts, site))
             json_object_set_new(sites->verdicts, site, json_object());
@@ -89,9 +97,9 @@ verdicts_update(struct sites *sites)
 static const json_t *
 present_verdict(const struct sites *sites, const char *site, const char *uuid)
 {
-    return json_object_get(json_object_get(sites->watches, site), "error")
-               ? NULL
-               : verdict_of(sites, site, uuid);
+    if (json_object_get(json_object_get(sites->watches, site), "error"))
+        return NULL;
+    return verdict_of(sites, site, uuid);
 }
 
 void
@@ -99,10 +107,11 @@ verdicts_describe(const struct sites *sites, const char *site, const char *uuid,
 {
     const json_t *verdict = present_verdict(sites, site, uuid);
     json_t *obstacle = json_object_get(verdict, "obstacle");
-    json_object_set_new(row, "startable",
-                        json_string(obstacle  ? "no"
-                                    : verdict ? "yes"
-                                              : "unknown"));
+
+    const char *startable = "unknown";
+    if (verdict)
+        startable = obstacle ? "no" : "yes";
+    json_object_set_new(row, "startable", json_string(startable));
     json_object_set(row, "obstacle", obstacle);
 }
 
@@ -110,10 +119,10 @@ void
 verdicts_add_alarm(const struct sites *sites, const char *site, const json_t *member,
                    json_t *status)
 {
-    const json_t *verdict = present_verdict(sites, site, json_text(member, "uuid"));
-    if (json_object_get(verdict, "obstacle") && json_is_true(json_object_get(verdict, "start")))
+    const json_t *verdict = present_verdict(sites, site, json_str(member, "uuid"));
+    if (json_object_get(verdict, "obstacle") && json_flag(verdict, "start"))
         alarm_raise(status, ALARM_SITE_CANNOT_START,
-                    subject_guest(json_text(member, "uuid"), json_text(member, "volume"),
-                                  json_text(member, "guest")),
+                    subject_guest(json_str(member, "uuid"), json_str(member, "volume"),
+                                  json_str(member, "guest")),
                     "site", site, "why", json_text(verdict, "obstacle"));
 }

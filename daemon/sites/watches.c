@@ -42,10 +42,13 @@ watches_take_away(json_t *watch, const json_t *result)
 {
     json_t *away = json_object_get(result, "away"), *guest;
     const char *uuid;
-    json_object_foreach(json_object_get(result, "error") ? away : NULL, uuid, guest)
-        json_object_set(guest, "backed_up",
-                        json_object_get(json_object_get(json_object_get(watch, "away"), uuid),
-                                        "backed_up"));
+
+    if (json_object_get(result, "error")) {
+        const json_t *before = json_object_get(watch, "away");
+        json_object_foreach(away, uuid, guest)
+            json_object_set(guest, "backed_up",
+                            json_object_get(json_object_get(before, uuid), "backed_up"));
+    }
     json_object_set(watch, "away", away);
 }
 
@@ -57,6 +60,7 @@ on_watched(struct sites *sites, json_t *watch, struct rpc_request *request,
     const char *error = answer->error ? answer->message : rpc_args_text(answer->result, "error");
     const char *key;
     (void)sites, (void)request;
+
     json_object_del(watch, "error");
     json_object_del(watch, "silent");
     watches_take_away(watch, answer->error ? NULL : answer->result);
@@ -65,10 +69,14 @@ on_watched(struct sites *sites, json_t *watch, struct rpc_request *request,
     json_object_update_new(watch,
                            json_pack("{s:I, s:I}", "due_ms", (json_int_t)clock_now_ms() + PERIOD_MS,
                                      "attempt", json_number(watch, "attempt") + (error != NULL)));
-    if (error)
+    if (error) {
         json_object_set_new(watch, "error", rpc_json_text(error));
+        return;
+    }
+
+    /* The answer holds only for the mounts that were there when the question was sent. */
     json_object_foreach(json_object_get(watch, "asked"), key, value)
-        if (!error && json_object_get(mounts, key))
+        if (json_object_get(mounts, key))
             json_object_set_new(mounts, key, json_integer(0));
 }
 
@@ -81,14 +89,15 @@ follow_mounts(const struct sites *sites, json_t *watch, const json_t *pairing)
     char key[KEY_SIZE];
     bool waiting = false;
     size_t i;
+
     json_array_foreach(json_object_get(pairing, "volumes"), i, item) {
-        mount_key(volumes_find(sites->agent->volumes, json_text(item, "uuid")), key);
-        json_object_set_new(mounts, key,
-                            json_integer(json_object_get(before, key)
-                                             ? json_number(before, key)
-                                             : (json_int_t)clock_now_ms() + WAIT_MS));
+        mount_key(volumes_find(sites->agent->volumes, json_str(item, "uuid")), key);
+        json_int_t until_ms = json_object_get(before, key) ? json_number(before, key)
+                                                           : (json_int_t)clock_now_ms() + WAIT_MS;
+        json_object_set_new(mounts, key, json_integer(until_ms));
         waiting |= is_waiting(json_object_get(mounts, key));
     }
+
     json_object_set_new(watch, "mounts", mounts);
     return waiting;
 }
@@ -117,6 +126,7 @@ follow_guests(struct sites *sites)
     uint64_t before = sites->guests_hash;
     if (sites->hashed_changes == table->changes)
         return false;
+
     sites->hashed_changes = table->changes;
     sites->guests_hash = 0;
     for (size_t i = 0; i < table->count; i++) {
@@ -136,12 +146,17 @@ update(struct sites *sites, const char *name, json_t *watch)
     const json_t *first = json_array_get(json_object_get(pairing, "hosts"), 0);
     json_t *stored = settings_get(sites->agent->settings, SITE_SECTION, name);
     bool is_first = first && !strcmp(json_string_value(first), sites->agent->host.name);
-    bool hurries = json_object_get(watch, "hurry"), changed = json_object_get(watch, "changed");
-    bool urgent = follow_mounts(sites, watch, pairing) || hurries || changed ||
-                  !json_equal(stored, json_object_get(watch, "pairing"));
-    if (json_object_get(watch, "running") ||
-        (!urgent && (json_int_t)clock_now_ms() < json_number(watch, "due_ms")))
+    bool hurries = json_object_get(watch, "hurry");
+    bool changed = json_object_get(watch, "changed");
+
+    bool guests_wait = follow_mounts(sites, watch, pairing);
+    if (json_object_get(watch, "running"))
         return;
+    bool urgent = guests_wait || hurries || changed ||
+                  !json_equal(stored, json_object_get(watch, "pairing"));
+    if (!urgent && (json_int_t)clock_now_ms() < json_number(watch, "due_ms"))
+        return;
+
     json_object_set(watch, "pairing", stored);
     json_object_set_new(watch, "asked", json_copy(json_object_get(watch, "mounts")));
     json_object_set(watch, "volume",
@@ -149,6 +164,7 @@ update(struct sites *sites, const char *name, json_t *watch)
                                     "uuid"));
     json_object_del(watch, "hurry");
     json_object_del(watch, "changed");
+
     json_t *args = watches_args(sites, name);
     json_object_update_new(args, json_pack("{s:o, s:b, s:b, s:b}", "rules",
                                            settings_list(sites->agent->settings, SITE_RULE_SECTION),
@@ -165,12 +181,14 @@ watches_update(struct sites *sites)
     json_t *value;
     const char *name;
     void *next;
+
     json_object_foreach_safe(sites->watches, next, name, value) {
         if (json_object_get(paired, name))
             continue;
         sites_cancel(sites, value);
         json_object_del(sites->watches, name);
     }
+
     json_object_foreach(paired, name, value) {
         if (!json_object_get(sites->watches, name))
             json_object_set_new(sites->watches, name, json_object());
@@ -180,18 +198,26 @@ watches_update(struct sites *sites)
     }
 }
 
+/* Only a pairing whose token has not been used yet has 'expires_ms'. */
+static const char *
+state_of(const json_t *watch, json_int_t expires_ms)
+{
+    if (expires_ms > clock_wall_ns() / (json_int_t)NS_PER_MS)
+        return "invited";
+    if (expires_ms)
+        return "expired";
+    if (json_object_get(watch, "error"))
+        return "unreachable";
+    return json_object_get(watch, "due_ms") ? "connected" : "unknown";
+}
+
 void
 watches_describe(const struct sites *sites, const char *name, json_t *item)
 {
     const json_t *watch = json_object_get(sites->watches, name);
     json_int_t expires_ms = json_number(settings_get(sites->agent->settings, SITE_SECTION, name),
                                         "expires_ms");
-    const char *state = expires_ms > clock_wall_ns() / (json_int_t)NS_PER_MS ? "invited"
-                        : expires_ms                                         ? "expired"
-                        : json_object_get(watch, "error")                    ? "unreachable"
-                        : json_object_get(watch, "due_ms")                   ? "connected"
-                                                                             : "unknown";
-    json_object_set_new(item, "state", json_string(state));
+    json_object_set_new(item, "state", json_string(state_of(watch, expires_ms)));
     json_object_set(item, "error", json_object_get(watch, "error"));
 }
 
@@ -239,6 +265,7 @@ sites_away(const struct agent *agent)
     json_t *away = json_object(), *watch, *guest;
     const char *site, *uuid;
     char lower[37];
+
     json_object_foreach(agent->sites ? agent->sites->watches : NULL, site, watch) {
         json_auto_t *place =
             json_pack("{s:s, s:O*}", "site", site, "zone",
@@ -248,6 +275,8 @@ sites_away(const struct agent *agent)
             json_object_update(json_object_get(away, uuid), place);
         }
     }
+
+    /* A guest that is in the inventory is not away. */
     for (size_t i = 0; json_object_size(away) && i < table->count; i++) {
         snprintf(lower, sizeof lower, "%s", text_or_dash(table->entries[i]->guest.uuid));
         text_lower(lower);
@@ -265,7 +294,7 @@ is_running(struct agent *agent, const struct volume *volume, const char *name)
     json_auto_t *view = entry ? inventory_view(table, entry) : NULL;
     const char *state = json_str(view, "state");
     return (!strcmp(state, "running") || !strcmp(state, "paused") || !strcmp(state, "migrating")) &&
-           !json_is_true(json_object_get(view, "stale"));
+           !json_flag(view, "stale");
 }
 
 int
@@ -274,34 +303,43 @@ sites_may_start(struct agent *agent, const struct volume *volume, const struct g
 {
     if (!agent->sites)
         return 0;
+
     json_auto_t *paired = sites_paired(agent);
     char key[KEY_SIZE], uuid[sizeof conf->uuid];
     const char *site;
     json_t *pairing;
     text_copy(uuid, conf->uuid);
     text_lower(uuid);
+
     json_object_foreach(paired, site, pairing) {
         const json_t *watch = json_object_get(agent->sites->watches, site);
         const json_t *superseded = json_object_get(json_object_get(watch, "superseded"), uuid);
-        if (!sites_may_claim(pairing, volume) ||
-            (!superseded && !is_waiting(json_object_get(json_object_get(watch, "mounts"),
-                                                        mount_key(volume, key)))) ||
-            sites_is_activating(agent->sites, uuid))
+        if (!sites_may_claim(pairing, volume))
             continue;
+        mount_key(volume, key);
+        if (!superseded && !is_waiting(json_object_get(json_object_get(watch, "mounts"), key)))
+            continue;
+        if (sites_is_activating(agent->sites, uuid))
+            continue;
+
+        /* A guest without a rule waits only until the site has been asked once. */
         json_auto_t *rules = settings_list(agent->settings, SITE_RULE_SECTION);
-        if ((!superseded && !site_rpo_of(rules, site, uuid, conf->tags) &&
-             (json_object_get(json_object_get(watch, "tried"), key) ||
-              json_object_get(json_object_get(watch, "started"), uuid))) ||
-            is_running(agent, volume, conf->name))
+        bool was_asked = json_object_get(json_object_get(watch, "tried"), key) ||
+                         json_object_get(json_object_get(watch, "started"), uuid);
+        if (!superseded && !site_rpo_of(rules, site, uuid, conf->tags) && was_asked)
             continue;
-        if (superseded)
+        if (is_running(agent, volume, conf->name))
+            continue;
+
+        if (superseded) {
             snprintf(why, why_size, "site %s %s", site, json_text(superseded, "refusal"));
-        else
-            snprintf(why, why_size,
-                     "site %s is being asked whether it has taken the guest over; try again in up "
-                     "to %d s",
-                     site, WAIT_MS / 1000);
-        return superseded ? BOT_EREFUSED : -EAGAIN;
+            return BOT_EREFUSED;
+        }
+        snprintf(why, why_size,
+                 "site %s is being asked whether it has taken the guest over; try again in up "
+                 "to %d s",
+                 site, WAIT_MS / 1000);
+        return -EAGAIN;
     }
     return 0;
 }
