@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Decides which data may go to which backup target, by the zones of the hosts that hold it. */
 #include "daemon/backup/targets.h"
 
 #include "backup/find.h"
@@ -17,9 +18,10 @@
 static json_t *
 shared_with(struct agent *agent, const char *host, const json_t *passphrase)
 {
-    json_auto_t *all = json_string_length(passphrase)
-                           ? settings_list(agent->settings, SETTINGS_TARGETS)
-                           : NULL;
+    if (!json_string_length(passphrase))
+        return NULL;
+
+    json_auto_t *all = settings_list(agent->settings, SETTINGS_TARGETS);
     const char *name, *field;
     json_t *target, *value;
     json_object_foreach(all, name, target)
@@ -37,25 +39,29 @@ targets_objection(struct agent *agent, const char *name, const char *zone)
     const struct roster *roster = agent->host.roster;
     if (!*json_str(target, "passphrase") && !*json_str(target, "zone"))
         return NULL;
+
     for (const struct roster_host *host = roster->hosts; host < roster->hosts + roster->host_count;
          host++) {
         bool holds = zones_may_hold(agent, host->name, SETTINGS_TARGETS, name);
-        json_auto_t *twin = holds || zones_reaches(agent, host->name, zone)
-                                ? NULL
-                                : shared_with(agent, host->name,
-                                              json_object_get(target, "passphrase"));
+        json_auto_t *twin = NULL;
+        if (!holds && !zones_reaches(agent, host->name, zone))
+            twin = shared_with(agent, host->name, json_object_get(target, "passphrase"));
         if (twin && !MUTATE(KEY_SHARED))
             return json_sprintf("host %s has the key of target %s through target %s: give it its "
                                 "own with botella target set --key-file",
                                 host->name, name, json_string_value(twin));
+
         if (holds && !zone && !zones_reaches_all(agent, host->name) &&
             !MUTATE(CONFIG_TO_ANY_TARGET))
             return json_sprintf("host %s holds target %s, but must not read the cluster's "
                                 "configuration: use a target that was added with --managers",
                                 host->name, name);
-        if (zone && !MUTATE(GUEST_TO_ANY_TARGET) &&
-            (holds ? !zones_reaches(agent, host->name, zone)
-                   : roster_zones_have(&host->zones, zone)))
+
+        if (!zone || MUTATE(GUEST_TO_ANY_TARGET))
+            continue;
+        bool is_misplaced = holds ? !zones_reaches(agent, host->name, zone)
+                                  : roster_zones_have(&host->zones, zone);
+        if (is_misplaced)
             return json_sprintf("host %s %s target %s, but %s the guests of zone %s: use a target "
                                 "that was added with --zone %s",
                                 host->name, holds ? "holds" : "lacks", name,
@@ -68,17 +74,20 @@ targets_objection(struct agent *agent, const char *name, const char *zone)
 static json_t *
 refusal_of(struct agent *agent, const json_t *args, const char *zone)
 {
-    json_auto_t *all = settings_list(agent->settings, SETTINGS_TARGETS), *refusal = NULL;
+    json_auto_t *all = settings_list(agent->settings, SETTINGS_TARGETS);
+    json_auto_t *refusal = NULL;
     const char *key = json_str(args, json_object_get(args, "from") ? "to_key_file" : "key_file");
     bool is_exempt = jobs_is_exempt(agent, json_str(args, "for_job"));
     const char *name;
     json_t *target;
+
     json_object_foreach(all, name, target) {
         json_auto_t *access = targets_access(agent, name);
         if (*key && json_says(access, "key_file", key))
             return is_exempt ? NULL : targets_objection(agent, name, zone);
         if (*key || !json_says(access, "url", json_str(args, "to")))
             continue;
+
         json_decrefp(&refusal);
         if (members_lacks(agent, SETTINGS_TARGETS) && !MUTATE(STALE_IN_CLEAR))
             return json_sprintf("host %s has missed a change of the targets, which may have given "
@@ -86,10 +95,13 @@ refusal_of(struct agent *agent, const json_t *args, const char *zone)
                                 agent->host.name, name);
         if (is_exempt || MUTATE(URL_IN_CLEAR))
             return NULL;
-        refusal = json_object_get(access, "key_file")
-                      ? json_sprintf("target %s there has a key: use its name instead of the URL",
-                                     name)
-                      : targets_objection(agent, name, zone);
+
+        /* Several targets may have this URL.  One that has no objection is enough. */
+        if (json_object_get(access, "key_file"))
+            refusal = json_sprintf("target %s there has a key: use its name instead of the URL",
+                                   name);
+        else
+            refusal = targets_objection(agent, name, zone);
         if (!refusal)
             return NULL;
     }
@@ -110,6 +122,7 @@ targets_refusals(struct agent *agent, const json_t *args)
     const struct roster *roster = agent->host.roster;
     if (!agent->settings || !rpc_args_text(args, "to"))
         return NULL;
+
     json_t *refusals = json_object();
     add_refusal(agent, args, NULL, refusals);
     add_refusal(agent, args, "", refusals);
@@ -137,15 +150,20 @@ targets_confine(struct agent *agent, const struct roster_zones *zones)
     if (MUTATE(KEY_TO_NEW_ZONE))
         return 0;
 
-    const char *sole = agent->settings ? zones_sole(agent) : NULL, *name;
+    const char *sole = agent->settings ? zones_sole(agent) : NULL;
     if (!sole || (zones->count == 1 && roster_zones_have(zones, sole)))
         return 0;
+
     json_auto_t *all = settings_list(agent->settings, SETTINGS_TARGETS);
     json_auto_t *fields = json_pack("{s:s}", "zone", sole);
+    const char *name;
     json_t *target;
-    int error = 0;
-    json_object_foreach(all, name, target)
-        if (!error && *json_str(target, "passphrase") && !*json_str(target, "zone"))
-            error = settings_change(agent->settings, SETTINGS_TARGETS, name, fields);
-    return error;
+    json_object_foreach(all, name, target) {
+        if (!*json_str(target, "passphrase") || *json_str(target, "zone"))
+            continue;
+        int error = settings_change(agent->settings, SETTINGS_TARGETS, name, fields);
+        if (error)
+            return error;
+    }
+    return 0;
 }

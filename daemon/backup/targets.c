@@ -26,9 +26,9 @@
 static json_t *
 find(const struct agent *agent, const char *name)
 {
-    return agent->settings && !text_check_name(name)
-               ? settings_get(agent->settings, SETTINGS_TARGETS, name)
-               : NULL;
+    if (!agent->settings || text_check_name(name))
+        return NULL;
+    return settings_get(agent->settings, SETTINGS_TARGETS, name);
 }
 
 /* --- files ------------------------------------------------------------------------------------ */
@@ -56,14 +56,17 @@ static void
 write_files(void *self, const char *section, const char *name, json_t *target)
 {
     const struct stored_login login = login_of(*(struct agent **)self, name);
-    json_auto_t *keys = former_keys(target), *lines = json_string("");
+    json_auto_t *keys = former_keys(target);
+    json_auto_t *lines = json_string("");
     const char *key;
     json_t *unused;
     (void)section;
+
     json_object_foreach(keys, key, unused) {
         json_auto_t *before = lines;
         lines = json_pack("s++", json_string_value(before), key, "\n");
     }
+
     stored_login_write_file(&login, "passphrase" BACKUP_FORMER_SUFFIX, lines);
     stored_login_write_file(&login, "passphrase", json_object_get(target, "passphrase"));
     stored_login_write(&login);
@@ -109,13 +112,16 @@ static json_t *
 known_targets(struct agent *agent)
 {
     json_auto_t *named = agent->settings ? settings_list(agent->settings, SETTINGS_TARGETS) : NULL;
-    json_auto_t *jobs = jobs_all_settings(agent), *urls = json_object();
+    json_auto_t *jobs = jobs_all_settings(agent);
+    json_auto_t *urls = json_object();
     json_t *known = json_object(), *value;
     const char *name;
+
     json_object_foreach(named, name, value) {
         json_object_set_new(known, name, targets_access(agent, name));
         json_object_set(urls, json_str(value, "url"), value);
     }
+
     json_object_foreach(jobs, name, value) {
         const char *url = json_str(value, "to");
         if (*url && text_check_name(url) && !json_object_get(urls, url))
@@ -144,19 +150,29 @@ targets_resolve_call(struct agent *agent, const struct api_verb *verb, json_t *a
                      size_t why_size)
 {
     for (const struct api_param *param = verb->params; param->key; param++) {
-        const char *name = rpc_args_text(args, param->key);
-        if (!param->value || strcmp(param->value, "TARGET") != 0 ||
-            (name ? text_check_name(name) != 0 : !(param->flags & API_SOLE_TARGET)))
+        if (!param->value || strcmp(param->value, "TARGET") != 0)
             continue;
+
+        /* A URL or a path stays as it is, and so does a missing target that has no default. */
+        const char *name = rpc_args_text(args, param->key);
+        if (name && text_check_name(name))
+            continue;
+        if (!name && !(param->flags & API_SOLE_TARGET))
+            continue;
+
         json_auto_t *access = name ? targets_access(agent, name)
                                    : sole_target(agent, param->key, why, why_size);
-        if ((name && targets_check_known(agent, name, why, why_size)) || !access)
+        if (name && targets_check_known(agent, name, why, why_size))
             return -EINVAL;
-        bool is_second = !strcmp(param->key, "to") && api_verb_param(verb, "to_credentials");
-        apply(args, access, param->key, is_second ? "to_credentials" : "credentials",
-              is_second                          ? "to_key_file"
-              : api_verb_param(verb, "key_file") ? "key_file"
-                                                 : NULL);
+        if (!access)
+            return -EINVAL;
+
+        /* A verb with two targets has separate arguments for the files of the second one. */
+        if (!strcmp(param->key, "to") && api_verb_param(verb, "to_credentials"))
+            apply(args, access, param->key, "to_credentials", "to_key_file");
+        else
+            apply(args, access, param->key, "credentials",
+                  api_verb_param(verb, "key_file") ? "key_file" : NULL);
     }
     return 0;
 }
@@ -169,15 +185,18 @@ describe(struct agent *agent, const char *name)
     json_auto_t *jobs = jobs_all_settings(agent);
     json_t *users = json_array(), *settings;
     const char *job;
+
     json_object_foreach(jobs, job, settings)
         if (json_says(settings, "to", name))
             json_array_append_new(users, json_string(job));
+
     json_t *shown = json_pack("{s:s, s:O*, s:o}", "target", name, "zone",
                               json_object_get(find(agent, name), "zone"), "jobs", users);
     json_object_update_new(shown, targets_access(agent, name));
     return shown;
 }
 
+/* Adds 'passphrase' to those that the target has had, unless it is among them. */
 static void
 keep_key(json_t *target, const char *passphrase)
 {
@@ -185,9 +204,11 @@ keep_key(json_t *target, const char *passphrase)
     const char *other;
     json_t *value;
     uuid_t random;
+
     json_object_foreach(target, other, value)
         if (!strncmp(other, EARLIER, strlen(EARLIER)) && json_says(target, other, passphrase))
             return;
+
     uuid_generate_random(random);
     uuid_unparse_lower(random, field + strlen(EARLIER));
     json_object_set_new(target, field, json_string(passphrase));
@@ -197,13 +218,16 @@ static int
 take_key(struct agent *agent, json_t *target, const json_t *old, const json_t *args,
          struct target_error *why)
 {
-    const char *key = rpc_args_text(args, "passphrase"), *before = json_str(old, "passphrase");
+    const char *key = rpc_args_text(args, "passphrase");
+    const char *before = json_str(old, "passphrase");
     const char *older = protocol_host_known_before(agent, FORMER_RELEASE);
     json_auto_t *former = former_keys(old);
+
     if (json_flag(args, "allow_plain"))
         keep_key(target, BACKUP_FORMER_NONE);
     if (!key || strcmp(key, before) == 0)
         return 0;
+
     if (strlen(key) < PASSPHRASE_MIN || strlen(key) > PASSPHRASE_MAX || strpbrk(key, "\r\n"))
         return target_fail(why, -EINVAL, "the passphrase must be one line of %d to %d bytes",
                            PASSPHRASE_MIN, PASSPHRASE_MAX);
@@ -216,6 +240,7 @@ take_key(struct agent *agent, json_t *target, const json_t *old, const json_t *a
         return target_fail(why, BOT_EREFUSED,
                            "a target keeps at most %d former keys; add another target",
                            BACKUP_FORMER_MAX / 2);
+
     if (old) {
         keep_key(target, *before ? before : BACKUP_FORMER_NONE);
         keep_key(target, key);
@@ -223,14 +248,16 @@ take_key(struct agent *agent, json_t *target, const json_t *old, const json_t *a
     return json_object_set_new(target, "passphrase", json_string(key)) ? -ENOMEM : 0;
 }
 
-/* More holders could read what it has already. */
+/* Refuses a change of zone that gives the key to more hosts, which could read its backups. */
 static int
 check_holders(struct agent *agent, const json_t *target, const json_t *old, const json_t *args,
               struct target_error *why)
 {
     const struct roster *roster = agent->host.roster;
-    for (unsigned i = 0;
-         *json_str(old, "passphrase") && !json_flag(args, "force") && i < roster->host_count; i++) {
+    if (!*json_str(old, "passphrase") || json_flag(args, "force"))
+        return 0;
+
+    for (unsigned i = 0; i < roster->host_count; i++) {
         const char *host = roster->hosts[i].name;
         if (zones_reaches(agent, host, json_str(target, "zone")) &&
             !zones_reaches(agent, host, json_str(old, "zone")) && !MUTATE(HOLDERS_WIDENED))
@@ -242,6 +269,24 @@ check_holders(struct agent *agent, const json_t *target, const json_t *old, cons
     return 0;
 }
 
+/* Applies the arguments of target.add or target.set to 'target', and checks the result. */
+static int
+take_args(struct agent *agent, json_t *target, const json_t *old, const json_t *args,
+          struct target_error *why)
+{
+    json_object_set_new(target, "url", json_string(rpc_args_text(args, "url")));
+    int error = stored_login_take(agent, target, args, why);
+    if (error)
+        return error;
+    if (target_url_check(json_str(target, "url"), why))
+        return -EINVAL;
+
+    error = take_key(agent, target, old, args, why);
+    if (error)
+        return error;
+    return check_holders(agent, target, old, args, why);
+}
+
 /* 'old' is NULL for a new one. */
 static void
 store(struct agent *agent, struct rpc_request *request, const json_t *args, const json_t *old)
@@ -250,15 +295,15 @@ store(struct agent *agent, struct rpc_request *request, const json_t *args, cons
     json_auto_t *named = stored_login_named(args);
     const char *name = json_str(args, "target");
     struct target_error why = { "out of memory" };
-    json_object_set_new(target, "url", json_string(rpc_args_text(args, "url")));
-    int error = stored_login_take(agent, target, args, &why);
-    if (!error)
-        error = target_url_check(json_str(target, "url"), &why)
-                    ? -EINVAL
-                    : take_key(agent, target, old, args, &why);
-    if (error || (error = check_holders(agent, target, old, args, &why)))
+
+    int error = take_args(agent, target, old, args, &why);
+    if (error) {
         rpc_request_error(request, error, "%s", why.text);
-    else if ((error = settings_update(agent->settings, SETTINGS_TARGETS, name, target, named)))
+        return;
+    }
+
+    error = settings_update(agent->settings, SETTINGS_TARGETS, name, target, named);
+    if (error)
         rpc_request_error(request, error, "nothing was changed: %s", settings_strerror(error));
     else if (old)
         rpc_request_result(request, describe(agent, name));
@@ -272,6 +317,7 @@ on_add(struct rpc_request *request, json_t *args, void *data)
     struct agent *agent = data;
     json_auto_t *all = settings_list(agent->settings, SETTINGS_TARGETS);
     const char *name = json_str(args, "target");
+
     if (text_check_name(name))
         rpc_request_error(request, -EINVAL, "a target's name is 1 to 63 of A-Z a-z 0-9 . _ -");
     else if (find(agent, name))
@@ -306,20 +352,26 @@ on_remove(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
     const char *name = json_str(args, "target");
-    int error;
     if (!find_or_fail(agent, request, args))
         return;
+
     json_auto_t *shown = describe(agent, name);
     const char *job = json_string_value(json_array_get(json_object_get(shown, "jobs"), 0));
-    if (job)
+    if (job) {
         rpc_request_error(request, -EBUSY, "job %s uses target %s: change or delete that job", job,
                           name);
-    else if (json_object_get(shown, "key_file") && !json_flag(args, "force"))
+        return;
+    }
+    if (json_object_get(shown, "key_file") && !json_flag(args, "force")) {
         rpc_request_error(request, BOT_EREFUSED,
                           "its backups cannot be read without its passphrase: copy %s* to a safe "
                           "place, then add --force",
                           json_str(shown, "key_file"));
-    else if ((error = settings_set(agent->settings, SETTINGS_TARGETS, name, NULL)))
+        return;
+    }
+
+    int error = settings_set(agent->settings, SETTINGS_TARGETS, name, NULL);
+    if (error)
         rpc_request_error(request, error, "nothing was changed: %s", settings_strerror(error));
     else
         rpc_request_result(request, json_pack("{s:s}", "target", name));
@@ -359,16 +411,19 @@ open_part(struct agent *agent, void **ret_self)
     };
     if (!agent->settings)
         return -ENODATA;
+
     json_auto_t *all = settings_list(agent->settings, SETTINGS_TARGETS);
     struct agent **self = malloc(sizeof(struct agent *));
     const char *name;
     json_t *target;
     if (!self)
         return -ENOMEM;
+
     *self = agent;
     (void)!section_remove_files(section_find(SETTINGS_TARGETS), agent->host.run_dir);
     json_object_foreach(all, name, target)
         write_files(self, SETTINGS_TARGETS, name, target);
+
     int error = settings_watch(agent->settings, SETTINGS_TARGETS, write_files, self);
     for (size_t i = 0; !error && i < ARRAY_SIZE(calls); i++)
         error = rpc_verbs_add(agent->verbs, calls[i].call, calls[i].handler, agent);
@@ -379,6 +434,8 @@ open_part(struct agent *agent, void **ret_self)
     return error;
 }
 
-const struct agent_part part_targets = { .name = "targets",
-                                         .open = open_part,
-                                         .close = close_part };
+const struct agent_part part_targets = {
+    .name = "targets",
+    .open = open_part,
+    .close = close_part,
+};

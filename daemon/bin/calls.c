@@ -33,6 +33,7 @@ select_volumes(struct work *work, struct volume_refs *ret_volumes)
     if (!work->volume)
         return op_reword(&work->op, -ENODEV, "volume %.200s is not mounted on any reachable host",
                          name);
+
     const struct volume_ref *volume = survey_volume(&work->survey, work->volume->mount_point);
     if (!volume)
         return op_reword(&work->op, -ENODEV, "volume %s does not respond", work->volume->label);
@@ -65,6 +66,7 @@ report_unseen(struct work *work)
     char labels[400];
     if (!json_array_size(json_object_get(unseen, "labels")))
         return;
+
     op_reword(&work->op, -ENODEV,
               "not done for volumes that this host lacks: %s; repeat with --volume",
               json_list(unseen, "labels", labels, sizeof labels));
@@ -80,6 +82,7 @@ is_copy(const struct work *work, const struct bin_entry *entry)
     const json_t *original = json_object_get(work->originals, json_str(entry->record, "uuid"));
     if (!original)
         return false;
+
     const char *home = volume_ref_title(bin_home(entry));
     for (unsigned i = 0; i < work->op.volumes.count; i++)
         if (json_says(original, "volume", work->op.volumes.items[i].uuid))
@@ -118,9 +121,10 @@ is_selected(const struct work *work, const struct bin_entry *entry)
         return false;
     if (record && !entry->is_home && !work->volume && bin_home(entry) && bin_may_have_home(entry))
         return false; /* it is listed with its home */
-    return !wanted || !strcmp(wanted, entry->id) ||
-           (record &&
-            (json_says(record, "guest", wanted) || json_says_uuid(record, "uuid", wanted)));
+
+    if (!wanted || !strcmp(wanted, entry->id))
+        return true;
+    return json_says(record, "guest", wanted) || json_says_uuid(record, "uuid", wanted);
 }
 
 static json_t *
@@ -130,12 +134,14 @@ describe(const struct bin_entry *entry, json_int_t retention_s)
     char problem[BIN_WHY_SIZE];
     uint64_t used_bytes = 0;
     json_int_t expires_ns;
+
     int error = bin_check_guest(entry, &used_bytes, problem);
     if (entry->parts[0].state == BIN_OPEN)
         error = bin_fail(problem, -EBUSY, "a delete or undelete has not finished");
     bool expires = record && retention_s >= 0 &&
                    !__builtin_add_overflow(json_number(record, "deleted_ns"),
                                            retention_s * (json_int_t)NS_PER_S, &expires_ns);
+
     return json_pack("{s:s, s:s?, s:s?, s:s, s:O?, s:o?, s:I, s:b, s:b, s:o?}", "id", entry->id,
                      "guest", rpc_args_text(record, "guest"), "uuid", rpc_args_text(record, "uuid"),
                      "volume", entry->parts[0].label, "deleted_ns",
@@ -145,6 +151,7 @@ describe(const struct bin_entry *entry, json_int_t retention_s)
                      !error, "problem", error ? rpc_json_text(problem) : NULL);
 }
 
+/* Returns seconds, or -1 if the volume's retention time cannot be read. */
 static json_int_t
 retention_of(const struct volume_ref *volume)
 {
@@ -160,6 +167,7 @@ find_on(struct work *work, const struct volume_ref *volume, json_t *found)
     json_auto_t *ids = json_array();
     json_int_t retention_s = retention_of(volume);
     int error = bin_ids(volume, ids, work->op.why);
+
     for (size_t i = 0, at = 0; !error && i < json_array_size(ids); i++) {
         CLEANUP_BIN_ENTRY struct bin_entry entry = { 0 };
         error = bin_entry_read(&entry, &work->survey, volume,
@@ -171,7 +179,8 @@ find_on(struct work *work, const struct volume_ref *volume, json_t *found)
                 at++;
             json_array_insert_new(found, at++, describe(&entry, retention_s));
         }
-        error = error == -ENOENT ? 0 : error;
+        if (error == -ENOENT)
+            error = 0; /* It has left the bin since the listing. */
     }
     return error;
 }
@@ -182,11 +191,13 @@ find(struct work *work, json_t *found)
 {
     struct volume_refs volumes;
     const char *wanted = rpc_args_text(work->op.args, "entry");
+
     int error = select_volumes(work, &volumes);
     for (size_t i = 0; !error && i < volumes.count; i++)
         error = find_on(work, &volumes.items[i], found);
     if (error || json_array_size(found))
         return error;
+
     /* A missing entry looks like a foreign one. */
     if (work->verb->flags & API_MUTATES && authorize(work, &(struct access_guest){ 0 }, NULL))
         return -EACCES;
@@ -204,8 +215,7 @@ lock_entry(struct work *work, const json_t *listed, struct bin_entry *entry)
     const struct volume_ref *volume = survey_volume(&work->survey, json_str(listed, "volume"));
     if (!volume)
         return op_reword(&work->op, -ENOENT, "it is no longer in the recycle bin");
-    return bin_entry_read(entry, &work->survey, volume, json_text(listed, "id"), true,
-                          work->op.why);
+    return bin_entry_read(entry, &work->survey, volume, json_str(listed, "id"), true, work->op.why);
 }
 
 static json_t *
@@ -214,6 +224,7 @@ list_volumes(struct work *work)
     struct volume_refs volumes;
     (void)select_volumes(work, &volumes);
     json_t *list = json_array();
+
     volume_refs_foreach(volumes, volume) {
         json_int_t seconds = retention_of(volume);
         if (sees_volume(work, volume))
@@ -270,12 +281,31 @@ authorize_definition(struct work *work, const struct bin_entry *entry)
     CLEANUP_FREE char *text = NULL;
     char path[PATH_MAX];
     size_t size;
+
     int error = file_read(bin_path(entry, 0, BIN_GUEST "/" GUEST_CONF_NAME, path), CONF_SIZE_MAX,
                           &text, &size);
+    if (error == -ENOENT)
+        return 0;
     if (error)
-        return error == -ENOENT ? 0
-                                : op_reword(&work->op, error, "%s: %s", path, bot_strerror(error));
+        return op_reword(&work->op, error, "%s: %s", path, bot_strerror(error));
     return authorize(work, &guest, text);
+}
+
+/* 'listed' is from find().  The caller releases 'entry', also after an error. */
+static int
+undelete(struct work *work, const json_t *listed, const char *name, struct bin_entry *entry)
+{
+    int error = check_namesakes(work, name, json_text(listed, "volume"));
+    if (error)
+        return error;
+    error = lock_entry(work, listed, entry);
+    if (error)
+        return error;
+    error = authorize_definition(work, entry);
+    if (error)
+        return error;
+
+    return bin_undelete(entry, name, work->op.why);
 }
 
 int
@@ -284,25 +314,24 @@ bin_call_undelete(struct work *work)
     CLEANUP_BIN_ENTRY struct bin_entry entry = { 0 };
     json_auto_t *found = json_array();
     const char *name = rpc_args_text(work->op.args, "as");
+
     if (name && text_check_name(name))
         return op_reword(&work->op, -EINVAL,
                          "\"%.64s\" cannot be a guest's name: 1 to 63 of A-Z a-z 0-9 . _ -", name);
+
     int error = find(work, found);
     if (error)
         return error;
+
     const json_t *newest = json_array_get(found, json_array_size(found) - 1);
     const char *volume = json_text(newest, "volume");
-    name = name ? name : json_text(newest, "guest");
-    error = check_namesakes(work, name, volume);
-    if (!error)
-        error = lock_entry(work, newest, &entry);
-    if (!error)
-        error = authorize_definition(work, &entry);
-    if (!error)
-        error = bin_undelete(&entry, name, work->op.why);
+    if (!name)
+        name = json_text(newest, "guest");
+    error = undelete(work, newest, name, &entry);
     if (error)
         return op_reword(&work->op, error, "cannot undelete %s: %s",
                          json_text(work->op.args, "entry"), work->op.why);
+
     work->op.result = json_pack("{s:s, s:s, s:s, s:s}", "guest", name, "uuid",
                                 json_text(newest, "uuid"), "volume", volume, "id", entry.id);
     return 0;
@@ -339,35 +368,45 @@ purge_one(struct work *work, const json_t *listed)
     int error = lock_entry(work, listed, &entry);
     if (error)
         return error;
+
     /* The lock of the home does not cover this call, and its holder may be moving these files. */
     if (!entry.is_home && entry.parts[0].state == BIN_OPEN && bin_may_have_home(&entry))
         return op_reword(&work->op, -EBUSY, "a delete or undelete has not finished");
-    error = op_has(&work->op, "force") ? 0 : check_doubts(work, &entry);
-    if (error)
-        return op_reword(&work->op, error, "%s, or use --force", work->op.why);
-    return op_has(&work->op, "dry_run") ? bin_check_unused(&entry, work->op.why)
-                                        : bin_purge(&entry, work->op.why);
+    if (!op_has(&work->op, "force")) {
+        error = check_doubts(work, &entry);
+        if (error)
+            return op_reword(&work->op, error, "%s, or use --force", work->op.why);
+    }
+
+    if (op_has(&work->op, "dry_run"))
+        return bin_check_unused(&entry, work->op.why);
+    return bin_purge(&entry, work->op.why);
 }
 
 int
 bin_call_purge(struct work *work)
 {
-    json_auto_t *found = json_array(), *purged = json_array();
+    json_auto_t *found = json_array();
+    json_auto_t *purged = json_array();
     const char *wanted = rpc_args_text(work->op.args, "entry");
     json_t *listed;
     size_t i;
+
     int error = find(work, found);
     if (error)
         return error;
+
     if (!wanted == !op_has(&work->op, "all"))
         return op_reword(&work->op, -EINVAL, "give either an ENTRY or --all");
     if (wanted && json_array_size(found) > 1)
         return op_reword(&work->op, BOT_EREFUSED,
                          "%zu entries match %s; give one's ID from botella bin ls",
                          json_array_size(found), wanted);
+
     work->op.result = json_pack("{s:b}", "dry_run", op_has(&work->op, "dry_run"));
     if (!wanted)
         report_unseen(work);
+
     json_array_foreach(found, i, listed) {
         error = purge_one(work, listed);
         if (!error) {
@@ -378,6 +417,7 @@ bin_call_purge(struct work *work)
             api_set_incomplete(work->op.result, error, work->op.why);
         }
     }
+
     set_list(work, "purged", purged);
     return wanted ? error : 0;
 }
@@ -404,6 +444,7 @@ bin_call_retention(struct work *work)
         return op_reword(&work->op, -EINVAL,
                          "\"%.40s\" is not a retention time such as 7d, 12h or 30min, up to 3650d",
                          text);
+
     struct volume_refs volumes;
     int error = select_volumes(work, &volumes);
     if (!error && !volumes.count)
@@ -412,6 +453,7 @@ bin_call_retention(struct work *work)
         error = bin_set_retention(&volumes.items[i], seconds, work->op.why);
     if (error)
         return error;
+
     work->op.result = json_pack("{s:o}", "volumes", list_volumes(work));
     report_unseen(work);
     return 0;

@@ -34,7 +34,7 @@ struct creation {
 json_t *
 jobs_find(struct jobs *jobs, struct rpc_request *request, const json_t *args)
 {
-    json_t *job = ledger_job(&jobs->ledger, json_text(args, "job"));
+    json_t *job = ledger_job(&jobs->ledger, json_str(args, "job"));
     if (!job)
         rpc_request_error(request, -ENOENT, "there is no job %s; see: botella job ls",
                           json_text(args, "job"));
@@ -59,74 +59,108 @@ check_target(const struct jobs *jobs, const json_t *old, const json_t *settings,
 {
     json_auto_t *view = catalog_view(jobs->agent->inventory, NULL);
     json_auto_t *job = json_pack("{s:O}", "settings", settings);
-    json_auto_t *now = jobs_objection(jobs, job, view), *then = jobs_objection(jobs, old, view);
+    json_auto_t *now = jobs_objection(jobs, job, view);
+    json_auto_t *then = jobs_objection(jobs, old, view);
+
     const char *older = protocol_host_before(jobs->agent, 5);
-    if (older && !job_text(settings, "guests") && !job_text(settings, "tag") &&
-        !job_text(settings, "zone") && !job_flag(settings, "all"))
+    bool selects_guests = job_text(settings, "guests") || job_text(settings, "tag") ||
+                          job_text(settings, "zone") || job_flag(settings, "all");
+    if (older && !selects_guests)
         return target_fail(
             why, BOT_ECONFIG,
             "a job without guests needs Botella 0.5.0 on every host, but host %s is older", older);
+
     if (!now || (then && !redirects(json_object_get(old, "settings"), settings)))
         return 0;
     return target_fail(why, BOT_ECONFIG, "%s", json_string_value(now));
 }
 
+/* Checks the hosts that the change names, if it names any. */
+static int
+check_hosts(const struct jobs *jobs, const json_t *settings, const json_t *changes,
+            struct target_error *why)
+{
+    json_auto_t *hosts = job_words(rpc_args_text(changes, "hosts"));
+    json_auto_t *job = json_pack("{s:O}", "settings", settings);
+    const json_t *host;
+    size_t i;
+
+    json_array_foreach(hosts, i, host) {
+        const char *name = json_string_value(host);
+        if (!roster_find(jobs->agent->host.roster, name))
+            return target_fail(why, BOT_ECONFIG, "there is no host %s", name);
+        if (!zones_reaches(jobs->agent, name, jobs_zone(job)))
+            return target_fail(why, BOT_ECONFIG,
+                               "host %s manages only its own zone: select the "
+                               "guests by that zone alone, or name a manager",
+                               name);
+    }
+    return 0;
+}
+
+static bool
+has_text(const json_t *changes, const char *key)
+{
+    return json_string_length(json_object_get(changes, key)) > 0;
+}
+
+/* Refuses what an older host of the cluster could not carry out. */
+static int
+check_protocol(const struct jobs *jobs, const json_t *settings, const json_t *changes,
+               struct target_error *why)
+{
+    bool sets_retries = has_text(changes, "retries") || has_text(changes, "retry-for") ||
+                        has_text(changes, "retry-delay");
+    if (sets_retries && protocol_of_cluster(jobs->agent) < RETRIES_PROTOCOL)
+        return target_fail(why, BOT_ECONFIG,
+                           "retry-for, retries and retry-delay need protocol version %d on every "
+                           "host: upgrade the others first",
+                           RETRIES_PROTOCOL);
+
+    if (job_takes_snapshots(settings) && protocol_of_cluster(jobs->agent) < SNAPSHOTS_PROTOCOL)
+        return target_fail(why, BOT_ECONFIG,
+                           "snapshot jobs need protocol version %d on every host: upgrade the "
+                           "others first",
+                           SNAPSHOTS_PROTOCOL);
+
+    bool needs_s3_protocol = has_text(changes, "lock-for") || has_text(changes, "cluster-config") ||
+                             strncasecmp(json_str(changes, "to"), "s3", 2) == 0;
+    if (needs_s3_protocol && protocol_of_cluster(jobs->agent) < S3_PROTOCOL)
+        return target_fail(why, BOT_ECONFIG,
+                           "S3 targets, lock-for and cluster-config need protocol version %d on "
+                           "every host: upgrade the others first",
+                           S3_PROTOCOL);
+    return 0;
+}
+
+/* 'settings' are the job's settings with 'changes' applied. */
 static int
 check(const struct jobs *jobs, const json_t *settings, const json_t *changes,
       struct target_error *why)
 {
+    /* If "to" is still a name after this, no target has that name. */
     json_auto_t *resolved = targets_resolve_job(jobs->agent, settings);
     if (!text_check_name(json_str(resolved, "to")))
         return target_fail(
             why, BOT_ECONFIG,
             "there is no target %s; see botella target ls, or give a URL or an absolute path",
             json_str(resolved, "to"));
+
     int error = job_settings_check(resolved, why);
-    if (!error)
-        error = stored_login_check(jobs->agent, json_str(changes, "mail-credentials"), why);
-    json_t *hosts = job_words(rpc_args_text(changes, "hosts")), *host;
-    size_t i;
-    json_t *job = json_pack("{s:O}", "settings", settings);
-    json_array_foreach(hosts, i, host) {
-        const char *name = json_string_value(host);
-        if (!error && !roster_find(jobs->agent->host.roster, name))
-            error = target_fail(why, BOT_ECONFIG, "there is no host %s", name);
-        else if (!error && !zones_reaches(jobs->agent, name, jobs_zone(job)))
-            error = target_fail(why, BOT_ECONFIG,
-                                "host %s manages only its own zone: select the "
-                                "guests by that zone alone, or name a manager",
-                                name);
-    }
-    json_decref(job);
-    json_decref(hosts);
     if (error)
         return error;
+    error = stored_login_check(jobs->agent, json_str(changes, "mail-credentials"), why);
+    if (error)
+        return error;
+    error = check_hosts(jobs, settings, changes, why);
+    if (error)
+        return error;
+
     if (json_dumpb(settings, NULL, 0, JSON_COMPACT) >
         SETTINGS_BYTES_MAX + json_string_length(json_object_get(settings, "guests")))
         return target_fail(why, BOT_ECONFIG, "the settings exceed the limit of %d bytes",
                            SETTINGS_BYTES_MAX);
-    if ((json_string_length(json_object_get(changes, "retries")) ||
-         json_string_length(json_object_get(changes, "retry-for")) ||
-         json_string_length(json_object_get(changes, "retry-delay"))) &&
-        protocol_of_cluster(jobs->agent) < RETRIES_PROTOCOL)
-        return target_fail(why, BOT_ECONFIG,
-                           "retry-for, retries and retry-delay need protocol version %d on every "
-                           "host: upgrade the others first",
-                           RETRIES_PROTOCOL);
-    if (job_takes_snapshots(settings) && protocol_of_cluster(jobs->agent) < SNAPSHOTS_PROTOCOL)
-        return target_fail(why, BOT_ECONFIG,
-                           "snapshot jobs need protocol version %d on every host: upgrade the "
-                           "others first",
-                           SNAPSHOTS_PROTOCOL);
-    if ((json_string_length(json_object_get(changes, "lock-for")) ||
-         json_string_length(json_object_get(changes, "cluster-config")) ||
-         strncasecmp(json_text(changes, "to"), "s3", 2) == 0) &&
-        protocol_of_cluster(jobs->agent) < S3_PROTOCOL)
-        return target_fail(why, BOT_ECONFIG,
-                           "S3 targets, lock-for and cluster-config need protocol version %d on "
-                           "every host: upgrade the others first",
-                           S3_PROTOCOL);
-    return 0;
+    return check_protocol(jobs, settings, changes, why);
 }
 
 static void
@@ -156,6 +190,7 @@ commit(struct jobs *jobs, struct rpc_request *request, const char *name, enum ev
     agent_event(jobs->agent, kind,
                 notice_values("job", name, "zone", jobs_zone(ledger_job(&jobs->ledger, name)),
                               "snapshots", snapshots));
+
     if (error)
         rpc_request_error(request, error, "the change is in effect, but cannot be stored in %s: %s",
                           jobs->path, bot_strerror(error));
@@ -181,13 +216,16 @@ fields_of(const struct jobs *jobs, const json_t *old, const json_t *settings, js
     json_t *fields = json_object(), *value;
     bool selects = false;
     const char *key;
+
     json_object_foreach(changes, key, value)
         if (json_object_get(settings, key) || json_object_get(before, key))
             add_setting(fields, settings, key);
+
     for (size_t i = 0; i < ARRAY_SIZE(selectors); i++)
         selects |= json_object_get(changes, selectors[i]) != NULL;
     for (size_t i = 0; selects && i < ARRAY_SIZE(selectors); i++)
         add_setting(fields, settings, selectors[i]);
+
     if (redirects(before, settings))
         json_object_set_new(fields, "strict", json_true());
     if (selects)
@@ -197,6 +235,7 @@ fields_of(const struct jobs *jobs, const json_t *old, const json_t *settings, js
         json_object_update_new(fields, jobs_resolve(view, job_text(settings, "guests"),
                                                     json_object_get(old, "places"), false));
     }
+
     if (!json_equal(json_object_get(before, "schedule"), json_object_get(settings, "schedule")) ||
         !job_flag(before, "enabled"))
         json_object_set_new(fields, "since_ms", json_integer(jobs_now_ms()));
@@ -207,12 +246,15 @@ fields_of(const struct jobs *jobs, const json_t *old, const json_t *settings, js
 static bool
 change(struct jobs *jobs, struct rpc_request *request, const json_t *args, const json_t *old)
 {
-    json_t *before = json_object_get(old, "settings"), *changes = json_object_get(args, "settings");
+    json_t *before = json_object_get(old, "settings");
+    json_t *changes = json_object_get(args, "settings");
     json_auto_t *settings = json_is_object(before) ? json_copy(before) : json_object();
-    const char *name = json_text(args, "job"), *key;
+    const char *name = json_str(args, "job");
+    const char *key;
     json_int_t now_ms = jobs_now_ms();
     struct target_error why;
     json_t *value;
+
     json_object_foreach(changes, key, value) {
         bool empty = json_is_null(value) || (json_is_string(value) && !json_string_length(value));
         if (empty)
@@ -220,23 +262,28 @@ change(struct jobs *jobs, struct rpc_request *request, const json_t *args, const
         else
             json_object_set(settings, key, value);
     }
+
     if (check(jobs, settings, changes, &why) || check_target(jobs, old, settings, &why)) {
         rpc_request_error(request, -EINVAL, "%s", why.text);
         return false;
     }
+
     /* Its snapshots would count as good backups. */
     if (old && job_takes_snapshots(before) != job_takes_snapshots(settings)) {
         rpc_request_error(request, -EINVAL,
                           "a job cannot change between backups and snapshots; create another one");
         return false;
     }
+
     if (!may_change(jobs, request))
         return false;
+
     json_auto_t *fields = fields_of(jobs, old, settings, changes);
     if (old) {
         replica_change(&jobs->ledger.map, name, fields, now_ms);
         return commit(jobs, request, name, EVENT_JOB_CHANGED, job_takes_snapshots(settings));
     }
+
     if (job_text(settings, "guests"))
         json_object_set(settings, "guests", json_object_get(fields, "settings/guests"));
     ledger_set_job(&jobs->ledger, name,
@@ -247,6 +294,7 @@ change(struct jobs *jobs, struct rpc_request *request, const json_t *args, const
     return commit(jobs, request, name, EVENT_JOB_CREATED, job_takes_snapshots(settings));
 }
 
+/* Another host may have created a job of that name meanwhile, and the merge keeps only one. */
 static void
 on_exchanged(void *arg)
 {
@@ -268,8 +316,10 @@ create(struct jobs *jobs, struct rpc_request *request, const json_t *args)
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *it = (struct creation){ jobs, request };
-    text_copy(it->name, json_text(args, "job"));
+
+    *it = (struct creation){ .jobs = jobs, .request = request };
+    text_copy(it->name, json_str(args, "job"));
+
     if (change(jobs, request, args, NULL))
         confirm_exchange(jobs->agent, on_exchanged, it);
     else
@@ -280,8 +330,9 @@ static void
 on_create(struct rpc_request *request, json_t *args, void *data)
 {
     struct jobs *jobs = data;
-    const char *name = json_text(args, "job");
+    const char *name = json_str(args, "job");
     json_t *names = ledger_names(&jobs->ledger);
+
     if (text_check_name(name))
         rpc_request_error(request, -EINVAL,
                           "a job's name has 1 to 63 letters, digits, '.', '_' and '-', "
@@ -301,17 +352,18 @@ on_set(struct rpc_request *request, json_t *args, void *data)
 {
     const json_t *job = jobs_find(data, request, args);
     if (job && change(data, request, args, job))
-        show(data, request, json_text(args, "job"));
+        show(data, request, json_str(args, "job"));
 }
 
 static void
 on_delete(struct rpc_request *request, json_t *args, void *data)
 {
     struct jobs *jobs = data;
-    const char *name = json_text(args, "job");
+    const char *name = json_str(args, "job");
     const json_t *job = jobs_find(jobs, request, args);
     if (!job || !may_change(jobs, request))
         return;
+
     bool snapshots = job_takes_snapshots(json_object_get(job, "settings"));
     ledger_set_job(&jobs->ledger, name, NULL, jobs_now_ms());
     if (commit(jobs, request, name, EVENT_JOB_DELETED, snapshots))
@@ -322,7 +374,7 @@ static void
 on_show(struct rpc_request *request, json_t *args, void *data)
 {
     if (jobs_find(data, request, args))
-        show(data, request, json_text(args, "job"));
+        show(data, request, json_str(args, "job"));
 }
 
 static void
@@ -333,9 +385,11 @@ on_list(struct rpc_request *request, json_t *args, void *data)
     size_t i;
     json_auto_t *view = catalog_view(jobs->agent->inventory, NULL);
     (void)args;
+
     json_array_foreach(names, i, name)
         json_array_append_new(list, jobs_describe(jobs, json_string_value(name), view, false));
     json_decref(names);
+
     json_t *result = jobs_uncovered(jobs, view);
     json_object_set_new(result, "jobs", list);
     rpc_request_result(request, result);
@@ -346,9 +400,10 @@ on_log(struct rpc_request *request, json_t *args, void *data)
 {
     if (!jobs_find(data, request, args))
         return;
-    json_t *runs = jobs_history(data, json_text(args, "job"));
-    rpc_request_result(request,
-                       json_pack("{s:s, s:o}", "job", json_text(args, "job"), "runs", runs));
+
+    const char *name = json_str(args, "job");
+    json_t *runs = jobs_history(data, name);
+    rpc_request_result(request, json_pack("{s:s, s:o}", "job", name, "runs", runs));
 }
 
 /* job.points {from, points, verified}: the part "backup" has looked at a target. */
@@ -365,7 +420,8 @@ on_points(struct rpc_request *request, json_t *args, void *data)
         json_auto_t *good = ledger_good(&jobs->ledger, name);
         json_auto_t *news = damage_news(settings, good, json_text(args, "from"),
                                         json_object_get(args, "points"),
-                                        json_is_true(json_object_get(args, "verified")));
+                                        json_flag(args, "verified"));
+
         if (!json_object_size(news))
             continue;
         ledger_record_damage(&jobs->ledger, name, news, jobs_now_ms());
@@ -387,6 +443,7 @@ jobs_add_verbs(struct jobs *jobs)
         { "job.run", jobs_on_run },  { "job.test", jobs_on_test },
         { "job.points", on_points }, { "guest.select", jobs_on_select },
     };
+
     int error = 0;
     for (size_t i = 0; !error && i < ARRAY_SIZE(handlers); i++)
         error = rpc_verbs_add(jobs->agent->verbs, handlers[i].call, handlers[i].handler, jobs);

@@ -27,6 +27,7 @@ joined(const json_t *words)
     FILE *out = open_memstream(&text, &size);
     if (!out)
         return NULL;
+
     json_array_foreach(words, i, word)
         fprintf(out, "%s%s", i ? "," : "", json_string_value(word));
     return fclose(out) ? NULL : json_string(text);
@@ -43,14 +44,18 @@ is_readable(const json_t *view, const json_t *guest)
 json_t *
 jobs_resolve(const json_t *view, const char *guests, const json_t *known, bool only_readable)
 {
-    json_auto_t *words = job_words(guests), *resolved = json_array();
-    json_t *places = json_object(), *word;
+    json_auto_t *words = job_words(guests);
+    json_auto_t *resolved = json_array();
+    json_t *places = json_object();
+    json_t *word;
     size_t i;
+
     json_array_foreach(words, i, word) {
         const char *text = json_string_value(word);
         const json_t *guest = select_only(view, text);
         const char *uuid = rpc_args_text(guest, "uuid");
         json_auto_t *place = select_place(guest);
+
         /* A name whose UUID is shared may be the copy's, which will get another UUID. */
         if (uuid && (!only_readable || is_readable(view, guest)) &&
             (select_only(view, uuid) || json_equal(json_object_get(known, uuid), place))) {
@@ -61,6 +66,7 @@ jobs_resolve(const json_t *view, const char *guests, const json_t *known, bool o
             json_array_append(resolved, word);
         }
     }
+
     return json_pack("{s:o, s:o}", "settings/guests", joined(resolved), "places", places);
 }
 
@@ -81,15 +87,18 @@ awaits(const json_t *job, const json_t *names)
 void
 jobs_update_guests(struct jobs *jobs, const char *name, const json_t *view)
 {
-    const json_t *job = ledger_job(&jobs->ledger, name), *places = json_object_get(job, "places");
+    const json_t *job = ledger_job(&jobs->ledger, name);
+    const json_t *places = json_object_get(job, "places");
     const char *guests = job_text(json_object_get(job, "settings"), "guests");
     if (!guests)
         return;
+
     json_auto_t *fields = jobs_resolve(view, guests, places, true);
     const json_t *now = json_object_get(fields, "places");
     if (!json_object_size(now) ||
         (json_equal(now, places) && json_says(fields, "settings/guests", guests)))
         return;
+
     replica_amend(&jobs->ledger.map, name, fields, jobs_now_ms());
     jobs_changed(jobs);
 }
@@ -98,14 +107,17 @@ void
 jobs_bind_names(void *arg, const json_t *guests)
 {
     struct jobs *jobs = arg;
-    json_auto_t *names = ledger_names(&jobs->ledger), *view = NULL;
+    json_auto_t *names = ledger_names(&jobs->ledger);
+    json_auto_t *view = NULL;
     const json_t *name;
     size_t i;
+
     json_array_foreach(names, i, name) {
         if (!awaits(ledger_job(&jobs->ledger, json_string_value(name)), guests) ||
             !zones_reaches_all(jobs->agent, jobs->agent->host.name))
             continue;
-        view = view ? view : catalog_view(jobs->agent->inventory, NULL);
+        if (!view)
+            view = catalog_view(jobs->agent->inventory, NULL);
         jobs_update_guests(jobs, json_string_value(name), view);
     }
 }
@@ -116,7 +128,13 @@ name_of(const json_t *view, const char *uuid, const char *place)
 {
     const json_t *guest = select_only(view, uuid);
     const char *slash = strrchr(place, '/');
-    guest = select_only(view, guest ? json_text(guest, "name") : slash ? slash + 1 : "");
+    const char *name = "";
+    if (guest)
+        name = json_str(guest, "name");
+    else if (slash)
+        name = slash + 1;
+
+    guest = select_only(view, name);
     return json_says(guest, "uuid", uuid) ? rpc_args_text(guest, "name") : NULL;
 }
 
@@ -126,6 +144,7 @@ jobs_shown_settings(const json_t *job, const json_t *view)
     json_t *settings = json_copy(json_object_get(job, "settings")), *word;
     json_auto_t *words = words_of(job);
     size_t i;
+
     json_array_foreach(words, i, word) {
         const char *uuid = json_string_value(word);
         const char *place = rpc_args_text(json_object_get(job, "places"), uuid);
@@ -133,6 +152,7 @@ jobs_shown_settings(const json_t *job, const json_t *view)
         if (name)
             json_string_set(word, name);
     }
+
     if (json_array_size(words))
         json_object_set_new(settings, "guests", joined(words));
     return settings;

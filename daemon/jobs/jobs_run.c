@@ -33,6 +33,7 @@ struct job_run {
     bool cancelled;
 };
 
+/* Does nothing if the job was deleted since the run began, or replaced by one of its name. */
 static void
 store_record(const struct job_run *run, const json_t *guests)
 {
@@ -61,10 +62,12 @@ summarize(json_t *record, const json_t *outcome)
     static const char *const keys[] = { "state", "ok", "failed", "written_bytes" };
     json_t *failures = json_array(), *warnings = json_array(), *item;
     size_t i;
+
     for (i = 0; i < ARRAY_SIZE(keys); i++)
         json_object_set(record, keys[i], json_object_get(outcome, keys[i]));
     if (rpc_args_text(outcome, "message"))
         json_object_set_new(record, "message", short_text("", json_text(outcome, "message")));
+
     json_array_foreach(json_object_get(outcome, "guests"), i, item)
         if (rpc_args_text(item, "error") && json_array_size(failures) < TEXTS_KEPT)
             json_array_append_new(failures,
@@ -89,8 +92,10 @@ record_end(const struct job_run *run, const struct rpc_answer *answer)
         summarize(record, answer->result);
     }
     store_record(run, json_object_get(answer->result, "guests"));
+
     if (run_is(record, "skipped"))
         return;
+
     json_t *body = json_copy(record);
     json_object_set_new(body, "job", json_string(run->name));
     if (job_takes_snapshots(json_object_get(ledger_job(&run->jobs->ledger, run->name), "settings")))
@@ -110,10 +115,12 @@ on_done(void *data, const struct rpc_answer *answer)
         if (run->record)
             record_end(run, answer);
     }
+
     if (answer->error)
         rpc_request_error(run->request, answer->error, "%s", answer->message);
     else
         rpc_request_result(run->request, json_incref(answer->result));
+
     json_decref(run->record);
     json_decref(run->selector);
     free(run);
@@ -143,7 +150,7 @@ done_since(const struct jobs *jobs, const char *name, const json_t *failed)
     const char *uuid;
     json_object_foreach(good, uuid, last)
         if (json_number(last, "ms") >= json_number(failed, "started_ms") &&
-            !json_is_true(json_object_get(last, "damaged")))
+            !json_flag(last, "damaged"))
             json_object_set_new(done, uuid, json_string(json_text(last, "place")));
     return done;
 }
@@ -160,13 +167,16 @@ on_checked(void *arg, bool stopping)
         on_done(run, &(struct rpc_answer){ -ECANCELED, job ? "cancelled" : "the job was deleted" });
         return;
     }
-    json_auto_t *view = catalog_view(agent->inventory, NULL),
-                *shown = jobs_shown_settings(job, view);
+
+    /* A host whose settings may be stale must not expire backups by them. */
+    json_auto_t *view = catalog_view(agent->inventory, NULL);
+    json_auto_t *shown = jobs_shown_settings(job, view);
     json_auto_t *doubt = job_text(shown, "keep") ? members_doubt(agent) : NULL;
     json_t *settings = targets_resolve_job(agent, shown);
     stored_login_resolve(agent, settings, "mail-credentials");
     if (doubt)
         json_object_del(settings, "keep");
+
     json_t *args =
         json_pack("{s:s, s:o?, s:o*, s:o, s:O*, s:s*}", "job", run->name, "settings", settings,
                   "run", json_copy(run->record), "logs",
@@ -188,16 +198,24 @@ begin(struct jobs *jobs, struct rpc_request *request, const char *name, json_t *
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *run =
-        (struct job_run){ jobs->runs, jobs, "", json_number(job, "created_ms"), record, request };
+
+    *run = (struct job_run){
+        .next = jobs->runs,
+        .jobs = jobs,
+        .created_ms = json_number(job, "created_ms"),
+        .record = record,
+        .request = request,
+    };
     text_copy(run->name, name);
     jobs->runs = run;
     run->selector = jobs_selector(job);
+
     if (failed) {
         json_object_set_new(run->selector, "done", done_since(jobs, name, failed));
         json_object_set_new(record, "retry", json_true());
         json_object_set(record, "session", json_object_get(failed, "session"));
     }
+
     if (record)
         store_record(run, NULL);
     rpc_request_on_gone(request, on_cancel, run);
@@ -209,22 +227,29 @@ jobs_on_run(struct rpc_request *request, json_t *args, void *data)
 {
     struct jobs *jobs = data;
     const json_t *job = jobs_find(jobs, request, args);
-    const char *name = json_text(args, "job"), *busy = NULL, *previous = NULL;
-    json_t *run;
-    size_t i;
     if (!job)
         return;
+
+    const char *name = json_str(args, "job");
+    const char *busy = NULL;     /* the host that is running the job */
+    const char *previous = NULL; /* the session of the last run in which a guest succeeded */
     json_t *runs = jobs_history(jobs, name);
+    json_t *run;
+    size_t i;
     json_array_foreach(runs, i, run) {
-        busy = run_is(run, "running") ? json_text(run, "host") : busy;
-        previous = json_number(run, "ok") ? json_text(run, "session") : previous;
+        if (run_is(run, "running"))
+            busy = json_text(run, "host");
+        if (json_number(run, "ok"))
+            previous = json_text(run, "session");
     }
+
     json_t *session = job_next_session(json_object_get(job, "settings"), previous);
     json_t *record = json_pack("{s:s, s:o, s:I, s:i, s:s, s:I}", "host", jobs->agent->host.name,
                                "session", session ? session : json_string("default"), "slot_ms",
                                (json_int_t)jobs->starting.slot_ms, "attempt",
                                jobs->starting.attempt, "state", "running", "started_ms",
                                (json_int_t)jobs_now_ms());
+
     if (busy)
         rpc_request_error(request, BOT_EREFUSED, "job %s is already running on host %s", name,
                           busy);
@@ -241,7 +266,7 @@ void
 jobs_on_test(struct rpc_request *request, json_t *args, void *data)
 {
     if (jobs_find(data, request, args))
-        begin(data, request, json_text(args, "job"), NULL, NULL);
+        begin(data, request, json_str(args, "job"), NULL, NULL);
 }
 
 struct selecting {
@@ -278,7 +303,9 @@ select_for_job(struct agent *agent, struct rpc_request *request, json_t *selecto
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *it = (struct selecting){ agent, request, json_incref(selector) };
+
+    *it =
+        (struct selecting){ .agent = agent, .request = request, .selector = json_incref(selector) };
     if (!sites_ask_away(agent, on_sites_asked, it))
         on_sites_asked(it, 0, NULL);
 }
@@ -288,15 +315,18 @@ jobs_on_select(struct rpc_request *request, json_t *args, void *data)
 {
     const struct jobs *jobs = data;
     const char *name = rpc_args_text(args, "for_job");
-    const struct job_run *run = name ? jobs->runs : NULL;
+    if (!name) {
+        select_now(jobs->agent, request, args);
+        return;
+    }
+
+    const struct job_run *run = jobs->runs;
     while (run && (!run->record || strcmp(run->name, name) != 0))
         run = run->next;
-    if (name && !run)
-        rpc_request_error(request, -ENOENT, "job %.64s is not running on this host", name);
-    else if (run)
+    if (run)
         select_for_job(jobs->agent, request, run->selector);
     else
-        select_now(jobs->agent, request, args);
+        rpc_request_error(request, -ENOENT, "job %.64s is not running on this host", name);
 }
 
 /* The outcome is in the ledger, the task and the audit log. */
@@ -312,10 +342,12 @@ jobs_start(struct jobs *jobs, const char *name, struct job_plan plan)
 {
     struct rpc_peer peer = { .kind = RPC_PEER_LOCAL, .uid = geteuid(), .user = "botellad" };
     unsigned count = 0;
+
     for (const struct job_run *run = jobs->runs; run; run = run->next)
         count++;
     if (count >= SCHEDULED_MAX)
         return;
+
     text_copy(peer.host, jobs->agent->host.name);
     jobs->starting = plan; /* the dispatcher calls the handler of a call for this host at once */
     rpc_verbs_call(jobs->agent->client_verbs, "job.run",
@@ -330,6 +362,7 @@ jobs_mark_interrupted(struct jobs *jobs)
     json_t *names = ledger_names(&jobs->ledger), *name, *run;
     uint64_t before = jobs->ledger.map.changes;
     size_t i, k;
+
     json_array_foreach(names, i, name) {
         json_t *runs = ledger_runs(&jobs->ledger, json_string_value(name));
         json_array_foreach(runs, k, run) {
@@ -338,6 +371,7 @@ jobs_mark_interrupted(struct jobs *jobs)
                 live |= json_number(own->record, "started_ms") == json_number(run, "started_ms");
             if (live || !run_is(run, "running") || !json_says(run, "host", jobs->ledger.map.self))
                 continue;
+
             json_t *ended = json_copy(run);
             json_object_set_new(ended, "state", json_string("interrupted"));
             json_object_set_new(ended, "message",
@@ -348,6 +382,7 @@ jobs_mark_interrupted(struct jobs *jobs)
         json_decref(runs);
     }
     json_decref(names);
+
     if (jobs->ledger.map.changes != before)
         jobs_changed(jobs);
 }

@@ -40,12 +40,13 @@ jobs_zone(const json_t *job)
 {
     const json_t *settings = json_object_get(job, "settings");
     const char *zone = job_text(settings, "zone");
-    bool more = job_flag(settings, "all") || job_text(settings, "guests") ||
-                job_text(settings, "tag");
-    return zone && !more && !text_check_name(zone) ? zone : NULL;
+    bool selects_more = job_flag(settings, "all") || job_text(settings, "guests") ||
+                        job_text(settings, "tag");
+    return zone && !selects_more && !text_check_name(zone) ? zone : NULL;
 }
 
-/* '*ret_any': one of the hosts sees the job's guests, live or not. */
+/* Returns the first live host of 'list' that sees the job's guests, or NULL.  Sets '*ret_any' if
+ * 'list' has a host, live or not, that is not known to be barred from them. */
 static const char *
 first_live_of(const struct jobs *jobs, const json_t *job, const char *list, const json_t *absent,
               bool *ret_any)
@@ -54,6 +55,7 @@ first_live_of(const struct jobs *jobs, const json_t *job, const char *list, cons
     json_t *names = job_words(list), *name;
     const char *found = NULL;
     size_t i;
+
     json_array_foreach(names, i, name) {
         const struct roster_host *host = roster_find(roster, json_string_value(name));
         if (host && !zones_reaches(jobs->agent, host->name, jobs_zone(job)))
@@ -62,6 +64,7 @@ first_live_of(const struct jobs *jobs, const json_t *job, const char *list, cons
         if (!found && host && !json_object_get(absent, host->name))
             found = host->name;
     }
+
     json_decref(names);
     return found;
 }
@@ -73,13 +76,15 @@ jobs_runner(const struct jobs *jobs, const json_t *job, const json_t *absent)
 {
     const json_t *settings = json_object_get(job, "settings");
     const struct roster *roster = jobs->agent->host.roster;
-    const char *fallback = NULL;
+
     bool any = false;
     const char *listed = first_live_of(jobs, job, job_text(settings, "hosts"), absent, &any);
     if (any)
         return listed;
+
     const struct inventory_table *table = inventory_table(jobs->agent->inventory);
     const char *volume = first_volume(table, job);
+    const char *fallback = NULL;
     for (unsigned i = 0; i < roster->host_count; i++) {
         const char *name = roster->hosts[i].name;
         const struct inventory_host *host = inventory_table_host(table, name);
@@ -87,7 +92,8 @@ jobs_runner(const struct jobs *jobs, const json_t *job, const json_t *absent)
             continue;
         if (volume && host && inventory_host_volume(host, volume))
             return name;
-        fallback = fallback ? fallback : name;
+        if (!fallback)
+            fallback = name;
     }
     return fallback;
 }
@@ -99,7 +105,8 @@ last_backup(const json_t *good, const json_t *item)
     const json_t *last = json_object_get(good, json_str(item, "uuid"));
     const json_t *then = json_object_get(last, "place");
     json_auto_t *now = select_place(item);
-    return then && json_object_get(item, "shared") && !json_equal(then, now) ? NULL : last;
+    bool is_copy = then && json_object_get(item, "shared") && !json_equal(then, now);
+    return is_copy ? NULL : last;
 }
 
 static json_t *last_run(const struct jobs *jobs, const char *name, bool ended);
@@ -118,21 +125,28 @@ age_limit_ms(const struct jobs *jobs, const char *name)
 static json_t *
 coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
 {
-    const json_t *job = ledger_job(&jobs->ledger, name), *item;
-    json_auto_t *good = ledger_good(&jobs->ledger, name), *selector = jobs_selector(job);
+    const json_t *job = ledger_job(&jobs->ledger, name);
+    json_auto_t *good = ledger_good(&jobs->ledger, name);
+    json_auto_t *selector = jobs_selector(job);
     json_object_set_new(selector, "away", sites_away(jobs->agent));
     json_auto_t *selection = select_guests(view, selector);
-    json_t *guests = json_array(), *errors = json_array();
+
+    json_t *guests = json_array();
+    json_t *errors = json_array();
     int64_t max_age_ms = age_limit_ms(jobs, name);
-    size_t i, failures = 0;
+    size_t failures = 0;
+    const json_t *item;
+    size_t i;
     json_array_foreach(json_object_get(selection, "guests"), i, item) {
-        const char *uuid = rpc_args_text(item, "uuid"), *error = rpc_args_text(item, "error");
+        const char *uuid = rpc_args_text(item, "uuid");
+        const char *error = rpc_args_text(item, "error");
         const char *volume = rpc_args_text(item, "volume_uuid");
         if (!uuid && !volume) {
             json_array_append_new(errors, json_sprintf("%s: %s", json_text(item, "name"),
                                                        json_text(item, "error")));
             continue;
         }
+
         const json_t *last = last_backup(good, item);
         int64_t since_ms = last ? json_number(last, "ms") : json_number(job, "created_ms");
         json_int_t age_ms = jobs_now_ms() - since_ms;
@@ -142,9 +156,10 @@ coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
                                   json_text(item, "name"), "uuid", uuid, "volume_uuid", volume,
                                   "last_good_ms", json_object_get(last, "ms"), "age_ms", age_ms,
                                   "too_old", compare_is_late(age_ms, max_age_ms), "damaged",
-                                  json_is_true(json_object_get(last, "damaged")), "error", error);
+                                  json_flag(last, "damaged"), "error", error);
         json_array_append_new(guests, guest);
     }
+
     return json_pack("{s:o, s:O, s:O*, s:o}", "guests", guests, "deleted",
                      json_object_get(selection, "deleted"), "away",
                      json_object_get(selection, "away"), "errors", errors);
@@ -154,8 +169,11 @@ json_t *
 jobs_history(const struct jobs *jobs, const char *name)
 {
     const json_t *job = ledger_job(&jobs->ledger, name);
-    json_t *runs = ledger_runs(&jobs->ledger, name), *absent = jobs_absent(jobs), *run;
+    json_t *runs = ledger_runs(&jobs->ledger, name);
+    json_t *absent = jobs_absent(jobs);
+    json_t *run;
     size_t i;
+
     json_array_foreach(runs, i, run) {
         if (!run_is(run, "running") || plan_is_active(job, run, absent))
             continue;
@@ -172,25 +190,29 @@ jobs_history(const struct jobs *jobs, const char *name)
 static json_t *
 last_run(const struct jobs *jobs, const char *name, bool ended)
 {
-    json_t *runs = jobs_history(jobs, name), *run, *last = NULL;
+    json_auto_t *runs = jobs_history(jobs, name);
+    json_t *last = NULL;
+    json_t *run;
     size_t i;
-    json_array_foreach(runs, i, run)
-        if (!run_is(run, "skipped") &&
-            !(ended && (run_is(run, "running") || run_is(run, "cancelled"))))
+
+    json_array_foreach(runs, i, run) {
+        bool has_verdict = !run_is(run, "running") && !run_is(run, "cancelled");
+        if (!run_is(run, "skipped") && (has_verdict || !ended))
             last = run;
-    json_incref(last);
-    json_decref(runs);
-    return last;
+    }
+    return json_incref(last);
 }
 
 json_t *
 jobs_describe(const struct jobs *jobs, const char *name, const json_t *view, bool with_guests)
 {
     const json_t *job = ledger_job(&jobs->ledger, name);
-    json_t *settings = json_object_get(job, "settings"), *absent = jobs_absent(jobs);
+    json_t *settings = json_object_get(job, "settings");
+    json_t *absent = jobs_absent(jobs);
     struct schedule schedule = job_schedule(settings);
     bool enabled = job_flag(settings, "enabled");
     json_int_t next_ms = enabled ? schedule_next(&schedule, jobs_now_ms() / 1000) * 1000 : 0;
+
     json_t *result = json_pack("{s:s, s:o?, s:b, s:s?, s:o?, s:I, s:o?}", "job", name, "settings",
                                jobs_shown_settings(job, view), "enabled", enabled, "host",
                                jobs_runner(jobs, job, absent), "next_ms",
@@ -198,6 +220,7 @@ jobs_describe(const struct jobs *jobs, const char *name, const json_t *view, boo
                                (json_int_t)job_max_age_ms(settings), "last_run",
                                last_run(jobs, name, false));
     json_decref(absent);
+
     if (with_guests) {
         json_object_update_new(result, coverage_of(jobs, name, view));
         json_t *guests = json_object_get(result, "guests");
@@ -219,33 +242,49 @@ misses_by_case(const json_t *selector, const json_t *guest)
 {
     json_auto_t *tags = job_words(rpc_args_text(guest, "tags"));
     const char *tag = json_str(selector, "tag");
-    for (size_t i = 0; !json_array_has_text(tags, tag) && i < json_array_size(tags); i++)
+    if (json_array_has_text(tags, tag))
+        return false;
+
+    for (size_t i = 0; i < json_array_size(tags); i++)
         if (!strcasecmp(json_string_value(json_array_get(tags, i)), tag))
             return true;
     return false;
 }
 
+/* Returns the zone of a guest of 'view', or NULL if its volume is unknown. */
+static const char *
+zone_of(const json_t *view, const json_t *guest)
+{
+    const json_t *volumes = json_object_get(view, "volumes");
+    return rpc_args_text(json_object_get(volumes, json_str(guest, "volume_uuid")), "zone");
+}
+
+static bool
+selects(const json_t *selector, const json_t *view, const json_t *guest)
+{
+    return select_matches(selector, json_str(guest, "name"), rpc_args_text(guest, "uuid"),
+                          rpc_args_text(guest, "tags"), zone_of(view, guest));
+}
+
 json_t *
 jobs_uncovered(const struct jobs *jobs, const json_t *view)
 {
-    json_auto_t *names = ledger_names(&jobs->ledger), *selectors = json_array();
+    json_auto_t *names = ledger_names(&jobs->ledger);
+    json_auto_t *selectors = json_array();
     json_t *uncovered = json_array(), *item, *selector;
     size_t i, n, total = 0;
+
     json_array_foreach(names, i, item) {
-        const json_t *job = ledger_job(&jobs->ledger, json_string_value(item)),
-                     *settings = json_object_get(job, "settings");
+        const json_t *job = ledger_job(&jobs->ledger, json_string_value(item));
+        const json_t *settings = json_object_get(job, "settings");
         if (job_flag(settings, "enabled") && !job_takes_snapshots(settings))
             json_array_append_new(selectors, jobs_selector(job));
     }
+
     json_array_foreach(json_object_get(view, "guests"), i, item) {
-        const json_t *volume = json_object_get(json_object_get(view, "volumes"),
-                                               json_str(item, "volume_uuid"));
         bool is_covered = false;
         json_array_foreach(selectors, n, selector)
-            is_covered = is_covered ||
-                         select_matches(selector, json_str(item, "name"),
-                                        rpc_args_text(item, "uuid"), rpc_args_text(item, "tags"),
-                                        rpc_args_text(volume, "zone"));
+            is_covered = is_covered || selects(selector, view, item);
         if (!is_covered && total++ < GUESTS_SHOWN_MAX)
             json_array_append(uncovered, json_object_get(item, "name"));
     }
@@ -255,23 +294,28 @@ jobs_uncovered(const struct jobs *jobs, const json_t *view)
 static void
 add_case_alarm(json_t *alarms, const char *name, const json_t *job, const json_t *view)
 {
-    json_auto_t *selector = jobs_selector(job), *missed = json_array();
+    json_auto_t *selector = jobs_selector(job);
+    if (!rpc_args_text(selector, "tag"))
+        return;
+
+    json_auto_t *missed = json_array();
     const char *zone = rpc_args_text(selector, "zone");
     const json_t *guest;
     size_t i;
-    json_array_foreach(rpc_args_text(selector, "tag") ? json_object_get(view, "guests") : NULL, i,
-                       guest) {
+    json_array_foreach(json_object_get(view, "guests"), i, guest) {
         const json_t *volume = json_object_get(json_object_get(view, "volumes"),
                                                json_str(guest, "volume_uuid"));
         if (json_array_size(missed) < ALARM_NAMES_MAX &&
             (!zone || json_says(volume, "zone", zone)) && misses_by_case(selector, guest))
             json_array_append(missed, json_object_get(guest, "name"));
     }
+
     if (json_array_size(missed))
         alarm_raise(alarms, ALARM_JOB_TAG_CASE, subject_job(name, jobs_zone(job)), "job", name,
                     "guests", json_incref(missed));
 }
 
+/* The alarm names one site: that of the first guest which is not backed up where it is. */
 static void
 add_away_alarm(json_t *alarms, const char *name, const json_t *job, const json_t *away)
 {
@@ -279,14 +323,15 @@ add_away_alarm(json_t *alarms, const char *name, const json_t *job, const json_t
     const char *site = NULL;
     const json_t *guest;
     size_t i, count = 0;
+
     json_array_foreach(away, i, guest) {
-        if (json_is_true(json_object_get(guest, "backed_up")) ||
-            (site && !json_says(guest, "site", site)))
+        if (json_flag(guest, "backed_up") || (site && !json_says(guest, "site", site)))
             continue;
         site = json_text(guest, "site");
         if (count++ < ALARM_NAMES_MAX)
             json_array_append(names, json_object_get(guest, "name"));
     }
+
     if (count)
         alarm_raise(alarms, ALARM_BACKUP_AWAY, subject_job(name, jobs_zone(job)), "job", name,
                     "site", site, "guests", json_incref(names), "more",
@@ -297,26 +342,32 @@ json_t *
 jobs_objection(const struct jobs *jobs, const json_t *job, const json_t *view)
 {
     const json_t *settings = json_object_get(job, "settings");
-    json_auto_t *selector = jobs_selector(job), *zones = json_object();
-    const char *to = json_str(settings, "to"), *zone;
-    json_t *why = NULL, *item;
-    size_t i;
+    const char *to = json_str(settings, "to");
     if (text_check_name(to) || job_text(settings, "key-file"))
         return NULL;
+
+    /* The keys of 'zones' are the zones whose data would go to the target. */
+    json_auto_t *selector = jobs_selector(job);
+    json_auto_t *zones = json_object();
+    json_t *item;
+    size_t i;
     json_object_set(zones, job_text(settings, "zone"), json_true());
-    json_array_foreach(json_object_get(view, "guests"), i, item) {
-        zone = rpc_args_text(json_object_get(json_object_get(view, "volumes"),
-                                             json_str(item, "volume_uuid")),
-                             "zone");
-        if (select_matches(selector, json_str(item, "name"), rpc_args_text(item, "uuid"),
-                           rpc_args_text(item, "tags"), zone))
-            json_object_set(zones, zone, json_true());
+    json_array_foreach(json_object_get(view, "guests"), i, item)
+        if (selects(selector, view, item))
+            json_object_set(zones, zone_of(view, item), json_true());
+
+    if (job_flag(settings, "cluster-config")) {
+        json_t *why = targets_objection(jobs->agent, to, NULL);
+        if (why)
+            return why;
     }
-    if (job_flag(settings, "cluster-config"))
-        why = targets_objection(jobs->agent, to, NULL);
-    json_object_foreach(zones, zone, item)
-        why = why ? why : targets_objection(jobs->agent, to, zone);
-    return why;
+    const char *zone;
+    json_object_foreach(zones, zone, item) {
+        json_t *why = targets_objection(jobs->agent, to, zone);
+        if (why)
+            return why;
+    }
+    return NULL;
 }
 
 void
@@ -326,21 +377,23 @@ jobs_add_alarms(const struct jobs *jobs, const char *name, const json_t *view, j
     json_auto_t *coverage = coverage_of(jobs, name, view);
     json_auto_t *run = last_run(jobs, name, true);
     bool snapshots = job_takes_snapshots(json_object_get(job, "settings"));
+
     if (run_is(run, "failed") || run_is(run, "interrupted"))
         alarm_raise(alarms, ALARM_JOB_FAILED, subject_job(name, jobs_zone(job)), "job", name,
                     "interrupted", run_is(run, "interrupted"), "snapshots", snapshots);
     else if (json_array_size(json_object_get(run, "warnings")))
         alarm_raise(alarms, ALARM_JOB_WARNINGS, subject_job(name, jobs_zone(job)), "job", name,
                     "snapshots", snapshots);
-    if (!snapshots && job_flag(json_object_get(job, "settings"), "enabled"))
+
+    bool enabled = job_flag(json_object_get(job, "settings"), "enabled");
+    if (!snapshots && enabled)
         add_away_alarm(alarms, name, job, json_object_get(coverage, "away"));
     add_case_alarm(alarms, name, job, view);
-    json_t *objection = job_flag(json_object_get(job, "settings"), "enabled")
-                            ? jobs_objection(jobs, job, view)
-                            : NULL;
+    json_t *objection = enabled ? jobs_objection(jobs, job, view) : NULL;
     if (objection)
         alarm_raise(alarms, ALARM_JOB_TARGET, subject_job(name, jobs_zone(job)), "job", name, "why",
                     objection);
+
     json_array_append_new(jobs->protections,
                           notice_values("job", name, "max_age_ms", age_limit_ms(jobs, name),
                                         "snapshots", snapshots, "guests",

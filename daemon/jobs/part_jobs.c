@@ -53,6 +53,7 @@ jobs_commit(struct jobs *jobs)
     return store(jobs, WRITER_PROMISED);
 }
 
+/* A file that cannot be read is renamed, so that the next store() does not overwrite it. */
 static void
 load(struct jobs *jobs)
 {
@@ -60,6 +61,7 @@ load(struct jobs *jobs)
     json_error_t error;
     if (access(jobs->path, F_OK) && errno == ENOENT)
         return;
+
     json_t *file = json_load_file(jobs->path, 0, &error);
     if (json_number(file, "version") == FILE_VERSION) {
         ledger_merge(&jobs->ledger, json_object_get(file, "entries"));
@@ -95,6 +97,7 @@ source_collect(void *self, const char *to, uint64_t after, uint64_t *ret_until)
     json_t *all = ledger_collect(&jobs->ledger, after, ret_until), *entry;
     json_t *kept = all ? json_array() : NULL;
     size_t i;
+
     json_array_foreach(all, i, entry) {
         const char *key = json_text(entry, "key");
         if (zones_reaches(jobs->agent, to, jobs_zone(job_of(jobs, key))))
@@ -113,6 +116,7 @@ source_apply(void *self, const char *from, json_t *changes, bool all)
     json_t *allowed = json_array(), *entry;
     size_t i;
     (void)all;
+
     json_array_foreach(changes, i, entry) {
         const char *key = json_text(entry, "key");
         const json_t *job = job_of(jobs, key);
@@ -120,10 +124,12 @@ source_apply(void *self, const char *from, json_t *changes, bool all)
         if (zones_may_write_job(jobs->agent, from, key, job ? jobs_zone(job) : ""))
             json_array_append(allowed, entry);
     }
+
     bool changed = ledger_merge(&jobs->ledger, allowed);
     json_decref(allowed);
     if (!changed)
         return;
+
     jobs_mark_interrupted(jobs); /* if our file was lost, the others remember our runs */
     jobs_changed(jobs);
     jobs_bind_names(jobs, NULL);
@@ -137,8 +143,12 @@ on_lost(void *agent, const char *name, const char *host, json_t *fields)
     notices_add_conflict(agent, key, host, fields);
 }
 
-static const struct gossip_source source = { "jobs", source_changes, .apply = source_apply,
-                                             .collect_for = source_collect };
+static const struct gossip_source source = {
+    "jobs",
+    source_changes,
+    .apply = source_apply,
+    .collect_for = source_collect,
+};
 
 static bool
 is_live(const struct jobs *jobs, const char *host)
@@ -152,9 +162,11 @@ jobs_absent(const struct jobs *jobs)
 {
     const struct roster *roster = jobs->agent->host.roster;
     json_t *absent = json_object();
+
     for (size_t i = 0; i < roster->removed_count; i++)
         if (!roster_find(roster, roster->removed[i].name))
             json_object_set_new(absent, roster->removed[i].name, json_integer(INT64_MAX));
+
     for (unsigned i = 0; i < roster->host_count; i++) {
         const char *host = roster->hosts[i].name;
         uint64_t seen_ms = MAX_OF((uint64_t)json_number(jobs->seen, host), jobs->agent->started_ms);
@@ -172,6 +184,7 @@ watch_hosts(struct jobs *jobs)
     uint64_t now_ms = clock_now_ms();
     const char *first = NULL;
     unsigned live = 0;
+
     for (unsigned i = 0; i < self->roster->host_count; i++) {
         const char *host = self->roster->hosts[i].name;
         if (!is_live(jobs, host))
@@ -181,6 +194,7 @@ watch_hosts(struct jobs *jobs)
         if (!first && zones_reaches_all(jobs->agent, host))
             first = host;
     }
+
     if (!jobs->settled_ms &&
         (live == self->roster->host_count || now_ms > jobs->agent->started_ms + WAIT_FOR_HOSTS_MS))
         jobs->settled_ms = now_ms + WAIT_FOR_LEDGERS_MS;
@@ -207,12 +221,14 @@ update_alarms(struct jobs *jobs, const json_t *names, bool speaks)
     if (speaks && jobs->checked_changes == jobs->ledger.map.changes &&
         clock_now_ms() < jobs->checked_ms + ALARM_PERIOD_MS)
         return;
+
     json_object_clear(jobs->alarms);
     json_array_clear(jobs->protections);
     jobs->checked_ms = clock_now_ms();
     jobs->checked_changes = jobs->ledger.map.changes;
     if (!speaks || !json_array_size(names))
         return;
+
     json_auto_t *view = catalog_view(jobs->agent->inventory, NULL);
     json_array_foreach(names, i, name) {
         jobs_update_guests(jobs, json_string_value(name), view);
@@ -228,10 +244,13 @@ on_tick(void *self, const struct inventory_table *table)
     const json_t *name;
     size_t i;
     (void)table;
+
     jobs->ledger.now_ms = jobs_now_ms();
     if (!jobs->agent->host.self || !jobs->settled_ms || clock_now_ms() < jobs->settled_ms)
         return;
-    json_t *names = ledger_names(&jobs->ledger), *absent = jobs_absent(jobs);
+
+    json_t *names = ledger_names(&jobs->ledger);
+    json_t *absent = jobs_absent(jobs);
     json_array_foreach(names, i, name)
         start_if_due(jobs, json_string_value(name), absent);
     update_alarms(jobs, names, speaks);
@@ -263,6 +282,7 @@ close_part(void *self)
     struct jobs *jobs = self;
     jobs->agent->ledger = NULL;
     catalog_watch(jobs->agent->inventory, NULL, NULL);
+
     jobs_detach_runs(jobs);
     ledger_clear(&jobs->ledger);
     json_decref(jobs->seen);
@@ -277,6 +297,7 @@ open_part(struct agent *agent, void **ret_self)
     struct jobs *jobs = calloc(1, sizeof *jobs);
     if (!jobs)
         return -ENOMEM;
+
     *jobs = (struct jobs){
         .agent = agent, .seen = json_object(), .alarms = json_object(), .protections = json_array()
     };
@@ -284,11 +305,13 @@ open_part(struct agent *agent, void **ret_self)
     jobs->ledger.map.lost = on_lost;
     jobs->ledger.map.data = agent;
     host_path(agent->host.state_dir, "jobs.json", jobs->path, sizeof jobs->path);
+
     int error = jobs_add_verbs(jobs);
     if (error) {
         close_part(jobs);
         return error;
     }
+
     load(jobs);
     jobs_mark_interrupted(jobs);
     catalog_watch(agent->inventory, jobs_bind_names, jobs);
