@@ -85,11 +85,13 @@ note_use(struct view *view)
 static void
 on_ended(void *data, const struct rpc_answer *outcome)
 {
-    struct view *view = data, **link = &view->files->views;
+    struct view *view = data;
+    struct view **link = &view->files->views;
     while (*link != view)
         link = &(*link)->next;
     *link = view->next;
     agent_timer_stop(view->files->agent, &view->timer);
+
     if (view->opener) {
         bool is_known = outcome->error && outcome->error != BOT_EUNKNOWN;
         rpc_request_on_gone(view->opener, NULL, NULL);
@@ -98,6 +100,7 @@ on_ended(void *data, const struct rpc_answer *outcome)
     }
     if (view->closer)
         rpc_request_result(view->closer, json_object());
+
     json_decref(view->args);
     json_decref(view->handle);
     json_decref(view->paths);
@@ -114,6 +117,7 @@ on_progress(void *data, json_t *progress)
     const char *snapshot = rpc_args_text(view->args, "snapshot");
     const char *guest = json_text(view->args, "guest");
     char unique[2 * ID_BYTES + 1];
+
     if (opener && !opened)
         rpc_request_progress(opener, json_incref(progress));
     if (!opener || !opened || view->is_closing)
@@ -122,6 +126,7 @@ on_progress(void *data, json_t *progress)
         close_view(view);
         return;
     }
+
     view->handle = json_pack("{s:s*, s:s*, s:s, s:o}", "guest", snapshot ? guest : NULL, "volume",
                              snapshot ? json_text(view->args, "volume") : NULL, "host",
                              view->files->agent->host.name, "view",
@@ -130,6 +135,7 @@ on_progress(void *data, json_t *progress)
                                           unique));
     json_t *result = json_pack("{s:O, s:s*}", "handle", view->handle, "snapshot", snapshot);
     json_object_update(result, opened);
+
     view->opener = NULL;
     note_use(view);
     rpc_request_on_gone(opener, NULL, NULL);
@@ -143,11 +149,14 @@ make_room(struct files *files)
     struct view *oldest = NULL;
     unsigned count = 0;
     for (struct view *view = files->views; view; view = view->next) {
-        count += !view->is_closing;
-        if (!view->is_closing && view->handle && !view->calls &&
-            (!oldest || view->used_ms < oldest->used_ms))
+        if (view->is_closing)
+            continue;
+        count++;
+        bool is_idle = view->handle && !view->calls;
+        if (is_idle && (!oldest || view->used_ms < oldest->used_ms))
             oldest = view;
     }
+
     if (count < VIEWS_MAX)
         return true;
     if (!oldest || clock_now_ms() - oldest->used_ms < YIELD_MS)
@@ -183,6 +192,7 @@ open_view(struct files *files, struct rpc_request *request, json_t *args,
                                               "accel", rpc_args_text(agent->offer, "accel"),
                                               "zones", our_zones(agent)));
     json_object_set_new(work, "context", context);
+
     if (!make_room(files)) {
         rpc_request_error(request, -EBUSY,
                           "%d snapshots or backups are open on host %s, which is the limit; try "
@@ -190,15 +200,22 @@ open_view(struct files *files, struct rpc_request *request, json_t *args,
                           VIEWS_MAX, agent->host.name);
         return;
     }
+
     struct view *view = malloc(sizeof *view);
     if (!view) {
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *view = (struct view){ files->views, files, .args = json_copy(args), .paths = json_object(),
-                           .opener = request };
+    *view = (struct view){
+        .next = files->views,
+        .files = files,
+        .args = json_copy(args),
+        .paths = json_object(),
+        .opener = request,
+    };
     text_copy(view->user, rpc_request_peer(request)->user);
     files->views = view;
+
     const struct run_config config = {
         .arg = view,
         .done = on_ended,
@@ -222,7 +239,8 @@ static void
 on_browse_snapshot(struct rpc_request *request, json_t *args, void *data)
 {
     struct files *files = data;
-    const char *guest = json_text(args, "guest"), *snapshot = json_text(args, "snapshot");
+    const char *guest = json_str(args, "guest");
+    const char *snapshot = json_str(args, "snapshot");
     const char *name = files->agent->volumes ? rpc_args_text(args, "volume") : NULL;
     const struct volume *volume = name ? volumes_find(files->agent->volumes, name) : NULL;
     if (text_check_name(guest) || text_check_name(snapshot))
@@ -243,7 +261,8 @@ is_named(const struct view *view, const json_t *args)
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
         const char *ours = rpc_args_text(view->handle, keys[i]);
         const char *given = rpc_args_text(args, keys[i]);
-        if (ours && given ? strcmp(ours, given) != 0 : ours != given)
+        bool is_same = ours && given ? strcmp(ours, given) == 0 : ours == given;
+        if (!is_same)
             return false;
     }
     return true;
@@ -274,18 +293,21 @@ on_relayed(void *data, const struct rpc_answer *answer)
     struct view *view = relayed->view;
     view->calls--;
     note_use(view);
+
     if (relayed->opens && !answer->error) {
         json_object_del(view->paths, json_string_value(relayed->opens)); /* it becomes the newest */
         json_object_set_new(view->paths, json_string_value(relayed->opens), json_true());
     }
     if (json_object_size(view->paths) > OPEN_FILES_MAX)
         json_object_del(view->paths, json_object_iter_key(json_object_iter(view->paths)));
+
     if (answer->error == BOT_EUNKNOWN || answer->error == -ECANCELED)
         refuse_closed(relayed->request);
     else if (answer->error)
         rpc_request_error(relayed->request, answer->error, "%s", answer->message);
     else
         rpc_request_result(relayed->request, json_incref(answer->result));
+
     json_decref(relayed->opens);
     free(relayed);
 }
@@ -302,16 +324,22 @@ on_call(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -EINVAL, "call files.open for this path first");
         return;
     }
+
     struct relayed *relayed = view->calls < CALLS_MAX ? malloc(sizeof *relayed) : NULL;
     if (!relayed) {
         rpc_request_error(request, -EBUSY, "too many calls on this view; the limit is %d at a time",
                           CALLS_MAX);
         return;
     }
-    *relayed = (struct relayed){ view, request,
-                                 strcmp(call, "files.open") ? NULL : json_incref(path) };
-    if (!view->calls++) /* further calls must not keep a worker alive that hangs */
+    *relayed = (struct relayed){
+        .view = view,
+        .request = request,
+        .opens = strcmp(call, "files.open") ? NULL : json_incref(path),
+    };
+    view->calls++;
+    if (view->calls == 1) /* further calls must not keep a worker alive that hangs */
         note_use(view);
+
     if (run_call_process(view->run, call,
                          json_pack("{s:O*, s:O*}", "path", path, "offset",
                                    json_object_get(args, "offset")),
@@ -353,14 +381,21 @@ open_part(struct agent *agent, void **ret_self)
         { "files.close", on_close },
     };
     struct files *files = malloc(sizeof *files);
-    int error = files ? 0 : -ENOMEM;
-    for (size_t i = 0; !error && i < ARRAY_SIZE(calls); i++)
-        error = rpc_verbs_add(agent->verbs, calls[i].call, calls[i].handler, files);
-    if (error || !files) {
-        free(files);
-        return error;
+    if (!files)
+        return -ENOMEM;
+
+    for (size_t i = 0; i < ARRAY_SIZE(calls); i++) {
+        int error = rpc_verbs_add(agent->verbs, calls[i].call, calls[i].handler, files);
+        if (error) {
+            free(files);
+            return error;
+        }
     }
-    *files = (struct files){ agent, NULL, { agent->loop, 2 * VIEWS_MAX, "file readers" } };
+
+    *files = (struct files){
+        .agent = agent,
+        .runner = { agent->loop, 2 * VIEWS_MAX, "file readers" },
+    };
     *ret_self = files;
     return 0;
 }

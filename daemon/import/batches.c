@@ -23,6 +23,7 @@ batches_is_one(const json_t *args)
     return has_prefix(json_str(args, "source"), VSPHERE_SCHEME);
 }
 
+/* Returns the first of 'keys', which ends with NULL, that is among the arguments; or NULL. */
 static const char *
 first_given(const json_t *args, const char *const *keys)
 {
@@ -41,12 +42,14 @@ batches_prepare(const struct agent *agent, json_t *args, bool is_import, struct 
     char path[HOST_PATH_SIZE + 16];
     struct target_error unknown;
     uint64_t ms;
-    if (!batches_is_one(args) && *json_str(args, "source") != '/')
-        return WHY(why, -EINVAL, "\"source\" must be an absolute path, or vsphere://HOST");
-    if (!batches_is_one(args))
-        return first_given(args, own) ? WHY(why, -EINVAL, "--%s needs the source vsphere://HOST",
-                                            first_given(args, own))
-                                      : 0;
+
+    if (!batches_is_one(args)) {
+        if (*json_str(args, "source") != '/')
+            return WHY(why, -EINVAL, "\"source\" must be an absolute path, or vsphere://HOST");
+        const char *key = first_given(args, own);
+        return key ? WHY(why, -EINVAL, "--%s needs the source vsphere://HOST", key) : 0;
+    }
+
     if (first_given(args, foreign))
         return WHY(why, -EINVAL,
                    "--allow, --extents and --ignore-locks are not for vSphere; see --luns");
@@ -61,6 +64,7 @@ batches_prepare(const struct agent *agent, json_t *args, bool is_import, struct 
         return WHY(why, -EINVAL, "--timeout is a time such as 90s or 20min");
     if (stored_login_check(agent, json_str(args, "credentials"), &unknown))
         return WHY(why, -EINVAL, "%s", unknown.text);
+
     stored_login_resolve(agent, args, "credentials");
     member_set_text(args, "botellad",
                     host_path(agent->host.run_dir, "botellad.sock", path, sizeof path));
@@ -72,7 +76,13 @@ batches_open(struct batches *batches, struct agent *agent)
 {
     char path[HOST_PATH_SIZE + 16];
     host_path(agent->host.run_dir, FILE_NAME, path, sizeof path);
-    *batches = (struct batches){ agent, json_array(), json_load_file(path, 0, NULL) };
+    *batches = (struct batches){
+        .agent = agent,
+        .running = json_array(),
+        .interrupted = json_load_file(path, 0, NULL),
+    };
+
+    /* store() writes two copies, of which only that in the state directory survives a reboot. */
     batches->has_rebooted = !batches->interrupted;
     if (batches->has_rebooted)
         batches->interrupted =
@@ -96,6 +106,7 @@ store(const struct batches *batches)
     const struct host *host = &batches->agent->host;
     if (!text)
         return;
+
     writer_replace(host_path(host->run_dir, FILE_NAME, path, sizeof path), text, 0600,
                    WRITER_UNSYNCED);
     writer_replace(host_path(host->state_dir, FILE_NAME, path, sizeof path), text, 0600,
@@ -122,6 +133,7 @@ batches_end(struct batches *batches, const json_t *entry, bool is_unfinished,
                           : json_str(json_object_get(outcome->result, "incomplete"), "message");
     if (entry && (is_unfinished || outcome->error == BOT_EUNKNOWN))
         notices_add_import(batches->agent, json_str(entry, "source"), why);
+
     for (size_t i = 0; i < json_array_size(batches->running); i++)
         if (json_array_get(batches->running, i) == entry && !json_array_remove(batches->running, i))
             store(batches);
@@ -144,15 +156,19 @@ batches_resume(struct batches *batches)
         json_array_clear(batches->interrupted);
         store(batches);
     }
+
     json_auto_t *args = json_incref(json_array_get(batches->interrupted, 0));
-    const struct volume *volume = args && agent->volumes
+    if (!args)
+        return;
+    const struct volume *volume = agent->volumes
                                       ? volumes_find(agent->volumes, json_str(args, "volume"))
                                       : NULL;
-    struct rpc_peer peer = { .kind = RPC_PEER_LOCAL, .uid = geteuid(), .user = "botellad" };
-    if (!args ||
-        clock_now_ms() < agent->started_ms + (volume && volume->known ? SETTLE_MS : VOLUME_MS))
+    uint64_t wait_ms = volume && volume->known ? SETTLE_MS : VOLUME_MS;
+    if (clock_now_ms() < agent->started_ms + wait_ms)
         return;
+
     json_array_remove(batches->interrupted, 0);
+    struct rpc_peer peer = { .kind = RPC_PEER_LOCAL, .uid = geteuid(), .user = "botellad" };
     text_copy(peer.host, agent->host.name);
     log_note("resuming the import from %s", json_str(args, "source"));
     rpc_verbs_call(agent->client_verbs, "guest.import", json_incref(args), &peer,

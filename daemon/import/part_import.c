@@ -35,9 +35,11 @@ struct transfer {
     struct rpc_request *request;
     json_t *batch;      /* the entry of a call for vSphere in the part's batches */
     bool is_unfinished; /* it has left a guest down, or with snapshots */
-    bool is_import, starts;
-    size_t next; /* the guest of the result that is to be started */
-    bool is_calling, is_waiting;
+    bool is_import;
+    bool starts;     /* the imported guests are started afterwards */
+    size_t next;     /* the guest of the result that is to be started */
+    bool is_calling; /* start_guests() is on the stack, and goes on by itself after an answer */
+    bool is_waiting; /* for the answer to guest.start */
     char label[64], volume[37];
     int error;
     struct why why;
@@ -102,13 +104,17 @@ static void
 start_guests(void *data)
 {
     struct transfer *transfer = data;
-    const struct rpc_callback callback = { on_started, NULL, transfer };
-    for (const json_t *guest; transfer->starts && (guest = next_guest(transfer));) {
+    const struct rpc_callback callback = { .done = on_started, .data = transfer };
+
+    while (transfer->starts && next_guest(transfer)) {
+        const json_t *guest = next_guest(transfer);
         if (json_is_false(json_object_get(guest, "virtio"))) {
             transfer->next++;
             continue;
         }
-        transfer->is_calling = transfer->is_waiting = true;
+
+        transfer->is_calling = true;
+        transfer->is_waiting = true;
         if (transfer->part->runner.stopped)
             record_start(transfer, &(struct rpc_answer){ -ECANCELED, "botellad is stopping" });
         else
@@ -120,6 +126,7 @@ start_guests(void *data)
         if (transfer->is_waiting)
             return;
     }
+
     answer(transfer);
 }
 
@@ -147,6 +154,7 @@ on_done(void *data, const struct rpc_answer *outcome)
     struct agent *agent = transfer->part->agent;
     size_t i;
     const json_t *guest;
+
     transfer->error = outcome->error;
     why_set(&transfer->why, "%s", outcome->message);
     transfer->result = json_deep_copy(outcome->result);
@@ -154,6 +162,7 @@ on_done(void *data, const struct rpc_answer *outcome)
         start_guests(transfer);
         return;
     }
+
     batches_end(&transfer->part->batches, transfer->batch, transfer->is_unfinished, outcome);
     member_set_text(transfer->result, "volume", transfer->label);
     if (!transfer->is_import && !transfer->error)
@@ -163,9 +172,12 @@ on_done(void *data, const struct rpc_answer *outcome)
         answer(transfer);
         return;
     }
-    json_array_foreach(transfer->batch ? NULL : json_object_get(transfer->result, "guests"), i,
-                       guest)
-        tell(transfer, EVENT_GUEST_IMPORTED, json_str(guest, "name"), json_str(guest, "uuid"));
+
+    /* The guests of a batch were announced one by one, in on_progress(). */
+    if (!transfer->batch) {
+        json_array_foreach(json_object_get(transfer->result, "guests"), i, guest)
+            tell(transfer, EVENT_GUEST_IMPORTED, json_str(guest, "name"), json_str(guest, "uuid"));
+    }
     inventory_settle(agent->inventory, NULL, start_guests, transfer);
 }
 
@@ -174,9 +186,10 @@ static int
 use_volume(struct transfer *transfer, const char *name, json_t *args)
 {
     struct volumes *volumes = transfer->part->agent->volumes;
-    const struct volume *volume = !volumes ? NULL
-                                  : name   ? volumes_find(volumes, name)
-                                           : volumes_first(volumes);
+    const struct volume *volume = NULL;
+    if (volumes)
+        volume = name ? volumes_find(volumes, name) : volumes_first(volumes);
+
     if (!volume && name)
         return WHY(&transfer->why, -ENOENT,
                    "volume %s is not mounted on this host: run the command "
@@ -190,6 +203,7 @@ use_volume(struct transfer *transfer, const char *name, json_t *args)
     if (volume->lost || (volume->read_only && transfer->is_import))
         return WHY(&transfer->why, BOT_EREFUSED, "volume %s is %s on this host", volume->label,
                    volume->lost ? "lost" : "read-only");
+
     text_copy(transfer->label, volume->label);
     member_set_text(args, "mount_point", volume->mount_point);
     if (transfer->is_import) {
@@ -230,6 +244,7 @@ prepare_import(struct transfer *transfer, json_t *args)
     int error = batches_prepare(transfer->part->agent, args, true, &transfer->why);
     if (error)
         return error;
+
     if (json_flag(args, "all") && (rpc_args_text(args, "guest") || rpc_args_text(args, "name")))
         return WHY(&transfer->why, -EINVAL, "--all cannot be combined with --guest or --name");
     if (json_is_array(json_object_get(args, "only")) && !json_flag(args, "all"))
@@ -237,8 +252,10 @@ prepare_import(struct transfer *transfer, json_t *args)
     error = check_switches(args, &transfer->why);
     if (error)
         return error;
+
     transfer->starts = json_flag(args, "cutover") && !json_flag(args, "no_start") &&
                        !json_flag(args, "dry_run") && !batches_is_one(args);
+
     json_t *uuids = json_array();
     for (size_t i = 0; i < table->count; i++)
         if (table->entries[i]->guest.uuid)
@@ -255,16 +272,21 @@ prepare_export(struct transfer *transfer, json_t *args)
     const char *only = rpc_args_text(args, "volume");
     const struct inventory_entry *entry = NULL;
     struct why *why = &transfer->why;
+
     if (*json_str(args, "file") != '/')
         return WHY(why, -EINVAL, "\"file\" must be an absolute path");
-    int error = only ? inventory_find_volume(table, only, transfer->volume, why->text,
-                                             sizeof why->text)
-                     : 0;
-    if (!error)
-        error = inventory_find_guest(table, json_str(args, "guest"), only ? transfer->volume : NULL,
+
+    if (only) {
+        int error = inventory_find_volume(table, only, transfer->volume, why->text,
+                                          sizeof why->text);
+        if (error)
+            return error;
+    }
+    int error = inventory_find_guest(table, json_str(args, "guest"), only ? transfer->volume : NULL,
                                      &entry, why->text, sizeof why->text);
     if (error)
         return error;
+
     if (inventory_owner(table, entry))
         return WHY(why, BOT_ERUNNING,
                    "guest %s runs on host %s: shut it down, or export a clone "
@@ -273,6 +295,7 @@ prepare_export(struct transfer *transfer, json_t *args)
     error = use_volume(transfer, entry->volume, args);
     if (error)
         return error;
+
     const struct volume *home = volumes_find(agent->volumes, entry->volume);
     json_t *mounted = json_object();
     for (const struct volume *volume = volumes_first(agent->volumes); volume; volume = volume->next)
@@ -293,12 +316,14 @@ on_call(struct rpc_request *request, json_t *given, void *data)
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
+
     transfer->part = part;
     part->references++;
     transfer->request = request;
     transfer->is_import = !strcmp(rpc_request_verb(request), "guest.import");
     transfer->error = transfer->is_import ? prepare_import(transfer, args)
                                           : prepare_export(transfer, args);
+
     const struct run_config config = {
         .arg = transfer,
         .done = on_done,
@@ -309,6 +334,7 @@ on_call(struct rpc_request *request, json_t *given, void *data)
         .process = { HELPER_CONVERT, transfer->is_import ? "import" : "export", args, .quiet = true,
                      .watches_socket = true, .grace_ms = CLEAN_UP_MS },
     };
+
     if (!transfer->error && batches_is_one(args) && !json_flag(args, "dry_run"))
         transfer->batch = batches_begin(&part->batches, given, transfer->volume);
     if (transfer->error)
@@ -354,9 +380,12 @@ open_part(struct agent *agent, void **ret_self)
     struct transfers *part = calloc(1, sizeof *part);
     if (!part)
         return -ENOMEM;
-    *part = (struct transfers){ agent,
-                                { agent->loop, TRANSFERS_MAX, "imports and exports" },
-                                .references = 1 };
+    *part = (struct transfers){
+        .agent = agent,
+        .runner = { agent->loop, TRANSFERS_MAX, "imports and exports" },
+        .references = 1,
+    };
+
     int error = rpc_verbs_add(agent->verbs, "guest.import", on_call, part);
     if (!error)
         error = rpc_verbs_add(agent->verbs, "guest.export", on_call, part);
@@ -366,6 +395,7 @@ open_part(struct agent *agent, void **ret_self)
         free(part);
         return error;
     }
+
     batches_open(&part->batches, agent);
     *ret_self = part;
     return 0;

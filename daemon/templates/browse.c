@@ -17,6 +17,7 @@
 #define ENTRIES_MAX 1000
 #define BATCH_ENTRIES 32 /* a read batch expires */
 
+/* Replaces '*fd' by its subfolder 'name'.  'path' is for messages.  The caller closes '*fd'. */
 static int
 descend(struct work *work, int *fd, const char *name, const char *path)
 {
@@ -26,9 +27,11 @@ descend(struct work *work, int *fd, const char *name, const char *path)
     if (!fstatat(*fd, name, &st, AT_SYMLINK_NOFOLLOW) && S_ISLNK(st.st_mode))
         return op_fail(&work->op, BOT_EREFUSED, "%.500s is a symbolic link, which is not followed",
                        path);
+
     int below = openat(*fd, name, FOLDER_FLAGS);
     if (below < 0)
         return op_fail_at(&work->op, -errno, path);
+
     bool is_same = !fstat(*fd, &above) && !fstat(below, &st) && above.st_dev == st.st_dev;
     close(*fd);
     *fd = below;
@@ -38,31 +41,41 @@ descend(struct work *work, int *fd, const char *name, const char *path)
 int
 browse_open(struct work *work, char ret_path[PATH_MAX])
 {
-    const char *given = rpc_args_text(work->op.args, "path");
+    const char *given = json_str(work->op.args, "path");
     char words[PATH_MAX], *rest = words;
     struct stat top, above;
     size_t used = 0;
+
     if (!work->volume)
         return op_fail(&work->op, -ENOENT, "volume %.100s is not mounted on any reachable host",
                        json_text(work->op.args, "volume"));
-    if (snprintf(words, sizeof words, "%s", given ? given : "") >= (int)sizeof words)
+    if (snprintf(words, sizeof words, "%s", given) >= (int)sizeof words)
         return op_fail(&work->op, -ENAMETOOLONG, "the path is too long");
+
     int fd = open(work->volume->mount_point, FOLDER_FLAGS);
     if (fd < 0)
         return op_fail_at(&work->op, -errno, work->volume->mount_point);
-    int error = fstat(fd, &top) || fstatat(fd, "..", &above, 0) || top.st_dev == above.st_dev
-                    ? op_fail(&work->op, -ENODEV, "volume %s is not mounted", work->volume->label)
-                    : 0;
+    bool is_mounted = !fstat(fd, &top) && !fstatat(fd, "..", &above, 0) &&
+                      top.st_dev != above.st_dev;
     ret_path[0] = '\0';
-    for (const char *name; !error && (name = strsep(&rest, "/"));) {
+    if (!is_mounted) {
+        close(fd);
+        return op_fail(&work->op, -ENODEV, "volume %s is not mounted", work->volume->label);
+    }
+
+    while (rest) {
+        const char *name = strsep(&rest, "/");
         if (!*name || strcmp(name, ".") == 0)
             continue;
+
         used += (size_t)snprintf(ret_path + used, PATH_MAX - used, "%s%s", used ? "/" : "", name);
-        error = descend(work, &fd, name, ret_path);
+        int error = descend(work, &fd, name, ret_path);
+        if (error) {
+            close(fd);
+            return error;
+        }
     }
-    if (error)
-        close(fd);
-    return error ? error : fd;
+    return fd;
 }
 
 static bool
@@ -74,22 +87,31 @@ has_definition(int parent, const char *name)
            S_ISREG(st.st_mode);
 }
 
+static const char *
+type_of(mode_t mode)
+{
+    if (S_ISDIR(mode))
+        return "directory";
+    if (S_ISREG(mode))
+        return "file";
+    return S_ISLNK(mode) ? "link" : "other";
+}
+
 /* Returns NULL if it has gone. */
 static json_t *
 describe(int folder, const char *name)
 {
     char target[256] = "";
     struct stat st;
-    if (fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW))
-        return errno == ENOENT
-                   ? NULL
-                   : json_pack("{s:o, s:s}", "name", rpc_json_text(name), "type", "unreadable");
-    const char *type = S_ISDIR(st.st_mode)   ? "directory"
-                       : S_ISREG(st.st_mode) ? "file"
-                       : S_ISLNK(st.st_mode) ? "link"
-                                             : "other";
-    json_t *entry = json_pack("{s:o, s:s, s:I}", "name", rpc_json_text(name), "type", type,
-                              "modified_ms", (json_int_t)st.st_mtim.tv_sec * 1000);
+    if (fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW)) {
+        if (errno == ENOENT)
+            return NULL;
+        return json_pack("{s:o, s:s}", "name", rpc_json_text(name), "type", "unreadable");
+    }
+
+    json_t *entry = json_pack("{s:o, s:s, s:I}", "name", rpc_json_text(name), "type",
+                              type_of(st.st_mode), "modified_ms",
+                              (json_int_t)st.st_mtim.tv_sec * 1000);
     if (S_ISREG(st.st_mode))
         json_object_update_new(entry, json_pack("{s:I, s:I}", "size_bytes", (json_int_t)st.st_size,
                                                 "used_bytes", (json_int_t)st.st_blocks * 512));
@@ -121,24 +143,32 @@ browse_files(struct work *work)
     CLEANUP_CLOSE int fd = browse_open(work, path);
     if (fd < 0)
         return fd;
-    int count = scandirat(fd, ".", &names, is_listed, by_name), seen = 0;
+    int count = scandirat(fd, ".", &names, is_listed, by_name);
     if (count < 0)
         return op_fail_at(&work->op, -errno, path);
+
     json_t *entries = json_array();
     work->op.result = json_pack("{s:s, s:s, s:s, s:o, s:i}", "volume", work->volume->label,
                                 "mount_point", work->volume->mount_point, "path", path, "entries",
                                 entries, "total", count);
+
+    int seen = 0;
     for (int i = 0; i < count; i++) {
         const char *name = names[i]->d_name;
         bool is_wanted = work->op.result && (!from || strcmp(name, from) >= 0);
-        if (is_wanted && seen < ENTRIES_MAX && seen % BATCH_ENTRIES == 0)
-            read_batch_begin(work->volume->mount_point);
-        if (is_wanted && seen < ENTRIES_MAX)
-            json_array_append_new(entries, describe(fd, name));
-        if (is_wanted && seen++ == ENTRIES_MAX)
-            json_object_set_new(work->op.result, "next", rpc_json_text(name));
+        if (is_wanted) {
+            if (seen < ENTRIES_MAX) {
+                if (seen % BATCH_ENTRIES == 0)
+                    read_batch_begin(work->volume->mount_point);
+                json_array_append_new(entries, describe(fd, name));
+            } else if (seen == ENTRIES_MAX) {
+                json_object_set_new(work->op.result, "next", rpc_json_text(name));
+            }
+            seen++;
+        }
         free(names[i]);
     }
+
     read_batch_end(work->volume->mount_point);
     free(names);
     return work->op.result ? 0 : op_fail(&work->op, -ENOMEM, "out of memory");

@@ -52,6 +52,7 @@ release(struct provision *job)
         agent_timer_stop(job->part->agent, &job->timer);
         job->part = NULL;
     }
+
     if (job->calling)
         return;
     json_decref(job->args);
@@ -106,6 +107,7 @@ on_found(struct provision *job, const json_t *images)
         fail(job, -ENOENT, job->why);
         return;
     }
+
     json_object_set_new(json_object_get(job->args, "conf"), "cdrom.0.file",
                         json_string(json_text(found, "path")));
     go_to(job, STEP_CREATE);
@@ -115,7 +117,7 @@ static void
 on_created(struct provision *job, json_t *guest)
 {
     job->guest = json_copy(guest);
-    if (job->cancelled || json_is_true(json_object_get(job->args, "start")))
+    if (job->cancelled || json_flag(job->args, "start"))
         go_to(job, STEP_START);
     else
         succeed(job);
@@ -202,13 +204,18 @@ run_step(void *data)
     const char *volume = rpc_args_text(job->guest, "volume_uuid");
     job->timer = 0;
     if (job->cancelled && job->step != STEP_UNDO) {
-        (job->guest ? undo : fail)(job, -ECANCELED, "cancelled");
+        if (job->guest)
+            undo(job, -ECANCELED, "cancelled");
+        else
+            fail(job, -ECANCELED, "cancelled");
         return;
     }
+
     json_t *args = json_pack("{s:s*}", "volume",
                              volume ? volume : rpc_args_text(job->args, "volume"));
     if (job->step != STEP_FIND)
         json_object_set(args, "guest", json_object_get(job->args, "guest"));
+
     switch (job->step) {
     case STEP_FIND:
         call(job, "looking for the CD image", "iso.list", args);
@@ -239,17 +246,21 @@ on_provision(struct rpc_request *request, json_t *args, void *data)
 {
     struct provisions *part = data;
     struct provision *job = calloc(1, sizeof *job);
-    if (!job || !(job->args = json_deep_copy(args))) {
+    if (job)
+        job->args = json_deep_copy(args);
+    if (!job || !job->args) {
         free(job);
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
+
     if (!json_is_object(json_object_get(job->args, "conf")))
         json_object_set_new(job->args, "conf", json_object());
     job->part = part;
     job->request = request;
     job->next = part->first;
     part->first = job;
+
     rpc_request_on_gone(request, on_cancel, job);
     rpc_request_progress(request, json_pack("{s:{}}", "begun"));
     go_to(job, rpc_args_text(args, "iso") ? STEP_FIND : STEP_CREATE);

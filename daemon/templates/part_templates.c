@@ -45,22 +45,25 @@ struct operation {
 };
 
 static const struct operation operations[] = {
-    { "guest.edit", definition_edit, NULL, EVENT_GUEST_EDITED, true, false },
-    { "guest.rename", definition_rename, NULL, EVENT_GUEST_RENAMED, true, true },
-    { "guest.template", definition_template, NULL, EVENT_GUEST_TEMPLATE, true, false },
-    { "guest.upgrade_hardware", definition_upgrade, NULL, EVENT_GUEST_UPGRADED, true, false },
-    { "template.deploy", deploy_run, "deploying", EVENT_TEMPLATE_DEPLOYED, true, true },
-    { "iso.add", iso_add, "copying", EVENT_ISO_ADDED, false, false },
-    { "iso.upload", iso_upload, "uploading", EVENT_ISO_ADDED, false, false },
-    { "iso.list", iso_list, NULL, EVENT_KINDS, false, false },
-    { "iso.verify", iso_verify, "verifying", EVENT_KINDS, false, false },
-    { "iso.remove", iso_remove, NULL, EVENT_ISO_REMOVED, false, false },
+    { "guest.edit", definition_edit, .event = EVENT_GUEST_EDITED, .of_guest = true },
+    { "guest.rename", definition_rename, .event = EVENT_GUEST_RENAMED, .of_guest = true,
+      .adds_names = true },
+    { "guest.template", definition_template, .event = EVENT_GUEST_TEMPLATE, .of_guest = true },
+    { "guest.upgrade_hardware", definition_upgrade, .event = EVENT_GUEST_UPGRADED,
+      .of_guest = true },
+    { "template.deploy", deploy_run, .doing = "deploying", .event = EVENT_TEMPLATE_DEPLOYED,
+      .of_guest = true, .adds_names = true },
+    { "iso.add", iso_add, .doing = "copying", .event = EVENT_ISO_ADDED },
+    { "iso.upload", iso_upload, .doing = "uploading", .event = EVENT_ISO_ADDED },
+    { "iso.list", iso_list, .event = EVENT_KINDS },
+    { "iso.verify", iso_verify, .doing = "verifying", .event = EVENT_KINDS },
+    { "iso.remove", iso_remove, .event = EVENT_ISO_REMOVED },
     { "guest.undelete", bin_call_undelete },
     { "bin.list", bin_call_list },
     { "bin.purge", bin_call_purge },
     { "bin.retention", bin_call_retention },
     { "volume.files", browse_files },
-    { "guest.register", browse_register, NULL, EVENT_GUEST_REGISTERED },
+    { "guest.register", browse_register, .event = EVENT_GUEST_REGISTERED },
 };
 
 struct templates {
@@ -78,7 +81,8 @@ struct job {
     bool working; /* the runner has it, and frees it if it is stopped */
     qb_loop_timer_handle timer;
     int error;
-    unsigned published, polls;   /* of work.referrers */
+    unsigned published;          /* how many of work.referrers the other hosts were told of */
+    unsigned polls;              /* by await_plans() */
     char stream[STREAM_ID_SIZE]; /* that feeds work.input; "": none */
 };
 
@@ -103,7 +107,8 @@ clear(struct op *op)
 static void
 answer(void *data)
 {
-    struct job *job = data, **link = &job->part->jobs;
+    struct job *job = data;
+    struct job **link = &job->part->jobs;
     while (*link != job)
         link = &(*link)->next;
     *link = job->next;
@@ -120,11 +125,16 @@ await_plans(void *data)
     bool lags = false;
     size_t i;
     job->timer = 0;
-    json_array_foreach(job->work.referrers, i, referrer)
-        lags = lags ||
-               (json_is_true(json_object_get(referrer, "by_name")) &&
-                rules_lag(agent, json_text(referrer, "volume"), json_text(referrer, "guest"),
-                          json_text(job->work.op.args, "to")));
+
+    json_array_foreach(job->work.referrers, i, referrer) {
+        if (json_flag(referrer, "by_name") &&
+            rules_lag(agent, json_str(referrer, "volume"), json_str(referrer, "guest"),
+                      json_str(job->work.op.args, "to"))) {
+            lags = true;
+            break;
+        }
+    }
+
     if (lags && job->polls++ < LAG_POLLS)
         agent_timer(agent, &job->timer, LAG_POLL_MS, await_plans, job);
     else
@@ -137,8 +147,8 @@ publish_referrers(void *data)
     struct job *job = data;
     const json_t *referrer = json_array_get(job->work.referrers, job->published++);
     if (referrer)
-        inventory_publish(job->part->agent->inventory, json_text(referrer, "volume"),
-                          (const char *const[]){ json_text(referrer, "guest"), NULL },
+        inventory_publish(job->part->agent->inventory, json_str(referrer, "volume"),
+                          (const char *const[]){ json_str(referrer, "guest"), NULL },
                           publish_referrers, job);
     else
         await_plans(job);
@@ -158,9 +168,11 @@ tell_purged(struct agent *agent, const struct work *work)
 {
     const json_t *entry;
     size_t i;
+    if (op_has(&work->op, "dry_run"))
+        return;
+
     json_array_foreach(json_object_get(work->op.result, "purged"), i, entry)
-        if (!op_has(&work->op, "dry_run"))
-            bin_tell(agent, json_text(entry, "volume"), entry, "command");
+        bin_tell(agent, json_text(entry, "volume"), entry, "command");
 }
 
 static void
@@ -183,16 +195,18 @@ finish(struct op *op, int error)
     bool changed = !error && work->event;
     job->working = false;
     job->error = error;
+
     if (changed)
         agent_event(agent, job->operation->event, event_values(work));
     if (job->operation->run == bin_call_purge)
         tell_purged(agent, work);
+
     if (!job->error && job->operation->run == bin_call_undelete)
         publish_undeleted(job);
     else if (changed && job->operation->run == browse_register)
         inventory_publish(agent->inventory, work->volume->uuid,
-                          (const char *const[]){ json_text(work->op.result, "guest"), NULL },
-                          answer, job);
+                          (const char *const[]){ json_str(work->op.result, "guest"), NULL }, answer,
+                          job);
     else if (changed && job->operation->adds_names)
         inventory_settle(agent->inventory, NULL, publish_referrers, job);
     else
@@ -214,15 +228,16 @@ progress_of(struct op *op)
     const struct work *work = &job->work;
     uint64_t done = work->done_bytes, total = work->total_bytes;
     unsigned made = work->done_steps, steps = work->total_steps;
+
     json_t *progress = json_pack("{s:s}", "text", job->operation->doing);
     if (total) {
         json_object_set_new(progress, "done_bytes", json_integer((json_int_t)done));
         json_object_set_new(progress, "total_bytes", json_integer((json_int_t)total));
-    }
-    if (total || steps)
         json_object_set_new(progress, "percent",
-                            json_integer((json_int_t)(total ? MIN_OF(done, total) * 100 / total
-                                                            : made * 100 / steps)));
+                            json_integer((json_int_t)(MIN_OF(done, total) * 100 / total)));
+    } else if (steps) {
+        json_object_set_new(progress, "percent", json_integer(made * 100 / steps));
+    }
     return progress;
 }
 
@@ -231,8 +246,9 @@ start(struct job *job)
 {
     bool is_task = job->operation->doing;
     job->working = true;
-    if (op_start(&job->work.op, &job->part->runner, OP_CANCELLABLE | (is_task ? OP_WATCHED : 0)) &&
-        is_task)
+    bool started = op_start(&job->work.op, &job->part->runner,
+                            OP_CANCELLABLE | (is_task ? OP_WATCHED : 0));
+    if (started && is_task)
         rpc_request_progress(job->work.op.request, json_pack("{s:{s:s*}}", "begun", "stream",
                                                              job->stream[0] ? job->stream : NULL));
 }
@@ -254,10 +270,12 @@ prepare_for_guest(const struct agent *agent, struct work *work)
 {
     const char *guest = json_text(work->op.args, "guest");
     const char *destination = rpc_args_text(work->op.args, "destination");
+
     if (text_check_name(guest))
         return op_fail(&work->op, -EINVAL, "\"%.64s\" cannot be a guest's name", guest);
     if (!work->volume)
         return op_fail(&work->op, -ENOENT, "there is no guest %s", guest);
+
     work->destination = destination ? find_volume(agent, work, destination) : work->volume;
     if (!work->destination)
         return op_fail(&work->op, -ENODEV, "volume %.200s is not mounted on host %s", destination,
@@ -290,6 +308,7 @@ prepare_for_images(const struct agent *agent, struct work *work)
     if (volume && !work->volume)
         return op_fail(&work->op, -ENODEV, "volume %.200s is not mounted on host %s", volume,
                        agent->host.name);
+
     work->running = json_object();
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
@@ -329,12 +348,15 @@ prepare_rules(struct job *job)
     bool renames = job->operation->run == definition_rename;
     if (renames || json_object_get(work->op.args, "text"))
         work->rule_map = rules_map_for_storing(job->part->agent, work->volume->uuid);
-    return renames ? rules_check_rename(job->part->agent, work->volume->uuid,
-                                        json_text(work->op.args, "guest"), &work->has_namesake,
-                                        work->op.why, sizeof work->op.why)
-                   : 0;
+    if (!renames)
+        return 0;
+
+    return rules_check_rename(job->part->agent, work->volume->uuid,
+                              json_str(work->op.args, "guest"), &work->has_namesake, work->op.why,
+                              sizeof work->op.why);
 }
 
+/* Copies what the job's thread needs from the daemon's state.  'args' is NULL for a sweep. */
 static int
 prepare(struct job *job, const json_t *args)
 {
@@ -343,9 +365,11 @@ prepare(struct job *job, const json_t *args)
     int error = volumes_copy(agent->volumes, VOLUME_MOUNTED, &work->op.volumes);
     if (error || !args)
         return error;
+
     work->volume = find_volume(agent, work, rpc_args_text(args, "volume"));
     if (job->operation->of_guest)
         return prepare_for_guest(agent, work);
+
     json_auto_t *originals = agent->settings ? settings_list(agent->settings, SETTINGS_ORIGINALS)
                                              : NULL;
     work->originals = json_deep_copy(originals);
@@ -364,10 +388,12 @@ begin(struct templates *part, const struct operation *operation, struct rpc_requ
     struct job *job = op_new(&class, request, args);
     if (!job)
         return;
+
     job->next = part->jobs;
     job->part = part;
     job->operation = operation;
     part->jobs = job;
+
     int error = prepare(job, args);
     if (!error && operation->of_guest)
         error = prepare_rules(job);
@@ -375,6 +401,7 @@ begin(struct templates *part, const struct operation *operation, struct rpc_requ
         job->work.level = zone_hardware_level(part->agent, job->work.volume->zone);
     if (!error && operation->run == iso_upload)
         error = prepare_upload(job);
+
     job->error = error;
     if (error)
         answer(job);
@@ -418,7 +445,8 @@ static void
 close_part(void *self)
 {
     struct templates *part = self;
-    for (struct job *job; (job = part->jobs);) {
+    while (part->jobs) {
+        struct job *job = part->jobs;
         part->jobs = job->next;
         if (job->working)
             continue;
@@ -440,6 +468,7 @@ open_part(struct agent *agent, void **ret_self)
         free(part);
         return error;
     }
+
     seed_init();
     part->agent = agent;
     part->runner = (struct runner){ agent->loop, JOBS_MAX, "template and ISO operations" };

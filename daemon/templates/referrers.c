@@ -23,16 +23,20 @@ referrers_rewrite(const char *volume, const char *name, const json_t *map, char 
 {
     CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
     int error = guest_lock(volume, name, &lock, why, why_size);
-    return error ? error : guest_conf_update(lock, guest_rules_edit, (void *)map, why, why_size);
+    if (error)
+        return error;
+    return guest_conf_update(lock, guest_rules_edit, (void *)map, why, why_size);
 }
 
 /* Takes over 'map'. */
 static int
 rewrite(const json_t *referrer, json_t *map, char why[WHY_SIZE])
 {
-    int error = map ? referrers_rewrite(json_text(referrer, "mount_point"),
-                                        json_text(referrer, "guest"), map, why, WHY_SIZE)
-                    : -ENOMEM;
+    if (!map)
+        return -ENOMEM;
+
+    int error = referrers_rewrite(json_str(referrer, "mount_point"), json_str(referrer, "guest"),
+                                  map, why, WHY_SIZE);
     json_decref(map);
     return error;
 }
@@ -46,22 +50,28 @@ refuse(struct work *work, const char *referrer, const char *why)
                    json_text(work->op.args, "guest"), referrer, why);
 }
 
+/* Adds the guest 'name' to the referrers if its rules name the guest that is being renamed. */
 static int
 examine(struct work *work, const struct volume_ref *volume, const char *name)
 {
     char path[WORK_PATH_SIZE], why[WHY_SIZE] = "";
     CLEANUP_FREE char *text = NULL;
     size_t size;
+
     snprintf(path, sizeof path, "%s/vms/%s/" GUEST_CONF_NAME, volume->mount_point, name);
     int error = file_read(path, GUEST_CONF_BYTES_MAX, &text, &size);
+    if (error == -ENOENT || error == -ENOTDIR)
+        return 0;
     if (error)
-        return error == -ENOENT || error == -ENOTDIR ? 0 : refuse(work, name, bot_strerror(error));
+        return refuse(work, name, bot_strerror(error));
+
     json_t *values = guest_text_values(text);
-    bool refers = guest_rules_have(values, json_text(work->op.args, "guest"));
-    bool has_new = guest_rules_have(values, json_text(work->op.args, "to"));
+    bool refers = guest_rules_have(values, json_str(work->op.args, "guest"));
+    bool has_new = guest_rules_have(values, json_str(work->op.args, "to"));
     json_decref(values);
     if (!refers)
         return 0;
+
     if (guest_text_parse(text, size, path, NULL, why, sizeof why))
         return refuse(work, name, why);
     json_t *referrer = json_pack("{s:s, s:s, s:s, s:b}", "guest", name, "volume", volume->uuid,
@@ -76,9 +86,11 @@ search(struct work *work, const struct volume_ref *volume)
     char path[WORK_PATH_SIZE];
     struct dirent **entries;
     snprintf(path, sizeof path, "%s/vms", volume->mount_point);
-    int count = scandir(path, &entries, NULL, alphasort), error = 0;
+    int count = scandir(path, &entries, NULL, alphasort);
     if (count < 0)
         return errno == ENOENT ? 0 : op_fail_at(&work->op, -errno, path);
+
+    int error = 0;
     for (int i = 0; i < count; i++) {
         if (!error && !text_check_name(entries[i]->d_name))
             error = examine(work, volume, entries[i]->d_name);
@@ -103,13 +115,16 @@ uuids_of_name(const struct work *work, const char *uuid)
 int
 referrers_prepare(struct work *work, const char *uuid)
 {
-    const char *from = json_text(work->op.args, "guest"), *to = json_text(work->op.args, "to");
+    const char *from = json_str(work->op.args, "guest");
+    const char *to = json_str(work->op.args, "to");
     json_t *uuids = uuids_of_name(work, uuid);
     int error = 0;
+
     work->referrers = json_array();
     for (unsigned i = 0; !error && i < work->op.volumes.count; i++)
         if (strcmp(work->op.volumes.items[i].zone, work->volume->zone) == 0)
             error = search(work, &work->op.volumes.items[i]);
+
     for (size_t i = 0; !error && i < json_array_size(work->referrers); i++) {
         json_t *referrer = json_array_get(work->referrers, i);
         char why[WHY_SIZE] = "out of memory";
@@ -128,19 +143,22 @@ referrers_prepare(struct work *work, const char *uuid)
 void
 referrers_finish(struct work *work, bool renamed)
 {
-    const char *from = json_text(work->op.args, "guest"), *to = json_text(work->op.args, "to");
+    const char *from = json_str(work->op.args, "guest");
+    const char *to = json_str(work->op.args, "to");
     const char *spare = renamed ? from : to;
     json_t *referrer;
     size_t i;
+
     json_array_foreach(work->referrers, i, referrer) {
         char why[WHY_SIZE] = "out of memory";
         if (renamed && json_says(referrer, "guest", from) &&
             json_says(referrer, "volume", work->volume->uuid))
             json_object_set_new(referrer, "guest", json_string(to));
-        bool needed = renamed ? work->has_namesake
-                              : json_is_true(json_object_get(referrer, "had_new_name"));
-        if (json_is_true(json_object_get(referrer, "by_name")) && !needed &&
-            rewrite(referrer, json_pack("{s:[]}", spare), why))
+
+        bool needed = renamed ? work->has_namesake : json_flag(referrer, "had_new_name");
+        if (!json_flag(referrer, "by_name") || needed)
+            continue;
+        if (rewrite(referrer, json_pack("{s:[]}", spare), why))
             log_warn("the placement rules of guest %s still have the name %s: %s",
                      json_text(referrer, "guest"), spare, why);
     }
