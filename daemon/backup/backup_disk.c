@@ -41,21 +41,28 @@ void
 backup_disk_handle(struct rpc_request *request, json_t *args, void *data)
 {
     const struct agent *agent = data;
-    const char *call = find_call(json_text(args, "action")), *path = json_text(args, "path");
-    const char *snapshot = rpc_args_text(args, "snapshot"), *name = json_text(args, "disk_volume");
+    const char *call = find_call(json_str(args, "action"));
+    const char *path = json_str(args, "path");
+    const char *snapshot = rpc_args_text(args, "snapshot");
+    const char *name = json_text(args, "disk_volume");
     struct volume *volume = agent->volumes ? volumes_find(agent->volumes, name) : NULL;
-    if (!call || strncmp(path, GUEST_DISKS_FOLDER "/", sizeof GUEST_DISKS_FOLDER) != 0 ||
-        strstr(path, "/../") || (snapshot && !guest_snapshot_is_backup_base(snapshot))) {
+
+    bool is_disk = strncmp(path, GUEST_DISKS_FOLDER "/", sizeof GUEST_DISKS_FOLDER) == 0 &&
+                   !strstr(path, "/../");
+    if (!call || !is_disk || (snapshot && !guest_snapshot_is_backup_base(snapshot))) {
         rpc_request_error(request, -EINVAL, "expected a backup's snapshot of a guest's disk");
         return;
     }
-    const struct rpc_callback callback = { .done = on_answer, .data = request };
-    int error = !volume ? -ENODEV
-                        : volume_call(volume, call,
-                                      json_pack("{s:s, s:s*, s:s*, s:I}", "path", path, "snapshot",
-                                                snapshot, "to", rpc_args_text(args, "to"), "offset",
-                                                (json_int_t)json_number(args, "offset")),
-                                      time_limit_volume_call_ms(call, NULL, CALL_MS), &callback);
+
+    int error = -ENODEV;
+    if (volume) {
+        const struct rpc_callback callback = { .done = on_answer, .data = request };
+        json_t *inner = json_pack("{s:s, s:s*, s:s*, s:I}", "path", path, "snapshot", snapshot,
+                                  "to", rpc_args_text(args, "to"), "offset",
+                                  (json_int_t)json_number(args, "offset"));
+        error = volume_call(volume, call, inner, time_limit_volume_call_ms(call, NULL, CALL_MS),
+                            &callback);
+    }
     if (error)
         rpc_request_error(request, error, "volume %.64s is not available on host %s: %s", name,
                           agent->host.name, bot_strerror(error));

@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Undo records: {"volume": UUID, "calls": [[CALL, ARGS]...]}.  The last call counts, and any
- * that is refused as busy. */
+/*
+ * Carries out the undo records that killed workers have left, one at a time.  A record is
+ *
+ *      {"volume": UUID, "calls": [[CALL, ARGS]...]}
+ *
+ * Its calls are made in order.  The answer to the last one decides whether the record is tried
+ * again, except that a call which is refused as busy ends the attempt at once.
+ */
 #include "daemon/backup/backup_worker.h"
 
 #include "base/clock.h"
@@ -47,6 +53,7 @@ conclude(struct backup_undo *undo, const struct rpc_answer *answer)
     json_int_t tries = json_number(json_object_get(undo->attempts, undo->name), "tries") + 1;
     char path[PATH_MAX];
     bool is_absent = answer->error == -ENOENT || answer->error == -EEXIST;
+
     if (answer->error && tries < (is_absent ? TRIES_IF_ABSENT : TRIES_MAX)) {
         json_object_set_new(undo->attempts, undo->name,
                             json_pack("{s:I, s:I}", "tries", tries, "due_ms",
@@ -58,6 +65,7 @@ conclude(struct backup_undo *undo, const struct rpc_answer *answer)
         writer_remove(path, WRITER_UNSYNCED);
         json_object_del(undo->attempts, undo->name);
     }
+
     json_decref(undo->record);
     undo->record = NULL;
     backup_undo_look(undo);
@@ -70,12 +78,18 @@ on_called(void *data, const struct rpc_answer *answer)
     if (!undo->agent) {
         json_decref(undo->record);
         free(undo);
-    } else if (answer->error != -EBUSY &&
-               ++undo->step < json_array_size(json_object_get(undo->record, "calls"))) {
-        call_next(undo);
-    } else {
-        conclude(undo, answer);
+        return;
     }
+    if (answer->error == -EBUSY) {
+        conclude(undo, answer);
+        return;
+    }
+
+    undo->step++;
+    if (undo->step < json_array_size(json_object_get(undo->record, "calls")))
+        call_next(undo);
+    else
+        conclude(undo, answer);
 }
 
 static void
@@ -85,6 +99,7 @@ call_next(struct backup_undo *undo)
     struct rpc_peer self = { .kind = RPC_PEER_LOCAL, .uid = geteuid(), .user = "botellad" };
     const char *call;
     json_t *args;
+
     text_copy(self.host, undo->agent->host.name);
     if (json_unpack(json_array_get(json_object_get(undo->record, "calls"), undo->step), "[s, o]",
                     &call, &args))
@@ -107,6 +122,7 @@ check_due(struct run *run, void *arg)
     struct backup_undo *undo = scan->undo;
     long long due_ms = json_number(json_object_get(undo->attempts, scan->name), "due_ms");
     (void)run;
+
     if (undo->in_use(undo->arg, scan->name))
         return -EBUSY;
     undo->waiting = true;
@@ -133,17 +149,25 @@ find_record(void *arg)
     DIR *directory = opendir(scan->directory);
     if (!directory)
         return 0;
-    for (const struct dirent *entry; !scan->record && (entry = readdir(directory));) {
+
+    while (!scan->record) {
+        const struct dirent *entry = readdir(directory);
+        if (!entry)
+            break;
+
         text_copy(scan->name, entry->d_name);
         snprintf(scan->path, sizeof scan->path, "%s/%s", scan->directory, entry->d_name);
         if (scan->name[0] == '.' || run_on_loop(check_due, scan) || access(scan->path, F_OK))
             continue;
+
+        /* A record that cannot be parsed becomes an empty one, which call_next() gives up on. */
         scan->record = json_load_file(scan->path, 0, NULL);
         if (!scan->record)
             scan->record = json_object();
         else if (run_on_loop(check_volume, scan))
             json_decrefp(&scan->record);
     }
+
     closedir(directory);
     return 0;
 }
@@ -167,6 +191,7 @@ on_scanned(void *arg, const struct rpc_answer *outcome)
     undo->step = 0;
     text_copy(undo->name, scan->name);
     drop_scan(scan);
+
     if (undo->record)
         call_next(undo);
     else if ((undo->waiting || outcome->error) && !undo->timer)
@@ -180,14 +205,16 @@ look(void *data)
     undo->timer = 0;
     if (undo->record)
         return;
+
     struct scan *scan = undo->scans.count ? NULL : calloc(1, sizeof *scan);
     if (!scan) {
         agent_timer(undo->agent, &undo->timer, LOOK_MS, look, undo);
         return;
     }
+
     const struct run_config config = {
-        scan,
-        on_scanned,
+        .arg = scan,
+        .done = on_scanned,
         .thread = { find_record, .drop = drop_scan },
     };
     scan->undo = undo;
@@ -208,7 +235,13 @@ backup_undo_open(struct agent *agent, bool (*in_use)(void *arg, const char *name
     struct backup_undo *undo = malloc(sizeof *undo);
     if (!undo)
         return NULL;
-    *undo = (struct backup_undo){ agent, in_use, arg, .attempts = json_object() };
+
+    *undo = (struct backup_undo){
+        .agent = agent,
+        .in_use = in_use,
+        .arg = arg,
+        .attempts = json_object(),
+    };
     undo->scans.loop = agent->loop;
     host_path(agent->host.state_dir, "backup-undo", undo->directory, sizeof undo->directory);
     (void)!file_make_folder(undo->directory, 0700); /* a worker reports that it is missing */

@@ -76,7 +76,8 @@ answer_settled(struct agent *agent, struct rpc_request *request, json_t *result)
         rpc_request_result(request, result);
         return;
     }
-    *settling = (struct settling){ request, result };
+
+    *settling = (struct settling){ .request = request, .result = result };
     inventory_settle(agent->inventory, NULL, on_settled, settling);
 }
 
@@ -93,6 +94,7 @@ tell_jobs(const struct child *child, const struct rpc_request *request, const js
     bool verified = strcmp(rpc_request_verb(request), "backup.verify") == 0;
     if (!verified && strcmp(rpc_request_verb(request), "backup.list") != 0)
         return;
+
     rpc_verbs_call(child->workers->agent->verbs, "job.points",
                    json_pack("{s:O*, s:O*, s:b}", "from", json_object_get(child->args, "from"),
                              "points", json_object_get(result, "points"), "verified", verified),
@@ -104,7 +106,8 @@ static void
 note_verification(const struct child *child, const json_t *result)
 {
     const char *target = json_str(child->args, "from");
-    json_int_t ok = json_number(result, "ok"), failed = json_number(result, "failed");
+    json_int_t ok = json_number(result, "ok");
+    json_int_t failed = json_number(result, "failed");
     if (strcmp(rpc_request_verb(child->request), "backup.verify") == 0 && (ok || failed))
         proofs_note(child->workers->agent, "verify", target,
                     json_pack("{s:s, s:I, s:I}", "target", target, "ok", ok, "failed", failed));
@@ -117,11 +120,13 @@ on_answer(void *data, const struct rpc_answer *answer)
     struct backup_workers *workers = child->workers;
     struct rpc_request *request = child->request;
     bool stopping = workers->runner.stopped;
+
     if (!stopping && !answer->error) {
         tell_jobs(child, request, answer->result);
         note_verification(child, answer->result);
     }
     free_child(child);
+
     if (stopping)
         rpc_request_error(request, -ECANCELED, "botellad is stopping");
     else if (answer->error)
@@ -131,6 +136,7 @@ on_answer(void *data, const struct rpc_answer *answer)
         answer_settled(workers->agent, request, json_incref(answer->result));
     else
         rpc_request_result(request, json_incref(answer->result));
+
     if (!stopping)
         backup_undo_look(workers->undo);
 }
@@ -153,10 +159,12 @@ backup_worker_context(struct agent *agent)
     json_t *survey = bin_survey(agent);
     const char *site;
     json_t *claims;
+
     /* These may exceed a message. */
     json_object_del(survey, "guests");
     json_object_foreach(json_object_get(survey, "sites"), site, claims)
         json_object_clear(claims);
+
     json_t *volumes = volumes_encode(agent->volumes, VOLUME_WRITABLE);
     return json_pack("{s:s, s:s, s:s, s:o, s:o, s:o}", "host", agent->host.name, "host_uuid",
                      agent->host.uuid, "run_dir", agent->host.run_dir, "survey", survey, "volumes",
@@ -172,18 +180,26 @@ backup_worker_handle(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *child = (struct child){ workers->children, workers, request, json_copy(args) };
+
+    *child = (struct child){
+        .next = workers->children,
+        .workers = workers,
+        .request = request,
+        .args = json_copy(args),
+    };
     workers->children = child;
     snprintf(child->record, sizeof child->record, "%016llx", (unsigned long long)clock_wall_ns());
-    json_object_set_new(child->args, "context", backup_worker_context(workers->agent));
-    json_object_set_new(json_object_get(child->args, "context"), "undo",
-                        json_sprintf("%s/%s", backup_undo_directory(workers->undo), child->record));
-    json_object_set_new(json_object_get(child->args, "context"), "refusals",
-                        targets_refusals(workers->agent, args));
+
     const struct host *host = &workers->agent->host;
-    json_object_update_new(json_object_get(child->args, "context"),
+    json_t *context = backup_worker_context(workers->agent);
+    json_object_set_new(context, "undo",
+                        json_sprintf("%s/%s", backup_undo_directory(workers->undo), child->record));
+    json_object_set_new(context, "refusals", targets_refusals(workers->agent, args));
+    json_object_update_new(context,
                            json_pack("{s:s, s:s, s:s}", "conf_dir", host->conf_dir, "state_dir",
                                      host->state_dir, "ca_host", host->roster->ca_host));
+    json_object_set_new(child->args, "context", context);
+
     const struct run_config config = {
         .arg = child,
         .done = on_answer,
@@ -203,13 +219,19 @@ backup_workers_open(struct agent *agent, backup_observer *observe,
                     struct backup_workers **ret_workers)
 {
     struct backup_workers *workers = malloc(sizeof *workers);
-    if (workers)
-        *workers = (struct backup_workers){ agent, observe,
-                                            backup_undo_open(agent, record_in_use, workers) };
-    if (!workers || !workers->undo) {
+    if (!workers)
+        return -ENOMEM;
+
+    *workers = (struct backup_workers){
+        .agent = agent,
+        .observe = observe,
+        .undo = backup_undo_open(agent, record_in_use, workers),
+    };
+    if (!workers->undo) {
         free(workers);
         return -ENOMEM;
     }
+
     workers->runner = (struct runner){ agent->loop, BACKUP_WORKERS_MAX, "backup commands" };
     *ret_workers = workers;
     return 0;

@@ -21,7 +21,7 @@ tell_backup(struct agent *agent, const json_t *args, json_t *progress, json_t *r
     json_t *body = json_copy(report);
     json_object_set(body, "target", json_object_get(args, "to"));
     json_object_set(body, "session", json_object_get(progress, "session"));
-    if (json_is_true(json_object_get(report, "ok")))
+    if (json_flag(report, "ok"))
         agent_event(agent, EVENT_BACKUP_DONE, body);
     else
         agent_event(agent, EVENT_BACKUP_FAILED, body);
@@ -32,9 +32,11 @@ observe(struct agent *agent, const json_t *args, json_t *progress)
 {
     json_t *finished = json_object_get(progress, "finished");
     json_t *restored = json_object_get(progress, "restored");
+
     /* Another host reports the guests that were passed on to it. */
     if (finished && json_says(finished, "host", agent->host.name))
         tell_backup(agent, args, progress, finished);
+
     if (!restored)
         return;
     inventory_refresh(agent->inventory, json_text(restored, "volume_uuid"),
@@ -55,10 +57,12 @@ open_part(struct agent *agent, void **ret_self)
     int error = backup_workers_open(agent, observe, &workers);
     if (error)
         return error;
+
     for (size_t i = 0; !error && i < ARRAY_SIZE(calls); i++)
         error = rpc_verbs_add(agent->verbs, calls[i], backup_worker_handle, workers);
     if (!error)
         error = rpc_verbs_add(agent->verbs, "backup.disk", backup_disk_handle, agent);
+
     if (error)
         backup_workers_close(workers);
     else

@@ -4,8 +4,8 @@
  *
  *      { url, passphrase?, "passphrase.RANDOM": one that it has had }
  *
- * A name is replaced by the
- * URL and files before a call runs, so the workers know only URLs and files.
+ * A name is replaced by the URL and files before a call runs, so the workers know only URLs and
+ * files.
  */
 #ifndef BOTELLA_DAEMON_BACKUP_TARGETS_H
 #define BOTELLA_DAEMON_BACKUP_TARGETS_H

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* botella-backup: reads one call, carries it out, answers and exits; see job.h. */
+/* botella-backup: reads one call, carries it out, answers and exits; see backup/worker/job.h. */
 #include "backup/worker/job.h"
 
 #include "backup/files/serve.h"
@@ -20,20 +20,20 @@ static const struct {
     backup_handler *handler;
     bool in_background; /* no guest waits for it */
 } handlers[] = {
-    { "backup.run", backup_run, true },
-    { "backup.guest", backup_run_relayed, true },
+    { "backup.run", backup_run, .in_background = true },
+    { "backup.guest", backup_run_relayed, .in_background = true },
     { "backup.cluster", backup_cluster },
     { "cluster.fetch", backup_cluster_fetch },
     { "backup.list", backup_list },
-    { "backup.verify", backup_verify_all, true },
+    { "backup.verify", backup_verify_all, .in_background = true },
     { "backup.prune", backup_prune_all },
-    { "backup.copy", backup_copy_all, true },
+    { "backup.copy", backup_copy_all, .in_background = true },
     { "backup.restore", backup_restore },
     { "zone.restore", backup_restore_zone },
     { "files.serve", files_serve },
     { "job.work", job_work },
     { "target.test", job_test_target },
-    { "site.sync", site_sync, true },
+    { "site.sync", site_sync, .in_background = true },
     { "site.serve", site_serve },
     { "site.watch", site_watch },
     { "site.verdicts", site_ask_verdicts },
@@ -70,6 +70,7 @@ run(struct op *op, const char *call)
     op->volumes = volume_refs_decode(json_object_get(job->context, "volumes"));
     job->survey = survey_decode(json_incref(json_object_get(job->context, "survey")));
     job->is_query = call && strcmp(call, "backup.list") == 0;
+
     int error = backup_fail(&job->why, -ENOSYS, "botella-backup does not know this call");
     for (size_t i = 0; call && i < ARRAY_SIZE(handlers); i++) {
         if (strcmp(handlers[i].call, call) != 0)
@@ -78,11 +79,15 @@ run(struct op *op, const char *call)
             yield_to_guests();
         error = handlers[i].handler(job);
     }
+
     rpc_client_close(job->client);
     survey_clear(&job->survey);
     free(op->volumes.items);
+    if (!error)
+        return 0;
+
     /* botellad recognizes a worker that has died by BOT_EUNKNOWN. */
-    return error ? op_fail(op, error == BOT_EUNKNOWN ? BOT_EPEER : error, "%s", job->why.text) : 0;
+    return op_fail(op, error == BOT_EUNKNOWN ? BOT_EPEER : error, "%s", job->why.text);
 }
 
 int

@@ -53,15 +53,20 @@ json_t *
 bin_survey(const struct agent *agent)
 {
     const struct inventory_table *table = inventory_table(agent->inventory);
-    json_auto_t *all = inventory_list_volumes(table), *labels = json_object();
-    json_t *unseen = json_array(), *guests = json_array(), *volume;
+    json_auto_t *all = inventory_list_volumes(table);
+    json_auto_t *labels = json_object();
+    json_t *unseen = json_array();
+    json_t *guests = json_array();
+    json_t *volume;
     size_t i;
+
     json_array_foreach(all, i, volume) {
         const char *uuid = json_text(volume, "uuid");
         json_object_set(labels, uuid, json_object_get(volume, "label"));
         if (!agent->volumes || !volume_is(volumes_find(agent->volumes, uuid), VOLUME_RESPONDING))
             json_array_append_new(unseen, json_deep_copy(volume));
     }
+
     for (i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
         const char *label = rpc_args_text(labels, entry->volume);
@@ -70,6 +75,7 @@ bin_survey(const struct agent *agent)
                                                     text_or_dash(entry->guest.uuid), "volume",
                                                     label ? label : entry->volume));
     }
+
     return json_pack("{s:o, s:o, s:o, s:o}", "volumes",
                      volumes_encode(agent->volumes, VOLUME_RESPONDING), "unseen", unseen, "guests",
                      guests, "sites", sites_claims(agent));
@@ -87,8 +93,11 @@ bin_tell(struct agent *agent, const char *name, const json_t *entry, const char 
         { "expired", EVENT_BIN_PURGED },          { "space", EVENT_BIN_PURGED },
     };
     const struct volume *volume = volumes_find(agent->volumes, name);
-    const char *id = rpc_args_text(entry, "id"), *guest = json_text(entry, "guest");
-    guest = text_check_name(guest) ? "unknown" : guest;
+    const char *id = rpc_args_text(entry, "id");
+    const char *guest = json_str(entry, "guest");
+    if (text_check_name(guest))
+        guest = "unknown";
+
     for (size_t i = 0; volume && i < ARRAY_SIZE(kinds); i++)
         if (!strcmp(kinds[i].reason, reason))
             agent_event(agent, kinds[i].event,
@@ -130,26 +139,30 @@ on_swept(void *arg, const struct rpc_answer *outcome)
     struct volume *volume = volumes_find(swept->agent->volumes, swept->uuid);
     const json_t *entry;
     size_t i;
+
     swept->working = false;
     if (outcome->error)
         swept->stamp[0] = '\0'; /* try again */
     if (volume)
         volume->bin_bytes = swept->reclaimable_bytes;
+
     json_array_foreach(swept->news, i, entry) {
         if (json_says(entry, "reason", "interrupted"))
             inventory_refresh(swept->agent->inventory, swept->uuid, json_text(entry, "guest"));
-        bin_tell(swept->agent, swept->uuid, entry, json_text(entry, "reason"));
+        bin_tell(swept->agent, swept->uuid, entry, json_str(entry, "reason"));
     }
     json_array_clear(swept->news);
 }
 
-/* Those of unmounted volumes stay: they are few, and come again. */
+/* Returns the volume's record, which it adds if need be; NULL if memory is short.  Those of
+ * unmounted volumes stay: they are few, and the volumes usually come back. */
 static struct swept *
 find(struct bins *bins, const struct volume *volume)
 {
     for (struct swept *swept = bins->first; swept; swept = swept->next)
         if (!strcmp(swept->uuid, volume->uuid))
             return swept;
+
     struct swept *swept = calloc(1, sizeof *swept);
     if (!swept)
         return NULL;
@@ -158,7 +171,8 @@ find(struct bins *bins, const struct volume *volume)
     swept->news = json_array();
     text_copy(swept->uuid, volume->uuid);
     swept->next = bins->first;
-    return bins->first = swept;
+    bins->first = swept;
+    return swept;
 }
 
 static bool
@@ -174,6 +188,8 @@ has_old_hosts(struct agent *agent)
     return false;
 }
 
+/* The stamp changes with the bin.  It is empty if there is no bin, and missing from the answer of
+ * an older mount.botella. */
 static void
 on_stamp(void *arg, const struct rpc_answer *answer)
 {
@@ -183,9 +199,11 @@ on_stamp(void *arg, const struct rpc_answer *answer)
         swept_free(swept);
         return;
     }
+
     struct volume *volume = answer->error ? NULL : volumes_find(swept->agent->volumes, swept->uuid);
     if (!volume || !volume_is(volume, VOLUME_RESPONDING))
         return;
+
     const char *stamp = rpc_args_text(answer->result, "bin_stamp");
     uint64_t now_ms = clock_now_ms();
     bool has_none = stamp && !*stamp;
@@ -193,19 +211,25 @@ on_stamp(void *arg, const struct rpc_answer *answer)
     volume->bin_bytes = has_none ? 0 : swept->reclaimable_bytes;
     swept->needs_space = is_low && now_ms >= swept->purge_ms &&
                          (!stamp || has_old_hosts(swept->agent));
-    if (has_none || (stamp && !strcmp(stamp, swept->stamp) && now_ms < swept->sweeper.due_ms &&
-                     !swept->needs_space))
+    bool is_current = stamp && !strcmp(stamp, swept->stamp) && now_ms < swept->sweeper.due_ms;
+    if (has_none || (is_current && !swept->needs_space))
         return;
+
     if (swept->needs_space)
         swept->purge_ms = now_ms + FREEING_MS;
     if (!stamp)
         swept->look_ms = now_ms + OLD_LOOK_MS;
+
     snprintf(swept->stamp, sizeof swept->stamp, "%s", stamp ? stamp : "");
     text_copy(swept->mount_point, volume->mount_point);
     survey_clear(&swept->survey);
     swept->survey = survey_decode(
         json_pack("{s:o}", "volumes", volumes_encode(swept->agent->volumes, VOLUME_RESPONDING)));
-    const struct run_config config = { swept, on_swept, .thread = { sweep, .drop = swept_free } };
+    const struct run_config config = {
+        .arg = swept,
+        .done = on_swept,
+        .thread = { sweep, .drop = swept_free },
+    };
     swept->working = run_start(swept->runner, &config);
 }
 
@@ -217,13 +241,15 @@ on_tick(void *self, const struct inventory_table *table)
     struct agent *agent = bins->agent;
     struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
     (void)table;
+
     for (; volume; volume = volume->next) {
-        struct swept *swept = volume_is(volume, VOLUME_RESPONDING) && !volume->read_only
-                                  ? find(bins, volume)
-                                  : NULL;
+        if (!volume_is(volume, VOLUME_RESPONDING) || volume->read_only)
+            continue;
+        struct swept *swept = find(bins, volume);
         if (!swept || swept->asking || swept->working || clock_now_ms() < swept->look_ms ||
             volume->failing_over)
             continue;
+
         swept->look_ms = clock_now_ms() + LOOK_MS;
         const struct rpc_callback callback = { .done = on_stamp, .data = swept };
         swept->asking = !volume_call(volume, "guest.names", json_pack("{s:b}", "bin", true),
@@ -235,7 +261,8 @@ static void
 close_part(void *self)
 {
     struct bins *bins = self;
-    for (struct swept *swept; (swept = bins->first);) {
+    while (bins->first) {
+        struct swept *swept = bins->first;
         bins->first = swept->next;
         swept->agent = NULL;
         if (!swept->working && !swept->asking)
@@ -251,7 +278,7 @@ open_part(struct agent *agent, void **ret_self)
     struct bins *bins = calloc(1, sizeof *bins);
     if (!bins)
         return -ENOMEM;
-    *bins = (struct bins){ agent, { agent->loop } };
+    *bins = (struct bins){ .agent = agent, .runner = { agent->loop } };
     *ret_self = bins;
     return 0;
 }

@@ -16,6 +16,7 @@ struct batches {
     bool has_rebooted;
 };
 
+/* Whether the source of a call is vSphere. */
 bool batches_is_one(const json_t *args);
 /* Checks the source and the options of any import or inspection, and adds what vSphere needs. */
 int batches_prepare(const struct agent *agent, json_t *args, bool is_import,

@@ -42,6 +42,7 @@ on_answers(void *arg, json_t *answers)
         run_reply(it->waiter, it->error);
 }
 
+/* On the loop: asks whether this host could start the machine. */
 static int
 ask_step(struct run *run, void *arg)
 {
@@ -52,17 +53,23 @@ ask_step(struct run *run, void *arg)
     const struct guest_conf *conf = it->saved ? &it->saved->conf : &it->conf;
     if (!volume)
         return -ENODEV;
+
     int error = guests_admit(guests, volume->mount_point, conf, it->why, sizeof it->why);
     if (error)
         return error;
+
     json_auto_t *questions = json_pack("[o]", fit_question(volume, conf, it->saved));
     json_auto_t *hosts = json_pack("[s]", agent->host.name);
     text_copy(it->host, agent->host.name);
+
+    /* The answer may come before fit_ask() returns; nobody is waiting for it then. */
     it->waiter = NULL;
     it->error = 1;
     error = questions ? fit_ask(guests->fit, FIT_START, questions, hosts, on_answers, it) : -ENOMEM;
     it->waiter = run;
-    return error ? error : it->error == 1 ? RUN_LATER : it->error;
+    if (error)
+        return error;
+    return it->error == 1 ? RUN_LATER : it->error;
 }
 
 static int
@@ -72,6 +79,7 @@ tell_progress(void *arg, const char *data, size_t size, uint64_t end)
     (void)data, (void)size;
     if (clock_now_ms() - it->told_ms < PROGRESS_MS)
         return 0;
+
     json_auto_t *progress = json_pack("{s:s, s:I, s:I}", "text", "verifying its memory",
                                       "done_bytes", (json_int_t)end, "total_bytes",
                                       (json_int_t)it->memory.bytes);
@@ -87,15 +95,23 @@ read_machines(struct foresight *it)
     const struct snapshot_op *s = it->s;
     const struct guest_snapshot snapshot = { s->change.volume, s->change.name, s->name };
     const char *text = s->definition;
+
     int error = guest_memory_read(s->change.folder, s->name, &it->memory, it->why, sizeof it->why);
-    if (!error && text)
+    if (error)
+        return error;
+
+    if (text)
         error = guest_text_parse(text, strlen(text), GUEST_CONF_NAME, &it->conf, it->why,
                                  sizeof it->why);
-    else if (!error && !guest_snapshot_present(&snapshot, &it->conf))
+    else if (!guest_snapshot_present(&snapshot, &it->conf))
         error = BOT_ECONFIG;
-    if (!error)
-        error = guest_memory_adapt(&it->memory.config, &it->conf, it->why, sizeof it->why);
-    return error ? error : guest_memory_check(&it->memory.config, it->why, sizeof it->why);
+    if (error)
+        return error;
+
+    error = guest_memory_adapt(&it->memory.config, &it->conf, it->why, sizeof it->why);
+    if (error)
+        return error;
+    return guest_memory_check(&it->memory.config, it->why, sizeof it->why);
 }
 
 static int
@@ -115,14 +131,20 @@ snapshots_foresee(struct snapshot_op *s)
     CLEANUP_FREE struct foresight *it = calloc(1, sizeof *it);
     if (!it)
         return -ENOMEM;
+
     it->s = s;
     int error = read_machines(it);
     if (error)
         return refuse(it, error, "Add");
+
+    /* First the machine of guest.conf, then the saved one. */
     error = run_on_loop(ask_step, it);
     it->saved = &it->memory.config;
-    if (error || (error = run_on_loop(ask_step, it)))
+    if (!error)
+        error = run_on_loop(ask_step, it);
+    if (error)
         return refuse(it, error, "Correct that, choose another host with --on, or add");
+
     it->told_ms = clock_now_ms();
     error = guest_memory_stream(s->change.folder, s->name, &it->memory, tell_progress, it, it->why,
                                 sizeof it->why);

@@ -102,19 +102,25 @@ read_point(struct snapshot_op *s, bool for_clone)
 {
     struct change *change = &s->change;
     const struct guest_snapshot snapshot = { change->volume, change->name, s->name };
-    json_auto_t *record = NULL, *pairings = NULL;
+    json_auto_t *record = NULL;
+    json_auto_t *pairings = NULL;
     CLEANUP_FREE char *present = NULL;
     struct site_arrival arrival = { 0 };
     struct target_error cause;
     char path[PATH_MAX];
     size_t size;
+
     int error = change_call(change, pairings_step, (void *)&pairings);
-    if (error || guest_snapshot_record(&snapshot, &record)) /* guest_snapshot_load() explains it */
+    if (error)
         return error;
+    if (guest_snapshot_record(&snapshot, &record))
+        return 0; /* guest_snapshot_load() explains it */
+
     tree_path(path, "%s/" GUEST_CONF_NAME, change->folder);
     (void)!file_read(path, GUEST_CONF_BYTES_MAX, &present, &size);
     error = site_arrive_snapshot(for_clone ? SITE_TO_CLONE : SITE_TO_ROLL_BACK, record, pairings,
                                  present, &arrival, &cause);
+
     s->point_warnings = json_incref(arrival.warnings);
     s->point_conf = arrival.text;
     arrival.text = NULL;
@@ -165,5 +171,12 @@ start(struct snapshot_op *s, json_t **ret_result)
     return change_call(&s->change, start_step, &(struct starting){ s, ret_result });
 }
 
-const struct snapshot_hooks snapshots_hooks = { tell,       reaches,           holds, admit_clone,
-                                                read_point, snapshots_foresee, start };
+const struct snapshot_hooks snapshots_hooks = {
+    .tell = tell,
+    .reaches = reaches,
+    .holds = holds,
+    .admit_clone = admit_clone,
+    .read_point = read_point,
+    .foresee = snapshots_foresee,
+    .start = start,
+};

@@ -28,6 +28,7 @@ static const struct snapshot_verb verbs[] = {
     { "guest.suspend", snapshot_suspend, .saves_memory = true },
 };
 
+/* In UTF-8, the control characters U+0080 to U+009F begin with the byte 0xc2. */
 static bool
 has_control(const char *text)
 {
@@ -41,10 +42,13 @@ has_control(const char *text)
 static const char *
 check(const struct snapshot_verb *verb, const json_t *args)
 {
-    const char *guest = rpc_args_text(args, "guest"), *to = rpc_args_text(args, "to");
+    const char *guest = rpc_args_text(args, "guest");
+    const char *to = rpc_args_text(args, "to");
     const char *description = rpc_args_text(args, "description");
-    const char *snapshot = rpc_args_text(args, "snapshot"), *job = rpc_args_text(args, "job");
+    const char *snapshot = rpc_args_text(args, "snapshot");
+    const char *job = rpc_args_text(args, "job");
     bool creates = verb->run == snapshot_create || verb->run == snapshot_create_memory;
+
     if (!guest || text_check_name(guest))
         return "a valid guest name is required";
     if (description && (strlen(description) > SNAPSHOT_DESCRIPTION_MAX || has_control(description)))
@@ -57,7 +61,9 @@ check(const struct snapshot_verb *verb, const json_t *args)
         return "the name " GUEST_SUSPENDED " is reserved for botella suspend";
     if (verb->run == snapshot_set && !description && !json_object_get(args, "keep"))
         return "nothing to change: give --description or --keep";
-    return verb->run == snapshot_clone && (!to || text_check_name(to)) ? "a guest" NAME_RULE : NULL;
+    if (verb->run == snapshot_clone && (!to || text_check_name(to)))
+        return "a guest" NAME_RULE;
+    return NULL;
 }
 
 static void
@@ -69,12 +75,14 @@ begin(struct agent *agent, const struct snapshot_verb *verb, struct rpc_request 
         rpc_request_error(request, -ESHUTDOWN, "botellad is stopping");
         return;
     }
+
     struct snapshot_op *s = snapshot_op_new(changes, verb, request, args);
     if (!s)
         return;
     s->hooks = &snapshots_hooks;
     s->context = agent;
     text_copy(s->host, agent->host.name);
+
     if (volumes_copy(agent->volumes, VOLUME_MOUNTED, &s->mounted))
         change_answer(&s->change, -ENOMEM);
     else
@@ -87,6 +95,7 @@ on_call(struct rpc_request *request, json_t *args, void *agent)
     const struct snapshot_verb *verb = verbs;
     while (strcmp(verb->call, rpc_request_verb(request)) != 0)
         verb++;
+
     const char *wrong = check(verb, args);
     if (wrong)
         rpc_request_error(request, -EINVAL, "%s", wrong);
@@ -128,6 +137,7 @@ open_part(struct agent *agent, void **ret_self)
         if (error)
             return error;
     }
+
     struct snapshots *part = calloc(1, sizeof *part);
     if (!part)
         return -ENOMEM;

@@ -27,7 +27,7 @@ struct snapshot_watch {
     json_t *subject; /* of the call in progress, with its "key" */
 };
 
-/* 0: off. */
+/* Returns the setting 'key' of the alarms, or 0 if that alarm is off. */
 static uint64_t
 limit_of(const struct agent *agent, const char *key, int (*parse)(const char *, uint64_t *))
 {
@@ -54,21 +54,24 @@ can_be_forgotten(const json_t *snapshot)
 {
     const char *kind = json_str(snapshot, "kind");
     return strcmp(kind, "user") == 0 ||
-           (strcmp(kind, "suspend") == 0 && !json_is_true(json_object_get(snapshot, "memory")));
+           (strcmp(kind, "suspend") == 0 && !json_flag(snapshot, "memory"));
 }
 
 static void
 on_listed(void *data, const struct rpc_answer *answer)
 {
     struct snapshot_watch *watch = data;
-    json_auto_t *subject = watch->subject, *findings = json_object();
+    json_auto_t *subject = watch->subject;
+    json_auto_t *findings = json_object();
     const json_t *snapshot;
     size_t i;
+
     watch->subject = NULL;
     if (!watch->agent) {
         snapshot_watch_close(watch);
         return;
     }
+
     uint64_t age_ms = limit_of(watch->agent, "snapshot-age", text_time);
     uint64_t bytes = limit_of(watch->agent, "snapshot-size", text_size);
     json_array_foreach(answer->result, i, snapshot) {
@@ -78,6 +81,7 @@ on_listed(void *data, const struct rpc_answer *answer)
         if (bytes && (uint64_t)json_number(snapshot, "used_bytes") > bytes)
             count(findings, "large", snapshot, json_number(snapshot, "used_bytes"));
     }
+
     if (json_object_size(findings) && !json_object_update(findings, subject))
         json_object_set(watch->found, json_str(subject, "key"), findings);
     else if (!answer->error || answer->error == -ENOENT)
@@ -95,6 +99,7 @@ is_ours(const struct inventory_table *table, const struct inventory_entry *entry
             table->hosts[i].reported.protocol >= 3)
             host = table->hosts[i].name;
     }
+
     return host && strcmp(host, table->self) == 0 && inventory_shows(table, entry);
 }
 
@@ -119,7 +124,7 @@ drop_others(struct snapshot_watch *watch, const struct inventory_table *table)
     void *next;
     json_object_foreach_safe(watch->found, next, key, found) {
         const struct inventory_entry *entry = inventory_table_find(table, json_str(found, "volume"),
-                                                                   json_text(found, "guest"));
+                                                                   json_str(found, "guest"));
         if (!entry || !is_ours(table, entry))
             json_object_del(watch->found, key);
     }
@@ -131,16 +136,28 @@ snapshot_watch_tick(void *part, const struct inventory_table *table)
     struct snapshots *snapshots = part;
     struct agent *agent = snapshots->agent;
     char key[INVENTORY_KEY_SIZE];
-    if (!snapshots->watch && (snapshots->watch = malloc(sizeof *snapshots->watch)))
-        *snapshots->watch = (struct snapshot_watch){ agent, json_object() };
+
+    if (!snapshots->watch) {
+        snapshots->watch = malloc(sizeof *snapshots->watch);
+        if (!snapshots->watch)
+            return;
+        *snapshots->watch = (struct snapshot_watch){ .agent = agent, .found = json_object() };
+    }
     struct snapshot_watch *watch = snapshots->watch;
-    if (!watch || !agent->volumes || ++watch->ticks % TURN_TICKS || watch->subject)
+    if (!agent->volumes)
         return;
+
+    watch->ticks++;
+    if (watch->ticks % TURN_TICKS || watch->subject)
+        return;
+
     drop_others(watch, table);
-    const struct inventory_entry *entry = next_guest(watch, table, watch->ticks / TURN_TICKS % 2);
+    bool only_alarmed = watch->ticks / TURN_TICKS % 2;
+    const struct inventory_entry *entry = next_guest(watch, table, only_alarmed);
     const struct volume *volume = entry ? volumes_find(agent->volumes, entry->volume) : NULL;
     if (!volume || volume->failing_over || volume->suspended_ns)
         return;
+
     watch->subject = json_pack("{s:s, s:s, s:s, s:s*}", "key", inventory_key(entry, key), "guest",
                                entry->name, "volume", entry->volume, "uuid", entry->guest.uuid);
     if (watch->subject)
@@ -153,8 +170,8 @@ snapshot_watch_tick(void *part, const struct inventory_table *table)
 static json_t *
 subject_of(const json_t *found)
 {
-    return subject_guest(rpc_args_text(found, "uuid"), json_text(found, "volume"),
-                         json_text(found, "guest"));
+    return subject_guest(rpc_args_text(found, "uuid"), json_str(found, "volume"),
+                         json_str(found, "guest"));
 }
 
 void
@@ -163,8 +180,12 @@ snapshot_watch_status(void *part, json_t *status)
     const struct snapshot_watch *watch = ((const struct snapshots *)part)->watch;
     const char *key;
     json_t *found;
-    json_object_foreach(watch ? watch->found : NULL, key, found) {
-        const json_t *old = json_object_get(found, "old"), *large = json_object_get(found, "large");
+    if (!watch)
+        return;
+
+    json_object_foreach(watch->found, key, found) {
+        const json_t *old = json_object_get(found, "old");
+        const json_t *large = json_object_get(found, "large");
         if (old)
             alarm_raise(status, ALARM_SNAPSHOT_OLD, subject_of(found), "what",
                         json_text(old, "snapshot"), "days", json_number(old, "value") / MS_PER_DAY,
@@ -179,10 +200,13 @@ snapshot_watch_status(void *part, json_t *status)
 void
 snapshot_watch_close(struct snapshot_watch *watch)
 {
-    if (watch && watch->subject) {
-        watch->agent = NULL;
-    } else if (watch) {
-        json_decref(watch->found);
-        free(watch);
+    if (!watch)
+        return;
+    if (watch->subject) {
+        watch->agent = NULL; /* on_listed() frees it */
+        return;
     }
+
+    json_decref(watch->found);
+    free(watch);
 }
