@@ -186,7 +186,7 @@ open_view(struct files *files, struct rpc_request *request, json_t *args,
     if (volume)
         json_object_update_new(context,
                                json_pack("{s:s++, s:s}", "folder", volume->mount_point, "/vms/",
-                                         json_text(args, "guest"), "zone", volume->zone));
+                                         json_str(args, "guest"), "zone", volume->zone));
     json_object_update_new(context, json_pack("{s:o, s:s*, s:o}", "appliance",
                                               json_sprintf("%s/appliance", agent->host.state_dir),
                                               "accel", rpc_args_text(agent->offer, "accel"),

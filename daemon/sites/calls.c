@@ -320,7 +320,7 @@ on_key_confirmed(struct sites *sites, json_t *state, struct rpc_request *request
         return;
     }
 
-    const char *site = json_text(state, "site");
+    const char *site = json_str(state, "site");
     int error = complete(sites, site, pairing, why);
     if (error)
         rpc_request_error(request, error, "%s", why);
@@ -640,7 +640,7 @@ on_worked(struct sites *sites, json_t *state, struct rpc_request *request,
     }
 
     if (rpc_args_text(state, "uuid"))
-        streams_note(sites, json_text(state, "site"), json_text(state, "uuid"), answer->result);
+        streams_note(sites, json_str(state, "site"), json_str(state, "uuid"), answer->result);
     *settling = (struct settling){ .request = request, .result = json_incref(answer->result) };
     inventory_settle(sites->agent->inventory, NULL, on_settled, settling);
 }
@@ -667,8 +667,8 @@ add_guest(struct sites *sites, json_t *args, char why[WHY_SIZE])
                            json_pack("{s:s, s:s, s:s, s:I}", "guest", entry->name, "volume",
                                      entry->volume, "uuid", text_or_dash(entry->guest.uuid),
                                      "rpo_ms",
-                                     (json_int_t)rpo_of(sites, json_text(args, "site"), entry)));
-    json_auto_t *members = streams_members(sites, json_text(args, "site"), entry);
+                                     (json_int_t)rpo_of(sites, json_str(args, "site"), entry)));
+    json_auto_t *members = streams_members(sites, json_str(args, "site"), entry);
     json_object_set(args, "members", members);
     return 0;
 }

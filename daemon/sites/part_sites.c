@@ -87,7 +87,7 @@ on_progress(void *data, json_t *progress)
     if (activated && !work->is_own)
         json_object_set_new(work->state, json_str(activated, "uuid"), json_true());
     if (rpc_args_text(progress, "changed"))
-        watches_hurry(work->sites, json_text(progress, "changed"));
+        watches_hurry(work->sites, json_str(progress, "changed"));
     tell(work->sites->agent, progress, "activated", EVENT_SITE_ACTIVATED);
     tell(work->sites->agent, progress, "demoted", EVENT_SITE_DEMOTED);
 

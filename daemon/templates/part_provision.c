@@ -109,7 +109,7 @@ on_found(struct provision *job, const json_t *images)
     }
 
     json_object_set_new(json_object_get(job->args, "conf"), "cdrom.0.file",
-                        json_string(json_text(found, "path")));
+                        json_string(json_str(found, "path")));
     go_to(job, STEP_CREATE);
 }
 

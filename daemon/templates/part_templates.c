@@ -181,7 +181,7 @@ publish_undeleted(struct job *job)
     struct agent *agent = job->part->agent;
     const json_t *result = job->work.op.result;
     const struct volume *volume = volumes_find(agent->volumes, json_text(result, "volume"));
-    const char *const names[] = { json_text(result, "guest"), NULL };
+    const char *const names[] = { json_str(result, "guest"), NULL };
     bin_tell(agent, json_text(result, "volume"), result, "undeleted");
     inventory_publish(agent->inventory, volume ? volume->uuid : "", names, answer, job);
 }
