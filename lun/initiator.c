@@ -104,7 +104,6 @@ lun_initiator(const struct lun_options *options, bool beat, unsigned place,
 
     const char *name = options->initiator ? options->initiator : options->host_id;
     if (!name)
-
         name = lun_own_identity(host, own) ? "unnamed" : own;
     if (place > 0)
         snprintf(number, sizeof number, ":%u", place + 1);

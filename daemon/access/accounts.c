@@ -228,7 +228,6 @@ apply_to_sessions(struct agent *agent, const json_t *answers, json_int_t asked_m
     unsigned count = 0;
     json_t *identity;
     json_object_foreach(all, digest, identity) {
-
         json_auto_t *account = accounts_of_session(agent, identity);
         const json_t *answer = json_object_get(answers, key_of(agent, account, user));
         const char *verdict = json_object_get(answer, "unknown")

@@ -64,7 +64,6 @@ find_peer(const struct gossip *gossip, const char *name)
 static void
 start_over(struct peer *peer)
 {
-
     memset(peer->acked, 0, sizeof peer->acked);
     peer->all = true;
     peer->reset = peer->busy;

@@ -100,7 +100,7 @@ admit(struct rpc_request *request, json_t *args, void *data)
 }
 
 void
-peers_changed(struct zones *zones)
+gate_changed(struct zones *zones)
 {
     zones_offer_settings(zones->agent);
     (void)recorded_update(zones);
@@ -113,7 +113,7 @@ static void
 on_managers(void *data, const char *section, const char *key, json_t *value)
 {
     (void)section, (void)key, (void)value;
-    peers_changed(data);
+    gate_changed(data);
 }
 
 static void
@@ -154,11 +154,11 @@ on_manager(struct rpc_request *request, json_t *args, void *data)
 }
 
 int
-peers_open(struct zones *zones)
+gate_open(struct zones *zones)
 {
     struct agent *agent = zones->agent;
     rpc_verbs_set_gate(agent->peer_verbs, admit, agent);
-    peers_changed(zones);
+    gate_changed(zones);
 
     int error = settings_watch(agent->settings, ZONES_MANAGERS, on_managers, zones);
     if (error)
@@ -170,7 +170,7 @@ peers_open(struct zones *zones)
 }
 
 void
-peers_close(struct zones *zones)
+gate_close(struct zones *zones)
 {
     settings_unwatch(zones->agent->settings, zones);
     json_decrefp(&zones->agent->recorded_zones);

@@ -18,7 +18,7 @@ close_part(void *self)
     check_close(zones);
     review_close(zones);
     confine_close(zones);
-    peers_close(zones);
+    gate_close(zones);
     worker_close(zones->watcher);
     json_decref(zones->links);
     json_decref(zones->uplinks);
@@ -35,7 +35,7 @@ open_modules(struct zones *zones)
     int error = confine_open(zones);
     if (error)
         return error;
-    error = peers_open(zones);
+    error = gate_open(zones);
     if (error)
         return error;
     error = networks_open(zones);
@@ -73,7 +73,7 @@ open_part(struct agent *agent, void **ret_self)
 static void
 on_roster(void *self)
 {
-    peers_changed(self);
+    gate_changed(self);
 }
 
 /* A failed link is an alarm; a doubtful configuration is for `botella check`. */

@@ -39,10 +39,10 @@ void latch_add_alarms(struct zones *zones, json_t *status);
 void latch_on_release(struct rpc_request *request, json_t *args, void *agent);
 
 /* gate.c: admits the calls of other hosts, and serves zone.manager. */
-int peers_open(struct zones *zones) BOT_CHECK_RESULT;
-void peers_close(struct zones *zones);
+int gate_open(struct zones *zones) BOT_CHECK_RESULT;
+void gate_close(struct zones *zones);
 /* The roster or the managers have changed. */
-void peers_changed(struct zones *zones);
+void gate_changed(struct zones *zones);
 
 int recorded_watch(struct zones *zones) BOT_CHECK_RESULT;
 /* Also drops the secrets that this host may not have.  Returns whether the managers may differ. */

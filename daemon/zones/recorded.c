@@ -109,7 +109,7 @@ on_change(void *zones, const char *section, const char *key, json_t *value)
 {
     (void)section, (void)key, (void)value;
     if (recorded_update(zones))
-        peers_changed(zones);
+        gate_changed(zones);
 }
 
 int

@@ -122,7 +122,6 @@ vmfs_ctl_cluster_record(struct vmfs_volume *vol, const json_t *args, json_t **re
 
     int err = -ESTALE; /* another host has just replaced it */
     for (unsigned i = 0; err == -ESTALE && i < STALE_TRIES; i++)
-
         err = load(vol, &record);
     *ret_result = json_pack("{s:o*}", "record", record);
     return err;

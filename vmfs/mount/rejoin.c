@@ -135,7 +135,6 @@ rejoin_check(const char *lost, struct lun_queue *queue, const struct vmfs_super 
     /* 'lost' is SLOT,GENERATION,UUID. */
     struct lock_host host = { .slot = (uint16_t)strtoul(lost, &end, 10) };
     if (*end == ',')
-
         host.generation = (uint32_t)strtoul(end + 1, &end, 10);
     if (*end != ',' || uuid_parse(end + 1, uuid) || host.slot >= LOCK_SLOTS_MAX)
         return -EINVAL;

@@ -86,7 +86,6 @@ queue_run(struct vmfs_groups *groups)
 int
 vmfs_warm_expire(struct vmfs_groups *groups, bool now)
 {
-
     if (!now && clock_now_ms() < groups->demand_ends_ms)
         return 0;
 
