@@ -19,7 +19,7 @@
 
 #define SOURCE_VERSION 1
 #define STATUS_BYTES 4096
-#define LOCK_WAIT_MS 10000 /* for the last flush of the previous server */
+#define LOCK_WAIT_MS 10000 /* for the last flush of the previous NBD server */
 #define LOCK_PAUSE_MS 50
 
 struct path {
@@ -191,6 +191,7 @@ unfinished_connect(const struct unfinished *disk, struct backup_store_config con
                               &origin->point, why);
     if (error)
         return error;
+    /* This checks the encryption key. */
     error = backup_point_unlock(origin->store, origin->point, why);
     if (error)
         return error;

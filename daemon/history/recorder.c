@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Collects rows on the loop, and has them written.  A row stays pending until that has worked. */
+/* Collects rows on the loop, and has them written.  A row moves from "pending" to "writing", and
+ * back if the write fails.  The store ignores an ID that it has, so a row may be written twice. */
 #include "daemon/history/private.h"
 
 #include "base/clock.h"

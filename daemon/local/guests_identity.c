@@ -88,7 +88,10 @@ check_uuid(const struct inventory_table *table, const struct volume *volume,
         if (entry == self || !guest_facts_have_uuid(&entry->guest, conf->uuid) ||
             !inventory_shows(table, entry))
             continue;
-        if (!inventory_owner(table, entry) && (!is_new || was_never_started(entry)))
+
+        bool is_held = inventory_owner(table, entry) != NULL;
+        bool is_original = is_new && !was_never_started(entry);
+        if (!is_held && !is_original)
             continue;
 
         snprintf(why, why_size,

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Keeps two guests from running with one UUID or MAC address, as a copied folder would.  It goes by
- * the inventory, a cache: two starts within a moment on different hosts can both pass, and then the
- * alarm tells.
+ * the inventory, a cache: two starts within a moment on different hosts can both pass.  An alarm
+ * then reports a shared UUID, but not a shared MAC address.
  */
 #ifndef BOTELLA_DAEMON_LOCAL_GUESTS_IDENTITY_H
 #define BOTELLA_DAEMON_LOCAL_GUESTS_IDENTITY_H

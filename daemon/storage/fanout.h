@@ -10,7 +10,7 @@ struct fanout {
     struct agent *agent;
     struct rpc_request *request; /* of the task; verbs are called as its caller */
     const char *step_call;       /* in agent->verbs and agent->peer_verbs */
-    uint64_t step_ms;
+    uint64_t step_ms;            /* the time limit of a step on another host */
 
     struct run *run;
     json_t *calls;

@@ -8,7 +8,8 @@
 
 struct fanout_part {
     struct agent *agent;
-    struct runner tasks, steps;
+    struct runner tasks; /* that this host leads */
+    struct runner steps; /* that it carries out for a task, also for one of its own */
 };
 
 /* Its handler gets the part as its data. */
@@ -23,7 +24,7 @@ int fanout_part_open(const struct fanout_part *model, const struct fanout_verb *
                      void **ret_self) BOT_CHECK_RESULT;
 void fanout_part_close(void *self);
 
-/* Runs the operation as a task. */
+/* Runs the operation as a task, and reports "begun", which answers a caller with "no_wait". */
 void fanout_part_start(struct fanout_part *part, struct op *op);
 
 #endif

@@ -9,8 +9,8 @@
  * the volume, or with the reason why it has not. */
 void fstab_mount_now(struct agent *agent, const char *uuid, struct rpc_request *request);
 
-/* Returns what this host should mount, as { MOUNT POINT: its settings or { in_fstab }, with "why"
- * }, with the settings. */
+/* Returns what this host should mount, by mount point.  Each value is the volume's settings or
+ * { in_fstab }, and has "why": the reason why it is not mounted, or "". */
 json_t *fstab_wanted(struct agent *agent);
 
 #endif

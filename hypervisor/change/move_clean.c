@@ -88,8 +88,11 @@ remove_items(struct change *change, const struct move *move, bool copies)
 
         /* On another volume, the guest's folder of disks goes with its last file. */
         const char *volume = copies ? move_copy_volume(move) : move->items[i].volume;
-        if (*volume && rmdir(dirname(path)) == 0)
-            (void)!file_sync_folder_of(path);
+        if (!*volume)
+            continue;
+        const char *folder = dirname(path);
+        if (rmdir(folder) == 0)
+            (void)!file_sync_folder_of(folder);
     }
     return 0;
 }
@@ -187,7 +190,7 @@ move_clean(struct change *change, const struct move *move)
     if (error)
         return error;
 
-    /* A recovery lacks the lock that this needs. */
+    /* This needs the guest's lock, which a recovery (it has no request) lacks. */
     if (move->phase == MOVE_DONE && change->op.request)
         move_records_forget_volumes(change, move);
     return move_journal_remove(change, home);

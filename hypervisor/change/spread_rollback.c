@@ -89,6 +89,8 @@ check_room(struct change *change, const char *snapshot, const json_t *files, boo
                                        NULL);
         if (error == -ENOSPC)
             return error;
+
+        /* Any other error only means that the volume cannot tell. */
         op_forget(&change->op);
     }
     return 0;

@@ -11,7 +11,7 @@
 
 static const struct guest_profile profiles[] = {
     [GUEST_OS_LINUX] = { .linux_kernel = true },
-    [GUEST_OS_WINDOWS] = { 0 },
+    [GUEST_OS_WINDOWS] = { 0 }, /* without a version, only the Hyper-V enlightenments */
     [GUEST_OS_OTHER] = { 0 },
     [GUEST_OS_RHEL5] = { .linux_kernel = true, PC },
     [GUEST_OS_RHEL6] = { .linux_kernel = true, PC },
@@ -43,6 +43,7 @@ guest_profile(enum guest_os os)
 bool
 guest_os_is_windows(enum guest_os os)
 {
+    /* The versions of Windows are the last values of the enum. */
     return os == GUEST_OS_WINDOWS || os >= GUEST_OS_WINDOWS_XP;
 }
 

@@ -29,7 +29,9 @@ struct guest_minimum {
 /* 'os' is the value of that key.  Returns NULL if nothing is known. */
 const struct guest_minimum *guest_profile_minimum(const char *os);
 
-/* Changes the defaults in 'conf' to those of 'profile' for a guest that is a 'machine'. */
+/* Changes the defaults in 'conf' to those of 'profile'.  The buses and NICs suit 'machine', the
+ * type that the guest really has; conf->machine becomes the default type, which the key overrides.
+ */
 void guest_profile_apply(const struct guest_profile *profile, enum guest_machine_type machine,
                          struct guest_conf *conf);
 

@@ -26,5 +26,6 @@ ksm_start(void)
 uint64_t
 ksm_saved_bytes(void)
 {
+    /* The kernel counts pages that it has merged with the zero page separately. */
     return (sysfs_number(KSM, "pages_sharing") + sysfs_number(KSM, "ksm_zero_pages")) * PAGE_BYTES;
 }

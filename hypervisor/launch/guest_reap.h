@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Waits for the processes of a guest to end, without blocking the loop: QEMU, swtpm, and whatever
- * else is in its control group.  guest_clean() can follow at once.
+ * Kills the processes of a guest and waits for their end, without blocking the loop: QEMU, swtpm,
+ * and whatever else is in its control group.  guest_clean() can follow at once.
  */
 #ifndef BOTELLA_HYPERVISOR_LAUNCH_GUEST_REAP_H
 #define BOTELLA_HYPERVISOR_LAUNCH_GUEST_REAP_H
@@ -20,7 +20,7 @@ struct reaping {
     bool watched; /* QEMU's pidfd is in the loop */
     qb_loop_timer_handle timer;
     uint64_t began_ms;
-    struct log_look *look; /* at its log; guest_reap_cancel() ends that too */
+    struct log_look *look; /* a read of QEMU's log that others start; it is cancelled here */
 };
 
 /* Kills them, removes the group and calls 'done', possibly before it returns.  It gives up on a
