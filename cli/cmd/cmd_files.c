@@ -229,6 +229,8 @@ plan_copies(const struct reading *reading, json_t *files)
     bool is_output = strcmp(to, "-") == 0;
     struct stat status;
     bool is_directory = !is_output && !stat(to, &status) && S_ISDIR(status.st_mode);
+    if (!*to)
+        return command_fail(command, -EINVAL, "--to must not be empty");
     if (is_output && command->json)
         return command_fail(command, -EINVAL, "--json does not go with --to -");
     if (!is_directory && json_array_size(paths) > 1)
@@ -336,7 +338,7 @@ copy_out(struct reading *reading, json_t *file)
         return code;
     const json_t *entry = json_object_get(opened, "file");
     json_object_set(file, "size", json_object_get(entry, "size"));
-    if (strcmp(json_text(file, "to"), "-") == 0)
+    if (json_says(file, "to", "-"))
         return transfer(reading, file, STDOUT_FILENO);
     code = save(reading, file, json_number(entry, "mtime_ms"));
     if (!code && !reading->command->json)

@@ -61,6 +61,7 @@ is "$(stat -c '%a %s %Y' link) $(stat -c %s empty)" "600 16 1700000000 0" "the c
 is "$(on a file get web $fs/etc/hostname "${snap[@]}" --to -)" web.example.org "standard output"
 expect 1 "use --force" on a file get web $fs/etc/hostname "${snap[@]}" --to disk
 expect 0 "" on a file get web $fs/etc/hostname "${snap[@]}" --to link --force
+expect 2 "must not be empty" on a file get web $fs/etc/hostname "${snap[@]}" --to ''
 mkfifo pipe
 expect 1 "not a regular file" on a file get web $fs/etc/hostname "${snap[@]}" --to pipe --force
 expect 2 "two files" on a file get web $fs/{etc,odd}/x "${snap[@]}" --force
