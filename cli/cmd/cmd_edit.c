@@ -104,7 +104,7 @@ edit_interactively(struct command *command, json_t *args, json_t **ret_result)
     rpc_client_close(command->client);
     command->client = NULL;
     json_object_set(args, "checksum", json_object_get(present, "checksum"));
-    code = edit_copy(command, json_text(present, "text"), args, ret_result);
+    code = edit_copy(command, json_str(present, "text"), args, ret_result);
     json_decref(present);
     return code;
 }

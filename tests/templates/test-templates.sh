@@ -100,6 +100,9 @@ cp "$two/big/guest.conf" "$dir/big.conf"
 echo "no key here" >>"$two/big/guest.conf"
 expect 0 "saved" b edit big --file "$dir/big.conf"
 cmp "$dir/big.conf" "$two/big/guest.conf"
+: >"$two/big/guest.conf"
+VISUAL="stat -c 'the copy has %s bytes' \"\$0\"; false" expect 1 "the copy has 0 bytes" b edit big
+expect 0 "saved" b edit big --file "$dir/big.conf"
 
 echo "# the ISO library"
 cp "$one/win/unattend.iso" "$dir/cd.iso"
