@@ -50,7 +50,7 @@ storage_volume_is(const json_t *volume, const char *name)
 {
     const char *untagged = volume_name_tag(name, &(bool){ false });
     return volume_name_fit_json(name, NULL, volume) ||
-           volume_name_fit(untagged, json_str(volume, "uuid"), json_text(volume, "label"), NULL);
+           volume_name_fit(untagged, json_str(volume, "uuid"), json_str(volume, "label"), NULL);
 }
 
 bool

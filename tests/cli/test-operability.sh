@@ -200,4 +200,14 @@ pid=$(b volume show one --json | jq .pid)
 umount "$dir/mnt-b"
 wait_until eval "! kill -0 $pid"
 "$builddir/fsck.botella" "$lun" >"$dir/fsck.log" || fail "fsck: $(cat "$dir/fsck.log")"
+
+echo "# the dash that is shown for a missing label is not a label"
+rm "$dir/one"*
+truncate -s 1G "$dir/one"
+"$builddir/mkfs.botella" -q --slots 1 --profile fast "$dir/one"
+expect 0 "" mount_one b 00000098-0000-4000-8000-000000000000
+expect 1 "no volume LABEL=- is mounted" b volume df LABEL=-
+pid=$(b volume show "$dir/mnt-b" --json | jq .pid)
+umount "$dir/mnt-b"
+wait_until eval "! kill -0 $pid"
 echo "ok"
