@@ -142,9 +142,10 @@ hash_subjects(const json_t *subjects)
     json_array_foreach(subjects, i, subject) {
         const char *guest = rpc_args_text(subject, "guest_uuid") ? "guest_uuid" : "guest";
         /* A missing member is hashed as "-".  Every release must compute the same IDs. */
-        json_auto_t *parts = json_pack("[ssss]", json_text(subject, guest),
-                                       json_text(subject, "volume_uuid"), json_text(subject, "job"),
-                                       json_text(subject, "zone"));
+        json_auto_t *parts = json_pack("[ssss]", text_or_dash(json_str(subject, guest)),
+                                       text_or_dash(json_str(subject, "volume_uuid")),
+                                       text_or_dash(json_str(subject, "job")),
+                                       text_or_dash(json_str(subject, "zone")));
         if (!json_object_get(subject, "host"))
             sum += hash_of(parts);
     }
@@ -156,7 +157,8 @@ alarm_id(const char *reporter, const json_t *details, char ret_id[ALARM_ID_SIZE]
 {
     const struct notice_kind *kind = alarm_kind_find(rpc_args_text(details, "kind"));
     const json_t *values = json_object_get(details, "values");
-    json_auto_t *parts = json_pack("[ss]", json_text(details, "kind"),
+    /* A missing kind is hashed as "-". */
+    json_auto_t *parts = json_pack("[ss]", text_or_dash(json_str(details, "kind")),
                                    alarm_is_local(details) ? reporter : "");
     for (const char *key = kind ? kind->identity : ""; *key; key += strspn(key, " ")) {
         char name[32];
@@ -209,7 +211,8 @@ alarm_merge(json_t *status, const json_t *reports)
 {
     json_auto_t *listed = json_object();
     json_t *own = json_object_get(status, "alarm_details"), *report;
-    const char *host = json_text(status, "host");
+    /* The reporter is part of an ID, in which a missing one is hashed as "-". */
+    const char *host = text_or_dash(json_str(status, "host"));
     for (size_t i = 0; i < json_array_size(own); i++) {
         json_t *details = identified(host, alarm_details(status, i));
         json_object_set_new(listed, rpc_args_text(details, "id"), json_string(host));

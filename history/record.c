@@ -59,9 +59,10 @@ task_row(const json_t *task)
 static json_t *
 audit_row(const json_t *call)
 {
+    /* The stored key has "-" for a call without an ID. */
     return json_pack("{s:o, s:s*, s:s*, s:s*, s:s*, s:s*}", "id",
                      json_sprintf("a/%lld/%.100s", json_number(call, "time_ms"),
-                                  json_text(call, "id")),
+                                  text_or_dash(json_str(call, "id"))),
                      "guest", rpc_args_text(json_object_get(call, "args"), "guest"), "actor",
                      rpc_args_text(call, "actor"), "operation", rpc_args_text(call, "call"),
                      "outcome", rpc_args_text(call, "outcome"), "message",

@@ -110,14 +110,20 @@ run(struct op *op, const char *call)
     struct step *step = (struct step *)op;
     const json_t *args = op->args;
     (void)call;
+
+    /* Without it, the folder that the steps create and remove would be /qualify. */
+    const char *run_dir = json_str(args, "run_dir");
+    if (!*run_dir)
+        return op_fail(op, -EINVAL, "\"run_dir\" is missing");
+
     const char *pattern = rpc_args_text(args, "initiator");
-    step->source = json_text(args, "source");
+    step->source = json_str(args, "source");
     step->host = json_str(args, "host");
     step->options = (struct lun_options){ .host_id = json_str(args, "host_uuid"),
                                           .initiator = pattern ? step->initiator : NULL,
                                           .secret_file = rpc_args_text(args, "secret_file") };
     (void)lun_initiator_of(pattern, step->host, step->options.host_id, step->initiator);
-    snprintf(step->folder, sizeof step->folder, "%s/qualify", json_text(args, "run_dir"));
+    snprintf(step->folder, sizeof step->folder, "%s/qualify", run_dir);
     snprintf(step->mount_point, sizeof step->mount_point, "%s/volume", step->folder);
     if (!dispatch(step))
         step_note(step, "error", "the step has failed");

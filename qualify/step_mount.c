@@ -49,7 +49,7 @@ bool
 step_mount_from(struct step *step, const char *source)
 {
     const char *name = step->options.initiator, *secret = step->options.secret_file;
-    const char *run = op_has(&step->op, "shared") ? json_text(step->op.args, "run_dir")
+    const char *run = op_has(&step->op, "shared") ? json_str(step->op.args, "run_dir")
                                                   : step->folder;
     const char *chap = rpc_args_text(step->op.args, "chap");
     char kept[PATH_MAX];
@@ -109,7 +109,7 @@ bool
 step_unmount(struct step *step)
 {
     CLEANUP_CLOSE int hidden = open_exit_file(step->folder);
-    CLEANUP_CLOSE int shared = open_exit_file(json_text(step->op.args, "run_dir"));
+    CLEANUP_CLOSE int shared = open_exit_file(json_str(step->op.args, "run_dir"));
     uint64_t until = clock_now_ms() + BUSY_MS;
     if (shared >= 0 && !has_only_test_files(step, false))
         return false;

@@ -136,9 +136,11 @@ site_is_uuid(const char *text)
 json_t *
 site_token_format(const json_t *invitation)
 {
-    return json_sprintf(TOKEN_PREFIX "/%s/%lld/%s/%s/%s", json_text(invitation, "addresses"),
-                        json_number(invitation, "port"), json_text(invitation, "zone"),
-                        json_text(invitation, "id"), json_text(invitation, "key"));
+    return json_sprintf(TOKEN_PREFIX "/%s/%lld/%s/%s/%s",
+                        text_or_dash(json_str(invitation, "addresses")),
+                        json_number(invitation, "port"), text_or_dash(json_str(invitation, "zone")),
+                        text_or_dash(json_str(invitation, "id")),
+                        text_or_dash(json_str(invitation, "key")));
 }
 
 json_t *

@@ -189,7 +189,7 @@ storage_host_fence(struct storage_op *op, const json_t *args, json_t **ret_resul
     const struct fencing fencing = {
         .op = op,
         .args = args,
-        .host = json_text(args, "host"),
+        .host = json_str(args, "host"),
         .force = json_flag(args, "force"),
         .plan = json_array(),
         .labels = json_array(),

@@ -68,7 +68,13 @@ lock_args(const json_t *volume, const char *what)
 static json_t *
 read_lock(struct storage_op *op, const json_t *volume, const json_t *args)
 {
-    const char *what = json_text(args, "what");
+    const char *what = json_str(args, "what");
+    if (!*what) { /* It would name vms/run.json. */
+        storage_fail(op, -ENOENT, "volume %s: there is no guest or file with an empty name",
+                     json_text(volume, "label"));
+        return NULL;
+    }
+
     json_t *lock;
     int error = storage_volume_ask(op, volume, "lock.show", lock_args(volume, what),
                                    STORAGE_CALL_MS, &lock);

@@ -92,7 +92,7 @@ json_t *
 storage_volume(struct storage_op *op, const json_t *args)
 {
     json_t *volumes = storage_volumes(op);
-    json_t *volume = op->error == -ECANCELED ? NULL : pick(op, volumes, json_text(args, "volume"));
+    json_t *volume = op->error == -ECANCELED ? NULL : pick(op, volumes, json_str(args, "volume"));
     json_decref(volumes);
     op->unresponsive = false; /* the others do not matter */
     return volume;

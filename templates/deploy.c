@@ -3,10 +3,10 @@
 
 #include "api/args.h"
 #include "api/notice.h"
+#include "base/json_member.h"
 #include "base/maximums.h"
 #include "base/rpc.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_lock.h"
 #include "hypervisor/conf/guest_paths.h"
@@ -445,7 +445,7 @@ deploy_run(struct work *work)
     if (!job)
         return op_fail(&work->op, -ENOMEM, "out of memory");
     job->work = work;
-    job->template = json_text(work->op.args, "guest");
+    job->template = json_str(work->op.args, "guest");
     job->linked = !op_has(&work->op, "full");
     job->moves = work->destination != work->volume;
     job->files = json_array();

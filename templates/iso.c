@@ -252,7 +252,7 @@ add(struct work *work, const char *from, const char *name)
 int
 iso_add(struct work *work)
 {
-    const char *from = json_text(work->op.args, "file"),
+    const char *from = json_str(work->op.args, "file"),
                *name = rpc_args_text(work->op.args, "name");
     return add(work, from, name ? name : basename(from));
 }
@@ -260,7 +260,7 @@ iso_add(struct work *work)
 int
 iso_upload(struct work *work)
 {
-    return add(work, NULL, json_text(work->op.args, "name"));
+    return add(work, NULL, json_str(work->op.args, "name"));
 }
 
 /* --- verifying and removing ------------------------------------------------------------------- */

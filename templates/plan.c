@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "templates/plan.h"
 
+#include "base/json_member.h"
 #include "base/rpc.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_key.h"
 #include "hypervisor/conf/guest_text.h"
@@ -187,7 +187,7 @@ plan_guest(const struct plan *plan, unsigned index, struct plan_guest *guest, ch
     uuid_t binary;
     guest->text = NULL;
     guest->network = guest->cloud_init = guest->answers = NULL;
-    if (series_name(json_text(args, "name"), plan->numbered, plan->first + index, guest->name, why,
+    if (series_name(json_str(args, "name"), plan->numbered, plan->first + index, guest->name, why,
                     why_size) ||
         series_network(rpc_args_text(args, "address"), rpc_args_text(args, "gateway"),
                        rpc_args_text(args, "dns"), index, &guest->network, why, why_size))

@@ -88,7 +88,8 @@ on_opened(void *data, const struct rpc_answer *answer)
         fail(client, answer->error, answer->message);
         return;
     }
-    request_attachment(json_text(file, "name"), download->disposition);
+    /* The browser is offered "-" as the name of a file that has none. */
+    request_attachment(text_or_dash(json_str(file, "name")), download->disposition);
     download->size = (uint64_t)json_number(file, "size");
     download->busy = false;
 }

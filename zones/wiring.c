@@ -100,7 +100,7 @@ check_network(json_t *findings, const json_t *links, const json_t *network,
               const struct roster_host *host)
 {
     const char *name = rpc_args_text(network, "bridge"), *role = json_str(network, "role");
-    const char *subnet = json_text(network, "subnet");
+    const char *subnet = json_str(network, "subnet");
     const json_t *bridge = name ? json_object_get(links, name) : NULL;
     long long vlan = json_number(network, "vlan");
     char problem[200] = "";
@@ -115,7 +115,7 @@ check_network(json_t *findings, const json_t *links, const json_t *network,
                  "no uplink of bridge %s carries VLAN %lld; see botella zone bridge",
                  json_text(network, "bridge"), vlan);
     else if (strcmp(role, "guests") != 0 && !wiring_address(links, subnet))
-        snprintf(problem, sizeof problem, "the host has no address in %s", subnet);
+        snprintf(problem, sizeof problem, "the host has no address in %s", text_or_dash(subnet));
     else if (!strcmp(role, "management") && host->zones.count == 1 &&
              !subnet_contains(subnet, host->address[0]) &&
              !subnet_contains(subnet, host->address[1]))

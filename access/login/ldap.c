@@ -366,8 +366,8 @@ int
 login_ldap(const json_t *args, json_t *result, char why[LOGIN_WHY_SIZE])
 {
     struct directory directory = {
-        .server = json_text(args, "server"),
-        .domain = json_text(args, "domain"),
+        .server = json_str(args, "server"),
+        .domain = json_str(args, "domain"),
         .why = why,
     };
     int error = prepare(&directory, rpc_args_text(args, "ca"));

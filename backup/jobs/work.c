@@ -260,7 +260,8 @@ int
 job_work(struct backup_job *job)
 {
     set_text(job, "job", json_str(job->op.args, "job"));
-    set_text(job, "target", json_text(settings_of(job), "to")); /* "-" for a snapshot job */
+    /* The target of a snapshot job is recorded as "-". */
+    set_text(job, "target", text_or_dash(json_str(settings_of(job), "to")));
     if (job_takes_snapshots(settings_of(job)))
         json_object_set_new(job->op.result, "snapshots", json_true());
 

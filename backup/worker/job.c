@@ -419,10 +419,10 @@ backup_job_hook(struct backup_job *job, const char *name, const char *program, i
     /* Hooks get "-" for what is missing, such as the job of a backup that was started by hand. */
     const json_t *outcome = job->op.result;
     const char *state = json_str(outcome, "state");
-    json_t *environment = json_pack("{s:s, s:s, s:s, s:s}", "BOTELLA_JOB",
-                                    json_text(outcome, "job"), "BOTELLA_TARGET",
-                                    json_text(outcome, "target"), "BOTELLA_SESSION",
-                                    json_text(outcome, "session"), "BOTELLA_STATE", state);
+    json_t *environment =
+        json_pack("{s:s, s:s, s:s, s:s}", "BOTELLA_JOB", text_or_dash(json_str(outcome, "job")),
+                  "BOTELLA_TARGET", text_or_dash(json_str(outcome, "target")), "BOTELLA_SESSION",
+                  text_or_dash(json_str(outcome, "session")), "BOTELLA_STATE", state);
     struct hook hook = {
         .program = program,
         .input = outcome,

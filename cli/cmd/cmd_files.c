@@ -139,14 +139,14 @@ show_filesystems(const json_t *entries)
 static void
 show_entry(const json_t *entry)
 {
-    const char *type = json_text(entry, "type"), *target = rpc_args_text(entry, "target");
+    const char *target = rpc_args_text(entry, "target");
     char mode[] = "-rwxrwxrwx", date[FIELDS_DATE_SIZE] = "?";
     bool is_known = json_object_get(entry, "mode");
     for (int bit = 0; bit < 9; bit++)
         if (!(json_number(entry, "mode") & 1 << bit))
             mode[9 - bit] = is_known ? '-' : '?';
-    if (strcmp(type, "file") != 0)
-        mode[0] = (char)(is_known ? type[0] : '?');
+    if (!json_says(entry, "type", "file"))
+        mode[0] = (char)(is_known ? json_text(entry, "type")[0] : '?');
     if (is_known)
         fields_date(json_number(entry, "mtime_ms"), date);
     printf("%s %6lld %6lld %12lld  %-19s  %s%s%s\n", mode, json_number(entry, "uid"),

@@ -54,12 +54,12 @@ show_failover_history(const json_t *history)
     const json_t *entry;
     size_t i;
     json_array_foreach(history, i, entry) {
-        const char *zero = json_text(entry, "zero");
+        const char *zero = json_says(entry, "zero", "last_beat") ? "its last heartbeat"
+                                                                 : json_text(entry, "zero");
         char date[FIELDS_DATE_SIZE];
         printf("%s%s  host %s, recorded by %s; times since %s:\n", i ? "\n" : "",
                fields_date(json_number(entry, "wall_ns") / 1000000, date), json_text(entry, "host"),
-               json_text(entry, "by"),
-               strcmp(zero, "last_beat") == 0 ? "its last heartbeat" : zero);
+               json_text(entry, "by"), zero);
         show_times("  ", json_object_get(entry, "times"), json_number(entry, "zero_ns"));
         show_guests(json_object_get(entry, "guests"), json_number(entry, "zero_ns"));
     }

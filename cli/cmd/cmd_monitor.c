@@ -91,7 +91,7 @@ report_image(struct command *command, json_t *result, const char *png, size_t si
     struct tm utc;
     time_t now = time(NULL);
     strftime(stamp, sizeof stamp, "%Y-%m-%dT%H%M%SZ", gmtime_r(&now, &utc));
-    snprintf(name, sizeof name, "%s-%s.png", json_text(result, "guest"), stamp);
+    snprintf(name, sizeof name, "%s-%s.png", json_str(result, "guest"), stamp);
     const char *path = command->arg_count > 1 ? command->args[1] : name;
     int error = save_image(path, png, size);
     if (error) /* not -EINVAL or -EACCES, which have exit codes of their own */

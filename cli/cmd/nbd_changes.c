@@ -6,8 +6,8 @@
  */
 #include "cli/cmd/nbd_export.h"
 
+#include "base/json_member.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "hypervisor/conf/guest_conf.h"
 
 #include <dirent.h>
@@ -61,12 +61,13 @@ mark_changes(const struct export *it, const char *name, long long size, int comm
 
     for (json_int_t offset = 0; offset < size;) {
         json_auto_t *page = NULL;
-        int code = command_call(
-            it->command, "snapshot.diff",
-            json_pack("{s:s, s:s*, s:s, s:s, s:s, s:I}", "guest", json_text(args, "guest"),
-                      "volume", rpc_args_text(args, "volume"), "snapshot", json_str(args, "since"),
-                      "to", json_text(args, "snapshot"), "file", name, "offset", offset),
-            &page);
+        int code = command_call(it->command, "snapshot.diff",
+                                json_pack("{s:s, s:s*, s:s, s:s, s:s, s:I}", "guest",
+                                          json_str(args, "guest"), "volume",
+                                          rpc_args_text(args, "volume"), "snapshot",
+                                          json_str(args, "since"), "to", json_str(args, "snapshot"),
+                                          "file", name, "offset", offset),
+                                &page);
         if (code)
             return code;
 
@@ -86,8 +87,7 @@ mark_changes(const struct export *it, const char *name, long long size, int comm
 static const char *
 path_in(const struct export *it, const char *key, const char *name, char to[PATH_MAX])
 {
-    snprintf(to, PATH_MAX, "%s/%s/%s", json_text(it->args, "folder"), json_text(it->args, key),
-             name);
+    snprintf(to, PATH_MAX, "%s/%s/%s", json_str(it->args, "folder"), json_str(it->args, key), name);
     return to;
 }
 

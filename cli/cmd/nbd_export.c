@@ -80,19 +80,20 @@ add_snapshot(struct command *command, json_t *args, json_t *words)
 {
     json_t *guest = NULL, *status = NULL;
     int code = command_call(command, "guest.show",
-                            json_pack("{s:s, s:s*}", "guest", json_text(args, "guest"), "volume",
+                            json_pack("{s:s, s:s*}", "guest", json_str(args, "guest"), "volume",
                                       rpc_args_text(args, "volume")),
                             &guest);
     if (!code)
         code = command_call(command, "status", NULL, &status);
-    if (!code && !is_mounted(status, json_str(guest, "volume_uuid")))
+    bool has_mount_point = *json_str(guest, "volume");
+    if (!code && (!has_mount_point || !is_mounted(status, json_str(guest, "volume_uuid"))))
         code = command_fail(command, -ENODEV, "volume %s is not mounted on this host",
                             json_text(guest, "volume_label"));
     json_object_set_new(args, "folder",
-                        json_sprintf("%s/vms/%s/.snapshots", json_text(guest, "volume"),
-                                     json_text(guest, "name")));
-    json_array_append_new(words, json_sprintf("snapshot=%s/%s", json_text(args, "folder"),
-                                              json_text(args, "snapshot")));
+                        json_sprintf("%s/vms/%s/.snapshots", json_str(guest, "volume"),
+                                     json_str(guest, "name")));
+    json_array_append_new(words, json_sprintf("snapshot=%s/%s", json_str(args, "folder"),
+                                              json_str(args, "snapshot")));
     json_decref(guest);
     json_decref(status);
     return code;
@@ -208,11 +209,12 @@ nbd_export(struct command *command)
         code = add_snapshot(command, args, words);
     else if (!code)
         code = add_guests(command, words, &guests_fd);
+    /* The plugin is sent "-" for an empty value, which must not pass for an omitted one. */
     for (size_t i = 0; i < ARRAY_SIZE(point_keys); i++)
         if (rpc_args_text(args, point_keys[i]))
             json_array_append_new(words, json_sprintf("%s=%s", point_keys[i],
-                                                      json_text(args, point_keys[i])));
-    json_array_append_new(words, json_sprintf("guest=%s", json_text(args, "guest")));
+                                                      text_or_dash(json_str(args, point_keys[i]))));
+    json_array_append_new(words, json_sprintf("guest=%s", text_or_dash(json_str(args, "guest"))));
     if (!code)
         code = rpc_args_text(args, "since") ? nbd_export_changes(command, args)
                                             : nbd_export_run(command, words, socket, &guests_fd);

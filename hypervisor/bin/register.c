@@ -71,7 +71,7 @@ present(const struct walk *walk, struct registered guest)
 
     /* A missing UUID becomes "-", because it may have to stand in for the name. */
     if (!guest.uuid)
-        guest.uuid = json_text(values, "uuid");
+        guest.uuid = text_or_dash(json_str(values, "uuid"));
     if (!guest.name)
         guest.name = json_str(values, "name");
     if (text_check_name(guest.name))

@@ -232,7 +232,7 @@ change_new(const struct op_class *class, struct changes *changes, const struct c
     change->host = changes->host;
     change->kind = kind;
     /* A missing name becomes "-": in a path, an empty one would stand for all of vms/. */
-    snprintf(change->name, sizeof change->name, "%s", json_text(args, "guest"));
+    snprintf(change->name, sizeof change->name, "%s", text_or_dash(json_str(args, "guest")));
     change->op.request = request;
     change->op.result = json_pack("{s:s}", "guest", change->name);
 

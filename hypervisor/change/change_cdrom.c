@@ -3,8 +3,8 @@
 #include "hypervisor/change/change_priv.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "hypervisor/files/guest_folder.h"
 #include "hypervisor/qemu/qemu_device.h"
 
@@ -159,8 +159,13 @@ change_cdrom_insert(struct change *change)
     if (error)
         return error;
 
+    /* In guest.conf, an empty name would leave the drive empty. */
+    const char *image = json_str(change->op.args, "file");
+    if (!*image)
+        return op_fail(&change->op, -ENOENT, "there is no image with an empty name");
+
     unsigned n = choose_drive(change);
-    const char *file = find_image(change, json_text(change->op.args, "file"), found);
+    const char *file = find_image(change, image, found);
     change_setting(settings, "cdrom", n, "file", file);
     change_setting(settings, "cdrom", n, "media", NULL);
     error = change_plan(change, settings, NULL);

@@ -4,11 +4,11 @@
 
 #include "base/file.h"
 #include "base/file_use.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/maximums.h"
 #include "base/mutate.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/bin/guest_aside.h"
 #include "hypervisor/bin/register.h"
@@ -498,7 +498,7 @@ grow(struct change *change, unsigned n, const char *path, bool relative, uint64_
 int
 change_disk_grow(struct change *change)
 {
-    const char *size = json_text(change->op.args, "size");
+    const char *size = json_str(change->op.args, "size");
     bool relative = *size == '+';
     const char *reason = NULL;
     char path[CHANGE_PATH_SIZE], text[32];

@@ -3,9 +3,9 @@
 #include "hypervisor/change/change_priv.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/devices/guest_nic.h"
 #include "hypervisor/qemu/qemu_device.h"
@@ -301,7 +301,12 @@ change_nic_add(struct change *change)
     if (error)
         return error;
 
-    change_setting(settings, "nic", n, "network", json_text(change->op.args, "network"));
+    /* An empty value would remove the key from guest.conf instead of being refused. */
+    const char *network = json_str(change->op.args, "network");
+    if (!*network)
+        return op_fail(&change->op, -EINVAL, "the name of the network is empty");
+
+    change_setting(settings, "nic", n, "network", network);
     change_setting(settings, "nic", n, "model", rpc_args_text(change->op.args, "model"));
     change_setting(settings, "nic", n, "mac", rpc_args_text(change->op.args, "mac"));
     change_setting(settings, "nic", n, "hotplug", "yes");

@@ -2,10 +2,10 @@
 /* What a move consists of, and what stands in its way.  Nothing is changed here. */
 #include "hypervisor/change/move.h"
 
+#include "base/json_member.h"
 #include "base/recycle.h"
 #include "base/room.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/change/spread.h"
 
@@ -327,7 +327,7 @@ int
 move_plan(struct change *change, int disk, struct move *move, uint64_t *ret_bytes)
 {
     const struct volume_ref *target;
-    int error = change_target_volume(change, json_text(change->op.args, "to"), &target);
+    int error = change_target_volume(change, json_str(change->op.args, "to"), &target);
     if (error)
         return error;
 

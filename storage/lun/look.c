@@ -82,7 +82,7 @@ try_disk(void *arg, const char *source)
 bool
 step_locate(struct step *step)
 {
-    const char *source = json_text(step->op.args, "source"),
+    const char *source = json_str(step->op.args, "source"),
                *id = rpc_args_text(step->op.args, "id");
     char why[sizeof step->why];
     if (!step_open(step, source) && !has_wanted(step))

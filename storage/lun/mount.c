@@ -61,7 +61,7 @@ refuse_any(void *arg, int folder, const struct dirent *entry)
 static bool
 check_mount_point(struct step *step, const char *key)
 {
-    const char *dir = json_text(step->op.args, "mount_point");
+    const char *dir = json_str(step->op.args, "mount_point");
     struct statx st;
     int error = statx(AT_FDCWD, dir, 0, 0, &st) ? -errno : 0;
     if (!error)
@@ -127,8 +127,8 @@ run_mkfs(struct step *step)
     snprintf(slots, sizeof slots, "%lld", json_number(step->op.args, "slots"));
     const char *argv[20] = {
         "mkfs.botella", "--json",
-        "--label",      json_text(step->op.args, "label"),
-        "--zone",       json_text(step->op.args, "zone"),
+        "--label",      json_str(step->op.args, "label"),
+        "--zone",       json_str(step->op.args, "zone"),
         "--slots",      slots,
         "--profile",    profile ? profile : "safe",
         "--initiator",  step->initiator,
@@ -179,8 +179,8 @@ step_format(struct step *step)
 static const char *
 secret_path(const struct step *step, char to[PATH_MAX])
 {
-    return tree_path(to, "%s/chap-%s", json_text(step->op.args, "run_dir"),
-                     json_text(step->op.args, "uuid"));
+    return tree_path(to, "%s/chap-%s", json_str(step->op.args, "run_dir"),
+                     json_str(step->op.args, "uuid"));
 }
 
 static bool
@@ -218,7 +218,11 @@ finds_removal(struct step *step)
         return false;
     (void)!vmfs_ctl_cluster_record(vol, NULL, &found);
     (void)vmfs_unmount(vol);
-    snprintf(key, sizeof key, "\nremoved.%s", json_text(step->op.args, "host_uuid"));
+
+    const char *host_uuid = json_str(step->op.args, "host_uuid");
+    if (!*host_uuid) /* It would match the removal of any host. */
+        return false;
+    snprintf(key, sizeof key, "\nremoved.%s", host_uuid);
     return strstr(json_str(json_object_get(found, "record"), "roster"), key) &&
            !json_object_update(step->op.result, found);
 }
@@ -228,7 +232,7 @@ step_mount(struct step *step)
 {
     const json_t *args = step->op.args;
     const char *secret = rpc_args_text(args, "chap"), *watchdog = rpc_args_text(args, "watchdog");
-    const char *dir = json_text(args, "mount_point");
+    const char *dir = json_str(args, "mount_point");
     bool is_named = rpc_args_text(args, "initiator"), failed;
     char path[PATH_MAX] = "";
     if (!step_locate(step) || !check_volume(step) || !check_mount_point(step, "error"))
@@ -243,8 +247,8 @@ step_mount(struct step *step)
         return step_error(step, "cannot create %s: %s", *path ? path : dir, bot_strerror(error));
     json_auto_t *options =
         json_sprintf("rejoin,host=%s,hostid=%s,zone=%s,run-dir=%s%s%s%s%s%s%s%s",
-                     json_text(args, "host"), json_text(args, "host_uuid"), json_text(args, "zone"),
-                     json_text(args, "run_dir"), is_named ? ",initiator=" : "",
+                     json_str(args, "host"), json_str(args, "host_uuid"), json_str(args, "zone"),
+                     json_str(args, "run_dir"), is_named ? ",initiator=" : "",
                      is_named ? step->initiator : "", secret ? ",secret-file=" : "", path,
                      watchdog ? ",watchdog=" : "", watchdog ? watchdog : "",
                      json_says(args, "trust_fua", "yes") ? ",trust-fua" : "");
@@ -293,7 +297,7 @@ step_reconnect(struct step *step)
 bool
 step_release(struct step *step)
 {
-    const char *dir = json_text(step->op.args, "mount_point");
+    const char *dir = json_str(step->op.args, "mount_point");
     char path[PATH_MAX];
     if (umount2(dir, UMOUNT_NOFOLLOW))
         return step_error(step, "cannot unmount %s: %m", dir);
@@ -364,7 +368,7 @@ step_unlist(struct step *step)
     for (size_t at = 0, length; at < old_size; at += length) {
         const char *end = memchr(old + at, '\n', old_size - at);
         length = end ? (size_t)(end + 1 - old) - at : old_size - at;
-        if (lists(old + at, length, dir ? dir : json_text(step->op.args, "mount_point")))
+        if (lists(old + at, length, dir ? dir : json_str(step->op.args, "mount_point")))
             (void)fputs("# retired: ", to);
         (void)fwrite(old + at, 1, length, to);
     }

@@ -83,7 +83,7 @@ each(struct walk *walk, const char *folder, tree_visitor *visit)
 static bool
 is_the_lun(struct step *step, const char *name)
 {
-    const char *id = json_text(step->op.args, "id");
+    const char *id = json_str(step->op.args, "id");
     if (strncasecmp(name, "naa.", 4) == 0)
         return strncmp(id, "03", 2) == 0 && strcasecmp(name + 4, id + 2) == 0;
     if (!strchr(name, '/') && id[0] == '0' && strcasecmp(name, id + 1) == 0)
@@ -92,7 +92,7 @@ is_the_lun(struct step *step, const char *name)
     const char *source = strchr(name, '/') ? name
                                            : tree_path(path, "/dev/disk/by-id/scsi-%s", name);
     if (step_open(step, source) == 0)
-        return strcasecmp(step->id, id) == 0;
+        return *id && strcasecmp(step->id, id) == 0; /* A LUN may have no identity. */
     return json_says(step->op.args, "source", name);
 }
 
