@@ -59,7 +59,8 @@ accounts_of_token(const struct agent *agent, const json_t *token)
 json_t *
 accounts_of_session(const struct agent *agent, const json_t *identity)
 {
-    const char *user = json_text(identity, "user");
+    /* The account is stored, with "-" for a missing name. */
+    const char *user = text_or_dash(json_str(identity, "user"));
     if (json_object_get(identity, "account"))
         return json_deep_copy(json_object_get(identity, "account"));
     if (!json_says(identity, "kind", "directory"))
@@ -71,7 +72,7 @@ accounts_of_session(const struct agent *agent, const json_t *identity)
 static const char *
 user_of(const json_t *account, char to[ACCESS_GROUP_SIZE])
 {
-    snprintf(to, ACCESS_GROUP_SIZE, "user:%s", json_text(account, "user"));
+    snprintf(to, ACCESS_GROUP_SIZE, "user:%s", json_str(account, "user"));
     return to;
 }
 
@@ -98,7 +99,8 @@ static const char *
 key_of(const struct agent *agent, const json_t *account, char to[ACCESS_GROUP_SIZE])
 {
     const char *key = key_of_name(agent, user_of(account, to));
-    const char *user = json_text(account, "user");
+    /* A query for PAM has "-" for a missing name. */
+    const char *user = text_or_dash(json_str(account, "user"));
 
     if (key && json_object_get(account, "by_name"))
         return key;
@@ -185,7 +187,7 @@ verdict_on(const struct agent *agent, const json_t *account, const json_t *answe
     if (key || !is_here(agent, account))
         return rpc_args_text(json_object_get(answers, key), "closed");
 
-    switch (local_account_state(json_text(account, "user"))) {
+    switch (local_account_state(json_str(account, "user"))) {
     case LOCAL_ACCOUNT_MISSING:
         return json_object_get(account, "has_password") ? "removed" : NULL;
     case LOCAL_ACCOUNT_EXPIRED:
@@ -215,7 +217,7 @@ is_unchecked(struct agent *agent, const json_t *token, const json_t *answers)
 
     /* It may never have had a password. */
     return !json_object_get(account, "has_password") &&
-           local_account_state(json_text(account, "user")) == LOCAL_ACCOUNT_LOCKED;
+           local_account_state(json_str(account, "user")) == LOCAL_ACCOUNT_LOCKED;
 }
 
 static unsigned

@@ -50,7 +50,7 @@ authorize_identify(struct call *call, struct agent *agent, const struct sessions
     viewer_init(&call->viewer, agent, identity, is_root);
     /* The name must not be empty: that marks a peer whose caller has not been identified. */
     if (identity)
-        snprintf(caller->user, sizeof caller->user, "%s", json_text(identity, "user"));
+        snprintf(caller->user, sizeof caller->user, "%s", text_or_dash(json_str(identity, "user")));
 
     /* As under sudo, an administrator acts as root under their own name.  Hosts of every version
      * accept that, and so does a task that is resumed. */
@@ -146,7 +146,7 @@ new_names(const struct call *call)
     json_t *names = json_object();
 
     for (unsigned i = 0; check && (i == 0 || i < json_integer_value(count)); i++)
-        if (!series_name(json_text(call->args, check->param), numbered, from + i, name, why,
+        if (!series_name(json_str(call->args, check->param), numbered, from + i, name, why,
                          sizeof why))
             json_object_set_new(names, name, json_true());
     return names;

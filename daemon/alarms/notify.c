@@ -124,10 +124,11 @@ send_syslog(struct delivery *delivery)
     openlog(SYSLOG_NAME, 0, LOG_DAEMON);
     json_array_foreach(delivery->notices, i, notice) {
         int level = level_of(notice);
+        /* In a syslog header, "-" stands for a missing field. */
         int size = snprintf(message, sizeof message,
                             "<%d>1 %s %.63s " SYSLOG_NAME " - %.32s - %s\n", LOG_DAEMON | level,
-                            date_of(notice, date), delivery->host, json_text(notice, "id"),
-                            line_of(notice, line));
+                            date_of(notice, date), delivery->host,
+                            text_or_dash(json_str(notice, "id")), line_of(notice, line));
         if (remote && !url.tcp)
             size--; /* a datagram needs no line feed */
 
@@ -199,12 +200,14 @@ static int
 run_hook(struct delivery *delivery, json_t *notice)
 {
     json_t *input = json_copy(notice);
-    json_t *environment =
-        json_pack("{s:s, s:s*, s:s*, s:s, s:s, s:s}", "BOTELLA_CLUSTER", delivery->cluster,
-                  "BOTELLA_ALARM_KIND", rpc_args_text(notice, "kind"), "BOTELLA_ALARM_SEVERITY",
-                  rpc_args_text(notice, "severity"), "BOTELLA_ALARM_ID", json_text(notice, "id"),
-                  "BOTELLA_ALARM_STATE", json_text(notice, "state"), "BOTELLA_ALARM_TEXT",
-                  json_text(notice, "text"));
+    /* The hook gets "-" for a missing ID, state or text. */
+    json_t *environment = json_pack("{s:s, s:s*, s:s*, s:s, s:s, s:s}", "BOTELLA_CLUSTER",
+                                    delivery->cluster, "BOTELLA_ALARM_KIND",
+                                    rpc_args_text(notice, "kind"), "BOTELLA_ALARM_SEVERITY",
+                                    rpc_args_text(notice, "severity"), "BOTELLA_ALARM_ID",
+                                    text_or_dash(json_str(notice, "id")), "BOTELLA_ALARM_STATE",
+                                    text_or_dash(json_str(notice, "state")), "BOTELLA_ALARM_TEXT",
+                                    text_or_dash(json_str(notice, "text")));
     struct hook hook = { .program = json_str(delivery->settings, "hook"),
                          .environment = environment,
                          .input = input,
@@ -252,10 +255,11 @@ deliver(struct op *op, const char *call)
     (void)call;
     const json_t *input = op->args;
     const char *channel = json_str(input, "channel");
+    /* The recipients get "-" for a missing cluster or host. */
     struct delivery delivery = { .settings = json_object_get(input, "settings"),
                                  .notices = json_object_get(input, "notices"),
-                                 .cluster = json_text(input, "cluster"),
-                                 .host = json_text(input, "host"),
+                                 .cluster = text_or_dash(json_str(input, "cluster")),
+                                 .host = text_or_dash(json_str(input, "host")),
                                  .sent = json_array(),
                                  .mail.deferred = json_array() };
 

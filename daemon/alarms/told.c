@@ -118,7 +118,9 @@ raise_alarm(json_t *state, const char *id, const json_t *alarm, size_t *used)
         return true;
     }
 
-    entry = json_pack("{s:s, s:O, s:O*, s:I, s:i, s:i}", "text", json_text(alarm, "text"), "hosts",
+    /* A missing text is stored as "-". */
+    entry = json_pack("{s:s, s:O, s:O*, s:I, s:i, s:i}", "text",
+                      text_or_dash(json_str(alarm, "text")), "hosts",
                       json_object_get(alarm, "hosts"), "host", json_object_get(alarm, "host"),
                       "raised_ms", json_number(alarm, "since_ms"), "raised", 0, "cleared", 0);
     link_entry(entry, id, alarm);
@@ -187,10 +189,11 @@ told_step(json_t *state, const struct told_input *input)
 static json_t *
 notice_of(const char *id, const json_t *entry, const char *state, const char *time_key)
 {
+    /* A missing text is sent as "-", which told_confirm() expects. */
     return alarm_annotate(
         json_pack("{s:s, s:s, s:s, s:O?, s:I, s:s*}", "id", id, "state", state, "text",
-                  json_text(entry, "text"), "hosts", json_object_get(entry, "hosts"), "time_ms",
-                  json_number(entry, time_key), "kind", rpc_args_text(entry, "kind")));
+                  text_or_dash(json_str(entry, "text")), "hosts", json_object_get(entry, "hosts"),
+                  "time_ms", json_number(entry, time_key), "kind", rpc_args_text(entry, "kind")));
 }
 
 json_t *
@@ -214,7 +217,7 @@ told_confirm(json_t *state, unsigned channel, const json_t *notice)
 {
     json_t *entry = json_object_get(state, json_str(notice, "id"));
     /* The text that was shown differs if the alarm has got worse while the notice was sent. */
-    bool is_current = json_says(notice, "text", json_text(entry, "text"));
+    bool is_current = json_says(notice, "text", text_or_dash(json_str(entry, "text")));
 
     if (json_says(notice, "state", "raised"))
         set_bits(entry, "raised", bits(entry, "raised") | (is_current ? channel : 0));

@@ -2,8 +2,8 @@
 /* backup.disk: the snapshots that backups keep of a disk on another volume than its guest's. */
 #include "daemon/backup/backup_worker.h"
 
+#include "base/json_member.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/time_limit.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/files/guest_snapshot.h"
@@ -44,7 +44,7 @@ backup_disk_handle(struct rpc_request *request, json_t *args, void *data)
     const char *call = find_call(json_str(args, "action"));
     const char *path = json_str(args, "path");
     const char *snapshot = rpc_args_text(args, "snapshot");
-    const char *name = json_text(args, "disk_volume");
+    const char *name = json_str(args, "disk_volume");
     struct volume *volume = agent->volumes ? volumes_find(agent->volumes, name) : NULL;
 
     bool is_disk = strncmp(path, GUEST_DISKS_FOLDER "/", sizeof GUEST_DISKS_FOLDER) == 0 &&

@@ -11,10 +11,10 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/runner.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "base/writer.h"
 
@@ -135,7 +135,7 @@ check_volume(struct run *run, void *arg)
 {
     const struct scan *scan = arg;
     struct volumes *volumes = scan->undo->agent->volumes;
-    const char *uuid = json_text(scan->record, "volume");
+    const char *uuid = json_str(scan->record, "volume");
     const struct volume *volume = volumes ? volumes_find(volumes, uuid) : NULL;
     (void)run;
     return volume && !volume->lost ? 0 : -EAGAIN;

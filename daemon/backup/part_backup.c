@@ -2,8 +2,8 @@
 /* The part of botellad for backup and restore.  The work is done by botella-backup processes. */
 #include "daemon/parts.h"
 
+#include "base/json_member.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "daemon/backup/backup_worker.h"
 #include "daemon/inventory/inventory.h"
 
@@ -39,8 +39,8 @@ observe(struct agent *agent, const json_t *args, json_t *progress)
 
     if (!restored)
         return;
-    inventory_refresh(agent->inventory, json_text(restored, "volume_uuid"),
-                      json_text(restored, "guest"));
+    inventory_refresh(agent->inventory, json_str(restored, "volume_uuid"),
+                      json_str(restored, "guest"));
     agent_event(agent, EVENT_GUEST_RESTORED, json_copy(restored));
 }
 

@@ -115,7 +115,8 @@ on_progress(void *data, json_t *progress)
     struct rpc_request *opener = view->opener;
     json_t *opened = json_object_get(progress, "opened");
     const char *snapshot = rpc_args_text(view->args, "snapshot");
-    const char *guest = json_text(view->args, "guest");
+    /* The caller receives the handle and sends it back, with "-" for a missing part. */
+    const char *guest = text_or_dash(json_str(view->args, "guest"));
     char unique[2 * ID_BYTES + 1];
 
     if (opener && !opened)
@@ -127,12 +128,13 @@ on_progress(void *data, json_t *progress)
         return;
     }
 
-    view->handle = json_pack("{s:s*, s:s*, s:s, s:o}", "guest", snapshot ? guest : NULL, "volume",
-                             snapshot ? json_text(view->args, "volume") : NULL, "host",
-                             view->files->agent->host.name, "view",
-                             json_sprintf("%s@%s:%s", guest,
-                                          snapshot ? snapshot : json_text(opened, "point"),
-                                          unique));
+    view->handle =
+        json_pack("{s:s*, s:s*, s:s, s:o}", "guest", snapshot ? guest : NULL, "volume",
+                  snapshot ? text_or_dash(json_str(view->args, "volume")) : NULL, "host",
+                  view->files->agent->host.name, "view",
+                  json_sprintf("%s@%s:%s", guest,
+                               snapshot ? snapshot : text_or_dash(json_str(opened, "point")),
+                               unique));
     json_t *result = json_pack("{s:O, s:s*}", "handle", view->handle, "snapshot", snapshot);
     json_object_update(result, opened);
 

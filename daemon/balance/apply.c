@@ -306,7 +306,7 @@ void
 apply_on_call(struct rpc_request *request, json_t *args, void *data)
 {
     struct balancer *balancer = data;
-    const char *zone = json_text(args, "zone");
+    const char *zone = json_str(args, "zone");
     if (!zones_check_name(balancer->agent, request, zone))
         return;
 

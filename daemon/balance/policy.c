@@ -64,7 +64,7 @@ void
 policy_on_set(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = ((struct balancer *)data)->agent;
-    const char *zone = json_text(args, "zone");
+    const char *zone = json_str(args, "zone");
     const char *window = rpc_args_text(args, "window");
     int mode = parse_mode(json_str(args, "mode"));
     uint64_t window_ms = policy_window_ms(agent, zone);

@@ -295,7 +295,7 @@ authorize_definition(struct work *work, const struct bin_entry *entry)
 static int
 undelete(struct work *work, const json_t *listed, const char *name, struct bin_entry *entry)
 {
-    int error = check_namesakes(work, name, json_text(listed, "volume"));
+    int error = check_namesakes(work, name, json_str(listed, "volume"));
     if (error)
         return error;
     error = lock_entry(work, listed, entry);
@@ -325,8 +325,9 @@ bin_call_undelete(struct work *work)
 
     const json_t *newest = json_array_get(found, json_array_size(found) - 1);
     const char *volume = json_text(newest, "volume");
+    /* A missing name becomes "-": an empty one would equal a missing "as" in the record. */
     if (!name)
-        name = json_text(newest, "guest");
+        name = text_or_dash(json_str(newest, "guest"));
     error = undelete(work, newest, name, &entry);
     if (error)
         return op_reword(&work->op, error, "cannot undelete %s: %s",
@@ -438,7 +439,7 @@ parse_retention(const char *text, uint64_t *ret_seconds)
 int
 bin_call_retention(struct work *work)
 {
-    const char *text = json_text(work->op.args, "time");
+    const char *text = json_str(work->op.args, "time");
     uint64_t seconds;
     if (parse_retention(text, &seconds))
         return op_reword(&work->op, -EINVAL,

@@ -61,7 +61,7 @@ bin_survey(const struct agent *agent)
     size_t i;
 
     json_array_foreach(all, i, volume) {
-        const char *uuid = json_text(volume, "uuid");
+        const char *uuid = json_str(volume, "uuid");
         json_object_set(labels, uuid, json_object_get(volume, "label"));
         if (!agent->volumes || !volume_is(volumes_find(agent->volumes, uuid), VOLUME_RESPONDING))
             json_array_append_new(unseen, json_deep_copy(volume));
@@ -148,7 +148,7 @@ on_swept(void *arg, const struct rpc_answer *outcome)
 
     json_array_foreach(swept->news, i, entry) {
         if (json_says(entry, "reason", "interrupted"))
-            inventory_refresh(swept->agent->inventory, swept->uuid, json_text(entry, "guest"));
+            inventory_refresh(swept->agent->inventory, swept->uuid, json_str(entry, "guest"));
         bin_tell(swept->agent, swept->uuid, entry, json_str(entry, "reason"));
     }
     json_array_clear(swept->news);

@@ -59,7 +59,8 @@ read_saved(void *data)
 
     /* Rights are needed only for what a rollback or clone would bring back. */
     const char *conf = rpc_args_text(saved, "conf");
-    const char *present = json_text(reading->result, "text");
+    /* A missing or empty definition becomes "-", which does not parse. */
+    const char *present = text_or_dash(json_str(reading->result, "text"));
     CLEANUP_FREE char *merged = NULL;
     CLEANUP_ARRIVAL struct site_arrival point = { 0 };
     struct target_error why;
@@ -88,10 +89,10 @@ submit(struct reading *reading, const char *snapshot)
     if (!reading->result)
         return -ENOMEM;
 
-    /* json_text() keeps a missing name from leading to the folder vms/ itself. */
+    /* guest.edit has accepted the name, so the path is in the folder of a guest. */
     snprintf(reading->path, sizeof reading->path,
              "%s/vms/%.64s/" GUEST_SNAPSHOT_PREFIX "%.64s.json", volume->mount_point,
-             json_text(reading->args, "guest"), snapshot);
+             json_str(reading->args, "guest"), snapshot);
     reading->pairings = sites_copy_pairings(agent);
 
     int error = *reading->worker ? 0 : worker_open(agent->loop, reading->worker);
@@ -138,7 +139,7 @@ definition_read(struct agent *agent, struct worker **worker, const json_t *args,
         .callback = *callback,
     };
     rpc_verbs_call(agent->verbs, "guest.edit",
-                   json_pack("{s:s, s:s*, s:b}", "guest", json_text(args, "guest"), "volume",
+                   json_pack("{s:s, s:s*, s:b}", "guest", json_str(args, "guest"), "volume",
                              rpc_args_text(args, "volume"), "dry_run", true),
                    caller, &(struct rpc_callback){ .done = on_present, .data = reading }, NULL);
 }

@@ -601,8 +601,10 @@ resume(void *arg, struct task *task, const struct api_verb *verb, json_t *args,
 
     if (verb->object == API_OBJECT_GUEST) {
         /* A missing name becomes "-", because an empty one would mean that there is no guest. */
-        snprintf(call->route.guest, sizeof call->route.guest, "%s", json_text(args, "guest"));
-        snprintf(call->route.volume, sizeof call->route.volume, "%s", json_text(args, "volume"));
+        snprintf(call->route.guest, sizeof call->route.guest, "%s",
+                 text_or_dash(json_str(args, "guest")));
+        snprintf(call->route.volume, sizeof call->route.volume, "%s",
+                 text_or_dash(json_str(args, "volume")));
     }
 
     run_handler(call, true);

@@ -5,8 +5,8 @@
  */
 #include "daemon/dispatch/private.h"
 
+#include "base/json_member.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "daemon/inventory/inventory.h"
 
 #include <string.h>
@@ -92,7 +92,7 @@ static bool
 sees_image(const struct filter *filter, json_t *image)
 {
     char uuid[37], why[200];
-    if (inventory_find_volume(filter->table, json_text(image, "volume"), uuid, why, sizeof why))
+    if (inventory_find_volume(filter->table, json_str(image, "volume"), uuid, why, sizeof why))
         return false;
 
     keep_if(filter, json_object_get(image, "used_by"), sees_named_guest);

@@ -496,7 +496,7 @@ route_find(struct agent *agent, const struct api_verb *verb, json_t *args, unsig
     else if (verb->route == API_ROUTE_VOLUME)
         route_volume(routing);
     else if (verb->route == API_ROUTE_HOST && rpc_args_text(args, "host"))
-        route_host(routing, json_text(args, "host"));
+        route_host(routing, json_str(args, "host"));
     else if (verb->route == API_ROUTE_TASK)
         route_task(routing);
     else

@@ -78,8 +78,9 @@ complete_guest(struct agent *agent, struct call *call)
     if (relayed) { /* these are relative to the host that the user has asked */
         json_t *record = json_object_get(result, "record");
         copy_keys(result, view, relative, ARRAY_SIZE(relative));
+        /* An unknown mount point is reported as "-", and not as the root. */
         json_object_set_new(result, "directory",
-                            json_sprintf("%s/vms/%s", json_text(view, "volume"),
+                            json_sprintf("%s/vms/%s", text_or_dash(json_str(view, "volume")),
                                          call->route.guest));
         if (json_object_get(record, "ours"))
             json_object_set(record, "ours", json_object_get(view, "held"));

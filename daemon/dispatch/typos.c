@@ -7,8 +7,8 @@
  */
 #include "daemon/dispatch/private.h"
 
+#include "base/json_member.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "daemon/access/groups.h"
 #include "daemon/dispatch/conf_args.h"
@@ -176,9 +176,11 @@ static void
 check_bridge(const struct review *review, const json_t *args)
 {
     const char *bridge = rpc_args_text(args, "bridge");
-    if (bridge)
-        add(review,
-            bridges_warn_of_bridge(review->agent, json_text(review->call->result, "zone"), bridge));
+    const char *zone = json_str(review->call->result, "zone");
+
+    /* An empty zone would select all hosts. */
+    if (bridge && *zone)
+        add(review, bridges_warn_of_bridge(review->agent, zone, bridge));
 }
 
 static void

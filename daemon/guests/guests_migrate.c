@@ -55,7 +55,7 @@ new_move(struct guests *guests, struct rpc_request *request, const json_t *args)
 
     *move = (struct move){ .next = guests->moves, .guests = guests, .request = request };
     snprintf(move->guest, sizeof move->guest, "%s", json_str(args, "guest"));
-    snprintf(move->volume, sizeof move->volume, "%s", json_text(args, "volume"));
+    snprintf(move->volume, sizeof move->volume, "%s", json_str(args, "volume"));
     snprintf(move->to, sizeof move->to, "%s", json_str(args, "to"));
     guests->moves = move;
     return move;

@@ -136,7 +136,7 @@ find_guest(const struct history *history, const struct rpc_request *request, con
 {
     const struct inventory_table *table = inventory_table(history->agent->inventory);
     const char *volume = rpc_args_text(args, "volume");
-    const char *name = json_text(args, "guest");
+    const char *name = json_str(args, "guest");
     char uuid[37];
 
     if (volume) {

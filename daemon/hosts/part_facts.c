@@ -73,7 +73,7 @@ add_multipath(json_t *paths, const struct multipath *map)
 static void
 survey_lun(json_t *lun)
 {
-    const char *source = json_text(lun, "source"); /* it may be shown as the only path */
+    const char *source = json_str(lun, "source");
     const char *transport;
     json_t *paths = json_array();
     json_auto_t *status = NULL;
@@ -97,7 +97,7 @@ survey_lun(json_t *lun)
         add_multipath(paths, &map);
     } else {
         transport = is_device ? "block" : "file";
-        json_array_append_new(paths, path_item(source, state_of(status, 0)));
+        json_array_append_new(paths, path_item(text_or_dash(source), state_of(status, 0)));
     }
 
     json_object_set_new(lun, "transport", json_string(transport));

@@ -71,7 +71,8 @@ list_zones(struct agent *agent)
 
     /* Volumes without a zone are listed under the zone "-". */
     json_array_foreach(volumes, n, volume)
-        add_to_zone(zones, json_text(volume, "zone"), "volumes", json_text(volume, "label"));
+        add_to_zone(zones, text_or_dash(json_str(volume, "zone")), "volumes",
+                    json_text(volume, "label"));
     json_decref(volumes);
 
     for (n = 0; n < json_array_size(zones); n++) {
@@ -119,7 +120,8 @@ on_zone_list(struct rpc_request *request, json_t *args, void *agent)
 static void
 on_zone_show(struct rpc_request *request, json_t *args, void *agent)
 {
-    const char *name = json_text(args, "zone");
+    /* An empty name selects "-", under which list_zones() puts the volumes without a zone. */
+    const char *name = text_or_dash(json_str(args, "zone"));
     json_t *zones = list_zones(agent);
     json_t *zone = json_find(zones, "name", name);
     if (zone)

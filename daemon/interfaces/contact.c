@@ -25,7 +25,7 @@ resolve(const json_t *witness, int flags)
     struct addrinfo *found = NULL;
     char port[24];
     snprintf(port, sizeof port, "%lld", json_number(witness, "port"));
-    return getaddrinfo(json_text(witness, "address"), port, &hints, &found) ? NULL : found;
+    return getaddrinfo(json_str(witness, "address"), port, &hints, &found) ? NULL : found;
 }
 
 static int

@@ -3,10 +3,10 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/process.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "daemon/interfaces/stanzas.h"
 #include "hypervisor/net/links.h"
 
@@ -316,7 +316,7 @@ int
 ifupdown_revert(const json_t *steps, char why[INTERFACE_WHY_SIZE])
 {
     const json_t *down = json_object_get(steps, "down"), *up = json_object_get(steps, "up");
-    const char *name = json_text(steps, "name");
+    const char *name = json_str(steps, "name");
     const char *delete[] = { IP, "link", "del", "dev", name, NULL };
 
     if (json_object_get(steps, "undo")) {

@@ -230,7 +230,7 @@ change_done(void *arg, const struct rpc_answer *outcome)
     struct interfaces *self = arg;
     struct rpc_request *request = self->request;
     json_auto_t *args = self->args;
-    const char *name = json_text(args, "name");
+    const char *name = json_str(args, "name");
 
     self->run = NULL;
     self->request = NULL;
@@ -336,7 +336,7 @@ static void
 on_confirm(struct rpc_request *request, json_t *args, void *data)
 {
     struct interfaces *self = data;
-    const char *name = json_text(args, "name");
+    const char *name = json_str(args, "name");
     if (!self->unconfirmed || !json_says(self->args, "name", name)) {
         rpc_request_error(request, BOT_EREFUSED,
                           "no change of %.64s on host %s is waiting for confirmation; see botella "

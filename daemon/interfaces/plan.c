@@ -625,7 +625,7 @@ int
 interface_plan_remove(const struct interface_host *host, const json_t *args,
                       struct interface_plan *plan)
 {
-    const char *name = json_text(args, "name");
+    const char *name = json_str(args, "name");
     char kind[STANZA_WORD_SIZE], source[STANZA_WORD_SIZE];
     *plan = (struct interface_plan){ 0 };
     if (!interface_name_is_good(name) ||
@@ -706,7 +706,7 @@ interface_plan_is_met(const json_t *steps, const json_t *links, char why[INTERFA
 bool
 interface_plan_is_undone(const json_t *steps, const json_t *links, char why[INTERFACE_WHY_SIZE])
 {
-    const char *name = json_text(steps, "name");
+    const char *name = json_str(steps, "name");
     bool adds = json_flag(steps, "adds");
     bool exists = json_object_get(links, name);
     snprintf(why, INTERFACE_WHY_SIZE, "%s %s", name, adds ? "still exists" : "did not come back");

@@ -144,7 +144,7 @@ int
 interface_plan_set(const struct interface_host *host, const json_t *args,
                    struct interface_plan *plan)
 {
-    const char *name = json_text(args, "name");
+    const char *name = json_str(args, "name");
     const json_t *link = json_object_get(host->links, name);
     char kind[STANZA_WORD_SIZE];
     struct interface_wish old, new;

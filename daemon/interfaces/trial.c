@@ -314,9 +314,12 @@ recover(struct trial *trial)
 static int
 serve(struct trial *trial, const char *verb, json_t **ret_result)
 {
-    const char *folder = json_text(trial->op.args, "folder");
+    const char *folder = json_str(trial->op.args, "folder");
     bool recovers = strcmp(verb, "recover") == 0;
     char path[PATH_MAX];
+    if (!*folder) /* the files would be in the root directory */
+        return op_fail(&trial->op, -ENOENT, "no folder is given for the lock");
+
     snprintf(trial->journal, sizeof trial->journal, "%s/" TRIAL_JOURNAL, folder);
     snprintf(path, sizeof path, "%s/" TRIAL_LOCK, folder);
 

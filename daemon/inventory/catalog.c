@@ -2,9 +2,9 @@
 /* Keeps and stores the catalog. */
 #include "daemon/inventory/catalog.h"
 
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "base/volume_name.h"
 #include "base/writer.h"
@@ -304,7 +304,7 @@ on_forget(struct rpc_request *request, json_t *args, void *data)
 {
     struct inventory *inventory = data;
     json_auto_t *volumes = catalog_volumes(inventory);
-    const char *name = json_text(args, "name");
+    const char *name = json_str(args, "name");
     const char *found = NULL; /* the UUID of a match that is not mounted */
     const char *other = NULL; /* that of another such match */
     const char *user = NULL;  /* a host that has mounted a match */

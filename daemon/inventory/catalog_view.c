@@ -70,10 +70,11 @@ static json_t *
 add_guest(struct viewing *it, const char *volume, const char *name, json_t *unread)
 {
     const json_t *last = remembered(it, volume, name);
+    /* The label is part of the stored place of a guest; see select_place(). */
     json_t *guest = json_pack("{s:s, s:s*, s:s, s:s, s:o*}", "name", name, "tags",
                               rpc_args_text(last, "tags"), "volume_uuid", volume, "volume_label",
-                              json_text(json_object_get(it->volumes, volume), "label"), "unread",
-                              unread);
+                              text_or_dash(json_str(json_object_get(it->volumes, volume), "label")),
+                              "unread", unread);
     set_uuid(guest, rpc_args_text(last, "uuid"));
     return json_array_append_new(it->guests, guest) ? NULL : guest;
 }

@@ -411,6 +411,12 @@ static void
 on_points(struct rpc_request *request, json_t *args, void *data)
 {
     struct jobs *jobs = data;
+    const char *from = json_str(args, "from");
+    if (!*from) { /* it would match the target "/" */
+        rpc_request_result(request, NULL);
+        return;
+    }
+
     json_auto_t *names = ledger_names(&jobs->ledger);
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
@@ -418,8 +424,7 @@ on_points(struct rpc_request *request, json_t *args, void *data)
             targets_resolve_job(jobs->agent,
                                 json_object_get(ledger_job(&jobs->ledger, name), "settings"));
         json_auto_t *good = ledger_good(&jobs->ledger, name);
-        json_auto_t *news = damage_news(settings, good, json_text(args, "from"),
-                                        json_object_get(args, "points"),
+        json_auto_t *news = damage_news(settings, good, from, json_object_get(args, "points"),
                                         json_flag(args, "verified"));
 
         if (!json_object_size(news))

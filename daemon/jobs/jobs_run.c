@@ -148,10 +148,11 @@ done_since(const struct jobs *jobs, const char *name, const json_t *failed)
     json_auto_t *good = ledger_good(&jobs->ledger, name);
     json_t *done = json_object(), *last;
     const char *uuid;
+    /* A missing place is passed on as "-", which is the place of no guest. */
     json_object_foreach(good, uuid, last)
         if (json_number(last, "ms") >= json_number(failed, "started_ms") &&
             !json_flag(last, "damaged"))
-            json_object_set_new(done, uuid, json_string(json_text(last, "place")));
+            json_object_set_new(done, uuid, json_string(text_or_dash(json_str(last, "place"))));
     return done;
 }
 
@@ -238,9 +239,9 @@ jobs_on_run(struct rpc_request *request, json_t *args, void *data)
     size_t i;
     json_array_foreach(runs, i, run) {
         if (run_is(run, "running"))
-            busy = json_text(run, "host");
+            busy = json_str(run, "host");
         if (json_number(run, "ok"))
-            previous = json_text(run, "session");
+            previous = json_str(run, "session");
     }
 
     json_t *session = job_next_session(json_object_get(job, "settings"), previous);

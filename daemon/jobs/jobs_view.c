@@ -327,7 +327,7 @@ add_away_alarm(json_t *alarms, const char *name, const json_t *job, const json_t
     json_array_foreach(away, i, guest) {
         if (json_flag(guest, "backed_up") || (site && !json_says(guest, "site", site)))
             continue;
-        site = json_text(guest, "site");
+        site = json_str(guest, "site");
         if (count++ < ALARM_NAMES_MAX)
             json_array_append(names, json_object_get(guest, "name"));
     }

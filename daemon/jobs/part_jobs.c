@@ -4,9 +4,9 @@
 #include "daemon/parts.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/writer.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/jobs/private.h"
@@ -99,7 +99,7 @@ source_collect(void *self, const char *to, uint64_t after, uint64_t *ret_until)
     size_t i;
 
     json_array_foreach(all, i, entry) {
-        const char *key = json_text(entry, "key");
+        const char *key = json_str(entry, "key");
         if (zones_reaches(jobs->agent, to, jobs_zone(job_of(jobs, key))))
             json_array_append(kept, entry);
         else if (!strchr(key, '/'))
@@ -118,7 +118,7 @@ source_apply(void *self, const char *from, json_t *changes, bool all)
     (void)all;
 
     json_array_foreach(changes, i, entry) {
-        const char *key = json_text(entry, "key");
+        const char *key = json_str(entry, "key");
         const json_t *job = job_of(jobs, key);
         /* Runs may arrive before their job; they count only if its "created_ms" matches. */
         if (zones_may_write_job(jobs->agent, from, key, job ? jobs_zone(job) : ""))

@@ -99,12 +99,14 @@ add_status(void *self, json_t *status)
     json_t *stuck = changes_stuck(self);
     json_t *move;
     size_t i;
+    /* Other hosts receive the subject, with "-" for a missing name. */
     json_array_foreach(stuck, i, move)
         alarm_raise(status,
                     rpc_args_text(move, "snapshot") ? ALARM_SNAPSHOT_UNFINISHED
                                                     : ALARM_MOVE_UNFINISHED,
                     subject_guest(rpc_args_text(move, "guest_uuid"),
-                                  rpc_args_text(move, "volume_uuid"), json_text(move, "guest")),
+                                  rpc_args_text(move, "volume_uuid"),
+                                  text_or_dash(json_str(move, "guest"))),
                     "why", json_text(move, "why"));
     json_decref(stuck);
 }

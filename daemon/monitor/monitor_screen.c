@@ -6,8 +6,8 @@
 #include "daemon/monitor/private.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/local/guests.h"
 #include "hypervisor/monitor/guest_screen.h"
@@ -130,8 +130,8 @@ fetch(struct monitor *monitor, struct rpc_request *request, const json_t *args)
 static void
 refuse_down(struct agent *agent, struct rpc_request *request, const json_t *args)
 {
-    const char *name = json_text(args, "guest");
-    if (inventory_table_find(inventory_table(agent->inventory), json_text(args, "volume"), name))
+    const char *name = json_str(args, "guest");
+    if (inventory_table_find(inventory_table(agent->inventory), json_str(args, "volume"), name))
         rpc_request_error(request, BOT_ENOTRUNNING, "guest %s is not running", name);
     else
         rpc_request_error(request, -ENOENT, "there is no guest %s", name);
@@ -141,7 +141,7 @@ void
 monitor_on_screenshot(struct rpc_request *request, json_t *args, void *data)
 {
     struct monitor *monitor = data;
-    const char *name = json_text(args, "guest");
+    const char *name = json_str(args, "guest");
     if (rpc_args_text(args, "image")) {
         fetch(monitor, request, args);
         return;

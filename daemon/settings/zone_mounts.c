@@ -28,7 +28,7 @@ zone_mounts_remove(struct agent *agent, const char *uuid)
     json_auto_t *entry = json_incref(zone_mounts_find(agent, uuid));
     if (!entry)
         return 0;
-    return settings_set(agent->settings, ZONE_MOUNTS_SECTION, json_text(entry, "label"), NULL);
+    return settings_set(agent->settings, ZONE_MOUNTS_SECTION, json_str(entry, "label"), NULL);
 }
 
 /* The length of --root in front of the configuration directory. */
@@ -53,11 +53,12 @@ zone_mounts_run(struct agent *agent, struct runner *runner, const char *step, js
     char dir[PATH_MAX];
 
     /* Without a label, the mount point is vmfs/-, and not vmfs/ itself. */
-    json_auto_t *input = json_pack("{s:s, s:s, s:s, s:s, s:s#, s:s, s:o}", "step", step, "host",
-                                   host->name, "host_uuid", host->uuid, "run_dir", host->run_dir,
-                                   "root", host->conf_dir, root_length(host), "mount_point",
-                                   zone_mounts_dir(agent, json_text(args, "label"), dir), "volumes",
-                                   volumes_encode(agent->volumes, VOLUME_RESPONDING));
+    json_auto_t *input =
+        json_pack("{s:s, s:s, s:s, s:s, s:s#, s:s, s:o}", "step", step, "host", host->name,
+                  "host_uuid", host->uuid, "run_dir", host->run_dir, "root", host->conf_dir,
+                  root_length(host), "mount_point",
+                  zone_mounts_dir(agent, text_or_dash(json_str(args, "label")), dir), "volumes",
+                  volumes_encode(agent->volumes, VOLUME_RESPONDING));
 
     const char *uuid = json_str(args, "uuid");
     const struct volume *mounted = agent->volumes && *uuid ? volumes_find(agent->volumes, uuid)

@@ -204,7 +204,7 @@ our_addresses(const struct agent *agent, const json_t *args, const char *zone,
         count++;
     }
 
-    const char *chosen = rpc_args_text(args, "addresses") ? json_text(args, "addresses") : text;
+    const char *chosen = rpc_args_text(args, "addresses") ? json_str(args, "addresses") : text;
     if (!site_addresses_parse(chosen, &parsed))
         return FAIL(-EINVAL, "addresses: expected 1 to 16 IP addresses, separated by commas");
     *ret_addresses = json_string(chosen);
@@ -350,7 +350,7 @@ static void
 on_pair(struct rpc_request *request, json_t *args, void *data)
 {
     struct sites *sites = data;
-    const char *site = json_text(args, "site");
+    const char *site = json_str(args, "site");
     json_auto_t *pairing = site_token_parse(json_str(args, "token"));
     json_auto_t *addresses = NULL;
     char why[WHY_SIZE];
@@ -597,7 +597,7 @@ static void
 on_change(struct rpc_request *request, json_t *args, void *data)
 {
     struct sites *sites = data;
-    const char *site = json_text(args, "site");
+    const char *site = json_str(args, "site");
     json_auto_t *result = NULL;
     char why[WHY_SIZE];
 
@@ -654,11 +654,11 @@ add_guest(struct sites *sites, json_t *args, char why[WHY_SIZE])
 
     if (rpc_args_text(args, "volume")) {
         int error = inventory_find_volume(inventory_table(sites->agent->inventory),
-                                          json_text(args, "volume"), volume, why, WHY_SIZE);
+                                          json_str(args, "volume"), volume, why, WHY_SIZE);
         if (error)
             return error;
     }
-    int error = find_guest(sites, json_object_get(args, "pairing"), json_text(args, "guest"),
+    int error = find_guest(sites, json_object_get(args, "pairing"), json_str(args, "guest"),
                            *volume ? volume : NULL, &entry, why);
     if (error)
         return error;
@@ -677,7 +677,7 @@ static void
 on_work(struct rpc_request *request, json_t *given, void *data)
 {
     struct sites *sites = data;
-    const char *site = json_text(given, "site"), *call = rpc_request_verb(request);
+    const char *site = json_str(given, "site"), *call = rpc_request_verb(request);
     json_auto_t *args = json_copy(given);
     char why[WHY_SIZE];
     json_t *stored;

@@ -2,8 +2,8 @@
 /* site.member: the calls on its volumes that a group's cycle needs from the host of a guest. */
 #include "daemon/sites/private.h"
 
+#include "base/json_member.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/time_limit.h"
 
 #include <errno.h>
@@ -39,7 +39,7 @@ members_handle(struct rpc_request *request, json_t *args, void *data)
     };
     const struct agent *agent = ((const struct sites *)data)->agent;
     const char *key = rpc_args_text(args, "disk_volume") ? "disk_volume" : "volume";
-    const char *name = json_text(args, key);
+    const char *name = json_str(args, key);
     struct volume *volume = agent->volumes ? volumes_find(agent->volumes, name) : NULL;
 
     const char *call = NULL;

@@ -71,7 +71,7 @@ tell(struct agent *agent, json_t *progress, const char *key, enum event_kind kin
     if (!values)
         return;
 
-    inventory_refresh(agent->inventory, json_text(values, "volume"), json_text(values, "guest"));
+    inventory_refresh(agent->inventory, json_str(values, "volume"), json_str(values, "guest"));
     agent_event(agent, kind, json_deep_copy(values));
     json_object_set_new(progress, "text", json_sprintf("%s: %s", json_text(values, "guest"), key));
     json_object_del(progress, key);

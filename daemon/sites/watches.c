@@ -238,8 +238,10 @@ alarm_late(const char *site, const json_t *watch, json_t *status)
         if (i < NAMES_MAX)
             json_array_append(names, json_object_get(item, "guest"));
     size_t more = json_array_size(late) - json_array_size(names);
-    alarm_raise(status, ALARM_SITE_REPLICA_LATE, subject_volume(json_text(watch, "volume")), "site",
-                site, "guests", names, "more", more);
+    /* Other hosts receive the subject, with "-" for a missing volume. */
+    alarm_raise(status, ALARM_SITE_REPLICA_LATE,
+                subject_volume(text_or_dash(json_str(watch, "volume"))), "site", site, "guests",
+                names, "more", more);
 }
 
 void
@@ -250,10 +252,11 @@ watches_add_alarms(const struct sites *sites, json_t *status)
     json_object_foreach(sites->watches, site, watch) {
         if (json_array_size(json_object_get(watch, "late")))
             alarm_late(site, watch, status);
+        /* Other hosts receive the subject, with "-" for what is missing. */
         json_object_foreach(json_object_get(watch, "superseded"), uuid, guest)
             alarm_raise(status, ALARM_SITE_SUPERSEDED,
-                        subject_guest(uuid, json_text(guest, "volume_uuid"),
-                                      json_text(guest, "guest")),
+                        subject_guest(uuid, text_or_dash(json_str(guest, "volume_uuid")),
+                                      text_or_dash(json_str(guest, "guest"))),
                         "site", site, "why", json_text(guest, "why"));
     }
 }

@@ -461,9 +461,10 @@ raise_twin(struct round *round, const struct inventory_entry *entry)
     json_t *subjects = json_pack("[oo]",
                                  subject_guest(entry->guest.uuid, entry->volume, entry->name),
                                  subject_guest(entry->guest.uuid, twin.volume, twin.name));
+    /* The first label is hashed into the ID of the alarm. */
     alarm_raise(round->status, ALARM_GUEST_TWIN, subjects, "first", entry->name, "first_volume",
-                json_text(volume, "label"), "second", twin.name, "second_volume", twin.label,
-                "which", twin.host);
+                text_or_dash(json_str(volume, "label")), "second", twin.name, "second_volume",
+                twin.label, "which", twin.host);
     return true;
 }
 
@@ -573,8 +574,9 @@ struct point {
 static struct named_guest
 decode_guest(const json_t *json, const char *volume_key)
 {
+    /* The name goes into the subject of an alarm, which has "-" for a missing one. */
     return (struct named_guest){
-        .name = json_text(json, "guest"),
+        .name = text_or_dash(json_str(json, "guest")),
         .uuid = rpc_args_text(json, "uuid"),
         .volume = rpc_args_text(json, volume_key),
     };

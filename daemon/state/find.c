@@ -107,8 +107,8 @@ ambiguous(const struct inventory_table *table, const char *name,
 
     json_auto_t *one = inventory_view(table, found[0]);
     json_auto_t *other = inventory_view(table, found[1]);
-    const char *first = json_text(one, "volume_label");
-    const char *second = json_text(other, "volume_label");
+    const char *first = json_str(one, "volume_label");
+    const char *second = json_str(other, "volume_label");
 
     /* Equal labels would not help the user to choose. */
     if (strcmp(first, second) == 0) {
@@ -116,7 +116,7 @@ ambiguous(const struct inventory_table *table, const char *name,
         second = found[1]->volume;
     }
     snprintf(why, why_size, "guest %.64s is on volumes %s and %s: choose one with --volume", name,
-             first, second);
+             text_or_dash(first), text_or_dash(second));
     return BOT_EREFUSED;
 }
 

@@ -99,7 +99,8 @@ json_t *
 select_place(const json_t *guest)
 {
     /* Places are stored, and have "-" for a volume without a label. */
-    return json_sprintf("%s/%s", json_text(guest, "volume_label"), json_text(guest, "name"));
+    return json_sprintf("%s/%s", text_or_dash(json_str(guest, "volume_label")),
+                        text_or_dash(json_str(guest, "name")));
 }
 
 static bool
@@ -141,9 +142,10 @@ add_guest(struct selecting *it, const json_t *guest)
     if (done && (!shared || is_at(guest, done)))
         return;
 
+    /* The label is passed on as in select_place(). */
     json_t *item = json_pack("{s:s, s:s*, s:s, s:s, s:o*}", "name", name, "uuid", uuid,
                              "volume_uuid", volume, "volume_label",
-                             json_text(guest, "volume_label"), "shared",
+                             text_or_dash(json_str(guest, "volume_label")), "shared",
                              shared ? json_true() : NULL);
     json_object_set_new(it->named, volume, json_true());
 
@@ -161,9 +163,10 @@ add_guest(struct selecting *it, const json_t *guest)
 static void
 add_away(struct selecting *it, const char *uuid, const json_t *guest, const char *name)
 {
+    /* Guests are grouped by their site, which is "-" if it is unknown. */
     json_array_append_new(it->away, json_pack("{s:s, s:s, s:s, s:b}", "name", name, "uuid", uuid,
-                                              "site", json_text(guest, "site"), "backed_up",
-                                              json_flag(guest, "backed_up")));
+                                              "site", text_or_dash(json_str(guest, "site")),
+                                              "backed_up", json_flag(guest, "backed_up")));
 }
 
 /* --- by tag, zone or all ---------------------------------------------------------------------- */

@@ -10,10 +10,10 @@
 #include "daemon/storage/part_fstab.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/mirror.h"
 #include "base/mutate.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "base/worker.h"
 #include "daemon/parts.h"
@@ -182,7 +182,7 @@ static struct volume *
 volume_of(const struct entry *entry)
 {
     struct volumes *volumes = entry->fstab->agent->volumes;
-    return volumes ? volumes_find(volumes, json_text(entry->wanted, "uuid")) : NULL;
+    return volumes ? volumes_find(volumes, json_str(entry->wanted, "uuid")) : NULL;
 }
 
 static void
@@ -233,7 +233,7 @@ entry_of(struct fstab *fstab, const json_t *wanted)
         if (entry->wanted && json_equal(entry->wanted, wanted))
             return entry;
 
-    snprintf(stamp, sizeof stamp, "%.36s@%lld", json_text(wanted, "uuid"),
+    snprintf(stamp, sizeof stamp, "%.36s@%lld", json_str(wanted, "uuid"),
              json_number(wanted, "since_ms"));
     json_t *copy = json_deep_copy(wanted);
     zone_mounts_dir(fstab->agent, json_str(wanted, "label"), dir);

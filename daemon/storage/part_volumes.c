@@ -3,8 +3,8 @@
 #include "daemon/parts.h"
 
 #include "api/args.h"
+#include "base/json_member.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "daemon/peers/reach.h"
 #include "daemon/settings/zone_mounts.h"
 #include "daemon/storage/fanout_part.h"
@@ -71,9 +71,9 @@ on_step(struct rpc_request *request, json_t *args, void *data)
 {
     struct fanout_part *part = data;
     if (json_says(args, "step", "mount"))
-        fstab_mount_now(part->agent, json_text(args, "uuid"), request);
+        fstab_mount_now(part->agent, json_str(args, "uuid"), request);
     else
-        run_step(part, request, json_text(args, "step"), args);
+        run_step(part, request, json_str(args, "step"), args);
 }
 
 static void

@@ -26,11 +26,11 @@
 #define SLOTS_MIN 16
 #define SLOTS_MAX 64
 
-/* Returns a member of job->common, or "-". */
+/* Returns a member of job->common, or "". */
 static const char *
 common(const struct volume_job *job, const char *key)
 {
-    return json_text(job->common, key);
+    return json_str(job->common, key);
 }
 
 /* Copies those of 'keys', which end with NULL, that 'from' has and that are not null. */
@@ -127,8 +127,8 @@ check_hosts(struct volume_job *job, bool empty)
 
     json_array_foreach(calls, i, item)
         json_array_append_new(hosts,
-                              json_pack("{s:s, s:s, s:s*}", "host", json_text(item, "host"),
-                                        "state", "ready", "source",
+                              json_pack("{s:s, s:s, s:s*}", "host", json_str(item, "host"), "state",
+                                        "ready", "source",
                                         rpc_args_text(json_object_get(item, "result"), "source")));
     json_array_foreach(down, i, item)
         json_array_append_new(hosts, json_pack("{s:O, s:s}", "host", item, "state", "down"));
@@ -450,7 +450,7 @@ unit_of(const char *source)
 static int
 take_source(struct volume_job *job, const char **ret_zone)
 {
-    const char *source = json_text(job->op.args, "source"), *label;
+    const char *source = json_str(job->op.args, "source"), *label;
     json_t *known = NULL, *entry;
     json_object_foreach(json_object_get(job->view, "mounts"), label, entry)
         if (volume_name_fit(source, json_str(entry, "uuid"), label, NULL))
@@ -469,7 +469,9 @@ take_source(struct volume_job *job, const char **ret_zone)
     }
 
     inherit_options(job, known);
-    *ret_zone = known ? json_text(known, "zone") : "";
+    *ret_zone = json_str(known, "zone");
+    if (known && !**ret_zone) /* the recorded login could go to a host of any zone */
+        return op_fail(&job->op, -EHOSTUNREACH, "no zone is recorded for the volume");
     return 0;
 }
 

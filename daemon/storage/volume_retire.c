@@ -30,7 +30,7 @@ the_volume(const struct volume_job *job)
 static int
 find_volume(struct volume_job *job)
 {
-    const char *name = json_text(job->op.args, "name"), *uuid;
+    const char *name = json_str(job->op.args, "name"), *uuid;
     json_t *volume;
     json_object_foreach(json_object_get(job->view, "volumes"), uuid, volume) {
         if (!volume_name_fit_json(name, uuid, volume))
@@ -39,9 +39,11 @@ find_volume(struct volume_job *job)
             return op_fail(&job->op, BOT_EREFUSED, "it is ambiguous: use its UUID, %s or %s", uuid,
                            json_text(job->common, "uuid"));
 
-        json_object_update_new(job->common, json_pack("{s:s, s:s, s:b}", "uuid", uuid, "label",
-                                                      json_text(volume, "label"), "keep_files",
-                                                      op_has(&job->op, "keep_files")));
+        /* The hosts receive "-" for a missing label. */
+        json_object_update_new(job->common,
+                               json_pack("{s:s, s:s, s:b}", "uuid", uuid, "label",
+                                         text_or_dash(json_str(volume, "label")), "keep_files",
+                                         op_has(&job->op, "keep_files")));
     }
     return the_volume(job) ? 0 : op_fail(&job->op, -ENOENT, "the cluster knows no such volume");
 }

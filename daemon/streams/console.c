@@ -3,9 +3,9 @@
  * streams. */
 #include "daemon/streams/stream.h"
 
+#include "base/json_member.h"
 #include "base/rpc_private.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/local/guests.h"
 
@@ -84,7 +84,7 @@ void
 console_on_open(struct rpc_request *request, json_t *args, void *data)
 {
     struct streams *streams = data;
-    const char *name = json_text(args, "guest");
+    const char *name = json_str(args, "guest");
     const char *volume = rpc_args_text(args, "volume");
     enum stream_kind kind = json_says(args, "device", "screen") ? STREAM_SCREEN : STREAM_SERIAL;
     const struct guest *guest = guests_find_active(streams->agent, name, volume);
@@ -93,7 +93,7 @@ console_on_open(struct rpc_request *request, json_t *args, void *data)
     if (kind == STREAM_SERIAL && !json_says(args, "device", "serial"))
         rpc_request_error(request, -EINVAL, "\"device\" must be screen or serial");
     else if (!guest && !inventory_table_find(inventory_table(streams->agent->inventory),
-                                             json_text(args, "volume"), name))
+                                             json_str(args, "volume"), name))
         rpc_request_error(request, -ENOENT, "there is no guest %s", name);
     else if (!config)
         rpc_request_error(request, BOT_ENOTRUNNING, "guest %s is not running", name);

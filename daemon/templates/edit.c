@@ -4,9 +4,9 @@
 #include "api/notice.h"
 #include "base/conf.h"
 #include "base/file.h"
+#include "base/json_member.h"
 #include "base/rpc.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "daemon/templates/referrers.h"
 #include "hypervisor/change/move_journal.h"
@@ -207,7 +207,7 @@ static int
 check_move(struct change *change)
 {
     struct work *work = change->work;
-    const char *to = json_text(work->op.args, "to");
+    const char *to = json_str(work->op.args, "to");
     int error = guest_stage_check_name(work->volume->mount_point, to, work->op.why,
                                        sizeof work->op.why);
     if (error)

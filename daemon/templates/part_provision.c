@@ -95,7 +95,7 @@ undo(struct provision *job, int error, const char *why)
 static void
 on_found(struct provision *job, const json_t *images)
 {
-    const char *name = json_text(job->args, "iso");
+    const char *name = json_str(job->args, "iso");
     const json_t *image, *found = NULL;
     size_t i;
     json_array_foreach(images, i, image)

@@ -157,8 +157,9 @@ publish_referrers(void *data)
 static json_t *
 event_values(const struct work *work)
 {
+    /* The event is stored with "-" for a missing volume. */
     json_t *values = notice_values("guest", rpc_args_text(work->op.args, "guest"), "volume",
-                                   json_text(work->op.result, "volume"));
+                                   text_or_dash(json_str(work->op.result, "volume")));
     json_object_update(values, work->event);
     return values;
 }
@@ -172,7 +173,7 @@ tell_purged(struct agent *agent, const struct work *work)
         return;
 
     json_array_foreach(json_object_get(work->op.result, "purged"), i, entry)
-        bin_tell(agent, json_text(entry, "volume"), entry, "command");
+        bin_tell(agent, json_str(entry, "volume"), entry, "command");
 }
 
 static void
@@ -180,9 +181,9 @@ publish_undeleted(struct job *job)
 {
     struct agent *agent = job->part->agent;
     const json_t *result = job->work.op.result;
-    const struct volume *volume = volumes_find(agent->volumes, json_text(result, "volume"));
+    const struct volume *volume = volumes_find(agent->volumes, json_str(result, "volume"));
     const char *const names[] = { json_str(result, "guest"), NULL };
-    bin_tell(agent, json_text(result, "volume"), result, "undeleted");
+    bin_tell(agent, json_str(result, "volume"), result, "undeleted");
     inventory_publish(agent->inventory, volume ? volume->uuid : "", names, answer, job);
 }
 
@@ -268,7 +269,7 @@ find_volume(const struct agent *agent, const struct work *work, const char *name
 static int
 prepare_for_guest(const struct agent *agent, struct work *work)
 {
-    const char *guest = json_text(work->op.args, "guest");
+    const char *guest = json_str(work->op.args, "guest");
     const char *destination = rpc_args_text(work->op.args, "destination");
 
     if (text_check_name(guest))

@@ -35,9 +35,8 @@ judge_task(const struct reach *reach, const struct rpc_request *request, const j
     struct agent *agent = reach->data;
     json_t *task = NULL;
     const struct rpc_callback callback = { .done = keep_result, .data = &task };
-    rpc_verbs_call(agent->verbs, "task.summary",
-                   json_pack("{s:s}", "task", json_text(args, "task")), rpc_request_peer(request),
-                   &callback, NULL);
+    rpc_verbs_call(agent->verbs, "task.summary", json_pack("{s:s}", "task", json_str(args, "task")),
+                   rpc_request_peer(request), &callback, NULL);
 
     const char *zone = reach_zone_of(reach, task);
     bool allowed = zone ? reach_has(reach, reach->peer, zone)

@@ -2,8 +2,8 @@
 /* Named networks: their verbs, this host's addresses on them, and a watch on its links. */
 #include "daemon/zones/private.h"
 
+#include "base/json_member.h"
 #include "base/scope.h"
-#include "base/table.h"
 #include "base/text.h"
 #include "base/worker.h"
 #include "daemon/inventory/inventory.h"
@@ -102,7 +102,7 @@ own_addresses(const struct zones *zones)
     const char *key;
     json_object_foreach(networks, key, network) {
         const char *zone = json_str(network, "zone"), *role = json_str(network, "role");
-        const char *address = wiring_address(zones->links, json_text(network, "subnet"));
+        const char *address = wiring_address(zones->links, json_str(network, "subnet"));
         if (address && self && roster_zones_have(&self->zones, zone) && strcmp(role, "guests") != 0)
             json_object_set_new(addresses, network_key(zone, role, name), json_string(address));
     }
@@ -219,9 +219,12 @@ on_list(struct rpc_request *request, json_t *args, void *data)
     const char *key;
     (void)args;
 
-    json_object_foreach(networks, key, network)
-        if (zones_reaches(agent, agent->host.name, json_text(network, "zone")))
+    json_object_foreach(networks, key, network) {
+        /* Every host reaches the zone "", but only a manager reaches an unknown one. */
+        const char *zone = json_str(network, "zone");
+        if (zones_reaches(agent, agent->host.name, *zone ? zone : NULL))
             json_array_append(list, network);
+    }
     json_decref(networks);
     rpc_request_result(request, list);
 }
@@ -274,7 +277,7 @@ on_add(struct rpc_request *request, json_t *args, void *data)
 
     json_t *networks = all_networks(agent);
     json_t *network =
-        json_pack("{s:s, s:s?, s:s, s:s*, s:O*, s:s*}", "name", json_text(args, "name"), "zone",
+        json_pack("{s:s, s:s?, s:s, s:s*, s:O*, s:s*}", "name", json_str(args, "name"), "zone",
                   zone, "role", role ? role : "guests", "bridge", rpc_args_text(args, "bridge"),
                   "vlan", json_object_get(args, "vlan"), "subnet", rpc_args_text(args, "subnet"));
 
@@ -312,7 +315,7 @@ static void
 on_remove(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
-    const char *name = json_text(args, "name");
+    const char *name = json_str(args, "name");
     const char *zone;
     char why[ZONES_WHY_SIZE], key[NETWORK_KEY_SIZE];
     int error = find_zone(agent, args, &zone, why, sizeof why);

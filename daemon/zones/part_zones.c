@@ -90,9 +90,11 @@ add_status(void *self, json_t *status)
     review_add_alarms(zones, status);
 
     json_array_foreach(findings, i, finding)
+        /* The port is hashed into the ID of the alarm. */
         if (json_says(finding, "what", "link"))
-            alarm_raise(status, ALARM_BOND_DEGRADED, NULL, "port", json_text(finding, "port"),
-                        "bond", json_text(finding, "bond"));
+            alarm_raise(status, ALARM_BOND_DEGRADED, NULL, "port",
+                        text_or_dash(json_str(finding, "port")), "bond",
+                        json_text(finding, "bond"));
 
     json_object_set_new(status, "network_findings", findings);
     json_object_set_new(status, "manager",

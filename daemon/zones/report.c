@@ -56,6 +56,8 @@ list(json_t *zone, const char *key, const char *name)
 {
     json_t *names = json_object_get(zone, key);
     size_t at;
+
+    name = text_or_dash(name); /* the list is shown, and is sorted as it is shown */
     for (at = 0; at < json_array_size(names); at++) {
         int order = strverscmp(json_string_value(json_array_get(names, at)), name);
         if (order == 0)
@@ -138,18 +140,18 @@ add_volume(struct agent *agent, struct report *report, const json_t *volume)
     const struct inventory_table *table = inventory_table(agent->inventory);
     const char *uuid = json_str(volume, "uuid");
     json_t *zone = zone_named(report->zones, json_str(volume, "zone"));
-    list(zone, "volumes", json_text(volume, "label"));
+    list(zone, "volumes", json_str(volume, "label"));
     for (size_t i = 0; i < table->count; i++)
         if (!strcmp(table->entries[i]->volume, uuid) && inventory_shows(table, table->entries[i]))
             add_guest(zone, table, table->entries[i]);
 
     struct usage *usage = malloc(sizeof *usage);
     if (!usage) {
-        list(zone, "unmeasured", json_text(volume, "label"));
+        list(zone, "unmeasured", json_str(volume, "label"));
         return;
     }
     *usage = (struct usage){ .report = report, .zone = zone };
-    snprintf(usage->label, sizeof usage->label, "%s", json_text(volume, "label"));
+    snprintf(usage->label, sizeof usage->label, "%s", json_str(volume, "label"));
 
     const struct rpc_callback callback = { .done = on_usage, .data = usage };
     report->open++;
@@ -183,7 +185,7 @@ report_on_call(struct rpc_request *request, json_t *args, void *data)
     json_t *networks = settings_list(agent->settings, ZONES_NETWORKS);
     json_object_foreach(networks, key, item)
         list(json_object_get(report->zones, json_str(item, "zone")), "networks",
-             json_text(item, "name"));
+             json_str(item, "name"));
     json_decref(networks);
 
     json_t *volumes = inventory_volumes(agent->inventory);
