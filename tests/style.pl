@@ -45,6 +45,9 @@ defined $top && -d $top or die "usage: style.pl FOLDER\n";
 chdir $top or die "style.pl: $top: $!\n";
 my $wrong = 0;
 
+# The files that predate the linters.
+my %exempt = map { s/\n//r => 1 } do { local @ARGV = ('tests/lint-exempt'); <> };
+
 sub tell_wrong {
     my ($file, $line, $what) = @_;
     print "$file:$line: $what\n";
@@ -131,6 +134,16 @@ sub check_decisions {
     $tell->($-[0]) while $text =~ /\b(?:message|why|\w+\.text)\??\.(?:includes|startsWith|endsWith|match)\(|\.test\([\w.?]*message\)/g;
 }
 
+# json_text() returns "-" for what is missing, so nothing is compared with it or looked up by it.
+sub check_display_accessor {
+    my ($file, $code) = @_;
+    while ($code =~ /\b(?:strn?(?:case)?cmp|\w+_find\w*|json_(?:says|object_get))(\((?:[^()]|(?-1))*\))/g) {
+        my ($at, $arguments) = ($-[0], $1);
+        tell_wrong($file, 1 + (substr($code, 0, $at) =~ tr/\n//), "json_text() is only for display; use json_str()")
+            if $arguments =~ /\bjson_text\(/;
+    }
+}
+
 # Outside hypervisor/qemu/, a QMP command comes from a typed function.  The guest agent has its own protocol.
 sub check_qmp {
     my ($file, @lines) = @_;
@@ -166,6 +179,7 @@ sub check_c {
     check_includes($file, @$lines);
     check_single_writer($file, $text) if !$test && $file ne 'hypervisor/conf/guest_update.c';
     check_decisions($file, $text) if exists $rank{ $file =~ s{/.*}{}r } && !$reads_messages{$file};
+    check_display_accessor($file, join "\n", @code) if !$test && !$exempt{$file};
     check_qmp($file, @$lines) if $file !~ m{^(tests|lab|bench|hypervisor/qemu)/};
     check_readers($file, @$lines) if exists $rank{ $file =~ s{/.*}{}r };
     check_guard($file, $text) if $file =~ /\.h$/;

@@ -7,6 +7,8 @@ perl "$srcdir/tests/style.pl" "$srcdir"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work/tree/lun" "$work/tree/vmfs/fsck" "$work/tree/cli" "$work/tree/docs/man" "$work/tree/tests"
+mkdir -p "$work/tree/daemon/local" "$work/tree/daemon/plan"
+touch "$work/tree/tests/lint-exempt"
 n=0
 while [ $n -lt 100 ]; do
     printf '/* SPDX-License-Identifier: GPL-2.0-or-later */\nint lun_%d;\n' $n >"$work/tree/lun/good-$n.c"
@@ -40,6 +42,7 @@ printf '%s\n#include "vmfs/fsck/fsck.h"\n' "$spdx" | complains 'vmfs/ may not in
 printf '%s\n#include "vmfs/mount/ctl.h"\n' "$spdx" | complains 'vmfs/fsck may not include headers of vmfs/mount/' vmfs/fsck/bad.c
 printf '%s\n#include "daemon/plan/plan.h"\n' "$spdx" | complains 'daemon/local may not include headers of daemon/plan/' daemon/local/bad.c
 printf '%s\n#include "daemon/zones/private.h"\n' "$spdx" | complains 'private to its folder' daemon/plan/bad.c
+printf '%s\nint a = strcmp(json_text(b, "c"), d);\n' "$spdx" | complains 'only for display' cli/bad.c
 printf '%s\n/* strcpy(a, b) is bad */\nvoid a(void) { strcpy(b, "c"); }\n' "$spdx" | complains 'strcpy() is not used' lun/bad.c
 printf '%s\n#ifndef BAD_H\n#define BAD_H\n#endif\n' "$spdx" | complains 'guard should be BOTELLA_LUN_BAD_H' lun/bad.h
 printf '%s\n%s\n' "$spdx" "/* $(yes | head -200 | tr -d '\n') */" | complains 'longer than' lun/bad.c
