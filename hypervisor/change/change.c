@@ -199,8 +199,9 @@ answer(struct op *op, int error)
     struct changes *changes = change->changes;
 
     if (!error && json_object_get(op->result, "applied")) {
-        const char *event = json_object_get(op->result, "to") ? "guest.moved" : "guest.changed";
-        changes->ops->tell(changes->context, event, op->result);
+        bool has_moved = json_object_get(op->result, "to") != NULL;
+        changes->ops->tell(changes->context, has_moved ? "guest.moved" : "guest.changed",
+                           op->result);
     }
 
     if (error && !op->request)
