@@ -6,6 +6,7 @@
 #include "base/table.h"
 #include "migrate/failover.h"
 
+#include <assert.h>
 #include <string.h>
 
 /* How much later than the end of a failover another host's timeline of it may begin. */
@@ -183,6 +184,8 @@ set_zero(json_t *merged)
 static json_t *
 merge_group(const struct piece *const *group, size_t size, json_t *parts, json_t *unreachable)
 {
+    assert(size > 0);
+
     const struct piece *base = group[0];
     for (size_t i = 1; i < size; i++)
         if (importance(group[i]) > importance(base))

@@ -603,6 +603,7 @@ struct dialing {
 static const char *
 address_of(const struct dialing *dialing, unsigned n)
 {
+    assert(dialing->addresses.count > 0);
     return dialing->addresses.items[(dialing->first + n) % dialing->addresses.count];
 }
 

@@ -9,6 +9,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -330,6 +331,8 @@ load_bundle(struct backup_job *job, struct backup_store **ret_store,
     error = find_point(job, *ret_store, ret_point);
     if (error)
         return error;
+    assert(*ret_point);
+
     error = read_bundle(job, *ret_store, *ret_point, ret_bundle);
     if (error)
         return error;

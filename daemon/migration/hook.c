@@ -23,9 +23,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define STATUS_REBOOT 194  /* the hook has begun a reboot; no signal or common tool gives this */
-#define STATUS_SIGNALS 128 /* from here on the shell reports a signal; also for a missing status \
-                            */
+/* The hook has begun a reboot; no signal or common tool gives this status. */
+#define STATUS_REBOOT 194
+/* From here on the shell reports a signal.  A missing status counts as this, too. */
+#define STATUS_SIGNALS 128
 #define PATH_SIZE (HOST_PATH_SIZE + 40)
 
 static const char *const state_names[] = {

@@ -11,6 +11,7 @@
 #include "daemon/settings/settings.h"
 #include "daemon/state/alarms_seen.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <string.h>
 
@@ -80,6 +81,7 @@ static void
 drop(struct notices *notices, struct notice **link)
 {
     struct notice *notice = *link;
+    assert(notice);
 
     *link = notice->next;
     notices->count--;

@@ -12,8 +12,8 @@
 #include "daemon/state/table.h"
 
 #define COMPARE_GRACE_MS 20000 /* until a difference without a known cause is an alarm */
-#define COMPARE_GUESTS_MAX 500 /* alarms about single guests, as a report must fit into a message \
-                                */
+/* The most alarms about single guests, as a report must fit into a message. */
+#define COMPARE_GUESTS_MAX 500
 
 struct roster;
 struct volume;

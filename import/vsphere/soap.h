@@ -37,6 +37,6 @@ bool soap_is(const json_t *node, const char *path, const char *text);
 json_t *soap_item(const json_t *node, const char *path, size_t index);
 /* Sets 'item' to each of them in turn.  It declares the counter 'index'. */
 #define soap_foreach(node, path, index, item) \
-    for (size_t index = 0; ((item) = soap_item((node), (path), index)); index++)
+    for (size_t index = 0; ((item) = soap_item((node), (path), (index))); (index)++)
 
 #endif

@@ -14,8 +14,8 @@
 
 static const struct trial {
     const char *name;
-    enum lun_op op;
     struct lun_pr pr;
+    enum lun_op op;
     int result;
 
     /* What the report says afterwards. */
