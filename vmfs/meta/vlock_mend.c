@@ -521,8 +521,14 @@ vmfs_lock_mend(struct vmfs_volume *vol, uint64_t address)
     if (r < 0)
         return r;
 
+    struct vmfs_vlock *vlock = vmfs_vlock_cast(lock);
     pthread_mutex_lock(&vol->locks->mutex);
-    r = await_job(vol->locks, vmfs_vlock_cast(lock), TO_READ, UINT64_MAX);
+    bool joins = vlock->job && vlock->job->purpose != TO_CHECK;
+    r = await_job(vol->locks, vlock, TO_READ, UINT64_MAX);
+
+    /* Another's job may have had too little time left for the other hosts to answer. */
+    if (r == BOT_ECORRUPT && joins)
+        r = await_job(vol->locks, vlock, TO_READ, UINT64_MAX);
     pthread_mutex_unlock(&vol->locks->mutex);
 
     vmfs_lock_put(vol, lock);
