@@ -72,6 +72,7 @@ a lock ls --volume ops --json | jq -e ".[0].locks | any(.address == $address and
 expect 1 "no volume nix" a lock ls --volume nix
 expect 1 "No such file" a lock show ops /data/nix
 expect 1 "there is no such guest" a lock show ops nobody
+expect 1 "empty name" a lock show ops ""
 expect 2 "Invalid argument" a lock show ops 17
 expect 2 "arguments are missing" a lock show ops
 

@@ -39,8 +39,10 @@ expect 3 "on volume one already" a disk move web 0 one
 expect 3 "on volume one already" a move web one
 expect 1 "three is not mounted" a move web three
 expect 1 "No such file" a cdrom insert web none.iso
+expect 1 "no image with an empty name" a cdrom insert web ""
 expect 1 "has no cdrom.0" a cdrom eject web
 expect 2 "nic.0.mac" a nic add web br0 --mac 1:2
+expect 2 "network is empty" a nic add web ""
 expect 2 "memory" a resize web --memory much
 expect 1 "there is no guest" a resize nobody --cpus 2
 expect 0 "would move the guest" a move web two --dry-run
