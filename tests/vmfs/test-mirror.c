@@ -577,6 +577,43 @@ a_full_area_stops_nothing(void **state)
     (void)mount_lun_free(ram);
 }
 
+/* On a thin LUN, a checkpoint must not need new space for the mirror of a new inode. */
+static void
+the_mirrors_of_new_inodes_are_allocated(void **state)
+{
+    enum { NEVER_WRITTEN = 0xa5 };
+    struct ram_lun *ram = mount_lun(SAMPLES_LUN_BYTES, false);
+    const struct vmfs_super super = super_of(ram);
+    const uint32_t cluster_blocks = vmfs_cluster_blocks(&super);
+    unsigned unused = 0;
+    (void)state;
+
+    for (uint64_t group = 0; group < super.group_count; group++) {
+        uint64_t area = vmfs_mirror_place(&super, vmfs_group_block(&super, group, 0), 0);
+        for (uint32_t n = 0; n < super.mirror.area_clusters * cluster_blocks; n++)
+            if (*block_at(ram, area + n) == 0)
+                *block_at(ram, area + n) = NEVER_WRITTEN;
+    }
+    make_files(ram, 0, 50);
+
+    CLEANUP_FREE struct blocks *blocks = list_blocks(ram);
+    for (unsigned i = 0; i < blocks->count; i++) {
+        const struct vmfs_disk_chunk *chunk = (void *)block_at(ram, blocks->homes[i]);
+        bool is_from_mkfs = blocks->homes[i] + 1 == super.root_inode;
+        if (le16toh(chunk->header.type) != VMFS_BLOCK_CHUNK ||
+            le32toh(chunk->kind) != VMFS_CHUNK_INODES || is_from_mkfs)
+            continue;
+
+        for (uint32_t item = 0; item < le32toh(chunk->items); item++) {
+            uint64_t mirror = blocks->mirrors[i] + 2 * (uint64_t)(item + 1);
+            assert_int_not_equal(*block_at(ram, mirror), NEVER_WRITTEN);
+            unused += !(le64toh(chunk->used) >> item & 1);
+        }
+    }
+    assert_true(unused > 0);
+    (void)mount_lun_free(ram);
+}
+
 /* --- enabling --------------------------------------------------------------------------------- */
 
 static void
@@ -718,6 +755,7 @@ main(void)
         cmocka_unit_test_setup(a_mirror_of_an_earlier_volume_is_none, with_mirror),
         cmocka_unit_test_setup(a_lost_write_is_found, with_mirror),
         cmocka_unit_test_setup(a_full_area_stops_nothing, with_mirror),
+        cmocka_unit_test_setup(the_mirrors_of_new_inodes_are_allocated, with_mirror),
         cmocka_unit_test(enabling_survives_a_power_cut),
         cmocka_unit_test(a_full_volume_is_grown_first),
     };

@@ -93,7 +93,7 @@ vmfs_chunk_make_at(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t from, 
 {
     struct vmfs_volume *vol = vmfs_tx_volume(tx);
     uint64_t cluster = vmfs_group_first_cluster(&vol->super, group->number) + from;
-    struct vmfs_places places = { .vol = vol, .clusters = 1, .cluster = &cluster };
+    struct vmfs_places places = { .vol = vol, .group = group, .clusters = 1, .cluster = &cluster };
     if (bits_get(group->chunkmap->bitmap->bits, from))
         return BOT_ECORRUPT;
     int err = kind == VMFS_CHUNK_INODES ? vmfs_places_write(tx, &places) : 0;

@@ -15,9 +15,11 @@
 #include "vmfs/space/places.h"
 
 #include "base/scope.h"
+#include "vmfs/format/mirror.h"
 #include "vmfs/space/chunk.h"
 #include "vmfs/space/group_private.h"
 #include "vmfs/iobatch.h"
+#include "vmfs/meta/journal.h"
 #include "vmfs/meta/vlock.h"
 
 #include <assert.h>
@@ -54,19 +56,38 @@ place_data(const struct vmfs_places *places, unsigned n, uint32_t item)
     return places->data + n * places_bytes(&places->vol->super) + (place_address(places, n, item) - first);
 }
 
+/* Adds a write of 'zeroes' to each mirror slot that the chunks are going to get, and returns how many.  A thin LUN thus allocates the
+ * mirrors of inodes together with their homes.  Otherwise a full pool would stop the next checkpoint, and so every release of a lock. */
+static unsigned
+add_mirror_slots(const struct vmfs_places *places, void *zeroes, struct vmfs_io_item *ret_items)
+{
+    const struct vmfs_super *super = &places->vol->super;
+    if (!vmfs_has_mirror(super))
+        return 0;
+
+    uint32_t taken = vmfs_group_mirror_slots(places->group);
+    unsigned count = MIN_OF(places->clusters, vmfs_mirror_room(super, taken));
+    for (unsigned n = 0; n < count; n++) {
+        uint64_t mirror = vmfs_mirror_place(super, place_address(places, n, 0) >> VMFS_BLOCK_SHIFT, taken + 1 + n);
+        ret_items[n] = (struct vmfs_io_item){ .offset = mirror << VMFS_BLOCK_SHIFT, .data = zeroes,
+                                              .size = (uint32_t)places_bytes(super) };
+    }
+    return count;
+}
+
 int
 vmfs_places_write(struct vmfs_tx *tx, struct vmfs_places *places)
 {
     struct vmfs_volume *vol = places->vol;
     size_t size = places_bytes(&vol->super);
-    struct vmfs_io_item items[CHUNKS_MAX] = { 0 };
+    struct vmfs_io_item items[2 * CHUNKS_MAX] = { 0 };
     assert(places->clusters <= CHUNKS_MAX);
     if (vmfs_in_hurry())
         return -EAGAIN;
-    places->data = aligned_alloc(VMFS_BLOCK_BYTES, places->clusters * size);
+    places->data = aligned_alloc(VMFS_BLOCK_BYTES, (places->clusters + 1) * size);
     if (!places->data)
         return -ENOMEM;
-    memset(places->data, 0, places->clusters * size);
+    memset(places->data, 0, (places->clusters + 1) * size);
     for (unsigned n = 0; n < places->clusters; n++) {
         for (uint32_t item = 0; item < vmfs_chunk_items(&vol->super, VMFS_CHUNK_INODES); item++) {
             struct lock_record record;
@@ -79,10 +100,20 @@ vmfs_places_write(struct vmfs_tx *tx, struct vmfs_places *places)
         items[n] = (struct vmfs_io_item){ .offset = place_address(places, n, 0), .data = place_data(places, n, 0),
                                           .size = (uint32_t)size };
     }
-    int err = vmfs_iobatch_run(vol->queue, LUN_WRITE, items, places->clusters);
-    for (unsigned n = 0; n < places->clusters; n++)
-        if (items[n].result == BOT_EUNKNOWN)
+
+    uint8_t *zeroes = places->data + places->clusters * size;
+    unsigned count = places->clusters + add_mirror_slots(places, zeroes, items + places->clusters);
+    int err = vmfs_iobatch_run(vol->queue, LUN_WRITE, items, count);
+
+    /* A write without a reply may still land.  A cluster can be left unused, but the next chunk would get the same slot. */
+    for (unsigned n = 0; n < count; n++) {
+        if (items[n].result != BOT_EUNKNOWN)
+            continue;
+        if (n < places->clusters)
             vmfs_alloc_lost(tx, places->cluster[n], 1);
+        else
+            vmfs_volume_fail(vol, BOT_EUNKNOWN);
+    }
     return err ? err : lun_flush(vol->queue);
 }
 
@@ -184,6 +215,7 @@ make_chunks(struct vmfs_volume *vol, unsigned want)
     struct vmfs_group *group = NULL;
     if (vmfs_groups_owned_free(vol->groups) > vmfs_groups_low_clusters(vol->groups) + chunks)
         group = mark_chunks(tx, vol->groups, chunks, clusters, &err);
+    places.group = group;
     if (group && !err)
         err = vmfs_places_write(tx, &places);
     for (unsigned n = 0; group && n < chunks && !err; n++)

@@ -9,16 +9,19 @@
 
 #define VMFS_PLACES_MAX 4096u           /* more are not kept ready, however many files were deleted */
 
+struct vmfs_group;
+
 /* The lock places of clusters that become chunks of inodes. */
 struct vmfs_places {
     struct vmfs_volume *vol;
+    const struct vmfs_group *group;     /* that has the clusters */
     unsigned clusters;
     bool ours;                          /* their locks are this host's from the beginning; else free */
     uint8_t *data;                      /* of all clusters, without their first blocks */
     const uint64_t *cluster;
 };
 
-/* Writes them, durably; 'tx' has allocated the clusters.  'places->vol', 'clusters', 'ours' and 'cluster' are set; 'data' is to be freed by the
+/* Writes them, durably; 'tx' has allocated the clusters.  All of 'places' is set but 'data', which is to be freed by the
  * caller, whatever is returned. */
 int vmfs_places_write(struct vmfs_tx *tx, struct vmfs_places *places) BOT_CHECK_RESULT;
 /* Tells the locks in memory of them, in the transaction that makes the chunks; of 'ours' right before its commit. */
