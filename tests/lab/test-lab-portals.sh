@@ -49,7 +49,6 @@ for host in h1 h2; do until_true 60 "the suspension on $host" is_suspended $host
 move_to 3260
 
 test_say "the host can still be fenced"
-last=$(last_record h1)
 kill_host h1
-comes_back_on h2 "$boot" "$last"
+comes_back_on h2 "$boot" "$(last_record h1)"
 judge h2
