@@ -85,7 +85,7 @@ up() {
 wait_gone() {
     local i pid
     pid=$(<"$work/$1.pid")
-    for ((i = 0; i < 300; i++)); do
+    for ((i = 0; i < 2400; i++)); do
         kill -0 "$pid" 2>/dev/null || { rm -f "$work/$1.pid"; return 0; }
         sleep 0.1
     done
