@@ -35,6 +35,7 @@
 
 struct vmfs_ctl {
     struct vmfs_ctl_options options;
+    char label[VMFS_LABEL_MAX + 1]; /* for answers that are still in the inbox when the volume has been freed */
     struct loop_inbox *inbox;
     struct rpc_verbs *verbs;
     struct rpc_server *server;
@@ -327,8 +328,7 @@ job_done(void *data)
     if (job->err && json_is_string(job->result))        /* the call has its own message */
         rpc_request_error(job->request, job->err, "%s", json_string_value(job->result));
     else if (job->err)
-        rpc_request_error(job->request, job->err, "volume %s: %s: %s", vmfs_super(ctl->options.vol)->label,
-                          job->verb->name, bot_strerror(job->err));
+        rpc_request_error(job->request, job->err, "volume %s: %s: %s", ctl->label, job->verb->name, bot_strerror(job->err));
     else
         rpc_request_result(job->request, json_incref(job->result));
     json_decref(job->result);
@@ -654,6 +654,7 @@ vmfs_ctl_open(const struct vmfs_ctl_options *options, struct vmfs_ctl **ret_ctl)
     if (!ctl)
         return -ENOMEM;
     ctl->options = *options;
+    snprintf(ctl->label, sizeof ctl->label, "%s", vmfs_super(options->vol)->label);
     ctl->net_lease.state = "unused";
     snprintf(ctl->disks_path, sizeof ctl->disks_path, "%s.disks", options->path);
     pthread_mutex_init(&ctl->mutex, NULL);
