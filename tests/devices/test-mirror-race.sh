@@ -25,8 +25,10 @@ wait_until test -s target.pid
 mkfifo commands
 exec 3<>commands
 target=file.driver=nbd,file.server.type=unix,file.server.path=target.sock
+# A guest's device keeps its image open for writing.  This disk has no device, so by default QEMU
+# would reopen the image for the first write, and close the descriptor that the mirror is reading.
 stdbuf -oL qemu-system-x86_64 -M none -nodefaults -display none -qmp stdio \
-    -drive if=none,id=disk,format=raw,file=blkdebug::source.img \
+    -drive if=none,id=disk,format=raw,auto-read-only=off,file=blkdebug::source.img \
     -blockdev "driver=raw,node-name=copy,discard=unmap,$target" <commands &>qemu.log &
 running["qemu"]=$!
 qmp qmp_capabilities
