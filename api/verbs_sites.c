@@ -276,6 +276,13 @@ const struct api_verb api_sites_verbs[] = {
             OPT("host", "the guest's host", STRING)),
     },
     {
+        .call = "site.hosts",
+        .summary = "list the hosts on which guests from another site may start now",
+        .right = API_RIGHT_ADMIN,
+        .params = { SITE_ARG },
+        .result = OBJECT(KEY("hosts", "their names; none if there is no pairing", ARRAY(STRING))),
+    },
+    {
         .call = "site.fit",
         .summary = "find hosts for guests that would arrive from another site",
         .right = API_RIGHT_ADMIN,

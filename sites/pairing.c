@@ -92,7 +92,6 @@ site_pairing_decode(const json_t *json)
         .volume = rpc_args_text(json, "volume"),
         .elsewhere = rpc_args_text(json, "elsewhere"),
         .lost = rpc_args_text(json, "lost"),
-        .hosts = json_object_get(json, "hosts"),
         .former = json_flag(json, "former"),
     };
 }

@@ -44,7 +44,6 @@ struct site_pairing {
     /* What botellad adds. */
     const char *elsewhere; /* the label of a volume of its zone that only other hosts have */
     const char *lost;      /* of one that no host has */
-    json_t *hosts;         /* where activated guests are started */
     bool former;           /* it is no longer stored, and has only its zone */
 };
 

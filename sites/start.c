@@ -15,9 +15,9 @@
 
 /* The hosts take turns. */
 static json_t *
-start_args(const struct site *site, const struct site_report *report, size_t turn)
+start_args(const struct site *site, const struct site_report *report, const json_t *hosts,
+           size_t turn)
 {
-    const json_t *hosts = site->pairing.hosts;
     json_t *args = site_guest_args(report);
     if (json_array_size(hosts))
         json_object_set(args, "on", json_array_get(hosts, turn % json_array_size(hosts)));
@@ -28,10 +28,10 @@ start_args(const struct site *site, const struct site_report *report, size_t tur
 
 /* Begins the start, on the host from site_place() if there is one.  settle() handles a failure. */
 static void
-launch(const struct site *site, struct site_report *report, size_t turn)
+launch(const struct site *site, struct site_report *report, const json_t *hosts, size_t turn)
 {
     json_auto_t *result = NULL;
-    json_t *args = start_args(site, report, turn);
+    json_t *args = start_args(site, report, hosts, turn);
     json_object_set(args, "on", report->on);
     json_object_set_new(args, "no_wait", json_true());
 
@@ -67,14 +67,15 @@ await_launch(const struct site *site, const struct site_report *report)
 
 /* Returns the error of the last host if the guest starts on none. */
 static int
-try_each_host(const struct site *site, const struct site_report *report, size_t turn)
+try_each_host(const struct site *site, const struct site_report *report, const json_t *hosts,
+              size_t turn)
 {
-    size_t tries = MAX_OF(json_array_size(site->pairing.hosts), (size_t)1);
+    size_t tries = MAX_OF(json_array_size(hosts), (size_t)1);
     int error = 0;
 
     for (size_t n = 0; n < tries; n++) {
-        error = backup_job_insist(site->job, "guest.start", start_args(site, report, turn + n),
-                                  NULL);
+        json_t *args = start_args(site, report, hosts, turn + n);
+        error = backup_job_insist(site->job, "guest.start", args, NULL);
         if (!error || (error == BOT_ERUNNING && is_up(site, report)))
             return 0;
     }
@@ -83,9 +84,9 @@ try_each_host(const struct site *site, const struct site_report *report, size_t 
 
 /* Waits for the start that launch() has begun, and repeats one that has failed. */
 static void
-settle(const struct site *site, struct site_report *report, size_t turn)
+settle(const struct site *site, struct site_report *report, const json_t *hosts, size_t turn)
 {
-    int error = await_launch(site, report) ? 0 : try_each_host(site, report, turn);
+    int error = await_launch(site, report) ? 0 : try_each_host(site, report, hosts, turn);
 
     site_set_started(report, !error);
     report->start = false;
@@ -132,9 +133,13 @@ await_delay(const struct site *site, struct site_report *const *batch, size_t co
 void
 site_start_guests(const struct site *site, struct site_reports *reports, bool undoes)
 {
+    /* Without an answer there are no hosts to take turns, and this one is asked for each start. */
+    json_auto_t *hosts = NULL;
+    (void)!site_hosts(site, &hosts);
+
     /* If the hosts just took turns, none might have room left for a large guest.  They do so only
      * if the placement fails. */
-    if (reports->count > 1 && json_array_size(site->pairing.hosts) > 1)
+    if (reports->count > 1 && json_array_size(hosts) > 1)
         (void)!site_place(site, reports);
 
     size_t turn = 0;
@@ -150,9 +155,9 @@ site_start_guests(const struct site *site, struct site_reports *reports, bool un
             return;
 
         for (size_t i = 0; i < count; i++)
-            launch(site, batch[i], turn + i);
+            launch(site, batch[i], hosts, turn + i);
         for (size_t i = 0; i < count; i++)
-            settle(site, batch[i], turn + i);
+            settle(site, batch[i], hosts, turn + i);
         turn += count;
     }
 }

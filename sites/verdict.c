@@ -18,6 +18,19 @@
 
 /* --- placing ---------------------------------------------------------------------------------- */
 
+int
+site_hosts(const struct site *site, json_t **ret_hosts)
+{
+    json_auto_t *result = NULL;
+    int error = backup_job_call(site->job, "site.hosts", json_pack("{s:s}", "site", site->name),
+                                &result);
+    if (error)
+        return error;
+
+    *ret_hosts = json_incref(json_object_get(result, "hosts"));
+    return 0;
+}
+
 /* The guests go to site.fit in batches, as one call has a limited size. */
 struct placing {
     json_t *batch;    /* the guests that are yet to be asked about */
@@ -26,14 +39,19 @@ struct placing {
     json_t *placed;   /* {UUID: {host or why}} */
 };
 
-/* Empties the batch. */
+/* Empties the batch, unless it fails. */
 static int
 ask_hosts(const struct site *site, struct placing *it)
 {
-    json_t *args = json_pack("{s:o, s:O*, s:O}", "guests", json_copy(it->batch), "hosts",
-                             site->pairing.hosts, "reserved", it->reserved);
+    json_auto_t *hosts = NULL;
+    int error = site_hosts(site, &hosts);
+    if (error)
+        return error;
+
+    json_t *args = json_pack("{s:o, s:O*, s:O}", "guests", json_copy(it->batch), "hosts", hosts,
+                             "reserved", it->reserved);
     json_auto_t *result = NULL;
-    int error = backup_job_call(site->job, "site.fit", args, &result);
+    error = backup_job_call(site->job, "site.fit", args, &result);
     json_array_clear(it->batch);
     it->size = 0;
 

@@ -10,6 +10,8 @@
 #include "sites/link.h"
 #include "sites/report.h"
 
+/* Asks botellad for the names of the hosts on which activated guests may start now. */
+int site_hosts(const struct site *site, json_t **ret_hosts) BOT_CHECK_RESULT;
 /* Judges those of 'reports' that are "ok" after site_prepare_activation(); those with "start" must
  * fit together.  Each gets "on", a host, or "obstacle", a text. */
 int site_place(const struct site *site, struct site_reports *reports) BOT_CHECK_RESULT;

@@ -707,6 +707,14 @@ on_work(struct rpc_request *request, json_t *given, void *data)
 }
 
 static void
+on_hosts(struct rpc_request *request, json_t *args, void *data)
+{
+    const struct sites *sites = data;
+    json_auto_t *pairing = sites_pairing(sites, json_str(args, "site"));
+    rpc_request_result(request, json_pack("{s:o}", "hosts", sites_hosts(sites, pairing)));
+}
+
+static void
 on_status(struct rpc_request *request, json_t *args, void *data)
 {
     struct sites *sites = data;
@@ -738,6 +746,8 @@ sites_add_verbs(struct sites *sites)
     int error = rpc_verbs_add(verbs, "site.list", on_list, sites);
     if (!error)
         error = rpc_verbs_add(verbs, "site.pair", on_pair, sites);
+    if (!error)
+        error = rpc_verbs_add(verbs, "site.hosts", on_hosts, sites);
     if (!error)
         error = rpc_verbs_add(verbs, "site.member", members_handle, sites);
     for (size_t i = 0; !error && i < ARRAY_SIZE(changes); i++)

@@ -244,20 +244,20 @@ add_volumes(const struct sites *sites, json_t *pairing)
         note_absent(sites, pairing, uuid, entry);
 }
 
-/* Where activated guests are started. */
-static void
-add_hosts(const struct sites *sites, json_t *pairing)
+json_t *
+sites_hosts(const struct sites *sites, const json_t *pairing)
 {
     const struct inventory_table *table = sites->agent->known;
     const json_t *volume = json_array_get(json_object_get(pairing, "volumes"), 0);
     json_t *hosts = json_array();
+
     for (size_t i = 0; volume && i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
         if (sites_can_use(host, json_str(volume, "uuid")) && !host->reported.standby &&
             !host->reported.maintenance)
             json_array_append_new(hosts, json_string(host->name));
     }
-    json_object_set_new(pairing, "hosts", hosts);
+    return hosts;
 }
 
 json_t *
@@ -273,7 +273,6 @@ sites_pairing(const struct sites *sites, const char *name)
     json_auto_t *doubt = members_doubt(sites->agent);
     if (doubt && !MUTATE(STALE_EXPIRES_POINTS)) /* the longest that any rule can say */
         json_object_set_new(pairing, "keep", json_string("90d"));
-    add_hosts(sites, pairing);
     return pairing;
 }
 

@@ -58,6 +58,10 @@ json_t *sites_pairing(const struct sites *sites, const char *name);
 /* The same, with "former", to reach the replicas of a site that is no longer paired.  NULL unless
  * this host's volumes are of one zone. */
 json_t *sites_former_pairing(const struct sites *sites, const char *name);
+/* Returns the names of the hosts on which activated guests may start now.  'pairing' is from
+ * sites_pairing(), and may be NULL.  They are not part of it, or the listener would restart and
+ * drop its connections whenever a host comes or goes. */
+json_t *sites_hosts(const struct sites *sites, const json_t *pairing);
 int sites_port(const struct agent *agent);
 /* Returns the zone of a volume: "-" for the one without a name, NULL if it is unknown. */
 const char *sites_zone_of(const struct inventory_table *table, const char *volume);

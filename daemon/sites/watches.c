@@ -143,7 +143,8 @@ static void
 update(struct sites *sites, const char *name, json_t *watch)
 {
     json_auto_t *pairing = sites_pairing(sites, name);
-    const json_t *first = json_array_get(json_object_get(pairing, "hosts"), 0);
+    json_auto_t *hosts = sites_hosts(sites, pairing);
+    const json_t *first = json_array_get(hosts, 0);
     json_t *stored = settings_get(sites->agent->settings, SITE_SECTION, name);
     bool is_first = first && !strcmp(json_string_value(first), sites->agent->host.name);
     bool hurries = json_object_get(watch, "hurry");

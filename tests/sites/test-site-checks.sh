@@ -109,6 +109,18 @@ expect 0 "" b host capacity b2 40M
 expect 0 "" a set portal memory=64M nic.0.network=
 expect 0 "" a start portal
 wait_until a site switchover west ledger portal --dry-run
+
+echo "# the listener follows the changes of another host, and keeps its connections"
+listener() { # a child has the socket for a moment after its fork
+    ss -Hltnp "src ${address_of[b]}:$((port - 1))" | grep -oP 'pid=\K\d+' | sort -n | sed q
+}
+lacks_room() { [[ $(a site switchover west ledger portal --dry-run 2>&1) == *"together with"* ]]; }
+before=$(listener)
+expect 0 "" b host maintenance b2 on
+wait_until lacks_room
+expect 0 "" b host maintenance b2 off
+wait_until a site switchover west ledger portal --dry-run
+is "$(listener)" "$before"
 expect 0 "" a site switchover west ledger portal --force --yes
 expect 0 "" b list --json
 result_is 'map([.name, .host]) | sort' '[["ledger","b2"],["portal","b"]]'
