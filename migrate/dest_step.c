@@ -42,6 +42,7 @@ move(struct dest *dest, enum dest_state to, uint64_t now_ns)
     dest->state = to;
     dest->entered_ns = dest->asked_ns = now_ns;
     dest->extra_ns = 0;
+    dest->accept_unknown = false;
 }
 
 void
@@ -199,14 +200,17 @@ step_accepting(struct dest *dest, enum dest_event event, uint64_t now_ns)
         move(dest, DEST_READY, now_ns);
         return DEST_DO_READ_RECORD;
     case DEST_EV_RECORD_GRANTED:
+        dest->accept_unknown = false;
         return DEST_DO_ACCEPT;
     case DEST_EV_RECORD_THEIRS:
     case DEST_EV_RECORD_OTHER:
-        return give_up(dest, now_ns);
+        /* The read may be older than the grant, or overlap an accept that is about to succeed. */
+        return dest->accept_unknown ? give_up(dest, now_ns) : 0;
     case DEST_EV_QEMU_GONE:
         dest->qemu_gone = true;
         return 0;
     case DEST_EV_ACCEPT_UNKNOWN:
+        dest->accept_unknown = true;
         return DEST_DO_READ_RECORD;
     case DEST_EV_TICK:
         return late(dest, dest->deadlines.accept_ms, now_ns) && ask_again(dest, now_ns) ? DEST_DO_READ_RECORD : 0;

@@ -86,6 +86,7 @@ struct dest {
     uint64_t entered_ns, asked_ns;
     unsigned tries;             /* of cont */
     bool accept_wanted;         /* the source has granted before QEMU here reported its state complete */
+    bool accept_unknown;        /* the last accept has ended without an outcome */
     bool qemu_gone;
 };
 

@@ -26,6 +26,7 @@ enum {
     M_PREPARE, M_PREPARED, M_READY, M_REFUSED, M_ACCEPT, M_RUNS, M_ABORT, M_ASK, /* network: may be lost */
     C_S_CHECKPOINT, C_S_GRANT, C_S_READ, C_S_TAKE_BACK, C_S_RESUME,             /* completions: come, in any order */
     C_D_ACCEPT, C_D_RETURN, C_D_READ, C_D_CONT,
+    C_D_OLD_READ,                                                               /* it has found held(S), and answers late */
     L_GRANT,                                                                    /* outcome unknown, may land late */
 };
 #define BIT(n) (1u << (n))
@@ -75,6 +76,7 @@ canonical(const struct world *from, struct world *ret_to)
     ret_to->dest.deadlines = dest_deadlines_default;
     ret_to->dest.tries = from->dest.tries;
     ret_to->dest.accept_wanted = from->dest.accept_wanted;
+    ret_to->dest.accept_unknown = from->dest.accept_unknown;
     ret_to->dest.qemu_gone = from->dest.qemu_gone;
     ret_to->dest_exists = from->dest_exists;
     ret_to->d_dead = from->d_dead;
@@ -170,7 +172,7 @@ do_dest(struct world *world, unsigned actions)
     if (actions & DEST_DO_TELL_RUNS) world->flying |= BIT(M_RUNS);
     if (actions & DEST_DO_ACCEPT) world->flying |= BIT(C_D_ACCEPT);
     if (actions & DEST_DO_RETURN) world->flying |= BIT(C_D_RETURN);
-    if (actions & DEST_DO_READ_RECORD) world->flying |= BIT(C_D_READ);
+    if ((actions & DEST_DO_READ_RECORD) && !(world->flying & BIT(C_D_OLD_READ))) world->flying |= BIT(C_D_READ);
     if (actions & DEST_DO_CONT) world->flying |= BIT(C_D_CONT);
     if (actions & DEST_DO_ASK_SOURCE) world->flying |= BIT(M_ASK);
     if (actions & DEST_DO_KILL) world->d_qemu = Q_DEAD;
@@ -314,6 +316,15 @@ complete_dest(struct world world, unsigned completion)
     world.flying &= ~BIT(completion);
     if (completion == C_D_READ) {
         dest_event(world, read[world.record], 0);
+        if (world.record == HELD_S) {
+            world.flying |= BIT(C_D_OLD_READ);
+            present_event = "slow read";
+            add(world);
+        }
+        return;
+    }
+    if (completion == C_D_OLD_READ) {
+        dest_event(world, DEST_EV_RECORD_THEIRS, 0);
         return;
     }
     if (world.d_qemu != Q_DEAD) {       /* cont */
@@ -380,7 +391,7 @@ faults(struct world world)
         dest_event(gone, DEST_EV_QEMU_GONE, 0);
         struct world dead = gone;       /* the whole host */
         dead.d_dead = true;
-        dead.flying &= ~(BIT(C_D_ACCEPT) | BIT(C_D_RETURN) | BIT(C_D_READ) | BIT(C_D_CONT));
+        dead.flying &= ~(BIT(C_D_ACCEPT) | BIT(C_D_RETURN) | BIT(C_D_READ) | BIT(C_D_OLD_READ) | BIT(C_D_CONT));
         if (dead.record == HELD_D)
             dead.record = NOBODY;       /* recovered: a matter for failover */
         source_event(dead, SOURCE_EV_D_LOST, 0);
@@ -403,7 +414,7 @@ faults(struct world world)
     }
     if (world.dest_exists && !world.d_dead && (world.d_qemu == Q_READY || world.d_qemu == Q_WAITS)) {
         restarted = world;
-        restarted.flying &= ~(BIT(C_D_ACCEPT) | BIT(C_D_RETURN) | BIT(C_D_READ) | BIT(C_D_CONT));
+        restarted.flying &= ~(BIT(C_D_ACCEPT) | BIT(C_D_RETURN) | BIT(C_D_READ) | BIT(C_D_OLD_READ) | BIT(C_D_CONT));
         do_dest(&restarted, dest_adopt(&restarted.dest, &dest_deadlines_default, world.d_qemu == Q_READY, 0));
         add(restarted);
     }
@@ -529,6 +540,36 @@ without_faults_the_guest_arrives(void **state)
         if (worlds[n].source.state == SOURCE_DONE && worlds[n].dest.state == DEST_RUNNING)
             moved++;
     assert_true(moved > 0);
+}
+
+static void
+without_faults_no_accepted_guest_is_thrown_away(void **state)
+{
+    (void)state;
+    uint32_t count = explore(0);
+    for (uint32_t n = 0; n < count; n++)
+        if (worlds[n].record == HELD_D && worlds[n].dest.state == DEST_GONE) {
+            transcript(n);
+            fail_msg("the destination holds the record, and has given up");
+        }
+}
+
+/* Until the accept is complete, the mount shows a record that names this host as free. */
+static void
+only_an_unknown_accept_is_decided_by_a_read(void **state)
+{
+    (void)state;
+    struct dest dest;
+    (void)dest_adopt(&dest, &dest_deadlines_default, true, 0);
+    assert_int_equal(dest_step(&dest, DEST_EV_ACCEPT, 0), DEST_DO_ACCEPT);
+    assert_int_equal(dest_step(&dest, DEST_EV_RECORD_OTHER, 0), 0);
+
+    assert_int_equal(dest_step(&dest, DEST_EV_ACCEPT_UNKNOWN, 0), DEST_DO_READ_RECORD);
+    assert_int_equal(dest_step(&dest, DEST_EV_RECORD_GRANTED, 0), DEST_DO_ACCEPT);
+    assert_int_equal(dest_step(&dest, DEST_EV_RECORD_OTHER, 0), 0);
+
+    assert_int_equal(dest_step(&dest, DEST_EV_ACCEPT_UNKNOWN, 0), DEST_DO_READ_RECORD);
+    assert_int_equal(dest_step(&dest, DEST_EV_RECORD_OTHER, 0), DEST_DO_KILL | DEST_DO_TELL_REFUSED);
 }
 
 static void
@@ -671,6 +712,8 @@ main(void)
         cmocka_unit_test(every_order_of_events_keeps_one_writer),
         cmocka_unit_test(an_end_can_always_be_reached),
         cmocka_unit_test(without_faults_the_guest_arrives),
+        cmocka_unit_test(without_faults_no_accepted_guest_is_thrown_away),
+        cmocka_unit_test(only_an_unknown_accept_is_decided_by_a_read),
         cmocka_unit_test(an_allowed_move_only),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
