@@ -3,6 +3,7 @@
 
 #include "base/deferred.h"
 #include "base/scope.h"
+#include "vmfs/format/format.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -206,8 +207,15 @@ ram_loses(struct ram_lun *ram, const struct lun_io *io)
 {
     if (!ram->loses || io->op != ram->lose_op || (ram->lose_bytes && io->length != ram->lose_bytes))
         return false;
+
+    struct ram_write write = ram_write_of(io);
+    if (ram->loses_only_zeroes && !vmfs_is_zero(write.data, write.size)) {
+        free(write.data);
+        return false;
+    }
+
     ram->loses = false;
-    ram->lost = ram_write_of(io);
+    ram->lost = write;
     ram->lose_call(ram->lose_arg);
     return true;
 }

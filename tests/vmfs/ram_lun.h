@@ -40,6 +40,7 @@ struct ram_lun {
     bool loses;                     /* ram_lun_lose() */
     enum lun_op lose_op;
     uint64_t lose_bytes;
+    bool loses_only_zeroes;         /* set by the test: a write of other data is not the one to lose */
     void (*lose_call)(void *arg);
     void *lose_arg;
     struct ram_write lost;

@@ -16,6 +16,7 @@
 #include "vmfs/volume/mkfs.h"
 
 #include <errno.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -614,6 +615,46 @@ the_mirrors_of_new_inodes_are_allocated(void **state)
     (void)mount_lun_free(ram);
 }
 
+static void
+note_loss(void *arg)
+{
+    atomic_store((atomic_bool *)arg, true);
+}
+
+/* The zeroes may land at any time, and would then wipe the mirrors of the next chunk. */
+static void
+a_lost_write_to_a_mirror_slot_fails_the_volume(void **state)
+{
+    struct ram_lun *ram = mount_lun(SAMPLES_LUN_BYTES, false);
+    const struct vmfs_super super = super_of(ram);
+    const struct vmfs_new what = { .mode = S_IFREG | 0600 };
+    atomic_bool is_lost = false;
+    struct vmfs_inode *file;
+    struct mount_host a;
+    int error = 0;
+    (void)state;
+
+    ram->loses_only_zeroes = true;
+    ram_lun_lose(ram, LUN_WRITE, (uint64_t)(vmfs_cluster_blocks(&super) - 1) * VMFS_BLOCK_BYTES,
+                 note_loss, &is_lost);
+    mount_up(&a, ram, 0);
+    for (unsigned i = 0; !error && i < 1000; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "first%u", i);
+        error = vmfs_make(a.root, name, &what, &file);
+        if (!error)
+            vmfs_inode_put(file);
+    }
+    assert_true(is_lost);
+    assert_int_not_equal(error, 0);
+    assert_int_not_equal(vmfs_make(a.root, "again", &what, &file), 0);
+    mount_crash(&a);
+
+    (void)ram_lun_land(ram);
+    make_files(ram, 0, 50);
+    (void)mount_lun_free(ram);
+}
+
 /* --- enabling --------------------------------------------------------------------------------- */
 
 static void
@@ -756,6 +797,7 @@ main(void)
         cmocka_unit_test_setup(a_lost_write_is_found, with_mirror),
         cmocka_unit_test_setup(a_full_area_stops_nothing, with_mirror),
         cmocka_unit_test_setup(the_mirrors_of_new_inodes_are_allocated, with_mirror),
+        cmocka_unit_test_setup(a_lost_write_to_a_mirror_slot_fails_the_volume, with_mirror),
         cmocka_unit_test(enabling_survives_a_power_cut),
         cmocka_unit_test(a_full_volume_is_grown_first),
     };
