@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -64,10 +65,13 @@ seconds_used(void)
 
 /* --- workers -------------------------------------------------------------------------------------------------------- */
 
+/* Shared by the workers: none needs to go beyond a seed that has failed, unless all failures are wanted. */
+static _Atomic uint64_t *last_seed;
+
 static void
 work(const struct options *options, unsigned number, struct found *found)
 {
-    for (uint64_t i = number; i < options->count; i += options->jobs) {
+    for (uint64_t i = number; i < options->count && options->first + i <= *last_seed; i += options->jobs) {
         uint64_t seed = options->first + i;
         bool good = sim_run(seed, options->hosts, false);
         found->seeds++;
@@ -79,8 +83,10 @@ work(const struct options *options, unsigned number, struct found *found)
             memcpy(found->failed[found->failures].why, sim.failure, sizeof sim.failure);
         }
         found->failures++;
-        if (!options->keep_going)
+        if (!options->keep_going) {
+            *last_seed = MIN_OF((uint64_t)*last_seed, seed);
             break;
+        }
     }
 }
 
@@ -125,6 +131,14 @@ run_workers(const struct options *options, struct found *ret_sum)
     pid_t pids[64];
     bool good = true;
     *ret_sum = (struct found){ 0 };
+
+    last_seed = mmap(NULL, sizeof *last_seed, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (last_seed == MAP_FAILED) {
+        perror("sim: memory for the workers");
+        exit(2);
+    }
+    *last_seed = UINT64_MAX;
+
     for (unsigned i = 0; i < options->jobs; i++) {
         int pipes[2];
         if (pipe(pipes) < 0 || (fflush(stdout), pids[i] = fork()) < 0) {
@@ -152,6 +166,7 @@ run_workers(const struct options *options, struct found *ret_sum)
             add(ret_sum, &found);
         }
     }
+    munmap((void *)last_seed, sizeof *last_seed);
     return good;
 }
 
