@@ -25,14 +25,20 @@ upgrade() {
     wait_until is_connected a
     wait_until is_connected b
 }
-# goes_on HOST GUEST: a cycle sends and reads only what has changed.
-goes_on() {
+# sync_change HOST GUEST: a write arrives.  The result is that of the sync.
+sync_change() {
     local to=${other[$1]}
-    wait_until on "$1" site sync "${name_of[$to]}" "$2" --json
     scribble "$(disk "$1" "$2")" 1024 64
     expect 0 "" on "$1" site sync "${name_of[$to]}" "$2" --json
-    result_is '[.changed_bytes, .compared_bytes]' '[65536,0]'
     same_file "$(newest "$to" "$2")" "$(disk "$1" "$2")"
+}
+# goes_on HOST GUEST: a cycle sends and reads only what has changed.
+goes_on() {
+    wait_until on "$1" site sync "${name_of[${other[$1]}]}" "$2" --json
+    sync_change "$1" "$2"
+    # A cycle that botellad had already begun may have sent the write.  Its next is due in 12 hours.
+    [[ $(field .idle) == false ]] || sync_change "$1" "$2"
+    result_is '[.changed_bytes, .compared_bytes]' '[65536,0]'
 }
 # moves HOST GUEST VERB...: the running guest changes sites with its latest writes.
 moves() {
