@@ -138,10 +138,10 @@ ram_carry_out(struct ram_lun *ram, struct lun_io *io)
 static _Thread_local char this_thread;      /* its address identifies the thread */
 
 static void
-ram_call(struct ram_lun *ram, uint64_t offset)
+ram_call(struct ram_lun *ram, uint64_t offset, bool is_after)
 {
     pthread_mutex_lock(&ram->mutex);
-    bool counts = !ram->call_thread || ram->call_thread == &this_thread;
+    bool counts = ram->calls_after == is_after && (!ram->call_thread || ram->call_thread == &this_thread);
     bool now = counts && ram->call_at && --ram->call_at == 0;
     ram->calling = ram->calling || now;
     pthread_mutex_unlock(&ram->mutex);
@@ -155,7 +155,7 @@ ram_call(struct ram_lun *ram, uint64_t offset)
 }
 
 static void
-ram_arm_call(struct ram_lun *ram, const void *thread, uint64_t n, void (*call)(void *arg), void *arg)
+ram_arm_call(struct ram_lun *ram, const void *thread, bool is_after, uint64_t n, void (*call)(void *arg), void *arg)
 {
     SCOPED_LOCK(&ram->mutex);
     while (ram->calling)
@@ -164,19 +164,26 @@ ram_arm_call(struct ram_lun *ram, const void *thread, uint64_t n, void (*call)(v
     ram->call_arg = arg;
     ram->call_at = n;
     ram->call_thread = thread;
+    ram->calls_after = is_after;
 }
 
 void
 ram_lun_call_at(struct ram_lun *ram, uint64_t n, void (*call)(void *arg), void *arg)
 {
-    ram_arm_call(ram, NULL, n, call, arg);
+    ram_arm_call(ram, NULL, false, n, call, arg);
+}
+
+void
+ram_lun_call_after(struct ram_lun *ram, uint64_t n, void (*call)(void *arg), void *arg)
+{
+    ram_arm_call(ram, NULL, true, n, call, arg);
 }
 
 void
 ram_lun_call_in(struct ram_lun *ram, uint64_t n, void (*call)(void *arg), void *arg)
 {
     assert(ram->direct);
-    ram_arm_call(ram, &this_thread, n, call, arg);
+    ram_arm_call(ram, &this_thread, false, n, call, arg);
 }
 
 void
@@ -221,9 +228,8 @@ ram_loses(struct ram_lun *ram, const struct lun_io *io)
 }
 
 static int
-ram_perform(struct ram_lun *ram, struct lun_io *io)
+ram_answer(struct ram_lun *ram, struct lun_io *io)
 {
-    ram_call(ram, io->offset);
     SCOPED_LOCK(&ram->mutex);
     ram->io_count++;
     if (ram_loses(ram, io))
@@ -235,6 +241,15 @@ ram_perform(struct ram_lun *ram, struct lun_io *io)
         return ram->fail_error;
     }
     return ram_carry_out(ram, io);
+}
+
+static int
+ram_perform(struct ram_lun *ram, struct lun_io *io)
+{
+    ram_call(ram, io->offset, false);
+    int result = ram_answer(ram, io);
+    ram_call(ram, io->offset, true);
+    return result;
 }
 
 static void *

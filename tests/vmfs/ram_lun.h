@@ -50,6 +50,7 @@ struct ram_lun {
     void *call_arg;
     uint64_t call_offset;           /* of the I/O that it precedes */
     const void *call_thread;        /* ram_lun_call_in(): whose I/O counts; NULL: everybody's */
+    bool calls_after;               /* ram_lun_call_after() */
     bool calling;
     pthread_cond_t called;
     _Atomic uint64_t reads, writes, flushes;
@@ -90,6 +91,8 @@ uint64_t ram_lun_land(struct ram_lun *ram);
 void ram_lun_call_at(struct ram_lun *ram, uint64_t n, void (*call)(void *arg), void *arg);
 /* The same, but counts only the I/O of the calling thread, not that of a mount's background threads.  Needs 'direct'. */
 void ram_lun_call_in(struct ram_lun *ram, uint64_t n, void (*call)(void *arg), void *arg);
+/* Like ram_lun_call_at(), but between the I/O and its completion. */
+void ram_lun_call_after(struct ram_lun *ram, uint64_t n, void (*call)(void *arg), void *arg);
 
 /* Brings 'image' (a copy of what was there when recording began) to what a cut after 'count' log entries leaves, entry
  * 'count' itself being under way: unflushed writes survive whole, in part or not at all, as 'seed' decides.  'keep_all': all

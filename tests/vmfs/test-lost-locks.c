@@ -280,6 +280,58 @@ a_guest_changes_and_migrates(void **state)
     assert_string_equal(info.wanted_by, "again");
 }
 
+struct late_check {
+    struct world *w;
+    _Atomic bool has_read;
+};
+
+/* Follows each I/O, until a read of the run record, whose answer it delays. */
+static void
+damage_after_read(void *arg)
+{
+    struct late_check *check = arg;
+    struct ram_lun *ram = check->w->ram;
+
+    if (ram->call_offset != check->w->run) {
+        SCOPED_LOCK(&ram->mutex);
+        ram->call_at = 1;
+        return;
+    }
+
+    damage(check->w, check->w->run, ZEROS);
+    check->has_read = true;
+    clock_sleep_ms(300);
+}
+
+static void
+an_older_check_does_not_answer_for_new_damage(void **state)
+{
+    struct world *w = *state;
+    struct vmfs_locks *locks = w->a.vol->locks;
+    struct late_check check = { .w = w };
+    struct vmfs_guest_info info;
+
+    mount_without_timers(&w->a);
+    mount_without_timers(&w->b);
+    w->ram->direct = true;
+    ram_lun_call_after(w->ram, 1, damage_after_read, &check);
+
+    /* The check is repeated, as another I/O can slip past the call. */
+    uint64_t until_ms = clock_now_ms() + GUARD_MS;
+    while (!check.has_read) {
+        assert_true(clock_now_ms() < until_ms);
+        pthread_mutex_lock(&locks->mutex);
+        vmfs_vlock_check(locks, w->run);
+        pthread_mutex_unlock(&locks->mutex);
+        clock_sleep_ms(5);
+    }
+
+    int shown = vmfs_guest_show(w->a.vol, "vm", &info);
+    ram_lun_call_at(w->ram, 0, NULL, NULL);
+    assert_int_equal(shown, 0);
+    assert_true(info.mine);
+}
+
 static void
 a_running_guest_is_not_taken_from_its_host(void **state)
 {
@@ -726,6 +778,8 @@ main(void)
         cmocka_unit_test_setup_teardown(the_patrol_saves_a_failover, setup, teardown),
         cmocka_unit_test_setup_teardown(the_patrol_reads_one_record_a_second, setup, teardown),
         cmocka_unit_test_setup_teardown(a_guest_changes_and_migrates, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_older_check_does_not_answer_for_new_damage, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_running_guest_is_not_taken_from_its_host, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_holder_releases_on_request, setup, teardown),

@@ -43,6 +43,7 @@ struct vlock_job {
     struct vmfs_vlock *vlock; /* referenced */
     enum purpose purpose;
     bool is_renewed; /* asked for again since its round began */
+    bool is_joined;  /* somebody has begun to wait for it since then */
     uint64_t due_ms, until_ms;
 
     /* The thread's own: */
@@ -352,7 +353,13 @@ work_on(struct vmfs_mender *mender, struct vlock_job *job)
     struct vmfs_volume *vol = mender->locks->vol;
 
     job->is_renewed = false;
+    job->is_joined = false;
     int r = run_round(mender, job);
+
+    /* The damage that the newcomer has seen may be newer than this round's read. */
+    if (r == 0 && job->is_joined)
+        return;
+
     if (r == -EAGAIN)
         ask(mender, job, job->missing);
 
@@ -463,6 +470,7 @@ await_job(struct vmfs_locks *locks, struct vmfs_vlock *vlock, enum purpose purpo
 {
     if (!add_job(locks, vlock, purpose))
         return BOT_ECORRUPT;
+    vlock->job->is_joined = true;
 
     /* By its number, as the next job may have begun before this thread runs again. */
     uint32_t ended = vlock->jobs_ended;
