@@ -3,6 +3,7 @@
 #include "sites/role.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "sites/verdict.h"
@@ -130,12 +131,25 @@ await_delay(const struct site *site, struct site_report *const *batch, size_t co
     return true;
 }
 
+/* Returns NULL if botellad does not name them: the guests must start all the same, so this host is
+ * then asked for each.  Keeps job->why, which explains a switchover that is being undone. */
+static json_t *
+hosts_for_starts(const struct site *site)
+{
+    const struct target_error cause = site->job->why;
+    json_t *hosts = NULL;
+
+    if (site_hosts(site, &hosts) < 0)
+        log_warn("site %s: cannot list the hosts, so all guests start on this one: %s", site->name,
+                 site->job->why.text);
+    site->job->why = cause;
+    return hosts;
+}
+
 void
 site_start_guests(const struct site *site, struct site_reports *reports, bool undoes)
 {
-    /* Without an answer there are no hosts to take turns, and this one is asked for each start. */
-    json_auto_t *hosts = NULL;
-    (void)!site_hosts(site, &hosts);
+    json_auto_t *hosts = hosts_for_starts(site);
 
     /* If the hosts just took turns, none might have room left for a large guest.  They do so only
      * if the placement fails. */
