@@ -42,26 +42,51 @@ step_close_lun(struct step *step)
     step->lun = NULL;
 }
 
-/* Its first MiB is zero.  Else the LUN has been reused, and the superblock is a remnant. */
+/* Whether 'error' of vmfs_super_find() describes what the LUN holds, and not a failed read. */
 static bool
-has_test_volume(struct step *step, struct vmfs_super *super)
+is_about_content(int error)
 {
-    struct vmfs_super_copy copies[VMFS_SUPER_COPIES];
+    return error == BOT_EMAGIC || error == BOT_ECHECKSUM || error == BOT_EADDRESS ||
+           error == BOT_ECORRUPT || error == BOT_EVERSION;
+}
+
+/* Returns 1 if the LUN has a test volume, 0 if it has none, or the error of a read. */
+static int
+find_test_volume(struct step *step, struct vmfs_super *super)
+{
     char why[300];
+    int error = vmfs_super_find(step->queue, step->lun->info.size_bytes, super, NULL, why,
+                                sizeof why);
+    if (error)
+        return is_about_content(error) ? 0 : error;
+
+    if (strcmp(super->label, QUALIFY_NAME) != 0 ||
+        memcmp(super->uuid, uuid_mark, sizeof uuid_mark) != 0)
+        return 0;
+
+    /* Its first MiB is zero.  Else the LUN has been reused, and the superblock is a remnant. */
     uint64_t offset;
-    return !vmfs_super_find(step->queue, step->lun->info.size_bytes, super, copies, why,
-                            sizeof why) &&
-           strcmp(super->label, QUALIFY_NAME) == 0 &&
-           memcmp(super->uuid, uuid_mark, sizeof uuid_mark) == 0 &&
-           !vmfs_inuse_read(step->queue, 0, MIB, &offset);
+    int reused = vmfs_inuse_read(step->queue, 0, MIB, &offset);
+    return reused < 0 ? reused : !reused;
+}
+
+static bool
+fail_unreadable(struct step *step, int error)
+{
+    return step_error(step, "cannot read the LUN: %s", bot_strerror(error));
 }
 
 bool
 step_open_volume(struct step *step)
 {
+    if (!open_lun(step))
+        return false;
+
     struct vmfs_super super;
-    return open_lun(step) &&
-           (has_test_volume(step, &super) || step_error(step, "the LUN has no test volume"));
+    int found = find_test_volume(step, &super);
+    if (found < 0)
+        return fail_unreadable(step, found);
+    return found || step_error(step, "the LUN has no test volume");
 }
 
 static void
@@ -111,12 +136,15 @@ step_inspect(struct step *step)
                         json_pack("{s:s, s:s, s:s, s:i}", "name", step->host, "version",
                                   PACKAGE_VERSION, "kernel", system.release, "paths",
                                   lun_physical_paths(info)));
-    bool ours = has_test_volume(step, &super);
-    if (ours)
+
+    int found = find_test_volume(step, &super);
+    if (found > 0)
         note_uuid(step, &super);
     if (op_has(&step->op, "clean"))
-        return true;
-    if (ours || access(step->folder, F_OK) == 0)
+        return found >= 0 || fail_unreadable(step, found);
+
+    /* After a failed read, find_objection() names the cause, such as a reservation. */
+    if (found > 0 || access(step->folder, F_OK) == 0)
         step_note(
             step, "refused",
             "another qualification is running; if it was interrupted, repeat it with --clean");
@@ -139,7 +167,7 @@ make_volume(struct step *step, const struct lun_verdict *found)
     struct vmfs_mkfs_options options = {
         .label = QUALIFY_NAME,
         .partial_cow = true,
-        .no_gpt = true, /* has_test_volume(), also that of earlier releases, needs zeros there */
+        .no_gpt = true, /* find_test_volume(), also that of earlier releases, needs zeros there */
         .slots = (unsigned)MIN_OF(json_number(step->op.args, "count") + 2,
                                   (long long)VMFS_SLOTS_MAX),
         .profile = op_has(&step->op, "fast") ? LOCK_PROFILE_FAST : LOCK_PROFILE_SAFE,
@@ -211,8 +239,13 @@ step_erase(struct step *step)
     struct vmfs_super super;
     if (!open_lun(step))
         return false;
-    if (!has_test_volume(step, &super))
+
+    int found = find_test_volume(step, &super);
+    if (found < 0)
+        return fail_unreadable(step, found);
+    if (!found)
         return !op_has(&step->op, "exists") || step_error(step, "cannot find the test volume");
+
     int error = vmfs_inuse_look(step->lun, step->queue, &findings);
     for (unsigned i = 0; i < findings.count; i++)
         if (findings.item[i].kind == VMFS_FOUND_LIVE)
