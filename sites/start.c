@@ -140,8 +140,8 @@ hosts_for_starts(const struct site *site)
     json_t *hosts = NULL;
 
     if (site_hosts(site, &hosts) < 0)
-        log_warn("site %s: cannot list the hosts, so all guests start on this one: %s", site->name,
-                 site->job->why.text);
+        log_warn("site %s: cannot list the hosts, so this one is asked to start all guests: %s",
+                 site->name, site->job->why.text);
     site->job->why = cause;
     return hosts;
 }

@@ -48,7 +48,7 @@ struct ram_lun {
     uint64_t call_at;               /* ram_lun_call_at() */
     void (*call)(void *arg);
     void *call_arg;
-    uint64_t call_offset;           /* of the I/O that it precedes */
+    uint64_t call_offset;           /* of the I/O that caused the call */
     const void *call_thread;        /* ram_lun_call_in(): whose I/O counts; NULL: everybody's */
     bool calls_after;               /* ram_lun_call_after() */
     bool calling;
