@@ -13,12 +13,15 @@
 #define VERSIONS "@versions"
 #define MEMBER_SIZE 64
 #define BLANK_ORIGIN "0"
+#define OVERRULE_AHEAD_MS (366LL * 86400000) /* how fast the clock of an overruled host may be */
+#define OVERRULE_ENTRIES_MAX 65536           /* beyond this, it adds no deleted keys */
 
 void
 replica_init(struct replica *replica, const char *self)
 {
     *replica = (struct replica){ .entries = json_object() };
     text_copy(replica->self, self);
+    text_copy(replica->marker, self);
 }
 
 void
@@ -253,7 +256,7 @@ add_seen(struct replica *replica, const char *key, json_t *more)
     replica_raise(seen, json_object_get(entry, "seen"));
     if (!entry || !replica_raise(seen, more))
         return false;
-    replica->marked = MAX_OF(replica->marked, (int64_t)json_number(seen, replica->self));
+    replica->marked = MAX_OF(replica->marked, (int64_t)json_number(seen, replica->marker));
     store(replica, key, json_number(entry, "version"), json_str(entry, "origin"),
           json_incref(json_object_get(entry, "value")));
     return !json_object_set(json_object_get(replica->entries, key), "seen", seen);
@@ -263,7 +266,7 @@ void
 replica_mark(struct replica *replica, const char *key)
 {
     json_int_t version = json_number(json_object_get(replica->entries, key), "version");
-    json_auto_t *own = json_pack("{s:I}", replica->self,
+    json_auto_t *own = json_pack("{s:I}", replica->marker,
                                  MAX_OF(version, (json_int_t)replica->marked + 1));
     add_seen(replica, key, own);
 }
@@ -302,8 +305,13 @@ report_loss(const struct replica *replica, const char *key, const json_t *side, 
                 json_number(json_object_get(other, "seen"), stamp_origin(stamp)))
             json_array_append_new(fields, json_string(member));
     }
-    if (is_whole ? !json_equal(before, after) : json_array_size(fields) > 0)
-        replica->lost(replica->data, key, unseen_writer(side, other), fields);
+    if (is_whole ? json_equal(before, after) : !json_array_size(fields))
+        return;
+
+    const char *marker = unseen_writer(side, other);
+    char host[sizeof replica->self];
+    snprintf(host, sizeof host, "%.*s", (int)strcspn(marker, REPLICA_ALIAS), marker);
+    replica->lost(replica->data, key, host, fields);
 }
 
 /* --- replication ------------------------------------------------------------------------------ */
@@ -345,6 +353,34 @@ replica_merge(struct replica *replica, const json_t *entry)
         report_loss(replica, key, entry, ours);
     }
     return add_seen(replica, key, json_object_get(entry, "seen")) || joined || wins;
+}
+
+bool
+replica_overrule(struct replica *replica, const json_t *entry, const char *from, int64_t now_ms)
+{
+    const char *key = json_str(entry, "key");
+    const json_t *ours = json_object_get(replica->entries, key);
+    json_int_t version = json_number(entry, "version");
+    json_int_t number = json_number(json_object_get(entry, "seen"), from);
+    if (replica_is_blank(entry) || number <= json_number(json_object_get(ours, "seen"), from))
+        return false;
+
+    /* That host is not trusted, so it must exhaust neither the numbers nor the memory. */
+    if (MAX_OF(version, number) > now_ms + OVERRULE_AHEAD_MS)
+        return false;
+    if (!ours && json_object_size(replica->entries) >= OVERRULE_ENTRIES_MAX)
+        return false;
+
+    json_auto_t *value = replica_plain(replica_get(replica, key));
+    json_auto_t *theirs = replica_plain(json_object_get(entry, "value"));
+    json_auto_t *mark = json_pack("{s:I}", from, number);
+    replica_write(replica, key, json_incref(value), version + 1);
+    add_seen(replica, key, mark);
+
+    json_auto_t *fields = json_array();
+    if (replica->lost && !json_equal(value ? value : json_null(), theirs))
+        replica->lost(replica->data, key, from, fields);
+    return true;
 }
 
 void

@@ -26,10 +26,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define REPLICA_MARKER_SIZE 96
+#define REPLICA_ALIAS "~" /* follows the name of the host in a marker that differs from it */
+
 struct replica {
     json_t *entries; /* KEY: entry, in the order of 'change' */
     uint64_t changes;
     char self[64];
+    /* The name of this host in "seen".  It differs from 'self' while the host lacks a change of its
+     * own, as after a restore from an image: a new change would otherwise claim to include that. */
+    char marker[REPLICA_MARKER_SIZE];
     int64_t marked; /* this host's highest number in any "seen" */
     /* May be NULL.  A merge discards what 'host' has written, in favour of a change that was made
      * without knowing of it.  'fields' is empty if that is the whole value. */
@@ -66,6 +72,11 @@ bool replica_raise(json_t *to, json_t *from);
 /* Stores an entry of another copy as far as it is well-formed and wins.  Returns whether anything
  * has changed. */
 bool replica_merge(struct replica *replica, const json_t *entry);
+/* Answers an entry that the host 'from' may not write.  If it has a change of that host which this
+ * copy lacks, the present value is written again so that it replaces that change everywhere, and
+ * 'lost' is called.  Returns whether it has done so. */
+bool replica_overrule(struct replica *replica, const json_t *entry, const char *from,
+                      int64_t now_ms);
 /* Counts every entry as changed. */
 void replica_touch(struct replica *replica);
 

@@ -93,7 +93,7 @@ struct agent {
     struct settings *settings;          /* daemon/settings/settings.h; set by the first part */
     struct zones *zones;                /* daemon/zones/zones.h; set by the part "zones" */
     json_t *recorded_zones;             /* as in struct reach; set by the part "zones" */
-    const struct ledger *ledger;        /* daemon/settings/job_ledger.h; set by the part "jobs" */
+    struct ledger *ledger;              /* daemon/settings/job_ledger.h; set by the part "jobs" */
     struct sites *sites;                /* daemon/sites/sites.h; set by the part "sites" */
     json_t *site_watches;               /* what each other site last said; the same */
     struct guests *guests;              /* daemon/local/guests.h; set by the part "guests" */
@@ -103,6 +103,7 @@ struct agent {
     json_t *offer, *offers;             /* this host's and all hosts' (zone_hardware.h); freed by the part "hosts" */
     json_t *protocols;                  /* peers/protocol.h; freed by the part "hosts" */
     json_t *signed_roster;              /* daemon/settings/signed_roster.h */
+    json_t *earlier_roster;             /* likewise: one with removals that the host with the CA has yet to repeat, or NULL */
     uint64_t started_ms;
     qb_loop_timer_handle trim_timer;
     json_t *start_alarms;               /* what could not be started (api/alarm.h) */

@@ -35,6 +35,15 @@ has_zones_of(const struct roster_host *host, const struct roster_host *other)
 }
 
 bool
+reach_share_a_zone(const struct roster_host *host, const struct roster_host *other)
+{
+    for (unsigned i = 0; host && other && i < other->zones.count; i++)
+        if (roster_zones_have(&host->zones, other->zones.names[i]))
+            return true;
+    return false;
+}
+
+bool
 reach_has_host(const struct roster *roster, const char *zone)
 {
     for (unsigned i = 0; i < roster->host_count; i++)

@@ -45,6 +45,8 @@ enum reach_kind {
 enum reach_verdict { REACH_REFUSED, REACH_ALLOWED, REACH_FILTERED /* see reach_answer() */ };
 
 bool reach_has_host(const struct roster *roster, const char *zone);
+/* Either host may be NULL. */
+bool reach_share_a_zone(const struct roster_host *host, const struct roster_host *other);
 /* Returns a zone among the keys of 'zones' that has no host, or NULL. */
 const char *reach_hostless_zone(const struct roster *roster, json_t *zones);
 

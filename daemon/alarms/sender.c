@@ -247,7 +247,7 @@ save(struct alarms *alarms)
         bool is_adopted = json_equal(state, json_object_get(alarms->taken, host));
         if (strcmp(host, self) == 0 || !has_settled || !is_adopted)
             continue;
-        if (settings_note(settings, STATE_SECTION, host, NULL))
+        if (settings_retire(settings, STATE_SECTION, host))
             return;
     }
 }
@@ -372,7 +372,12 @@ elect(struct alarms *alarms, const struct inventory_table *table)
 
     alarms->sender_seen_ms = clock_now_ms();
     alarms->sender[0] = '\0';
-    for (size_t i = 0; i < table->host_count && alarms->agent->host.self; i++) {
+    if (!alarms->agent->host.self) {
+        text_copy(alarms->sender, alarms->agent->host.name); /* no other host hears it */
+        return;
+    }
+
+    for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
         if (host->reachable && host->reported.notifier > best) {
             best = host->reported.notifier;
@@ -404,6 +409,15 @@ adopt(struct alarms *alarms)
     alarms->adopted = true;
 }
 
+/* A removed host sees every other host as silent, so it tells only of its removal. */
+static json_t *
+report_of_removal(void)
+{
+    json_t *report = json_pack("{s:[], s:[]}", "alarms", "alarm_details");
+    alarm_raise(report, ALARM_HOST_REMOVED, NULL);
+    return report;
+}
+
 /* Updates alarms->seen from the hosts' reports, and adds the hosts that have none to 'away'. */
 static void
 observe(struct alarms *alarms, const struct inventory_table *table, json_t *away,
@@ -412,7 +426,10 @@ observe(struct alarms *alarms, const struct inventory_table *table, json_t *away
     const struct roster *roster = alarms->agent->host.roster;
     json_t *reports = json_object();
 
-    for (unsigned i = 0; i < roster->host_count; i++) {
+    if (!alarms->agent->host.self)
+        json_object_set_new(reports, alarms->agent->host.name, report_of_removal());
+
+    for (unsigned i = 0; alarms->agent->host.self && i < roster->host_count; i++) {
         const char *name = roster->hosts[i].name;
         const struct inventory_host *host = inventory_table_host(table, name);
         json_t *texts = host && host->reachable ? host->reported.alarms : NULL;

@@ -172,7 +172,9 @@ on_checked(void *arg, bool stopping)
     /* A host whose settings may be stale must not expire backups by them. */
     json_auto_t *view = catalog_view(agent->inventory, NULL);
     json_auto_t *shown = jobs_shown_settings(job, view);
-    json_auto_t *doubt = job_text(shown, "keep") ? members_doubt(agent) : NULL;
+    char rule[80];
+    snprintf(rule, sizeof rule, "jobs/%s", run->name);
+    json_auto_t *doubt = job_text(shown, "keep") ? members_doubt(agent, rule) : NULL;
     json_t *settings = targets_resolve_job(agent, shown);
     stored_login_resolve(agent, settings, "mail-credentials");
     if (doubt)

@@ -7,6 +7,7 @@
 #include "base/json_member.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "base/text.h"
 #include "base/writer.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/jobs/private.h"
@@ -109,11 +110,24 @@ source_collect(void *self, const char *to, uint64_t after, uint64_t *ret_until)
     return kept;
 }
 
+/* A former manager would otherwise keep its last change of a job for ever. */
+static bool
+overrule(struct jobs *jobs, const char *from, const json_t *entry)
+{
+    struct agent *agent = jobs->agent;
+    bool is_job = !text_check_name(json_str(entry, "key"));
+    if (!is_job || !zones_reaches_all(agent, agent->host.name) ||
+        !zones_may_have_managed(agent, from))
+        return false;
+    return replica_overrule(&jobs->ledger.map, entry, from, jobs_now_ms());
+}
+
 static void
 source_apply(void *self, const char *from, json_t *changes, bool all)
 {
     struct jobs *jobs = self;
     json_t *allowed = json_array(), *entry;
+    bool changed = false;
     size_t i;
     (void)all;
 
@@ -123,9 +137,11 @@ source_apply(void *self, const char *from, json_t *changes, bool all)
         /* Runs may arrive before their job; they count only if its "created_ms" matches. */
         if (zones_may_write_job(jobs->agent, from, key, job ? jobs_zone(job) : ""))
             json_array_append(allowed, entry);
+        else
+            changed |= overrule(jobs, from, entry);
     }
 
-    bool changed = ledger_merge(&jobs->ledger, allowed);
+    changed |= ledger_merge(&jobs->ledger, allowed);
     json_decref(allowed);
     if (!changed)
         return;

@@ -8,10 +8,17 @@
 
 /* Whether automatic starts must wait, as the volume may yet show that this host was removed. */
 bool members_awaits(const struct agent *agent, const struct volume *volume);
-/* Returns why this host cannot show that its settings are current, as a new string; or NULL. */
-json_t *members_doubt(struct agent *agent);
+/* Returns why nothing may be deleted by the setting 'rule', such as "jobs/nightly", as a new
+ * string; or NULL if this host can show that it is current. */
+json_t *members_doubt(struct agent *agent, const char *rule);
 /* Whether a volume has shown a change of that section which this host lacks. */
 bool members_lacks(struct agent *agent, const char *section);
+
+/* Records on the volumes that this host is shutting down (daemon/state/record.h), or with NULL that
+ * it is not.  'shutdown' is taken over. */
+void members_record_shutdown(struct agent *agent, json_t *shutdown);
+/* Returns the "shutdowns" that were read on the volumes of 'zone' (NULL: any), as a new object. */
+json_t *members_shutdowns(const struct agent *agent, const char *zone);
 
 /* These two call 'done' within a limited time, possibly at once.  That does not mean that all
  * volumes have answered.  'stopping' says that botellad is ending. */

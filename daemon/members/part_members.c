@@ -10,10 +10,12 @@
 #include "base/clock.h"
 #include "base/json_member.h"
 #include "base/mutate.h"
+#include "base/replica.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "base/writer.h"
 #include "daemon/calls/calls.h"
+#include "daemon/notices/notices.h"
 #include "daemon/parts.h"
 #include "daemon/peers/gossip.h"
 #include "daemon/peers/protocol.h"
@@ -51,8 +53,11 @@ struct copy {
     bool busy;       /* a call to the volume is in progress */
     bool forgets;    /* cluster.accept: this round drops the changes that this host lacks */
 
-    bool proves;         /* the record was read and is this cluster's, so 'changes' is complete */
-    json_t *changes;     /* the marks of the record; may be NULL */
+    bool proves;       /* the record was read and is this cluster's, so 'changes' is complete */
+    json_t *changes;   /* the marks of the record; may be NULL */
+    json_t *shutdowns; /* likewise */
+    char zone[ROSTER_NAME_SIZE]; /* of the volume */
+    uint64_t member_ns;  /* the mount during which the record has named this host as a member */
     uint64_t failing_ms; /* since when the rounds fail; 0 if they do not */
     char why[300];       /* why they fail */
 };
@@ -76,6 +81,7 @@ struct members {
     /* What this host has to record, as of the last refresh(). */
     json_t *marks;
     json_t *signed_roster;
+    json_t *shutdown;    /* may be NULL */
     uint64_t counted;    /* the changes of the settings and jobs, which 'marks' reflects */
     uint64_t changed_ms; /* when the marks or the roster last changed */
 };
@@ -137,6 +143,7 @@ static void
 free_copy(struct copy *copy)
 {
     json_decref(copy->changes);
+    json_decref(copy->shutdowns);
     free(copy);
 }
 
@@ -197,6 +204,44 @@ has_strangers(const struct volume *volume, const struct roster *roster)
     return false;
 }
 
+/* Returns the marks that this host records on the volumes of 'zone'.  Unless it is a manager, the
+ * others may never accept its own changes, and would wait for them for ever. */
+static json_t *
+marks_to_record(struct agent *agent, const char *zone)
+{
+    json_t *marks = marks_of(agent, zone);
+    if (zones_reaches_all(agent, agent->host.name))
+        return marks;
+
+    const char *mark;
+    json_t *number;
+    void *next;
+    json_object_foreach_safe(marks, next, mark, number)
+        if (strcmp(strrchr(mark, '/') + 1, agent->host.name) == 0)
+            json_object_del(marks, mark);
+    return marks;
+}
+
+/* A host that was restored from an image lacks changes of its own.  Its new changes must not hide
+ * that, so it marks them with another name until it has the old ones again. */
+static void
+choose_marker(struct members *members)
+{
+    struct agent *agent = members->agent;
+    json_int_t missing = 0;
+    for (const struct copy *copy = members->copies; copy; copy = copy->next)
+        missing = MAX_OF(missing,
+                         record_missing_own(copy->changes, members->marks, agent->host.name));
+
+    char marker[REPLICA_MARKER_SIZE];
+    if (missing)
+        snprintf(marker, sizeof marker, "%s" REPLICA_ALIAS "%lld", agent->host.name, missing);
+    else
+        text_copy(marker, agent->host.name);
+    settings_mark_as(agent->settings, marker);
+    jobs_mark_as(agent, marker);
+}
+
 /* Learns from the record 'stored'.  Returns the record to be written, or NULL. */
 static json_t *
 judge(struct copy *copy, const struct volume *volume, json_t *stored)
@@ -204,12 +249,20 @@ judge(struct copy *copy, const struct volume *volume, json_t *stored)
     struct members *members = copy->members;
     struct agent *agent = members->agent;
 
-    /* This may replace agent->host.roster, so it comes first. */
+    /* A rebuild while this host was alive on the volume was a rehearsal, which dissolves nothing.
+     */
     struct roster *recorded = signed_roster_open(agent, stored);
-    signed_roster_adopt(agent, recorded);
+    bool is_rebuilt = record_is_rebuild(recorded, agent->host.roster);
+    bool has_outlived = is_rebuilt && copy->member_ns == volume->known_ns;
+    if (!is_rebuilt)
+        copy->member_ns = volume->known_ns;
+
+    /* This may replace agent->host.roster, so it comes first. */
+    if (!has_outlived)
+        signed_roster_adopt(agent, recorded);
     refresh(members);
 
-    json_auto_t *zone_marks = marks_of(agent, volume->zone);
+    json_auto_t *zone_marks = marks_to_record(agent, volume->zone);
     const struct record_input input = {
         .stored = stored,
         .recorded = recorded,
@@ -218,6 +271,9 @@ judge(struct copy *copy, const struct volume *volume, json_t *stored)
         .signed_roster = members->signed_roster,
         .marks = members->marks,
         .zone_marks = zone_marks,
+        .name = agent->host.name,
+        .shutdown = members->shutdown,
+        .has_outlived = has_outlived,
         .has_strangers = has_strangers(volume, agent->host.roster),
         .forgets = copy->forgets,
     };
@@ -225,9 +281,13 @@ judge(struct copy *copy, const struct volume *volume, json_t *stored)
     roster_free(recorded);
 
     json_decref(copy->changes);
+    json_decref(copy->shutdowns);
     copy->changes = verdict.changes;
+    copy->shutdowns = verdict.shutdowns;
+    text_copy(copy->zone, volume->zone);
     copy->proves = verdict.is_ours;
     copy->read_ns = copy->mounted_ns;
+    choose_marker(members);
     return verdict.next;
 }
 
@@ -371,6 +431,7 @@ advance(struct members *members)
     struct volumes *volumes = members->agent->volumes;
 
     refresh(members);
+    choose_marker(members);
     for (struct volume *v = volumes ? volumes_first(volumes) : NULL; v; v = v->next)
         if (volume_is(v, VOLUME_RESPONDING))
             begin_round_if_due(members, v);
@@ -435,6 +496,21 @@ members_flush(struct agent *agent, members_done *done, void *arg)
     await(members, members->changed_ms + wait_ms, done, arg);
 }
 
+void
+members_record_shutdown(struct agent *agent, json_t *shutdown)
+{
+    struct members *members = agent_part_self(agent, &part_members);
+    if (!members || members->shutdown == shutdown || json_equal(members->shutdown, shutdown)) {
+        json_decref(shutdown);
+        return;
+    }
+
+    json_decref(members->shutdown);
+    members->shutdown = shutdown;
+    members->round++;
+    members->changed_ms = clock_now_ms();
+}
+
 /* --- what follows ----------------------------------------------------------------------------- */
 
 bool
@@ -450,6 +526,18 @@ members_awaits(const struct agent *agent, const struct volume *volume)
     const struct copy *copy = find_copy(members, volume);
     bool is_read = copy && copy->read_ns == volume->known_ns;
     return !is_read && clock_now_ms() < volume->known_ns / NS_PER_MS + AWAIT_MS;
+}
+
+json_t *
+members_shutdowns(const struct agent *agent, const char *zone)
+{
+    const struct members *members = agent_part_self(agent, &part_members);
+    json_t *all = json_object();
+
+    for (const struct copy *copy = members ? members->copies : NULL; copy; copy = copy->next)
+        if (!zone || !copy->zone[0] || strcmp(copy->zone, zone) == 0)
+            json_object_update(all, copy->shutdowns);
+    return all;
 }
 
 bool
@@ -478,9 +566,10 @@ describe_missing(const struct members *members)
 
         char text[300];
         snprintf(text, sizeof text,
-                 "host %.63s has changed %.*s; start a host that has the change, or see botella "
+                 "host %.*s has changed %.*s; start a host that has the change, or see botella "
                  "cluster accept",
-                 slash + 1, (int)MIN_OF(slash - mark, 80L), mark);
+                 (int)MIN_OF(strcspn(slash + 1, REPLICA_ALIAS), (size_t)63), slash + 1,
+                 (int)MIN_OF(slash - mark, 80L), mark);
         return rpc_json_text(text);
     }
     return NULL;
@@ -502,7 +591,7 @@ is_witnessed(const struct members *members, const struct roster_host *manager)
 }
 
 json_t *
-members_doubt(struct agent *agent)
+members_doubt(struct agent *agent, const char *rule)
 {
     struct members *members = agent_part_self(agent, &part_members);
     const struct roster *roster = agent->host.roster;
@@ -513,6 +602,10 @@ members_doubt(struct agent *agent)
     json_t *missing = MUTATE(STALE_PRUNES) ? NULL : describe_missing(members);
     if (missing)
         return missing;
+    if (notices_have_conflict(agent, rule))
+        return json_sprintf("%s was changed on two hosts at once; check it, then run botella alarm "
+                            "ack settings.conflict",
+                            rule);
 
     for (unsigned i = 0; i < roster->host_count; i++) {
         const struct roster_host *host = &roster->hosts[i];
@@ -674,6 +767,7 @@ close_part(void *self)
     }
 
     json_decref(members->marks);
+    json_decref(members->shutdown);
     json_decref(members->signed_roster);
     free(members);
 }

@@ -10,6 +10,7 @@
 #include "daemon/peers/reach.h"
 #include "daemon/settings/settings.h"
 #include "daemon/state/alarms_seen.h"
+#include "daemon/state/table.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -190,6 +191,37 @@ notices_add_conflict(void *data, const char *key, const char *host, json_t *fiel
                                         "started_ms", wall_ms());
     agent_event(agent, EVENT_SETTING_LOST, json_copy(values));
     add(notices, values);
+}
+
+static bool
+reports_conflict(const struct inventory_host *host, const char *key)
+{
+    for (size_t i = 0; i < json_array_size(host->reported.alarms); i++) {
+        const json_t *alarm = alarm_details(host->report, i);
+        if (json_says(alarm, "kind", alarm_kinds[ALARM_SETTING_LOST].name) &&
+            json_says(json_object_get(alarm, "values"), "what", key))
+            return true;
+    }
+    return false;
+}
+
+/* A notice that is acknowledged stays in a report until the next tick of its host. */
+bool
+notices_have_conflict(const struct agent *agent, const char *key)
+{
+    const struct notices *notices = agent_part_self(agent, &part_notices);
+    for (const struct notice *notice = notices ? notices->first : NULL; notice;
+         notice = notice->next)
+        if (notice->kind == ALARM_SETTING_LOST && json_says(notice->stored, "what", key))
+            return true;
+
+    const struct inventory_table *table = agent->known;
+    for (size_t i = 0; i < table->host_count; i++) {
+        const struct inventory_host *host = &table->hosts[i];
+        if (host->reachable && strcmp(host->name, table->self) != 0 && reports_conflict(host, key))
+            return true;
+    }
+    return false;
 }
 
 void

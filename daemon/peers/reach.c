@@ -112,6 +112,21 @@ zones_is_appointed(void *data, const struct roster_host *host)
            json_is_true(settings_get(agent->settings, ZONES_MANAGERS, host->uuid));
 }
 
+/* Every host of the CA's zone was a manager as long as the cluster had no other zone. */
+bool
+zones_may_have_managed(void *data, const char *name)
+{
+    const struct agent *agent = data;
+    const struct roster *roster = agent->host.roster;
+    const struct roster_host *host = roster_find(roster, name);
+    if (!host)
+        return false;
+
+    bool was_appointed = agent->settings &&
+                         settings_was_set(agent->settings, ZONES_MANAGERS, host->uuid);
+    return was_appointed || reach_share_a_zone(host, roster_find(roster, roster->ca_host));
+}
+
 struct reach
 peers_reach(struct agent *agent, const char *peer)
 {
@@ -280,6 +295,11 @@ may_receive(void *agent, const char *host, const char *name, const char *key)
 void
 zones_offer_settings(struct agent *agent)
 {
-    settings_set_policy(agent->settings,
-                        &(struct settings_policy){ may_write, may_receive, agent });
+    const struct settings_policy policy = {
+        .may_write = may_write,
+        .may_receive = may_receive,
+        .may_have_written = zones_may_have_managed,
+        .data = agent,
+    };
+    settings_set_policy(agent->settings, &policy);
 }

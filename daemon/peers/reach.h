@@ -18,6 +18,8 @@
 struct reach peers_reach(struct agent *agent, const char *peer);
 /* Whether `botella zone manager` has appointed 'host'.  'agent' is a struct agent. */
 bool zones_is_appointed(void *agent, const struct roster_host *host);
+/* Whether 'host' may have been a manager at some time.  'agent' is a struct agent. */
+bool zones_may_have_managed(void *agent, const char *host);
 
 bool zones_reaches_all(struct agent *agent, const char *host);
 /* 'zone' "" is that of a volume without one; NULL is reached by managers only. */

@@ -3,6 +3,7 @@
 
 #include "backup/jobs/ledger.h"
 #include "base/json_member.h"
+#include "base/text.h"
 
 #include <stdio.h>
 
@@ -28,12 +29,19 @@ jobs_is_exempt(const struct agent *agent, const char *name)
 }
 
 void
+jobs_mark_as(struct agent *agent, const char *marker)
+{
+    if (agent->ledger)
+        text_copy(agent->ledger->map.marker, marker);
+}
+
+void
 jobs_add_marks(const struct agent *agent, json_t *marks)
 {
     const struct ledger *ledger = agent->ledger;
     const char *name, *host;
     json_t *entry, *number;
-    char mark[160];
+    char mark[200];
     json_object_foreach(ledger ? ledger->map.entries : NULL, name, entry)
         json_object_foreach(json_object_get(entry, "seen"), host, number) {
             snprintf(mark, sizeof mark, "jobs/%s/%s", name, host);

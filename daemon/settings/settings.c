@@ -94,6 +94,13 @@ settings_get(const struct settings *settings, const char *section, const char *k
     return join_key(section, key, full) ? json_object_get(settings->values, full) : NULL;
 }
 
+bool
+settings_was_set(const struct settings *settings, const char *section, const char *key)
+{
+    char full[FULL_KEY_SIZE];
+    return join_key(section, key, full) && json_object_get(settings->map.entries, full);
+}
+
 static int
 compare_keys(const void *a, const void *b)
 {
@@ -130,6 +137,12 @@ reaches_zone(const struct section *section, const json_t *value, const char *zon
     if (section->holders == SECTION_GUEST)
         return value && !rpc_args_text(value, "uuid");
     return section->holders == SECTION_ALL || section->holders == SECTION_CHOSEN;
+}
+
+void
+settings_mark_as(struct settings *settings, const char *marker)
+{
+    text_copy(settings->map.marker, marker);
 }
 
 void
@@ -289,11 +302,17 @@ check_room(const struct settings *settings, const char *section, const char *ful
     return is_full ? -EDQUOT : 0;
 }
 
+static int64_t
+now_of(const struct settings *settings)
+{
+    return settings->config.now_ms(settings->config.data);
+}
+
 /* 'value' is the whole new value if 'whole', else only the fields that change.  After a failure,
  * the entries are as before. */
 static int
 write_and_save(struct settings *settings, const char *section, const char *key, json_t *value,
-               bool whole, enum writer_class kind)
+               bool whole, enum writer_class kind, int64_t now_ms)
 {
     char full[FULL_KEY_SIZE];
     if (!join_key(section, key, full))
@@ -306,7 +325,6 @@ write_and_save(struct settings *settings, const char *section, const char *key, 
         return -ENOMEM;
 
     const json_t *old = replica_get(&settings->map, full);
-    int64_t now_ms = settings->config.now_ms(settings->config.data);
     bool is_state = section_find(section)->flags & SECTION_STATE;
     if (!whole)
         replica_change(&settings->map, full, value, now_ms);
@@ -336,7 +354,8 @@ write_and_save(struct settings *settings, const char *section, const char *key, 
 int
 settings_set(struct settings *settings, const char *section, const char *key, json_t *value)
 {
-    int error = write_and_save(settings, section, key, value, true, WRITER_PROMISED);
+    int error = write_and_save(settings, section, key, value, true, WRITER_PROMISED,
+                               now_of(settings));
     json_decref(value);
     return error;
 }
@@ -344,15 +363,23 @@ settings_set(struct settings *settings, const char *section, const char *key, js
 int
 settings_note(struct settings *settings, const char *section, const char *key, json_t *value)
 {
-    int error = write_and_save(settings, section, key, value, true, WRITER_SYNCED);
+    int error = write_and_save(settings, section, key, value, true, WRITER_SYNCED,
+                               now_of(settings));
     json_decref(value);
     return error;
+}
+
+/* Without a time, the new version is only one above the old one. */
+int
+settings_retire(struct settings *settings, const char *section, const char *key)
+{
+    return write_and_save(settings, section, key, NULL, true, WRITER_SYNCED, 0);
 }
 
 int
 settings_change(struct settings *settings, const char *section, const char *key, json_t *fields)
 {
-    return write_and_save(settings, section, key, fields, false, WRITER_PROMISED);
+    return write_and_save(settings, section, key, fields, false, WRITER_PROMISED, now_of(settings));
 }
 
 int
@@ -482,6 +509,20 @@ settings_collect(const struct settings *settings, const char *to, uint64_t after
     return batch;
 }
 
+/* A host that has lost the right to write would otherwise keep its last changes for ever. */
+static void
+refuse_entry(struct settings *settings, const char *from, const json_t *entry, const char *section,
+             const char *key)
+{
+    const struct settings_policy *policy = &settings->policy;
+    if (!policy->may_have_written || !policy->may_have_written(policy->data, from))
+        return;
+
+    if (may_write(settings, settings->map.self, section, key))
+        replica_overrule(&settings->map, entry, from,
+                         settings->config.now_ms(settings->config.data));
+}
+
 /* Merges an entry that the host 'from' has sent.  Returns whether its value has changed. */
 static bool
 merge_entry(struct settings *settings, const char *from, const json_t *entry)
@@ -492,8 +533,10 @@ merge_entry(struct settings *settings, const char *from, const json_t *entry)
 
     if (!key || value_bytes(json_object_get(entry, "value")) > SETTINGS_VALUE_MAX)
         return false;
-    if (!may_write(settings, from, section, key))
+    if (!may_write(settings, from, section, key)) {
+        refuse_entry(settings, from, entry, section, key);
         return false;
+    }
 
     if (!replica_merge(&settings->map, entry))
         return false;

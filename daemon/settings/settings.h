@@ -42,6 +42,9 @@ int settings_set(struct settings *settings, const char *section, const char *key
 /* The same for botellad's own bookkeeping: no answer waits for the disk. */
 int settings_note(struct settings *settings, const char *section, const char *key,
                   json_t *value) BOT_CHECK_RESULT;
+/* Deletes such a note, but not a later value of it that this host has not received yet. */
+int settings_retire(struct settings *settings, const char *section,
+                    const char *key) BOT_CHECK_RESULT;
 /* As settings_set(), for some fields of an object, as replica_change(); 'fields' is borrowed. */
 int settings_change(struct settings *settings, const char *section, const char *key,
                     json_t *fields) BOT_CHECK_RESULT;
@@ -64,11 +67,13 @@ int settings_watch(struct settings *settings, const char *section, settings_watc
 void settings_unwatch(struct settings *settings, void *data);
 
 /* Which hosts may write and receive what.  A NULL function allows everything.  'may_write' is asked
- * about this host in settings_set(), and about the sender of each entry that arrives. */
+ * about this host in settings_set(), and about the sender of each entry that arrives.  If that may
+ * not write, but 'may_have_written' in the past, its own changes are overruled (base/replica.h). */
 struct settings_policy {
     bool (*may_write)(void *data, const char *host, const char *section, const char *key);
     bool (*may_receive)(void *data, const char *host, const char *section, const char *key);
     void *data;
+    bool (*may_have_written)(void *data, const char *host); /* NULL: no host may */
 };
 /* 'policy' is copied; NULL removes it.  Call it again when its answers change: every entry is then
  * offered to the other hosts again.  A host keeps what it has until settings_drop(). */
@@ -77,6 +82,11 @@ void settings_set_policy(struct settings *settings, const struct settings_policy
 bool settings_may_receive(const struct settings *settings, const char *host, const char *section,
                           const char *key);
 
+/* Whether the key has a value, or has had one that was deleted. */
+bool settings_was_set(const struct settings *settings, const char *section, const char *key);
+
+/* Sets the marker of base/replica.h. */
+void settings_mark_as(struct settings *settings, const char *marker);
 /* Adds { "SECTION/HOST": NUMBER } to 'marks': each host's last change (base/replica.h) that this
  * copy has.  With a 'zone', only of the entries that all its hosts get. */
 void settings_add_marks(const struct settings *settings, const char *zone, json_t *marks);

@@ -270,7 +270,10 @@ sites_pairing(const struct sites *sites, const char *name)
     json_t *pairing = json_copy(stored);
     json_object_set_new(pairing, "name", json_string(name));
     add_volumes(sites, pairing);
-    json_auto_t *doubt = members_doubt(sites->agent);
+
+    char rule[80];
+    snprintf(rule, sizeof rule, SITE_SECTION "/%s", name);
+    json_auto_t *doubt = members_doubt(sites->agent, rule);
     if (doubt && !MUTATE(STALE_EXPIRES_POINTS)) /* the longest that any rule can say */
         json_object_set_new(pairing, "keep", json_string("90d"));
     return pairing;

@@ -3,6 +3,7 @@
 
 #include "base/json_member.h"
 #include "base/replica.h"
+#include "base/scope.h"
 
 #include <string.h>
 
@@ -19,6 +20,7 @@ struct record {
     enum record_owner owner;
     bool is_newer;   /* a later release has written it, in a version that this one must not write */
     json_t *changes; /* its marks, borrowed and unchecked; may be NULL */
+    json_t *shutdowns; /* likewise */
 };
 
 static struct record
@@ -33,6 +35,7 @@ decode_record(const json_t *stored, const char *cluster)
         .owner = OWNER_SELF,
         .is_newer = json_number(stored, "version") > RECORD_VERSION,
         .changes = json_object_get(stored, "changes"),
+        .shutdowns = json_object_get(stored, "shutdowns"),
     };
 }
 
@@ -74,6 +77,36 @@ const char *
 record_missing(json_t *changes, const json_t *marks)
 {
     return record_missing_under(changes, marks, "");
+}
+
+json_int_t
+record_missing_own(json_t *changes, const json_t *marks, const char *name)
+{
+    size_t length = strlen(name);
+    json_int_t highest = 0;
+    const char *mark;
+    json_t *number;
+
+    json_object_foreach(changes, mark, number) {
+        const char *slash = strrchr(mark, '/');
+        bool is_own = slash && strcspn(slash + 1, REPLICA_ALIAS) == length &&
+                      strncmp(slash + 1, name, length) == 0;
+        if (is_own && json_integer_value(number) > json_number(marks, mark))
+            highest = MAX_OF(highest, json_integer_value(number));
+    }
+    return highest;
+}
+
+bool
+record_is_rebuild(const struct roster *roster, const struct roster *former)
+{
+    if (!roster || !former)
+        return false;
+
+    for (unsigned i = 0; i < former->host_count; i++)
+        if (!roster_is_removed(roster, former->hosts[i].uuid))
+            return false;
+    return true;
 }
 
 static bool
@@ -118,8 +151,38 @@ merge_changes(const struct record *record, const struct record_input *input)
     return changes;
 }
 
+/* Returns the shutdowns that the record should have. */
 static json_t *
-encode_record(const struct record *record, const struct record_input *input, json_t *changes)
+merge_shutdowns(const struct record *record, const struct record_input *input)
+{
+    const json_t *own = json_object_get(record->shutdowns, input->name);
+    bool has_returned = own && !input->shutdown;
+    json_t *shutdowns = json_object();
+    const char *host;
+    json_t *item;
+
+    json_object_foreach(record->shutdowns, host, item) {
+        if (!roster_find(input->roster, host) || !json_is_object(item))
+            continue;
+        json_t *copy = json_copy(item);
+        if (has_returned)
+            json_object_set_new(copy, "ended", json_true());
+        json_object_set_new(shutdowns, host, copy);
+    }
+
+    /* A shutdown that another host has marked as ended stays so. */
+    bool is_recorded = own &&
+                       json_number(own, "began_ms") == json_number(input->shutdown, "began_ms");
+    if (!input->shutdown)
+        json_object_del(shutdowns, input->name);
+    else if (!is_recorded || !json_flag(own, "ended"))
+        json_object_set(shutdowns, input->name, input->shutdown);
+    return shutdowns;
+}
+
+static json_t *
+encode_record(const struct record *record, const struct record_input *input,
+              const struct record_verdict *verdict)
 {
     json_t *next;
     if (record->owner == OWNER_SELF)
@@ -127,8 +190,12 @@ encode_record(const struct record *record, const struct record_input *input, jso
     else
         next = json_pack("{s:i, s:s}", "version", RECORD_VERSION, "cluster", input->roster->uuid);
 
-    json_object_set(next, "changes", changes);
-    if (replaces_roster(input->roster, input->recorded))
+    json_object_set(next, "changes", verdict->changes);
+    if (json_object_size(verdict->shutdowns))
+        json_object_set(next, "shutdowns", verdict->shutdowns);
+    else
+        json_object_del(next, "shutdowns");
+    if (input->has_outlived || replaces_roster(input->roster, input->recorded))
         json_object_update(next, input->signed_roster);
     return next;
 }
@@ -138,15 +205,22 @@ record_step(const struct record_input *input)
 {
     const struct record record = decode_record(input->stored, input->roster->uuid);
 
-    /* Another cluster's record is taken over only when no stranger uses the volume. */
-    if (record.owner == OWNER_OTHER && input->has_strangers)
+    /* A record is taken over only when no stranger uses the volume.  The hosts from before a
+     * rebuild are strangers, and if they are alive, the rebuild is only a rehearsal. */
+    bool takes_over = record.owner == OWNER_OTHER ||
+                      record_is_rebuild(input->roster, input->recorded);
+    if (takes_over && input->has_strangers)
         return (struct record_verdict){ .is_ours = false, .changes = json_object() };
 
-    struct record_verdict verdict = { .is_ours = true, .changes = merge_changes(&record, input) };
+    struct record_verdict verdict = {
+        .is_ours = true,
+        .changes = merge_changes(&record, input),
+        .shutdowns = merge_shutdowns(&record, input),
+    };
     if (record.is_newer || !record_has_member(input->roster, input->self))
         return verdict;
 
-    json_auto_t *next = encode_record(&record, input, verdict.changes);
+    json_auto_t *next = encode_record(&record, input, &verdict);
     if (!json_equal(next, input->stored))
         verdict.next = json_incref(next);
     return verdict;

@@ -3,14 +3,18 @@
  * The cluster's record on a volume, from which a host that hears nobody learns that it is out of
  * date (docs/reference/stored-files.md).  No I/O and no clock.
  *
- *      { version: 1, cluster: UUID, roster?, signature?, changes: { MARK: NUMBER } }
+ *      { version: 1, cluster: UUID, roster?, signature?, changes: { MARK: NUMBER },
+ *        shutdowns?: { HOST: { began_ms, until_ms, ended? } } }
  *
  * A mark names a part of the settings and a host that has changed it: "SECTION/HOST", or
  * "jobs/JOB/HOST".  Its number grows with each such change.  A set of marks is a dictionary
  * { MARK: NUMBER }, as in base/replica.h; a mark that it lacks has the number 0.
  *
+ * "shutdowns" has the hosts that were given a cluster.shutdown, until each boots again or cancels
+ * it.  The first to do so marks the others' as "ended".  The times are on the wall clock.
+ *
  * Any host of the volume can write the record.  So the roster counts only with the CA's signature,
- * and a mark can only keep a host from deleting.
+ * a mark can only keep a host from deleting, and a shutdown only stops the guests of its zone.
  */
 #ifndef BOTELLA_DAEMON_STATE_RECORD_H
 #define BOTELLA_DAEMON_STATE_RECORD_H
@@ -28,15 +32,19 @@ struct record_input {
     json_t *signed_roster; /* { roster, signature } of 'roster'; NULL if there is none yet */
     json_t *marks;         /* all marks that this host has */
     json_t *zone_marks;    /* those of them that concern the volume's zone */
+    const char *name;      /* this host's name */
+    json_t *shutdown;      /* its item of "shutdowns"; NULL if it is not shutting down */
+    bool has_outlived;     /* it has been on the volume since before a rebuild that is recorded */
     bool has_strangers;    /* a host that is no member has the volume mounted */
     bool forgets;          /* the changes that this host lacks are given up */
 };
 
-/* The caller owns both objects. */
+/* The caller owns the objects. */
 struct record_verdict {
-    bool is_ours;    /* the record is, or will be, this cluster's */
-    json_t *changes; /* the record's marks, merged with this host's; empty unless 'is_ours' */
-    json_t *next;    /* the record to write; NULL if it is up to date, or must be left alone */
+    bool is_ours;      /* the record is, or will be, this cluster's */
+    json_t *changes;   /* the record's marks, merged with this host's; empty unless 'is_ours' */
+    json_t *shutdowns; /* likewise; may be NULL */
+    json_t *next;      /* the record to write; NULL if it is up to date, or must be left alone */
 };
 
 /* Merges what this host knows into a volume's record.  Unknown members of the record are kept. */
@@ -47,6 +55,12 @@ const char *record_missing(json_t *changes, const json_t *marks);
 /* The same, among the marks that begin with 'prefix'. */
 const char *record_missing_under(json_t *changes, const json_t *marks, const char *prefix);
 
+/* Returns the highest number of a change that the host 'name' itself has made and now lacks, or 0.
+ */
+json_int_t record_missing_own(json_t *changes, const json_t *marks, const char *name);
+
+/* Whether 'roster' comes from `cluster restore`: it has removed all hosts of 'former'. */
+bool record_is_rebuild(const struct roster *roster, const struct roster *former);
 /* Whether 'offered', which the CA has signed, replaces 'own' on the host with the UUID 'self'. */
 bool record_supersedes(const struct roster *offered, const struct roster *own, const char *self);
 /* Whether the host with this UUID is a member. */

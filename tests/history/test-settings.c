@@ -122,6 +122,33 @@ converge(unsigned seed)
 }
 
 static void
+test_retiring_a_note_spares_a_later_value(void **state)
+{
+    struct node nodes[2];
+    (void)state;
+
+    open_node(&nodes[0], 0, NULL);
+    open_node(&nodes[1], 1, NULL);
+    assert_int_equal(settings_note(nodes[0].settings, "s", "old", json_integer(1)), 0);
+    assert_int_equal(settings_note(nodes[0].settings, "s", "new", json_integer(1)), 0);
+    push(nodes, 0, 1);
+
+    nodes[0].now_ms = 2000;
+    nodes[1].now_ms = 3000;
+    assert_int_equal(settings_note(nodes[0].settings, "s", "new", json_integer(2)), 0);
+    assert_int_equal(settings_retire(nodes[1].settings, "s", "old"), 0);
+    assert_int_equal(settings_retire(nodes[1].settings, "s", "new"), 0);
+    push(nodes, 1, 0);
+    push(nodes, 0, 1);
+
+    for (unsigned i = 0; i < 2; i++) {
+        assert_null(settings_get(nodes[i].settings, "s", "old"));
+        assert_int_equal(json_integer_value(settings_get(nodes[i].settings, "s", "new")), 2);
+        close_node(&nodes[i]);
+    }
+}
+
+static void
 test_copies_converge(void **state)
 {
     (void)state;
@@ -248,6 +275,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_copies_converge),
+        cmocka_unit_test(test_retiring_a_note_spares_a_later_value),
         cmocka_unit_test(test_deletion_outlives_stale_copy_and_slow_clock),
         cmocka_unit_test(test_policy),
         cmocka_unit_test(test_limits),

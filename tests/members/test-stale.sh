@@ -31,6 +31,11 @@ power_on a fast
 is_told a '^settings[.]conflict .*jobs/j [(]keep[)] on host a'
 wait_until no_alarm b settings.behind
 wait_until a job run j
+points 5
+check a alarm ack settings.conflict
+wait_until no_alarm a settings.conflict
+wait_until no_alarm b settings.conflict
+check a job run j
 points 2
 
 echo "# the later command wins, also if its stale host has that value already"

@@ -78,3 +78,21 @@ is_told() {
 }
 # told_failover HOST GUEST
 told_failover() { is_told "$1" '^host[.](silent|disconnected) ' "^guest[.]restarted .*\\b$2\\b"; }
+
+# disconnect HOST WITNESS: for a host of `wire`.  It returns when both have noticed.
+disconnect() {
+    ip link set "$1-lan" nomaster
+    wait_until is_silent "$1" "$2"
+    wait_until is_silent "$2" "$1"
+}
+reconnect() { ip link set "$1-lan" master lan; }
+is_silent() { holds "any(.hosts[]; .name == \"$2\" and .network == \"silent\")" on "$1" status; }
+
+# holds_for SECONDS CONDITION...: it is true all that time.
+holds_for() {
+    local until=$((SECONDS + $1))
+    while ((SECONDS < until)); do
+        check "${@:2}"
+        sleep 1
+    done
+}

@@ -127,6 +127,21 @@ plug() {
     (($# == 3)) || within "$1" sh -ec "ip address add $4/24 dev $2; ip link set $2 up"
 }
 
+# wire HOST...: before their cluster is made, each gets a network of its own, which can be cut off
+# and which outlasts power_off.
+wire() {
+    local host
+    ip link show lan &>/dev/null || add_bridges lan
+    for host; do
+        address_of[$host]=10.9.0.$((${#address_of[@]} + 1))
+        namespaces_of[$host]="nsenter --net=/run/netns/$host --"
+        ip netns add "$host"
+        ip link add "$host-lan" up master lan type veth peer name lan0 netns "$host"
+        within "$host" sh -ec "ip link set lo up; ip link set lan0 up
+            ip address add ${address_of[$host]}/24 dev lan0"
+    done
+}
+
 # start_corosync HOST: one with own_namespaces.  Real-time corosyncs would starve a small machine.
 start_corosync() {
     local folder

@@ -1,0 +1,73 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# The record on a volume neither lets an outdated host prune nor locks a living cluster out.
+source "$(dirname "$0")/../rig/rig.sh"
+
+points() { find "$dir/nas" -name manifest.json | wc -l; }
+prunes_to() { a job run j && [[ $(points) == "$1" ]]; }
+has_grants_of() { [[ $(on "$1" grant ls) == "$(on "$2" grant ls)" ]]; }
+
+wire a b d n
+cluster lab a b --zone inner
+volume fast a b
+stopped_guest a web shutdown.timeout=1s
+mkdir nas image
+check a job create j schedule=manual guests=web "to=$dir/nas" keep=1
+wait_until b job show j
+
+echo "# a change on a host that was restored from an image does not hide what it lacks"
+shut_down a
+cp -a a/etc a/var image
+power_on a fast
+check a job set j keep=30
+for _ in 1 2 3; do wait_until a job run j; done
+shut_down b
+shut_down a
+rm -r a/etc a/var
+cp -a image/* a
+power_on a fast
+wait_until has_alarm a settings.behind
+check a job set j enabled=no
+check a job set j enabled=yes
+expect 0 "nothing was pruned" a job run j
+is "$(points)" 4
+power_on b fast
+wait_until no_alarm a settings.behind
+assert '.settings.keep == "30"' a job show j
+
+echo "# the change of a dismissed manager is dropped and reported, and pruning goes on"
+add_host d --zone dmz
+check a zone manager b on
+check a job set j keep=2
+wait_until holds '.settings.keep == "2"' b job show j
+disconnect b a
+check b grant add ops administrator --cluster
+check a zone manager b off
+reconnect b
+is_told a '^settings[.]conflict .*grants/.* on host b'
+wait_until has_grants_of b a
+check test -z "$(a grant ls | grep ops)"
+wait_until no_alarm a settings.behind
+wait_until prunes_to 2
+
+echo "# a rehearsal of cluster restore on a host that sees the LUN removes nobody"
+check a zone manager b on
+key=$(secret_file key "a long passphrase")
+mkdir config
+check a backup run --cluster-config --to "$dir/config" --key-file "$key"
+check b start web --on b
+ip link set n-lan nomaster
+identify n
+check on n cluster restore --from "$dir/config" --key-file "$key" "${identity[@]}"
+power_on n fast
+wait_until has_alarm a volume.stranger
+shut_down n
+check a grant add root viewer --cluster
+holds_for 10 no_alarm a host.removed
+power_off b
+wait_until runs_on a web
+
+echo "# a removed host says so in alarm ls"
+wait_until a host remove b --yes
+power_on b fast
+wait_until holds 'any(.alarms[]; .kind == "host.removed")' b alarm ls
