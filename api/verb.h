@@ -143,7 +143,7 @@ enum api_verb_flags {
     API_NO_LOGIN = 1 << 9,       /* for every caller; "auth" is ignored */
     API_OUTLIVES_BOOT = 1 << 10, /* with API_RESUMES: also resumed after a reboot of the host */
     API_ADDS_GUESTS = 1 << 11,   /* "count" of them, or one: refused at the cluster's maximum */
-    API_PLACES = 1 << 12,        /* API_ROUTE_GUEST: without "on", load balancing chooses */
+    API_PLACES = 1 << 12,        /* API_ROUTE_GUEST: without "on", the cluster chooses */
     API_DELETES_GUEST = 1 << 13, /* placement rules that name it are first bound to its UUID */
     /* Passwords in addresses are hidden in its result, as releases up to 0.3.0 recorded them: */
     API_RECORDS = 1 << 14,

@@ -179,9 +179,9 @@ const struct api_verb api_guest_verbs[] = {
         .name = "start",
         .call = "guest.start",
         .summary = "start a guest",
-        .help = "It starts on this host.  If its volume is not mounted here, it starts on the\n"
-                "least loaded host that has the volume.  In a zone with automatic load\n"
-                "balancing, the balancer chooses the host.  A suspended guest is resumed.",
+        .help = "It starts on this host if it can, and otherwise on the host with the most\n"
+                "free memory that can run it.  In a zone with automatic load balancing, the\n"
+                "balancer chooses the host.  A suspended guest is resumed.",
         .right = API_RIGHT_OPERATE,
         .object = API_OBJECT_GUEST,
         .checks = { { API_CHECK_STARTS } },

@@ -47,6 +47,8 @@ struct failover_config {
     void (*zones)(void *context, const char *host, const char *ret_zones[PLACE_ZONES_MAX + 1]);
     /* Returns the guests that run on the hosts that respond, as an array of residents (placing.h). */
     json_t *(*residents)(void *context);
+    /* As in placing.h.  May be NULL. */
+    bool (*is_cut_off)(void *context, const char *host, const json_t *spec);
     /* As in rescue.h. */
     json_t *(*planned)(void *context, const char *host, const char *volume);
     json_t *(*last_owned)(void *context, const char *host, const char *volume);

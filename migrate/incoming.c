@@ -151,6 +151,9 @@ open_looked(void *arg)
         error = guest_get(in->migrations->config.guests, in->guest, in->volume, &guest, why, sizeof why);
     if (!error && guest_is_down(guest))
         error = guest_has_room(guest, &in->config->conf, true, why, sizeof why);
+    const struct migrations_config *config = &in->migrations->config;
+    if (!error && guest_is_down(guest) && config->may_arrive)
+        error = config->may_arrive(config->tell_context, guest_volume(guest), &in->config->conf, why, sizeof why);
     if (!error)
         error = guest_open_incoming(guest, in->config, in->paused, opened, in, why, sizeof why);
     if (error)

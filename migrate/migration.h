@@ -49,6 +49,9 @@ struct migrations_config {
     /* A migration has come to 'place' ("source.GRANTED", "dest.READY"); nothing of what is to be done there has been done yet.
      * For debugging: whatever it does, it may not call migrations.  May be NULL; gets 'tell_context'. */
     void (*reached)(void *context, const char *place);
+    /* Returns 0, or an error with 'why' if this host could start the guest, but a running one is better off where it is.  'volume' is a
+     * mount point.  May be NULL; gets 'tell_context'. */
+    int (*may_arrive)(void *context, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
 };
 
 /* Texts are copied; the rest must stay. */

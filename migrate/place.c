@@ -115,12 +115,15 @@ preference(const struct place_guest *guest, const struct place_host *host)
 }
 
 static bool
-better(const struct place_guest *guest, const struct place_host *host, const struct place_host *than)
+better(const struct place_guest *guest, uint64_t cut_off, const struct place_host *hosts, size_t index, size_t than_index)
 {
+    const struct place_host *host = &hosts[index], *than = &hosts[than_index];
     if (guest->avoid && strcmp(guest->avoid, than->name) == 0)
         return true;
     if (guest->avoid && strcmp(guest->avoid, host->name) == 0)
         return false;
+    if (!(cut_off & PLACE_BIT(index)) != !(cut_off & PLACE_BIT(than_index)))
+        return !(cut_off & PLACE_BIT(index));
     if (guest->hosts && preference(guest, host) != preference(guest, than))
         return preference(guest, host) < preference(guest, than);
     if (host->standby != than->standby)
@@ -169,7 +172,7 @@ place_one(const struct board *board, struct place_guest *guest)
         if (why != NONE)
             continue;
         bool near = guest->near & PLACE_BIT(i), best_near = best >= 0 && guest->near & PLACE_BIT(best);
-        if (best < 0 || (near != best_near ? near : better(guest, &board->hosts[i], &board->hosts[best])))
+        if (best < 0 || (near != best_near ? near : better(guest, guest->cut_off, board->hosts, i, (size_t)best)))
             best = (int)i;
     }
     guest->host = NOWHERE;
@@ -202,18 +205,19 @@ mark_group(const struct board *board, struct place_guest *first)
 static int
 host_for_group(const struct board *board, const struct place_guest *first)
 {
-    uint64_t bytes = 0, near = 0;
+    uint64_t bytes = 0, near = 0, cut_off = 0;
     int best = NOWHERE;
     for (const struct place_guest *member = first; member < board->end; member++)
         if (member->host == IN_GROUP) {
             bytes += member->memory_bytes;
             near |= member->near;
+            cut_off |= member->cut_off;
         }
     for (size_t i = 0; i < board->host_count; i++) {
         bool fits = !near || near & PLACE_BIT(i);
         for (const struct place_guest *member = first; fits && member < board->end; member++)
             fits = member->host != IN_GROUP || obstacle(member, board->hosts, i, bytes) == NONE;
-        if (fits && (best < 0 || better(first, &board->hosts[i], &board->hosts[best])))
+        if (fits && (best < 0 || better(first, cut_off, board->hosts, i, (size_t)best)))
             best = (int)i;
     }
     return best;

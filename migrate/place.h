@@ -2,7 +2,8 @@
 /*
  * Where the guests of a dead host go, or of one that is emptied: a pure function of guests and hosts, so that it can be tested and
  * simulated.  By priority, then by name; the standby first (last for those that are moved: it is kept free for a failure), then the
- * host with the most memory left; a host where it would not start only if no other can take it; never beyond a host's memory, never
+ * host with the most memory left; a host where it would not start, or would lack an uplink, only if no other can take it;
+ * never beyond a host's memory, never
  * outside the guest's zone, never onto a host that is not alive, quarantined, in maintenance, or not in the guest's list.
  *
  * Guests that are to be apart never share a host.  Those that are to be together are placed as one, at the highest priority among them,
@@ -43,6 +44,7 @@ struct place_guest {
     const char *together, *apart;   /* names or UUIDs of guests of its zone, separated by commas; NULL: none */
     uint64_t lacking;           /* hosts that do not have its volume, as PLACE_BIT() */
     uint64_t unfit;             /* hosts that have said that they cannot run it */
+    uint64_t cut_off;           /* hosts where it would lack an uplink: only if there is no other */
     uint64_t barred, near;      /* in and out: hosts with a guest that it is to be apart from, or together with */
     void *data;                 /* the caller's */
     bool split;                 /* out: it is not together with all that it should be */

@@ -41,6 +41,18 @@ placing_set_policy(json_t *spec, const json_t *policy)
     }
 }
 
+static void
+add_networks(json_t *spec, const struct guest_conf *conf)
+{
+    json_auto_t *networks = json_array();
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
+        if (conf->nics[n].present)
+            json_array_append_new(networks, json_string(conf->nics[n].network));
+
+    if (json_array_size(networks))
+        json_object_set(spec, "networks", networks);
+}
+
 json_t *
 placing_spec(const struct guest_conf *conf, const char *volume, const char *zone)
 {
@@ -51,6 +63,8 @@ placing_spec(const struct guest_conf *conf, const char *volume, const char *zone
         json_decref(spec);
         return NULL;
     }
+
+    add_networks(spec, conf);
     return spec;
 }
 
@@ -166,9 +180,13 @@ describe(json_t *spec, const struct placing_input *input, struct place_names *na
         ret_guest->lacking = input->lacking(input->arg, json_str(spec, "volume"));
 
     const json_t *unfit = json_object_get(spec, "unfit");
-    for (size_t i = 0; i < input->host_count; i++)
-        if (json_array_size(json_object_get(unfit, input->hosts[i].name)))
+    for (size_t i = 0; i < input->host_count; i++) {
+        const char *host = input->hosts[i].name;
+        if (json_array_size(json_object_get(unfit, host)))
             ret_guest->unfit |= PLACE_BIT(i);
+        if (input->is_cut_off && input->is_cut_off(input->arg, host, spec))
+            ret_guest->cut_off |= PLACE_BIT(i);
+    }
 }
 
 /* The words of a host that has refused say more than those of place.h. */
@@ -217,6 +235,10 @@ record_outcome(const struct place_guest *guest, const struct placing_input *inpu
         json_object_set_new(spec, "why", why_nowhere(guest, input));
     }
     json_object_set_new(spec, "split", json_boolean(guest->split));
+
+    if (guest->host >= 0 && guest->cut_off & PLACE_BIT(guest->host))
+        json_object_set_new(spec, "risk",
+                            json_sprintf("its uplink is down on host %s", json_str(spec, "to")));
 }
 
 int

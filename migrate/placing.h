@@ -4,6 +4,7 @@
  *
  *      { guest, uuid, volume: UUID, zone, memory_bytes, restart, priority, order, delay_ms, limit,
  *        hosts, together, apart,       lists separated by commas; absent if empty
+ *        networks: [NAME],             of its NICs; absent if it has none
  *        avoid: HOST,                  optional: only if there is no other host
  *        unfit: { HOST: [{ text }] } } optional: what hosts have said against it
  *
@@ -29,6 +30,8 @@ struct placing_input {
     /* Returns the hosts, as bits, that do not have the volume with this UUID.  May be NULL. */
     uint64_t (*lacking)(void *arg, const char *volume);
     void *arg;
+    /* Whether the guest would lack an uplink on that host.  It also gets 'arg', and may be NULL. */
+    bool (*is_cut_off)(void *arg, const char *host, const json_t *spec);
 };
 
 /* Returns the spec of a guest, or NULL without memory. */
@@ -46,8 +49,9 @@ void placing_describe(json_t *spec, struct place_names *names, struct place_gues
 /* Describes the start of a placed guest; the result points into 'spec'. */
 struct pace_item placing_pace(const json_t *spec);
 
-/* Sets "to" or "why" (the other is null) and "split" in each of 'specs', and sorts them: by
- * priority if they move, else in start order.  Returns 0 or -ENOMEM. */
+/* Sets "to" or "why" (the other is null) and "split" in each of 'specs', and "risk" if a guest
+ * lacks an uplink there.  Sorts them: by priority if they move, else in start order.  Returns 0 or
+ * -ENOMEM. */
 int placing_run(json_t *specs, const struct placing_input *input) BOT_CHECK_RESULT;
 
 #endif

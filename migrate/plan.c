@@ -91,6 +91,13 @@ lacking(void *arg, const char *uuid)
     return hosts;
 }
 
+static bool
+is_cut_off(void *arg, const char *host, const json_t *spec)
+{
+    const struct failover *failover = arg;
+    return failover->config.is_cut_off && failover->config.is_cut_off(failover->config.context, host, spec);
+}
+
 int
 failover_place_with(struct failover *failover, json_t *specs, enum failover_place how, json_t *more)
 {
@@ -99,7 +106,7 @@ failover_place_with(struct failover *failover, json_t *specs, enum failover_plac
     json_array_extend(residents, more);
     const struct placing_input input = {
         .hosts = hosts, .host_count = failover_hosts(failover, hosts, ARRAY_SIZE(hosts)), .residents = residents,
-        .moves = how == FAILOVER_PLACE_MOVES, .lacking = lacking, .arg = failover,
+        .moves = how == FAILOVER_PLACE_MOVES, .lacking = lacking, .is_cut_off = is_cut_off, .arg = failover,
     };
     hosts[0].alive = how == FAILOVER_PLACE_ORPHANS;
     int error = placing_run(specs, &input);

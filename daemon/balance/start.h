@@ -1,16 +1,19 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Where a guest starts in a zone that is balanced automatically. */
+/*
+ * Where a guest starts if no host is named.  In a zone that is balanced automatically, the balancer
+ * chooses.  Otherwise this host comes first, and migrate/placing.h chooses among the others.
+ */
 #ifndef BOTELLA_DAEMON_BALANCE_START_H
 #define BOTELLA_DAEMON_BALANCE_START_H
 
 struct agent;
 
-/* 'host' is NULL if none was found: then the start goes its usual way, and is told why not. */
+/* 'host' is NULL if the start is to go its usual way, where it succeeds or is told why not. */
 typedef void balance_start_done(void *arg, const char *host);
 
-/* Chooses a host for the guest 'name' of the volume with this UUID, after asking each whether it
- * can run it.  'done' is called once, possibly before this returns; at once with NULL unless the
- * volume is mounted here, the zone is in automatic mode and the guest has no host. */
+/* Chooses a host for the guest 'name' of the volume with this UUID, after asking it whether it
+ * can run the guest.  'done' is called once, possibly before this returns; at once with NULL unless
+ * the volume is mounted here and the guest has no host. */
 void balance_start(struct agent *agent, const char *volume, const char *name,
                    balance_start_done *done, void *arg);
 

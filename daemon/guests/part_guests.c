@@ -24,6 +24,7 @@
 #include "daemon/plan/plan.h"
 #include "daemon/settings/settings.h"
 #include "daemon/storage/rejoin.h"
+#include "daemon/zones/uplinks.h"
 #include "daemon/zones/zones.h"
 
 #include "base/clock.h"
@@ -114,6 +115,13 @@ residents(void *context)
     return plan_residents(guests->plan);
 }
 
+static bool
+is_cut_off(void *context, const char *host, const json_t *spec)
+{
+    const struct guests *guests = context;
+    return uplinks_is_cut_off(guests->agent, host, spec);
+}
+
 static json_t *
 planned(void *context, const char *host, const char *volume)
 {
@@ -155,6 +163,14 @@ tell(void *context, const char *event, const json_t *body)
         calls_yield(guests->agent->calls);
     }
     agent_event_named(guests->agent, event, full);
+}
+
+static int
+may_arrive(void *context, const char *mount_point, const struct guest_conf *conf, char *why, size_t why_size)
+{
+    const struct guests *guests = context;
+    const struct volume *volume = volumes_find(guests->agent->volumes, mount_point);
+    return volume ? uplinks_check(guests->agent, volume, conf, why, why_size) : 0;
 }
 
 static void
@@ -545,7 +561,7 @@ open_migrate(struct guests *guests)
     struct migrations_config migrations = {
         .loop = agent->loop, .self = agent->host.name, .guests = guests->host, .volumes = agent->volumes,
         .record = &run_record_rpc_ops, .record_context = &guests->record, .net = &net, .net_context = guests, .tell = tell,
-        .tell_context = guests, .reached = reached,
+        .tell_context = guests, .reached = reached, .may_arrive = may_arrive,
     };
     struct failover_config failover = {
         .loop = agent->loop, .self = agent->host.name, .state_dir = agent->host.state_dir, .identify = identify,
@@ -553,6 +569,7 @@ open_migrate(struct guests *guests)
         .net = &net, .net_context = guests, .is_standby = is_standby,
         .in_maintenance = in_maintenance, .is_quiet = is_quiet, .zones = zones_of, .tell = tell, .context = guests,
         .residents = residents, .planned = planned, .last_owned = last_owned, .is_busy_elsewhere = is_busy_elsewhere,
+        .is_cut_off = is_cut_off,
     };
     int error = migrations_open(&migrations, &guests->migrations);
     return error ? error : failover_open(&failover, &guests->failover);

@@ -367,6 +367,8 @@ add_status(void *self, json_t *status)
                                               json_object_get(status, "network_findings"));
 
     const struct guests *guests = agent->guests;
+    bool has_others = guests && agent->host.roster->host_count > 1;
+    json_auto_t *residents = has_others ? plan_residents(guests->plan) : NULL;
     const struct compare_input input = {
         .table = table,
         .volumes = volumes,
@@ -376,7 +378,8 @@ add_status(void *self, json_t *status)
         .setting_count = pending.count,
         .now_ms = clock_now_ms(),
         .mounted = agent->volumes ? volumes_first(agent->volumes) : NULL,
-        .plan = guests && agent->host.roster->host_count > 1 ? plan_placed(guests->plan) : NULL,
+        .plan = has_others ? plan_placed(guests->plan) : NULL,
+        .residents = residents,
         .protections = protections,
         .roster = agent->host.self ? agent->host.roster : NULL,
     };

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Moves guests away from this host while their uplink is down here and up on another host. */
+/*
+ * Keeps this host's guests on their networks.  A tap that has lost its bridge is attached again,
+ * and guests are moved away while their uplink is down here and up on another host.
+ */
 #include "daemon/parts.h"
 
 #include "base/clock.h"
@@ -13,6 +16,7 @@
 #include "daemon/settings/settings.h"
 #include "daemon/zones/uplinks.h"
 #include "daemon/zones/zones.h"
+#include "hypervisor/devices/guest_nic.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -21,7 +25,7 @@
 #define SECTION "uplinks"   /* settings: { ZONE: { stay: true } } */
 #define MOVE_AFTER_MS 10000 /* from the loss of the uplink */
 #define RETRY_MS 30000      /* from the end of an attempt to move a guest */
-#define SETTLED_MS 3600000  /* until a guest that was moved may be moved again */
+#define SETTLED_MS 120000   /* until a guest that was moved may be moved again */
 
 /* A guest that runs here on a bridge whose uplink is down. */
 struct cut_off {
@@ -74,6 +78,12 @@ static bool
 zone_stays(const struct agent *agent, const char *zone)
 {
     return *zone && json_flag(settings_get(agent->settings, SECTION, zone), "stay");
+}
+
+static void
+reattach(void *links, struct guest *guest)
+{
+    guest_nic_reattach(guest, links);
 }
 
 /* --- moving guests away ----------------------------------------------------------------------- */
@@ -234,6 +244,7 @@ on_tick(void *self, const struct inventory_table *table)
 {
     struct uplinks *uplinks = self;
 
+    guest_host_each(uplinks->guests->host, reattach, zones_links(uplinks->guests->agent));
     survey_guests(uplinks);
     forget_settled_moves(uplinks);
     if (uplinks->busy || uplinks->guests->shutting_down)

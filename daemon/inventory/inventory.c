@@ -517,7 +517,7 @@ inventory_close(struct inventory *inventory)
     catalog_close(inventory->catalog);
     json_decref(inventory->pages);
     json_decref(inventory->witnessed);
-    json_decref(inventory->order.guests);
+    start_order_clear(&inventory->order);
     readers_clear(&inventory->readers);
     json_decref(inventory->table.first_names);
     inventory_table_clear(&inventory->table);

@@ -119,6 +119,21 @@ age_limit_ms(const struct jobs *jobs, const char *name)
     return run_is(run, "running") ? job_max_age_ms(settings) : job_idle_age_ms(settings);
 }
 
+/* A run that has succeeded has saved every guest that the job had then. */
+static int64_t
+last_success_ms(const struct jobs *jobs, const char *name)
+{
+    json_auto_t *runs = ledger_runs(&jobs->ledger, name);
+    int64_t began_ms = json_number(ledger_job(&jobs->ledger, name), "created_ms");
+    const json_t *run;
+    size_t i;
+
+    json_array_foreach(runs, i, run)
+        if (run_is(run, "ok"))
+            began_ms = MAX_OF(began_ms, (int64_t)json_number(run, "started_ms"));
+    return began_ms;
+}
+
 /* Returns { guests: [{ guest, uuid, volume_uuid?, last_good_ms (null: never), age_ms, too_old,
  * damaged, error? }], deleted, away?, errors: [TEXT] }.  "errors" are about what is not a known
  * guest. */
@@ -134,6 +149,7 @@ coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
     json_t *guests = json_array();
     json_t *errors = json_array();
     int64_t max_age_ms = age_limit_ms(jobs, name);
+    int64_t success_ms = last_success_ms(jobs, name);
     size_t failures = 0;
     const json_t *item;
     size_t i;
@@ -148,7 +164,11 @@ coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
         }
 
         const json_t *last = last_backup(good, item);
-        int64_t since_ms = last ? json_number(last, "ms") : json_number(job, "created_ms");
+        int64_t since_ms = json_number(job, "created_ms");
+        if (last)
+            since_ms = json_number(last, "ms");
+        else if (!error && !json_object_get(item, "shared"))
+            since_ms = success_ms; /* it has joined the job since then */
         json_int_t age_ms = jobs_now_ms() - since_ms;
         if (error && ++failures > ERRORS_SHOWN_MAX)
             error = "unavailable";

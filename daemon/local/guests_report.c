@@ -106,7 +106,8 @@ report_orphans(const struct guests *guests, json_t *report)
             continue;
         if (*reason)
             inventory_report_down(report, key, "why", json_string(reason));
-        if (json_flag(orphan, "waits"))
+        /* A host that starts no guests at all must not excuse one that the others could start. */
+        if (json_flag(orphan, "waits") && !guests->shutting_down && guests->agent->host.self)
             inventory_report_down(report, key, "waits", json_true());
     }
 }

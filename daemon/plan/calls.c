@@ -37,6 +37,7 @@ struct vetting {
     json_t *hosts;                /* { HOST: [reason] } */
     bool check;                   /* the call is guest.check */
     bool has_asked;               /* the other sites */
+    bool has_fitted;              /* this host has had no objection */
     char warning[GUEST_WHY_SIZE]; /* for the result of a start */
 };
 
@@ -186,6 +187,8 @@ ask_others(struct vetting *vetting)
         pass_on(vetting);
 }
 
+static void look_at(struct vetting *vetting);
+
 static void
 on_own(void *arg, json_t *answers)
 {
@@ -206,7 +209,13 @@ on_own(void *arg, json_t *answers)
         release(vetting);
         return;
     }
-    pass_on(vetting);
+
+    /* If the answer has taken time, another guest may have begun to start meanwhile. */
+    vetting->has_fitted = true;
+    if (guest_host_looked(vetting->guests->host, rpc_args_text(vetting->args, "volume"), guest))
+        pass_on(vetting);
+    else
+        look_at(vetting);
 }
 
 /* Whether the guest is up, or a host that responds holds it.  The handler's refusal of a start
@@ -271,6 +280,22 @@ ask_self(struct vetting *vetting, const struct volume *volume, const struct gues
         pass_on(vetting);
 }
 
+/* Nothing comes between this check and the start, so two starts cannot take the same room. */
+static void
+take_room(struct vetting *vetting, const struct volume *volume, const struct guest_conf *conf)
+{
+    char why[GUEST_WHY_SIZE];
+    int error = fit_has_room(vetting->guests, volume->mount_point, conf, false, why, sizeof why);
+    if (!error) {
+        pass_on(vetting);
+        return;
+    }
+
+    rpc_request_error(vetting->request, error, "guest %s cannot run on host %s: %s", conf->name,
+                      vetting->guests->agent->host.name, why);
+    release(vetting);
+}
+
 static void
 on_look(void *arg)
 {
@@ -296,6 +321,10 @@ on_look(void *arg)
     bool starts = !vetting->check;
     if (starts && has_host(guests, volume, guest)) {
         pass_on(vetting);
+        return;
+    }
+    if (vetting->has_fitted) {
+        take_room(vetting, volume, &look->conf);
         return;
     }
     if (starts && !vetting->has_asked) {

@@ -62,7 +62,7 @@ int fit_refusal(const json_t *reasons, const char *guest, const char *host, char
 /* Adds the names of the other hosts of 'zone' ("": of the cluster) to 'hosts', once each. */
 void fit_add_candidates(const struct fit *fit, const char *zone, json_t *hosts);
 
-/* guest_host_ops.has_room: memory, uplinks, apart and together, at the moment of a start. */
+/* guest_host_ops.has_room: memory, apart and together, at the moment of a start. */
 int fit_has_room(void *guests, const char *volume, const struct guest_conf *conf, bool placed,
                  char *why, size_t why_size) BOT_CHECK_RESULT;
 

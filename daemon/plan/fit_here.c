@@ -145,9 +145,6 @@ fit_has_room(void *context, const char *mount_point, const struct guest_conf *co
     int error = check_memory(guests, volume, conf, why, why_size);
     if (error)
         return error;
-    error = uplinks_check(guests->agent, volume, conf, why, why_size);
-    if (error)
-        return error;
     return check_rules(guests, volume, conf, placed, why, why_size);
 }
 
@@ -265,7 +262,7 @@ check_networks(const struct subject *subject)
             has_networks = false;
         }
     }
-    if (!has_networks)
+    if (!has_networks || subject->exam->purpose != FIT_MIGRATE)
         return;
 
     if (uplinks_check(subject->guests->agent, subject->volume, &subject->conf, why, sizeof why))

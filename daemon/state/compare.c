@@ -11,6 +11,8 @@
 #include "daemon/state/twin.h"
 #include "daemon/state/view.h"
 #include "hypervisor/run_record.h"
+#include "migrate/placing.h"
+#include "migrate/rescue_step.h"
 #include "migrate/volumes.h"
 
 #include <stdio.h>
@@ -436,8 +438,6 @@ likely_cause_of(const struct inventory_table *table, const struct inventory_entr
 {
     if (!inventory_is_readable(table, entry->volume))
         return "no reachable host can read its volume";
-    if (inventory_down(table, entry, "waits"))
-        return "it waits for a guest with a lower start.order";
     return "no host has started it yet; see botella failover status";
 }
 
@@ -479,7 +479,13 @@ compare_down(struct round *round, const struct inventory_entry *entry, const cha
     /* A known cause needs no grace. */
     const struct inventory_table *table = round->input->table;
     const char *why = cause_of(table, entry);
-    bool is_due = lasts(round, key);
+    if (!why && inventory_down(table, entry, "waits"))
+        return; /* That is intended, and limited.  The guest that it waits for has its own alarm. */
+
+    /* After a shutdown, a guest is first left to the host that it ran on. */
+    bool is_parked = run_record_is_parked(entry->guest.record.by);
+    uint64_t grace_ms = COMPARE_GRACE_MS + (is_parked ? RESCUE_HOME_MS : 0);
+    bool is_due = note_difference(round, key) >= grace_ms;
     if (!why && !is_due)
         return;
 
@@ -682,6 +688,43 @@ compare_plan(const struct round *round)
     free(exposed.guests);
 }
 
+static void
+raise_rule(struct round *round, const json_t *own, const json_t *other, bool is_apart)
+{
+    const struct named_guest first = decode_guest(own, "volume");
+    const struct named_guest second = decode_guest(other, "volume");
+    char key[2 * INVENTORY_KEY_SIZE];
+
+    snprintf(key, sizeof key, "rule %.63s %.63s", first.name, second.name);
+    if (!lasts(round, key) || !count_guest_alarm(round))
+        return;
+
+    json_t *subjects = json_pack("[oo]", subject_of(&first), subject_of(&second));
+    alarm_raise(round->status, ALARM_GUEST_RULE_BROKEN, subjects, "first", first.name, "second",
+                second.name, "apart", is_apart, "which", round->self->name);
+}
+
+/* The host of the guest with the lower name judges a pair. */
+static void
+compare_rules(struct round *round)
+{
+    const json_t *residents = round->input->residents;
+    const json_t *own, *other;
+    size_t i, n;
+
+    json_array_foreach(residents, i, own) {
+        if (!json_says(own, "host", round->self->name))
+            continue;
+
+        json_array_foreach(residents, n, other) {
+            bool is_here = json_says(other, "host", round->self->name);
+            if (strcmp(json_str(own, "guest"), json_str(other, "guest")) < 0 &&
+                placing_are_related(own, other, is_here ? "apart" : "together"))
+                raise_rule(round, own, other, is_here);
+        }
+    }
+}
+
 /* The last alarm that is allowed counts the guests that remain. */
 static void
 raise_points(json_t *status, enum alarm_kind kind, const struct protection *job,
@@ -812,6 +855,7 @@ compare_step(struct compare_memory *memory, const struct compare_input *input, j
 
     if (round.self) {
         compare_plan(&round);
+        compare_rules(&round);
         compare_volumes(&round);
         compare_uplinks(&round);
         compare_ring(&round);

@@ -50,7 +50,8 @@ struct compare_input {
     const struct pending_setting *settings;
     size_t setting_count;
 
-    const json_t *plan; /* plan_placed(); NULL if there is no other host */
+    const json_t *plan;      /* plan_placed(); NULL if there is no other host */
+    const json_t *residents; /* plan_residents(); likewise */
     /* The jobs and sites that this host answers for: [{ job or site, max_age_ms, snapshots?, why?,
      * guests: [{ guest, uuid?, volume_uuid?, age_ms, damaged? }] }], with the age of each guest's
      * newest point. */

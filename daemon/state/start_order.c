@@ -2,7 +2,9 @@
 #include "daemon/state/start_order.h"
 
 #include "base/json_member.h"
+#include "base/rpc.h"
 #include "base/scope.h"
+#include "migrate/place.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -31,6 +33,17 @@ age_ms(const struct start_order *order, const json_t *guest, const char *key)
     return json_object_get(guest, key) ? order->now_ms - (uint64_t)json_number(guest, key) : 0;
 }
 
+/* Whether its failover.hosts names only hosts that do not respond. */
+static bool
+has_no_host(const struct inventory_table *table, const struct inventory_entry *entry)
+{
+    const char *hosts = rpc_args_text(entry->guest.placement, "hosts");
+    for (size_t i = 0; hosts && i < table->host_count; i++)
+        if (table->hosts[i].reachable && place_names_have(hosts, table->hosts[i].name))
+            return false;
+    return hosts != NULL;
+}
+
 /* Adds a guest of the catalog if others may have to wait for it.  'known' is its item there. */
 static void
 add_guest(const struct round *round, const char *name, const json_t *known)
@@ -54,6 +67,14 @@ add_guest(const struct round *round, const char *name, const json_t *known)
                               "order", json_number(known, "order"), "up", up, "delay_ms",
                               json_number(known, "delay_ms"), "missed_ms",
                               json_object_get(old, "missed_ms"));
+    bool is_blocked = missing || inventory_down(round->table, entry, "why") ||
+                      has_no_host(round->table, entry);
+    json_object_set_new(guest, "blocked", json_boolean(is_blocked));
+
+    /* A guest that has gone down is a new reason to keep the order. */
+    if (!up && json_flag(old, "up"))
+        json_object_del(order->spent, round->zone);
+
     if (up || missing)
         stamp(guest, "since_ms", order->now_ms);
     if (missing)
@@ -65,6 +86,43 @@ add_guest(const struct round *round, const char *name, const json_t *known)
 
     order->lowest = MIN_OF(order->lowest, json_number(guest, "order"));
     json_object_set_new(order->guests, key, guest);
+}
+
+static bool
+is_stuck(const struct start_order *order, const json_t *guest)
+{
+    return !json_flag(guest, "up") &&
+           (json_flag(guest, "blocked") || age_ms(order, guest, "since_ms") >= START_ORDER_TURN_MS);
+}
+
+/* Whether a guest that is down still holds up those after it. */
+static bool
+is_awaited(const struct start_order *order, const json_t *guest)
+{
+    if (age_ms(order, guest, "since_ms") >= START_ORDER_PATIENCE_MS)
+        return false;
+    return !is_stuck(order, guest) ||
+           json_number(order->spent, json_str(guest, "zone")) < START_ORDER_PATIENCE_MS;
+}
+
+/* Charges the time since the last step to each zone that a stuck guest holds up. */
+static void
+spend(struct start_order *order, uint64_t elapsed_ms)
+{
+    json_auto_t *charged = json_object();
+    const char *key;
+    json_t *guest;
+
+    json_object_foreach(order->guests, key, guest) {
+        const char *zone = json_str(guest, "zone");
+        uint64_t turn_ms = age_ms(order, guest, "since_ms");
+        bool has_held_up = turn_ms && turn_ms < START_ORDER_PATIENCE_MS + elapsed_ms;
+        if (has_held_up && is_stuck(order, guest))
+            json_object_set_new(charged, zone,
+                                json_integer(json_number(order->spent, zone) +
+                                             (json_int_t)elapsed_ms));
+    }
+    json_object_update(order->spent, charged);
 }
 
 /* The patience with a guest that is down begins when it has nobody to wait for itself. */
@@ -84,16 +142,29 @@ stamp_turns(struct start_order *order)
 }
 
 void
+start_order_clear(struct start_order *order)
+{
+    json_decref(order->guests);
+    json_decref(order->spent);
+    *order = (struct start_order){ 0 };
+}
+
+void
 start_order_step(struct start_order *order, const struct inventory_table *table, json_t *volumes,
                  uint64_t now_ms)
 {
+    uint64_t elapsed_ms = now_ms - order->now_ms;
+    if (elapsed_ms >= PAUSE_MS)
+        start_order_clear(order);
+
     json_auto_t *before = order->guests;
-    struct round round = {
-        .order = order,
-        .table = table,
-        .before = now_ms - order->now_ms < PAUSE_MS ? before : NULL,
+    struct round round = { .order = order, .table = table, .before = before };
+    *order = (struct start_order){
+        .guests = json_object(),
+        .spent = order->spent ? order->spent : json_object(),
+        .now_ms = now_ms,
+        .lowest = LLONG_MAX,
     };
-    *order = (struct start_order){ .guests = json_object(), .now_ms = now_ms, .lowest = LLONG_MAX };
 
     const char *name;
     json_t *volume;
@@ -104,6 +175,7 @@ start_order_step(struct start_order *order, const struct inventory_table *table,
             add_guest(&round, name, guest);
     }
 
+    spend(order, elapsed_ms);
     stamp_turns(order);
 }
 
@@ -120,8 +192,8 @@ start_order_awaits(const struct start_order *order, const char *zone, long long 
         if (json_number(guest, "order") >= position || !json_says(guest, "zone", zone))
             continue;
 
-        uint64_t wait_ms = json_flag(guest, "up") ? delay_ms : START_ORDER_PATIENCE_MS;
-        if (age_ms(order, guest, "since_ms") < wait_ms)
+        bool is_delayed = age_ms(order, guest, "since_ms") < delay_ms;
+        if (json_flag(guest, "up") ? is_delayed : is_awaited(order, guest))
             return json_str(guest, "name");
     }
     return NULL;

@@ -61,6 +61,12 @@ zones_check_network(struct agent *agent, const char *zone, const char *network, 
     return -ENODEV;
 }
 
+json_t *
+zones_links(const struct agent *agent)
+{
+    return agent->zones ? agent->zones->links : NULL;
+}
+
 /* The list of links may be old, so the kernel confirms that a bridge is missing. */
 static bool
 is_bridge_down(const struct zones *zones, const char *bridge)

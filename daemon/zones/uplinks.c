@@ -4,6 +4,7 @@
 #include "base/json_member.h"
 #include "daemon/state/table.h"
 #include "daemon/zones/zones.h"
+#include "hypervisor/guest.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -13,6 +14,42 @@ uplinks_has_link(const struct inventory_host *host, const char *volume, const ch
 {
     return host && host->reachable && !host->reported.maintenance &&
            inventory_host_reads(host, volume) && json_flag(host->reported.uplinks, bridge);
+}
+
+static bool
+has_failed_uplink(json_t *uplinks)
+{
+    const char *bridge;
+    json_t *works;
+    json_object_foreach(uplinks, bridge, works)
+        if (json_is_false(works))
+            return true;
+    return false;
+}
+
+bool
+uplinks_is_cut_off(struct agent *agent, const char *name, const json_t *spec)
+{
+    const struct inventory_host *host = inventory_table_host(agent->known, name);
+    const json_t *network;
+    size_t i;
+
+    /* The plan asks about every guest each second, and finding a network takes longer. */
+    if (!host || !has_failed_uplink(host->reported.uplinks))
+        return false;
+
+    json_array_foreach(json_object_get(spec, "networks"), i, network) {
+        struct tap_port port;
+        char why[GUEST_WHY_SIZE];
+        if (!json_is_string(network))
+            continue;
+
+        int error = zones_find_network(agent, json_str(spec, "zone"), json_string_value(network),
+                                       &port, why, sizeof why);
+        if (!error && json_is_false(json_object_get(host->reported.uplinks, port.bridge)))
+            return true;
+    }
+    return false;
 }
 
 int

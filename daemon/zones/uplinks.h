@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Keeps guests away from a host whose guest uplink is down, while another host has the link. */
+/*
+ * Hosts whose guest uplink is down.  A guest starts there only if no other host can take it.  A
+ * guest that runs is not migrated there while another host has the link.
+ */
 #ifndef BOTELLA_DAEMON_ZONES_UPLINKS_H
 #define BOTELLA_DAEMON_ZONES_UPLINKS_H
 
@@ -10,7 +13,9 @@ struct inventory_host;
 
 /* Whether 'host' (may be NULL) could take a guest of 'volume' that needs the uplink of 'bridge'. */
 bool uplinks_has_link(const struct inventory_host *host, const char *volume, const char *bridge);
-/* Returns 0, or BOT_EREFUSED with 'why' if the guest must not be placed on this host. */
+/* Whether 'host' reports that the uplink of a network of 'spec' (migrate/placing.h) is down. */
+bool uplinks_is_cut_off(struct agent *agent, const char *host, const json_t *spec);
+/* Returns 0, or BOT_EREFUSED with 'why' if the guest must not be migrated to this host. */
 int uplinks_check(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
                   char *why, size_t why_size) BOT_CHECK_RESULT;
 

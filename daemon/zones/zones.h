@@ -75,6 +75,8 @@ const char *zones_address(struct agent *agent, const char *host, const char *zon
  */
 bool zones_is_cut_off(struct agent *agent, const char *zone, const struct guest_conf *conf,
                       struct tap_port *ret_port);
+/* Returns a recent links_list(), borrowed; or NULL. */
+json_t *zones_links(const struct agent *agent);
 
 /* --- recorded.c ------------------------------------------------------------------------------- */
 

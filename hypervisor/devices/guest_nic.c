@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "hypervisor/guest_priv.h"
+#include "hypervisor/net/links.h"
 #include "hypervisor/net/shape.h"
 
 #include <errno.h>
@@ -86,4 +87,41 @@ guest_nic_attach(const struct guest *guest, const struct guest_nic *nic, const c
         return error;
 
     return shape_apply(tap, nic, why, why_size);
+}
+
+/* The list of links may be old, so the kernel confirms it. */
+static bool
+is_detached(const json_t *links, const char *tap)
+{
+    const json_t *listed = json_object_get(links, tap);
+    if (!listed || json_object_get(listed, "master"))
+        return false;
+
+    json_auto_t *link = links_get(tap);
+    return link && !json_object_get(link, "master");
+}
+
+void
+guest_nic_reattach(const struct guest *guest, const json_t *links)
+{
+    enum guest_state state = guest_machine(guest)->state;
+    bool is_up = state == GUEST_RUNNING || state == GUEST_PAUSED;
+    if (!is_up || !guest->resolved || guest->changing)
+        return;
+
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+        const struct guest_nic *nic = &guest->resolved->conf.nics[n];
+        const char *tap = guest->taps[n];
+        struct tap_port port;
+        char why[GUEST_WHY_SIZE];
+        if (!nic->present || !is_detached(links, tap))
+            continue;
+        if (find_port(guest, nic->network, &port, why, sizeof why))
+            continue; /* The guest has an alarm until its bridge is back. */
+
+        if (guest_nic_attach(guest, nic, tap, why, sizeof why))
+            log_warn("guest %s: %s is disconnected: %s", guest->name, tap, why);
+        else
+            log_note("guest %s: %s is on bridge %s again", guest->name, tap, port.bridge);
+    }
 }

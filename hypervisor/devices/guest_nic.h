@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Connects a guest's NICs to their networks.  Each returns 0, or a negative error with 'why'. */
+/* Connects a guest's NICs to their networks.  An error is negative, and comes with 'why'. */
 #ifndef BOTELLA_HYPERVISOR_DEVICES_GUEST_NIC_H
 #define BOTELLA_HYPERVISOR_DEVICES_GUEST_NIC_H
 
@@ -15,5 +15,9 @@ int guest_nic_move(const struct guest *guest, const char *tap, const char *from,
 /* As guest_nic_open(), for a tap that exists and is on no bridge. */
 int guest_nic_attach(const struct guest *guest, const struct guest_nic *nic, const char *tap,
                      char *why, size_t why_size) BOT_CHECK_RESULT;
+
+/* Attaches the taps of a running guest that are on no bridge, as after a restart of the network
+ * service.  'links' is a recent links_list(), or NULL.  It logs what it does. */
+void guest_nic_reattach(const struct guest *guest, const json_t *links);
 
 #endif

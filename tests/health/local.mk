@@ -4,7 +4,8 @@ TESTS += tests/health/test-compare
 tests_health_test_compare_SOURCES = tests/health/test-compare.c $(inventory_sources) \
 	daemon/state/compare.c daemon/state/start_order.c daemon/state/witness.c \
 	daemon/state/twin.c daemon/state/record.c
-tests_health_test_compare_LDADD = $(ALARMS_LIBS) $(CLUSTER_LIBS) $(HYPERVISOR_LIBS) $(TEST_LIBS)
+tests_health_test_compare_LDADD = $(ALARMS_LIBS) $(MIGRATE_LIBS) $(CLUSTER_LIBS) \
+	$(HYPERVISOR_LIBS) $(TEST_LIBS)
 
 check_PROGRAMS += tests/health/test-checklist
 TESTS += tests/health/test-checklist
@@ -12,7 +13,7 @@ tests_health_test_checklist_SOURCES = tests/health/test-checklist.c daemon/healt
 tests_health_test_checklist_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 
 health_scripts = tests/health/test-backups.sh tests/health/test-go-live.sh \
-	tests/health/test-guests.sh \
+	tests/health/test-guests.sh tests/health/test-planned.sh \
 	tests/health/test-host.sh tests/health/test-power.sh tests/health/test-uplinks.sh
 SYSTEM_TESTS += $(health_scripts)
 dist_check_SCRIPTS += $(health_scripts)

@@ -179,7 +179,9 @@ test_order_holds_and_each_wait_ends(void **state)
     (void)state;
     for (unsigned seed = 1, round = 0; round < 100; round++) {
         unsigned broken = round % 2 ? (unsigned)rand_r(&seed) & 255 : 0, started = 0;
-        uint64_t limit_ms = broken ? 4 * (START_ORDER_PATIENCE_MS + 5000) : 4 * 5000;
+        uint64_t limit_ms = 4 * 5000;
+        if (broken)
+            limit_ms += START_ORDER_PATIENCE_MS + 4 * (START_ORDER_TURN_MS + 5000);
         struct start_order order = { 0 };
         int orders[GUESTS], last = 0;
         struct world world;
@@ -204,7 +206,7 @@ test_order_holds_and_each_wait_ends(void **state)
         }
 
         assert_int_equal(started | broken, 255);
-        json_decref(order.guests);
+        start_order_clear(&order);
         close_world(&world);
     }
 }

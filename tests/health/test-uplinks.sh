@@ -20,10 +20,10 @@ watch_alarms a
 
 ip link set b-up0 down
 check told_of 'link.uplink_down host b.* br1'
-expect 3 "uplink of bridge br1 is down" a start web --on b
-expect 0 "" a start web --on a
+expect 0 "" b start web
+check runs_on a web
 expect 3 "uplink of bridge br1 is down" a migrate web b
-expect 1 "uplink of bridge br1 is down" a failover plan
+wait_until holds '.hosts[].guests[] | .to == "b" and (.risk | test("uplink"))' a failover plan
 ip link set b-up0 up
 check told_all_clear
 
@@ -37,7 +37,7 @@ check runs_on a web
 expect 0 "migrate off" a zone uplink z migrate
 wait_until runs_on b web
 
-echo "# no guest moves twice"
+echo "# no guest moves twice in a row"
 ip link set a-up0 up
 check told_all_clear
 told_mark
@@ -51,3 +51,15 @@ ip link set a-up0 down
 check told_of 'link.uplink_down host a'
 expect 0 "" b stop web
 wait_until b start web --on b
+
+echo "# a guest is attached again to a bridge that is made anew"
+has_tap() { within b ip -o link show master br1 | grep -w 'guest[0-9]*'; }
+check has_tap
+within b sh -ec 'ip link del br1; ip link add br1 up type bridge; ip link set up0 master br1'
+wait_until has_tap
+
+echo "# a guest fails over to the only host, although that lacks the link"
+ip link set b-up0 up
+wait_until no_alarm b guest.no_uplink
+power_off b
+wait_until runs_on a web

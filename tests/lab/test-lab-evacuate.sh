@@ -21,7 +21,7 @@ on h1 60 botella create idle memory=64M boot.kernel=vmlinuz boot.initrd=initrd.g
     "boot.append=console=ttyS0 quiet no_timer_check panic=-1 mitigations=off guest.pause_ms=1000" migrate.bandwidth=96M \
     failover.hosts=h1,h2 failover.limit=0 --disk 64M
 on h1 60 cp "$LAB_DIR/guest/vmlinuz" "$LAB_DIR/guest/initrd.gz" "$VOLUME/vms/idle/"
-on h1 60 botella start idle
+on h1 60 botella start idle --on h1
 until_true 30 "what h2 says of its memory" eval '[[ $(on h1 20 botella evacuate h1 --dry-run | grep -c "would be migrated to h2") == 2 ]]'
 
 test_say "the first host is emptied, as the third one asks for"
@@ -39,7 +39,7 @@ cluster_start h1
 until_true 30 "botellad on h1 to see the volume" volume_seen h1
 until_true 30 "the hosts to see each other" cluster_is_whole h1 h2 h3
 on h1 60 botella stop idle || test_fail "botella stop idle"
-refused 3 "host h1 is in maintenance" on h1 60 botella start idle
+refused 3 "host h1 is in maintenance" on h1 60 botella start idle --on h1
 on h1 20 botella status | grep "this host is in maintenance" || test_fail "botella status says nothing of it"
 
 test_say "nor does failover start one there"

@@ -41,7 +41,7 @@ expect 0 "beta: 48.0 MiB for guests (set)" a host capacity beta 48M
 stopped_guest a db
 stopped_guest a cache
 expect 0 "" b start db
-expect 3 "not enough memory" b start cache
+expect 3 "not enough memory" b start cache --on beta
 reports '[true,["memory"],[]]' '[.good, (.hosts.beta | map(.check)), .hosts.alpha]' b check cache
 kill_hard b
 start_daemon b
@@ -51,13 +51,13 @@ expect 0 "(auto)" a host capacity beta auto
 
 echo "# apart and together, from either side, and edited while running"
 expect 0 "" a set cache apart=db
-expect 3 "apart from guest db" b start cache
+expect 3 "apart from guest db" b start cache --on beta
 expect 0 "" a set cache apart=web
 expect 0 "" a set db together=web
 wait_until holds '.hosts.alpha[0].check == "rule"' a check web
-expect 3 "together with guest db, which runs on host beta" a start web
+expect 3 "together with guest db, which runs on host beta" a start web --on alpha
 expect 0 "" a start web --on beta
-expect 3 "apart from guest web" b start cache
+expect 3 "apart from guest web" b start cache --on beta
 expect 0 "" a start cache
 
 echo "# the plan, on any host"

@@ -54,13 +54,21 @@ parse(const char *text)
     return specs;
 }
 
+static bool
+is_cut_off(void *arg, const char *host, const json_t *spec)
+{
+    (void)arg;
+    return place_names_have(json_str(spec, "no_link"), host);
+}
+
 static void
 expect_places(const char *guests, const char *running, const char *expected)
 {
     json_t *specs = parse(guests), *residents = parse(running), *spec;
     char got[512] = "";
     size_t i;
-    assert_int_equal(placing_run(specs, &(struct placing_input){ hosts, HOSTS, residents }), 0);
+    const struct placing_input input = { hosts, HOSTS, residents, .is_cut_off = is_cut_off };
+    assert_int_equal(placing_run(specs, &input), 0);
     json_array_foreach(specs, i, spec)
         snprintf(got + strlen(got), sizeof got - strlen(got), "%s%s=%s%s", i ? " " : "",
                  json_text(spec, "guest"),
@@ -265,11 +273,22 @@ random_starts_keep_order_and_limits(void **state)
     }
 }
 
+static void
+an_uplink_is_only_a_preference(void **state)
+{
+    (void)state;
+    make_hosts(10);
+    expect_places("[{'guest': 'a', 'no_link': 'h0,h1,h3'}]", "[]", "a=h2");
+    expect_places("[{'guest': 'a', 'no_link': 'h1', 'hosts': 'h1,h3'}]", "[]", "a=h3");
+    expect_places("[{'guest': 'a', 'no_link': 'h1', 'hosts': 'h1'}]", "[]", "a=h1");
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(apart_holds_from_either_side),
+        cmocka_unit_test(an_uplink_is_only_a_preference),
         cmocka_unit_test(together_is_kept_if_possible),
         cmocka_unit_test(objections_and_queued_guests_count),
         cmocka_unit_test(priority_gets_memory_and_order_starts),

@@ -19,7 +19,7 @@ expect 0 "" "$builddir/cli/botella" set db1 tags=db memory=48M --root "$dir/h1"
 stored "memory = 48M"
 expect 0 "" on h1 start db1
 expect 0 "" on h2 rename db2 db3
-expect 3 "apart from guest db1" on h1 start db3
+expect 3 "apart from guest db1" on h1 start db3 --on h1
 stored "apart = db3"
 
 unset "build_of[h1]"
@@ -28,6 +28,6 @@ start_daemon h1
 wait_until stores_uuid
 expect 0 "" on h2 rename db3 db4
 stored "apart = $uuid"
-expect 3 "apart from guest db1" on h1 start db4
+expect 3 "apart from guest db1" on h1 start db4 --on h1
 expect 0 "" on h1 stop db1
 echo ok

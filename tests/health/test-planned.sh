@@ -1,0 +1,49 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Planned work sends nothing critical, and guests that cannot start share one wait.
+source "$(dirname "$0")/../rig/rig.sh"
+
+cluster c a b --zone z
+volume v a b
+running_guest a db start.order=10 shutdown.timeout=1s
+running_guest a app start.order=20 start.delay=40s shutdown.timeout=1s
+watch_alarms a
+
+echo "# an empty host in maintenance reboots"
+check a evacuate b
+wait_until has_alarm b host.maintenance
+told_mark
+shut_down b
+holds_for 20 no_alarm a host.silent
+power_on b v
+check b host maintenance b off
+wait_until shares v a b
+
+echo "# a guest joins a job that has just succeeded"
+mkdir nas
+check a job create j 'schedule=daily 02:00' max-age=1min all=yes "to=$dir/nas"
+sleep 45
+check a job run j
+stopped_guest a fresh
+holds_for 25 no_alarm a backup.overdue
+check a job rm j --yes
+
+echo "# a guest waits for its start.delay"
+check a cluster shutdown --timeout 30s --keep-hosts
+check a cluster shutdown --cancel
+wait_until runs_on a db
+wait_until runs_on a app
+check told_nothing_critical
+
+echo "# three guests whose only host is off hold up another one only once"
+check a set app start.order=90 start.delay=0s
+for n in 1 2 3; do
+    running_guest b "pinned$n" start.order=${n}5 failover.hosts=b shutdown.timeout=1s
+done
+check a cluster shutdown --timeout 1min --keep-hosts
+shut_down b
+a cluster shutdown --cancel || :
+wait_until runs_on a db
+waits=$(a failover status --json | jq '[.orphans[] | select(.waits)] | length')
+check test "$waits" -ge 1
+wait_until runs_on a app
