@@ -36,6 +36,41 @@ const struct api_verb api_operations_verbs[] = {
     },
     {
         .noun = "host",
+        .name = "copy-ca",
+        .call = "host.copy_ca",
+        .summary = "give a second manager the key of the CA",
+        .help = "That host can then take over with botella host take-ca.  Run this on the\n"
+                "host that holds the CA.  The copy is deleted if its host stops being a\n"
+                "manager.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES,
+        .params = {
+            ARG("name", "HOST", "name or UUID of the manager"),
+            { "host", API_TEXT, .help = "the host that holds the CA (default: this one)" },
+        },
+        .result = OBJECT(KEY("host", "name of the host that has the copy", STRING)),
+    },
+    {
+        .noun = "host",
+        .name = "take-ca",
+        .call = "host.take_ca",
+        .summary = "make this host the one that holds the CA",
+        .help = "Hosts then join and are removed here.  This host needs the key: from\n"
+                "botella host copy-ca, or as /etc/botella/pki/ca.key.  The former holder\n"
+                "may be down.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES,
+        .params = { SWITCH("force", "also if further hosts cannot be reached") },
+        .result = OBJECT(
+            KEY("host", "name of this host", STRING),
+            KEY("former", "the host that held the CA", STRING)),
+    },
+    {
+        .noun = "host",
         .name = "drain",
         .summary = "prepare this host for a reboot",
         .help = "Evacuates it, and shuts down the guests that cannot migrate.  systemd runs\n"
@@ -129,6 +164,7 @@ const struct api_verb api_operations_verbs[] = {
                 KEY("forced", "guests that were stopped at the deadline", ARRAY(STRING)),
                 KEY("running", "guests that still run", ARRAY(STRING)),
                 KEY("power_off", "it powers off afterwards", BOOLEAN)))),
+            OPT("incomplete", "set if a guest still runs, or a host is missing", &shape_failure),
             INCLUDE(shape_warned),
             INCLUDE(shape_merged)),
     },

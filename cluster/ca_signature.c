@@ -30,23 +30,42 @@ load(const char *folder, const char *name, gnutls_datum_t *ret_pem)
 }
 
 /* Ed25519 has SHA-512 built in, and the other algorithms accept it. */
-char *
-ca_signature_make(const char *folder, const char *text)
+static char *
+sign(const gnutls_datum_t *pem, const char *text)
 {
-    gnutls_datum_t pem = { 0 }, data = datum_of(text), signature = { 0 };
+    gnutls_datum_t data = datum_of(text), signature = { 0 };
     gnutls_privkey_t key = NULL;
     char *hex = NULL;
-    if (load(folder, "ca.key", &pem) && gnutls_privkey_init(&key) >= 0 &&
-        gnutls_privkey_import_x509_raw(key, &pem, GNUTLS_X509_FMT_PEM, NULL, 0) >= 0 &&
+    if (gnutls_privkey_init(&key) >= 0 &&
+        gnutls_privkey_import_x509_raw(key, pem, GNUTLS_X509_FMT_PEM, NULL, 0) >= 0 &&
         gnutls_privkey_sign_data(key, GNUTLS_DIG_SHA512, 0, &data, &signature) >= 0 &&
         (hex = malloc(2 * (size_t)signature.size + 1)))
         text_hex(signature.data, signature.size, hex);
-    if (pem.data)
-        gnutls_memset(pem.data, 0, pem.size);
-    free(pem.data);
     gnutls_free(signature.data);
     gnutls_privkey_deinit(key);
     return hex;
+}
+
+char *
+ca_signature_make(const char *folder, const char *text)
+{
+    gnutls_datum_t pem;
+    if (!load(folder, "ca.key", &pem))
+        return NULL;
+
+    char *hex = sign(&pem, text);
+    gnutls_memset(pem.data, 0, pem.size);
+    free(pem.data);
+    return hex;
+}
+
+bool
+ca_signature_key_fits(const char *folder, const char *key)
+{
+    static const char text[] = "not a roster";
+    const gnutls_datum_t pem = datum_of(key);
+    CLEANUP_FREE char *signature = sign(&pem, text);
+    return ca_signature_is_good(folder, text, signature);
 }
 
 bool

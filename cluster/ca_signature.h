@@ -9,5 +9,7 @@
 char *ca_signature_make(const char *folder, const char *text);
 /* Whether 'signature' (may be NULL) of 'text' was made with the key of FOLDER/ca.crt. */
 bool ca_signature_is_good(const char *folder, const char *text, const char *signature);
+/* Whether 'key' (PEM) is the key of FOLDER/ca.crt. */
+bool ca_signature_key_fits(const char *folder, const char *key);
 
 #endif

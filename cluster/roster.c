@@ -189,6 +189,40 @@ roster_remove(struct roster *roster, const char *name)
 }
 
 int
+roster_begin_term(struct roster *roster, const char *name)
+{
+    const struct roster_host *host = roster_find(roster, name);
+    if (!host)
+        return -ENOENT;
+
+    uint64_t term = roster->generation / ROSTER_TERM + 1;
+    while (term % ROSTER_HOSTS_MAX != host->id % ROSTER_HOSTS_MAX)
+        term++;
+    roster->generation = term * ROSTER_TERM;
+    text_copy(roster->ca_host, host->name);
+    return 0;
+}
+
+int
+roster_keep_removals(struct roster *roster, const struct roster *other)
+{
+    const struct roster_host *ca = roster_find(roster, roster->ca_host);
+    uint64_t generation = roster->generation;
+    int count = 0, error = 0;
+    if (ca && roster_is_removed(other, ca->uuid))
+        return -EBUSY;
+
+    for (unsigned i = roster->host_count; !error && i--;) {
+        if (roster_is_removed(other, roster->hosts[i].uuid)) {
+            error = roster_remove(roster, roster->hosts[i].name);
+            count++;
+        }
+    }
+    roster->generation = generation;
+    return error ? error : count;
+}
+
+int
 roster_zones_parse(const char *text, struct roster_zones *ret_zones)
 {
     struct roster_zones zones = { 0 };

@@ -19,7 +19,8 @@
  *
  * There is one writer (the host that keeps the CA's key), so of two rosters of a cluster the one with the higher
  * generation is the newer; hosts give it to each other whenever they connect.  No decision that protects data depends
- * on it.
+ * on it.  A host that takes the CA over begins a *term*: the generation divided by ROSTER_TERM.  No two hosts can begin
+ * the same term, so the generation orders rosters also if the former writer has gone on.
  */
 #ifndef BOTELLA_CLUSTER_ROSTER_H
 #define BOTELLA_CLUSTER_ROSTER_H
@@ -36,6 +37,7 @@
 #define ROSTER_LINKS        2
 #define ROSTER_ZONES_MAX    8
 #define ROSTER_HOSTS_MAX    64
+#define ROSTER_TERM         1000000     /* generations */
 #define ROSTER_PORT         7421
 #define ROSTER_SIZE_MAX     (128u << 10)
 
@@ -102,6 +104,11 @@ int roster_readdress(struct roster *roster, const char *name, const char *const 
 /* Moves host 'name' to the removed and raises the generation.  Returns 0, -ENOENT, -EBUSY (it keeps the CA's key) or
  * -ENOMEM. */
 int roster_remove(struct roster *roster, const char *name) BOT_CHECK_RESULT;
+/* Makes host 'name' the one with the CA's key, in a new term.  Returns 0 or -ENOENT. */
+int roster_begin_term(struct roster *roster, const char *name) BOT_CHECK_RESULT;
+/* Repeats the removals of 'other' that 'roster' lacks, and keeps its generation.  Returns their number, -EBUSY (one is of
+ * the host with the CA's key; nothing has changed) or -ENOMEM. */
+int roster_keep_removals(struct roster *roster, const struct roster *other) BOT_CHECK_RESULT;
 
 /* Reads "a, b" into '*ret_zones'.  Returns 0 or -EINVAL. */
 int roster_zones_parse(const char *text, struct roster_zones *ret_zones) BOT_CHECK_RESULT;

@@ -460,6 +460,7 @@ agent_close(struct agent *agent)
     rpc_verbs_free(agent->peer_verbs);
     rpc_verbs_free(agent->stranger_verbs);
     json_decref(agent->signed_roster);
+    json_decref(agent->earlier_roster);
     json_decref(agent->protocols);
     json_decref(agent->offers);
     host_clear(&agent->host);

@@ -47,6 +47,7 @@ const struct agent_part *const agent_parts[] = {
     &part_operations,
     &part_inspect,
     &part_accel,
+    &part_successors,
     &part_checklist,
     NULL,
 };

@@ -18,6 +18,7 @@ extern const struct agent_part part_health;
 extern const struct agent_part part_checklist;
 extern const struct agent_part part_inspect;
 extern const struct agent_part part_accel;
+extern const struct agent_part part_successors;
 extern const struct agent_part part_notices;
 extern const struct agent_part part_members;
 extern const struct agent_part part_credentials;

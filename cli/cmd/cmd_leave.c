@@ -121,8 +121,9 @@ clear_host(const struct host *host, const char *archive)
 {
     static const char *const corosync[] = { "corosync.conf", "authkey", NULL };
     static const char *const own[] = {
-        "pki/host.key", "pki/host.crt", "pki/ca.key",   "pki/ca.crt",
-        "cluster.key",  "botella.conf", "cluster.conf", NULL,
+        "pki/host.key",    "pki/host.crt", "pki/ca.key",
+        "pki/ca-copy.key", "pki/ca.crt",   "cluster.key",
+        "botella.conf",    "cluster.conf", NULL,
     };
     int error = remove_secrets(host);
     if (!error)

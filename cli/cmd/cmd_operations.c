@@ -109,6 +109,22 @@ show_address(const json_t *result)
 }
 
 static void
+show_copied(const json_t *result)
+{
+    printf("Host %s has the key of the CA. To take over, run there: botella host take-ca\n",
+           json_text(result, "host"));
+}
+
+static void
+show_taken(const json_t *result)
+{
+    printf("Host %s holds the CA.\n", json_text(result, "host"));
+    if (!json_says(result, "former", json_str(result, "host")))
+        printf("If host %s is lost, run: botella host remove %s\n", json_text(result, "former"),
+               json_text(result, "former"));
+}
+
+static void
 show_accepted(const json_t *result)
 {
     char hosts[2048];
@@ -122,6 +138,8 @@ const struct verb_code operations_codes[] = {
     { "cluster", "accept", .show = show_accepted },
     { "host", "renew", .show = show_renewed },
     { "host", "require-kvm", .show = show_required },
+    { "host", "copy-ca", .show = show_copied },
+    { "host", "take-ca", .show = show_taken },
     { "host", "drain", cmd_drain },
     { "host", "undrain", cmd_undrain },
     { "cluster", "shutdown", cmd_cluster_shutdown },

@@ -271,6 +271,22 @@ row_failover(struct row *row)
         note(row, OPEN, "no failover has restarted a guest yet");
 }
 
+static void
+row_successors(struct row *row)
+{
+    const json_t *duties = json_object_get(row->facts, "duties");
+
+    if (!duties) {
+        note(row, UNKNOWN, "no host was asked");
+        return;
+    }
+
+    if (json_array_size(json_object_get(duties, "managers")) < 2)
+        note(row, OPEN, "no second manager would run the jobs and send e-mail");
+    if (json_array_size(json_object_get(duties, "ca_key")) < 2)
+        note(row, OPEN, "no second host has the key of the CA");
+}
+
 /* --- backups ---------------------------------------------------------------------------------- */
 
 typedef void job_judge(struct row *row, const json_t *job);
@@ -465,6 +481,8 @@ static const struct item {
       "Start the guests, and remove the obstacles that botella failover plan names." },
     { "failover", row_failover, "A failover has worked",
       "Cut the power of a host that runs a test guest, then read botella failover history." },
+    { "successors", row_successors, "Each duty has a successor",
+      "Run botella zone manager HOST on, and botella host copy-ca HOST." },
     { "backups", row_backups, "Every guest is backed up",
       "Cover all guests with botella job create, and try it with botella job run." },
     { "restore", row_restore, "The backups are verified",

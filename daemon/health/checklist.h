@@ -5,6 +5,7 @@
  * An answer is { result }, or { message } if the call has failed.  The facts are:
  *
  *      hosts       [{ host, uuid }], each with the answer of its host.check
+ *      duties      { managers: [HOST], ca_key: [HOST] }
  *      proofs      the entries of daemon/settings/proofs.h, by their keys
  *      CALL        the answer of each of checklist_calls
  *

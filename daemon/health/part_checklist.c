@@ -2,10 +2,12 @@
 /* The call cluster.checklist: gathers the facts of checklist.h. */
 #include "daemon/parts.h"
 
+#include "base/json_member.h"
 #include "daemon/health/checklist.h"
 #include "daemon/peers/reach.h"
 #include "daemon/settings/proofs.h"
 #include "daemon/settings/settings.h"
+#include "daemon/state/table.h"
 #include "daemon/storage/fanout_part.h"
 
 #define CHECKLISTS_MAX 4 /* at the same time */
@@ -67,6 +69,24 @@ list_hosts(struct agent *agent)
     return hosts;
 }
 
+/* Returns "duties" of the facts. */
+static json_t *
+list_duties(struct agent *agent)
+{
+    const struct inventory_table *table = agent->known;
+    json_t *managers = json_array();
+    json_t *key_holders = json_array();
+
+    for (size_t i = 0; i < table->host_count; i++) {
+        const struct inventory_host *host = &table->hosts[i];
+        if (zones_reaches_all(agent, host->name))
+            json_array_append_new(managers, json_string(host->name));
+        if (json_flag(host->report, "ca_key"))
+            json_array_append_new(key_holders, json_string(host->name));
+    }
+    return json_pack("{s:o, s:o}", "managers", managers, "ca_key", key_holders);
+}
+
 static void
 on_call(struct rpc_request *request, json_t *args, void *data)
 {
@@ -89,8 +109,8 @@ on_call(struct rpc_request *request, json_t *args, void *data)
         return;
 
     json_auto_t *proofs = settings_list(agent->settings, PROOFS_SECTION);
-    survey->facts = json_pack("{s:o, s:o}", "hosts", list_hosts(agent), "proofs",
-                              json_deep_copy(proofs));
+    survey->facts = json_pack("{s:o, s:o, s:o}", "hosts", list_hosts(agent), "duties",
+                              list_duties(agent), "proofs", json_deep_copy(proofs));
     survey->fanout = (struct fanout){
         .agent = agent,
         .request = request,

@@ -7,7 +7,8 @@
  *      whoever hears in a hello that the other's is newer says hello in turn
  *      the CA's host --event roster.newer--> all, when it has changed: they say hello
  *
- * Only the CA's host changes the roster, so the higher generation is the newer one.
+ * Only the CA's host changes the roster, so the higher generation is the newer one.  A hello to that host also has the roster, as it
+ * may have taken over without knowing of a removal.
  *
  * A channel goes one way, and the two between a pair of hosts come up one after the other.  When the roster changes after one
  * has been up and before the other is, no news of it can go out on the second; its first hello then tells.  Every half
@@ -100,9 +101,10 @@ consider(struct agent *agent, const char *from, const char *text)
         log_err("host %s has the roster of another cluster (%s)", from, roster->cluster);
         roster_free(roster);
     } else if (roster->generation <= agent->host.roster->generation) {
+        signed_roster_take_removals(agent, roster);
         roster_free(roster);
     } else {
-        (void)agent_set_roster(agent, roster);  /* has told what went wrong */
+        signed_roster_replace(agent, roster);
     }
 }
 
@@ -151,6 +153,16 @@ on_hello(void *data, const struct rpc_answer *answer)
         say_newer(agent, hello->host);
 }
 
+/* Only a manager is believed without a signature. */
+static void
+add_removals(struct agent *agent, json_t *args)
+{
+    CLEANUP_FREE char *text = agent->host.roster->removed_count ? roster_text(agent->host.roster) : NULL;
+    if (text)
+        json_object_set_new(args, "roster", rpc_json_text(text));
+    json_object_set(args, "earlier", agent->earlier_roster);
+}
+
 static void
 say_hello(struct agent *agent, const char *host)
 {
@@ -161,6 +173,8 @@ say_hello(struct agent *agent, const char *host)
     snprintf(hello->host, sizeof hello->host, "%s", host);
     const struct rpc_callback callback = { .done = on_hello, .data = hello };
     json_t *args = json_pack("{s:I}", "generation", (json_int_t)agent->host.roster->generation);
+    if (!strcmp(host, agent->host.roster->ca_host))
+        add_removals(agent, args);
     if (channel_call(agent->channel, host, "roster.hello", args, HELLO_TIMEOUT_MS, &callback))
         free(hello);                    /* it will be said when the channel is up again */
 }
@@ -170,6 +184,9 @@ handle_hello(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
     json_int_t theirs = json_integer_value(json_object_get(args, "generation"));
+    json_auto_t *told = json_incref(args);
+    char from[ROSTER_NAME_SIZE];
+    text_copy(from, rpc_request_peer(request)->host);
     json_t *answer = json_pack("{s:I,s:b}", "generation", (json_int_t)agent->host.roster->generation, "reloading",
                                has_ring(agent) && !ring_is_current(agent->ring));
     if (theirs > (json_int_t)agent->host.roster->generation)
@@ -188,6 +205,11 @@ handle_hello(struct rpc_request *request, json_t *args, void *data)
     else
         rpc_request_result(request, json_incref(answer));
     json_decref(answer);
+
+    if (rpc_args_text(told, "roster") && theirs <= (json_int_t)agent->host.roster->generation && zones_reaches_all(agent, from))
+        consider(agent, from, rpc_args_text(told, "roster"));
+    if (json_object_get(told, "earlier"))
+        consider_signed(agent, json_object_get(told, "earlier"));
 }
 
 /* Another host says that its roster is newer than what we had. */

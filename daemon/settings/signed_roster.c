@@ -9,6 +9,7 @@
 #include "daemon/settings/settings.h"
 #include "daemon/state/record.h"
 
+#include <errno.h>
 #include <string.h>
 
 #define SECTION "roster"
@@ -58,12 +59,47 @@ signed_roster_open(const struct agent *agent, const json_t *offer)
 }
 
 void
-signed_roster_adopt(struct agent *agent, const struct roster *roster)
+signed_roster_replace(struct agent *agent, struct roster *roster)
 {
-    if (!roster || !record_supersedes(roster, agent->host.roster, agent->host.uuid))
+    /* A roster by a host that was removed has no authority, whatever its term. */
+    int kept = roster ? roster_keep_removals(roster, agent->host.roster) : -ENOMEM;
+    if (kept < 0) {
+        roster_free(roster);
+        return;
+    }
+
+    if (!kept)
+        json_decrefp(&agent->earlier_roster);
+    else if (!agent->earlier_roster)
+        agent->earlier_roster = json_incref(signed_roster_get(agent));
+    (void)agent_set_roster(agent, roster); /* it reports a failure */
+}
+
+void
+signed_roster_take_removals(struct agent *agent, const struct roster *roster)
+{
+    const struct roster *own = agent->host.roster;
+    if (strcmp(own->ca_host, agent->host.name) != 0 || strcmp(own->uuid, roster->uuid) != 0)
         return;
 
-    struct roster *copy = roster_copy(roster);
-    if (copy)
-        (void)agent_set_roster(agent, copy); /* it reports a failure */
+    struct roster *next = roster_copy(own);
+    if (!next || roster_keep_removals(next, roster) <= 0) {
+        roster_free(next);
+        return;
+    }
+
+    next->generation++;
+    (void)agent_set_roster(agent, next); /* it reports a failure */
+}
+
+void
+signed_roster_adopt(struct agent *agent, const struct roster *roster)
+{
+    if (!roster)
+        return;
+
+    if (record_supersedes(roster, agent->host.roster, agent->host.uuid))
+        signed_roster_replace(agent, roster_copy(roster));
+    else
+        signed_roster_take_removals(agent, roster);
 }

@@ -50,7 +50,7 @@ expect 2 "needs a value: --zone" "$bin/botella" init c --zone
 expect 2 "takes no value: --standby=x" "$bin/botella" init c --standby=x
 expect 2 "given twice: --zone" "$bin/botella" init c --zone a --zone=b
 # every verb has help that names its options
-"$bin/botella" --help --all | sed -n 's/^  \([a-z]\+\( [a-z]\+\)\?\)\( .*\)\?$/\1/p' >"$dir/verbs"
+"$bin/botella" --help --all | sed -n 's/^  \([a-z][a-z-]*\( [a-z][a-z-]*\)\?\)\( .*\)\?$/\1/p' >"$dir/verbs"
 [[ $(wc -l <"$dir/verbs") -ge 12 ]] || fail "only $(wc -l <"$dir/verbs") verbs in the help"
 [[ -z $(sort "$dir/verbs" | uniq -d) ]] || fail "a verb that is there twice: $(sort "$dir/verbs" | uniq -d)"
 while read -r verb; do

@@ -191,6 +191,12 @@ await runSteps({
     await has(step('Alarm notifications'), 'Done');
   },
 
+  async 'a second host becomes the successor'() {
+    await begin('Successor', 'Choose a successor');
+    await submit(page, 'Save', { Host: 'h2' });
+    await has(step('Successor'), 'Done');
+  },
+
   async 'the checklist shows failover and backup as done, in both languages'() {
     await tab(page, 'Go-live checklist');
     await has(item('Every guest is backed up'), 'To do');

@@ -15,6 +15,7 @@
 #define READY                                                                                      \
     "{'hosts': [{'host': 'h1', 'uuid': 'u1', 'result': " CHECKED "},"                              \
     "           {'host': 'h2', 'uuid': 'u2', 'result': " CHECKED "}],"                             \
+    " 'duties': {'managers': ['h1', 'h2'], 'ca_key': ['h1', 'h2']},"                               \
     " 'proofs': {'qualify/u1': {'verdict': 'safe', 'array': 'ACME 9'},"                            \
     "            'qualify/u2': {'verdict': 'safe', 'array': 'ACME 9'},"                            \
     "            'verify/x': {'kind': 'verify', 'target': 'nfs://n/b/', 'ok': 2, 'failed': 0},"    \
@@ -114,6 +115,8 @@ each_fault_opens_its_row(void **state)
         { "failover.plan result hosts 0 guests 0 to", "null", "plan", "web" },
         { "failover.plan result hosts 0 guests 0 restart", "false", "plan", "no guest" },
         { "failover.history result 0 guests web running", NULL, "failover", "no failover" },
+        { "duties managers", "['h1']", "successors", "no second manager" },
+        { "duties ca_key", "['h1']", "successors", "key of the CA" },
         { "job.list result uncovered_total", "1", "backups", "without a job" },
         { "job.list result jobs 0 last_run", "null", "backups", "has not run" },
         { "job.list result jobs 0 last_run state", "'failed'", "backups", "failed" },

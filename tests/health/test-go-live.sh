@@ -27,6 +27,11 @@ check row_is hosts open "b: cluster.key: others can read"
 chmod 600 b/etc/botella/cluster.key
 check row_lacks hosts cluster.key
 
+echo "# a successor for the CA"
+check row_is successors open "key of the CA"
+check a host copy-ca b
+wait_until row_is successors "done"
+
 echo "# a volume, a guest and its backup"
 volume v a b c
 check row_is fencing "done"

@@ -4,6 +4,7 @@
 
 #include "base/replica.h"
 
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -45,11 +46,13 @@ is_behind(const struct replica *host, json_t **stored)
         .stored = *stored,
         .roster = &roster,
         .self = "self",
+        .name = "h",
         .marks = marks,
         .zone_marks = marks,
     };
     struct record_verdict verdict = record_step(&input);
 
+    json_decref(verdict.shutdowns);
     json_auto_t *changes = verdict.changes;
     json_auto_t *old = *stored;
     *stored = verdict.next ? verdict.next : json_incref(old);
@@ -132,12 +135,14 @@ writes(const char *cluster, int version, const char *self, bool has_strangers)
         .stored = stored,
         .roster = &roster,
         .self = self,
+        .name = "h",
         .has_strangers = has_strangers,
     };
     struct record_verdict verdict = record_step(&input);
 
     json_auto_t *next = verdict.next;
     json_decref(verdict.changes);
+    json_decref(verdict.shutdowns);
     return next;
 }
 
@@ -152,6 +157,61 @@ test_a_record_of_others_is_left_alone(void **state)
     assert_false(writes("ours", 1, "removed", false));
 }
 
+static struct roster *
+roster_of_three(uint64_t generation)
+{
+    struct roster *three = calloc(1, sizeof *three);
+    assert_non_null(three);
+    *three = (struct roster){
+        .generation = generation,
+        .ca_host = "a",
+        .host_count = 3,
+        .hosts = { { "a", "ua", 1 }, { "b", "ub", 2 }, { "c", "uc", 3 } },
+    };
+    return three;
+}
+
+static void
+test_no_two_hosts_begin_the_same_term(void **state)
+{
+    (void)state;
+    for (unsigned seed = 1, round = 0; round < 1000; round++) {
+        uint64_t generation = 1 + (uint64_t)rand_r(&seed);
+        struct roster *one = roster_of_three(generation);
+        struct roster *other = roster_of_three(1 + (uint64_t)rand_r(&seed) % generation);
+
+        assert_int_equal(roster_begin_term(one, "b"), 0);
+        assert_int_equal(roster_begin_term(other, "c"), 0);
+        assert_true(one->generation / ROSTER_TERM > generation / ROSTER_TERM);
+        assert_int_not_equal(one->generation / ROSTER_TERM, other->generation / ROSTER_TERM);
+
+        roster_free(one);
+        roster_free(other);
+    }
+}
+
+static void
+test_a_later_term_keeps_the_removals_of_an_earlier_one(void **state)
+{
+    struct roster *earlier = roster_of_three(3);
+    struct roster *by_b = roster_of_three(3);
+    struct roster *by_c = roster_of_three(3);
+    (void)state;
+
+    assert_int_equal(roster_remove(earlier, "c"), 0);
+    assert_int_equal(roster_begin_term(by_b, "b"), 0);
+    assert_int_equal(roster_begin_term(by_c, "c"), 0);
+
+    assert_int_equal(roster_keep_removals(by_b, earlier), 1);
+    assert_true(roster_is_removed(by_b, "uc"));
+    assert_int_equal(roster_keep_removals(by_b, earlier), 0);
+    assert_int_equal(roster_keep_removals(by_c, earlier), -EBUSY);
+
+    roster_free(earlier);
+    roster_free(by_b);
+    roster_free(by_c);
+}
+
 int
 main(void)
 {
@@ -159,6 +219,8 @@ main(void)
         cmocka_unit_test(test_a_host_is_behind_if_it_lacks_a_change_with_any_clocks),
         cmocka_unit_test(test_only_an_unknown_change_of_the_same_field_is_lost),
         cmocka_unit_test(test_a_record_of_others_is_left_alone),
+        cmocka_unit_test(test_no_two_hosts_begin_the_same_term),
+        cmocka_unit_test(test_a_later_term_keeps_the_removals_of_an_earlier_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -284,6 +284,13 @@ export const es = {
   'CA certificate': 'Certificado de la CA',
   'Can start here': 'Puede arrancar aquí',
   'Can start there': 'Puede arrancar allí',
+  'Appoint a second manager, and give it the key of the CA.':
+    'Nombre un segundo gestor y entréguele la clave de la CA.',
+  'Choose a successor': 'Elegir un sucesor',
+  'Root on this host then controls all zones. Choose one of the most trusted zone.':
+    'Root en este host controlará todas las zonas. Elija uno de la zona de mayor confianza.',
+  Successor: 'Sucesor',
+  'Each duty has a successor': 'Cada función tiene un sucesor',
   'Each host has a firewall': 'Todos los hosts tienen cortafuegos',
   'Each host is healthy': 'Todos los hosts están en buen estado',
   Cancel: 'Cancelar',

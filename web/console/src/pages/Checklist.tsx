@@ -44,6 +44,11 @@ const ROWS: Record<string, [Known, Known, string]> = {
     'Cut the power of a host that runs a test guest.',
     'failover.md',
   ],
+  successors: [
+    'Each duty has a successor',
+    'Appoint a second manager, and give it the key of the CA.',
+    '/setup/steps',
+  ],
   backups: [
     'Every guest is backed up',
     'Cover all guests with a job, and run it once.',

@@ -17,6 +17,7 @@ import { openLunFinder } from '../wizards/luns';
 import { openNetworks } from '../wizards/networks';
 import { openNotify } from '../wizards/notify';
 import { openQualification } from '../wizards/qualify';
+import { openSuccessor } from '../wizards/successor';
 import { openUpload } from '../wizards/upload';
 import { Checklist, useChecklist } from './Checklist';
 import { openFirstTarget } from './Targets';
@@ -136,6 +137,17 @@ function useGuestSteps(inventory: Inventory, isNotified: boolean): Step[] {
   ];
 }
 
+function useSuccessorStep({ hosts }: Inventory, done: boolean): Step {
+  const holder = useCall('status', { no_guests: true }).data?.ca_host;
+  return {
+    title: t('Successor'),
+    text: t('Appoint a second manager, and give it the key of the CA.'),
+    done,
+    blocked: hosts.length < 2 || !holder,
+    actions: [[t('Choose a successor'), () => openSuccessor(hosts, holder)]],
+  };
+}
+
 function Steps({ inventory }: { inventory: Inventory }) {
   const checklist = useChecklist();
   const isDone = (id: string) =>
@@ -144,6 +156,7 @@ function Steps({ inventory }: { inventory: Inventory }) {
     ...useHostSteps(inventory),
     ...useStorageSteps(inventory, isDone('qualified')),
     ...useGuestSteps(inventory, isDone('notifications')),
+    useSuccessorStep(inventory, isDone('successors')),
   ];
   const next = steps.find((step) => !step.done && step.actions);
   const item = (step: Step, index: number) => (
