@@ -55,6 +55,7 @@ const struct api_verb api_moving_verbs[] = {
         .params = {
             HOST_ARG,
             SWITCH("dry_run", "only show which guest would go where"),
+            { "rolling", API_BOOL, .help = "the maintenance ends with the rolling task that asks" },
             PARALLEL_OPTION,
             TIME_LIMIT_OPTIONS,
             NO_WAIT_SWITCH,

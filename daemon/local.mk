@@ -135,6 +135,9 @@ daemon_botellad_SOURCES = \
 	daemon/migration/part_migration.c \
 	daemon/migration/private.h \
 	daemon/migration/rolling.c \
+	daemon/migration/rolling_check.c daemon/migration/rolling_check.h \
+	daemon/migration/rolling_host.c daemon/migration/rolling_host.h \
+	daemon/migration/rolling_lapse.c \
 	daemon/migration/rolling_order.c daemon/migration/rolling_order.h \
 	daemon/migration/rolling_record.c daemon/migration/rolling_record.h \
 	daemon/migration/rolling_step.c daemon/migration/rolling_step.h \
@@ -146,6 +149,7 @@ daemon_botellad_SOURCES = \
 	daemon/operations/certificate.c daemon/operations/certificate.h \
 	daemon/operations/leave.c daemon/operations/leave.h \
 	daemon/operations/part_accel.c \
+	daemon/hosts/part_successors.c \
 	daemon/operations/part_inspect.c \
 	daemon/operations/part_operations.c \
 	daemon/operations/shutdown.c \

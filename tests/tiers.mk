@@ -32,7 +32,7 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 	$(call scripts,daemon,loop-files) \
 	$(call scripts,devices,identity move-proof move-snapshots spread) \
 	$(call scripts,files,files) \
-	$(call scripts,health,go-live power uplinks) \
+	$(call scripts,health,go-live planned power uplinks) \
 	$(call scripts,history,migrated postgresql) \
 	$(call scripts,hypervisor,certificates qemu-trouble) \
 	$(call scripts,import,datastore incomplete interrupted layouts samples sources \
@@ -40,10 +40,10 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 	$(call scripts,jobs,backup-outage backup-over-network backup-rclone backup-s3 bacula \
 		backup-seaweedfs job-trust target-ftp target-ftps target-nfs target-replies \
 		target-s3 target-seaweedfs target-servers target-sftp target-smb) \
-	$(call scripts,members,reconnect) \
-	$(call scripts,migration,cluster-upgrade) \
-	$(call scripts,operations,drain-retry) \
-	$(call scripts,plan,many-defined) \
+	$(call scripts,members,lockouts reconnect) \
+	$(call scripts,migration,cluster-upgrade rolling-lapse) \
+	$(call scripts,operations,drain-retry shutdown-spreads) \
+	$(call scripts,plan,many-defined start) \
 	$(call scripts,pve,recovery tpm) \
 	$(call scripts,qualify,qualify) \
 	$(call scripts,sites,clock-jumps demo-sites full-and-old full-verbs site-faults \

@@ -28,11 +28,10 @@ on_plan(struct rpc_request *request, json_t *args, void *data)
     rpc_request_result(request, failover_plan(guests->failover, NULL));
 }
 
-bool
-guests_set_maintenance(struct guests *guests, struct rpc_request *request, bool on)
+/* Takes the consequences of a change that has ended with 'error'. */
+static bool
+note_maintenance(struct guests *guests, struct rpc_request *request, int error, bool on, bool was)
 {
-    bool was = maintenance_is_on(&guests->maintenance);
-    int error = maintenance_set(&guests->maintenance, on);
     if (error) {
         rpc_request_error(request, error, "%s cannot be %s: %s", guests->maintenance.path, on ? "written" : "removed", bot_strerror(error));
         return false;
@@ -43,6 +42,13 @@ guests_set_maintenance(struct guests *guests, struct rpc_request *request, bool 
     if (on != was)
         agent_event(guests->agent, EVENT_HOST_MAINTENANCE, notice_values("on", on));
     return true;
+}
+
+bool
+guests_begin_maintenance(struct guests *guests, struct rpc_request *request, bool is_for_task)
+{
+    bool was = maintenance_is_on(&guests->maintenance);
+    return note_maintenance(guests, request, maintenance_begin(&guests->maintenance, is_for_task), true, was);
 }
 
 static void
@@ -94,7 +100,7 @@ on_maintenance(struct rpc_request *request, json_t *args, void *data)
     const struct roster_host *host = roster_find(guests->agent->host.roster, json_str(args, "host"));
     if (host && host != guests->agent->host.self)
         order_maintenance(guests->agent, request, host, on);
-    else if (guests_set_maintenance(guests, request, on))
+    else if (note_maintenance(guests, request, maintenance_set(&guests->maintenance, on), on, was))
         rpc_request_result(request, json_pack("{s:s, s:b, s:b}", "host", guests->agent->host.name, "on", on, "was", was));
 }
 

@@ -329,7 +329,7 @@ guests_on_evacuate(struct rpc_request *request, json_t *args, void *data)
                           self);
         return;
     }
-    if (!resumed && !guests_set_maintenance(guests, request, true))
+    if (!resumed && !guests_begin_maintenance(guests, request, json_flag(args, "rolling")))
         return;
 
     struct evacuation *evacuation = malloc(sizeof *evacuation);

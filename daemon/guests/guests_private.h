@@ -16,7 +16,7 @@ void guests_on_evacuate(struct rpc_request *request, json_t *args, void *guests)
 void guests_close_moves(struct guests *guests);
 void guests_close_evacuation(struct guests *guests);
 /* Returns false if it has failed, and has answered 'request'. */
-bool guests_set_maintenance(struct guests *guests, struct rpc_request *request, bool on);
+bool guests_begin_maintenance(struct guests *guests, struct rpc_request *request, bool is_for_task);
 
 /* Enters the maintenance that was ordered while this host was down, and removes the orders that are carried out. */
 void guests_follow_orders(struct guests *guests);

@@ -2,11 +2,17 @@
 #include "daemon/hosts/maintenance.h"
 
 #include "base/clock.h"
+#include "base/file.h"
+#include "base/scope.h"
 #include "base/writer.h"
 
 #include <errno.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#define TEXT      "This host gets no guests until: botella host maintenance HOST off\n"
+#define TASK_TEXT "This host gets no guests while a rolling maintenance works on it.\n"
 
 void
 maintenance_open(struct maintenance *maintenance, const char *state_dir)
@@ -14,6 +20,10 @@ maintenance_open(struct maintenance *maintenance, const char *state_dir)
     struct stat st;
     host_path(state_dir, "maintenance", maintenance->path, sizeof maintenance->path);
     maintenance->since_ns = stat(maintenance->path, &st) ? 0 : (int64_t)st.st_mtim.tv_sec * (int64_t)NS_PER_S + 1;
+
+    CLEANUP_FREE char *text = NULL;
+    size_t size;
+    maintenance->is_for_task = !file_read(maintenance->path, sizeof TASK_TEXT, &text, &size) && !strcmp(text, TASK_TEXT);
 }
 
 bool
@@ -29,15 +39,29 @@ maintenance_age_ms(const struct maintenance *maintenance)
     return age_ns > 0 ? (uint64_t)age_ns / NS_PER_MS : 0;
 }
 
-int
-maintenance_set(struct maintenance *maintenance, bool on)
+static int
+store(struct maintenance *maintenance, bool on, bool is_for_task)
 {
-    static const char text[] = "This host gets no guests until: botella host maintenance HOST off\n";
-    if (on == maintenance_is_on(maintenance) && !writer_is_pending(maintenance->path))
+    bool was = maintenance_is_on(maintenance);
+    if (on == was && is_for_task == maintenance->is_for_task && !writer_is_pending(maintenance->path))
         return 0;
-    int error = on ? writer_replace(maintenance->path, text, 0644, WRITER_PROMISED) : writer_remove(maintenance->path, WRITER_PROMISED);
+    int error = on ? writer_replace(maintenance->path, is_for_task ? TASK_TEXT : TEXT, 0644, WRITER_PROMISED)
+                   : writer_remove(maintenance->path, WRITER_PROMISED);
     if (error)
         return error;
     maintenance->since_ns = on ? clock_wall_ns() : 0;
+    maintenance->is_for_task = is_for_task;
     return 0;
+}
+
+int
+maintenance_set(struct maintenance *maintenance, bool on)
+{
+    return store(maintenance, on, false);
+}
+
+int
+maintenance_begin(struct maintenance *maintenance, bool is_for_task)
+{
+    return store(maintenance, true, maintenance_is_on(maintenance) ? maintenance->is_for_task : is_for_task);
 }

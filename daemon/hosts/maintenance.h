@@ -12,6 +12,7 @@
 struct maintenance {
     char path[HOST_PATH_SIZE + 16];
     int64_t since_ns;               /* by the wall clock; 0: it is not */
+    bool is_for_task;               /* a rolling task has begun it, and no administrator has asked for it since */
 };
 
 void maintenance_open(struct maintenance *maintenance, const char *state_dir);
@@ -20,5 +21,7 @@ bool maintenance_is_on(const struct maintenance *maintenance);
 uint64_t maintenance_age_ms(const struct maintenance *maintenance);
 /* Returns 0 or a negative error; then nothing has changed. */
 int maintenance_set(struct maintenance *maintenance, bool on) BOT_CHECK_RESULT;
+/* Turns it on for an evacuation, and returns likewise.  If it is on already, it stays whose it was. */
+int maintenance_begin(struct maintenance *maintenance, bool is_for_task) BOT_CHECK_RESULT;
 
 #endif

@@ -2,6 +2,7 @@
 /* The part of botellad for migration of several guests and rolling maintenance. */
 #include "daemon/parts.h"
 
+#include "base/clock.h"
 #include "base/scope.h"
 #include "daemon/migration/private.h"
 
@@ -40,6 +41,7 @@ open_part(struct agent *agent, void **ret_self)
     *part = (struct migration_part){
         .agent = agent,
         .hook = PROCESS_NONE,
+        .attended_ms = clock_now_ms(),
         .hook_reads = { .loop = agent->loop,
                         .limit = HOOK_READS_MAX,
                         .what = "maintenance hook calls" },
@@ -65,9 +67,17 @@ report_part(void *self, json_t *report)
                         json_boolean(hook_reboot_is_pending(&part->agent->host)));
 }
 
+static void
+on_tick(void *self, const struct inventory_table *table)
+{
+    (void)table;
+    rolling_lapse_tick(self);
+}
+
 const struct agent_part part_migration = {
     .name = "migration",
     .open = open_part,
     .close = close_part,
     .report = report_part,
+    .inventory = on_tick,
 };

@@ -18,6 +18,8 @@ struct migration_part {
     struct rpc_request *starting; /* the call that starts the hook once its state is on the disk */
     unsigned hook_starts;         /* counts them, so that a read can tell that it is outdated */
     struct runner hook_reads;     /* the threads that read the hook's state files */
+    uint64_t attended_ms; /* when this host was last not left alone in a task's maintenance */
+    bool is_asking_hook;  /* rolling_lapse.c waits for the state of the hook */
 };
 
 /* many.c: migrate.many */
@@ -28,6 +30,9 @@ void many_close(struct migration_part *part);
 void rolling_on_call(struct rpc_request *request, json_t *args, void *part);
 void rolling_on_upgrade(struct rpc_request *request, json_t *args, void *part);
 void rolling_close(struct migration_part *part);
+
+/* rolling_lapse.c: to be called once a second */
+void rolling_lapse_tick(struct migration_part *part);
 
 /* hook.c: host.hook_run and host.hook_status {id, action} -> {state, reboot_pending} */
 void hook_on_run(struct rpc_request *request, json_t *args, void *part);

@@ -15,7 +15,10 @@
 #include "base/table.h"
 #include "base/writer.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/migration/rolling_check.h"
+#include "daemon/migration/rolling_host.h"
 #include "daemon/migration/rolling_order.h"
+#include "daemon/parts.h"
 #include "daemon/peers/confirm.h"
 #include "daemon/settings/settings.h"
 
@@ -137,24 +140,6 @@ struct reply {
     size_t migrations;   /* that an evacuation has made, even if it is incomplete */
 };
 
-/* Of a call that has not failed.  Only the calls about hooks have a "state". */
-static enum rolling_outcome
-outcome_of_result(const json_t *result)
-{
-    const char *state = rpc_args_text(result, "state");
-    if (!state)
-        return ROLLING_SUCCEEDED;
-
-    switch (hook_state_parse(state)) {
-    case HOOK_DONE:
-        return ROLLING_SUCCEEDED;
-    case HOOK_NONE:
-        return ROLLING_NO_OUTCOME;
-    default:
-        return ROLLING_HOOK_BUSY;
-    }
-}
-
 /* Fills in 'why' only for ROLLING_FAILED. */
 static struct reply
 parse_reply(const struct rpc_answer *answer, char *why, size_t why_size)
@@ -169,7 +154,7 @@ parse_reply(const struct rpc_answer *answer, char *why, size_t why_size)
 
     const char *message = answer->message;
     if (!answer->error && !api_incomplete(answer->result, &message)) {
-        reply.outcome = outcome_of_result(answer->result);
+        reply.outcome = rolling_host_outcome(answer->result);
         return reply;
     }
 
@@ -259,82 +244,23 @@ cancel_evacuation(struct rolling *rolling)
 
 /* --- looking at the present host -------------------------------------------------------------- */
 
+/* A host that has been removed is not in the table. */
 static bool
-is_usable(const struct reported_volume *volume)
+lacks_host(const struct rolling_record *record, const struct inventory_table *table)
 {
-    return volume && !volume->lost;
-}
-
-/* Returns its critical alarms, as in rolling_record.alarms.  The keys are stored, and other
- * releases compare them with their own, so their form must not change. */
-static json_t *
-critical_alarms(const struct inventory_host *host)
-{
-    json_t *alarms = json_object();
-    json_t *text;
-    size_t i;
-
-    json_array_foreach(host->reported.alarms, i, text) {
-        const json_t *details = alarm_details(host->report, i);
-        if (!json_says(details, "severity", "critical"))
-            continue;
-
-        CLEANUP_FREE char *subjects = json_dumps(json_object_get(details, "subjects"),
-                                                 JSON_SORT_KEYS);
-        json_auto_t *key = json_sprintf("%s %s", text_or_dash(json_str(details, "kind")),
-                                        subjects ? subjects : "");
-        json_object_set(alarms, json_string_value(key), text);
+    for (size_t i = 0; i < record->host_count; i++) {
+        const struct inventory_host *host = inventory_table_host(table, record->hosts[i]);
+        if (host && !host->reachable)
+            return true;
     }
-    return alarms;
-}
-
-/* Records the volumes and alarms that the host has before the work on it begins. */
-static void
-note_baseline(struct rolling *rolling, const struct inventory_host *host)
-{
-    struct rolling_record *record = &rolling->record;
-
-    record->volumes = json_array();
-    host_report_foreach_volume(host->reported, told)
-        if (is_usable(told))
-            json_array_append_new(record->volumes, json_string(told->uuid));
-    json_decref(record->alarms);
-    record->alarms = critical_alarms(host);
-
-    (void)store(rolling, ROLLING_RUNNING);
-}
-
-static bool
-has_its_volumes(const struct rolling_record *record, const struct inventory_host *host)
-{
-    for (size_t i = 0; i < json_array_size(record->volumes); i++) {
-        const char *uuid = json_string_value(json_array_get(record->volumes, i));
-        if (uuid && !is_usable(inventory_host_volume(host, uuid)))
-            return false;
-    }
-    return true;
-}
-
-/* Sets 'alarm' to a critical alarm that the host did not have before, or to "". */
-static void
-find_new_alarm(struct rolling *rolling, const struct inventory_host *host)
-{
-    json_auto_t *alarms = critical_alarms(host);
-    const char *key;
-    json_t *text;
-
-    rolling->alarm[0] = '\0';
-    json_object_foreach(alarms, key, text)
-        if (!json_object_get(rolling->record.alarms, key))
-            snprintf(rolling->alarm, sizeof rolling->alarm, "it has a new alarm: %s",
-                     json_text(alarms, key));
+    return false;
 }
 
 /* The first look at a host that responds also stores its baseline. */
 static struct rolling_view
 look(struct rolling *rolling)
 {
-    const struct rolling_record *record = &rolling->record;
+    struct rolling_record *record = &rolling->record;
     const struct inventory_table *table = inventory_table(rolling->part->agent->inventory);
     const struct inventory_host *host = inventory_table_host(table, rolling_record_host(record));
     struct rolling_view view = {
@@ -345,16 +271,21 @@ look(struct rolling *rolling)
         .reachable = host && host->reachable && host->report,
         .has_volumes = true,
         .outcome = rolling->outcome,
+        .lacks_host = lacks_host(record, table),
     };
     if (!view.reachable)
         return view;
 
     view.in_maintenance = host->reported.maintenance;
-    if (!record->volumes)
-        note_baseline(rolling, host);
-    view.has_volumes = has_its_volumes(record, host);
+    if (!record->volumes) {
+        rolling_host_note(record, host);
+        (void)store(rolling, ROLLING_RUNNING);
+    }
+    view.has_volumes = rolling_host_has_volumes(record, host);
 
-    find_new_alarm(rolling, host);
+    const char *alarm = rolling_host_new_alarm(record, host, false);
+    snprintf(rolling->alarm, sizeof rolling->alarm, "%s%s", alarm ? "it has a new alarm: " : "",
+             alarm ? alarm : "");
     bool has_settled = host->reported.alarms && clock_now_ms() >= rolling->since_ms + SETTLE_MS;
     view.is_healthy = has_settled && !rolling->alarm[0];
     return view;
@@ -378,6 +309,8 @@ activity(const struct rolling *rolling, const struct rolling_view *view)
 
     if (!view->reachable)
         return "waiting for it to respond";
+    if (phase == ROLLING_EVACUATE && view->lacks_host && !view->in_maintenance)
+        return "waiting until all hosts of this task respond; see botella host ls";
     if (phase == ROLLING_WORK && view->uses_hook)
         return rolling->record.reboots ? "rebooting" : "waiting for its maintenance hook";
     if (phase == ROLLING_HEALTH && !view->has_volumes)
@@ -465,23 +398,10 @@ skip_removed_host(struct rolling *rolling)
 static json_t *
 evacuate_args(const struct rolling_record *record)
 {
-    json_t *args = json_object();
+    json_t *args = json_pack("{s:b}", "rolling", true);
     if (record->parallel)
         json_object_set_new(args, "parallel", json_integer(record->parallel));
     return args;
-}
-
-/* The action is part of the ID, so that a host runs each action once. */
-static json_t *
-hook_args(const struct rolling_record *record)
-{
-    const char *action = NULL; /* the administrator's hook */
-    if (record->phase != ROLLING_WORK)
-        action = rolling_phase_name(record->phase);
-    else if (record->reboots)
-        action = "reboot";
-
-    return json_pack("{s:s+, s:s*}", "id", record->id, action ? action : "", "action", action);
 }
 
 static void
@@ -510,10 +430,10 @@ carry_out(struct rolling *rolling, enum rolling_action action)
         call(rolling, "host.evacuate", evacuate_args(record));
         break;
     case ROLLING_DO_RUN_HOOK:
-        call(rolling, "host.hook_run", hook_args(record));
+        call(rolling, "host.hook_run", rolling_host_hook_args(record));
         break;
     case ROLLING_DO_ASK_HOOK:
-        call(rolling, "host.hook_status", hook_args(record));
+        call(rolling, "host.hook_status", rolling_host_hook_args(record));
         break;
     case ROLLING_DO_REOPEN:
         call(rolling, "host.maintenance", json_pack("{s:b}", "on", false));
@@ -613,16 +533,23 @@ claim_work(struct rolling *rolling)
     confirm_exchange(rolling->part->agent, on_exchanged, rolling);
 }
 
-static void
-begin(struct migration_part *part, struct rpc_request *request, const struct rolling_order *order)
+/* As rolling_order_accept(). */
+static bool
+accept_order(struct migration_part *part, struct rpc_request *request,
+             const struct rolling_order *order, struct rolling_record *ret_record)
 {
     if (part->rolling) {
         rpc_request_error(request, -EBUSY, "a rolling maintenance is running; see botella tasks");
-        return;
+        return false;
     }
+    return rolling_order_accept(part->agent, request, order, ret_record);
+}
 
+static void
+begin(struct migration_part *part, struct rpc_request *request, const struct rolling_order *order)
+{
     struct rolling_record record;
-    if (!rolling_order_accept(part->agent, request, order, &record))
+    if (!accept_order(part, request, order, &record))
         return;
     if (order->dry_run) {
         rpc_request_result(request, result_of(&record));
@@ -653,11 +580,34 @@ begin(struct migration_part *part, struct rpc_request *request, const struct rol
     }
 }
 
-void
-rolling_on_call(struct rpc_request *request, json_t *args, void *part)
+/* The order is judged again, since the check has taken time. */
+static void
+on_checked(struct agent *agent, struct rpc_request *request, json_t *args)
 {
+    struct migration_part *part = agent_part_self(agent, &part_migration);
     const struct rolling_order order = rolling_order_parse(args);
-    begin(part, request, &order);
+    if (part)
+        begin(part, request, &order);
+    else
+        rpc_request_error(request, -ECANCELED, "botellad is stopping");
+}
+
+/* An upgrade is not checked like this, as it evacuates only the hosts that turn out to need it. */
+void
+rolling_on_call(struct rpc_request *request, json_t *args, void *data)
+{
+    struct migration_part *part = data;
+    const struct rolling_order order = rolling_order_parse(args);
+    if (order.resume || order.restarted || order.upgrade) {
+        begin(part, request, &order);
+        return;
+    }
+
+    struct rolling_record record;
+    if (!accept_order(part, request, &order, &record))
+        return;
+    rolling_check(part->agent, request, args, &record, on_checked);
+    rolling_record_clear(&record);
 }
 
 void

@@ -17,6 +17,17 @@ enter(enum rolling_phase *phase, enum rolling_phase next)
 }
 
 static enum rolling_action
+step_evacuate(enum rolling_phase *phase, const struct rolling_view *view)
+{
+    /* A report from before the evacuation must not end WORK. */
+    if (view->outcome == ROLLING_SUCCEEDED && view->in_maintenance)
+        return enter(phase, ROLLING_WORK);
+
+    /* The cluster is short of one host already, so no further one is taken out. */
+    return view->lacks_host && !view->in_maintenance ? ROLLING_DO_WAIT : ROLLING_DO_EVACUATE;
+}
+
+static enum rolling_action
 step_work(enum rolling_phase *phase, const struct rolling_view *view)
 {
     if (!view->uses_hook)
@@ -63,8 +74,8 @@ rolling_step(enum rolling_phase *phase, const struct rolling_view *view)
         return ROLLING_DO_WAIT;
 
     switch (*phase) {
-    case ROLLING_EVACUATE: /* a report from before the evacuation must not end WORK */
-        return succeeded && view->in_maintenance ? enter(phase, ROLLING_WORK) : ROLLING_DO_EVACUATE;
+    case ROLLING_EVACUATE:
+        return step_evacuate(phase, view);
     case ROLLING_WORK:
         return step_work(phase, view);
     case ROLLING_RETURN:
@@ -79,6 +90,23 @@ rolling_step(enum rolling_phase *phase, const struct rolling_view *view)
     default:
         return step_upgrade(phase, view);
     }
+}
+
+bool
+rolling_lapses(const struct rolling_claim *claim)
+{
+    if (claim->is_attended || claim->hook == ROLLING_HOOK_BUSY)
+        return false;
+    if (claim->phase == ROLLING_EVACUATE)
+        return true;
+    if (claim->phase != ROLLING_WORK)
+        return claim->is_healthy;
+
+    /* Without a hook, an administrator is working on the host.  A task that stops after a failed
+     * hook renews its ID, so that hook then looks as if it had not begun. */
+    bool has_not_begun = claim->hook == ROLLING_NO_OUTCOME && !claim->has_stopped;
+    return claim->uses_hook && claim->is_healthy &&
+           (claim->hook == ROLLING_SUCCEEDED || has_not_begun);
 }
 
 const char *

@@ -45,6 +45,7 @@ struct rolling_view {
     bool must_reboot; /* says the installation that has just ended */
     bool is_healthy;  /* it has no new critical alarm, and has had time to report one */
     bool is_overdue;  /* the host has had its time for this phase */
+    bool lacks_host;  /* another host of the task does not respond */
 };
 
 enum rolling_action {
@@ -61,6 +62,20 @@ enum rolling_action {
 
 /* Returns what to do next, and may advance '*phase'. */
 enum rolling_action rolling_step(enum rolling_phase *phase, const struct rolling_view *view);
+
+/* What a host knows while it is in a maintenance that a task has begun, and the task's record
+ * is still at this host. */
+struct rolling_claim {
+    bool is_attended; /* the task runs, on a host that responds */
+    bool has_stopped; /* the task has failed or was cancelled, and has not just lost its host */
+    bool uses_hook;
+    enum rolling_phase phase;
+    enum rolling_outcome hook; /* its state on this host; ROLLING_NO_OUTCOME: it has not begun */
+    bool is_healthy;           /* the host has its volumes, and no new critical alarm of its own */
+};
+
+/* Whether that maintenance has no purpose any more, so that the host should take guests again. */
+bool rolling_lapses(const struct rolling_claim *claim);
 
 const char *rolling_phase_name(enum rolling_phase phase);
 /* An unknown name gives ROLLING_EVACUATE, which is always safe. */

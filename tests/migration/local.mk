@@ -16,6 +16,7 @@ tests_migration_test_rolling_step_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 
 migration_scripts = tests/migration/test-evacuate.sh tests/migration/test-released.sh \
 	tests/migration/test-record-upgrade.sh \
+	tests/migration/test-rolling-lapse.sh \
 	tests/migration/test-rolling.sh tests/migration/test-upgrade.sh tests/migration/test-limits.sh \
 	tests/migration/test-compatibility.sh tests/migration/test-unknown-version.sh \
 	tests/migration/test-qemu-10.sh tests/migration/test-power-cut.sh \

@@ -119,12 +119,54 @@ an_upgrade_does_not_pass_an_unhealthy_host(void **state)
     assert_int_equal(phase, ROLLING_INSTALL);
 }
 
+static void
+no_host_is_taken_out_while_another_is_down(void **state)
+{
+    enum rolling_phase phase = ROLLING_EVACUATE;
+    struct rolling_view view = { .reachable = true, .lacks_host = true };
+    (void)state;
+
+    assert_int_equal(rolling_step(&phase, &view), ROLLING_DO_WAIT);
+    view.in_maintenance = true;
+    assert_int_equal(rolling_step(&phase, &view), ROLLING_DO_EVACUATE);
+}
+
+static void
+a_maintenance_lapses_only_on_a_host_that_is_fit(void **state)
+{
+    const struct rolling_claim rebooted = {
+        .uses_hook = true,
+        .phase = ROLLING_WORK,
+        .hook = ROLLING_SUCCEEDED,
+        .is_healthy = true,
+    };
+    struct rolling_claim unfit[6];
+    (void)state;
+
+    assert_true(rolling_lapses(&rebooted));
+    assert_true(rolling_lapses(&(struct rolling_claim){ .phase = ROLLING_EVACUATE }));
+
+    for (unsigned i = 0; i < 6; i++)
+        unfit[i] = rebooted;
+    unfit[0].is_attended = true;
+    unfit[1].is_healthy = false;
+    unfit[2].uses_hook = false;
+    unfit[3].hook = ROLLING_HOOK_BUSY;
+    unfit[4].hook = ROLLING_FAILED;
+    unfit[5].hook = ROLLING_NO_OUTCOME;
+    unfit[5].has_stopped = true;
+    for (unsigned i = 0; i < 6; i++)
+        assert_false(rolling_lapses(&unfit[i]));
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_next_host_follows_only_one_that_is_back),
         cmocka_unit_test(an_upgrade_does_not_pass_an_unhealthy_host),
+        cmocka_unit_test(no_host_is_taken_out_while_another_is_down),
+        cmocka_unit_test(a_maintenance_lapses_only_on_a_host_that_is_fit),
         cmocka_unit_test(a_failure_stops_it_in_its_phase),
         cmocka_unit_test(a_reopened_host_is_evacuated_again_before_its_hook),
     };
