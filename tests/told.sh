@@ -38,14 +38,21 @@ told_of() {
     done
 }
 
-# After a repair, only notices remain, which wait for an acknowledgement.
+# told_all_clear [KIND]: after a repair, only notices remain, which wait for an acknowledgement.
+# shellcheck disable=SC2120 # the kind is optional
 told_all_clear() {
     local open until=$((SECONDS + ${told_seconds:-60} + 30))
     while open=$(told_open) || return; do
-        open=$(grep -Ev '^(guest[.]restarted |$)' <<<"$open") || return 0
+        open=$(grep -Ev "^(guest[.]restarted |${1:+$1 |}\$)" <<<"$open") || return 0
         ((SECONDS < until)) || { echo "alarms remain: $open" >&2 && return 1; }
         sleep 0.5
     done
+}
+
+told_nothing_critical() {
+    local new
+    new=$(told_lines '.[(map(.state) | rindex("mark")):][] | select(.severity == "critical")')
+    [[ -z $new ]] || { echo "critical alarms for planned work: $new" >&2 && return 1; }
 }
 
 told_nothing() {

@@ -9,16 +9,21 @@ array_add_portal() {
     lab_on array tgtadm --lld iscsi --op new --mode portal --param "portal=$second_portal:3260"
 }
 
-add_uplink() {
-    node_link "$1" up0 btl-guests
+add_bridge() {
     lab_net_on "$1" ip link add br1 up type bridge forward_delay 0
     lab_net_on "$1" ip link set up0 master br1
 }
+add_uplink() {
+    node_link "$1" up0 btl-guests
+    add_bridge "$1"
+}
 
 faults_up() {
-    local host source
+    local host source n
     "$lab_sh" up --array tgt --size 2G --profile safe
     echo "$1 $(lab_started "$1")" >"$LAB_DIR/owner"
+    mkdir "$target"
+    for n in {0..7}; do install -m 600 /dev/stdin "$LAB_DATA/$n.key" <<<"passphrase-number-$n"; done
     array_add_portal
     lab_net_on net ip link add btl-guests up type bridge
     for host in "${main_hosts[@]}"; do add_uplink "$host"; done
@@ -26,7 +31,13 @@ faults_up() {
     on h1 botella volume create fast "${source/:3260/:3260,$second_portal:3260}" --quick \
         --watchdog off
     await_mounts fast
-    on h1 botella alarm set "$(told_hook)"
+    on h1 botella alarm set delay=3s "$(told_hook)"
+}
+
+add_dmz_host() {
+    node_host_start "$1" "${1#h}"
+    cluster_join "$1" "$(on h1 botella join --token --zone dmz)"
+    lab_wait 60 "$1 to join" cluster_is_whole "${main_hosts[@]}" "$1"
 }
 
 # These take a host, except for the array, and then "break" or "repair".
@@ -36,6 +47,12 @@ fault_path() {
         ip saddr $second_portal drop; }; }"
 }
 fault_uplink() { lab_net_on net ip link set "$1-up0" "$(either "$2" down up)"; }
+fault_split() { node_cut "$1" lan "$(either "$2" down up)"; }
+fault_deaf() {
+    [[ $2 == break ]] || { lab_net_on "$1" nft delete table ip deaf && return; }
+    lab_net_on "$1" nft "table ip deaf { chain in { type filter hook input priority -1;
+        iifname br0 drop; }; }"
+}
 fault_botellad() { on "$1" pkill "$(either "$2" -STOP -CONT)" -x botellad; }
 fault_qemu() { on "$1" pkill "$(either "$2" -STOP -CONT)" -f "guest=$3,"; }
 fault_disk() {
@@ -46,31 +63,74 @@ fault_array() {
     "$lab_sh" array "$(either "$1" off on)"
     [[ $1 == break ]] || array_add_portal
 }
+fault_bridge() {
+    lab_net_on "$1" ip link del br1
+    add_bridge "$1"
+}
 either() { if [[ $1 == break ]]; then echo "$2"; else echo "$3"; fi; }
 
 cut_power() {
     local host
-    for host in "${main_hosts[@]}"; do node_kill "$host"; done
-    for host in "${main_hosts[@]}"; do lab_wait 20 "the end of $host" node_is_dead "$host"; done
+    for host; do node_kill "$host"; done
+    for host; do lab_wait 20 "the end of $host" node_is_dead "$host"; done
 }
 
+# boot_host HOST NUMBER: NUMBER is the last part of its address.
 boot_host() {
     lab_wait 20 "what is left of $1 to go" node_is_unplugged "$1"
-    node_host_start "$1" "${1#h}"
+    node_host_start "$1" $(($2 - 10))
     add_uplink "$1"
     cluster_start "$1"
+    lab_spawn "$1" "$LAB_DIR/$1/log/undrain.log" botella host undrain
 }
 
-are_running() {
-    sleep 1
-    on "$1" botella list --json | jq -e 'map(select(.state == "running" and (.stale | not)).name)
-        == $ARGS.positional' --args "${@:2}" >/dev/null
+# As botella-guests.service does at a shutdown.
+halt_host() {
+    on "$1" botella host drain --unmount --timeout 2min
+    stop_program "$1" botellad
+    cut_power "$1"
 }
-# await_running HOST GUEST...: these and no others.
-await_running() { lab_wait 170 "exactly these guests to run: ${*:2}" are_running "$@"; }
 
-has_left() { lab_has_no_guest "$1" "$2" || { sleep 1 && false; }; }
-await_leaving() { lab_wait 90 "$2 to leave $1" has_left "$@"; }
+# --- Rolling reboots.  "systemctl reboot" only creates a file ---
+
+let_reboot() {
+    printf '#!/bin/sh\n[ "$*" != reboot ] || touch %q\n' "$LAB_DIR/rebooting" |
+        install /dev/stdin "$LAB_DIR/bin/systemctl"
+    rm -f "$LAB_DIR/rebooting"
+    on "$1" mkdir -p /run/systemd/system
+}
+forbid_reboot() { on "$1" rm -r /run/systemd; }
+
+reboots_or_ends() {
+    [[ -e $LAB_DIR/rebooting ]] || passes "$1" 'all(.tasks[]; .state != "running")' tasks
+}
+# await_reboot RUNNER: prints whether the task has come that far.
+await_reboot() {
+    lab_wait 150 "the reboot" reboots_or_ends "$1"
+    if [[ -e $LAB_DIR/rebooting ]]; then echo yes; else echo no; fi
+}
+await_reopened() {
+    lab_wait 120 "the end of the maintenance of $1" passes "$1" \
+        'any(.self and (.maintenance | not))' host ls
+}
+
+# --- Checks ---
+
+# list_qemus HOST...: a line "HOST GUEST STATE plugged|unplugged" for each guest's process.
+# A standby's prestarted QEMU has no state file.
+list_qemus() {
+    local host
+    for host; do
+        # shellcheck disable=SC2016 # for the host's shell
+        on "$host" bash -c 'ports=$(ip -o link show master br1)
+            jq -r "\"\(input_filename / \"/\" | .[4]) \(.state) \(.pid) \(.taps[0])\"" \
+                /run/botella/guests/*/state.json 2>/dev/null | while read -r name state pid tap; do
+                grep -qs "guest=$name," "/proc/$pid/cmdline" || continue
+                [[ $ports == *" $tap:"* ]] && tap=plugged || tap=unplugged
+                echo "$0 $name $state $tap"
+            done' "$host"
+    done
+}
 
 # entered_in_order STATE GUEST...: by the last time that each entered that state.
 entered_in_order() {
@@ -80,16 +140,15 @@ entered_in_order() {
         | debug | all and . == sort' --args "${@:2}"
 }
 
-# The hook lags behind the cluster, so that is asked first.
-has_only_notices() {
-    sleep 1
-    on h1 botella status --json | jq -e --arg ignored "$told_ignored|^guest.restarted " \
-        'all(.alarm_details[]; .kind + " " | test($ignored))' >/dev/null
-}
-await_repair() {
+release_hosts() {
     local host
-    await_mounts fast
-    for host in "${main_hosts[@]}"; do lab_wait 60 "$host to see all" sees_all_alive "$host"; done
-    lab_wait 90 "the alarms to end" has_only_notices || { on h1 botella alarm ls && return 1; }
-    told_all_clear
+    for host; do await_guests_listed "$host"; done
+    for host; do on "$1" botella host release "$host" || :; done
 }
+
+# For a guest whose state is unknown.
+is_stopped() {
+    on h1 botella stop "$1" || :
+    passes h1 'all(.name != "'"$1"'" or .state == "stopped")' list
+}
+stop_guest() { lab_wait 90 "$1 to stop" is_stopped "$1"; }

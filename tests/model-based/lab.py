@@ -46,9 +46,14 @@ class Lab:
         """Calls a function of helpers.sh, which must succeed."""
         if record:
             self.script.add(self.script.quote(*words))
+        self.output(*words)
+
+    def output(self, *words: object) -> str:
+        """The same for one that only prints something."""
         status, output, errors = self.execute("bash", "-c", '. "$0"; "$@"', HELPERS, *words)
         if status:
             raise Mismatch(f"{' '.join(map(str, words))}: exit status {status}\n{output}{errors}")
+        return output
 
     def pid(self, host: str) -> str:
         return (STATE / host / "pid").read_text().strip()
@@ -82,6 +87,7 @@ class Lab:
         return replies
 
     def save_logs(self, directory: Path) -> None:
-        for host in MAIN.hosts + FAR.hosts:
-            if (STATE / host / "log").is_dir():
-                shutil.copytree(STATE / host / "log", directory / host)
+        for log in STATE.glob("[hf]?/log"):
+            shutil.copytree(log, directory / log.parent.name)
+        for told in STATE.glob("told.jsonl"):
+            shutil.copy(told, directory)

@@ -6,21 +6,22 @@ import math
 import os
 import random
 import signal
+import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
 
 import checks
-from faults import FAULTS, Faults
-from lab import Lab
-from members import MEMBERS, Members
+from lab import DATA, STATE, Lab
+from mixed import MIXED, Mixed
 from operations import OPERATIONS
 from script import HELPERS, Mismatch
 from sequence import Sequence, Totals
 
 STEPS = 400
-KINDS = {"model": [*OPERATIONS], "faults": [*FAULTS], "members": [*MEMBERS]}
+SEEDS_PER_LAB = 1000
+KINDS = {"model": [*OPERATIONS], "faults": MIXED}
 NAMES = [name for kind in KINDS.values() for name in kind]
 CHECKS = [*checks.CHECKS, *checks.SITE_CHECKS]
 
@@ -73,16 +74,17 @@ def parse_arguments() -> argparse.Namespace:
     add("--weights", type=weights, metavar="NAME=N,...", default={},
         help="have these operations N times in the deck")
     add("--faults", action="store_const", dest="kind", const="faults", default="model",
-        help="run the operations fault-* instead, and check the alarms and the start order")
-    add("--members", action="store_const", dest="kind", const="members",
-        help="run the operations member-* instead, and check retention and encryption")
+        help="mix the operations fault-*, work-* and member-* instead, and check progress, "
+             "alarms and retention; a step is then a round of several")
+    add("--labs", type=positive, metavar="N", default=1,
+        help="run this many labs side by side, with different seeds")
     add("--keep-going", action="store_true", help="with --minutes: continue after a failure")
     add("--only-check", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if not options.only_check and not (options.build / "daemon/botellad").exists():
         parser.error(f"{options.build} has no daemon/botellad: name a build directory")
     if options.kind != "model" and not options.only & set(KINDS[options.kind]) - options.without:
-        parser.error(f"--{options.kind} needs one of the operations {options.kind[:-1]}-*")
+        parser.error("--faults needs one of the operations fault-*, work-* or member-*")
     return options
 
 
@@ -105,7 +107,7 @@ def report(lab: Lab, seed: int, steps: int, mismatch: Mismatch) -> None:
 def run_sequence(options: argparse.Namespace, seed: int, deadline: float, totals: Totals) -> bool:
     up = f"{options.kind}_up"
     lab = Lab(options.build.resolve(), options.array, up)
-    sequence: Sequence | Faults | Members | None = None
+    sequence: Sequence | Mixed | None = None
     lab.helper("lab_in_use", record=False)
     say(f"seed {seed}: starting the lab")
     try:
@@ -113,9 +115,8 @@ def run_sequence(options: argparse.Namespace, seed: int, deadline: float, totals
         without = options.without | (set(NAMES) - options.only)
         if lab.query("h1", "site", "sync", "--help").status:  # a release before 0.3.0
             without |= family("site") | family("file") | {"cluster-config"}
-        sequence = (Faults(lab, seed, without, totals) if options.kind == "faults"
-                    else Members(lab, seed, without, totals) if options.kind == "members"
-                    else Sequence(lab, seed, options.weights, without, totals))
+        kind = Mixed if options.kind == "faults" else Sequence
+        sequence = kind(lab, seed, options.weights, without, totals)
         sequence.step()
         while sequence.steps < options.steps and time.monotonic() < deadline:
             sequence.step()
@@ -142,6 +143,23 @@ def check_totals(totals: Totals, kind: str) -> bool:
     return not futile and any(succeeded for _, succeeded in totals)
 
 
+def run_labs(options: argparse.Namespace) -> int:
+    """Each lab is a run of this program, with its own folders."""
+    runs = []
+    for number in range(options.labs):
+        seed = options.seed + number * SEEDS_PER_LAB
+        runs.append(subprocess.Popen(
+            [sys.executable, "-B", *sys.argv, "--labs", "1", "--seed", str(seed)],
+            env=dict(os.environ, LAB_DIR=f"{STATE}-{number}", LAB_DATA=f"{DATA}-{number}")))
+    try:
+        return max([run.wait() for run in runs])
+    except KeyboardInterrupt:
+        for run in runs:
+            run.terminate()
+            run.wait()
+        return 1
+
+
 def main() -> int:
     options = parse_arguments()
     if os.geteuid() != 0:
@@ -150,6 +168,9 @@ def main() -> int:
     if options.only_check:
         return 0
     signal.signal(signal.SIGTERM, signal.default_int_handler)
+    if options.labs > 1:
+        return run_labs(options)
+
     began, totals, results = time.monotonic(), Totals(), []
     deadline = began + 60 * (options.minutes or math.inf)
     try:

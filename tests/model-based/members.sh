@@ -1,22 +1,16 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # shellcheck shell=bash disable=SC2154 # helpers.sh has the rest
-# The lab and the steps of `./setup model --members`.  NUMBER is the last part of an address.
+# The operations member-* of `./setup model --faults`.  NUMBER is the last part of an address.
 
-members_up() {
-    local n
-    "$lab_sh" up --array tgt --size 2G --profile safe
-    echo "$1 $(lab_started "$1")" >"$LAB_DIR/owner"
-    mkdir "$target"
-    for n in {0..7}; do install -m 600 /dev/stdin "$LAB_DATA/$n.key" <<<"passphrase-number-$n"; done
-    on h1 botella volume create fast "$(lun fast)" --quick --watchdog off
-    await_mounts fast
+save_image() {
+    rm -rf "$LAB_DATA/image-$1"
+    mkdir "$LAB_DATA/image-$1"
+    # A file that is being replaced may vanish.
+    cp -a "$LAB_DIR/$1"/{etc-botella,var-lib-botella} "$LAB_DATA/image-$1" || :
 }
-
-# member_boot HOST NUMBER
-member_boot() {
-    lab_wait 20 "what is left of $1 to go" node_is_unplugged "$1"
-    node_host_start "$1" $(($2 - 10))
-    cluster_start "$1"
+restore_image() {
+    rm -rf "${LAB_DIR:?}/$1"/{etc-botella,var-lib-botella}
+    cp -a "$LAB_DATA/image-$1"/* "$LAB_DIR/$1"
 }
 
 # passes HOST FILTER ARGUMENT...
@@ -61,7 +55,6 @@ member_rejoin() {
     cluster_start "$1"
     array_admit_host "$1"
     await_guests_listed "$1"
-    lab_wait 30 "$1 to get the job" retried on "$1" botella job show j
 }
 
 # member_move HOST OLD-NUMBER NEW-NUMBER
@@ -91,12 +84,10 @@ members_meet() {
 members_agree() {
     local host
     for host in "${@:3}"; do
-        lab_wait 60 "$host to see all" retried sees_all_alive "$host"
         lab_wait 30 "keep=$1 on $host" passes "$host" ".settings.keep == \"$1\"" job show j
         lab_wait 30 "$2 on $host" passes "$host" ".targets[0].url == \"$2\"" target ls
         lab_wait 60 "$host to be up to date" passes "$host" \
             'all(.alarm_details[].kind; test("behind|stranger|record_failed") | not)' status ||
             { on "$host" botella alarm ls && return 1; }
-        on h1 botella host release "$host" || :
     done
 }
