@@ -51,7 +51,7 @@ PARAMETERS = {
         "snapshot.rollback": "snapshot=name on=host",
     },
     "guest_migration": {"guest.migrate": "from=away_from cancel="},
-    "host_maintenance": {"host.evacuate": "", "host.maintenance": "on="},
+    "host_maintenance": {"host.evacuate": "rolling=", "host.maintenance": "on="},
     "network": {"network.add": "", "network.remove": ""},
     "grant": {"grant.add": "", "grant.remove": ""},
     "backup_job": {"job.create": "job=name", "job.set": "job=name", "job.delete": "job=name"},

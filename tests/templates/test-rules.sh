@@ -31,14 +31,14 @@ case_names_in_files() {
     stopped_guest a n1 --volume cold
     printf 'together = "n1, n2, later" # one rack\r\n' >>"$(conf n1 cold)"
     expect 0 "" a start n1
-    expect 3 "together with guest n1" b start n2 --on b
+    expect 3 "together with guest n1" b start n2 --on beta
     expect 3 "guest n1 names it" c rename n2 n3
     cp "$(conf n1 cold)" "$dir/valid"
     echo "memroy = 1G" >>"$(conf n1 cold)"
     expect 3 "rules of guest n1" b rename n2 n3
     cp "$dir/valid" "$(conf n1 cold)"
     expect 0 "" b rename n2 n3
-    expect 3 "together with guest n1" b start n3 --on b
+    expect 3 "together with guest n1" b start n3 --on beta
     reports '"n1,n3,later"' .together c show n1
     grep -q '# one rack' "$(conf n1 cold)" || fail "a comment was lost"
     expect 0 "" c rename n3 n4
@@ -49,7 +49,7 @@ case_delete() {
     new d1 apart=d2
     new d2
     expect 0 "" a start d1
-    expect 3 "apart from guest d1" a start d2 --on a
+    expect 3 "apart from guest d1" a start d2 --on alpha
     expect 0 "" b delete d2 --yes
     new d2
     expect 0 "" a start d2
@@ -92,7 +92,7 @@ case_at_once() {
         '[.failover.restart, .failover.priority, .tags, .start, .pending]' c show f
     planned f restart false
     expect 0 "" b set f apart=g
-    expect 3 "apart from guest f" a start g --on a
+    expect 3 "apart from guest f" a start g --on alpha
     expect 0 "" b set f apart=
     expect 0 "" a start g
     stop f g
