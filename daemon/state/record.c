@@ -97,18 +97,6 @@ record_missing_own(json_t *changes, const json_t *marks, const char *name)
     return highest;
 }
 
-bool
-record_is_rebuild(const struct roster *roster, const struct roster *former)
-{
-    if (!roster || !former)
-        return false;
-
-    for (unsigned i = 0; i < former->host_count; i++)
-        if (!roster_is_removed(roster, former->hosts[i].uuid))
-            return false;
-    return true;
-}
-
 static bool
 has_removed_a_host_of(const struct roster *roster, const struct roster *other)
 {
@@ -116,6 +104,18 @@ has_removed_a_host_of(const struct roster *roster, const struct roster *other)
         if (roster_is_removed(roster, other->hosts[i].uuid))
             return true;
     return false;
+}
+
+bool
+record_is_rebuild(const struct roster *roster, const struct roster *former)
+{
+    if (!roster || !former)
+        return false;
+
+    for (unsigned i = 0; i < former->host_count; i++)
+        if (record_has_member(roster, former->hosts[i].uuid))
+            return false;
+    return has_removed_a_host_of(roster, former);
 }
 
 /* Whether this host's roster replaces the recorded one, which may be NULL. */

@@ -59,7 +59,8 @@ const char *record_missing_under(json_t *changes, const json_t *marks, const cha
  */
 json_int_t record_missing_own(json_t *changes, const json_t *marks, const char *name);
 
-/* Whether 'roster' comes from `cluster restore`: it has removed all hosts of 'former'. */
+/* Whether 'roster' comes from `cluster restore`: it has none of the hosts of 'former', and has
+ * removed those that the backup knew. */
 bool record_is_rebuild(const struct roster *roster, const struct roster *former);
 /* Whether 'offered', which the CA has signed, replaces 'own' on the host with the UUID 'self'. */
 bool record_supersedes(const struct roster *offered, const struct roster *own, const char *self);

@@ -212,6 +212,29 @@ test_a_later_term_keeps_the_removals_of_an_earlier_one(void **state)
     roster_free(by_c);
 }
 
+static void
+test_a_rebuild_is_known_also_if_a_host_has_joined_since_the_backup(void **state)
+{
+    struct roster_removed known[] = { { "ua", "a" }, { "ub", "b" } };
+    const struct roster rebuilt = {
+        .host_count = 1,
+        .hosts[0].uuid = "new",
+        .removed = known,
+        .removed_count = 2,
+    };
+    struct roster *production = roster_of_three(3);
+    struct roster *smaller = roster_of_three(3);
+    (void)state;
+
+    assert_int_equal(roster_remove(smaller, "c"), 0);
+    assert_true(record_is_rebuild(&rebuilt, production));
+    assert_false(record_is_rebuild(smaller, production));
+    assert_false(record_is_rebuild(production, &rebuilt));
+
+    roster_free(production);
+    roster_free(smaller);
+}
+
 int
 main(void)
 {
@@ -219,6 +242,7 @@ main(void)
         cmocka_unit_test(test_a_host_is_behind_if_it_lacks_a_change_with_any_clocks),
         cmocka_unit_test(test_only_an_unknown_change_of_the_same_field_is_lost),
         cmocka_unit_test(test_a_record_of_others_is_left_alone),
+        cmocka_unit_test(test_a_rebuild_is_known_also_if_a_host_has_joined_since_the_backup),
         cmocka_unit_test(test_no_two_hosts_begin_the_same_term),
         cmocka_unit_test(test_a_later_term_keeps_the_removals_of_an_earlier_one),
     };
