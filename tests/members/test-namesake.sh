@@ -8,6 +8,7 @@ mkdir "$dir/former" "$dir/former-run"
 spawn former b "$builddir/mount.botella" "$dir/fast.lun" "$dir/former" -F \
     -o "host=b,hostid=00000000-0000-4000-8000-00000000000b,run-dir=$dir/former-run"
 wait_until grep -q "host b (slot 2): has mounted" "$dir/a.log"
+wait_until mountpoint -q "$dir/former" # it takes its slot before it mounts
 kill -KILL "${running[former]}"
 unset "running[former]"
 umount -l "$dir/former"
