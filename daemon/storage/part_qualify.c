@@ -108,15 +108,6 @@ clear(struct op *op)
 
 static const struct op_class class = { sizeof(struct job), run, done, clear };
 
-static bool
-shares_a_zone(const struct roster_host *host, const struct roster_host *self)
-{
-    for (unsigned i = 0; self && i < self->zones.count; i++)
-        if (roster_zones_have(&host->zones, self->zones.names[i]))
-            return true;
-    return false;
-}
-
 /* Returns their names, or NULL after answering. */
 static json_t *
 choose_hosts(const struct agent *agent, struct rpc_request *request, const json_t *names)
@@ -136,7 +127,8 @@ choose_hosts(const struct agent *agent, struct rpc_request *request, const json_
     }
 
     for (unsigned i = 0; i < roster->host_count; i++)
-        if (json_array_size(names) ? named[i] : shares_a_zone(&roster->hosts[i], agent->host.self))
+        if (json_array_size(names) ? named[i]
+                                   : reach_share_a_zone(&roster->hosts[i], agent->host.self))
             json_array_append_new(hosts, json_string(roster->hosts[i].name));
 
     if (json_array_size(hosts) >= 2)
