@@ -76,6 +76,13 @@ read_key(const struct agent *agent, const char *name)
     return NULL;
 }
 
+static bool
+has_key(const struct agent *agent, const char *name)
+{
+    CLEANUP_FREE char *key = read_key(agent, name);
+    return key != NULL;
+}
+
 /* Returns NULL after answering 'request'. */
 static struct pending *
 pending_new(struct agent *agent, struct rpc_request *request, const char *host)
@@ -277,7 +284,7 @@ on_tick(void *self, const struct inventory_table *table)
     if (!has_file(agent, COPY) || writer_is_pending(path_of(agent, COPY, path)))
         return;
 
-    bool is_redundant = is_ca_host(agent) && has_file(agent, KEY);
+    bool is_redundant = is_ca_host(agent) && has_key(agent, KEY);
     bool is_dismissed = !zones_reaches_all(agent, agent->host.name) && ca && ca->reachable &&
                         json_flag(ca->report, "ca_key");
     if (is_redundant || is_dismissed)
@@ -287,8 +294,7 @@ on_tick(void *self, const struct inventory_table *table)
 static void
 add_report(void *self, json_t *report)
 {
-    json_object_set_new(report, "ca_key",
-                        json_boolean(has_file(self, KEY) || has_file(self, COPY)));
+    json_object_set_new(report, "ca_key", json_boolean(has_key(self, KEY) || has_key(self, COPY)));
 }
 
 /* Returns a host of this host's zone that could become a manager, unless there is a second one. */
@@ -320,7 +326,7 @@ add_status(void *self, json_t *status)
     const char *wanted = find_wanted_manager(agent);
     if (wanted)
         alarm_raise(status, ALARM_ONLY_MANAGER, NULL, "which", agent->host.name, "to", wanted);
-    if (!has_file(agent, KEY))
+    if (!has_key(agent, KEY))
         alarm_raise(status, ALARM_CA_KEY_MISSING, NULL, "which", agent->host.name);
 }
 

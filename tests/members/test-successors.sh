@@ -34,6 +34,14 @@ check test -z "$(grep -lF "$(sed -n 2p a/etc/botella/pki/ca.key)" ./?.log ./?/va
 echo "# the host with the CA misses its key"
 mv a/etc/botella/pki/ca.key aside.key
 is_told a '^host[.]ca_key_missing host a'
+
+echo "# while that key is damaged, a dismissed manager keeps its copy"
+echo damaged >a/etc/botella/pki/ca.key
+holds_for 3 has_alarm a host.ca_key_missing
+check a zone manager b off
+holds_for 3 test -e "$(copy_of b)"
+check a zone manager b on
+wait_until holds .manager b status
 mv aside.key a/etc/botella/pki/ca.key
 wait_until no_alarm a host.ca_key_missing
 
