@@ -25,6 +25,12 @@
 #define COPY "pki/ca-copy.key" /* only botellad makes this file, so it may delete it */
 #define PATH_SIZE (HOST_PATH_SIZE + 32)
 #define CALL_MS 10000
+#define SETUP_S PKI_DAY_S /* for a new cluster to get a second holder of the key */
+
+struct successors {
+    struct agent *agent;
+    char *proven_key; /* a text that is known to be the key of the CA, or NULL */
+};
 
 /* A call that waits for another host, or for the disk. */
 struct pending {
@@ -76,11 +82,26 @@ read_key(const struct agent *agent, const char *name)
     return NULL;
 }
 
+/* Every report asks this.  Trying a key takes a signature, so a key is tried only once. */
 static bool
-has_key(const struct agent *agent, const char *name)
+has_key(struct successors *successors, const char *name)
 {
-    CLEANUP_FREE char *key = read_key(agent, name);
-    return key != NULL;
+    char path[PATH_SIZE];
+    char *key;
+    size_t size;
+
+    if (mirror_read(path_of(successors->agent, name, path), PKI_TEXT_MAX, &key, &size))
+        return false;
+
+    bool is_proven = successors->proven_key && strcmp(successors->proven_key, key) == 0;
+    if (!is_proven && !fits(successors->agent, key)) {
+        free(key);
+        return false;
+    }
+
+    free(successors->proven_key);
+    successors->proven_key = key;
+    return true;
 }
 
 /* Returns NULL after answering 'request'. */
@@ -277,14 +298,15 @@ on_take(struct rpc_request *request, json_t *args, void *data)
 static void
 on_tick(void *self, const struct inventory_table *table)
 {
-    struct agent *agent = self;
+    struct successors *successors = self;
+    struct agent *agent = successors->agent;
     const struct inventory_host *ca = inventory_table_host(table, agent->host.roster->ca_host);
     char path[PATH_SIZE];
 
     if (!has_file(agent, COPY) || writer_is_pending(path_of(agent, COPY, path)))
         return;
 
-    bool is_redundant = is_ca_host(agent) && has_key(agent, KEY);
+    bool is_redundant = is_ca_host(agent) && has_key(successors, KEY);
     bool is_dismissed = !zones_reaches_all(agent, agent->host.name) && ca && ca->reachable &&
                         json_flag(ca->report, "ca_key");
     if (is_redundant || is_dismissed)
@@ -316,18 +338,57 @@ find_wanted_manager(struct agent *agent)
     return found;
 }
 
+/* Returns a manager that could hold the key, unless another host has it or may have it. */
+static const char *
+find_wanted_holder(struct agent *agent)
+{
+    const struct roster *roster = agent->host.roster;
+    const char *found = NULL;
+
+    for (unsigned i = 0; i < roster->host_count; i++) {
+        const char *name = roster->hosts[i].name;
+        if (&roster->hosts[i] == agent->host.self || !zones_reaches_all(agent, name))
+            continue;
+
+        const struct inventory_host *host = inventory_table_host(agent->known, name);
+        const json_t *has_it = host ? json_object_get(host->report, "ca_key") : NULL;
+        if (!host || json_is_true(has_it))
+            return NULL;
+        if (!found && has_it && host->reachable) /* an older release does not report it */
+            found = name;
+    }
+    return found;
+}
+
+/* Certificates are valid from a day before they were signed. */
+static bool
+is_being_set_up(const struct agent *agent)
+{
+    char folder[PATH_SIZE];
+    struct pki_identity own;
+
+    if (pki_host_identity(path_of(agent, "pki", folder), &own))
+        return false;
+    return time(NULL) < own.from + PKI_DAY_S + SETUP_S;
+}
+
 static void
 add_status(void *self, json_t *status)
 {
-    struct agent *agent = self;
+    struct successors *successors = self;
+    struct agent *agent = successors->agent;
     if (!is_ca_host(agent))
         return;
 
     const char *wanted = find_wanted_manager(agent);
     if (wanted)
         alarm_raise(status, ALARM_ONLY_MANAGER, NULL, "which", agent->host.name, "to", wanted);
-    if (!has_key(agent, KEY))
+
+    const char *holder = find_wanted_holder(agent);
+    if (!has_key(successors, KEY))
         alarm_raise(status, ALARM_CA_KEY_MISSING, NULL, "which", agent->host.name);
+    else if (holder && !is_being_set_up(agent))
+        alarm_raise(status, ALARM_ONLY_CA_KEY, NULL, "which", agent->host.name, "to", holder);
 }
 
 static int
@@ -338,14 +399,30 @@ open_part(struct agent *agent, void **ret_self)
         error = rpc_verbs_add(agent->verbs, "host.take_ca", on_take, agent);
     if (!error)
         error = rpc_verbs_add(agent->peer_verbs, "roster.key", on_key, agent);
+    if (error)
+        return error;
 
-    *ret_self = agent;
-    return error;
+    struct successors *successors = malloc(sizeof *successors);
+    if (!successors)
+        return -ENOMEM;
+
+    *successors = (struct successors){ .agent = agent };
+    *ret_self = successors;
+    return 0;
+}
+
+static void
+close_part(void *self)
+{
+    struct successors *successors = self;
+    free(successors->proven_key);
+    free(successors);
 }
 
 const struct agent_part part_successors = {
     .name = "successors",
     .open = open_part,
+    .close = close_part,
     .status = add_status,
     .report = add_report,
     .inventory = on_tick,

@@ -28,7 +28,16 @@ is "$(stat -c %a "$(copy_of b)")" 600
 check a zone manager b off
 wait_until test ! -e "$(copy_of b)"
 check a zone manager b on
+
+echo "# after its first day, a cluster asks for a second holder of the key"
+check no_alarm a host.only_ca_key
+stop_daemon a
+start_daemon a with_clock +25h
+is_told a '^host[.]only_ca_key only host a .*botella host copy-ca b'
 wait_until a host copy-ca b
+wait_until no_alarm a host.only_ca_key
+stop_daemon a
+start_daemon a
 check test -z "$(grep -lF "$(sed -n 2p a/etc/botella/pki/ca.key)" ./?.log ./?/var/lib/botella/*l)"
 
 echo "# the host with the CA misses its key"
