@@ -311,7 +311,7 @@ report_loss(const struct replica *replica, const char *key, const json_t *side, 
     const char *marker = unseen_writer(side, other);
     char host[sizeof replica->self];
     snprintf(host, sizeof host, "%.*s", (int)strcspn(marker, REPLICA_ALIAS), marker);
-    replica->lost(replica->data, key, host, fields);
+    replica->lost(replica->data, key, host, fields, is_whole ? before : NULL);
 }
 
 /* --- replication ------------------------------------------------------------------------------ */
@@ -379,7 +379,7 @@ replica_overrule(struct replica *replica, const json_t *entry, const char *from,
 
     json_auto_t *fields = json_array();
     if (replica->lost && !json_equal(value ? value : json_null(), theirs))
-        replica->lost(replica->data, key, from, fields);
+        replica->lost(replica->data, key, from, fields, NULL);
     return true;
 }
 

@@ -38,8 +38,9 @@ struct replica {
     char marker[REPLICA_MARKER_SIZE];
     int64_t marked; /* this host's highest number in any "seen" */
     /* May be NULL.  A merge discards what 'host' has written, in favour of a change that was made
-     * without knowing of it.  'fields' is empty if that is the whole value. */
-    void (*lost)(void *data, const char *key, const char *host, json_t *fields);
+     * without knowing of it.  'fields' is empty if that is the whole value; 'value' is then what
+     * it had, unless that host is not trusted.  Otherwise it is NULL. */
+    void (*lost)(void *data, const char *key, const char *host, json_t *fields, json_t *value);
     void *data;
 };
 

@@ -3,6 +3,7 @@
 #include "daemon/parts.h"
 
 #include "base/clock.h"
+#include "daemon/backup/targets.h"
 #include "daemon/notices/notices.h"
 #include "daemon/peers/gossip.h"
 #include "daemon/settings/settings.h"
@@ -47,6 +48,13 @@ on_changed(void *data)
 }
 
 static void
+on_lost(void *agent, const char *key, const char *host, json_t *fields, json_t *value)
+{
+    notices_add_conflict(agent, key, host, fields);
+    targets_keep_lost(agent, key, host, value);
+}
+
+static void
 add_status(void *self, json_t *status)
 {
     settings_add_alarms(((struct agent *)self)->settings, status);
@@ -62,7 +70,7 @@ open_part(struct agent *agent, void **ret_self)
         .now_ms = now_ms,
         .changed = on_changed,
         .data = agent,
-        .lost = notices_add_conflict,
+        .lost = on_lost,
     };
 
     int error = settings_open(&config, &agent->settings);

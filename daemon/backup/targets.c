@@ -3,6 +3,7 @@
 
 #include "backup/store.h"
 #include "backup/target/url.h"
+#include "base/log.h"
 #include "base/mutate.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -16,12 +17,18 @@
 #include "daemon/settings/stored_login.h"
 #include "zones/sections.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <uuid/uuid.h>
 
 #define TARGETS_MAX 64
 #define EARLIER "passphrase." /* a field for each, so that no merge loses one */
 #define FORMER_RELEASE 5
+
+struct targets {
+    struct agent *agent;
+    json_t *lost; /* { NAME: target } that are still to be stored */
+};
 
 static json_t *
 find(const struct agent *agent, const char *name)
@@ -55,7 +62,7 @@ former_keys(const json_t *target)
 static void
 write_files(void *self, const char *section, const char *name, json_t *target)
 {
-    const struct stored_login login = login_of(*(struct agent **)self, name);
+    const struct stored_login login = login_of(((struct targets *)self)->agent, name);
     json_auto_t *keys = former_keys(target);
     json_auto_t *lines = json_string("");
     const char *key;
@@ -70,6 +77,54 @@ write_files(void *self, const char *section, const char *name, json_t *target)
     stored_login_write_file(&login, "passphrase" BACKUP_FORMER_SUFFIX, lines);
     stored_login_write_file(&login, "passphrase", json_object_get(target, "passphrase"));
     stored_login_write(&login);
+}
+
+/* --- conflicts -------------------------------------------------------------------------------- */
+
+static bool
+knows_key(const json_t *target, const char *passphrase)
+{
+    json_auto_t *former = former_keys(target);
+    return json_says(target, "passphrase", passphrase) || json_object_get(former, passphrase);
+}
+
+void
+targets_keep_lost(struct agent *agent, const char *key, const char *host, json_t *value)
+{
+    static const char prefix[] = SETTINGS_TARGETS "/";
+    struct targets *targets = agent_part_self(agent, &part_targets);
+    const char *passphrase = json_str(value, "passphrase");
+    if (!targets || !*passphrase || strncmp(key, prefix, strlen(prefix)) != 0)
+        return;
+
+    const char *name = key + strlen(prefix);
+    if (!zones_reaches_all(agent, agent->host.name) || knows_key(find(agent, name), passphrase))
+        return;
+
+    /* Each manager that sees the conflict chooses the same name. */
+    char kept[ROSTER_NAME_SIZE];
+    snprintf(kept, sizeof kept, "%.38s.%.20s", name, host);
+    for (unsigned n = 2; find(agent, kept) && !knows_key(find(agent, kept), passphrase); n++)
+        snprintf(kept, sizeof kept, "%.38s.%.20s.%u", name, host, n % 1000);
+    json_object_set(targets->lost, kept, value);
+}
+
+static void
+store_lost(void *self, const struct inventory_table *table)
+{
+    struct targets *targets = self;
+    const char *name;
+    json_t *target;
+    void *next;
+    (void)table;
+
+    json_object_foreach_safe(targets->lost, next, name, target) {
+        if (!find(targets->agent, name) &&
+            settings_set(targets->agent->settings, SETTINGS_TARGETS, name, json_incref(target)))
+            continue;
+        log_note("a target that has lost a conflict is kept as %s", name);
+        json_object_del(targets->lost, name);
+    }
 }
 
 /* --- names ------------------------------------------------------------------------------------ */
@@ -393,8 +448,11 @@ on_list(struct rpc_request *request, json_t *args, void *data)
 static void
 close_part(void *self)
 {
-    settings_unwatch((*(struct agent **)self)->settings, self);
-    free(self);
+    struct targets *targets = self;
+
+    settings_unwatch(targets->agent->settings, targets);
+    json_decref(targets->lost);
+    free(targets);
 }
 
 static int
@@ -413,13 +471,13 @@ open_part(struct agent *agent, void **ret_self)
         return -ENODATA;
 
     json_auto_t *all = settings_list(agent->settings, SETTINGS_TARGETS);
-    struct agent **self = malloc(sizeof(struct agent *));
+    struct targets *self = malloc(sizeof *self);
     const char *name;
     json_t *target;
     if (!self)
         return -ENOMEM;
 
-    *self = agent;
+    *self = (struct targets){ .agent = agent, .lost = json_object() };
     (void)!section_remove_files(section_find(SETTINGS_TARGETS), agent->host.run_dir);
     json_object_foreach(all, name, target)
         write_files(self, SETTINGS_TARGETS, name, target);
@@ -438,4 +496,5 @@ const struct agent_part part_targets = {
     .name = "targets",
     .open = open_part,
     .close = close_part,
+    .inventory = store_lost,
 };

@@ -25,6 +25,10 @@ json_t *targets_resolve_job(const struct agent *agent, const json_t *settings);
 /* Returns { url, credentials?, key_file? }, or NULL. */
 json_t *targets_access(const struct agent *agent, const char *name);
 
+/* 'host' has lost 'value' (may be NULL) of the setting 'key' in a conflict.  If that is a target
+ * whose passphrase would be gone, it is stored again as NAME.HOST at the next tick. */
+void targets_keep_lost(struct agent *agent, const char *key, const char *host, json_t *value);
+
 /* --- target_rules.c: data goes only where all holders of the target may read it --- */
 
 /* Returns why data of 'zone' (NULL: the cluster's configuration) may not go there, or NULL. */

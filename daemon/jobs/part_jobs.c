@@ -152,9 +152,10 @@ source_apply(void *self, const char *from, json_t *changes, bool all)
 }
 
 static void
-on_lost(void *agent, const char *name, const char *host, json_t *fields)
+on_lost(void *agent, const char *name, const char *host, json_t *fields, json_t *value)
 {
     char key[80];
+    (void)value;
     snprintf(key, sizeof key, "jobs/%s", name);
     notices_add_conflict(agent, key, host, fields);
 }

@@ -179,9 +179,8 @@ notices_add_restart(struct agent *agent, const char *cause, const char *volume, 
 }
 
 void
-notices_add_conflict(void *data, const char *key, const char *host, json_t *fields)
+notices_add_conflict(struct agent *agent, const char *key, const char *host, json_t *fields)
 {
-    struct agent *agent = data;
     struct notices *notices = agent_part_self(agent, &part_notices);
     if (!notices || !zones_reaches_all(agent, agent->host.name))
         return;

@@ -14,7 +14,7 @@ void notices_add_restart(struct agent *agent, const char *cause, const char *vol
                          json_t *subject, json_t *text);
 /* A change of the setting 'key' on 'host' was lost to a concurrent one.  This is the hook 'lost' of
  * struct replica, with the agent as its data.  Only managers keep the notice. */
-void notices_add_conflict(void *data, const char *key, const char *host, json_t *fields);
+void notices_add_conflict(struct agent *agent, const char *key, const char *host, json_t *fields);
 /* Whether this host, or one that responds, has such a notice about the setting 'key'. */
 bool notices_have_conflict(const struct agent *agent, const char *key);
 /* The import from 'source' has stopped. */

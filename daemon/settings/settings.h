@@ -100,7 +100,7 @@ struct settings_config {
     void (*changed)(void *data);   /* settings_changes() has grown; may be NULL */
     void *data;
     /* As in struct replica; may be NULL. */
-    void (*lost)(void *data, const char *key, const char *host, json_t *fields);
+    void (*lost)(void *data, const char *key, const char *host, json_t *fields, json_t *value);
 };
 
 /* A file that cannot be read is renamed to PATH.unreadable.  Returns 0 or -ENOMEM. */

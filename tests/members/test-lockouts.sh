@@ -50,8 +50,24 @@ check test -z "$(a grant ls | grep ops)"
 wait_until no_alarm a settings.behind
 wait_until prunes_to 2
 
-echo "# a rehearsal of cluster restore on a host that sees the LUN removes nobody"
+echo "# in a split, no key is lost, and a revocation names the host that has missed it"
 check a zone manager b on
+check a token create robot --role viewer
+wait_until holds .manager b status
+disconnect b a
+mkdir first second
+check b target add vault "$dir/first" --zone inner --key-file "$(secret_file one "the first key")"
+check a target add vault "$dir/second" --zone inner --key-file "$(secret_file two "the later key")"
+wait_until has_alarm a host.silent
+expect 0 "until they reconnect: b" a token revoke robot
+reconnect b
+for host in a b; do
+    wait_until holds '[.targets[].target] | sort == ["vault", "vault.b"]' on $host target ls
+done
+assert "any(.targets[]; .target == \"vault.b\" and .url == \"$dir/first\")" a target ls
+is "$(<"$(get '.targets[] | select(.target == "vault.b").key_file' a target ls)")" "the first key"
+
+echo "# a rehearsal of cluster restore on a host that sees the LUN removes nobody"
 key=$(secret_file key "a long passphrase")
 mkdir config
 check a backup run --cluster-config --to "$dir/config" --key-file "$key"

@@ -92,8 +92,9 @@ test_a_host_is_behind_if_it_lacks_a_change_with_any_clocks(void **state)
 }
 
 static void
-on_lost(void *losses, const char *key, const char *host, json_t *fields)
+on_lost(void *losses, const char *key, const char *host, json_t *fields, json_t *value)
 {
+    (void)value;
     json_array_append_new(losses, json_pack("[s, s, O]", key, host, fields));
 }
 
