@@ -189,7 +189,8 @@ const struct api_verb api_access_verbs[] = {
         .flags = API_MUTATES,
         .params = { ARG("name", "NAME", "name of the token") },
         .result = OBJECT(
-            KEY("name", "name of the token", STRING)),
+            KEY("name", "name of the token", STRING),
+            OPT("unreachable", "hosts that accept it until they reconnect", ARRAY(STRING))),
     },
     {
         .noun = "directory",

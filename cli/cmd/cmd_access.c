@@ -122,7 +122,12 @@ show_tokens(const json_t *result)
 static void
 show_token_revoked(const json_t *token)
 {
+    char hosts[1024];
+
     printf("Token %s is revoked.\n", json_text(token, "name"));
+    if (json_array_size(json_object_get(token, "unreachable")))
+        printf("These hosts cannot be reached, and accept it until they reconnect: %s\n",
+               json_list(token, "unreachable", hosts, sizeof hosts));
 }
 
 /* --- sessions --------------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "daemon/calls/caller.h"
 #include "daemon/peers/confirm.h"
+#include "daemon/peers/gossip.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -165,6 +166,20 @@ tokens_revoke(struct agent *agent, const char *name)
     return grants_remove_group(agent, group_of(name, group));
 }
 
+static json_t *
+list_unreachable(const struct agent *agent)
+{
+    const struct roster *roster = agent->host.roster;
+    json_t *names = json_array();
+
+    for (unsigned i = 0; i < roster->host_count; i++) {
+        const struct roster_host *host = &roster->hosts[i];
+        if (host != agent->host.self && !gossip_is_current(agent->gossip, host->name))
+            json_array_append_new(names, json_string(host->name));
+    }
+    return names;
+}
+
 static void
 on_revoke(struct rpc_request *request, json_t *args, void *data)
 {
@@ -174,7 +189,9 @@ on_revoke(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -ENOENT, "there is no token %.64s; see botella token ls", name);
         return;
     }
-    access_answer(request, tokens_revoke(agent, name), json_pack("{s:s}", "name", name));
+
+    json_t *result = json_pack("{s:s, s:o}", "name", name, "unreachable", list_unreachable(agent));
+    access_answer(request, tokens_revoke(agent, name), result);
 }
 
 static void
