@@ -11,11 +11,13 @@ work=$(mktemp -d) || exit 1
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/botella-report" && cd "$work/botella-report" || exit 1
 
-# Free text may hold a password, and so may a URL.
+# Free text may hold a password, and so may a URL.  QEMU quotes an option that it refuses.
 scrub() {
     local keys='boot\.append|qemu\.args|description|cloud-init'
     sed -E -e "s/(\"($keys)\": *)\"([^\"\\\\]|\\\\.)*\"/\\1\"(omitted)\"/g" \
-        -e "s/^([[:space:]]*($keys)[[:space:]]*=).*/\\1 (omitted)/" | "$botella" --redact
+        -e "s/^([[:space:]#]*($keys)[[:space:]]*=).*/\\1 (omitted)/" \
+        -e 's/((qemu[a-z0-9_-]*|QEMU [a-z0-9 ]*): -[a-z-]+)[ :]([^"\\]|\\.)*/\1 (omitted)/g' |
+        "$botella" --redact
 }
 
 # take FILE COMMAND...: its output and errors, or why there are none.

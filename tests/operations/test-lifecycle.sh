@@ -49,6 +49,9 @@ wait_until b host maintenance alpha off
 echo "# the support bundle"
 stopped_guest a web description=canary1 'qemu.args=-name canary2'
 expect 0 "" a start web
+stopped_guest a wrong 'qemu.args=-object secret,data=canary4'
+expect 1 canary4 a start wrong
+echo "# qemu.args = -name canary5" >>"$dir"/a/*/vms/wrong/guest.conf
 token=$(a token create monitor --role viewer --json | jq -r .token)
 echo "iscsi://user%canary3@192.0.2.1/iqn/0 /vmfs/far botella noauto 0 0" >"$dir/a/etc/fstab"
 expect 0 "report.tar.gz" a report --output "$dir/report.tar.gz"
