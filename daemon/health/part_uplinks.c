@@ -24,6 +24,7 @@
 
 #define SECTION "uplinks"   /* settings: { ZONE: { stay: true } } */
 #define MOVE_AFTER_MS 10000 /* from the loss of the uplink */
+#define LATCH_AFTER_MS 90000 /* the same, if the move takes a standby from other zones */
 #define RETRY_MS 30000      /* from the end of an attempt to move a guest */
 #define SETTLED_MS 120000   /* until a guest that was moved may be moved again */
 
@@ -35,6 +36,7 @@ struct cut_off {
     char volume[37]; /* a UUID */
     char zone[64];
     char bridge[IFNAMSIZ];
+    uint64_t since_ms;
     uint64_t due_ms; /* when to try to move it */
     bool is_moving;
 };
@@ -118,6 +120,14 @@ on_migrated(void *data, const struct rpc_answer *answer)
     end_move(uplinks);
 }
 
+/* Whether 'name' is a standby of several zones, which its first guest binds to one of them. */
+static bool
+would_latch(struct agent *agent, const char *name)
+{
+    const char *zones[ROSTER_ZONES_MAX + 1];
+    return zones_served(agent, name, zones) > 1;
+}
+
 static void
 on_planned(void *data, json_t *moves)
 {
@@ -130,7 +140,9 @@ on_planned(void *data, json_t *moves)
     struct agent *agent = uplinks->guests->agent;
     const struct cut_off *guest = &uplinks->moving;
     const char *to = json_str(json_array_get(moves, 0), "to");
-    if (!uplinks_has_link(inventory_table_host(agent->known, to), guest->volume, guest->bridge)) {
+    bool is_early = clock_now_ms() - guest->since_ms < LATCH_AFTER_MS;
+    if (!uplinks_has_link(inventory_table_host(agent->known, to), guest->volume, guest->bridge) ||
+        (is_early && would_latch(agent, to))) {
         end_move(uplinks);
         return;
     }
@@ -196,7 +208,7 @@ survey_guest(void *arg, struct guest *guest)
     if (!found)
         return;
 
-    *found = (struct cut_off){ .due_ms = clock_now_ms() + MOVE_AFTER_MS };
+    *found = (struct cut_off){ .since_ms = clock_now_ms(), .due_ms = clock_now_ms() + MOVE_AFTER_MS };
     snprintf(found->key, sizeof found->key, "%s/%s", volume->uuid, guest_name(guest));
     snprintf(found->name, sizeof found->name, "%s", guest_name(guest));
     text_copy(found->volume, volume->uuid);

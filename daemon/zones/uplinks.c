@@ -2,12 +2,11 @@
 #include "daemon/zones/uplinks.h"
 
 #include "base/json_member.h"
-#include "daemon/state/table.h"
+#include "daemon/state/view.h"
 #include "daemon/zones/zones.h"
 #include "hypervisor/guest.h"
 
 #include <stdio.h>
-#include <string.h>
 
 bool
 uplinks_has_link(const struct inventory_host *host, const char *volume, const char *bridge)
@@ -61,14 +60,12 @@ uplinks_check(struct agent *agent, const struct volume *volume, const struct gue
     if (!zones_is_cut_off(agent, volume->zone, conf, &port))
         return 0;
 
-    for (const struct inventory_host *host = table->hosts; host < table->hosts + table->host_count;
-         host++) {
-        if (!strcmp(host->name, table->self) || agent_is_silent(agent, host->name) ||
-            !uplinks_has_link(host, volume->uuid, port.bridge))
-            continue;
-        snprintf(why, why_size, "the uplink of bridge %s is down on host %s; host %s has the link",
-                 port.bridge, table->self, host->name);
-        return BOT_EREFUSED;
-    }
-    return 0;
+    const struct inventory_entry *entry = inventory_table_find(table, volume->uuid, conf->name);
+    const char *source = entry ? inventory_owner(table, entry) : NULL;
+    if (!source || !uplinks_has_link(inventory_table_host(table, source), volume->uuid, port.bridge))
+        return 0;
+
+    snprintf(why, why_size, "the uplink of bridge %s is down on host %s; host %s has the link",
+             port.bridge, table->self, source);
+    return BOT_EREFUSED;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Hosts whose guest uplink is down.  A guest starts there only if no other host can take it.  A
- * guest that runs is not migrated there while another host has the link.
+ * guest that has its link is not migrated there, unless its host is in maintenance.
  */
 #ifndef BOTELLA_DAEMON_ZONES_UPLINKS_H
 #define BOTELLA_DAEMON_ZONES_UPLINKS_H
