@@ -9,6 +9,9 @@
     CLIENT_OPTION("tag", "TAG", "instead: all guests that have this tag")
 
 #define DESCRIPTION_OPTION OPTION("description", "TEXT", "what the snapshot is for")
+#define DRAIN_PARAMS \
+    { "drain", API_BOOL, .help = "host undrain will start it: later orders wait for it" }, \
+    { "parked_on", API_TEXT, .help = "it stays wanted, and first waits for this host to return" }
 #define JOB_PARAM { "job", API_TEXT, .help = "the job whose retention may delete it" }
 
 static const struct api_shape shape_memory_snapshot = TYPE("MemorySnapshot",
@@ -190,6 +193,7 @@ const struct api_verb api_guest_verbs[] = {
         .params = {
             GUESTS_OR_TAG,
             OPTION("on", "HOST", "start it on this host instead"),
+            { "placed", API_BOOL, .help = "the cluster has chosen the host, and may split a group" },
             SWITCH("discard_memory", "if it is suspended, boot it from its disks"),
             VOLUME_OPTION,
             NO_WAIT_SWITCH,
@@ -209,7 +213,7 @@ const struct api_verb api_guest_verbs[] = {
             VOLUME_OPTION,
             NO_WAIT_SWITCH,
             SWITCH("force", "stop it if it does not power off in time"),
-            { "drain", API_BOOL, .help = "host undrain will start it: later orders wait for it" },
+            DRAIN_PARAMS,
         },
         .result = &shape_guest_state,
     },
@@ -226,7 +230,7 @@ const struct api_verb api_guest_verbs[] = {
             GUESTS_OR_TAG,
             VOLUME_OPTION,
             NO_WAIT_SWITCH,
-            { "drain", API_BOOL, .help = "host undrain will start it: later orders wait for it" },
+            DRAIN_PARAMS,
         },
         .result = &shape_guest_state,
     },

@@ -42,6 +42,7 @@ daemon_botellad_SOURCES = \
 	daemon/balance/part_balance.c \
 	daemon/balance/policy.c \
 	daemon/balance/private.h \
+	daemon/balance/crashed.c \
 	daemon/balance/start.c daemon/balance/start.h \
 	daemon/balance/survey.c daemon/balance/survey.h \
 	daemon/bin/calls.c daemon/bin/calls.h \

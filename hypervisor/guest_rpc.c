@@ -131,6 +131,8 @@ wish(struct rpc_request *request, json_t *args, struct guest_host *host, enum gu
     say_peer(rpc_request_peer(request), by);
     if (json_is_true(json_object_get(args, "drain")))
         snprintf(by, sizeof by, RUN_RECORD_DRAINED);
+    if (rpc_args_text(args, "parked_on"))
+        run_record_parked_on(rpc_args_text(args, "parked_on"), by);
     int error = guest_wish_by(guest, event, by, waits ? on_wished : NULL, waiting, why, sizeof why);
     if (!error && event == GUEST_EV_START && !guest_is_down(guest))
         guest->discards_memory = json_is_true(json_object_get(args, "discard_memory"));

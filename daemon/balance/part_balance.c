@@ -54,8 +54,10 @@ on_inventory(void *self, const struct inventory_table *table)
     struct agent *agent = balancer->agent;
     const char *zone = policy_zone_of(agent, agent->host.name);
 
-    if (balancer->guests)
+    if (balancer->guests) {
         gauges_tick(balancer, table);
+        crashed_tick(balancer);
+    }
     apply_tick(balancer);
 
     bool is_on = policy_mode(agent, zone) != BALANCE_OFF;
@@ -111,8 +113,12 @@ on_report(void *self, json_t *report)
 static void
 on_event(void *self, json_t *event)
 {
-    if (event_kind_find(rpc_args_text(event, "event")) == &event_kinds[EVENT_MIGRATE_ARRIVED])
+    const struct notice_kind *kind = event_kind_find(rpc_args_text(event, "event"));
+
+    if (kind == &event_kinds[EVENT_MIGRATE_ARRIVED])
         gauges_arrived(self, json_str(event, "guest"), json_str(event, "from"));
+    else if (kind == &event_kinds[EVENT_GUEST_CRASHED] && !json_flag(event, "again"))
+        crashed_note(self, json_str(event, "guest"));
 }
 
 static void
@@ -126,6 +132,7 @@ close_part(void *self)
     json_decref(balancer->arrivals);
     json_decref(balancer->failed);
     json_decref(balancer->starting);
+    json_decref(balancer->crashed);
     json_decref(balancer->advice);
     free(balancer);
 }
@@ -152,6 +159,7 @@ open_part(struct agent *agent, void **ret_self)
         .arrivals = json_object(),
         .failed = json_object(),
         .starting = json_object(),
+        .crashed = json_object(),
         .advised_ms = clock_now_ms(),
     };
 

@@ -34,11 +34,18 @@ struct balancer {
     struct applying *applyings;
     json_t *failed;   /* as in the report; replaced, never modified */
     json_t *starting; /* { "VOLUME/GUEST": spec with "host" and "at_ms" } */
+    json_t *crashed;  /* { GUEST: true } for crashed_tick() */
     json_t *advice;   /* the last periodic plan of this host's zone */
     uint64_t advised_ms;
     bool advising;
     bool applied; /* since then, so its moves are outdated */
 };
+
+/* --- crashed.c -------------------------------------------------------------------------------- */
+
+/* This host has given up restarting the guest 'name'. */
+void crashed_note(struct balancer *balancer, const char *name);
+void crashed_tick(struct balancer *balancer);
 
 /* --- policy.c: the cluster setting balance/ZONE = { mode, window_ms } ------------------------- */
 

@@ -166,8 +166,10 @@ fits_here(const struct placement *placement, const json_t *starting, const json_
 static void
 stay_here(struct balancer *balancer, struct placement *placement)
 {
-    note_starting(balancer, placement, placement->agent->host.name);
-    finish(placement, NULL);
+    const char *self = placement->agent->host.name;
+
+    note_starting(balancer, placement, self);
+    finish(placement, self);
 }
 
 static void
@@ -204,6 +206,8 @@ ask_all(struct placement *placement)
     struct fit *fit = placement->agent->guests->fit;
     json_auto_t *hosts = json_pack("[s]", placement->agent->host.name);
 
+    /* The choice among all hosts keeps a group together where it can. */
+    json_object_set_new(json_array_get(placement->questions, 0), "placed", json_true());
     fit_add_candidates(fit, json_str(placement->spec, "zone"), hosts);
     if (fit_ask(fit, FIT_CHECK, placement->questions, hosts, on_all_answers, placement))
         finish(placement, NULL);
@@ -255,16 +259,16 @@ on_look(void *arg)
         finish(placement, NULL);
 }
 
-void
-balance_start(struct agent *agent, const char *uuid, const char *name, balance_start_done *done,
-              void *arg)
+static void
+place(struct agent *agent, const char *uuid, const char *name, bool is_rescue,
+      balance_start_done *done, void *arg)
 {
     struct guests *guests = agent->balancer ? agent->balancer->guests : NULL;
     const struct volume *volume = guests ? volumes_find(agent->volumes, uuid) : NULL;
     const char *zone = volume && volume->claimed_zone[0] ? volume->claimed_zone
                                                          : policy_zone_of(agent, agent->host.name);
     bool places = volume && agent->host.roster->host_count > 1 &&
-                  !has_host(inventory_table(agent->inventory), uuid, name);
+                  (is_rescue || !has_host(inventory_table(agent->inventory), uuid, name));
     struct placement *placement = places ? malloc(sizeof *placement) : NULL;
     if (!placement) {
         done(arg, NULL);
@@ -273,7 +277,7 @@ balance_start(struct agent *agent, const char *uuid, const char *name, balance_s
 
     *placement = (struct placement){
         .agent = agent,
-        .is_balanced = policy_mode(agent, zone) == BALANCE_AUTOMATIC,
+        .is_balanced = !is_rescue && policy_mode(agent, zone) == BALANCE_AUTOMATIC,
         .done = done,
         .arg = arg,
     };
@@ -282,4 +286,18 @@ balance_start(struct agent *agent, const char *uuid, const char *name, balance_s
     snprintf(placement->name, sizeof placement->name, "%s", name);
     if (guest_host_look(guests->host, volume->mount_point, &name, 1, on_look, placement))
         finish(placement, NULL);
+}
+
+void
+balance_start(struct agent *agent, const char *uuid, const char *name, balance_start_done *done,
+              void *arg)
+{
+    place(agent, uuid, name, false, done, arg);
+}
+
+void
+balance_start_rescue(struct agent *agent, const char *uuid, const char *name,
+                     balance_start_done *done, void *arg)
+{
+    place(agent, uuid, name, true, done, arg);
 }

@@ -8,7 +8,8 @@
 
 struct agent;
 
-/* 'host' is NULL if the start is to go its usual way, where it succeeds or is told why not. */
+/* 'host' may be this one.  It is NULL if none was chosen: the start then goes its usual way, where
+ * it succeeds or is told why not. */
 typedef void balance_start_done(void *arg, const char *host);
 
 /* Chooses a host for the guest 'name' of the volume with this UUID, after asking it whether it
@@ -16,5 +17,8 @@ typedef void balance_start_done(void *arg, const char *host);
  * the volume is mounted here and the guest has no host. */
 void balance_start(struct agent *agent, const char *volume, const char *name,
                    balance_start_done *done, void *arg);
+/* The same for a guest that this host has just given up.  It is chosen again whenever it fits. */
+void balance_start_rescue(struct agent *agent, const char *uuid, const char *name,
+                          balance_start_done *done, void *arg);
 
 #endif

@@ -12,6 +12,7 @@
 struct route {
     char host[ROSTER_NAME_SIZE]; /* "": this one */
     char guest[64], volume[37];  /* what the call is about, if that is known */
+    bool is_placed;              /* the cluster has chosen the host, and may choose again */
 };
 
 struct call {
@@ -37,6 +38,7 @@ struct call {
     struct rpc_request *query; /* the handler's request while it runs, if nothing is changed */
     json_t *checked;           /* the text of guest.conf on which its rights were decided */
     unsigned checks;
+    unsigned placements; /* that the chosen host has refused */
     struct task *task;
     char task_id[96];
     struct page page; /* that the caller wants of a list */

@@ -32,6 +32,7 @@
 #include <string.h>
 
 #define CHECKS_MAX 16 /* of one call, while its guest.conf keeps changing */
+#define PLACEMENTS_MAX 8
 #define PATH_CHECKS_MAX 64
 #define RELAY_MS 0     /* none: it may copy a disk, and ends with the connection */
 #define RELAYS_MAX 128 /* to one host: failover and replication need the same channel */
@@ -147,6 +148,24 @@ deny(struct call *call, const char *reason)
     fail(call, -EACCES, why);
 }
 
+/* Hosts place starts independently, so the chosen one may have given its room to another guest
+ * meanwhile.  Returns whether the call is routed again. */
+static bool
+place_again(struct call *call, const struct rpc_answer *outcome)
+{
+    if (outcome->error != BOT_EREFUSED || !call->route.is_placed || !call->request ||
+        call->placements == PLACEMENTS_MAX)
+        return false;
+
+    call->placements++;
+    json_object_del(call->args, "on");
+    json_object_del(call->args, "placed");
+    if (!call->task)
+        call->task_id[0] = '\0'; /* it was that of the other host */
+    route_or_yield(call);
+    return true;
+}
+
 static void
 on_outcome(void *data, const struct rpc_answer *outcome)
 {
@@ -167,6 +186,9 @@ on_relayed(void *data, const struct rpc_answer *outcome)
         on_outcome(call, outcome);
         return;
     }
+
+    if (place_again(call, outcome))
+        return;
 
     /* A long wait is relayed in rounds, so that it ends soon after its caller has gone. */
     if (outcome->error == -EINPROGRESS && rpc_request_conn(call->request)) {
@@ -283,6 +305,8 @@ on_handled(void *data, const struct rpc_answer *outcome)
         check_definition(call);
         return;
     }
+    if (place_again(call, outcome))
+        return;
 
     call_keep_outcome(call, outcome);
     shown_learn_guest(agent, call);

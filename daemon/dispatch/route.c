@@ -276,11 +276,16 @@ static void
 on_placed(void *arg, const char *host)
 {
     struct routing *routing = arg;
-    if (!host || !may_pass_on(routing, host)) {
+    bool is_self = host && strcmp(host, routing->agent->host.name) == 0;
+    if (!host || (!is_self && !may_pass_on(routing, host))) {
         send_to_volume(routing);
         return;
     }
-    json_object_set_new(routing->args, "on", json_string(host));
+
+    routing->route.is_placed = true;
+    json_object_set_new(routing->args, "placed", json_true());
+    if (!is_self)
+        json_object_set_new(routing->args, "on", json_string(host));
     send_to(routing, host);
 }
 

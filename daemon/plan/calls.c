@@ -275,7 +275,10 @@ ask_self(struct vetting *vetting, const struct volume *volume, const struct gues
     json_auto_t *self = json_pack("[s]", guests->agent->host.name);
 
     capacity_warn(guests, conf->memory_bytes, vetting->warning, sizeof vetting->warning);
-    json_array_append_new(vetting->questions, fit_question(volume, conf, NULL));
+
+    json_t *question = fit_question(volume, conf, NULL);
+    json_object_set_new(question, "placed", json_boolean(json_flag(vetting->args, "placed")));
+    json_array_append_new(vetting->questions, question);
     if (fit_ask(guests->fit, FIT_START, vetting->questions, self, on_own, vetting))
         pass_on(vetting);
 }
@@ -285,7 +288,8 @@ static void
 take_room(struct vetting *vetting, const struct volume *volume, const struct guest_conf *conf)
 {
     char why[GUEST_WHY_SIZE];
-    int error = fit_has_room(vetting->guests, volume->mount_point, conf, false, why, sizeof why);
+    bool placed = json_flag(vetting->args, "placed");
+    int error = fit_has_room(vetting->guests, volume->mount_point, conf, placed, why, sizeof why);
     if (!error) {
         pass_on(vetting);
         return;

@@ -54,6 +54,7 @@ struct question {
     const char *guest;      /* what the asking host calls it */
     const char *definition; /* its guest.conf; NULL: missing */
     const json_t *files;    /* the names in a folder that does not exist yet; else NULL */
+    bool is_placed;         /* see check_rules() */
     bool is_running;        /* it keeps its machine, which the following describe */
     const char *machine, *cpu, *accel;
 };
@@ -476,7 +477,7 @@ check_guest(const struct subject *subject)
 
     if (check_memory(guests, subject->volume, conf, why, sizeof why))
         reason_add(subject->reasons, REASON_MEMORY, BOT_EREFUSED, "%s", why);
-    bool placed = purpose == FIT_MIGRATE || purpose == FIT_FAILOVER;
+    bool placed = purpose == FIT_MIGRATE || purpose == FIT_FAILOVER || subject->question.is_placed;
     if (check_rules(guests, subject->volume, conf, placed, why, sizeof why))
         reason_add(subject->reasons, REASON_RULE, BOT_EREFUSED, "%s", why);
 }
@@ -490,6 +491,7 @@ parse_question(const json_t *json)
         .guest = json_str(json, "guest"),
         .definition = rpc_args_text(json, "conf"),
         .files = json_object_get(json, "files"),
+        .is_placed = json_flag(json, "placed"),
         .is_running = running != NULL,
         .machine = text_or_dash(json_str(running, "machine")),
         .cpu = text_or_dash(json_str(running, "cpu")),

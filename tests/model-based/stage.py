@@ -44,7 +44,7 @@ class Stage:
             keys += [f"failover.hosts={guest.hosts[0]}"] if len(guest.hosts) == 1 else []
             keys += ["start=auto"] if name == "app" else []
             self.run("create", name, "memory=32M", "display=none", "nic.0.network=br1",
-                     "shutdown.timeout=1s", *keys, "--disk", "1M")
+                     "boot.order=disk", "shutdown.timeout=1s", *keys, "--disk", "1M")
         self.run("set", "web", "apart=db")
         for name in self.world.guests:
             hosts = self.world.candidates(name, self.look())

@@ -43,11 +43,7 @@ def race(stage: Stage) -> None:
         if name in stage.look():
             stage.run("stop", name)
 
-    # Two hosts that both pass a start on may choose the same one, which then refuses the second.
-    hosts = [stage.host() for _ in names]
-    if stage.world.maintenance or stage.world.hosts("uplink"):
-        hosts[1] = hosts[0]
-    replies = stage.lab.at_once([(host, ("start", name)) for host, name in zip(hosts, names)])
+    replies = stage.lab.at_once([(stage.host(), ("start", name)) for name in names])
     for name, reply in zip(names, replies):
         note_outcome(stage, name, reply, True, must_work=True)
 

@@ -47,6 +47,17 @@ check a start db2
 wait $!
 check test "$(host_of db1)" != "$(host_of db2)"
 
+echo "# two hosts pass a start on to the same one, and the start that it refuses is placed again"
+check a host maintenance a on
+for _ in 1 2 3 4; do
+    stop db1 db2
+    a start db1 >/dev/null &
+    check b start db2
+    wait $!
+    is "$({ host_of db1 && host_of db2; } | sort | xargs)" "b s"
+done
+check a host maintenance a off
+
 echo "# a broken rule is an alarm, which a migration clears"
 stop db1 db2
 check a set db1 apart=
