@@ -8,13 +8,11 @@
 #include "daemon/dispatch/dispatch.h"
 #include "daemon/peers/gossip.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/members/members.h"
+#include "daemon/members/absence.h"
 #include "daemon/peers/reach.h"
 #include "daemon/zones/zones.h"
 
 #include <errno.h>
-
-#define PLANNED_ABSENCE_MS 900000 /* a server can take minutes to test its memory */
 
 static json_t *
 json_zones(const struct roster_zones *zones)
@@ -23,24 +21,6 @@ json_zones(const struct roster_zones *zones)
     for (unsigned i = 0; list && i < zones->count; i++)
         json_array_append_new(list, json_string(zones->names[i]));
     return list;
-}
-
-/* Whether a silent host was switched off on purpose, a short while ago: it was empty and closed, or
- * the volumes record that it took part in a shutdown before this botellad began. */
-static bool
-is_away_as_planned(struct agent *agent, const char *name, const struct ping_status *ping)
-{
-    if (clock_now_ms() - (ping->ever ? ping->heard_ms : agent->started_ms) > PLANNED_ABSENCE_MS)
-        return false;
-
-    if (!ping->ever) {
-        json_auto_t *shutdowns = members_shutdowns(agent, NULL);
-        return json_object_get(shutdowns, name);
-    }
-
-    const struct inventory_host *host = inventory_table_host(agent->known, name);
-    return host && (host->reported.maintenance || host->reported.shutting_down) &&
-           !json_object_size(host->reported.guests);
 }
 
 /* Adds what network, corosync and channel know of another host. */
@@ -55,7 +35,7 @@ add_reachability(struct agent *agent, const struct roster_host *host, json_t *js
                             json_string(!ping.silent ? "heard" : ping.ever ? "silent" : "never heard"));
         json_object_set_new(json, "heard_ms_ago",
                             ping.ever ? json_integer((json_int_t)(now_ms - ping.heard_ms)) : json_null());
-        if (ping.silent && !is_away_as_planned(agent, host->name, &ping))
+        if (ping.silent && !absence_is_planned(agent, host->name))
             alarm_raise(status, ALARM_HOST_SILENT, NULL, "which", host->name, "heard", ping.ever);
         for (unsigned link = 0; link < ROSTER_LINKS; link++)
             if (ping.link_down[link])

@@ -127,6 +127,7 @@ daemon_botellad_SOURCES = \
 	daemon/local/net_lease.c daemon/local/net_lease.h \
 	daemon/local/part_devices.c \
 	daemon/local/starts.c \
+	daemon/members/absence.c daemon/members/absence.h \
 	daemon/members/address.c \
 	daemon/members/members.h \
 	daemon/members/part_members.c \

@@ -13,6 +13,7 @@
 #include "daemon/inventory/catalog.h"
 #include "daemon/local/guests.h"
 #include "daemon/local/guests_qemu.h"
+#include "daemon/members/absence.h"
 #include "daemon/peers/reach.h"
 #include "daemon/plan/plan.h"
 #include "daemon/state/compare.h"
@@ -371,6 +372,7 @@ add_status(void *self, json_t *status)
     json_auto_t *residents = has_others ? plan_residents(guests->plan) : NULL;
     const struct compare_input input = {
         .table = table,
+        .awaits_hosts = absence_follows_shutdown(agent),
         .volumes = volumes,
         .mounts = mounts.items,
         .mount_count = mounts.count,

@@ -17,8 +17,11 @@ bool members_lacks(struct agent *agent, const char *section);
 /* Records on the volumes that this host is shutting down (daemon/state/record.h), or with NULL that
  * it is not.  'shutdown' is taken over. */
 void members_record_shutdown(struct agent *agent, json_t *shutdown);
-/* Returns the "shutdowns" that were read on the volumes of 'zone' (NULL: any), as a new object. */
+/* Returns the "shutdowns" that were read on the volumes of 'zone' (NULL: any), as a new object.
+ * One that has appeared while this host had the volume mounted has "is_new". */
 json_t *members_shutdowns(const struct agent *agent, const char *zone);
+/* Whether a volume has shown that this host took part in a shutdown, and is back. */
+bool members_has_returned(const struct agent *agent);
 
 /* These two call 'done' within a limited time, possibly at once.  That does not mean that all
  * volumes have answered.  'stopping' says that botellad is ending. */

@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "base/writer.h"
 #include "daemon/calls/calls.h"
+#include "daemon/members/absence.h"
 #include "daemon/notices/notices.h"
 #include "daemon/parts.h"
 #include "daemon/peers/gossip.h"
@@ -56,6 +57,7 @@ struct copy {
     bool proves;       /* the record was read and is this cluster's, so 'changes' is complete */
     json_t *changes;   /* the marks of the record; may be NULL */
     json_t *shutdowns; /* likewise */
+    json_t *earlier;   /* those that were there when this mount was first read; likewise */
     char zone[ROSTER_NAME_SIZE]; /* of the volume */
     uint64_t member_ns;  /* the mount during which the record has named this host as a member */
     uint64_t failing_ms; /* since when the rounds fail; 0 if they do not */
@@ -82,6 +84,7 @@ struct members {
     json_t *marks;
     json_t *signed_roster;
     json_t *shutdown;    /* may be NULL */
+    bool has_returned;   /* see members_has_returned() */
     uint64_t counted;    /* the changes of the settings and jobs, which 'marks' reflects */
     uint64_t changed_ms; /* when the marks or the roster last changed */
 };
@@ -144,6 +147,7 @@ free_copy(struct copy *copy)
 {
     json_decref(copy->changes);
     json_decref(copy->shutdowns);
+    json_decref(copy->earlier);
     free(copy);
 }
 
@@ -284,6 +288,12 @@ judge(struct copy *copy, const struct volume *volume, json_t *stored)
     json_decref(copy->shutdowns);
     copy->changes = verdict.changes;
     copy->shutdowns = verdict.shutdowns;
+    members->has_returned |= verdict.has_returned;
+    if (copy->read_ns != copy->mounted_ns) {
+        json_decref(copy->earlier);
+        copy->earlier = json_incref(copy->shutdowns);
+    }
+
     text_copy(copy->zone, volume->zone);
     copy->proves = verdict.is_ours;
     copy->read_ns = copy->mounted_ns;
@@ -528,6 +538,29 @@ members_awaits(const struct agent *agent, const struct volume *volume)
     return !is_read && clock_now_ms() < volume->known_ns / NS_PER_MS + AWAIT_MS;
 }
 
+static void
+add_shutdowns(const struct copy *copy, json_t *all)
+{
+    const char *host;
+    json_t *item;
+
+    json_object_foreach(copy->shutdowns, host, item) {
+        const json_t *earlier = json_object_get(copy->earlier, host);
+        json_t *added = json_copy(item);
+        bool is_new = !earlier || !json_says(earlier, "id", json_str(item, "id"));
+
+        json_object_set_new(added, "is_new", json_boolean(is_new));
+        json_object_set_new(all, host, added);
+    }
+}
+
+bool
+members_has_returned(const struct agent *agent)
+{
+    const struct members *members = agent_part_self(agent, &part_members);
+    return members && members->has_returned;
+}
+
 json_t *
 members_shutdowns(const struct agent *agent, const char *zone)
 {
@@ -536,7 +569,7 @@ members_shutdowns(const struct agent *agent, const char *zone)
 
     for (const struct copy *copy = members ? members->copies : NULL; copy; copy = copy->next)
         if (!zone || !copy->zone[0] || strcmp(copy->zone, zone) == 0)
-            json_object_update(all, copy->shutdowns);
+            add_shutdowns(copy, all);
     return all;
 }
 
@@ -796,8 +829,16 @@ open_part(struct agent *agent, void **ret_self)
     return 0;
 }
 
+static void
+add_report(void *self, json_t *report)
+{
+    const struct members *members = self;
+    absence_add_report(members->agent, report);
+}
+
 const struct agent_part part_members = {
     .name = "members",
+    .report = add_report,
     .open = open_part,
     .close = close_part,
     .status = add_status,

@@ -6,13 +6,17 @@
  * The guests are parked (hypervisor/run_record.h), so they return as they do after a power cut.
  * RUNDIR/shutdown.json, which a reboot removes, keeps this host from starting any until then:
  *
- *      { began_ms, stop_ms, power_off, orders: [start.order], guests: { NAME: it was forced },
- *        notice?: { began_ms, until_ms }, follows?: HOST }
+ *      { id, began_ms, stop_ms, end_ms, power_off, orders: [start.order],
+ *        guests: { NAME: it was forced }, finished?,
+ *        notice?: { id, began_ms, until_ms }, follows?: HOST, was_empty? }
  *
  * A host that was given the call publishes its "notice", with times on the wall clock, in its
  * report and on its volumes.  A host that has missed the call follows the first notice that it
  * sees, until that host withdraws it.  It publishes nothing, so that a zone cannot shut down
  * another one.
+ *
+ * The "id" is that of the first call, and the same on all hosts.  RUNDIR/shutdowns-ended.json has those
+ * that this host will not follow again: { ended: [ID], cancelled: [ID] }.
  */
 #include "daemon/parts.h"
 
@@ -23,6 +27,7 @@
 #include "base/text.h"
 #include "base/worker.h"
 #include "base/writer.h"
+#include "daemon/calls/call.h"
 #include "daemon/calls/calls.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/local/guests.h"
@@ -42,13 +47,15 @@
 #define TIMEOUT_MAX_MS 86400000
 #define FINISH_MS UINT64_C(30000) /* to stop the last guests; at most a third of the time */
 #define SKEW_MS 60000             /* between the wall clocks of two hosts */
+#define IDS_MAX 16
 #define LINGER_TICKS 4            /* for the caller to get its result */
 
 struct shutdown {
     struct guests *guests;
-    char path[HOST_PATH_SIZE + 16];
-    json_t *state;    /* NULL: there is no shutdown */
-    json_t *declined; /* the "began_ms" of the notices that a cancellation has applied to */
+    char path[HOST_PATH_SIZE + 16], ended_path[HOST_PATH_SIZE + 32];
+    json_t *state;     /* NULL: there is no shutdown */
+    json_t *ended;     /* the latest IDs of shutdowns that are over for this host */
+    json_t *cancelled; /* those of them that a manager has cancelled for all hosts */
     bool has_systemd;
     bool has_seen_record; /* a volume has shown the notice of the host that this one follows */
     unsigned idle_ticks;
@@ -61,10 +68,34 @@ save(struct shutdown *it)
     CLEANUP_FREE char *text = json_dumps(it->state, JSON_COMPACT);
     it->guests->shutting_down = it->state != NULL;
     members_record_shutdown(it->guests->agent, json_incref(json_object_get(it->state, "notice")));
-    if (it->state)
+    if (it->state) {
         writer_replace(it->path, text, 0600, WRITER_UNSYNCED);
-    else
-        writer_remove(it->path, WRITER_UNSYNCED);
+        return;
+    }
+
+    json_auto_t *over = json_pack("{s:O, s:O}", "ended", it->ended, "cancelled", it->cancelled);
+    CLEANUP_FREE char *over_text = json_dumps(over, JSON_COMPACT);
+    if (over_text)
+        writer_replace(it->ended_path, over_text, 0600, WRITER_UNSYNCED);
+    writer_remove(it->path, WRITER_UNSYNCED);
+}
+
+static void
+remember(json_t *ids, json_t *id)
+{
+    if (!json_is_string(id) || json_array_has(ids, id))
+        return;
+
+    json_array_append(ids, id);
+    if (json_array_size(ids) > IDS_MAX)
+        json_array_remove(ids, 0);
+}
+
+static void
+end(struct shutdown *it)
+{
+    remember(it->ended, json_object_get(it->state, "id"));
+    json_decrefp(&it->state);
 }
 
 /* Returns the start orders of the guests that still run in 'zone' (NULL: anywhere), once each. */
@@ -141,21 +172,23 @@ power_off(void *arg)
 
 /* A repeated call can only bring the deadline forward. */
 static void
-begin(struct shutdown *it, uint64_t timeout_ms, bool powers_off)
+begin(struct shutdown *it, const char *id, uint64_t timeout_ms, bool powers_off)
 {
-    json_int_t stop_ms =
-        (json_int_t)(clock_now_ms() + timeout_ms - MIN_OF(timeout_ms / 3, FINISH_MS));
+    json_int_t end_ms = (json_int_t)(clock_now_ms() + timeout_ms);
+    json_int_t stop_ms = end_ms - (json_int_t)MIN_OF(timeout_ms / 3, FINISH_MS);
 
     if (!it->state) {
         it->idle_ticks = 0;
         it->state =
-            notice_values("began_ms", clock_now_ms(), "stop_ms", stop_ms, "guests", json_object(),
-                          "orders",
+            notice_values("id", id, "began_ms", clock_now_ms(), "stop_ms", stop_ms, "end_ms",
+                          end_ms, "guests", json_object(), "orders",
                           running_orders(inventory_table(it->guests->agent->inventory), NULL));
     }
 
     json_object_set_new(it->state, "stop_ms",
                         json_integer(MIN_OF(stop_ms, json_number(it->state, "stop_ms"))));
+    json_object_set_new(it->state, "end_ms",
+                        json_integer(MIN_OF(end_ms, json_number(it->state, "end_ms"))));
     json_object_set_new(it->state, "power_off", json_boolean(powers_off));
 }
 
@@ -178,43 +211,51 @@ may_follow(struct agent *agent, const char *host)
            reach_share_a_zone(agent->host.self, roster_find(agent->host.roster, host));
 }
 
-/* Returns { HOST: notice } of the other hosts.  What a host reports overrides the volumes, where
- * its notice may be from before a power cut. */
-static json_t *
-gather_notices(struct agent *agent, const struct inventory_table *table)
+/* Wall clocks may be wrong, so they judge only what was recorded before this host looked. */
+static bool
+is_current(const json_t *recorded)
 {
-    json_t *notices = members_shutdowns(agent, zones_serving(agent, agent->host.name));
-    const char *name;
-    json_t *notice;
-    void *next;
+    if (json_flag(recorded, "ended"))
+        return false;
+    return json_flag(recorded, "is_new") ||
+           (wall_ms() > json_number(recorded, "began_ms") - SKEW_MS &&
+            wall_ms() < json_number(recorded, "until_ms") + SKEW_MS);
+}
 
-    json_object_foreach_safe(notices, next, name, notice) {
-        if (json_flag(notice, "ended")) {
-            json_object_del(notices, name);
-            continue;
-        }
+static const struct inventory_host *
+find_heard(const struct inventory_table *table, const char *name)
+{
+    const struct inventory_host *host = inventory_table_host(table, name);
+    return host && host->reachable && host->report ? host : NULL;
+}
 
-        bool is_current = wall_ms() > json_number(notice, "began_ms") - SKEW_MS &&
-                          wall_ms() < json_number(notice, "until_ms") + SKEW_MS;
-        json_object_set_new(notices, name,
-                            notice_values("began_ms", json_number(notice, "began_ms"), "until_ms",
-                                          json_number(notice, "until_ms"), "current", is_current));
-    }
+/* Returns the notice of the host 'name', borrowed, if this host should follow it.  What a host
+ * reports overrides the volumes, where its notice may be from before a power cut. */
+static json_t *
+notice_of(const struct shutdown *it, const json_t *records, const char *name)
+{
+    struct agent *agent = it->guests->agent;
+    const struct inventory_host *host = find_heard(agent->known, name);
+    json_t *recorded = json_object_get(records, name);
+    json_t *notice = host ? json_object_get(host->report, "shutdown") : recorded;
 
-    for (size_t i = 0; i < table->host_count; i++) {
-        const struct inventory_host *host = &table->hosts[i];
-        json_t *reported = json_object_get(host->report, "shutdown");
-        if (!host->reachable || !host->report)
-            continue;
+    if (!notice || json_array_has(it->ended, json_object_get(notice, "id")))
+        return NULL;
+    if (!host)
+        return is_current(recorded) ? recorded : NULL;
+    if (!may_follow(agent, name))
+        return NULL;
 
-        if (reported && may_follow(agent, host->name))
-            json_object_set(notices, host->name, reported);
-        else
-            json_object_del(notices, host->name);
-    }
+    /* Once its guests are down, a boot of any host that took part means that the power is back. */
+    bool is_over = json_flag(notice, "finished") &&
+                   (json_flag(notice, "overdue") || json_flag(recorded, "ended"));
+    return is_over ? NULL : notice;
+}
 
-    json_object_del(notices, agent->host.name);
-    return notices;
+static void
+count_running(void *count, struct guest *guest)
+{
+    *(unsigned *)count += !guest_is_down(guest);
 }
 
 /* Only a manager's own word switches this host off: any host of a volume can write its record. */
@@ -222,84 +263,117 @@ static void
 follow(struct shutdown *it, const char *host, const json_t *notice)
 {
     struct agent *agent = it->guests->agent;
-    json_int_t until_ms = json_number(notice, "until_ms");
-    json_int_t left_ms = until_ms - MAX_OF(wall_ms(), json_number(notice, "began_ms"));
+    json_int_t from_ms = json_number(notice, "began_ms");
+    if (!json_flag(notice, "is_new"))
+        from_ms = MAX_OF(wall_ms(), from_ms);
+
+    json_int_t left_ms = json_number(notice, "until_ms") - from_ms;
     left_ms = MAX_OF(left_ms, (json_int_t)TIMEOUT_MIN_MS);
     left_ms = MIN_OF(left_ms, (json_int_t)TIMEOUT_MAX_MS);
-    bool powers_off = json_flag(notice, "power_off") && zones_reaches_all(agent, host);
+    bool is_heard = find_heard(agent->known, host);
+    bool powers_off = is_heard && json_flag(notice, "power_off") && zones_reaches_all(agent, host);
+
+    unsigned running = 0;
+    guest_host_each(it->guests->host, count_running, &running);
 
     log_note("host %s is shutting down with the cluster, so this host does too", host);
-    begin(it, (uint64_t)left_ms, it->has_systemd && powers_off);
+    begin(it, json_str(notice, "id"), (uint64_t)left_ms, it->has_systemd && powers_off);
     it->has_seen_record = false;
     json_object_set_new(it->state, "follows", json_string(host));
+    json_object_set_new(it->state, "was_empty", json_boolean(running == 0));
     save(it);
 }
 
-/* Whether the host that this one follows has booted again or cancelled.  Silence is no proof. */
+/* Whether the host that this one follows has booted again or cancelled.  Silence is no proof, so a
+ * host whose guests were shut down keeps them down.  One that has booted meanwhile gives up a
+ * minute after the deadline, as if it had booted then. */
 static bool
-is_withdrawn(struct shutdown *it, const struct inventory_table *table, const json_t *notices)
+is_withdrawn(struct shutdown *it, const json_t *records)
 {
+    struct agent *agent = it->guests->agent;
     const char *name = json_str(it->state, "follows");
-    const struct inventory_host *host = inventory_table_host(table, name);
-    if (host && host->reachable && host->report)
-        return !json_object_get(notices, name);
+    const struct inventory_host *host = find_heard(agent->known, name);
+    bool was_empty = json_flag(it->state, "was_empty");
 
-    json_auto_t *recorded = members_shutdowns(it->guests->agent, NULL);
-    const json_t *notice = json_object_get(recorded, name);
-    if (notice)
+    if (host && was_empty)
+        return !notice_of(it, records, name);
+    if (host)
+        return !json_object_get(host->report, "shutdown");
+    if (was_empty && (json_int_t)clock_now_ms() > json_number(it->state, "end_ms") + SKEW_MS)
+        return true;
+
+    const json_t *recorded = json_object_get(records, name);
+    if (recorded)
         it->has_seen_record = true;
-    return notice ? json_flag(notice, "ended") : it->has_seen_record;
+    return recorded ? json_flag(recorded, "ended") : it->has_seen_record;
+}
+
+static bool
+is_cancelled_elsewhere(const struct shutdown *it, const struct inventory_table *table)
+{
+    for (size_t i = 0; i < table->host_count; i++) {
+        const struct inventory_host *host = &table->hosts[i];
+        const json_t *cancelled = json_object_get(host->report, "shutdowns_cancelled");
+        if (host->reachable && json_array_has(cancelled, json_object_get(it->state, "id")) &&
+            may_follow(it->guests->agent, host->name))
+            return true;
+    }
+    return false;
 }
 
 static void
 watch_others(struct shutdown *it, const struct inventory_table *table)
 {
-    json_auto_t *notices = gather_notices(it->guests->agent, table);
-    const char *host;
-    json_t *notice;
+    struct agent *agent = it->guests->agent;
+    const struct roster *roster = agent->host.roster;
+    json_auto_t *records = members_shutdowns(agent, zones_serving(agent, agent->host.name));
 
-    if (rpc_args_text(it->state, "follows")) {
-        if (is_withdrawn(it, table, notices)) {
-            log_note("host %s is no longer shutting down, so this host is not either",
-                     json_str(it->state, "follows"));
-            json_decrefp(&it->state);
-            save(it);
-        }
-        return;
+    bool follows = rpc_args_text(it->state, "follows");
+    if (it->state && (is_cancelled_elsewhere(it, table) || (follows && is_withdrawn(it, records)))) {
+        log_note("the cluster is no longer shutting down, so this host is not either");
+        end(it);
+        save(it);
     }
 
-    json_object_foreach(notices, host, notice) {
-        bool is_declined = json_array_has(it->declined, json_object_get(notice, "began_ms"));
-        if (!it->state && json_flag(notice, "current") && !is_declined)
-            follow(it, host, notice);
+    for (unsigned i = 0; !it->state && i < roster->host_count; i++) {
+        const char *name = roster->hosts[i].name;
+        const json_t *notice = notice_of(it, records, name);
+        if (notice && &roster->hosts[i] != agent->host.self)
+            follow(it, name, notice);
     }
 }
 
-/* The other hosts' notices outlast a cancellation for a moment, or if it cannot reach them. */
+/* A host that has missed the shutdown may get the cancellation, so that also covers what it sees.
+ * 'is_final': the other hosts are to obey it, even if they hear of it only later. */
 static void
-cancel(struct shutdown *it)
+cancel(struct shutdown *it, bool is_final)
 {
     struct agent *agent = it->guests->agent;
-    json_auto_t *notices = gather_notices(agent, agent->known);
-    const char *host;
-    json_t *notice;
+    const struct roster *roster = agent->host.roster;
+    json_auto_t *records = members_shutdowns(agent, NULL);
 
-    json_array_clear(it->declined);
-    json_object_foreach(notices, host, notice)
-        json_array_append(it->declined, json_object_get(notice, "began_ms"));
-    json_decrefp(&it->state);
+    for (unsigned i = 0; i < roster->host_count; i++)
+        remember(it->ended, json_object_get(notice_of(it, records, roster->hosts[i].name), "id"));
+    end(it);
+
+    for (size_t i = 0; is_final && i < json_array_size(it->ended); i++)
+        remember(it->cancelled, json_array_get(it->ended, i));
 }
 
 static void
 add_report(void *self, json_t *report)
 {
     const struct shutdown *it = self;
+    if (json_array_size(it->cancelled))
+        json_object_set_new(report, "shutdowns_cancelled", json_copy(it->cancelled));
+
     json_t *notice = json_copy(json_object_get(it->state, "notice"));
     if (!notice)
         return;
 
-    /* A host that boots after the last guest has stopped takes that for the return of the power. */
-    json_object_set_new(notice, "current", json_boolean(!json_flag(it->state, "finished")));
+    bool is_overdue = (json_int_t)clock_now_ms() > json_number(it->state, "end_ms");
+    json_object_set(notice, "finished", json_boolean(json_flag(it->state, "finished")));
+    json_object_set(notice, "overdue", json_boolean(is_overdue));
     json_object_set(notice, "power_off", json_object_get(it->state, "power_off"));
     json_object_set_new(report, "shutdown", notice);
 }
@@ -350,7 +424,8 @@ publish(struct shutdown *it, uint64_t timeout_ms)
     }
 
     json_object_set_new(it->state, "notice",
-                        notice_values("began_ms", began_ms, "until_ms", until_ms));
+                        notice_values("id", json_str(it->state, "id"), "began_ms", began_ms,
+                                      "until_ms", until_ms));
     json_object_del(it->state, "follows");
 }
 
@@ -395,16 +470,22 @@ on_call(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -EINVAL, "--timeout needs a time from 10s to 24h, such as 5min");
         return;
     }
-    if (rpc_request_peer(request)->kind == RPC_PEER_LOCAL &&
-        zones_check_manager(agent, why, sizeof why)) {
+
+    /* A host that only follows may stop doing so without a manager. */
+    bool is_allowed = rpc_request_peer(request)->kind != RPC_PEER_LOCAL ||
+                      zones_check_manager(agent, why, sizeof why) == 0;
+    bool cancels = json_flag(args, "cancel");
+    if (!is_allowed && !(cancels && rpc_args_text(it->state, "follows"))) {
         rpc_request_error(request, BOT_EZONE, "%s", why);
         return;
     }
 
-    if (json_flag(args, "cancel")) {
-        cancel(it);
+    if (cancels) {
+        cancel(it, is_allowed);
     } else {
-        begin(it, timeout_ms, it->has_systemd && !json_flag(args, "keep_hosts"));
+        const struct call *call = calls_find(agent->calls, rpc_request_peer(request));
+        begin(it, call ? call->id : "", timeout_ms,
+              it->has_systemd && !json_flag(args, "keep_hosts"));
         publish(it, timeout_ms);
     }
     save(it);
@@ -449,7 +530,8 @@ close_part(void *self)
     struct shutdown *it = self;
     worker_close(it->worker);
     json_decref(it->state);
-    json_decref(it->declined);
+    json_decref(it->ended);
+    json_decref(it->cancelled);
     free(it);
 }
 
@@ -477,7 +559,14 @@ open_part(struct agent *agent, void **ret_self)
     it->state =
         json_load_file(host_path(agent->host.run_dir, "shutdown.json", it->path, sizeof it->path),
                        0, NULL);
-    it->declined = json_array();
+
+    host_path(agent->host.run_dir, "shutdowns-ended.json", it->ended_path, sizeof it->ended_path);
+    json_auto_t *over = json_load_file(it->ended_path, 0, NULL);
+    it->ended = json_array();
+    it->cancelled = json_array();
+    json_array_extend(it->ended, json_object_get(over, "ended"));
+    json_array_extend(it->cancelled, json_object_get(over, "cancelled"));
+
     guests->shutting_down = it->state != NULL;
     members_record_shutdown(agent, json_incref(json_object_get(it->state, "notice")));
     *ret_self = it;

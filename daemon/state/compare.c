@@ -293,7 +293,7 @@ compare_cataloged(const struct round *round, const char *uuid, const char *label
         if (table->hosts[i].reachable && inventory_host_volume(&table->hosts[i], uuid))
             return; /* that host judges it */
 
-    if (round->self->reported.maintenance)
+    if (round->self->reported.maintenance || round->input->awaits_hosts)
         return;
     if (lasts(round, uuid) && !has_alarm(round->status, ALARM_VOLUME_MISSING, uuid))
         raise_missing(round, uuid, label, "nowhere", NULL);
@@ -476,6 +476,11 @@ compare_down(struct round *round, const struct inventory_entry *entry, const cha
     if (MUTATE(BLIND_TO_DOWN))
         return;
 
+    /* The drain of the last host parks its guests. */
+    bool is_parked = run_record_is_parked(entry->guest.record.by);
+    if (is_parked && round->self->reported.maintenance)
+        return;
+
     /* A known cause needs no grace. */
     const struct inventory_table *table = round->input->table;
     const char *why = cause_of(table, entry);
@@ -483,7 +488,6 @@ compare_down(struct round *round, const struct inventory_entry *entry, const cha
         return; /* That is intended, and limited.  The guest that it waits for has its own alarm. */
 
     /* After a shutdown, a guest is first left to the host that it ran on. */
-    bool is_parked = run_record_is_parked(entry->guest.record.by);
     uint64_t grace_ms = COMPARE_GRACE_MS + (is_parked ? RESCUE_HOME_MS : 0);
     bool is_due = note_difference(round, key) >= grace_ms;
     if (!why && !is_due)

@@ -43,6 +43,7 @@ struct compare_input {
     const struct roster *roster; /* NULL if this host is no member */
     uint64_t now_ms;             /* on the monotonic clock */
 
+    bool awaits_hosts;            /* some have yet to boot after a shutdown of the cluster */
     json_t *volumes;              /* those of catalog_seen() that this host may see */
     const struct volume *mounted; /* the first of this host's list */
     const struct wanted_mount *mounts;

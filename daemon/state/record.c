@@ -165,14 +165,13 @@ merge_shutdowns(const struct record *record, const struct record_input *input)
         if (!roster_find(input->roster, host) || !json_is_object(item))
             continue;
         json_t *copy = json_copy(item);
-        if (has_returned)
+        if (has_returned && json_says(item, "id", json_str(own, "id")))
             json_object_set_new(copy, "ended", json_true());
         json_object_set_new(shutdowns, host, copy);
     }
 
     /* A shutdown that another host has marked as ended stays so. */
-    bool is_recorded = own &&
-                       json_number(own, "began_ms") == json_number(input->shutdown, "began_ms");
+    bool is_recorded = json_says(own, "id", json_str(input->shutdown, "id"));
     if (!input->shutdown)
         json_object_del(shutdowns, input->name);
     else if (!is_recorded || !json_flag(own, "ended"))
@@ -216,6 +215,7 @@ record_step(const struct record_input *input)
         .is_ours = true,
         .changes = merge_changes(&record, input),
         .shutdowns = merge_shutdowns(&record, input),
+        .has_returned = !input->shutdown && json_object_get(record.shutdowns, input->name),
     };
     if (record.is_newer || !record_has_member(input->roster, input->self))
         return verdict;

@@ -4,14 +4,15 @@
  * date (docs/reference/stored-files.md).  No I/O and no clock.
  *
  *      { version: 1, cluster: UUID, roster?, signature?, changes: { MARK: NUMBER },
- *        shutdowns?: { HOST: { began_ms, until_ms, ended? } } }
+ *        shutdowns?: { HOST: { id, began_ms, until_ms, ended? } } }
  *
  * A mark names a part of the settings and a host that has changed it: "SECTION/HOST", or
  * "jobs/JOB/HOST".  Its number grows with each such change.  A set of marks is a dictionary
  * { MARK: NUMBER }, as in base/replica.h; a mark that it lacks has the number 0.
  *
  * "shutdowns" has the hosts that were given a cluster.shutdown, until each boots again or cancels
- * it.  The first to do so marks the others' as "ended".  The times are on the wall clock.
+ * it.  The first to do so marks those with the same "id" as "ended".  The times are on the wall
+ * clock.
  *
  * Any host of the volume can write the record.  So the roster counts only with the CA's signature,
  * a mark can only keep a host from deleting, and a shutdown only stops the guests of its zone.
@@ -44,6 +45,7 @@ struct record_verdict {
     bool is_ours;      /* the record is, or will be, this cluster's */
     json_t *changes;   /* the record's marks, merged with this host's; empty unless 'is_ours' */
     json_t *shutdowns; /* likewise; may be NULL */
+    bool has_returned; /* they had this host, which is no longer shutting down */
     json_t *next;      /* the record to write; NULL if it is up to date, or must be left alone */
 };
 

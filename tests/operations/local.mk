@@ -2,7 +2,8 @@
 operations_tests = tests/operations/test-removed.sh \
 	tests/operations/test-drain.sh tests/operations/test-lifecycle.sh \
 	tests/operations/test-drain-retry.sh tests/operations/test-standalone.sh \
-	tests/operations/test-join-many.sh tests/operations/test-shutdown-spreads.sh
+	tests/operations/test-join-many.sh tests/operations/test-shutdown-spreads.sh \
+	tests/operations/test-shutdown-ends.sh
 SYSTEM_TESTS += $(operations_tests)
 dist_check_SCRIPTS += $(operations_tests)
 
