@@ -185,6 +185,7 @@ const struct api_verb api_cluster_verbs[] = {
             HOST_ARG,
             { "mode", API_TEXT, API_ARG | API_REQUIRED | API_CLIENT, "on|off", "the new mode" },
             { "on", API_BOOL, .help = "true: on; false or absent: off" },
+            { "rolling", API_BOOL, .help = "a rolling task asks, so an administrator's stays on" },
         },
         .result = OBJECT(
             KEY("host", "name of the host", STRING),

@@ -98,6 +98,7 @@ on_maintenance(struct rpc_request *request, json_t *args, void *data)
     struct guests *guests = data;
     bool on = json_is_true(json_object_get(args, "on")), was = maintenance_is_on(&guests->maintenance);
     const struct roster_host *host = roster_find(guests->agent->host.roster, json_str(args, "host"));
+    on = on || (json_flag(args, "rolling") && host == guests->agent->host.self && guests->maintenance.is_for_admin);
     if (host && host != guests->agent->host.self)
         order_maintenance(guests->agent, request, host, on);
     else if (note_maintenance(guests, request, maintenance_set(&guests->maintenance, on), on, was))

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define TEXT      "This host gets no guests until: botella host maintenance HOST off\n"
+#define TEXT      "An administrator has closed this host, until: botella host maintenance HOST off\n"
 #define TASK_TEXT "This host gets no guests while a rolling maintenance works on it.\n"
 
 void
@@ -23,7 +23,9 @@ maintenance_open(struct maintenance *maintenance, const char *state_dir)
 
     CLEANUP_FREE char *text = NULL;
     size_t size;
-    maintenance->is_for_task = !file_read(maintenance->path, sizeof TASK_TEXT, &text, &size) && !strcmp(text, TASK_TEXT);
+    bool is_read = !file_read(maintenance->path, sizeof TEXT + sizeof TASK_TEXT, &text, &size);
+    maintenance->is_for_task = is_read && !strcmp(text, TASK_TEXT);
+    maintenance->is_for_admin = is_read && !strcmp(text, TEXT);
 }
 
 bool
@@ -51,6 +53,7 @@ store(struct maintenance *maintenance, bool on, bool is_for_task)
         return error;
     maintenance->since_ns = on ? clock_wall_ns() : 0;
     maintenance->is_for_task = is_for_task;
+    maintenance->is_for_admin = on && !is_for_task;
     return 0;
 }
 

@@ -12,6 +12,7 @@
 struct maintenance {
     char path[HOST_PATH_SIZE + 16];
     int64_t since_ns;               /* by the wall clock; 0: it is not */
+    bool is_for_admin;              /* an administrator has asked for it; not known if a release before 0.6.0 has begun it */
     bool is_for_task;               /* a rolling task has begun it, and no administrator has asked for it since */
 };
 

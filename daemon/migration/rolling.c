@@ -15,6 +15,7 @@
 #include "base/table.h"
 #include "base/writer.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/local/guests.h"
 #include "daemon/migration/rolling_check.h"
 #include "daemon/migration/rolling_host.h"
 #include "daemon/migration/rolling_order.h"
@@ -272,7 +273,10 @@ look(struct rolling *rolling)
         .has_volumes = true,
         .outcome = rolling->outcome,
         .lacks_host = lacks_host(record, table),
+        .is_held = rolling->part->agent->guests && rolling->part->agent->guests->shutting_down,
     };
+    if (view.is_held)
+        rolling->since_ms = clock_now_ms();
     if (!view.reachable)
         return view;
 
@@ -307,6 +311,8 @@ activity(const struct rolling *rolling, const struct rolling_view *view)
     };
     enum rolling_phase phase = rolling->record.phase;
 
+    if (view->is_held)
+        return "waiting while the cluster is shut down";
     if (!view->reachable)
         return "waiting for it to respond";
     if (phase == ROLLING_EVACUATE && view->lacks_host && !view->in_maintenance)
@@ -436,7 +442,7 @@ carry_out(struct rolling *rolling, enum rolling_action action)
         call(rolling, "host.hook_status", rolling_host_hook_args(record));
         break;
     case ROLLING_DO_REOPEN:
-        call(rolling, "host.maintenance", json_pack("{s:b}", "on", false));
+        call(rolling, "host.maintenance", json_pack("{s:b, s:b}", "on", false, "rolling", true));
         break;
     case ROLLING_DO_NEXT_HOST:
         begin_next_host(rolling);

@@ -68,6 +68,8 @@ rolling_step(enum rolling_phase *phase, const struct rolling_view *view)
 
     if (view->outcome == ROLLING_FAILED)
         return ROLLING_DO_STOP;
+    if (view->is_held)
+        return ROLLING_DO_WAIT;
     if (view->is_overdue && !succeeded)
         return ROLLING_DO_GIVE_UP;
     if (!view->reachable)

@@ -46,6 +46,7 @@ struct rolling_view {
     bool is_healthy;  /* it has no new critical alarm, and has had time to report one */
     bool is_overdue;  /* the host has had its time for this phase */
     bool lacks_host;  /* another host of the task does not respond */
+    bool is_held;     /* the cluster is shutting down, which a reboot would undo */
 };
 
 enum rolling_action {

@@ -35,6 +35,22 @@ check a host maintenance b on
 holds_for 8 in_maintenance b
 check a host maintenance b off
 
+echo "# also if it begins during the task, which waits during a shutdown of the cluster"
+rm go
+hook b "until [ -e $dir/go ]; do sleep 0.2; done"
+hook c true
+task=$(get .task a host rolling b c --hook --no-wait)
+wait_until shows "waiting for its maintenance hook"
+check a evacuate c
+check a cluster shutdown --timeout 10s --keep-hosts
+touch go
+wait_until shows "waiting while the cluster is shut down"
+check a cluster shutdown --cancel
+check a task wait "$task"
+check in_maintenance c
+check a host maintenance c off
+wait_until runs_on a web
+
 echo "# a failed hook keeps its host closed"
 hook b "exit 1"
 expect 1 "exit status 1" a host rolling b --hook
