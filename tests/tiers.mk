@@ -40,10 +40,10 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 	$(call scripts,jobs,backup-outage backup-over-network backup-rclone backup-s3 bacula \
 		backup-seaweedfs job-trust target-ftp target-ftps target-nfs target-replies \
 		target-s3 target-seaweedfs target-servers target-sftp target-smb) \
-	$(call scripts,members,lockouts reconnect) \
+	$(call scripts,members,lockouts reconnect rehearsed) \
 	$(call scripts,migration,cluster-upgrade rolling-lapse) \
-	$(call scripts,operations,drain-retry shutdown-spreads) \
-	$(call scripts,plan,many-defined start) \
+	$(call scripts,operations,drain-retry shutdown-ends shutdown-spreads) \
+	$(call scripts,plan,elsewhere many-defined start) \
 	$(call scripts,pve,recovery tpm) \
 	$(call scripts,qualify,qualify) \
 	$(call scripts,sites,clock-jumps demo-sites full-and-old full-verbs site-faults \

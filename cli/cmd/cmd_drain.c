@@ -8,6 +8,9 @@
  *
  * An older version's record has no "uuid", and is matched by name.
  *
+ * At a system shutdown, a guest that no other host is left to take is also parked
+ * (hypervisor/run_record.h), because this host may not be the one that boots next.
+ *
  * With --timeout, its phases are planned backwards from the deadline:
  *
  *      migrate | shut down: the longest timeout for each order, at most half | stop, unmount
@@ -276,6 +279,29 @@ evacuate(const struct drain *drain)
     return begun;
 }
 
+/* Whether no host but this one has the volume mounted and takes guests. */
+static bool
+is_last_on(const struct drain *drain, const char *uuid)
+{
+    const json_t *volume = json_find(json_object_get(drain->status, "cluster_volumes"), "uuid", uuid);
+    const json_t *hosts = json_object_get(drain->status, "hosts");
+    const json_t *host;
+    size_t i;
+
+    json_array_foreach(hosts, i, host)
+        if (!json_flag(host, "self") && !json_flag(host, "maintenance") &&
+            json_array_has_text(json_object_get(volume, "hosts"), json_str(host, "name")))
+            return false;
+    return volume && json_array_size(hosts) > 1;
+}
+
+static bool
+is_to_be_parked(const struct drain *drain, const json_t *guest)
+{
+    return command_has(drain->command, "unmount") && json_says(guest, "wanted", "running") &&
+           (!drain->host.self || is_last_on(drain, json_str(guest, "volume_uuid")));
+}
+
 /* Takes a guest that runs here one step towards being off.  'asked' has those that were told to
  * shut down. */
 static void
@@ -295,7 +321,10 @@ bring_down(struct drain *drain, const json_t *guest, json_t *asked)
     }
     if (is_in_state(guest, "stopping") || is_in_state(guest, "releasing"))
         return;
+
     json_auto_t *args = reference_to(guest);
+    if (is_to_be_parked(drain, guest))
+        json_object_set_new(args, "parked_on", json_string(drain->host.name));
     if (json_object_get(guest, "start_order")) /* else botellad is of an older release */
         json_object_set_new(args, "drain", json_true());
     if (clock_now_ms() >= drain->stop_ms) {
@@ -372,6 +401,21 @@ unmount(const char *path, uint64_t end_ms)
     }
 }
 
+/* botellad notices an unmount a moment later, and would refuse `leave` until then. */
+static void
+await_unmounted(const struct drain *drain)
+{
+    uint64_t until_ms = clock_now_ms() + time_until(drain->end_ms, CANCEL_MS);
+
+    while (clock_now_ms() < until_ms) {
+        json_auto_t *status = NULL;
+        (void)try_call(drain, "status", json_object(), time_until(until_ms, CALL_MS), &status);
+        if (!json_array_size(json_object_get(status, "volumes")))
+            return;
+        clock_sleep_ms(POLL_MS);
+    }
+}
+
 static int
 unmount_all(const struct drain *drain)
 {
@@ -389,6 +433,8 @@ unmount_all(const struct drain *drain)
     if (!code && drain->command->incomplete)
         return command_fail(drain->command, -ETIMEDOUT,
                             "a volume does not respond and is still mounted");
+    if (!code)
+        await_unmounted(drain);
     return code;
 }
 
@@ -469,11 +515,14 @@ empty_host(struct drain *drain, json_t *here, json_t *result)
     if (drain->save_code && drain->end_ms == NEVER) /* no shutdown is under way */
         return drain->save_code;
     drain->shut_down_ms = drain->stop_ms - time_until(drain->stop_ms, 2 * needed_ms) / 2;
-    /* Whatever goes wrong here, the guests that stay are shut down. */
-    bool in_maintenance = evacuate(drain);
+    /* Whatever goes wrong here, the guests that stay are shut down.  A removed host gets none. */
+    bool in_maintenance = !drain->host.self || evacuate(drain);
     if (drain->end_ms == NEVER)
         drain->end_ms = clock_now_ms() + needed_ms + SHUTDOWN_MS;
+    (void)try_call(drain, "status", json_object(), time_until(drain->stop_ms, CANCEL_MS),
+                   &drain->status);
     int code = shut_down(drain, here, result);
+    json_decrefp(&drain->status);
     if (!code && command_has(drain->command, "unmount"))
         code = unmount_all(drain);
     if (!code && !in_maintenance)
@@ -570,6 +619,9 @@ start_noted(const struct drain *drain, const json_t *guests, json_t *noted, json
     for (size_t i = 0; i < json_array_size(started); i++)
         if (has_same_uuid(json_array_get(started, i), guest))
             return 0; /* a repeated drain has noted it twice */
+    if (is_in_state(guest, "stopped") && json_says(guest, "wanted", "running"))
+        return 0; /* it is parked, so botellad starts it */
+
     int code = is_off(guest) ? call(drain, "guest.start", reference_to(guest)) : 0;
     if (is_off(guest) && !code)
         json_array_append_new(started, reference_to(guest));

@@ -37,3 +37,17 @@ expect 0 "" a host maintenance alpha on
 expect 0 "" a host drain
 expect 0 "" a host undrain
 reports true .maintenance a host show
+
+echo "# the hosts are shut down in turn, and only the first one boots again"
+check a host maintenance alpha off
+check a set free shutdown.timeout=1s
+check b stop free
+check a start free --on alpha
+expect 0 "1 guests were migrated" a host drain --unmount
+shut_down a
+expect 0 "0 guests were migrated, 1 shut down" b host drain --unmount
+shut_down b
+power_on a here
+check a host undrain
+wait_until state_is a free running
+assert 'map(select(.state == "running").name) == ["free"]' a list
