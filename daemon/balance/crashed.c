@@ -35,7 +35,9 @@ on_placed(void *arg, const char *host)
     struct agent *agent = revival->agent;
 
     if (host && strcmp(host, agent->host.name) != 0) {
-        const struct rpc_peer peer = { .kind = RPC_PEER_LOCAL, .uid = geteuid(), .user = "botellad" };
+        const struct rpc_peer peer = { .kind = RPC_PEER_LOCAL,
+                                       .uid = geteuid(),
+                                       .user = "botellad" };
         json_t *args = json_pack("{s:s, s:s, s:s}", "guest", revival->guest, "volume",
                                  revival->volume, "on", host);
 

@@ -15,8 +15,8 @@
  * sees, until that host withdraws it.  It publishes nothing, so that a zone cannot shut down
  * another one.
  *
- * The "id" is that of the first call, and the same on all hosts.  RUNDIR/shutdowns-ended.json has those
- * that this host will not follow again: { ended: [ID], cancelled: [ID] }.
+ * The "id" is that of the first call, and the same on all hosts.  RUNDIR/shutdowns-ended.json has
+ * those that this host will not follow again: { ended: [ID], cancelled: [ID] }.
  */
 #include "daemon/parts.h"
 
@@ -48,7 +48,7 @@
 #define FINISH_MS UINT64_C(30000) /* to stop the last guests; at most a third of the time */
 #define SKEW_MS 60000             /* between the wall clocks of two hosts */
 #define IDS_MAX 16
-#define LINGER_TICKS 4            /* for the caller to get its result */
+#define LINGER_TICKS 4 /* for the caller to get its result */
 
 struct shutdown {
     struct guests *guests;
@@ -174,7 +174,7 @@ power_off(void *arg)
 static void
 begin(struct shutdown *it, const char *id, uint64_t timeout_ms, bool powers_off)
 {
-    json_int_t end_ms = (json_int_t)(clock_now_ms() + timeout_ms);
+    json_int_t end_ms = (json_int_t)clock_now_ms() + (json_int_t)timeout_ms;
     json_int_t stop_ms = end_ms - (json_int_t)MIN_OF(timeout_ms / 3, FINISH_MS);
 
     if (!it->state) {
@@ -329,7 +329,8 @@ watch_others(struct shutdown *it, const struct inventory_table *table)
     json_auto_t *records = members_shutdowns(agent, zones_serving(agent, agent->host.name));
 
     bool follows = rpc_args_text(it->state, "follows");
-    if (it->state && (is_cancelled_elsewhere(it, table) || (follows && is_withdrawn(it, records)))) {
+    if (it->state &&
+        (is_cancelled_elsewhere(it, table) || (follows && is_withdrawn(it, records)))) {
         log_note("the cluster is no longer shutting down, so this host is not either");
         end(it);
         save(it);
