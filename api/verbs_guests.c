@@ -129,7 +129,8 @@ const struct api_verb api_guest_verbs[] = {
         .call = "guest.set",
         .summary = "change a guest's guest.conf",
         .help = "An empty VALUE removes the key.  Either all keys are changed or none.  For a\n"
-                "running guest, changes to its hardware take effect at its next start.",
+                "running guest, changes to its hardware take effect at its next start, and\n"
+                "limits, time-outs and policies within seconds.",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
         .checks = { { API_CHECK_KEY, "key" }, { API_CHECK_SETTINGS, "conf" } },
@@ -193,7 +194,7 @@ const struct api_verb api_guest_verbs[] = {
         .params = {
             GUESTS_OR_TAG,
             OPTION("on", "HOST", "start it on this host instead"),
-            { "placed", API_BOOL, .help = "the cluster has chosen the host, and may split a group" },
+            { "placed", API_BOOL, .help = "the cluster chose the host, and may split a group" },
             SWITCH("discard_memory", "if it is suspended, boot it from its disks"),
             VOLUME_OPTION,
             NO_WAIT_SWITCH,

@@ -8,7 +8,8 @@
 
 /* clang-format off */
 #define PARALLEL_OPTION \
-    { "parallel", API_INT, API_OPTION, "N", "migrate N guests at once (default: 2)", \
+    { "parallel", API_INT, API_OPTION, "N", \
+      "migrate N guests at once (default: 2; an evacuation takes more on a fast link)", \
       .min = 1, .max = API_MIGRATE_PARALLEL_MAX }
 /* An older host would ignore them. */
 #define TIME_LIMIT(key, value, help) \

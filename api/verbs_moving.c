@@ -56,6 +56,8 @@ const struct api_verb api_moving_verbs[] = {
             HOST_ARG,
             SWITCH("dry_run", "only show which guest would go where"),
             { "rolling", API_BOOL, .help = "the maintenance ends with the rolling task that asks" },
+            { "within_ms", API_INT, .help = "begin no migration that cannot end within this time",
+              .max = INT64_MAX / 2 },
             PARALLEL_OPTION,
             TIME_LIMIT_OPTIONS,
             NO_WAIT_SWITCH,

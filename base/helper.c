@@ -24,6 +24,7 @@ static const struct {
     [HELPER_NETWORK] = { "botella-network", "../daemon/interfaces" },
     [HELPER_NOTIFY] = { "botella-notify", "../daemon/alarms" },
     [HELPER_QUALIFY] = { "botella-qualify", "../qualify" },
+    [HELPER_RELAY] = { "botella-relay", "../migrate" },
     [HELPER_REPORT] = { "report.sh", "../cli" },
     [HELPER_UPGRADE] = { "upgrade.sh", "../daemon/migration" },
     [HELPER_WATCHDOG] = { "botella-watchdog", ".." },

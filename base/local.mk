@@ -11,7 +11,7 @@ base_libbase_a_SOURCES = \
 	base/err.c base/err.h \
 	base/file.c base/file.h \
 	base/file_use.c base/file_use.h \
-	base/helper.c base/helper.h \
+	base/helper.c base/helper.h base/stall.h \
 	base/log.c base/log.h base/log_queue.h \
 	base/json_member.c base/json_member.h \
 	base/loop.c base/loop.h \

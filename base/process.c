@@ -16,6 +16,7 @@
 #include "base/thread.h"
 
 #include <assert.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -73,6 +74,37 @@ read_cpus(const char *text, cpu_set_t *set)
         text = *end ? end + 1 : end;
     }
     return true;
+}
+
+bool
+process_has_cpus(const char *cpus)
+{
+    cpu_set_t set;
+    if (!*cpus || !read_cpus(cpus, &set))
+        return !*cpus;
+    for (long cpu = 0, count = sysconf(_SC_NPROCESSORS_CONF); cpu < count && cpu < CPU_SETSIZE; cpu++)
+        if (CPU_ISSET((size_t)cpu, &set))
+            return true;
+    return false;
+}
+
+int
+process_pin(pid_t pid, const char *cpus)
+{
+    char path[32];
+    cpu_set_t set;
+    if (*cpus ? !read_cpus(cpus, &set) : sched_getaffinity(0, sizeof set, &set) != 0)
+        return -EINVAL;
+    snprintf(path, sizeof path, "/proc/%d/task", (int)pid);
+    DIR *threads = opendir(path);
+    if (!threads)
+        return -errno;
+    int error = 0;
+    for (const struct dirent *entry; !error && (entry = readdir(threads));)
+        if (entry->d_name[0] != '.' && sched_setaffinity((pid_t)strtol(entry->d_name, NULL, 10), sizeof set, &set) && errno != ESRCH)
+            error = -errno;
+    closedir(threads);
+    return error;
 }
 
 void

@@ -57,6 +57,11 @@ void process_skip_exec_wait(void);
  * (negative errno) with which it could not be started: also those that happen in the child. */
 int process_start(const struct process_options *options, struct process *ret_process) BOT_CHECK_RESULT;
 
+/* Whether this machine has any of 'cpus', which is as in process_options. */
+bool process_has_cpus(const char *cpus);
+/* Confines all threads of 'pid' to them.  Returns 0 or a negative errno. */
+int process_pin(pid_t pid, const char *cpus) BOT_CHECK_RESULT;
+
 /* Finds the process 'pid' that started at 'start_ticks'.  Returns 0, -ESRCH if it is not there any more (or a
  * zombie). */
 int process_find(pid_t pid, uint64_t start_ticks, struct process *ret_process) BOT_CHECK_RESULT;

@@ -123,6 +123,7 @@ daemon_botellad_SOURCES = \
 	daemon/local/guests_identity.c daemon/local/guests_identity.h \
 	daemon/local/guests_qemu.c daemon/local/guests_qemu.h \
 	daemon/local/guests_report.c \
+	daemon/local/guests_clock.c \
 	daemon/local/guests_watch.c daemon/local/guests_watch.h \
 	daemon/local/net_lease.c daemon/local/net_lease.h \
 	daemon/local/part_devices.c \

@@ -354,6 +354,8 @@ wish(struct guest *guest, enum guest_event event, bool rescue, const char *by, g
         guest->crashed_ms = 0;
     if (run_record_is_parked(by_before) != run_record_is_parked(guest->by))
         guest->told = false;
+    if (!start && event != GUEST_EV_STOP && guest->machine.state == GUEST_RUNNING)
+        guest_wake(guest, event == GUEST_EV_SHUTDOWN || event == GUEST_EV_SHUTDOWN_FORCE || event == GUEST_EV_REBOOT);
     error = ask(guest, event, goal_of(event), done, arg);
     if (error) {
         guest->rescuing = before;
@@ -430,8 +432,19 @@ guest_stays(const struct guest *guest)
         return "its devices or disks are being changed; see botella tasks";
     if (guest->resolved && guest->resolved->conf.passthrough[0])
         return "it uses a PCI device of its host (passthrough)";
-    return guest->machine.asleep ? "it was paused when it was migrated here, or saved, and QEMU can migrate it only after it has run: resume it"
-                                 : NULL;
+    return NULL;
+}
+
+bool
+guest_has_released_device(const struct guest *guest)
+{
+    return guest->devices_changed || guest->is_checked;
+}
+
+bool
+guest_sleeps(const struct guest *guest)
+{
+    return guest->sleeps;
 }
 
 int

@@ -84,6 +84,8 @@ struct guest_host_ops {
     bool (*is_cold)(void *context, const char *volume, const char *name);
     /* Something came from QEMU; after this file has seen it. */
     void (*vm_event)(void *context, struct guest *guest, const struct vm_event *event);
+    /* Somebody wants to stop a guest that is MIGRATING: asks that migration to end. */
+    void (*cancel_migration)(void *context, const char *name);
     /* Somebody wants something of a guest that does not run here: answers 'request'.  'args' are the request's, borrowed. */
     void (*elsewhere)(void *context, struct rpc_request *request, json_t *args);
 };
@@ -209,12 +211,10 @@ bool guest_is_held_paused(const struct guest *guest);
 int guest_migration(struct guest *guest, enum guest_event event, guest_done *done, void *arg) BOT_CHECK_RESULT;
 /* Why it cannot be moved to another host until somebody changes that, as a sentence; NULL: it can. */
 const char *guest_stays(const struct guest *guest);
-
-/* For guest_transfer.c: writes 'text' into the file GUEST_SECRET_FILE that only the guest's QEMU can read, and its directory into
- * 'ret_directory'.  Returns 0 or a negative errno. */
-#define GUEST_SECRET_FILE "keys.psk"
-int guest_keep_secret(struct guest *guest, const char *text, char *ret_directory, size_t size) BOT_CHECK_RESULT;
-void guest_forget_secret(struct guest *guest);
+/* Whether guest_resolved() may still have a device that QEMU has lost.  That passes within a second. */
+bool guest_has_released_device(const struct guest *guest);
+/* Whether it has suspended itself to RAM.  Its machine is RUNNING meanwhile. */
+bool guest_sleeps(const struct guest *guest);
 
 /* The volume 'label' is gone.  If the guest has a disk there, its QEMU is ended as in a crash: its
  * open files would never work again. */

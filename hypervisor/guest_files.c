@@ -12,6 +12,7 @@
 #include "hypervisor/files/guest_folder.h"
 #include "hypervisor/files/guest_restore.h"
 #include "hypervisor/guest_priv.h"
+#include "hypervisor/monitor/guest_live.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -250,6 +251,11 @@ looking_end(struct looking *looking)
         if (look)
             look->error = -ETIMEDOUT;
         log_warn("volume %s does not respond: its guests cannot be listed", looking->waits_for[i]);
+    }
+    for (const struct guest_look *look = looking->seen; look; look = look->next) {
+        struct guest *guest = look->error || look->conf_error ? NULL : guest_find(host, look->name);
+        if (guest && !strcmp(guest->volume, look->volume))
+            guest_live_follow(guest, &look->conf);
     }
     const struct guest_look *before = host->looks;
     bool looked = host->looked;

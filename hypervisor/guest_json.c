@@ -130,9 +130,10 @@ effective_conf(const struct guest *guest, const struct guest_conf *conf)
 
 /* QEMU reports that the CPUs have stopped only when its disk requests have ended, which a suspended volume puts off. */
 static enum guest_state
-shown_state(const struct guest_machine *machine)
+shown_state(const struct guest *guest)
 {
-    return machine->state == GUEST_RUNNING && machine->suspended ? GUEST_PAUSED : machine->state;
+    const struct guest_machine *machine = &guest->machine;
+    return machine->state == GUEST_RUNNING && (machine->suspended || guest->sleeps) ? GUEST_PAUSED : machine->state;
 }
 
 json_t *
@@ -143,13 +144,15 @@ guest_to_json(const struct guest *guest, bool full)
     char serial[GUEST_PATH_SIZE], vnc[GUEST_PATH_SIZE], log[GUEST_PATH_SIZE * 2];
     json_t *json = json_pack("{s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:s, s:o}", "name", guest->name, "volume",
                              guest->volume,
-                             "uuid", conf->uuid, "state", guest_state_name(shown_state(machine)), "held", machine->held,
+                             "uuid", conf->uuid, "state", guest_state_name(shown_state(guest)), "held", machine->held,
                              "memory_bytes", (json_int_t)conf->memory_bytes, "cpus", (json_int_t)conf->cpu_count,
                                  "wanted",
                              machine->wanted == GUEST_WANT_RUNNING ? "running" : "stopped", "paused_by",
                              paused_by(machine->paused_by));
     if (!json)
         return NULL;
+    if (guest->sleeps)
+        (void)json_array_append_new(json_object_get(json, "paused_by"), json_string("sleep"));
     if (guest->why[0])
         (void)json_object_set_new(json, "why", rpc_json_text(guest->why));
     if (machine->qemu)

@@ -9,6 +9,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_profile.h"
@@ -19,7 +20,6 @@
 #include "hypervisor/host/landlock.h"
 #include "hypervisor/launch/guest_prestart.h"
 #include "hypervisor/monitor/guest_logs.h"
-#include "hypervisor/qemu/dh_params.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -66,10 +66,12 @@ ask_zone(const struct guest *guest, struct qemu_zone *zone, struct qemu_resolver
     resolver->bridges = !zone->old_hosts;
     resolver->zone_cpu_flags = zone->cpu_flags;
     resolver->nodes = zone->nodes;
+    resolver->cpu_vendor = rpc_args_text(zone->own_offer, "vendor");
+    resolver->cpu_features = rpc_args_text(zone->own_offer, "features");
     /* The run record remembers the version of a guest that is not pinned. */
     const char *newest = guest->conf.machine == GUEST_MACHINE_Q35 ? resolver->machine_q35 : resolver->machine_pc;
     bool keeps = qemu_zone_has_version(zone, guest->conf.machine, guest->last_version);
-    if (zone->has_levels)
+    if (zone->level)
         resolver->version = keeps ? guest->last_version : qemu_machine_version(newest);
     else if (keeps)     /* older hosts cannot read the key */
         qemu_machine_name(guest->conf.machine, guest->last_version,
@@ -97,6 +99,8 @@ guest_resolve(struct guest *guest)
         return -ENOMEM;
     guest->resolved = config;
     error = qemu_resolve(&guest->conf, &resolver, config, why, sizeof why);
+    for (unsigned n = 0; !error && n < GUEST_NICS_MAX; n++)
+        config->nic_mtus[n] = guest_nic_mtu(guest, &config->conf.nics[n]);
     /* QEMU 7.2 aborts if blockdev-reopen replaces the file of a node in an I/O thread, as the end of a live restore does. */
     if (!error && guest->restoring && guest_iothreads(&config->conf))
         config->conf.iothreads = GUEST_IOTHREADS_NONE;
@@ -116,9 +120,8 @@ launch_resolve(struct guest *guest)
     return error ? error : guest_keep_config(guest);
 }
 
-/* The copy on this host, from which a restarted botellad knows what runs. */
-static int
-keep_copy(struct guest *guest)
+int
+guest_keep_copy(struct guest *guest)
 {
     char path[GUEST_PATH_SIZE];
     CLEANUP_FREE char *text = qemu_config_format(guest->resolved);
@@ -148,7 +151,7 @@ launch_make_folder(struct guest *guest)
     if (mkdir(path, 0700) && errno != EEXIST)
         return -errno;
     int error = own(guest, path);
-    return error ? error : keep_copy(guest);
+    return error ? error : guest_keep_copy(guest);
 }
 
 /* A process in the group is a guest of its name that runs, whatever we know about it. */
@@ -211,32 +214,6 @@ launch_make_group(struct guest *guest)
         guest_say(guest, error, "%s", *why ? why : bot_strerror(error));
     guest->grouped = !error;
     return error;
-}
-
-int
-guest_keep_secret(struct guest *guest, const char *text, char *ret_directory, size_t size)
-{
-    char path[GUEST_PATH_SIZE];
-    uid_t uid = guest->uid ? guest->uid : (uid_t)-1;
-    gid_t gid = guest->uid ? guest->host->user.gid : (gid_t)-1;
-    guest_run_path(guest, "io/" GUEST_SECRET_FILE, path, sizeof path);
-    /* The folder is QEMU's, which runs and may have been taken over by its guest: nothing is given away by name. */
-    int error = file_replace_for(path, text, strlen(text), 0600, uid, gid);
-    CLEANUP_FREE char *params = qemu_dh_params();
-    guest_run_path(guest, "io/" QEMU_DH_PARAMS_FILE, path, sizeof path);
-    if (!error)
-        error = params ? file_replace_for(path, params, strlen(params), 0600, uid, gid) : -ENOMEM;
-    guest_run_path(guest, "io", ret_directory, size);
-    return error;
-}
-
-void
-guest_forget_secret(struct guest *guest)
-{
-    char path[GUEST_PATH_SIZE];
-    if (unlink(guest_run_path(guest, "io/" GUEST_SECRET_FILE, path, sizeof path)) && errno != ENOENT)
-        log_warn("%s cannot be removed: %m", path);
-    (void)unlink(guest_run_path(guest, "io/" QEMU_DH_PARAMS_FILE, path, sizeof path));
 }
 
 /* --- one start ---------------------------------------------------------------------------------------------------- */
@@ -437,6 +414,19 @@ say_rights(struct guest *guest, bool kvm)
                  : "make the file and its parent directories world-readable, or put it into the guest's directory");
 }
 
+/* When QEMU cannot load a guest, each of its layers adds a line, and only the first has the cause.  Returns it, cut off, or NULL. */
+static char *
+first_error(char *text)
+{
+    for (char *line = text; (line = strstr(line, "qemu-system-x86_64: ")); line++) {
+        if (!strncmp(line + strlen("qemu-system-x86_64: "), "warning: ", strlen("warning: ")))
+            continue;
+        line[strcspn(line, "\n")] = '\0';
+        return line;
+    }
+    return NULL;
+}
+
 /* Takes the last thing QEMU said since its start as what went wrong. */
 static void
 say_log(struct guest *guest, const char *what, char *text)
@@ -458,8 +448,10 @@ say_log(struct guest *guest, const char *what, char *text)
         guest_say(guest, BOT_EQEMU, "%.600s", line + strlen(GUEST_LUN_REFUSAL));
         return;
     }
-    line = strrchr(text, '\n');
-    line = line ? line + 1 : text;
+    line = guest->machine.state == GUEST_INCOMING ? first_error(text) : NULL;
+    if (!line && (line = strrchr(text, '\n')))
+        line++;
+    line = line ? line : text;
     /* Without "2026-11-23T20:00:00.000000Z qemu-system-x86_64: ". */
     char *message = strstr(line, "qemu-system-x86_64: ");
     message = message ? message + strlen("qemu-system-x86_64: ") : line;
@@ -567,6 +559,7 @@ void
 guest_clean(struct guest *guest)
 {
     char path[GUEST_PATH_SIZE];
+    guest->sleeps = false;
     guest_disconnect(guest);
     guest_ungate(guest);
     guest_reap_cancel(guest);
@@ -585,7 +578,8 @@ guest_clean(struct guest *guest)
     remove_file(guest, "qmp.sock");
     remove_file(guest, "serial.sock");
     remove_file(guest, "io/vnc.sock");
-    guest_forget_secret(guest);
+    remove_file(guest, "io/keys.psk"); /* of a migration under release 0.5.0 or older */
+    remove_file(guest, "io/dh-params.pem");
     remove_file(guest, "resolved.json");
     remove_file(guest, "state.json");
     remove_file(guest, "state.json.new");

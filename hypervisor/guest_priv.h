@@ -97,6 +97,12 @@ struct guest {
     bool changing;                      /* that is a change of devices, which `stop` waits for */
     bool switching;                     /* its disks are being switched to their copies: it stays paused */
     bool devices_changed;               /* QEMU may lack devices that 'resolved' has */
+    bool is_checked;                    /* a change is finding that out */
+    bool sleeps;                        /* it has suspended itself to RAM */
+    char new_offset[GUEST_OFFSET_SIZE]; /* it has set its clock to this rtc.offset, which may not be stored yet; else "" */
+    char defined_offset[GUEST_OFFSET_SIZE];     /* the one that its guest.conf gives, as last seen; "": not seen */
+    uint64_t next_offset_ms;            /* no other one is stored before then */
+    uint64_t press_ms;                  /* it was woken to be shut down: press the power button again then; 0: no */
     enum { GUEST_RESUME_NONE, GUEST_RESUME_LOADING, GUEST_RESUME_LOADED } resuming;     /* guest_resume.c */
     bool discards_memory;               /* this start does not resume it */
     bool was_resumed;                   /* this start has */
@@ -199,6 +205,8 @@ int guest_resolve(struct guest *guest) BOT_CHECK_RESULT;
 json_t *guest_command_line(const struct guest *guest);
 /* Whether nothing of 'guest', which is down as far as we know, runs on this host: 0, or BOT_ERUNNING with a sentence in 'why'. */
 int guest_check_alone(const struct guest *guest, char *why, size_t why_size) BOT_CHECK_RESULT;
+/* Writes guest->resolved where a restarted botellad finds it. */
+int guest_keep_copy(struct guest *guest) BOT_CHECK_RESULT;
 /* Sets the limits of its control group from guest->resolved.  Returns 0 or a negative error. */
 int guest_apply_limits(struct guest *guest) BOT_CHECK_RESULT;
 /* Starts 'options->argv' as the guest's user in its control group. */
@@ -236,6 +244,8 @@ void guest_disconnect(struct guest *guest);
 void guest_cont(struct guest *guest);
 void guest_stop_cpus(struct guest *guest);
 void guest_look(struct guest *guest);
+/* Does nothing unless it sleeps.  'to_shut_down': it misses the power button while it wakes, so that is pressed again. */
+void guest_wake(struct guest *guest, bool to_shut_down);
 /* With each tick, for guest_is_hung(). */
 void guest_ping(struct guest *guest);
 /* Sends a command without arguments whose answer matters to nobody but the log. */

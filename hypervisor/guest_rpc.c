@@ -18,6 +18,7 @@
 #include <string.h>
 
 #define STOP_WAIT_MS 5000
+#define STOP_CANCEL_MS 60000    /* for a migration to end */
 
 /* Who asks, for people: a user of this host, or another host.  botellad's dispatcher has looked up the name. */
 static void
@@ -178,7 +179,7 @@ is_changing(struct guest_host *host, const json_t *args)
 {
     const char *name = rpc_args_text(args, "guest");
     const struct guest *guest = name ? guest_find(host, name) : NULL;
-    return guest && !guest_is_down(guest) && (guest->changing || guest->switching);
+    return guest && !guest_is_down(guest) && (guest->changing || guest->switching || guest->machine.state == GUEST_MIGRATING);
 }
 
 static void
@@ -192,8 +193,12 @@ handle_stop(struct rpc_request *request, json_t *args, void *data)
     } else if (!guest) {
         free(stop);
     } else {
-        *stop = (struct waiting_stop){ host->stops, request, json_copy(args), array_time_ms() + STOP_WAIT_MS };
+        const struct guest_host_ops *ops = host->config.ops;
+        bool cancels = guest->machine.state == GUEST_MIGRATING && ops && ops->cancel_migration;
+        *stop = (struct waiting_stop){ host->stops, request, json_copy(args), array_time_ms() + (cancels ? STOP_CANCEL_MS : STOP_WAIT_MS) };
         host->stops = stop;
+        if (cancels)
+            ops->cancel_migration(host->config.context, guest->name);
     }
 }
 

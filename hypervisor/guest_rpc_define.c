@@ -363,7 +363,7 @@ guest_rpc_set(struct rpc_request *request, json_t *args, void *host)
     if (!edit)
         return;
     edit->conf = json_object();
-    edit->adds_wwns = guest_host_zone(host, edit->volume).has_levels;
+    edit->adds_wwns = guest_host_zone(host, edit->volume).level > 0;
     const char *checked = rpc_args_text(args, GUEST_CONF_CHECKED);
     if (checked && !(edit->checked = json_string(checked)))
         edit->error = -ENOMEM;

@@ -52,6 +52,7 @@ guest_save(const struct guest *guest)
         machine->asleep);
     if (!json || json_object_set_new(json, "change", json_string(guest->change)) ||
         (guest->mounts && json_object_set(json, "mounts", guest->mounts)) ||
+        json_object_set_new(json, "sleeps", json_boolean(guest->sleeps)) ||
         json_object_set_new(json, "resuming", json_integer(guest->resuming)) ||
         json_object_set_new(json, "switching", json_boolean(guest->switching))) {
         json_decref(json);
@@ -179,6 +180,7 @@ guest_adopt(struct guest_host *host, const char *name)
         guest_set_by(guest, by ? by : "");
         guest->rescuing = json_is_true(json_object_get(json, "rescuing"));
         saved.machine.asleep = json_is_true(json_object_get(json, "asleep"));
+        guest->sleeps = json_is_true(json_object_get(json, "sleeps"));
         read_resolved(guest);
         read_taps(guest, json);
         read_confinement(guest, json, saved.pid);

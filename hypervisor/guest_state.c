@@ -311,8 +311,6 @@ migration(struct guest_machine *machine, enum guest_event event, uint64_t now_ms
     if (event == GUEST_EV_MIGRATE_BEGIN) {
         if (!is(machine, BIT(RUNNING) | BIT(PAUSED)) || !machine->qmp)
             return (struct guest_step){ 0, not_running(machine) };
-        if (machine->asleep)
-            return (struct guest_step){ 0, BOT_EREFUSED };
         machine->powered_off = false;
         return (struct guest_step){ move(machine, GUEST_MIGRATING, now_ms), 0 };
     }

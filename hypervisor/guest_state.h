@@ -148,7 +148,7 @@ struct guest_machine {
     bool cold;                          /* in STOPPING: launch again, it is ours */
     bool too_often;                     /* QEMU died too often */
     bool powered_off;                   /* while migrate/ decided */
-    bool asleep;                        /* it came here paused and has not run since: QEMU cannot send it on */
+    bool asleep;                        /* it came here paused and has not run since: see guest_transfer_rouse() */
     bool cont_failed;                   /* in INCOMING; until it is tried again */
     bool record_known, adopt_stop;      /* in ADOPTING; it was being stopped */
     bool timed_out;                     /* the last shutdown or reboot did not happen in time */

@@ -6,6 +6,7 @@
  * connection, which is closed before the next QEMU is started, so that none of an old one arrives.
  */
 #include "hypervisor/guest_priv.h"
+#include "hypervisor/monitor/guest_live.h"
 
 #include "base/array_time.h"
 #include "base/log.h"
@@ -40,6 +41,15 @@ note_times(struct guest *guest, const struct vm_event *event)
         (void)eventfd_write(guest->transfer_events, 1);
 }
 
+/* QEMU 10 aborts if it resumes a sleeping guest after a copy of its memory. */
+static void
+note_sleep(struct guest *guest, bool sleeps)
+{
+    guest->sleeps = sleeps;
+    if (guest->machine.state == GUEST_MIGRATING || guest->change[0])
+        guest_wake(guest, false);
+}
+
 static void
 on_event(void *arg, const struct qmp_event *event)
 {
@@ -57,6 +67,10 @@ on_event(void *arg, const struct qmp_event *event)
         guest_feed(guest, GUEST_EV_NO_SPACE);
     else if (decoded.kind == VM_EVENT_IO_ERROR)
         guest_feed(guest, GUEST_EV_IO_ERROR);
+    else if (decoded.kind == VM_EVENT_SLEEPS || decoded.kind == VM_EVENT_WOKE || decoded.kind == VM_EVENT_RESET)
+        note_sleep(guest, decoded.kind == VM_EVENT_SLEEPS);
+    else if (decoded.kind == VM_EVENT_CLOCK_SET)
+        guest_live_note_clock(guest, decoded.clock_s);
     else if (decoded.kind == VM_EVENT_DEVICE_DELETED)
         guest->devices_changed = true; /* a guest may release a device long after it was asked to */
     const struct guest_host_ops *ops = guest->host->config.ops;
@@ -198,6 +212,17 @@ guest_command(struct guest *guest, struct qmp_command command)
     send_command(guest, command, 0, on_plain);
 }
 
+#define WAKING_MS 10000
+
+void
+guest_wake(struct guest *guest, bool to_shut_down)
+{
+    if (!guest->sleeps)
+        return;
+    guest_command(guest, qmp_system_wakeup());
+    guest->press_ms = to_shut_down ? array_time_ms() + WAKING_MS : 0;
+}
+
 /* --- looking ------------------------------------------------------------------------------------------------------ */
 
 /* Why the CPUs stand still, as far as the disks know: events may have been lost over a restart. */
@@ -222,6 +247,8 @@ on_status(void *arg, int error, json_t *result, const char *why)
     if (error || state == QMP_STATE_UNKNOWN)
         return;
     guest->machine.look_reasons = 0;
+    if (state == QMP_STATE_RUNNING)
+        note_sleep(guest, qmp_sleeps(result));
     if (state == QMP_STATE_RUNNING)
         guest_feed(guest, GUEST_EV_LOOK_RUNNING);
     else if (state == QMP_STATE_OFF)
@@ -250,6 +277,11 @@ on_ping(void *arg, int error, json_t *result, const char *why)
 void
 guest_ping(struct guest *guest)
 {
+    if (guest->press_ms && array_time_ms() >= guest->press_ms) {
+        guest->press_ms = 0;
+        if (guest->machine.state == GUEST_SHUTTING)
+            guest_power_down(guest);
+    }
     struct qmp *qmp = guest_qmp(guest);
     bool is_asked = qmp && guest->machine.ran && !guest->switching && !guest->machine.suspended;     /* these two block the monitor */
     guest->ping_is_open = guest->ping_is_open && is_asked && qmp_backlog(qmp);

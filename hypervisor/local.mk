@@ -8,13 +8,14 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/devices/guest_export.c hypervisor/devices/guest_export.h \
 	hypervisor/devices/guest_export_events.c hypervisor/devices/guest_export_events.h \
 	hypervisor/guest_files.c hypervisor/guest_files.h \
-	hypervisor/qemu/dh_params.c hypervisor/qemu/dh_params.h \
 	hypervisor/files/guest_folder.c hypervisor/files/guest_folder.h \
 	hypervisor/guest_gate.c \
 	hypervisor/launch/guest_hardware.c \
 	hypervisor/guest_host.c \
 	hypervisor/guest_json.c \
 	hypervisor/guest_launch.c \
+	hypervisor/conf/guest_clock.c hypervisor/conf/guest_clock.h \
+	hypervisor/monitor/guest_live.c hypervisor/monitor/guest_live.h \
 	hypervisor/monitor/guest_logs.c hypervisor/monitor/guest_logs.h \
 	hypervisor/devices/guest_luns.c hypervisor/devices/guest_luns.h \
 	hypervisor/launch/guest_media.c \

@@ -4,6 +4,7 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_clock.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -252,4 +253,18 @@ machine_boot_from(json_t *machine, size_t index)
     json_t *disks = json_object_get(machine, "disks");
     if (index && !json_array_insert(disks, 0, json_array_get(disks, index)))
         json_array_remove(disks, index + 1);
+}
+
+void
+machine_set_clock(json_t *machine, const char *seconds)
+{
+    char offset[GUEST_OFFSET_SIZE];
+    char *end;
+    long long number = strtoll(seconds, &end, 10);
+
+    /* With 0, Windows may as well be in a time zone of that offset. */
+    if (*end || !guest_clock_format(number, offset) || strcmp(offset, "+00:00") == 0)
+        return;
+    member_set_text(machine, "rtc", "local");
+    member_set_text(machine, "rtc_offset", offset);
 }

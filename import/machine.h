@@ -4,7 +4,7 @@
  * It is JSON because it comes from a sandboxed process.
  *
  *      { name, uuid?, description?, os?, vcpus, sockets?, memory_mib, firmware, secure_boot, tpm,
- *        machine?, rtc?, agent?, bare? (only a disk image),
+ *        machine?, rtc?, rtc_offset?, agent?, bare? (only a disk image),
  *        smbios_uuid?, smbios_serial?, genid?, disk_uuids? (it sees those of its VMDKs), unclean?,
  *        disks:  [{ file?, format?, bus, address?, capacity_bytes?, serial?, wwn?, readonly?,
  *                   chunked_bytes?, independent? }],
@@ -69,5 +69,8 @@ bool parse_decimal(const char *text, uint64_t *ret_number);
 /* Whether 'text' begins or ends with 'part', in any case. */
 bool has_prefix(const char *text, const char *part);
 bool has_suffix(const char *text, const char *part);
+
+/* Its hardware clock is that many 'seconds' ahead of UTC.  Text that is no time zone is ignored. */
+void machine_set_clock(json_t *machine, const char *seconds);
 
 #endif

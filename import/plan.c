@@ -58,6 +58,12 @@ set(const struct plan *plan, const char *key, const char *value)
     return json_str(plan->keys, key);
 }
 
+static bool
+knows_tuned_level(const struct plan *plan)
+{
+    return strtoul(json_str(plan->options->level, "hardware"), NULL, 10) >= GUEST_HARDWARE_TUNED;
+}
+
 static const char *
 key_of(const char *kind, size_t n, const char *name, char to[48])
 {
@@ -164,7 +170,10 @@ plan_platform(struct plan *plan)
         machine_note(machine, "UEFI boot entries are not imported: the guest boots from "
                               "EFI/BOOT/BOOTX64.EFI, or from a file chosen in the firmware's menu");
     const char *rtc = json_str(machine, "rtc");
+    const char *offset = json_str(machine, "rtc_offset");
     set(plan, "rtc", *rtc ? rtc : plan->is_windows ? "local" : "utc");
+    if (*offset && knows_tuned_level(plan))
+        set(plan, "rtc.offset", offset);
     if (json_flag(machine, "agent"))
         set_flag(plan, "agent", true);
 }
@@ -338,6 +347,16 @@ is_old_linux(const struct plan *plan)
     return false;
 }
 
+/* Gives the guest PCIe root ports.  Returns NULL, or the setting that the user has overridden. */
+static const char *
+plan_ports(const struct plan *plan)
+{
+    const char *level = json_str(plan->options->settings, "hardware");
+    if (knows_tuned_level(plan) && (!*level || strtoul(level, NULL, 10) >= GUEST_HARDWARE_TUNED))
+        return set_flag(plan, "pcie-ports", true) ? NULL : "pcie-ports=yes";
+    return strcmp(set(plan, "hardware", "3"), "3") == 0 ? NULL : "hardware=3";
+}
+
 /* udev calls a NIC "ens" and the number of its slot. */
 static void
 plan_nic_slot(const struct plan *plan, uint64_t slot, size_t n)
@@ -348,11 +367,10 @@ plan_nic_slot(const struct plan *plan, uint64_t slot, size_t n)
     if (!slot || plan->is_windows || is_old_linux(plan))
         return;
     snprintf(text, sizeof text, "%llu", (unsigned long long)slot);
-    const char *needs = plan->is_pc                               ? "machine=q35"
-                        : !plan->options->has_ports               ? "Botella 0.5.0 on every host"
-                        : slot > GUEST_NIC_SLOT_MAX               ? "a lower slot number"
-                        : strcmp(set(plan, "hardware", "3"), "3") ? "hardware=3"
-                                                                  : NULL;
+    const char *needs = plan->is_pc                 ? "machine=q35"
+                        : !plan->options->has_ports ? "Botella 0.5.0 on every host"
+                        : slot > GUEST_NIC_SLOT_MAX ? "a lower slot number"
+                                                    : plan_ports(plan);
     for (size_t other = 0; other < n; other++)
         if (member_is(plan->keys, key_of("nic", other, "slot", key), text))
             needs = "a slot of its own";

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ifaddrs.h>
@@ -255,18 +256,16 @@ is_same_address(const struct sockaddr *a, const union address *b)
                    sizeof b->v6.sin6_addr);
 }
 
-uint64_t
-dial_link_speed(int fd)
+static uint64_t
+speed_at(const union address *local)
 {
-    union address local = { 0 };
-    socklen_t size = sizeof local;
     struct ifaddrs *all;
-    if (getsockname(fd, &local.any, &size) || getifaddrs(&all))
+    if (getifaddrs(&all))
         return 0;
 
     char path[64] = "";
     for (const struct ifaddrs *one = all; one; one = one->ifa_next)
-        if (is_same_address(one->ifa_addr, &local))
+        if (is_same_address(one->ifa_addr, local))
             snprintf(path, sizeof path, "/sys/class/net/%s/speed", one->ifa_name);
     freeifaddrs(all);
 
@@ -277,4 +276,26 @@ dial_link_speed(int fd)
 
     long megabits = strtol(text, NULL, 10);
     return megabits > 0 ? (uint64_t)megabits * BYTES_PER_MEGABIT : 0;
+}
+
+uint64_t
+dial_link_speed(int fd)
+{
+    union address local = { 0 };
+    socklen_t size = sizeof local;
+    return getsockname(fd, &local.any, &size) ? 0 : speed_at(&local);
+}
+
+uint64_t
+dial_address_speed(const char *address)
+{
+    union address local = { 0 };
+
+    if (inet_pton(AF_INET, address, &local.v4.sin_addr) == 1)
+        local.any.sa_family = AF_INET;
+    else if (inet_pton(AF_INET6, address, &local.v6.sin6_addr) == 1)
+        local.any.sa_family = AF_INET6;
+    else
+        return 0;
+    return speed_at(&local);
 }

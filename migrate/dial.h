@@ -37,5 +37,7 @@ void dial_format_uri(const char *address, unsigned port, char to[DIAL_URI_SIZE])
 int dial_listen(const char *address, char ret_uri[DIAL_URI_SIZE]);
 /* The speed of the interface that the connected socket 'fd' uses, in bytes a second; 0: unknown. */
 uint64_t dial_link_speed(int fd);
+/* The same for the interface that has this numeric address. */
+uint64_t dial_address_speed(const char *address);
 
 #endif

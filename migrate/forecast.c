@@ -42,6 +42,25 @@ forecast_limit_ms(uint64_t memory_bytes, uint64_t bytes_per_s)
     return MIN_OF(LIMIT_BASE_MS + LIMIT_PASSES * memory_bytes / rate * 1000, FORECAST_LIMIT_MAX_MS);
 }
 
+uint64_t
+forecast_least_ms(uint64_t memory_bytes, uint64_t bytes_per_s)
+{
+    bool is_limited = bytes_per_s && bytes_per_s < FORECAST_STREAM_BYTES_PER_S;
+    return memory_bytes * 1000 / (is_limited ? bytes_per_s : FORECAST_STREAM_BYTES_PER_S);
+}
+
+/* One more than the link takes covers the pauses between migrations.  Each keeps two cores busy,
+ * and half of the cores are left to guests and heartbeats. */
+unsigned
+forecast_parallel(uint64_t link_bytes_per_s, unsigned cores)
+{
+    uint64_t fill = (link_bytes_per_s + FORECAST_STREAM_BYTES_PER_S - 1) /
+                    FORECAST_STREAM_BYTES_PER_S;
+    unsigned wanted = (unsigned)MIN_OF(fill + 1, (uint64_t)FORECAST_PARALLEL_MAX);
+    unsigned possible = MIN_OF(wanted, cores / 4);
+    return MAX_OF(possible, 2U);
+}
+
 static unsigned
 throttle_more(unsigned percent)
 {

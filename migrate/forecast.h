@@ -13,6 +13,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* What one migration carries if the network is no limit (docs/reference/bench.md). */
+#define FORECAST_STREAM_BYTES_PER_S UINT64_C(1000000000)
+
 struct forecast_input {
     uint64_t memory_bytes; /* to be sent in the first pass */
     uint64_t dirty_bytes_per_s;
@@ -35,9 +38,15 @@ uint64_t forecast_first_aim_ms(uint64_t max_downtime_ms);
 uint64_t forecast_next_aim_ms(uint64_t aim_ms, uint64_t max_downtime_ms, uint64_t pass,
                               bool throttled);
 
+#define FORECAST_PARALLEL_MAX 8u
 #define FORECAST_LIMIT_MAX_MS (UINT64_C(7) * 86400000)
 /* The default time limit of the copy.  'bytes_per_s' is the guest's bandwidth limit, or 0. */
 uint64_t forecast_limit_ms(uint64_t memory_bytes, uint64_t bytes_per_s);
+
+/* The least time that a migration can take.  'bytes_per_s' is the guest's bandwidth limit, or 0. */
+uint64_t forecast_least_ms(uint64_t memory_bytes, uint64_t bytes_per_s);
+/* How many migrations at once fill a link (0: its speed is unknown), as far as the cores allow. */
+unsigned forecast_parallel(uint64_t link_bytes_per_s, unsigned cores);
 
 /* Assumes that the guest writes distinct pages at a constant rate, which is the worst case. */
 struct forecast forecast_run(const struct forecast_input *input);

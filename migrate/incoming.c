@@ -3,7 +3,9 @@
 #include "migrate/migration_private.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/log.h"
+#include "base/scope.h"
 #include "hypervisor/conf/guest_time.h"
 #include "hypervisor/guest_files.h"
 
@@ -66,24 +68,6 @@ open_failed(struct incoming *in, const char *why)
 }
 
 static void
-listening(void *arg, int error, const struct transfer_status *status, const char *why)
-{
-    struct incoming *in = arg;
-    in->calls--;
-    if (error || !status->port) {
-        open_failed(in, error ? why : "QEMU did not report its listening address");
-        return;
-    }
-    char uri[DIAL_URI_SIZE];
-    dial_format_uri(in->address, (unsigned)strtoul(status->port, NULL, 10), uri);
-    if (in->prepare)
-        rpc_request_result(in->prepare, json_pack("{s:s, s:s, s:b}", "uri", uri, "secret", in->secret, "devices", true));
-    in->prepare = NULL;
-    explicit_bzero(in->secret, sizeof in->secret);
-    feed(in, DEST_EV_OPENED);
-}
-
-static void
 step_failed(void *arg, int error, const char *why)
 {
     struct incoming *in = arg;
@@ -93,13 +77,34 @@ step_failed(void *arg, int error, const char *why)
 }
 
 static void
-listen_done(void *arg, int error, const char *why)
+listening(void *arg, int error, const char *why)
 {
-    const struct incoming *in = arg;
-    char text[GUEST_WHY_SIZE];
-    snprintf(text, sizeof text, "cannot listen on %s, ports %d-%d: %s", in->address, MIGRATION_PORT_FIRST, MIGRATION_PORT_LAST,
-             error ? why : "");
-    step_failed(arg, error, text);
+    struct incoming *in = arg;
+    step_failed(in, error, why);
+    if (in->step.state != DEST_OPENING)
+        return;
+    if (in->prepare)
+        rpc_request_result(in->prepare, json_pack("{s:s, s:s, s:b}", "uri", in->uri, "secret", in->secret, "devices", true));
+    in->prepare = NULL;
+    explicit_bzero(in->secret, sizeof in->secret);
+    feed(in, DEST_EV_OPENED);
+}
+
+/* Returns the socket for QEMU, or a negative error with 'why'. */
+static int
+start_relay(struct incoming *in, const char *address, char *why, size_t why_size)
+{
+    CLEANUP_CLOSE int listener = dial_listen(address, in->uri);
+    if (listener < 0) {
+        snprintf(why, why_size, "cannot listen on %s, ports %d-%d: %s", address, MIGRATION_PORT_FIRST, MIGRATION_PORT_LAST,
+                 bot_strerror(listener));
+        return listener;
+    }
+    int error = migration_secret_new(in->secret);
+    int fd = error ? error : relay_start(&in->relay, in->migrations->config.relay, RELAY_RECEIVES, listener, in->secret);
+    if (fd < 0)
+        snprintf(why, why_size, "cannot start botella-relay: %s", bot_strerror(fd));
+    return fd;
 }
 
 /* Counts a call to QEMU that returned 'error'.  Returns whether it was sent; then its callback comes. */
@@ -116,26 +121,22 @@ opened(void *arg, int error, const char *why)
     struct incoming *in = arg;
     struct guest *guest = guest_of(in);
     const char *address = migration_listen_address(in->migrations, volumes_find(in->migrations->config.volumes, in->volume));
-    char uri[DIAL_URI_SIZE];
+    char text[GUEST_WHY_SIZE];
     in->calls--;
     if (error || !guest || !address) {
         open_failed(in, error ? why : "this host has no address on the migration network");
         return;
     }
-    snprintf(in->address, sizeof in->address, "%s", address);
-    dial_format_uri(address, MIGRATION_PORT_FIRST, uri);
-    unsigned commands = 0;
-    error = migration_secret_new(in->secret);
-    if (!error)
-        error = guest_transfer_use_key(guest, in->id, in->secret, true, step_failed, in, &commands);
-    in->calls += commands;
-    if (error) {
-        open_failed(in, "cannot create a key for the memory transfer");
+    if (in->step.state != DEST_OPENING || in->migrations->stopped)
+        return;
+    CLEANUP_CLOSE int fd = start_relay(in, address, text, sizeof text);
+    if (fd < 0) {
+        open_failed(in, text);
         return;
     }
-    if (!sent(in, guest_transfer_prepare(guest, false, step_failed, in)) ||
-        !sent(in, guest_transfer_listen(guest, uri, MIGRATION_PORT_LAST, listen_done, in)) ||
-        !sent(in, guest_transfer_query(guest, listening, in)))
+    if (!sent(in, guest_transfer_attach(guest, fd, step_failed, in)) ||
+        !sent(in, guest_transfer_prepare(guest, false, step_failed, in)) ||
+        !sent(in, guest_transfer_receive(guest, listening, in)))
         open_failed(in, "no connection to QEMU");
 }
 
@@ -153,7 +154,7 @@ open_looked(void *arg)
         error = guest_has_room(guest, &in->config->conf, true, why, sizeof why);
     const struct migrations_config *config = &in->migrations->config;
     if (!error && guest_is_down(guest) && config->may_arrive)
-        error = config->may_arrive(config->tell_context, guest_volume(guest), &in->config->conf, why, sizeof why);
+        error = config->may_arrive(config->tell_context, guest_volume(guest), in->config, why, sizeof why);
     if (!error)
         error = guest_open_incoming(guest, in->config, in->paused, opened, in, why, sizeof why);
     if (error)
@@ -374,8 +375,7 @@ feed(struct incoming *in, enum dest_event event)
         if (in->step.state >= DEST_RUNNING && !in->over) {
             in->over = true;
             in->over_ns = clock_now_ns();
-            if (in->step.state == DEST_RUNNING)     /* else its QEMU ends, and takes it along */
-                guest_transfer_forget_key(guest_of(in), in->id);
+            relay_stop(&in->relay);
             if (in->step.state == DEST_RUNNING)
                 migration_tell(in->migrations, "migrate.arrived", json_pack("{s:s, s:s, s:I}", "guest", in->guest, "from",
                                                                             in->from, "now_ns", (json_int_t)in->resume_ns));
@@ -389,8 +389,30 @@ feed(struct incoming *in, enum dest_event event)
 static void
 incoming_free(struct incoming *in)
 {
+    relay_forget(&in->relay);
     free(in->config);
     free(in);
+}
+
+/* A QEMU whose transfer has failed exits by itself, and its log then tells why.  A kill would hide that. */
+static void
+await_last_words(struct incoming *in)
+{
+    if (!in->doomed_ns)
+        in->doomed_ns = clock_now_ns() + MIGRATION_CAUSE_MS * NS_PER_MS;
+}
+
+static void
+end_doomed(struct incoming *in)
+{
+    char failure[GUEST_WHY_SIZE];
+    if (*relay_failure(&in->relay, failure, sizeof failure))    /* QEMU has seen only the end of its input */
+        migration_why(in->why, failure);
+    if (in->abort)
+        rpc_request_result(in->abort, json_pack("{s:o}", "why", rpc_json_text(in->why)));
+    in->abort = NULL;
+    in->doomed_ns = 0;
+    feed(in, DEST_EV_QEMU_GONE);
 }
 
 static void adopt_soon(struct incoming *in);
@@ -406,6 +428,8 @@ incoming_tick(struct migrations *migrations)
             incoming_free(in);
             continue;
         }
+        if (in->doomed_ns && (in->over || now_ns >= in->doomed_ns))
+            end_doomed(in);
         if (in->adopting && !in->over)
             adopt_soon(in);
         else if (!in->over)
@@ -434,7 +458,7 @@ incoming_vm_event(struct migrations *migrations, struct guest *guest, const stru
     if (event->phase == TRANSFER_COMPLETED)
         feed(in, DEST_EV_STATE_COMPLETE);
     else if (event->phase == TRANSFER_FAILED)
-        feed(in, DEST_EV_QEMU_GONE);
+        await_last_words(in);
 }
 
 void
@@ -444,7 +468,7 @@ incoming_guest_changed(struct migrations *migrations, struct guest *guest)
     if (!in || in->step.state == DEST_OPENING || guest_machine(guest)->qemu)
         return;
     say(in, guest_why(guest));
-    feed(in, DEST_EV_QEMU_GONE);
+    end_doomed(in);
 }
 
 /* --- calls from S ------------------------------------------------------------------------------------------------------------------------------- */
@@ -456,6 +480,7 @@ incoming_new(struct migrations *migrations, const char *id, const char *guest, c
     if (!in)
         return NULL;
     in->migrations = migrations;
+    in->relay = RELAY_NONE;
     snprintf(in->id, sizeof in->id, "%s", id);
     snprintf(in->guest, sizeof in->guest, "%s", guest);
     snprintf(in->volume, sizeof in->volume, "%s", mount_point);
@@ -580,7 +605,12 @@ on_abort(struct rpc_request *request, json_t *args, void *data)
         give_back_stray(data, request, args);
         return;
     }
-    rpc_request_result(request, NULL);
+    if (json_flag(args, "broke") && in->step.state == DEST_RECEIVING && !in->abort) {
+        in->abort = request;
+        await_last_words(in);
+        return;
+    }
+    rpc_request_result(request, json_pack("{s:o}", "why", rpc_json_text(in->why)));
     say(in, "the source aborted the migration");
     feed(in, DEST_EV_ABORT);
 }
@@ -650,7 +680,9 @@ incoming_stop(struct migrations *migrations)
             rpc_request_error(in->prepare, -ECANCELED, "botellad is shutting down");
         if (in->accept)
             rpc_request_error(in->accept, BOT_EUNKNOWN, "botellad is shutting down");
-        in->prepare = in->accept = NULL;
+        if (in->abort)
+            rpc_request_result(in->abort, NULL);
+        in->prepare = in->accept = in->abort = NULL;
     }
 }
 

@@ -17,6 +17,7 @@ migrate_libmigrate_a_SOURCES = \
 	migrate/placing.c migrate/placing.h \
 	migrate/plan.c \
 	migrate/quarantine.c migrate/quarantine.h \
+	migrate/relay.c migrate/relay.h \
 	migrate/rescue.c migrate/rescue.h migrate/rescue_private.h migrate/rescue_queue.c \
 	migrate/rescue_step.c migrate/rescue_step.h \
 	migrate/secret.c migrate/secret.h \
@@ -27,4 +28,9 @@ migrate_libmigrate_a_SOURCES = \
 	migrate/volumes.c migrate/volumes.h \
 	migrate/words.c
 MIGRATE_LIBS = migrate/libmigrate.a
+
+pkglibexec_PROGRAMS += migrate/botella-relay
+migrate_botella_relay_SOURCES = migrate/relay_main.c
+migrate_botella_relay_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(GNUTLS_LIBS)
+
 EXTRA_DIST += migrate/packages

@@ -3,6 +3,7 @@
 
 #include "base/array_time.h"
 #include "base/clock.h"
+#include "base/scope.h"
 #include "base/text.h"
 #include "migrate/forecast.h"
 
@@ -121,6 +122,18 @@ migrations_vm_event(struct migrations *migrations, struct guest *guest, const st
 {
     outgoing_vm_event(migrations, guest, event);
     incoming_vm_event(migrations, guest, event);
+}
+
+unsigned
+migrations_parallel(const struct migrations *migrations)
+{
+    uint64_t fastest = 0;
+    for (const struct volume *volume = volumes_first(migrations->config.volumes); volume; volume = volume->next) {
+        const char *address = migration_listen_address(migrations, volume);
+        uint64_t speed = address ? dial_address_speed(address) : 0;
+        fastest = MAX_OF(fastest, speed);
+    }
+    return forecast_parallel(fastest, (unsigned)sysconf(_SC_NPROCESSORS_ONLN));
 }
 
 void

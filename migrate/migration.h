@@ -5,10 +5,10 @@
  *
  *      S                                                   D
  *      migrate.prepare {id, ..., config, paused} -------->  QEMU -incoming, answers {uri, secret, devices}
- *      (memory, over TLS: dial.h, secret.h) ------------->
+ *      (memory, over TLS: dial.h, relay.h) -------------->
  *      migrate.status {id} ------------------------------>  {ready}          <------ migrate.ready {id} comes unasked
  *      migrate.accept {id, guest, volume} --------------->  accepts the record, cont, answers {took_ns, accept_ns, paused}
- *      migrate.abort {id, guest, volume} ---------------->
+ *      migrate.abort {id, guest, volume, broke} --------->  {why}: with 'broke', what has gone wrong there
  *                                         <------ migrate.ask {id}: does it still exist?   migrate.refused, migrate.runs
  *
  * The receiver of each call checks the record on the volume; a call proves nothing.  Everything belongs to the loop's thread.
@@ -37,6 +37,7 @@ struct migrations_net {
 struct migrations_config {
     qb_loop_t *loop;
     const char *self;                       /* name of this host */
+    const char *relay;                      /* as for relay_start(); not copied */
     struct guest_host *guests;
     struct volumes *volumes;
     const struct run_record_ops *record;
@@ -51,7 +52,7 @@ struct migrations_config {
     void (*reached)(void *context, const char *place);
     /* Returns 0, or an error with 'why' if this host could start the guest, but a running one is better off where it is.  'volume' is a
      * mount point.  May be NULL; gets 'tell_context'. */
-    int (*may_arrive)(void *context, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
+    int (*may_arrive)(void *context, const char *volume, const struct qemu_config *config, char *why, size_t why_size);
 };
 
 /* Texts are copied; the rest must stay. */
@@ -93,12 +94,15 @@ int migrations_survey(struct migrations *migrations, struct guest *guest, const 
 /*
  * Moves 'guest' to host 'to'.  'request' is answered when it is over: {"guest", "from", "to", "total_ms", "downtime_ms",
  * "memory_bytes", ...} or an error; progress on the way.  Returns 0, or a negative error with 'why': then it is not answered.
+ * Either error is -EAGAIN if the guest has just released a device or gone to sleep, and another attempt should succeed.
  */
 int migrations_start(struct migrations *migrations, struct guest *guest, const char *to, struct migration_limit limit,
                      struct rpc_request *request, char *why, size_t why_size) BOT_CHECK_RESULT;
 /* Asks an outgoing migration of 'guest' to end.  'request' (NULL: nobody waits) is answered when it has: {"guest", "from", "to",
  * "cancelled"}, or BOT_EREFUSED if it was too late.  Returns 0, -ENOENT: there is none, or -EALREADY; then it is not answered. */
 int migrations_cancel(struct migrations *migrations, const char *guest, struct rpc_request *request) BOT_CHECK_RESULT;
+/* How many guests should leave this host at once, by its migration networks and its cores. */
+unsigned migrations_parallel(const struct migrations *migrations);
 /* What is under way, as JSON array (new). */
 json_t *migrations_list(struct migrations *migrations);
 

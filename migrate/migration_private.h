@@ -3,15 +3,18 @@
 #ifndef BOTELLA_MIGRATE_MIGRATION_PRIVATE_H
 #define BOTELLA_MIGRATE_MIGRATION_PRIVATE_H
 
+#include "base/stall.h"
+#include "hypervisor/monitor/guest_transfer.h"
 #include "migrate/dial.h"
 #include "migrate/migration.h"
-#include "migrate/secret.h"
+#include "migrate/relay.h"
 
 #define MIGRATION_ID_SIZE 37
 #define MIGRATION_ADOPTED "adopted"     /* the id, at D, of one that an earlier botellad began */
 #define OUTGOING_TO_UNKNOWN "?"         /* where to, at S, until the record has told */
 #define MIGRATION_EVENTS_MAX 32
 #define MIGRATION_CALL_MS 60000
+#define MIGRATION_CAUSE_MS 2000         /* for D's QEMU to exit, and so to tell why the transfer has failed */
 #define MIGRATION_STUCK_REQUESTS \
     "it has had an I/O error or a full volume, and QEMU cannot migrate the pending requests of a pvscsi disk; " \
     "fix the cause, and try again when it runs"
@@ -23,12 +26,18 @@ struct outgoing {
     char id[MIGRATION_ID_SIZE], guest[GUEST_NAME_SIZE], volume[GUEST_PATH_SIZE], to[64];
     char uri[DIAL_URI_SIZE], secret[MIGRATION_SECRET_SIZE];
     struct dial *dial;                  /* while it connects to 'uri' */
-    int socket;                         /* connected, and shared with QEMU until the pause; else -1 */
-    bool corked;
+    struct relay relay;
+    int socket;                         /* to the relay, and shared with QEMU; else -1 */
+    struct stall stall;
+    uint64_t position;                  /* transfer_position(), as last seen */
+    bool has_broken;                    /* QEMU here has failed by itself, so D may know why */
+    bool awaits_cause;                  /* D was asked for that, and the report waits for its answer */
+    char cause[GUEST_WHY_SIZE];
     bool finishing;                     /* QEMU was told to send the rest */
     bool half_closed;                   /* by outgoing_disconnect() */
     bool may_be_stuck;                  /* the guest was paused, or a disk request has failed since the start */
     uint64_t aim_ms;                    /* QEMU's downtime limit (forecast.h) */
+    uint64_t bandwidth;                 /* QEMU's limit; migrate.bandwidth may change during the copy */
     int64_t passes;                     /* over the memory, as last seen */
     bool checkpointing;                 /* in the background */
     uint64_t checkpoint_ns;             /* when the last of those began */
@@ -59,11 +68,13 @@ struct incoming {
     struct migrations *migrations;
     struct dest step;
     char id[MIGRATION_ID_SIZE], guest[GUEST_NAME_SIZE], volume[GUEST_PATH_SIZE], from[64];
-    char secret[MIGRATION_SECRET_SIZE];
+    char uri[DIAL_URI_SIZE], secret[MIGRATION_SECRET_SIZE];
+    struct relay relay;
     struct qemu_config *config;
     struct rpc_request *prepare, *accept;
+    struct rpc_request *abort;          /* waits for the cause of a failure */
+    uint64_t doomed_ns;                 /* the transfer has failed, and QEMU has until then to exit by itself; 0: not so */
     uint64_t accept_ns, held_ns, resume_ns;
-    char address[64];                   /* where QEMU listens */
     bool paused;                        /* a person has paused it at S */
     bool adopting;                      /* as there */
     bool reading, asking;
@@ -117,9 +128,8 @@ int outgoing_disconnect(struct outgoing *out, struct guest *guest) BOT_CHECK_RES
 void outgoing_hang_up(struct outgoing *out);
 /* SOURCE_DO_CHECKPOINT. */
 void outgoing_checkpoint(struct outgoing *out);
-/* Batches QEMU's small writes; from the end of the TLS handshake until outgoing_uncork(). */
-void outgoing_cork(struct outgoing *out);
-void outgoing_uncork(struct outgoing *out);
+/* With each tick: ends a copy that makes no progress. */
+void outgoing_watch(struct outgoing *out);
 /* SOURCE_DO_PAUSE. */
 void outgoing_pause(struct outgoing *out);
 /* SOURCE_DO_RESUME. */

@@ -7,6 +7,7 @@
 #include "migrate/migration_private.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_time.h"
@@ -56,6 +57,8 @@ call_dest(struct outgoing *out, const char *verb, json_t *args, void (*done)(voi
     const struct rpc_callback callback = { .done = done, .data = out };
     const struct migrations_config *config = &out->migrations->config;
     uint64_t timeout_ms = out->step.state == SOURCE_PREPARING ? deadlines_of(guest_of(out)).prepare_ms : MIGRATION_CALL_MS;
+    if (out->awaits_cause)
+        timeout_ms = 2 * MIGRATION_CAUSE_MS;
     int error = config->net->call(config->net_context, out->to, verb, args, timeout_ms, &callback);
     out->calls += !error;
     return error;
@@ -134,6 +137,35 @@ prepare_dest(struct outgoing *out)
 }
 
 static void
+roused(void *arg, int error, const char *why)
+{
+    struct outgoing *out = arg;
+    out->calls--;
+    if (out->migrations->stopped || out->step.state != SOURCE_PREPARING)
+        return;
+    if (!error) {
+        prepare_dest(out);
+        return;
+    }
+    outgoing_say(out, why);
+    outgoing_feed(out, SOURCE_EV_D_REFUSED);
+}
+
+static void
+begin(struct outgoing *out)
+{
+    struct guest *guest = guest_of(out);
+    if (!guest || !guest_transfer_needs_rousing(guest)) {
+        prepare_dest(out);
+        return;
+    }
+    out->calls++;
+    int error = guest_transfer_rouse(guest, roused, out);
+    if (error)
+        roused(out, error, "its QEMU does not respond");
+}
+
+static void
 status_told(void *data, const struct rpc_answer *answer)
 {
     struct outgoing *out = data;
@@ -185,11 +217,28 @@ tell_dest(struct outgoing *out)
 }
 
 static void
-forgotten(void *data, const struct rpc_answer *answer)
+aborted(void *data, const struct rpc_answer *answer)
 {
     struct outgoing *out = data;
-    (void)answer;
     out->calls--;
+    if (!out->awaits_cause || out->migrations->stopped)
+        return;
+    out->awaits_cause = false;
+    migration_why(out->cause, json_str(answer->result, "why"));
+    if (out->step.state == SOURCE_FAILED)
+        outgoing_report(out);
+}
+
+static void
+abort_dest(struct outgoing *out)
+{
+    json_t *args = named(out);
+    out->awaits_cause = out->has_broken;
+    json_object_set_new(args, "broke", json_boolean(out->has_broken));
+    if (!call_dest(out, "migrate.abort", args, aborted))
+        return;
+    out->awaits_cause = false;
+    log_info("guest %s: %s cannot be told that the migration is over; it will ask", out->guest, out->to);
 }
 
 /* --- QEMU here -------------------------------------------------------------------------------------------------------- */
@@ -241,21 +290,14 @@ start_migration(struct outgoing *out)
 {
     struct guest *guest = guest_of(out);
     out->aim_ms = guest ? forecast_first_aim_ms(guest_conf(guest)->migrate_downtime_ms) : 0;
+    out->bandwidth = guest ? guest_conf(guest)->migrate_bandwidth : 0;
     int error = guest_transfer_attach(guest, out->socket, command_done, out);
     sent(out, error);
     if (error)
         return;
     sent(out, guest_transfer_prepare(guest, true, command_done, out));
     sent(out, guest_transfer_set_limits(guest, out->aim_ms, command_done, out));
-    unsigned commands = 0;
-    error = guest_transfer_use_key(guest, out->id, out->secret, false, command_done, out, &commands);
-    explicit_bzero(out->secret, sizeof out->secret);
-    out->calls += commands;
-    if (error) {
-        outgoing_say(out, "QEMU could not be given the key for the transfer of memory");
-        outgoing_feed(out, SOURCE_EV_QEMU_FAILED);
-        return;
-    }
+    sent(out, guest_transfer_drop_tls(guest, command_done, out));
     sent(out, guest_transfer_send(guest, command_done, out));
     migration_tell(out->migrations, "migrate.copying", json_pack("{s:s, s:s, s:I}", "guest", out->guest, "to", out->to, "now_ns",
                                                                  (json_int_t)clock_now_ns()));
@@ -346,7 +388,7 @@ carry_out(struct outgoing *out, unsigned actions)
 {
     const struct migrations_config *config = &out->migrations->config;
     if (actions & SOURCE_DO_PREPARE_D)
-        prepare_dest(out);
+        begin(out);
     if (actions & SOURCE_DO_CHECKPOINT)
         outgoing_checkpoint(out);
     if (actions & SOURCE_DO_MIGRATE)
@@ -369,8 +411,8 @@ carry_out(struct outgoing *out, unsigned actions)
         out->calls++;
         config->record->take_back(config->record_context, out->volume, out->guest, taken_back, out);
     }
-    if ((actions & SOURCE_DO_ABORT_D) && call_dest(out, "migrate.abort", named(out), forgotten))
-        log_info("guest %s: %s cannot be told that the migration is over; it will ask", out->guest, out->to);
+    if (actions & SOURCE_DO_ABORT_D)
+        abort_dest(out);
     if (actions & SOURCE_DO_RESUME)
         outgoing_resume(out);
     if (actions & SOURCE_DO_QUIT) {
@@ -378,7 +420,7 @@ carry_out(struct outgoing *out, unsigned actions)
         if (guest && !guest_migration(guest, GUEST_EV_MIGRATE_MOVED, quit, out))
             out->calls++;
     }
-    if (actions & SOURCE_DO_REPORT)
+    if ((actions & SOURCE_DO_REPORT) && !out->awaits_cause)
         outgoing_report(out);
 }
 
@@ -398,8 +440,7 @@ outgoing_feed(struct outgoing *out, enum source_event event)
         enum source_state before = out->step.state;
         unsigned actions = source_step(&out->step, next, clock_now_ns());
         if (out->step.state != before) {
-            if (before == SOURCE_COPYING)
-                outgoing_uncork(out);
+            out->has_broken |= next == SOURCE_EV_QEMU_FAILED && before != SOURCE_CANCELLING;
             out->finishing = out->finishing || out->step.state == SOURCE_FINISHING;
             outgoing_note_step(out, next, before);
             log_debug("guest %s to %s: %s: %s -> %s", out->guest, out->to, source_event_name(next), source_state_name(before),
@@ -475,6 +516,7 @@ outgoing_tick(struct migrations *migrations)
         } else if (!out->over) {
             query(out, now_ns);
             look_for_dest(out);
+            outgoing_watch(out);
             outgoing_feed(out, SOURCE_EV_TICK);
         }
         at = &out->next;
@@ -501,8 +543,11 @@ outgoing_vm_event(struct migrations *migrations, struct guest *guest, const stru
     if (event->kind == VM_EVENT_IO_ERROR || event->kind == VM_EVENT_NO_SPACE ||
         (event->kind == VM_EVENT_CPUS_STOPPED && out->step.state < SOURCE_COPYING))
         out->may_be_stuck = true;
-    if (event->phase_name && strcmp(event->phase_name, "active") == 0)
-        outgoing_cork(out);
+    if (event->kind == VM_EVENT_DEVICE_DELETED && out->step.state <= SOURCE_SWITCHOVER && !out->step.cancelled) {
+        outgoing_say(out, "it has released a device, which the other host still expects");
+        out->refusal = -EAGAIN;
+        outgoing_feed(out, SOURCE_EV_D_REFUSED);
+    }
     if (guest_machine(guest)->powered_off && !out->off) {       /* there is nothing left to move: it ends here, as it would have */
         out->off = true;
         outgoing_feed(out, SOURCE_EV_CANCEL);
@@ -545,6 +590,7 @@ outgoing_new(struct migrations *migrations, struct guest *guest, const char *to)
     uuid_generate(id);
     uuid_unparse_lower(id, out->id);
     out->migrations = migrations;
+    out->relay = RELAY_NONE;
     out->socket = -1;
     out->began_ns = clock_now_ns();
     snprintf(out->guest, sizeof out->guest, "%s", guest_name(guest));
@@ -590,6 +636,10 @@ migrations_start(struct migrations *migrations, struct guest *guest, const char 
     int error = migrations_check(migrations, guest, to, why, why_size);
     if (error)
         return error;
+    if (guest_has_released_device(guest)) {
+        snprintf(why, why_size, "guest %s has just released a device; try again", guest_name(guest));
+        return -EAGAIN;
+    }
     error = guest_migration(guest, GUEST_EV_MIGRATE_BEGIN, NULL, NULL);
     if (error) {
         snprintf(why, why_size, "guest %s: %s", guest_name(guest), bot_strerror(error));
@@ -698,6 +748,7 @@ outgoing_close(struct migrations *migrations)
 {
     for (struct outgoing *out; (out = migrations->outgoing);) {
         migrations->outgoing = out->next;
+        relay_forget(&out->relay);
         free(out);
     }
 }

@@ -2,14 +2,17 @@
 /* The source's work around the copy: the connection, a short pause, and resuming the guest. */
 #include "migrate/migration_private.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "hypervisor/conf/guest_time.h"
 #include "migrate/forecast.h"
 
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
 
 #define SETTLE_NS (3 * NS_PER_S) /* with one QMP timeout, less than the deadline of RESUMING */
 
@@ -23,17 +26,28 @@ static void
 on_connected(void *arg, int fd)
 {
     struct outgoing *out = arg;
+    char why[GUEST_WHY_SIZE];
     out->dial = NULL;
 
     if (fd < 0) {
-        char why[GUEST_WHY_SIZE];
         dial_explain(out->to, out->uri, fd, why, sizeof why);
         outgoing_say(out, why);
         outgoing_feed(out, SOURCE_EV_D_REFUSED);
         return;
     }
 
-    out->socket = fd;
+    int socket = relay_start(&out->relay, out->migrations->config.relay, RELAY_SENDS, fd,
+                             out->secret);
+    explicit_bzero(out->secret, sizeof out->secret);
+    close(fd);
+    if (socket < 0) {
+        snprintf(why, sizeof why, "cannot start botella-relay: %s", bot_strerror(socket));
+        outgoing_say(out, why);
+        outgoing_feed(out, SOURCE_EV_D_REFUSED);
+        return;
+    }
+
+    out->socket = socket;
     outgoing_feed(out, SOURCE_EV_PREPARED);
 }
 
@@ -45,20 +59,39 @@ outgoing_connect(struct outgoing *out)
         on_connected(out, error);
 }
 
-/* With TLS, QEMU writes each page and each page's header by itself, which would be two packets. */
-void
-outgoing_cork(struct outgoing *out)
+static void
+explain_stall(const struct outgoing *out, char *why, size_t why_size)
 {
-    if (out->socket >= 0 && !out->corked && out->step.state == SOURCE_COPYING)
-        out->corked = !setsockopt(out->socket, IPPROTO_TCP, TCP_CORK, &(int){ 1 }, sizeof(int));
+    uint64_t now_ns = clock_now_ns();
+    uint64_t half_ns = STALL_MS / 2 * NS_PER_MS;
+
+    if (out->querying && now_ns - out->progress_ns >= half_ns)
+        snprintf(why, why_size, "the transfer has stalled, as its QEMU does not respond");
+    else if (out->sent_ns && now_ns - out->sent_ns < half_ns)
+        snprintf(why, why_size, "the transfer has stalled: QEMU sends, but gets no further");
+    else
+        snprintf(why, why_size,
+                 "the transfer has stalled: host %s has taken no memory for a minute; check that "
+                 "host, and the migration network and its MTU",
+                 out->to);
 }
 
 void
-outgoing_uncork(struct outgoing *out)
+outgoing_watch(struct outgoing *out)
 {
-    if (out->corked)
-        (void)setsockopt(out->socket, IPPROTO_TCP, TCP_CORK, &(int){ 0 }, sizeof(int));
-    out->corked = false;
+    const struct guest *guest = guest_of(out);
+    char why[GUEST_WHY_SIZE];
+    if (!guest || out->step.state != SOURCE_COPYING)
+        return;
+
+    /* Before the first pass, QEMU goes through all of the guest's page tables. */
+    uint64_t limit_ms = out->passes ? STALL_MS : guest_time_scan_ms(guest_conf(guest), STALL_MS);
+    if (stall_note(&out->stall, out->position, array_time_ms()) < limit_ms)
+        return;
+
+    explain_stall(out, why, sizeof why);
+    outgoing_say(out, why);
+    outgoing_feed(out, SOURCE_EV_D_REFUSED);
 }
 
 /* A yank also ends the return path, whose thread in QEMU 7.2 then closes the socket.  A writer that
@@ -77,7 +110,6 @@ outgoing_disconnect(struct outgoing *out, struct guest *guest)
 void
 outgoing_hang_up(struct outgoing *out)
 {
-    outgoing_uncork(out);
     if (out->half_closed && out->socket >= 0)
         (void)shutdown(out->socket, SHUT_RDWR);
     dial_cancel(out->dial);
@@ -151,6 +183,13 @@ static void
 check_disks(struct outgoing *out)
 {
     struct guest *guest = guest_of(out);
+    if (guest && guest_sleeps(guest)) {
+        outgoing_say(out, "it has gone to sleep");
+        out->refusal = -EAGAIN;
+        outgoing_feed(out, SOURCE_EV_CHECKPOINT_FAILED);
+        return;
+    }
+
     if (!guest || !out->may_be_stuck || !guest_transfer_needs_idle_disks(guest))
         outgoing_feed(out, SOURCE_EV_CHECKPOINTED);
     else if (guest_transfer_check_disks(guest, on_disks_checked, out))
@@ -180,6 +219,16 @@ on_relaxed(void *arg, int error, const char *why)
         log_warn("guest %s: migration: cannot raise its limits: %s", out->guest, why);
 }
 
+static void
+set_limits(struct outgoing *out, struct guest *guest, uint64_t aim_ms)
+{
+    if (guest_transfer_set_limits(guest, aim_ms, on_relaxed, out))
+        return;
+    out->aim_ms = aim_ms;
+    out->bandwidth = guest_conf(guest)->migrate_bandwidth;
+    out->calls++;
+}
+
 void
 outgoing_steer(struct outgoing *out, const struct transfer_status *status)
 {
@@ -190,19 +239,17 @@ outgoing_steer(struct outgoing *out, const struct transfer_status *status)
     struct guest *guest = guest_of(out);
     checkpoint_ahead(out, status);
 
+    if (guest && !out->step.timed_out && out->bandwidth != guest_conf(guest)->migrate_bandwidth)
+        set_limits(out, guest, out->aim_ms);
+
     /* The downtime limit is reconsidered once in each pass. */
     if (!guest || out->step.timed_out || status->passes <= out->passes)
         return;
     out->passes = status->passes;
     uint64_t aim_ms = forecast_next_aim_ms(out->aim_ms, guest_conf(guest)->migrate_downtime_ms,
                                            (uint64_t)status->passes, status->throttle_percent > 0);
-    if (aim_ms == out->aim_ms)
-        return;
-
-    if (guest_transfer_set_limits(guest, aim_ms, on_relaxed, out))
-        return;
-    out->aim_ms = aim_ms;
-    out->calls++;
+    if (aim_ms != out->aim_ms)
+        set_limits(out, guest, aim_ms);
 }
 
 static void

@@ -35,6 +35,7 @@ outgoing_progress(struct outgoing *out, const struct transfer_status *status)
     const char *state = status->phase_name;
     int slowed_percent = status->throttle_percent;
     out->memory_bytes = (uint64_t)status->transferred_bytes;
+    out->position = transfer_position(status);
     if (out->memory_bytes != before || !out->sent_ns)
         out->sent_ns = clock_now_ns();
     if (out->memory_bytes != before)
@@ -164,6 +165,22 @@ outcome_of(const struct outgoing *out)
                                                                : outcomes[out->step.outcome];
 }
 
+/* QEMU here knows only that its socket has failed.  The relay or the other host may know why. */
+static void
+name_cause(struct outgoing *out)
+{
+    char failure[GUEST_WHY_SIZE / 4];
+    relay_failure(&out->relay, failure, sizeof failure);
+    if (!out->has_broken)
+        return;
+    if (!*failure)
+        snprintf(failure, sizeof failure, "%.250s", out->why);
+    if (out->cause[0])
+        snprintf(out->why, sizeof out->why, "on host %s: %.600s%s%s", out->to, out->cause, *failure ? "; here: " : "", failure);
+    else
+        migration_why(out->why, failure);
+}
+
 void
 outgoing_report(struct outgoing *out)
 {
@@ -171,17 +188,17 @@ outgoing_report(struct outgoing *out)
     if (out->over)
         return;
     out->over = true;
+    name_cause(out);
     outgoing_hang_up(out);
+    relay_stop(&out->relay);
     if (out->step.outcome == SOURCE_KEPT && !out->died)
         outgoing_say(out, "the memory transfer broke off; see the guest's QEMU log on both hosts");
     if (out->off)
         out->why[0] = '\0';                     /* nothing failed */
-    if (out->step.outcome == SOURCE_MOVED) {    /* its QEMU here ends, and takes the secret along */
+    if (out->step.outcome == SOURCE_MOVED)
         report_success(out);
-    } else {
-        guest_transfer_forget_key(guest_find(out->migrations->config.guests, out->guest), out->id);
+    else
         report_failure(out, outcome);
-    }
     out->request = NULL;
     answer_canceller(out, outcome);
 }

@@ -4,6 +4,7 @@
 
 #include "base/json_member.h"
 #include "base/scope.h"
+#include "migrate/forecast.h"
 #include "migrate/placing.h"
 
 #include <stdio.h>
@@ -120,6 +121,30 @@ failover_place(struct failover *failover, json_t *specs, enum failover_place how
     return failover_place_with(failover, specs, how, NULL);
 }
 
+/* In whole seconds, so that small guests keep the order of their names. */
+static uint64_t
+least_seconds(const struct failover *failover, const json_t *spec)
+{
+    const struct guest *guest = guest_find(failover->config.guests, json_str(spec, "guest"));
+    return guest ? forecast_least_ms(guest_conf(guest)->memory_bytes, guest_conf(guest)->migrate_bandwidth) / 1000 : 0;
+}
+
+/* 'specs' are in the order of their priority.  Of equal ones the quickest go first, so that the most have left if time runs out. */
+static void
+put_quickest_first(const struct failover *failover, json_t *specs)
+{
+    for (size_t i = 1; i < json_array_size(specs); i++) {
+        json_auto_t *spec = json_incref(json_array_get(specs, i));
+        uint64_t seconds = least_seconds(failover, spec);
+        size_t to = i;
+        while (to && json_number(json_array_get(specs, to - 1), "priority") == json_number(spec, "priority") &&
+               least_seconds(failover, json_array_get(specs, to - 1)) > seconds)
+            to--;
+        json_array_remove(specs, i);
+        json_array_insert(specs, to, spec);
+    }
+}
+
 json_t *
 failover_plan_fit(struct failover *failover, const char *name, const json_t *unfit)
 {
@@ -128,6 +153,7 @@ failover_plan_fit(struct failover *failover, const char *name, const json_t *unf
     size_t i;
     guest_host_each(failover->config.guests, add_guest, &plan);
     int error = failover_place(failover, plan.specs, FAILOVER_PLACE_MOVES);
+    put_quickest_first(failover, plan.specs);
     json_array_foreach(plan.specs, i, spec) {
         tell(&plan, json_str(spec, "guest"), rpc_args_text(spec, "to"), rpc_args_text(spec, "why"), false);
         json_object_set(json_array_get(plan.list, i), "unfit", json_object_get(spec, "unfit"));

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The network half of a dry run: a test connection to the destination's migration port, then a
- * sample of the guest's dirty rate for the forecast.
+ * The network half of a dry run: a test connection to the destination's migration port with a few
+ * full frames, then a sample of the guest's dirty rate for the forecast.
  *
  *      migrate.probe {volume} ---> {uri}: listens there for PROBE_MS
  */
@@ -14,21 +14,27 @@
 #include "migrate/forecast.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
 
 #define PROBE_MS 10000
+#define FRAMES_BYTES (32 << 10) /* several jumbo frames, but less than the smallest window */
+#define FRAMES_MS 4000
 #define SAMPLE_MS 1000 /* as in guest_transfer_sample() */
 #define SAMPLE_WAIT_MS 10000
 #define ASSUMED_BYTES_PER_S UINT64_C(125000000) /* 1 Gbit/s */
-#define STREAM_BYTES_PER_S UINT64_C(1000000000) /* about what one TLS stream carries */
 
 struct survey {
     struct survey *next;
     struct migrations *migrations;
     char guest[GUEST_NAME_SIZE], to[64], uri[DIAL_URI_SIZE];
     struct dial *dial;
+    int socket; /* its frames have not been acknowledged yet; else -1 */
+    uint64_t connected_ms;
     uint64_t link_bytes_per_s; /* 0: unknown */
     uint64_t sampling_ms;      /* since when; 0: not yet */
     unsigned calls;            /* in progress; it is not freed before they have ended */
@@ -36,7 +42,7 @@ struct survey {
     void *arg;
 };
 
-/* A socket that accepts nothing: the kernel completes the handshakes. */
+/* A socket that accepts nothing: the kernel completes the handshakes, and acknowledges data. */
 struct probe {
     struct probe *next;
     int fd;
@@ -53,6 +59,8 @@ finish(struct survey *survey, int error, const char *why, json_t *forecast)
     survey->done = NULL;
     dial_cancel(survey->dial);
     survey->dial = NULL;
+    scope_close(&survey->socket);
+    survey->socket = -1;
     if (done)
         done(survey->arg, error, why, forecast);
     json_decref(forecast);
@@ -87,7 +95,7 @@ network_rate(const struct survey *survey, const char **ret_source)
 
     if (survey->link_bytes_per_s) {
         *ret_source = "link";
-        return MIN_OF(survey->link_bytes_per_s, STREAM_BYTES_PER_S);
+        return MIN_OF(survey->link_bytes_per_s, FORECAST_STREAM_BYTES_PER_S);
     }
 
     *ret_source = "assumed";
@@ -184,9 +192,30 @@ on_connected(void *arg, int fd)
         return;
     }
 
+    static const char filler[FRAMES_BYTES];
+    (void)send(fd, filler, sizeof filler, MSG_DONTWAIT | MSG_NOSIGNAL);
     survey->link_bytes_per_s = dial_link_speed(fd);
-    scope_close(&fd);
-    sample(survey);
+    survey->socket = fd;
+    survey->connected_ms = clock_now_ms();
+}
+
+/* A path with too small an MTU passes the handshake, whose frames are short. */
+static void
+await_frames(struct survey *survey, uint64_t now_ms)
+{
+    int unacknowledged = 0;
+    (void)ioctl(survey->socket, SIOCOUTQ, &unacknowledged);
+
+    if (!unacknowledged) {
+        scope_close(&survey->socket);
+        survey->socket = -1;
+        sample(survey);
+    } else if (now_ms - survey->connected_ms >= FRAMES_MS) {
+        finish(survey, BOT_EPEER,
+               "the migration network passes short frames, but drops full ones; give both hosts "
+               "and every switch port between them the same MTU",
+               NULL);
+    }
 }
 
 static void
@@ -240,7 +269,12 @@ migrations_survey(struct migrations *migrations, struct guest *guest, const char
     }
 
     *survey = (struct survey){
-        .next = migrations->surveys, .migrations = migrations, .calls = 1, .done = done, .arg = arg
+        .next = migrations->surveys,
+        .migrations = migrations,
+        .socket = -1,
+        .calls = 1,
+        .done = done,
+        .arg = arg,
     };
     text_copy(survey->guest, guest_name(guest));
     snprintf(survey->to, sizeof survey->to, "%s", to);
@@ -346,6 +380,8 @@ survey_tick(struct migrations *migrations)
             continue;
         }
 
+        if (survey->socket >= 0)
+            await_frames(survey, now_ms);
         if (!survey->calls && survey->sampling_ms && now_ms >= survey->sampling_ms + SAMPLE_MS)
             ask_rate(survey);
         link = &survey->next;

@@ -41,8 +41,8 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 		backup-seaweedfs job-trust target-ftp target-ftps target-nfs target-replies \
 		target-s3 target-seaweedfs target-servers target-sftp target-smb) \
 	$(call scripts,members,lockouts reconnect rehearsed) \
-	$(call scripts,migration,cluster-upgrade rolling-lapse) \
 	$(call scripts,operations,drain-retry shutdown-ends shutdown-spreads) \
+	$(call scripts,migration,cluster-upgrade machines recorded rolling-lapse stalls) \
 	$(call scripts,plan,elsewhere many-defined start) \
 	$(call scripts,pve,recovery tpm) \
 	$(call scripts,qualify,qualify) \

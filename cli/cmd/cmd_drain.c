@@ -258,8 +258,10 @@ evacuate(const struct drain *drain)
         json_t *result = NULL, *left;
         const char *why;
         size_t i;
-        int error = try_call(drain, "host.evacuate", json_pack("{s:s}", "host", drain->host.name),
-                             time_until(drain->shut_down_ms, TIMEOUT_MAX_MS), &result);
+        uint64_t left_ms = time_until(drain->shut_down_ms, TIMEOUT_MAX_MS);
+        json_t *args = json_pack("{s:s, s:I}", "host", drain->host.name, "within_ms",
+                                 (json_int_t)left_ms);
+        int error = try_call(drain, "host.evacuate", args, left_ms, &result);
         begun = begun || !error || error == -EBUSY || drain->command->task[0];
         bool failed = !error && api_incomplete(result, &why) == BOT_EPEER; /* not: cancelled */
         json_array_foreach(json_object_get(result, "left"), i, left)
@@ -283,7 +285,8 @@ evacuate(const struct drain *drain)
 static bool
 is_last_on(const struct drain *drain, const char *uuid)
 {
-    const json_t *volume = json_find(json_object_get(drain->status, "cluster_volumes"), "uuid", uuid);
+    const json_t *volume = json_find(json_object_get(drain->status, "cluster_volumes"), "uuid",
+                                     uuid);
     const json_t *hosts = json_object_get(drain->status, "hosts");
     const json_t *host;
     size_t i;

@@ -8,9 +8,12 @@
 #include "api/args.h"
 #include "api/verbs_migration.h"
 #include "base/array_time.h"
+#include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/plan/plan.h"
+#include "hypervisor/monitor/guest_transfer.h"
+#include "migrate/forecast.h"
 #include "migrate/migration.h"
 
 #include <errno.h>
@@ -23,6 +26,8 @@
 /* After a restart, wait this long, so that the guests do not all go to the first host to answer. */
 #define RECONNECT_MS 3000
 #define RESUMED_MS 15000 /* after a restart, until volumes and other hosts are known */
+
+_Static_assert(FORECAST_PARALLEL_MAX <= API_MIGRATE_PARALLEL_MAX, "each needs a slot");
 
 /* Room for one of the migrations that run in parallel. */
 struct slot {
@@ -44,6 +49,7 @@ struct evacuation {
     bool outdated;             /* a migration has ended since the plan was asked for */
     uint64_t waited_ms;        /* so far, for guests that are not ready to go */
     uint64_t patient_until_ms; /* until then, a guest that no host takes is waited for too */
+    uint64_t until_ms;         /* no migration begins that cannot end by then; 0: no limit */
     qb_loop_timer_handle timer;
     bool cancelled;
     bool resumed; /* botellad was restarted during the evacuation */
@@ -194,6 +200,21 @@ migrate(struct evacuation *evacuation, struct slot *slot, const json_t *planned)
                    rpc_request_peer(evacuation->request), &callback, NULL);
 }
 
+/* Marks a guest as tried if even its used memory could not be sent in the time that is left. */
+static void
+check_time(struct evacuation *evacuation, const char *name)
+{
+    const struct guest *guest = guest_find(evacuation->guests->host, name);
+    if (!evacuation->until_ms || !guest || json_object_get(evacuation->tried, name))
+        return;
+
+    uint64_t least_ms = forecast_least_ms(guest_transfer_resident_bytes(guest),
+                                          guest_conf(guest)->migrate_bandwidth);
+    if (clock_now_ms() + least_ms > evacuation->until_ms)
+        json_object_set_new(evacuation->tried, name,
+                            json_string("its memory cannot be copied in the time that is left"));
+}
+
 /* Fills the free slots.  Returns whether some guest may be ready to go later. */
 static bool
 start_migrations(struct evacuation *evacuation, const json_t *plan)
@@ -204,9 +225,13 @@ start_migrations(struct evacuation *evacuation, const json_t *plan)
 
     json_array_foreach(plan, i, planned) {
         const char *guest = json_str(planned, "guest");
-        bool tried = json_object_get(evacuation->tried, guest);
         struct slot *slot = slot_of(evacuation, "");
-        if (slot && !tried && rpc_args_text(planned, "to") && !slot_of(evacuation, guest))
+        bool is_next = slot && rpc_args_text(planned, "to") && !slot_of(evacuation, guest);
+        if (is_next)
+            check_time(evacuation, guest);
+
+        bool tried = json_object_get(evacuation->tried, guest);
+        if (is_next && !tried)
             migrate(evacuation, slot, planned);
 
         if (json_flag(planned, "soon") ||
@@ -314,6 +339,7 @@ guests_on_evacuate(struct rpc_request *request, json_t *args, void *data)
     const char *self = guests->agent->host.name;
     bool resumed = json_flag(args, "resumed");
     long long parallel = json_number(args, "parallel");
+    uint64_t within_ms = (uint64_t)json_number(args, "within_ms");
 
     if (!migration_limit_parse(request, args, &(struct migration_limit){ 0 }))
         return;
@@ -344,7 +370,8 @@ guests_on_evacuate(struct rpc_request *request, json_t *args, void *data)
         .moved = json_array(),
         .tried = json_object(),
         .avoid = json_object(),
-        .parallel = parallel ? (unsigned)parallel : API_MIGRATE_PARALLEL,
+        .parallel = parallel ? (unsigned)parallel : migrations_parallel(guests->migrations),
+        .until_ms = within_ms ? clock_now_ms() + within_ms : 0,
         .patient_until_ms = resumed ? array_time_ms() + RESUMED_MS : 0,
         .resumed = resumed,
     };

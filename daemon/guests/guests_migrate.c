@@ -25,6 +25,8 @@
 
 #define EXIT_POLL_MS 10
 #define EXIT_MS (GUEST_QUIT_MS + 5000)
+#define RESTART_MS 1000 /* for a released device to leave the resolved configuration */
+#define RESTARTS_MAX 10
 #define RESUME_POLL_MS 200
 #define RESUME_MS 120000
 
@@ -39,6 +41,7 @@ struct move {
     bool dry_run;
     bool started; /* migrate/ has been given the migration, so cancelling must tell it */
     bool cancelled;
+    unsigned restarts;
     uint64_t until_ms; /* array time at which the wait for QEMU's exit or the run record ends */
     qb_loop_timer_handle timer;
     json_t *result; /* NULL until it has succeeded */
@@ -123,10 +126,18 @@ await_exit(void *data)
         finish(move, 0, "");
 }
 
+static void restart(void *data);
+
 static void
 on_migrated(void *data, const struct rpc_answer *answer)
 {
     struct move *move = data;
+    if (answer->error == -EAGAIN && move->restarts < RESTARTS_MAX) {
+        move->restarts++;
+        move->started = false;
+        agent_timer(move->guests->agent, &move->timer, RESTART_MS, restart, move);
+        return;
+    }
     if (answer->error) {
         finish(move, answer->error, answer->message);
         return;
@@ -279,6 +290,17 @@ start(struct move *move, struct guest *guest)
     rpc_request_progress(move->request,
                          json_pack("{s:{s:s, s:s, s:s}}", "begun", "guest", move->guest, "from",
                                    guests->agent->host.name, "to", move->to));
+}
+
+static void
+restart(void *data)
+{
+    struct move *move = data;
+    move->timer = 0;
+
+    struct guest *guest = still_here(move);
+    if (guest)
+        start(move, guest);
 }
 
 /* Whether 'guest' may go there, as far as the cluster is concerned; else the move has ended. */

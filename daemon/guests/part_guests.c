@@ -166,11 +166,14 @@ tell(void *context, const char *event, const json_t *body)
 }
 
 static int
-may_arrive(void *context, const char *mount_point, const struct guest_conf *conf, char *why, size_t why_size)
+may_arrive(void *context, const char *mount_point, const struct qemu_config *config, char *why, size_t why_size)
 {
     const struct guests *guests = context;
     const struct volume *volume = volumes_find(guests->agent->volumes, mount_point);
-    return volume ? uplinks_check(guests->agent, volume, conf, why, why_size) : 0;
+    int error = qemu_offer_check_cpu(guests->agent->offer, config->cpu_vendor, config->cpu_features, why, why_size);
+    if (!error && volume)
+        error = uplinks_check_mtus(guests->agent, volume, &config->conf, config->nic_mtus, why, why_size);
+    return error || !volume ? error : uplinks_check(guests->agent, volume, &config->conf, why, why_size);
 }
 
 static void
@@ -322,12 +325,20 @@ deleted(void *context, const char *volume, const char *name, const char *uuid, c
     bin_tell(guests->agent, volume, entry, "deleted");
 }
 
+static void
+cancel_migration(void *context, const char *name)
+{
+    const struct guests *guests = context;
+    (void)!migrations_cancel(guests->migrations, name, NULL);
+}
+
 static const struct guest_host_ops guest_ops = {
     .volume_uuid = volume_uuid, .mount_point = mount_point_of, .volume_may_come = volume_may_come, .closed = closed,
     .may_start = guests_check_start, .changed = changed, .crashed = crashed, .vm_event = vm_event_seen,
     .elsewhere = guests_not_running, .is_unique = guests_identity_check, .has_room = fit_has_room, .zone = guests_zone,
     .network = find_network, .confine = confine, .survey = survey, .deleted = deleted,
     .restarted = guests_note_restart, .must_wait = must_wait, .is_cold = is_cold, .has_no_twin = guests_identity_check_twin,
+    .cancel_migration = cancel_migration,
 };
 
 static struct rpc_conn *
@@ -660,6 +671,7 @@ on_inventory(void *self, const struct inventory_table *table)
     guests_tidy(guests, table);
     guests_follow_orders(guests);
     guests_qemu_tick(guests->qemu);
+    guests_store_clocks(guests);
     plan_tick(guests->plan, table);
     size_t running = 0;
     for (size_t i = 0; i < table->host_count; i++)

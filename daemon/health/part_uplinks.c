@@ -22,11 +22,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SECTION "uplinks"   /* settings: { ZONE: { stay: true } } */
-#define MOVE_AFTER_MS 10000 /* from the loss of the uplink */
+#define SECTION "uplinks"    /* settings: { ZONE: { stay: true } } */
+#define MOVE_AFTER_MS 10000  /* from the loss of the uplink */
 #define LATCH_AFTER_MS 90000 /* the same, if the move takes a standby from other zones */
-#define RETRY_MS 30000      /* from the end of an attempt to move a guest */
-#define SETTLED_MS 120000   /* until a guest that was moved may be moved again */
+#define RETRY_MS 30000       /* from the end of an attempt to move a guest */
+#define SETTLED_MS 120000    /* until a guest that was moved may be moved again */
 
 /* A guest that runs here on a bridge whose uplink is down. */
 struct cut_off {
@@ -86,6 +86,7 @@ static void
 reattach(void *links, struct guest *guest)
 {
     guest_nic_reattach(guest, links);
+    guest_nic_follow_mtus(guest, links);
 }
 
 /* --- moving guests away ----------------------------------------------------------------------- */
@@ -208,7 +209,8 @@ survey_guest(void *arg, struct guest *guest)
     if (!found)
         return;
 
-    *found = (struct cut_off){ .since_ms = clock_now_ms(), .due_ms = clock_now_ms() + MOVE_AFTER_MS };
+    *found = (struct cut_off){ .since_ms = clock_now_ms(),
+                               .due_ms = clock_now_ms() + MOVE_AFTER_MS };
     snprintf(found->key, sizeof found->key, "%s/%s", volume->uuid, guest_name(guest));
     snprintf(found->name, sizeof found->name, "%s", guest_name(guest));
     text_copy(found->volume, volume->uuid);

@@ -76,11 +76,12 @@ zone_hardware_choose(struct agent *agent, const char *zone, uint64_t hardware,
     }
 
     bool emulates = json_says(json_object_get(all, agent->host.name), "accel", "tcg");
-    bool has_levels = protocol_of_cluster(agent) >= GUEST_LEVEL_PROTOCOL;
+    unsigned level = guest_level_of_protocol(protocol_of_cluster(agent));
     if (!hardware)
-        hardware = has_levels ? GUEST_HARDWARE_LEVEL : 1;
+        hardware = MAX_OF(level, 1U);
     qemu_offer_choose(offers, emulates ? ACCEL_TCG : ACCEL_KVM, hardware, ret_zone);
-    ret_zone->has_levels = has_levels;
+    ret_zone->level = level;
+    ret_zone->own_offer = agent->offer;
 
     json_decref(offers);
     json_decref(all);

@@ -62,6 +62,11 @@ int guests_admit(struct guests *guests, const char *volume, const struct guest_c
 /* As guest_host_ops.restarted: raises the alarm that stays until it is acknowledged. */
 void guests_note_restart(void *guests, struct guest *guest, uint64_t crashed_ms);
 
+/* --- guests_clock.c --------------------------------------------------------------------------- */
+
+/* Once a second: stores the rtc.offset of guests that have set their clocks. */
+void guests_store_clocks(struct guests *guests);
+
 /* --- guests_report.c -------------------------------------------------------------------------- */
 
 /* The part's hook 'report': adds this host's guests and modes to its report. */

@@ -184,7 +184,7 @@ count_guest(void *arg, struct guest *guest)
         return;
 
     census->secure_boot |= config->conf.secure_boot;
-    census->shared_memory |= config->accel == ACCEL_KVM && qemu_memory_is_passed(&config->conf);
+    census->shared_memory |= config->accel == ACCEL_KVM && qemu_memory_is_passed(config);
     if (census->status && config->accel == ACCEL_TCG &&
         census->qemu->known.verdict.accel == ACCEL_KVM)
         alarm_raise(census->status, ALARM_GUEST_EMULATED,

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/process.h"
 #include "daemon/local/guests_identity.h"
 #include "daemon/local/guests_qemu.h"
 #include "daemon/local/net_lease.h"
@@ -35,6 +36,12 @@ guests_may_start(struct guests *guests, const char *volume_path, const struct gu
                  "%s is a template: deploy it with botella create --from, "
                  "or use botella template --undo",
                  conf->name);
+        return BOT_EREFUSED;
+    }
+
+    if (!process_has_cpus(conf->cpu_pin)) {
+        snprintf(why, why_size, "cpu.pin = %s names no CPU that host %s has", conf->cpu_pin,
+                 guests->agent->host.name);
         return BOT_EREFUSED;
     }
 

@@ -53,8 +53,11 @@ fit_question(const struct volume *volume, const struct guest_conf *conf,
                                  text ? rpc_json_text(text) : NULL);
     if (running)
         json_object_set_new(question, "running",
-                            json_pack("{s:s, s:s, s:s}", "machine", running->machine, "cpu",
-                                      running->cpu_model, "accel", accel_name(running->accel)));
+                            json_pack("{s:s, s:s, s:s, s:s, s:s, s:o}", "machine", running->machine,
+                                      "cpu", running->cpu_model, "accel",
+                                      accel_name(running->accel), "vendor", running->cpu_vendor,
+                                      "features", running->cpu_features, "mtus",
+                                      qemu_mtus_to_json(running)));
     return question;
 }
 

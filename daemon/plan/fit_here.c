@@ -57,6 +57,8 @@ struct question {
     bool is_placed;         /* see check_rules() */
     bool is_running;        /* it keeps its machine, which the following describe */
     const char *machine, *cpu, *accel;
+    const char *vendor, *features; /* as in struct qemu_config */
+    const json_t *mtus;            /* qemu_mtus_to_json() */
 };
 
 /* One guest of a call. */
@@ -86,9 +88,16 @@ check_memory(struct guests *guests, const struct volume *volume, const struct gu
              char *why, size_t why_size)
 {
     const struct guest *known = guest_find(guests->host, conf->name);
-    if (known && !guest_is_down(known) && strcmp(guest_volume(known), volume->mount_point) == 0)
-        return 0; /* it has its memory already */
-    return capacity_check(guests, conf->memory_bytes, why, why_size);
+    bool is_here = known && !guest_is_down(known) &&
+                   strcmp(guest_volume(known), volume->mount_point) == 0;
+    if (!is_here)
+        return capacity_check(guests, conf->memory_bytes, why, why_size);
+
+    /* It has its memory already, but for what is to be hot-added. */
+    const struct qemu_config *running = guest_resolved(known);
+    if (!running || conf->memory_bytes <= running->conf.memory_bytes)
+        return 0;
+    return capacity_check(guests, conf->memory_bytes - running->conf.memory_bytes, why, why_size);
 }
 
 /* 'placed': whoever chose this host has seen to 'together', or moves the guests one by one. */
@@ -225,7 +234,8 @@ check_cpu(const struct subject *subject, const struct qemu_zone *zone)
     unsigned level = guest_profile(subject->conf.os)->cpu_level;
     char why[GUEST_WHY_SIZE];
 
-    if (guests_qemu_can_run(subject->guests->qemu, &subject->conf, why, sizeof why)) {
+    if (guests_qemu_can_run(subject->guests->qemu, &subject->conf, why, sizeof why) ||
+        qemu_offer_check_cpu(offer, question->vendor, question->features, why, sizeof why)) {
         reason_add(subject->reasons, REASON_CPU, BOT_EREFUSED, "%s", why);
     } else if (question->is_running && accel && strcmp(question->accel, accel) != 0) {
         reason_add(subject->reasons, REASON_CPU, BOT_EREFUSED,
@@ -266,7 +276,11 @@ check_networks(const struct subject *subject)
     if (!has_networks || subject->exam->purpose != FIT_MIGRATE)
         return;
 
-    if (uplinks_check(subject->guests->agent, subject->volume, &subject->conf, why, sizeof why))
+    struct agent *agent = subject->guests->agent;
+    unsigned mtus[GUEST_NICS_MAX];
+    qemu_mtus_from_json(subject->question.mtus, mtus);
+    if (uplinks_check(agent, subject->volume, &subject->conf, why, sizeof why) ||
+        uplinks_check_mtus(agent, subject->volume, &subject->conf, mtus, why, sizeof why))
         reason_add(subject->reasons, REASON_NETWORK, BOT_EREFUSED, "%s", why);
 }
 
@@ -496,6 +510,9 @@ parse_question(const json_t *json)
         .machine = text_or_dash(json_str(running, "machine")),
         .cpu = text_or_dash(json_str(running, "cpu")),
         .accel = text_or_dash(json_str(running, "accel")),
+        .vendor = json_str(running, "vendor"),
+        .features = json_str(running, "features"),
+        .mtus = json_object_get(running, "mtus"),
     };
 }
 

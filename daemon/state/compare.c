@@ -308,6 +308,7 @@ enum pause {
     PAUSE_IO_ERROR, /* a disk has failed a request */
     PAUSE_NO_SPACE,
     PAUSE_STORAGE, /* it waits for its volume */
+    PAUSE_SLEEP,   /* it has suspended itself to RAM */
     PAUSE_OTHER,
 };
 
@@ -336,6 +337,8 @@ decode_pause(const json_t *told)
         return PAUSE_NO_SPACE;
     if (json_array_has_text(reasons, "storage"))
         return PAUSE_STORAGE;
+    if (json_array_has_text(reasons, "sleep"))
+        return PAUSE_SLEEP;
     return PAUSE_OTHER;
 }
 
@@ -394,6 +397,11 @@ compare_pause(struct round *round, const struct inventory_entry *entry, const ch
         if (lasts(round, key))
             raise_guest(round, entry, ALARM_GUEST_DOWN, "why",
                         "it is paused until its volume works again");
+        break;
+    case PAUSE_SLEEP:
+        if (lasts(round, key))
+            raise_guest(round, entry, ALARM_GUEST_DOWN, "why",
+                        "it has gone to sleep; run botella resume, and disable sleep inside it");
         break;
     case PAUSE_OTHER:
         if (lasts(round, key))

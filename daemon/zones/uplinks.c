@@ -62,10 +62,34 @@ uplinks_check(struct agent *agent, const struct volume *volume, const struct gue
 
     const struct inventory_entry *entry = inventory_table_find(table, volume->uuid, conf->name);
     const char *source = entry ? inventory_owner(table, entry) : NULL;
-    if (!source || !uplinks_has_link(inventory_table_host(table, source), volume->uuid, port.bridge))
+    if (!source ||
+        !uplinks_has_link(inventory_table_host(table, source), volume->uuid, port.bridge))
         return 0;
 
     snprintf(why, why_size, "the uplink of bridge %s is down on host %s; host %s has the link",
              port.bridge, table->self, source);
     return BOT_EREFUSED;
+}
+
+int
+uplinks_check_mtus(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
+                   const unsigned mtus[GUEST_NICS_MAX], char *why, size_t why_size)
+{
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+        const struct guest_nic *nic = &conf->nics[n];
+        struct tap_port port;
+        if (!nic->present ||
+            zones_find_network(agent, volume->zone, nic->network, &port, why, why_size))
+            continue;
+
+        unsigned mtu = tap_link_mtu(port.bridge);
+        if (mtu && mtu < mtus[n]) {
+            snprintf(why, why_size,
+                     "nic.%u has MTU %u, but bridge %s has MTU %u on host %s; give it the same "
+                     "MTU on both hosts",
+                     n, mtus[n], port.bridge, mtu, agent->host.name);
+            return BOT_EREFUSED;
+        }
+    }
+    return 0;
 }

@@ -19,4 +19,10 @@ bool uplinks_is_cut_off(struct agent *agent, const char *host, const json_t *spe
 int uplinks_check(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
                   char *why, size_t why_size) BOT_CHECK_RESULT;
 
+/* Returns 0, or BOT_EREFUSED with 'why' if a bridge here would drop frames that a running guest may
+ * send.  'mtus' are as in struct qemu_config. */
+int uplinks_check_mtus(struct agent *agent, const struct volume *volume,
+                       const struct guest_conf *conf, const unsigned mtus[GUEST_NICS_MAX],
+                       char *why, size_t why_size);
+
 #endif

@@ -201,7 +201,7 @@ uses_auto(const struct guest_conf *conf)
 static int
 wwn_step(struct change *change, void *settings)
 {
-    if (!change->abandoned && guest_host_zone(change->changes->host, change->volume).has_levels)
+    if (!change->abandoned && guest_host_zone(change->changes->host, change->volume).level)
         guest_wwns_set(settings, NULL, settings);
     return 0;
 }

@@ -67,6 +67,7 @@ acquire_running(struct change *change, struct guest *guest)
     change->pid = guest_pid(guest);
     change->running = *guest->resolved;
     guest->devices_changed = false;
+    guest->is_checked = change->kind->is_check;
     if (change->kind->is_check || guest->change[0])
         return 0;
 
@@ -223,7 +224,7 @@ release_step(struct change *change, void *arg)
     (void)arg;
 
     if (guest && change->pid)
-        guest->changing = false;
+        guest->changing = guest->is_checked = false;
     if (guest && change->taken) {
         guest_give_record(guest, on_given, change);
         return CHANGE_LATER;

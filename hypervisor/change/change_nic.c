@@ -86,6 +86,7 @@ open_tap_step(struct change *change, void *arg)
         wiring->taps[q] = tap_queue_fd(&tap, q);
     guest_open_vhost_net(guest, &change->running.conf.nics[wiring->n], wiring->vhosts);
 
+    change->running.nic_mtus[wiring->n] = tap_link_mtu(tap.name);
     text_copy(guest->taps[wiring->n], tap.name);
     error = guest_save(guest);
 

@@ -55,6 +55,14 @@ limits_step(struct change *change, void *arg)
     return 0;
 }
 
+/* Returns 0, or an error with the reason in 'arg' if this host has no room for change->conf. */
+static int
+room_step(struct change *change, void *arg)
+{
+    const struct guest *guest = change_guest(change);
+    return guest ? guest_has_room(guest, &change->conf, true, arg, GUEST_WHY_SIZE / 2) : 0;
+}
+
 static int
 add_memory(struct change *change, uint64_t bytes)
 {
@@ -95,7 +103,11 @@ resize_running(struct change *change, bool memory, bool cpus, char *reason, size
     const struct guest_conf *conf = &change->conf;
     const char *for_memory = memory ? memory_waits(&change->running, conf->memory_bytes) : NULL;
     const char *for_cpus = cpus ? cpus_wait(&change->running.conf, conf->cpu_count) : NULL;
-    char why[GUEST_WHY_SIZE / 2];
+    char why[GUEST_WHY_SIZE / 2], no_room[GUEST_WHY_SIZE / 2] = "";
+
+    if (memory && !for_memory && conf->memory_bytes > change->running.conf.memory_bytes &&
+        change_call(change, room_step, no_room))
+        for_memory = no_room;
 
     if (cpus && !for_cpus) {
         uint64_t count = change->running.conf.cpu_count;

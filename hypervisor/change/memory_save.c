@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/recycle.h"
 #include "base/scope.h"
+#include "base/stall.h"
 #include "base/text.h"
 #include "hypervisor/change/change_priv.h"
 #include "hypervisor/conf/guest_time.h"
@@ -60,6 +61,7 @@ struct memory_save {
     bool was_forced; /* the guest was paused early, because it wrote too fast */
     int events;      /* an eventfd: the transfer has changed its phase */
     struct pump pump;
+    struct stall stall;
     int64_t pause_us;
     char run_directory[RUN_DIRECTORY_SIZE];
 };
@@ -221,9 +223,15 @@ gone(struct change *change)
 static int
 check_step(struct change *change, void *resident)
 {
-    const struct guest *guest = change_guest(change);
+    struct guest *guest = change_guest(change);
     if (!guest)
         return gone(change);
+
+    /* QEMU 10 aborts if it resumes a sleeping guest after the copy. */
+    if (resident)
+        guest_wake(guest, false);
+    else if (guest->sleeps)
+        return op_fail(&change->op, BOT_EREFUSED, "it has gone to sleep meanwhile; try again");
 
     unsigned reasons = guest->machine.paused_by | guest->machine.pending_reasons;
     if (resident)
@@ -400,7 +408,7 @@ configure_transfer(struct change *change)
     int error = change_qmp(change, qmp_migration_save_capabilities(), NULL);
     if (error)
         return error;
-    error = change_qmp(change, qmp_migration_tls(""), NULL);
+    error = change_qmp(change, qmp_migration_no_tls(), NULL);
     if (error)
         return error;
     return change_qmp(change, qmp_migration_limits(0, DOWNTIME_MS), NULL);
@@ -453,6 +461,11 @@ steer(struct memory_save *save, const struct transfer_status *status)
 
     if (change->op.cancelled)
         return op_fail(&change->op, -ECANCELED, "cancelled");
+
+    uint64_t still_ms = stall_note(&save->stall, transfer_position(status), array_time_ms());
+    if (still_ms >= guest_time_scan_ms(&change->running.conf, STALL_MS))
+        return op_fail(&change->op, -ETIMEDOUT,
+                       "saving its memory has made no progress for a minute; check its volume");
 
     op_progress(&change->op, json_pack("{s:s, s:I, s:I}", "text", "saving its memory", "done_bytes",
                                        (json_int_t)(status->total_bytes - status->remaining_bytes),

@@ -5,6 +5,7 @@
 #include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/stall.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -12,6 +13,7 @@
 
 #define SETTLE_MS 60000 /* for the last writes, and for a job to end */
 #define SETTLE_POLL_MS 2
+#define MIRROR_BUFFER_BYTES (16 << 20) /* QEMU copies this much, and then waits out its limit */
 
 static const char *
 job_id(unsigned i, char to[CHANGE_ID_SIZE])
@@ -80,7 +82,8 @@ move_mirror_start(struct change *change, const struct move *move, bool history, 
 /* Returns how many jobs are not in step yet, or an error.  '*ret_share' is their progress, from 0
  * to 1. */
 static int
-count_behind(struct change *change, const struct move *move, bool exactly, double *ret_share)
+count_behind(struct change *change, const struct move *move, bool exactly, double *ret_share,
+             uint64_t *ret_done_bytes)
 {
     CLEANUP_JSON json_t *jobs = NULL;
     long long done = 0, all = 0;
@@ -108,6 +111,7 @@ count_behind(struct change *change, const struct move *move, bool exactly, doubl
     }
 
     *ret_share = all > 0 ? (double)done / (double)all : 0;
+    *ret_done_bytes = (uint64_t)done;
     return behind;
 }
 
@@ -118,11 +122,19 @@ move_mirror_wait(struct change *change, const struct move *move, struct move_met
     uint64_t until_ms = array_time_ms() + SETTLE_MS;
     uint64_t left = meter->total > meter->done ? meter->total - meter->done : 0;
 
-    for (;;) {
+    uint64_t stall_ms = STALL_MS;
+    if (meter->bandwidth)
+        stall_ms += UINT64_C(1000) * move->count * MIRROR_BUFFER_BYTES / meter->bandwidth;
+
+    for (struct stall stall = { 0 };;) {
         double share = 0;
-        int behind = count_behind(change, move, exactly, &share);
+        uint64_t done_bytes = 0;
+        int behind = count_behind(change, move, exactly, &share, &done_bytes);
         if (behind <= 0)
             return behind;
+        if (stall_note(&stall, done_bytes, array_time_ms()) >= stall_ms)
+            return op_fail(&change->op, -ETIMEDOUT,
+                           "the copy to volume %s has stalled; check both volumes", move->to);
 
         int error = move_tell(change, move, meter, (uint64_t)((double)left * share));
         if (error)

@@ -175,8 +175,10 @@ check_machine(struct reader *reader, const struct guest_conf *conf)
         tell(reader, line_of(reader, "secure-boot"), "secure-boot needs firmware = uefi");
     if (conf->secure_boot && conf->machine != GUEST_MACHINE_Q35)
         tell(reader, line_of(reader, "secure-boot"), "secure-boot needs machine = q35");
-    if (conf->hardware >= GUEST_HARDWARE_PORTS && conf->machine != GUEST_MACHINE_Q35)
+    if (conf->hardware == GUEST_HARDWARE_PORTS && conf->machine != GUEST_MACHINE_Q35)
         tell(reader, line_of(reader, "hardware"), "hardware = 3 needs machine = q35");
+    if (conf->pcie_ports && (conf->hardware < GUEST_HARDWARE_PORTS || conf->machine != GUEST_MACHINE_Q35))
+        tell(reader, line_of(reader, "pcie-ports"), "pcie-ports needs hardware = 4 and machine = q35");
     const char *obstacle = guest_numa_obstacle(conf, conf->numa);
     if (obstacle)
         tell(reader, line_of(reader, "numa"), "numa = %u: %s", conf->numa, obstacle);
@@ -309,8 +311,8 @@ check_nic(struct reader *reader, const struct guest_conf *conf, unsigned n)
         tell(reader, line_of_number(reader, "nic", n, "filter"), "nic.%u.filter = ip needs nic.%u.addresses", n, n);
     if (nic->limit && nic->limit < 8192)
         tell(reader, line_of_number(reader, "nic", n, "limit"), "nic.%u.limit is in bytes per second: give at least 8K", n);
-    if (nic->slot && conf->hardware < GUEST_HARDWARE_PORTS)
-        tell(reader, line_of_number(reader, "nic", n, "slot"), "nic.%u.slot needs hardware = 3", n);
+    if (nic->slot && !guest_has_ports(conf))
+        tell(reader, line_of_number(reader, "nic", n, "slot"), "nic.%u.slot needs hardware = 3, or pcie-ports = yes", n);
     for (unsigned m = 0; m < n && nic->slot; m++)
         if (conf->nics[m].present && conf->nics[m].slot == nic->slot)
             tell(reader, line_of_number(reader, "nic", n, "slot"), "nic.%u.slot is the same as nic.%u.slot", n, m);

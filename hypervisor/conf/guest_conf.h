@@ -40,8 +40,9 @@
 #define GUEST_PASSTHROUGH_MAX 4
 #define GUEST_LUN_SIZE 256
 #define GUEST_CPUS_MAX 255
-#define GUEST_HARDWARE_LEVEL 2  /* of new guests: guest_level.h */
 #define GUEST_HARDWARE_PORTS 3  /* level 2 with PCIe root ports, which give NICs their names */
+#define GUEST_HARDWARE_TUNED 4  /* of new guests: guest_level.h */
+#define GUEST_OFFSET_SIZE 8
 #define GUEST_NIC_SLOT_MAX 999
 #define GUEST_VERSION_SIZE 8
 #define GUEST_NODES_MAX 4       /* vhost-user has eight memory regions, and holes split the first node */
@@ -158,6 +159,8 @@ struct guest_conf {
     bool hotplug;                   /* of every disk and NIC */
     enum guest_os os;
     enum guest_rtc rtc;
+    char rtc_offset[GUEST_OFFSET_SIZE];     /* guest_clock.h; empty: the time zone of its host */
+    bool pcie_ports;                        /* see guest_has_ports() */
     char boot_order[GUEST_NAME_SIZE];   /* "disk,cdrom,network" in any order */
     char boot_kernel[GUEST_PATH_SIZE];
     char boot_initrd[GUEST_PATH_SIZE];
@@ -213,6 +216,8 @@ void guest_conf_defaults_of(const struct guest_conf *conf, struct guest_conf *de
 
 /* Copies the keys that decide where and when a guest starts; they take effect without a restart. */
 void guest_conf_take_placement(struct guest_conf *conf, const struct guest_conf *from);
+/* Copies those of guest_key_is_live().  Returns whether any was different. */
+bool guest_conf_take_live(struct guest_conf *conf, const struct guest_conf *from);
 
 /* The longest serial number that 'bus' can carry. */
 size_t guest_disk_serial_max(enum guest_bus bus);

@@ -9,6 +9,7 @@
 #include "base/scope.h"
 #include "base/suggest.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_clock.h"
 #include "hypervisor/conf/subnet.h"
 
 #include <assert.h>
@@ -27,6 +28,7 @@
 #define BY(who) GUEST_SET_##who
 #define ADMIN .class = GUEST_CLASS_ADMIN
 #define AT_ONCE .at_once = true
+#define LIVE .live = true
 #define SINCE(protocol) .later = true, .since = protocol
 #define RATE .is_rate = true
 #define FREE_TEXT .free_text = true
@@ -53,10 +55,10 @@ static const struct guest_key general_keys[] = {
     { "cpu.sockets", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_sockets), 1, GUEST_CPUS_MAX },
     { "cpu.threads", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_threads), 1, 8 },
     { "cpu.model", BY(OWNER), GUEST_KEY_MODEL, FIELD(guest_conf, cpu_model) },
-    { "cpu.weight", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_weight), 1, 10000, INVISIBLE },
+    { "cpu.weight", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_weight), 1, 10000, INVISIBLE, LIVE },
     { "cpu.limit", BY(ADMIN), GUEST_KEY_CPU_LIMIT, FIELD(guest_conf, cpu_limit_percent), 0, GUEST_CPUS_MAX * 100,
-      INVISIBLE },
-    { "cpu.pin", BY(ADMIN), GUEST_KEY_CPUS, FIELD(guest_conf, cpu_pin), INVISIBLE, NOT_IN(BACKUP_TEST) },
+      INVISIBLE, LIVE },
+    { "cpu.pin", BY(ADMIN), GUEST_KEY_CPUS, FIELD(guest_conf, cpu_pin), INVISIBLE, LIVE, NOT_IN(BACKUP_TEST) },
     { "memory", BY(OWNER), GUEST_KEY_SIZE, FIELD(guest_conf, memory_bytes), 16ull << 20, 4 * TIB },
     { "memory.max", BY(OWNER), GUEST_KEY_SIZE, FIELD(guest_conf, memory_max_bytes), 0, 4 * TIB, .later = true },
     { "memory.hugepages", BY(ADMIN), GUEST_KEY_WORD, FIELD(guest_conf, memory_hugepages), .words = "no|yes|1G",
@@ -65,7 +67,8 @@ static const struct guest_key general_keys[] = {
     { "memory.share", BY(ADMIN), GUEST_KEY_YESNO, FIELD(guest_conf, memory_share), .words = YESNO, INVISIBLE },
     { "machine", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, machine), .words = "q35|pc" },
     { "machine.version", BY(OWNER), GUEST_KEY_VERSION, FIELD(guest_conf, machine_version), SINCE(3) },
-    { "hardware", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, hardware), 1, GUEST_HARDWARE_PORTS, SINCE(3) },
+    { "hardware", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, hardware), 1, GUEST_HARDWARE_TUNED, SINCE(3) },
+    { "pcie-ports", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, pcie_ports), .words = YESNO, SINCE(5) },
     { "genid", BY(OWNER), GUEST_KEY_UUID, FIELD(guest_conf, genid), SINCE(3), UNIQUE },
     { "smbios.uuid", BY(OWNER), GUEST_KEY_UUID, FIELD(guest_conf, smbios_uuid), SINCE(3), UNIQUE, NOT_IN(COPY) },
     { "smbios.serial", BY(OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, smbios_serial), SINCE(3), FREE_TEXT, NOT_IN(COPY) },
@@ -79,6 +82,7 @@ static const struct guest_key general_keys[] = {
     { "os", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, os), .words = GUEST_OS_WORDS,
       .first_words = "linux|windows|other" },
     { "rtc", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, rtc), .words = "utc|local" },
+    { "rtc.offset", BY(OWNER), GUEST_KEY_OFFSET, FIELD(guest_conf, rtc_offset), SINCE(5), AT_ONCE },
     { "boot.order", BY(OWNER), GUEST_KEY_ORDER, FIELD(guest_conf, boot_order), .words = "disk|cdrom|network" },
     { "boot.kernel", BY(FILE), GUEST_KEY_PATH, FIELD(guest_conf, boot_kernel) },
     { "boot.initrd", BY(FILE), GUEST_KEY_PATH, FIELD(guest_conf, boot_initrd) },
@@ -109,16 +113,16 @@ static const struct guest_key general_keys[] = {
       NOT_IN(BACKUP_TEST), NOT_IN(SITE_TEST) },
     { "start.order", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, start_order), 0, 1000, ADMIN, AT_ONCE },
     { "start.delay", BY(OWNER), GUEST_KEY_TIME, FIELD(guest_conf, start_delay_ms), 0, 3600000, ADMIN, AT_ONCE },
-    { "shutdown.timeout", BY(OWNER), GUEST_KEY_TIME, FIELD(guest_conf, shutdown_timeout_ms), 1000, 86400000, ADMIN },
+    { "shutdown.timeout", BY(OWNER), GUEST_KEY_TIME, FIELD(guest_conf, shutdown_timeout_ms), 1000, 86400000, ADMIN, LIVE },
     { "together", BY(ADMIN), GUEST_KEY_NAMES, FIELD(guest_conf, together), .later = true, ADMIN, AT_ONCE,
       NAMES_GUESTS, NOT_IN(SITE_TEST) },
     { "apart", BY(ADMIN), GUEST_KEY_NAMES, FIELD(guest_conf, apart), .later = true, ADMIN, AT_ONCE, NAMES_GUESTS,
       NOT_IN(SITE_TEST) },
-    { "migrate", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, migrate), .words = "live|off", ADMIN,
+    { "migrate", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, migrate), .words = "live|off", ADMIN, LIVE,
       NOT_IN(BACKUP_TEST) },
-    { "migrate.max-downtime", BY(OWNER), GUEST_KEY_TIME, FIELD(guest_conf, migrate_downtime_ms), 1, 60000, ADMIN },
+    { "migrate.max-downtime", BY(OWNER), GUEST_KEY_TIME, FIELD(guest_conf, migrate_downtime_ms), 1, 60000, ADMIN, LIVE },
     { "migrate.bandwidth", BY(ADMIN), GUEST_KEY_SIZE, FIELD(guest_conf, migrate_bandwidth),
-      0, 800 * GBIT_PER_S, ADMIN, RATE },
+      0, 800 * GBIT_PER_S, ADMIN, RATE, LIVE },
     { "qemu.args", BY(HOST), GUEST_KEY_TEXT, FIELD(guest_conf, qemu_args), FREE_TEXT, NOT_IN(BACKUP_TEST) },
 };
 
@@ -131,8 +135,8 @@ static const struct guest_key disk_keys[] = {
     { "serial", BY(OWNER), GUEST_KEY_TEXT, FIELD(guest_disk, serial) },
     { "wwn", BY(OWNER), GUEST_KEY_WWN, FIELD(guest_disk, wwn), SINCE(3) },
     { "discard", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_disk, discard), .words = YESNO },
-    { "iops", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_disk, iops), 0, 10000000, INVISIBLE },
-    { "bandwidth", BY(ADMIN), GUEST_KEY_SIZE, FIELD(guest_disk, bandwidth), 0, 800 * GBIT_PER_S, RATE, INVISIBLE },
+    { "iops", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_disk, iops), 0, 10000000, INVISIBLE, LIVE },
+    { "bandwidth", BY(ADMIN), GUEST_KEY_SIZE, FIELD(guest_disk, bandwidth), 0, 800 * GBIT_PER_S, RATE, INVISIBLE, LIVE },
     { "readonly", BY(DISK), GUEST_KEY_YESNO, FIELD(guest_disk, readonly), .words = YESNO },
     { "shared", BY(ADMIN), GUEST_KEY_YESNO, FIELD(guest_disk, shared), .words = YESNO, .later = true,
       .first_words = "no" },
@@ -158,7 +162,7 @@ static const struct guest_key nic_keys[] = {
     { "slot", BY(NIC), GUEST_KEY_NUMBER, FIELD(guest_nic, slot), 0, GUEST_NIC_SLOT_MAX, SINCE(4) },
     { "queues", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_nic, queues), .words = AUTO_TO_8, SINCE(3) },
     { "limit", BY(ADMIN), GUEST_KEY_SIZE, FIELD(guest_nic, limit), 0, 800 * GBIT_PER_S, .later = true, RATE,
-      INVISIBLE },
+      INVISIBLE, LIVE },
     { "link", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_nic, link), .words = "up|down" },
     { "hotplug", BY(NIC), GUEST_KEY_YESNO, FIELD(guest_nic, hotplug), .words = YESNO, .later = true },
     { "filter", BY(ADMIN), GUEST_KEY_WORD, FIELD(guest_nic, filter), .words = "none|mac|ip", .later = true, ADMIN,
@@ -201,6 +205,47 @@ guest_key_walk(void (*each)(void *arg, const struct guest_key_ref *ref), void *a
         for (unsigned n = 0; n < groups[g].numbers; n++)
             for (size_t k = 0; k < groups[g].count; k++)
                 each(arg, &(struct guest_key_ref){ &groups[g].keys[k], (enum guest_key_group)g, n });
+}
+
+bool
+guest_key_is_live(const struct guest_key_ref *ref, const struct guest_conf *running, const struct guest_conf *defined)
+{
+    unsigned n = ref->number;
+    if (!ref->key->live || ref->group == GUEST_KEYS_GENERAL)
+        return ref->key->live;
+    if (ref->group == GUEST_KEYS_NIC)
+        return running->nics[n].present && defined->nics[n].present;
+    /* Only QEMU's own block layer has limits. */
+    const struct guest_disk *disk = &running->disks[n];
+    return disk->present && defined->disks[n].present && disk->backend == GUEST_BACKEND_FILE && !disk->reservations;
+}
+
+struct following {
+    struct guest_conf *to;
+    const struct guest_conf *from;
+    bool differed;
+};
+
+static void
+follow_key(void *arg, const struct guest_key_ref *ref)
+{
+    struct following *both = arg;
+    char had[GUEST_TEXT_SIZE], gets[GUEST_TEXT_SIZE];
+    if (!guest_key_is_live(ref, both->to, both->from))
+        return;
+    guest_key_value(both->to, ref, had);
+    guest_key_value(both->from, ref, gets);
+    both->differed = both->differed || strcmp(had, gets);
+    size_t offset = groups[ref->group].offset + ref->number * groups[ref->group].size + ref->key->offset;
+    memcpy((char *)both->to + offset, (const char *)both->from + offset, ref->key->size);
+}
+
+bool
+guest_conf_take_live(struct guest_conf *conf, const struct guest_conf *from)
+{
+    struct following both = { .to = conf, .from = from };
+    guest_key_walk(follow_key, &both);
+    return both.differed;
 }
 
 const struct guest_key *
@@ -558,6 +603,7 @@ text_kind_ok(const struct guest_key *key, const char *value)
     case GUEST_KEY_WWN:
         return !strncmp(value, "0x", 2) && strspn(value + 2, "0123456789abcdef") == 16 && strtoull(value, NULL, 16);
     case GUEST_KEY_VERSION: return !fnmatch("+([0-9])+(.+([0-9]))", value, FNM_EXTMATCH);
+    case GUEST_KEY_OFFSET: return guest_clock_parse(value, &(int64_t){ 0 });
     case GUEST_KEY_CPUS: return cpus_ok(value);
     case GUEST_KEY_PCI: return pci_ok(value);
     case GUEST_KEY_LUN: return lun_ok(value);
@@ -586,6 +632,7 @@ say_allowed(const struct guest_key *key, char *to, size_t size)
     case GUEST_KEY_MAC: snprintf(to, size, "six bytes in hexadecimal with colons or dashes, not a multicast address"); break;
     case GUEST_KEY_WWN: snprintf(to, size, "16 hexadecimal digits, not all zero, such as 0x5000c29012345678"); break;
     case GUEST_KEY_VERSION: snprintf(to, size, "a version of QEMU's machine types, such as 7.2"); break;
+    case GUEST_KEY_OFFSET: snprintf(to, size, "an offset from UTC such as +09:00 or -03:30, of at most 14 hours"); break;
     case GUEST_KEY_CPUS: snprintf(to, size, "CPUs of the host such as 0-3,6"); break;
     case GUEST_KEY_PCI:
         snprintf(to, size, "none, or up to %d different PCI addresses such as 0000:03:00.0, "

@@ -19,6 +19,7 @@ enum guest_key_kind {
     GUEST_KEY_MAC,          /* char[18] */
     GUEST_KEY_WWN,          /* char[19] */
     GUEST_KEY_VERSION,      /* char[size]: "7.2" */
+    GUEST_KEY_OFFSET,       /* char[size]: "+09:00" */
     GUEST_KEY_CPUS,         /* char[size]: "0-3,6" */
     GUEST_KEY_PCI,          /* char[size]: PCI addresses separated by commas; "none" is stored as "" */
     GUEST_KEY_LUN,          /* char[size]: a WWID, an absolute path or an iSCSI URL */
@@ -75,6 +76,7 @@ struct guest_key {
     const char *first_words;/* protocol 1 accepts only these values, separated by | ("": none); NULL: 'later' decides */
     enum guest_key_class class;
     bool at_once;           /* a running guest needs no restart for it */
+    bool live;              /* nor for this one, which guest_live.h applies to its QEMU or its resolved configuration */
     bool is_rate;           /* in bytes per second: a value that could mean bits is refused */
     bool free_text;         /* botellad does not refuse a value that looks like an address with a password */
     bool names_guests;      /* its members are other guests, and follow their renaming: guest_rules.h */
@@ -107,6 +109,9 @@ void guest_key_walk(void (*each)(void *arg, const struct guest_key_ref *ref), vo
 
 /* Returns the key that follows 'key' among those that belong to no device: the first for NULL, and NULL after the last. */
 const struct guest_key *guest_key_next_general(const struct guest_key *key);
+
+/* Whether a guest that runs with 'running' gets the value that 'defined' has for 'ref', without a restart. */
+bool guest_key_is_live(const struct guest_key_ref *ref, const struct guest_conf *running, const struct guest_conf *defined);
 
 /* Writes the full name of 'ref' ("disk.0.bus") into 'to' of 'size' bytes; returns 'to'. */
 const char *guest_key_name(const struct guest_key_ref *ref, char *to, size_t size);

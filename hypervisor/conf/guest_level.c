@@ -3,6 +3,7 @@
 
 #include "base/scope.h"
 #include "base/table.h"
+#include "hypervisor/conf/guest_profile.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +15,30 @@ static unsigned
 all_cpus(const struct guest_conf *conf)
 {
     return (unsigned)(conf->cpu_max ? conf->cpu_max : conf->cpu_count);
+}
+
+unsigned
+guest_level_of_protocol(unsigned protocol)
+{
+    if (protocol >= GUEST_TUNED_PROTOCOL)
+        return GUEST_HARDWARE_TUNED;
+    return protocol >= GUEST_LEVEL_PROTOCOL ? 2 : 0;
+}
+
+bool
+guest_has_ports(const struct guest_conf *conf)
+{
+    return conf->hardware == GUEST_HARDWARE_PORTS || conf->pcie_ports;
+}
+
+/* Systems that have a paravirtual clock do better without this slow device. */
+bool
+guest_has_hpet(const struct guest_conf *conf)
+{
+    const struct guest_profile *profile = guest_profile(conf->os);
+    bool is_recent_windows = profile->hv_timers || conf->os == GUEST_OS_WINDOWS;
+    bool is_recent_linux = profile->linux_kernel && profile->machine == GUEST_MACHINE_Q35;
+    return conf->hardware < GUEST_HARDWARE_TUNED || !(is_recent_windows || is_recent_linux);
 }
 
 unsigned
@@ -89,10 +114,26 @@ guest_sockets(const struct guest_conf *conf)
 /* --- new and upgraded guests ------------------------------------------------------------------ */
 
 json_t *
-guest_level_new(const char *version)
+guest_level_new(unsigned level, const char *version)
 {
-    return json_pack("{s:o, s:s*}", "hardware", json_sprintf("%d", GUEST_HARDWARE_LEVEL),
-                     "machine.version", *version ? version : NULL);
+    return json_pack("{s:o, s:s*}", "hardware", json_sprintf("%u", level), "machine.version",
+                     *version ? version : NULL);
+}
+
+static unsigned long
+level_in(const json_t *values)
+{
+    return strtoul(json_str(values, "hardware"), NULL, 10);
+}
+
+/* The profiles of Windows have no rng, without which recent OVMF does not boot from the network. */
+static bool
+lacks_rng(const json_t *values)
+{
+    bool is_uefi = json_says(values, "firmware", "uefi") ||
+                   (!json_object_get(values, "firmware") && json_says(values, "os", "windows-11"));
+    bool is_windows = strncmp(json_str(values, "os"), "windows-", strlen("windows-")) == 0;
+    return is_uefi && is_windows && !json_object_get(values, "rng");
 }
 
 /* Returns the settings that a new guest with 'values' needs to reach 'level'. */
@@ -112,6 +153,10 @@ lacking(const json_t *values, const json_t *level)
     if (!json_object_get(values, "genid") && !json_says(values, "hardware", "1"))
         guest_genid_set(settings);
     guest_wwns_set(settings, NULL, values);
+
+    const json_t *chooser = json_object_get(values, "hardware") ? values : level;
+    if (level_in(chooser) >= GUEST_HARDWARE_TUNED && lacks_rng(values))
+        json_object_set_new(settings, "rng", json_string("yes"));
     return settings;
 }
 
@@ -136,8 +181,10 @@ guest_level_upgrade(const struct guest_conf *conf, const json_t *level)
     json_t *settings = json_deep_copy(level);
     if (strverscmp(conf->machine_version, json_str(level, "machine.version")) > 0)
         json_object_del(settings, "machine.version");
-    if (conf->hardware > GUEST_HARDWARE_LEVEL)
+    if (conf->hardware > level_in(level))
         json_object_del(settings, "hardware");
+    else if (conf->hardware == GUEST_HARDWARE_PORTS)
+        json_object_set_new(settings, "pcie-ports", json_string("yes"));
 
     if (conf->hardware < 2 && !conf->genid[0])
         guest_genid_set(settings);

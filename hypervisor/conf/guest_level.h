@@ -12,12 +12,19 @@
 
 #define GUEST_LEVEL_PROTOCOL 3 /* older hosts refuse its keys */
 #define GUEST_PORTS_PROTOCOL 4 /* the same for GUEST_HARDWARE_PORTS */
+#define GUEST_TUNED_PROTOCOL 5 /* and for GUEST_HARDWARE_TUNED, pcie-ports and rtc.offset */
 
 /* The NUMA nodes of a host, and the size of one. */
 struct guest_host_nodes {
     uint64_t count, cpus, bytes;
 };
 
+/* The level of new guests if the oldest host has that protocol; 0: it knows no levels. */
+unsigned guest_level_of_protocol(unsigned protocol);
+
+/* Whether its NICs and disks are behind PCIe root ports. */
+bool guest_has_ports(const struct guest_conf *conf);
+bool guest_has_hpet(const struct guest_conf *conf);
 unsigned guest_iothreads(const struct guest_conf *conf);
 unsigned guest_nic_queues(const struct guest_conf *conf, const struct guest_nic *nic);
 /* Never GUEST_FREEZE_AUTO. */
@@ -31,9 +38,9 @@ unsigned guest_numa_choose(const struct guest_conf *conf, const struct guest_hos
 unsigned guest_sockets(const struct guest_conf *conf);
 
 /* Returns the keys {hardware, machine.version} of a new guest; 'version' may be "". */
-json_t *guest_level_new(const char *version);
-/* Adds to the 'values' ({KEY: text}) of a new guest what they lack: the keys of 'level', a genid
- * and WWNs.  Does nothing if 'level' is NULL. */
+json_t *guest_level_new(unsigned level, const char *version);
+/* Adds to the 'values' ({KEY: text}) of a new guest what they lack: the keys of 'level', a genid,
+ * WWNs, and rng for UEFI.  Does nothing if 'level' is NULL. */
 void guest_level_fill(json_t *values, const json_t *level);
 /* The same for a text; '*ret_text' is to be freed. */
 int guest_level_complete(const char *text, const json_t *level, char **ret_text, char *why,

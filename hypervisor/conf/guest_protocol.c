@@ -34,7 +34,10 @@ guest_protocol_of(const char *key, const char *value)
     if (guest_key_find(key, &ref, why, sizeof why))
         return 1;
 
-    if (strcmp(ref.key->name, "hardware") == 0 && strtoul(value, NULL, 10) >= GUEST_HARDWARE_PORTS)
+    unsigned long level = strcmp(ref.key->name, "hardware") == 0 ? strtoul(value, NULL, 10) : 0;
+    if (level >= GUEST_HARDWARE_TUNED)
+        return GUEST_TUNED_PROTOCOL;
+    if (level == GUEST_HARDWARE_PORTS)
         return GUEST_PORTS_PROTOCOL;
     if (ref.key->since)
         return ref.key->since;

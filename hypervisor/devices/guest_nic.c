@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/devices/guest_nic.h"
 
+#include "base/json_member.h"
 #include "base/log.h"
 #include "hypervisor/guest_priv.h"
 #include "hypervisor/net/links.h"
@@ -87,6 +88,45 @@ guest_nic_attach(const struct guest *guest, const struct guest_nic *nic, const c
         return error;
 
     return shape_apply(tap, nic, why, why_size);
+}
+
+unsigned
+guest_nic_mtu(const struct guest *guest, const struct guest_nic *nic)
+{
+    struct tap_port port;
+    char why[GUEST_WHY_SIZE];
+
+    if (!nic->present || find_port(guest, nic->network, &port, why, sizeof why))
+        return 0;
+    return tap_link_mtu(port.bridge);
+}
+
+static unsigned
+mtu_of_master(const json_t *links, const char *tap)
+{
+    const json_t *master = json_object_get(json_object_get(links, tap), "master");
+    const char *name;
+    json_t *link;
+
+    if (master)
+        json_object_foreach((json_t *)links, name, link)
+            if (json_equal(json_object_get(link, "index"), master))
+                return (unsigned)json_number(link, "mtu");
+    return 0;
+}
+
+void
+guest_nic_follow_mtus(struct guest *guest, const json_t *links)
+{
+    if (!guest->resolved || guest->changing)
+        return;
+
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+        unsigned mtu = mtu_of_master(links, guest->taps[n]);
+        unsigned *recorded = &guest->resolved->nic_mtus[n];
+        if (mtu && (!*recorded || mtu < *recorded))
+            *recorded = mtu;
+    }
 }
 
 /* The list of links may be old, so the kernel confirms it. */

@@ -16,6 +16,12 @@ int guest_nic_move(const struct guest *guest, const char *tap, const char *from,
 int guest_nic_attach(const struct guest *guest, const struct guest_nic *nic, const char *tap,
                      char *why, size_t why_size) BOT_CHECK_RESULT;
 
+/* The MTU of the bridge of 'nic' on this host; 0 if there is no such NIC or bridge. */
+unsigned guest_nic_mtu(const struct guest *guest, const struct guest_nic *nic);
+/* Lowers the recorded MTUs of a running guest to what its bridges have now, so that it can migrate
+ * after they were lowered everywhere.  'links' is as below. */
+void guest_nic_follow_mtus(struct guest *guest, const json_t *links);
+
 /* Attaches the taps of a running guest that are on no bridge, as after a restart of the network
  * service.  'links' is a recent links_list(), or NULL.  It logs what it does. */
 void guest_nic_reattach(const struct guest *guest, const json_t *links);

@@ -111,8 +111,10 @@ guest_folder_for_restart(const char *folder, const char *name, const struct gues
         return NULL;
     }
 
-    if (edited)
+    if (edited) {
         guest_conf_take_placement(conf, edited);
+        (void)guest_conf_take_live(conf, edited);
+    }
     return conf;
 }
 

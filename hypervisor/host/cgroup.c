@@ -211,6 +211,19 @@ limit_number(const struct cgroup *group, unsigned use, const char *v2_file, cons
 }
 
 int
+cgroup_change_cpu(const struct cgroup *group, uint64_t percent, uint64_t weight)
+{
+    bool v2;
+    const char *path = directory_for(group, CGROUP_CPU, &v2);
+    int error = path ? 0 : -EOPNOTSUPP;
+    if (!error && !percent)
+        error = v2 ? write_value(path, "cpu.max", "max") : write_value(path, "cpu.cfs_quota_us", "-1");
+    if (!error && weight == 100)
+        error = v2 ? write_value(path, "cpu.weight", "100") : write_value(path, "cpu.shares", "1024");
+    return error ? error : limit_cpu(group, &(struct cgroup_limits){ .cpu_percent = percent, .cpu_weight = weight });
+}
+
+int
 cgroup_create(const struct cgroup *group, const struct cgroup_limits *limits, char *why, size_t why_size)
 {
     for (unsigned i = 0; i < group->count; i++) {

@@ -49,6 +49,9 @@ int cgroup_find(const char *mounts, const char *base, const char *name, struct c
 int cgroup_create(const struct cgroup *group, const struct cgroup_limits *limits, char *why, size_t why_size)
     BOT_CHECK_RESULT;
 
+/* Sets these two limits of a group that exists, also back to their defaults.  Returns 0 or a negative errno. */
+int cgroup_change_cpu(const struct cgroup *group, uint64_t percent, uint64_t weight) BOT_CHECK_RESULT;
+
 /* Opens the files by which a process enters; at most CGROUP_DIRECTORIES_MAX.  Returns how many, or a negative errno. */
 int cgroup_open_entries(const struct cgroup *group, int ret_fds[CGROUP_DIRECTORIES_MAX]) BOT_CHECK_RESULT;
 

@@ -156,7 +156,7 @@ open_devices(struct guest *guest, struct qemu_place *place, int log, char *why, 
     if (error)
         return error;
 
-    if (qemu_memory_is_passed(conf)) {
+    if (qemu_memory_is_passed(guest->resolved)) {
         error = open_memory(guest->resolved, place);
         if (error)
             return error;

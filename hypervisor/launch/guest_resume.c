@@ -22,6 +22,7 @@
 #include "hypervisor/files/guest_memory.h"
 #include "hypervisor/files/guest_nvram.h"
 #include "hypervisor/files/guest_snapshot.h"
+#include "hypervisor/guest_rpc_priv.h"
 #include "hypervisor/monitor/guest_transfer.h"
 #include "hypervisor/qemu/qmp_migration.h"
 
@@ -381,7 +382,11 @@ take_hardware(struct guest *guest, struct resuming *it)
     if (config->accel != guest->host->config.accel)
         return fail(it, BOT_EREFUSED, "it ran with %s, but this host has %s",
                     accel_name(config->accel), accel_name(guest->host->config.accel));
-    int error = guest_may_start(guest, &config->conf, it->why, sizeof it->why);
+    int error = qemu_offer_check_cpu(guest_host_zone(guest->host, guest->volume).own_offer,
+                                     config->cpu_vendor, config->cpu_features, it->why,
+                                     sizeof it->why);
+    if (!error)
+        error = guest_may_start(guest, &config->conf, it->why, sizeof it->why);
     if (error)
         return error;
 

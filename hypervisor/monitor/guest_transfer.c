@@ -16,7 +16,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define OBJECT_NAME_SIZE 16
 #define UNSAMPLED_BYTES (128 << 20) /* QEMU skips smaller blocks, and reports a rate of 0 */
 #define SAMPLE_PAGES 65536          /* in all; QEMU takes 128 to 4096 per GiB */
 
@@ -81,6 +80,24 @@ run(struct guest *guest, struct qmp_command command, guest_done *done, void *arg
     return submit(guest, command, (struct caller){ .done = done, .arg = arg });
 }
 
+bool
+guest_transfer_needs_rousing(const struct guest *guest)
+{
+    return guest_sleeps(guest) || guest_machine(guest)->asleep;
+}
+
+int
+guest_transfer_rouse(struct guest *guest, guest_done *done, void *arg)
+{
+    if (!guest_machine(guest)->asleep)
+        return run(guest, qmp_system_wakeup(), done, arg);
+
+    int error = run(guest, qmp_cont(), done, arg);
+    if (!error && qmp_run(guest_qmp(guest), qmp_stop(), 0, NULL, NULL))
+        log_warn("guest %s: it could not be paused again", guest_name(guest));
+    return error;
+}
+
 int
 guest_transfer_prepare(struct guest *guest, bool source, guest_done *done, void *arg)
 {
@@ -95,64 +112,16 @@ guest_transfer_set_limits(struct guest *guest, uint64_t downtime_ms, guest_done 
     return run(guest, limits, done, arg);
 }
 
-/* The name of the credentials object of migration 'id'. */
-static const char *
-object_name(const char *id, char to[OBJECT_NAME_SIZE])
+int
+guest_transfer_drop_tls(struct guest *guest, guest_done *done, void *arg)
 {
-    snprintf(to, OBJECT_NAME_SIZE, "tls-%.8s", id);
-    return to;
+    return run(guest, qmp_migration_no_tls(), done, arg);
 }
 
 int
-guest_transfer_use_key(struct guest *guest, const char *id, const char *key, bool listens,
-                       guest_done *done, void *arg, unsigned *ret_steps)
+guest_transfer_receive(struct guest *guest, guest_done *done, void *arg)
 {
-    char line[sizeof QMP_PSK_USER ":\n" + GUEST_TRANSFER_KEY_MAX];
-    char directory[GUEST_PATH_SIZE], object[OBJECT_NAME_SIZE];
-    *ret_steps = 0;
-    if (!guest)
-        return -ENOTCONN;
-    if (strlen(key) > GUEST_TRANSFER_KEY_MAX)
-        return -EINVAL;
-
-    snprintf(line, sizeof line, QMP_PSK_USER ":%s\n", key);
-    int error = guest_keep_secret(guest, line, directory, sizeof directory);
-    explicit_bzero(line, sizeof line);
-    if (error)
-        return error;
-
-    struct qmp_command credentials = qmp_migration_credentials(object_name(id, object), directory,
-                                                               listens);
-    error = run(guest, credentials, done, arg);
-    if (error)
-        return error;
-
-    error = run(guest, qmp_migration_tls(object), done, arg);
-    *ret_steps = error ? 1 : 2;
-    return error;
-}
-
-void
-guest_transfer_forget_key(struct guest *guest, const char *id)
-{
-    char object[OBJECT_NAME_SIZE];
-    if (!guest)
-        return;
-
-    guest_forget_secret(guest);
-    struct qmp *qmp = guest_qmp(guest);
-    if (!qmp)
-        return;
-    /* A failure is harmless: the next migration has its own object. */
-    if (qmp_run(qmp, qmp_object_del(object_name(id, object)), 0, NULL, NULL))
-        log_debug("guest %s: the key of its last migration stays in its QEMU", guest_name(guest));
-}
-
-int
-guest_transfer_listen(struct guest *guest, const char *uri, unsigned last_port, guest_done *done,
-                      void *arg)
-{
-    return run(guest, qmp_migration_listen(uri, last_port), done, arg);
+    return run(guest, qmp_migration_load(GUEST_TRANSFER_SOCKET), done, arg);
 }
 
 int
@@ -305,7 +274,7 @@ guest_transfer_growth_bytes(const struct guest *guest)
     static const char key[] = "\nRssShmem:";
     const struct qemu_config *config = guest_resolved(guest);
 
-    if (!config || config->conf.memory_hugepages || !qemu_memory_is_special(&config->conf))
+    if (!config || config->conf.memory_hugepages || !qemu_memory_is_special(config))
         return 0;
 
     char text[4096];

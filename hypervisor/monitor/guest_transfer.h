@@ -2,8 +2,8 @@
 /*
  * The memory transfer of a live migration.
  *
- *      destination:  use_key, prepare, listen, query (for the port)
- *      source:       attach, prepare, set_limits, use_key, send;
+ *      destination:  attach, prepare, receive
+ *      source:       rouse; attach, prepare, set_limits, drop_tls, send;
  *                    at TRANSFER_SWITCHOVER: continue
  *
  * Calls on one guest are carried out in order, so a caller need not wait between them.  A call
@@ -16,14 +16,18 @@
 
 #include "hypervisor/guest.h"
 
-/* The longest pre-shared key, in hexadecimal digits. */
-#define GUEST_TRANSFER_KEY_MAX 64
 /* QEMU's name for the socket of guest_transfer_attach(). */
 #define GUEST_TRANSFER_SOCKET "migration"
 
 /* 'status' is never NULL; after an error its phase is TRANSFER_NONE. */
 typedef void guest_transfer_queried(void *arg, int error, const struct transfer_status *status,
                                     const char *why);
+
+/* Whether it sleeps, or has been paused since it arrived or was saved.  QEMU 7.2 would abort if it
+ * sent the latter, whose disks are still inactive. */
+bool guest_transfer_needs_rousing(const struct guest *guest);
+/* Wakes the first kind.  Resumes the second and at once pauses it again. */
+int guest_transfer_rouse(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
 
 /* Enables the features that the source, or the destination, needs. */
 int guest_transfer_prepare(struct guest *guest, bool source, guest_done *done,
@@ -32,27 +36,15 @@ int guest_transfer_prepare(struct guest *guest, bool source, guest_done *done,
 int guest_transfer_set_limits(struct guest *guest, uint64_t downtime_ms, guest_done *done,
                               void *arg) BOT_CHECK_RESULT;
 
-/*
- * Secures migration 'id' with TLS and the pre-shared 'key'.  This takes several steps: 'done' is
- * called '*ret_steps' times, even if an error is returned.
- *
- * It uses TLS 1.2: QEMU reads and writes the connection in different threads, which is unsafe
- * with the automatic rekeying of TLS 1.3.
- */
-int guest_transfer_use_key(struct guest *guest, const char *id, const char *key, bool listens,
-                           guest_done *done, void *arg, unsigned *ret_steps) BOT_CHECK_RESULT;
-/* Removes the key of migration 'id'.  'guest' may be NULL. */
-void guest_transfer_forget_key(struct guest *guest, const char *id);
+/* Undoes the TLS settings that release 0.5.0 or an older one has left in QEMU. */
+int guest_transfer_drop_tls(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
 
-/* Listens at 'uri', "tcp:ADDRESS:PORT", or on the next free port up to 'last_port';
- * guest_transfer_query() reports which. */
-int guest_transfer_listen(struct guest *guest, const char *uri, unsigned last_port,
-                          guest_done *done, void *arg) BOT_CHECK_RESULT;
-/* Gives QEMU a copy of 'fd', a socket that is connected to the destination. */
+/* Gives QEMU a copy of 'fd', a socket that leads to the other QEMU. */
 int guest_transfer_attach(struct guest *guest, int fd, guest_done *done,
                           void *arg) BOT_CHECK_RESULT;
-/* Starts to send memory over that socket. */
+/* These start to send memory over that socket, or to receive it. */
 int guest_transfer_send(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+int guest_transfer_receive(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
 int guest_transfer_query(struct guest *guest, guest_transfer_queried *done,
                          void *arg) BOT_CHECK_RESULT;
 /* Sends the remaining state after TRANSFER_SWITCHOVER. */

@@ -190,6 +190,46 @@ shape_apply(const char *tap, const struct guest_nic *nic, char *why, size_t why_
     return error;
 }
 
+/* Undoes add_limit().  What does not exist cannot be deleted, so errors mean nothing. */
+static void
+remove_limit(unsigned index)
+{
+    const struct tcmsg bucket = { .tcm_ifindex = (int)index, .tcm_parent = TC_H_ROOT };
+    const struct tcmsg redirection = { .tcm_ifindex = (int)index,
+                                       .tcm_parent = INGRESS,
+                                       .tcm_info = TC_H_MAKE(2 << 16, htons(ETH_P_ALL)) };
+    union rtnl_request request;
+    char name[IFNAMSIZ];
+
+    struct nlmsghdr *header = begin(&request, RTM_DELTFILTER, &redirection, "bpf");
+    header->nlmsg_flags = 0;
+    (void)!rtnl_talk(header, NULL, NULL);
+
+    header = begin(&request, RTM_DELQDISC, &bucket, "tbf");
+    header->nlmsg_flags = 0;
+    (void)!rtnl_talk(header, NULL, NULL);
+
+    snprintf(name, sizeof name, IFB_PREFIX "%x", index);
+    unsigned ifb = if_nametoindex(name);
+    if (ifb)
+        (void)!rtnl_talk(rtnl_begin_link(&request, RTM_DELLINK, 0, AF_UNSPEC, ifb), NULL, NULL);
+}
+
+int
+shape_change_limit(const char *tap, uint64_t rate)
+{
+    unsigned index = if_nametoindex(tap);
+    if (!index)
+        return -ENODEV;
+
+    remove_limit(index);
+    if (!rate)
+        return 0;
+
+    int error = add_ingress(index);
+    return error && error != -EEXIST ? error : add_limit(index, rate);
+}
+
 /* Whether 'link' is an ifb device of add_limit() whose tap is gone. */
 static bool
 is_stale_ifb(const char *name, const json_t *link)

@@ -36,6 +36,15 @@ disable_ipv6(const char *name)
         (void)!write(fd, "1", 1); /* a kernel without IPv6 has no such file */
 }
 
+unsigned
+tap_link_mtu(const char *name)
+{
+    struct ifreq request = { 0 };
+    CLEANUP_CLOSE int control = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    snprintf(request.ifr_name, sizeof request.ifr_name, "%s", name);
+    return control < 0 || ioctl(control, SIOCGIFMTU, &request) ? 0 : (unsigned)request.ifr_mtu;
+}
+
 static int
 join(int control, const struct tap_port *port, const char *name, char *why, size_t why_size)
 {

@@ -39,6 +39,9 @@ int tap_queue_fd(const struct tap *tap, unsigned queue);
 /* Attaches the tap 'name' to another port.  After an error it passes no frames. */
 int tap_move(const char *name, const struct tap_port *port, char *why, size_t why_size) BOT_CHECK_RESULT;
 
+/* The MTU of an interface; 0 if there is none of that name. */
+unsigned tap_link_mtu(const char *name);
+
 /* Closes our descriptor; without another one the interface goes. */
 void tap_close(struct tap *tap);
 

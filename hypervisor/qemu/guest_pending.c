@@ -63,7 +63,8 @@ static void
 compare_key(void *arg, const struct guest_key_ref *ref)
 {
     const struct comparison *both = arg;
-    if (ref->key->kind == GUEST_KEY_UNSUPPORTED || ref->key->at_once)
+    if (ref->key->kind == GUEST_KEY_UNSUPPORTED || ref->key->at_once ||
+        guest_key_is_live(ref, both->running, both->defined))
         return;
     char key[64];
     guest_key_name(ref, key, sizeof key);

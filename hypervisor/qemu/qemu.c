@@ -7,7 +7,9 @@
 
 #include "base/process.h"
 #include "base/scope.h"
+#include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/conf/guest_clock.h"
 #include "hypervisor/conf/guest_profile.h"
 
 #include <assert.h>
@@ -168,12 +170,12 @@ add_memory_block(struct builder *builder, unsigned k, const char *id)
 {
     const struct guest_conf *conf = &builder->config->conf;
     uint64_t bytes = qemu_memory_block_bytes(builder->config, k);
-    if (conf->memory_hugepages || !qemu_memory_is_special(conf)) {
-        add_json(builder, "-object", qemu_memory_object(conf, id, bytes));
+    if (conf->memory_hugepages || !qemu_memory_is_special(builder->config)) {
+        add_json(builder, "-object", qemu_memory_object(builder->config, id, bytes));
         return;
     }
     add(builder, "-object");
-    if (qemu_memory_is_passed(conf))
+    if (qemu_memory_is_passed(builder->config))
         add(builder, "memory-backend-file,id=%s,share=on,merge=off,dump=off,size=%" PRIu64 "K,align=2M,mem-path=/proc/self/fd/%d",
             id, bytes >> 10, add_fd(builder, builder->place->memory_fds[k]));
     else
@@ -212,7 +214,7 @@ add_memory(struct builder *builder)
         add(builder, "size=%" PRIu64 "K", kib);
     if (conf->numa > 1)
         add_nodes(builder);
-    else if (qemu_memory_is_special(conf))
+    else if (qemu_memory_is_special(builder->config))
         add_memory_block(builder, 0, "memory");
     for (unsigned k = 0; k < builder->config->dimm_count; k++)
         add_commands(builder, qemu_dimm_commands(builder->config, k));
@@ -248,6 +250,38 @@ add_identity(struct builder *builder)
 }
 
 static void
+add_clock(struct builder *builder)
+{
+    const struct guest_conf *conf = &builder->config->conf;
+    char base[32];
+    struct tm fields;
+    time_t now = time(NULL);
+    now += guest_clock_offset(conf, now);
+    text_copy(base, conf->rtc == GUEST_RTC_LOCAL ? "localtime" : "utc");
+    if (conf->rtc == GUEST_RTC_LOCAL && conf->rtc_offset[0] && gmtime_r(&now, &fields))
+        strftime(base, sizeof base, "%Y-%m-%dT%H:%M:%S", &fields);
+    add(builder, "-rtc");
+    add(builder, "base=%s%s", base, guest_os_is_windows(conf->os) ? ",driftfix=slew" : "");
+}
+
+/* The sources are in docs/guide/hardware.md. */
+static void
+add_tuning(struct builder *builder)
+{
+    const struct guest_conf *conf = &builder->config->conf;
+    if (conf->hardware < GUEST_HARDWARE_TUNED)
+        return;
+    for (unsigned state = 3; state <= 4; state++) {
+        add(builder, "-global");
+        add(builder, "%s.disable_s%u=1", conf->machine == GUEST_MACHINE_Q35 ? "ICH9-LPC" : "PIIX4_PM", state);
+    }
+    if (builder->config->accel == ACCEL_KVM && guest_os_is_windows(conf->os) && !guest_has_hpet(conf)) {
+        add(builder, "-global");
+        add(builder, "kvm-pit.lost_tick_policy=discard");
+    }
+}
+
+static void
 add_machine(struct builder *builder)
 {
     const struct qemu_config *config = builder->config;
@@ -268,22 +302,23 @@ add_machine(struct builder *builder)
     add(builder, "-display");
     add(builder, "none");
     add(builder, "-machine");
-    add(builder, "%s,usb=off,vmport=off,dump-guest-core=off,mem-merge=%s%s%s%s", config->machine, conf->memory_share ? "on" : "off",
-        qemu_memory_is_special(conf) && conf->numa < 2 ? ",memory-backend=memory" : "",
+    add(builder, "%s,usb=off,vmport=off,dump-guest-core=off,mem-merge=%s%s%s%s%s", config->machine, conf->memory_share ? "on" : "off",
+        guest_has_hpet(conf) ? "" : ",hpet=off",
+        qemu_memory_is_special(builder->config) && conf->numa < 2 ? ",memory-backend=memory" : "",
         conf->firmware == GUEST_FIRMWARE_UEFI ? ",pflash0=uefi-code,pflash1=uefi-vars" : "",
         conf->secure_boot ? ",smm=on" : "");
     add(builder, "-accel");
     add(builder, "%s", accel_name(config->accel));
     add(builder, "-cpu");
     /* With KVM a feature that this host lacks is an error, not silently left out: else a migration would find out. */
-    add(builder, "%s%s%s%s", config->cpu_model, config->accel == ACCEL_KVM ? ",enforce=on" : "",
+    add(builder, "%s%s%s%s%s", config->cpu_model, config->accel == ACCEL_KVM ? ",enforce=on" : "",
+        config->accel == ACCEL_KVM && conf->hardware >= GUEST_HARDWARE_TUNED ? ",kvm-pv-unhalt=on" : "",
         guest_os_is_windows(conf->os) ? ",hv-relaxed=on,hv-vapic=on,hv-spinlocks=0x1fff,hv-time=on" : "",
         more_enlightenments(config));
     add_cpus(builder);
     add_memory(builder);
-    add(builder, "-rtc");
-    add(builder, "base=%s%s", conf->rtc == GUEST_RTC_LOCAL ? "localtime" : "utc",
-        guest_os_is_windows(conf->os) ? ",driftfix=slew" : "");
+    add_clock(builder);
+    add_tuning(builder);
     add(builder, "-boot");
     add(builder, "menu=off,strict=on");
     if (builder->place->incoming) {

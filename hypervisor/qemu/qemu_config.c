@@ -168,6 +168,24 @@ needs_bridges(const struct qemu_config *config)
     return needs;
 }
 
+/* Whoever serves a disk past QEMU reads and writes the guest's memory. */
+static bool
+needs_shared_memory(const struct guest_conf *conf)
+{
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (conf->disks[n].present && (conf->disks[n].backend == GUEST_BACKEND_VHOST_USER || conf->disks[n].reservations))
+            return true;
+    return false;
+}
+
+static void
+record_cpu(struct qemu_config *config, const char *vendor, const char *features)
+{
+    bool passes_through = !fnmatch("@(host|max)?(,*)", config->cpu_model, FNM_EXTMATCH);
+    snprintf(config->cpu_vendor, sizeof config->cpu_vendor, "%s", vendor ? vendor : "");
+    snprintf(config->cpu_features, sizeof config->cpu_features, "%s", features && passes_through ? features : "");
+}
+
 /* The address space also holds the hole below 4 GiB, padding of DIMMs and 64-bit PCI windows.  For
  * AMD models QEMU moves a large memory above 1 TiB. */
 static void
@@ -233,6 +251,7 @@ qemu_resolve(const struct guest_conf *conf, const struct qemu_resolver *resolver
                                              : QEMU_CPU_BASE_TCG;
     snprintf(config->cpu_model, sizeof config->cpu_model, "%s%s", model, flags ? flags : "");
     widen_addresses(config);
+    record_cpu(config, resolver->cpu_vendor, resolver->cpu_features);
     config->display_slot = QEMU_SLOT_DISPLAY;
     config->rng_slot = QEMU_SLOT_RNG;
     config->scsi_slot = QEMU_SLOT_SCSI;
@@ -248,7 +267,8 @@ qemu_resolve(const struct guest_conf *conf, const struct qemu_resolver *resolver
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
         config->conf.disks[n].backend = resolver->unserved >> n & 1 ? GUEST_BACKEND_FILE
                                                                     : guest_backend_of(conf, n, resolver->accel == ACCEL_TCG);
-    if (conf->hardware >= GUEST_HARDWARE_PORTS)
+    config->shares_memory = needs_shared_memory(&config->conf);
+    if (guest_has_ports(conf))
         resolve_ports(config);
     config->controllers = needed_controllers(config);
     if (conf->firmware == GUEST_FIRMWARE_UEFI)
@@ -290,6 +310,24 @@ key_to_json(void *arg, const struct guest_key_ref *ref)
         out->failed = true;
 }
 
+json_t *
+qemu_mtus_to_json(const struct qemu_config *config)
+{
+    json_t *mtus = json_array();
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
+        json_array_append_new(mtus, json_integer(config->conf.nics[n].present ? config->nic_mtus[n] : 0));
+    return mtus;
+}
+
+void
+qemu_mtus_from_json(const json_t *json, unsigned ret_mtus[GUEST_NICS_MAX])
+{
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+        json_int_t mtu = json_integer_value(json_array_get(json, n));
+        ret_mtus[n] = mtu > 0 && mtu <= UINT16_MAX ? (unsigned)mtu : 0;
+    }
+}
+
 static json_t *
 devices_to_json(const struct qemu_config *config)
 {
@@ -302,9 +340,12 @@ devices_to_json(const struct qemu_config *config)
     json_t *ports = config->ports[0] ? json_array() : NULL;
     for (unsigned n = 0; ports && n < QEMU_PORTS; n++)
         json_array_append_new(ports, json_integer(config->ports[n]));
-    return json_pack("{s:b, s:b, s:i, s:i, s:o, s:o*}", "bridges", config->bridges, "vhost_net",
+    bool has_mtus = false, outlasts_disks = config->shares_memory && !needs_shared_memory(&config->conf);
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
+        has_mtus = has_mtus || config->nic_mtus[n];
+    return json_pack("{s:o*, s:b, s:b, s:i, s:i, s:o, s:o*, s:o*}", "mtus", has_mtus ? qemu_mtus_to_json(config) : NULL, "bridges", config->bridges, "vhost_net",
                      config->vhost_net, "controllers", (int)config->controllers, "boot_controllers",
-                     (int)config->boot_controllers, "dimms", dimms, "ports", ports);
+                     (int)config->boot_controllers, "dimms", dimms, "ports", ports, "shared_memory", outlasts_disks ? json_true() : NULL);
 }
 
 json_t *
@@ -327,10 +368,11 @@ qemu_config_to_json(const struct qemu_config *config)
         json_decref(pci);
         return NULL;
     }
-    return json_pack("{s:i, s:s, s:s, s:s, s:o, s:o, s:o}", "version", QEMU_CONFIG_VERSION, "machine", config->machine,
+    return json_pack("{s:i, s:s, s:s, s:s, s:o, s:o, s:o, s:s*, s:s*}", "version", QEMU_CONFIG_VERSION, "machine", config->machine,
                      "accel",
                      accel_name(config->accel), "cpu_model", config->cpu_model, "conf", out.to, "pci", pci,
-                     "devices", devices_to_json(config));
+                     "devices", devices_to_json(config), "cpu_vendor", *config->cpu_vendor ? config->cpu_vendor : NULL,
+                     "cpu_features", *config->cpu_features ? config->cpu_features : NULL);
 }
 
 static int
@@ -403,8 +445,10 @@ devices_from_json(json_t *devices, struct qemu_config *config, char *why, size_t
         good = good && slot >= 0 && slot <= PORT_SLOT_LAST;
         config->ports[n] = (uint16_t)slot;
     }
+    qemu_mtus_from_json(json_object_get(devices, "mtus"), config->nic_mtus);
     config->bridges = bridges;
     config->vhost_net = vhost_net;
+    config->shares_memory = json_is_true(json_object_get(devices, "shared_memory")) || needs_shared_memory(&config->conf);
     config->controllers = (unsigned)controllers | needed_controllers(config);
     config->boot_controllers = (unsigned)boot;
     if (good && !(config->controllers >> QEMU_CONTROLLERS) &&
@@ -443,6 +487,7 @@ qemu_config_from_json(const json_t *json, struct qemu_config *ret_config, char *
     }
     text_copy(config->machine, machine);
     text_copy(config->cpu_model, cpu_model);
+    record_cpu(config, json_string_value(json_object_get(json, "cpu_vendor")), json_string_value(json_object_get(json, "cpu_features")));
     config->accel = strcmp(accel, "kvm") ? ACCEL_TCG : ACCEL_KVM;
     int error = conf_from_json(conf, &config->conf, why, why_size);
     if (!error)

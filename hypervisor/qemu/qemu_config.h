@@ -19,6 +19,8 @@
 #define QEMU_CPU_BASE_TCG "qemu64"
 #define QEMU_CPU_BASE_KVM "Nehalem"     /* x86-64-v2: what everything since 2009 has */
 #define QEMU_CPU_MODEL_SIZE 320
+#define QEMU_CPU_VENDOR_SIZE 16
+#define QEMU_CPU_FEATURES_SIZE 4096
 #define QEMU_DIMMS_MAX 16
 
 /*
@@ -33,7 +35,7 @@
  *
  * A disk or NIC that has a slot on the root bus uses it, unless "hotplug" is set for it.
  *
- * At level 3, root slots 8-17 hold PCIe root ports instead, eight each: 0-11 for the NICs, 16-18 for the first controller of each
+ * With guest_has_ports(), root slots 8-17 hold PCIe root ports instead, eight each: 0-11 for the NICs, 16-18 for the first controller of each
  * kind, and from 19 on for the disks.  Only these have hot-plug, because Linux sees their slot numbers only without ACPI hot-plug.
  */
 enum qemu_slot {
@@ -69,6 +71,10 @@ struct qemu_config {
     char machine[GUEST_NAME_SIZE];      /* "pc-q35-7.2" */
     enum accel accel;
     char cpu_model[QEMU_CPU_MODEL_SIZE];    /* never "zone" */
+    /* Of the host that has started it, as in its offer; "": not known.  The features only if the model passes them all through. */
+    char cpu_vendor[QEMU_CPU_VENDOR_SIZE], cpu_features[QEMU_CPU_FEATURES_SIZE];
+    unsigned nic_mtus[GUEST_NICS_MAX];  /* the least that its bridge has had since it was connected; 0: not known */
+    bool shares_memory;                 /* with the server of a disk; that outlasts the disk */
     /* Slots of this guest on the root bus; of devices that it does not have they mean nothing. */
     unsigned display_slot, rng_slot, scsi_slot, usb_slot, watchdog_slot;
     unsigned nic_slots[QEMU_ROOT_NICS], disk_slots[QEMU_ROOT_DISKS];
@@ -92,6 +98,7 @@ struct qemu_resolver {
     const char *zone_cpu_flags;             /* follow the zone's model; may be NULL */
     struct guest_host_nodes nodes;
     const char *version;                    /* machine.version if the guest has none; may be NULL */
+    const char *cpu_vendor, *cpu_features;  /* of this host; may be NULL */
 };
 
 /* "pc-q35-7.2" for "7.2"; and back, which gives "" for a type without a plain version. */
@@ -113,6 +120,10 @@ int qemu_resolve(const struct guest_conf *conf, const struct qemu_resolver *reso
 /* The MAC of nic 'number' of the guest with 'uuid' if guest.conf gives none: locally administered, the same
  * everywhere. */
 void qemu_derive_mac(const char *uuid, unsigned number, char ret_mac[18]);
+
+/* Its nic_mtus as an array, and back; what is missing or invalid is 0. */
+json_t *qemu_mtus_to_json(const struct qemu_config *config);
+void qemu_mtus_from_json(const json_t *json, unsigned ret_mtus[GUEST_NICS_MAX]);
 
 /* Returns 'config' as a JSON object (new reference), NULL when out of memory. */
 json_t *qemu_config_to_json(const struct qemu_config *config) BOT_CHECK_RESULT;

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #define SERVED_QUEUES_MAX 4u /* one thread serves them all */
+#define ETHERNET_MTU 1500
 #define ID_SIZE 32
 
 /* Returns 'object' with the members of 'more' added; takes both over. */
@@ -385,32 +386,26 @@ qemu_nic_device(const struct qemu_config *config, unsigned n)
     int queues = (int)guest_nic_queues(&config->conf, nic);
     if (queues > 1) /* a vector for each direction, the control queue and the configuration */
         device = merged(device, json_pack("{s:b, s:i}", "mq", true, "vectors", 2 * queues + 2));
+
+    /* Both ends of a migration must offer an MTU, or neither; its value may differ. */
+    int mtu = config->nic_mtus[n] ? (int)config->nic_mtus[n] : ETHERNET_MTU;
+    if (nic->model == GUEST_NIC_VIRTIO && config->conf.hardware >= GUEST_HARDWARE_TUNED)
+        device = merged(device, json_pack("{s:i, s:i}", "rx_queue_size", 1024, "host_mtu", mtu));
     return bootable(&config->conf, device, "network", n);
 }
 
 /* --- memory and processors ------------------------------------------------------------------- */
 
-/* Whoever serves a disk past QEMU reads and writes the guest's memory. */
-static bool
-shares_memory(const struct guest_conf *conf)
+bool
+qemu_memory_is_special(const struct qemu_config *config)
 {
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
-        if (conf->disks[n].present &&
-            (conf->disks[n].backend == GUEST_BACKEND_VHOST_USER || conf->disks[n].reservations))
-            return true;
-    return false;
+    return config->conf.memory_hugepages || config->shares_memory;
 }
 
 bool
-qemu_memory_is_special(const struct guest_conf *conf)
+qemu_memory_is_passed(const struct qemu_config *config)
 {
-    return conf->memory_hugepages || shares_memory(conf);
-}
-
-bool
-qemu_memory_is_passed(const struct guest_conf *conf)
-{
-    return conf->hardware >= 2 && !conf->memory_hugepages && shares_memory(conf);
+    return config->conf.hardware >= 2 && !config->conf.memory_hugepages && config->shares_memory;
 }
 
 unsigned
@@ -446,9 +441,10 @@ qemu_memory_block_bytes(const struct qemu_config *config, unsigned k)
 }
 
 json_t *
-qemu_memory_object(const struct guest_conf *conf, const char *id, uint64_t bytes)
+qemu_memory_object(const struct qemu_config *config, const char *id, uint64_t bytes)
 {
-    bool special = qemu_memory_is_special(conf);
+    const struct guest_conf *conf = &config->conf;
+    bool special = qemu_memory_is_special(config);
     json_t *object = json_pack("{s:s, s:s, s:b, s:b, s:b, s:I}", "qom-type",
                                special ? "memory-backend-memfd" : "memory-backend-ram", "id", id,
                                "share", special, "merge", conf->memory_share, "dump", false, "size",
@@ -468,7 +464,7 @@ qemu_dimm_commands(const struct qemu_config *config, unsigned k)
     snprintf(dimm, sizeof dimm, "dimm%u", k);
 
     json_t *commands = then(json_array(), "object-add",
-                            qemu_memory_object(&config->conf, memory, config->dimm_bytes[k]));
+                            qemu_memory_object(config, memory, config->dimm_bytes[k]));
 
     json_t *device = json_pack("{s:s, s:s, s:s, s:i}", "driver", "pc-dimm", "id", dimm, "memdev",
                                memory, "slot", (int)k);

@@ -52,14 +52,14 @@ json_t *qemu_cloud_init_device(const struct qemu_config *config, const char *nod
 json_t *qemu_nic_device(const struct qemu_config *config, unsigned n);
 
 /* Whether the guest's memory needs qemu_memory_object(), and not only -m. */
-bool qemu_memory_is_special(const struct guest_conf *conf);
-json_t *qemu_memory_object(const struct guest_conf *conf, const char *id, uint64_t bytes);
+bool qemu_memory_is_special(const struct qemu_config *config);
+json_t *qemu_memory_object(const struct qemu_config *config, const char *id, uint64_t bytes);
 /* The memory that it starts with has a block for each NUMA node. */
 unsigned qemu_memory_blocks(const struct guest_conf *conf);
 uint64_t qemu_memory_block_bytes(const struct qemu_config *config, unsigned k);
 /* Whether those blocks are memfds of ours.  QEMU does not align its own to 2 MiB, so they cannot be
  * mapped with transparent huge pages. */
-bool qemu_memory_is_passed(const struct guest_conf *conf);
+bool qemu_memory_is_passed(const struct qemu_config *config);
 /* Commands that add config->dimm_bytes[k]. */
 json_t *qemu_dimm_commands(const struct qemu_config *config, unsigned k);
 /* Cores in a socket, counting those that can be hot-added. */

@@ -13,6 +13,7 @@
 #include "hypervisor/qemu/qemu_user.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <glob.h>
 #include <signal.h>
 #include <stdio.h>
@@ -137,10 +138,29 @@ list_machine_types(const json_t *machines)
     return types;
 }
 
+/* The other true properties are QEMU's own switches, which differ between its versions. */
+static json_t *
+list_features(json_t *props)
+{
+    static const char switches[] = "@(x-*|hv-*|check|migratable|hotpluggable|realized|legacy-*|"
+                                   "l3-cache|*cpuid*|fill-mtrr-mask|host-*|kvm|vmx-*)";
+    char list[QEMU_CPU_FEATURES_SIZE] = "";
+    size_t used = 0;
+    const char *name;
+    json_t *value;
+
+    json_object_foreach(props, name, value)
+        if (json_is_true(value) && fnmatch(switches, name, FNM_EXTMATCH) != 0 &&
+            used + strlen(name) + 1 < sizeof list)
+            used += (size_t)snprintf(list + used, sizeof list - used, "%s%s", used ? " " : "",
+                                     name);
+    return json_string(list);
+}
+
 json_t *
 qemu_offer_make(const json_t *machines, const json_t *expansion, const json_t *definitions)
 {
-    const json_t *props = json_object_get(json_object_get(expansion, "model"), "props");
+    json_t *props = json_object_get(json_object_get(expansion, "model"), "props");
     json_t *models = list_models(props, definitions);
     json_t *types = list_machine_types(machines);
 
@@ -151,8 +171,8 @@ qemu_offer_make(const json_t *machines, const json_t *expansion, const json_t *d
 
     /* An offer has "-" for an unknown vendor. */
     const char *vendor = text_or_dash(json_str(props, "vendor"));
-    return json_pack("{s:o, s:o, s:s, s:o}", "cpus", models, "machines", types, "vendor", vendor,
-                     "flags", flags);
+    return json_pack("{s:o, s:o, s:s, s:o, s:o}", "cpus", models, "machines", types, "vendor",
+                     vendor, "flags", flags, "features", list_features(props));
 }
 
 /* Counts the nodes that have CPUs, and takes them to be equal. */
@@ -458,12 +478,38 @@ suits_all(const json_t *offers, const struct cpu *cpu)
     return true;
 }
 
+/* Whether the 'length' bytes at 'word' are among 'words', which are separated by blanks. */
+static bool
+has_word(const char *words, const char *word, size_t length)
+{
+    for (; *words; words += strspn(words, " ")) {
+        size_t own = strcspn(words, " ");
+        if (own == length && strncmp(words, word, length) == 0)
+            return true;
+        words += own;
+    }
+    return false;
+}
+
+static bool
+all_have_feature(const json_t *offers, const char *feature)
+{
+    for (size_t i = 0; i < json_array_size(offers); i++)
+        if (!has_word(json_str(json_array_get(offers, i), "features"), feature, strlen(feature)))
+            return false;
+    return true;
+}
+
 static void
-common_flags(const json_t *offers, char *to, size_t size)
+common_flags(const json_t *offers, uint64_t hardware, char *to, size_t size)
 {
     for (size_t i = 0; i < ARRAY_SIZE(mitigations); i++)
         if (all_have(offers, "flags", mitigations[i]))
             snprintf(to + strlen(to), size - strlen(to), ",+%s", mitigations[i]);
+
+    /* Without 1 GiB pages, OVMF uses only 40 address bits. */
+    if (hardware >= GUEST_HARDWARE_TUNED && all_have_feature(offers, "pdpe1gb"))
+        snprintf(to + strlen(to), size - strlen(to), ",+pdpe1gb");
 }
 
 static uint64_t
@@ -521,7 +567,7 @@ qemu_offer_choose(const json_t *offers, enum accel accel, uint64_t hardware,
     common_machines(offers, "pc-i440fx-", zone.oldest_pc, zone.machine_pc);
 
     if (hardware >= 2 && !zone.old_hosts)
-        common_flags(offers, zone.cpu_flags, sizeof zone.cpu_flags);
+        common_flags(offers, hardware, zone.cpu_flags, sizeof zone.cpu_flags);
     const struct cpu *cpu = zone.old_hosts ? NULL : common_cpu(offers, hardware);
     if (cpu) {
         zone.cpu_name = cpu->name;
@@ -538,6 +584,36 @@ qemu_offer_has_machine(const json_t *offer, const char *type)
     return json_array_has_text(json_object_get(offer, "machines"), type);
 }
 
+int
+qemu_offer_check_cpu(const json_t *offer, const char *vendor, const char *features, char *why,
+                     size_t why_size)
+{
+    const char *own_vendor = json_str(offer, "vendor");
+    const char *own_features = json_str(offer, "features");
+
+    /* "-" is unknown. */
+    if (strlen(vendor) > 1 && strlen(own_vendor) > 1 && strcmp(vendor, own_vendor) != 0) {
+        snprintf(why, why_size,
+                 "it runs on a CPU of vendor %.15s, but this host has %.15s; shut it down, and "
+                 "start it here",
+                 vendor, own_vendor);
+        return BOT_EREFUSED;
+    }
+
+    for (const char *next = features; *own_features && *next; next += strspn(next, " ")) {
+        size_t length = strcspn(next, " ");
+        if (!has_word(own_features, next, length)) {
+            snprintf(why, why_size,
+                     "its cpu.model has given it the feature %.*s, which this host lacks; shut it "
+                     "down, and start it here",
+                     (int)length, next);
+            return BOT_EREFUSED;
+        }
+        next += length;
+    }
+    return 0;
+}
+
 bool
 qemu_zone_has_version(const struct qemu_zone *zone, enum guest_machine_type machine,
                       const char *version)
@@ -552,5 +628,7 @@ qemu_zone_has_version(const struct qemu_zone *zone, enum guest_machine_type mach
 json_t *
 qemu_zone_level(const struct qemu_zone *zone)
 {
-    return zone->has_levels ? guest_level_new(qemu_machine_version(zone->machine_q35)) : NULL;
+    if (!zone->level)
+        return NULL;
+    return guest_level_new(zone->level, qemu_machine_version(zone->machine_q35));
 }

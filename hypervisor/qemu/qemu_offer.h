@@ -2,9 +2,11 @@
 /*
  * What a host's QEMU offers, and the best that several hosts have in common.  An offer is
  *
- *      { "cpus": [NAME], "machines": [TYPE], "vendor", "flags": [NAME], "nodes": {...} }
+ *      { "cpus": [NAME], "machines": [TYPE], "vendor", "flags": [NAME], "nodes": {...},
+ *        "features": "NAME NAME ..." }
  *
  * with the names of the CPU models in qemu_offer.c that the host can run, and its q35 and pc types.
+ * "features" are those of the model "max", since release 0.6.0.
  * Hosts before protocol 3 give only "cpus" and "machines".
  */
 #ifndef BOTELLA_HYPERVISOR_QEMU_QEMU_OFFER_H
@@ -21,7 +23,8 @@ struct qemu_zone {
     char oldest_q35[GUEST_NAME_SIZE], oldest_pc[GUEST_NAME_SIZE];
     char cpu_flags[128];           /* ",+ssbd": to be added to the model */
     struct guest_host_nodes nodes; /* the least of each figure */
-    bool has_levels;               /* all hosts know guest_level.h; set by the caller */
+    const json_t *own_offer;       /* of this host, or NULL; borrowed, and set by the caller */
+    unsigned level;                /* guest_level_of_protocol(); set by the caller */
     bool old_hosts; /* some host has a version that makes no offer, and knows no PCI bridges */
 };
 
@@ -42,6 +45,10 @@ json_t *qemu_offer_make(const json_t *machines, const json_t *expansion, const j
 void qemu_offer_choose(const json_t *offers, enum accel accel, uint64_t hardware,
                        struct qemu_zone *ret_zone);
 bool qemu_offer_has_machine(const json_t *offer, const char *type);
+/* Whether a running guest with the recorded 'vendor' and 'features' (either may be "") can continue
+ * on this host.  Returns 0, or BOT_EREFUSED with 'why'. */
+int qemu_offer_check_cpu(const json_t *offer, const char *vendor, const char *features, char *why,
+                         size_t why_size) BOT_CHECK_RESULT;
 
 /* Whether all hosts have this version of 'machine'. */
 bool qemu_zone_has_version(const struct qemu_zone *zone, enum guest_machine_type machine,

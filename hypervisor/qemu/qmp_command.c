@@ -77,6 +77,32 @@ qmp_system_powerdown(void)
 }
 
 struct qmp_command
+qmp_system_wakeup(void)
+{
+    return qmp_command("system_wakeup", NULL);
+}
+
+struct qmp_command
+qmp_throttle_disk(unsigned n, bool is_virtio, uint64_t iops, uint64_t bytes_per_s)
+{
+    json_t *id = json_sprintf("/machine/peripheral/disk%u%s", n,
+                              is_virtio ? "/virtio-backend" : "");
+    return qmp_command("block_set_io_throttle",
+                       json_pack("{s:o, s:I, s:i, s:i, s:I, s:i, s:i, s:o}", "id", id, "iops",
+                                 (json_int_t)iops, "iops_rd", 0, "iops_wr", 0, "bps",
+                                 (json_int_t)bytes_per_s, "bps_rd", 0, "bps_wr", 0, "group",
+                                 json_sprintf("live%u", n)));
+}
+
+struct qmp_command
+qmp_open_throttle_group(unsigned n)
+{
+    return qmp_command("qom-set", json_pack("{s:o, s:s, s:{s:i, s:i}}", "path",
+                                            json_sprintf("/objects/limit%u", n), "property",
+                                            "limits", "value", "iops-total", 0, "bps-total", 0));
+}
+
+struct qmp_command
 qmp_query_status(void)
 {
     return qmp_command("query-status", NULL);

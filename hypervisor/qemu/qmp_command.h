@@ -32,6 +32,12 @@ struct qmp_command qmp_stop(void);
 struct qmp_command qmp_quit(void);
 struct qmp_command qmp_system_reset(void);
 struct qmp_command qmp_system_powerdown(void);
+struct qmp_command qmp_system_wakeup(void);
+/* Sets the limits of the device of disk 'n'; 0 is none. */
+struct qmp_command qmp_throttle_disk(unsigned n, bool is_virtio, uint64_t iops,
+                                     uint64_t bytes_per_s);
+/* Lifts the limits that disk 'n' was started with; it fails if there were none. */
+struct qmp_command qmp_open_throttle_group(unsigned n);
 struct qmp_command qmp_query_status(void);
 struct qmp_command qmp_query_cpus(void);
 struct qmp_command qmp_screendump(const char *png_path);

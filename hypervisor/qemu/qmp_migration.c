@@ -10,36 +10,13 @@
 #define DEFAULT_BYTES_PER_S (16ULL << 30)
 #define BYTES_PER_MEGABIT 125000
 
-/*
- * TLS 1.2 (see guest_transfer_use_key()).  GnuTLS has no AES-GCM with ECDHE-PSK, which QEMU appends
- * and which would win, so plain PSK goes first.  The key is random, and erased after its only use.
- */
-#define TLS_PRIORITY "NORMAL:%SERVER_PRECEDENCE:-VERS-TLS1.3:-KX-ALL:+PSK:-CIPHER-ALL"
-
-static bool
-cpu_has_aes(void)
-{
-#if defined(__x86_64__)
-    return __builtin_cpu_supports("aes") && __builtin_cpu_supports("pclmul");
-#else
-    return false;
-#endif
-}
-
-const char *
-qmp_migration_priority(bool aes)
-{
-    return aes ? TLS_PRIORITY ":+AES-256-GCM:+CHACHA20-POLY1305"
-               : TLS_PRIORITY ":+CHACHA20-POLY1305";
-}
-
 static void
 enable(json_t *list, const char *name)
 {
     json_array_append_new(list, json_pack("{s:s, s:b}", "capability", name, "state", true));
 }
 
-/* Not multifd: with TLS it can hang the source.  tests/migration/soak-streams.py tests a QEMU. */
+/* Not multifd, whose source can hang in a cancel.  tests/migration/soak-streams.py tests a QEMU. */
 struct qmp_command
 qmp_migration_capabilities(bool source)
 {
@@ -81,30 +58,9 @@ qmp_migration_limits(uint64_t bytes_per_s, uint64_t downtime_ms)
 }
 
 struct qmp_command
-qmp_migration_credentials(const char *object, const char *directory, bool listens)
+qmp_migration_no_tls(void)
 {
-    json_t *credentials = json_pack("{s:s, s:s, s:s, s:s, s:s}", "qom-type", "tls-creds-psk", "id",
-                                    object, "dir", directory, "endpoint",
-                                    listens ? "server" : "client", "priority",
-                                    qmp_migration_priority(cpu_has_aes()));
-    if (!listens) /* QEMU refuses a user name for a server, which reads it from the key file */
-        json_object_set_new(credentials, "username", json_string(QMP_PSK_USER));
-    return qmp_command("object-add", credentials);
-}
-
-struct qmp_command
-qmp_migration_tls(const char *object)
-{
-    /* QEMU requires a host name, although it does not check it with a pre-shared key. */
-    return qmp_command("migrate-set-parameters",
-                       json_pack("{s:s, s:s}", "tls-creds", object, "tls-hostname", QMP_PSK_USER));
-}
-
-struct qmp_command
-qmp_migration_listen(const char *uri, unsigned last_port)
-{
-    return qmp_command("migrate-incoming",
-                       json_pack("{s:o}", "uri", json_sprintf("%s,to=%u", uri, last_port)));
+    return qmp_command("migrate-set-parameters", json_pack("{s:s}", "tls-creds", ""));
 }
 
 struct qmp_command
@@ -178,12 +134,10 @@ struct transfer_status
 qmp_migration_status(const json_t *reply)
 {
     const json_t *ram = json_object_get(reply, "ram");
-    const json_t *address = json_array_get(json_object_get(reply, "socket-address"), 0);
     const char *name = string_member(reply, "status");
     return (struct transfer_status){
         .phase = phase_of(name),
         .phase_name = name,
-        .port = string_member(address, "port"),
         .has_memory = ram != NULL,
         .total_bytes = json_number(ram, "total"),
         .remaining_bytes = json_number(ram, "remaining"),

@@ -6,23 +6,13 @@
 #include "hypervisor/qemu/qmp_command.h"
 #include "hypervisor/qemu/report.h"
 
-/* The user name of the pre-shared key. */
-#define QMP_PSK_USER "botella"
-
 struct qmp_command qmp_migration_capabilities(bool source);
 /* For a copy into a local descriptor, from which nothing comes back. */
 struct qmp_command qmp_migration_save_capabilities(void);
 struct qmp_command qmp_migration_load(const char *fd_name);
 /* 0 selects the default. */
 struct qmp_command qmp_migration_limits(uint64_t bytes_per_s, uint64_t downtime_ms);
-/* The GnuTLS priority string of a host whose CPU has AES instructions, or has none. */
-const char *qmp_migration_priority(bool aes);
-/* Adds the TLS credentials 'object', whose key file is in 'directory'. */
-struct qmp_command qmp_migration_credentials(const char *object, const char *directory,
-                                             bool listens);
-/* Selects those credentials; "": none. */
-struct qmp_command qmp_migration_tls(const char *object);
-struct qmp_command qmp_migration_listen(const char *uri, unsigned last_port);
+struct qmp_command qmp_migration_no_tls(void);
 struct qmp_command qmp_migration_start(const char *fd_name);
 struct qmp_command qmp_migration_continue(void);
 struct qmp_command qmp_migration_cancel(void);

@@ -26,6 +26,12 @@ kind_of(const char *name, const json_t *data)
         return VM_EVENT_TRANSFER;
     if (strcmp(name, "RESET") == 0)
         return VM_EVENT_RESET;
+    if (strcmp(name, "SUSPEND") == 0)
+        return VM_EVENT_SLEEPS;
+    if (strcmp(name, "WAKEUP") == 0)
+        return VM_EVENT_WOKE;
+    if (strcmp(name, "RTC_CHANGE") == 0)
+        return VM_EVENT_CLOCK_SET;
     if (strcmp(name, "DEVICE_DELETED") == 0)
         return VM_EVENT_DEVICE_DELETED;
     /* After a reason "host-...", such as a signal, QEMU exits. */
@@ -50,6 +56,8 @@ qmp_decode_event(const struct qmp_event *event)
         decoded.phase_name = status.phase_name;
     } else if (decoded.kind == VM_EVENT_PORT_OPENED || decoded.kind == VM_EVENT_PORT_CLOSED) {
         decoded.port = text(event->data, "id");
+    } else if (decoded.kind == VM_EVENT_CLOCK_SET) {
+        decoded.clock_s = json_number(event->data, "offset");
     }
     return decoded;
 }
@@ -70,6 +78,12 @@ qmp_state(const json_t *reply)
     if (json_says(reply, "status", "shutdown"))
         return QMP_STATE_OFF;
     return json_says(reply, "status", "io-error") ? QMP_STATE_IO_ERROR : QMP_STATE_PAUSED;
+}
+
+bool
+qmp_sleeps(const json_t *reply)
+{
+    return json_says(reply, "status", "suspended");
 }
 
 bool

@@ -23,6 +23,8 @@ enum qmp_state {
     QMP_STATE_OFF
 };
 enum qmp_state qmp_state(const json_t *reply);
+/* A guest that has suspended itself to RAM counts as running there. */
+bool qmp_sleeps(const json_t *reply);
 
 /* qmp_query_devices() */
 bool qmp_has_device(const json_t *reply, const char *id);

@@ -89,6 +89,8 @@ read_platform(xmlNode *domain, json_t *machine)
                      xml_text(xml_child(os, "kernel")));
     bool local = xml_attribute_is(xml_child(domain, "clock"), "offset", "localtime");
     member_set_text(machine, "rtc", local ? "local" : "utc");
+    if (xml_attribute_is(xml_child(domain, "clock"), "offset", "variable"))
+        machine_set_clock(machine, xml_attribute(xml_child(domain, "clock"), "adjustment"));
 }
 
 static const char *

@@ -94,6 +94,7 @@ read_firmware(const struct vmx *vmx, struct why *why)
     } else if (*firmware && strcasecmp(firmware, "bios")) {
         return WHY(why, BOT_ECONFIG, "firmware is \"%s\", not bios or efi", firmware);
     }
+    machine_set_clock(vmx->machine, get(vmx, "rtc", "difffromutc"));
     member_set_flag(vmx->machine, "tpm", get_flag(vmx, "vtpm", "present", false));
     return 0;
 }

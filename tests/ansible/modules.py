@@ -183,7 +183,7 @@ class Devices(Case):
         self.converges(**nic, network="br1", link="up", settings={"limit": "1M"})
         shown = botella("show", "nics")
         self.assertEqual(shown["nics"][0]["network"], "br1")
-        self.assertEqual([change["key"] for change in shown["pending"]], ["nic.0.limit"])
+        self.assertEqual(shown["pending"], [])
         self.converges(**nic, state="absent", timeout=0)
         self.assertNotIn("nic.0", conf("nics"))
 

@@ -8,7 +8,7 @@
 . "$(dirname "$0")/lab.sh"
 
 guests=(g1 g2 g10)
-declare -A state=([g1]=absent [g2]=absent [g10]=absent) where=() uuid=() asleep=() done_count=()
+declare -A state=([g1]=absent [g2]=absent [g10]=absent) where=() uuid=() done_count=()
 
 # expect STATUS HOST ARGUMENT...
 expect() {
@@ -41,18 +41,16 @@ do_create() {
 
 do_migrate() {
     local to=h$((RANDOM % 4 + 1)) good=0
-    [[ $to != h4 && $to != "${where[$2]:-}" && -z ${asleep[$2]:-} ]] || good=3
+    [[ $to != h4 && $to != "${where[$2]:-}" ]] || good=3
     expect "$(outcome "$2" $good 3)" "$1" migrate "$3" "$to"
     is_up "$2" && ((good == 0)) || return 0
     where[$2]=$to
-    # QEMU cannot send on a guest that arrived paused until it has run.
-    [[ ${state[$2]} != paused ]] || asleep[$2]=1
 }
 
 do_start() {
     expect "$(outcome "$2" 3 0)" "$1" start "$3"
     [[ ${state[$2]} == stopped ]] || return 0
-    state[$2]=running where[$2]=$1 asleep[$2]=
+    state[$2]=running where[$2]=$1
     [[ $1 != h4 ]] || where[$2]=$(jq -r .host <<<"$answer")
 }
 
@@ -66,7 +64,7 @@ do_verb() {
     stop | shutdown) ! is_up "$guest" || state[$guest]=stopped ;;
     pause | resume | reset) expect "$(outcome "$guest" 0 3)" "$host" "$verb" "$name" ;;&
     pause) ! is_up "$guest" || state[$guest]=paused ;;
-    resume) ! is_up "$guest" || state[$guest]=running asleep[$guest]= ;;
+    resume) ! is_up "$guest" || state[$guest]=running ;;
     snapshot) expect "$(outcome "$guest" 0 0)" "$host" snapshot create "$name" ;;
     set) expect "$(outcome "$guest" 0 0)" "$host" set "$name" "description=$RANDOM" ;;
     delete)

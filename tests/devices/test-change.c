@@ -77,13 +77,13 @@ pending_lists_what_needs_a_start(void **state)
 {
     (void)state;
     parse(HEAD "disk.0.file = a\ndisk.1.file = b\nnic.0.network = br0\n", &one);
-    parse(HEAD "disk.0.file = a\ndisk.0.iops = 5\nnic.0.network = br0\nnic.1.network = br1\n"
-               "failover.priority = 3\ntags = x\n",
+    parse(HEAD "disk.0.file = a\ndisk.0.serial = 5\nnic.0.network = br0\nnic.1.network = br1\n"
+               "failover.priority = 3\ntags = x\ncpu.weight = 5\nnic.0.limit = 1M\n",
           &other);
     qemu_derive_mac(UUID, 0, one.nics[0].mac);
     CLEANUP_JSON json_t *pending = guest_pending(&one, &other);
     assert_int_equal(json_array_size(pending), 3);
-    assert_string_equal(rpc_args_text(json_find(pending, "key", "disk.0.iops"), "next"), "5");
+    assert_string_equal(rpc_args_text(json_find(pending, "key", "disk.0.serial"), "next"), "5");
     assert_string_equal(rpc_args_text(json_find(pending, "key", "disk.1"), "current"), "b");
     assert_true(json_is_null(json_object_get(json_find(pending, "key", "nic.1"), "current")));
 }

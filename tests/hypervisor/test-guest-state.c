@@ -295,8 +295,10 @@ comes_paused_and_stays_so(void **state)
     expect(GUEST_EV_INCOMING_WON, "", GUEST_PAUSED);
     assert_int_equal(guest_machine_goal(&machine, GUEST_GOAL_RUNNING), 1);
     expect(GUEST_EV_SPACE_BACK, "", GUEST_PAUSED);
-    expect_refused(GUEST_EV_MIGRATE_BEGIN, BOT_EREFUSED);
     struct guest_machine paused = machine;
+    assert_true(machine.asleep);
+    expect(GUEST_EV_MIGRATE_BEGIN, "", GUEST_MIGRATING);
+    machine = paused;
     expect(GUEST_EV_RESUME, "CONT", GUEST_PAUSED);
     expect(GUEST_EV_CPUS_RUN, "", GUEST_RUNNING);
     expect(GUEST_EV_MIGRATE_BEGIN, "", GUEST_MIGRATING);

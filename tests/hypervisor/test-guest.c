@@ -13,8 +13,8 @@
 #include "base/scope.h"
 #include "hypervisor/host/console.h"
 #include "hypervisor/monitor/guest_qmp.h"
+#include "hypervisor/monitor/guest_transfer.h"
 #include "hypervisor/qemu/qemu.h"
-#include "migrate/secret.h"
 #include "tests/hypervisor/fake_record.h"
 #include "tests/hypervisor/guests.h"
 #include "tests/hypervisor/wait.h"
@@ -382,96 +382,29 @@ on_record(void *arg, int error, const struct run_record_state *record, const cha
     on_done(arg, error, why);
 }
 
+/* Gives each QEMU one end of a connection.  tests/migration/test-relay.c has what botellad puts in between. */
 static void
-on_port(void *arg, int error, json_t *answer, const char *why)
+connect_qemus(struct guest *source, struct guest *destination)
 {
-    const char *port = json_string_value(json_object_get(json_array_get(json_object_get(answer, "socket-address"), 0), "port"));
-    if (error || !port)
-        fail_msg("query-migrate: %s", why);
-    snprintf(arg, 16, "%s", port);
-}
-
-static bool
-has_port(void *port)
-{
-    return *(const char *)port != '\0';
-}
-
-static unsigned secret_answers;
-
-static void
-on_secret(void *arg, int error, const char *why)
-{
-    (void)arg;
-    if (error)
-        fail_msg("%s", why);
-    secret_answers++;
-}
-
-static bool
-has_secret(void *arg)
-{
-    (void)arg;
-    return secret_answers == 2;
-}
-
-static void
-use_secret(struct guest *guest, const char *id, const char *secret, bool listens)
-{
-    unsigned commands;
-    secret_answers = 0;
-    assert_int_equal(guest_transfer_use_key(guest, id, secret, listens, on_secret, NULL, &commands), 0);
-    assert_int_equal(commands, 2);
-    assert_true(wait_until(loop, has_secret, NULL, 20000));
-}
-
-/* Somebody connects to the QEMU that waits, and sends what a QEMU sends that encrypts nothing. */
-static void
-is_turned_away(const char *port)
-{
-    static const char greeting[] = "QEVM\0\0\0\3 and more than enough of it";
-    struct sockaddr_in to = { .sin_family = AF_INET, .sin_port = htons((uint16_t)strtoul(port, NULL, 10)),
-                              .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
-    struct timeval limit = { .tv_sec = 20 };
-    char answer[64];
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    assert_true(fd >= 0);
-    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit), 0);
-    assert_int_equal(connect(fd, (const struct sockaddr *)&to, sizeof to), 0);
-    assert_int_equal(send(fd, greeting, sizeof greeting, MSG_NOSIGNAL), sizeof greeting);
-    ssize_t got = recv(fd, answer, sizeof answer, 0);
-    while (got > 0)                     /* an alert at most */
-        got = recv(fd, answer, sizeof answer, 0);
-    assert_true(got == 0 || errno == ECONNRESET);
-    close(fd);
-}
-
-/* Has the QEMU of 'to' listen with a secret, which 'secret' gets, and fills in where. */
-static void
-listen_for_memory(struct guest *destination, const char *id, char secret[MIGRATION_SECRET_SIZE], char uri[64])
-{
-    char port[16] = "";
-    assert_int_equal(migration_secret_new(secret), 0);
-    command(destination, "migrate-set-capabilities",
-            json_pack("{s:[o, o, o]}", "capabilities", capability("events"), capability("return-path"),
-                      capability("late-block-activate")));
-    use_secret(destination, id, secret, true);
-    command(destination, "migrate-incoming", json_pack("{s:s}", "uri", "tcp:127.0.0.1:0"));
-    assert_int_equal(qmp_send(guest_qmp(destination), "query-migrate", NULL, 0, on_port, port), 0);
-    assert_true(wait_until(loop, has_port, port, 20000));
-    snprintf(uri, 64, "tcp:127.0.0.1:%s", port);
-    is_turned_away(port);
+    struct guest *const guests[] = { source, destination };
+    int ends[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
+    for (int i = 0; i < 2; i++) {
+        struct result result = { 0 };
+        assert_int_equal(guest_transfer_attach(guests[i], ends[i], on_done, &result), 0);
+        assert_true(wait_until(loop, wait_flag, &result.done, 20000));
+        assert_int_equal(result.error, 0);
+        close(ends[i]);
+    }
 }
 
 /* Begins a migration of web1 from 'from' to 'to' and goes as far as "completed". */
 static void
 migrate_memory(struct side *from, struct side *to)
 {
-    static const char id[] = "11111111-0000-4000-8000-000000000000";
-    char secret[MIGRATION_SECRET_SIZE], wrong[MIGRATION_SECRET_SIZE];
     struct guest *source = get(from, "web1"), *destination = get(to, "web1");
     struct result result = { 0 };
-    char why[GUEST_WHY_SIZE] = "", uri[64];
+    char why[GUEST_WHY_SIZE] = "";
     json_t *json = qemu_config_to_json(guest_resolved(source));
     struct qemu_config *config = malloc(sizeof *config);
     if (qemu_config_from_json(json, config, why, sizeof why) ||
@@ -483,29 +416,21 @@ migrate_memory(struct side *from, struct side *to)
     if (result.error)
         fail_msg("%s", result.why);
     from->migration[0] = to->migration[0] = '\0';
-    listen_for_memory(destination, id, secret, uri);
+    connect_qemus(source, destination);
+    command(destination, "migrate-set-capabilities",
+            json_pack("{s:[o, o, o]}", "capabilities", capability("events"), capability("return-path"),
+                      capability("late-block-activate")));
+    command(destination, "migrate-incoming", json_pack("{s:s}", "uri", "fd:" GUEST_TRANSFER_SOCKET));
     assert_int_equal(guest_migration(source, GUEST_EV_MIGRATE_BEGIN, NULL, NULL), 0);
     command(source, "migrate-set-capabilities",
             json_pack("{s:[o, o, o]}", "capabilities", capability("events"), capability("return-path"),
                       capability("pause-before-switchover")));
-    /* With another key nothing is sent, and the guest runs on. */
-    assert_int_equal(migration_secret_new(wrong), 0);
-    assert_string_not_equal(wrong, secret);
-    use_secret(source, "22222222-wrong", wrong, false);
-    command(source, "migrate", json_pack("{s:s}", "uri", uri));
-    wait_migration(from, "failed");
-    assert_string_equal(to->migration, "setup");
-    guest_transfer_forget_key(source, "22222222-wrong");
-    use_secret(source, id, secret, false);
-    command(source, "migrate", json_pack("{s:s}", "uri", uri));
+    command(source, "migrate", json_pack("{s:s}", "uri", "fd:" GUEST_TRANSFER_SOCKET));
     wait_migration(from, "pre-switchover");
     assert_int_equal(wish(source, GUEST_EV_RESUME, &result), -EBUSY);
     command(source, "migrate-continue", json_pack("{s:s}", "state", "pre-switchover"));
     wait_migration(from, "completed");
     wait_migration(to, "completed");
-    guest_transfer_forget_key(source, id);
-    guest_transfer_forget_key(destination, id);
-    assert_false(exists("%s/guests/web1/io/" GUEST_SECRET_FILE, from->run) || exists("%s/guests/web1/io/" GUEST_SECRET_FILE, to->run));
 }
 
 static void

@@ -5,6 +5,7 @@
 #include "base/scope.h"
 #include "base/siphash.h"
 #include "base/table.h"
+#include "hypervisor/conf/guest_clock.h"
 #include "hypervisor/conf/guest_clone.h"
 #include "hypervisor/conf/guest_protocol.h"
 #include "hypervisor/qemu/guest_pending.h"
@@ -116,6 +117,48 @@ level_2_has_threads_queues_and_enlightenments(void **state)
 }
 
 static void
+level_4_has_no_sleep_and_no_hpet(void **state)
+{
+    (void)state;
+    build(HEAD DEVICES "hardware = 4\nos = windows\n");
+    assert_has(line, ",hpet=off ");
+    assert_has(line, ",kvm-pv-unhalt=on,");
+    assert_has(line, "-global ICH9-LPC.disable_s3=1 -global ICH9-LPC.disable_s4=1 ");
+    assert_has(line, "-global kvm-pit.lost_tick_policy=discard ");
+    assert_has(line, "rx_queue_size:1024,host_mtu:1500");
+    assert_null(strstr(line, "pcie-root-port"));
+
+    build(HEAD "hardware = 4\nos = windows-xp\n");
+    assert_has(line, "-global PIIX4_PM.disable_s3=1 ");
+    assert_true(!strstr(line, "hpet") && !strstr(line, "kvm-pit"));
+
+    json_auto_t *level = guest_level_new(GUEST_HARDWARE_TUNED, "");
+    json_auto_t *values = json_pack("{s:s}", "os", "windows-11");
+    guest_level_fill(values, level);
+    assert_true(json_says(values, "rng", "yes"));
+
+    assert_int_equal(parse(HEAD "hardware = 3\n"), 0);
+    json_auto_t *settings = guest_level_upgrade(&conf, level);
+    assert_true(json_says(settings, "pcie-ports", "yes"));
+}
+
+static void
+a_clock_offset_is_a_time_zone(void **state)
+{
+    char text[GUEST_OFFSET_SIZE];
+    (void)state;
+
+    for (int64_t zone = -14 * 3600; zone <= 14 * 3600; zone += 900) {
+        int64_t seconds;
+        assert_true(guest_clock_format(zone + zone % 449, text));
+        assert_true(guest_clock_parse(text, &seconds));
+        assert_int_equal(seconds, zone);
+    }
+    assert_false(guest_clock_format(INT64_MIN, text));
+    assert_false(guest_clock_format(15 * 3600, text));
+}
+
+static void
 a_guest_larger_than_a_node_is_split(void **state)
 {
     static const struct {
@@ -213,7 +256,7 @@ a_clone_has_its_own_identity(void **state)
 static void
 new_and_upgraded_guests_get_their_keys(void **state)
 {
-    json_auto_t *level = guest_level_new("7.2");
+    json_auto_t *level = guest_level_new(2, "7.2");
     CLEANUP_FREE char *mixed = NULL, *full = NULL, *again = NULL;
     (void)state;
     assert_int_equal(guest_level_complete(HEAD SAS, NULL, &mixed, why, sizeof why), 0);
@@ -235,7 +278,10 @@ static void
 mistakes_are_refused(void **state)
 {
     static const char *const cases[][2] = {
-        { HEAD "hardware = 4", "from 1 to 3" },
+        { HEAD "hardware = 5", "from 1 to 4" },
+        { HEAD "hardware = 2\npcie-ports = yes", "needs hardware = 4" },
+        { HEAD "rtc.offset = 9", "such as +09:00" },
+        { HEAD "rtc.offset = +14:01", "at most 14 hours" },
         { HEAD "machine.version = 7.2,a=b", "such as 7.2" },
         { HEAD "numa = 2", "must be a multiple" },
         { HEAD "numa = 2\ncpu.count = 6\ncpu.sockets = 3", "cpu.sockets must be" },
@@ -259,6 +305,8 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(level_1_never_changes, set_up),
         cmocka_unit_test_setup(level_2_has_threads_queues_and_enlightenments, set_up),
+        cmocka_unit_test_setup(level_4_has_no_sleep_and_no_hpet, set_up),
+        cmocka_unit_test_setup(a_clock_offset_is_a_time_zone, set_up),
         cmocka_unit_test_setup(a_guest_larger_than_a_node_is_split, set_up),
         cmocka_unit_test_setup(the_model_is_of_the_hosts_vendor, set_up),
         cmocka_unit_test_setup(a_clone_has_its_own_identity, set_up),

@@ -70,7 +70,7 @@ expect 0 "" a start old
 is "$(shown old '[.process.machine, .pending]')" '["pc-q35-7.0",[]]'
 
 echo "# upgrade-hardware"
-expect 0 "hardware: (not set) -> 2" b upgrade-hardware old --dry-run
+expect 0 "hardware: (not set) -> 4" b upgrade-hardware old --dry-run
 expect 3 "does not use Secure Boot" b upgrade-hardware old --certificates
 is "$(key old hardware)$(key old genid)" ""
 expect 0 "from its next start" b upgrade-hardware old

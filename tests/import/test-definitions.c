@@ -274,7 +274,7 @@ test_identity(void **state)
     json_auto_t *old = read_machine(WITH_UUID "virtualHW.version = 11");
     json_auto_t *upgraded = read_machine(WITH_UUID
                                          "virtualHW.version = 19\nacpi.smbiosVersion2.7 = FALSE");
-    json_auto_t *level = guest_level_new("");
+    json_auto_t *level = guest_level_new(2, "");
     CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
     CLEANUP_FREE char *text = NULL;
     (void)state;
@@ -304,7 +304,7 @@ static void
 test_disk_identity(void **state)
 {
     json_auto_t *machine = machine_with_disks("", "pvscsi", 2);
-    json_auto_t *level = guest_level_new("");
+    json_auto_t *level = guest_level_new(2, "");
     json_auto_t *kvm = read_machine(
         "<domain><memory>65536</memory><genid>" IN_ORDER "</genid>"
         "<sysinfo type='smbios'><system><entry name='serial'>S 1</entry></system></sysinfo>"

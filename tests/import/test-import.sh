@@ -32,7 +32,7 @@ expect 0 "sound card is not imported" a import web.vmx --network "VM Network=lan
 kept=("cpu.count = 2" "memory = 32M" "firmware = uefi" "disk.1.bus = pvscsi" "nic.0.network = lan"
     "nic.0.model = vmxnet3")
 has_keys $web "${kept[@]}" "nic.0.mac = 00:0c:29:00:00:01" \
-    "uuid = 564d0001-0203-0405-0607-08090a0b0c0d" "hardware = 2" \
+    "uuid = 564d0001-0203-0405-0607-08090a0b0c0d" "hardware = 4" \
     "smbios.serial = VMware-56 4d 00 01 02 03 04 05-06 07 08 09 0a 0b 0c 0d"
 same_data one.raw $web/disk0.img
 same_data two.raw $web/disk1.img

@@ -35,12 +35,12 @@ for round in 1 2; do
     lives_on h1 "$boot"
 done
 
-test_say "a stranger connects to the QEMU that waits for the guest's memory: it is turned away, and the guest moves"
+test_say "a stranger connects to the relay that waits for the guest's memory: it is turned away, and the guest moves"
 stop_at h1 source.CHECKPOINT
 migrate_soon h1 h2
 until_stopped_at h1 source.CHECKPOINT
-port=$(lab_on h2 ss -ltnpH | awk '/qemu/ { sub(".*:", "", $4); print $4 }')
-[[ $port =~ ^[0-9]+$ ]] || test_fail "QEMU on h2 listens on no port, or on several: $port"
+port=$(lab_on h2 ss -ltnpH | awk '/botella-relay/ { sub(".*:", "", $4); print $4 }')
+[[ $port =~ ^[0-9]+$ ]] || test_fail "the relay on h2 listens on no port, or on several: $port"
 # What QEMU sends first when nothing is encrypted, and the beginning of a TLS connection without our key.
 for greeting in 'QEVM\0\0\0\3' '\x16\x03\x01\0\5hello'; do
     answer=$(lab_net_on net timeout 10 bash -c "exec 3<>/dev/tcp/$(cluster_address h2)/$port; printf '$greeting' >&3; timeout 5 cat <&3 | wc -c" || :)

@@ -14,4 +14,5 @@ tests_migrate_test_arbiter_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_migrate_test_words_SOURCES = tests/migrate/test-words.c migrate/arbiter_step.c migrate/words.c
 tests_migrate_test_words_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 tests_migrate_test_migration_SOURCES = tests/migrate/test-migration.c $(GUEST_HOSTS)
+EXTRA_tests_migrate_test_migration_DEPENDENCIES = migrate/botella-relay$(EXEEXT)
 tests_migrate_test_migration_LDADD = $(MIGRATE_LIBS) $(HYPERVISOR_LIBS) $(TEST_LIBS)

@@ -9,6 +9,7 @@
 #include "base/scope.h"
 #include "hypervisor/monitor/guest_qmp.h"
 #include "hypervisor/qemu/qemu.h"
+#include "hypervisor/monitor/guest_transfer.h"
 #include "migrate/migration.h"
 #include "tests/hypervisor/fake_record.h"
 #include "tests/hypervisor/guests.h"
@@ -557,13 +558,10 @@ what_a_person_has_paused_stays_paused(void **state)
     wait_state(H1, GUEST_STOPPED);
     assert_int_equal(guest_machine(web(H2))->state, GUEST_PAUSED);
     assert_int_equal(guest_machine(web(H2))->paused_by, GUEST_PAUSED_ADMIN);
-    /* QEMU would end with an assertion of its own. */
-    assert_int_equal(migrations_start(H2->migrations, web(H2), "h1", (struct migration_limit){ 0 }, NULL, answer.message,
-                                      sizeof answer.message), BOT_EREFUSED);
-    assert_non_null(strstr(answer.message, "resume it"));
+    assert_true(guest_transfer_needs_rousing(web(H2)));
     must(H2, GUEST_EV_RESUME);
     assert_int_equal(guest_machine(web(H2))->state, GUEST_RUNNING);
-    assert_null(guest_stays(web(H2)));
+    assert_false(guest_transfer_needs_rousing(web(H2)));
     must(H2, GUEST_EV_STOP);
 }
 
@@ -628,8 +626,10 @@ open_side(struct side *side)
     if (guest_host_open(&host, &side->host, why, sizeof why) || guest_host_add_volume(side->host, volume))
         fail_msg("%s", why);
     assert_int_equal(volumes_open(loop, run_directory, &volume_ops, side, &side->volumes), 0);
+    static char relay[4096];
+    snprintf(relay, sizeof relay, "%s/migrate/botella-relay", getenv("builddir"));
     const struct migrations_config config = {
-        .loop = loop, .self = side->name, .guests = side->host, .volumes = side->volumes, .record = &fake_record_ops,
+        .relay = relay, .loop = loop, .self = side->name, .guests = side->host, .volumes = side->volumes, .record = &fake_record_ops,
         .record_context = &side->record, .net = &net, .net_context = side, .reached = reached,
     };
     assert_int_equal(migrations_open(&config, &side->migrations), 0);

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 migration_programs = tests/migration/test-forecast tests/migration/test-dial \
 	tests/migration/test-rolling-record tests/migration/test-rolling-step \
-	tests/migration/test-cipher
+	tests/migration/test-cipher tests/migration/test-relay
 check_PROGRAMS += $(migration_programs)
 TESTS += $(migration_programs)
 tests_migration_test_forecast_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(TEST_LIBS)
-tests_migration_test_cipher_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
+tests_migration_test_cipher_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(GNUTLS_LIBS) $(TEST_LIBS)
+tests_migration_test_relay_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+EXTRA_tests_migration_test_relay_DEPENDENCIES = migrate/botella-relay$(EXEEXT)
 tests_migration_test_dial_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_migration_test_rolling_record_SOURCES = tests/migration/test-rolling-record.c \
 	daemon/migration/rolling_record.c daemon/migration/rolling_step.c
@@ -20,8 +22,9 @@ migration_scripts = tests/migration/test-evacuate.sh tests/migration/test-releas
 	tests/migration/test-rolling.sh tests/migration/test-upgrade.sh tests/migration/test-limits.sh \
 	tests/migration/test-compatibility.sh tests/migration/test-unknown-version.sh \
 	tests/migration/test-qemu-10.sh tests/migration/test-power-cut.sh \
-	tests/migration/test-cluster-upgrade.sh
-EXTRA_DIST += tests/migration/soak-streams.py
+	tests/migration/test-cluster-upgrade.sh tests/migration/test-machines.sh \
+	tests/migration/test-recorded.sh tests/migration/test-stalls.sh
+EXTRA_DIST += tests/migration/soak-streams.py tests/migration/common.sh tests/migration/pattern.s
 dist_check_SCRIPTS += $(migration_scripts)
 SYSTEM_TESTS += $(migration_scripts)
 

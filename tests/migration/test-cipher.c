@@ -2,7 +2,7 @@
 /* The cipher that two hosts negotiate for a guest's memory, in real handshakes. */
 #include "tests/test.h"
 
-#include "hypervisor/qemu/qmp_migration.h"
+#include "migrate/secret.h"
 
 #include <gnutls/gnutls.h>
 #include <stdio.h>
@@ -45,7 +45,7 @@ negotiate(const char *source, const char *destination)
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
     assert_int_equal(gnutls_psk_allocate_client_credentials(&client), 0);
     assert_int_equal(gnutls_psk_allocate_server_credentials(&server), 0);
-    assert_int_equal(gnutls_psk_set_client_credentials(client, QMP_PSK_USER, &key,
+    assert_int_equal(gnutls_psk_set_client_credentials(client, MIGRATION_SECRET_USER, &key,
                                                        GNUTLS_PSK_KEY_RAW),
                      0);
     gnutls_psk_set_server_credentials_function(server, find_key);
@@ -70,7 +70,8 @@ static void
 aes_is_used_unless_a_host_lacks_it(void **state)
 {
     (void)state;
-    const char *fast = qmp_migration_priority(true), *slow = qmp_migration_priority(false);
+    const char *fast = migration_secret_priority_for(true);
+    const char *slow = migration_secret_priority_for(false);
     const char *const peers[] = { fast, slow, RELEASED };
     for (int i = 0; i < 3; i++) {
         gnutls_cipher_algorithm_t best = peers[i] == slow ? GNUTLS_CIPHER_CHACHA20_POLY1305

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The time limit of a migration, the warnings of a dry run, and a guest that QEMU cannot migrate.
 source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/migration/common.sh"
 cluster bottle h1 h2 --zone here
 volume here h1 h2 --size 256M --slots 16
 
@@ -24,17 +25,17 @@ grep -q "allocated on both hosts" "$dir/last.out" || fail "no warning about memo
 
 echo "# at the limit: cancel"
 expect 1 "runs here as before: its memory was not copied within" on h2 migrate slow h2 --timeout 1s
-wait_until test ! -e "$dir/h2/run/botella/guests/slow/io/keys.psk"
+wait_until has_no_relay
 expect 1 "not copied within" on h2 bulk-migrate slow --timeout 1s
 check runs_on h1 slow
 [[ $(pid_on h1 slow) == "$pid" ]] || fail "its QEMU was restarted"
-wait_until test ! -e "$dir/h2/run/botella/guests/slow/io/keys.psk"
+wait_until has_no_relay
 
 echo "# at the limit: pause"
 on h2 evacuate h1 --timeout 1s --on-timeout pause --json >"$dir/last.out"
 result '.moved[0] | .timed_out and .downtime_ms > 0 and (.paused | not)'
 check runs_on h2 slow
-[[ -z $(find "$dir"/h?/run -name keys.psk) ]] || fail "a key has outlived its migration"
+wait_until has_no_relay
 expect 0 "" on h2 stop slow
 expect 0 "" on h1 host maintenance h1 off
 

@@ -117,6 +117,7 @@ if ((release_protocol < 4)); then
 fi
 ((release_protocol < 3)) || expect 0 "Botella:" on h1 host facts h2
 expect 0 "" on h1 create plain memory=32M tpm=no --disk 1M --volume here
+expect 3 "protocol version 5" on h1 set data hardware=4
 ((release_protocol < 4)) || expect 0 "" on h1 set plain hardware=3
 expect 0 "" on h2 start plain
 expect 0 "" on h2 stop plain
@@ -146,7 +147,7 @@ settle_locks
 wait_until on h3 migrate web h2
 keeps_writing h2
 [[ $(boots) == 3 ]] || fail "the guest has booted $(boots) times, not 3"
-for host in h2 h3; do wait_until has_protocol $host 4; done
+for host in h2 h3; do wait_until has_protocol $host 5; done
 expect 0 "" on h1 set plain apart=web
 
 echo "# what the release has stored"

@@ -29,6 +29,9 @@ vhost_map(int fd, uint64_t offset, size_t size, void **ret_map)
     if (map == MAP_FAILED)
         return -errno;
     munlock(map, size);             /* mlockall() is for our own memory */
+    /* As QEMU does: what a disk request touches first gets huge pages too, and no core dump has it. */
+    (void)madvise(map, size, MADV_HUGEPAGE);
+    (void)madvise(map, size, MADV_DONTDUMP);
     *ret_map = map;
     return 0;
 }

@@ -1116,6 +1116,7 @@ export const es = {
   'after an I/O error': 'tras un error de E/S',
   'its storage does not respond': 'su almacenamiento no responde',
   'by QEMU': 'por QEMU',
+  'it has gone to sleep': 'ha entrado en suspensión',
   'Run job': 'Ejecutar trabajo',
   'Kernel and ISO folders': 'Carpetas de kernels e ISO',
   'Appears empty': 'Parece vacía',

@@ -156,6 +156,7 @@ const PAUSES: Record<string, Text> = {
   'no-space': 'its volume is full',
   'io-error': 'after an I/O error',
   storage: 'its storage does not respond',
+  sleep: 'it has gone to sleep',
   other: 'by QEMU',
 };
 
