@@ -1,27 +1,23 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash disable=SC2154 # bench.sh sets top, work and rounds
-# Guest memory that a live migration sends per CPU-second, with TLS, beside release 0.2.0 (built
-# from git history).  The CPU time is that of both QEMUs, including the start of one and the exit of
-# the other.  A guest with vhost-user disks has shared memory, which costs more to allocate.
+# shellcheck shell=bash disable=SC2154 # bench.sh sets top, work, rounds and quick
+# CPU time per GiB of a live migration, in the busiest thread and in all QEMUs and relays.  The peer
+# is QEMU's own TLS with the same cipher, as release 0.5.0 (built from git history) tunes it.
 
 bench_transfer() {
-    local backend release
-    for backend in file vhost-user; do
-        for release in b048a8a ""; do
-            say "transfer: $backend disks, ${release:-this build}"
-            srcdir=$top builddir=$BENCH_BUILD ROUNDS=$rounds BACKEND=$backend \
-                BOTELLA_RELEASE=$release "$top/bench/transfer-hosts.sh" \
-                >"$work/transfer.out" 2>"$work/transfer.log" ||
-                die "transfer: $(tail -n 20 "$work"/transfer.{log,out})"
-            jq -c --arg what $backend --arg target "${release:-botella}" \
-                '{bench: "transfer", $what, $target} + .' "$work/transfer.out" >>"$work/results"
-        done
-    done
-    summary transfer b048a8a mib_per_cpu_s >"$work/transfer.json"
+    srcdir=$top builddir=$BENCH_BUILD ROUNDS=$rounds MIB=$((quick ? 512 : 4096)) \
+        BOTELLA_RELEASE=e90ead74 "$top/bench/transfer-hosts.sh" \
+        >"$work/transfer.out" 2>"$work/transfer.log" ||
+        die "transfer: $(tail -n 20 "$work"/transfer.{log,out})"
+
+    jq -c '. as $run | ("busiest", "all", "wall") as $what |
+        {bench: "transfer", $what, target, round, s_per_gib: $run[$what + "_s"]}' \
+        "$work/transfer.out" >>"$work/results"
+    summary transfer qemu-tls s_per_gib >"$work/transfer.json"
 }
 
 show_transfer() {
-    jq -r '"Memory sent with TLS, in MiB per CPU-second", (.[] |
-        "  \(.what + "        " | .[:12])\(.target)  \(.mib_per_cpu_s | round)" +
-        "  ratio \(.ratio * 100 | round / 100)")' "$work/transfer.json"
+    jq -r 'def hundredths: . * 100 | round / 100;
+        "Seconds per GiB: CPU time of the busiest thread and of all, and elapsed time", (.[] |
+        "  \(.what + "        " | .[:9])\(.target + "   " | .[:10])\(.s_per_gib | hundredths)" +
+        "  ratio \(.ratio | hundredths)")' "$work/transfer.json"
 }

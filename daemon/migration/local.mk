@@ -1,4 +1,4 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 api_libapi_a_SOURCES += api/verbs_migration.h
 dist_doc_DATA += docs/examples/botella.nft
-EXTRA_DIST += bench/migration.sh bench/transfer.sh bench/transfer-hosts.sh
+EXTRA_DIST += bench/migration.sh bench/transfer.sh bench/transfer-hosts.sh bench/transfer-meter.py
