@@ -26,7 +26,7 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 	$(call scripts,access,directory every-call) \
 	$(call scripts,ansible,contract modules sanity) \
 	$(call scripts,backup,backup-disks backup-faults backup-hosts backup-trust \
-		rebuild) \
+		rebuild restore-live) \
 	$(call scripts,bin,full-volume) \
 	$(call scripts,cli,cluster-corosync copy full-volume input operability rejoin) \
 	$(call scripts,daemon,loop-files) \
@@ -46,8 +46,9 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 	$(call scripts,plan,elsewhere many-defined start) \
 	$(call scripts,pve,recovery tpm) \
 	$(call scripts,qualify,qualify) \
-	$(call scripts,sites,clock-jumps demo-sites full-and-old full-verbs site-faults \
-		site-groups site-handover site-return site-space site-volumes) \
+	$(call scripts,sites,clock-jumps demo-sites full-and-old full-verbs site-checks \
+		site-failover site-faults site-groups site-handover site-return site-space \
+		site-volumes) \
 	$(call scripts,snapshots,memory-faults) \
 	$(call scripts,storage,mkfs-race volumes) \
 	$(call scripts,templates,concurrent create deploy-faults rules) \
