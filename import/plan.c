@@ -352,9 +352,12 @@ static const char *
 plan_ports(const struct plan *plan)
 {
     const char *level = json_str(plan->options->settings, "hardware");
-    if (knows_tuned_level(plan) && (!*level || strtoul(level, NULL, 10) >= GUEST_HARDWARE_TUNED))
-        return set_flag(plan, "pcie-ports", true) ? NULL : "pcie-ports=yes";
-    return strcmp(set(plan, "hardware", "3"), "3") == 0 ? NULL : "hardware=3";
+    if (!knows_tuned_level(plan) || (*level && strtoul(level, NULL, 10) < GUEST_HARDWARE_TUNED))
+        return strcmp(set(plan, "hardware", "3"), "3") == 0 ? NULL : "hardware=3";
+
+    /* The keys are validated before those of every new guest are added. */
+    set(plan, "hardware", json_str(plan->options->level, "hardware"));
+    return set_flag(plan, "pcie-ports", true) ? NULL : "pcie-ports=yes";
 }
 
 /* udev calls a NIC "ens" and the number of its slot. */
