@@ -205,6 +205,8 @@ write_hardware(xmlNode *system, const struct guest_conf *conf, const struct ovf_
     setting(hardware, "bootOptions.efiSecureBootEnabled", conf->secure_boot ? "true" : "false");
     extension(hardware, "botella:BotellaMachine", conf->machine == GUEST_MACHINE_PC ? "pc" : "q35");
     extension(hardware, "botella:BotellaClock", conf->rtc == GUEST_RTC_LOCAL ? "local" : "utc");
+    if (*conf->rtc_offset)
+        extension(hardware, "botella:BotellaClockOffset", conf->rtc_offset);
     if (*conf->smbios_uuid)
         extension(hardware, "botella:BotellaSmbiosUuid", conf->smbios_uuid);
     if (*conf->smbios_serial)

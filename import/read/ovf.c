@@ -482,6 +482,9 @@ read_platform(const struct ovf *ovf)
     member_set_text(ovf->machine, "os", xml_attribute(os, "osType"));
     member_set_text(ovf->machine, "machine", xml_text(xml_child(ovf->hardware, "BotellaMachine")));
     member_set_text(ovf->machine, "rtc", xml_text(xml_child(ovf->hardware, "BotellaClock")));
+    member_set_text(ovf->machine, "rtc_offset",
+                    xml_text(xml_child(ovf->hardware, "BotellaClockOffset")));
+    machine_set_clock(ovf->machine, vmware_setting(ovf, "rtc.diffFromUTC"));
     machine_set_uuid(ovf->machine, xml_attribute(virtualbox, "uuid"));
     machine_set_uuid(ovf->machine, vmware_setting(ovf, "uuid"));
     read_smbios(ovf);

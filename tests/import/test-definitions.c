@@ -510,6 +510,42 @@ test_nic_names(void **state)
     switches.virtio_disks = switches.virtio_nics = true;
     assert_plan(ovf, "br0", "{\"memory\": \"64M\"}",
                 LINES("nic.0.slot = 160", "nic.0.model = virtio-net"));
+
+    json_auto_t *level = guest_level_new(GUEST_HARDWARE_TUNED, "");
+    switches.level = level;
+    assert_plan(vmx, "br0", "{}", LINES("hardware = 4", "pcie-ports = yes", "nic.0.slot = 192"));
+    assert_plan(vmx, "br0", "{\"hardware\": \"3\"}", LINES("!pcie-ports", "nic.0.slot = 192"));
+    assert_plan(vmx, "br0", "{\"pcie-ports\": \"no\"}", LINES("hardware = 4", "!nic.0.slot"));
+}
+
+static void
+test_clock_offset(void **state)
+{
+    json_auto_t *level = guest_level_new(GUEST_HARDWARE_TUNED, "");
+    json_auto_t *vmx = read_machine("memSize = 64\nrtc.diffFromUTC = -12600\n");
+    json_auto_t *absurd = read_machine("memSize = 64\nrtc.diffFromUTC = 86400\n");
+    json_auto_t *kvm = read_machine(
+        "<domain><memory>65536</memory><clock offset='variable' adjustment='32407'/></domain>");
+    json_auto_t *ovf = read_machine(
+        "<Envelope><VirtualSystem id='a'><VirtualHardwareSection>"
+        "<ExtraConfig key='rtc.diffFromUTC' value='3600'/>"
+        "</VirtualHardwareSection></VirtualSystem></Envelope>");
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    CLEANUP_FREE char *text = NULL;
+    (void)state;
+
+    assert_plan(vmx, "", "{}", LINES("!rtc.offset")); /* an older host would refuse the key */
+    switches.level = level;
+    assert_plan(vmx, "", "{}", LINES("rtc = local", "rtc.offset = -03:30"));
+    assert_plan(absurd, "", "{}", LINES("rtc = utc", "!rtc.offset"));
+    assert_plan(kvm, "", "{}", LINES("rtc = local", "rtc.offset = +09:00"));
+    assert_plan(ovf, "", "{\"memory\": \"64M\"}", LINES("rtc = local", "rtc.offset = +01:00"));
+
+    assert_int_equal(plan(vmx, "", "{}", &text), 0);
+    assert_int_equal(guest_conf_parse(text, strlen(text), "first", NULL, conf), 0);
+    CLEANUP_FREE char *descriptor = ovf_write(conf, NULL, 0);
+    json_auto_t *exported = read_machine(descriptor);
+    assert_plan(exported, "", "{}", LINES("rtc = local", "rtc.offset = -03:30"));
 }
 
 int
@@ -530,6 +566,7 @@ main(void)
         cmocka_unit_test_teardown(test_disk_identity, reset_switches),
         cmocka_unit_test_teardown(test_generic_devices, reset_switches),
         cmocka_unit_test_teardown(test_nic_names, reset_switches),
+        cmocka_unit_test_teardown(test_clock_offset, reset_switches),
         cmocka_unit_test(test_dropped_settings),
         cmocka_unit_test(test_unmapped_networks),
     };
