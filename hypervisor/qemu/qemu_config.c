@@ -343,9 +343,11 @@ devices_to_json(const struct qemu_config *config)
     bool has_mtus = false, outlasts_disks = config->shares_memory && !needs_shared_memory(&config->conf);
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
         has_mtus = has_mtus || config->nic_mtus[n];
-    return json_pack("{s:o*, s:b, s:b, s:i, s:i, s:o, s:o*, s:o*}", "mtus", has_mtus ? qemu_mtus_to_json(config) : NULL, "bridges", config->bridges, "vhost_net",
+    json_t *mtus = has_mtus ? qemu_mtus_to_json(config) : NULL;
+    return json_pack("{s:o*, s:b, s:b, s:i, s:i, s:o, s:o*, s:o*}", "mtus", mtus, "bridges", config->bridges, "vhost_net",
                      config->vhost_net, "controllers", (int)config->controllers, "boot_controllers",
-                     (int)config->boot_controllers, "dimms", dimms, "ports", ports, "shared_memory", outlasts_disks ? json_true() : NULL);
+                     (int)config->boot_controllers, "dimms", dimms, "ports", ports, "shared_memory",
+                     outlasts_disks ? json_true() : NULL);
 }
 
 json_t *
