@@ -110,6 +110,22 @@ await runSteps({
     await page.reload();
   },
 
+  async 'a new Windows guest gets the time zone of the browser'() {
+    const other = await loggedIn('admin', { timezoneId: 'Asia/Kolkata' });
+    await menu(other, 'New', 'Create guest');
+    await next(other, { Name: 'desk' });
+    await next(other, { 'Operating system': 'windows-10' });
+    await next(other, { Disk: '' });
+    await sees(dialog(other), '+05:30');
+    await submit(other, 'Create');
+    await stateIs(other, 'Stopped');
+    await tab(other, 'Hardware');
+    await button(other, 'guest.conf').click();
+    assert.match(await field(other, 'guest.conf').inputValue(), /^rtc.offset = \+05:30$/m);
+    await other.context().close();
+    await botella('delete', 'desk', '--purge', '--yes');
+  },
+
   async 'settings and hardware'() {
     await button(page, 'Edit').click();
     await submit(page, 'Save', { Description: 'Mail #1', 'Restart after a host failure': false });

@@ -222,6 +222,8 @@ export const es = {
   'These stopped guests become replicas of the guests at {site}. Their present state is kept as a point.':
     'Estas máquinas paradas pasan a ser réplicas de las de {site}. Su estado actual se conserva como punto.',
   'Time limit': 'Tiempo límite',
+  'Time zone in Windows': 'Zona horaria en Windows',
+  'Its offset from UTC, such as +01:00': 'Su diferencia con UTC, por ejemplo +01:00',
   'Fail over': 'Conmutar por error',
   Filesystems: 'Sistemas de archivos',
   Folder: 'Carpeta',

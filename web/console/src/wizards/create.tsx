@@ -4,7 +4,7 @@ import { navigate } from 'wouter/use-browser-location';
 import { startTask } from '../api/actions';
 import type { Inventory } from '../api/inventory';
 import { refreshGuests } from '../api/queries';
-import type { GuestDetails, Volume } from '../api/types';
+import type { GuestDetails, Host, Volume } from '../api/types';
 import { useImages, useNetworks, withDefault } from '../guest/devices';
 import { t } from '../i18n';
 import { guestPath } from '../lib/paths';
@@ -81,6 +81,24 @@ const generalFields = (inventory: Inventory): Field[] => [
   { key: 'tags', label: t('Tags'), help: t('Separated by commas'), half: true },
 ];
 
+/** The browser's time zone, such as +09:00. */
+function localOffset() {
+  const minutes = -new Date().getTimezoneOffset();
+  const pad = (number: number) => String(Math.trunc(Math.abs(number))).padStart(2, '0');
+  return `${minutes < 0 ? '-' : '+'}${pad(minutes / 60)}:${pad(minutes % 60)}`;
+}
+
+/** Hosts before 0.6.0 refuse rtc.offset, and those before 0.5.0 report no version. */
+const lacksOffset = ({ version }: Host) => !version || version.startsWith('0.5.');
+
+const clockField = ({ hosts }: Inventory, os = ''): Field => ({
+  key: 'rtc.offset',
+  label: t('Time zone in Windows'),
+  help: t('Its offset from UTC, such as +01:00'),
+  initial: localOffset(),
+  hidden: !os.startsWith('windows') || hosts.some(lacksOffset),
+});
+
 const systemFields = (images: string[]): Field[] => [
   {
     key: 'os',
@@ -139,7 +157,7 @@ function Create({ inventory }: { inventory: Inventory }) {
   const images = useImages(volume?.uuid).map((image) => image.name);
   const steps = ({ os }: Values): Step[] => [
     { title: t('General'), fields: generalFields(inventory) },
-    { title: t('System'), fields: systemFields(images) },
+    { title: t('System'), fields: [...systemFields(images), clockField(inventory, os)] },
     { title: t('Hardware'), fields: hardwareFields(networks, os) },
   ];
   const onChange = (typed: Values) =>
