@@ -8,6 +8,7 @@
  *      RUN         { host, session, slot_ms, attempt, state, started_ms, ended_ms, ok, failed,
  *                    written_bytes, message, failures: [TEXT], warnings: [TEXT], retry }
  *
+ * 'failures' are the first few of the 'failed' guests, each as "GUEST: ERROR".
  * 'places' maps a guest's UUID to "VOLUME LABEL/NAME": where it was last seen, or last backed up.
  * A 'strict' job sends no data to a target whose holders may not read it; older jobs lack that.
  * base/replica.h has the rule by which copies converge.

@@ -119,19 +119,39 @@ age_limit_ms(const struct jobs *jobs, const char *name)
     return run_is(run, "running") ? job_max_age_ms(settings) : job_idle_age_ms(settings);
 }
 
-/* A run that has succeeded has saved every guest that the job had then. */
-static int64_t
-last_success_ms(const struct jobs *jobs, const char *name)
+/* Whether the run has saved every guest that the job had then, except perhaps for other guests. */
+static bool
+would_have_saved(const json_t *run, const char *guest)
 {
-    json_auto_t *runs = ledger_runs(&jobs->ledger, name);
-    int64_t began_ms = json_number(ledger_job(&jobs->ledger, name), "created_ms");
+    const json_t *failures = json_object_get(run, "failures");
+    size_t named = json_array_size(failures);
+    size_t length = strlen(guest);
+
+    if (!run_is(run, "failed"))
+        return run_is(run, "ok");
+    if (!named || (json_int_t)named != json_number(run, "failed"))
+        return false;
+
+    for (size_t i = 0; i < named; i++) {
+        const char *failure = json_string_value(json_array_get(failures, i));
+        if (!failure || (strncmp(failure, guest, length) == 0 && failure[length] == ':'))
+            return false;
+    }
+    return true;
+}
+
+/* The earliest time at which a guest without a backup can have joined the job. */
+static int64_t
+joined_ms(const json_t *job, const json_t *runs, const char *guest)
+{
+    int64_t earliest_ms = json_number(job, "created_ms");
     const json_t *run;
     size_t i;
 
     json_array_foreach(runs, i, run)
-        if (run_is(run, "ok"))
-            began_ms = MAX_OF(began_ms, (int64_t)json_number(run, "started_ms"));
-    return began_ms;
+        if (would_have_saved(run, guest))
+            earliest_ms = MAX_OF(earliest_ms, (int64_t)json_number(run, "started_ms"));
+    return earliest_ms;
 }
 
 /* Returns { guests: [{ guest, uuid, volume_uuid?, last_good_ms (null: never), age_ms, too_old,
@@ -149,7 +169,7 @@ coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
     json_t *guests = json_array();
     json_t *errors = json_array();
     int64_t max_age_ms = age_limit_ms(jobs, name);
-    int64_t success_ms = last_success_ms(jobs, name);
+    json_auto_t *runs = ledger_runs(&jobs->ledger, name);
     size_t failures = 0;
     const json_t *item;
     size_t i;
@@ -168,7 +188,7 @@ coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
         if (last)
             since_ms = json_number(last, "ms");
         else if (!error && !json_object_get(item, "shared"))
-            since_ms = success_ms; /* it has joined the job since then */
+            since_ms = joined_ms(job, runs, json_str(item, "name"));
         json_int_t age_ms = jobs_now_ms() - since_ms;
         if (error && ++failures > ERRORS_SHOWN_MAX)
             error = "unavailable";

@@ -26,7 +26,19 @@ sleep 45
 check a job run j
 stopped_guest a fresh
 holds_for 25 no_alarm a backup.overdue
+check told_nothing_critical
+
+echo "# the same while another guest of the job keeps failing"
+stopped_guest a broken
+rm a/v/vms/broken/disk*
+expect 1 "" a job run j
+stopped_guest a newer
+wait_until holds 'any(.guests[]; .too_old)' a job show j
+assert '.guests | map(select(.too_old).guest) == ["broken"]' a job show j
+is_told a '^backup[.]overdue .* of broken;'
 check a job rm j --yes
+check told_all_clear
+told_mark
 
 echo "# a guest waits for its start.delay"
 check a cluster shutdown --timeout 30s --keep-hosts
