@@ -81,7 +81,9 @@ const struct api_verb api_operations_verbs[] = {
         .flags = API_MUTATES,
         .params = {
             CLIENT_SWITCH("unmount", "then unmount its volumes"),
-            CLIENT_OPTION("timeout", "TIME", "finish within TIME, such as 24min (default: none)"),
+            CLIENT_OPTION("timeout", "TIME",
+                          "finish within TIME, such as 24min; auto grows with the guests' memory "
+                          "(default: none)"),
         },
         .result = OBJECT(
             KEY("host", "name of this host", STRING),

@@ -44,6 +44,10 @@
 #define SHUTDOWN_MS (20 * 60000ULL) /* for a guest whose shutdown.timeout is not reported */
 #define TIMEOUT_MIN_MS 10000
 #define TIMEOUT_MAX_MS (7 * 86400000ULL)
+/* --timeout auto.  botella-guests.service and botella-shutdown.conf must allow for the maximum. */
+#define AUTO_BASE_MS (24 * 60000ULL)
+#define AUTO_MS_PER_GIB 5000 /* three passes in one stream */
+#define AUTO_MAX_MS (230 * 60000ULL)
 #define NEVER UINT64_MAX
 #define VOLUMES_MS (60 * 60000ULL) /* after a power failure, the array may come up last */
 #define MISSING_POLLS 60           /* until a guest that is not on its volume counts as deleted */
@@ -56,6 +60,8 @@ struct drain {
     json_t *status;                         /* for its volumes; older than the list of guests */
     uint64_t shut_down_ms, stop_ms, end_ms; /* when each phase begins at the latest, or NEVER */
     int save_code;                          /* not 0: a save() has failed */
+    bool is_auto;                           /* the deadline grows with the guests' memory */
+    uint64_t memory_bytes;                  /* of the guests that ran here at first */
 };
 
 /* The timeout of a call that must end by 'until_ms'; never 0, which means none. */
@@ -478,7 +484,7 @@ is_worth_waiting(const struct drain *drain)
 /* Adds the guests that run here to 'here'.  Returns the time that their shutdown may need, or 0 if
  * botellad does not answer. */
 static uint64_t
-survey(const struct drain *drain, json_t *here)
+survey(struct drain *drain, json_t *here)
 {
     uint64_t longest_ms = 0, until_ms = clock_now_ms() + RETRY_PAUSE_MS;
     json_t *guests = list_guests(drain), *guest;
@@ -495,11 +501,24 @@ survey(const struct drain *drain, json_t *here)
         uint64_t ms = (uint64_t)json_number(guest, "shutdown_timeout_ms");
         ms = ms ? ms : SHUTDOWN_MS;
         longest_ms = MAX_OF(longest_ms, ms);
+        drain->memory_bytes += (uint64_t)json_number(guest, "memory_bytes");
         json_array_append_new(here, reference_to(guest));
     }
     json_auto_t *orders = orders_here(guests);
     json_decref(guests);
     return longest_ms * MAX_OF(json_array_size(orders), (size_t)1) + CANCEL_MS;
+}
+
+static void
+allow_for_memory(struct drain *drain)
+{
+    uint64_t gib = drain->memory_bytes >> 30;
+    uint64_t more_ms = MIN_OF(gib * AUTO_MS_PER_GIB, (uint64_t)(AUTO_MAX_MS - AUTO_BASE_MS));
+
+    drain->stop_ms += more_ms;
+    drain->end_ms += more_ms;
+    fprintf(stderr, "The time limit is %llu minutes, for %llu GiB of guest memory\n",
+            (AUTO_BASE_MS + more_ms) / 60000, (unsigned long long)gib);
 }
 
 static int
@@ -510,6 +529,8 @@ empty_host(struct drain *drain, json_t *here, json_t *result)
     if (!needed_ms)
         return command_fail(drain->command, -ECONNREFUSED,
                             "botellad does not respond; try: systemctl start botellad");
+    if (drain->is_auto)
+        allow_for_memory(drain);
     host_path(drain->host.state_dir, "maintenance", mark, sizeof mark);
     if (!drain->record)
         drain->record = json_pack("{s:b, s:[]}", "was_in_maintenance", access(mark, F_OK) == 0,
@@ -539,10 +560,12 @@ drain_host(struct drain *drain)
 {
     const char *timeout = command_option(drain->command, "timeout");
     if (timeout) {
-        uint64_t ms;
-        if (text_time(timeout, &ms) || ms < TIMEOUT_MIN_MS || ms > TIMEOUT_MAX_MS)
+        uint64_t ms = AUTO_BASE_MS;
+        drain->is_auto = strcmp(timeout, "auto") == 0;
+        if (!drain->is_auto &&
+            (text_time(timeout, &ms) || ms < TIMEOUT_MIN_MS || ms > TIMEOUT_MAX_MS))
             return command_fail(drain->command, -EINVAL,
-                                "--timeout needs a time from 10s to 168h, such as 24min");
+                                "--timeout needs a time from 10s to 168h, such as 24min, or auto");
         drain->end_ms = clock_now_ms() + ms;
         drain->stop_ms = drain->end_ms - MIN_OF(ms / 3, FINISH_MS);
     }

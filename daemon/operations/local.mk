@@ -9,3 +9,8 @@ CLEANFILES += daemon/operations/botella-guests.service
 daemon/operations/botella-guests.service: daemon/operations/botella-guests.service.in Makefile
 	@$(MKDIR_P) daemon/operations
 	$(AM_V_GEN)sed 's|[@]sbindir[@]|$(sbindir)|' $< >$@
+
+rebootdropindir = $(systemddir)/reboot.target.d
+poweroffdropindir = $(systemddir)/poweroff.target.d
+dist_rebootdropin_DATA = daemon/operations/botella-shutdown.conf
+dist_poweroffdropin_DATA = daemon/operations/botella-shutdown.conf

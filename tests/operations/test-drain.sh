@@ -38,6 +38,13 @@ expect 0 "" a host drain
 expect 0 "" a host undrain
 reports true .maintenance a host show
 
+echo "# the time limit of a reboot grows with the guests' memory"
+check a host maintenance alpha off
+running_guest a large memory=12G migrate=off shutdown.timeout=1s
+expect 0 "limit is 25 minutes, for 12 GiB" a host drain --timeout auto
+check a host undrain
+check a stop large
+
 echo "# the hosts are shut down in turn, and only the first one boots again"
 check a host maintenance alpha off
 check a set free shutdown.timeout=1s
