@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 /* What one migration carries if the network is no limit (docs/reference/bench.md). */
-#define FORECAST_STREAM_BYTES_PER_S UINT64_C(1000000000)
+#define FORECAST_STREAM_BYTES_PER_S UINT64_C(700000000)
 
 struct forecast_input {
     uint64_t memory_bytes; /* to be sent in the first pass */

@@ -87,6 +87,19 @@ the_default_limit_grows_with_memory_and_a_bandwidth_limit(void **state)
     assert_int_equal(forecast_limit_ms(UINT64_C(4) << 40, 1), FORECAST_LIMIT_MAX_MS);
 }
 
+static void
+an_evacuation_fills_the_link_as_far_as_the_cores_allow(void **state)
+{
+    (void)state;
+    assert_int_equal(forecast_parallel(0, 64), 2);
+    assert_int_equal(forecast_parallel(125 * MB, 64), 2);
+    assert_int_equal(forecast_parallel(1250 * MB, 64), 3);
+    assert_int_equal(forecast_parallel(3125 * MB, 64), 6);
+    assert_int_equal(forecast_parallel(12500 * MB, 64), FORECAST_PARALLEL_MAX);
+    assert_int_equal(forecast_parallel(3125 * MB, 16), 4);
+    assert_int_equal(forecast_parallel(3125 * MB, 2), 2);
+}
+
 int
 main(void)
 {
@@ -97,6 +110,7 @@ main(void)
         cmocka_unit_test(the_aim_starts_low_and_ends_at_the_limit),
         cmocka_unit_test(any_forecast_keeps_its_bounds),
         cmocka_unit_test(the_default_limit_grows_with_memory_and_a_bandwidth_limit),
+        cmocka_unit_test(an_evacuation_fills_the_link_as_far_as_the_cores_allow),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
