@@ -62,6 +62,7 @@ close_part(void *self)
     settings_unwatch(alarms->agent->settings, alarms);
     json_decref(alarms->seen);
     json_decref(alarms->told);
+    json_decref(alarms->filed);
     json_decref(alarms->taken);
     json_decref(alarms->deferred);
     free(alarms);

@@ -3,7 +3,8 @@
  * Alarm notifications.  Every host watches the alarms in the inventory (seen.h).  One, the sender,
  * notifies: the reachable host with the highest "notifier" rank in its report.  It keeps what it
  * has told (told.h) in the cluster settings under its own name, and adopts and deletes the state of
- * earlier senders.  A notice is confirmed after it was sent, so a crash may repeat it.
+ * earlier senders.  A host that is no manager sends only while it reaches none, and keeps its state
+ * in a file.  A notice is confirmed after it was sent, so a crash may repeat it.
  */
 #ifndef BOTELLA_DAEMON_ALARMS_PRIVATE_H
 #define BOTELLA_DAEMON_ALARMS_PRIVATE_H
@@ -28,6 +29,7 @@ struct alarms {
     struct runner runner;
     json_t *seen;
     json_t *told;
+    json_t *filed;     /* what alarms-sent.json has; NULL: it has not been read */
     json_t *taken;     /* { HOST: its stored state, as it was adopted } */
     json_t *deferred;  /* { ADDRESS: { notices, attempts, due_ms } }, after a 4xx reply */
     char retried[300]; /* the address of the attempt in progress */

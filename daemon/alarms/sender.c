@@ -4,6 +4,7 @@
 
 #include "backup/jobs/settings.h"
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/log.h"
 #include "base/quantity.h"
 #include "base/scope.h"
@@ -21,6 +22,7 @@
 #include <string.h>
 
 #define STATE_SECTION "alarm-state"
+#define FILE_PATH_SIZE (HOST_PATH_SIZE + 32)
 #define WAIT_FOR_HOSTS_MS 20000
 #define WAIT_FOR_STATE_MS 2000
 #define SETTLE_MS 3000 /* later versions of an adopted state may still be on their way */
@@ -218,10 +220,48 @@ retry_deferred(struct alarms *alarms)
     send_with(alarms, CHANNEL_MAIL, settings, json_incref(notices), on_retried, alarms);
 }
 
+static void
+file_path(const struct alarms *alarms, char path[static FILE_PATH_SIZE])
+{
+    host_path(alarms->agent->host.state_dir, "alarms-sent.json", path, FILE_PATH_SIZE);
+}
+
+/* What this host had raised before a restart must still be cleared. */
+static void
+adopt_file(struct alarms *alarms)
+{
+    char path[FILE_PATH_SIZE];
+    file_path(alarms, path);
+
+    json_t *stored = json_load_file(path, 0, NULL);
+    alarms->filed = stored ? stored : json_object();
+    told_adopt(alarms->told, alarms->filed);
+}
+
+/* The file is empty while the settings have the state. */
+static void
+save_file(struct alarms *alarms)
+{
+    json_auto_t *state = alarms->adopted ? json_object() : json_deep_copy(alarms->told);
+    if (!alarms->filed || json_equal(state, alarms->filed))
+        return;
+
+    char path[FILE_PATH_SIZE];
+    file_path(alarms, path);
+
+    CLEANUP_FREE char *text = json_dumps(state, JSON_COMPACT);
+    if (!text || file_replace(path, text, strlen(text), 0600))
+        return;
+
+    json_decref(alarms->filed);
+    alarms->filed = json_incref(state);
+}
+
 /* After a failure the state in memory counts, and the next tick tries again. */
 static void
 save(struct alarms *alarms)
 {
+    save_file(alarms);
     if (!alarms->adopted)
         return;
 
@@ -460,6 +500,8 @@ alarms_tick(struct alarms *alarms, const struct inventory_table *table)
     observe(alarms, table, away, &input.time);
     elect(alarms, table);
     update_rank(alarms, &input.time);
+    if (alarms->rank && !alarms->filed) /* it has watched long enough to know what has cleared */
+        adopt_file(alarms);
     input.may_raise = strcmp(alarms->sender, alarms->agent->host.name) == 0;
 
     if (input.may_raise && is_manager(alarms->agent)) {

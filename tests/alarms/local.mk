@@ -9,7 +9,7 @@ tests_alarms_fuzz_alarm_SOURCES = tests/alarms/fuzz-alarm.c $(FUZZ_DRIVER)
 tests_alarms_fuzz_alarm_LDADD = $(ALARMS_LIBS)
 
 alarms_system_tests = tests/alarms/test-channels.sh tests/alarms/test-once.sh \
-	tests/alarms/test-upgrade.sh tests/alarms/test-watchdog.sh
+	tests/alarms/test-alone.sh tests/alarms/test-upgrade.sh tests/alarms/test-watchdog.sh
 SYSTEM_TESTS += $(alarms_system_tests)
 dist_check_SCRIPTS += $(alarms_system_tests)
 EXTRA_DIST += tests/alarms/corpus tests/alarms/receivers.sh tests/alarms/watchdog-init.sh
