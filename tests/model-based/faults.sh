@@ -140,6 +140,9 @@ entered_in_order() {
         | debug | all and . == sort' --args "${@:2}"
 }
 
+# await_alarm HOST KIND
+await_alarm() { lab_wait 60 "the alarm $2" passes "$1" "any(.alarms[]; .kind == \"$2\")" alarm ls; }
+
 release_hosts() {
     local host
     for host; do await_guests_listed "$host"; done

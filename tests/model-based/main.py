@@ -182,6 +182,8 @@ def main() -> int:
         say(str(error) or "interrupted")
         results.append(False)
     meaningful = check_totals(totals, options.kind)
+    if options.kind == "faults":
+        say(f"{sum(totals[name, True] for name in family('fault'))} faults")
     say(f"{sum(results)} of {len(results)} sequences passed in {time.monotonic() - began:.0f} s")
     return 0 if all(results) and meaningful else 1
 

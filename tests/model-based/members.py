@@ -120,6 +120,18 @@ class Members:
         self.stage.managers.remove(host)
         self.loses_changes(host)
 
+    def succeed(self) -> None:
+        """Another manager takes the CA over and hands it back, perhaps while a host is away."""
+        self.need_ca()
+        heir = self.dice.one(host for host in self.world.hosts(None)
+                             if host in self.stage.managers - {CA_HOST})
+        if CA_HOST not in self.world.hosts(None):
+            raise NotApplicable
+        self.lab.helper("member_copy_ca", heir)
+        self.lab.helper("member_take_ca", heir, CA_HOST)
+        self.lab.helper("member_take_ca", CA_HOST, heir)
+        self.is_settled = False
+
     def meet(self) -> None:
         """All hosts are back.  A lost change is repeated, as the manual says."""
         assert not self.world.faults
@@ -176,7 +188,7 @@ class Members:
         reply.exited(*((0,) if must_work else (0, 1, 3, 4)))
         if reply.status == 4:  # the connection to the job's host was lost
             self.lab.helper("await_tasks", *self.world.powered())
-        self.is_settled &= reply.status == 0
+        self.is_settled &= reply.status == 0 and not self.world.faults
 
         after = stored_points()
         if not self.has_key:
@@ -190,4 +202,4 @@ class Members:
 MEMBERS = {f"member-{step.__name__}": (step, weight) for step, weight in (
     (Members.first, 2), (Members.remove, 3), (Members.image, 3), (Members.address, 1),
     (Members.dismiss, 1), (Members.retention, 4), (Members.location, 1), (Members.key, 1),
-    (Members.backup, 5))}
+    (Members.backup, 5), (Members.succeed, 1))}

@@ -65,6 +65,17 @@ member_move() {
     node_is_dead "$1" || on "$1" ip address del "$LAN_PREFIX.$2/24" dev br0
 }
 
+# The former holder stays a manager only by name.
+member_copy_ca() {
+    lab_wait 30 "h1 to stay a manager" retried on h1 botella zone manager h1 on
+    lab_wait 30 "the copy of the key" retried on h1 botella host copy-ca "$1"
+}
+# member_take_ca HOST FORMER-HOLDER
+member_take_ca() {
+    on "$1" botella host take-ca --force
+    lab_wait 60 "$2 to follow $1" passes "$2" ".ca_host == \"$1\"" status
+}
+
 # Without systemd, the administrator restarts corosync when an alarm asks for it.
 has_ring() {
     local host

@@ -14,6 +14,7 @@ from stage import Stage
 from work import WORK
 
 MIXED = [*FAULTS, *WORK, *MEMBERS]
+JOB_ALARMS = ("job.failed", "job.warnings")  # the next run clears them
 TRIES = 30  # draws for one round
 PLANNED = 0.15  # the share of rounds that have only planned work
 
@@ -80,7 +81,9 @@ class Mixed:
                 self.lab.helper("stop_guest", name)
                 guest.wanted = False
 
-        stage.follow_advice()
+        if world.maintenance:
+            self.lab.helper("await_alarm", min(stage.managers), "host.maintenance")
+        stage.follow_advice(*JOB_ALARMS)
         world.maintenance.clear()
         stage.await_progress()
         self.members.settle()

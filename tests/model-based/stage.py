@@ -76,8 +76,10 @@ class Stage:
         self.lab.helper("boot_host", host, self.world.numbers[host])
 
     def hold_off(self, host: str) -> None:
-        """For a host that is off."""
-        self.hold(host, Fault("off", lambda: self.boot(host), (f"host {host} ",)))
+        """For a host that is off.  One in maintenance is not called silent at first."""
+        in_maintenance = host in self.world.maintenance
+        pattern = f"no connection to host {host}:" if in_maintenance else f"host {host} "
+        self.hold(host, Fault("off", lambda: self.boot(host), (pattern,)))
 
     def release_hosts(self) -> None:
         """Hosts die far more often here than a quarantine allows for."""
@@ -151,12 +153,14 @@ class Stage:
     def all_hosts(self) -> list[str]:
         return [*MAIN.hosts, *([DMZ_HOST] if self.has_dmz else [])]
 
-    def follow_advice(self) -> None:
-        """With nothing broken any more, doing what each alarm says must clear it."""
+    def follow_advice(self, *later: str) -> None:
+        """With nothing broken any more, doing what each alarm says must clear it.  Those of the
+        kinds 'later' are left for a later call."""
         assert not self.world.faults
         deadline = time.monotonic() + ADVICE_S
         followed: dict[str, float] = {}
-        while alarms := [alarm for alarm in self.alarms() if not self.is_expected(*alarm)]:
+        while alarms := [(kind, text) for kind, text in self.alarms()
+                         if kind not in later and not self.is_expected(kind, text)]:
             if time.monotonic() > deadline:
                 raise Mismatch(f"alarms remain: {alarms}", "on h1 botella alarm ls")
             for kind, text in alarms:
