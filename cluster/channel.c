@@ -295,16 +295,29 @@ channel_heard(struct channel *channel, const char *host)
         peer_feed(peer, REDIAL_EV_HEARD);
 }
 
+static void
+peer_drop(struct peer *peer, int error)
+{
+    struct rpc_conn *conn = peer->conn;
+    peer->conn = NULL;
+    rpc_conn_close(conn);
+    peer_closed(peer, error);
+}
+
 void
 channel_leave_link(struct channel *channel, const char *host, unsigned link)
 {
     struct peer *peer = find_peer(channel, host);
-    if (!peer || !peer->conn || peer->link != link)
-        return;
-    struct rpc_conn *conn = peer->conn;
-    peer->conn = NULL;
-    rpc_conn_close(conn);
-    peer_closed(peer, -ENETUNREACH);
+    if (peer && peer->conn && peer->link == link)
+        peer_drop(peer, -ENETUNREACH);
+}
+
+void
+channel_give_up(struct channel *channel, const char *host, uint64_t heard_ms)
+{
+    struct peer *peer = find_peer(channel, host);
+    if (peer && peer->conn && peer->redial.since_ms <= heard_ms)
+        peer_drop(peer, -ETIMEDOUT);
 }
 
 int

@@ -58,6 +58,9 @@ void channel_heard(struct channel *channel, const char *host);
 
 /* That link to 'host' has failed: a connection over it is replaced now, without waiting for TCP to notice. */
 void channel_leave_link(struct channel *channel, const char *host, unsigned link);
+/* 'host' has been silent since 'heard_ms'.  Ends a connection that is older than that, with its calls: the kernel of a host
+ * whose botellad hangs would keep it open for ever. */
+void channel_give_up(struct channel *channel, const char *host, uint64_t heard_ms);
 
 bool channel_listening(const struct channel *channel);
 

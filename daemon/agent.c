@@ -27,6 +27,8 @@
 #include <string.h>
 
 #define TRIM_MS 5000
+#define SILENCE_CHECK_MS 5000
+#define SILENCE_MAX_MS 60000
 
 void
 agent_event(struct agent *agent, enum event_kind kind, json_t *values)
@@ -116,6 +118,23 @@ trim_heap(void *data)
     agent->trim_timer = 0;
     malloc_trim(0);
     agent_timer(agent, &agent->trim_timer, TRIM_MS, trim_heap, agent);
+}
+
+static void
+give_up_silent_hosts(void *data)
+{
+    struct agent *agent = data;
+    const struct roster *roster = agent->host.roster;
+    agent->silence_timer = 0;
+
+    for (unsigned i = 0; agent->ping && agent->channel && i < roster->host_count; i++) {
+        struct ping_status status;
+        bool is_silent = ping_status(agent->ping, roster->hosts[i].name, &status) && status.ever && status.silent;
+        if (is_silent && clock_now_ms() - status.heard_ms >= SILENCE_MAX_MS)
+            channel_give_up(agent->channel, roster->hosts[i].name, status.heard_ms);
+    }
+
+    agent_timer(agent, &agent->silence_timer, SILENCE_CHECK_MS, give_up_silent_hosts, agent);
 }
 
 /* ---- news, passed to the parts ---- */
@@ -424,6 +443,7 @@ agent_open(qb_loop_t *loop, const char *root, struct agent **ret_agent, struct c
     agent_event(agent, EVENT_STARTED, notice_values("version", PACKAGE_VERSION));
     dispatch_resume(agent->dispatcher);
     trim_heap(agent);
+    give_up_silent_hosts(agent);
     *ret_agent = agent;
     return 0;
 }
@@ -434,6 +454,7 @@ agent_close(struct agent *agent)
     if (!agent)
         return;
     agent_timer_stop(agent, &agent->trim_timer);
+    agent_timer_stop(agent, &agent->silence_timer);
     dispatch_stop(agent->dispatcher);
     inventory_stop(agent->inventory);
     gossip_stop(agent->gossip);

@@ -105,7 +105,7 @@ struct agent {
     json_t *signed_roster;              /* daemon/settings/signed_roster.h */
     json_t *earlier_roster;             /* likewise: one with removals that the host with the CA has yet to repeat, or NULL */
     uint64_t started_ms;
-    qb_loop_timer_handle trim_timer;
+    qb_loop_timer_handle trim_timer, silence_timer;
     json_t *start_alarms;               /* what could not be started (api/alarm.h) */
     struct { const struct agent_part *part; void *self; } parts[AGENT_PARTS_MAX];
     unsigned part_count;

@@ -30,7 +30,7 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 		rebuild restore-live) \
 	$(call scripts,bin,full-volume) \
 	$(call scripts,cli,cluster-corosync copy full-volume input operability rejoin) \
-	$(call scripts,daemon,loop-files) \
+	$(call scripts,daemon,hung-peer loop-files) \
 	$(call scripts,devices,identity move-proof move-snapshots spread) \
 	$(call scripts,files,files) \
 	$(call scripts,health,go-live planned power uplinks) \

@@ -5,8 +5,10 @@ dist_check_SCRIPTS += tests/daemon/test-storage.sh tests/daemon/test-storage-fau
 TESTS += tests/daemon/test-storage.sh tests/daemon/test-storage-faults.sh
 THREAD_TESTS += tests/daemon/test-storage-faults.sh
 
-dist_check_SCRIPTS += tests/daemon/test-system-disk.sh tests/daemon/test-hung-mount.sh
-SYSTEM_TESTS += tests/daemon/test-system-disk.sh tests/daemon/test-hung-mount.sh
+dist_check_SCRIPTS += tests/daemon/test-system-disk.sh tests/daemon/test-hung-mount.sh \
+	tests/daemon/test-hung-peer.sh
+SYSTEM_TESTS += tests/daemon/test-system-disk.sh tests/daemon/test-hung-mount.sh \
+	tests/daemon/test-hung-peer.sh
 check_PROGRAMS += tests/daemon/bad-disk.so
 tests_daemon_bad_disk_so_SOURCES = tests/daemon/bad-disk.c
 tests_daemon_bad_disk_so_CFLAGS = $(AM_CFLAGS) -fPIC -fno-sanitize=all
