@@ -19,6 +19,7 @@
 #define REFUSAL_BURST 2000
 #define ARGS_BYTES_MAX 8192
 #define REFUSED_ARGS_BYTES_MAX 512
+#define RETRY_MS 5000
 
 static bool
 is_refused(const struct call *call)
@@ -81,6 +82,28 @@ has_private_args(const struct call *call)
     return false;
 }
 
+/* Without this, the alarm about a failed write would last until the next audited call. */
+static void
+retry_last_line(void *data)
+{
+    struct audit *audit = data;
+    audit->timer = 0;
+
+    if (!writer_is_pending(audit->path)) {
+        if (!writer_error(audit->path))
+            return;
+        writer_append(audit->path, audit->last_line, AUDIT_BYTES_MAX);
+    }
+    agent_timer(audit->agent, &audit->timer, RETRY_MS, retry_last_line, audit);
+}
+
+void
+audit_close(struct audit *audit)
+{
+    agent_timer_stop(audit->agent, &audit->timer);
+    free(audit->last_line);
+}
+
 json_t *
 audit_call(struct audit *audit, const struct call *call, const char *self)
 {
@@ -124,8 +147,9 @@ audit_call(struct audit *audit, const struct call *call, const char *self)
     }
 
     record = redact_json(record);
-    char *line = json_dumps(record, JSON_COMPACT);
-    writer_append(audit->path, line, AUDIT_BYTES_MAX);
-    free(line);
+    free(audit->last_line);
+    audit->last_line = json_dumps(record, JSON_COMPACT);
+    writer_append(audit->path, audit->last_line, AUDIT_BYTES_MAX);
+    agent_timer(audit->agent, &audit->timer, RETRY_MS, retry_last_line, audit);
     return record;
 }

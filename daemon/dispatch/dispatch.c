@@ -684,6 +684,7 @@ dispatch_open(struct agent *agent, struct dispatcher **ret_dispatcher)
 
     dispatcher->agent = agent;
     dispatcher->calls.agent = agent;
+    dispatcher->audit.agent = agent;
     agent->calls = &dispatcher->calls;
     dispatcher->path_checks = (struct runner){ agent->loop, PATH_CHECKS_MAX, "checks of paths" };
     host_path(agent->host.state_dir, "audit.jsonl", dispatcher->audit.path,
@@ -738,6 +739,7 @@ dispatch_close(struct dispatcher *dispatcher)
     }
 
     tasks_close(dispatcher->tasks);
+    audit_close(&dispatcher->audit);
     sessions_close(&dispatcher->calls.sessions);
     dispatcher->agent->calls = NULL;
     free(dispatcher);

@@ -62,7 +62,10 @@ void durable_answer(struct call *call, bool is_recorded, const struct rpc_answer
 
 /* audit.c */
 struct audit {
+    struct agent *agent;
     char path[HOST_PATH_SIZE + 32];
+    char *last_line; /* it is written again if that has failed */
+    qb_loop_timer_handle timer;
     uint64_t paid_until_ms; /* for the rate limit on refusals */
     unsigned omitted;       /* refusals since the last record */
 };
@@ -73,6 +76,7 @@ void durable_add_alarms(const struct agent *agent, const struct audit *audit, js
 /* Appends the record of 'call', which has ended on the host 'self', and returns it; NULL if the
  * call is not audited. */
 json_t *audit_call(struct audit *audit, const struct call *call, const char *self);
+void audit_close(struct audit *audit);
 
 /* shown.c: adds what the inventory knows to a result that describes a guest (API_SHOWS), and
  * warnings to any. */

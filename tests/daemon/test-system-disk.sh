@@ -106,5 +106,14 @@ wait_until test -e "$state/maintenance"
 wait_until lists_no_alarm "settings cannot be written"
 is "$(sort -u "$dir/a/on-loop")" "" "written by the loop"
 
+echo "# the alarm about the audit log ends with its cause, and the last record is kept"
+mv "$state/audit.jsonl" "$state/audit.aside"
+mkdir "$state/audit.jsonl"
+expect 0 "" a host capacity a 2G
+wait_until has_alarm a audit.unwritable
+rmdir "$state/audit.jsonl"
+wait_until no_alarm a audit.unwritable
+is "$(jq -r .call "$state/audit.jsonl" | grep -c capacity)" 1
+
 stop_daemon a
 echo ok
