@@ -54,6 +54,7 @@ on_connected(void *arg, int fd)
 void
 outgoing_connect(struct outgoing *out)
 {
+    migration_reached(out->migrations, "source", "DIALING");
     int error = dial_start(out->migrations->config.loop, out->uri, on_connected, out, &out->dial);
     if (error)
         on_connected(out, error);

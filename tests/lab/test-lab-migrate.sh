@@ -36,9 +36,9 @@ for round in 1 2; do
 done
 
 test_say "a stranger connects to the relay that waits for the guest's memory: it is turned away, and the guest moves"
-stop_at h1 source.CHECKPOINT
+stop_at h1 source.DIALING
 migrate_soon h1 h2
-until_stopped_at h1 source.CHECKPOINT
+until_stopped_at h1 source.DIALING
 port=$(lab_on h2 ss -ltnpH | awk '/botella-relay/ { sub(".*:", "", $4); print $4 }')
 [[ $port =~ ^[0-9]+$ ]] || test_fail "the relay on h2 listens on no port, or on several: $port"
 # What QEMU sends first when nothing is encrypted, and the beginning of a TLS connection without our key.
