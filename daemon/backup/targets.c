@@ -27,7 +27,7 @@
 
 struct targets {
     struct agent *agent;
-    json_t *lost; /* { NAME: target } that are still to be stored */
+    json_t *lost; /* [{ name, host, target }]: the losers of conflicts since the last tick */
 };
 
 static json_t *
@@ -88,42 +88,54 @@ knows_key(const json_t *target, const char *passphrase)
     return json_says(target, "passphrase", passphrase) || json_object_get(former, passphrase);
 }
 
+/* The winner may not be stored yet, so the comparison with it waits for the tick. */
 void
 targets_keep_lost(struct agent *agent, const char *key, const char *host, json_t *value)
 {
     static const char prefix[] = SETTINGS_TARGETS "/";
     struct targets *targets = agent_part_self(agent, &part_targets);
-    const char *passphrase = json_str(value, "passphrase");
-    if (!targets || !*passphrase || strncmp(key, prefix, strlen(prefix)) != 0)
+    if (!targets || !*json_str(value, "passphrase") || strncmp(key, prefix, strlen(prefix)) != 0)
         return;
 
-    const char *name = key + strlen(prefix);
+    json_array_append_new(targets->lost, json_pack("{s:s, s:s, s:O}", "name", key + strlen(prefix),
+                                                   "host", host, "target", value));
+}
+
+/* Stores 'target' under another name, unless its key is known.  Returns 0 or a negative error. */
+static int
+store_aside(struct agent *agent, const char *name, const char *host, json_t *target)
+{
+    const char *passphrase = json_str(target, "passphrase");
     if (!zones_reaches_all(agent, agent->host.name) || knows_key(find(agent, name), passphrase))
-        return;
+        return 0;
 
     /* Each manager that sees the conflict chooses the same name. */
     char kept[ROSTER_NAME_SIZE];
     snprintf(kept, sizeof kept, "%.38s.%.20s", name, host);
-    for (unsigned n = 2; find(agent, kept) && !knows_key(find(agent, kept), passphrase); n++)
+    for (unsigned n = 2; find(agent, kept); n++) {
+        if (knows_key(find(agent, kept), passphrase))
+            return 0;
         snprintf(kept, sizeof kept, "%.38s.%.20s.%u", name, host, n % 1000);
-    json_object_set(targets->lost, kept, value);
+    }
+
+    int error = settings_set(agent->settings, SETTINGS_TARGETS, kept, json_incref(target));
+    if (!error)
+        log_note("a target that has lost a conflict is kept as %s", kept);
+    return error;
 }
 
 static void
 store_lost(void *self, const struct inventory_table *table)
 {
     struct targets *targets = self;
-    const char *name;
-    json_t *target;
-    void *next;
     (void)table;
 
-    json_object_foreach_safe(targets->lost, next, name, target) {
-        if (!find(targets->agent, name) &&
-            settings_set(targets->agent->settings, SETTINGS_TARGETS, name, json_incref(target)))
-            continue;
-        log_note("a target that has lost a conflict is kept as %s", name);
-        json_object_del(targets->lost, name);
+    while (json_array_size(targets->lost)) {
+        const json_t *lost = json_array_get(targets->lost, 0);
+        if (store_aside(targets->agent, json_str(lost, "name"), json_str(lost, "host"),
+                        json_object_get(lost, "target")))
+            return;
+        json_array_remove(targets->lost, 0);
     }
 }
 
@@ -477,7 +489,7 @@ open_part(struct agent *agent, void **ret_self)
     if (!self)
         return -ENOMEM;
 
-    *self = (struct targets){ .agent = agent, .lost = json_object() };
+    *self = (struct targets){ .agent = agent, .lost = json_array() };
     (void)!section_remove_files(section_find(SETTINGS_TARGETS), agent->host.run_dir);
     json_object_foreach(all, name, target)
         write_files(self, SETTINGS_TARGETS, name, target);

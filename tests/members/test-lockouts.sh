@@ -67,6 +67,13 @@ done
 assert "any(.targets[]; .target == \"vault.b\" and .url == \"$dir/first\")" a target ls
 is "$(<"$(get '.targets[] | select(.target == "vault.b").key_file' a target ls)")" "the first key"
 
+echo "# the same if the other host's change loses"
+disconnect b a
+check a target add safe "$dir/first" --zone inner --key-file "$dir/one"
+check b target add safe "$dir/second" --zone inner --key-file "$dir/two"
+reconnect b
+wait_until holds 'any(.targets[]; .target == "safe.a")' b target ls
+
 echo "# a rehearsal of cluster restore on a host that sees the LUN removes nobody"
 key=$(secret_file key "a long passphrase")
 mkdir config
