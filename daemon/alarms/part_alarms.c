@@ -85,6 +85,10 @@ open_part(struct agent *agent, void **ret_self)
     for (unsigned channel = 0; channel < CHANNEL_COUNT; channel++)
         alarms->routes[channel] = (struct alarm_route){ .alarms = alarms, .channel = channel };
 
+    host_path(agent->host.state_dir, "alarms-sent.json", alarms->path, sizeof alarms->path);
+    json_t *filed = json_load_file(alarms->path, 0, NULL);
+    alarms->filed = filed ? filed : json_object();
+
     int error = settings_watch(agent->settings, alarms_form.section, on_settings, alarms);
     if (!error)
         error = alarms_add_verbs(alarms);

@@ -27,9 +27,10 @@ struct alarm_route {
 struct alarms {
     struct agent *agent;
     struct runner runner;
+    char path[HOST_PATH_SIZE + 32];
     json_t *seen;
     json_t *told;
-    json_t *filed;     /* what alarms-sent.json has; NULL: it has not been read */
+    json_t *filed;     /* what the file 'path' has */
     json_t *taken;     /* { HOST: its stored state, as it was adopted } */
     json_t *deferred;  /* { ADDRESS: { notices, attempts, due_ms } }, after a 4xx reply */
     char retried[300]; /* the address of the attempt in progress */

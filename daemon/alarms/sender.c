@@ -4,12 +4,12 @@
 
 #include "backup/jobs/settings.h"
 #include "base/clock.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "base/quantity.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/writer.h"
 #include "daemon/alarms/syslog_url.h"
 #include "daemon/alarms/told.h"
 #include "daemon/inventory/inventory.h"
@@ -22,7 +22,6 @@
 #include <string.h>
 
 #define STATE_SECTION "alarm-state"
-#define FILE_PATH_SIZE (HOST_PATH_SIZE + 32)
 #define WAIT_FOR_HOSTS_MS 20000
 #define WAIT_FOR_STATE_MS 2000
 #define SETTLE_MS 3000 /* later versions of an adopted state may still be on their way */
@@ -220,37 +219,16 @@ retry_deferred(struct alarms *alarms)
     send_with(alarms, CHANNEL_MAIL, settings, json_incref(notices), on_retried, alarms);
 }
 
-static void
-file_path(const struct alarms *alarms, char path[static FILE_PATH_SIZE])
-{
-    host_path(alarms->agent->host.state_dir, "alarms-sent.json", path, FILE_PATH_SIZE);
-}
-
-/* What this host had raised before a restart must still be cleared. */
-static void
-adopt_file(struct alarms *alarms)
-{
-    char path[FILE_PATH_SIZE];
-    file_path(alarms, path);
-
-    json_t *stored = json_load_file(path, 0, NULL);
-    alarms->filed = stored ? stored : json_object();
-    told_adopt(alarms->told, alarms->filed);
-}
-
 /* The file is empty while the settings have the state. */
 static void
 save_file(struct alarms *alarms)
 {
     json_auto_t *state = alarms->adopted ? json_object() : json_deep_copy(alarms->told);
-    if (!alarms->filed || json_equal(state, alarms->filed))
+    if (!alarms->rank || json_equal(state, alarms->filed))
         return;
 
-    char path[FILE_PATH_SIZE];
-    file_path(alarms, path);
-
     CLEANUP_FREE char *text = json_dumps(state, JSON_COMPACT);
-    if (!text || file_replace(path, text, strlen(text), 0600))
+    if (writer_replace(alarms->path, text, 0600, WRITER_SYNCED))
         return;
 
     json_decref(alarms->filed);
@@ -388,6 +366,10 @@ update_rank(struct alarms *alarms, const struct alarm_time *time)
     if (!alarms->rank && (!alarms->ready_ms || now_ms < alarms->ready_ms + wait_ms))
         return;
 
+    /* It can now tell which of the alarms that it had raised before a restart have cleared. */
+    if (!alarms->rank)
+        told_adopt(alarms->told, alarms->filed);
+
     int before = alarms->rank;
     alarms->rank = RANK_ANY;
     if (job_has_word(form_text(&alarms_form, agent, "hosts"), agent->host.name))
@@ -500,8 +482,6 @@ alarms_tick(struct alarms *alarms, const struct inventory_table *table)
     observe(alarms, table, away, &input.time);
     elect(alarms, table);
     update_rank(alarms, &input.time);
-    if (alarms->rank && !alarms->filed) /* it has watched long enough to know what has cleared */
-        adopt_file(alarms);
     input.may_raise = strcmp(alarms->sender, alarms->agent->host.name) == 0;
 
     if (input.may_raise && is_manager(alarms->agent)) {
