@@ -22,6 +22,8 @@ power_off b
 
 restore_on n
 wait_until runs_on n web
+uuid=$(sed -n 's/^uuid = //p' n/etc/botella/botella.conf)
+wait_until grep "$uuid" n/fast/.cluster/record.json
 check on n grant add daemon viewer --cluster # this waits until the volume has its record
 power_off n
 
