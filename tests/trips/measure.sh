@@ -90,11 +90,17 @@ step_open_disk() {
     done
 }
 
+# The other botellad would read this one guest every two seconds, and so take its locks away
+# between most rounds.  The first round has to get them back.
 step_snapshot() {
     local round
+    stop_daemon "$other"
     for ((round = 0; round < rounds; round++)); do
         command_window snapshot snapshot create g1 "s$round"
     done
+    start_daemon "$other"
+    wait_until is_ready "$other" 2
+    wait_until is_ready "$host" 2
 }
 
 # pauses NAME GUEST: an even number of migrations, so that the guest ends where it was.
