@@ -112,7 +112,7 @@ def array(stage: Stage) -> None:
     stage.told_restarts([name for name in running if name in stage.look()])
 
 
-def cycle_power(stage: Stage) -> None:
+def cycle_power(stage: Stage, was_shut_down: bool = False) -> None:
     """Hosts boot in any order.  The array may be late, and one host may stay off."""
     world, dice = stage.world, stage.dice
     dmz = [DMZ_HOST] if stage.has_dmz else []
@@ -121,7 +121,7 @@ def cycle_power(stage: Stage) -> None:
 
     parts = dice.sample(MAIN.hosts, len(MAIN.hosts))
     if dice.chance(0.4):
-        stage.hold_off(parts.pop())
+        stage.hold_off(parts.pop(), was_shut_down)
         stage.is_planned = False
     parts += dmz
     if dice.chance(0.5):

@@ -75,10 +75,10 @@ class Stage:
     def boot(self, host: str) -> None:
         self.lab.helper("boot_host", host, self.world.numbers[host])
 
-    def hold_off(self, host: str) -> None:
-        """For a host that is off.  One in maintenance is not called silent at first."""
-        in_maintenance = host in self.world.maintenance
-        pattern = f"no connection to host {host}:" if in_maintenance else f"host {host} "
+    def hold_off(self, host: str, was_shut_down: bool = False) -> None:
+        """For a host that is off.  If that was planned, it is not called silent at first."""
+        is_planned = was_shut_down or host in self.world.maintenance
+        pattern = f"no connection to host {host}:" if is_planned else f"host {host} "
         self.hold(host, Fault("off", lambda: self.boot(host), (pattern,)))
 
     def release_hosts(self) -> None:

@@ -112,7 +112,7 @@ def shutdown(stage: Stage) -> None:
     if seen:
         raise Mismatch(f"guests run after the shutdown: {seen}",
                        f"list_qemus {' '.join(stage.world.powered())}")
-    cycle_power(stage)
+    cycle_power(stage, was_shut_down=True)
 
 
 WORK = {f"work-{step.__name__}": (step, weight) for step, weight in (
