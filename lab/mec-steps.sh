@@ -116,10 +116,15 @@ step_stall() {
     echo "   all ${#guests[@]} guests write again after $(ms "$began" "$(now_ns)") ms"
 }
 
+lists_current_guests() {
+    lab_on "$1" botella list --json | jq -e 'length > 0 and all(.stale | not)' >/dev/null
+}
+
 # The restored disk must hold what the guest had printed before the backup.
 step_backup() {
     local guest=extranet-01 target=$LAB_DATA/backup bytes
     step "backup and restore"
+    await 30 "h7 to read its volume again" lists_current_guests h7
     mkdir -p "$target"
     bytes=$(($(printed $guest) * 4096))
     typed h7 backup run --zone extranet --to "$target"

@@ -360,6 +360,12 @@ follow_mount(struct reader *reader, const struct volume *volume)
         reader->old_daemon = false;
         reader->next_ms = 0;
     }
+
+    /* Until the next listing, backups would still be refused for the outage that has just ended. */
+    bool suspended = volume && volume->suspended_ns;
+    if (reader->suspended && !suspended)
+        reader->next_ms = 0;
+    reader->suspended = suspended;
     reader->mounted = mounted;
 }
 

@@ -26,6 +26,7 @@ struct reader {
     bool loaded;       /* its folders were listed since it was mounted */
     bool failed;       /* the last listing was not successful */
     bool old_daemon;   /* its mount.botella has no guest.names: definitions are not known */
+    bool suspended;    /* its LUN did not respond when the mount was last looked at */
     bool too_many;     /* it has more folders than can be listed */
     char stamp[80];    /* of vms/ at the last listing */
     uint64_t asked_ms; /* a listing is in progress since then; 0: none */
