@@ -53,7 +53,7 @@ the ratios are medians of ratios within a round. Run it on a machine that does n
   migration downtime of 30 live migrations, beside bare QEMU (only when named)
   suspend   the pause of a snapshot with memory, beside QEMU's savevm; suspend and resume (only when named)
   handover  downtime of a plain QEMU's migration between standalone mounts, beside a local file (only when named)
-  transfer  CPU time per GiB of a migration, beside QEMU's own TLS (only when named)
+  transfer  CPU time per GiB of a migration, beside QEMU's own TLS; an evacuation's use of a link (only when named)
   balance   load balancing of 64 simulated hosts, beside none and a greedy policy (only when named)
   failover_many  the same as failover, with 64 guests running and 640 defined (only when named)
   trips     LUN commands and sequential round trips of start, stop, snapshot, migration and failover (only when named)

@@ -4,19 +4,8 @@
 # take turns in migrating a guest of $MIB.  It prints a line of JSON for each migration.
 source "$(dirname "$0")/../tests/rig/rig.sh"
 source "$srcdir/tests/rig/released.sh"
+source "$srcdir/tests/migration/common.sh"
 build_of=([old1]=$release_build [old2]=$release_build)
-
-# QEMU skips pages of zeros.  The firmware uses the first and the last MiB.
-fill() {
-    local from to
-    while IFS='- ' read -r from to _; do
-        (((0x$to - 0x$from + 8192) >> 20 == MIB)) || continue
-        dd if=/dev/urandom of="/proc/$1/mem" bs=1M count=$((MIB - 2)) conv=notrunc \
-            seek=$((0x$from + (1 << 20))) iflag=fullblock oflag=seek_bytes status=none
-        return
-    done < <(grep ' rw-' "/proc/$1/maps")
-    fail "the guest's memory was not found"
-}
 
 # measure CLUSTER TARGET ROUND
 measure() {
@@ -29,8 +18,7 @@ measure() {
 for name in old new; do
     cluster $name ${name}1 ${name}2 --zone $name --profile safe
     volume $name ${name}1 ${name}2 >&2
-    running_guest ${name}1 full "memory=${MIB}M" boot.order=disk disk.0.backend=file >&2
-    fill "$(qemu_of ${name}1 full)"
+    full_guest ${name}1 full "$MIB" >&2
 done
 for ((round = 1; round <= ROUNDS; round++)); do
     measure old qemu-tls $round

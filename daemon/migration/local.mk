@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 api_libapi_a_SOURCES += api/verbs_migration.h
 dist_doc_DATA += docs/examples/botella.nft
-EXTRA_DIST += bench/migration.sh bench/transfer.sh bench/transfer-hosts.sh bench/transfer-meter.py
+EXTRA_DIST += bench/migration.sh bench/transfer.sh bench/transfer-hosts.sh bench/transfer-meter.py \
+	bench/transfer-link.sh

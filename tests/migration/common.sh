@@ -28,3 +28,18 @@ take_call() { timeout 600 socat -t 0.5 - "UNIX-LISTEN:$dir/monitor,mode=666,shut
 
 # probe COMMAND...: for that monitor.
 probe() { printf '%s\n' "$@" | take_call | tr -d '\r' | grep -av '(qemu)' || :; }
+
+# full_guest HOST GUEST MIB: runs one with random memory, as QEMU skips pages of zeros.  The
+# firmware uses the first and the last MiB.
+full_guest() {
+    local pid from to
+    running_guest "$1" "$2" "memory=$3M" boot.order=disk disk.0.backend=file
+    pid=$(qemu_of "$1" "$2")
+    while IFS='- ' read -r from to _; do
+        (((0x$to - 0x$from + 8192) >> 20 == $3)) || continue
+        dd if=/dev/urandom of="/proc/$pid/mem" bs=1M count=$(($3 - 2)) conv=notrunc \
+            seek=$((0x$from + (1 << 20))) iflag=fullblock oflag=seek_bytes status=none
+        return
+    done < <(grep ' rw-' "/proc/$pid/maps")
+    fail "the guest's memory was not found"
+}
