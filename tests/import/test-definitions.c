@@ -526,10 +526,9 @@ test_clock_offset(void **state)
     json_auto_t *absurd = read_machine("memSize = 64\nrtc.diffFromUTC = 86400\n");
     json_auto_t *kvm = read_machine(
         "<domain><memory>65536</memory><clock offset='variable' adjustment='32407'/></domain>");
-    json_auto_t *ovf = read_machine(
-        "<Envelope><VirtualSystem id='a'><VirtualHardwareSection>"
-        "<ExtraConfig key='rtc.diffFromUTC' value='3600'/>"
-        "</VirtualHardwareSection></VirtualSystem></Envelope>");
+    json_auto_t *ovf = read_machine("<Envelope><VirtualSystem id='a'><VirtualHardwareSection>"
+                                    "<ExtraConfig key='rtc.diffFromUTC' value='3600'/>"
+                                    "</VirtualHardwareSection></VirtualSystem></Envelope>");
     CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
     CLEANUP_FREE char *text = NULL;
     (void)state;
