@@ -117,7 +117,11 @@ pauses() {
     done
 }
 
-step_pause() { pauses pause g1; }
+# The hosts' periodic reads of the guest fall into about every second pause.
+step_pause() {
+    local rounds=$((3 * rounds))
+    pauses pause g1
+}
 
 has_written() { cmp -s -n 16 -i 0:4096 "$1" "$1"; }
 
@@ -186,6 +190,8 @@ step_failover_1() {
     cluster bottle h1 h2 --zone here
     volume here h1 h2 --slots 16 ${TRIPS_WITHOUT:+--disable "$TRIPS_WITHOUT"}
     define g1
+    # Both hosts read a guest when its migration begins.  The copy must outlast those reads.
+    expect 0 "" on "$host" set g1 migrate.bandwidth=1M
     expect 0 "" on "$host" start g1
     share
     for step in ${TRIPS_STEPS:-start snapshot pause pause_writing failover_8 failover_1}; do
