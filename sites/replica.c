@@ -241,11 +241,13 @@ site_replica_lock(struct site_replica *replica, unsigned wait_ms)
     if (error)
         return error;
 
-    if (flock(replica->lock_fd, LOCK_EX | LOCK_NB)) {
+    /* A caller that does not wait must not make a receiver give up. */
+    if (!wait_ms)
+        error = take(replica->folder.site, replica->lock_fd, until_ms);
+    else if (flock(replica->lock_fd, LOCK_EX | LOCK_NB))
         error = await_lock(replica, until_ms);
-        if (error)
-            return error;
-    }
+    if (error)
+        return error;
 
     return site_replica_gather(replica);
 }
