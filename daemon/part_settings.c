@@ -55,6 +55,12 @@ on_lost(void *agent, const char *key, const char *host, json_t *fields, json_t *
 }
 
 static void
+on_merged(void *agent)
+{
+    targets_store_lost(agent);
+}
+
+static void
 add_status(void *self, json_t *status)
 {
     settings_add_alarms(((struct agent *)self)->settings, status);
@@ -71,6 +77,7 @@ open_part(struct agent *agent, void **ret_self)
         .changed = on_changed,
         .data = agent,
         .lost = on_lost,
+        .merged = on_merged,
     };
 
     int error = settings_open(&config, &agent->settings);

@@ -27,7 +27,7 @@
 
 struct targets {
     struct agent *agent;
-    json_t *lost; /* [{ name, host, target }]: the losers of conflicts since the last tick */
+    json_t *lost; /* [{ name, host, target }]: the losers of conflicts, until stored */
 };
 
 static json_t *
@@ -88,7 +88,7 @@ knows_key(const json_t *target, const char *passphrase)
     return json_says(target, "passphrase", passphrase) || json_object_get(former, passphrase);
 }
 
-/* The winner may not be stored yet, so the comparison with it waits for the tick. */
+/* The winner may not be stored yet, so the comparison with it waits for the merge to end. */
 void
 targets_keep_lost(struct agent *agent, const char *key, const char *host, json_t *value)
 {
@@ -124,19 +124,25 @@ store_aside(struct agent *agent, const char *name, const char *host, json_t *tar
     return error;
 }
 
-static void
-store_lost(void *self, const struct inventory_table *table)
+void
+targets_store_lost(struct agent *agent)
 {
-    struct targets *targets = self;
-    (void)table;
+    struct targets *targets = agent_part_self(agent, &part_targets);
 
-    while (json_array_size(targets->lost)) {
+    while (targets && json_array_size(targets->lost)) {
         const json_t *lost = json_array_get(targets->lost, 0);
-        if (store_aside(targets->agent, json_str(lost, "name"), json_str(lost, "host"),
+        if (store_aside(agent, json_str(lost, "name"), json_str(lost, "host"),
                         json_object_get(lost, "target")))
             return;
         json_array_remove(targets->lost, 0);
     }
+}
+
+static void
+on_tick(void *self, const struct inventory_table *table)
+{
+    (void)table;
+    targets_store_lost(((struct targets *)self)->agent);
 }
 
 /* --- names ------------------------------------------------------------------------------------ */
@@ -508,5 +514,5 @@ const struct agent_part part_targets = {
     .name = "targets",
     .open = open_part,
     .close = close_part,
-    .inventory = store_lost,
+    .inventory = on_tick,
 };

@@ -26,8 +26,10 @@ json_t *targets_resolve_job(const struct agent *agent, const json_t *settings);
 json_t *targets_access(const struct agent *agent, const char *name);
 
 /* 'host' has lost 'value' (may be NULL) of the setting 'key' in a conflict.  If that is a target
- * whose passphrase would be gone, it is stored again as NAME.HOST at the next tick. */
+ * whose passphrase would be gone, targets_store_lost() stores it again as NAME.HOST. */
 void targets_keep_lost(struct agent *agent, const char *key, const char *host, json_t *value);
+/* Call this after the merge.  What cannot be stored then is tried again at every tick. */
+void targets_store_lost(struct agent *agent);
 
 /* --- target_rules.c: data goes only where all holders of the target may read it --- */
 

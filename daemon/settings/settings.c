@@ -556,6 +556,8 @@ settings_merge(struct settings *settings, const char *from, const json_t *entrie
             json_array_append(changed, entry);
 
     if (settings->map.changes != before) {
+        if (settings->config.merged)
+            settings->config.merged(settings->config.data);
         (void)save(settings, WRITER_SYNCED);
         announce(settings);
     }

@@ -101,6 +101,9 @@ struct settings_config {
     void *data;
     /* As in struct replica; may be NULL. */
     void (*lost)(void *data, const char *key, const char *host, json_t *fields, json_t *value);
+    /* Called after a merge and before the file is written; may be NULL.  What it stores reaches the
+     * disk together with the merged entries. */
+    void (*merged)(void *data);
 };
 
 /* A file that cannot be read is renamed to PATH.unreadable.  Returns 0 or -ENOMEM. */

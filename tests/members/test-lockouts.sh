@@ -6,6 +6,13 @@ source "$(dirname "$0")/../rig/rig.sh"
 points() { find "$dir/nas" -name manifest.json | wc -l; }
 prunes_to() { a job run j && [[ $(points) == "$1" ]]; }
 has_grants_of() { [[ $(on "$1" grant ls) == "$(on "$2" grant ls)" ]]; }
+first_copy_with() {
+    for _ in {1..500}; do
+        cp "$1/var/lib/botella/settings.json" first-copy
+        ! grep -q "$2" first-copy || return 0
+    done
+    return 1
+}
 
 wire a b d n
 cluster lab a b --zone inner
@@ -67,11 +74,13 @@ done
 assert "any(.targets[]; .target == \"vault.b\" and .url == \"$dir/first\")" a target ls
 is "$(<"$(get '.targets[] | select(.target == "vault.b").key_file' a target ls)")" "the first key"
 
-echo "# the same if the other host's change loses"
+echo "# the same if the other host's change loses; no copy has the winner without the loser's key"
 disconnect b a
 check a target add safe "$dir/first" --zone inner --key-file "$dir/one"
 check b target add safe "$dir/second" --zone inner --key-file "$dir/two"
 reconnect b
+wait_until first_copy_with a "\"targets/safe\",[^{]*{[^}]*$dir/second"
+check grep -q targets/safe.a first-copy
 wait_until holds 'any(.targets[]; .target == "safe.a")' b target ls
 
 echo "# a rehearsal of cluster restore on a host that sees the LUN removes nobody"
