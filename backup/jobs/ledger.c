@@ -220,6 +220,44 @@ ledger_good(const struct ledger *ledger, const char *name)
     return good;
 }
 
+/* Older releases write no "covered_ms", so their successful runs count too. */
+static int64_t
+covered_ms(const struct ledger *ledger, const json_t *history)
+{
+    int64_t latest_ms = json_number(history, "covered_ms");
+    const json_t *run;
+    size_t i;
+
+    if (is_future(ledger, latest_ms))
+        latest_ms = 0;
+
+    json_array_foreach(json_object_get(history, "runs"), i, run) {
+        int64_t started_ms = json_number(run, "started_ms");
+        if (run_is(run, "ok") && !json_flag(run, "retry") && !is_future(ledger, started_ms))
+            latest_ms = MAX_OF(latest_ms, started_ms);
+    }
+    return latest_ms;
+}
+
+int64_t
+ledger_joined_ms(const struct ledger *ledger, const char *name, const char *uuid)
+{
+    int64_t joined_ms = json_number(ledger_job(ledger, name), "created_ms");
+    int64_t failing_ms = INT64_MAX;
+    json_t *entry;
+    const char *key;
+
+    json_object_foreach(ledger->map.entries, key, entry) {
+        const json_t *history = history_at(ledger, key, name);
+        const json_t *failing = json_object_get(json_object_get(history, "failing"), uuid);
+
+        joined_ms = MAX_OF(joined_ms, covered_ms(ledger, history));
+        if (failing)
+            failing_ms = MIN_OF(failing_ms, (int64_t)json_integer_value(failing));
+    }
+    return MIN_OF(joined_ms, failing_ms);
+}
+
 /* The last scheduled run stays, or its slot would be due again. */
 static void
 trim_runs(json_t *runs)
@@ -244,8 +282,9 @@ own_history(const struct ledger *ledger, const char *name, char ret_key[KEY_SIZE
         return NULL;
 
     snprintf(ret_key, KEY_SIZE, "%s/%s", name, ledger->map.self);
-    json_t *history = json_pack("{s:I, s:[], s:{}, s:{}, s:{}}", "created_ms",
-                                json_number(job, "created_ms"), "runs", "good", "places", "checks");
+    json_t *history = json_pack("{s:I, s:[], s:{}, s:{}, s:{}, s:{}}", "created_ms",
+                                json_number(job, "created_ms"), "runs", "good", "places", "checks",
+                                "failing");
 
     const char *member;
     json_t *copy;
@@ -256,6 +295,9 @@ own_history(const struct ledger *ledger, const char *name, char ret_key[KEY_SIZE
         else
             json_object_update(copy, old);
     }
+
+    json_int_t covered = json_number(history_at(ledger, ret_key, name), "covered_ms");
+    json_object_set_new(history, "covered_ms", json_integer(covered));
     return history;
 }
 
@@ -295,6 +337,35 @@ update_good(json_t *history, const json_t *run, const json_t *guests)
     }
 }
 
+/* A guest that is absent from a complete run has left the job. */
+static void
+update_failing(const struct ledger *ledger, const char *name, json_t *history, const json_t *run,
+               const json_t *guests)
+{
+    json_auto_t *failing = json_object();
+    bool is_complete = guests && !json_flag(run, "retry") &&
+                       (run_is(run, "ok") || run_is(run, "failed"));
+    const json_t *guest;
+    size_t i;
+
+    json_array_foreach(guests, i, guest) {
+        const char *uuid = json_str(guest, "uuid");
+        if (json_flag(guest, "ok"))
+            continue;
+        if (*uuid)
+            json_object_set_new(failing, uuid, json_integer(ledger_joined_ms(ledger, name, uuid)));
+        else
+            is_complete = false;
+    }
+
+    if (is_complete) {
+        json_object_set(history, "failing", failing);
+        json_object_set(history, "covered_ms", json_object_get(run, "started_ms"));
+    } else {
+        json_object_update(json_object_get(history, "failing"), failing);
+    }
+}
+
 void
 ledger_record(struct ledger *ledger, const char *name, const json_t *run, const json_t *guests,
               int64_t now_ms)
@@ -312,6 +383,7 @@ ledger_record(struct ledger *ledger, const char *name, const json_t *run, const 
     trim_runs(runs);
 
     update_good(history, run, guests);
+    update_failing(ledger, name, history, run, guests);
     replica_write(&ledger->map, key, history, now_ms);
 }
 

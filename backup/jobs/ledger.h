@@ -4,11 +4,14 @@
  *
  *      NAME        { settings, places, created_ms, created_on, since_ms, strict }; null if deleted
  *      NAME/HOST   { created_ms, runs: [RUN], good: { GUEST UUID: ms }, places,
- *                    checks: { GUEST UUID: { good_ms, ms, damaged } } }, written by HOST alone
+ *                    checks: { GUEST UUID: { good_ms, ms, damaged } }, covered_ms,
+ *                    failing: { GUEST UUID: ms } }, written by HOST alone
  *      RUN         { host, session, slot_ms, attempt, state, started_ms, ended_ms, ok, failed,
  *                    written_bytes, message, failures: [TEXT], warnings: [TEXT], retry }
  *
  * 'failures' are the first few of the 'failed' guests, each as "GUEST: ERROR".
+ * 'covered_ms' is the start of the last run that had a result for every guest of the job.
+ * 'failing' has ledger_joined_ms() as it was when the guest first failed.
  * 'places' maps a guest's UUID to "VOLUME LABEL/NAME": where it was last seen, or last backed up.
  * A 'strict' job sends no data to a target whose holders may not read it; older jobs lack that.
  * base/replica.h has the rule by which copies converge.
@@ -50,6 +53,8 @@ void ledger_set_job(struct ledger *ledger, const char *name, json_t *job, int64_
 json_t *ledger_runs(const struct ledger *ledger, const char *name);
 /* Returns { GUEST UUID: { ms, place?, damaged? } } for each guest's last successful backup. */
 json_t *ledger_good(const struct ledger *ledger, const char *name);
+/* Returns the earliest time at which a guest without a backup can have joined the job. */
+int64_t ledger_joined_ms(const struct ledger *ledger, const char *name, const char *uuid);
 /* Adds a run of this host, or replaces the one with the same "started_ms".  'guests' is the array
  * of backup.run's result, or NULL.  Both are borrowed. */
 void ledger_record(struct ledger *ledger, const char *name, const json_t *run, const json_t *guests,

@@ -119,41 +119,6 @@ age_limit_ms(const struct jobs *jobs, const char *name)
     return run_is(run, "running") ? job_max_age_ms(settings) : job_idle_age_ms(settings);
 }
 
-/* Whether the run has saved every guest that the job had then, except perhaps for other guests. */
-static bool
-would_have_saved(const json_t *run, const char *guest)
-{
-    const json_t *failures = json_object_get(run, "failures");
-    size_t named = json_array_size(failures);
-    size_t length = strlen(guest);
-
-    if (!run_is(run, "failed"))
-        return run_is(run, "ok");
-    if (!named || (json_int_t)named != json_number(run, "failed"))
-        return false;
-
-    for (size_t i = 0; i < named; i++) {
-        const char *failure = json_string_value(json_array_get(failures, i));
-        if (!failure || (strncmp(failure, guest, length) == 0 && failure[length] == ':'))
-            return false;
-    }
-    return true;
-}
-
-/* The earliest time at which a guest without a backup can have joined the job. */
-static int64_t
-joined_ms(const json_t *job, const json_t *runs, const char *guest)
-{
-    int64_t earliest_ms = json_number(job, "created_ms");
-    const json_t *run;
-    size_t i;
-
-    json_array_foreach(runs, i, run)
-        if (would_have_saved(run, guest))
-            earliest_ms = MAX_OF(earliest_ms, (int64_t)json_number(run, "started_ms"));
-    return earliest_ms;
-}
-
 /* Returns { guests: [{ guest, uuid, volume_uuid?, last_good_ms (null: never), age_ms, too_old,
  * damaged, error? }], deleted, away?, errors: [TEXT] }.  "errors" are about what is not a known
  * guest. */
@@ -169,7 +134,6 @@ coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
     json_t *guests = json_array();
     json_t *errors = json_array();
     int64_t max_age_ms = age_limit_ms(jobs, name);
-    json_auto_t *runs = ledger_runs(&jobs->ledger, name);
     size_t failures = 0;
     const json_t *item;
     size_t i;
@@ -188,7 +152,7 @@ coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
         if (last)
             since_ms = json_number(last, "ms");
         else if (!error && !json_object_get(item, "shared"))
-            since_ms = joined_ms(job, runs, json_str(item, "name"));
+            since_ms = ledger_joined_ms(&jobs->ledger, name, json_str(item, "uuid"));
         json_int_t age_ms = jobs_now_ms() - since_ms;
         if (error && ++failures > ERRORS_SHOWN_MAX)
             error = "unavailable";

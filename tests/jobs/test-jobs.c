@@ -295,6 +295,45 @@ test_damage_concerns_the_last_backup(void **state)
     ledger_clear(&ledger);
 }
 
+/* Records a run in which the guests "u0" to "uN" fail, and another one succeeds. */
+static void
+record_failures(struct ledger *ledger, unsigned count, int64_t started_ms, bool is_retry)
+{
+    json_auto_t *run = json_pack("{s:s, s:I, s:b}", "state", count ? "failed" : "ok", "started_ms",
+                                 (json_int_t)started_ms, "retry", is_retry);
+    json_auto_t *guests = json_pack("[{s:s, s:b}]", "uuid", "good", "ok", true);
+
+    for (unsigned i = 0; i < count; i++)
+        json_array_append_new(guests, json_pack("{s:o}", "uuid", json_sprintf("u%u", i)));
+    ledger_record(ledger, "job", run, guests, started_ms);
+}
+
+static void
+test_a_new_guest_has_joined_after_the_last_complete_run(void **state)
+{
+    struct ledger ledger;
+    (void)state;
+    ledger_init(&ledger, "a");
+    ledger_set_job(&ledger, "job", new_job(10), 1);
+    assert_int_equal(ledger_joined_ms(&ledger, "job", "new"), 10);
+
+    record_failures(&ledger, 0, 100, false);
+    for (int i = 0; i < 2 * LEDGER_RUNS_KEPT; i++)
+        record_failures(&ledger, 9, 200 + i, false);
+    record_failures(&ledger, 10, 500, false);
+    record_failures(&ledger, 1, 600, true);
+
+    assert_int_equal(ledger_joined_ms(&ledger, "job", "u8"), 100);
+    assert_int_equal(ledger_joined_ms(&ledger, "job", "u9"), 199 + 2 * LEDGER_RUNS_KEPT);
+    assert_int_equal(ledger_joined_ms(&ledger, "job", "new"), 500);
+
+    /* A guest that has left the job counts as new when it returns. */
+    record_failures(&ledger, 1, 700, false);
+    assert_int_equal(ledger_joined_ms(&ledger, "job", "u0"), 100);
+    assert_int_equal(ledger_joined_ms(&ledger, "job", "u8"), 700);
+    ledger_clear(&ledger);
+}
+
 static void
 push(const struct ledger *from, struct ledger *to)
 {
@@ -368,6 +407,7 @@ main(void)
         cmocka_unit_test(test_plan_after_a_wrong_clock),
         cmocka_unit_test(test_failed_runs_are_retried),
         cmocka_unit_test(test_damage_concerns_the_last_backup),
+        cmocka_unit_test(test_a_new_guest_has_joined_after_the_last_complete_run),
         cmocka_unit_test(test_ledgers_converge),
         cmocka_unit_test(test_report_keeps_foreign_text_in_its_place),
     };
