@@ -128,10 +128,12 @@ give_up_silent_hosts(void *data)
     agent->silence_timer = 0;
 
     for (unsigned i = 0; agent->ping && agent->channel && i < roster->host_count; i++) {
+        const char *host = roster->hosts[i].name;
         struct ping_status status;
-        bool is_silent = ping_status(agent->ping, roster->hosts[i].name, &status) && status.ever && status.silent;
-        if (is_silent && clock_now_ms() - status.heard_ms >= SILENCE_MAX_MS)
-            channel_give_up(agent->channel, roster->hosts[i].name, status.heard_ms);
+        if (!agent_is_silent(agent, host) || !ping_status(agent->ping, host, &status))
+            continue;
+        if (clock_now_ms() - status.heard_ms >= SILENCE_MAX_MS)
+            channel_give_up(agent->channel, host, status.heard_ms);
     }
 
     agent_timer(agent, &agent->silence_timer, SILENCE_CHECK_MS, give_up_silent_hosts, agent);

@@ -223,7 +223,7 @@ retry_deferred(struct alarms *alarms)
 static void
 save_file(struct alarms *alarms)
 {
-    json_auto_t *state = alarms->adopted ? json_object() : json_deep_copy(alarms->told);
+    json_auto_t *state = alarms->adopted ? json_object() : json_incref(alarms->told);
     if (!alarms->rank || json_equal(state, alarms->filed))
         return;
 
@@ -232,7 +232,7 @@ save_file(struct alarms *alarms)
         return;
 
     json_decref(alarms->filed);
-    alarms->filed = json_incref(state);
+    alarms->filed = json_deep_copy(state);
 }
 
 /* After a failure the state in memory counts, and the next tick tries again. */
