@@ -57,12 +57,22 @@ member_rejoin() {
     await_guests_listed "$1"
 }
 
+# That cuts the connections that use the address, which takes their time-outs to show.
+remove_address() {
+    on "$1" ip address del "$2/24" dev br0
+    for _ in {1..20}; do
+        [[ -n $(on "$1" ss -Htn state established src "$2") ]] || break
+        sleep 1
+    done
+    sleep 3
+}
+
 # member_move HOST OLD-NUMBER NEW-NUMBER
 member_move() {
     node_is_dead "$1" || on "$1" sh -ec "echo 1 >/proc/sys/net/ipv4/conf/br0/promote_secondaries
         ip address add $LAN_PREFIX.$3/24 dev br0"
     lab_wait 60 "host set" retried on h1 botella host set "$1" --address "$LAN_PREFIX.$3"
-    node_is_dead "$1" || on "$1" ip address del "$LAN_PREFIX.$2/24" dev br0
+    node_is_dead "$1" || remove_address "$1" "$LAN_PREFIX.$2"
 }
 
 # The former holder stays a manager only by name.
