@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 site_tests = tests/sites/test-site-rules tests/sites/fuzz-site tests/sites/fuzz-wire \
-	tests/sites/test-site-arrival
+	tests/sites/test-site-arrival tests/sites/test-replica-lock
 check_PROGRAMS += $(site_tests)
 TESTS += $(site_tests)
 site_test_libs = sites/libsite.a $(HYPERVISOR_LIBS)
 tests_sites_test_site_rules_LDADD = $(site_test_libs) $(TEST_LIBS)
 tests_sites_test_site_arrival_LDADD = $(site_test_libs) $(TEST_LIBS)
+tests_sites_test_replica_lock_SOURCES = tests/sites/test-replica-lock.c sites/replica.c \
+	sites/folder.c sites/folder_call.c sites/folder_changes.c sites/point.c \
+	backup/jobs/hook.c backup/worker/changes.c backup/worker/job.c
+tests_sites_test_replica_lock_LDADD = $(backup_botella_backup_LDADD) $(TEST_LIBS)
 tests_sites_fuzz_site_SOURCES = tests/sites/fuzz-site.c $(FUZZ_DRIVER)
 tests_sites_fuzz_site_LDADD = $(site_test_libs)
 tests_sites_fuzz_wire_SOURCES = tests/sites/fuzz-wire.c $(FUZZ_DRIVER)
