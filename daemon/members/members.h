@@ -20,7 +20,8 @@ void members_record_shutdown(struct agent *agent, json_t *shutdown);
 /* Returns the "shutdowns" that were read on the volumes of 'zone' (NULL: any), as a new object.
  * One that has appeared while this host had the volume mounted has "is_new". */
 json_t *members_shutdowns(const struct agent *agent, const char *zone);
-/* Whether a volume has shown that this host took part in a shutdown, and is back. */
+/* This host has booted after a shutdown of the cluster. */
+void members_note_return(struct agent *agent);
 bool members_has_returned(const struct agent *agent);
 
 /* These two call 'done' within a limited time, possibly at once.  That does not mean that all

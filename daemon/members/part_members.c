@@ -84,7 +84,7 @@ struct members {
     json_t *marks;
     json_t *signed_roster;
     json_t *shutdown;    /* may be NULL */
-    bool has_returned;   /* see members_has_returned() */
+    bool has_returned;   /* see members_note_return() */
     uint64_t counted;    /* the changes of the settings and jobs, which 'marks' reflects */
     uint64_t changed_ms; /* when the marks or the roster last changed */
 };
@@ -288,7 +288,6 @@ judge(struct copy *copy, const struct volume *volume, json_t *stored)
     json_decref(copy->shutdowns);
     copy->changes = verdict.changes;
     copy->shutdowns = verdict.shutdowns;
-    members->has_returned |= verdict.has_returned;
     if (copy->read_ns != copy->mounted_ns) {
         json_decref(copy->earlier);
         copy->earlier = json_incref(copy->shutdowns);
@@ -552,6 +551,14 @@ add_shutdowns(const struct copy *copy, json_t *all)
         json_object_set_new(added, "is_new", json_boolean(is_new));
         json_object_set_new(all, host, added);
     }
+}
+
+void
+members_note_return(struct agent *agent)
+{
+    struct members *members = agent_part_self(agent, &part_members);
+    if (members)
+        members->has_returned = true;
 }
 
 bool

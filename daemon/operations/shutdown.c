@@ -17,6 +17,9 @@
  *
  * The "id" is that of the first call, and the same on all hosts.  RUNDIR/shutdowns-ended.json has
  * those that this host will not follow again: { ended: [ID], cancelled: [ID] }.
+ *
+ * The empty file STATEDIR/shutting-down outlasts the reboot.  It tells this host that the others
+ * are off on purpose, before any volume can.
  */
 #include "daemon/parts.h"
 
@@ -53,6 +56,7 @@
 struct shutdown {
     struct guests *guests;
     char path[HOST_PATH_SIZE + 16], ended_path[HOST_PATH_SIZE + 32];
+    char mark_path[HOST_PATH_SIZE + 16];
     json_t *state;     /* NULL: there is no shutdown */
     json_t *ended;     /* the latest IDs of shutdowns that are over for this host */
     json_t *cancelled; /* those of them that a manager has cancelled for all hosts */
@@ -70,6 +74,7 @@ save(struct shutdown *it)
     members_record_shutdown(it->guests->agent, json_incref(json_object_get(it->state, "notice")));
     if (it->state) {
         writer_replace(it->path, text, 0600, WRITER_UNSYNCED);
+        writer_replace(it->mark_path, "", 0600, WRITER_SYNCED);
         return;
     }
 
@@ -78,6 +83,7 @@ save(struct shutdown *it)
     if (over_text)
         writer_replace(it->ended_path, over_text, 0600, WRITER_UNSYNCED);
     writer_remove(it->path, WRITER_UNSYNCED);
+    writer_remove(it->mark_path, WRITER_SYNCED);
 }
 
 static void
@@ -567,6 +573,12 @@ open_part(struct agent *agent, void **ret_self)
     it->cancelled = json_array();
     json_array_extend(it->ended, json_object_get(over, "ended"));
     json_array_extend(it->cancelled, json_object_get(over, "cancelled"));
+
+    host_path(agent->host.state_dir, "shutting-down", it->mark_path, sizeof it->mark_path);
+    if (!it->state && access(it->mark_path, F_OK) == 0) {
+        members_note_return(agent);
+        writer_remove(it->mark_path, WRITER_SYNCED);
+    }
 
     guests->shutting_down = it->state != NULL;
     members_record_shutdown(agent, json_incref(json_object_get(it->state, "notice")));

@@ -215,7 +215,6 @@ record_step(const struct record_input *input)
         .is_ours = true,
         .changes = merge_changes(&record, input),
         .shutdowns = merge_shutdowns(&record, input),
-        .has_returned = !input->shutdown && json_object_get(record.shutdowns, input->name),
     };
     if (record.is_newer || !record_has_member(input->roster, input->self))
         return verdict;

@@ -45,7 +45,6 @@ struct record_verdict {
     bool is_ours;      /* the record is, or will be, this cluster's */
     json_t *changes;   /* the record's marks, merged with this host's; empty unless 'is_ours' */
     json_t *shutdowns; /* likewise; may be NULL */
-    bool has_returned; /* they had this host, which is no longer shutting down */
     json_t *next;      /* the record to write; NULL if it is up to date, or must be left alone */
 };
 

@@ -59,3 +59,13 @@ wait_until runs_on a db
 waits=$(a failover status --json | jq '[.orphans[] | select(.waits)] | length')
 check test "$waits" -ge 1
 wait_until runs_on a app
+
+echo "# the first host that boots after a shutdown expects the others, even without a volume"
+power_on b v
+wait_until shares v a b
+check a cluster shutdown --timeout 1min --keep-hosts
+power_off a
+power_off b
+power_on a
+wait_until holds 'any(.hosts[]; .network == "never heard")' a status
+holds_for 5 no_alarm a host.silent

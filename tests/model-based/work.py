@@ -114,6 +114,9 @@ def shutdown(stage: Stage) -> None:
                        f"list_qemus {' '.join(stage.world.powered())}")
     cycle_power(stage, was_shut_down=True)
 
+    # A guest that needs a host in maintenance stays down, which is critical.
+    stage.is_planned &= set(running) <= set(stage.look())
+
 
 WORK = {f"work-{step.__name__}": (step, weight) for step, weight in (
     (restart, 4), (race, 2), (migrate, 3), (maintenance, 2), (reboot, 2), (shutdown, 2))}
