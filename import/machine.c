@@ -268,3 +268,13 @@ machine_set_clock(json_t *machine, const char *seconds)
     member_set_text(machine, "rtc", "local");
     member_set_text(machine, "rtc_offset", offset);
 }
+
+void
+machine_adjust_clock(json_t *machine, bool is_local, const char *seconds)
+{
+    if (!is_local)
+        machine_set_clock(machine, seconds);
+    else if (strtoll(seconds, NULL, 10) != 0)
+        machine_note(machine, "its clock was %.16s s ahead of its host's time: set rtc.offset",
+                     seconds);
+}

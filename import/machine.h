@@ -72,5 +72,7 @@ bool has_suffix(const char *text, const char *part);
 
 /* Its hardware clock is that many 'seconds' ahead of UTC.  Text that is no time zone is ignored. */
 void machine_set_clock(json_t *machine, const char *seconds);
+/* The same for a clock that may have counted from the local time of its host. */
+void machine_adjust_clock(json_t *machine, bool is_local, const char *seconds);
 
 #endif

@@ -62,6 +62,23 @@ read_os_name(xmlNode *domain, json_t *machine)
         member_set_text(machine, "os", "windows");
 }
 
+/* The definition does not say in which time zone its host was. */
+static void
+read_clock(xmlNode *clock, json_t *machine)
+{
+    const char *adjustment = xml_attribute(clock, "adjustment");
+    bool has_zone = xml_attribute_is(clock, "offset", "timezone");
+    bool is_local = has_zone || xml_attribute_is(clock, "offset", "localtime") ||
+                    xml_attribute_is(clock, "basis", "localtime");
+
+    member_set_text(machine, "rtc", is_local ? "local" : "utc");
+    if (has_zone)
+        machine_note(machine, "its clock was in the time zone %.64s: set rtc.offset",
+                     xml_attribute(clock, "timezone"));
+    else
+        machine_adjust_clock(machine, is_local, adjustment);
+}
+
 static void
 read_platform(xmlNode *domain, json_t *machine)
 {
@@ -87,10 +104,7 @@ read_platform(xmlNode *domain, json_t *machine)
     if (xml_child(os, "kernel"))
         machine_note(machine, "the kernel %s is not imported: see boot.kernel in guest.conf(5)",
                      xml_text(xml_child(os, "kernel")));
-    bool local = xml_attribute_is(xml_child(domain, "clock"), "offset", "localtime");
-    member_set_text(machine, "rtc", local ? "local" : "utc");
-    if (xml_attribute_is(xml_child(domain, "clock"), "offset", "variable"))
-        machine_set_clock(machine, xml_attribute(xml_child(domain, "clock"), "adjustment"));
+    read_clock(xml_child(domain, "clock"), machine);
 }
 
 static const char *

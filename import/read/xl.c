@@ -69,6 +69,8 @@ read_platform(const json_t *settings, json_t *machine)
     if (is_enabled(settings, "viridian"))
         member_set_text(machine, "os", "windows");
     member_set_text(machine, "rtc", is_enabled(settings, "localtime") ? "local" : "utc");
+    machine_adjust_clock(machine, is_enabled(settings, "localtime"),
+                         json_str(settings, "rtc_timeoffset"));
     member_set_flag(machine, "tpm", is_enabled(settings, "vtpm"));
     if (!is_hvm(settings))
         machine_note(machine, "the guest was paravirtualized: its disk needs a boot loader and a "

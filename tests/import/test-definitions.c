@@ -9,6 +9,7 @@
 #include "import/ovf_write.h"
 #include "import/plan.h"
 #include "import/read/vmx.h"
+#include "import/read/xl.h"
 #include "import/read/xml.h"
 
 #include <ctype.h>
@@ -526,6 +527,14 @@ test_clock_offset(void **state)
     json_auto_t *absurd = read_machine("memSize = 64\nrtc.diffFromUTC = 86400\n");
     json_auto_t *kvm = read_machine(
         "<domain><memory>65536</memory><clock offset='variable' adjustment='32407'/></domain>");
+    json_auto_t *adjusted = read_machine(
+        "<domain><memory>65536</memory><clock offset='utc' adjustment='32400'/></domain>");
+    json_auto_t *zoned = read_machine(
+        "<domain><memory>65536</memory><clock offset='timezone' timezone='Asia/Tokyo'/></domain>");
+    json_auto_t *based = read_machine("<domain><memory>65536</memory><clock offset='variable' "
+                                      "basis='localtime' adjustment='3600'/></domain>");
+    static const char xl[] = "type = 'hvm'\nmemory = 64\nrtc_timeoffset = 32400\n";
+    json_auto_t *xen = NULL;
     json_auto_t *ovf = read_machine("<Envelope><VirtualSystem id='a'><VirtualHardwareSection>"
                                     "<ExtraConfig key='rtc.diffFromUTC' value='3600'/>"
                                     "</VirtualHardwareSection></VirtualSystem></Envelope>");
@@ -538,6 +547,13 @@ test_clock_offset(void **state)
     assert_plan(vmx, "", "{}", LINES("rtc = local", "rtc.offset = -03:30"));
     assert_plan(absurd, "", "{}", LINES("rtc = utc", "!rtc.offset"));
     assert_plan(kvm, "", "{}", LINES("rtc = local", "rtc.offset = +09:00"));
+    assert_plan(adjusted, "", "{}", LINES("rtc = local", "rtc.offset = +09:00"));
+    assert_int_equal(xl_read(xl, strlen(xl), "file", &xen, &why), 0);
+    assert_plan(xen, "", "{}", LINES("rtc = local", "rtc.offset = +09:00"));
+    assert_plan(zoned, "", "{}", LINES("rtc = local", "!rtc.offset"));
+    assert_plan(based, "", "{}", LINES("rtc = local", "!rtc.offset"));
+    assert_int_equal(json_array_size(json_object_get(zoned, "notes")), 1);
+    assert_int_equal(json_array_size(json_object_get(based, "notes")), 1);
     assert_plan(ovf, "", "{\"memory\": \"64M\"}", LINES("rtc = local", "rtc.offset = +01:00"));
 
     assert_int_equal(plan(vmx, "", "{}", &text), 0);
