@@ -47,9 +47,10 @@ op_free(struct op *op)
 void
 op_answer(struct op *op, int error)
 {
-    if (op->request && error)
+    bool is_awaited = op->request && !op->is_answered;
+    if (is_awaited && error)
         rpc_request_error(op->request, error, "%s", op_why(op, error));
-    else if (op->request)
+    else if (is_awaited)
         rpc_request_result(op->request, json_incref(op->result));
     op_free(op);
 }
@@ -75,6 +76,18 @@ on_poll(void *arg)
 {
     struct op *op = arg;
     return op->class->poll(op);
+}
+
+static void
+on_stalled(void *arg)
+{
+    struct op *op = arg;
+    op->is_answered = true;
+    if (op->request)
+        rpc_request_error(
+            op->request, -ETIMEDOUT,
+            "the copy has stalled, as a volume does not respond; see botella alarm "
+            "ls. It is cancelled, and its files are removed when that volume is back");
 }
 
 static void
@@ -109,6 +122,7 @@ op_start(struct op *op, struct runner *runner, unsigned flags)
         .thread = { .work = on_run,
                     .cancel = on_cancel,
                     .poll = polls ? on_poll : NULL,
+                    .stalled = flags & OP_WATCHED ? on_stalled : NULL,
                     .drop = on_drop },
     };
     return run_start(runner, &config);

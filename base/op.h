@@ -43,6 +43,7 @@ struct op {
     json_t *args, *result;
     struct volume_refs volumes;
     atomic_bool cancelled;
+    bool is_answered; /* before its end, as its copy has stalled (run_copying()) */
     char why[OP_WHY_SIZE];
 };
 

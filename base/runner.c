@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/loop.h"
 #include "base/scope.h"
+#include "base/stall.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "base/thread.h"
@@ -14,6 +15,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -46,6 +48,8 @@ struct run {
     void *step_arg;
     int reply;
     bool waiting, abandoned;
+    atomic_uint_fast64_t copy_steps; /* odd during one */
+    struct stall stall;
 
     /* A process. */
     struct process process;
@@ -209,14 +213,42 @@ run_progress(const json_t *progress)
     (void)run_on_loop(progress_step, (void *)progress);
 }
 
+void
+run_copying(bool is_in_step)
+{
+    if (current && current->copy_steps % 2 != is_in_step)
+        current->copy_steps++;
+}
+
+static void
+watch_copy(struct run *run)
+{
+    uint64_t steps = run->copy_steps;
+    if (stall_note(&run->stall, steps, array_time_ms()) < STALL_MS || steps % 2 == 0)
+        return;
+
+    void (*stalled)(void *arg) = run->config.thread.stalled;
+    cancel(run);
+    if (run->config.request && run->config.cancellable)
+        rpc_request_on_gone(run->config.request, NULL, NULL);
+    run->config.request = NULL;
+    run->config.thread.stalled = NULL;
+    stalled(run->config.arg);
+}
+
 static void
 on_poll(void *data)
 {
     struct run *run = data;
-    json_auto_t *progress = run->config.thread.poll(run->config.arg);
     run->poll_timer = 0;
     set_timer(run, &run->poll_timer, POLL_MS, on_poll);
-    on_progress(run, progress);
+
+    if (run->config.thread.stalled)
+        watch_copy(run);
+    if (run->config.thread.poll) {
+        json_auto_t *progress = run->config.thread.poll(run->config.arg);
+        on_progress(run, progress);
+    }
 }
 
 static void
@@ -506,7 +538,7 @@ start(struct runner *runner, const struct run_config *config)
     runner->count++;
     if (config->ret_run)
         *config->ret_run = run;
-    if (config->thread.poll)
+    if (config->thread.poll || config->thread.stalled)
         set_timer(run, &run->poll_timer, POLL_MS, on_poll);
     if (config->idle_ms)
         set_timer(run, &run->timer, config->idle_ms, on_idle);

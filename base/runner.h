@@ -49,6 +49,10 @@ struct run_config {
         void (*cancel)(void *arg);  /* optional: makes 'work' return -ECANCELED soon */
         json_t *(*poll)(void *arg); /* optional: returns the progress, twice a second */
         void (*drop)(void *arg);    /* frees 'arg' after runner_stop(), on either thread */
+        /* Optional: it has been in one step of a copy (run_copying()) for STALL_MS.  The run is
+         * cancelled and no longer uses 'request', which can be answered now; 'done' follows when
+         * the thread returns. */
+        void (*stalled)(void *arg);
     } thread;
 
     /* Used if there is no thread.work.  A process that dies gives BOT_EUNKNOWN. */
@@ -85,5 +89,7 @@ int run_on_loop(int (*step)(struct run *run, void *arg), void *arg);
 void run_reply(struct run *run, int result);
 /* From 'work': reports 'progress', which is borrowed. */
 void run_progress(const json_t *progress);
+/* From 'work': a step of a copy begins or ends, in which a volume that hangs blocks the thread. */
+void run_copying(bool is_in_step);
 
 #endif

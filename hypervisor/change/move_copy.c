@@ -281,7 +281,9 @@ copy_range(struct change *change, const struct move *move, struct pair *pair, of
         }
 
         size_t size = (size_t)MIN_OF(data_end - at, (off_t)CHUNK_BYTES);
+        run_copying(true);
         int error = copy_chunk(change, pair, buffer, at, size);
+        run_copying(false);
         at += (off_t)size;
         pair->copied += size;
         meter->done += size;
