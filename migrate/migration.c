@@ -3,6 +3,7 @@
 
 #include "base/array_time.h"
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "migrate/forecast.h"
@@ -124,8 +125,8 @@ migrations_vm_event(struct migrations *migrations, struct guest *guest, const st
     incoming_vm_event(migrations, guest, event);
 }
 
-unsigned
-migrations_parallel(const struct migrations *migrations)
+static uint64_t
+fastest_link(const struct migrations *migrations)
 {
     uint64_t fastest = 0;
     for (const struct volume *volume = volumes_first(migrations->config.volumes); volume; volume = volume->next) {
@@ -133,7 +134,20 @@ migrations_parallel(const struct migrations *migrations)
         uint64_t speed = address ? dial_address_speed(address) : 0;
         fastest = MAX_OF(fastest, speed);
     }
-    return forecast_parallel(fastest, (unsigned)sysconf(_SC_NPROCESSORS_ONLN));
+    return fastest;
+}
+
+unsigned
+migrations_parallel(const struct migrations *migrations)
+{
+    return forecast_parallel(fastest_link(migrations), (unsigned)sysconf(_SC_NPROCESSORS_ONLN));
+}
+
+uint64_t
+migrations_rate(const struct migrations *migrations, const char *to)
+{
+    uint64_t measured = (uint64_t)json_number(migrations->bandwidths, to);
+    return measured ? measured : fastest_link(migrations);
 }
 
 void

@@ -121,12 +121,11 @@ failover_place(struct failover *failover, json_t *specs, enum failover_place how
     return failover_place_with(failover, specs, how, NULL);
 }
 
-/* In whole seconds, so that small guests keep the order of their names. */
 static uint64_t
-least_seconds(const struct failover *failover, const json_t *spec)
+least_ms(const struct failover *failover, const json_t *spec)
 {
     const struct guest *guest = guest_find(failover->config.guests, json_str(spec, "guest"));
-    return guest ? forecast_least_ms(guest_conf(guest)->memory_bytes, guest_conf(guest)->migrate_bandwidth) / 1000 : 0;
+    return guest ? forecast_least_ms(guest_conf(guest)->memory_bytes, guest_conf(guest)->migrate_bandwidth) : 0;
 }
 
 /* 'specs' are in the order of their priority.  Of equal ones the quickest go first, so that the most have left if time runs out. */
@@ -135,10 +134,10 @@ put_quickest_first(const struct failover *failover, json_t *specs)
 {
     for (size_t i = 1; i < json_array_size(specs); i++) {
         json_auto_t *spec = json_incref(json_array_get(specs, i));
-        uint64_t seconds = least_seconds(failover, spec);
+        uint64_t ms = least_ms(failover, spec);
         size_t to = i;
         while (to && json_number(json_array_get(specs, to - 1), "priority") == json_number(spec, "priority") &&
-               least_seconds(failover, json_array_get(specs, to - 1)) > seconds)
+               least_ms(failover, json_array_get(specs, to - 1)) > ms)
             to--;
         json_array_remove(specs, i);
         json_array_insert(specs, to, spec);

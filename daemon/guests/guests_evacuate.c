@@ -200,16 +200,36 @@ migrate(struct evacuation *evacuation, struct slot *slot, const json_t *planned)
                    rpc_request_peer(evacuation->request), &callback, NULL);
 }
 
-/* Marks a guest as tried if even its used memory could not be sent in the time that is left. */
-static void
-check_time(struct evacuation *evacuation, const char *name)
+/* Whether a guest after number 'index' of the plan still waits for a slot. */
+static bool
+has_followers(const struct evacuation *evacuation, const json_t *plan, size_t index)
 {
+    for (size_t i = index + 1; i < json_array_size(plan); i++) {
+        const json_t *planned = json_array_get(plan, i);
+        if (rpc_args_text(planned, "to") &&
+            !json_object_get(evacuation->tried, json_str(planned, "guest")))
+            return true;
+    }
+    return false;
+}
+
+/* Marks a guest as tried if even its used memory could not be sent in the time that is left.  The
+ * network's rate is a guess, so it counts only if the guest would hold up another one. */
+static void
+check_time(struct evacuation *evacuation, const json_t *plan, size_t index)
+{
+    const json_t *planned = json_array_get(plan, index);
+    const char *name = json_str(planned, "guest");
     const struct guest *guest = guest_find(evacuation->guests->host, name);
     if (!evacuation->until_ms || !guest || json_object_get(evacuation->tried, name))
         return;
 
-    uint64_t least_ms = forecast_least_ms(guest_transfer_resident_bytes(guest),
-                                          guest_conf(guest)->migrate_bandwidth);
+    uint64_t rate = guest_conf(guest)->migrate_bandwidth;
+    uint64_t network = migrations_rate(evacuation->guests->migrations, json_str(planned, "to"));
+    if (network && (!rate || network < rate) && has_followers(evacuation, plan, index))
+        rate = network;
+
+    uint64_t least_ms = forecast_least_ms(guest_transfer_resident_bytes(guest), rate);
     if (clock_now_ms() + least_ms > evacuation->until_ms)
         json_object_set_new(evacuation->tried, name,
                             json_string("its memory cannot be copied in the time that is left"));
@@ -228,7 +248,7 @@ start_migrations(struct evacuation *evacuation, const json_t *plan)
         struct slot *slot = slot_of(evacuation, "");
         bool is_next = slot && rpc_args_text(planned, "to") && !slot_of(evacuation, guest);
         if (is_next)
-            check_time(evacuation, guest);
+            check_time(evacuation, plan, i);
 
         bool tried = json_object_get(evacuation->tried, guest);
         if (is_next && !tried)
