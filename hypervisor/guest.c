@@ -15,6 +15,7 @@
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/files/guest_memory.h"
 #include "hypervisor/files/guest_restore.h"
+#include "hypervisor/guest_rpc_priv.h"
 #include "hypervisor/host/logs.h"
 #include "hypervisor/launch/guest_confine.h"
 
@@ -401,6 +402,7 @@ guest_open_incoming(struct guest *guest, const struct qemu_config *config, bool 
         if (!guest->resolved && !(guest->resolved = malloc(sizeof *guest->resolved)))
             return -ENOMEM;
         *guest->resolved = *config;
+        qemu_offer_hide_surplus(guest_host_zone(guest->host, guest->volume).own_offer, guest->resolved);
         guest->conf = config->conf;
         guest->machine.shutdown_ms = (uint32_t)config->conf.shutdown_timeout_ms;
     }

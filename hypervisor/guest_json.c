@@ -112,7 +112,14 @@ pending_to_json(const struct guest *guest)
 {
     const struct qemu_config *running = guest_resolved(guest);
     const struct guest_look *seen = running ? guest_files_see(guest->host, guest->volume, guest->name) : NULL;
-    return seen && !seen->error && !seen->conf_error ? guest_pending(&running->conf, &seen->conf) : json_array();
+    if (!seen || seen->error || seen->conf_error)
+        return json_array();
+
+    json_t *pending = guest_pending(&running->conf, &seen->conf);
+    if (guest->has_refused_keys)
+        guest_pending_add_live(pending, &running->conf, &seen->conf);
+    guest_pending_add_clock(pending, running->clock_offset, &seen->conf);
+    return pending;
 }
 
 /* What the guest runs with, but with the keys that apply at once as guest.conf has them now. */

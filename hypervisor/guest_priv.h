@@ -99,6 +99,8 @@ struct guest {
     bool devices_changed;               /* QEMU may lack devices that 'resolved' has */
     bool is_checked;                    /* a change is finding that out */
     bool sleeps;                        /* it has suspended itself to RAM */
+    bool has_refused_keys;              /* a live key of its guest.conf is not applied */
+    bool clock_is_unread;               /* it may have set its clock while nobody listened */
     char new_offset[GUEST_OFFSET_SIZE]; /* it has set its clock to this rtc.offset, which may not be stored yet; else "" */
     char defined_offset[GUEST_OFFSET_SIZE];     /* the one that its guest.conf gives, as last seen; "": not seen */
     uint64_t next_offset_ms;            /* no other one is stored before then */

@@ -100,6 +100,7 @@ static void
 on_ready(void *arg)
 {
     struct guest *guest = arg;
+    guest->clock_is_unread = true;
     set_links(guest);
     guest_agent_open(guest);
     if (guest->resuming && guest->machine.state != GUEST_STOPPING)

@@ -126,7 +126,16 @@ rewire_step(struct change *change, void *arg)
     int error = guest_nic_move(guest, guest->taps[wiring->n],
                                change->running.conf.nics[wiring->n].network, wiring->network, why,
                                sizeof why);
-    return error ? op_fail(&change->op, error, "network %s: %s", wiring->network, why) : 0;
+    if (error)
+        return op_fail(&change->op, error, "network %s: %s", wiring->network, why);
+
+    unsigned had = change->running.nic_mtus[wiring->n];
+    unsigned mtu = guest_nic_mtu(guest, &change->conf.nics[wiring->n]);
+    if (mtu && mtu < had)
+        change_say(change, "warning",
+                   "the MTU of network %s is %u, and was %u before: lower it in the guest",
+                   wiring->network, mtu, had);
+    return 0;
 }
 
 /* Checks, as a start does, the network lease, and that no other guest has the MAC address. */

@@ -226,18 +226,24 @@ struct following {
     bool differed;
 };
 
+bool
+guest_key_take_live(const struct guest_key_ref *ref, struct guest_conf *to, const struct guest_conf *from)
+{
+    char had[GUEST_TEXT_SIZE], gets[GUEST_TEXT_SIZE];
+    if (!guest_key_is_live(ref, to, from))
+        return false;
+    guest_key_value(to, ref, had);
+    guest_key_value(from, ref, gets);
+    size_t offset = groups[ref->group].offset + ref->number * groups[ref->group].size + ref->key->offset;
+    memcpy((char *)to + offset, (const char *)from + offset, ref->key->size);
+    return strcmp(had, gets) != 0;
+}
+
 static void
 follow_key(void *arg, const struct guest_key_ref *ref)
 {
     struct following *both = arg;
-    char had[GUEST_TEXT_SIZE], gets[GUEST_TEXT_SIZE];
-    if (!guest_key_is_live(ref, both->to, both->from))
-        return;
-    guest_key_value(both->to, ref, had);
-    guest_key_value(both->from, ref, gets);
-    both->differed = both->differed || strcmp(had, gets);
-    size_t offset = groups[ref->group].offset + ref->number * groups[ref->group].size + ref->key->offset;
-    memcpy((char *)both->to + offset, (const char *)both->from + offset, ref->key->size);
+    both->differed |= guest_key_take_live(ref, both->to, both->from);
 }
 
 bool

@@ -112,6 +112,8 @@ const struct guest_key *guest_key_next_general(const struct guest_key *key);
 
 /* Whether a guest that runs with 'running' gets the value that 'defined' has for 'ref', without a restart. */
 bool guest_key_is_live(const struct guest_key_ref *ref, const struct guest_conf *running, const struct guest_conf *defined);
+/* Copies its value if it is.  Returns whether that was different. */
+bool guest_key_take_live(const struct guest_key_ref *ref, struct guest_conf *to, const struct guest_conf *from);
 
 /* Writes the full name of 'ref' ("disk.0.bus") into 'to' of 'size' bytes; returns 'to'. */
 const char *guest_key_name(const struct guest_key_ref *ref, char *to, size_t size);

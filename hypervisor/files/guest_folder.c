@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/process.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
@@ -112,8 +113,14 @@ guest_folder_for_restart(const char *folder, const char *name, const struct gues
     }
 
     if (edited) {
+        char pin[sizeof conf->cpu_pin];
+        text_copy(pin, conf->cpu_pin);
         guest_conf_take_placement(conf, edited);
         (void)guest_conf_take_live(conf, edited);
+
+        /* A wrong edit must not keep the guest down. */
+        if (!process_has_cpus(conf->cpu_pin))
+            text_copy(conf->cpu_pin, pin);
     }
     return conf;
 }

@@ -19,6 +19,7 @@
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_time.h"
+#include "hypervisor/devices/guest_nic.h"
 #include "hypervisor/files/guest_memory.h"
 #include "hypervisor/files/guest_nvram.h"
 #include "hypervisor/files/guest_snapshot.h"
@@ -374,6 +375,22 @@ check_work(void *arg)
     return check_disks(it);
 }
 
+static int
+check_mtus(const struct guest *guest, struct resuming *it)
+{
+    const struct qemu_config *config = &it->memory.config;
+
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+        unsigned mtu = guest_nic_mtu(guest, &config->conf.nics[n]);
+        if (mtu && mtu < config->nic_mtus[n])
+            return fail(it, BOT_EREFUSED,
+                        "nic.%u ran with the MTU %u, but its network has %u on this host; raise "
+                        "that, or use another host",
+                        n, config->nic_mtus[n], mtu);
+    }
+    return 0;
+}
+
 /* The launch begins again with the saved hardware. */
 static int
 take_hardware(struct guest *guest, struct resuming *it)
@@ -382,9 +399,12 @@ take_hardware(struct guest *guest, struct resuming *it)
     if (config->accel != guest->host->config.accel)
         return fail(it, BOT_EREFUSED, "it ran with %s, but this host has %s",
                     accel_name(config->accel), accel_name(guest->host->config.accel));
-    int error = qemu_offer_check_cpu(guest_host_zone(guest->host, guest->volume).own_offer,
-                                     config->cpu_vendor, config->cpu_features, it->why,
+
+    const json_t *offer = guest_host_zone(guest->host, guest->volume).own_offer;
+    int error = qemu_offer_check_cpu(offer, config->cpu_vendor, config->cpu_features, it->why,
                                      sizeof it->why);
+    if (!error)
+        error = check_mtus(guest, it);
     if (!error)
         error = guest_may_start(guest, &config->conf, it->why, sizeof it->why);
     if (error)
@@ -395,6 +415,7 @@ take_hardware(struct guest *guest, struct resuming *it)
     if (!guest->resolved)
         return -ENOMEM;
     *guest->resolved = *config;
+    qemu_offer_hide_surplus(offer, guest->resolved);
     guest->conf = config->conf;
     guest->starting_fresh = false;
     guest->resuming = GUEST_RESUME_LOADING;

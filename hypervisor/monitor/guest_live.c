@@ -5,8 +5,10 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_clock.h"
+#include "hypervisor/conf/guest_key.h"
 #include "hypervisor/guest_priv.h"
 #include "hypervisor/net/shape.h"
+#include "hypervisor/qemu/qmp_reply.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -84,6 +86,35 @@ can_follow(const struct guest *guest)
     return is_up && guest->resolved && guest_qmp(guest) && !guest->change[0] && !guest->is_checked;
 }
 
+struct choice {
+    struct guest *guest;
+    const struct guest_conf *defined;
+    struct guest_conf *next;
+    bool has_changed;
+};
+
+/* The host's policy may forbid a value, as it would at a start.  The other keys still apply. */
+static void
+take_if_allowed(void *arg, const struct guest_key_ref *ref)
+{
+    struct choice *choice = arg;
+    struct guest *guest = choice->guest;
+    char why[GUEST_WHY_SIZE / 2] = "", key[64];
+    if (!guest_key_take_live(ref, choice->next, choice->defined))
+        return;
+
+    int error = guest_may_start(guest, choice->next, why, sizeof why);
+    if (!error) {
+        choice->has_changed = true;
+        return;
+    }
+
+    (void)guest_key_take_live(ref, choice->next, &guest->resolved->conf);
+    guest_key_name(ref, key, sizeof key);
+    guest_say(guest, error, "%s is not applied: %s", key, why);
+    guest->has_refused_keys = true;
+}
+
 void
 guest_live_follow(struct guest *guest, const struct guest_conf *defined)
 {
@@ -97,16 +128,15 @@ guest_live_follow(struct guest *guest, const struct guest_conf *defined)
         return;
     *before = guest->resolved->conf;
     *next = *before;
-    if (!guest_conf_take_live(next, defined))
-        return;
 
-    /* The host's policy may forbid a value, as it would at a start. */
-    char why[GUEST_WHY_SIZE / 2] = "";
-    int error = guest_may_start(guest, next, why, sizeof why);
-    if (error) {
-        guest_say(guest, error, "its changed limits are not applied: %s", why);
+    if (guest->has_refused_keys)
+        guest_say(guest, 0, "%s", "");
+    guest->has_refused_keys = false;
+
+    struct choice choice = { .guest = guest, .defined = defined, .next = next };
+    guest_key_walk(take_if_allowed, &choice);
+    if (!choice.has_changed)
         return;
-    }
 
     guest->resolved->conf = *next;
     (void)guest_conf_take_live(&guest->conf, next);
@@ -135,15 +165,57 @@ guest_live_note_clock(struct guest *guest, int64_t clock_s)
         guest->new_offset[0] = '\0';
 }
 
+static void
+on_clock_read(void *arg, int error, json_t *result, const char *why)
+{
+    struct guest *guest = arg;
+    time_t clock;
+    (void)why;
+
+    if (error || !qmp_clock(result, &clock))
+        return;
+    if (!guest_clock_format(clock - time(NULL), guest->new_offset))
+        guest->new_offset[0] = '\0';
+}
+
+/* An incoming guest has its clock only once it has arrived. */
+static void
+read_clock(struct guest *guest)
+{
+    if (!guest->clock_is_unread || !can_follow(guest) || guest->machine.state == GUEST_MIGRATING)
+        return;
+
+    guest->clock_is_unread = false;
+    if (guest->resolved->conf.rtc == GUEST_RTC_LOCAL &&
+        qmp_run(guest->qmp, qmp_query_clock(), 0, on_clock_read, guest))
+        guest->clock_is_unread = true;
+}
+
+/* Returns false if the clock is where it was: rtc.offset may then have an administrator's edit. */
+static bool
+record_clock(struct guest *guest, const char offset[GUEST_OFFSET_SIZE])
+{
+    if (!guest->resolved)
+        return true;
+    if (strcmp(offset, guest->resolved->clock_offset) == 0)
+        return false;
+
+    memcpy(guest->resolved->clock_offset, offset, GUEST_OFFSET_SIZE);
+    if (can_follow(guest) && guest_keep_copy(guest))
+        log_warn("guest %s: its clock cannot be saved for a restart of botellad", guest->name);
+    return true;
+}
+
 bool
 guest_live_take_clock(struct guest *guest, char ret_offset[GUEST_OFFSET_SIZE])
 {
+    read_clock(guest);
     if (!guest->new_offset[0] || clock_now_ms() < guest->next_offset_ms)
         return false;
 
     memcpy(ret_offset, guest->new_offset, GUEST_OFFSET_SIZE);
     guest->new_offset[0] = '\0';
-    if (strcmp(ret_offset, guest->defined_offset) == 0)
+    if (!record_clock(guest, ret_offset) || strcmp(ret_offset, guest->defined_offset) == 0)
         return false;
 
     memcpy(guest->defined_offset, ret_offset, GUEST_OFFSET_SIZE);

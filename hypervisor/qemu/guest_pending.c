@@ -4,6 +4,7 @@
 #include "base/json_member.h"
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "hypervisor/conf/guest_clock.h"
 #include "hypervisor/conf/guest_key.h"
 #include "hypervisor/qemu/qemu_config.h"
 
@@ -97,4 +98,37 @@ guest_pending(const struct guest_conf *running, const struct guest_conf *defined
     if (both.list)
         guest_key_walk(compare_key, &both);
     return both.list;
+}
+
+static void
+compare_live_key(void *arg, const struct guest_key_ref *ref)
+{
+    const struct comparison *both = arg;
+    char key[64], current[GUEST_TEXT_SIZE], next[GUEST_TEXT_SIZE];
+    if (!guest_key_is_live(ref, both->running, both->defined))
+        return;
+
+    guest_key_name(ref, key, sizeof key);
+    guest_key_value(both->running, ref, current);
+    guest_key_value(both->defined, ref, next);
+    if (strcmp(current, next) != 0)
+        add(both->list, key, current, next);
+}
+
+void
+guest_pending_add_live(json_t *list, const struct guest_conf *running,
+                       const struct guest_conf *defined)
+{
+    guest_key_walk(compare_live_key, &(struct comparison){ running, defined, list });
+}
+
+void
+guest_pending_add_clock(json_t *list, const char *offset, const struct guest_conf *defined)
+{
+    char next[GUEST_OFFSET_SIZE];
+    if (!defined->rtc_offset[0] || !guest_clock_format(guest_clock_offset(defined, 0), next))
+        return;
+
+    if (strcmp(offset, next) != 0)
+        add(list, "rtc.offset", offset, defined->rtc_offset);
 }

@@ -11,5 +11,10 @@
  * is none.  A device that only one of the two has is one entry, such as "disk.1". */
 json_t *guest_pending(const struct guest_conf *running,
                       const struct guest_conf *defined) BOT_CHECK_RESULT;
+/* Adds to such a 'list' the live keys that differ, for a guest whose host has refused one. */
+void guest_pending_add_live(json_t *list, const struct guest_conf *running,
+                            const struct guest_conf *defined);
+/* Adds rtc.offset unless the guest's clock has that 'offset'. */
+void guest_pending_add_clock(json_t *list, const char *offset, const struct guest_conf *defined);
 
 #endif

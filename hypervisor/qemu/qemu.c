@@ -311,7 +311,7 @@ add_machine(struct builder *builder)
     add(builder, "%s", accel_name(config->accel));
     add(builder, "-cpu");
     /* With KVM a feature that this host lacks is an error, not silently left out: else a migration would find out. */
-    add(builder, "%s%s%s%s%s", config->cpu_model, config->accel == ACCEL_KVM ? ",enforce=on" : "",
+    add(builder, "%s%s%s%s%s%s", config->cpu_model, config->cpu_surplus, config->accel == ACCEL_KVM ? ",enforce=on" : "",
         config->accel == ACCEL_KVM && conf->hardware >= GUEST_HARDWARE_TUNED ? ",kvm-pv-unhalt=on" : "",
         guest_os_is_windows(conf->os) ? ",hv-relaxed=on,hv-vapic=on,hv-spinlocks=0x1fff,hv-time=on" : "",
         more_enlightenments(config));

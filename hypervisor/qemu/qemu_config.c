@@ -16,6 +16,7 @@
 #include "base/siphash.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_backend.h"
+#include "hypervisor/conf/guest_clock.h"
 #include "hypervisor/conf/guest_key.h"
 #include "hypervisor/conf/guest_profile.h"
 
@@ -178,12 +179,49 @@ needs_shared_memory(const struct guest_conf *conf)
     return false;
 }
 
+/* Whether a model such as "host,-avx2" or "host,avx2=off" turns the feature off. */
+static bool
+is_masked(const char *model, const char *feature, int length)
+{
+    char pattern[256];
+    snprintf(pattern, sizeof pattern, "*,@(-%.*s|%.*s=@(off|no|false))?(,*)", length, feature, length, feature);
+    return !fnmatch(pattern, model, FNM_EXTMATCH);
+}
+
 static void
 record_cpu(struct qemu_config *config, const char *vendor, const char *features)
 {
     bool passes_through = !fnmatch("@(host|max)?(,*)", config->cpu_model, FNM_EXTMATCH);
     snprintf(config->cpu_vendor, sizeof config->cpu_vendor, "%s", vendor ? vendor : "");
-    snprintf(config->cpu_features, sizeof config->cpu_features, "%s", features && passes_through ? features : "");
+
+    size_t used = 0;
+    config->cpu_features[0] = '\0';
+    for (const char *next = features && passes_through ? features : ""; *next; next += strspn(next, " ")) {
+        size_t length = strcspn(next, " ");
+        if (length && used + length + 1 < sizeof config->cpu_features && !is_masked(config->cpu_model, next, (int)length))
+            used += (size_t)snprintf(config->cpu_features + used, sizeof config->cpu_features - used, "%s%.*s", used ? " " : "",
+                                     (int)length, next);
+        next += length;
+    }
+}
+
+/* 'offset' may be NULL or invalid; it then is the one that QEMU starts with. */
+static void
+record_clock(struct qemu_config *config, const char *offset)
+{
+    int64_t seconds;
+    if (!offset || !guest_clock_parse(offset, &seconds))
+        seconds = guest_clock_offset(&config->conf, time(NULL));
+    (void)guest_clock_format(seconds, config->clock_offset);
+}
+
+/* Returns its clock_offset, or NULL if that is still the one that QEMU starts with. */
+static const char *
+changed_clock(const struct qemu_config *config)
+{
+    char base[GUEST_OFFSET_SIZE] = "";
+    (void)guest_clock_format(guest_clock_offset(&config->conf, time(NULL)), base);
+    return config->clock_offset[0] && strcmp(config->clock_offset, base) != 0 ? config->clock_offset : NULL;
 }
 
 /* The address space also holds the hole below 4 GiB, padding of DIMMs and 64-bit PCI windows.  For
@@ -252,6 +290,7 @@ qemu_resolve(const struct guest_conf *conf, const struct qemu_resolver *resolver
     snprintf(config->cpu_model, sizeof config->cpu_model, "%s%s", model, flags ? flags : "");
     widen_addresses(config);
     record_cpu(config, resolver->cpu_vendor, resolver->cpu_features);
+    record_clock(config, NULL);
     config->display_slot = QEMU_SLOT_DISPLAY;
     config->rng_slot = QEMU_SLOT_RNG;
     config->scsi_slot = QEMU_SLOT_SCSI;
@@ -370,11 +409,12 @@ qemu_config_to_json(const struct qemu_config *config)
         json_decref(pci);
         return NULL;
     }
-    return json_pack("{s:i, s:s, s:s, s:s, s:o, s:o, s:o, s:s*, s:s*}", "version", QEMU_CONFIG_VERSION, "machine", config->machine,
+    return json_pack("{s:i, s:s, s:s, s:s, s:o, s:o, s:o, s:s*, s:s*, s:s*}", "version", QEMU_CONFIG_VERSION, "machine", config->machine,
                      "accel",
                      accel_name(config->accel), "cpu_model", config->cpu_model, "conf", out.to, "pci", pci,
                      "devices", devices_to_json(config), "cpu_vendor", *config->cpu_vendor ? config->cpu_vendor : NULL,
-                     "cpu_features", *config->cpu_features ? config->cpu_features : NULL);
+                     "cpu_features", *config->cpu_features ? config->cpu_features : NULL,
+                     "clock_offset", changed_clock(config));
 }
 
 static int
@@ -492,6 +532,7 @@ qemu_config_from_json(const json_t *json, struct qemu_config *ret_config, char *
     record_cpu(config, json_string_value(json_object_get(json, "cpu_vendor")), json_string_value(json_object_get(json, "cpu_features")));
     config->accel = strcmp(accel, "kvm") ? ACCEL_TCG : ACCEL_KVM;
     int error = conf_from_json(conf, &config->conf, why, why_size);
+    record_clock(config, json_string_value(json_object_get(json, "clock_offset")));
     if (!error)
         error = slots_from_json(pci, config, why, why_size);
     if (!error)

@@ -73,6 +73,8 @@ struct qemu_config {
     char cpu_model[QEMU_CPU_MODEL_SIZE];    /* never "zone" */
     /* Of the host that has started it, as in its offer; "": not known.  The features only if the model passes them all through. */
     char cpu_vendor[QEMU_CPU_VENDOR_SIZE], cpu_features[QEMU_CPU_FEATURES_SIZE];
+    char cpu_surplus[QEMU_CPU_FEATURES_SIZE];   /* ",FEATURE=off" for each that only this host has; not stored */
+    char clock_offset[GUEST_OFFSET_SIZE];       /* that of its hardware clock, as last known */
     unsigned nic_mtus[GUEST_NICS_MAX];  /* the least that its bridge has had since it was connected; 0: not known */
     bool shares_memory;                 /* with the server of a disk; that outlasts the disk */
     /* Slots of this guest on the root bus; of devices that it does not have they mean nothing. */

@@ -614,6 +614,24 @@ qemu_offer_check_cpu(const json_t *offer, const char *vendor, const char *featur
     return 0;
 }
 
+void
+qemu_offer_hide_surplus(const json_t *offer, struct qemu_config *config)
+{
+    const char *own = *config->cpu_features ? json_str(offer, "features") : "";
+    size_t used = 0;
+
+    config->cpu_surplus[0] = '\0';
+    for (const char *next = own; *next; next += strspn(next, " ")) {
+        size_t length = strcspn(next, " ");
+        size_t left = sizeof config->cpu_surplus - used;
+        if (length && !has_word(config->cpu_features, next, length) &&
+            length + sizeof ",=off" <= left)
+            used += (size_t)snprintf(config->cpu_surplus + used, left, ",%.*s=off", (int)length,
+                                     next);
+        next += length;
+    }
+}
+
 bool
 qemu_zone_has_version(const struct qemu_zone *zone, enum guest_machine_type machine,
                       const char *version)

@@ -49,6 +49,8 @@ bool qemu_offer_has_machine(const json_t *offer, const char *type);
  * on this host.  Returns 0, or BOT_EREFUSED with 'why'. */
 int qemu_offer_check_cpu(const json_t *offer, const char *vendor, const char *features, char *why,
                          size_t why_size) BOT_CHECK_RESULT;
+/* Sets its cpu_surplus, so that it gains no feature by continuing on this host. */
+void qemu_offer_hide_surplus(const json_t *offer, struct qemu_config *config);
 
 /* Whether all hosts have this version of 'machine'. */
 bool qemu_zone_has_version(const struct qemu_zone *zone, enum guest_machine_type machine,

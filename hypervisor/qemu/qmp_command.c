@@ -186,6 +186,13 @@ qmp_set_link(const char *id, bool up)
 }
 
 struct qmp_command
+qmp_query_clock(void)
+{
+    return qmp_command("qom-get",
+                       json_pack("{s:s, s:s}", "path", "/machine", "property", "rtc-time"));
+}
+
+struct qmp_command
 qmp_query_block(void)
 {
     return qmp_command("query-block", NULL);

@@ -57,6 +57,7 @@ struct qmp_command qmp_netdev_add(const char *id, const char *taps, const char *
 struct qmp_command qmp_netdev_del(const char *id);
 struct qmp_command qmp_closefd(const char *name);
 struct qmp_command qmp_set_link(const char *id, bool up);
+struct qmp_command qmp_query_clock(void);
 
 /* --- block nodes and drives ------------------------------------------------------------------- */
 

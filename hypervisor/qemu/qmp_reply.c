@@ -62,6 +62,19 @@ qmp_decode_event(const struct qmp_event *event)
     return decoded;
 }
 
+bool
+qmp_clock(const json_t *reply, time_t *ret_clock)
+{
+    struct tm fields = { 0 };
+    if (json_unpack((json_t *)reply, "{s:i, s:i, s:i, s:i, s:i, s:i}", "tm_year", &fields.tm_year,
+                    "tm_mon", &fields.tm_mon, "tm_mday", &fields.tm_mday, "tm_hour",
+                    &fields.tm_hour, "tm_min", &fields.tm_min, "tm_sec", &fields.tm_sec))
+        return false;
+
+    *ret_clock = timegm(&fields);
+    return *ret_clock != -1;
+}
+
 size_t
 qmp_count(const json_t *reply)
 {

@@ -9,10 +9,16 @@
 #include "hypervisor/qemu/qmp.h"
 #include "hypervisor/qemu/report.h"
 
+#include <time.h>
+
 struct vm_event qmp_decode_event(const struct qmp_event *event);
 
 /* The number of CPUs, nodes or jobs in a reply. */
 size_t qmp_count(const json_t *reply);
+
+/* qmp_query_clock(): what the hardware clock shows, read as UTC.  Returns false if it is invalid.
+ */
+bool qmp_clock(const json_t *reply, time_t *ret_clock);
 
 /* qmp_query_status() */
 enum qmp_state {

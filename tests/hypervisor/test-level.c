@@ -299,6 +299,28 @@ mistakes_are_refused(void **state)
     }
 }
 
+static void
+test_a_passed_through_cpu_stays_the_same(void **state)
+{
+    json_auto_t *older = json_pack("{s:s}", "features", "sse2 avx");
+    json_auto_t *newer = json_pack("{s:s}", "features", "sse2 aes avx avx2 avx512f");
+    (void)state;
+
+    resolver.cpu_features = "sse2 avx avx2";
+    build(HEAD "cpu.model = host\n");
+    assert_int_not_equal(qemu_offer_check_cpu(older, "", config.cpu_features, why, sizeof why), 0);
+    qemu_offer_hide_surplus(newer, &config);
+    assert_string_equal(config.cpu_surplus, ",aes=off,avx512f=off");
+
+    build(HEAD "cpu.model = host,avx2=off\n");
+    assert_string_equal(config.cpu_features, "sse2 avx");
+    assert_int_equal(qemu_offer_check_cpu(older, "", config.cpu_features, why, sizeof why), 0);
+
+    build(HEAD "cpu.model = Haswell\n");
+    qemu_offer_hide_surplus(newer, &config);
+    assert_string_equal(config.cpu_surplus, "");
+}
+
 int
 main(void)
 {
@@ -310,6 +332,7 @@ main(void)
         cmocka_unit_test_setup(a_guest_larger_than_a_node_is_split, set_up),
         cmocka_unit_test_setup(the_model_is_of_the_hosts_vendor, set_up),
         cmocka_unit_test_setup(a_clone_has_its_own_identity, set_up),
+        cmocka_unit_test_setup(test_a_passed_through_cpu_stays_the_same, set_up),
         cmocka_unit_test(new_and_upgraded_guests_get_their_keys),
         cmocka_unit_test(mistakes_are_refused),
     };

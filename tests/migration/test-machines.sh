@@ -122,15 +122,25 @@ run_again() {
     [[ -z $is_paused ]] || check a resume g
     is_paused=
 }
+# despite_removals ARGUMENT...: a removed device that the guest still has needs a new start.
+despite_removals() {
+    a "$@" >"$dir/saved.out" 2>&1 && return
+    check grep '\(disk\|nic\)[.][0-9]* in guest.conf differs.*stop and start it' "$dir/saved.out"
+    check a stop g
+    check a start g --on $here
+    will_boot
+    wait_until has_printed B $boots
+    check a "$@"
+}
 trip_suspend() {
     run_again
-    check a suspend g
+    despite_removals suspend g
     check a resume g --on $there
     swap
 }
 trip_snapshot() {
     run_again
-    check a snapshot create g s --memory
+    despite_removals snapshot create g s --memory
     check a snapshot delete g s
 }
 trip_failover() {

@@ -46,6 +46,30 @@ case_clock() {
     wait_until has_offset +00:00
 }
 
+case_clock_unheard() {
+    local hours=5 offset=+05:00
+    (($(date -u +%-H) < 14)) || hours=-5 offset=-05:00
+    start_probed os=windows-2022
+    stop_daemon a
+    set_hours_ahead $hours
+    start_daemon a
+    wait_until has_offset $offset
+
+    # This change is not stored yet when the guest leaves.
+    wait_until has_channel a b
+    set_hours_ahead 0
+    wait_until a migrate g b
+    wait_until has_offset +00:00
+}
+
+case_clock_edited() {
+    start_probed os=windows-2022 rtc.offset=+00:00
+    check a set g rtc.offset=+09:00
+    assert '.pending | map(.key) == ["rtc.offset"]' a show g
+    set_hours_ahead 0
+    holds_for 3 has_offset +09:00
+}
+
 case_level_4_does_not_sleep() {
     start_probed nic.0.network=br0
     is "$(command_line a | grep -oE 'disable_s[34]=1|hpet=off|host_mtu":1500' | wc -l)" 4
@@ -94,6 +118,15 @@ case_limits_apply_at_once() {
     check grep 'tbf.*rate 8389Kbit\|tbf.*rate 8388Kbit' <(tc qdisc show)
     check a migrate g b
     check grep -xP 'Cpus_allowed_list:\t0' "/proc/$(qemu_of b g)/status"
+}
+
+case_a_refused_key_stays_pending() {
+    running_guest a g boot.order=disk
+    check a set g cpu.pin=1000-1007 migrate=off
+    assert '.pending | map(.key) == ["cpu.pin"]' a show g
+    expect 3 "migrate = off" a migrate g b
+    check a set g cpu.pin=0
+    assert '.pending == [] and (.why | not)' a show g
 }
 
 case_stop_cancels() {
