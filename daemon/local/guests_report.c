@@ -175,7 +175,8 @@ tidy_guest(void *arg, struct guest *guest)
     const struct inventory_entry *entry =
         volume ? inventory_table_find(tidying->table, volume->uuid, guest_name(guest)) : NULL;
     bool dismissed = entry && inventory_down(tidying->table, entry, "dismissed");
-    if (dismissed)
+    bool is_up = entry && inventory_is_up(inventory_told(tidying->table, entry));
+    if (dismissed || (is_up && guest_autostart_failure(guest)))
         guest_autostart_dismiss(guest);
 
     if (!guest_is_idle(guest))

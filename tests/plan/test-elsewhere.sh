@@ -29,6 +29,38 @@ kill -9 "$pid"
 wait_until runs_on b web
 within a ip link add br1 up type bridge
 
+echo "# a pin that no host can follow does not keep it down"
+running_guest a pinned shutdown.timeout=1s
+check a set pinned cpu.pin=1000-1007
+power_off a
+wait_until runs_on b pinned
+power_on a v
+wait_until shares v a b
+check b host release a
+check b stop pinned web
+
+echo "# a host forgets its failed start once the guest runs elsewhere"
+running_guest a lost shutdown.timeout=1s
+for host in a b; do check b host maintenance $host on; done
+shut_down b
+mapfile -t pids < <(get '.supervisor, .pid | select(. > 0)' a volume show v)
+kill -9 "${pids[@]}"
+umount -l a/v
+wait_until grep "guest lost: stopped" a.log
+mount_volume a v
+wait_until grep "guest lost cannot be started automatically" "$dir/a.log"
+power_on b v
+check b host maintenance b off
+wait_until runs_on b lost
+check b host maintenance a off
+disconnect b a
+wait_until has_alarm a guest.unresponsive
+check no_alarm a guest.down
+reconnect b
+wait_until has_channel a b
+check b stop lost
+check b start web --on b
+
 echo "# a botellad that restarts learns from a peer that c is off as planned"
 check a evacuate c
 sleep 2
