@@ -23,6 +23,13 @@ told_lines() {
 told_open() { told_lines 'group_by(.id)[] | last'; }
 told_is_open() { grep -Eq -- "$1" <<<"$(told_open)"; }
 told_mark() { echo '{"state": "mark"}' >>"$told_dir/told.jsonl"; }
+# The alarms that are raised now need not be cleared.
+told_forget() {
+    local open
+    open=$(jq -cs 'group_by(.id)[] | last | select(.state == "raised") | .state = "forgotten"' \
+        "$told_dir/told.jsonl")
+    [[ -z $open ]] || echo "$open" >>"$told_dir/told.jsonl"
+}
 told_new() { told_lines '.[(map(.state) | rindex("mark")):][]'; }
 
 # These return a status, and say what is wrong.

@@ -116,7 +116,7 @@ def cycle_power(stage: Stage, was_shut_down: bool = False) -> None:
     """Hosts boot in any order.  The array may be late, and one host may stay off."""
     world, dice = stage.world, stage.dice
     dmz = [DMZ_HOST] if stage.has_dmz else []
-    stage.lab.helper("cut_power", *world.powered(), *dmz)
+    stage.cut_power(*world.powered(), *dmz)
     world.faults.clear()
 
     parts = dice.sample(MAIN.hosts, len(MAIN.hosts))

@@ -60,7 +60,7 @@ class Members:
                              if host in self.stage.managers)
         faults.begin_site_fault(self.stage)
         others = [host for host in MAIN.hosts if host != late]
-        self.lab.helper("cut_power", *self.world.powered())
+        self.stage.cut_power(*self.world.powered())
         self.world.faults.clear()
         for host in others:
             self.stage.hold_off(host)
@@ -98,6 +98,7 @@ class Members:
         """A host that is off gets the system disk that it had some rounds ago."""
         host = self.dice.one(sorted(self.images & set(self.world.hosts("off"))))
         self.lab.helper("restore_image", host)
+        self.lab.helper("told_forget")  # the image does not know which alarms the host has sent
         self.world.maintenance.discard(host)
         self.loses_changes(host)
 

@@ -81,6 +81,12 @@ class Stage:
         pattern = f"no connection to host {host}:" if is_planned else f"host {host} "
         self.hold(host, Fault("off", lambda: self.boot(host), (pattern,)))
 
+    def cut_power(self, *hosts: str) -> None:
+        """A host that cannot write to its system disk forgets which alarms it has sent."""
+        self.lab.helper("cut_power", *hosts)
+        if self.world.hosts("disk"):
+            self.lab.helper("told_forget")
+
     def release_hosts(self) -> None:
         """Hosts die far more often here than a quarantine allows for."""
         self.lab.helper("release_hosts", *self.world.working())
