@@ -83,10 +83,14 @@ copy_fails() {
     check grep 'runs here as before\|stays paused' "$dir/copy.out"
 }
 
+# QEMU drops what it has not read when the caller hangs up.
+has_answered() { (($(grep -ao '(qemu)' monitor.out | wc -l) >= 2)); }
+
 # The verb `reset` is refused during a migration, so this is the guest's own.
 trip_reset_in_copy() {
     rm -f go monitor.out
-    { wait_until test -e go && echo system_reset; } | take_call >monitor.out &
+    { wait_until test -e go && echo system_reset && wait_until has_answered; } |
+        take_call >monitor.out &
     local call=$!
     wait_until grep monitor monitor.out
     begin_copy
