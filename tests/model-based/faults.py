@@ -139,7 +139,7 @@ def cycle_power(stage: Stage, was_shut_down: bool = False) -> None:
     stage.release_hosts()
     stage.await_progress()
     if not world.faults:
-        stage.lab.helper("entered_in_order", "running",
+        stage.lab.helper("entered_in_order", "starting",
                          *(name for name in world.wanted() if name in stage.look()))
 
 
