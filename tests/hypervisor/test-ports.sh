@@ -51,5 +51,5 @@ for guest in bios uefi; do
     check sees b "1002 192 2048 6144"
     check b stop $guest
     check b upgrade-hardware $guest
-    check grep -x 'hardware = 3' "$dir/b/here/vms/$guest/guest.conf"
+    check grep -x 'hardware = 4' "$dir/b/here/vms/$guest/guest.conf"
 done
