@@ -30,16 +30,23 @@ def disk(stage: Stage) -> None:
     hold(stage, host, "disk", f"host {host}: .*/var/lib/botella")
 
 
+def silence_of(stage: Stage, host: str) -> str:
+    """An empty host in maintenance is expected to go, so it is not called silent at first."""
+    if host in stage.world.maintenance:
+        return f"host {host} |no connection to host {host}:"
+    return f"host {host} "
+
+
 def botellad(stage: Stage) -> None:
     stage.await_progress()  # a frozen botellad would keep a migration from ending
     host = stage.victim(busy=True)
     guests = stage.guests_on(host)
-    hold(stage, host, "botellad", f"host {host} ", *(f"guest {name} " for name in guests))
+    hold(stage, host, "botellad", silence_of(stage, host), *(f"guest {name} " for name in guests))
 
 
 def split(stage: Stage) -> None:
     host = stage.victim()
-    hold(stage, host, "split", f"host {host} ")
+    hold(stage, host, "split", silence_of(stage, host))
 
 
 def deaf(stage: Stage) -> None:
