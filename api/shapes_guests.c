@@ -361,6 +361,7 @@ const struct api_shape shape_imported = TYPE("Imported", "the outcome of an impo
         KEY("disks", "its disks and CDs", ARRAY(OBJECT(
             KEY("file", "the new file", STRING),
             KEY("source", "the file that it came from", STRING),
+            OPT("path", "vSphere: how its data comes", ENUM("lun", "https", "export")),
             OPT("images_kept", "images of its snapshot chain from earlier warm passes", INTEGER),
             OPT("images_copied", "images that this pass or cutover has added", INTEGER),
             OPT("delta_bytes", "data of the ESXi snapshots among those", INTEGER),
@@ -369,10 +370,16 @@ const struct api_shape shape_imported = TYPE("Imported", "the outcome of an impo
         OPT("verified", "with verify: its disks were compared with the source", BOOLEAN),
         OPT("virtio", "with virtio: it was converted", BOOLEAN),
         OPT("expected_downtime_ms", "vSphere: for the last copy of a cutover", INTEGER),
-        OPT("started", "after a cutover: it was started", BOOLEAN),
+        OPT("cold", "vSphere, in a dry run: all of it is copied while it is off", BOOLEAN),
+        OPT("started", "after a cutover: its QEMU runs", BOOLEAN),
+        OPT("answered", "vSphere: its agent or its old IPv4 address has answered too", BOOLEAN),
+        OPT("runs", "vSphere: where it runs, if that is known",
+            ENUM("here", "vmware", "both", "nowhere")),
         OPT("conf", "in a dry run: its guest.conf", MAP(STRING))))),
     KEY("failed", "guests that were not imported", ARRAY(OBJECT(
         KEY("name", "its name", STRING),
+        OPT("runs", "vSphere: where it runs, if that is known",
+            ENUM("here", "vmware", "both", "nowhere")),
         KEY("message", "the reason", STRING)))),
     INCLUDE(shape_tasked),
     INCLUDE(shape_warned));

@@ -56,7 +56,7 @@ const struct api_verb api_import_verbs[] = {
             VSPHERE_OPTIONS,
             OPTION("order", "TEXT", "vSphere: move and start these first, such as db,app"),
             OPTION("luns", "MAP", "vSphere: DATASTORE=DEVICE,... or none (default: by WWN)"),
-            OPTION("timeout", "TIME", "vSphere: for each shutdown (default: 10min)"),
+            OPTION("timeout", "TIME", "vSphere: for each shutdown or other task (default: 10min)"),
             SWITCH("cold", "vSphere, with --cutover: take no snapshot, copy after the shutdown"),
             SWITCH("revert", "vSphere: shut the guests down here, and start the originals"),
             DRY_RUN_SWITCH,

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # shellcheck shell=bash
-# shellcheck disable=SC2154,SC2034 # the variables of bench.sh, lib.sh and vcsim.sh
-# A whole import by HTTPS from VMware's simulator, beside curl and a sync on the same file.  curl
+# shellcheck disable=SC2154,SC2034 # the variables of bench.sh, lib.sh and vsphere.sh
+# A whole import by HTTPS from the test server, beside curl and a sync on the same file.  curl
 # writes to the filesystem below the LUN, as its small writes would be slow on the volume.  The
 # memory is that of all the import's processes.
 # shellcheck source=bench/import.sh
@@ -9,7 +9,7 @@ source "$top/bench/import.sh"
 
 vsphere_curl() {
     curl -fsS --http1.1 --noproxy '*' --cacert "$vc/tls/ca.pem" -u curl: -o "$1" \
-        "https://$vc_address/folder/big/a-0-flat.vmdk?dcPath=DC0&dsName=LocalDS_0" && sync "$1"
+        "https://$vc_address/folder/big/a-flat.vmdk?dcPath=DC0&dsName=big" && sync "$1"
 }
 
 vsphere_pss() {
@@ -23,14 +23,14 @@ vsphere_pss() {
 vsphere_rounds() (
     local round srcdir=$top dir=$work
     vc_port=$(free_port)
-    # shellcheck source=tests/import/vcsim.sh
-    source "$top/tests/import/vcsim.sh"
+    # shellcheck source=tests/import/vsphere.sh
+    source "$top/tests/import/vsphere.sh"
     mkdir "$vc/big"
     head -c "${import_mib}M" /dev/urandom >"$vc/big/seen.raw"
-    vc_guest big '{quirk: "off"}'
+    vc_guest big '{is_on: false}'
     vc_start vcenter
     trap 'kill $vc_pid' EXIT
-    until_ready 60 "the simulator" vc_listens 2>/dev/null
+    until_ready 60 "the test server" vc_listens 2>/dev/null
     for ((round = 1; round <= rounds; round++)); do
         say "vsphere: round $round of $rounds"
         import_timed https "curl + sync" "$round" vsphere_curl "$work/plain.raw"

@@ -99,6 +99,7 @@ daemon_botellad_SOURCES = \
 	daemon/hosts/part_hosts.c \
 	daemon/hosts/part_roster.c \
 	daemon/import/batches.c daemon/import/batches.h \
+	daemon/import/watches.c daemon/import/watches.h \
 	daemon/import/part_import.c \
 	daemon/interfaces/part_interfaces.c \
 	daemon/interfaces/part_zone_bridge.c \

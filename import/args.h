@@ -40,6 +40,8 @@ struct import_args {
     bool abandon;   /* remove a warm copy */
     bool dry_run;   /* check and report, but write nothing */
     bool plan_only; /* with 'dry_run': do not open the disks either */
+    bool replaces;  /* with 'plan_only': the guest that has its name will have been deleted */
+    bool streams;   /* the disks are not read from their files; see struct job_hooks */
     bool virtio;    /* install virtio drivers */
     bool verify;    /* compare the whole disks with the source after the copy */
 };

@@ -9,7 +9,10 @@
  * notes}], failed: [{name, message}]} */
 int import_run(struct job *job, json_t **ret_result) BOT_CHECK_RESULT;
 
-/* The same, and "inspect", for VSPHERE_SCHEME: + {botellad: its socket} */
+/* Compares the disks of a source that has one guest with those in 'folder'; see fill_compare(). */
+int import_compare(struct job *job, const char *folder) BOT_CHECK_RESULT;
+
+/* As import_run(), and "inspect" and "watch", for VSPHERE_SCHEME: + {botellad: its socket} */
 int vsphere_run(struct job *job, json_t **ret_result) BOT_CHECK_RESULT;
 /* + {mount_point, volumes: {label: mount point}} -> {guest, format, files, notes} */
 int export_run(struct job *job, json_t **ret_result) BOT_CHECK_RESULT;

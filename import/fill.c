@@ -54,6 +54,8 @@ find_present(const struct fill *fill, struct medium *medium)
     size_t present = warm_reusable(record_of(fill, medium), chain, &reason);
     if (present && (uint64_t)st.st_size < medium->bytes)
         why_set(&reason, "its file is missing or truncated");
+    else if (present && medium->image.stream && present < json_array_size(chain))
+        why_set(&reason, "VMware exports only whole disks");
     else if (is_cutover && present == json_array_size(chain))
         why_set(&reason, "the snapshot that it was copied under has been deleted");
     else
@@ -146,6 +148,25 @@ verify_medium(struct fill *fill, const struct medium *medium, const char *path)
     return WHY(&job->why, BOT_ECORRUPT, "%s differs from its source: %s", medium->file,
                error ? "remove the warm copy with --abandon"
                      : "repeat --warm, or import the guest without --cutover");
+}
+
+int
+fill_compare(const struct fill *fill)
+{
+    struct job *job = fill->job;
+    char path[PATH_MAX];
+
+    for (const struct medium *medium = fill->media; medium < fill->media + fill->count; medium++) {
+        bool same = false;
+        job_step(job, medium->bytes, "%s: comparing %s with its source", fill->name, medium->file);
+        if (access(paths_join(fill->folder, medium->file, path), F_OK))
+            return errno == ENOENT ? -EILSEQ : WHY_ERRNO(&job->why, path);
+
+        int error = image_compare(job, &medium->image, path, &same);
+        if (error || !same)
+            return error ? error : -EILSEQ;
+    }
+    return check_idle(fill, fill->media, fill->count);
 }
 
 int

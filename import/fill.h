@@ -33,5 +33,7 @@ struct fill {
 int fill_prepare(struct fill *fill) BOT_CHECK_RESULT;
 /* Copies them into the folder, and checks that they have not changed. */
 int fill_run(struct fill *fill) BOT_CHECK_RESULT;
+/* Compares them with the files in the folder instead.  -EILSEQ, without a message: they differ. */
+int fill_compare(const struct fill *fill) BOT_CHECK_RESULT;
 
 #endif

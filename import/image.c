@@ -507,6 +507,26 @@ image_open(struct job *job, const json_t *roots, const struct image_place *place
     return place->is_running ? open_frozen(&top) : open_layer(&top, NULL);
 }
 
+int
+image_open_stream(struct job *job, const char *address, struct image *image)
+{
+    struct job_stream stream;
+    json_t *name;
+    size_t i;
+
+    *image = (struct image){ .layers = json_array(), .stream = address };
+    int error = job->hooks->describe_stream(job, address, &stream);
+    if (error)
+        return error;
+
+    image->bytes = stream.bytes;
+    snprintf(image->uuid, sizeof image->uuid, "%s", stream.uuid);
+    json_array_foreach(stream.names, i, name)
+        json_array_append_new(image->layers, json_pack("{s:O, s:b}", "name", name, "streamed", 1));
+    json_decref(stream.names);
+    return 0;
+}
+
 /* The descriptor's own time stamp is left out: ESXi also rewrites it for other reasons. */
 json_t *
 image_chain(const struct image *image)
@@ -515,6 +535,10 @@ image_chain(const struct image *image)
     for (size_t n = json_array_size(image->layers); n-- > 0;) {
         const json_t *layer = json_array_get(image->layers, n);
         const json_t *descriptor = json_object_get(layer, "descriptor");
+        if (image->stream) {
+            json_array_append_new(chain, json_deep_copy(layer));
+            continue;
+        }
         json_array_append_new(chain,
                               json_pack("{s:s, s:I, s:s, s:O}", "name", json_str(layer, "name"),
                                         "cid", (json_int_t)member_number(descriptor, "cid"),
@@ -610,6 +634,9 @@ image_copy(struct job *job, const struct image *image, size_t present, const cha
            uint64_t *delta_bytes)
 {
     size_t n = json_array_size(image->layers) - present;
+    if (image->stream)
+        return n ? job->hooks->copy_stream(job, image->stream, target, false) : 0;
+
     int error = 0;
     for (size_t i = image->deltas; !error && i < n; i++)
         error = check_layer(job, image, json_array_get(image->layers, i));
@@ -646,6 +673,12 @@ compare_deltas(struct job *job, const struct jail *jail, const struct image *ima
 int
 image_compare(struct job *job, const struct image *image, const char *target, bool *ret_same)
 {
+    if (image->stream) {
+        int error = job->hooks->copy_stream(job, image->stream, target, true);
+        *ret_same = !error;
+        return error == -EILSEQ ? 0 : error;
+    }
+
     const json_t *top = json_array_get(image->layers, 0);
     const json_t *base = json_object_get(json_array_get(image->layers, image->deltas), "extent");
     json_auto_t *visible = json_copy(image->visible);

@@ -34,6 +34,7 @@ struct image {
     json_t *files;             /* path: size and modification time, of all extents and parents */
     json_t *visible;           /* for the jail */
     bool has_mixed_sizes;      /* its layers differ in size */
+    const char *stream;        /* its address if it has no files; see image_open_stream() */
     int loops[IMAGE_CHAIN_MAX];
     unsigned loop_count;
 };
@@ -41,6 +42,9 @@ struct image {
 /* Opens an image and its parents, all within 'roots'.  image_close() follows either way. */
 int image_open(struct job *job, const json_t *roots, const struct image_place *place,
                struct image *image) BOT_CHECK_RESULT;
+/* The same for a disk that the job's hooks deliver.  Its layers have only names, and are copied all
+ * at once.  It borrows 'address'. */
+int image_open_stream(struct job *job, const char *address, struct image *image) BOT_CHECK_RESULT;
 void image_close(struct image *image);
 
 /* Returns a list that identifies the content of each layer, the oldest first. */

@@ -16,6 +16,7 @@
 #include "import/plan.h"
 #include "import/read/package.h"
 #include "import/read/vmx.h"
+#include "import/uefi.h"
 #include "import/v2v.h"
 #include "import/virtio.h"
 
@@ -101,7 +102,7 @@ choose_name(const struct import *import, struct guest *guest)
     if (!*name && !*(name = plan_name(own, guest->fill.name, sizeof guest->fill.name)))
         return WHY(why, -EINVAL, "\"%s\" cannot be a guest's name: choose one with --name", own);
     int error = guest_stage_check_name(import->volume, name, why->text, sizeof why->text);
-    if (error)
+    if (error && !(error == -EEXIST && import->job->args.replaces))
         return WHY(why, error, "%s; choose another name with --name", why->text);
     if (name != guest->fill.name)
         text_copy(guest->fill.name, name);
@@ -301,9 +302,12 @@ open_medium(const struct import *import, const struct guest *guest, struct mediu
     medium->bytes = member_number(medium->entry, "capacity_bytes");
     if (!*json_str(medium->entry, "file"))
         return 0;
-    int error = is_package(import) ? open_packaged(import, medium)
-                                   : open_named(import, guest, medium);
-    if (!error && !is_package(import))
+    const char *address = json_str(medium->entry, "address");
+    bool streams = import->job->args.streams;
+    int error = streams              ? image_open_stream(import->job, address, &medium->image)
+                : is_package(import) ? open_packaged(import, medium)
+                                     : open_named(import, guest, medium);
+    if (!error && !is_package(import) && !streams)
         error = check_distinct(import, guest, medium);
     if (error || !medium->image.bytes)
         return error;
@@ -344,6 +348,8 @@ discard(const struct guest *guest)
 {
     char path[PATH_MAX];
     (void)unlink(paths_join(guest->fill.folder, GUEST_CONF_NAME, path));
+    (void)unlink(paths_join(guest->fill.folder, GUEST_UEFI_VARS_NAME, path));
+    (void)unlink(paths_join(guest->fill.folder, GUEST_UEFI_SECURE_VARS_NAME, path));
     for (size_t n = 0; n < guest->fill.count; n++)
         (void)unlink(paths_join(guest->fill.folder, guest->fill.media[n].file, path));
     (void)rmdir(guest->fill.folder);
@@ -407,6 +413,8 @@ build(struct import *import, struct guest *guest)
         error = convert(import, guest, &staged);
     if (!error)
         error = define(import, guest, true);
+    if (!error)
+        error = uefi_prepare(&guest->fill, guest->keys);
     if (!error && !import->is_warm)
         error = publish(import, guest);
     if (error && is_cold)
@@ -582,6 +590,35 @@ import_source(struct import *import, json_t *result)
     if (!error && is_cold && !import->dry_run)
         error = guest_stage_open(import->volume, &import->stage, why->text, sizeof why->text);
     return error ? error : import_chosen(import, result);
+}
+
+int
+import_compare(struct job *job, const char *folder)
+{
+    struct import import = { .job = job };
+    CLEANUP_FREE struct guest *guest = calloc(1, sizeof *guest);
+    if (!guest)
+        return WHY(&job->why, -ENOMEM, "out of memory");
+
+    int error = source_open(job, &import.source);
+    struct fill *fill = &guest->fill;
+    fill->job = job;
+    fill->source = &import.source;
+    fill->machine = json_array_get(import.source.guests, 0);
+    text_copy(fill->name, job->args.name);
+    text_copy(fill->folder, folder);
+    if (!error && json_array_size(json_object_get(fill->machine, "disks")) > GUEST_DISKS_MAX)
+        error = -EILSEQ;
+
+    if (!error)
+        error = open_media(&import, guest);
+    if (!error)
+        error = fill_compare(fill);
+
+    while (fill->count)
+        image_close(&fill->media[--fill->count].image);
+    source_close(&import.source);
+    return error;
 }
 
 int

@@ -10,6 +10,13 @@
 
 struct job;
 
+/* A disk that VMware sends as a whole. */
+struct job_stream {
+    uint64_t bytes;
+    const char *uuid; /* as ddb.uuid */
+    json_t *names;    /* of the descriptors whose data it has, the newest first; a new array */
+};
+
 /* For a .vmx file whose guest VMware's API controls (import/vsphere/pass.h). */
 struct job_hooks {
     /* Adds what the file does not say. */
@@ -21,6 +28,10 @@ struct job_hooks {
     /* Copies a flat extent (import/merge.h) to a file of holes.  Returns 1 if it leaves that to
      * qemu-img. */
     int (*copy_flat)(struct job *job, const json_t *extent, const char *target);
+    /* With the argument 'streams', these replace all access to the files of the disk at 'address',
+     * such as scsi0:1.  A comparison that finds a difference returns -EILSEQ. */
+    int (*describe_stream)(struct job *job, const char *address, struct job_stream *ret_stream);
+    int (*copy_stream)(struct job *job, const char *address, const char *target, bool compares);
     /* Is called by job_check(). */
     int (*watch)(struct job *job);
 };

@@ -16,6 +16,7 @@ import_libimport_a_SOURCES = \
 	import/args.c import/args.h \
 	import/bytes.h \
 	import/calls.h \
+	import/candidates.c import/candidates.h \
 	import/child.c import/child.h \
 	import/datastore.c import/datastore.h \
 	import/export.c \
@@ -27,12 +28,14 @@ import_libimport_a_SOURCES = \
 	import/job.c import/job.h \
 	import/loop.c import/loop.h \
 	import/merge.c import/merge.h \
+	import/network_map.c import/network_map.h \
 	import/os.c import/os.h \
 	import/ova_write.c import/ova_write.h \
 	import/ovf_write.c import/ovf_write.h \
 	import/paths.c import/paths.h \
 	import/plan.c import/plan.h \
 	import/source.c import/source.h \
+	import/uefi.c import/uefi.h \
 	import/v2v.c import/v2v.h \
 	import/virtio.c import/virtio.h \
 	import/warm.c import/warm.h \
@@ -44,25 +47,35 @@ import_libimport_a_SOURCES = \
 	import/esx/lvm.c import/esx/lvm.h \
 	import/esx/partition.c import/esx/partition.h \
 	import/esx/server.c import/esx/server.h \
+	import/vsphere/answer.c import/vsphere/answer.h \
 	import/vsphere/args.c import/vsphere/args.h \
 	import/vsphere/batch.c \
+	import/vsphere/check.c import/vsphere/check.h \
 	import/vsphere/client.c import/vsphere/client.h \
+	import/vsphere/copy.c import/vsphere/copy.h \
+	import/vsphere/depend.c import/vsphere/depend.h \
 	import/vsphere/download.c import/vsphere/download.h \
 	import/vsphere/estate.c import/vsphere/estate.h \
 	import/vsphere/files.c import/vsphere/files.h \
 	import/vsphere/guest.c import/vsphere/guest.h \
 	import/vsphere/http.c import/vsphere/http.h \
 	import/vsphere/journal.c import/vsphere/journal.h \
+	import/vsphere/lease.c import/vsphere/lease.h \
 	import/vsphere/move.c import/vsphere/move.h \
 	import/vsphere/pass.c import/vsphere/pass.h \
+	import/vsphere/proof.c import/vsphere/proof.h \
+	import/vsphere/route.c import/vsphere/route.h \
 	import/vsphere/soap.c import/vsphere/soap.h \
+	import/vsphere/step.c import/vsphere/step.h \
 	import/read/archive.c \
 	import/read/delta.c import/read/delta.h \
+	import/read/esp.c import/read/esp.h \
 	import/read/identify.c import/read/identify.h \
 	import/read/libvirt.c \
 	import/read/manifest.c \
 	import/read/ovf.c \
 	import/read/package.c import/read/package.h \
+	import/read/stream.c import/read/stream.h \
 	import/read/vmdk.c import/read/vmdk.h \
 	import/read/vmx.c import/read/vmx.h \
 	import/read/vmx_text.c \

@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_level.h"
+#include "import/network_map.h"
 #include "import/os.h"
 
 #include <ctype.h>
@@ -166,9 +167,6 @@ plan_platform(struct plan *plan)
     if (set_flag(plan, "tpm", json_flag(machine, "tpm")) && json_flag(machine, "tpm"))
         machine_note(machine,
                      "the TPM starts empty: have the BitLocker or LUKS recovery key ready");
-    if (plan->is_uefi)
-        machine_note(machine, "UEFI boot entries are not imported: the guest boots from "
-                              "EFI/BOOT/BOOTX64.EFI, or from a file chosen in the firmware's menu");
     const char *rtc = json_str(machine, "rtc");
     const char *offset = json_str(machine, "rtc_offset");
     set(plan, "rtc", *rtc ? rtc : plan->is_windows ? "local" : "utc");
@@ -284,26 +282,6 @@ choose_model(const struct plan *plan, const char *model)
     return !strcmp(model, "e1000e") && !plan->is_pc ? "e1000e" : "e1000";
 }
 
-/* Writes the bridge for 'network' (NULL: the default), or "" if the map has none. */
-static void
-map_network(const char *map, const char *network, char bridge[GUEST_NAME_SIZE])
-{
-    CLEANUP_FREE char *copy = strdup(map);
-    *bridge = '\0';
-    for (char *rest = copy, *entry; (entry = strsep(&rest, ","));) {
-        char *equals = strrchr(entry, '=');
-        if (equals)
-            *equals = '\0';
-        text_tidy(entry);
-        if (equals && (!network || strcasecmp(entry, network)))
-            continue;
-        snprintf(bridge, GUEST_NAME_SIZE, "%s", equals ? equals + 1 : entry);
-        text_tidy(bridge);
-        if (equals)
-            return;
-    }
-}
-
 /* Whether 'bridge' is the name of 'network', with dashes for blanks. */
 static bool
 spells(const char *bridge, const char *network)
@@ -391,7 +369,9 @@ plan_nic(const struct plan *plan, const json_t *nic, size_t n)
 {
     const char *network = json_str(nic, "network"), *from = json_str(nic, "model");
     char bridge[GUEST_NAME_SIZE];
-    map_network(plan->options->networks, network, bridge);
+    if (network_map_find(plan->options->networks, network, bridge))
+        machine_note(plan->machine, "--network does not name \"%s\", so it gets the default, %s",
+                     network, bridge);
     if (!strcmp(bridge, "none")) {
         machine_note(plan->machine, "NICs on \"%s\" are left out", network);
         return;
@@ -433,7 +413,7 @@ plan_devices(struct plan *plan, struct why *why)
     }
     for (size_t n = 0; n < json_array_size(nics); n++)
         plan_nic(plan, json_array_get(nics, n), n);
-    map_network(plan->options->networks, NULL, text);
+    (void)network_map_find(plan->options->networks, NULL, text);
     if (json_flag(plan->machine, "bare") && strcmp(text, "none"))
         set_device(plan, "nic", 0, "network", text);
     return 0;
@@ -463,8 +443,8 @@ check_limits(const json_t *machine, struct why *why)
     return 0;
 }
 
-static char *
-format_keys(json_t *keys)
+char *
+plan_format_keys(json_t *keys)
 {
     char *text = NULL;
     size_t size;
@@ -534,7 +514,7 @@ plan_guest(json_t *machine, const struct plan_options *options, json_t **ret_key
                        strcmp(key, "name") ? "" : ": use --name");
         set(&plan, key, "");
     }
-    CLEANUP_FREE char *text = format_keys(keys);
+    CLEANUP_FREE char *text = plan_format_keys(keys);
     error = validate(text, why);
     if (!error)
         error = complete(&plan, text, ret_text, why);

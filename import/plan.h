@@ -27,6 +27,9 @@ struct plan_options {
 int plan_guest(json_t *machine, const struct plan_options *options, json_t **ret_keys,
                char **ret_text, struct why *why) BOT_CHECK_RESULT;
 
+/* Returns such keys as the text of a guest.conf, to be freed. */
+char *plan_format_keys(json_t *keys);
+
 /* Writes a valid name that resembles 'text'; returns 'to'. */
 const char *plan_name(const char *text, char *to, size_t size);
 

@@ -108,6 +108,14 @@ warm_merge_options(struct warm *warm, json_t *args)
     }
 }
 
+/* A stream has told only the names of its layers.  Its snapshots vouch for their content. */
+static bool
+is_same_layer(const json_t *written, const json_t *now)
+{
+    return json_flag(written, "streamed") ? json_same(written, now, "name")
+                                          : json_equal(written, now);
+}
+
 size_t
 warm_reusable(const json_t *record, const json_t *chain, struct why *reason)
 {
@@ -118,7 +126,7 @@ warm_reusable(const json_t *record, const json_t *chain, struct why *reason)
         return 0;
     }
     json_array_foreach(written, n, layer) {
-        if (!json_equal(layer, json_array_get(chain, n))) {
+        if (!is_same_layer(layer, json_array_get(chain, n))) {
             why_set(reason,
                     "%s has changed since it was copied, as when a snapshot is deleted or reverted",
                     json_str(layer, "name"));

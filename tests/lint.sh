@@ -3,7 +3,7 @@
 # Runs clang-format and clang-tidy on C files, shellcheck on scripts and flake8 on Python, except
 # for the files in tests/lint-exempt.  Python below a mypy.ini also gets mypy.
 # `./setup lint` calls it.
-# Perl files go to perlcritic, and Go files to gofmt and go vet.
+# Perl files go to perlcritic.
 #
 #     lint.sh TREE BUILD [--fix] [--changed | --analyze-changed | FILE...]
 #
@@ -21,14 +21,13 @@ die_usage() {
     exit 2
 }
 
-# Prints "c", "shell", "perl", "python" or "go", or nothing if no linter reads the file.
+# Prints "c", "shell", "perl" or "python", or nothing if no linter reads the file.
 language_of() {
     local first=
     case ${1##*/} in
     *.c | *.h) echo c ;;
     *.sh | *.bash) echo shell ;;
     *.py) echo python ;;
-    *.go) echo go ;;
     *.pl | *.pm) echo perl ;;
     *.*) ;;
     *)
@@ -122,10 +121,6 @@ lint_file() {
             run_clang_tidy "$2" || status=1
         elif [[ $1 == python ]]; then
             flake8 --isolated --max-line-length="$COLUMNS_MAX" "$2" || status=1
-        elif [[ $1 == go ]]; then
-            ! gofmt -d "$2" | grep . || status=1
-            GO111MODULE=off GOPATH=/usr/share/gocode CGO_ENABLED=0 GOCACHE=$build/go \
-                go vet "$2" || status=1
         elif [[ $1 == perl ]]; then
             perlcritic --quiet --profile .perlcriticrc "$2" || status=1
         else

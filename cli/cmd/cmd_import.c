@@ -89,6 +89,10 @@ show_disk(const json_t *disk, bool is_verified)
     printf("  %s: %s, %s%s", json_text(disk, "file"),
            text_format_size(member_number(disk, "bytes"), size, sizeof size),
            *json_str(disk, "source") ? "from " : "empty", json_str(disk, "source"));
+    if (json_object_get(disk, "path"))
+        printf(", by %s", member_is(disk, "path", "lun")     ? "its LUN"
+                          : member_is(disk, "path", "https") ? "HTTPS"
+                                                             : "an export");
     if (json_object_get(disk, "images_copied"))
         printf("; images: %lld new, %lld from earlier passes", json_number(disk, "images_copied"),
                json_number(disk, "images_kept"));
@@ -96,6 +100,28 @@ show_disk(const json_t *disk, bool is_verified)
         printf("; %s of changes",
                text_format_size(member_number(disk, "delta_bytes"), size, sizeof size));
     printf("%s\n", is_verified ? "; verified" : "");
+}
+
+static const char *
+start_of(const json_t *guest)
+{
+    if (!json_flag(guest, "started"))
+        return "";
+    if (!json_object_get(guest, "answered"))
+        return ", and started";
+    return json_flag(guest, "answered")
+               ? ", and started; the guest has answered"
+               : ", and started; QEMU runs, but the guest has not answered: check its console";
+}
+
+static const char *
+return_of(const json_t *guest, bool is_dry_run)
+{
+    if (!is_dry_run && member_is(guest, "runs", "here"))
+        return "still here";
+    if (!is_dry_run && member_is(guest, "runs", "nowhere"))
+        return "back in VMware and powered off";
+    return "back in VMware";
 }
 
 static void
@@ -109,23 +135,25 @@ show_imported(const json_t *result)
         printf("%s: warm copy %sremoved\n", json_text(result, "abandoned"), would);
     json_array_foreach(json_object_get(result, "guests"), i, guest) {
         if (json_flag(result, "reverted"))
-            printf("%s: %sback in VMware, without snapshots of the import\n",
-                   json_text(guest, "name"), would);
+            printf("%s: %s%s, without snapshots of the import\n", json_text(guest, "name"), would,
+                   return_of(guest, *would));
         else if (is_warm && !*would && !json_array_size(json_object_get(guest, "disks")))
             printf("%s: not copied\n", json_text(guest, "name"));
         else
             printf("%s: %s%s to volume %s%s\n", json_text(guest, "name"), would,
                    is_warm ? "copied up to its last snapshot" : "imported",
-                   json_text(result, "volume"), json_flag(guest, "started") ? ", and started" : "");
+                   json_text(result, "volume"), start_of(guest));
         json_array_foreach(json_object_get(guest, "disks"), n, item)
             show_disk(item, json_flag(guest, "verified"));
         json_object_foreach(json_object_get(guest, "conf"), key, item)
             printf("    %s = %s\n", key, json_string_value(item));
         show_sentences(guest, "notes", "note");
         if (member_number(guest, "expected_downtime_ms"))
-            printf("  expected downtime: %lld s, plus its shutdown and boot\n  next: --cutover or "
-                   "--abandon; until then its snapshots grow\n",
-                   json_number(guest, "expected_downtime_ms") / 1000 + 1);
+            printf("  expected downtime: %lld s%s, plus its shutdown and boot\n",
+                   json_number(guest, "expected_downtime_ms") / 1000 + 1,
+                   json_flag(guest, "cold") ? " for a cold copy" : "");
+        if (member_number(guest, "expected_downtime_ms") && !*would)
+            printf("  next: --cutover or --abandon; until then its snapshots grow\n");
         if (is_warm && !*would && !member_is(result, "format", "vsphere"))
             printf("  next: take another snapshot and repeat --warm, or shut it down and use "
                    "--cutover; delete no snapshot\n");

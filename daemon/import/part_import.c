@@ -7,6 +7,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "daemon/import/batches.h"
+#include "daemon/import/watches.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/inventory/zone_hardware.h"
 #include "daemon/peers/protocol.h"
@@ -27,6 +28,7 @@ struct transfers {
     struct agent *agent;
     struct runner runner;
     struct batches batches;
+    struct watches watches;
     unsigned references; /* the agent's, and one for each transfer */
 };
 
@@ -163,6 +165,9 @@ on_done(void *data, const struct rpc_answer *outcome)
         return;
     }
 
+    if (transfer->batch && outcome->error == BOT_EUNKNOWN)
+        why_set(&transfer->why, "%s; a guest may be off at both sides, so repeat the command",
+                outcome->message);
     batches_end(&transfer->part->batches, transfer->batch, transfer->is_unfinished, outcome);
     member_set_text(transfer->result, "volume", transfer->label);
     if (!transfer->is_import && !transfer->error)
@@ -337,6 +342,8 @@ on_call(struct rpc_request *request, json_t *given, void *data)
 
     if (!transfer->error && batches_is_one(args) && !json_flag(args, "dry_run"))
         transfer->batch = batches_begin(&part->batches, given, transfer->volume);
+    if (transfer->batch && (json_flag(args, "warm") || json_flag(args, "cutover")))
+        watches_add(&part->watches, given, transfer->volume);
     if (transfer->error)
         answer(transfer);
     else if (run_start(&part->runner, &config))
@@ -371,6 +378,7 @@ close_part(void *self)
     struct transfers *part = self;
     runner_stop(&part->runner);
     batches_close(&part->batches);
+    watches_close(&part->watches);
     release(part);
 }
 
@@ -397,6 +405,7 @@ open_part(struct agent *agent, void **ret_self)
     }
 
     batches_open(&part->batches, agent);
+    watches_open(&part->watches, agent);
     *ret_self = part;
     return 0;
 }
@@ -404,8 +413,11 @@ open_part(struct agent *agent, void **ret_self)
 static void
 on_tick(void *self, const struct inventory_table *table)
 {
+    struct transfers *part = self;
+
     (void)table;
-    batches_resume(&((struct transfers *)self)->batches);
+    batches_resume(&part->batches);
+    watches_tick(&part->watches, json_array_size(part->batches.running));
 }
 
 const struct agent_part part_import = {

@@ -3,6 +3,7 @@
 
 #include "base/scope.h"
 #include "base/table.h"
+#include "daemon/local/guests_identity.h"
 #include "daemon/plan/fit_private.h"
 #include "hypervisor/conf/guest_text.h"
 #include "hypervisor/files/snapshot_journal.h"
@@ -22,6 +23,7 @@ struct newcomer {
     const char *definition; /* its guest.conf */
     const json_t *files;    /* the names in its folder; may be NULL */
     bool starts;            /* it needs a place beside the others, not only a host that fits */
+    bool is_new;            /* no guest here may have its UUID or MAC addresses */
 };
 
 /* Questions, answers and specs go by UUID, since newcomers may share a name. */
@@ -68,6 +70,7 @@ parse_newcomer(const json_t *item)
         .definition = text_or_dash(json_str(item, "conf")),
         .files = json_object_get(item, "files"),
         .starts = json_flag(item, "start"),
+        .is_new = json_flag(item, "is_new"),
     };
 }
 
@@ -98,6 +101,11 @@ add(struct newcomers *it, const struct newcomer *guest, struct guest_conf *conf)
     char why[GUEST_WHY_SIZE] = "";
     if (guest_text_parse(guest->definition, strlen(guest->definition), GUEST_CONF_NAME, conf, why,
                          sizeof why)) {
+        reject(it, guest->uuid, why);
+        return;
+    }
+    if (guest->is_new &&
+        guests_identity_check(it->guests, volume->mount_point, conf, why, sizeof why)) {
         reject(it, guest->uuid, why);
         return;
     }

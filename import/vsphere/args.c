@@ -11,6 +11,8 @@ parse_goal(const json_t *call)
 {
     if (json_says(call, "call", "inspect"))
         return GOAL_INSPECT;
+    if (json_says(call, "call", "watch"))
+        return GOAL_WATCH;
     if (json_flag(call, "revert"))
         return GOAL_REVERT;
     if (json_flag(call, "abandon"))
@@ -32,6 +34,7 @@ batch_args_parse(json_t *call)
             .url = json_str(call, "source"),
             .fingerprint = json_str(call, "fingerprint"),
             .credentials = rpc_args_text(call, "credentials"),
+            .last_address = "",
         },
         .selection = {
             .guest = rpc_args_text(call, "guest"),
@@ -49,5 +52,6 @@ batch_args_parse(json_t *call)
 
     /* Without a timeout, this fails and leaves the default. */
     (void)text_time(json_str(call, "timeout"), &args.shutdown_ms);
+    args.server.busy_ms = args.shutdown_ms;
     return args;
 }

@@ -10,7 +10,8 @@
 /* What the call does with each selected guest. */
 enum batch_goal {
     GOAL_INSPECT, /* describe it */
-    GOAL_IMPORT,  /* copy it while it is off; store no journal, and change nothing in VMware */
+    GOAL_WATCH,   /* as GOAL_ABANDON, if its snapshots fill a datastore */
+    GOAL_IMPORT,  /* copy it while it is off, and change nothing in VMware */
     GOAL_WARM,    /* copy it from snapshots while it runs */
     GOAL_CUTOVER, /* shut it down, finish the copy, and start that */
     GOAL_ABANDON, /* delete the snapshots and the warm copy, unless the cutover has begun */

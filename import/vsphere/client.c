@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "import/vsphere/client.h"
 
+#include "base/clock.h"
 #include "base/scope.h"
+#include "import/candidates.h"
 #include "import/vsphere/estate.h"
 
 #include <string.h>
 
 #define PAGE_OBJECTS "100"
 #define TRIES 3
+#define PAUSE_MS UINT64_C(100)
 #define TASK_POLL_MAX_MS UINT64_C(2000)
 #define REST "/rest/com/vmware/cis"
 
@@ -18,15 +21,20 @@ static const struct kind {
     bool is_transient;          /* such objects are not part of the estate */
 } kinds[] = {
     { "Task", { "info" }, .is_transient = true },
+    { "HttpNfcLease", { "state", "info", "error" }, .is_transient = true },
+    { "LicenseManager", { "licenses" }, .is_transient = true },
     { "Folder", { "name", "parent" } },
+    { "VirtualApp", { "name", "parentFolder", "parentVApp" } },
     { "Datacenter", { "name", "parent" } },
     { "Datastore", { "parent", "summary", "info" } },
+    { "Network", { "name" } },
+    /* These are networks too, so they must be read later. */
     { "DistributedVirtualPortgroup", { "name", "key" } },
-    { "HostSystem", { "config.autoStart" } },
+    { "HostSystem", { "name", "config.autoStart", "runtime.inMaintenanceMode" } },
     { "VirtualMachine",
-      { "name", "parent", "datastore", "config", "snapshot", "guest.net",
-        "guest.toolsRunningStatus", "runtime.powerState", "runtime.connectionState",
-        "runtime.host" } },
+      { "name", "parent", "parentVApp", "datastore", "network", "config", "snapshot", "layoutEx",
+        "recentTask", "summary.storage", "guest.net", "guest.ipAddress", "guest.toolsRunningStatus",
+        "runtime.powerState", "runtime.connectionState", "runtime.host", "runtime.question" } },
 };
 
 static json_t *
@@ -37,8 +45,8 @@ ref_of(const json_t *object)
 
 /* Sends one call, and borrows 'args'.  'args' and 'ret_value' may be NULL. */
 static int
-post(struct vsphere *client, const json_t *object, const char *method, json_t *args,
-     json_t **ret_value)
+send_call(struct vsphere *client, const json_t *object, const char *method, json_t *args,
+          bool is_once, json_t **ret_value)
 {
     json_auto_t *all = json_pack("{s:o}", "_this", ref_of(object));
     json_auto_t *unused = NULL;
@@ -59,6 +67,7 @@ post(struct vsphere *client, const json_t *object, const char *method, json_t *a
         .path = "/sdk",
         .body = body,
         .headers = { "Content-Type: text/xml; charset=UTF-8", action },
+        .is_once = is_once,
     };
     int error = http_run(&client->http, &request, client->why);
     if (!error)
@@ -70,6 +79,14 @@ post(struct vsphere *client, const json_t *object, const char *method, json_t *a
         return WHY(client->why, error, "%s: HTTP status %ld: %s", method, request.status,
                    client->why->text);
     return error;
+}
+
+/* The same for a call that may arrive twice. */
+static int
+post(struct vsphere *client, const json_t *object, const char *method, json_t *args,
+     json_t **ret_value)
+{
+    return send_call(client, object, method, args, false, ret_value);
 }
 
 static int
@@ -98,6 +115,25 @@ renews(struct vsphere *client, int *error, unsigned *tries)
     return !*error;
 }
 
+bool
+vsphere_is_passing(int error)
+{
+    return error == -EREMOTEIO || error == -ESTALE || error == -EAGAIN || error == -EPROTO;
+}
+
+/* The same for what changes nothing, which is also repeated after a passing fault. */
+static bool
+repeats(struct vsphere *client, int *error, unsigned *tries)
+{
+    if (!vsphere_is_passing(*error))
+        return renews(client, error, tries);
+    if (++*tries >= TRIES)
+        return false;
+
+    *error = http_pause(&client->http, PAUSE_MS * *tries * *tries, client->why);
+    return !*error;
+}
+
 int
 vsphere_call(struct vsphere *client, const json_t *object, const char *method, json_t *args,
              json_t **ret_value)
@@ -110,7 +146,7 @@ vsphere_call(struct vsphere *client, const json_t *object, const char *method, j
         if (json_object_get(args, "sessionId"))
             member_set_text(args, "sessionId", soap_text(client->session, "key"));
         error = post(client, object, method, args, ret_value);
-    } while (renews(client, &error, &tries));
+    } while (repeats(client, &error, &tries));
 
     json_decref(args);
     return error;
@@ -121,14 +157,19 @@ vsphere_open(struct vsphere *client, const struct vsphere_server *server, struct
 {
     json_auto_t *service = soap_ref("ServiceInstance", "ServiceInstance");
 
-    *client = (struct vsphere){ .why = why, .objects = json_object() };
+    *client = (struct vsphere){ .why = why, .objects = json_object(), .busy_ms = server->busy_ms };
     if (credentials_read(server->credentials, &client->login, why->text, sizeof why->text))
         return BOT_ECONFIG;
     if (!*client->login.user)
         return WHY(why, -EINVAL, "give --credentials with a user and a password for vSphere");
 
-    int error = http_open(&client->http, server->url, server->fingerprint, client->login.ca_file,
-                          why);
+    const struct http_peer peer = {
+        .server = server->url + strlen(VSPHERE_SCHEME),
+        .fingerprint = server->fingerprint,
+        .ca_file = client->login.ca_file,
+        .last_address = server->last_address,
+    };
+    int error = http_open(&client->http, &peer, why);
     if (error)
         return error;
     error = post(client, service, "RetrieveServiceContent", NULL, &client->content);
@@ -249,7 +290,7 @@ vsphere_read_estate(struct vsphere *client)
             continue;
         do
             error = retrieve_all(client, kinds[i].type);
-        while (renews(client, &error, &tries));
+        while (repeats(client, &error, &tries));
         if (error)
             return error;
     }
@@ -266,7 +307,7 @@ vsphere_refresh(struct vsphere *client, json_t *object)
     do
         error = retrieve(client, soap_text(object, "@type"),
                          json_pack("{s:o}", "obj", ref_of(object)), found);
-    while (renews(client, &error, &tries));
+    while (repeats(client, &error, &tries));
     if (error)
         return error;
 
@@ -299,17 +340,73 @@ wait_for_task(struct vsphere *client, json_t *task)
     }
 }
 
-int
-vsphere_task(struct vsphere *client, const json_t *object, const char *method, json_t *args)
+static int
+change_once(struct vsphere *client, const json_t *object, const char *method, json_t *args,
+            json_t **ret_value)
 {
-    json_auto_t *task = NULL;
+    json_auto_t *value = NULL;
+    unsigned tries = 0;
+    int error;
 
-    int error = vsphere_call(client, object, method, args, &task);
-    if (!error)
-        error = wait_for_task(client, task);
-    if (error)
-        return WHY(client->why, error, "%s: %s", method, client->why->text);
-    return 0;
+    do
+        error = send_call(client, object, method, args, true, &value);
+    while (renews(client, &error, &tries));
+
+    if (!error && has_suffix(method, "_Task"))
+        error = wait_for_task(client, value);
+    if (!error && ret_value)
+        *ret_value = json_incref(value);
+    return error;
+}
+
+int
+vsphere_change(struct vsphere *client, const json_t *object, const char *method, json_t *args,
+               json_t **ret_value)
+{
+    uint64_t until_ms = clock_now_ms() + client->busy_ms;
+    json_auto_t *owned = args;
+
+    for (uint64_t ms = PAUSE_MS;; ms = MIN_OF(2 * ms, TASK_POLL_MAX_MS)) {
+        int error = change_once(client, object, method, owned, ret_value);
+        if (!error)
+            return 0;
+        if (error != SOAP_BUSY || clock_now_ms() >= until_ms)
+            return WHY(client->why, error, "%s: %s", method, client->why->text);
+
+        error = http_pause(&client->http, ms, client->why);
+        if (error)
+            return error;
+    }
+}
+
+/* A task that cannot be read has ended, or is hidden from this user. */
+static bool
+has_open_task(struct vsphere *client, const json_t *vm)
+{
+    const json_t *ref;
+
+    soap_foreach(vm, "recentTask/ManagedObjectReference", i, ref) {
+        json_auto_t *task = ref_of(ref);
+        if (vsphere_refresh(client, task))
+            continue;
+        if (soap_is(task, "info/state", "queued") || soap_is(task, "info/state", "running"))
+            return true;
+    }
+    return false;
+}
+
+int
+vsphere_settle(struct vsphere *client, json_t *vm)
+{
+    uint64_t until_ms = clock_now_ms() + client->busy_ms;
+
+    for (uint64_t ms = PAUSE_MS;; ms = MIN_OF(2 * ms, TASK_POLL_MAX_MS)) {
+        int error = http_pause(&client->http, ms, client->why);
+        if (!error)
+            error = vsphere_refresh(client, vm);
+        if (error || clock_now_ms() >= until_ms || !has_open_task(client, vm))
+            return error;
+    }
 }
 
 /* --- tags, which only the REST API has -------------------------------------------------------- */
@@ -343,66 +440,134 @@ rest(struct vsphere *client, const json_t *session, const char *path, const char
     return error;
 }
 
-/* Adds the tag's name to the objects that have it. */
+/* The tags that are being read. */
+struct tagging {
+    json_t *session;
+    const char *wanted; /* may be NULL */
+    json_t *names;      /* of all */
+    json_t *matches;    /* CATEGORY/NAME of those that are wanted */
+};
+
 static int
-read_tag(struct vsphere *client, const json_t *session, const char *id)
+rest_by_id(struct vsphere *client, const struct tagging *tagging, const char *kind, const char *id,
+           const char *action, json_t **ret_value)
 {
     json_auto_t *escaped = http_escape(id);
-    json_auto_t *tag = NULL;
-    json_auto_t *objects = NULL;
-    const json_t *attached;
     char path[600];
-    size_t i;
 
-    snprintf(path, sizeof path, REST "/tagging/tag/id:%s", soap_text(escaped, ""));
-    int error = rest(client, session, path, NULL, &tag);
+    snprintf(path, sizeof path, REST "/tagging/%s/id:%s%s%s", kind, soap_text(escaped, ""),
+             action ? "?~action=" : "", action ? action : "");
+    return rest(client, tagging->session, path, action ? "{}" : NULL, ret_value);
+}
+
+/* Returns 1 if the tag is wanted, and adds it to the matches; else 0 or an error. */
+static int
+match_tag(struct vsphere *client, const struct tagging *tagging, const json_t *tag)
+{
+    const char *name = json_str(tag, "name");
+    json_auto_t *category = NULL;
+
+    if (!tagging->wanted || !has_suffix(tagging->wanted, name))
+        return 0;
+    int error = rest_by_id(client, tagging, "category", json_str(tag, "category_id"), NULL,
+                           &category);
     if (error)
         return error;
 
-    snprintf(path, sizeof path, REST "/tagging/tag-association/id:%s?~action=list-attached-objects",
-             soap_text(escaped, ""));
-    error = rest(client, session, path, "{}", &objects);
+    json_auto_t *whole = json_pack("s++", json_str(category, "name"), "/", name);
+    if (strcmp(tagging->wanted, name) && !soap_is(whole, "", tagging->wanted))
+        return 0;
+    json_array_append(tagging->matches, whole);
+    return 1;
+}
+
+/* Adds the tag's name to the objects that have it. */
+static int
+read_tag(struct vsphere *client, const struct tagging *tagging, const char *id)
+{
+    json_auto_t *tag = NULL;
+    json_auto_t *objects = NULL;
+    const json_t *attached;
+    size_t i;
+
+    int error = rest_by_id(client, tagging, "tag", id, NULL, &tag);
+    if (error)
+        return error;
+    json_auto_t *name = json_string(json_str(tag, "name"));
+    json_array_append(tagging->names, name);
+    int is_wanted = match_tag(client, tagging, tag);
+    if (is_wanted < 0)
+        return is_wanted;
+
+    error = rest_by_id(client, tagging, "tag-association", id, "list-attached-objects", &objects);
     json_array_foreach(objects, i, attached) {
         json_t *object = json_object_get(client->objects, json_str(attached, "id"));
         json_object_update_missing_new(object, json_pack("{s:[]}", "@tags"));
-        json_array_append_new(soap_get(object, "@tags"), json_string(json_str(tag, "name")));
+        json_array_append(soap_get(object, "@tags"), name);
+        if (is_wanted)
+            member_set_flag(object, "@is_tagged", true);
     }
     return error;
 }
 
-int
-vsphere_read_tags(struct vsphere *client)
+static int
+read_all_tags(struct vsphere *client, struct tagging *tagging)
 {
-    json_auto_t *session = NULL;
     json_auto_t *ids = NULL;
 
     /* ESXi by itself has no tags. */
     if (!soap_is(client->content, "about/apiType", "VirtualCenter"))
         return 0;
 
-    int error = rest(client, NULL, REST "/session", "", &session);
-    if (error)
-        return error;
-    error = rest(client, session, REST "/tagging/tag", NULL, &ids);
-    if (error)
+    int error = rest(client, NULL, REST "/session", "", &tagging->session);
+    if (!error)
+        error = rest(client, tagging->session, REST "/tagging/tag", NULL, &ids);
+    for (size_t i = 0; !error && i < json_array_size(ids); i++)
+        error = read_tag(client, tagging, soap_text(json_array_get(ids, i), ""));
+    return error;
+}
+
+int
+vsphere_read_tags(struct vsphere *client, const char *wanted)
+{
+    json_auto_t *names = json_array();
+    json_auto_t *matches = json_array();
+    struct tagging tagging = { .wanted = wanted, .names = names, .matches = matches };
+    struct candidates text;
+
+    int error = read_all_tags(client, &tagging);
+    json_decref(tagging.session);
+    if (error || !wanted || json_array_size(matches) == 1)
         return error;
 
-    for (size_t i = 0; i < json_array_size(ids); i++) {
-        error = read_tag(client, session, soap_text(json_array_get(ids, i), ""));
-        if (error)
-            return error;
-    }
-    return 0;
+    if (!json_array_size(matches))
+        return WHY(client->why, -ENOENT, "vSphere has no tag %s; it has %s", wanted,
+                   candidates_near(names, wanted, &text));
+    return WHY(client->why, BOT_EREFUSED, "several tags are called %s: give one of %s", wanted,
+               candidates_near(matches, "", &text));
 }
 
 /* --- files ------------------------------------------------------------------------------------ */
+
+/* vSphere decodes a query twice, so what has a meaning there is escaped once more. */
+static json_t *
+escape_value(const char *text)
+{
+    CLEANUP_FREE char *once = calloc(3, strlen(text) + 1);
+    if (!once)
+        return NULL;
+
+    for (char *to = once; *text; text++)
+        to += snprintf(to, 4, strchr("%+&=;#", *text) ? "%%%02X" : "%c", *text);
+    return http_escape(once);
+}
 
 static json_t *
 url_of_file(const struct vsphere *client, const json_t *datastore, const char *path)
 {
     json_auto_t *center = estate_datacenter_path(client->objects, datastore);
-    json_auto_t *in_center = http_escape(soap_text(center, ""));
-    json_auto_t *in_store = http_escape(soap_text(datastore, "summary/name"));
+    json_auto_t *in_center = escape_value(soap_text(center, ""));
+    json_auto_t *in_store = escape_value(soap_text(datastore, "summary/name"));
     json_auto_t *file = http_escape(path);
 
     return json_sprintf("/folder/%s?dcPath=%s&dsName=%s", soap_text(file, ""),
@@ -414,15 +579,20 @@ url_of_file(const struct vsphere *client, const json_t *datastore, const char *p
 static int
 run_in_session(struct vsphere *client, struct http_request *request)
 {
-    for (unsigned tries = 1;; tries++) {
-        int error = http_run(&client->http, request, client->why);
-        if (error || tries == TRIES)
-            return error;
+    uint64_t until_ms = 0;
+    unsigned logins = 0;
 
-        if (request->status == 401)
+    for (uint64_t ms = PAUSE_MS;; ms = MIN_OF(2 * ms, TASK_POLL_MAX_MS)) {
+        int error = http_run(&client->http, request, client->why);
+        if (error)
+            return error;
+        if (!until_ms)
+            until_ms = clock_now_ms() + (request->is_impatient ? 0 : client->locked_ms);
+
+        if (request->status == 401 && ++logins < TRIES)
             error = log_in(client);
-        else if (request->status == 500)
-            error = http_pause(&client->http, 1000, client->why);
+        else if (request->status == 500 && clock_now_ms() < until_ms)
+            error = http_pause(&client->http, ms, client->why);
         else
             return 0;
         if (error)
@@ -447,7 +617,7 @@ explain_status(long status, const json_t *datastore, const char *path, struct wh
         error = -ENOENT;
     } else if (status == 500) {
         error = -EBUSY;
-        advice = "; if ESXi has locked it, present its LUN to this host, or use --cutover --cold";
+        advice = ", as when ESXi or a backup has locked it";
     }
     return WHY(why, error, "[%s] %s cannot be downloaded: HTTP status %ld%s", name, path, status,
                advice);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Streams a range of a datastore's file into a local one, or compares the two. */
+/* Streams a range of a datastore's file, or an exported disk, into a local file; or compares them.
+ */
 #ifndef BOTELLA_IMPORT_VSPHERE_DOWNLOAD_H
 #define BOTELLA_IMPORT_VSPHERE_DOWNLOAD_H
 
@@ -13,6 +14,11 @@ struct download {
     int fd;            /* zeros are not written to it, and the end is padded to 4 KiB */
     uint64_t from, to; /* the range in 'fd'; 'to' is beyond its last byte */
     bool compares;     /* it reads 'fd' instead, and a difference gives -EILSEQ */
+
+    /* For an export, instead of 'datastore'.  'path' is then that of its URL, and 'from' is 0. */
+    struct http *exporter;
+    int (*keep_alive)(void *arg, unsigned percent); /* is called at least once a second */
+    void *arg;
 };
 
 /* The buffers are static, so only one can run at a time.  Progress goes to the job's step. */

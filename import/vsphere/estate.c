@@ -3,13 +3,17 @@
 
 #include "base/scope.h"
 #include "base/text.h"
+#include "import/candidates.h"
 #include "import/plan.h"
 
+#include <assert.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
 #define DEPTH_MAX 64 /* of folders; it also ends a cycle in the server's reply */
 #define NAME_SIZE 512
+#define VCENTER "VMware vCenter Server Appliance"
 #define ORDER_MAX UINT64_C(1000)
 
 /* --- names, paths and datastores -------------------------------------------------------------- */
@@ -67,13 +71,27 @@ simplify(const char *name, char *to, size_t size)
     return plan_name(plain, to, size);
 }
 
+/* A vApp and its guests have no parent among the folders, but one of the others. */
 static json_t *
 parent_of(const json_t *objects, const json_t *object)
 {
-    return json_object_get(objects, soap_text(object, "parent"));
+    static const char *const keys[] = { "parentVApp", "parentFolder", "parent" };
+
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        if (soap_get(object, keys[i]))
+            return json_object_get(objects, soap_text(object, keys[i]));
+    return NULL;
 }
 
-/* Leaves out the root, and the folder that each datacenter has for its virtual machines. */
+/* Users see neither the root, nor the folder that each datacenter has for its virtual machines. */
+static bool
+is_hidden(const json_t *object)
+{
+    if (soap_is(object, "@type", "VirtualApp"))
+        return false;
+    return !soap_get(object, "parent") || soap_is(object, "parent/@type", "Datacenter");
+}
+
 static json_t *
 path_of(const json_t *objects, const json_t *object)
 {
@@ -83,7 +101,7 @@ path_of(const json_t *objects, const json_t *object)
         object = parent_of(objects, object);
         if (!object)
             break;
-        if (!soap_get(object, "parent") || soap_is(object, "parent/@type", "Datacenter"))
+        if (is_hidden(object))
             continue;
 
         json_auto_t *below = path;
@@ -221,6 +239,38 @@ estate_snapshots(const json_t *vm, const char *name)
     return found;
 }
 
+bool
+estate_has_tools(const json_t *vm)
+{
+    return !soap_is(vm, "guest.toolsRunningStatus", "guestToolsNotRunning");
+}
+
+bool
+estate_has_address(const json_t *vm, const char *address)
+{
+    const json_t *net, *ip;
+    bool has_it = soap_is(vm, "guest.ipAddress", address);
+
+    soap_foreach(vm, "guest.net/GuestNicInfo", i, net) {
+        soap_foreach(net, "ipConfig/ipAddress", n, ip)
+            has_it |= soap_is(ip, "ipAddress", address);
+        soap_foreach(net, "ipAddress", n, ip)
+            has_it |= soap_is(ip, "", address);
+    }
+    return has_it && *address;
+}
+
+json_t *
+estate_disk(const json_t *vm, size_t index)
+{
+    json_t *device;
+
+    soap_foreach(vm, ESTATE_DEVICES, i, device)
+        if (soap_is(device, "@xsi", "VirtualDisk") && index-- == 0)
+            return device;
+    return NULL;
+}
+
 /* Adds a problem if 'file' is on a datastore from which it cannot be read. */
 static void
 check_place(const json_t *objects, const json_t *vm, const char *file, json_t *machine)
@@ -231,11 +281,11 @@ check_place(const json_t *objects, const json_t *vm, const char *file, json_t *m
     if (!soap_is(store, "summary/accessible", "true"))
         machine_problem(machine, "the datastore of %s is inaccessible, or hidden from this user",
                         file);
-    else if (has_prefix(type, "vsan") || has_prefix(type, "vvol") || has_prefix(type, "pmem"))
-        machine_problem(
-            machine,
-            "it is on %s, a %s datastore, whose disks are not files: move it to VMFS or NFS first",
-            soap_text(store, "summary/name"), has_prefix(type, "vsan") ? "vSAN" : type);
+    else if (has_prefix(type, "vvol") || has_prefix(type, "pmem"))
+        machine_problem(machine, "it is on %s, a %s datastore: move it to VMFS, NFS or vSAN first",
+                        soap_text(store, "summary/name"), type);
+    else if (has_prefix(type, "vsan") && estate_runtime(vm).power != POWER_OFF)
+        machine_note(machine, "it is on vSAN: moving the running guest needs --cutover --cold");
 }
 
 static void
@@ -283,6 +333,48 @@ network_of(json_t *objects, const json_t *device)
         if (soap_is(object, "key", key))
             return soap_text(object, "name");
     return key;
+}
+
+json_t *
+estate_network_names(json_t *objects)
+{
+    json_auto_t *used = json_object();
+    json_t *names = json_array();
+    char name[NAME_SIZE];
+    const json_t *object;
+    const char *key;
+
+    json_object_foreach(objects, key, object) {
+        const char *type = soap_text(object, "@type");
+        if (has_suffix(type, "Network") || has_suffix(type, "Portgroup"))
+            json_object_set_new(used, unescape(soap_text(object, "name"), name), json_array());
+        estate_add_networks(objects, object, used);
+    }
+
+    json_object_foreach(used, key, object)
+        json_array_append_new(names, json_string(key));
+    return names;
+}
+
+void
+estate_add_networks(json_t *objects, const json_t *vm, json_t *used)
+{
+    const json_t *device;
+    char name[NAME_SIZE];
+
+    soap_foreach(vm, ESTATE_DEVICES, i, device) {
+        if (!soap_get(device, "macAddress"))
+            continue;
+        unescape(network_of(objects, device), name);
+        if (!json_object_get(used, name))
+            json_object_set_new(used, name, json_array());
+
+        const char *id = soap_text(device, "backing/port/portgroupKey");
+        if (!*id)
+            id = soap_text(device, "backing/network");
+        if (*id && !json_array_has_text(json_object_get(used, name), id))
+            json_array_append_new(json_object_get(used, name), json_string(id));
+    }
 }
 
 /* Returns the addresses that VMware Tools report for a NIC, except the link-local ones of IPv6. */
@@ -363,7 +455,7 @@ add_tags(const json_t *objects, const json_t *vm, json_t *machine)
 
     for (int depth = 0; depth < DEPTH_MAX; depth++) {
         folder = parent_of(objects, folder);
-        if (!soap_is(folder, "parent/@type", "Folder"))
+        if (is_hidden(folder))
             break;
         add_tag(machine, unescape(soap_text(folder, "name"), name));
     }
@@ -403,13 +495,14 @@ check_state(const json_t *vm, json_t *machine)
 
     if (runtime.power == POWER_SUSPENDED)
         machine_problem(machine, "it is suspended: resume it, or power it off");
-    if (soap_get(vm, "config/managedBy") ||
-        strstr(soap_text(vm, "config/annotation"), "VMware vCenter Server Appliance"))
+    if (soap_get(vm, "runtime.question"))
+        machine_problem(machine, "it waits for the answer to a question in vSphere");
+    if (soap_get(vm, "config/managedBy") || strstr(soap_text(vm, "config/annotation"), VCENTER) ||
+        soap_is(soap_item(vm, "config/vAppConfig/product", 0), "name", VCENTER))
         machine_problem(machine, "it is part of vSphere, or managed by one of its extensions");
 
-    if (is_running(vm) && soap_is(vm, "guest.toolsRunningStatus", "guestToolsNotRunning"))
-        machine_note(machine,
-                     "VMware Tools are not running: shut it down yourself before --cutover");
+    if (is_running(vm) && !estate_has_tools(vm))
+        machine_note(machine, "VMware Tools are not running: you must shut it down yourself");
 }
 
 static json_t *
@@ -453,15 +546,19 @@ new_machine(json_t *objects, const json_t *vm)
     return machine;
 }
 
-static const char *
-first_independent_disk(const json_t *machine)
+const char *
+estate_unfrozen(const json_t *vm)
 {
-    const json_t *disk;
-    size_t i;
+    const json_t *device;
 
-    json_array_foreach(json_object_get(machine, "disks"), i, disk)
-        if (json_flag(disk, "independent"))
-            return json_str(disk, "file");
+    soap_foreach(vm, ESTATE_DEVICES, i, device) {
+        if (has_prefix(soap_text(device, "backing/diskMode"), "independent"))
+            return soap_text(device, "backing/fileName");
+        if (soap_get(device, "sharedBus") && !soap_is(device, "sharedBus", "noSharing"))
+            return "the disks of a shared SCSI bus";
+        if (soap_is(device, "@xsi", "VirtualPCIPassthrough"))
+            return "a guest with a PCI device of its host";
+    }
     return NULL;
 }
 
@@ -480,7 +577,6 @@ guest_of(json_t *machine)
         .is_running = json_flag(machine, "running"),
         .is_template = json_flag(machine, "template"),
         .problem = json_string_value(json_array_get(json_object_get(machine, "problems"), 0)),
-        .independent_disk = first_independent_disk(machine),
     };
 }
 
@@ -549,20 +645,28 @@ static int
 find(const struct estate_list *all, const char *name, struct estate_guest **ret_guest,
      struct why *why)
 {
-    size_t count = 0;
+    json_auto_t *names = json_array();
+    json_auto_t *matches = json_array();
+    struct candidates text;
 
-    for (size_t i = 0; i < all->count; i++) {
-        if (is_called(&all->guests[i], name)) {
-            *ret_guest = &all->guests[i];
-            count++;
-        }
+    for (struct estate_guest *guest = all->guests; guest < all->guests + all->count; guest++) {
+        json_array_append_new(names, json_string(guest->name));
+        if (!is_called(guest, name))
+            continue;
+
+        /* Guests in a vApp can even have the same path. */
+        *ret_guest = guest;
+        bool is_taken = json_array_has_text(matches, guest->path) || !strcmp(guest->path, name);
+        json_array_append_new(matches, json_string(is_taken ? guest->import_as : guest->path));
     }
 
+    size_t count = json_array_size(matches);
     if (count > 1)
-        return WHY(why, BOT_EREFUSED,
-                   "%zu guests are called %s: give the path that --inspect shows", count, name);
+        return WHY(why, BOT_EREFUSED, "%zu guests are called %s: give one of %s", count, name,
+                   candidates_near(matches, "", &text));
     if (!count)
-        return WHY(why, -ENOENT, "vSphere has no guest %s; --inspect lists its guests", name);
+        return WHY(why, -ENOENT, "vSphere has no guest %s; it has %s", name,
+                   candidates_near(names, name, &text));
     return 0;
 }
 
@@ -592,6 +696,7 @@ apply_order(struct estate_list *all, const char *order, struct why *why)
         int error = find(all, strsep(&rest, ","), &guest, why);
         if (error)
             return error;
+        assert(guest);
         set_start_order(guest, ++place);
     }
     return 0;
@@ -634,36 +739,74 @@ matches_names(const struct estate_guest *guest, const struct estate_selection *s
     return false;
 }
 
-/* 'folder' may have vSphere's escapes, or the plain characters. */
-static bool
-is_in_folder(const struct estate_guest *guest, const char *folder)
+/* Returns a new array with the paths of all that has a guest below it, with slashes around each. */
+static json_t *
+list_folders(const struct estate_list *all)
 {
-    char folders[NAME_SIZE];
+    json_auto_t *seen = json_object();
+    json_t *folders = json_pack("[s]", "/");
 
-    /* With slashes around both, a search finds only whole names. */
-    json_auto_t *part = json_pack("s++", *folder == '/' ? "" : "/", folder,
-                                  has_suffix(folder, "/") ? "" : "/");
-    if (!part)
-        return false;
-    snprintf(folders, sizeof folders, "/%s", guest->path);
-    strrchr(folders, '/')[1] = '\0';
-
-    if (strstr(folders, json_string_value(part)))
-        return true;
-    return strstr(unescape(folders, folders), json_string_value(part)) != NULL;
+    for (size_t i = 0; i < all->count; i++) {
+        const char *path = all->guests[i].path;
+        for (const char *slash = strchr(path, '/'); slash; slash = strchr(slash + 1, '/')) {
+            json_auto_t *folder = json_pack("s+%", "/", path, (size_t)(slash + 1 - path));
+            if (!json_flag(seen, soap_text(folder, "")))
+                json_array_append(folders, folder);
+            member_set_flag(seen, soap_text(folder, ""), true);
+        }
+    }
+    return folders;
 }
 
 static bool
-is_selected(const json_t *objects, const struct estate_guest *guest,
-            const struct estate_selection *selection)
+ends_with(const char *text, const char *end)
 {
-    const json_t *tags = soap_get(json_object_get(objects, guest->id), "@tags");
+    return strlen(text) >= strlen(end) && !strcmp(text + strlen(text) - strlen(end), end);
+}
 
+/* Writes the path, as in list_folders(), of the one folder that is called 'name'.  That may have
+ * vSphere's escapes, or the plain characters. */
+static int
+find_folder(const struct estate_list *all, const char *name, char to[PATH_MAX], struct why *why)
+{
+    json_auto_t *folders = list_folders(all);
+    json_auto_t *matches = json_array();
+    struct candidates text;
+    char plain[NAME_SIZE];
+    json_t *folder;
+    size_t i;
+
+    snprintf(to, PATH_MAX, "%s%s%s", *name == '/' ? "" : "/", name,
+             has_suffix(name, "/") ? "" : "/");
+    if (*name == '/' && json_array_has_text(folders, to))
+        return 0;
+
+    json_array_foreach(folders, i, folder) {
+        const char *path = json_string_value(folder);
+        if (ends_with(path, to) || ends_with(unescape(path, plain), to))
+            json_array_append(matches, folder);
+    }
+
+    if (!json_array_size(matches))
+        return WHY(why, -ENOENT, "vSphere has no folder %s with guests; it has %s", name,
+                   candidates_near(folders, name, &text));
+    if (json_array_size(matches) > 1)
+        return WHY(why, BOT_EREFUSED, "%zu folders are called %s: give one of %s",
+                   json_array_size(matches), name, candidates_near(matches, "", &text));
+    snprintf(to, PATH_MAX, "%s", json_string_value(json_array_get(matches, 0)));
+    return 0;
+}
+
+/* 'folder' is from find_folder(). */
+static bool
+is_selected(const json_t *objects, const struct estate_guest *guest,
+            const struct estate_selection *selection, const char *folder)
+{
     if (!matches_names(guest, selection))
         return false;
-    if (selection->folder && !is_in_folder(guest, selection->folder))
+    if (strstr(guest->path, folder + 1) != guest->path)
         return false;
-    return !selection->tag || json_array_has_text(tags, selection->tag);
+    return !selection->tag || json_flag(json_object_get(objects, guest->id), "@is_tagged");
 }
 
 static uint64_t
@@ -686,13 +829,13 @@ precedes(const struct estate_guest *one, const struct estate_guest *other)
 /* Drops the other guests, and sorts those that remain by insertion. */
 static void
 keep_selected(const json_t *objects, struct estate_list *list,
-              const struct estate_selection *selection)
+              const struct estate_selection *selection, const char *folder)
 {
     size_t kept = 0;
 
     for (size_t i = 0; i < list->count; i++) {
         struct estate_guest guest = list->guests[i];
-        if (!is_selected(objects, &guest, selection)) {
+        if (!is_selected(objects, &guest, selection, folder)) {
             json_decref(guest.machine);
             continue;
         }
@@ -710,6 +853,7 @@ estate_select(json_t *objects, const struct estate_selection *selection,
               struct estate_list *ret_list, struct why *why)
 {
     struct estate_list list = { 0 };
+    char folder[PATH_MAX] = "/";
 
     int error = describe_all(objects, &list, why);
     if (error)
@@ -718,12 +862,14 @@ estate_select(json_t *objects, const struct estate_selection *selection,
     error = apply_order(&list, selection->order, why);
     if (!error)
         error = check_names(&list, selection, why);
+    if (!error && selection->folder)
+        error = find_folder(&list, selection->folder, folder, why);
     if (error) {
         estate_list_free(&list);
         return error;
     }
 
-    keep_selected(objects, &list, selection);
+    keep_selected(objects, &list, selection, folder);
     *ret_list = list;
     return 0;
 }

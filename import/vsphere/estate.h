@@ -37,8 +37,7 @@ struct estate_guest {
     uint64_t start_order;  /* from 1; 0: it has none */
     bool is_running;       /* it is not known to be powered off */
     bool is_template;
-    const char *problem;          /* the first reason why it cannot be moved, or NULL */
-    const char *independent_disk; /* the first disk that snapshots do not freeze, or NULL */
+    const char *problem; /* the first reason why it cannot be moved, or NULL */
 };
 
 struct estate_list {
@@ -51,8 +50,10 @@ struct estate_list {
 struct estate_selection {
     const char *guest;  /* a name */
     const json_t *only; /* an array of names; ignored if there is a 'guest' */
-    const char *folder; /* one of the folders above it, or several in a row */
-    const char *tag;    /* of vCenter */
+    /* A folder, vApp or datacenter above it: the end of exactly one path, or after a slash, a whole
+     * path. */
+    const char *folder;
+    const char *tag;   /* the guests that vsphere_read_tags() has found for it */
     const char *order; /* names with commas between them, to replace vSphere's start order; or "" */
 };
 
@@ -66,6 +67,20 @@ struct estate_guest estate_describe(json_t *objects, const json_t *vm);
 struct estate_runtime estate_runtime(const json_t *vm);
 /* Returns a new array of references to the snapshots with this name, the oldest first. */
 json_t *estate_snapshots(const json_t *vm, const char *name);
+
+/* Names the first disk or device that rules out snapshots (borrowed), or returns NULL. */
+const char *estate_unfrozen(const json_t *vm);
+/* Whether VMware Tools are not known to be absent. */
+bool estate_has_tools(const json_t *vm);
+/* Whether VMware Tools report that the guest has this IP address. */
+bool estate_has_address(const json_t *vm, const char *address);
+/* Returns the disk number 'index' among its devices (borrowed), or NULL. */
+json_t *estate_disk(const json_t *vm, size_t index);
+
+/* Returns a new array with the distinct names of all networks, as --network takes them. */
+json_t *estate_network_names(json_t *objects);
+/* Adds the networks of its NICs to 'used', which is {NAME: [what identifies each of that name]}. */
+void estate_add_networks(json_t *objects, const json_t *vm, json_t *used);
 
 /* Returns a new string with the path of the datacenter that 'object' is in. */
 json_t *estate_datacenter_path(const json_t *objects, const json_t *object);

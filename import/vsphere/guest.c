@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "import/paths.h"
 #include "import/plan.h"
+#include "import/vsphere/proof.h"
 
 #include <assert.h>
 #include <fcntl.h>
@@ -17,6 +18,9 @@
 #define WATCH_MS 20000   /* between two checks of the free space */
 #define SNAPSHOTS_MAX 24 /* VMware supports 32 in a chain */
 #define FREE_PERCENT 5
+#define TWINS_MAX 16u /* guests with one instanceUuid */
+#define ASKS_MAX 3
+#define REACTION_S 60 /* in which VMware Tools end after a request to shut down */
 
 /* --- its journal and its state ---------------------------------------------------------------- */
 
@@ -46,6 +50,61 @@ take_lock(struct remote *remote)
     return remote_refresh(remote);
 }
 
+static json_t *
+origin_of(const struct remote *remote)
+{
+    const struct batch *batch = remote->batch;
+    const char *vcenter = soap_text(batch->client.content, "about/instanceUuid");
+
+    json_t *origin = proof_origin(batch->client.objects, remote->vm,
+                                  *vcenter ? vcenter : batch->args.server.url);
+    member_set_text(origin, "source", batch->args.server.url);
+    return origin;
+}
+
+void
+remote_note_origin(struct remote *remote)
+{
+    journal_replace(&remote->journal.origin, origin_of(remote));
+}
+
+static void
+set_path(struct remote *remote, const char *id, unsigned twin)
+{
+    char file[GUEST_NAME_SIZE + 24];
+
+    snprintf(file, sizeof file, twin == 1 ? "%s.json" : "%s-%u.json", id, twin);
+    paths_join(remote->batch->folder, file, remote->path);
+}
+
+/* A guest whose folder was copied to another lone ESXi host can have the same instanceUuid.  Each
+ * such twin has its own journal, with a number. */
+static int
+find_journal(struct remote *remote, const char *id, const char *name)
+{
+    struct why *why = remote->batch->client.why;
+    json_auto_t *origin = origin_of(remote);
+    unsigned unused = 0;
+
+    for (unsigned twin = 1; twin <= TWINS_MAX; twin++) {
+        set_path(remote, id, twin);
+        int error = journal_open(&remote->journal, remote->path, name, why);
+        bool is_new = remote->journal.state == JOURNAL_NEW;
+        if (error || (!is_new && proof_is_about(&remote->journal, remote->vm, origin)))
+            return error;
+
+        journal_close(&remote->journal);
+        if (is_new && !unused)
+            unused = twin;
+    }
+
+    if (!unused)
+        return WHY(why, -E2BIG, "%u other guests with its instanceUuid were moved to this volume",
+                   TWINS_MAX);
+    set_path(remote, id, unused);
+    return journal_open(&remote->journal, remote->path, name, why);
+}
+
 int
 remote_open(struct remote *remote, struct batch *batch, const struct estate_guest *guest,
             bool locks)
@@ -53,7 +112,6 @@ remote_open(struct remote *remote, struct batch *batch, const struct estate_gues
     struct why *why = batch->client.why;
     json_t *vm = json_object_get(batch->client.objects, guest->id);
     char id[GUEST_NAME_SIZE];
-    char file[GUEST_NAME_SIZE + 8];
 
     *remote = (struct remote){
         .batch = batch,
@@ -67,17 +125,21 @@ remote_open(struct remote *remote, struct batch *batch, const struct estate_gues
     /* The server chooses the UUID, so it is reduced to a safe file name. */
     if (!*plan_name(soap_text(vm, "config/instanceUuid"), id, sizeof id))
         return WHY(why, -EREMOTEIO, "its configuration is not accessible in vSphere");
-    snprintf(file, sizeof file, "%s.json", id);
-    paths_join(batch->folder, file, remote->path);
 
     if (locks) {
+        set_path(remote, id, 1);
         int error = take_lock(remote);
         if (error)
             return error;
     }
 
     const char *given = batch->args.import.name;
-    return journal_open(&remote->journal, remote->path, *given ? given : guest->import_as, why);
+    int error = find_journal(remote, id, *given ? given : guest->import_as);
+    if (!error && remote->journal.state == JOURNAL_UNKNOWN)
+        return WHY(why, BOT_EREFUSED, "a newer release has begun its move: use a host with that");
+    if (!error && remote->journal.origin)
+        remote_note_origin(remote);
+    return error;
 }
 
 void
@@ -108,6 +170,7 @@ remote_forget(struct remote *remote)
 {
     if (unlink(remote->path) || file_sync_folder_of(remote->path))
         return WHY_ERRNO(remote->batch->client.why, remote->path);
+    remote->journal.state = JOURNAL_NEW;
     return 0;
 }
 
@@ -126,88 +189,99 @@ remote_is_off(const struct remote *remote)
     return remote->runtime.power == POWER_OFF && remote->runtime.is_connected;
 }
 
-/* --- checks ----------------------------------------------------------------------------------- */
-
-static json_t *
-privileges_for(bool snapshots, bool cutover)
+static bool
+is_nic(const json_t *device)
 {
-    json_t *names = json_array();
-
-    if (snapshots) {
-        json_array_append_new(names, json_string("VirtualMachine.State.CreateSnapshot"));
-        json_array_append_new(names, json_string("VirtualMachine.State.RemoveSnapshot"));
-    }
-    if (cutover) {
-        json_array_append_new(names, json_string("VirtualMachine.Interact.PowerOff"));
-        json_array_append_new(names, json_string("VirtualMachine.Interact.PowerOn"));
-        json_array_append_new(names, json_string("VirtualMachine.Interact.DeviceConnection"));
-        json_array_append_new(names, json_string("VirtualMachine.Config.EditDevice"));
-    }
-    return names;
+    return soap_get(device, "macAddress") != NULL;
 }
 
-int
-remote_check_privileges(struct remote *remote, bool snapshots, bool cutover)
+static bool
+connects_at_start(const json_t *nic)
 {
-    struct vsphere *client = &remote->batch->client;
-    json_auto_t *needed = privileges_for(snapshots, cutover);
-    json_auto_t *granted = NULL;
+    return soap_is(nic, "connectable/startConnected", "true");
+}
 
-    if (!json_array_size(needed))
-        return 0;
-
-    /* vsphere_call() fills in the session. */
-    json_t *args = json_pack("{s:o, s:s, s:O}", "entity",
-                             soap_ref("VirtualMachine", soap_text(remote->vm, "")), "sessionId", "",
-                             "privId", needed);
-    int error = vsphere_call(client, soap_get(client->content, "authorizationManager"),
-                             "HasPrivilegeOnEntity", args, &granted);
-    if (error)
-        return error;
-
-    for (size_t i = 0; i < json_array_size(needed); i++)
-        if (!soap_is(soap_item(granted, "", i), "", "true"))
-            return WHY(client->why, BOT_EREFUSED, "the vSphere user lacks the privilege %s",
-                       soap_text(json_array_get(needed, i), ""));
-    return 0;
+static int64_t
+wall_s(void)
+{
+    return clock_wall_ns() / (int64_t)NS_PER_S;
 }
 
 void
-remote_watch(const struct remote *remote)
+remote_look(struct remote *remote)
 {
+    const struct journal *journal = &remote->journal;
+    json_auto_t *snapshots = estate_snapshots(remote->vm, journal->snapshot);
+    struct sight *sight = &remote->sight;
     const json_t *device;
 
+    sight->power = remote->runtime.is_connected ? remote->runtime.power : POWER_UNKNOWN;
+    sight->has_snapshots = json_array_size(snapshots);
+
+    bool has_reacted = !estate_has_tools(remote->vm);
+    bool is_recent = llabs(wall_s() - journal->asked_s) < REACTION_S;
+    sight->may_be_stopping = sight->power == POWER_ON && journal->was_asked &&
+                             !journal->has_stopped && (has_reacted || is_recent);
+
+    sight->is_connected = false;
+    sight->is_cut_off = false;
     soap_foreach(remote->vm, ESTATE_DEVICES, i, device) {
-        const char *file = soap_text(device, "backing/fileName");
-        json_t *store = estate_locate(remote->batch->client.objects, remote->vm, &file);
-        if (store && soap_is(device, "@xsi", "VirtualDisk"))
-            json_object_set(remote->batch->watched, soap_text(store, ""), store);
+        /* A template cannot be started, nor edited. */
+        if (!is_nic(device) || soap_is(remote->vm, "config/template", "true"))
+            continue;
+        if (connects_at_start(device))
+            sight->is_connected = true;
+        else if (journal_has_disconnected(journal, soap_text(device, "key")))
+            sight->is_cut_off = true;
     }
 }
 
-static int
-check_datastore(struct batch *batch, json_t *store)
+/* --- the space for snapshots ------------------------------------------------------------------ */
+
+int
+batch_check_datastore(const struct batch *batch, const json_t *store)
 {
+    uint64_t free_bytes = soap_number(store, "summary/freeSpace");
     char size[32];
 
-    /* If vSphere refuses to measure the space again, the figure is only older. */
-    int error = vsphere_call(&batch->client, store, "RefreshDatastore", NULL, NULL);
-    if (error == -EHOSTUNREACH)
-        return error;
-    error = vsphere_refresh(&batch->client, store);
-    if (error)
-        return error;
-
-    uint64_t free_bytes = soap_number(store, "summary/freeSpace");
     if (free_bytes >= soap_number(store, "summary/capacity") / 100 * FREE_PERCENT)
         return 0;
-
-    batch->filling = store;
     return WHY(batch->client.why, BOT_EREFUSED,
                "datastore %s has only %s free, and snapshots need %d %%: free some space, or "
                "use --cutover --cold",
                soap_text(store, "summary/name"), text_format_size(free_bytes, size, sizeof size),
                FREE_PERCENT);
+}
+
+void
+batch_watch(struct batch *batch, const struct journal *journal)
+{
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach(journal->datastores, i, item) {
+        const char *id = soap_text(item, "");
+        json_object_set_new(batch->watched, id, soap_ref("Datastore", id));
+    }
+}
+
+static int
+measure_datastore(struct batch *batch, json_t *store)
+{
+    /* If vSphere refuses to measure the space again, the figure is only older. */
+    int error = vsphere_call(&batch->client, store, "RefreshDatastore", NULL, NULL);
+    if (error == -EHOSTUNREACH)
+        return error;
+
+    /* One that was removed has no snapshots any more. */
+    error = vsphere_refresh(&batch->client, store);
+    if (error)
+        return error == -ESTALE ? 0 : error;
+
+    error = batch_check_datastore(batch, store);
+    if (error)
+        batch->filling = store;
+    return error;
 }
 
 int
@@ -218,7 +292,7 @@ batch_check_space(struct batch *batch)
 
     batch->watched_ms = clock_now_ms();
     json_object_foreach(batch->watched, id, store) {
-        int error = check_datastore(batch, store);
+        int error = measure_datastore(batch, store);
         if (error)
             return error;
     }
@@ -233,20 +307,27 @@ batch_is_space_check_due(const struct batch *batch)
 
 /* --- snapshots -------------------------------------------------------------------------------- */
 
+static json_t *
+list_datastores(const struct remote *remote)
+{
+    json_t *ids = json_array();
+    const json_t *disk;
+
+    for (size_t i = 0; (disk = estate_disk(remote->vm, i)); i++) {
+        const char *file = soap_text(disk, "backing/fileName");
+        const json_t *store = estate_locate(remote->batch->client.objects, remote->vm, &file);
+        if (store && !json_array_has_text(ids, soap_text(store, "")))
+            json_array_append_new(ids, json_string(soap_text(store, "")));
+    }
+    return ids;
+}
+
 int
 remote_snapshot(struct remote *remote)
 {
     struct batch *batch = remote->batch;
     const char *name = remote->journal.snapshot;
 
-    remote_watch(remote);
-    int error = batch_check_space(batch);
-    if (error)
-        return error;
-
-    error = remote_refresh(remote);
-    if (error)
-        return error;
     json_auto_t *own = estate_snapshots(remote->vm, name);
     if (json_array_size(own) >= SNAPSHOTS_MAX)
         return WHY(
@@ -254,83 +335,155 @@ remote_snapshot(struct remote *remote)
             "it has %d snapshots of this import: finish with --cutover --cold, or use --abandon",
             SNAPSHOTS_MAX);
 
+    journal_replace(&remote->journal.datastores, list_datastores(remote));
+    remote->journal.has_stage = true;
+    int error = remote_enter(remote, JOURNAL_COPYING);
+    if (error)
+        return error;
+    batch_watch(batch, &remote->journal);
+    error = batch_check_space(batch);
+    if (error)
+        return error;
+
     job_step(batch->job, 0, "%s: taking a snapshot in VMware", remote->journal.name);
-    return vsphere_task(&batch->client, remote->vm, "CreateSnapshot_Task",
-                        json_pack("{s:s, s:s, s:s, s:s}", "name", name, "description",
-                                  "Botella is copying this guest, and will delete the snapshot.",
-                                  "memory", "false", "quiesce", "false"));
+    json_t *args = json_pack("{s:s, s:s, s:s, s:s}", "name", name, "description",
+                             "Botella is copying this guest, and will delete the snapshot.",
+                             "memory", "false", "quiesce", "false");
+    return vsphere_change(&batch->client, remote->vm, "CreateSnapshot_Task", args, NULL);
 }
 
 /* The oldest goes first, so that each is merged once, and no delta grows. */
 int
 remote_delete_snapshots(struct remote *remote)
 {
-    int error = remote_refresh(remote);
-    if (error)
-        return error;
-
     json_auto_t *own = estate_snapshots(remote->vm, remote->journal.snapshot);
+
     for (size_t i = 0; i < json_array_size(own); i++) {
         job_step(remote->batch->job, 0, "%s: deleting snapshot %zu of %zu in VMware",
                  remote->journal.name, i + 1, json_array_size(own));
-        error = vsphere_task(&remote->batch->client, json_array_get(own, i), "RemoveSnapshot_Task",
-                             json_pack("{s:s}", "removeChildren", "false"));
+        int error = vsphere_change(&remote->batch->client, json_array_get(own, i),
+                                   "RemoveSnapshot_Task",
+                                   json_pack("{s:s}", "removeChildren", "false"), NULL);
         if (error)
             return error;
     }
-    return 0;
+
+    journal_replace(&remote->journal.datastores, NULL);
+    return remote_save(remote);
 }
 
-/* --- power and NICs --------------------------------------------------------------------------- */
+/* --- power ------------------------------------------------------------------------------------ */
 
+/* -ETIME, without a message: the time for a shutdown has run out. */
 static int
 wait_until_off(struct remote *remote)
 {
     struct vsphere *client = &remote->batch->client;
     uint64_t until_ms = clock_now_ms() + remote->batch->args.shutdown_ms;
 
-    for (;;) {
-        int error = remote_refresh(remote);
-        if (error || remote_is_off(remote))
-            return error;
-
+    for (uint64_t ms = 50; !remote_is_off(remote); ms = MIN_OF(2 * ms, UINT64_C(500))) {
         if (clock_now_ms() >= until_ms)
-            return WHY(client->why, -ETIME, "the timeout has expired");
-        error = http_pause(&client->http, 500, client->why);
-        if (error)
+            return -ETIME;
+
+        int error = http_pause(&client->http, ms, client->why);
+        if (!error)
+            error = remote_refresh(remote);
+        if (error && !vsphere_is_passing(error))
             return error;
     }
+    return 0;
+}
+
+static int
+note_asked(struct remote *remote, bool was_asked)
+{
+    remote->journal.was_asked = was_asked;
+    remote->journal.asked_s = was_asked ? wall_s() : 0;
+    return remote_save(remote);
+}
+
+/* Returns 0 if the guest is off or may be stopping.  VMware Tools end early in a shutdown, so a
+ * refusal proves nothing about an earlier request, nor does a fault about its own. */
+static int
+ask_to_shut_down(struct remote *remote)
+{
+    struct vsphere *client = &remote->batch->client;
+    bool may_have_arrived = remote->sight.may_be_stopping;
+
+    int error = note_asked(remote, true);
+    for (unsigned asks = 1; !error; asks++) {
+        error = vsphere_change(client, remote->vm, "ShutdownGuest", NULL, NULL);
+        if (!error || error == -ECANCELED || error == -EHOSTUNREACH)
+            return error;
+        may_have_arrived |= error == -EAGAIN || error == -EPROTO;
+
+        const struct why cause = *client->why;
+        int failure = error;
+        error = vsphere_settle(client, remote->vm);
+        remote->runtime = estate_runtime(remote->vm);
+        if (error || remote_is_off(remote) || !estate_has_tools(remote->vm))
+            return error;
+        if (asks < ASKS_MAX && vsphere_is_passing(failure))
+            continue;
+        if (may_have_arrived)
+            return 0;
+
+        error = note_asked(remote, false);
+        if (!error)
+            error = WHY(client->why, BOT_EREFUSED, "it cannot be shut down: %s", cause.text);
+    }
+    return error;
 }
 
 int
 remote_shut_down(struct remote *remote)
 {
-    struct vsphere *client = &remote->batch->client;
+    struct job *job = remote->batch->job;
+    int error = 0;
 
     if (remote_is_off(remote))
         return 0;
 
-    job_step(remote->batch->job, 0, "%s: shutting down in VMware", remote->journal.name);
-    int error = vsphere_call(client, remote->vm, "ShutdownGuest", NULL, NULL);
-
-    /* A request without an answer may have arrived.  A repeated one may be refused because VMware
-     * Tools end early in a shutdown. */
-    bool may_be_stopping = error == -ECANCELED || error == -EHOSTUNREACH ||
-                           (error == -EREMOTEIO && remote->journal.was_asked);
-    if (error && !may_be_stopping)
-        return WHY(client->why, error,
-                   "it cannot be shut down: %s; do that in the guest, and repeat --cutover",
-                   client->why->text);
-
-    remote->journal.was_asked = true;
-    error = remote_save(remote);
+    if (estate_has_tools(remote->vm) || remote->sight.may_be_stopping)
+        job_step(job, 0, "%s: shutting down in VMware", remote->journal.name);
+    else
+        job_step(job, 0, "%s: it has no VMware Tools: shut it down now", remote->journal.name);
+    if (estate_has_tools(remote->vm))
+        error = ask_to_shut_down(remote);
     if (!error)
         error = wait_until_off(remote);
-    if (error)
-        return WHY(client->why, -ETIME, "it is still shutting down in VMware (%s)",
-                   client->why->text);
-    return 0;
+
+    if (error == -ETIME && !remote->journal.was_asked)
+        return WHY(&job->why, BOT_EREFUSED,
+                   "VMware Tools are not running, and nobody has shut it down within --timeout");
+    if (error == -ETIME)
+        return WHY(&job->why, error, "it has not shut down within --timeout, and may still do so");
+    return error;
 }
+
+int
+remote_await_off(struct remote *remote)
+{
+    job_step(remote->batch->job, 0, "%s: waiting for the end of its shutdown in VMware",
+             remote->journal.name);
+    int error = wait_until_off(remote);
+    return error == -ETIME ? note_asked(remote, false) : error;
+}
+
+int
+remote_power_on(struct remote *remote)
+{
+    job_step(remote->batch->job, 0, "%s: starting in VMware", remote->journal.name);
+
+    /* From now on, a guest that is on is not one that is still stopping. */
+    remote->journal.has_stopped = true;
+    int error = remote_save(remote);
+    if (error)
+        return error;
+    return vsphere_change(&remote->batch->client, remote->vm, "PowerOnVM_Task", NULL, NULL);
+}
+
+/* --- NICs ------------------------------------------------------------------------------------- */
 
 /* An edit replaces the whole device. */
 static json_t *
@@ -354,10 +507,8 @@ plan_nic_changes(struct remote *remote, bool connects)
 
     soap_foreach(remote->vm, ESTATE_DEVICES, i, device) {
         const char *key = soap_text(device, "key");
-        bool is_nic = soap_get(device, "macAddress") != NULL;
-        bool is_connected = soap_is(device, "connectable/startConnected", "true");
 
-        if (!is_nic || is_connected == connects)
+        if (!is_nic(device) || connects_at_start(device) == connects)
             continue;
         if (connects && !journal_has_disconnected(&remote->journal, key))
             continue;
@@ -368,42 +519,32 @@ plan_nic_changes(struct remote *remote, bool connects)
     return changes;
 }
 
+/* The way back must know the NICs before they are disconnected. */
 static int
 connect_nics(struct remote *remote, bool connects)
 {
-    int error = remote_refresh(remote);
     json_auto_t *changes = plan_nic_changes(remote, connects);
-    if (error || !json_array_size(changes))
+
+    int error = remote_save(remote);
+    if (error)
         return error;
-
-    /* The way back must know the NICs before they are disconnected. */
-    if (!connects) {
-        error = remote_save(remote);
-        if (error)
-            return error;
-    }
-
-    return vsphere_task(&remote->batch->client, remote->vm, "ReconfigVM_Task",
-                        json_pack("{s:{s:O}}", "spec", "deviceChange", changes));
+    return vsphere_change(&remote->batch->client, remote->vm, "ReconfigVM_Task",
+                          json_pack("{s:{s:O}}", "spec", "deviceChange", changes), NULL);
 }
 
 int
 remote_disconnect(struct remote *remote)
 {
-    /* A template cannot be started. */
-    if (remote->guest->is_template)
-        return 0;
     return connect_nics(remote, false);
 }
 
 int
-remote_restore(struct remote *remote)
+remote_reconnect(struct remote *remote)
 {
     int error = connect_nics(remote, true);
     if (error)
         return error;
 
-    if (!remote->journal.was_running || remote->runtime.power == POWER_ON)
-        return 0;
-    return vsphere_task(&remote->batch->client, remote->vm, "PowerOnVM_Task", NULL);
+    journal_clear_disconnected(&remote->journal);
+    return remote_save(remote);
 }

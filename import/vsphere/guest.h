@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A guest in vSphere, and all that Botella changes there.  import/vsphere/move.h decides in which
+ * A guest in vSphere, and all that Botella changes there.  import/vsphere/step.h decides in which
  * order.  Errors come with their message in the job's 'why'.
  */
 #ifndef BOTELLA_IMPORT_VSPHERE_GUEST_H
@@ -9,6 +9,7 @@
 #include "import/job.h"
 #include "import/vsphere/args.h"
 #include "import/vsphere/journal.h"
+#include "import/vsphere/step.h"
 
 #include <limits.h>
 
@@ -21,7 +22,12 @@ struct batch {
     json_t *watched;        /* by ID, the datastores on which this batch has snapshots */
     uint64_t watched_ms;    /* when their free space was last checked */
     const json_t *filling;  /* the one of them that is nearly full, or NULL */
-    bool halts; /* no other guest is touched: one may be down at both sides, or the call must end */
+    size_t count;           /* of the selected guests */
+    json_t *granted;        /* "ID PRIVILEGE": true, for those that the user was found to have */
+    json_t *addresses;      /* of servers by their names; see import/vsphere/depend.h */
+    json_t *started;        /* for import/vsphere/answer.h */
+    bool has_license;       /* it was checked */
+    bool has_exports;       /* likewise */
 };
 
 /* The guest that the batch is working on. */
@@ -34,6 +40,9 @@ struct remote {
     char path[PATH_MAX]; /* of the journal */
     int lock;            /* the descriptor that locks the journal, or -1 */
     json_t *compared;    /* the stamps of the files on a LUN that equal their downloads */
+    bool was_locked;     /* ESXi has refused one of its frozen files */
+    bool hides_files;    /* it has done so again, although they are not on VMFS-6 */
+    struct sight sight;  /* as of the last step */
 };
 
 /* Reads its journal.  With 'locks', it first waits for any other import of this guest, and reads
@@ -53,23 +62,31 @@ int remote_refresh(struct remote *remote) BOT_CHECK_RESULT;
 /* Whether it was known to be off at the last refresh. */
 bool remote_is_off(const struct remote *remote);
 
-/* Checks that the user may take and delete 'snapshots', and do and undo a 'cutover'. */
-int remote_check_privileges(struct remote *remote, bool snapshots, bool cutover) BOT_CHECK_RESULT;
-/* Adds its datastores to those that batch_check_space() watches. */
-void remote_watch(const struct remote *remote);
+/* Sets what the sight has of the original, as of the last refresh. */
+void remote_look(struct remote *remote);
+/* Records in the journal, in memory, which guest it is about. */
+void remote_note_origin(struct remote *remote);
+
+/* Fails if a datastore had too little room for snapshots when it was last read. */
+int batch_check_datastore(const struct batch *batch, const json_t *store) BOT_CHECK_RESULT;
+/* Adds the datastores that have its snapshots to those that batch_check_space() watches. */
+void batch_watch(struct batch *batch, const struct journal *journal);
 /* Fails, and sets 'filling', if a watched datastore is nearly full. */
 int batch_check_space(struct batch *batch) BOT_CHECK_RESULT;
 bool batch_is_space_check_due(const struct batch *batch);
 
-/* These may be repeated. */
+/* These may be repeated.  They act on the last refresh, and store the journal as needed. */
 int remote_snapshot(struct remote *remote) BOT_CHECK_RESULT;
 /* Deletes only the snapshots of this move. */
 int remote_delete_snapshots(struct remote *remote) BOT_CHECK_RESULT;
-/* -ETIME: it has been asked to, but is not known to be off. */
+/* Returns when it is off.  -ETIME: it has been asked to, but is not known to be off. */
 int remote_shut_down(struct remote *remote) BOT_CHECK_RESULT;
+/* Only waits for that.  If the time runs out, it is no longer expected to stop. */
+int remote_await_off(struct remote *remote) BOT_CHECK_RESULT;
 /* Keeps its NICs from connecting, in case somebody starts it by mistake. */
 int remote_disconnect(struct remote *remote) BOT_CHECK_RESULT;
-/* Undoes the last two. */
-int remote_restore(struct remote *remote) BOT_CHECK_RESULT;
+/* Undoes that. */
+int remote_reconnect(struct remote *remote) BOT_CHECK_RESULT;
+int remote_power_on(struct remote *remote) BOT_CHECK_RESULT;
 
 #endif

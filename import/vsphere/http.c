@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "base/text.h"
 #include "import/job.h"
 #include "import/read/xml.h"
 
@@ -11,11 +12,13 @@
 #include <gnutls/abstract.h>
 #include <gnutls/x509.h>
 #include <inttypes.h>
+#include <netdb.h>
 #include <string.h>
 
 #define CONNECT_S 30L
 #define STALL_S 120L
-#define RETRY_MS 180000 /* ESXi blocks a client for about 30 s when it has too many sessions */
+#define LONG_STALL_S 3600L /* an export sends nothing while it reads zeros */
+#define RETRY_MS 180000    /* ESXi blocks a client for about 30 s when it has too many sessions */
 #define PAUSE_MAX_MS UINT64_C(15000)
 #define SHA256_BYTES 32
 #define FINGERPRINT_SIZE (3 * SHA256_BYTES + 1)
@@ -62,7 +65,6 @@ http_pause(const struct http *http, uint64_t ms, struct why *why)
 
 /* --- one attempt ------------------------------------------------------------------------------ */
 
-/* Only checks for a cancellation. */
 static int
 on_progress(void *arg, curl_off_t total, curl_off_t done, curl_off_t to_send, curl_off_t sent)
 {
@@ -71,6 +73,8 @@ on_progress(void *arg, curl_off_t total, curl_off_t done, curl_off_t to_send, cu
     (void)total, (void)done, (void)to_send, (void)sent;
     if (!it->error)
         it->error = http_pause(it->http, 0, it->why);
+    if (!it->error && it->request->tick)
+        it->error = it->request->tick(it->request->arg);
     return it->error != 0;
 }
 
@@ -94,6 +98,11 @@ static bool
 deliver(struct transfer *it, const char *data, size_t size)
 {
     struct http_request *request = it->request;
+
+    if (request->is_once) {
+        it->error = request->sink(request->arg, data, size, it->why);
+        return !it->error;
+    }
 
     if (!request->bytes)
         return false;
@@ -153,6 +162,28 @@ on_data(const char *data, size_t one, size_t size, void *arg)
     return goes_on ? size : 0;
 }
 
+/* Returns the list for CURLOPT_CONNECT_TO, to be freed. */
+static struct curl_slist *
+connect_to(const struct http *http)
+{
+    char rule[sizeof http->address + 8];
+
+    snprintf(rule, sizeof rule, strchr(http->address, ':') ? "::[%s]:" : "::%s:", http->address);
+    return *http->address ? curl_slist_append(NULL, rule) : NULL;
+}
+
+/* The name server may be one of the guests that are moved. */
+static void
+keep_addresses(struct http *http)
+{
+    const char *address = NULL;
+
+    if (!curl_easy_getinfo(http->curl, CURLINFO_PRIMARY_IP, &address) && address && *address)
+        text_copy(http->address, address);
+    if (!curl_easy_getinfo(http->curl, CURLINFO_LOCAL_IP, &address) && address && *address)
+        text_copy(http->own_address, address);
+}
+
 /* Resets the handle to the options that every connection has. */
 static CURLcode
 prepare(const struct http *http, const char *path, bool checks_ca)
@@ -168,6 +199,7 @@ prepare(const struct http *http, const char *path, bool checks_ca)
     curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, CONNECT_S);
     curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
     curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, STALL_S);
+    curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE, 1L);
     curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, 512L << 10);
 
     curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, (long)checks_ca);
@@ -200,9 +232,16 @@ attempt(struct transfer *it)
     snprintf(range, sizeof range, "%" PRIu64 "-%" PRIu64, request->offset,
              request->offset + request->bytes - 1);
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-    curl_easy_setopt(curl, CURLOPT_RANGE, request->sink ? range : NULL);
+    curl_easy_setopt(curl, CURLOPT_RANGE, request->sink && !request->is_once ? range : NULL);
+    struct curl_slist *route = connect_to(it->http);
+    curl_easy_setopt(curl, CURLOPT_CONNECT_TO, route);
+
+    /* libcurl itself repeats a request whose reused connection ends without a reply. */
+    curl_easy_setopt(curl, CURLOPT_FRESH_CONNECT, (long)request->is_once);
     curl_easy_setopt(curl, CURLOPT_COOKIE, *it->http->cookie ? it->http->cookie : NULL);
     curl_easy_setopt(curl, CURLOPT_NOBODY, (long)request->is_head);
+    if (request->tick)
+        curl_easy_setopt(curl, CURLOPT_LOW_SPEED_TIME, LONG_STALL_S);
     if (request->body)
         curl_easy_setopt(curl, CURLOPT_POSTFIELDS, request->body);
     if (request->login) {
@@ -222,90 +261,99 @@ attempt(struct transfer *it)
     if (!code)
         code = curl_easy_perform(curl);
     curl_slist_free_all(headers);
+    curl_slist_free_all(route);
 
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &request->status);
     curl_easy_getinfo(curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
     request->length = length;
 
     /* deliver() aborts a transfer that has more than the range, which is no failure. */
-    if (goes_to_sink(request))
+    if (goes_to_sink(request) && !request->is_once)
         return request->bytes ? CURLE_PARTIAL_FILE : CURLE_OK;
     return code;
 }
 
 /* --- the certificate -------------------------------------------------------------------------- */
 
-/* Writes the SHA-256 of a certificate, and that of its public key. */
-static bool
-hash_certificate(gnutls_x509_crt_t certificate, char *pem, uint8_t whole[SHA256_BYTES],
-                 uint8_t key[SHA256_BYTES])
-{
-    const gnutls_datum_t text = { .data = (uint8_t *)pem, .size = (unsigned)strlen(pem) };
-    size_t size = SHA256_BYTES;
+/* What identifies a certificate. */
+struct digests {
+    char sha256[FINGERPRINT_SIZE], sha1[FINGERPRINT_SIZE]; /* as users see them */
+    char pin[64]; /* its key, as CURLOPT_PINNEDPUBLICKEY takes it */
+};
 
-    if (gnutls_x509_crt_import(certificate, &text, GNUTLS_X509_FMT_PEM))
+static bool
+write_fingerprint(gnutls_x509_crt_t certificate, gnutls_digest_algorithm_t algorithm,
+                  char to[FINGERPRINT_SIZE])
+{
+    uint8_t hash[SHA256_BYTES];
+    size_t size = sizeof hash;
+
+    if (gnutls_x509_crt_get_fingerprint(certificate, algorithm, hash, &size))
         return false;
-    if (gnutls_x509_crt_get_fingerprint(certificate, GNUTLS_DIG_SHA256, whole, &size))
-        return false;
-    return !gnutls_x509_crt_get_key_id(certificate, GNUTLS_KEYID_USE_SHA256, key, &size);
+    for (size_t i = 0; i < size; i++)
+        snprintf(to + 3 * i, 4, "%02X%s", hash[i], i + 1 < size ? ":" : "");
+    return true;
 }
 
-/* Writes its fingerprint as users see it, and its key as CURLOPT_PINNEDPUBLICKEY takes it. */
 static bool
-digest_certificate(char *pem, char fingerprint[FINGERPRINT_SIZE], char pin[64])
+digest_certificate(gnutls_x509_crt_t certificate, char *pem, struct digests *digests)
 {
-    uint8_t whole[SHA256_BYTES], key[SHA256_BYTES];
-    gnutls_x509_crt_t certificate;
+    const gnutls_datum_t given = { .data = (uint8_t *)pem, .size = (unsigned)strlen(pem) };
     gnutls_datum_t text = { 0 };
+    uint8_t key[SHA256_BYTES];
+    size_t size = sizeof key;
 
-    if (gnutls_x509_crt_init(&certificate))
+    if (gnutls_x509_crt_import(certificate, &given, GNUTLS_X509_FMT_PEM))
         return false;
-    bool is_hashed = hash_certificate(certificate, pem, whole, key);
-    gnutls_x509_crt_deinit(certificate);
-    if (!is_hashed)
+    if (gnutls_x509_crt_get_key_id(certificate, GNUTLS_KEYID_USE_SHA256, key, &size))
         return false;
-
     if (gnutls_base64_encode2(&(gnutls_datum_t){ .data = key, .size = sizeof key }, &text))
         return false;
-    snprintf(pin, 64, "sha256//%.*s", (int)text.size, (const char *)text.data);
+    snprintf(digests->pin, sizeof digests->pin, "sha256//%.*s", (int)text.size,
+             (const char *)text.data);
     gnutls_free(text.data);
 
-    for (size_t i = 0; i < sizeof whole; i++)
-        snprintf(fingerprint + 3 * i, 4, "%02X%s", whole[i], i + 1 < sizeof whole ? ":" : "");
-    return true;
+    if (!write_fingerprint(certificate, GNUTLS_DIG_SHA1, digests->sha1))
+        *digests->sha1 = '\0';
+    return write_fingerprint(certificate, GNUTLS_DIG_SHA256, digests->sha256);
 }
 
 /* The same for the certificate that the server has shown to 'curl'. */
 static bool
-digest_peer(CURL *curl, char fingerprint[FINGERPRINT_SIZE], char pin[64])
+digest_peer(CURL *curl, struct digests *digests)
 {
     struct curl_certinfo *info = NULL;
+    gnutls_x509_crt_t certificate;
 
     if (curl_easy_getinfo(curl, CURLINFO_CERTINFO, &info) || !info->num_of_certs)
         return false;
+    const struct curl_slist *line = info->certinfo[0];
+    while (line && !has_prefix(line->data, "Cert:"))
+        line = line->next;
+    if (!line || gnutls_x509_crt_init(&certificate))
+        return false;
 
-    for (const struct curl_slist *line = info->certinfo[0]; line; line = line->next) {
-        if (!has_prefix(line->data, "Cert:"))
-            continue;
-        if (digest_certificate(line->data + strlen("Cert:"), fingerprint, pin))
-            return true;
-    }
-    return false;
+    bool is_done = digest_certificate(certificate, line->data + strlen("Cert:"), digests);
+    gnutls_x509_crt_deinit(certificate);
+    return is_done;
 }
 
 /* It uses a connection of its own, which checks no CA, and over which nothing is sent. */
 static int
-read_certificate(struct http probe, char fingerprint[FINGERPRINT_SIZE], char pin[64],
-                 struct why *why)
+read_certificate(struct http probe, struct digests *digests, struct why *why)
 {
+    struct curl_slist *route = connect_to(&probe);
+
     probe.curl = curl_easy_init();
     (void)prepare(&probe, "/", false);
+    curl_easy_setopt(probe.curl, CURLOPT_CONNECT_TO, route);
     curl_easy_setopt(probe.curl, CURLOPT_CERTINFO, 1L);
     curl_easy_setopt(probe.curl, CURLOPT_CONNECT_ONLY, 1L);
 
     CURLcode code = curl_easy_perform(probe.curl);
-    bool found = !code && digest_peer(probe.curl, fingerprint, pin);
+    bool found = !code && digest_peer(probe.curl, digests);
     http_close(&probe);
+    curl_slist_free_all(route);
 
     if (found)
         return 0;
@@ -331,15 +379,14 @@ is_same_fingerprint(const char *given, const char *real)
 static int
 explain(const struct http *http, CURLcode code, struct why *why)
 {
-    char real[FINGERPRINT_SIZE];
-    char pin[64];
+    struct digests real;
 
-    if (code == CURLE_PEER_FAILED_VERIFICATION && !read_certificate(*http, real, pin, why))
+    if (code == CURLE_PEER_FAILED_VERIFICATION && !read_certificate(*http, &real, why))
         return WHY(
             why, BOT_EREFUSED,
             "the certificate of %s is not trusted: add ca-file to the credentials, or compare "
             "its SHA-256 fingerprint at the server and give --fingerprint %s",
-            http->server, real);
+            http->server, real.sha256);
 
     return WHY(why, -EHOSTUNREACH, "%s: %s", http->server,
                code ? curl_easy_strerror(code) : "the service is unavailable or overloaded");
@@ -356,10 +403,18 @@ http_run(struct http *http, struct http_request *request, struct why *why)
         uint64_t offset = request->offset;
         CURLcode code = attempt(&it);
         bool is_busy = request->status == 429 || (request->status >= 502 && request->status <= 504);
-        if (!code)
+        if (!code) {
             http->is_known = true;
+            keep_addresses(http);
+        }
         if (it.error || (!code && !is_busy))
             return it.error;
+
+        bool was_not_sent = code == CURLE_COULDNT_CONNECT || code == CURLE_SSL_CONNECT_ERROR;
+        if (request->is_once && !was_not_sent) {
+            int error = explain(http, code, why);
+            return error == -EHOSTUNREACH ? -EAGAIN : error;
+        }
 
         /* The time for retries begins anew whenever a download has made progress. */
         if (!until_ms || request->offset > offset) {
@@ -375,31 +430,55 @@ http_run(struct http *http, struct http_request *request, struct why *why)
     }
 }
 
-int
-http_open(struct http *http, const char *url, const char *fingerprint, const char *ca_file,
-          struct why *why)
+bool
+http_resolve(const char *server, char address[64])
 {
-    const char *server = url + strlen(VSPHERE_SCHEME);
-    size_t length = strspn(server, HOST_CHARACTERS);
-    char real[FINGERPRINT_SIZE] = "";
+    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
+    bool has_brackets = *server == '[';
+    struct addrinfo *found;
+    char host[256];
 
-    *http = (struct http){ .curl = curl_easy_init(), .ca_file = ca_file };
+    server += has_brackets;
+    snprintf(host, sizeof host, "%.*s", (int)strcspn(server, has_brackets ? "]" : ":/"), server);
+    if (getaddrinfo(host, NULL, &hints, &found))
+        return false;
+
+    int error = getnameinfo(found->ai_addr, found->ai_addrlen, address, 64, NULL, 0,
+                            NI_NUMERICHOST);
+    freeaddrinfo(found);
+    return !error;
+}
+
+int
+http_open(struct http *http, const struct http_peer *peer, struct why *why)
+{
+    const char *server = peer->server;
+    size_t length = strspn(server, HOST_CHARACTERS);
+    struct digests real;
+    char unused[64];
+
+    *http = (struct http){ .curl = curl_easy_init(), .ca_file = peer->ca_file };
     bool has_path = server[length] && strcmp(server + length, "/");
     if (!length || length >= sizeof http->server || has_path)
         return WHY(why, -EINVAL,
                    "write the source as vsphere://HOST[:PORT], and select guests with --guest, "
                    "--folder or --tag");
     memcpy(http->server, server, length);
-    if (!*fingerprint)
+    if (*peer->last_address && !http_resolve(server, unused))
+        text_copy(http->address, peer->last_address);
+    if (!*peer->fingerprint)
         return 0;
 
     /* All later connections must show the key of the certificate that is compared here. */
-    int error = read_certificate(*http, real, http->pin, why);
+    int error = read_certificate(*http, &real, why);
     if (error)
         return error;
-    if (!is_same_fingerprint(fingerprint, real))
+    if (!is_same_fingerprint(peer->fingerprint, real.sha256) &&
+        !(peer->allows_sha1 && *real.sha1 && is_same_fingerprint(peer->fingerprint, real.sha1)))
         return WHY(why, BOT_EREFUSED, "the certificate of %s has another SHA-256 fingerprint: %s",
-                   http->server, real);
+                   http->server, real.sha256);
+
+    text_copy(http->pin, real.pin);
     return 0;
 }
 

@@ -64,6 +64,15 @@ parse(json_t *stored)
         .has_stopped = json_flag(stored, "stopped"),
         .report = json_incref(json_object_get(stored, "report")),
         .has_started = json_flag(stored, "started"),
+        .origin = json_incref(json_object_get(stored, "origin")),
+        .basis = json_incref(json_object_get(stored, "basis")),
+        .content = json_incref(json_object_get(stored, "content")),
+        .datastores = json_incref(json_object_get(stored, "datastores")),
+        .is_exported = json_flag(stored, "exported"),
+        .whole_ms = member_number(stored, "whole_ms"),
+        .asked_s = json_number(stored, "asked_s"),
+        .was_serving = json_flag(stored, "serving"),
+        .retired = json_incref(json_object_get(stored, "retired")),
     };
 }
 
@@ -85,6 +94,12 @@ journal_close(struct journal *journal)
     json_decref(journal->stored);
     json_decref(journal->nics);
     json_decref(journal->report);
+    json_decref(journal->origin);
+    json_decref(journal->basis);
+    json_decref(journal->content);
+    json_decref(journal->datastores);
+    json_decref(journal->retired);
+    *journal = (struct journal){ 0 };
 }
 
 /* --- writing ---------------------------------------------------------------------------------- */
@@ -95,6 +110,23 @@ update_flag(json_t *stored, const char *key, bool flag)
 {
     if (json_flag(stored, key) != flag)
         member_set_flag(stored, key, flag);
+}
+
+/* Likewise for 0. */
+static void
+update_number(json_t *stored, const char *key, uint64_t number)
+{
+    if (member_number(stored, key) != number)
+        member_set_number(stored, key, number);
+}
+
+static void
+update_value(json_t *stored, const char *key, json_t *value)
+{
+    if (value)
+        json_object_set(stored, key, value);
+    else
+        json_object_del(stored, key);
 }
 
 static void
@@ -113,12 +145,23 @@ update_document(struct journal *journal)
         member_set_text(stored, "state", state_names[journal->state]);
     if (journal->has_timing)
         member_set_number(stored, "expected_downtime_ms", journal->expected_downtime_ms);
+    else
+        json_object_del(stored, "expected_downtime_ms");
 
     update_flag(stored, "asked", journal->was_asked);
     update_flag(stored, "stopped", journal->has_stopped);
-    if (journal->report)
-        json_object_set(stored, "report", journal->report);
+    update_value(stored, "report", journal->report);
     update_flag(stored, "started", journal->has_started);
+
+    update_value(stored, "origin", journal->origin);
+    update_value(stored, "basis", journal->basis);
+    update_value(stored, "content", journal->content);
+    update_value(stored, "datastores", journal->datastores);
+    update_flag(stored, "exported", journal->is_exported);
+    update_number(stored, "whole_ms", journal->whole_ms);
+    update_number(stored, "asked_s", (uint64_t)journal->asked_s);
+    update_flag(stored, "serving", journal->was_serving);
+    update_value(stored, "retired", journal->retired);
 }
 
 int
@@ -157,10 +200,17 @@ journal_set_original(struct journal *journal, bool is_running, json_t *nics)
 }
 
 void
-journal_set_report(struct journal *journal, json_t *report)
+journal_set_name(struct journal *journal, const char *name)
 {
-    json_decref(journal->report);
-    journal->report = json_incref(report);
+    member_set_text(journal->stored, "name", name);
+    journal->name = json_str(journal->stored, "name");
+}
+
+void
+journal_replace(json_t **field, json_t *value)
+{
+    json_decref(*field);
+    *field = value;
 }
 
 void
@@ -192,6 +242,12 @@ journal_has_disconnected(const struct journal *journal, const char *device_key)
 }
 
 void
+journal_clear_disconnected(struct journal *journal)
+{
+    json_object_clear(json_object_get(journal->stored, "disconnected"));
+}
+
+void
 journal_fall_back(struct journal *journal)
 {
     /* Once the last copy has failed, only new warm passes make the warm copy usable again. */
@@ -199,10 +255,22 @@ journal_fall_back(struct journal *journal)
         journal->is_warm = false;
     journal->has_stopped = false;
     journal->was_asked = false;
+    journal->has_started = false;
     journal->state = JOURNAL_COPYING;
+    journal_replace(&journal->report, NULL);
+    journal_replace(&journal->content, NULL);
 
     /* After a fallback the file has these keys, even if they were never true. */
     member_set_flag(journal->stored, "stopped", journal->has_stopped);
     member_set_flag(journal->stored, "asked", journal->was_asked);
     member_set_flag(journal->stored, "is_warm", journal->is_warm);
+}
+
+void
+journal_drop_warm(struct journal *journal)
+{
+    journal->is_warm = false;
+    journal->is_exported = false;
+    journal->has_timing = false;
+    journal_replace(&journal->basis, NULL);
 }

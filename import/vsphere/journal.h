@@ -2,13 +2,13 @@
 /*
  * The journal of one guest's move from vSphere, VOLUME/.vsphere/INSTANCE-UUID.json
  * (docs/reference/stored-files.md).  It is stored before each change, so that any host can continue
- * or undo the move.  Its states follow each other like this:
+ * or undo the move.  It says what Botella has meant to do, and what a copy was made from; what is
+ * the case now is read from both sides (import/vsphere/step.h).
  *
- *      new -> copying <-> stopping -> imported -> moved
- *                             `----------`----------`--> reverting
+ *      new -> copying <-> stopping -> imported -> moved <-> reverting
  *
- * "stopping" falls back to "copying" if the last copy fails.  A cutover that takes no snapshot
- * skips "copying".  The file is deleted when a move has been abandoned or reverted.
+ * A move returns to "copying" whenever the guest belongs to VMware again.  The file is deleted when
+ * a move has been abandoned or reverted.
  */
 #ifndef BOTELLA_IMPORT_VSPHERE_JOURNAL_H
 #define BOTELLA_IMPORT_VSPHERE_JOURNAL_H
@@ -44,17 +44,30 @@ struct journal {
     bool was_running; /* a cutover starts the copy, and the way back the original: "running" */
     json_t *nics;     /* as in struct estate_guest */
 
+    /* As import/vsphere/proof.h makes them.  They are NULL in a journal of release 0.5.0. */
+    json_t *origin;  /* which guest of which server this is about */
+    json_t *basis;   /* the snapshots on which the warm copy rests */
+    json_t *content; /* of the original's disks, of which the published copy was made */
+
     /* The warm copy. */
-    bool has_stage;  /* warm passes have begun, so a copy and snapshots may exist */
-    bool is_warm;    /* the last of them has succeeded, so the cutover can build on the copy */
-    bool has_timing; /* the next field is set */
+    json_t *datastores; /* the IDs of those on which its snapshots may grow; may be NULL */
+    bool is_exported;   /* it comes from one export, and cannot have further passes: "exported" */
+    uint64_t whole_ms;  /* how long its first pass took */
+    bool has_stage;     /* warm passes have begun, so a copy and snapshots may exist */
+    bool is_warm;       /* the last of them has succeeded, so the cutover can build on the copy */
+    bool has_timing;    /* the next field is set */
     uint64_t expected_downtime_ms; /* how long the last warm pass took */
 
     /* The cutover. */
     bool was_asked;   /* a request to shut down may have reached the original: "asked" */
-    bool has_stopped; /* it was off and disconnected, so the last copy may have begun: "stopped" */
+    int64_t asked_s;  /* when, by the wall clock */
+    bool has_stopped; /* it was seen to be off, so the last copy may have begun: "stopped" */
     json_t *report;   /* the guest's entry in the result, for a repeated command; may be NULL */
     bool has_started; /* the copy was started: "started" */
+
+    /* The way back. */
+    bool was_serving; /* the copy ran when it began: "serving" */
+    json_t *retired;  /* the earlier values of the keys that it changes in guest.conf, or NULL */
 };
 
 /* Reads the journal at 'path'.  If there is none, it begins one in memory for a guest that will
@@ -71,15 +84,20 @@ bool journal_has_cutover_begun(const struct journal *journal);
 /* These copy or reference their arguments.  An empty 'uuid' changes nothing. */
 void journal_set_uuid(struct journal *journal, const char *uuid);
 void journal_set_original(struct journal *journal, bool is_running, json_t *nics);
-void journal_set_report(struct journal *journal, json_t *report);
+void journal_set_name(struct journal *journal, const char *name);
+/* Replaces one of the fields that are JSON, and takes over 'value', which may be NULL. */
+void journal_replace(json_t **field, json_t *value);
 /* Adds the options among the arguments 'given' to those of earlier commands. */
 void journal_merge_options(struct journal *journal, const json_t *given);
 
 /* The NICs that the move has disconnected, by their device keys in vSphere: "disconnected". */
 void journal_add_disconnected(struct journal *journal, const char *device_key);
 bool journal_has_disconnected(const struct journal *journal, const char *device_key);
+void journal_clear_disconnected(struct journal *journal);
 
-/* Returns to JOURNAL_COPYING, after a failed cutover has restored the original. */
+/* Returns to JOURNAL_COPYING, and forgets all about a cutover and its copy. */
 void journal_fall_back(struct journal *journal);
+/* Forgets all about a warm copy, except that snapshots may exist. */
+void journal_drop_warm(struct journal *journal);
 
 #endif

@@ -2,256 +2,594 @@
 #include "import/vsphere/move.h"
 
 #include "base/clock.h"
-#include "base/file.h"
 #include "base/rpc.h"
 #include "base/scope.h"
-#include "hypervisor/conf/guest_conf.h"
+#include "import/vsphere/answer.h"
+#include "import/vsphere/check.h"
+#include "import/vsphere/copy.h"
 #include "import/vsphere/pass.h"
+#include "import/vsphere/proof.h"
+#include "import/vsphere/route.h"
 #include "import/warm.h"
 
 #include <assert.h>
-#include <net/if.h>
 #include <poll.h>
 #include <string.h>
 
 #define PASSES_MAX 4
-#define SMALL_MS 15000 /* a warm pass this short needs no further one */
-#define CALL_MS 3600000
-#define LISTED_MS 60000 /* until botellad has found a new guest */
+#define TRIES_MAX 4                /* of one action, whether it fails or somebody undoes it */
+#define BACKLOG_MS UINT64_C(60000) /* a shorter one is worth no new export */
 
-/* --- the copy on this side -------------------------------------------------------------------- */
+struct move {
+    struct remote *remote;
+    struct journal *journal; /* these three are the remote's */
+    struct sight *sight;
+    struct why *why;
 
-/* Takes over 'args'.  'ret_result' may be NULL. */
-static int
-call_botellad(const struct remote *remote, const char *verb, json_t *args, json_t **ret_result)
+    json_t *report; /* of the last pass, or NULL */
+    json_t *plan;   /* of the check, with the guest's "conf"; or NULL */
+    json_t *notes;  /* an object with further "notes" for the report */
+
+    struct why lost; /* why the importer has refused the warm copy, or "" */
+
+    bool is_known;         /* the sight is current */
+    bool has_changed;      /* as in struct outcome */
+    bool has_published;    /* this command has made the copy */
+    bool has_failed_start; /* of a copy that had never run */
+    bool has_started;      /* by this command */
+};
+
+/* --- looking ---------------------------------------------------------------------------------- */
+
+static const char *
+volume_of(const struct move *move)
 {
-    struct why *why = remote->batch->client.why;
-    json_auto_t *owned = args;
-    json_auto_t *unused = NULL;
-    struct rpc_client *client;
-
-    if (rpc_client_open(remote->batch->args.botellad, &client))
-        return WHY(why, -ECONNREFUSED, "botellad cannot be reached");
-
-    int error = rpc_client_call(client, verb, json_incref(owned), CALL_MS, NULL,
-                                ret_result ? ret_result : &unused);
-    if (error)
-        why_set(why, "%s", rpc_client_message(client));
-
-    rpc_client_close(client);
-    return error;
+    return move->remote->batch->args.import.mount_point;
 }
 
-/* Returns the arguments that name the copy in a call to botellad. */
-static json_t *
-our_guest(const struct remote *remote)
+/* An export cannot be brought up to date.  Another one helps if the guest has written much more
+ * since than it would during that. */
+static bool
+is_export_outdated(const struct move *move)
 {
-    return json_pack("{s:s}", "guest", remote->journal.uuid);
+    const struct journal *journal = move->journal;
+
+    if (journal->has_timing && !journal->is_warm)
+        return true; /* a last copy has written to it, and the guest has run again */
+    if (move->sight->power != POWER_ON || move->sight->has_copied)
+        return false;
+    return route_backlog_ms(move->remote) > MAX_OF(BACKLOG_MS, 2 * journal->expected_downtime_ms);
 }
 
-static json_t *
-bare_report(const struct remote *remote)
+static enum warmth
+judge_warmth(const struct move *move)
 {
-    return json_pack("{s:s, s:s, s:[], s:[]}", "name", remote->journal.name, "uuid",
-                     remote->journal.uuid, "disks", "notes");
-}
-
-/* Returns 1 if the copy is a guest of the cluster, 0 if it is not, or an error.  The journal cannot
- * tell, as the process may have died between publishing the guest and storing that. */
-static int
-is_published(const struct remote *remote)
-{
-    const struct import_args *args = &remote->batch->args.import;
-    const char *uuid = remote->journal.uuid;
-    CLEANUP_FREE char *text = NULL;
-    char path[PATH_MAX];
-    size_t size;
-
-    snprintf(path, sizeof path, "%s/vms/%s/" GUEST_CONF_NAME, args->mount_point,
-             remote->journal.name);
-    int error = file_read(path, 1 << 20, &text, &size);
-    if (error && error != -ENOENT)
-        return WHY(remote->batch->client.why, error, "%s: %s", path, bot_strerror(error));
-
-    /* botellad's list also has a guest that was renamed, or moved to another volume. */
-    return (text && strstr(text, uuid)) || json_array_has_text(args->uuids, uuid);
-}
-
-/* Returns 0 with what guest.show says, or -ENOENT if there is no such guest here.  It waits for
- * botellad to find a guest that has just been published. */
-static int
-show_guest(const struct remote *remote, json_t **ret_guest)
-{
-    const struct vsphere *client = &remote->batch->client;
-    uint64_t until_ms = clock_now_ms() + LISTED_MS;
-
-    for (;;) {
-        int error = call_botellad(remote, "guest.show", our_guest(remote), ret_guest);
-        if (error != -ENOENT || is_published(remote) == 0)
-            return error;
-
-        if (clock_now_ms() > until_ms)
-            return -EAGAIN;
-        if (http_pause(&client->http, 200, client->why))
-            return -EAGAIN;
-    }
-}
-
-static int
-drop_warm_copy(const struct remote *remote)
-{
-    const char *volume = remote->batch->args.import.mount_point;
-    const struct journal *journal = &remote->journal;
+    const struct journal *journal = move->journal;
 
     /* Without a stage of ours, a warm copy of this name belongs to another import. */
-    if (!journal->has_stage || !warm_exists(volume, journal->name))
-        return 0;
-    return warm_abandon(volume, journal->name, false, remote->batch->client.why);
+    if (!journal->has_stage)
+        return WARM_NONE;
+    if (!warm_exists(volume_of(move), journal->name))
+        return WARM_NONE;
+
+    if (!proof_basis_holds(journal->basis, move->remote->vm, journal->is_exported))
+        return WARM_STALE;
+    if (journal->is_exported && is_export_outdated(move))
+        return WARM_STALE;
+    return journal->has_timing ? WARM_USABLE : WARM_BEGUN;
 }
 
-/* --- before anything is changed --------------------------------------------------------------- */
-
-/* Checks that each NIC among the keys 'conf' has a network of the cluster, or a bridge. */
+/* Completes the sight for the last refresh. */
 static int
-check_networks(const struct remote *remote, json_t *conf)
+look(struct move *move)
 {
-    json_auto_t *networks = NULL;
-    const json_t *value;
-    const char *key;
+    const struct journal *journal = move->journal;
+    struct sight *sight = move->sight;
 
-    int error = call_botellad(remote, "network.list", json_object(), &networks);
+    int error = copy_look(move->remote, &sight->copy);
     if (error)
         return error;
+    if (move->has_failed_start && (sight->copy == COPY_STOPPED || sight->copy == COPY_WANTED))
+        sight->copy = COPY_FRESH;
 
-    json_object_foreach(conf, key, value) {
-        const char *name = json_string_value(value);
-        if (!has_suffix(key, ".network"))
-            continue;
-        if (!if_nametoindex(name) && !json_find(networks, "name", name))
-            return WHY(remote->batch->client.why, BOT_ECONFIG,
-                       "it could not start, as there is no network or bridge %s: map its port "
-                       "group with --network",
-                       name);
+    remote_look(move->remote);
+    sight->proof = proof_compare(journal->content, move->remote->vm);
+    sight->warmth = judge_warmth(move);
+    sight->is_quick = route_plan(move->remote).cold_ms <= ROUTE_SHORT_MS;
+
+    sight->state = journal->state;
+    sight->has_origin = journal->origin != NULL;
+    sight->was_running = journal->was_running;
+    sight->was_asked = journal->was_asked;
+    sight->has_started = journal->has_started;
+    sight->was_serving = journal->was_serving;
+    sight->has_retired = journal->retired != NULL;
+    move->is_known = true;
+    return 0;
+}
+
+static int
+look_again(struct move *move, bool settles)
+{
+    struct remote *remote = move->remote;
+
+    move->is_known = false;
+    int error = settles ? vsphere_settle(&remote->batch->client, remote->vm) : 0;
+    if (!error)
+        error = remote_refresh(remote);
+
+    /* The original was off and unchanged a moment ago, so the guest need not wait for vSphere. */
+    if (error == -EHOSTUNREACH && move->has_published && move->journal->state == JOURNAL_IMPORTED)
+        error = 0;
+    return error ? error : look(move);
+}
+
+/* --- copying ---------------------------------------------------------------------------------- */
+
+/* An export that was interrupted goes on with its snapshot, and keeps the finished disks. */
+static int
+freeze(struct move *move, bool exports)
+{
+    struct remote *remote = move->remote;
+    struct journal *journal = move->journal;
+
+    if (!exports || !proof_newest_snapshot(remote->vm, journal->snapshot) ||
+        move->sight->warmth == WARM_NONE) {
+        int error = remote_snapshot(remote);
+        if (!error)
+            error = remote_refresh(remote);
+        if (error)
+            return error;
     }
-    return 0;
+
+    /* The new basis must vouch for all that the old one has. */
+    bool has_copy = warm_exists(volume_of(move), journal->name);
+    if (!proof_newest_snapshot(remote->vm, journal->snapshot) ||
+        (has_copy && !proof_basis_holds(journal->basis, remote->vm, journal->is_exported)))
+        return WHY(move->why, -EAGAIN, "its snapshots keep being changed in VMware");
+
+    if (!has_copy)
+        journal_drop_warm(journal);
+    journal_replace(&journal->basis, proof_basis(remote->vm));
+    journal->is_exported = exports;
+    journal->is_warm = false;
+    return remote_save(remote);
 }
 
-/* Whether a guest in this condition can be taken as 'args' ask.  No I/O. */
-static int
-check_movable(const struct estate_guest *guest, const struct batch_args *args, struct why *why)
-{
-    if (guest->problem)
-        return WHY(why, BOT_EREFUSED, "%s", guest->problem);
-    if (!guest->is_running)
-        return 0;
-
-    if (args->goal == GOAL_IMPORT)
-        return WHY(why, -EBUSY, "it is running: copy it with --warm, or move it with --cutover");
-    if (guest->independent_disk && !args->cold)
-        return WHY(why, BOT_EREFUSED, "snapshots do not freeze %s: use --cutover --cold",
-                   guest->independent_disk);
-    return 0;
-}
-
-/* Checks the guest as of the last refresh, and notes it and the options in the journal. */
-static int
-observe(struct remote *remote)
-{
-    struct batch *batch = remote->batch;
-    struct journal *journal = &remote->journal;
-    struct estate_guest now = estate_describe(batch->client.objects, remote->vm);
-
-    int error = check_movable(&now, &batch->args, batch->client.why);
-    if (!error) {
-        journal_merge_options(journal, batch->args.import.options);
-
-        /* A guest that the administrator has shut down for the cutover still counts as running. */
-        if (now.is_running || !journal->was_running)
-            journal_set_original(journal, now.is_running, now.nics);
-    }
-
-    json_decref(now.machine);
-    return error;
-}
-
-/* Whether a move copies the guest from snapshots before any shutdown. */
-static bool
-takes_snapshots(const struct remote *remote)
-{
-    return !remote_is_off(remote) && !remote->batch->args.cold;
-}
-
-/* Whether a cutover ends by starting the copy. */
-static bool
-starts_copy(const struct remote *remote)
-{
-    return remote->journal.was_running && !remote->batch->args.no_start;
-}
-
-/* Makes all checks and plans the guest.  The journal changes only in memory. */
-static int
-prepare(struct remote *remote, json_t **report)
-{
-    const struct batch_args *args = &remote->batch->args;
-    struct journal *journal = &remote->journal;
-
-    int error = observe(remote);
-    if (error)
-        return error;
-    if (!journal->has_stage && warm_exists(args->import.mount_point, journal->name))
-        return WHY(remote->batch->client.why, -EEXIST,
-                   "another import has a warm copy %s: choose another --name", journal->name);
-    error = remote_check_privileges(remote, takes_snapshots(remote), args->goal == GOAL_CUTOVER);
-    if (error)
-        return error;
-
-    error = pass_run(remote, PASS_PLAN, report);
-    if (error)
-        return error;
-    journal_set_uuid(journal, json_str(*report, "uuid"));
-
-    if (args->goal == GOAL_CUTOVER && starts_copy(remote))
-        return check_networks(remote, json_object_get(*report, "conf"));
-    return 0;
-}
-
-/* --- forward ---------------------------------------------------------------------------------- */
-
-/* Runs warm passes until one is short, or saves less than a quarter of the time of the one before.
- * What the guest writes during a pass takes at most about as long to copy as that pass, so the last
+/* What the guest writes during a pass takes at most about as long to copy as that pass, so the last
  * one predicts the downtime. */
 static int
-converge(struct remote *remote, json_t **report)
+run_warm_pass(struct move *move, bool exports)
 {
-    struct journal *journal = &remote->journal;
-    uint64_t last_ms = UINT64_MAX;
+    struct remote *remote = move->remote;
+    struct journal *journal = move->journal;
 
-    journal->has_stage = true;
-    journal->is_warm = false;
-    int error = remote_enter(remote, JOURNAL_COPYING);
+    int error = freeze(move, exports);
     if (error)
         return error;
 
+    uint64_t began_ms = clock_now_ms();
+    error = pass_run(remote, PASS_WARM, &move->report);
+    if (error)
+        return error;
+    uint64_t ms = clock_now_ms() - began_ms;
+
+    if (!journal->has_timing)
+        journal->whole_ms = ms;
+    journal->has_timing = true;
+    journal->is_warm = true;
+    journal->expected_downtime_ms = exports ? route_plan(remote).downtime_ms : ms;
+    return remote_save(remote);
+}
+
+/* Runs passes until one is short, or saves less than a quarter of the time of the one before. */
+static int
+converge(struct move *move)
+{
+    const struct journal *journal = move->journal;
+    uint64_t last_ms = UINT64_MAX;
+
     for (unsigned n = 0; n < PASSES_MAX; n++) {
-        error = remote_snapshot(remote);
+        int error = run_warm_pass(move, false);
         if (error)
             return error;
 
-        uint64_t began_ms = clock_now_ms();
-        error = pass_run(remote, PASS_WARM, report);
-        if (error)
-            return error;
-        uint64_t ms = clock_now_ms() - began_ms;
-
-        journal->has_timing = true;
-        journal->expected_downtime_ms = ms;
-        if (ms < SMALL_MS || ms > last_ms / 4 * 3)
+        uint64_t ms = journal->expected_downtime_ms;
+        if (ms < ROUTE_SHORT_MS || ms > last_ms / 4 * 3 || remote_is_off(move->remote))
             break;
         last_ms = ms;
     }
+    return 0;
+}
 
-    journal->is_warm = true;
+static int
+copy_warm(struct move *move)
+{
+    struct remote *remote = move->remote;
+    bool exports = route_plan(remote).exports_snapshot;
+    int error = 0;
+
+    if (!exports)
+        error = converge(move);
+    else if (!move->journal->is_exported || move->sight->warmth != WARM_USABLE)
+        error = run_warm_pass(move, true);
+
+    /* If its files stay locked, the next try checks whether it can be exported instead. */
+    if (error == -EBUSY && !exports) {
+        remote->hides_files = remote->was_locked;
+        remote->was_locked = true;
+        move->sight->is_checked = !remote->hides_files;
+    }
+    move->sight->has_copied = !error;
+    return error;
+}
+
+/* Tells the rest of the batch, and botellad, that the guest is published. */
+static void
+announce(const struct move *move)
+{
+    const struct journal *journal = move->journal;
+    struct batch *batch = move->remote->batch;
+
+    json_array_append_new(batch->args.import.uuids, json_string(journal->uuid));
+    op_progress(&batch->job->op,
+                json_pack("{s:s+, s:{s:s, s:s}}", "text", journal->name, ": imported", "imported",
+                          "name", journal->name, "uuid", journal->uuid));
+}
+
+/* The pass has checked, after its last read, that the original still has 'content'. */
+static int
+note_proof(struct move *move, json_t *content)
+{
+    remote_note_origin(move->remote);
+    journal_replace(&move->journal->content, json_incref(content));
+    if (move->journal->state == JOURNAL_STOPPING)
+        return remote_enter(move->remote, JOURNAL_IMPORTED);
+    return remote_save(move->remote);
+}
+
+static int
+publish(struct move *move, enum pass_kind kind)
+{
+    struct journal *journal = move->journal;
+    json_auto_t *content = proof_content(move->remote->vm);
+
+    /* If the importer refuses the warm copy, the next step decides what follows. */
+    int error = pass_run(move->remote, kind, &move->report);
+    if (error == BOT_EREFUSED && kind == PASS_CUTOVER && !move->remote->batch->filling) {
+        move->lost = *move->why;
+        journal_drop_warm(journal);
+        return -EAGAIN;
+    }
+    if (error)
+        return error;
+
+    announce(move);
+    move->has_published = true;
+    move->sight->has_copied = true;
+    if (journal->state != JOURNAL_STOPPING)
+        return 0; /* a plain import */
+
+    journal_replace(&journal->report, json_deep_copy(move->report));
+    return note_proof(move, content);
+}
+
+static int
+compare(struct move *move)
+{
+    json_auto_t *content = proof_content(move->remote->vm);
+
+    int error = pass_run(move->remote, PASS_COMPARE, &move->report);
+    if (error == -EILSEQ) {
+        journal_replace(&move->journal->content, proof_content_differs());
+        return remote_save(move->remote);
+    }
+    if (error)
+        return error;
+
+    machine_note(move->notes, "its copy was compared with the original, and is equal");
+    return note_proof(move, content);
+}
+
+static int
+drop_warm(struct move *move)
+{
+    int error = warm_abandon(volume_of(move), move->journal->name, false, move->why);
+    if (error)
+        return error;
+
+    if (move->sight->warmth == WARM_STALE && move->sight->is_checked)
+        machine_note(move->notes, "its earlier warm copy was not used, as its snapshots have "
+                                  "changed or grown, or nothing proves that they have not");
+    journal_drop_warm(move->journal);
+    move->sight->has_copied = false;
+    return remote_save(move->remote);
+}
+
+/* --- the other actions ------------------------------------------------------------------------ */
+
+static int
+check(struct move *move, enum aim aim)
+{
+    json_auto_t *plan = NULL;
+
+    int error = aim == AIM_REVERT ? check_revert(move->remote) : check_forward(move->remote, &plan);
+    if (error)
+        return error;
+
+    json_decref(move->plan);
+    move->plan = json_incref(plan);
+    move->sight->is_checked = true;
+    return 0;
+}
+
+static int
+shut_down(struct move *move)
+{
+    struct remote *remote = move->remote;
+    struct journal *journal = move->journal;
+    bool is_on = !remote_is_off(remote);
+
+    /* The warm passes may have taken hours since the batch was checked. */
+    if (journal->state != JOURNAL_STOPPING) {
+        int error = check_start(remote, move->plan);
+        if (!error)
+            error = remote_enter(remote, JOURNAL_STOPPING);
+        if (error)
+            return error;
+    }
+
+    move->has_changed = true;
+    int error = remote_shut_down(remote);
+    if (error)
+        return error;
+
+    move->sight->has_seen_off = true;
+    move->sight->has_shut_down = is_on && journal->was_asked;
+    journal->has_stopped = true;
     return remote_save(remote);
+}
+
+/* An edit or a merge may change what stands for the content of the disks, but not that itself. */
+static int
+change_keeping_proof(struct move *move, int (*change)(struct remote *remote))
+{
+    struct remote *remote = move->remote;
+    bool has_proof = move->sight->proof == PROOF_SAME && move->sight->power == POWER_OFF;
+
+    int error = change(remote);
+    if (error || !has_proof)
+        return error;
+
+    error = remote_refresh(remote);
+    if (error || !remote_is_off(remote))
+        return error;
+    journal_replace(&move->journal->content, proof_content(remote->vm));
+    return remote_save(remote);
+}
+
+static int
+finish(struct move *move, bool has_started)
+{
+    move->journal->has_started |= has_started;
+    move->journal->was_serving = false;
+    return remote_enter(move->remote, JOURNAL_MOVED);
+}
+
+static int
+start(struct move *move)
+{
+    int error = copy_start(move->remote);
+    if (error) {
+        move->has_failed_start = move->sight->copy == COPY_FRESH;
+        return WHY(move->why, BOT_ECONFIG, "its copy does not start: %s", move->why->text);
+    }
+
+    move->has_started = true;
+    return finish(move, true);
+}
+
+/* In JOURNAL_IMPORTED, a copy that is gone is made again. */
+static int
+discard(struct move *move)
+{
+    int error = remote_enter(move->remote, JOURNAL_IMPORTED);
+    if (!error)
+        error = copy_discard(move->remote);
+    if (error)
+        return error;
+
+    machine_note(move->notes, "an earlier copy, which had never run and was older than the "
+                              "original, is now in the recycle bin");
+    move->has_failed_start = false;
+    move->sight->is_checked = false;
+    return 0;
+}
+
+static int
+turn_back(struct move *move)
+{
+    enum copy copy = move->sight->copy;
+
+    move->journal->was_serving = copy == COPY_RUNS || copy == COPY_WANTED;
+    move->journal->has_started |= copy == COPY_RUNS;
+    return remote_enter(move->remote, JOURNAL_REVERTING);
+}
+
+static int
+retire(struct move *move)
+{
+    int error = copy_retire(move->remote);
+    if (error)
+        return error;
+
+    machine_note(move->notes,
+                 "what it has written here is only in the stopped copy, whose links are now down; "
+                 "before another --cutover, remove that with botella delete %s",
+                 move->journal->name);
+    move->sight->is_retired = true;
+    return 0;
+}
+
+static int
+power_on(struct move *move)
+{
+    int error = remote_power_on(move->remote);
+    move->sight->has_powered_on = !error;
+    return error;
+}
+
+static int
+refuse(const struct move *move, enum refusal refusal)
+{
+    const char *name = move->journal->name;
+    struct why *why = move->why;
+    char time[32];
+
+    switch (refusal) {
+    case REFUSAL_UNKNOWN_POWER:
+        return WHY(why, BOT_EREFUSED,
+                   "it is suspended, or vSphere has lost its host: mend that, and repeat the "
+                   "command");
+    case REFUSAL_CUTOVER_BEGUN:
+        return WHY(why, BOT_EREFUSED,
+                   "its cutover has begun: finish it with --cutover, or use --revert");
+    case REFUSAL_REVERT_BEGUN:
+        return WHY(why, -EBUSY, "an earlier command was interrupted: finish it with --revert");
+    case REFUSAL_RUNNING:
+        return WHY(why, -EBUSY, "it is running: copy it with --warm, or move it with --cutover");
+    case REFUSAL_RESTARTED:
+        return WHY(why, -EBUSY, "somebody has started it in VMware during the cutover");
+    case REFUSAL_COPY_GONE:
+        return WHY(why, -ENOENT,
+                   "it was imported before, but is no longer here: use --revert to start afresh");
+    case REFUSAL_LONG_OUTAGE:
+        return WHY(why, BOT_EREFUSED,
+                   "its warm copy cannot be finished (%.300s), and a new one would keep it down "
+                   "for about %s: let it run and repeat --cutover, or add --cold",
+                   *move->lost.text ? move->lost.text : "nothing proves that it is current",
+                   route_format_ms(route_plan(move->remote).cold_ms, time));
+    case REFUSAL_DIVERGED:
+        break;
+    }
+    return WHY(why, BOT_EREFUSED,
+               "the original has run or changed since it was copied, so each side may have data "
+               "that the other lacks: to go on with the original, use --revert, or botella delete "
+               "%s and repeat --cutover; to go on with the copy, leave the original off, and "
+               "use --abandon to delete its snapshots",
+               name);
+}
+
+static int
+perform(struct move *move, enum aim aim, struct step step)
+{
+    struct remote *remote = move->remote;
+
+    switch (step.action) {
+    case STEP_DONE:
+        break;
+    case STEP_REFUSE:
+        return refuse(move, step.refusal);
+    case STEP_CHECK:
+        return check(move, aim);
+    case STEP_SHUT_DOWN:
+        return shut_down(move);
+    case STEP_AWAIT_OFF:
+        return remote_await_off(remote);
+    case STEP_DISCONNECT:
+        return change_keeping_proof(move, remote_disconnect);
+    case STEP_RECONNECT:
+        return change_keeping_proof(move, remote_reconnect);
+    case STEP_POWER_ON:
+        return power_on(move);
+    case STEP_DELETE_SNAPSHOTS:
+        return change_keeping_proof(move, remote_delete_snapshots);
+    case STEP_COPY_WARM:
+        return copy_warm(move);
+    case STEP_COPY_REST:
+        return publish(move, PASS_CUTOVER);
+    case STEP_COPY_ALL:
+        return publish(move, PASS_COLD);
+    case STEP_COMPARE:
+        return compare(move);
+    case STEP_DROP_WARM:
+        return drop_warm(move);
+    case STEP_START:
+        return start(move);
+    case STEP_STOP:
+        return copy_shut_down(remote);
+    case STEP_RETIRE:
+        return retire(move);
+    case STEP_REINSTATE:
+        return copy_reinstate(remote);
+    case STEP_DISCARD:
+        return discard(move);
+    case STEP_FALL_BACK:
+        journal_fall_back(move->journal);
+        return remote_save(remote);
+    case STEP_FINISH:
+        return finish(move, move->sight->copy == COPY_RUNS);
+    case STEP_TURN_BACK:
+        return turn_back(move);
+    case STEP_FORGET:
+        return remote_forget(remote);
+    }
+    return 0;
+}
+
+/* --- the loop --------------------------------------------------------------------------------- */
+
+static bool
+changes_guest(enum aim aim, enum action action)
+{
+    bool is_harmless = action == STEP_REFUSE || action == STEP_CHECK || action == STEP_COMPARE ||
+                       action == STEP_SHUT_DOWN; /* which checks first, and says so itself */
+    return aim != AIM_IMPORT && !is_harmless && action < STEP_FALL_BACK;
+}
+
+/* Whether it is known to leave vSphere alone, and to be quick. */
+static bool
+is_local(enum action action)
+{
+    return action >= STEP_FALL_BACK || action == STEP_RETIRE || action == STEP_REINSTATE;
+}
+
+/* A copy fails in many ways if somebody starts the guest or changes its snapshots meanwhile. */
+static bool
+may_pass(enum action action, int error)
+{
+    bool copies = action >= STEP_COPY_WARM && action <= STEP_COMPARE;
+
+    if (action == STEP_REFUSE)
+        return false;
+    return vsphere_is_passing(error) || (copies && (error == -ENOENT || error == -EBUSY));
+}
+
+static int
+pursue(struct move *move, enum aim aim)
+{
+    struct http *http = &move->remote->batch->client.http;
+    bool recovers = aim == AIM_RESTORE || aim == AIM_RESUME;
+    unsigned tries[STEP_FORGET + 1] = { 0 };
+
+    for (;;) {
+        struct step step = step_next(aim, move->sight);
+        if (step.action == STEP_DONE)
+            return 0;
+        if (++tries[step.action] > TRIES_MAX)
+            return WHY(move->why, -EBUSY, "somebody keeps changing it");
+
+        move->has_changed |= changes_guest(aim, step.action);
+        int error = perform(move, aim, step);
+        if (error && (tries[step.action] == TRIES_MAX || !may_pass(step.action, error)))
+            return error;
+
+        /* A cancellation must not leave the guest down. */
+        http->ignores_cancel = recovers || move->journal->state == JOURNAL_IMPORTED;
+        error = is_local(step.action) && !error ? look(move) : look_again(move, error != 0);
+        if (error)
+            return error;
+    }
 }
 
 static bool
@@ -260,359 +598,246 @@ has_lost_botellad(void)
     return poll(&(struct pollfd){ .fd = HELPER_FD, .events = POLLRDHUP }, 1, 0) > 0;
 }
 
-/* Whether a cutover that has failed with 'error' may restore the original.  It may overwrite the
- * job's message. */
+/* Returns the guest to the side where it ran, after 'aim' has failed.  It adds to the message. */
+static void
+recover(struct move *move, enum aim aim, int error)
+{
+    const struct why cause = *move->why;
+    bool goes_forward = aim == AIM_WARM || aim == AIM_CUTOVER;
+
+    /* The next botellad continues an interrupted command.  A guest that is still shutting down
+     * could not be started, and one whose server is gone has just been waited for. */
+    move->is_known = false;
+    if (has_lost_botellad() || error == -EHOSTUNREACH)
+        return;
+
+    move->remote->batch->client.http.ignores_cancel = true;
+    int failure = look_again(move, true);
+    if (!failure && error != -ETIME && (goes_forward || aim == AIM_REVERT))
+        failure = pursue(move, goes_forward ? AIM_RESTORE : AIM_RESUME);
+
+    struct why both = cause;
+    if (failure)
+        why_set(&both, "%.400s; undoing that has failed too: %.300s", cause.text, move->why->text);
+    if (failure && failure != -EHOSTUNREACH)
+        (void)!look_again(move, true);
+    move->is_known &= failure != -EHOSTUNREACH;
+    *move->why = both;
+}
+
+/* --- the outcome ------------------------------------------------------------------------------ */
+
+static const char *
+place_of(const struct move *move)
+{
+    const struct sight *sight = move->sight;
+    bool is_here = sight->copy == COPY_RUNS;
+
+    if (!move->is_known || sight->may_be_stopping || sight->copy == COPY_WANTED)
+        return NULL;
+    if (sight->power == POWER_ON)
+        return is_here ? "both" : "vmware";
+    if (sight->power == POWER_OFF)
+        return is_here ? "here" : "nowhere";
+    return NULL;
+}
+
+/* Says where the guest runs after a failure, and what to do unless the cause has said that. */
+static void
+advise(const struct move *move, enum aim aim, const char *place)
+{
+    static const struct {
+        const char *place, *words;
+    } places[] = {
+        { "vmware", "it runs in VMware" },
+        { "here", "it runs here" },
+        { "both", "it runs at both sides" },
+        { "nowhere", "it is off at both sides" },
+    };
+    const char *words = "it may be off at both sides";
+    enum journal_state state = move->journal->state;
+
+    for (size_t i = 0; place && i < ARRAY_SIZE(places); i++)
+        if (!strcmp(place, places[i].place))
+            words = places[i].words;
+    if (!place && (state == JOURNAL_NEW || state == JOURNAL_COPYING || state == JOURNAL_MOVED))
+        words = "its state is unknown";
+
+    bool is_open = state == JOURNAL_STOPPING || state == JOURNAL_IMPORTED;
+    const char *advice = "repeat the command when that is mended";
+    if (aim == AIM_CUTOVER && is_open)
+        advice = "repeat --cutover, or go back with --revert";
+    else if (state == JOURNAL_COPYING && move->journal->datastores)
+        advice = "repeat the command, or delete its snapshots with --abandon";
+    why_set(move->why, "%.750s; %s; %s", move->why->text, words, advice);
+}
+
+static json_t *
+bare_report(const struct journal *journal)
+{
+    return json_pack("{s:s, s:s, s:[], s:[]}", "name", journal->name, "uuid", journal->uuid,
+                     "disks", "notes");
+}
+
+static void
+add_notes(json_t *report, const json_t *from)
+{
+    const json_t *note;
+    size_t i;
+
+    json_array_foreach(json_object_get(from, "notes"), i, note)
+        machine_note(report, "%s", soap_text(note, ""));
+}
+
+static json_t *
+report_earlier(const struct move *move)
+{
+    const struct journal *journal = move->journal;
+    json_t *report = journal->report ? json_deep_copy(journal->report) : bare_report(journal);
+
+    machine_note(report, "an earlier run has imported it");
+    if (move->sight->proof == PROOF_NONE)
+        machine_note(report, "that run has recorded no proof that the copy has the original's last "
+                             "data: check this before you delete the original");
+    return report;
+}
+
+static json_t *
+report_forward(const struct move *move, enum aim aim, bool is_preview)
+{
+    const struct sight *sight = move->sight;
+    bool is_copied = move->report || (aim == AIM_WARM && sight->warmth == WARM_USABLE);
+    json_t *report = move->report ? json_incref(move->report)
+                     : move->plan ? json_deep_copy(move->plan)
+                                  : report_earlier(move);
+
+    if (is_preview)
+        return report;
+    json_object_del(report, "conf");
+    if (aim != AIM_WARM || !move->plan) {
+        json_object_del(report, "expected_downtime_ms");
+    } else if (is_copied) {
+        uint64_t backlog_ms = move->report ? 0 : route_backlog_ms(move->remote);
+        member_set_number(report, "expected_downtime_ms",
+                          MAX_OF(move->journal->expected_downtime_ms, backlog_ms));
+    } else {
+        json_array_clear(json_object_get(report, "disks"));
+        json_object_del(report, "expected_downtime_ms");
+        machine_note(report, "it is powered off, so --cutover will copy it");
+    }
+
+    if (sight->copy == COPY_RUNS) {
+        member_set_flag(report, "started", true);
+        answer_expect(move->remote, report, move->has_started);
+    }
+    return report;
+}
+
+static enum aim
+aim_of(enum batch_goal goal)
+{
+    static const enum aim aims[] = {
+        [GOAL_WATCH] = AIM_ABANDON,   [GOAL_IMPORT] = AIM_IMPORT,   [GOAL_WARM] = AIM_WARM,
+        [GOAL_CUTOVER] = AIM_CUTOVER, [GOAL_ABANDON] = AIM_ABANDON, [GOAL_REVERT] = AIM_REVERT,
+    };
+
+    assert(goal != GOAL_INSPECT);
+    return aims[goal];
+}
+
 static bool
-may_fall_back(const struct remote *remote, int error)
+goes_back(enum aim aim)
 {
-    /* The original may still be shutting down. */
-    if (error == -ETIME)
-        return false;
-
-    /* The next botellad continues an interrupted cutover. */
-    if (has_lost_botellad())
-        return false;
-
-    /* The guest must not be able to run at both sides, so an error counts as published. */
-    return is_published(remote) == 0;
+    return aim == AIM_ABANDON || aim == AIM_REVERT;
 }
 
-/* Gives the guest back to VMware, if that is safe.  Returns 'error', the cutover's. */
-static int
-fall_back(struct remote *remote, int error)
+static struct move
+begin(struct remote *remote)
 {
-    struct vsphere *client = &remote->batch->client;
-    struct why cause = *client->why;
+    const struct batch_args *args = &remote->batch->args;
 
-    if (!may_fall_back(remote, error))
-        return WHY(client->why, error, "%s", cause.text);
-
-    /* The cause may be a cancellation, which must not leave the guest down. */
-    client->http.ignores_cancel = true;
-    int failed = remote_restore(remote);
-    client->http.ignores_cancel = false;
-    if (failed)
-        return WHY(client->why, error, "%.400s; restoring it in VMware has failed too: %s",
-                   cause.text, client->why->text);
-
-    journal_fall_back(&remote->journal);
-    (void)!remote_save(remote);
-    return WHY(client->why, error, "%s%s", cause.text,
-               remote->journal.was_running ? "; it runs in VMware" : "");
+    remote->sight = (struct sight){ .cold = args->cold, .no_start = args->no_start };
+    return (struct move){
+        .remote = remote,
+        .journal = &remote->journal,
+        .sight = &remote->sight,
+        .why = remote->batch->client.why,
+        .notes = json_pack("{s:[]}", "notes"),
+    };
 }
 
-/* Tells the rest of the batch, and botellad, that the guest is published. */
+/* 'is_silent': it has failed, or there was nothing to undo. */
 static void
-announce(const struct remote *remote)
+end(struct move *move, enum aim aim, bool is_preview, bool is_silent, struct outcome *outcome)
 {
-    const struct journal *journal = &remote->journal;
-
-    if (*journal->uuid)
-        json_array_append_new(remote->batch->args.import.uuids, json_string(journal->uuid));
-    op_progress(&remote->batch->job->op,
-                json_pack("{s:s+, s:{s:s, s:s}}", "text", journal->name, ": imported", "imported",
-                          "name", journal->name, "uuid", journal->uuid));
-}
-
-/* Shuts the original down, disconnects it, and publishes the copy. */
-static int
-stop_and_copy(struct remote *remote, json_t **report)
-{
-    remote->journal.has_stopped = false;
-    int error = remote_shut_down(remote);
-    if (error)
-        return error;
-    error = remote_disconnect(remote);
-    if (error)
-        return error;
-    remote->journal.has_stopped = true;
-
-    if (remote->journal.is_warm)
-        return pass_run(remote, PASS_CUTOVER, report);
-
-    error = drop_warm_copy(remote);
-    if (error)
-        return error;
-    return pass_run(remote, PASS_COLD, report);
-}
-
-static int
-cut_over(struct remote *remote, json_t **report)
-{
-    assert(remote->journal.state == JOURNAL_STOPPING);
-
-    int published = is_published(remote);
-    if (published < 0)
-        return published;
-    if (published)
-        return remote_enter(remote, JOURNAL_IMPORTED);
-
-    int error = stop_and_copy(remote, report);
-    if (error)
-        return fall_back(remote, error);
-
-    announce(remote);
-    journal_set_report(&remote->journal, *report);
-    return remote_enter(remote, JOURNAL_IMPORTED);
-}
-
-static int
-fail_start(const struct remote *remote, int error)
-{
-    struct why *why = remote->batch->client.why;
-    return WHY(why, error, "it was imported, but does not start: %s", why->text);
-}
-
-static int
-start(struct remote *remote)
-{
-    json_auto_t *guest = NULL;
-
-    assert(remote->journal.state == JOURNAL_IMPORTED);
-    if (!starts_copy(remote))
-        return remote_enter(remote, JOURNAL_MOVED);
-
-    job_step(remote->batch->job, 0, "%s: starting", remote->journal.name);
-    int error = show_guest(remote, &guest);
-    if (error)
-        return fail_start(remote, error);
-    if (!remote_is_off(remote))
-        return WHY(remote->batch->client.why, -EBUSY,
-                   "it was imported, but has since been started in VMware");
-
-    if (!json_says(guest, "state", "running")) {
-        error = call_botellad(remote, "guest.start", our_guest(remote), NULL);
-        if (error)
-            return fail_start(remote, error);
+    *outcome = (struct outcome){ .runs = place_of(move), .has_changed = move->has_changed };
+    if (!is_silent) {
+        outcome->report = goes_back(aim) ? bare_report(move->journal)
+                                         : report_forward(move, aim, is_preview);
+        add_notes(outcome->report, move->notes);
+        member_set_text(outcome->report, "runs", outcome->runs ? outcome->runs : "");
     }
-
-    remote->journal.has_started = true;
-    return remote_enter(remote, JOURNAL_MOVED);
+    json_decref(move->report);
+    json_decref(move->plan);
+    json_decref(move->notes);
 }
 
-/* Takes a cutover from the journal's state to JOURNAL_MOVED. */
+/* Once no snapshot is left, whoever has deleted it, no datastore needs to be watched. */
 static int
-switch_sides(struct remote *remote, json_t **report)
+end_watch(struct move *move)
 {
-    if (remote->journal.state == JOURNAL_STOPPING) {
-        int error = cut_over(remote, report);
-        if (error)
-            return error;
-    }
-
-    if (remote->journal.state == JOURNAL_IMPORTED)
-        return start(remote);
-    return 0;
-}
-
-/* Does what remains of a cutover that has begun. */
-static int
-finish(struct remote *remote, json_t **report)
-{
-    struct why *why = remote->batch->client.why;
-
-    /* Unless it has fallen back, a guest that fails here may be down at both sides. */
-    int error = switch_sides(remote, report);
-    if (error && remote->journal.state == JOURNAL_COPYING)
-        return error;
-    if (error) {
-        remote->batch->halts = true;
-        return WHY(why, error, "%s; repeat --cutover, or go back with --revert", why->text);
-    }
-
-    if (!remote->journal.has_stage)
+    if (move->sight->has_snapshots || !move->journal->datastores ||
+        move->journal->state == JOURNAL_NEW)
         return 0;
-    error = remote_delete_snapshots(remote);
-    if (error)
-        return WHY(why, error,
-                   "it was imported, but its snapshots remain in VMware: %s; repeat --cutover",
-                   why->text);
-    return 0;
-}
 
-/* Does all that comes before a shutdown.  A cutover is then in JOURNAL_STOPPING. */
-static int
-begin(struct remote *remote, json_t **report)
-{
-    struct batch *batch = remote->batch;
-    struct why *why = batch->client.why;
-    enum batch_goal goal = batch->args.goal;
-
-    int error = prepare(remote, report);
-    if (error || batch->args.import.dry_run)
-        return error;
-    json_object_del(*report, "conf"); /* only a dry run reports it */
-
-    if (goal == GOAL_IMPORT) {
-        error = pass_run(remote, PASS_COLD, report);
-        if (!error)
-            announce(remote);
-        return error;
-    }
-
-    if (takes_snapshots(remote)) {
-        /* If a datastore is filling, the batch itself deletes the snapshots on it. */
-        error = converge(remote, report);
-        if (error && batch->filling)
-            return error;
-        if (error)
-            return WHY(why, error, "%s; --abandon deletes its snapshots", why->text);
-    } else if (goal == GOAL_WARM) {
-        machine_note(*report, "it is powered off, so --cutover will copy it");
-    }
-
-    return remote_enter(remote, goal == GOAL_CUTOVER ? JOURNAL_STOPPING : JOURNAL_COPYING);
-}
-
-/* Refuses a goal that cannot follow on what an earlier command has left.  No I/O. */
-static int
-check_resumable(enum journal_state state, enum batch_goal goal, struct why *why)
-{
-    switch (state) {
-    case JOURNAL_NEW:
-    case JOURNAL_COPYING:
-    case JOURNAL_MOVED:
-        break;
-    case JOURNAL_STOPPING:
-    case JOURNAL_IMPORTED:
-    case JOURNAL_UNKNOWN:
-        if (goal == GOAL_CUTOVER)
-            break;
-        return WHY(why, -EBUSY,
-                   "an earlier command was interrupted: finish it with --cutover or --revert");
-    case JOURNAL_REVERTING:
-        return WHY(why, -EBUSY, "an earlier command was interrupted: finish it with --revert");
-    }
-    return 0;
-}
-
-/* Adds what the journal knows.  If no pass has left a report, that of an earlier run is used. */
-static void
-complete_report(const struct remote *remote, bool shows_downtime, json_t **report)
-{
-    const struct journal *journal = &remote->journal;
-
-    if (!*report) {
-        *report = journal->report ? json_deep_copy(journal->report) : bare_report(remote);
-        machine_note(*report, "an earlier run has imported it");
-    }
-
-    if (journal->has_started)
-        member_set_flag(*report, "started", true);
-    if (shows_downtime && journal->has_timing)
-        member_set_number(*report, "expected_downtime_ms", journal->expected_downtime_ms);
+    journal_replace(&move->journal->datastores, NULL);
+    return remote_save(move->remote);
 }
 
 int
-move_forward(struct remote *remote, json_t **report)
+move_run(struct remote *remote, enum batch_goal goal, struct outcome *outcome)
 {
-    const struct batch_args *args = &remote->batch->args;
-    struct why *why = remote->batch->client.why;
-    bool has_begun = journal_has_cutover_begun(&remote->journal);
+    enum aim aim = aim_of(goal);
+    struct move move = begin(remote);
+    enum journal_state state = remote->journal.state;
 
-    assert(args->goal == GOAL_IMPORT || args->goal == GOAL_WARM || args->goal == GOAL_CUTOVER);
-    int error = check_resumable(remote->journal.state, args->goal, why);
-    if (error)
-        return error;
-    if (remote->journal.state == JOURNAL_MOVED && is_published(remote) == 0)
-        return WHY(why, -ENOENT,
-                   "it was imported before, but is no longer here: use --revert to start afresh");
+    /* A guest that an earlier command has left down counts as changed by this one. */
+    move.has_changed = aim == AIM_CUTOVER ? state == JOURNAL_STOPPING || state == JOURNAL_IMPORTED
+                                          : aim == AIM_REVERT && state == JOURNAL_REVERTING;
+    int error = look(&move);
+    bool is_idle = !error && step_next(aim, move.sight).action == STEP_DONE;
+    if (!error)
+        error = pursue(&move, aim);
+    if (!error)
+        error = end_watch(&move);
 
-    if (!has_begun)
-        error = begin(remote, report);
-    if (!error && args->goal == GOAL_CUTOVER && !args->import.dry_run)
-        error = finish(remote, report);
+    if (error && move.has_changed) {
+        recover(&move, aim, error);
+        advise(&move, aim, place_of(&move));
+    }
+    remote->batch->client.http.ignores_cancel = false;
 
-    complete_report(remote, args->goal == GOAL_WARM && !has_begun, report);
+    end(&move, aim, false, error || (is_idle && goes_back(aim)), outcome);
     return error;
 }
 
-/* --- back ------------------------------------------------------------------------------------- */
-
-/* Returns the keys that keep a guest, as guest.show describes it, from starting by itself and from
- * reaching a network. */
-static json_t *
-retired_settings(const json_t *guest)
-{
-    json_t *settings = json_pack("{s:s}", "start", "manual");
-    const json_t *nic;
-    char key[32];
-    size_t i;
-
-    json_array_foreach(json_object_get(guest, "nics"), i, nic) {
-        snprintf(key, sizeof key, "nic.%u.link", (unsigned)member_number(nic, "number"));
-        member_set_text(settings, key, "down");
-    }
-    return settings;
-}
-
-/* Stops the copy for good.  It is not deleted, as it may have newer data than the original. */
-static int
-retire_copy(const struct remote *remote, json_t *report)
-{
-    json_auto_t *guest = NULL;
-
-    int error = show_guest(remote, &guest);
-    if (error == -ENOENT)
-        return 0;
-    if (error)
-        return error;
-
-    job_step(remote->batch->job, 0, "%s: shutting down here", remote->journal.name);
-    bool stays_off = json_says(guest, "state", "stopped") && !json_says(guest, "wanted", "running");
-    if (!stays_off) {
-        error = call_botellad(remote, "guest.shutdown", our_guest(remote), NULL);
-        if (error)
-            return error;
-    }
-
-    json_t *args = our_guest(remote);
-    json_object_set_new(args, "conf", retired_settings(guest));
-    machine_note(report,
-                 "what it has written here is only in the stopped copy, whose links are now down");
-    return call_botellad(remote, "guest.set", args, NULL);
-}
-
-static int
-undo_cutover(struct remote *remote, json_t *report)
-{
-    int error = remote_enter(remote, JOURNAL_REVERTING);
-    if (error)
-        return error;
-    error = retire_copy(remote, report);
-    if (error)
-        return error;
-    return remote_restore(remote);
-}
-
 int
-move_back(struct remote *remote, bool reverts, json_t **report)
+move_preview(struct remote *remote, enum batch_goal goal, struct outcome *outcome)
 {
-    enum journal_state state = remote->journal.state;
-    bool has_begun = journal_has_cutover_begun(&remote->journal);
+    enum aim aim = aim_of(goal);
+    struct move move = begin(remote);
+    struct step step = { .action = STEP_CHECK };
 
-    if (state == JOURNAL_NEW || (state == JOURNAL_MOVED && !reverts))
-        return 0;
-    if (has_begun && !reverts)
-        return WHY(remote->batch->client.why, BOT_EREFUSED, "its cutover has begun: use --revert");
-
-    *report = bare_report(remote);
-    int error = remote_check_privileges(remote, false, has_begun);
-    if (error || remote->batch->args.import.dry_run)
-        return error;
-
-    if (has_begun) {
-        error = undo_cutover(remote, *report);
-        if (error)
-            return error;
+    int error = look(&move);
+    while (!error) {
+        step = step_next(aim, move.sight);
+        if (step.action != STEP_CHECK && step.action != STEP_REFUSE)
+            break;
+        error = perform(&move, aim, step);
+        if (!error)
+            error = look(&move);
     }
 
-    /* The journal goes last, so that a repeated command finds what remains. */
-    error = remote_delete_snapshots(remote);
-    if (error)
-        return error;
-    error = drop_warm_copy(remote);
-    if (error)
-        return error;
-    return remote_forget(remote);
+    end(&move, aim, true, error || (step.action == STEP_DONE && goes_back(aim)), outcome);
+    return error;
 }

@@ -1,19 +1,23 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Moves one guest from vSphere, or back, through the states of import/vsphere/journal.h.
- *
- * The original is off and disconnected before the copy is published.  On the way back, the copy is
- * off and disconnected before the original is restored.
+ * Moves one guest from vSphere, or back: it looks at both sides, does what import/vsphere/step.h
+ * decides, and looks again.  If that fails, the same loop returns the guest to where it ran.
  */
 #ifndef BOTELLA_IMPORT_VSPHERE_MOVE_H
 #define BOTELLA_IMPORT_VSPHERE_MOVE_H
 
 #include "import/vsphere/guest.h"
 
-/* Each sets '*report', which must be NULL, to the guest's entry in the result, unless there is
- * nothing to say.  The caller releases it, also after an error. */
-int move_forward(struct remote *remote, json_t **report) BOT_CHECK_RESULT;
-/* Without 'reverts', it refuses a guest whose cutover has begun. */
-int move_back(struct remote *remote, bool reverts, json_t **report) BOT_CHECK_RESULT;
+struct outcome {
+    json_t *report;   /* the guest's entry in the result, or NULL if there is nothing to say */
+    const char *runs; /* here, vmware, both or nowhere; NULL: unknown */
+    bool has_changed; /* something at either side, or the guest is down */
+};
+
+/* The caller releases the report.  An error leaves none. */
+int move_run(struct remote *remote, enum batch_goal goal, struct outcome *outcome) BOT_CHECK_RESULT;
+/* Only checks, as of the last refresh.  If the guest would be copied, its report has its "conf". */
+int move_preview(struct remote *remote, enum batch_goal goal,
+                 struct outcome *outcome) BOT_CHECK_RESULT;
 
 #endif

@@ -4,15 +4,21 @@
 #include "base/scope.h"
 #include "import/calls.h"
 #include "import/paths.h"
+#include "import/plan.h"
 #include "import/read/vmx.h"
 #include "import/vsphere/download.h"
 #include "import/vsphere/files.h"
+#include "import/vsphere/lease.h"
+#include "import/vsphere/proof.h"
+#include "import/vsphere/route.h"
 
 #include <fcntl.h>
 #include <string.h>
 
 #define LUNS_MAX 16
 #define SAMPLES 32
+#define LOCKED_MS UINT64_C(60000) /* a backup, or the end of a shutdown, may hold a file */
+#define GLANCE_MS UINT64_C(300)
 #define SAMPLE_BYTES (UINT64_C(64) << 10)
 #define MOUNT_PATH_SIZE sizeof(((struct datastore *)0)->path)
 
@@ -26,17 +32,15 @@ struct pass {
     struct remote *remote;
     struct vsphere *client;
     enum pass_kind kind;
+    json_t *before;  /* the guest's object when the pass began */
+    bool exports;    /* its disks come from an export */
+    bool has_opened; /* the importer has opened them */
     struct web_files web;
     const json_t *home; /* the datastore of the .vmx file */
     char vmx[PATH_MAX]; /* its path there */
     struct lun luns[LUNS_MAX];
     size_t lun_count;
-};
-
-/* The block devices of one datastore, as struct datastore_source names them. */
-struct devices {
-    char first[PATH_MAX];
-    char others[ESX_EXTENTS_MAX * PATH_MAX];
+    json_t *disks; /* for the report of a plan, which opens none */
 };
 
 /* Returns the rest of a 'path' that is on that mount, or NULL. */
@@ -60,86 +64,14 @@ add_item(char *list, size_t size, const char *item)
 
 /* --- LUNs ------------------------------------------------------------------------------------- */
 
-static void
-add_device(struct devices *devices, const char *path)
-{
-    if (*devices->first)
-        add_item(devices->others, sizeof devices->others, path);
-    else
-        add_item(devices->first, sizeof devices->first, path);
-}
-
-/* ESXi names a LUN by its identifier, and so does udev.  A multipath device is preferred. */
-static bool
-find_device(const char *name, char to[PATH_MAX])
-{
-    static const struct {
-        const char *esxi, *udev; /* what precedes the identifier */
-    } prefixes[] = {
-        { "naa.", "dm-uuid-mpath-3" }, { "naa.", "wwn-0x" },    { "eui.", "dm-uuid-mpath-2" },
-        { "eui.", "scsi-2" },          { "eui.", "nvme-eui." },
-    };
-
-    /* The server chooses the name, which becomes part of a path, and of a list of paths. */
-    if (strpbrk(name, "/,"))
-        return false;
-
-    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++) {
-        if (!has_prefix(name, prefixes[i].esxi))
-            continue;
-        const char *id = name + strlen(prefixes[i].esxi);
-        int length = snprintf(to, PATH_MAX, "/dev/disk/by-id/%s%s", prefixes[i].udev, id);
-        if (length < PATH_MAX && !access(to, F_OK))
-            return true;
-    }
-    return false;
-}
-
-/* Whether this host has all LUNs of the datastore. */
-static bool
-find_own_devices(const json_t *store, struct devices *devices)
-{
-    const json_t *extent;
-    char path[PATH_MAX];
-
-    soap_foreach(store, "info/vmfs/extent", i, extent) {
-        if (!find_device(soap_text(extent, "diskName"), path))
-            return false;
-        add_device(devices, path);
-    }
-    return *devices->first != '\0';
-}
-
-/* Whether 'map', which is "DATASTORE=DEVICE,...", names the datastore.  "none" names none. */
-static bool
-find_mapped_devices(const json_t *store, const char *map, struct devices *devices)
-{
-    const char *name = soap_text(store, "summary/name");
-    size_t length = strlen(name);
-    CLEANUP_FREE char *copy = strdup(map);
-    bool is_mapped = false;
-
-    for (char *rest = copy; rest;) {
-        const char *entry = strsep(&rest, ",");
-        if (!strncmp(entry, name, length) && entry[length] == '=') {
-            add_device(devices, entry + length + 1);
-            is_mapped = true;
-        }
-    }
-    return is_mapped;
-}
-
 /* Mounts the datastore if this host has its LUNs.  Otherwise its files will be downloaded. */
 static int
 open_lun(struct pass *pass, const json_t *store)
 {
     struct job *job = pass->remote->batch->job;
-    const char *map = json_str(pass->remote->journal.options, "luns");
-    struct devices devices = { 0 };
+    struct lun_devices devices;
 
-    bool is_here = *map ? find_mapped_devices(store, map, &devices)
-                        : find_own_devices(store, &devices);
-    if (!is_here)
+    if (!route_find_lun(pass->remote, store, &devices))
         return 0;
 
     const struct datastore_source source = {
@@ -206,7 +138,7 @@ compare_file(const struct pass *pass, const struct lun *lun, const char *path)
 {
     struct batch *batch = pass->remote->batch;
     const char *name = below(&lun->mount, path);
-    struct http_request head = { .is_head = true };
+    struct http_request head = { .is_head = true, .is_impatient = pass->kind == PASS_WARM };
 
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
@@ -317,22 +249,62 @@ copy_flat(struct job *job, const json_t *extent, const char *target)
     return download_run(&download);
 }
 
+/* The files that the importer has opened must be those that the journal's basis is about.  Later,
+ * snapshots may come and go above them. */
+static int
+check_frozen(const struct pass *pass)
+{
+    const struct remote *remote = pass->remote;
+    json_auto_t *basis = proof_basis(remote->vm);
+    const char *version = soap_text(pass->before, "config/changeVersion");
+
+    bool is_same = json_equal(basis, remote->journal.basis) &&
+                   soap_is(remote->vm, "config/changeVersion", version);
+    if (!pass->has_opened && !is_same)
+        return WHY(pass->client->why, -EAGAIN, "it keeps being changed in VMware");
+    if (!proof_basis_holds(remote->journal.basis, remote->vm, pass->exports))
+        return WHY(pass->client->why, -EAGAIN, "its snapshots were changed during the copy");
+    return 0;
+}
+
+static int
+check_off(const struct pass *pass)
+{
+    const struct remote *remote = pass->remote;
+    json_auto_t *content = proof_content(pass->before);
+
+    if (!remote_is_off(remote) || proof_compare(content, remote->vm) != PROOF_SAME)
+        return WHY(pass->client->why, -EAGAIN, "it was started in VMware during the copy");
+    if (pass->kind == PASS_CUTOVER &&
+        !proof_basis_holds(remote->journal.basis, remote->vm, remote->journal.is_exported))
+        return WHY(pass->client->why, -EAGAIN, "its snapshots were changed during the copy");
+    return 0;
+}
+
+/* A file of a running guest is also locked if its snapshot has just been deleted.  Another pass is
+ * cheap until the copy has begun, so the first one does not wait. */
+static void
+set_patience(const struct pass *pass)
+{
+    bool glances = pass->kind == PASS_WARM && !pass->has_opened && !pass->remote->was_locked;
+
+    pass->client->locked_ms = glances ? GLANCE_MS : MIN_OF(LOCKED_MS, pass->client->busy_ms);
+}
+
 static int
 check_idle(struct job *job, json_t *machine, json_t *files)
 {
-    const struct pass *pass = job->hooks_data;
+    struct pass *pass = job->hooks_data;
 
     int error = web_files_explain(&pass->web, 0, &job->why);
+    if (!error)
+        error = remote_refresh(pass->remote);
+    if (!error)
+        error = pass->kind == PASS_WARM ? check_frozen(pass) : check_off(pass);
     if (error)
         return error;
-
-    if (pass->kind != PASS_WARM) {
-        error = remote_refresh(pass->remote);
-        if (error)
-            return error;
-        if (!remote_is_off(pass->remote))
-            return WHY(&job->why, -EBUSY, "it was started in VMware during the copy");
-    }
+    pass->has_opened = true;
+    set_patience(pass);
 
     for (size_t i = 0; i < pass->lun_count; i++) {
         error = check_lun(pass, &pass->luns[i], machine, files);
@@ -342,24 +314,82 @@ check_idle(struct job *job, json_t *machine, json_t *files)
     return 0;
 }
 
-/* A .vmx file names a disk relative to its own folder, or by its absolute path on ESXi. */
+static int
+describe_stream(struct job *job, const char *address, struct job_stream *ret_stream)
+{
+    const struct pass *pass = job->hooks_data;
+    const json_t *disk = lease_find_disk(pass->before, address);
+    const json_t *backing = soap_get(disk, "backing");
+
+    if (!disk)
+        return WHY(&job->why, -EAGAIN, "vSphere does not list its disk %s", address);
+    *ret_stream = (struct job_stream){ .bytes = lease_disk_bytes(disk),
+                                       .uuid = soap_text(backing, "uuid"),
+                                       .names = json_array() };
+
+    /* The export of a snapshot lacks the layer that the guest writes to. */
+    if (pass->kind == PASS_WARM)
+        backing = soap_get(backing, "parent");
+    for (; backing; backing = soap_get(backing, "parent"))
+        json_array_append_new(ret_stream->names,
+                              json_string(paths_name(soap_text(backing, "fileName"))));
+    if (json_array_size(ret_stream->names))
+        return 0;
+
+    json_decref(ret_stream->names);
+    return WHY(&job->why, -EAGAIN, "its disk %s has no snapshot", address);
+}
+
+static int
+copy_stream(struct job *job, const char *address, const char *target, bool compares)
+{
+    const struct pass *pass = job->hooks_data;
+    const struct remote *remote = pass->remote;
+    const json_t *snapshot = proof_newest_snapshot(pass->before, remote->journal.snapshot);
+
+    if (pass->kind == PASS_WARM && !snapshot)
+        return WHY(&job->why, -EAGAIN, "its snapshots were changed during the copy");
+    CLEANUP_CLOSE int fd = open(target, (compares ? O_RDONLY : O_WRONLY | O_DIRECT) | O_CLOEXEC);
+    if (fd < 0)
+        return WHY_ERRNO(&job->why, "cannot open the copy");
+
+    const struct lease_disk disk = {
+        .vm = pass->before,
+        .snapshot = pass->kind == PASS_WARM ? snapshot : NULL,
+        .device = lease_find_disk(pass->before, address),
+        .fd = fd,
+        .compares = compares,
+    };
+    return lease_copy(remote->batch, &disk);
+}
+
+/* A .vmx file names a disk relative to its own folder, or by its absolute path on ESXi.  Returns
+ * its datastore or NULL, and sets '*file' to what is below 'folder' there. */
+static const json_t *
+find_store(const struct pass *pass, const char **file, char folder[PATH_MAX])
+{
+    static const char volumes[] = "/vmfs/volumes/";
+
+    if (**file != '/') {
+        paths_folder(pass->vmx, folder);
+        return pass->home;
+    }
+
+    snprintf(folder, PATH_MAX, ".");
+    if (has_prefix(*file, volumes))
+        *file += strlen(volumes);
+    return estate_locate(pass->client->objects, pass->remote->vm, file);
+}
+
 static int
 locate(struct job *job, const char *file, char *to, size_t size)
 {
-    static const char volumes[] = "/vmfs/volumes/";
     const struct pass *pass = job->hooks_data;
-    const json_t *store = pass->home;
     const char *rest = file;
-    char folder[PATH_MAX] = ".";
+    char folder[PATH_MAX];
     char id[ESTATE_ID_SIZE];
 
-    if (*file == '/') {
-        if (has_prefix(file, volumes))
-            rest += strlen(volumes);
-        store = estate_locate(pass->client->objects, pass->remote->vm, &rest);
-    } else {
-        paths_folder(pass->vmx, folder);
-    }
+    const json_t *store = find_store(pass, &rest, folder);
     if (!store)
         return WHY(&job->why, -ENOENT, "%s is on none of the guest's datastores", file);
 
@@ -391,13 +421,29 @@ complete_nic(const struct journal *journal, json_t *machine, json_t *nic)
     }
 }
 
+static json_t *
+describe_disk(const struct pass *pass, const json_t *disk, size_t number)
+{
+    const json_t *device = lease_find_disk(pass->before, json_str(disk, "address"));
+    const char *file = json_str(disk, "file");
+    struct lun_devices unused;
+    char folder[PATH_MAX];
+
+    const json_t *store = find_store(pass, &file, folder);
+    bool has_lun = store && route_find_lun(pass->remote, store, &unused);
+    const char *path = pass->exports ? "export" : has_lun ? "lun" : "https";
+    return json_pack("{s:o, s:s, s:I, s:s}", "file", json_sprintf(PLAN_DISK_FILE, number), "source",
+                     json_str(disk, "file"), "bytes", (json_int_t)lease_disk_bytes(device), "path",
+                     path);
+}
+
 static void
 complete(struct job *job, json_t *machine)
 {
     static const char *const keys[] = { "name", "description", "tags", "template", "start_order" };
     const struct pass *pass = job->hooks_data;
     const json_t *described = pass->remote->guest->machine;
-    json_t *nic;
+    json_t *item;
     size_t i;
 
     for (i = 0; i < ARRAY_SIZE(keys); i++)
@@ -406,8 +452,10 @@ complete(struct job *job, json_t *machine)
     machine_drop_note(machine, VMX_NOTE_UNCLEAN);
     json_array_extend(json_object_get(machine, "notes"), json_object_get(described, "notes"));
 
-    json_array_foreach(json_object_get(machine, "nics"), i, nic)
-        complete_nic(&pass->remote->journal, machine, nic);
+    json_array_foreach(json_object_get(machine, "nics"), i, item)
+        complete_nic(&pass->remote->journal, machine, item);
+    json_array_foreach(json_object_get(machine, "disks"), i, item)
+        json_array_append_new(pass->disks, describe_disk(pass, item, i));
 }
 
 static int
@@ -426,6 +474,8 @@ static const struct job_hooks hooks = {
     .locate = locate,
     .check_idle = check_idle,
     .copy_flat = copy_flat,
+    .describe_stream = describe_stream,
+    .copy_stream = copy_stream,
     .watch = watch,
 };
 
@@ -444,6 +494,20 @@ options_of(const struct pass *pass)
     return options;
 }
 
+/* Returns a list for the importer, which adds to it even in a plan.  The copy of an earlier cutover
+ * is no obstacle, as it is discarded first. */
+static json_t *
+uuids_in_use(const struct pass *pass)
+{
+    const struct remote *remote = pass->remote;
+    json_t *uuids = json_deep_copy(remote->batch->args.import.uuids);
+
+    for (size_t i = json_array_size(uuids); remote->sight.copy != COPY_NONE && i-- > 0;)
+        if (soap_is(json_array_get(uuids, i), "", remote->journal.uuid))
+            json_array_remove(uuids, i);
+    return uuids;
+}
+
 /* Lends the job to the importer, with the guest's .vmx file as the source. */
 static int
 run_importer(struct pass *pass, json_t **ret_result)
@@ -460,8 +524,7 @@ run_importer(struct pass *pass, json_t **ret_result)
     for (size_t i = 0; i < pass->lun_count; i++)
         add_item(mounts, sizeof mounts, pass->luns[i].mount.path);
 
-    /* The importer adds the guest's UUID to the list even in a plan, so it gets a copy. */
-    json_auto_t *uuids = json_deep_copy(given->uuids);
+    json_auto_t *uuids = uuids_in_use(pass);
     json_auto_t *options = options_of(pass);
 
     /* --verify is for the passes that end the command: not for the warm ones of a cutover. */
@@ -484,13 +547,18 @@ run_importer(struct pass *pass, json_t **ret_result)
         .cutover = pass->kind == PASS_CUTOVER,
         .dry_run = pass->kind == PASS_PLAN,
         .plan_only = pass->kind == PASS_PLAN,
+        .replaces = pass->remote->sight.copy != COPY_NONE,
+        .streams = pass->exports,
         .virtio = given->virtio && !is_warm,
         .verify = verifies,
     };
     job->hooks = &hooks;
     job->hooks_data = pass;
 
-    int error = import_run(job, ret_result);
+    char copy[PATH_MAX];
+    snprintf(copy, sizeof copy, "%s/vms/%s", given->mount_point, job->args.name);
+    int error = pass->kind == PASS_COMPARE ? import_compare(job, copy)
+                                           : import_run(job, ret_result);
 
     job->args = *given;
     job->hooks = NULL;
@@ -507,7 +575,7 @@ mount_and_import(struct pass *pass, json_t **ret_result)
     int error = web_files_open(&pass->web, pass->client, pass->remote->vm, batch->folder);
     if (error)
         return error;
-    if (pass->kind != PASS_PLAN) {
+    if (!pass->exports || pass->kind == PASS_PLAN) {
         error = open_luns(pass);
         if (error)
             return error;
@@ -523,17 +591,50 @@ mount_and_import(struct pass *pass, json_t **ret_result)
     return error;
 }
 
+static void
+add_paths(const struct pass *pass, json_t *report)
+{
+    json_t *disks = json_object_get(report, "disks");
+    json_t *disk;
+    size_t i;
+
+    if (pass->kind == PASS_PLAN)
+        json_array_extend(disks, pass->disks);
+    json_array_foreach(disks, i, disk)
+        member_set_text(disk, "path", json_str(json_array_get(pass->disks, i), "path"));
+}
+
+static bool
+uses_export(const struct remote *remote, enum pass_kind kind)
+{
+    const struct route route = route_plan(remote);
+
+    if (kind == PASS_WARM || (kind == PASS_PLAN && route.is_warm))
+        return route.exports_snapshot;
+    return route.has_no_files;
+}
+
 int
 pass_run(struct remote *remote, enum pass_kind kind, json_t **report)
 {
     struct batch *batch = remote->batch;
-    struct pass pass = { .remote = remote, .client = &batch->client, .kind = kind };
+    json_auto_t *before = json_copy(remote->vm);
+    json_auto_t *disks = json_array();
     json_auto_t *result = NULL;
+    struct pass pass = {
+        .remote = remote,
+        .client = &batch->client,
+        .kind = kind,
+        .before = before,
+        .exports = uses_export(remote, kind),
+        .disks = disks,
+    };
 
     const char *vmx = soap_text(remote->vm, "config/files/vmPathName");
     pass.home = estate_locate(pass.client->objects, remote->vm, &vmx);
     snprintf(pass.vmx, sizeof pass.vmx, "%s", vmx);
 
+    set_patience(&pass);
     int error = mount_and_import(&pass, &result);
     if (error)
         error = web_files_explain(&pass.web, error, &batch->job->why);
@@ -542,7 +643,11 @@ pass_run(struct remote *remote, enum pass_kind kind, json_t **report)
         datastore_close(&pass.luns[--pass.lun_count].mount);
     web_files_close(&pass.web);
 
-    json_decref(*report);
-    *report = json_incref(json_array_get(json_object_get(result, "guests"), 0));
+    json_t *entry = json_array_get(json_object_get(result, "guests"), 0);
+    if (!error && entry) {
+        add_paths(&pass, entry);
+        json_decref(*report);
+        *report = json_incref(entry);
+    }
     return error;
 }

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* One run of the importer for a guest in vSphere.  Each disk is read from its LUN if this host has
- * that, and otherwise by HTTPS. */
+/* One run of the importer for a guest in vSphere, by the paths of import/vsphere/route.h. */
 #ifndef BOTELLA_IMPORT_VSPHERE_PASS_H
 #define BOTELLA_IMPORT_VSPHERE_PASS_H
 
@@ -11,10 +10,11 @@ enum pass_kind {
     PASS_WARM,    /* brings the warm copy of a running guest up to its last snapshot */
     PASS_CUTOVER, /* finishes the warm copy of a guest that is off, and publishes it */
     PASS_COLD,    /* copies all of a guest that is off, and publishes it */
+    PASS_COMPARE, /* compares a guest that is off with its published copy; -EILSEQ: they differ */
 };
 
-/* Releases '*report', and sets it to the guest's entry in the result of import_run(), or to NULL
- * after an error. */
+/* It takes the guest as of the last refresh, and fails with -EAGAIN if that is outdated.  After
+ * success, '*report' is replaced by the guest's entry in the result of import_run(), if any. */
 int pass_run(struct remote *remote, enum pass_kind kind, json_t **report) BOT_CHECK_RESULT;
 
 #endif

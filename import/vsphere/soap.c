@@ -2,6 +2,7 @@
 #include "import/vsphere/soap.h"
 
 #include "base/rpc.h"
+#include "base/scope.h"
 #include "import/read/xml.h"
 
 #include <stdio.h>
@@ -176,11 +177,25 @@ soap_fault(const json_t *fault, const char *message, struct why *why)
         return WHY(why, BOT_EREFUSED, "the vSphere user lacks the privilege %s",
                    missing_privilege(fault));
     if (!strcmp(type, "RestrictedVersion"))
-        return WHY(why, BOT_EREFUSED,
-                   "the license of this ESXi host allows no changes: shut the guest down there, "
-                   "and import it without --warm or --cutover");
+        return WHY(why, BOT_EREFUSED, SOAP_FREE_LICENSE);
 
-    int error = !strcmp(type, "ManagedObjectNotFound") ? -ESTALE : -EREMOTEIO;
+    static const struct {
+        const char *type;
+        int error;
+    } others[] = {
+        { "ManagedObjectNotFound", -ESTALE },
+        { "TaskInProgress", SOAP_BUSY },
+        { "VAppTaskInProgress", SOAP_BUSY },
+        { "ConcurrentAccess", SOAP_BUSY },
+        { "FileLocked", SOAP_BUSY },
+        { "MethodNotFound", SOAP_UNKNOWN_METHOD },
+        { "NotImplemented", SOAP_UNKNOWN_METHOD },
+        { "NotEnoughLicenses", BOT_EREFUSED },
+    };
+    int error = -EREMOTEIO;
+    for (size_t i = 0; i < ARRAY_SIZE(others); i++)
+        if (!strcmp(type, others[i].type))
+            error = others[i].error;
     return WHY(why, error, "vSphere reports %.64s%s%.500s", *type ? type : "an error",
                *message ? ": " : "", message);
 }

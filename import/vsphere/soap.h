@@ -14,12 +14,18 @@
 #include <errno.h>
 
 #define SOAP_EXPIRED (-EKEYEXPIRED) /* the session */
+#define SOAP_BUSY (-EINPROGRESS)    /* another task has the object; nothing was done */
+#define SOAP_UNKNOWN_METHOD (-ENOSYS)
+#define SOAP_FREE_LICENSE                                                                        \
+    "the license of this ESXi host allows no changes: shut the guest down there, and import it " \
+    "without --warm or --cutover"
 
 /* Returns the text of a call, to be freed. */
 char *soap_request(const char *method, json_t *args);
 /* Returns the "returnval" as a new reference, which may be NULL; or the fault as an error. */
 int soap_reply(const char *data, size_t size, json_t **ret_value, struct why *why) BOT_CHECK_RESULT;
-/* Returns the error for a MethodFault. */
+/* Returns the error for a MethodFault.  BOT_EREFUSED says that nothing was done, and that only a
+ * person can help.  After -EREMOTEIO, the outcome is unknown. */
 int soap_fault(const json_t *fault, const char *message, struct why *why) BOT_CHECK_RESULT;
 /* Adds a RetrieveResult to 'objects': {ID: {"@type": TYPE, PROPERTY: value}}. */
 int soap_add_objects(const json_t *page, json_t *objects, struct why *why) BOT_CHECK_RESULT;

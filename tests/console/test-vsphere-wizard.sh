@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# The wizard copies a guest of VMware's simulator, and then moves it.
+# The wizard copies a guest of the test server, and then moves it.
 source "$(dirname "$0")/../rig/rig.sh"
 source "$srcdir/tests/console/common.sh"
-source "$srcdir/tests/import/vcsim.sh"
+source "$srcdir/tests/import/vsphere.sh"
 console_requires
 for key in erp mail; do vc_guest $key; done
-vc_guest vault '{quirk: "tpm"}'
+vc_guest vault '{has_tpm: true}'
 start_vsphere vcenter
 add_bridges br0
 cluster ministry a

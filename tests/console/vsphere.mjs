@@ -21,6 +21,8 @@ async function runBatch(action) {
   await next(page, { erp: true });
   await next(page, { 'Network for DC0_DVPG0': 'br0' });
   await sees(dialog(page), 'nic.0.slot=192');
+  await sees(dialog(page), 'disk0.img comes by HTTPS');
+  await sees(dialog(page), 'Expected downtime');
   await button(dialog(page), action).click();
   await sees(dialog(page), 'The batch is done');
 }
@@ -44,5 +46,6 @@ await runSteps({
   async 'the cutover uses the stored login'() {
     await begin({});
     await runBatch('Shut down there and start here');
+    await sees(dialog(page), 'has not answered');
   },
 });

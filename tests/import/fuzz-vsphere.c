@@ -2,7 +2,8 @@
 /* Any reply of vCenter or ESXi, taken as a page of its inventory. */
 #include "base/scope.h"
 #include "base/text.h"
-#include "import/vsphere/estate.h"
+#include "import/vsphere/lease.h"
+#include "import/vsphere/proof.h"
 #include "tests/fuzz.h"
 
 #include <assert.h>
@@ -24,8 +25,14 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                !text_check_name(json_str(machine, "import_as")));
         json_decref(estate_snapshots(vm, "botella"));
         json_decref(estate_datacenter_path(objects, estate_datastore(objects, vm, 0)));
+        json_decref(proof_origin(objects, vm, ""));
+        json_decref(proof_content(vm));
+        json_decref(proof_basis(vm));
+        (void)proof_newest_snapshot(vm, "botella");
+        (void)lease_find_url(page, vm, lease_find_disk(vm, "scsi0:0"));
         free(soap_request("ReconfigVM_Task", soap_get(vm, "config")));
     }
+    json_decref(estate_network_names(objects));
     estate_list_free(&list);
     return 0;
 }

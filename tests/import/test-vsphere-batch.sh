@@ -2,14 +2,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # 64 running guests move with one command, although botellad is killed twice.
 source "$(dirname "$0")/../rig/rig.sh"
-source "$srcdir/tests/import/vcsim.sh"
+source "$srcdir/tests/import/vsphere.sh"
 for n in {1..64}; do vc_guest "g$n"; done
 start_vsphere vcenter
 cluster lab a
 volume data a
 
 # shellcheck disable=SC2016
-echo 'rm "on-$1"; touch ../held; while [[ -e ../held ]]; do sleep .1; done' |
+echo 'rm "$0"; touch ../held; while [[ -e ../held ]]; do sleep .1; done' |
     tee "$vc"/{g9/on-CreateSnapshot_Task,g30/on-ShutdownGuest} >"$vc/hold"
 check move --all --cutover --no-start --no-wait
 for _ in 1 2; do

@@ -64,7 +64,7 @@ test_a_move_adds_each_key_when_it_applies(void **state)
     journal.expected_downtime_ms = 7;
     journal.was_asked = true;
     journal.has_stopped = true;
-    journal_set_report(&journal, report);
+    journal_replace(&journal.report, json_incref(report));
     journal.has_started = true;
     journal.state = JOURNAL_MOVED;
     snprintf(expected, sizeof expected,

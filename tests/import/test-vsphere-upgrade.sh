@@ -4,9 +4,9 @@
 source "$(dirname "$0")/../rig/rig.sh"
 releases=(e90ead74) # the first release that imports from vSphere
 source "$srcdir/tests/rig/released.sh"
-source "$srcdir/tests/import/vcsim.sh"
+source "$srcdir/tests/import/vsphere.sh"
 
-for key in warm unwanted imported moved; do vc_guest $key; done
+for key in warm unwanted imported moved stopping; do vc_guest $key; done
 start_vsphere vcenter
 add_bridges br0
 build_of=([a]=$release_build)
@@ -15,13 +15,17 @@ volume data a
 check a credentials set vc --credentials "$vc/login"
 vsphere[-1]=vc
 
-echo "# the release leaves journals in three states"
+echo "# the release leaves journals in four states"
 expect 0 "" move --guest warm --warm --network br0 description=remembered
 expect 0 "" move --guest unwanted --warm --network br0
 expect 1 "" move --guest imported --cutover --network br0 cpu.model=none
 expect 0 "" move --guest moved --cutover --network br0
+# shellcheck disable=SC2016 # for the hook
+echo 'kill -9 $(pgrep -x botella-convert)' >"$vc/stopping/on-ReconfigVM_Task"
+expect 4 "" move --guest stopping --cutover --network br0
+rm "$vc/stopping/on-ReconfigVM_Task"
 is "$(jq -r '"\(.name):\(.state)"' a/data/.vsphere/*.json | sort | xargs)" \
-    "imported:imported moved:moved unwanted:copying warm:copying" "the journals"
+    "imported:imported moved:moved stopping:stopping unwanted:copying warm:copying" "the journals"
 
 stop_daemon a
 build_of=()
@@ -38,14 +42,19 @@ expect 0 "" move --guest unwanted --abandon
 in_vmware unwanted "poweredOn true"
 check is_no_guest a unwanted
 
-echo "# a guest that did not start is started"
+echo "# an interrupted cutover is finished"
+expect 0 "and started" move --guest stopping --cutover
+has_arrived stopping
+in_vmware stopping "poweredOff false"
+
+echo "# a guest that did not start is compared, and started"
 check a set imported cpu.model=
-expect 0 "" move --guest imported --cutover
+expect 0 "was compared" move --guest imported --cutover
 has_arrived imported
 check runs_on a imported
 
 echo "# a finished move is recognized, and reverted"
-expect 0 "an earlier run" move --guest moved --cutover
+expect 0 "no proof" move --guest moved --cutover
 in_vmware moved "poweredOff false"
 check a stop moved
 expect 0 "back in VMware" move --guest moved --revert

@@ -852,6 +852,13 @@ export const es = {
   'An administrator adds one under Storage.':
     'Un administrador puede añadir uno en Almacenamiento.',
   'Move from vSphere': 'Trasladar desde vSphere',
+  '{file} comes from its LUN': '{file} se lee de su LUN',
+  '{file} comes by HTTPS': '{file} llega por HTTPS',
+  '{file} comes from an export': '{file} llega por una exportación',
+  'All of it is copied while it is down.': 'Se copia entera mientras está parada.',
+  'The guest has answered.': 'La máquina ha respondido.',
+  'It was started, but has not answered: check its console.':
+    'Se ha arrancado, pero no ha respondido: revise su consola.',
   'Expected downtime: {seconds} s, plus shutdown and boot':
     'Parada prevista: {seconds} s, más el apagado y el arranque',
   'vCenter or ESXi host': 'vCenter o host ESXi',

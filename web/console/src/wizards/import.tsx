@@ -26,18 +26,38 @@ const toArgs = ({ source = '', all, new_identity: renew, memory, ...rest }: Valu
   conf: { memory },
 });
 
+type Finding = Results['guest.import']['guests'][number];
+
+function pathOf({ file, path }: Finding['disks'][number]) {
+  if (path === 'lun') return t('{file} comes from its LUN', { file });
+  return path === 'https'
+    ? t('{file} comes by HTTPS', { file })
+    : t('{file} comes from an export', { file });
+}
+
+function Course({ guest }: { guest: Finding }) {
+  const { disks, cold, answered, expected_downtime_ms: ms } = guest;
+  const lines = disks.filter(({ path }) => path).map(pathOf);
+  if (ms !== undefined) {
+    const seconds = Math.ceil(ms / 1000);
+    if (cold) lines.push(t('All of it is copied while it is down.'));
+    lines.push(t('Expected downtime: {seconds} s, plus shutdown and boot', { seconds }));
+  }
+  if (answered !== undefined)
+    lines.push(
+      answered
+        ? t('The guest has answered.')
+        : t('It was started, but has not answered: check its console.'),
+    );
+  return lines.map((line) => <Text key={line}>{line}</Text>);
+}
+
 export function Findings({ result }: { result: Results['guest.import'] }) {
   return (
     <>
-      {result.guests.map(({ name, conf = {}, notes = [], expected_downtime_ms: ms }) => (
-        <Card key={name} title={name}>
-          {ms !== undefined && (
-            <Text>
-              {t('Expected downtime: {seconds} s, plus shutdown and boot', {
-                seconds: Math.ceil(ms / 1000),
-              })}
-            </Text>
-          )}
+      {result.guests.map(({ conf = {}, notes = [], ...guest }) => (
+        <Card key={guest.name} title={guest.name}>
+          <Course guest={{ ...guest, notes }} />
           <Text className="code message" c="dimmed">
             {Object.entries(conf)
               .map(([key, value]) => `${key}=${value}`)
@@ -218,7 +238,7 @@ export function GuestsWizard(props: GuestsProps) {
       networks
         .flatMap((network, index) => {
           const to = values[`network${index}`];
-          return to ? `${network}=${to}` : [];
+          return to ? `${network.replaceAll(',', '\\,')}=${to}` : [];
         })
         .join(',') || undefined,
   });

@@ -1,0 +1,234 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "import/vsphere/copy.h"
+
+#include "base/clock.h"
+#include "base/conf.h"
+#include "base/rpc.h"
+#include "base/scope.h"
+#include "hypervisor/conf/guest_conf.h"
+#include "import/paths.h"
+
+#include <string.h>
+
+#define CALL_MS 3600000
+#define LISTED_MS 60000 /* until botellad has found a new guest */
+
+static int
+call_socket(const char *path, const char *verb, json_t *args, json_t **ret_result, struct why *why)
+{
+    json_auto_t *owned = args;
+    json_auto_t *unused = NULL;
+    struct rpc_client *client;
+
+    if (rpc_client_open(path, &client))
+        return WHY(why, -ECONNREFUSED, "%s cannot be reached", path);
+
+    int error = rpc_client_call(client, verb, json_incref(owned), CALL_MS, NULL,
+                                ret_result ? ret_result : &unused);
+    if (error)
+        why_set(why, "%s", rpc_client_message(client));
+
+    rpc_client_close(client);
+    return error;
+}
+
+int
+copy_call(const struct batch *batch, const char *verb, json_t *args, json_t **ret_result)
+{
+    return call_socket(batch->args.botellad, verb, args, ret_result, &batch->job->why);
+}
+
+/* Returns the arguments that name the copy. */
+static json_t *
+our_guest(const struct remote *remote)
+{
+    return json_pack("{s:s}", "guest", remote->journal.uuid);
+}
+
+/* Returns 1 if the volume has it under the journal's name, 0 if not, or an error. */
+static int
+is_in_place(const struct remote *remote)
+{
+    struct conf *conf = NULL;
+    struct conf_error said;
+    char path[PATH_MAX];
+
+    snprintf(path, sizeof path, "%s/vms/%s/" GUEST_CONF_NAME,
+             remote->batch->args.import.mount_point, remote->journal.name);
+    int error = conf_read(path, &conf, &said);
+    if (error)
+        return error == -ENOENT ? 0 : WHY(remote->batch->client.why, error, "%s", said.text);
+
+    bool is_ours = !strcasecmp(conf_text(conf, "uuid", ""), remote->journal.uuid);
+    conf_free(conf);
+    return is_ours;
+}
+
+/* Returns what guest.show says, which also finds a guest that was renamed or is on another volume;
+ * or -ENOENT.  It waits for botellad to find one that has just been published. */
+static int
+show(const struct remote *remote, json_t **ret_guest)
+{
+    uint64_t until_ms = clock_now_ms() + LISTED_MS;
+
+    for (;;) {
+        int error = copy_call(remote->batch, "guest.show", our_guest(remote), ret_guest);
+        if (error != -ENOENT)
+            return error;
+        int is_there = is_in_place(remote);
+        if (is_there <= 0)
+            return is_there ? is_there : -ENOENT;
+
+        if (clock_now_ms() > until_ms)
+            return WHY(remote->batch->client.why, -ETIMEDOUT, "botellad does not list its copy");
+        clock_sleep_ms(50);
+    }
+}
+
+/* Returns 1 if its run record proves that it has never been started, 0 if not, or an error. */
+static int
+is_fresh(const struct remote *remote)
+{
+    json_auto_t *described = NULL;
+
+    int error = is_in_place(remote);
+    if (error <= 0)
+        return error;
+    error = call_socket(remote->batch->args.import.socket, "guest.describe",
+                        json_pack("{s:s}", "name", remote->journal.name), &described,
+                        remote->batch->client.why);
+    if (error)
+        return error;
+
+    const json_t *record = json_object_get(described, "record");
+    return !record || json_says(record, "wanted", "nothing");
+}
+
+int
+copy_look(const struct remote *remote, enum copy *ret_copy)
+{
+    json_auto_t *guest = NULL;
+
+    int error = journal_has_cutover_begun(&remote->journal) ? show(remote, &guest) : -ENOENT;
+    if (error == -ENOENT) {
+        *ret_copy = COPY_NONE;
+        return 0;
+    }
+    if (error)
+        return error;
+
+    if (json_says(guest, "state", "running") || json_says(guest, "state", "paused") ||
+        json_says(guest, "state", "migrating") || json_says(guest, "state", "shutting-down")) {
+        *ret_copy = COPY_RUNS;
+        return 0;
+    }
+    if (!json_says(guest, "state", "stopped") || json_says(guest, "wanted", "running")) {
+        *ret_copy = COPY_WANTED;
+        return 0;
+    }
+
+    int fresh = remote->journal.has_started ? 0 : is_fresh(remote);
+    if (fresh < 0)
+        return fresh;
+    *ret_copy = fresh ? COPY_FRESH : COPY_STOPPED;
+    return 0;
+}
+
+int
+copy_start(const struct remote *remote)
+{
+    job_step(remote->batch->job, 0, "%s: starting", remote->journal.name);
+    return copy_call(remote->batch, "guest.start", our_guest(remote), NULL);
+}
+
+int
+copy_shut_down(const struct remote *remote)
+{
+    struct why *why = remote->batch->client.why;
+
+    job_step(remote->batch->job, 0, "%s: shutting down here", remote->journal.name);
+    int error = copy_call(remote->batch, "guest.shutdown", our_guest(remote), NULL);
+    if (error)
+        return WHY(why, error, "%s; shut it down yourself, or use botella stop %s", why->text,
+                   remote->journal.name);
+    return 0;
+}
+
+static int
+set_keys(const struct remote *remote, json_t *keys)
+{
+    json_t *args = our_guest(remote);
+
+    json_object_set(args, "conf", keys);
+    return copy_call(remote->batch, "guest.set", args, NULL);
+}
+
+/* Returns the present values of 'keys'.  If this host cannot read them, they are the defaults. */
+static json_t *
+read_keys(const json_t *guest, json_t *keys)
+{
+    json_t *values = json_object();
+    struct conf *conf = NULL;
+    struct conf_error unused;
+    char path[PATH_MAX];
+    const json_t *value;
+    const char *key;
+
+    (void)!conf_read(paths_join(json_str(guest, "directory"), GUEST_CONF_NAME, path), &conf,
+                     &unused);
+    json_object_foreach(keys, key, value)
+        json_object_set_new(values, key, json_string(conf ? conf_text(conf, key, "") : ""));
+    conf_free(conf);
+    return values;
+}
+
+int
+copy_retire(struct remote *remote)
+{
+    json_auto_t *keys = json_pack("{s:s}", "start", "manual");
+    json_auto_t *guest = NULL;
+    const json_t *nic;
+    char key[32];
+    size_t i;
+
+    int error = show(remote, &guest);
+    if (error)
+        return error;
+    json_array_foreach(json_object_get(guest, "nics"), i, nic) {
+        snprintf(key, sizeof key, "nic.%u.link", (unsigned)member_number(nic, "number"));
+        member_set_text(keys, key, "down");
+    }
+
+    if (!remote->journal.retired)
+        remote->journal.retired = read_keys(guest, keys);
+    error = remote_save(remote);
+    return error ? error : set_keys(remote, keys);
+}
+
+int
+copy_reinstate(struct remote *remote)
+{
+    int error = set_keys(remote, remote->journal.retired);
+    if (error)
+        return error;
+
+    journal_replace(&remote->journal.retired, NULL);
+    return remote_save(remote);
+}
+
+int
+copy_discard(const struct remote *remote)
+{
+    json_t *uuids = remote->batch->args.import.uuids;
+
+    /* After a failed start, the cluster may go on trying. */
+    (void)!copy_call(remote->batch, "guest.stop", our_guest(remote), NULL);
+    int error = copy_call(remote->batch, "guest.delete", our_guest(remote), NULL);
+    if (error)
+        return error;
+
+    for (size_t i = json_array_size(uuids); i-- > 0;)
+        if (soap_is(json_array_get(uuids, i), "", remote->journal.uuid))
+            json_array_remove(uuids, i);
+    return 0;
+}
