@@ -255,7 +255,7 @@ check_shutdown(const struct remote *remote, json_t *report)
 {
     if (!estate_has_tools(remote->vm) && remote->batch->count > 1)
         return WHY(remote->batch->client.why, BOT_EREFUSED,
-                   "VMware Tools are not running: move it by itself with --guest, and shut it down "
+                   "VMware Tools are not running: move it alone with --guest, and shut it down "
                    "when the command says so");
     return depend_check(remote, report);
 }

@@ -135,7 +135,7 @@ depend_check(const struct remote *remote, json_t *report)
         return WHY(client->why, BOT_EREFUSED, "it is this host: leave it out");
     if (store && remote->batch->count > 1)
         return WHY(client->why, BOT_EREFUSED,
-                   "it serves the datastore %s: move it last, by itself, with --guest", store);
+                   "it serves the datastore %s: move it last and alone, with --guest", store);
 
     if (is_name_server(remote->vm))
         machine_note(report, "it is a name server of this host: Botella keeps the addresses that "

@@ -455,7 +455,7 @@ remote_shut_down(struct remote *remote)
 
     if (error == -ETIME && !remote->journal.was_asked)
         return WHY(&job->why, BOT_EREFUSED,
-                   "VMware Tools are not running, and nobody has shut it down within --timeout");
+                   "VMware Tools are not running, and it was not shut down within --timeout");
     if (error == -ETIME)
         return WHY(&job->why, error, "it has not shut down within --timeout, and may still do so");
     return error;

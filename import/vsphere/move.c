@@ -459,7 +459,8 @@ refuse(const struct move *move, enum refusal refusal)
     case REFUSAL_RUNNING:
         return WHY(why, -EBUSY, "it is running: copy it with --warm, or move it with --cutover");
     case REFUSAL_RESTARTED:
-        return WHY(why, -EBUSY, "somebody has started it in VMware during the cutover");
+        return WHY(why, -EBUSY,
+                   "another user or program has started it in VMware during the cutover");
     case REFUSAL_COPY_GONE:
         return WHY(why, -ENOENT,
                    "it was imported before, but is no longer here: use --revert to start afresh");
@@ -472,12 +473,13 @@ refuse(const struct move *move, enum refusal refusal)
     case REFUSAL_DIVERGED:
         break;
     }
-    return WHY(why, BOT_EREFUSED,
-               "the original has run or changed since it was copied, so each side may have data "
-               "that the other lacks: to go on with the original, use --revert, or botella delete "
-               "%s and repeat --cutover; to go on with the copy, leave the original off, and "
-               "use --abandon to delete its snapshots",
-               name);
+    return WHY(
+        why, BOT_EREFUSED,
+        "the original has run or changed since it was copied, so each side may have data "
+        "that the other lacks: to continue with the original, use --revert, or botella delete "
+        "%s and repeat --cutover; to continue with the copy, leave the original off, and "
+        "use --abandon to delete its snapshots",
+        name);
 }
 
 static int
@@ -577,7 +579,7 @@ pursue(struct move *move, enum aim aim)
         if (step.action == STEP_DONE)
             return 0;
         if (++tries[step.action] > TRIES_MAX)
-            return WHY(move->why, -EBUSY, "somebody keeps changing it");
+            return WHY(move->why, -EBUSY, "another user or program keeps changing it");
 
         move->has_changed |= changes_guest(aim, step.action);
         int error = perform(move, aim, step);

@@ -510,7 +510,7 @@ def slow_shutdown(server):
 @quick
 def shut_down_by_hand(server):
     pbx = Guest(server, "pbx", has_tools=False)
-    move(server, "--all", "--cutover", "--timeout", "1s").expect(3, "nobody has shut it down")
+    move(server, "--all", "--cutover", "--timeout", "1s").expect(3, "not shut down within")
     on(server.before, "GET", pbx.power_off, lambda request: "delta" in request.file)
     move(server, "--all", "--cutover").expect(0)
     assert has_moved(pbx) and not pbx.boots
