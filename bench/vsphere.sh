@@ -35,7 +35,7 @@ vsphere_rounds() (
         say "vsphere: round $round of $rounds"
         import_timed https "curl + sync" "$round" vsphere_curl "$work/plain.raw"
         import_timed https import "$round" \
-            import_botella "${vsphere[@]}" --guest big --name "big$round"
+            import_botella "${vsphere[@]}" --guest big --name "big$round" --new-identity
         cmp "$work/plain.raw" "$work/import/vms/big$round/disk0.img" || die "the import differs"
         rm "$work/plain.raw"
     done
