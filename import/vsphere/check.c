@@ -333,6 +333,9 @@ check_revert(struct remote *remote)
 
     if (changes.powers_on && now.problem)
         return WHY(client->why, BOT_EREFUSED, "its original cannot be started: %s", now.problem);
+    if (changes.powers_on && now.is_template)
+        return WHY(client->why, BOT_EREFUSED,
+                   "its original is a template: convert that to a virtual machine in vSphere");
     if (changes.powers_on && soap_is(host, "runtime.inMaintenanceMode", "true"))
         return WHY(client->why, BOT_EREFUSED,
                    "its ESXi host %s is in maintenance mode: end that, or migrate the original",

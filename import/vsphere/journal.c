@@ -229,6 +229,19 @@ journal_merge_options(struct journal *journal, const json_t *given)
     json_object_update_recursive(json_object_get(journal->stored, "options"), options);
 }
 
+bool
+journal_lacks_options(const struct journal *journal, const json_t *given)
+{
+    const json_t *conf = json_object_get(journal->options, "conf");
+    const char *key;
+    json_t *value;
+
+    json_object_foreach(json_object_get(given, "conf"), key, value)
+        if (!json_equal(value, json_object_get(conf, key)))
+            return true;
+    return json_object_get(given, "network") && !json_same(given, journal->options, "network");
+}
+
 void
 journal_add_disconnected(struct journal *journal, const char *device_key)
 {

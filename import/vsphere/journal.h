@@ -89,6 +89,8 @@ void journal_set_name(struct journal *journal, const char *name);
 void journal_replace(json_t **field, json_t *value);
 /* Adds the options among the arguments 'given' to those of earlier commands. */
 void journal_merge_options(struct journal *journal, const json_t *given);
+/* Whether 'given' has a "network" or keys in "conf" that earlier commands have not given so. */
+bool journal_lacks_options(const struct journal *journal, const json_t *given);
 
 /* The NICs that the move has disconnected, by their device keys in vSphere: "disconnected". */
 void journal_add_disconnected(struct journal *journal, const char *device_key);

@@ -350,7 +350,8 @@ shut_down(struct move *move)
     return remote_save(remote);
 }
 
-/* An edit or a merge may change what stands for the content of the disks, but not that itself. */
+/* An edit or a merge may change what stands for the content of the disks, but not that itself.
+ * So may a run of the original meanwhile, so a copy that can still be compared loses its proof. */
 static int
 change_keeping_proof(struct move *move, int (*change)(struct remote *remote))
 {
@@ -364,7 +365,11 @@ change_keeping_proof(struct move *move, int (*change)(struct remote *remote))
     error = remote_refresh(remote);
     if (error || !remote_is_off(remote))
         return error;
-    journal_replace(&move->journal->content, proof_content(remote->vm));
+    if (proof_compare(move->journal->content, remote->vm) == PROOF_SAME)
+        return 0;
+
+    bool is_comparable = move->sight->copy == COPY_FRESH && !move->journal->has_started;
+    journal_replace(&move->journal->content, is_comparable ? NULL : proof_content(remote->vm));
     return remote_save(remote);
 }
 
@@ -412,6 +417,7 @@ turn_back(struct move *move)
     enum copy copy = move->sight->copy;
 
     move->journal->was_serving = copy == COPY_RUNS || copy == COPY_WANTED;
+    move->journal->was_running |= move->journal->was_serving;
     move->journal->has_started |= copy == COPY_RUNS;
     return remote_enter(move->remote, JOURNAL_REVERTING);
 }
@@ -698,6 +704,8 @@ report_earlier(const struct move *move)
     json_t *report = journal->report ? json_deep_copy(journal->report) : bare_report(journal);
 
     machine_note(report, "an earlier run has imported it");
+    if (move->remote->batch->args.import.verify)
+        machine_note(report, "this command has compared nothing, as the copy may have run");
     if (move->sight->proof == PROOF_NONE)
         machine_note(report, "that run has recorded no proof that the copy has the original's last "
                              "data: check this before you delete the original");
@@ -796,6 +804,30 @@ end_watch(struct move *move)
     return remote_save(move->remote);
 }
 
+/* Applies this command's options to a cutover that an earlier one has left before the start. */
+static int
+take_over(struct move *move)
+{
+    const struct import_args *args = &move->remote->batch->args.import;
+    struct sight *sight = move->sight;
+    if (sight->power != POWER_OFF || sight->proof == PROOF_DIFFERS)
+        return 0;
+
+    bool is_unused = sight->copy == COPY_FRESH && !sight->has_started;
+    bool is_unfinished = sight->state == JOURNAL_STOPPING || (is_unused && sight->was_running);
+    if (is_unfinished && journal_lacks_options(move->journal, args->options))
+        return WHY(move->why, BOT_EREFUSED,
+                   "its cutover has begun with another --network or other keys: repeat the command "
+                   "without them and with --no-start, and use botella set; or use --revert");
+
+    /* Without its proof, the copy is compared. */
+    if (is_unused && args->verify) {
+        journal_replace(&move->journal->content, NULL);
+        sight->proof = PROOF_NONE;
+    }
+    return 0;
+}
+
 int
 move_run(struct remote *remote, enum batch_goal goal, struct outcome *outcome)
 {
@@ -807,6 +839,11 @@ move_run(struct remote *remote, enum batch_goal goal, struct outcome *outcome)
     move.has_changed = aim == AIM_CUTOVER ? state == JOURNAL_STOPPING || state == JOURNAL_IMPORTED
                                           : aim == AIM_REVERT && state == JOURNAL_REVERTING;
     int error = look(&move);
+    if (!error && aim == AIM_CUTOVER) {
+        error = take_over(&move);
+        move.has_changed &= !error;
+    }
+
     bool is_idle = !error && step_next(aim, move.sight).action == STEP_DONE;
     if (!error)
         error = pursue(&move, aim);
@@ -831,6 +868,8 @@ move_preview(struct remote *remote, enum batch_goal goal, struct outcome *outcom
     struct step step = { .action = STEP_CHECK };
 
     int error = look(&move);
+    if (!error && aim == AIM_CUTOVER)
+        error = take_over(&move);
     while (!error) {
         step = step_next(aim, move.sight);
         if (step.action != STEP_CHECK && step.action != STEP_REFUSE)

@@ -128,6 +128,15 @@ proof_basis_holds(const json_t *basis, const json_t *vm, bool with_disks)
     return json_array_size(needed) && (!with_disks || json_same(basis, now, "disks"));
 }
 
+size_t
+proof_count_later_snapshots(const json_t *basis, const json_t *vm)
+{
+    json_auto_t *path = path_of(vm);
+    size_t known = json_array_size(json_object_get(basis, "snapshots"));
+
+    return json_array_size(path) > known ? json_array_size(path) - known : 0;
+}
+
 json_t *
 proof_newest_snapshot(const json_t *vm, const char *name)
 {

@@ -23,6 +23,8 @@ bool proof_is_about(const struct journal *journal, const json_t *vm, const json_
 json_t *proof_basis(const json_t *vm);
 /* Whether it still has the snapshots of 'basis', and if 'with_disks', exactly its disks. */
 bool proof_basis_holds(const json_t *basis, const json_t *vm, bool with_disks);
+/* How many more snapshots are below its present state than 'basis' has. */
+size_t proof_count_later_snapshots(const json_t *basis, const json_t *vm);
 /* Returns its newest snapshot (borrowed) if that has this name, or else NULL. */
 json_t *proof_newest_snapshot(const json_t *vm, const char *name);
 

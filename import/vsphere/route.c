@@ -3,6 +3,7 @@
 
 #include "base/scope.h"
 #include "import/candidates.h"
+#include "import/vsphere/proof.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -199,13 +200,19 @@ route_backlog_ms(const struct remote *remote)
     const json_t *disk, *link, *key;
     uint64_t bytes = 0;
 
-    /* The last link of a chain is the one that the guest writes to. */
+    /* The guest writes to the last link of a chain, and each later snapshot has frozen another. */
+    size_t later = proof_count_later_snapshots(remote->journal.basis, remote->vm);
     soap_foreach(remote->vm, "layoutEx/disk", i, disk) {
-        const json_t *top = NULL;
+        size_t last = 0;
         soap_foreach(disk, "chain", n, link)
-            top = n ? link : NULL;
-        soap_foreach(top, "fileKey", n, key)
-            bytes += size_of_file(remote->vm, soap_text(key, ""));
+            last = n;
+
+        soap_foreach(disk, "chain", n, link) {
+            if (n == 0 || n + later < last)
+                continue;
+            soap_foreach(link, "fileKey", k, key)
+                bytes += size_of_file(remote->vm, soap_text(key, ""));
+        }
     }
     return bytes / BYTES_PER_MS;
 }

@@ -324,6 +324,60 @@ def journal_without_proof(server):
     assert has_moved(db)
 
 
+@quick
+def original_runs_while_its_snapshot_is_deleted(server):
+    guest = Guest(server, "db")
+    on(server.before, "RemoveSnapshot_Task",
+       lambda: (guest.power_on(), guest.power_off(), throw(Fault("TaskInProgress"))))
+    move(server, "--all", "--cutover", "--no-start").expect(3, "has started it in VMware")
+    move(server, "--all", "--cutover").expect(0)
+    assert has_moved(guest)
+
+
+@quick
+def repeated_cutover_takes_its_options_seriously(server):
+    guest = Guest(server, "db")
+    move(server, "--all", "--cutover", "--no-start", "--verify").expect(0)
+    move(server, "--all", "--cutover", "memory=64M").expect(3, "other keys")
+    move(server, "--all", "--cutover", network="br1").expect(3, "another --network")
+    assert states()["db"] == "stopped"
+
+    with open(f"{user.VOLUME}/vms/db/disk0.img", "r+b") as file:
+        file.seek(700000)
+        file.write(b"wrong")
+    move(server, "--all", "--cutover", "--verify").expect(0)
+    assert has_moved(guest)
+
+
+@quick
+def snapshot_above_an_old_export(server):
+    guest = Guest(server, "db", store=Datastore(server, "six", 6))
+    move(server, "--all", "--warm").expect(0)
+    guest.take_snapshot("before the move")
+    guest.values["layoutEx"] = {
+        "file": [{"key": 7, "size": 1 << 40}, {"key": 8, "size": 1 << 20}],
+        "disk": {"chain": [{"fileKey": key} for key in (1, 7, 8)]}}
+    on(server.after, "RemoveSnapshot_Task", guest.values.clear)
+    move(server, "--all", "--cutover").expect(0)
+    assert count(server, "ExportSnapshot") == 2 and has_arrived(guest)
+
+
+@quick
+def revert_starts_what_has_run_here(server):
+    guest = Guest(server, "db", data=bytearray(1 << 20), has_tools=False, is_on=False)
+    move(server, "--all", "--cutover", "shutdown.timeout=1s").expect(0)
+    botella("start", "db")
+
+    guest.is_template = True
+    move(server, "--all", "--revert").expect(3, "is a template")
+    guest.is_template = False
+
+    move(server, "--all", "--revert").expect(1, "botella stop db")
+    botella("stop", "db")
+    move(server, "--all", "--revert").expect(0)
+    assert guest.is_on
+
+
 # --- paths of the data
 
 @quick
