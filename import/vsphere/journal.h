@@ -51,18 +51,18 @@ struct journal {
 
     /* The warm copy. */
     json_t *datastores; /* the IDs of those on which its snapshots may grow; may be NULL */
-    bool is_exported;   /* it comes from one export, and cannot have further passes: "exported" */
     uint64_t whole_ms;  /* how long its first pass took */
+    bool is_exported;   /* it comes from one export, and cannot have further passes: "exported" */
     bool has_stage;     /* warm passes have begun, so a copy and snapshots may exist */
     bool is_warm;       /* the last of them has succeeded, so the cutover can build on the copy */
     bool has_timing;    /* the next field is set */
     uint64_t expected_downtime_ms; /* how long the last warm pass took */
 
     /* The cutover. */
-    bool was_asked;   /* a request to shut down may have reached the original: "asked" */
-    int64_t asked_s;  /* when, by the wall clock */
-    bool has_stopped; /* it was seen to be off, so the last copy may have begun: "stopped" */
     json_t *report;   /* the guest's entry in the result, for a repeated command; may be NULL */
+    int64_t asked_s;  /* when it was asked to shut down, by the wall clock */
+    bool was_asked;   /* a request to shut down may have reached the original: "asked" */
+    bool has_stopped; /* it was seen to be off, so the last copy may have begun: "stopped" */
     bool has_started; /* the copy was started: "started" */
 
     /* The way back. */
