@@ -188,5 +188,6 @@ assert 'any(.interfaces[]; .name == "br1" and .ports == ["eno3"] and .mtu == 140
     on h1 interface ls
 
 echo "# a host without a witness needs a confirmation"
+ip link set h1-eno1 down # its kernel would answer until the namespace is gone
 power_off h1
 answers 3 "use --confirm" on h2 interface add h2 bridge br0 --ports eno1 --move-addresses
