@@ -9,6 +9,7 @@
 #include "import/machine.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 #define FILE_NAME "import-watches.json"
 #define ROUND_MS 60000
@@ -24,76 +25,99 @@ path_of(const struct watches *watches, char to[HOST_PATH_SIZE + 32])
 static void
 store(const struct watches *watches)
 {
-    CLEANUP_FREE char *text = json_dumps(watches->entries, 0);
+    json_auto_t *all = json_array();
     char path[HOST_PATH_SIZE + 32];
 
+    for (const struct import_watch *watch = watches->first; watch; watch = watch->next)
+        json_array_append(all, watch->args);
+    CLEANUP_FREE char *text = json_dumps(all, 0);
     if (text)
         writer_replace(path_of(watches, path), text, 0600, WRITER_SYNCED);
+}
+
+/* A watch that exists keeps its turn, so that a series of commands cannot put that off. */
+static void
+put(struct watches *watches, json_t *args, uint64_t delay_ms)
+{
+    struct import_watch **link = &watches->first;
+
+    while (*link &&
+           !(json_same((*link)->args, args, "source") && json_same((*link)->args, args, "volume")))
+        link = &(*link)->next;
+    if (!*link) {
+        *link = calloc(1, sizeof **link);
+        if (!*link)
+            return;
+        (*link)->due_ms = clock_now_ms() + delay_ms;
+    }
+
+    json_decref((*link)->args);
+    (*link)->args = json_incref(args);
+    (*link)->failures = 0;
+}
+
+static void
+drop(struct watches *watches, struct import_watch *watch)
+{
+    struct import_watch **link = &watches->first;
+
+    while (*link != watch)
+        link = &(*link)->next;
+    *link = watch->next;
+    json_decref(watch->args);
+    free(watch);
 }
 
 void
 watches_open(struct watches *watches, struct agent *agent)
 {
     char path[HOST_PATH_SIZE + 32];
+    json_t *args;
+    size_t i;
 
     *watches = (struct watches){
         .agent = agent,
         .runner = { agent->loop, 1, "watches of snapshots" },
-        .due_ms = clock_now_ms() + ROUND_MS / 6,
     };
     json_auto_t *stored = json_load_file(path_of(watches, path), 0, NULL);
-    watches->entries = json_is_array(stored) ? json_incref(stored) : json_array();
-    watches->next = json_array_size(watches->entries);
+    json_array_foreach(stored, i, args)
+        put(watches, args, ROUND_MS / 6);
 }
 
 void
 watches_close(struct watches *watches)
 {
     runner_stop(&watches->runner);
-    json_decrefp(&watches->entries);
-}
-
-static void
-drop(struct watches *watches, const json_t *entry)
-{
-    for (size_t i = json_array_size(watches->entries); i-- > 0;) {
-        const json_t *other = json_array_get(watches->entries, i);
-        if (json_same(other, entry, "source") && json_same(other, entry, "volume")) {
-            json_array_remove(watches->entries, i);
-            watches->next -= i < watches->next;
-        }
-    }
+    while (watches->first)
+        drop(watches, watches->first);
 }
 
 void
 watches_add(struct watches *watches, const json_t *args, const char *volume)
 {
-    json_t *entry = json_pack("{s:s, s:s}", "source", json_str(args, "source"), "volume", volume);
+    json_auto_t *own = json_pack("{s:s, s:s}", "source", json_str(args, "source"), "volume",
+                                 volume);
 
-    member_set_text(entry, "credentials", json_str(args, "credentials"));
-    member_set_text(entry, "fingerprint", json_str(args, "fingerprint"));
-    drop(watches, entry);
-    json_array_insert_new(watches->entries, 0, entry);
-    watches->next++; /* its first turn is in the next round */
+    member_set_text(own, "credentials", json_str(args, "credentials"));
+    member_set_text(own, "fingerprint", json_str(args, "fingerprint"));
+    put(watches, own, ROUND_MS);
     watches->may_grow = true;
     store(watches);
 }
 
 static void
-count_failure(struct watches *watches, json_t *entry, const char *message)
+count_failure(struct watches *watches, struct import_watch *watch, const char *message)
 {
-    uint64_t failures = member_number(entry, "failures") + 1;
     struct why why;
 
-    member_set_number(entry, "failures", failures);
-    if (failures != FAILURES_MAX)
+    if (++watch->failures != FAILURES_MAX)
         return;
 
     why_set(&why,
             "the datastores of its snapshots cannot be watched: %s; check their free space, "
             "and end the move with --cutover or --abandon",
             message);
-    notices_add_import(watches->agent, json_str(entry, "source"), why.text);
+    notices_add_import(watches->agent, json_str(watch->args, "source"), why.text);
 }
 
 static void
@@ -101,50 +125,46 @@ on_progress(void *arg, json_t *progress)
 {
     struct watches *watches = arg;
 
-    if (member_is(progress, "state", "unfinished"))
-        member_set_flag(watches->current, "has_acted", true);
+    watches->has_acted |= member_is(progress, "state", "unfinished");
 }
 
 static void
 on_done(void *arg, const struct rpc_answer *outcome)
 {
     struct watches *watches = arg;
-    json_auto_t *entry = watches->current;
-    bool has_acted = json_flag(entry, "has_acted");
+    struct import_watch *watch = watches->current;
 
     watches->current = NULL;
-    json_object_del(entry, "has_acted");
     if (watches->runner.stopped)
         return;
 
-    if (has_acted) {
-        notices_add_import(watches->agent, json_str(entry, "source"), outcome->message);
+    if (watches->has_acted) {
+        notices_add_import(watches->agent, json_str(watch->args, "source"), outcome->message);
     } else if (outcome->error) {
-        count_failure(watches, entry, outcome->message);
+        count_failure(watches, watch, outcome->message);
     } else if (member_number(outcome->result, "watched") || watches->may_grow) {
-        json_object_del(entry, "failures");
+        watch->failures = 0;
     } else {
-        drop(watches, entry);
+        drop(watches, watch);
         store(watches);
     }
 }
 
 static void
-look_at(struct watches *watches, json_t *entry)
+look_at(struct watches *watches, struct import_watch *watch)
 {
     const struct agent *agent = watches->agent;
-    const struct volume *volume = agent->volumes
-                                      ? volumes_find(agent->volumes, json_str(entry, "volume"))
-                                      : NULL;
-    json_auto_t *args = json_copy(entry);
+    const char *name = json_str(watch->args, "volume");
+    const struct volume *volume = agent->volumes ? volumes_find(agent->volumes, name) : NULL;
+    json_auto_t *args = json_copy(watch->args);
     struct why why;
 
     if (!volume || !volume->known || volume->lost) {
-        count_failure(watches, entry, "the volume with their journals is not mounted here");
+        count_failure(watches, watch, "the volume with their journals is not mounted here");
         return;
     }
     if (batches_prepare(agent, args, false, &why)) {
-        count_failure(watches, entry, why.text);
+        count_failure(watches, watch, why.text);
         return;
     }
     member_set_text(args, "mount_point", volume->mount_point);
@@ -158,26 +178,24 @@ look_at(struct watches *watches, json_t *entry)
         .process = { HELPER_CONVERT, "watch", args, .quiet = true, .watches_socket = true,
                      .grace_ms = GRACE_MS },
     };
-    watches->current = json_incref(entry);
+    watches->current = watch;
+    watches->has_acted = false;
     (void)run_start(&watches->runner, &config);
 }
 
 void
 watches_tick(struct watches *watches, bool has_batches)
 {
+    struct import_watch *oldest = watches->first;
+
     watches->may_grow |= has_batches;
-    if (watches->current)
+    for (struct import_watch *watch = watches->first; watch; watch = watch->next)
+        if (watch->due_ms < oldest->due_ms)
+            oldest = watch;
+    if (watches->current || !oldest || clock_now_ms() < oldest->due_ms)
         return;
 
-    if (watches->next >= json_array_size(watches->entries) && clock_now_ms() >= watches->due_ms) {
-        watches->next = 0;
-        watches->due_ms = clock_now_ms() + ROUND_MS;
-    }
-    json_t *entry = json_array_get(watches->entries, watches->next);
-    if (!entry)
-        return;
-
-    watches->next++;
+    oldest->due_ms = clock_now_ms() + ROUND_MS;
     watches->may_grow = has_batches;
-    look_at(watches, entry);
+    look_at(watches, oldest);
 }
