@@ -118,11 +118,12 @@ print_failure() {
     echo "--- FAILED: $1 (log: $PWD/$log)"
     [[ -f $log ]] || return 0
     {
-        grep -a -m 10 -A 3 -E '^(not ok|FAILED)' "$log" || true
-        grep -a -m 2 -A 40 -E '(ERROR|WARNING): [A-Za-z]*Sanitizer|runtime error: ' "$log" || true
         echo "[end of the log]"
         sed '/^FAILED: timed out after /,$d' "$log" | tail -n 40
         sed -n '/^FAILED: timed out after /,$p' "$log" | sed -n 1,200p
+        echo "[causes]" # they come last, as a CI service may show only the end
+        grep -a -m 2 -A 40 -E '(ERROR|WARNING): [A-Za-z]*Sanitizer|runtime error: ' "$log" || true
+        grep -a -m 10 -A 3 -E '^(not ok|FAILED|AssertionError)' "$log" || true
     } | sed 's/^/    /'
 }
 
