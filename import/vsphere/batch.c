@@ -466,6 +466,7 @@ vsphere_run(struct job *job, json_t **ret_result)
         .args = batch_args_parse(job->op.args),
         .watched = json_object(),
         .granted = json_object(),
+        .reached = json_object(),
         .started = json_array(),
     };
 
@@ -478,6 +479,7 @@ vsphere_run(struct job *job, json_t **ret_result)
     vsphere_close(&batch.client);
     json_decref(batch.watched);
     json_decref(batch.granted);
+    json_decref(batch.reached);
     json_decref(batch.addresses);
     json_decref(batch.started);
     if (!error)

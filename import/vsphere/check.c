@@ -209,19 +209,17 @@ note_guest(struct remote *remote)
 }
 
 static int
-check_export(const struct remote *remote, json_t *report)
+check_export(const struct remote *remote)
 {
     int error = check_privileges(remote->batch, remote->vm, "VApp.Export");
     if (!error && !remote_is_off(remote))
         error = lease_probe(remote->batch, remote->vm);
-    if (!error)
-        depend_resolve_host(remote, report);
-    return error;
+    return error ? error : depend_reach_host(remote);
 }
 
 /* Whether a running guest can be copied before its shutdown.  If not, the user must consent. */
 static int
-check_warm(const struct remote *remote, const struct route *route, json_t *report)
+check_warm(const struct remote *remote, const struct route *route)
 {
     struct why *why = remote->batch->client.why;
     const char *unfrozen = estate_unfrozen(remote->vm);
@@ -233,8 +231,8 @@ check_warm(const struct remote *remote, const struct route *route, json_t *repor
     } else if (route->has_no_files) {
         error = WHY(why, BOT_EREFUSED, "vSAN has no files from which its last writes could come");
     } else if (route->exports_snapshot) {
-        error = check_export(remote, report);
-        if (error != BOT_EREFUSED && error != SOAP_UNKNOWN_METHOD)
+        error = check_export(remote);
+        if (error != BOT_EREFUSED && error != SOAP_UNKNOWN_METHOD && error != -ENETUNREACH)
             return error;
         why_set(why,
                 "ESXi does not serve its files while it runs, this host does not have their "
@@ -273,15 +271,15 @@ check_route(const struct remote *remote, json_t *report)
         .deletes_snapshots = route.is_warm || (is_cutover && remote->sight.has_snapshots),
         .powers_off = is_cutover && is_on,
         .powers_on = is_cutover && is_on,
-        .edits_nics = is_cutover && remote->sight.is_connected,
+        .edits_nics = is_cutover && (remote->sight.is_connected || remote_needs_plugging(remote)),
     };
     int error = check_permitted(remote, changes);
     if (!error && goal != GOAL_IMPORT)
         error = check_datastore_privileges(remote, &route);
     if (!error && route.is_warm)
-        error = check_warm(remote, &route, report);
+        error = check_warm(remote, &route);
     else if (!error && route.has_no_files)
-        error = check_export(remote, report);
+        error = check_export(remote);
     if (!error && is_cutover && is_on)
         error = check_shutdown(remote, report);
 
@@ -328,7 +326,7 @@ check_revert(struct remote *remote)
     const struct changes changes = {
         .deletes_snapshots = remote->sight.has_snapshots,
         .powers_on = was_running && remote_is_off(remote),
-        .edits_nics = remote->sight.is_cut_off,
+        .edits_nics = remote->sight.is_cut_off || (was_running && remote_needs_plugging(remote)),
     };
 
     if (changes.powers_on && now.problem)

@@ -12,6 +12,7 @@
 #define TRIES 3
 #define PAUSE_MS UINT64_C(100)
 #define TASK_POLL_MAX_MS UINT64_C(2000)
+#define QUESTION_MS UINT64_C(500) /* a task that is polled so slowly may wait for an answer */
 #define REST "/rest/com/vmware/cis"
 
 /* The properties that are read of each type of object. */
@@ -30,11 +31,13 @@ static const struct kind {
     { "Network", { "name" } },
     /* These are networks too, so they must be read later. */
     { "DistributedVirtualPortgroup", { "name", "key" } },
-    { "HostSystem", { "name", "config.autoStart", "runtime.inMaintenanceMode" } },
+    { "HostSystem",
+      { "name", "config.autoStart", "runtime.inMaintenanceMode", "summary.config.port" } },
     { "VirtualMachine",
       { "name", "parent", "parentVApp", "datastore", "network", "config", "snapshot", "layoutEx",
         "recentTask", "summary.storage", "guest.net", "guest.ipAddress", "guest.toolsRunningStatus",
-        "runtime.powerState", "runtime.connectionState", "runtime.host", "runtime.question" } },
+        "runtime.powerState", "runtime.connectionState", "runtime.host", "runtime.question",
+        "runtime.consolidationNeeded" } },
 };
 
 static json_t *
@@ -320,6 +323,21 @@ vsphere_refresh(struct vsphere *client, json_t *object)
     return json_object_update(object, now) ? -ENOMEM : 0;
 }
 
+/* A task does not end while its guest waits for an answer, which only a person should give. */
+static int
+check_unasked(struct vsphere *client, const json_t *task)
+{
+    if (!soap_is(task, "info/entity/@type", "VirtualMachine"))
+        return 0;
+
+    json_auto_t *vm = ref_of(soap_get(task, "info/entity"));
+    int error = vsphere_refresh(client, vm);
+    if (error || !estate_has_question(vm))
+        return vsphere_is_passing(error) ? 0 : error;
+    return WHY(client->why, BOT_EREFUSED, "it waits until you answer a question in vSphere: %.300s",
+               soap_text(vm, "runtime.question/text"));
+}
+
 static int
 wait_for_task(struct vsphere *client, json_t *task)
 {
@@ -334,7 +352,9 @@ wait_for_task(struct vsphere *client, json_t *task)
             return soap_fault(soap_get(task, "info/error/fault"),
                               soap_text(task, "info/error/localizedMessage"), client->why);
 
-        error = http_pause(&client->http, ms, client->why);
+        error = ms >= QUESTION_MS ? check_unasked(client, task) : 0;
+        if (!error)
+            error = http_pause(&client->http, ms, client->why);
         if (error)
             return error;
     }
@@ -404,8 +424,10 @@ vsphere_settle(struct vsphere *client, json_t *vm)
         int error = http_pause(&client->http, ms, client->why);
         if (!error)
             error = vsphere_refresh(client, vm);
-        if (error || clock_now_ms() >= until_ms || !has_open_task(client, vm))
+        if (error || clock_now_ms() >= until_ms)
             return error;
+        if (estate_has_question(vm) || !has_open_task(client, vm))
+            return 0;
     }
 }
 

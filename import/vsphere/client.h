@@ -42,7 +42,8 @@ int vsphere_change(struct vsphere *client, const json_t *object, const char *met
                    json_t **ret_value) BOT_CHECK_RESULT;
 /* Whether what has failed with 'error' may succeed a moment later. */
 bool vsphere_is_passing(int error);
-/* Waits until a virtual machine has no task that is under way, or for 'busy_ms'. */
+/* Waits until a virtual machine has no task that is under way, asks a question, or 'busy_ms' have
+ * passed. */
 int vsphere_settle(struct vsphere *client, json_t *vm) BOT_CHECK_RESULT;
 
 /* Reads all objects that import/vsphere/estate.h needs. */

@@ -5,6 +5,7 @@
 #include "base/conf.h"
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "base/text.h"
 #include "hypervisor/conf/guest_conf.h"
 #include "import/paths.h"
 
@@ -105,11 +106,12 @@ is_fresh(const struct remote *remote)
 }
 
 int
-copy_look(const struct remote *remote, enum copy *ret_copy)
+copy_look(struct remote *remote, enum copy *ret_copy)
 {
     json_auto_t *guest = NULL;
 
     int error = journal_has_cutover_begun(&remote->journal) ? show(remote, &guest) : -ENOENT;
+    text_copy(remote->copy_name, error ? remote->journal.name : json_str(guest, "name"));
     if (error == -ENOENT) {
         *ret_copy = COPY_NONE;
         return 0;
@@ -137,7 +139,7 @@ copy_look(const struct remote *remote, enum copy *ret_copy)
 int
 copy_start(const struct remote *remote)
 {
-    job_step(remote->batch->job, 0, "%s: starting", remote->journal.name);
+    job_step(remote->batch->job, 0, "%s: starting", remote->copy_name);
     return copy_call(remote->batch, "guest.start", our_guest(remote), NULL);
 }
 
@@ -146,11 +148,11 @@ copy_shut_down(const struct remote *remote)
 {
     struct why *why = remote->batch->client.why;
 
-    job_step(remote->batch->job, 0, "%s: shutting down here", remote->journal.name);
+    job_step(remote->batch->job, 0, "%s: shutting down here", remote->copy_name);
     int error = copy_call(remote->batch, "guest.shutdown", our_guest(remote), NULL);
     if (error)
         return WHY(why, error, "%s; shut it down yourself, or use botella stop %s", why->text,
-                   remote->journal.name);
+                   remote->copy_name);
     return 0;
 }
 

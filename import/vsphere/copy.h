@@ -11,7 +11,7 @@ int copy_call(const struct batch *batch, const char *verb, json_t *args,
 
 /* The journal cannot tell this: the process may have died before it has stored a change, and an
  * administrator may have started or deleted the guest. */
-int copy_look(const struct remote *remote, enum copy *ret_copy) BOT_CHECK_RESULT;
+int copy_look(struct remote *remote, enum copy *ret_copy) BOT_CHECK_RESULT;
 
 int copy_start(const struct remote *remote) BOT_CHECK_RESULT;
 int copy_shut_down(const struct remote *remote) BOT_CHECK_RESULT;

@@ -10,6 +10,7 @@
 
 #define ADDRESSES_NAME "addresses"
 #define ADDRESS_SIZE 64
+#define HTTPS_PORT 443u
 
 json_t *
 depend_load_addresses(const struct batch *batch)
@@ -35,24 +36,34 @@ depend_save_addresses(const struct batch *batch)
                             0600);
 }
 
-void
-depend_resolve_host(const struct remote *remote, json_t *report)
+int
+depend_reach_host(const struct remote *remote)
 {
     const struct batch *batch = remote->batch;
     const json_t *host = json_object_get(batch->client.objects,
                                          soap_text(remote->vm, "runtime.host"));
     const char *name = soap_text(host, "name");
+    uint64_t port = soap_number(host, "summary.config.port");
+    struct why *why = batch->client.why;
     char address[ADDRESS_SIZE];
 
     if (!*name || !soap_is(batch->client.content, "about/apiType", "VirtualCenter"))
-        return;
+        return 0;
     if (http_resolve(name, address))
         member_set_text(batch->addresses, name, address);
-    else if (!json_object_get(batch->addresses, name))
-        machine_note(report,
-                     "its export will probably fail, as the name of its ESXi host, %s, cannot be "
-                     "resolved here",
-                     name);
+
+    json_auto_t *server = json_sprintf(strchr(name, ':') ? "[%s]:%u" : "%s:%u", name,
+                                       port ? (unsigned)port : HTTPS_PORT);
+    if (json_flag(batch->reached, soap_text(server, "")))
+        return 0;
+    if (http_probe(soap_text(server, ""), json_str(batch->addresses, name), why))
+        return WHY(why, -ENETUNREACH,
+                   "its export comes from its ESXi host, which this host cannot reach (%s): check "
+                   "the name, the route and the firewall",
+                   why->text);
+
+    member_set_flag(batch->reached, soap_text(server, ""), true);
+    return 0;
 }
 
 /* Writes the IPv4 router by which this host reaches 'address', or "". */

@@ -13,8 +13,8 @@
 json_t *depend_load_addresses(const struct batch *batch);
 /* Stores those of the batch, and that of its server.  A failure only loses the fallback. */
 void depend_save_addresses(const struct batch *batch);
-/* Adds the address of the guest's ESXi host to those of the batch, or a note to 'report'. */
-void depend_resolve_host(const struct remote *remote, json_t *report);
+/* Fails unless the guest's ESXi host answers.  It adds that address to those of the batch. */
+int depend_reach_host(const struct remote *remote) BOT_CHECK_RESULT;
 
 /* Fails if the move could not go on without the guest.  A name server gets a note. */
 int depend_check(const struct remote *remote, json_t *report) BOT_CHECK_RESULT;

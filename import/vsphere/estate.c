@@ -218,6 +218,12 @@ estate_runtime(const json_t *vm)
     };
 }
 
+bool
+estate_has_question(const json_t *vm)
+{
+    return soap_get(vm, "runtime.question") != NULL;
+}
+
 static void
 add_snapshots(const json_t *node, const char *path, const char *name, json_t *found)
 {
@@ -495,7 +501,7 @@ check_state(const json_t *vm, json_t *machine)
 
     if (runtime.power == POWER_SUSPENDED)
         machine_problem(machine, "it is suspended: resume it, or power it off");
-    if (soap_get(vm, "runtime.question"))
+    if (estate_has_question(vm))
         machine_problem(machine, "it waits for the answer to a question in vSphere");
     if (soap_get(vm, "config/managedBy") || strstr(soap_text(vm, "config/annotation"), VCENTER) ||
         soap_is(soap_item(vm, "config/vAppConfig/product", 0), "name", VCENTER))

@@ -65,6 +65,7 @@ void estate_list_free(struct estate_list *list);
 /* The caller releases its 'machine'.  Only estate_select() makes 'import_as' unique. */
 struct estate_guest estate_describe(json_t *objects, const json_t *vm);
 struct estate_runtime estate_runtime(const json_t *vm);
+bool estate_has_question(const json_t *vm);
 /* Returns a new array of references to the snapshots with this name, the oldest first. */
 json_t *estate_snapshots(const json_t *vm, const char *name);
 

@@ -182,6 +182,16 @@ remote_refresh(struct remote *remote)
     return error;
 }
 
+/* vSphere updates the sizes of files only now and then.  If it refuses, they are only older. */
+int
+remote_measure(struct remote *remote)
+{
+    int error = vsphere_call(&remote->batch->client, remote->vm, "RefreshStorageInfo", NULL, NULL);
+    if (error == -EHOSTUNREACH || error == -ECANCELED)
+        return error;
+    return remote_refresh(remote);
+}
+
 bool
 remote_is_off(const struct remote *remote)
 {
@@ -201,6 +211,46 @@ connects_at_start(const json_t *nic)
     return soap_is(nic, "connectable/startConnected", "true");
 }
 
+/* Whether it was connected by hand while the guest ran, so that a new boot leaves it unplugged. */
+static bool
+needs_plugging(const struct journal *journal, const json_t *nic)
+{
+    const json_t *known;
+    size_t i;
+
+    if (!is_nic(nic) || connects_at_start(nic) ||
+        journal_has_disconnected(journal, soap_text(nic, "key")))
+        return false;
+    json_array_foreach(journal->nics, i, known)
+        if (!strcasecmp(json_str(known, "mac"), soap_text(nic, "macAddress")))
+            return json_flag(known, "connected");
+    return false;
+}
+
+static bool
+is_unplugged(const struct journal *journal, const json_t *nic)
+{
+    return needs_plugging(journal, nic) && !soap_is(nic, "connectable/connected", "true");
+}
+
+bool
+remote_needs_plugging(const struct remote *remote)
+{
+    const json_t *device;
+
+    soap_foreach(remote->vm, ESTATE_DEVICES, i, device)
+        if (needs_plugging(&remote->journal, device))
+            return true;
+    return false;
+}
+
+/* vSphere can delete a snapshot and still fail to merge its delta, which then goes on growing. */
+static bool
+has_leftover_delta(const struct remote *remote)
+{
+    return remote->journal.datastores && soap_is(remote->vm, "runtime.consolidationNeeded", "true");
+}
+
 static int64_t
 wall_s(void)
 {
@@ -215,8 +265,10 @@ remote_look(struct remote *remote)
     struct sight *sight = &remote->sight;
     const json_t *device;
 
-    sight->power = remote->runtime.is_connected ? remote->runtime.power : POWER_UNKNOWN;
-    sight->has_snapshots = json_array_size(snapshots);
+    /* The answer to a question may start the guest at any moment. */
+    bool is_certain = remote->runtime.is_connected && !estate_has_question(remote->vm);
+    sight->power = is_certain ? remote->runtime.power : POWER_UNKNOWN;
+    sight->has_snapshots = json_array_size(snapshots) || has_leftover_delta(remote);
 
     bool has_reacted = !estate_has_tools(remote->vm);
     bool is_recent = llabs(wall_s() - journal->asked_s) < REACTION_S;
@@ -225,6 +277,7 @@ remote_look(struct remote *remote)
 
     sight->is_connected = false;
     sight->is_cut_off = false;
+    sight->is_unplugged = false;
     soap_foreach(remote->vm, ESTATE_DEVICES, i, device) {
         /* A template cannot be started, nor edited. */
         if (!is_nic(device) || soap_is(remote->vm, "config/template", "true"))
@@ -233,6 +286,8 @@ remote_look(struct remote *remote)
             sight->is_connected = true;
         else if (journal_has_disconnected(journal, soap_text(device, "key")))
             sight->is_cut_off = true;
+        else if (sight->power == POWER_ON && journal->has_stopped && is_unplugged(journal, device))
+            sight->is_unplugged = true;
     }
 }
 
@@ -352,6 +407,28 @@ remote_snapshot(struct remote *remote)
     return vsphere_change(&batch->client, remote->vm, "CreateSnapshot_Task", args, NULL);
 }
 
+static int
+consolidate(struct remote *remote)
+{
+    struct vsphere *client = &remote->batch->client;
+
+    int error = remote_refresh(remote);
+    if (error || !has_leftover_delta(remote))
+        return error;
+
+    job_step(remote->batch->job, 0, "%s: consolidating its disks in VMware", remote->journal.name);
+    error = vsphere_change(client, remote->vm, "ConsolidateVMDisks_Task", NULL, NULL);
+    if (!error)
+        error = remote_refresh(remote);
+    if (!error && has_leftover_delta(remote))
+        error = WHY(client->why, BOT_EREFUSED, "vSphere still asks for a consolidation");
+    if (error)
+        return WHY(client->why, error,
+                   "a deleted snapshot has left its delta, so consolidate its disks in vSphere: %s",
+                   client->why->text);
+    return 0;
+}
+
 /* The oldest goes first, so that each is merged once, and no delta grows. */
 int
 remote_delete_snapshots(struct remote *remote)
@@ -368,6 +445,9 @@ remote_delete_snapshots(struct remote *remote)
             return error;
     }
 
+    int error = consolidate(remote);
+    if (error)
+        return error;
     journal_replace(&remote->journal.datastores, NULL);
     return remote_save(remote);
 }
@@ -487,14 +567,20 @@ remote_power_on(struct remote *remote)
 
 /* An edit replaces the whole device. */
 static json_t *
-edit_connection(const json_t *nic, bool connects)
+edit_connection(const json_t *nic, bool at_start, bool now)
 {
-    const char *value = connects ? "true" : "false";
     json_t *edited = json_deep_copy(nic);
 
-    member_set_text(soap_get(edited, "connectable"), "startConnected", value);
-    member_set_text(soap_get(edited, "connectable"), "connected", value);
+    member_set_text(soap_get(edited, "connectable"), "startConnected", at_start ? "true" : "false");
+    member_set_text(soap_get(edited, "connectable"), "connected", now ? "true" : "false");
     return json_pack("{s:s, s:o}", "operation", "edit", "device", edited);
+}
+
+static int
+edit_devices(struct remote *remote, json_t *changes)
+{
+    return vsphere_change(&remote->batch->client, remote->vm, "ReconfigVM_Task",
+                          json_pack("{s:{s:O}}", "spec", "deviceChange", changes), NULL);
 }
 
 /* Returns the edits for the NICs that must change, and notes these NICs in the journal.  Only those
@@ -513,7 +599,7 @@ plan_nic_changes(struct remote *remote, bool connects)
         if (connects && !journal_has_disconnected(&remote->journal, key))
             continue;
 
-        json_array_append_new(changes, edit_connection(device, connects));
+        json_array_append_new(changes, edit_connection(device, connects, connects));
         journal_add_disconnected(&remote->journal, key);
     }
     return changes;
@@ -526,10 +612,7 @@ connect_nics(struct remote *remote, bool connects)
     json_auto_t *changes = plan_nic_changes(remote, connects);
 
     int error = remote_save(remote);
-    if (error)
-        return error;
-    return vsphere_change(&remote->batch->client, remote->vm, "ReconfigVM_Task",
-                          json_pack("{s:{s:O}}", "spec", "deviceChange", changes), NULL);
+    return error ? error : edit_devices(remote, changes);
 }
 
 int
@@ -547,4 +630,16 @@ remote_reconnect(struct remote *remote)
 
     journal_clear_disconnected(&remote->journal);
     return remote_save(remote);
+}
+
+int
+remote_plug_in(struct remote *remote)
+{
+    json_auto_t *changes = json_array();
+    const json_t *device;
+
+    soap_foreach(remote->vm, ESTATE_DEVICES, i, device)
+        if (is_unplugged(&remote->journal, device))
+            json_array_append_new(changes, edit_connection(device, false, true));
+    return edit_devices(remote, changes);
 }

@@ -6,6 +6,7 @@
 #ifndef BOTELLA_IMPORT_VSPHERE_GUEST_H
 #define BOTELLA_IMPORT_VSPHERE_GUEST_H
 
+#include "hypervisor/conf/guest_conf.h"
 #include "import/job.h"
 #include "import/vsphere/args.h"
 #include "import/vsphere/journal.h"
@@ -25,6 +26,7 @@ struct batch {
     size_t count;           /* of the selected guests */
     json_t *granted;        /* "ID PRIVILEGE": true, for those that the user was found to have */
     json_t *addresses;      /* of servers by their names; see import/vsphere/depend.h */
+    json_t *reached;        /* "HOST:PORT": true, for the ESXi hosts that have answered */
     json_t *started;        /* for import/vsphere/answer.h */
     bool has_license;       /* it was checked */
     bool has_exports;       /* likewise */
@@ -42,7 +44,8 @@ struct remote {
     json_t *compared;    /* the stamps of the files on a LUN that equal their downloads */
     bool was_locked;     /* ESXi has refused one of its frozen files */
     bool hides_files;    /* it has done so again, although they are not on VMFS-6 */
-    struct sight sight;  /* as of the last step */
+    char copy_name[GUEST_NAME_SIZE]; /* as of the last step; it may have been renamed */
+    struct sight sight;              /* as of the last step */
 };
 
 /* Reads its journal.  With 'locks', it first waits for any other import of this guest, and reads
@@ -59,8 +62,13 @@ int remote_enter(struct remote *remote, enum journal_state state) BOT_CHECK_RESU
 int remote_forget(struct remote *remote) BOT_CHECK_RESULT;
 
 int remote_refresh(struct remote *remote) BOT_CHECK_RESULT;
+/* The same, with the present sizes of its files. */
+int remote_measure(struct remote *remote) BOT_CHECK_RESULT;
 /* Whether it was known to be off at the last refresh. */
 bool remote_is_off(const struct remote *remote);
+
+/* Whether a NIC that it had in use would not connect at a power-on. */
+bool remote_needs_plugging(const struct remote *remote);
 
 /* Sets what the sight has of the original, as of the last refresh. */
 void remote_look(struct remote *remote);
@@ -77,7 +85,7 @@ bool batch_is_space_check_due(const struct batch *batch);
 
 /* These may be repeated.  They act on the last refresh, and store the journal as needed. */
 int remote_snapshot(struct remote *remote) BOT_CHECK_RESULT;
-/* Deletes only the snapshots of this move. */
+/* Deletes only the snapshots of this move, and merges any delta that they leave behind. */
 int remote_delete_snapshots(struct remote *remote) BOT_CHECK_RESULT;
 /* Returns when it is off.  -ETIME: it has been asked to, but is not known to be off. */
 int remote_shut_down(struct remote *remote) BOT_CHECK_RESULT;
@@ -88,5 +96,7 @@ int remote_disconnect(struct remote *remote) BOT_CHECK_RESULT;
 /* Undoes that. */
 int remote_reconnect(struct remote *remote) BOT_CHECK_RESULT;
 int remote_power_on(struct remote *remote) BOT_CHECK_RESULT;
+/* Connects the NICs of remote_needs_plugging() while it runs. */
+int remote_plug_in(struct remote *remote) BOT_CHECK_RESULT;
 
 #endif

@@ -430,6 +430,22 @@ http_run(struct http *http, struct http_request *request, struct why *why)
     }
 }
 
+int
+http_probe(const char *server, const char *last_address, struct why *why)
+{
+    const struct http_peer peer = {
+        .server = server, .fingerprint = "", .ca_file = "", .last_address = last_address
+    };
+    struct digests unused;
+    struct http http;
+
+    int error = http_open(&http, &peer, why);
+    if (!error)
+        error = read_certificate(http, &unused, why);
+    http_close(&http);
+    return error;
+}
+
 bool
 http_resolve(const char *server, char address[64])
 {

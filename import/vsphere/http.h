@@ -59,6 +59,8 @@ struct http_peer {
 
 /* http_close() follows either way. */
 int http_open(struct http *http, const struct http_peer *peer, struct why *why) BOT_CHECK_RESULT;
+/* Fails unless the server completes a TLS handshake.  It sends no request. */
+int http_probe(const char *server, const char *last_address, struct why *why) BOT_CHECK_RESULT;
 /* Writes the first address of the server HOST[:PORT]; returns false if it has none. */
 bool http_resolve(const char *server, char address[64]);
 void http_close(struct http *http);

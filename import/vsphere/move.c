@@ -108,6 +108,18 @@ look(struct move *move)
     return 0;
 }
 
+/* The first look of a command.  What the guest has written since a warm pass decides what follows.
+ */
+static int
+look_first(struct move *move, enum aim aim)
+{
+    bool may_build_on = (aim == AIM_WARM || aim == AIM_CUTOVER) && move->journal->has_timing &&
+                        move->journal->state == JOURNAL_COPYING;
+
+    int error = may_build_on ? remote_measure(move->remote) : 0;
+    return error ? error : look(move);
+}
+
 static int
 look_again(struct move *move, bool settles)
 {
@@ -432,7 +444,7 @@ retire(struct move *move)
     machine_note(move->notes,
                  "what it has written here is only in the stopped copy, whose links are now down; "
                  "before another --cutover, remove that with botella delete %s",
-                 move->journal->name);
+                 move->remote->copy_name);
     move->sight->is_retired = true;
     return 0;
 }
@@ -445,18 +457,34 @@ power_on(struct move *move)
     return error;
 }
 
+/* A comparison cannot tell which side has changed, unless the copy has never run. */
+static int
+refuse_diverged(const struct move *move)
+{
+    json_auto_t *compared = proof_content_differs();
+    bool is_unclear = json_equal(move->journal->content, compared) &&
+                      move->sight->copy != COPY_FRESH && move->sight->power == POWER_OFF;
+    const char *cause = is_unclear ? "its copy differs from the original, and may have run here"
+                                   : "the original has run or changed since it was copied";
+
+    return WHY(move->why, BOT_EREFUSED,
+               "%s, so each side may have data that the other lacks: to continue with the copy, "
+               "leave the original off, and use --abandon to delete its snapshots; to continue "
+               "with the original, use --revert, or botella delete %s and repeat --cutover",
+               cause, move->remote->copy_name);
+}
+
 static int
 refuse(const struct move *move, enum refusal refusal)
 {
-    const char *name = move->journal->name;
     struct why *why = move->why;
     char time[32];
 
     switch (refusal) {
     case REFUSAL_UNKNOWN_POWER:
         return WHY(why, BOT_EREFUSED,
-                   "it is suspended, or vSphere has lost its host: mend that, and repeat the "
-                   "command");
+                   "it is suspended, or vSphere has lost its host or asks a question about it: "
+                   "mend that, and repeat the command");
     case REFUSAL_CUTOVER_BEGUN:
         return WHY(why, BOT_EREFUSED,
                    "its cutover has begun: finish it with --cutover, or use --revert");
@@ -479,13 +507,7 @@ refuse(const struct move *move, enum refusal refusal)
     case REFUSAL_DIVERGED:
         break;
     }
-    return WHY(
-        why, BOT_EREFUSED,
-        "the original has run or changed since it was copied, so each side may have data "
-        "that the other lacks: to continue with the original, use --revert, or botella delete "
-        "%s and repeat --cutover; to continue with the copy, leave the original off, and "
-        "use --abandon to delete its snapshots",
-        name);
+    return refuse_diverged(move);
 }
 
 static int
@@ -510,6 +532,8 @@ perform(struct move *move, enum aim aim, struct step step)
         return change_keeping_proof(move, remote_reconnect);
     case STEP_POWER_ON:
         return power_on(move);
+    case STEP_PLUG_IN:
+        return remote_plug_in(remote);
     case STEP_DELETE_SNAPSHOTS:
         return change_keeping_proof(move, remote_delete_snapshots);
     case STEP_COPY_WARM:
@@ -838,7 +862,7 @@ move_run(struct remote *remote, enum batch_goal goal, struct outcome *outcome)
     /* A guest that an earlier command has left down counts as changed by this one. */
     move.has_changed = aim == AIM_CUTOVER ? state == JOURNAL_STOPPING || state == JOURNAL_IMPORTED
                                           : aim == AIM_REVERT && state == JOURNAL_REVERTING;
-    int error = look(&move);
+    int error = look_first(&move, aim);
     if (!error && aim == AIM_CUTOVER) {
         error = take_over(&move);
         move.has_changed &= !error;
@@ -867,7 +891,7 @@ move_preview(struct remote *remote, enum batch_goal goal, struct outcome *outcom
     struct move move = begin(remote);
     struct step step = { .action = STEP_CHECK };
 
-    int error = look(&move);
+    int error = look_first(&move, aim);
     if (!error && aim == AIM_CUTOVER)
         error = take_over(&move);
     while (!error) {

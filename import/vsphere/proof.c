@@ -95,23 +95,63 @@ base_of(const json_t *disk)
     return backing;
 }
 
+/* Returns the names of the files below the one that the guest writes to, from the base up. */
+static json_t *
+frozen_files(const json_t *disk)
+{
+    json_t *names = json_array();
+
+    for (const json_t *link = soap_get(disk, "backing/parent"); link;
+         link = soap_get(link, "parent"))
+        json_array_insert_new(names, 0, json_string(soap_text(link, "fileName")));
+    return names;
+}
+
+static bool
+begins_with(const json_t *array, const json_t *start)
+{
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach(start, i, item)
+        if (!json_equal(item, json_array_get(array, i)))
+            return false;
+    return true;
+}
+
+/* A consolidation merges files, and leaves the snapshots as they are. */
+static bool
+has_same_files(const json_t *basis, const json_t *now)
+{
+    const json_t *names;
+    size_t i;
+
+    json_array_foreach(json_object_get(basis, "files"), i, names)
+        if (!begins_with(json_array_get(json_object_get(now, "files"), i), names))
+            return false;
+    return json_same(basis, now, "disks");
+}
+
 json_t *
 proof_basis(const json_t *vm)
 {
     json_auto_t *path = path_of(vm);
     json_t *snapshots = json_array();
     json_t *disks = json_array();
+    json_t *files = json_array();
     const json_t *item;
     size_t i;
 
     json_array_foreach(path, i, item)
         json_array_append_new(snapshots, json_pack("s++", soap_text(item, "id"), " ",
                                                    soap_text(item, "createTime")));
-    for (i = 0; (item = estate_disk(vm, i)); i++)
+    for (i = 0; (item = estate_disk(vm, i)); i++) {
         json_array_append_new(disks, json_pack("[s, s, s]", soap_text(item, "key"),
                                                soap_text(item, "capacityInKB"),
                                                soap_text(base_of(item), "fileName")));
-    return json_pack("{s:o, s:o}", "snapshots", snapshots, "disks", disks);
+        json_array_append_new(files, frozen_files(item));
+    }
+    return json_pack("{s:o, s:o, s:o}", "snapshots", snapshots, "disks", disks, "files", files);
 }
 
 bool
@@ -119,13 +159,10 @@ proof_basis_holds(const json_t *basis, const json_t *vm, bool with_disks)
 {
     const json_t *needed = json_object_get(basis, "snapshots");
     json_auto_t *now = proof_basis(vm);
-    const json_t *snapshot;
-    size_t i;
 
-    json_array_foreach(needed, i, snapshot)
-        if (!json_equal(snapshot, json_array_get(json_object_get(now, "snapshots"), i)))
-            return false;
-    return json_array_size(needed) && (!with_disks || json_same(basis, now, "disks"));
+    if (!json_array_size(needed) || !begins_with(json_object_get(now, "snapshots"), needed))
+        return false;
+    return !with_disks || has_same_files(basis, now);
 }
 
 size_t

@@ -21,7 +21,8 @@ bool proof_is_about(const struct journal *journal, const json_t *vm, const json_
  * file below them changes.  The files themselves cannot show that: they have no time over HTTPS, a
  * merge need not change their size, and a running guest keeps their content IDs. */
 json_t *proof_basis(const json_t *vm);
-/* Whether it still has the snapshots of 'basis', and if 'with_disks', exactly its disks. */
+/* Whether it still has the snapshots of 'basis', and if 'with_disks', exactly its disks, with
+ * the files that these snapshots have frozen. */
 bool proof_basis_holds(const json_t *basis, const json_t *vm, bool with_disks);
 /* How many more snapshots are below its present state than 'basis' has. */
 size_t proof_count_later_snapshots(const json_t *basis, const json_t *vm);

@@ -190,6 +190,7 @@ soap_fault(const json_t *fault, const char *message, struct why *why)
         { "FileLocked", SOAP_BUSY },
         { "MethodNotFound", SOAP_UNKNOWN_METHOD },
         { "NotImplemented", SOAP_UNKNOWN_METHOD },
+        { "NotSupported", SOAP_UNKNOWN_METHOD },
         { "NotEnoughLicenses", BOT_EREFUSED },
     };
     int error = -EREMOTEIO;

@@ -168,7 +168,9 @@ restore(const struct sight *it)
     if (it->state == JOURNAL_NEW || it->state == JOURNAL_REVERTING || !is_known(it))
         return act(STEP_DONE);
     if (it->copy != COPY_NONE) {
-        bool has_failed = it->state != JOURNAL_MOVED || it->has_seen_off;
+        /* A copy that is finished and current stays, even if the clean-up has failed. */
+        bool is_outdated = it->power == POWER_ON || it->proof == PROOF_DIFFERS;
+        bool has_failed = it->state != JOURNAL_MOVED || (it->has_seen_off && is_outdated);
         bool gives_way = has_failed && may_discard(it) && (powers_on || it->power == POWER_ON);
         return act(gives_way ? STEP_DISCARD : STEP_DONE);
     }
@@ -181,6 +183,8 @@ restore(const struct sight *it)
         return act(STEP_RECONNECT);
     if (powers_on)
         return act(STEP_POWER_ON);
+    if (it->is_unplugged)
+        return act(STEP_PLUG_IN);
     if (has_begun(it))
         return act(STEP_FALL_BACK);
     return it->warmth == WARM_USABLE ? act(STEP_DONE) : clean_up(it, STEP_DONE);
@@ -226,6 +230,8 @@ revert(const struct sight *it)
         return act(STEP_RECONNECT);
     if (it->power == POWER_OFF && (it->was_running || it->was_serving) && !it->has_powered_on)
         return act(STEP_POWER_ON);
+    if (it->is_unplugged)
+        return act(STEP_PLUG_IN);
     return clean_up(it, STEP_FORGET);
 }
 

@@ -49,11 +49,12 @@ enum warmth {
 
 struct sight {
     /* The original. */
-    enum estate_power power; /* unknown if vCenter has lost its host */
+    enum estate_power power; /* unknown if vCenter has lost its host, or asks a question */
     bool may_be_stopping;    /* it is on, but has been asked to shut down */
     bool is_connected;       /* a NIC connects at power on */
     bool is_cut_off;         /* a NIC that this move has disconnected still is */
-    bool has_snapshots;      /* of this move */
+    bool is_unplugged;       /* it has booted again, without a NIC that was connected by hand */
+    bool has_snapshots;      /* of this move, or a delta that they have left */
 
     /* This side. */
     enum copy copy;
@@ -86,6 +87,7 @@ enum action {
     STEP_DISCONNECT,
     STEP_RECONNECT,
     STEP_POWER_ON,
+    STEP_PLUG_IN,
     STEP_DELETE_SNAPSHOTS,
 
     /* Copying. */

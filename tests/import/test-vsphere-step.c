@@ -30,7 +30,7 @@ make_sight(uint64_t dice)
         &it.is_quick,        &it.has_origin,     &it.was_running, &it.was_asked,
         &it.has_started,     &it.was_serving,    &it.has_retired, &it.cold,
         &it.no_start,        &it.is_checked,     &it.has_copied,  &it.has_seen_off,
-        &it.has_shut_down,   &it.has_powered_on, &it.is_retired,
+        &it.has_shut_down,   &it.has_powered_on, &it.is_retired,  &it.is_unplugged,
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(flags); i++)
@@ -55,10 +55,12 @@ check_promises(enum aim aim, const struct sight *it, enum action action)
         assert_true(is_off && !it->is_connected && it->proof != PROOF_DIFFERS);
         assert_true(it->proof == PROOF_SAME || it->has_started || aim == AIM_RESUME);
     }
-    if (action == STEP_POWER_ON || action == STEP_RECONNECT)
+    if (action == STEP_POWER_ON || action == STEP_RECONNECT || action == STEP_PLUG_IN)
         assert_true(is_idle_here);
     if (action == STEP_DISCARD)
         assert_true(it->copy == COPY_FRESH && it->has_origin);
+    if (action == STEP_DISCARD && it->state == JOURNAL_MOVED)
+        assert_true(!is_off || it->proof == PROOF_DIFFERS);
     if (action == STEP_COPY_REST)
         assert_true(is_off && !it->is_connected && it->warmth == WARM_USABLE);
     if (action == STEP_COPY_ALL)

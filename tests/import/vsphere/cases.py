@@ -7,6 +7,7 @@ import glob
 import hashlib
 import json
 import os
+import socket
 import ssl
 import struct
 import subprocess
@@ -354,7 +355,7 @@ def snapshot_above_an_old_export(server):
     guest = Guest(server, "db", store=Datastore(server, "six", 6))
     move(server, "--all", "--warm").expect(0)
     guest.take_snapshot("before the move")
-    guest.values["layoutEx"] = {
+    guest.unmeasured["layoutEx"] = {
         "file": [{"key": 7, "size": 1 << 40}, {"key": 8, "size": 1 << 20}],
         "disk": {"chain": [{"fileKey": key} for key in (1, 7, 8)]}}
     on(server.after, "RemoveSnapshot_Task", guest.values.clear)
@@ -376,6 +377,33 @@ def revert_starts_what_has_run_here(server):
     botella("stop", "db")
     move(server, "--all", "--revert").expect(0)
     assert guest.is_on
+
+
+@quick
+def advice_about_a_copy_that_has_run(server):
+    Guest(server, "db")
+    move(server, "--all", "--cutover", "--no-start").expect(0)
+    edit_journal(as_of_first_release)
+    botella("start", "db")
+    botella("stop", "db")
+    with open(f"{user.VOLUME}/vms/db/disk0.img", "r+b") as file:
+        file.write(b"its own data")
+    done = move(server, "--all", "--cutover").expect(3, "may have run here", "--abandon")
+    assert "the original has run" not in done.text
+
+    botella("rename", "db", "ledger")
+    move(server, "--all", "--cutover").expect(3, "botella delete ledger and")
+    move(server, "--all", "--revert").expect(0, "botella delete ledger")
+
+
+@quick
+def consolidation_after_an_export(server):
+    db = Guest(server, "db", store=Datastore(server, "six", 6), merges=False)
+    db.delete_snapshot(db.take_snapshot("backup"))
+    move(server, "--all", "--warm").expect(0)
+    db.consolidate()
+    move(server, "--all", "--cutover").expect(0, "earlier warm copy was not used")
+    assert has_moved(db) and db.shutdowns == 1 and not db.leftovers
 
 
 # --- paths of the data
@@ -451,8 +479,8 @@ def export_of_a_snapshot(server):
 def old_export_is_repeated(server):
     db = Guest(server, "db", store=Datastore(server, "new", 6))
     move(server, "--all", "--warm", "--verify").expect(0, "verified")
-    db.values["layoutEx"] = {"file": {"key": 7, "size": 1 << 40},
-                             "disk": {"chain": [{"fileKey": 1}, {"fileKey": [6, 7]}]}}
+    db.unmeasured["layoutEx"] = {"file": {"key": 7, "size": 1 << 40},
+                                 "disk": {"chain": [{"fileKey": 1}, {"fileKey": [6, 7]}]}}
     on(server.after, "RemoveSnapshot_Task", db.values.clear)
     move(server, "--all", "--cutover", "--verify").expect(0)
     assert has_moved(db) and count(server, "CreateSnapshot_Task") == 2
@@ -462,7 +490,16 @@ def old_export_is_repeated(server):
 def vsan(server):
     db = Guest(server, "db", store=Datastore(server, "vsanDatastore", type="vsan"))
     move(server, "--all", "--cutover").expect(3, "vSAN", "--cutover --cold")
+    on(server.before, "ExportVm", lambda: throw(Fault("NotSupported")))
+    move(server, "--all", "--cutover", "--cold").expect(1, "NotSupported")
+
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        server.host.values["summary"]["config"]["port"] = closed.getsockname()[1]
+        move(server, "--all", "--cutover", "--cold").expect(1, "ESXi host", "cannot reach")
+    server.host.values["summary"]["config"]["port"] = server.server_port
     assert is_untouched(db)
+
     move(server, "--all", "--cutover", "--cold", "--verify").expect(0, "by an export", "verified")
     assert has_moved(db)
 
@@ -537,13 +574,52 @@ def original_does_not_start(server):
     before = list(map(conf, guests))
     server.host.values["runtime"] = {"inMaintenanceMode": True}
     move(server, "--all", "--revert").expect(1, "maintenance mode")
-    server.host.values.clear()
+    del server.host.values["runtime"]
 
     on(server.before, "PowerOnVM_Task", lambda: throw(Fault("NotEnoughLicenses")), times=9)
     move(server, "--all", "--revert").expect(1, "it runs here", "batch has stopped")
     assert all(map(has_moved, guests)) and count(server, "PowerOnVM_Task") == 1
     assert [sorted(conf(guest).split("\n")) for guest in guests] == [
         sorted(text.split("\n")) for text in before]
+
+
+@quick
+def original_asks_a_question(server):
+    db = Guest(server, "db", asks="Was it moved or copied?")
+    move(server, "--all", "--cutover").expect(0)
+    move(server, "--all", "--revert").expect(3, "Was it moved or copied?", "off at both sides")
+    move(server, "--all", "--revert").expect(3, "asks a question")
+    assert states()["db"] == "stopped"
+
+    db.answer()
+    move(server, "--all", "--revert").expect(0)
+    assert db.is_on and db.is_plugged and db.boots == 1
+
+
+@quick
+def nic_connected_by_hand(server):
+    db = Guest(server, "db", connects=False, is_plugged=True)
+    on(server.before, "HEAD", lambda: throw(Fault("", 403)), lambda it: not db.is_on)
+    move(server, "--all", "--cutover").expect(3, "it runs in VMware")
+    assert db.boots == 1 and db.is_plugged and not db.connects
+
+    move(server, "--all", "--cutover").expect(0)
+    assert has_moved(db) and "link" not in conf(db)
+    move(server, "--all", "--revert").expect(0)
+    assert db.boots == 2 and db.is_plugged and not db.connects
+
+
+@quick
+def clean_up_fails(server):
+    db = Guest(server, "db", merges=False)
+    refusals = on(server.before, "ConsolidateVMDisks_Task", lambda: throw(Fault("NoDiskSpace")),
+                  times=99)
+    move(server, "--all", "--cutover", "--no-start").expect(1, "consolidate its disks")
+    assert has_arrived(db) and not db.is_on and db.leftovers
+
+    refusals[0] = 0
+    move(server, "--all", "--cutover").expect(0)
+    assert has_moved(db) and not db.leftovers and db.shutdowns == 1
 
 
 @quick
@@ -598,6 +674,7 @@ def snapshots_are_watched_between_commands(server):
     server.store.free = 1
     user.wait_until(lambda: user.has_alarm(began, "from filling"))
     assert is_untouched(db)
+    assert time.time() - began >= 60, "the first look has come at the heels of the command"
 
 
 @slow
@@ -676,7 +753,7 @@ def console_has(name, words):
 def main(tier):
     cases = {**CASES["quick"], **CASES["slow"]}
     for name in os.getenv("CASES", "").split() or CASES[tier]:
-        print("#", name, flush=True)
+        print("#", time.strftime("%T"), name, flush=True)
         server = user.new_server()
         cases[name](server)
         server.close()

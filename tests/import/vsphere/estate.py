@@ -76,6 +76,10 @@ class Guest(Managed):
         self.config, self.devices, self.backing, self.bus = {}, [], {}, 0
         self.snapshots, self.tasks, self.lease, self.busy_until = [], [], None, 0
         self.version = self.shutdowns = self.boots = 0
+        self.asks = self.question = None  # the text of a question at a power-on, and an open one
+        self.merges, self.leftovers = True, []  # the frozen links of snapshots that are gone
+        self.unmeasured = {}  # properties that appear with RefreshStorageInfo
+        self.is_plugged = options.get("connects", True)  # its NIC, while it runs
         vars(self).update(options)
 
     def work(self):
@@ -84,10 +88,17 @@ class Guest(Managed):
                 disk.write()
 
     def power_on(self):
-        self.is_on = True
+        self.is_on, self.is_plugged = True, self.connects
         self.boots += 1
         self.version += 1
         self.work()
+
+    def answer(self):
+        self.asks = self.question = None
+        for task in self.tasks:
+            if task.values["info"]["state"] == "running":
+                task.values["info"]["state"] = "success"
+        self.power_on()
 
     def power_off(self):
         with self.server.lock:
@@ -128,15 +139,22 @@ class Guest(Managed):
     def delete_snapshot(self, snapshot):
         self.work()
         self.snapshots.remove(self.server.objects.pop(snapshot.id))
-        for disk, link in snapshot.frozen.items():
-            child = disk.merge_into(link)
-            for other in self.snapshots:
-                if other.frozen.get(disk) is child:
-                    other.frozen[disk] = link
+        self.leftovers.append(snapshot.frozen)
         self.version += 1
+        if self.merges:
+            self.consolidate()
+
+    def consolidate(self):
+        while self.leftovers:
+            for disk, link in self.leftovers.pop().items():
+                child = disk.merge_into(link)
+                for frozen in [*self.leftovers, *(other.frozen for other in self.snapshots)]:
+                    if frozen.get(disk) is child:
+                        frozen[disk] = link
 
     def is_busy(self):
-        return time.time() < self.busy_until or bool(self.lease and self.lease.is_held())
+        is_leased = self.lease and self.lease.is_held()
+        return time.time() < self.busy_until or bool(is_leased or self.question)
 
     # --- its files
 
@@ -196,7 +214,7 @@ class Guest(Managed):
                             network=self.network.ref)
         return typed("VirtualVmxnet3", key=4000, backing=backing,
                      connectable={"startConnected": self.connects,
-                                  "connected": self.connects and self.is_on},
+                                  "connected": self.is_plugged and self.is_on},
                      slotInfo=typed("VirtualDevicePciBusSlotInfo", pciSlotNumber=192),
                      macAddress=self.mac)
 
@@ -238,6 +256,8 @@ class Guest(Managed):
                                                      "ipConfig": {"ipAddress": addresses}}]
                                    if runs_tools else [])},
             "runtime": {"host": self.server.host.ref, "connectionState": "connected",
+                        "consolidationNeeded": bool(self.leftovers),
+                        "question": self.question and {"id": "1", "text": self.question},
                         "powerState": "poweredOn" if self.is_on else "poweredOff"},
             **self.values}
 

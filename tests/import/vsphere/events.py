@@ -2,9 +2,9 @@
 """events.py STRIDE [FIRST]: the general check of a move from vSphere.
 
 A batch of two running guests is cut over and reverted.  One is on VMFS-5, whose files are
-downloaded, and one on VMFS-6, which is exported.  In each run, one event happens at one request of
-each command.  The user then does what the messages say.  Of all pairs of a request and an event,
-it tries every STRIDE-th from FIRST on.
+downloaded and need a consolidation, and one on VMFS-6, which is exported.  In each run, one event
+happens at one request of each command.  The user then does what the messages say.  Of all pairs of
+a request and an event, it tries every STRIDE-th from FIRST on.
 
 After each command:
   * a guest that is reported as moved has equal bytes;
@@ -27,7 +27,7 @@ class Run:
     def __init__(self):
         self.server = user.new_server()
         self.server.lease_s = 3  # a lease whose holder has died blocks the guest for so long
-        self.guests = [Guest(self.server, "five"),
+        self.guests = [Guest(self.server, "five", merges=False),
                        Guest(self.server, "six", store=Datastore(self.server, "new", 6))]
         self.current = self.guests[0]  # the guest of the latest request that had one
         self.turned_off, self.turned_on = set(), set()  # by a person
@@ -165,6 +165,7 @@ class Run:
         for guest, place in self.places().items():
             assert place == goal or guest in self.turned_off, f"{guest.name} ends {place}"
             assert not guest.snapshots, f"{guest.name} keeps a snapshot"
+            assert not guest.leftovers, f"{guest.name} keeps a delta"
             assert guest.connects == (goal == "vmware"), f"the NIC of {guest.name}"
         return count
 

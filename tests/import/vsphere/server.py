@@ -39,6 +39,7 @@ ARGUMENTS = {
 CHANGES = {
     "CreateSnapshot_Task": "VirtualMachine.State.CreateSnapshot",
     "RemoveSnapshot_Task": "VirtualMachine.State.RemoveSnapshot",
+    "ConsolidateVMDisks_Task": "VirtualMachine.State.RemoveSnapshot",
     "ShutdownGuest": "VirtualMachine.Interact.PowerOff",
     "PowerOnVM_Task": "VirtualMachine.Interact.PowerOn",
     "ReconfigVM_Task": "VirtualMachine.Config.EditDevice",
@@ -93,7 +94,8 @@ class Server(http.server.ThreadingHTTPServer):
         self.vm_folder = Managed(self, "Folder", "vm", self.center)
         self.store_folder = Managed(self, "Folder", "datastore", self.center)
         self.store = Datastore(self, "datastore1 (1)")
-        self.host = Managed(self, "HostSystem", "127.0.0.1")
+        self.host = Managed(self, "HostSystem", "127.0.0.1",
+                            summary={"config": {"port": self.server_port}})
         self.network = (Managed(self, "DistributedVirtualPortgroup", "DC0_DVPG0") if is_vcenter
                         else Managed(self, "Network", "VM Network"))
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
@@ -153,7 +155,11 @@ class Server(http.server.ThreadingHTTPServer):
     def RefreshDatastore(self, this, call, session):
         pass
 
-    RefreshStorageInfo = DestroyView = RefreshDatastore
+    DestroyView = RefreshDatastore
+
+    def RefreshStorageInfo(self, guest, call, session):
+        guest.values.update(guest.unmeasured)
+        guest.unmeasured.clear()
 
     def CreateContainerView(self, this, call, session):
         return Managed(self, "ContainerView", call.findtext("type")).ref
@@ -191,10 +197,15 @@ class Server(http.server.ThreadingHTTPServer):
     def RemoveSnapshot_Task(self, snapshot, call, session):
         snapshot.parent.delete_snapshot(snapshot)
 
+    def ConsolidateVMDisks_Task(self, guest, call, session):
+        guest.consolidate()
+
     def PowerOnVM_Task(self, guest, call, session):
         if guest.is_on:
             raise Fault("InvalidPowerState")
-        guest.power_on()
+        guest.question = guest.asks
+        if not guest.question:
+            guest.power_on()
 
     def ShutdownGuest(self, guest, call, session):
         if not guest.is_on:
@@ -205,8 +216,9 @@ class Server(http.server.ThreadingHTTPServer):
 
     def ReconfigVM_Task(self, guest, call, session):
         self.require("Network.Assign")
-        flag = call.findtext("spec/deviceChange/device/connectable/startConnected")
-        guest.connects = flag == "true"
+        flags = call.find("spec/deviceChange/device/connectable")
+        guest.connects = flags.findtext("startConnected") == "true"
+        guest.is_plugged = guest.is_on and flags.findtext("connected") == "true"
         guest.version += 1
 
     def ExportVm(self, guest, call, session):
@@ -258,7 +270,9 @@ class Server(http.server.ThreadingHTTPServer):
             info = {"state": "success", "result": self.perform(call, request, session)}
         except Fault as fault:
             info = {"state": "error", "error": {"fault": fault.detail}}
-        task = Managed(self, "Task", info=info)
+        if request.guest.question and info["state"] == "success":
+            info = {"state": "running"}
+        task = Managed(self, "Task", info={"entity": request.guest.ref, **info})
         task.guest = request.guest
         request.guest.tasks.append(task)
         return task.ref
