@@ -49,6 +49,14 @@ forecast_least_ms(uint64_t memory_bytes, uint64_t bytes_per_s)
     return memory_bytes * 1000 / (is_limited ? bytes_per_s : FORECAST_STREAM_BYTES_PER_S);
 }
 
+uint64_t
+forecast_best_rate(uint64_t measured, uint64_t link_bytes_per_s, unsigned parallel)
+{
+    if (!measured || (link_bytes_per_s && measured * parallel > link_bytes_per_s))
+        return MAX_OF(link_bytes_per_s, measured);
+    return measured * parallel;
+}
+
 /* One more than the link takes covers the pauses between migrations.  Each keeps two cores busy,
  * and half of the cores are left to guests and heartbeats. */
 unsigned

@@ -45,6 +45,10 @@ uint64_t forecast_limit_ms(uint64_t memory_bytes, uint64_t bytes_per_s);
 
 /* The least time that a migration can take.  'bytes_per_s' is the guest's bandwidth limit, or 0. */
 uint64_t forecast_least_ms(uint64_t memory_bytes, uint64_t bytes_per_s);
+/* The most bytes per second that a migration can hope for; 0 if nothing is known.  'measured' is
+ * the rate of one that may have shared the network with 'parallel' - 1 others.  Either rate may be
+ * 0. */
+uint64_t forecast_best_rate(uint64_t measured, uint64_t link_bytes_per_s, unsigned parallel);
 /* How many migrations at once fill a link (0: its speed is unknown), as far as the cores allow. */
 unsigned forecast_parallel(uint64_t link_bytes_per_s, unsigned cores);
 

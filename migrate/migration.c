@@ -144,10 +144,10 @@ migrations_parallel(const struct migrations *migrations)
 }
 
 uint64_t
-migrations_rate(const struct migrations *migrations, const char *to)
+migrations_best_rate(const struct migrations *migrations, const char *to, unsigned parallel)
 {
     uint64_t measured = (uint64_t)json_number(migrations->bandwidths, to);
-    return measured ? measured : fastest_link(migrations);
+    return forecast_best_rate(measured, fastest_link(migrations), parallel);
 }
 
 void

@@ -103,8 +103,8 @@ int migrations_start(struct migrations *migrations, struct guest *guest, const c
 int migrations_cancel(struct migrations *migrations, const char *guest, struct rpc_request *request) BOT_CHECK_RESULT;
 /* How many guests should leave this host at once, by its migration networks and its cores. */
 unsigned migrations_parallel(const struct migrations *migrations);
-/* The bytes per second of a migration to that host, as last measured or else as its link allows; 0: not known. */
-uint64_t migrations_rate(const struct migrations *migrations, const char *to);
+/* forecast_best_rate() of a migration to that host. */
+uint64_t migrations_best_rate(const struct migrations *migrations, const char *to, unsigned parallel);
 /* What is under way, as JSON array (new). */
 json_t *migrations_list(struct migrations *migrations);
 

@@ -200,17 +200,21 @@ migrate(struct evacuation *evacuation, struct slot *slot, const json_t *planned)
                    rpc_request_peer(evacuation->request), &callback, NULL);
 }
 
-/* Whether a guest after number 'index' of the plan still waits for a slot. */
+/* Whether the guests from number 'index' of the plan on need more slots than are free. */
 static bool
-has_followers(const struct evacuation *evacuation, const json_t *plan, size_t index)
+lacks_slots(struct evacuation *evacuation, const json_t *plan, size_t index)
 {
-    for (size_t i = index + 1; i < json_array_size(plan); i++) {
+    unsigned needed = 0;
+
+    for (unsigned i = 0; i < evacuation->parallel; i++)
+        needed += evacuation->slots[i].guest[0] != '\0';
+    for (size_t i = index; i < json_array_size(plan); i++) {
         const json_t *planned = json_array_get(plan, i);
-        if (rpc_args_text(planned, "to") &&
-            !json_object_get(evacuation->tried, json_str(planned, "guest")))
-            return true;
+        const char *name = json_str(planned, "guest");
+        needed += rpc_args_text(planned, "to") && !slot_of(evacuation, name) &&
+                  !json_object_get(evacuation->tried, name);
     }
-    return false;
+    return needed > evacuation->parallel;
 }
 
 /* Marks a guest as tried if even its used memory could not be sent in the time that is left.  The
@@ -225,8 +229,9 @@ check_time(struct evacuation *evacuation, const json_t *plan, size_t index)
         return;
 
     uint64_t rate = guest_conf(guest)->migrate_bandwidth;
-    uint64_t network = migrations_rate(evacuation->guests->migrations, json_str(planned, "to"));
-    if (network && (!rate || network < rate) && has_followers(evacuation, plan, index))
+    uint64_t network = migrations_best_rate(evacuation->guests->migrations, json_str(planned, "to"),
+                                            evacuation->parallel);
+    if (network && (!rate || network < rate) && lacks_slots(evacuation, plan, index))
         rate = network;
 
     uint64_t least_ms = forecast_least_ms(guest_transfer_resident_bytes(guest), rate);

@@ -100,6 +100,18 @@ an_evacuation_fills_the_link_as_far_as_the_cores_allow(void **state)
     assert_int_equal(forecast_parallel(3125 * MB, 2), 2);
 }
 
+static void
+a_shared_measurement_does_not_bound_a_drain(void **state)
+{
+    (void)state;
+    assert_int_equal(forecast_best_rate(0, 0, 4), 0);
+    assert_int_equal(forecast_best_rate(0, 125 * MB, 4), 125 * MB);
+    assert_int_equal(forecast_best_rate(40 * MB, 125 * MB, 4), 125 * MB);
+    assert_int_equal(forecast_best_rate(10 * MB, 1250 * MB, 3), 30 * MB);
+    assert_int_equal(forecast_best_rate(10 * MB, 0, 2), 20 * MB);
+    assert_int_equal(forecast_best_rate(200 * MB, 125 * MB, 2), 200 * MB);
+}
+
 int
 main(void)
 {
@@ -111,6 +123,7 @@ main(void)
         cmocka_unit_test(any_forecast_keeps_its_bounds),
         cmocka_unit_test(the_default_limit_grows_with_memory_and_a_bandwidth_limit),
         cmocka_unit_test(an_evacuation_fills_the_link_as_far_as_the_cores_allow),
+        cmocka_unit_test(a_shared_measurement_does_not_bound_a_drain),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
