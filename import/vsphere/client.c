@@ -155,10 +155,20 @@ vsphere_call(struct vsphere *client, const json_t *object, const char *method, j
     return error;
 }
 
+static int
+begin_session(struct vsphere *client)
+{
+    json_auto_t *service = soap_ref("ServiceInstance", "ServiceInstance");
+
+    json_decrefp(&client->content);
+    int error = post(client, service, "RetrieveServiceContent", NULL, &client->content);
+    return error ? error : log_in(client);
+}
+
 int
 vsphere_open(struct vsphere *client, const struct vsphere_server *server, struct why *why)
 {
-    json_auto_t *service = soap_ref("ServiceInstance", "ServiceInstance");
+    unsigned tries = 0;
 
     *client = (struct vsphere){ .why = why, .objects = json_object(), .busy_ms = server->busy_ms };
     if (credentials_read(server->credentials, &client->login, why->text, sizeof why->text))
@@ -175,10 +185,14 @@ vsphere_open(struct vsphere *client, const struct vsphere_server *server, struct
     int error = http_open(&client->http, &peer, why);
     if (error)
         return error;
-    error = post(client, service, "RetrieveServiceContent", NULL, &client->content);
-    if (error)
-        return error;
-    return log_in(client);
+
+    do
+        error = begin_session(client);
+    while (repeats(client, &error, &tries));
+    if (error == -EHOSTUNREACH)
+        return WHY(why, error, "%s; check the address and the server, and repeat the command",
+                   why->text);
+    return error;
 }
 
 void

@@ -257,6 +257,7 @@ attempt(struct transfer *it)
     curl_easy_setopt(curl, CURLOPT_XFERINFODATA, it);
     curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
 
+    uint64_t wanted = request->bytes;
     request->reply_size = 0;
     if (!code)
         code = curl_easy_perform(curl);
@@ -267,10 +268,14 @@ attempt(struct transfer *it)
     curl_easy_getinfo(curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
     request->length = length;
 
+    if (!goes_to_sink(request) || request->is_once)
+        return code;
+
+    /* A whole reply with nothing of the range would be the same at each repetition. */
+    if (!code && wanted && request->bytes == wanted)
+        it->error = WHY(it->why, -EAGAIN, "a file has shrunk in VMware during its download");
     /* deliver() aborts a transfer that has more than the range, which is no failure. */
-    if (goes_to_sink(request) && !request->is_once)
-        return request->bytes ? CURLE_PARTIAL_FILE : CURLE_OK;
-    return code;
+    return request->bytes ? CURLE_PARTIAL_FILE : CURLE_OK;
 }
 
 /* --- the certificate -------------------------------------------------------------------------- */

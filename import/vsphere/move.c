@@ -704,6 +704,14 @@ advise(const struct move *move, enum aim aim, const char *place)
     why_set(move->why, "%.750s; %s; %s", move->why->text, words, advice);
 }
 
+/* For a failure that has changed nothing, and that says nothing about the guest. */
+static void
+advise_repeat(const struct move *move, int error)
+{
+    if (vsphere_is_passing(error) || error == -EHOSTUNREACH)
+        why_set(move->why, "%.750s; repeat the command", move->why->text);
+}
+
 static json_t *
 bare_report(const struct journal *journal)
 {
@@ -877,6 +885,8 @@ move_run(struct remote *remote, enum batch_goal goal, struct outcome *outcome)
     if (error && move.has_changed) {
         recover(&move, aim, error);
         advise(&move, aim, place_of(&move));
+    } else {
+        advise_repeat(&move, error);
     }
     remote->batch->client.http.ignores_cancel = false;
 
@@ -902,6 +912,7 @@ move_preview(struct remote *remote, enum batch_goal goal, struct outcome *outcom
         if (!error)
             error = look(&move);
     }
+    advise_repeat(&move, error);
 
     end(&move, aim, true, error || (step.action == STEP_DONE && goes_back(aim)), outcome);
     return error;

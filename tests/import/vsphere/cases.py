@@ -439,6 +439,16 @@ def bad_line(server):
 
 
 @quick
+def file_shrinks(server):
+    """A .vmx file is written anew at a power-off."""
+    for server.honors_ranges in True, False:
+        guest = Guest(server, f"db{len(server.guests())}")
+        on(server.after, "HEAD", guest.power_off, lambda request: guest.snapshots)
+        move(server, "--guest", guest.name, "--cutover").expect(0)
+        assert has_moved(guest)
+
+
+@quick
 def cold_batch_in_order(server):
     server.honors_ranges = False
     running = [Guest(server, name) for name in ("app", "db")]

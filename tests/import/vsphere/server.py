@@ -258,6 +258,7 @@ class Server(http.server.ThreadingHTTPServer):
         self.run_hooks(self.before, request)
         this = self.objects.get(call.findtext("_this"))
         if call.tag in CHANGES:
+            self.find(call.findtext("_this"))  # a hook may have deleted it
             self.require(CHANGES[call.tag])
             if "hypervisor" in self.edition:  # the free license makes the API read-only
                 raise Fault("RestrictedVersion")
@@ -371,6 +372,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         wanted = re.fullmatch(r"bytes=(\d+)-(\d+)", self.headers.get("Range", ""))
         if not wanted or not server.honors_ranges:
             return 200, data
+        if int(wanted[1]) >= len(data):
+            raise Fault("", 416)
         part = data[int(wanted[1]):int(wanted[2]) + 1]
         last = int(wanted[1]) + len(part) - 1
         return 206, part, {"Content-Range": f"bytes {wanted[1]}-{last}/{len(data)}"}
