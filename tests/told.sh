@@ -62,8 +62,11 @@ told_nothing_critical() {
     [[ -z $new ]] || { echo "critical alarms for planned work: $new" >&2 && return 1; }
 }
 
+# told_nothing [PATTERN]: no alarm was raised since the mark, except those that match.
+# shellcheck disable=SC2120 # the pattern is optional
 told_nothing() {
     local new
     new=$(told_new) || return
+    new=$(grep -Ev "${1:-^$}" <<<"$new") || return 0
     [[ -z $new ]] || { echo "false alarms: $new" >&2 && return 1; }
 }

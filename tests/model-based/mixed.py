@@ -93,4 +93,4 @@ class Mixed:
     def finish(self) -> None:
         self.lab.helper("told_mark")
         self.lab.helper("sleep", 30)
-        self.lab.helper("told_nothing")
+        self.lab.helper("told_nothing", self.stage.expected_alarm())

@@ -138,10 +138,13 @@ class Stage:
         return [(alarm["kind"], alarm["text"]) for alarm in reply.json["alarms"]
                 if not IGNORED.match(alarm["kind"])]
 
-    def is_expected(self, kind: str, text: str) -> bool:
-        """A guest that may run on one host only cannot fail over."""
+    def expected_alarm(self) -> str:
+        """A pattern for "KIND TEXT": a guest that may run on one host only cannot fail over."""
         pinned = "|".join(name for name, g in self.world.guests.items() if len(g.hosts) == 1)
-        return kind == "failover.plan_gap" and bool(re.search(rf": (({pinned}),? )+[(]", text))
+        return f"^failover[.]plan_gap .*: (({pinned}),? )+[(]"
+
+    def is_expected(self, kind: str, text: str) -> bool:
+        return bool(re.search(self.expected_alarm(), f"{kind} {text}"))
 
     def follow(self, kind: str, text: str) -> None:
         advice = ADVICE.search(text)
