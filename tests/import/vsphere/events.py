@@ -139,14 +139,16 @@ class Run:
     def reach(self, action, goal, event, number):
         """Returns the number of requests of the first command."""
         shutdowns = {guest: guest.shutdowns for guest in self.guests}
-        ran_here = {guest for guest, place in self.places().items() if place == "here"}
+        places = self.places()
+        ran_here = {guest for guest in self.guests if places[guest] == "here"}
 
         def count_outages(guest):
             if goal == "here":
                 return guest.shutdowns - shutdowns[guest]
             return guest in ran_here and "link = down" in user.conf(guest)
 
-        self.turned_off.clear()
+        # A guest that a person has turned off during the cutover need not run after the revert.
+        self.turned_off = {guest for guest in self.turned_off if places[guest] == "nowhere"}
         self.turned_on.clear()
         self.arm(event, number)
         done = self.command(action)
