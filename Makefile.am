@@ -14,7 +14,7 @@ AM_LDFLAGS = $(SAN_CFLAGS)
 if SANITIZED
 # Tests spend little time in this code, and it compiles twice as fast without optimization.
 unoptimized = access api cli daemon history integrations migrate qualify storage templates web lab bench \
-	backup/jobs sites backup/worker hypervisor/bin hypervisor/change hypervisor/qemu hypervisor/snapshot
+	backup/jobs backup/drill sites backup/worker hypervisor/bin hypervisor/change hypervisor/qemu hypervisor/snapshot
 override CFLAGS += $(if $(filter $(addsuffix /%.o,$(unoptimized)),$@),-O0)
 endif
 if COVERAGE
@@ -75,6 +75,7 @@ include qualify/local.mk
 include backup/target/local.mk
 include backup/local.mk
 include backup/jobs/local.mk
+include backup/drill/local.mk
 include sites/local.mk
 include backup/files/local.mk
 include daemon/migration/local.mk

@@ -211,6 +211,8 @@ access_on_guest(const struct access_rights *rights, const struct access_guest *g
     json_object_foreach(tags, tag, value)
         right = higher(right, access_on_tag(rights, tag));
     json_decref(tags);
+    if (guest->is_test_copy && right == API_RIGHT_OWN)
+        return API_RIGHT_OPERATE;
     return right;
 }
 

@@ -28,6 +28,7 @@ struct access_rights {
 /* What decides the role on a guest.  Each member may be NULL. */
 struct access_guest {
     const char *uuid, *tags, *owner, *zone;
+    bool is_test_copy; /* only administrators may change it */
 };
 
 /* Returns "none", "viewer", "operator", "owner" or "administrator". */

@@ -13,6 +13,7 @@ api_libapi_a_SOURCES = \
 	api/verb.c api/verb.h api/verbs.h \
 	api/verbs_backup.c api/verbs_devices.c api/verbs_import.c api/verbs_jobs.c \
 	api/verbs_monitor.c api/verbs_templates.c \
+	api/drill_source.h api/verbs_drills.c \
 	api/verbs_plan.c api/verbs_balance.c \
 	api/verbs_sites.c \
 	api/verbs_migration.c \

@@ -52,7 +52,7 @@ extern const struct api_shape shape_guest, shape_disk, shape_nic, shape_console_
     shape_guest_details, shape_guest_state, shape_device_change, shape_storage_move, shape_snapshot,
     shape_disk_place, shape_snapshot_change, shape_snapshot_diff, shape_bin_entry,
     shape_bin_retention, shape_usage, shape_host_usage, shape_picture, shape_deployment,
-    shape_image, shape_source_machine, shape_imported, shape_guest_check;
+    shape_image, shape_source_machine, shape_imported, shape_guest_check, shape_drill_keys;
 /* shapes_cluster.c */
 extern const struct api_shape shape_host, shape_zone, shape_zone_report, shape_network,
     shape_finding, shape_alarm_details, shape_alarm, shape_reason, shape_forecast, shape_migration,
@@ -67,6 +67,8 @@ extern const struct api_shape shape_volume, shape_stored, shape_slot, shape_regi
 extern const struct api_shape shape_counted, shape_guest_backup, shape_selected_guest,
     shape_away_guest, shape_backup_run, shape_folder, shape_restore_point, shape_restored,
     shape_slotted, shape_job_run, shape_job, shape_left_out;
+/* verbs_drills.c */
+extern const struct api_shape shape_proof, shape_drills;
 /* shapes_notices.c */
 extern const struct api_shape shape_alarm_values, shape_cluster_event;
 /* shapes_format.c */

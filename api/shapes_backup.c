@@ -90,6 +90,7 @@ const struct api_shape shape_restore_point = TYPE("RestorePoint",
     OPT("written_bytes", "data that it added to the target", INTEGER),
     OPT("encrypted", "it is encrypted", BOOLEAN),
     OPT("locked_until_ms", "the target refuses to delete it before this time", INTEGER),
+    OPT("proof", "what the trial has shown", ENUM("proven", "unproven", "failed")),
     OPT("boot", "the boot test", OBJECT(
         KEY("sign", "what showed that the guest had booted", STRING),
         KEY("duration_ms", "how long that took", INTEGER))),

@@ -3,6 +3,13 @@
 #include "api/shapes.h"
 
 /* clang-format off */
+const struct api_shape shape_drill_keys = GROUP(
+    OPT("exempt", "it has drill = no", BOOLEAN),
+    OPT("ports", "drill.ports", STRING),
+    OPT("address", "drill.address", STRING),
+    OPT("group", "drill.group", STRING),
+    OPT("timeout_ms", "drill.timeout", INTEGER));
+
 static const struct api_shape shape_guest_base = GROUP(
     KEY("name", "its name", STRING),
     KEY("uuid", "its UUID; empty if guest.conf cannot be read", STRING),
@@ -22,6 +29,8 @@ static const struct api_shape shape_guest_base = GROUP(
     OPT("owner", "the group that owns it", STRING),
     OPT("nic_words", "for searching: its MAC addresses and networks, with blanks between", STRING),
     OPT("template", "it is a template", BOOLEAN),
+    OPT("copy_of", "it is a test copy of the guest with this UUID", STRING),
+    OPT("drill", "its keys for drills, if it sets any", &shape_drill_keys),
     OPT("suspended", "it is stopped, and its memory is on the volume", BOOLEAN),
     OPT("errors", "what is wrong with its guest.conf", STRING),
     OPT("record", "its run record", OBJECT(

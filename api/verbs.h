@@ -16,6 +16,7 @@ extern const struct api_verb api_templates_verbs[];
 extern const struct api_verb api_import_verbs[];
 extern const struct api_verb api_backup_verbs[];
 extern const struct api_verb api_jobs_verbs[];
+extern const struct api_verb api_drills_verbs[];
 extern const struct api_verb api_sites_verbs[];
 extern const struct api_verb api_files_verbs[];
 extern const struct api_verb api_moving_verbs[];

@@ -122,14 +122,14 @@ const struct api_verb api_backup_verbs[] = {
         .call = "backup.verify",
         .summary = "read restore points and check their checksums",
         .help = "With --boot, the newest restore point of each guest is also started as a\n"
-                "temporary guest without a network.",
+                "temporary guest on an isolated network.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_MUTATES | API_TASK,
         .params = {
             ANY_GUEST, FROM, ANY_SESSION, ANY_POINT,
-            SWITCH("boot", "start it, and wait for its agent or a login prompt"),
+            SWITCH("boot", "start it, and wait for its agent, its ports or a login prompt"),
             OPTION("expect", "TEXT", "with --boot: wait for this on the serial console"),
             OPTION("timeout", "TIME", "with --boot: how long to wait (default: 10min)"),
             OPTION("volume", "VOLUME", "with --boot: where the temporary guest goes"),

@@ -332,7 +332,8 @@ const struct api_verb api_guest_verbs[] = {
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
         .checks = { { API_CHECK_CLONES }, { API_CHECK_NEW_NAME, "to" },
-                    { API_CHECK_SNAPSHOT, "snapshot" }, { API_CHECK_COPIES } },
+                    { API_CHECK_SNAPSHOT, "snapshot" }, { API_CHECK_COPIES },
+                    { API_CHECK_CLUSTER, "trial" } },
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES | API_ANY_HOST | API_LISTED,
         .params = {
@@ -341,6 +342,8 @@ const struct api_verb api_guest_verbs[] = {
             OPTION("snapshot", "SNAPSHOT", "clone this snapshot (default: the current state)"),
             VOLUME_OPTION,
             { "dry_run", API_BOOL, .help = "only check" },
+            { "trial", API_TEXT, .help = "make it a test copy of this trial" },
+            { "trial_host", API_TEXT, .help = "the host of that trial" },
         },
         .result = &shape_snapshot_change,
     },

@@ -37,11 +37,13 @@ const struct api_verb api_jobs_verbs[] = {
         .noun = "job",
         .name = "create",
         .call = "job.create",
-        .summary = "create a scheduled backup or snapshot job",
+        .summary = "create a scheduled backup, snapshot or drill job",
         .help = "Required:  schedule, to, and one of guests, tag, zone and all\n"
                 "Backup:    credentials, key-file, session, keep, full, bwlimit, retry-for,\n"
                 "           lock-for, cluster-config\n"
                 "Snapshots: snapshot=disks or snapshot=memory instead of to, and keep\n"
+                "Drills:    drill=backup, replica or failover instead of to; from, site, budget,\n"
+                "           timeout\n"
                 "Running:   enabled, hosts, takeover-delay, retries, retry-delay, max-age\n"
                 "Hooks:     pre-hook, post-hook, hook-timeout\n"
                 "Report:    mail-to, mail-from, mail-on, mail-server, mail-credentials\n"
@@ -124,6 +126,7 @@ const struct api_verb api_jobs_verbs[] = {
             KEY("job", "name of the job", STRING),
             OPT("snapshots", "it has taken snapshots, not backups", BOOLEAN),
             INCLUDE(shape_backup_run),
+            INCLUDE(shape_drills),
             INCLUDE(shape_slotted)),
     },
     {
@@ -139,6 +142,7 @@ const struct api_verb api_jobs_verbs[] = {
             KEY("job", "name of the job", STRING),
             KEY("target", "the target that was tested", STRING),
             OPT("snapshots", "the job takes snapshots, and has no target", BOOLEAN),
+            OPT("drill", "the job runs drills from this source, and writes to no target", STRING),
             OPT("mail_to", "who was sent a test mail", STRING),
             INCLUDE(shape_tasked)),
     },

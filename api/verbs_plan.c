@@ -51,6 +51,7 @@ const struct api_verb api_plan_verbs[] = {
                 KEY("clone", "name of its temporary clone", STRING),
                 OPT("clone_uuid", "UUID of the clone", NULLABLE(STRING)),
                 KEY("outcome", "the verdict", STRING),
+                OPT("proof", "what it has shown", ENUM("proven", "unproven", "failed")),
                 OPT("why", "the reason for it", STRING),
                 OPT("sign", "what showed that the clone had booted", STRING),
                 OPT("boot_ms", "how long that took", INTEGER),

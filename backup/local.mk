@@ -39,7 +39,6 @@ backup/script.c: backup/restore.sh
 
 pkglibexec_PROGRAMS += backup/botella-backup
 backup_botella_backup_SOURCES = \
-	backup/worker/boot.c \
 	backup/worker/capture.c backup/worker/capture.h \
 	backup/worker/changes.c backup/worker/changes.h \
 	backup/worker/cluster.c backup/worker/cluster.h backup/bundle.c backup/bundle.h \

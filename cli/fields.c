@@ -142,3 +142,24 @@ fields_warn_unreachable(const json_t *result, const char *what)
     fprintf(stderr, "botella: warning: %s may be missing; unreachable: %s\n", what,
             json_list(result, "unreachable", hosts, sizeof hosts));
 }
+
+/* RFC 4180.  The apostrophe keeps a spreadsheet from taking the text for a formula. */
+void
+fields_csv_text(const char *text)
+{
+    const char *start = text + strspn(text, " \n");
+    printf(",\"%s", *start && strchr("=+-@\t\r", *start) ? "'" : "");
+    for (; *text; text++)
+        printf("%c%s", *text, *text == '"' ? "\"" : "");
+    putchar('"');
+}
+
+void
+fields_csv_time(long long ms)
+{
+    struct tm utc = { 0 };
+    char text[32];
+    gmtime_r(&(time_t){ ms / 1000 }, &utc);
+    strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &utc);
+    printf("%s.%03lldZ", text, ms % 1000);
+}

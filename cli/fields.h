@@ -12,6 +12,9 @@
 void fields_show(const json_t *result);
 /* Writes milliseconds since the epoch as local date and time, to the second.  Returns 'to'. */
 const char *fields_date(long long ms, char to[FIELDS_DATE_SIZE]);
+/* Print the cells of a CSV file: a comma and a text; a time in UTC, without a comma. */
+void fields_csv_text(const char *text);
+void fields_csv_time(long long ms);
 /* Warns on standard error of the hosts in the member "unreachable": their 'what' is missing. */
 void fields_warn_unreachable(const json_t *result, const char *what);
 

@@ -42,6 +42,7 @@ extern const struct verb_code volumes_codes[];
 extern const struct verb_code backup_codes[];
 extern const struct verb_code targets_codes[];
 extern const struct verb_code jobs_codes[];
+extern const struct verb_code drills_codes[];
 extern const struct verb_code sites_codes[];
 extern const struct verb_code files_codes[];
 extern const struct verb_code operations_codes[];

@@ -84,6 +84,19 @@ add_ring(struct agent *agent, json_t *status)
         alarm_raise(status, ALARM_COROSYNC_FOREIGN, NULL, "folder", agent->host.corosync_dir);
 }
 
+/* Whatever happens to a test copy is the outcome of its drill, and no alarm. */
+static bool
+is_about_real_things(const void *table, const json_t *subjects)
+{
+    for (size_t i = 0; i < json_array_size(subjects); i++) {
+        const json_t *subject = json_array_get(subjects, i);
+        const struct inventory_entry *entry = rpc_args_text(subject, "guest") ? inventory_identify(table, subject) : NULL;
+        if (!entry || !entry->guest.trial.id)
+            return true;
+    }
+    return !json_array_size(subjects);
+}
+
 json_t *
 agent_host_status(struct agent *agent)
 {
@@ -109,6 +122,7 @@ agent_host_status(struct agent *agent)
     AGENT_FOR_PARTS(agent, status, status);
     inventory_add_alarms(agent->inventory, status);
     dispatch_add_alarms(agent->dispatcher, status);
+    alarm_keep_if(status, is_about_real_things, agent->known);
     return status;
 }
 

@@ -113,12 +113,14 @@ daemon_botellad_SOURCES = \
 	daemon/inventory/selection.c daemon/inventory/selection.h \
 	daemon/inventory/waits.c \
 	daemon/inventory/zone_hardware.c daemon/inventory/zone_hardware.h \
+	daemon/jobs/jobs.h \
 	daemon/jobs/jobs_calls.c \
 	daemon/jobs/jobs_guests.c \
 	daemon/jobs/jobs_run.c \
 	daemon/jobs/jobs_view.c \
 	daemon/jobs/part_jobs.c \
 	daemon/jobs/private.h \
+	daemon/local/copies.c \
 	daemon/local/guests.h \
 	daemon/local/guests_hardware.c \
 	daemon/local/guests_identity.c daemon/local/guests_identity.h \
@@ -167,14 +169,12 @@ daemon_botellad_SOURCES = \
 	daemon/plan/fit_here.c \
 	daemon/plan/fit_private.h \
 	daemon/plan/fit_probe.c \
-	daemon/plan/island.c daemon/plan/island.h \
 	daemon/plan/newcomers.c daemon/plan/newcomers.h \
 	daemon/plan/part_plan.c \
 	daemon/plan/plan.c daemon/plan/plan.h \
 	daemon/plan/reason.c daemon/plan/reason.h \
 	daemon/plan/rehearse.c daemon/plan/rehearse.h \
 	daemon/plan/standby.c daemon/plan/standby.h \
-	daemon/plan/trial.c daemon/plan/trial.h \
 	daemon/settings/form.c daemon/settings/form.h \
 	daemon/settings/job_ledger.c daemon/settings/job_ledger.h \
 	daemon/settings/pairings.c daemon/settings/pairings.h \

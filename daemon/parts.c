@@ -34,6 +34,7 @@ const struct agent_part *const agent_parts[] = {
     &part_sites,
     &part_files,
     &part_plan,
+    &part_drills,
     &part_qualify,
     &part_migration,
     &part_balance,

@@ -46,6 +46,7 @@ extern const struct agent_part part_alarms;
 extern const struct agent_part part_zones;
 extern const struct agent_part part_migration;
 extern const struct agent_part part_plan;
+extern const struct agent_part part_drills;
 extern const struct agent_part part_balance;
 extern const struct agent_part part_qualify;
 extern const struct agent_part part_targets;

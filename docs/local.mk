@@ -38,7 +38,7 @@ verb_pods = docs/man/verbs/devices.pod docs/man/verbs/monitor.pod docs/man/verbs
 	docs/man/verbs/import.pod docs/man/verbs/backup.pod docs/man/verbs/jobs.pod \
 	docs/man/verbs/sites.pod docs/man/verbs/targets.pod docs/man/verbs/logins.pod \
 	docs/man/verbs/volumes.pod \
-	docs/man/verbs/balance.pod \
+	docs/man/verbs/balance.pod docs/man/verbs/drills.pod \
 	docs/man/verbs/interfaces.pod \
 	docs/man/verbs/plan.pod docs/man/verbs/migration.pod docs/man/verbs/zones.pod \
 	docs/man/verbs/alarms.pod docs/man/verbs/operations.pod docs/man/verbs/access.pod \

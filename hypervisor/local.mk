@@ -108,3 +108,8 @@ hypervisor/qemu/pvscsi.efi: hypervisor/qemu/pvscsi_uefi.c
 hypervisor/qemu/pvscsi_rom.$(OBJEXT): hypervisor/qemu/pvscsi.efi
 EXTRA_DIST += hypervisor/qemu/pvscsi_uefi.c
 CLEANFILES += hypervisor/qemu/pvscsi.efi
+
+hypervisor_libhypervisor_a_SOURCES += \
+	hypervisor/conf/guest_drill.c hypervisor/conf/guest_drill.h \
+	hypervisor/guest_trial.c hypervisor/guest_trial.h \
+	hypervisor/net/island.c hypervisor/net/island.h

@@ -5,6 +5,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "hypervisor/conf/guest_drill.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -30,7 +31,7 @@ static void
 add_used(void *arg, struct guest *guest)
 {
     const struct qemu_config *running = guest_resolved(guest);
-    if (!guest_is_down(guest))
+    if (!guest_is_down(guest) && !guest_gives_way(guest_conf(guest)))
         *(uint64_t *)arg += running ? running->conf.memory_bytes : guest_conf(guest)->memory_bytes;
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/json_member.h"
 #include "base/scope.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "migrate/forecast.h"
 #include "migrate/placing.h"
 
@@ -29,7 +30,7 @@ tell(const struct plan *plan, const char *guest, const char *to, const char *why
 static bool
 is_here(const struct plan *plan, const struct guest *guest)
 {
-    return !guest_is_down(guest) && guest_machine(guest)->state != GUEST_STOPPING &&
+    return !guest_is_down(guest) && guest_machine(guest)->state != GUEST_STOPPING && !guest_gives_way(guest_conf(guest)) &&
            (!plan->name || strcmp(guest_name(guest), plan->name) == 0);
 }
 

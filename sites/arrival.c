@@ -142,14 +142,14 @@ settle(struct step *it)
     return it->pairing ? 0 : keep_networks(it, own);
 }
 
-/* Makes the definition of a test's clone. */
+/* Makes the definition from which a test copy is derived. */
 static int
 isolate(struct step *it)
 {
     /* A point from the time when it was a guest here names this site's devices. */
     json_auto_t *dropped = json_array();
     int error = site_definition_accept(&it->result->text, it->pairing, dropped, it->why);
-    if (!error)
+    if (!error && it->purpose == SITE_TO_TEST)
         error = site_definition_isolate(&it->result->text, it->pairing, dropped, it->why);
 
     const json_t *key;
@@ -255,7 +255,7 @@ run(struct step *it)
     const json_t *facts = json_object_get(it->point, "site");
     bool is_received = json_says(facts, "kind", "received");
     warn_of_dropped(it, json_object_get(facts, "dropped"));
-    if (it->purpose == SITE_TO_TEST)
+    if (it->purpose == SITE_TO_TEST || it->purpose == SITE_TO_DRILL)
         return isolate(it);
 
     /* Any other point was taken at this site, and has this site's definition already. */

@@ -13,7 +13,8 @@
 
 enum site_purpose {
     SITE_TO_ACTIVATE,  /* a failover, switchover or failback */
-    SITE_TO_TEST,      /* the isolated clone of "site test" */
+    SITE_TO_TEST,      /* a test copy (hypervisor/guest_trial.h) on the test networks */
+    SITE_TO_DRILL,     /* a test copy whose NICs are yet to be put on islands */
     SITE_TO_ROLL_BACK, /* of a guest that has the point as a snapshot */
     SITE_TO_CLONE,     /* the same */
 };

@@ -240,7 +240,7 @@ note_backups(const struct site *site, json_t *described)
     const json_t *job;
     size_t i;
     json_array_foreach(json_object_get(listed, "jobs"), i, job)
-        if (json_flag(job, "enabled") && !job_takes_snapshots(json_object_get(job, "settings")))
+        if (json_flag(job, "enabled") && job_makes_backups(json_object_get(job, "settings")))
             note_job(site, json_str(job, "job"), described);
 }
 

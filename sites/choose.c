@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "sites/choose.h"
 
+#include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "hypervisor/conf/guest_text.h"
 #include "sites/census.h"
 #include "sites/cycle.h"
@@ -34,6 +36,16 @@ describe_points(const struct site_replica *replica)
     return points;
 }
 
+/* Returns NULL if they are the defaults. */
+static json_t *
+describe_drill_keys(const char *text)
+{
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    if (!conf || guest_conf_parse(text, strlen(text), GUEST_CONF_NAME, NULL, conf))
+        return NULL;
+    return guest_drill_encode(&conf->drill);
+}
+
 /* Returns its item of site_replicas(). */
 static json_t *
 describe(const struct site_replica *replica)
@@ -45,6 +57,7 @@ describe(const struct site_replica *replica)
                              "uuid", replica->uuid, "volume",
                              volume_ref_title(replica->folder.volume), "tags",
                              json_str(values, "tags"), "points", describe_points(replica));
+    json_object_set_new(item, "drill", describe_drill_keys(json_str(newest, "conf")));
     if (newest)
         json_object_set_new(item, "current_ms", json_integer(site_point_time_ms(replica, newest)));
 
@@ -449,6 +462,8 @@ site_choose_guests(const struct site *site, bool visitors, struct site_reports *
     const char *uuid;
     json_t *guest;
     json_object_foreach(guests, uuid, guest) {
+        if (json_object_get(guest, "copy_of"))
+            continue;
         error = add_guest(site, uuid, guest, visitors, items);
         if (error)
             return error;

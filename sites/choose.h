@@ -6,8 +6,8 @@
 #include "sites/replica.h"
 
 /* Returns all replicas by name: [{guest, uuid, volume, tags, points, current_ms?, rpo_ms?,
- * deleted_ms?, error?}], where "points" is [{point, snapshot, kind, time_ms, running}], newest
- * first. */
+ * deleted_ms?, drill?, error?}], where "points" is [{point, snapshot, kind, time_ms, running}],
+ * newest first. */
 int site_replicas(const struct site *site, json_t **ret_replicas) BOT_CHECK_RESULT;
 
 /* Fails unless exactly one of the three arguments is given. */

@@ -392,13 +392,7 @@ site_definition_isolate(char **text, const json_t *pairing, json_t *dropped,
     if (error)
         return error;
 
-    json_auto_t *settings = json_pack("{s:s, s:s, s:s}", "failover", "off", "serial", "yes", "tags",
-                                      SITE_TEST_TAG);
-    for (const struct guest_key *key = guest_key_next_general(NULL); key;
-         key = guest_key_next_general(key))
-        if (key->not_in[GUEST_DERIVED_SITE_TEST])
-            json_object_set_new(settings, key->name, json_null());
-
+    json_auto_t *settings = json_object();
     error = map_networks(*text, map, settings, dropped, why);
     if (error)
         return error;

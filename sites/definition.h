@@ -26,7 +26,7 @@ int site_definition_accept(char **text, const json_t *pairing, json_t *dropped,
 int site_definition_settle(char **text, const json_t *pairing, const char *own, json_t *warnings,
                            struct target_error *why) BOT_CHECK_RESULT;
 /* For a test: maps the networks by "test-networks", and removes the other NICs, whose names are
- * added to 'dropped'.  The guest does not start by itself, and has only SITE_TEST_TAG. */
+ * added to 'dropped'. */
 int site_definition_isolate(char **text, const json_t *pairing, json_t *dropped,
                             struct target_error *why) BOT_CHECK_RESULT;
 /* Applies 'settings' (taken over), as guest_text_apply(), and validates the result. */

@@ -8,6 +8,7 @@
 #include "base/suggest.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_drill.h"
 
 #include <arpa/inet.h>
 #include <assert.h>
@@ -450,7 +451,7 @@ site_rpo_of(const json_t *rules, const char *site, const char *uuid, const char 
     snprintf(lower, sizeof lower, "%s", uuid);
     text_lower(lower);
 
-    if (!site_list_has(tags, SITE_TEST_TAG))
+    if (!site_list_has(tags, GUEST_SITE_TEST_TAG))
         match(&matching, "all", "");
     match(&matching, "guest/", lower);
     if (tags)

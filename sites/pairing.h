@@ -18,8 +18,6 @@
 #define SITE_SECTION "sites"           /* SITE */
 #define SITE_RULE_SECTION "site-rules" /* SITE/guest/UUID, SITE/tag/TAG, SITE/all */
 
-#define SITE_TEST_TAG "site-test" /* of the clones of "site test"; "all" leaves them out */
-
 /* The setting "volumes" in a worker's pairing, where that key has the mounted volumes. */
 #define SITE_VOLUME_MAP "volume_map"
 

@@ -1,16 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* site.test: boots clones of replicas, named NAME-test, and deletes them again.  The replicas stay
- * replicas, and their cycles go on. */
+/* Trials (backup/drill/trial.h) of replicas: site.test, whose copies are named NAME-test, and
+ * drill.replica.  The replicas stay replicas, and their cycles go on. */
 #include "sites/choose.h"
 
-#include "backup/worker/restore.h"
-#include "base/clock.h"
+#include "backup/drill/sources.h"
+#include "backup/drill/trial.h"
 #include "base/json_member.h"
 #include "base/room.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/bin/tree.h"
-#include "hypervisor/conf/guest_clone.h"
 #include "hypervisor/conf/guest_conf.h"
 #include "hypervisor/files/guest_stage.h"
 #include "hypervisor/files/snapshot_journal.h"
@@ -29,9 +28,16 @@
 #define CLONE_MARK "user.botella.site-test"
 #define WHY(site) (site)->job->why.text, sizeof(site)->job->why.text
 
-/* Deletes the guest of 'report' if it is the clone of a test, and leaves any other alone. */
+/* The 'data' of the trial.  That of a copy is its report. */
+struct rehearsal {
+    struct site site;
+    struct site_reports reports;
+};
+
+/* Deletes the guest of 'report' if it is the clone of an earlier test,
+ * and leaves any other alone. */
 static int
-discard(const struct site *site, const struct site_report *report)
+discard_earlier(const struct site *site, const struct site_report *report)
 {
     const struct volume_ref *volume = site_volume(site, report->volume_uuid);
     if (!volume)
@@ -50,7 +56,7 @@ discard(const struct site *site, const struct site_report *report)
     if (error)
         return error;
     if (!json_says_uuid(shown, "uuid", uuid) ||
-        !site_list_has(rpc_args_text(shown, "tags"), SITE_TEST_TAG))
+        !site_list_has(rpc_args_text(shown, "tags"), GUEST_SITE_TEST_TAG))
         return 0;
 
     (void)!backup_job_call(site->job, "guest.stop", json_incref(args), NULL);
@@ -60,18 +66,17 @@ discard(const struct site *site, const struct site_report *report)
 
 /* Returns the definition of the clone.  The caller frees it, also after an error. */
 static int
-define(const struct site_replica *replica, const json_t *point, struct site_report *report,
-       char **ret_text)
+define(const struct site_replica *replica, const json_t *point, const struct guest_copying *copying,
+       struct site_report *report, char **ret_text)
 {
     const struct site *site = replica->folder.site;
+    enum site_purpose purpose = copying->keeps_networks ? SITE_TO_TEST : SITE_TO_DRILL;
     CLEANUP_ARRIVAL struct site_arrival arrival = { 0 };
-    int error = site_point_arrive(replica, SITE_TO_TEST, point, report, &arrival);
+    int error = site_point_arrive(replica, purpose, point, report, &arrival);
     if (error)
         return error;
 
-    uint8_t uuid[16];
-    error = guest_clone_conf(arrival.text, report->guest, GUEST_CONF_NAME, ret_text, uuid,
-                             WHY(site));
+    error = guest_trial_define(arrival.text, copying, ret_text, WHY(site));
     if (error)
         return error;
 
@@ -192,116 +197,172 @@ publish_clone(const struct site_replica *replica, const json_t *point,
 
 /* From now on, 'report' is about the clone instead of the replica. */
 static void
-name_clone(const struct site_replica *replica, const json_t *point, struct site_report *report)
+name_clone(const struct trial *trial, struct trial_copy *copy, const struct site_replica *replica,
+           const json_t *point)
 {
+    struct site_report *report = copy->data;
+    text_copy(copy->point, site_point_id(point));
+    copy->point_ms = site_point_time_ms(replica, point);
+    if (trial->is_boot_test)
+        snprintf(copy->name, sizeof copy->name, "%.58s-test", report->guest);
+    else
+        trial_name(trial, copy, "drill");
+
     json_object_update_new(report->shown, json_pack("{s:s, s:I}", "replica", report->guest,
-                                                    "time_ms", site_point_time_ms(replica, point)));
-    snprintf(report->guest, sizeof report->guest, "%.58s-test", json_str(report->shown, "replica"));
+                                                    "time_ms", (json_int_t)copy->point_ms));
+    text_copy(report->guest, copy->name);
     text_copy(report->volume_uuid, replica->folder.volume->uuid);
-    text_copy(report->point, site_point_id(point));
-    report->start = true;
+    text_copy(report->point, copy->point);
 }
 
 static int
-make_clone(const struct site *site, struct site_report *report)
+make_clone(struct trial *trial, struct trial_copy *copy)
 {
+    struct rehearsal *rehearsal = trial->data;
+    const struct site *site = &rehearsal->site;
+    struct site_report *report = copy->data;
+
     backup_job_activity(site->job, "cloning %s", report->guest);
     CLEANUP_REPLICA struct site_replica replica = { 0 };
     const json_t *point;
     int error = site_open_point(site, report, &replica, &point);
     if (error)
         return error;
-    name_clone(&replica, point, report);
+    name_clone(trial, copy, &replica, point);
 
-    error = discard(site, report); /* the clone of an earlier test */
+    error = discard_earlier(site, report);
+    if (error)
+        return error;
+    error = trial_place(trial, copy, replica.folder.volume);
     if (error)
         return error;
     error = site_finish_rollback(&replica);
     if (error)
         return error;
 
+    const struct guest_copying copying = trial_copying(trial, copy);
     CLEANUP_FREE char *text = NULL;
-    error = define(&replica, point, report, &text);
+    error = define(&replica, point, &copying, report, &text);
     if (error)
         return error;
     site_describe(report, text);
     error = publish_clone(&replica, point, report, text);
     if (error)
         return error;
-    report->active = true;
 
-    /* These come last, so that a crash leaves a guest with which the next test deletes them. */
+    /* These come last, so that a crash leaves a guest with which they are deleted. */
     struct site_folder guest;
     site_folder_of_guest(&guest, site, replica.folder.volume, report->guest, report->uuid);
     return clone_outside(&replica.folder, point, &guest);
 }
 
-/* All clones boot at once, so 'timeout_ms' counts from 'began_ms'.  Each gets at least a second. */
-static int
-await_boot(const struct site *site, struct site_report *report, uint64_t began_ms,
-           uint64_t timeout_ms)
+/* Clones on test networks need no island, so they may be spread over the hosts. */
+static void
+start_anywhere(struct trial *trial)
 {
-    json_auto_t *guest = site_guest_args(report);
-    uint64_t spent_ms = MIN_OF(clock_now_ms() - began_ms, timeout_ms - 1000);
-    const char *sign = NULL;
+    struct rehearsal *rehearsal = trial->data;
+    struct backup_job *job = trial->job;
 
-    backup_job_activity(site->job, "waiting for %s to boot", report->guest);
-    backup_job_wait(site->job, timeout_ms);
-    int error = backup_await_boot(site->job, guest, timeout_ms - spent_ms, &sign);
+    trial_foreach(trial, copy) {
+        struct site_report *report = copy->data;
+        report->ok = copy->stage == TRIAL_MADE;
+        report->start = report->ok;
+    }
+
+    rehearsal->site.starts_here = true; /* their consoles are read on this host */
+    site_start_guests(&rehearsal->site, &rehearsal->reports, false);
+
+    trial_foreach(trial, copy) {
+        const struct site_report *report = copy->data;
+        if (copy->stage != TRIAL_MADE || report->start)
+            continue;
+
+        int error = (int)json_number(report->shown, "error_number");
+        trial_started(trial, copy,
+                      backup_fail(&job->why, error, "%s", json_str(report->shown, "error")));
+    }
+}
+
+/* Clear rehearsal->reports also after an error. */
+static int
+try_replicas(struct trial *trial, const char *default_timeout)
+{
+    struct rehearsal *rehearsal = trial->data;
+    const struct site *site = &rehearsal->site;
+    trial->job = site->job;
+    trial->source = DRILL_REPLICA;
+    trial->site = site->name;
+    trial->make = make_clone;
+
+    int error = trial_open(trial, default_timeout);
     if (error)
         return error;
+    error = site_check_selector(site);
+    if (error)
+        return error;
+    error = site_choose_replicas(site, &rehearsal->reports);
+    if (error)
+        return error;
+    site_choose_instants(site, &rehearsal->reports);
 
-    json_object_set_new(report->shown, "boot",
-                        json_pack("{s:s, s:I}", "sign", sign, "duration_ms",
-                                  (json_int_t)(clock_now_ms() - began_ms)));
+    site_reports_foreach(&rehearsal->reports, report) {
+        struct trial_copy *copy = trial_add(trial, report->guest, report->uuid, report);
+        if (site->volumes.count)
+            text_copy(copy->zone, site->volumes.items[0].zone);
+    }
+    trial_run(trial);
     return 0;
 }
 
 static void
-discard_all(const struct site *site, struct site_reports *reports)
+summarize_test(struct trial *trial)
 {
-    site_reports_foreach(reports, report) {
-        if (!report->active)
-            continue;
-        int error = discard(site, report);
-        if (error)
-            site_outcome(site, report,
-                         site_fail(site, error, "it was not deleted: %s", site->job->why.text));
+    struct rehearsal *rehearsal = trial->data;
+
+    trial_foreach(trial, copy) {
+        struct site_report *report = copy->data;
+        if (copy->copy_uuid[0])
+            site_set_started(report, copy->has_started);
+        site_outcome(&rehearsal->site, report, trial_report_boot(trial, copy, report->shown));
     }
+    site_summarize(&rehearsal->site, &rehearsal->reports, "tests failed");
 }
 
 int
 site_test(struct backup_job *job)
 {
-    struct site site = site_of(job);
-    const char *timeout = backup_job_text(job, "timeout");
-    uint64_t timeout_ms;
-    if (text_time(timeout ? timeout : DEFAULT_TIMEOUT, &timeout_ms) || timeout_ms < 1000)
-        return site_fail(&site, -EINVAL, "timeout: expected a time such as 90s or 5min");
-    const char *expect = backup_job_text(job, "expect");
-    if (expect && !expect[0])
-        return site_fail(&site, -EINVAL, "expect: the text is empty");
-    int error = site_check_selector(&site);
-    if (error)
-        return error;
+    struct rehearsal rehearsal = { .site = site_of(job) };
+    json_auto_t *networks = site_network_map(json_object_get(job->op.args, "pairing"),
+                                             "test-networks");
 
-    CLEANUP_REPORTS struct site_reports reports = { 0 };
-    error = site_choose_replicas(&site, &reports);
-    if (error)
-        return error;
-    site_choose_instants(&site, &reports);
-    site_reports_foreach(&reports, report)
-        site_outcome(&site, report, make_clone(&site, report));
+    /* An island ends with its trial, so a clone that is kept cannot be on one. */
+    bool keeps_copies = op_has(&job->op, "keep");
+    bool keeps_networks = keeps_copies || json_object_size(networks) > 0;
+    CLEANUP_TRIAL struct trial trial = {
+        .start_all = keeps_networks ? start_anywhere : NULL,
+        .data = &rehearsal,
+        .is_boot_test = true,
+        .boots_in_waves = true,
+        .keeps_networks = keeps_networks,
+        .keeps_copies = keeps_copies,
+    };
 
-    uint64_t began_ms = clock_now_ms();
-    site.starts_here = true; /* their consoles are read on this host */
-    site_start_guests(&site, &reports, false);
-    site_reports_foreach(&reports, report)
-        if (report->started)
-            site_outcome(&site, report, await_boot(&site, report, began_ms, timeout_ms));
+    int error = try_replicas(&trial, DEFAULT_TIMEOUT);
+    if (!error)
+        summarize_test(&trial);
+    site_reports_clear(&rehearsal.reports);
+    return error;
+}
 
-    if (!op_has(&job->op, "keep"))
-        discard_all(&site, &reports);
-    site_summarize(&site, &reports, "tests failed");
-    return 0;
+int
+site_drill(struct backup_job *job)
+{
+    struct rehearsal rehearsal = { .site = site_of(job) };
+    CLEANUP_TRIAL struct trial trial = { .data = &rehearsal };
+
+    int error = try_replicas(&trial, DRILL_TIMEOUT);
+    if (!error)
+        trial_summarize(&trial);
+    site_reports_clear(&rehearsal.reports);
+    return error;
 }

@@ -64,6 +64,6 @@ backup_handler site_ask_verdicts;
 /* manage.c */
 backup_handler site_pair, site_list_replicas, site_remove, site_demote_named;
 /* failover.c, switchover.c, rehearsal.c */
-backup_handler site_failover, site_switchover, site_failback, site_test;
+backup_handler site_failover, site_switchover, site_failback, site_test, site_drill;
 
 #endif

@@ -272,6 +272,39 @@ shorten_obstacle(const json_t *verdict, size_t *size)
     return json_stringn(json_string_value(text), length);
 }
 
+/* Returns only the times and the outcome of 'proof', or NULL.  The rest stays at its site. */
+static json_t *
+shorten_proof(const json_t *proof)
+{
+    static const char *const numbers[] = { "proven_ms", "duration_ms", "point_ms" };
+    if (!json_says(proof, "outcome", "proven") && !json_says(proof, "outcome", "unproven") &&
+        !json_says(proof, "outcome", "failed"))
+        return NULL;
+
+    json_t *short_proof = json_pack("{s:s, s:b, s:I}", "outcome", json_str(proof, "outcome"),
+                                    "passed", json_flag(proof, "passed"), "tried_ms",
+                                    (json_int_t)json_number(proof, "tried_ms"));
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++)
+        if (json_number(proof, numbers[i]) > 0)
+            json_object_set(short_proof, numbers[i], json_object_get(proof, numbers[i]));
+    return short_proof;
+}
+
+/* A verdict is worth having without them. */
+static void
+add_proofs(const struct site *site, json_t *verdicts)
+{
+    json_auto_t *proofs = NULL;
+    if (backup_job_call(site->job, "drill.proofs", json_pack("{s:s}", "source", "replica"),
+                        &proofs))
+        return;
+
+    const char *uuid;
+    json_t *proof;
+    json_object_foreach(json_object_get(proofs, "guests"), uuid, proof)
+        json_object_set(json_object_get(verdicts, uuid), "proof", proof);
+}
+
 /* Returns those of 'verdicts' that the object 'uuids' names.  Both sites pass them through here. */
 static json_t *
 select_verdicts(const json_t *verdicts, json_t *uuids)
@@ -286,8 +319,9 @@ select_verdicts(const json_t *verdicts, json_t *uuids)
         if (!verdict)
             continue;
         json_object_set_new(selected, uuid,
-                            json_pack("{s:b, s:o*}", "start", json_flag(verdict, "start"),
-                                      "obstacle", shorten_obstacle(verdict, &size)));
+                            json_pack("{s:b, s:o*, s:o*}", "start", json_flag(verdict, "start"),
+                                      "obstacle", shorten_obstacle(verdict, &size), "proof",
+                                      shorten_proof(json_object_get(verdict, "proof"))));
     }
     return selected;
 }
@@ -300,6 +334,7 @@ site_answer_verdicts(const struct site *site, struct site_link *link, const json
     if (error)
         return error;
 
+    add_proofs(site, verdicts);
     json_t *selected = select_verdicts(verdicts, json_object_get(request, "uuids"));
     return site_link_send(link, json_pack("{s:o}", "guests", selected), NULL, 0);
 }

@@ -39,6 +39,7 @@ include tests/jobs/local.mk
 include tests/sites/local.mk
 include tests/files/local.mk
 include tests/plan/local.mk
+include tests/drills/local.mk
 include tests/balance/local.mk
 include tests/migration/local.mk
 include tests/alarms/local.mk

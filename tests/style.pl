@@ -17,7 +17,7 @@ my %rooms = (
     hypervisor => [qw(conf bin host net qemu agent files . change snapshot)],
     daemon => [
         qw(state settings peers notices inventory calls tasks zones),
-        qw(members bin backup sites jobs hosts local storage plan access alarms),
+        qw(members bin backup sites jobs hosts local storage plan drills access alarms),
         qw(history|import|interfaces|migration|monitor|operations|snapshots|streams),
         qw(balance|health|templates),
         qw(guests dispatch .),

@@ -4,6 +4,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "zones/path.h"
 
 #include <stdio.h>
@@ -254,7 +255,7 @@ policy_check(const struct policy_host *host, const char *zone, const struct gues
         if (conf->disks[n].present)
             check_disk(&verdict, &conf->disks[n]);
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
-        if (conf->nics[n].present)
+        if (conf->nics[n].present && !guest_is_island(conf->nics[n].network, NULL))
             check_network(&verdict, conf->nics[n].network);
     text_copy(devices, conf->passthrough);
     for (char *rest = *devices ? devices : NULL; rest;)

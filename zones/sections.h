@@ -32,6 +32,7 @@ enum section_flags {
     SECTION_STATE = 1 << 0,
     SECTION_OF_HOSTS = 1 << 1,   /* about the present members, so a rebuilt cluster omits it */
     SECTION_NAMES_ZONE = 1 << 2, /* an entry keeps its zone in existence */
+    SECTION_BY_ZONES = 1 << 3,   /* its keys are ZONE/..., and that zone's hosts write them too */
 };
 
 struct section {

@@ -93,6 +93,14 @@ state_of(const json_t *outcome)
     return json_text(outcome, "state");
 }
 
+const char *
+report_kind(const json_t *outcome)
+{
+    if (json_object_get(outcome, "drill"))
+        return "Drill";
+    return json_object_get(outcome, "snapshots") ? "Snapshot" : "Backup";
+}
+
 void
 report_subject(const json_t *outcome, char *to, size_t size)
 {
@@ -104,10 +112,10 @@ report_subject(const json_t *outcome, char *to, size_t size)
     if (total)
         snprintf(count, sizeof count, "%lld of %lld", ok, total);
 
-    snprintf(to, size, "%s job %s: %s, %s %s%s %s", are_snapshots ? "Snapshot" : "Backup",
-             json_text(outcome, "job"), state_of(outcome), count,
-             are_snapshots ? "snapshot" : "guest", total == 1 ? "" : "s",
-             are_snapshots ? "taken" : "backed up");
+    const char *done = json_object_get(outcome, "drill") ? "proven" : "backed up";
+    snprintf(to, size, "%s job %s: %s, %s %s%s %s", report_kind(outcome), json_text(outcome, "job"),
+             state_of(outcome), count, are_snapshots ? "snapshot" : "guest", total == 1 ? "" : "s",
+             are_snapshots ? "taken" : done);
 }
 
 /* Writes where, when and for how long the job has run. */
@@ -122,7 +130,7 @@ write_facts(FILE *out, const json_t *outcome)
     bool is_idle = run_is(outcome, "ok") && json_object_get(outcome, "away") &&
                    !json_array_size(json_object_get(outcome, "guests")) &&
                    !json_object_get(outcome, "cluster_config");
-    bool has_target = !json_object_get(outcome, "snapshots") && !is_idle;
+    bool has_target = strcmp(report_kind(outcome), "Backup") == 0 && !is_idle;
     if (has_target) {
         write_line(out, "Target:   ", json_text(outcome, "target"));
         write_line(out, "Session:  ", json_text(outcome, "session"));
@@ -167,6 +175,47 @@ write_absent(FILE *out, const json_t *outcome)
 }
 
 static void
+write_drill(FILE *out, const json_t *drill)
+{
+    char line[512], duration[32];
+    write_line(out, "\nGuest ", json_text(drill, "guest"));
+    if (!json_flag(drill, "ok")) {
+        write_line(out, "  FAILED:   ", json_text(drill, "error"));
+        return;
+    }
+
+    snprintf(line, sizeof line, "by its %s in %s, on host %s", json_text(drill, "sign"),
+             text_duration((uint64_t)json_number(drill, "duration_ms"), duration, sizeof duration),
+             json_text(drill, "host"));
+    write_line(out, "  Proven:   ", line);
+    if (json_object_get(drill, "point"))
+        write_line(out, "  Point:    ", json_text(drill, "point"));
+}
+
+static void
+write_drills(FILE *out, const json_t *outcome)
+{
+    const json_t *item;
+    char text[256];
+    size_t i;
+
+    size_t left = json_array_size(json_object_get(outcome, "postponed"));
+    if (left)
+        fprintf(out, "Left:     %zu for the next run\n", left);
+    json_array_foreach(json_object_get(outcome, "skipped"), i, item) {
+        snprintf(text, sizeof text, "%s: %s", json_text(item, "guest"), json_text(item, "why"));
+        write_line(out, "Skipped:  ", text);
+    }
+
+    json_array_foreach(json_object_get(outcome, "drills"), i, item)
+        if (!json_flag(item, "ok"))
+            write_drill(out, item);
+    json_array_foreach(json_object_get(outcome, "drills"), i, item)
+        if (json_flag(item, "ok"))
+            write_drill(out, item);
+}
+
+static void
 write_hooks(FILE *out, const json_t *outcome)
 {
     const char *hook;
@@ -196,6 +245,7 @@ report_write(FILE *out, const json_t *outcome)
     write_lines(out, "Warning:  ", json_object_get(outcome, "warnings"));
     write_facts(out, outcome);
     write_absent(out, outcome);
+    write_drills(out, outcome);
 
     /* Failures come first. */
     const json_t *guests = json_object_get(outcome, "guests");

@@ -15,5 +15,7 @@ void report_subject(const json_t *outcome, char *to, size_t size);
 void report_write(FILE *out, const json_t *outcome);
 /* Returns the same text, to be freed; NULL without memory. */
 char *report_text(const json_t *outcome);
+/* Returns "Backup", "Snapshot" or "Drill". */
+const char *report_kind(const json_t *outcome);
 
 #endif

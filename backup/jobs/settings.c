@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/jobs/settings.h"
 
+#include "api/drill_source.h"
 #include "backup/retention.h"
 #include "base/quantity.h"
 #include "base/scope.h"
@@ -13,6 +14,8 @@
 #define SEPARATORS ", \t"
 #define ALNUM "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 #define DURATION_MS_MAX (3660ULL * 86400 * 1000)
+#define DRILL_BUDGET "2h"
+#define DRILL_MAX_AGE_MS (30 * 86400 * 1000LL)
 #define REFERENCE_TIME 1767225600 /* 2026-01-01: any time gives the gaps of a schedule */
 
 static bool
@@ -175,6 +178,12 @@ is_snapshot_kind(const char *text)
     return strcmp(text, "disks") == 0 || strcmp(text, "memory") == 0;
 }
 
+static bool
+is_drill_source(const char *text)
+{
+    return drill_source_parse(text, &(enum drill_source){ 0 });
+}
+
 #define PATH "an absolute path"
 #define FLAG "yes or no"
 
@@ -192,6 +201,11 @@ static const struct key {
     { "zone", is_name, "the name of a zone" },
     { "all", is_flag, FLAG },
     { "snapshot", is_snapshot_kind, "disks or memory" },
+    { "drill", is_drill_source, DRILL_SOURCE_RULE },
+    { "from" },
+    { "site", is_name, "the name of a site" },
+    { "budget", is_duration, "a duration with its unit, such as 2h" },
+    { "timeout", is_duration, "a duration with its unit, such as 5min" },
     { "to" },
     { "credentials", is_path, PATH },
     { "key-file", is_path, PATH },
@@ -252,16 +266,68 @@ job_takes_snapshots(const json_t *settings)
     return job_text(settings, "snapshot") != NULL;
 }
 
+const char *
+job_drills(const json_t *settings)
+{
+    return job_text(settings, "drill");
+}
+
+bool
+job_makes_backups(const json_t *settings)
+{
+    return !job_takes_snapshots(settings) && !job_drills(settings);
+}
+
+/* Returns the first of 'names', which ends with NULL, that is set; or NULL. */
+static const char *
+first_set(const json_t *settings, const char *const *names)
+{
+    while (*names && !json_object_get(settings, *names))
+        names++;
+    return *names;
+}
+
+static int
+check_drill_job(const json_t *settings, struct target_error *why)
+{
+    static const char *const of_others[] = { "snapshot", "to",        "keep",     "full",
+                                             "bwlimit",  "retry-for", "lock-for", "cluster-config",
+                                             NULL };
+    static const char *const of_targets[] = { "from", "credentials", "key-file", "session", NULL };
+    bool of_backups = strcmp(job_drills(settings), "backup") == 0;
+    bool of_replicas = strcmp(job_drills(settings), "replica") == 0;
+
+    const char *stray = first_set(settings, of_others);
+    if (!stray && !of_backups)
+        stray = first_set(settings, of_targets);
+    if (!stray)
+        stray = first_set(settings, (const char *[]){ of_replicas ? "zone" : "site", NULL });
+    if (stray)
+        return target_fail(why, BOT_ECONFIG, "%s does not apply to a job with drill=%s", stray,
+                           job_drills(settings));
+
+    if (of_replicas && !job_text(settings, "site"))
+        return target_fail(why, BOT_ECONFIG, "a drill of replicas needs their site: site=SITE");
+    if (!of_backups)
+        return 0;
+
+    if (!job_text(settings, "from"))
+        return target_fail(why, BOT_ECONFIG, "a drill of backups needs their target: from=TARGET");
+    if (job_text(settings, "session") && !is_name(job_text(settings, "session")))
+        return target_fail(why, BOT_ECONFIG, "a drill takes one session, or without this key all");
+    return target_url_check(job_text(settings, "from"), why);
+}
+
 static int
 check_snapshot_job(const json_t *settings, struct target_error *why)
 {
     static const char *const of_backups[] = { "to",       "credentials",    "key-file", "session",
                                               "full",     "cluster-config", "bwlimit",  "retry-for",
-                                              "lock-for", "max-age" };
-    for (size_t i = 0; i < ARRAY_SIZE(of_backups); i++)
-        if (json_object_get(settings, of_backups[i]))
-            return target_fail(why, BOT_ECONFIG, "%s is for backups, but this job takes snapshots",
-                               of_backups[i]);
+                                              "lock-for", "max-age",        NULL };
+    const char *stray = first_set(settings, of_backups);
+    if (stray)
+        return target_fail(why, BOT_ECONFIG, "%s is for backups, but this job takes snapshots",
+                           stray);
 
     if (!job_text(settings, "keep"))
         return target_fail(why, BOT_ECONFIG, "a snapshot job needs a retention, such as keep=24");
@@ -285,6 +351,14 @@ job_settings_check(const json_t *settings, struct target_error *why)
     if (!job_text(settings, "schedule"))
         return target_fail(why, BOT_ECONFIG,
                            "a job needs a schedule, such as schedule=\"daily 02:00\"");
+
+    if (job_drills(settings))
+        return check_drill_job(settings, why);
+
+    static const char *const of_drills[] = { "from", "site", "budget", "timeout", NULL };
+    const char *stray = first_set(settings, of_drills);
+    if (stray)
+        return target_fail(why, BOT_ECONFIG, "%s is for a job with drill=", stray);
 
     if (job_takes_snapshots(settings))
         return check_snapshot_job(settings, why);
@@ -387,7 +461,10 @@ age_limit_ms(const json_t *settings, int64_t grace_s)
         time = next;
     }
 
-    return (gap + MIN_OF(gap, grace_s)) * 1000;
+    /* With a budget, a guest need not have its drill in each run. */
+    int64_t limit_ms = (gap + MIN_OF(gap, grace_s)) * 1000;
+    return job_drills(settings) && limit_ms ? MAX_OF(limit_ms, (int64_t)DRILL_MAX_AGE_MS)
+                                            : limit_ms;
 }
 
 int64_t
@@ -406,6 +483,10 @@ job_idle_age_ms(const json_t *settings)
 int
 job_retries(const json_t *settings)
 {
+    /* A guest that has not booted would hardly do so a minute later. */
+    if (job_drills(settings) && !json_object_get(settings, "retries"))
+        return 0;
+
     const char *text = job_text(settings, "retries");
     return is_retries(text) ? *text - '0' : 0;
 }
@@ -444,5 +525,24 @@ job_backup_args(const json_t *settings, const char *session)
         json_object_set_new(args, "cluster_config", json_true());
     if (job_flag(settings, "full"))
         json_object_set_new(args, "full", json_true());
+    return args;
+}
+
+json_t *
+job_drill_args(const json_t *settings)
+{
+    static const char *const same[] = { "tag",     "zone", "from",   "credentials",
+                                        "session", "site", "timeout" };
+    const char *guests = job_text(settings, "guests");
+    const char *budget = job_text(settings, "budget");
+    json_t *args = json_pack("{s:s, s:o*, s:s*, s:s}", "source", job_drills(settings), "guests",
+                             guests ? job_words(guests) : NULL, "key_file",
+                             job_text(settings, "key-file"), "budget",
+                             budget ? budget : DRILL_BUDGET);
+
+    for (size_t i = 0; i < ARRAY_SIZE(same); i++)
+        json_object_set(args, same[i], json_object_get(settings, same[i]));
+    if (job_flag(settings, "all"))
+        json_object_set_new(args, "all", json_true());
     return args;
 }

@@ -26,6 +26,9 @@ bool job_has_word(const char *text, const char *word);
 
 /* Whether it takes snapshots instead of backups. */
 bool job_takes_snapshots(const json_t *settings);
+/* Returns the source of its drills, or NULL if it is no drill job. */
+const char *job_drills(const json_t *settings);
+bool job_makes_backups(const json_t *settings);
 struct schedule job_schedule(const json_t *settings);
 /* The age at which a guest's last good backup raises an alarm; 0: never. */
 int64_t job_max_age_ms(const json_t *settings);
@@ -38,5 +41,7 @@ int job_retries(const json_t *settings);
 json_t *job_next_session(const json_t *settings, const char *previous);
 /* Returns the arguments of the call backup.run. */
 json_t *job_backup_args(const json_t *settings, const char *session);
+/* Returns those of drill.run. */
+json_t *job_drill_args(const json_t *settings);
 
 #endif

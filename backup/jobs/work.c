@@ -2,6 +2,7 @@
 #include "backup/jobs/work.h"
 
 #include "api/args.h"
+#include "backup/drill/drill.h"
 #include "backup/jobs/claim.h"
 #include "backup/jobs/ledger.h"
 #include "backup/jobs/mail.h"
@@ -68,7 +69,7 @@ static int
 claim(struct backup_job *job)
 {
     int64_t slot_ms = json_number(job->op.result, "slot_ms");
-    if (!slot_ms || job_takes_snapshots(settings_of(job)))
+    if (!slot_ms || !job_makes_backups(settings_of(job)))
         return 0;
 
     struct target *target = NULL;
@@ -117,6 +118,29 @@ run_backup(struct backup_job *job)
     if (error)
         return backup_fail(&job->why, error, "%s", message);
     return 0;
+}
+
+static int
+run_drills(struct backup_job *job)
+{
+    json_auto_t *args = job_drill_args(settings_of(job));
+    int error = drill_perform(job, args);
+    if (error)
+        return error;
+
+    const char *message;
+    error = api_incomplete(job->op.result, &message);
+    if (error)
+        return backup_fail(&job->why, error, "%s", message);
+    return 0;
+}
+
+static int
+do_work(struct backup_job *job)
+{
+    if (job_drills(settings_of(job)))
+        return run_drills(job);
+    return job_takes_snapshots(settings_of(job)) ? job_take_snapshots(job) : run_backup(job);
 }
 
 /* The run waits for this, so recipients that the server defers get only two more attempts. */
@@ -221,8 +245,8 @@ run_job(struct backup_job *job)
     if (!error)
         error = run_hook(job, "pre-hook");
     if (!error)
-        error = job_takes_snapshots(settings_of(job)) ? job_take_snapshots(job) : run_backup(job);
-    if (!job_takes_snapshots(settings_of(job)))
+        error = do_work(job);
+    if (job_makes_backups(settings_of(job)))
         warn_of_away(job);
 
     /* The post-hook, the report and the log follow a failure, too. */
@@ -241,7 +265,7 @@ test_job(struct backup_job *job)
     if (backup_job_text(job, "refusal"))
         return backup_fail(&job->why, BOT_ECONFIG, "%s", backup_job_text(job, "refusal"));
 
-    int error = job_takes_snapshots(settings_of(job)) ? 0 : job_try_target(job, settings_of(job));
+    int error = job_makes_backups(settings_of(job)) ? job_try_target(job, settings_of(job)) : 0;
     const char *to = job_text(settings_of(job), "mail-to");
     set_text(job, "host", backup_job_host(job));
     if (error || !to)
@@ -249,8 +273,7 @@ test_job(struct backup_job *job)
 
     char subject[300];
     set_text(job, "mail_to", to);
-    snprintf(subject, sizeof subject, "%s job %s: test from host %s",
-             job_takes_snapshots(settings_of(job)) ? "Snapshot" : "Backup",
+    snprintf(subject, sizeof subject, "%s job %s: test from host %s", report_kind(job->op.result),
              json_text(job->op.args, "job"), backup_job_host(job));
     return mail_send(settings_of(job), backup_job_host(job), subject,
                      "The reports of this job will be sent to this address.\n", NULL, &job->why);
@@ -260,10 +283,11 @@ int
 job_work(struct backup_job *job)
 {
     set_text(job, "job", json_str(job->op.args, "job"));
-    /* The target of a snapshot job is recorded as "-". */
+    /* The target of a snapshot or drill job is recorded as "-". */
     set_text(job, "target", text_or_dash(json_str(settings_of(job), "to")));
     if (job_takes_snapshots(settings_of(job)))
         json_object_set_new(job->op.result, "snapshots", json_true());
+    json_object_set(job->op.result, "drill", json_object_get(settings_of(job), "drill"));
 
     return json_object_get(job->op.args, "run") ? run_job(job) : test_job(job);
 }

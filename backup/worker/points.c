@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* backup.list, .verify, .prune and .copy: each visits the folders that match the arguments. */
-#include "backup/worker/restore.h"
+#include "backup/worker/job.h"
 
+#include "backup/drill/sources.h"
 #include "backup/immutable.h"
 #include "backup/worker/origin.h"
 #include "base/mutate.h"
@@ -176,7 +177,7 @@ boot_entry(struct tour *tour, const struct backup_folder *folder, const char *id
     struct backup_point *point = NULL;
     int error = backup_point_load(tour->store, folder->path, id, &point, &tour->job->why);
     if (!error)
-        error = backup_try_boot(tour->job, tour->store, point, report);
+        error = drill_try_point(tour->job, tour->store, point, report);
     backup_point_free(point);
     return error;
 }

@@ -15,10 +15,10 @@
 #include "hypervisor/conf/guest_clone.h"
 #include "hypervisor/conf/guest_conf.h"
 #include "hypervisor/conf/guest_identity.h"
-#include "hypervisor/conf/guest_key.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/files/guest_restore.h"
 #include "hypervisor/files/guest_stage.h"
+#include "hypervisor/guest_trial.h"
 #include "hypervisor/host/disk_format.h"
 #include "zones/zone.h"
 
@@ -264,25 +264,19 @@ parse_definition(struct restore *restore)
     return error ? backup_fail(&restore->job->why, error, "%s", problems) : 0;
 }
 
-/* A guest that tests a backup runs beside the original: without a network or a device of the host,
- * only on this host, and with a serial console. */
 static int
-isolate(struct restore *restore)
+define_test_copy(struct restore *restore)
 {
-    drop_keys(restore->text, "nic.");
-    if (strstr(restore->conf.boot_order, "network"))
-        drop_keys(restore->text, "boot.order");
-    for (const struct guest_key *key = guest_key_next_general(NULL); key;
-         key = guest_key_next_general(key))
-        if (key->not_in[GUEST_DERIVED_BACKUP_TEST])
-            drop_keys(restore->text, key->name);
-
+    struct target_error *why = &restore->job->why;
     char *text;
-    if (asprintf(&text, "%s\nfailover = off\nmigrate = off\nserial = yes\n", restore->text) < 0)
-        return backup_fail(&restore->job->why, -ENOMEM, "out of memory");
+    int error = guest_trial_define(restore->text, restore->how->copying, &text, why->text,
+                                   sizeof why->text);
+    if (error)
+        return error;
+
     free(restore->text);
     restore->text = text;
-    return 0;
+    return parse_definition(restore);
 }
 
 static int
@@ -338,11 +332,8 @@ adapt_definition(struct restore *restore)
         return error;
 
     handle_foreign_disks(restore);
-    if (restore->how->isolated) {
-        error = isolate(restore);
-        if (error)
-            return error;
-    }
+    if (restore->how->copying)
+        return define_test_copy(restore);
 
     error = guest_genid_renew(&restore->text, why->text, sizeof why->text);
     if (error)
@@ -430,8 +421,10 @@ can_be_live(struct restore *restore, const struct backup_file *file)
 static int
 create_unfinished(struct restore *restore, const struct backup_file *file)
 {
-    const struct unfinished disk = { .folder = restore->directory, .file = file->name };
     const struct backup_restoration *how = restore->how;
+    const struct unfinished disk = { .folder = restore->directory,
+                                     .file = file->name,
+                                     .is_on_demand = how->copying != NULL };
     int error = create_file(restore, GUEST_RESTORE_DATA, file->name, file->entry, -1, NULL);
     if (error)
         return error;
@@ -668,7 +661,7 @@ backup_restore_guest(struct backup_job *job, const struct backup_restoration *ho
                                      "volume", volume_ref_title(restore->volume), "volume_uuid",
                                      restore->volume->uuid, "replaced", restore->replaces,
                                      "duration_ms", (json_int_t)(clock_now_ms() - began_ms)));
-    op_progress(&job->op, json_pack("{s:O}", "restored", report));
+    op_progress(&job->op, json_pack("{s:O}", how->copying ? "copied" : "restored", report));
     return 0;
 }
 

@@ -11,6 +11,8 @@
 
 #include "backup/worker/job.h"
 
+struct guest_copying;
+
 struct backup_restoration {
     struct backup_store *store;
     struct backup_point *point;
@@ -18,9 +20,9 @@ struct backup_restoration {
     const char *volume; /* NULL: the one of the same label, else the only one of the zone */
     bool keep_identity; /* its UUID and MAC addresses */
     bool replace;       /* a stopped guest of that name is replaced (replace.h) */
-    bool isolated;      /* without network, host devices, failover and automatic start */
     bool empty_disks;   /* the disks get their size, but no content */
     bool live;          /* the disks are left unfinished (unfinished.h), as far as they can be */
+    const struct guest_copying *copying; /* NULL unless it is to be a test copy */
 };
 
 /* Returns the volume that the guest would go to, or NULL with job->why. */
@@ -29,17 +31,5 @@ backup_restore_volume(struct backup_job *job, const struct backup_restoration *h
 /* 'report' gets guest, uuid, volume, point, session, time_ms, data_bytes and warnings. */
 int backup_restore_guest(struct backup_job *job, const struct backup_restoration *how,
                          json_t *report) BOT_CHECK_RESULT;
-
-/* ---- boot.c ---- */
-
-/* Waits until the agent of 'guest' (the arguments that name it) responds, or its serial console
- * shows the argument "expect". */
-int backup_await_boot(struct backup_job *job, json_t *guest, uint64_t timeout_ms,
-                      const char **ret_sign) BOT_CHECK_RESULT;
-
-/* Restores 'point' as a temporary guest without a network, starts it, waits until its agent
- * responds or its serial console shows a text, and deletes it.  'report' gets "boot". */
-int backup_try_boot(struct backup_job *job, struct backup_store *store, struct backup_point *point,
-                    json_t *report) BOT_CHECK_RESULT;
 
 #endif

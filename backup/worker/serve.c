@@ -10,6 +10,7 @@
 
 #include "backup/reader.h"
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "hypervisor/host/nbd_server.h"
@@ -174,11 +175,22 @@ fetch_rest(struct server *server, struct target_error *why)
     return error;
 }
 
+/* Until a botella restore replaces the source. */
+static bool
+is_on_demand(const struct server *server)
+{
+    json_auto_t *source = unfinished_source(&server->disk);
+    return json_flag(source, "on_demand");
+}
+
 static void *
 run_background(void *arg)
 {
     struct server *server = arg;
     struct target_error why;
+
+    while (is_on_demand(server))
+        clock_sleep_ms(RETRY_MS);
 
     for (;;) {
         server->source_changed = false;

@@ -18,27 +18,6 @@
 static const char *const record_keys[] = { "host",      "actor",   "guest",
                                            "operation", "outcome", "message" };
 
-/* RFC 4180.  The apostrophe keeps a spreadsheet from taking the text for a formula. */
-static void
-print_csv_text(const char *text)
-{
-    const char *start = text + strspn(text, " \n");
-    printf(",\"%s", *start && strchr("=+-@\t\r", *start) ? "'" : "");
-    for (; *text; text++)
-        printf("%c%s", *text, *text == '"' ? "\"" : "");
-    putchar('"');
-}
-
-static void
-print_csv_time(long long ms)
-{
-    struct tm utc = { 0 };
-    char text[32];
-    gmtime_r(&(time_t){ ms / 1000 }, &utc);
-    strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &utc);
-    printf("%s.%03lldZ", text, ms % 1000);
-}
-
 static void
 print_plain(const char *text, int width)
 {
@@ -98,10 +77,10 @@ show_records_csv(const json_t *result)
     printf("time,host,actor,guest,operation,outcome,message\r\n");
     json_array_foreach(json_object_get(result, "records"), i, record) {
         json_t *row = row_of(record);
-        print_csv_time(json_number(row, "time_ms"));
+        fields_csv_time(json_number(row, "time_ms"));
         for (size_t n = 0; n < ARRAY_SIZE(record_keys); n++)
-            print_csv_text(rpc_args_text(row, record_keys[n]) ? json_text(row, record_keys[n])
-                                                              : "");
+            fields_csv_text(rpc_args_text(row, record_keys[n]) ? json_text(row, record_keys[n])
+                                                               : "");
         printf("\r\n");
         json_decref(row);
     }
@@ -167,7 +146,7 @@ show_metrics_csv(const json_t *result)
         printf(",%s", history_metrics[metric]);
     printf("\r\n");
     json_array_foreach(json_object_get(result, "times_ms"), step, time) {
-        print_csv_time(json_integer_value(time));
+        fields_csv_time(json_integer_value(time));
         for (size_t metric = 0; metric < HISTORY_COLUMNS; metric++) {
             putchar(',');
             if ((figure = figure_at(result, history_metrics[metric], step)))

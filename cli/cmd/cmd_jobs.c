@@ -33,6 +33,14 @@ show_uncovered(const json_t *result)
                json_list(result, "uncovered", names, sizeof names));
 }
 
+static const char *
+target_of(const json_t *settings)
+{
+    if (json_object_get(settings, "drill"))
+        return "(drills)";
+    return json_object_get(settings, "snapshot") ? "(snapshots)" : json_text(settings, "to");
+}
+
 static void
 show_list(const json_t *result)
 {
@@ -51,8 +59,7 @@ show_list(const json_t *result)
         table_row(table, "%s|%s|%s|%s|%s|%s", json_text(job, "job"),
                   json_text(settings, "schedule"), next_run_of(job, next),
                   date_or(run, "started_ms", "never", last), json_text(run, "state"),
-                  json_object_get(settings, "snapshot") ? "(snapshots)"
-                                                        : json_text(settings, "to"));
+                  target_of(settings));
     }
     table_print(table);
     show_uncovered(result);
@@ -159,6 +166,8 @@ show_test(const json_t *result)
 {
     if (json_object_get(result, "snapshots"))
         printf("A snapshot job has no target to test.\n");
+    else if (json_object_get(result, "drill"))
+        printf("A drill job writes to no target; try it with botella job run.\n");
     else
         printf("Host %s can write to %s.\n", json_text(result, "host"),
                json_text(result, "target"));

@@ -101,6 +101,14 @@ show_rehearsal(const json_t *result)
                   sign ? sign : json_text(guest, "why"));
     }
     table_print(table);
+
+    size_t unproven = 0;
+    for (size_t n = 0; n < json_array_size(json_object_get(result, "guests")); n++)
+        if (json_says(json_array_get(json_object_get(result, "guests"), n), "proof", "unproven"))
+            unproven++;
+    if (unproven)
+        printf("This proves nothing for %zu guest%s: neither an agent nor a port has responded.\n",
+               unproven, unproven == 1 ? "" : "s");
 }
 
 static void

@@ -166,9 +166,10 @@ backup_worker_context(struct agent *agent)
         json_object_clear(claims);
 
     json_t *volumes = volumes_encode(agent->volumes, VOLUME_WRITABLE);
-    return json_pack("{s:s, s:s, s:s, s:o, s:o, s:o}", "host", agent->host.name, "host_uuid",
-                     agent->host.uuid, "run_dir", agent->host.run_dir, "survey", survey, "volumes",
-                     volumes, "cluster_volumes", inventory_volumes(agent->inventory));
+    return json_pack("{s:s, s:s, s:s, s:s, s:o, s:o, s:o}", "host", agent->host.name, "host_uuid",
+                     agent->host.uuid, "run_dir", agent->host.run_dir, "state_dir",
+                     agent->host.state_dir, "survey", survey, "volumes", volumes, "cluster_volumes",
+                     inventory_volumes(agent->inventory));
 }
 
 void
@@ -195,9 +196,8 @@ backup_worker_handle(struct rpc_request *request, json_t *args, void *data)
     json_object_set_new(context, "undo",
                         json_sprintf("%s/%s", backup_undo_directory(workers->undo), child->record));
     json_object_set_new(context, "refusals", targets_refusals(workers->agent, args));
-    json_object_update_new(context,
-                           json_pack("{s:s, s:s, s:s}", "conf_dir", host->conf_dir, "state_dir",
-                                     host->state_dir, "ca_host", host->roster->ca_host));
+    json_object_update_new(context, json_pack("{s:s, s:s}", "conf_dir", host->conf_dir, "ca_host",
+                                              host->roster->ca_host));
     json_object_set_new(child->args, "context", context);
 
     const struct run_config config = {

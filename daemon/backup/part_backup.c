@@ -10,9 +10,9 @@
 #include <string.h>
 
 static const char *const calls[] = {
-    "backup.run",   "backup.guest", "backup.list",    "backup.verify",
-    "backup.prune", "backup.copy",  "backup.restore", "zone.restore",
-    "job.work",     "target.test",  "backup.cluster",
+    "backup.run",     "backup.guest",   "backup.list",  "backup.verify",  "backup.prune",
+    "backup.copy",    "backup.restore", "zone.restore", "job.work",       "target.test",
+    "backup.cluster", "drill.run",      "drill.backup", "drill.failover", "drill.rehearse",
 };
 
 static void
@@ -32,11 +32,15 @@ observe(struct agent *agent, const json_t *args, json_t *progress)
 {
     json_t *finished = json_object_get(progress, "finished");
     json_t *restored = json_object_get(progress, "restored");
+    json_t *copied = json_object_get(progress, "copied"); /* a test copy, which is no event */
 
     /* Another host reports the guests that were passed on to it. */
     if (finished && json_says(finished, "host", agent->host.name))
         tell_backup(agent, args, progress, finished);
 
+    if (copied)
+        inventory_refresh(agent->inventory, json_str(copied, "volume_uuid"),
+                          json_str(copied, "guest"));
     if (!restored)
         return;
     inventory_refresh(agent->inventory, json_str(restored, "volume_uuid"),

@@ -174,9 +174,10 @@ apply(json_t *args, const json_t *access, const char *url_key, const char *login
 json_t *
 targets_resolve_job(const struct agent *agent, const json_t *settings)
 {
-    json_auto_t *access = targets_access(agent, json_str(settings, "to"));
+    const char *key = json_object_get(settings, "drill") ? "from" : "to";
+    json_auto_t *access = targets_access(agent, json_str(settings, key));
     json_t *copy = json_deep_copy(settings);
-    apply(copy, access, "to", "credentials", "key-file");
+    apply(copy, access, key, "credentials", "key-file");
     return copy;
 }
 
@@ -260,7 +261,7 @@ describe(struct agent *agent, const char *name)
     const char *job;
 
     json_object_foreach(jobs, job, settings)
-        if (json_says(settings, "to", name))
+        if (json_says(settings, "to", name) || json_says(settings, "from", name))
             json_array_append_new(users, json_string(job));
 
     json_t *shown = json_pack("{s:s, s:O*, s:o}", "target", name, "zone",

@@ -2,6 +2,9 @@
 /* botella-backup: reads one call, carries it out, answers and exits; see backup/worker/job.h. */
 #include "backup/worker/job.h"
 
+#include "backup/drill/drill.h"
+#include "backup/drill/prober.h"
+#include "backup/drill/sources.h"
 #include "backup/files/serve.h"
 #include "backup/jobs/work.h"
 #include "backup/worker/cluster.h"
@@ -30,6 +33,11 @@ static const struct {
     { "backup.copy", backup_copy_all, .in_background = true },
     { "backup.restore", backup_restore },
     { "zone.restore", backup_restore_zone },
+    { "drill.run", drill_run },
+    { "drill.backup", drill_backup },
+    { "drill.failover", drill_failover },
+    { "drill.rehearse", drill_rehearse },
+    { "drill.replica", site_drill },
     { "files.serve", files_serve },
     { "job.work", job_work },
     { "target.test", job_test_target },
@@ -96,5 +104,7 @@ main(int argc, char **argv)
     static struct backup_job job;
     if (argc == 4 && strcmp(argv[1], GUEST_RESTORE_VERB) == 0)
         _exit(unfinished_serve(HELPER_FD, argv[2], argv[3]));
+    if (argc == 2 && strcmp(argv[1], PROBER_VERB) == 0)
+        _exit(prober_main());
     return op_serve(&job.op, run, OP_BY_SIGTERM);
 }

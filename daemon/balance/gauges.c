@@ -228,7 +228,8 @@ gauges_report(struct balancer *balancer, json_t *report)
     json_t *balance = json_object_get(report, "balance");
     json_object_update(balance, balancer->size);
     json_object_set(balance, "memory_bytes", json_object_get(capacity, "memory_bytes"));
-    json_object_set_new(balance, "rehearsing", json_boolean(balancer->guests->rehearsing));
+    bool is_rehearsing = balancer->guests->rehearsing || guests_copies(balancer->guests).count;
+    json_object_set_new(balance, "rehearsing", json_boolean(is_rehearsing));
     json_object_set_new(balance, "evacuating", json_boolean(balancer->guests->evacuation));
 }
 

@@ -43,9 +43,9 @@ viewer_zone_of(const struct inventory_table *table, const char *volume)
     return told ? told->zone : NULL;
 }
 
-struct access_guest
-viewer_guest_of(const struct viewer *viewer, const struct inventory_table *table,
-                const struct inventory_entry *entry)
+static struct access_guest
+own_rights_of(const struct viewer *viewer, const struct inventory_table *table,
+              const struct inventory_entry *entry)
 {
     const char *uuid = entry->guest.uuid;
     bool is_copy = json_object_get(viewer->rights.guests, uuid) &&
@@ -56,6 +56,25 @@ viewer_guest_of(const struct viewer *viewer, const struct inventory_table *table
         .owner = entry->guest.owner,
         .zone = viewer_zone_of(table, entry->volume),
     };
+}
+
+/* A test copy has the data of its original, so the rights on that decide. */
+struct access_guest
+viewer_guest_of(const struct viewer *viewer, const struct inventory_table *table,
+                const struct inventory_entry *entry)
+{
+    struct access_guest guest = own_rights_of(viewer, table, entry);
+    if (!entry->guest.trial.id || !entry->guest.trial.of)
+        return guest;
+
+    for (size_t i = 0; i < table->count; i++) {
+        const struct inventory_entry *original = table->entries[i];
+        if (strcmp(original->volume, entry->volume) == 0 &&
+            guest_facts_have_uuid(&original->guest, entry->guest.trial.of))
+            guest = own_rights_of(viewer, table, original);
+    }
+    guest.is_test_copy = true;
+    return guest;
 }
 
 static bool

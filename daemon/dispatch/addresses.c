@@ -52,8 +52,13 @@ static const struct named_kind param_keys[] = {
 
 /* Keys of jobs and of other settings.  Those of guest.conf have their own table. */
 static const struct named_kind setting_keys[] = {
-    { "to", TARGET },         { "mail-server", SERVERS }, { "syslog", SERVERS },
-    { "addresses", SERVERS }, { "connection", ODBC },     { 0 },
+    { "to", TARGET },
+    { "mail-server", SERVERS },
+    { "syslog", SERVERS },
+    { "addresses", SERVERS },
+    { "connection", ODBC },
+    { "from", TARGET },
+    { 0 },
 };
 
 /* Returns OTHER for a name that is NULL or not in the table. */

@@ -10,8 +10,8 @@
 #include <string.h>
 
 const char *const checklist_calls[] = {
-    "status",     "failover.plan", "failover.history", "job.list", "target.list",
-    "alarm.show", "grant.list",    "otp.show",         NULL,
+    "status",     "failover.plan", "failover.history", "job.list",     "target.list",
+    "alarm.show", "grant.list",    "otp.show",         "drill.report", NULL,
 };
 
 /* From best to worst.  A row has the worst state of its findings. */
@@ -329,6 +329,30 @@ judge_run(struct row *row, const json_t *job)
         note(row, OPEN, "the last run of job %s has saved nothing", name);
 }
 
+typedef void guest_judge(struct row *row, const json_t *guest);
+
+/* Gives the rows of drill.report to 'judge'. */
+static void
+each_guest(struct row *row, guest_judge *judge)
+{
+    const json_t *guest;
+    size_t i;
+    json_array_foreach(json_object_get(result_of(row, "drill.report"), "guests"), i, guest)
+        judge(row, guest);
+}
+
+/* A run that has succeeded says nothing about the guests that have joined its job since. */
+static void
+judge_backup(struct row *row, const json_t *guest)
+{
+    if (json_says(guest, "backup", "never"))
+        note(row, OPEN, "%s has no backup yet", json_text(guest, "guest"));
+    else if (json_says(guest, "backup", "damaged"))
+        note(row, OPEN, "the last backup of %s is damaged", json_text(guest, "guest"));
+    else if (json_says(guest, "backup", "too_old"))
+        note(row, OPEN, "the last backup of %s is too old", json_text(guest, "guest"));
+}
+
 static void
 row_backups(struct row *row)
 {
@@ -339,6 +363,7 @@ row_backups(struct row *row)
         note(row, OPEN, "guests without a job (%lld): %s", json_number(list, "uncovered_total"),
              json_list(list, "uncovered", names, sizeof names));
 
+    each_guest(row, judge_backup);
     each_host(row, NULL);
 }
 
@@ -390,10 +415,26 @@ judge_verified(struct row *row, const json_t *job)
         note(row, OPEN, "the last verification on %s has failed", to);
 }
 
+/* A later verification of another guest does not make up for it. */
+static void
+judge_proof(struct row *row, const json_t *guest)
+{
+    const json_t *proof = json_object_get(json_object_get(guest, "proofs"), "backup");
+    if (!proof || json_flag(guest, "exempt"))
+        return;
+
+    if (!json_flag(proof, "passed"))
+        note(row, OPEN, "%s was not recovered from its backup: %s", json_text(guest, "guest"),
+             json_text(proof, "why"));
+    else if (json_flag(proof, "overdue"))
+        note(row, OPEN, "the drill of %s is overdue", json_text(guest, "guest"));
+}
+
 static void
 row_restore(struct row *row)
 {
     each_job(row, judge_verified);
+    each_guest(row, judge_proof);
 }
 
 /* --- people ----------------------------------------------------------------------------------- */

@@ -119,6 +119,8 @@ note_guest(struct catalog *catalog, const struct inventory_entry *entry)
     json_auto_t *guest = json_pack("{s:s, s:s*}", "uuid", entry->guest.uuid, "tags",
                                    entry->guest.tags);
     const struct guest_facts *facts = &entry->guest;
+    if (facts->trial.of)
+        return; /* A test copy is never missed. */
 
     json_object_set(guest, "order", json_object_get(facts->placement, "order"));
     json_object_set(guest, "delay_ms", json_object_get(facts->placement, "delay_ms"));

@@ -124,6 +124,10 @@ add_entry(struct viewing *it, size_t index)
     bool ran = *wanted && strcmp(wanted, "nothing") != 0;
     json_t *unread = NULL;
 
+    /* No selector means a test copy. */
+    if (entry->guest.trial.of)
+        return;
+
     if (is_outdated(it, entry))
         unread = json_string("its folder on the volume could not be read");
     else if (is_undefined(entry) && remembered(it, entry->volume, entry->name) &&

@@ -5,6 +5,7 @@
 #include "base/json_member.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "hypervisor/qemu/qemu_config.h"
 #include "hypervisor/run_record.h"
 #include "migrate/placing.h"
@@ -95,6 +96,12 @@ add_definition(json_t *facts, const char *name, const char *hex, const char *rea
         json_object_set_new(facts, "tags", rpc_json_text(conf->tags));
         json_object_set_new(facts, "placement", placing_policy(conf));
         json_object_set_new(facts, "nic_words", nic_words(conf));
+        json_object_set_new(facts, "drill", guest_drill_encode(&conf->drill));
+        if (guest_is_copy(conf))
+            json_object_set_new(facts, "copy_of", json_string(conf->trial.of));
+        if (guest_gives_way(conf))
+            json_object_update_new(facts, json_pack("{s:s, s:s}", "trial_host", conf->trial.host,
+                                                    "trial_id", conf->trial.id));
         if (conf->owner[0])
             json_object_set_new(facts, "owner", rpc_json_text(conf->owner));
         if (conf->start == GUEST_START_AUTO)

@@ -24,6 +24,7 @@
 #define S3_PROTOCOL 3
 #define RETRIES_PROTOCOL 3
 #define SNAPSHOTS_PROTOCOL 3
+#define DRILLS_PROTOCOL 5
 
 struct creation {
     struct jobs *jobs;
@@ -123,6 +124,12 @@ check_protocol(const struct jobs *jobs, const json_t *settings, const json_t *ch
                            "others first",
                            SNAPSHOTS_PROTOCOL);
 
+    if (job_drills(settings) && protocol_of_cluster(jobs->agent) < DRILLS_PROTOCOL)
+        return target_fail(why, BOT_ECONFIG,
+                           "drill jobs need protocol version %d on every host: upgrade the others "
+                           "first",
+                           DRILLS_PROTOCOL);
+
     bool needs_s3_protocol = has_text(changes, "lock-for") || has_text(changes, "cluster-config") ||
                              strncasecmp(json_str(changes, "to"), "s3", 2) == 0;
     if (needs_s3_protocol && protocol_of_cluster(jobs->agent) < S3_PROTOCOL)
@@ -138,13 +145,14 @@ static int
 check(const struct jobs *jobs, const json_t *settings, const json_t *changes,
       struct target_error *why)
 {
-    /* If "to" is still a name after this, no target has that name. */
+    /* If the target is still a name after this, none has that name. */
     json_auto_t *resolved = targets_resolve_job(jobs->agent, settings);
-    if (!text_check_name(json_str(resolved, "to")))
+    const char *target = json_str(resolved, job_drills(settings) ? "from" : "to");
+    if (!text_check_name(target))
         return target_fail(
             why, BOT_ECONFIG,
             "there is no target %s; see botella target ls, or give a URL or an absolute path",
-            json_str(resolved, "to"));
+            target);
 
     int error = job_settings_check(resolved, why);
     if (error)
@@ -183,13 +191,14 @@ may_change(struct jobs *jobs, struct rpc_request *request)
 
 static bool
 commit(struct jobs *jobs, struct rpc_request *request, const char *name, enum event_kind kind,
-       bool snapshots)
+       const json_t *settings)
 {
     replica_mark(&jobs->ledger.map, name);
     int error = jobs_commit(jobs);
     agent_event(jobs->agent, kind,
                 notice_values("job", name, "zone", jobs_zone(ledger_job(&jobs->ledger, name)),
-                              "snapshots", snapshots));
+                              "snapshots", job_takes_snapshots(settings), "drill",
+                              job_drills(settings)));
 
     if (error)
         rpc_request_error(request, error, "the change is in effect, but cannot be stored in %s: %s",
@@ -275,13 +284,18 @@ change(struct jobs *jobs, struct rpc_request *request, const json_t *args, const
         return false;
     }
 
+    if (old && strcmp(json_str(before, "drill"), json_str(settings, "drill")) != 0) {
+        rpc_request_error(request, -EINVAL, "a job cannot change drill; create another one");
+        return false;
+    }
+
     if (!may_change(jobs, request))
         return false;
 
     json_auto_t *fields = fields_of(jobs, old, settings, changes);
     if (old) {
         replica_change(&jobs->ledger.map, name, fields, now_ms);
-        return commit(jobs, request, name, EVENT_JOB_CHANGED, job_takes_snapshots(settings));
+        return commit(jobs, request, name, EVENT_JOB_CHANGED, settings);
     }
 
     if (job_text(settings, "guests"))
@@ -291,7 +305,7 @@ change(struct jobs *jobs, struct rpc_request *request, const json_t *args, const
                              json_object_get(fields, "places"), "created_ms", now_ms, "created_on",
                              jobs->agent->host.name, "since_ms", now_ms, "strict", true),
                    now_ms);
-    return commit(jobs, request, name, EVENT_JOB_CREATED, job_takes_snapshots(settings));
+    return commit(jobs, request, name, EVENT_JOB_CREATED, settings);
 }
 
 /* Another host may have created a job of that name meanwhile, and the merge keeps only one. */
@@ -364,9 +378,9 @@ on_delete(struct rpc_request *request, json_t *args, void *data)
     if (!job || !may_change(jobs, request))
         return;
 
-    bool snapshots = job_takes_snapshots(json_object_get(job, "settings"));
+    json_auto_t *settings = json_incref(json_object_get(job, "settings"));
     ledger_set_job(&jobs->ledger, name, NULL, jobs_now_ms());
-    if (commit(jobs, request, name, EVENT_JOB_DELETED, snapshots))
+    if (commit(jobs, request, name, EVENT_JOB_DELETED, settings))
         rpc_request_result(request, json_pack("{s:s}", "job", name));
 }
 

@@ -56,6 +56,19 @@ short_text(const char *prefix, const char *text)
     return rpc_json_text(line);
 }
 
+/* Returns what the run says about each guest, as backup.run does; or NULL.  A guest whose drill
+ * is postponed stays in the job. */
+static json_t *
+guests_of(const json_t *outcome)
+{
+    if (!json_object_get(outcome, "drill"))
+        return json_incref(json_object_get(outcome, "guests"));
+
+    json_t *guests = json_copy(json_object_get(outcome, "drills"));
+    json_array_extend(guests, json_object_get(outcome, "postponed"));
+    return guests;
+}
+
 static void
 summarize(json_t *record, const json_t *outcome)
 {
@@ -68,7 +81,8 @@ summarize(json_t *record, const json_t *outcome)
     if (rpc_args_text(outcome, "message"))
         json_object_set_new(record, "message", short_text("", json_text(outcome, "message")));
 
-    json_array_foreach(json_object_get(outcome, "guests"), i, item)
+    json_auto_t *guests = guests_of(outcome);
+    json_array_foreach(guests, i, item)
         if (rpc_args_text(item, "error") && json_array_size(failures) < TEXTS_KEPT)
             json_array_append_new(failures,
                                   short_text(json_text(item, "guest"), json_text(item, "error")));
@@ -91,15 +105,18 @@ record_end(const struct job_run *run, const struct rpc_answer *answer)
     } else {
         summarize(record, answer->result);
     }
-    store_record(run, json_object_get(answer->result, "guests"));
+    json_auto_t *guests = guests_of(answer->result);
+    store_record(run, guests);
 
     if (run_is(record, "skipped"))
         return;
 
     json_t *body = json_copy(record);
     json_object_set_new(body, "job", json_string(run->name));
-    if (job_takes_snapshots(json_object_get(ledger_job(&run->jobs->ledger, run->name), "settings")))
+    const json_t *settings = json_object_get(ledger_job(&run->jobs->ledger, run->name), "settings");
+    if (job_takes_snapshots(settings))
         json_object_set_new(body, "snapshots", json_true());
+    json_object_set(body, "drill", json_object_get(settings, "drill"));
     agent_event(run->jobs->agent, run_is(record, "ok") ? EVENT_JOB_DONE : EVENT_JOB_FAILED, body);
 }
 

@@ -8,11 +8,16 @@
 #include "base/text.h"
 #include "daemon/backup/targets.h"
 #include "daemon/calls/viewer.h"
+#include "daemon/inventory/catalog.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/jobs/jobs.h"
+#include "daemon/parts.h"
 #include "daemon/peers/reach.h"
+#include "daemon/settings/proofs.h"
 #include "daemon/sites/sites.h"
 #include "daemon/state/compare.h"
 #include "daemon/state/select.h"
+#include "hypervisor/conf/guest_drill.h"
 
 #include <string.h>
 
@@ -42,6 +47,10 @@ jobs_zone(const json_t *job)
     const char *zone = job_text(settings, "zone");
     bool selects_more = job_flag(settings, "all") || job_text(settings, "guests") ||
                         job_text(settings, "tag");
+
+    /* The standby may be shared, and then takes no orders from one zone. */
+    if (json_says(settings, "drill", drill_source_name(DRILL_FAILOVER)))
+        return NULL;
     return zone && !selects_more && !text_check_name(zone) ? zone : NULL;
 }
 
@@ -119,6 +128,58 @@ age_limit_ms(const struct jobs *jobs, const char *name)
     return run_is(run, "running") ? job_max_age_ms(settings) : job_idle_age_ms(settings);
 }
 
+/* Whether a drill job passes over the guest of 'item', which is from a selection. */
+static bool
+is_skipped(const struct jobs *jobs, const json_t *job, enum drill_source source, const json_t *item)
+{
+    const struct inventory_table *table = jobs->agent->known;
+    const struct inventory_entry *entry = inventory_table_find(table, json_str(item, "volume_uuid"),
+                                                               json_str(item, "name"));
+    if (!entry)
+        return false;
+
+    bool is_named = job_text(json_object_get(job, "settings"), "guests") != NULL;
+    if (entry->guest.is_template || (!is_named && !guest_drill_decode(entry->guest.drill).enabled))
+        return true;
+    return source == DRILL_FAILOVER &&
+           (!json_flag(entry->guest.placement, "restart") || !inventory_owner(table, entry));
+}
+
+/* Returns { UUID: { ms } }, as ledger_good().  A drill by hand counts, too. */
+static json_t *
+last_proofs(const struct jobs *jobs, enum drill_source source)
+{
+    json_auto_t *proofs = proofs_of_source(jobs->agent, source);
+    json_t *good = json_object();
+    const char *uuid;
+    json_t *proof;
+
+    json_object_foreach(proofs, uuid, proof)
+        if (json_number(proof, "proven_ms"))
+            json_object_set_new(good, uuid,
+                                json_pack("{s:O}", "ms", json_object_get(proof, "proven_ms")));
+    return good;
+}
+
+/* Only a worker can list replicas, so these are the ones that have had a drill. */
+static json_t *
+select_replicas(const struct jobs *jobs, const char *name)
+{
+    json_auto_t *proofs = proofs_of_source(jobs->agent, DRILL_REPLICA);
+    json_auto_t *good = ledger_good(&jobs->ledger, name);
+    const json_t *settings = json_object_get(ledger_job(&jobs->ledger, name), "settings");
+    json_t *items = json_array();
+    const char *uuid;
+    json_t *proof;
+
+    json_object_foreach(proofs, uuid, proof)
+        if (json_object_get(good, uuid) ||
+            (job_flag(settings, "all") && json_same(proof, settings, "site")))
+            json_array_append_new(items, json_pack("{s:s, s:s}", "name", json_str(proof, "name"),
+                                                   "uuid", uuid));
+    return json_pack("{s:o, s:[]}", "guests", items, "deleted");
+}
+
 /* Returns { guests: [{ guest, uuid, volume_uuid?, last_good_ms (null: never), age_ms, too_old,
  * damaged, error? }], deleted, away?, errors: [TEXT] }.  "errors" are about what is not a known
  * guest. */
@@ -126,10 +187,13 @@ static json_t *
 coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
 {
     const json_t *job = ledger_job(&jobs->ledger, name);
-    json_auto_t *good = ledger_good(&jobs->ledger, name);
+    enum drill_source source = DRILL_SOURCES;
+    bool drills = drill_source_parse(job_drills(json_object_get(job, "settings")), &source);
+    json_auto_t *good = drills ? last_proofs(jobs, source) : ledger_good(&jobs->ledger, name);
     json_auto_t *selector = jobs_selector(job);
     json_object_set_new(selector, "away", sites_away(jobs->agent));
-    json_auto_t *selection = select_guests(view, selector);
+    json_auto_t *selection = source == DRILL_REPLICA ? select_replicas(jobs, name)
+                                                     : select_guests(view, selector);
 
     json_t *guests = json_array();
     json_t *errors = json_array();
@@ -146,6 +210,9 @@ coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
                                                        json_text(item, "error")));
             continue;
         }
+
+        if (drills && is_skipped(jobs, job, source, item))
+            continue;
 
         const json_t *last = last_backup(good, item);
         int64_t since_ms = json_number(job, "created_ms");
@@ -281,7 +348,7 @@ jobs_uncovered(const struct jobs *jobs, const json_t *view)
     json_array_foreach(names, i, item) {
         const json_t *job = ledger_job(&jobs->ledger, json_string_value(item));
         const json_t *settings = json_object_get(job, "settings");
-        if (job_flag(settings, "enabled") && !job_takes_snapshots(settings))
+        if (job_flag(settings, "enabled") && job_makes_backups(settings))
             json_array_append_new(selectors, jobs_selector(job));
     }
 
@@ -380,17 +447,20 @@ jobs_add_alarms(const struct jobs *jobs, const char *name, const json_t *view, j
     const json_t *job = ledger_job(&jobs->ledger, name);
     json_auto_t *coverage = coverage_of(jobs, name, view);
     json_auto_t *run = last_run(jobs, name, true);
-    bool snapshots = job_takes_snapshots(json_object_get(job, "settings"));
+    const json_t *settings = json_object_get(job, "settings");
+    bool snapshots = job_takes_snapshots(settings);
+    const char *drill = job_drills(settings);
 
     if (run_is(run, "failed") || run_is(run, "interrupted"))
         alarm_raise(alarms, ALARM_JOB_FAILED, subject_job(name, jobs_zone(job)), "job", name,
-                    "interrupted", run_is(run, "interrupted"), "snapshots", snapshots);
+                    "interrupted", run_is(run, "interrupted"), "snapshots", snapshots, "drill",
+                    drill);
     else if (json_array_size(json_object_get(run, "warnings")))
         alarm_raise(alarms, ALARM_JOB_WARNINGS, subject_job(name, jobs_zone(job)), "job", name,
-                    "snapshots", snapshots);
+                    "snapshots", snapshots, "drill", drill);
 
-    bool enabled = job_flag(json_object_get(job, "settings"), "enabled");
-    if (!snapshots && enabled)
+    bool enabled = job_flag(settings, "enabled");
+    if (job_makes_backups(settings) && enabled)
         add_away_alarm(alarms, name, job, json_object_get(coverage, "away"));
     add_case_alarm(alarms, name, job, view);
     json_t *objection = enabled ? jobs_objection(jobs, job, view) : NULL;
@@ -400,6 +470,33 @@ jobs_add_alarms(const struct jobs *jobs, const char *name, const json_t *view, j
 
     json_array_append_new(jobs->protections,
                           notice_values("job", name, "max_age_ms", age_limit_ms(jobs, name),
-                                        "snapshots", snapshots, "guests",
+                                        "snapshots", snapshots, "drill", drill, "guests",
                                         json_incref(json_object_get(coverage, "guests"))));
+}
+
+json_t *
+jobs_coverage(struct agent *agent)
+{
+    const struct jobs *jobs = agent_part_self(agent, &part_jobs);
+    if (!jobs)
+        return NULL;
+
+    json_auto_t *view = catalog_view(agent->inventory, NULL);
+    json_auto_t *names = ledger_names(&jobs->ledger);
+    json_t *list = json_array();
+    const json_t *item;
+    size_t i;
+
+    json_array_foreach(names, i, item) {
+        const char *name = json_string_value(item);
+        const json_t *settings = json_object_get(ledger_job(&jobs->ledger, name), "settings");
+        if (!job_flag(settings, "enabled") || job_takes_snapshots(settings))
+            continue;
+
+        json_auto_t *coverage = coverage_of(jobs, name, view);
+        json_array_append_new(list, json_pack("{s:s, s:s*, s:O}", "job", name, "drill",
+                                              job_drills(settings), "guests",
+                                              json_object_get(coverage, "guests")));
+    }
+    return list;
 }

@@ -62,6 +62,16 @@ int guests_admit(struct guests *guests, const char *volume, const struct guest_c
 /* As guest_host_ops.restarted: raises the alarm that stays until it is acknowledged. */
 void guests_note_restart(void *guests, struct guest *guest, uint64_t crashed_ms);
 
+/* --- copies.c --------------------------------------------------------------------------------- */
+
+/* The test copies that are active on this host and give way (guest_gives_way()). */
+struct guests_copies {
+    unsigned count;
+    uint64_t memory_bytes;
+};
+
+struct guests_copies guests_copies(const struct guests *guests);
+
 /* --- guests_clock.c --------------------------------------------------------------------------- */
 
 /* Once a second: stores the rtc.offset of guests that have set their clocks. */

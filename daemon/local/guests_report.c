@@ -7,6 +7,7 @@
 #include "base/table.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/state/compare.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "hypervisor/guest_rpc.h"
 #include "migrate/failover.h"
 
@@ -85,7 +86,7 @@ report_guest(void *arg, struct guest *guest)
         json_object_set_new(told, "hung", json_true());
     json_object_del(told, "name");
     json_object_del(told, "volume");
-    if (!guest_is_down(guest))
+    if (!guest_is_down(guest) && !guest_gives_way(guest_conf(guest)))
         reporting->used_bytes += (uint64_t)json_number(told, "memory_bytes");
     json_object_set_new(reporting->running, key, told);
 }

@@ -246,8 +246,12 @@ zones_mark_event(struct agent *agent, json_t *event)
 static bool
 may_write(void *agent, const char *host, const char *section, const char *key)
 {
-    (void)section, (void)key;
-    return zones_reaches_all(agent, host);
+    if (!(section_find(section)->flags & SECTION_BY_ZONES))
+        return zones_reaches_all(agent, host);
+
+    char zone[ROSTER_NAME_SIZE];
+    snprintf(zone, sizeof zone, "%.*s", (int)strcspn(key, "/"), key);
+    return zones_reaches(agent, host, zone);
 }
 
 /* A deletion must reach whoever had the entry. */
@@ -288,7 +292,8 @@ may_receive(void *agent, const char *host, const char *name, const char *key)
     const struct section *section = section_find(name);
     if (!zones_may_hold(agent, host, name, key))
         return false;
-    return !section->secrets[0] || protocol_knows_release(agent, host, section->since) ||
+    bool is_confined = section->secrets[0] || (section->flags & SECTION_BY_ZONES);
+    return !is_confined || protocol_knows_release(agent, host, section->since) ||
            MUTATE(SECRET_TO_OLD_RELEASE);
 }
 

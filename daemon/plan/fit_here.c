@@ -15,6 +15,7 @@
 #include "daemon/plan/plan.h"
 #include "daemon/zones/uplinks.h"
 #include "daemon/zones/zones.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_profile.h"
 #include "hypervisor/devices/guest_luns.h"
@@ -90,8 +91,11 @@ check_memory(struct guests *guests, const struct volume *volume, const struct gu
     const struct guest *known = guest_find(guests->host, conf->name);
     bool is_here = known && !guest_is_down(known) &&
                    strcmp(guest_volume(known), volume->mount_point) == 0;
+
+    /* Test copies take room only from each other. */
+    uint64_t copies_bytes = guest_gives_way(conf) ? guests_copies(guests).memory_bytes : 0;
     if (!is_here)
-        return capacity_check(guests, conf->memory_bytes, why, why_size);
+        return capacity_check(guests, conf->memory_bytes + copies_bytes, why, why_size);
 
     /* It has its memory already, but for what is to be hot-added. */
     const struct qemu_config *running = guest_resolved(known);

@@ -10,30 +10,13 @@ open_part(struct agent *agent, void **ret_self)
     *ret_self = NULL;
     if (!agent->guests)
         return 0; /* This host cannot run guests, and has an alarm about that. */
-
-    struct rehearsal *rehearsal = NULL;
-    int error = rehearsal_open(agent->guests, &rehearsal);
-    *ret_self = rehearsal;
-    return error;
+    return rehearsal_open(agent->guests);
 }
 
 static void
 close_part(void *self)
 {
-    if (self)
-        rehearsal_close(self);
+    (void)self; /* The part "backup" ends a rehearsal with its worker. */
 }
 
-static void
-on_network(void *self, const struct roster_host *host, bool silent)
-{
-    if (self && silent)
-        rehearsal_yield(self, host->name);
-}
-
-const struct agent_part part_plan = {
-    .name = "plan",
-    .open = open_part,
-    .close = close_part,
-    .network = on_network,
-};
+const struct agent_part part_plan = { .name = "plan", .open = open_part, .close = close_part };

@@ -9,6 +9,7 @@
 #include "daemon/inventory/inventory.h"
 #include "daemon/local/guests.h"
 #include "daemon/plan/fit_private.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "hypervisor/guest_files.h"
 #include "migrate/failover.h"
 #include "migrate/placing.h"
@@ -211,6 +212,8 @@ add_question(void *arg, struct guest *guest)
     const struct asking *asking = arg;
     if (asking->only && strcmp(asking->only, guest_name(guest)) != 0)
         return;
+    if (guest_gives_way(guest_conf(guest)))
+        return;
 
     json_t *question = plan_question(asking->plan, guest, asking->purpose);
     if (!question)
@@ -300,7 +303,8 @@ add_spec(void *arg, struct guest *guest)
 {
     const struct collecting *collecting = arg;
     const struct guest_machine *machine = guest_machine(guest);
-    if (!machine->held || machine->wanted != GUEST_WANT_RUNNING)
+    if (!machine->held || machine->wanted != GUEST_WANT_RUNNING ||
+        guest_gives_way(guest_conf(guest)))
         return;
 
     json_t *spec = spec_of(collecting->plan, guest);
@@ -725,7 +729,7 @@ report_guest(void *arg, struct guest *guest)
 {
     const struct reporting *reporting = arg;
     const struct volume *volume = guests_volume_of(reporting->plan->guests, guest);
-    if (!volume || guest_is_down(guest))
+    if (!volume || guest_is_down(guest) || guest_gives_way(guest_conf(guest)))
         return;
 
     char key[INVENTORY_KEY_SIZE];
@@ -774,7 +778,8 @@ static void
 add_own(void *arg, struct guest *guest)
 {
     const struct collecting *collecting = arg;
-    add_resident(collecting->specs, spec_of(collecting->plan, guest), collecting->host);
+    if (!guest_gives_way(guest_conf(guest)))
+        add_resident(collecting->specs, spec_of(collecting->plan, guest), collecting->host);
 }
 
 static void

@@ -740,7 +740,7 @@ sites_add_verbs(struct sites *sites)
 {
     static const char *const works[] = { "site.sync",       "site.replicas", "site.failover",
                                          "site.switchover", "site.failback", "site.test",
-                                         "site.demote",     "site.remove" };
+                                         "site.demote",     "site.remove",   "drill.replica" };
     struct rpc_verbs *verbs = sites->agent->verbs;
 
     int error = rpc_verbs_add(verbs, "site.list", on_list, sites);

@@ -346,7 +346,8 @@ streams_update(struct sites *sites, const struct inventory_table *table)
         const struct inventory_entry *entry = table->entries[i];
         const char *uuid = entry->guest.uuid;
         const char *zone = sites_zone_of(table, entry->volume);
-        if (!zone || !inventory_shows(table, entry) || !is_ours(table, entry))
+        if (!zone || entry->guest.trial.of || !inventory_shows(table, entry) ||
+            !is_ours(table, entry))
             continue;
 
         if (!uuid) {

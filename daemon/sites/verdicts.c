@@ -113,6 +113,7 @@ verdicts_describe(const struct sites *sites, const char *site, const char *uuid,
         startable = obstacle ? "no" : "yes";
     json_object_set_new(row, "startable", json_string(startable));
     json_object_set(row, "obstacle", obstacle);
+    json_object_set(row, "proof", json_object_get(verdict_of(sites, site, uuid), "proof"));
 }
 
 void

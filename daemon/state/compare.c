@@ -579,6 +579,7 @@ struct protection {
     const char *why;       /* why the replication to the site fails, or NULL */
     json_int_t max_age_ms; /* of each guest's newest point; 0: there is no limit */
     bool snapshots;        /* the job takes snapshots, and not backups */
+    bool drills;           /* the job's points are proofs */
     const json_t *guests;  /* for decode_point() */
 };
 
@@ -609,6 +610,7 @@ decode_protection(const json_t *json)
         .why = rpc_args_text(json, "why"),
         .max_age_ms = json_number(json, "max_age_ms"),
         .snapshots = json_flag(json, "snapshots"),
+        .drills = rpc_args_text(json, "drill") != NULL,
         .guests = json_object_get(json, "guests"),
     };
 }
@@ -771,7 +773,8 @@ compare_points(json_t *status, const struct protection *protection)
             enqueue(&damaged, point.guest);
     }
 
-    raise_points(status, ALARM_BACKUP_OVERDUE, protection, &late);
+    raise_points(status, protection->drills ? ALARM_DRILL_OVERDUE : ALARM_BACKUP_OVERDUE,
+                 protection, &late);
     raise_points(status, ALARM_BACKUP_DAMAGED, protection, &damaged);
     free(late.guests);
     free(damaged.guests);

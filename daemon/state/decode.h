@@ -46,6 +46,11 @@ struct guest_facts {
     bool is_template, suspended, starts_itself;
     const char *uuid, *tags, *owner;
     json_t *placement; /* placing_policy() */
+    json_t *drill;     /* guest_drill_encode() */
+    struct {
+        const char *of;        /* the UUID of its original; NULL: it is no test copy */
+        const char *host, *id; /* NULL: it is kept */
+    } trial;
     struct {
         const char *phase;  /* NULL: the run record cannot be read */
         const char *owner;  /* the host that it names */

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "daemon/templates/referrers.h"
 #include "hypervisor/change/move_journal.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "hypervisor/conf/guest_level.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_rules.h"
@@ -80,6 +81,11 @@ change_key(struct change *change, const char *key, const char *value)
         return error;
 
     json_t *settings = json_pack("{s:s?}", key, value);
+
+    /* Whoever renames a test copy keeps it. */
+    if (strcmp(key, "name") == 0 && guest_gives_way(&change->old))
+        json_object_update_new(settings, json_pack("{s:n, s:n}", "trial.host", "trial.id"));
+
     error = guest_text_apply(change->old_text, settings, &change->new_text, work->op.why,
                              sizeof work->op.why);
     json_decref(settings);

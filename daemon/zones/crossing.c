@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "daemon/inventory/inventory.h"
 #include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "zones/path.h"
 #include "zones/resolve.h"
 #include "zones/zone.h"
@@ -43,6 +44,14 @@ check_host(struct agent *agent, const struct volume *volume, const struct guest_
     text_copy(guest.zone.name, conf->zone);
     text_copy(on.name, volume->label);
     text_copy(on.zone.name, volume->zone);
+
+    /* A real guest evicts the copies of another zone; a copy must wait for them. */
+    const char *drilled = guest_gives_way(conf) ? zones_foreign_copy(agent, volume->zone) : NULL;
+    if (drilled) {
+        snprintf(why, why_size, "standby %s is running test copies of zone %s; try again later",
+                 host.name, drilled);
+        return BOT_EZONE;
+    }
 
     int error = zone_allows_start(&host, &guest, why, why_size);
     if (error || !differ(serving, volume->zone))

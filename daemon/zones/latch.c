@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "base/writer.h"
 #include "daemon/inventory/inventory.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "hypervisor/guest.h"
 
 #include <errno.h>
@@ -37,7 +38,7 @@ count_guest(void *arg, struct guest *guest)
 {
     struct census *census = arg;
     struct volumes *volumes = census->zones->agent->volumes;
-    if (guest_is_down(guest))
+    if (guest_is_down(guest) || guest_gives_way(guest_conf(guest)))
         return;
 
     const struct volume *volume = volumes ? volumes_find(volumes, guest_volume(guest)) : NULL;
@@ -145,6 +146,32 @@ bool
 zones_is_spare(struct agent *agent)
 {
     return has_latch(agent) && !agent->zones->serving[0];
+}
+
+struct copy_search {
+    struct volumes *volumes;
+    const char *zone, *found;
+};
+
+static void
+find_foreign_copy(void *arg, struct guest *guest)
+{
+    struct copy_search *search = arg;
+    if (guest_is_down(guest) || !guest_gives_way(guest_conf(guest)))
+        return;
+
+    const struct volume *volume = volumes_find(search->volumes, guest_volume(guest));
+    if (volume && volume->zone[0] && strcmp(volume->zone, search->zone) != 0)
+        search->found = volume->zone;
+}
+
+const char *
+zones_foreign_copy(struct agent *agent, const char *zone)
+{
+    struct copy_search search = { .volumes = agent->volumes, .zone = zone };
+    if (agent->guest_host && agent->volumes && *zone)
+        guest_host_each(agent->guest_host, find_foreign_copy, &search);
+    return search.found;
 }
 
 int

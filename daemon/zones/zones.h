@@ -31,6 +31,9 @@ unsigned zones_served(struct agent *agent, const char *host,
                       const char *ret_zones[ROSTER_ZONES_MAX + 1]);
 /* Whether this host is in several zones and not latched. */
 bool zones_is_spare(struct agent *agent);
+/* Test copies latch no host.  Returns the zone of one that runs here and is not of 'zone', or NULL.
+ */
+const char *zones_foreign_copy(struct agent *agent, const char *zone);
 /* Returns 0, BOT_EREFUSED while guests run here, or an error of the disk; with 'why'. */
 int zones_release(struct agent *agent, char *why, size_t why_size) BOT_CHECK_RESULT;
 

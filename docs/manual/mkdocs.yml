@@ -58,6 +58,7 @@ nav:
       - guide/single-files.md
       - guide/rebuild.md
       - guide/sites.md
+      - guide/drills.md
   - Administration:
       - guide/access.md
       - guide/logins.md

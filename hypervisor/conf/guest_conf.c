@@ -12,6 +12,7 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "hypervisor/conf/guest_key.h"
 #include "hypervisor/conf/guest_level.h"
 #include "hypervisor/conf/guest_profile.h"
@@ -58,7 +59,7 @@ guest_conf_defaults(struct guest_conf *conf)
         .serial = true, .rng = true, .display = GUEST_DISPLAY_VNC,
         .failover = GUEST_FAILOVER_RESTART, .failover_priority = 100, .failover_limit = 3,
         .start = GUEST_START_MANUAL, .start_order = 100, .shutdown_timeout_ms = 120000,
-        .migrate = GUEST_MIGRATE_LIVE, .migrate_downtime_ms = 300,
+        .migrate = GUEST_MIGRATE_LIVE, .migrate_downtime_ms = 300, .drill.enabled = true,
     };
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
         conf->disks[n].discard = conf->disks[n].backup = true;
@@ -321,10 +322,49 @@ check_nic(struct reader *reader, const struct guest_conf *conf, unsigned n)
             tell(reader, line_of_number(reader, "nic", n, "mac"), "nic.%u.mac is the same as nic.%u.mac", n, m);
 }
 
+/* Returns what a test copy must not have and 'conf' has, or NULL. */
+static const char *
+harm_of(const struct guest_conf *conf)
+{
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (conf->disks[n].present && conf->disks[n].lun[0])
+            return "a raw LUN";
+    for (unsigned n = 0; n < GUEST_NICS_MAX && !conf->trial.site; n++)
+        if (conf->nics[n].present && !guest_is_island(conf->nics[n].network, NULL))
+            return "a NIC on a real network";
+
+    if (conf->passthrough[0] || conf->qemu_args[0])
+        return "passthrough or qemu.args";
+    if (conf->failover != GUEST_FAILOVER_OFF || conf->start != GUEST_START_MANUAL)
+        return "failover = restart or start = auto";
+    if (strcmp(conf->tags, conf->trial.site ? GUEST_SITE_TEST_TAG : "") != 0 || conf->is_template)
+        return "other tags, or be a template";
+    return NULL;
+}
+
+/* A test copy has the addresses of its original, and no job protects it. */
+static void
+check_trial(struct reader *reader, const struct guest_conf *conf)
+{
+    if (guest_is_copy(conf)) {
+        const char *harm = harm_of(conf);
+        if (harm)
+            tell(reader, line_of(reader, "trial.of"),
+                 "a test copy cannot have %s; to use it as an ordinary guest, remove trial.of and its MAC addresses", harm);
+        return;
+    }
+
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
+        if (conf->nics[n].present && guest_is_island(conf->nics[n].network, NULL))
+            tell(reader, line_of_number(reader, "nic", n, "network"),
+                 "nic.%u.network is a bridge for the test copies of a drill: choose another network", n);
+}
+
 static void
 check_whole(struct reader *reader, const struct guest_conf *conf)
 {
     check_general(reader, conf);
+    check_trial(reader, conf);
     check_memory(reader, conf);
     check_machine(reader, conf);
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)

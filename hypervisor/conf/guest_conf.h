@@ -127,6 +127,23 @@ struct guest_nic {
     uint64_t slot;                  /* the number of its root port; 0: the default */
 };
 
+/* How a guest proves that it works: guest_drill.h. */
+struct guest_drill {
+    bool enabled;                   /* drills that select many guests take it */
+    char ports[112];                /* TCP ports that must all answer; empty: its agent, or any usual port */
+    char address[200];              /* at which they must answer: subnet_parse_list(); empty: any of its own */
+    char group[GUEST_NAME_SIZE];    /* the guests of a group boot together; empty: none */
+    uint64_t timeout_ms;            /* 0: that of the drill */
+};
+
+/* The mark of a test copy: hypervisor/guest_trial.h. */
+struct guest_trial {
+    char of[37];                    /* the UUID of the original; empty: this is no copy */
+    char host[GUEST_NAME_SIZE];     /* it is deleted when the trial 'id' on this host is over; empty: it is kept */
+    char id[GUEST_NAME_SIZE];
+    bool site;                      /* it is from `site test`, and may be on test networks */
+};
+
 struct guest_conf {
     uint64_t version;
     char uuid[37];
@@ -190,6 +207,8 @@ struct guest_conf {
     uint64_t migrate_downtime_ms;   /* the longest pause that a migration may plan */
     uint64_t migrate_bandwidth;     /* bytes per second, 0: no limit */
     char qemu_args[GUEST_TEXT_SIZE];/* unsupported */
+    struct guest_drill drill;
+    struct guest_trial trial;
 
     struct guest_disk disks[GUEST_DISKS_MAX];
     struct guest_cdrom cdroms[GUEST_CDROMS_MAX];

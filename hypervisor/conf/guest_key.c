@@ -10,6 +10,7 @@
 #include "base/suggest.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_clock.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "hypervisor/conf/subnet.h"
 
 #include <assert.h>
@@ -44,12 +45,12 @@ static const struct guest_key general_keys[] = {
     { "uuid", BY(ADMIN), GUEST_KEY_UUID, FIELD(guest_conf, uuid), ADMIN },
     { "name", BY(OWNER), GUEST_KEY_NAME, FIELD(guest_conf, name), ADMIN },
     { "description", BY(OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, description), ADMIN, AT_ONCE, FREE_TEXT },
-    { "tags", BY(TAGS), GUEST_KEY_NAMES, FIELD(guest_conf, tags), ADMIN, AT_ONCE, NOT_IN(BACKUP_TEST) },
+    { "tags", BY(TAGS), GUEST_KEY_NAMES, FIELD(guest_conf, tags), ADMIN, AT_ONCE, NOT_IN(TEST) },
     { "owner", BY(ZONE_OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, owner), .later = true, ADMIN, AT_ONCE,
-      NOT_IN(SITE_TEST) },
+      NOT_IN(TEST) },
     { "zone", BY(OWNER), GUEST_KEY_NAME, FIELD(guest_conf, zone), ADMIN },
     { "template", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, is_template), .words = YESNO, .later = true, ADMIN,
-      NOT_IN(BACKUP_TEST), NOT_IN(SITE_TEST) },
+      NOT_IN(TEST) },
     { "cpu.count", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_count), 1, GUEST_CPUS_MAX },
     { "cpu.max", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_max), 0, GUEST_CPUS_MAX, .later = true },
     { "cpu.sockets", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_sockets), 1, GUEST_CPUS_MAX },
@@ -58,11 +59,11 @@ static const struct guest_key general_keys[] = {
     { "cpu.weight", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_weight), 1, 10000, INVISIBLE, LIVE },
     { "cpu.limit", BY(ADMIN), GUEST_KEY_CPU_LIMIT, FIELD(guest_conf, cpu_limit_percent), 0, GUEST_CPUS_MAX * 100,
       INVISIBLE, LIVE },
-    { "cpu.pin", BY(ADMIN), GUEST_KEY_CPUS, FIELD(guest_conf, cpu_pin), INVISIBLE, LIVE, NOT_IN(BACKUP_TEST) },
+    { "cpu.pin", BY(ADMIN), GUEST_KEY_CPUS, FIELD(guest_conf, cpu_pin), INVISIBLE, LIVE, NOT_IN(TEST) },
     { "memory", BY(OWNER), GUEST_KEY_SIZE, FIELD(guest_conf, memory_bytes), 16ull << 20, 4 * TIB },
     { "memory.max", BY(OWNER), GUEST_KEY_SIZE, FIELD(guest_conf, memory_max_bytes), 0, 4 * TIB, .later = true },
     { "memory.hugepages", BY(ADMIN), GUEST_KEY_WORD, FIELD(guest_conf, memory_hugepages), .words = "no|yes|1G",
-      .later = true, .first_words = "no" },
+      .later = true, .first_words = "no", NOT_IN(TEST) },
     { "balloon", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, balloon), .words = YESNO, .later = true },
     { "memory.share", BY(ADMIN), GUEST_KEY_YESNO, FIELD(guest_conf, memory_share), .words = YESNO, INVISIBLE },
     { "machine", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, machine), .words = "q35|pc" },
@@ -90,7 +91,7 @@ static const struct guest_key general_keys[] = {
     { "cloud-init", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, cloud_init), .words = YESNO, .later = true,
       .first_words = "no" },
     { "display", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, display), .words = "vnc|none" },
-    { "serial", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, serial), .words = YESNO, NOT_IN(BACKUP_TEST) },
+    { "serial", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, serial), .words = YESNO },
     { "agent", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, agent), .words = YESNO, .later = true,
       .first_words = "no" },
     { "agent.freeze", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, agent_freeze), .words = "auto|yes|copy|no",
@@ -100,30 +101,42 @@ static const struct guest_key general_keys[] = {
     { "rng", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, rng), .words = YESNO },
     { "usb", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, usb), .words = YESNO },
     { "passthrough", BY(HOST), GUEST_KEY_PCI, FIELD(guest_conf, passthrough), .first_words = "none",
-      NOT_IN(BACKUP_TEST) },
+      NOT_IN(TEST) },
     { "failover", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, failover), .words = "restart|off", ADMIN, AT_ONCE,
-      NOT_IN(BACKUP_TEST) },
+      NOT_IN(TEST) },
     { "failover.priority", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_conf, failover_priority), 0, 1000, ADMIN, AT_ONCE,
-      NOT_IN(BACKUP_TEST) },
+      NOT_IN(TEST) },
     { "failover.limit", BY(ADMIN), GUEST_KEY_NUMBER, FIELD(guest_conf, failover_limit), 0, 100, ADMIN, AT_ONCE,
-      NOT_IN(BACKUP_TEST) },
+      NOT_IN(TEST) },
     { "failover.hosts", BY(OWNER), GUEST_KEY_NAMES, FIELD(guest_conf, failover_hosts), ADMIN, AT_ONCE, SITE_LOCAL,
-      NOT_IN(BACKUP_TEST) },
+      NOT_IN(TEST) },
     { "start", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, start), .words = "manual|auto", ADMIN, AT_ONCE,
-      NOT_IN(BACKUP_TEST), NOT_IN(SITE_TEST) },
+      NOT_IN(TEST) },
     { "start.order", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, start_order), 0, 1000, ADMIN, AT_ONCE },
     { "start.delay", BY(OWNER), GUEST_KEY_TIME, FIELD(guest_conf, start_delay_ms), 0, 3600000, ADMIN, AT_ONCE },
     { "shutdown.timeout", BY(OWNER), GUEST_KEY_TIME, FIELD(guest_conf, shutdown_timeout_ms), 1000, 86400000, ADMIN, LIVE },
     { "together", BY(ADMIN), GUEST_KEY_NAMES, FIELD(guest_conf, together), .later = true, ADMIN, AT_ONCE,
-      NAMES_GUESTS, NOT_IN(SITE_TEST) },
+      NAMES_GUESTS, NOT_IN(TEST) },
     { "apart", BY(ADMIN), GUEST_KEY_NAMES, FIELD(guest_conf, apart), .later = true, ADMIN, AT_ONCE, NAMES_GUESTS,
-      NOT_IN(SITE_TEST) },
+      NOT_IN(TEST) },
     { "migrate", BY(OWNER), GUEST_KEY_WORD, FIELD(guest_conf, migrate), .words = "live|off", ADMIN, LIVE,
-      NOT_IN(BACKUP_TEST) },
+      NOT_IN(TEST) },
     { "migrate.max-downtime", BY(OWNER), GUEST_KEY_TIME, FIELD(guest_conf, migrate_downtime_ms), 1, 60000, ADMIN, LIVE },
     { "migrate.bandwidth", BY(ADMIN), GUEST_KEY_SIZE, FIELD(guest_conf, migrate_bandwidth),
       0, 800 * GBIT_PER_S, ADMIN, RATE, LIVE },
-    { "qemu.args", BY(HOST), GUEST_KEY_TEXT, FIELD(guest_conf, qemu_args), FREE_TEXT, NOT_IN(BACKUP_TEST) },
+    { "qemu.args", BY(HOST), GUEST_KEY_TEXT, FIELD(guest_conf, qemu_args), FREE_TEXT, NOT_IN(TEST) },
+    { "drill", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, drill.enabled), .words = YESNO, SINCE(5), ADMIN, AT_ONCE },
+    { "drill.ports", BY(OWNER), GUEST_KEY_PORTS, FIELD(guest_conf, drill.ports), SINCE(5), ADMIN, AT_ONCE },
+    { "drill.address", BY(OWNER), GUEST_KEY_SUBNETS, FIELD(guest_conf, drill.address), SINCE(5), ADMIN, AT_ONCE,
+      NOT_IN(COPY) },
+    { "drill.group", BY(ADMIN), GUEST_KEY_NAME, FIELD(guest_conf, drill.group), SINCE(5), ADMIN, AT_ONCE, NOT_IN(COPY) },
+    { "drill.timeout", BY(OWNER), GUEST_KEY_TIME, FIELD(guest_conf, drill.timeout_ms), 0, 3600000, SINCE(5), ADMIN,
+      AT_ONCE },
+    { "trial.of", BY(ADMIN), GUEST_KEY_UUID, FIELD(guest_conf, trial.of), SINCE(5), ADMIN, NOT_IN(COPY) },
+    { "trial.host", BY(ADMIN), GUEST_KEY_NAME, FIELD(guest_conf, trial.host), SINCE(5), ADMIN, AT_ONCE, NOT_IN(COPY) },
+    { "trial.id", BY(ADMIN), GUEST_KEY_NAME, FIELD(guest_conf, trial.id), SINCE(5), ADMIN, AT_ONCE, NOT_IN(COPY) },
+    { "trial.site", BY(ADMIN), GUEST_KEY_YESNO, FIELD(guest_conf, trial.site), .words = YESNO, SINCE(5), ADMIN,
+      NOT_IN(COPY) },
 };
 
 static const struct guest_key disk_keys[] = {
@@ -614,6 +627,7 @@ text_kind_ok(const struct guest_key *key, const char *value)
     case GUEST_KEY_PCI: return pci_ok(value);
     case GUEST_KEY_LUN: return lun_ok(value);
     case GUEST_KEY_SUBNETS: return subnet_parse_list(value, (struct subnet[SUBNETS_MAX]){ 0 }) > 0;
+    case GUEST_KEY_PORTS: return guest_ports_parse(value, (uint16_t[GUEST_PORTS_MAX]){ 0 }) > 0;
     default: return true;
     }
 }
@@ -652,6 +666,7 @@ say_allowed(const struct guest_key *key, char *to, size_t size)
         snprintf(to, size, "up to %d addresses or subnets such as 10.0.0.5 or 2001:db8::/64, separated by commas",
                  SUBNETS_MAX);
         break;
+    case GUEST_KEY_PORTS: snprintf(to, size, "up to %d TCP ports separated by commas, such as 22,443", GUEST_PORTS_MAX); break;
     case GUEST_KEY_CPU_LIMIT: snprintf(to, size, "a number of CPUs such as 1.5, or 150%%"); break;
     case GUEST_KEY_NUMBER:
         snprintf(to, size, "a number from %" PRIu64 " to %" PRIu64, key->minimum, key->maximum);

@@ -24,6 +24,7 @@ enum guest_key_kind {
     GUEST_KEY_PCI,          /* char[size]: PCI addresses separated by commas; "none" is stored as "" */
     GUEST_KEY_LUN,          /* char[size]: a WWID, an absolute path or an iSCSI URL */
     GUEST_KEY_SUBNETS,      /* char[size]: IP addresses or subnets separated by commas */
+    GUEST_KEY_PORTS,        /* char[size]: TCP ports separated by commas */
     GUEST_KEY_ORDER,        /* char[size]: some of disk, cdrom, network */
     GUEST_KEY_NUMBER,       /* uint64_t within minimum and maximum */
     GUEST_KEY_CPU_LIMIT,    /* uint64_t, percent: "1.5" CPUs or "150%" */
@@ -58,8 +59,7 @@ enum guest_key_setter {
 /* Guests whose definition is made from that of another guest. */
 enum guest_derived {
     GUEST_DERIVED_COPY,         /* one with a UUID of its own: guest_identity_renew() */
-    GUEST_DERIVED_BACKUP_TEST,  /* one that is restored in isolation, to test a backup: backup/worker/restore.c */
-    GUEST_DERIVED_SITE_TEST,    /* one that tests a replica: site_definition_isolate() */
+    GUEST_DERIVED_TEST,         /* a test copy: guest_trial_define() */
     GUEST_DERIVED_KINDS,
 };
 

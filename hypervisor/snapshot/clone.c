@@ -2,10 +2,15 @@
 /* snapshot.clone, and the definition that goes with a snapshot. */
 #include "hypervisor/snapshot/steps.h"
 
+#include "base/file.h"
 #include "base/json_member.h"
+#include "base/text.h"
 #include "hypervisor/conf/guest_clone.h"
+#include "hypervisor/guest_trial.h"
 
 #include <errno.h>
+#include <limits.h>
+#include <stdio.h>
 
 static int
 refuse(struct snapshot_op *s, int error, const char *done)
@@ -37,6 +42,30 @@ snapshot_read_definition(struct snapshot_op *s, json_t *effects)
     return refuse(s, error, done);
 }
 
+/* The clone is a test copy from the moment it exists, so that no crash leaves an unmarked one. */
+static int
+define_test_copy(struct snapshot_op *s, const char *to, char **ret_definition)
+{
+    struct change *change = &s->change;
+    struct op *op = &change->op;
+    const struct guest_copying copying = {
+        .name = to,
+        .host = json_str(op->args, "trial_host"),
+        .id = json_str(op->args, "trial"),
+    };
+    if (s->name[0] || text_check_name(copying.host) || text_check_name(copying.id))
+        return op_fail(op, -EINVAL, "a test copy needs a trial and its host, and no snapshot");
+
+    char path[PATH_MAX];
+    CLEANUP_FREE char *text = NULL;
+    size_t size;
+    snprintf(path, sizeof path, "%s/vms/%s/" GUEST_CONF_NAME, change->volume, change->name);
+    int error = file_read(path, GUEST_CONF_BYTES_MAX, &text, &size);
+    if (error)
+        return op_fail_at(op, error, path);
+    return guest_trial_define(text, &copying, ret_definition, op->why, sizeof op->why);
+}
+
 static int
 check_clone(struct snapshot_op *s, const char *to, char **ret_definition)
 {
@@ -59,8 +88,11 @@ check_clone(struct snapshot_op *s, const char *to, char **ret_definition)
     if (error)
         return error;
 
-    error = guest_clone_text(change->volume, change->name, s->definition, to, ret_definition,
-                             change->op.why, sizeof change->op.why);
+    if (rpc_args_text(change->op.args, "trial"))
+        error = define_test_copy(s, to, ret_definition);
+    else
+        error = guest_clone_text(change->volume, change->name, s->definition, to, ret_definition,
+                                 change->op.why, sizeof change->op.why);
     return refuse(s, error, "cloned");
 }
 

@@ -37,7 +37,7 @@ volume here a b c
 for host in a b c; do wait_until sees_alive $host 2; done
 volume cold a
 wait_until a volume show cold
-printf 'allow.here.bridge = %s\n' lan botella-island >"$dir/c/etc/botella/guest-policy.conf"
+printf 'allow.here.bridge = %s\n' lan >"$dir/c/etc/botella/guest-policy.conf"
 install -m 600 /dev/stdin "$dir/a/etc/botella/directory.credentials" <<<$'user = u\npassword = p'
 for host in a b; do
     install /dev/stdin "$dir/$host/etc/botella/maintenance-hook" <<<'#!/bin/sh'

@@ -231,21 +231,21 @@ case_autostart_file() {
 }
 
 case_rehearsal() {
-    local clone runs='map(select(.state == "running" and (.name | test("^rehearsal-"))).name)'
+    local clone worker
+    local runs='map(select(.state == "running" and (.name | test("^rehearsal-"))).name)'
     create re
     expect 0 "" b start re
     wait_until a failover rehearse --on a --guest re --expect never --timeout 1h --no-wait
     wait_until gives 1 "$runs | length" a list
     clone=$(get "${runs}[0]" a list)
-    kill_hard a
-    mv "$state/rehearsal.json" "$dir" # its clean-up waits until the name is taken
-    restart
-    wait_until a stop "$clone"
+    worker=$(pgrep -P "${running[a]}" botella-backup)
+    kill -STOP "$worker" # its clean-up waits until the name is taken
+    expect 0 "" a stop "$clone"
     replace "$clone" kept
+    kill -CONT "$worker"
+    wait_until gives "" '.tasks[] | select(.state == "running") | .id' a tasks
     kill_hard a
-    mv "$dir/rehearsal.json" "$state"
     restart
-    wait_until test ! -e "$state/rehearsal.json"
     is "$(states "$clone" kept)" "stopped stopped"
     expect 0 "" b stop re
 }

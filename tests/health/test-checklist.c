@@ -27,6 +27,8 @@
     " 'job.list': {'result': {'uncovered_total': 0, 'jobs': [{'job': 'nightly', 'enabled': true,"  \
     "     'settings': {'to': 'nas'}, 'last_run': {'state': 'ok', 'ok': 2}},"                       \
     "     {'job': 'hourly', 'enabled': true, 'settings': {'snapshot': 'disks'}}]}},"               \
+    " 'drill.report': {'result': {'guests': [{'guest': 'web', 'backup': 'ok',"                     \
+    "     'proofs': {'backup': {'passed': true}}}]}},"                                             \
     " 'target.list': {'result': {'targets': [{'target': 'nas', 'url': 'nfs://n/b'}]}},"            \
     " 'alarm.show': {'result': {'settings': {'syslog': 'local', 'delay': '5s'}}},"                 \
     " 'grant.list': {'result': {'grants': ["                                                       \
@@ -123,6 +125,10 @@ each_fault_opens_its_row(void **state)
         { "job.list result jobs 0 last_run ok", "0", "backups", "nothing" },
         { "job.list result jobs 0 enabled", "false", "backups restore", "no enabled" },
         { "target.list result targets 0 url", "'nfs://n/b2'", "restore", "on nas" },
+        { "drill.report result guests 0 backup", "'never'", "backups", "web has no backup" },
+        { "drill.report result guests 0 backup", "'too_old'", "backups", "too old" },
+        { "drill.report result guests 0 proofs backup passed", "false", "restore", "web was not" },
+        { "drill.report result guests 0 proofs backup overdue", "true", "restore", "overdue" },
         { "proofs verify/x failed", "1", "restore", "failed" },
         { "proofs verify/y", "{'kind': 'verify', 'target': 'nfs://n/b', 'time_ms': 9, 'failed': 1}",
           "restore", "failed" },
@@ -147,8 +153,9 @@ each_fault_opens_its_row(void **state)
 static void
 a_failed_call_is_unknown(void **state)
 {
-    static const char *const rows[] = { "alarms",  "plan",          "failover", "backups restore",
-                                        "restore", "notifications", "logins",   "logins" };
+    static const char *const rows[] = { "alarms",          "plan",    "failover",
+                                        "backups restore", "restore", "notifications",
+                                        "logins",          "logins",  "backups restore" };
     (void)state;
 
     assert_null(checklist_calls[ARRAY_SIZE(rows)]);

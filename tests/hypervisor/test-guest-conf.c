@@ -290,11 +290,13 @@ each_property_has_its_keys(void **state)
                            "disk.0.bandwidth nic.0.network nic.0.limit");
     EXPECT_KEYS(site_local, "failover.hosts disk.0.volume");
     EXPECT_KEYS(unique, "genid smbios.uuid nic.0.mac");
-    EXPECT_KEYS(not_in[GUEST_DERIVED_COPY], "smbios.uuid smbios.serial nic.0.mac");
-    EXPECT_KEYS(not_in[GUEST_DERIVED_BACKUP_TEST],
-                "tags template cpu.pin serial passthrough failover failover.priority "
-                "failover.limit failover.hosts start migrate qemu.args");
-    EXPECT_KEYS(not_in[GUEST_DERIVED_SITE_TEST], "owner template start together apart");
+    EXPECT_KEYS(not_in[GUEST_DERIVED_COPY],
+                "smbios.uuid smbios.serial drill.address drill.group trial.of trial.host trial.id "
+                "trial.site nic.0.mac");
+    EXPECT_KEYS(not_in[GUEST_DERIVED_TEST],
+                "tags owner template cpu.pin memory.hugepages passthrough failover "
+                "failover.priority failover.limit failover.hosts start together apart migrate "
+                "qemu.args");
 }
 
 static void
@@ -335,8 +337,7 @@ check_general_only(void *arg, const struct guest_key_ref *ref)
     }
 
     assert_false(key->names_guests);
-    assert_false(key->not_in[GUEST_DERIVED_BACKUP_TEST]);
-    assert_false(key->not_in[GUEST_DERIVED_SITE_TEST]);
+    assert_false(key->not_in[GUEST_DERIVED_TEST]);
 }
 
 static void

@@ -12,8 +12,8 @@ clones='map(select(.name | startswith("rehearsal-")))'
 clone_runs() { holds "$clones | any(.state == \"running\" and .host == \"gamma\")" c list; }
 is_clean() {
     [[ $(cd "$dir/c/here/vms" && echo *) == "blank web" ]] &&
-        ! ip link show botella-island >/dev/null 2>&1 &&
-        [[ ! -e $dir/c/var/lib/botella/rehearsal.json ]]
+        ! ip -o link show | grep -q ': drill' &&
+        [[ -z $(ls "$dir/c/run/botella/trials") ]]
 }
 outcomes='[.guests[] | "\(.host) \(.guest) \(.outcome)"]'
 
@@ -38,6 +38,7 @@ expect 3 "nothing to rehearse" a failover rehearse alpha --guest blank
 echo "# outcomes"
 reports '["alpha web booted"]' "$outcomes" b failover rehearse alpha
 reports '["beta blank running"]' "$outcomes" c failover rehearse --guest blank --timeout 1s
+expect 0 "proves nothing" c failover rehearse --guest blank --timeout 1s
 expect 1 "failed for 2 guests" a failover rehearse --timeout 1s --expect never
 expect 0 "" a host capacity beta 40M
 expect 1 "not enough memory" a failover rehearse alpha --on beta
@@ -47,11 +48,12 @@ echo "# isolation, and cancelling"
 task=$(a failover rehearse alpha --expect never --timeout 1h --no-wait --json | jq -r .task)
 wait_until clone_runs
 clone=$(c list --json | jq -r "${clones}[0].name")
-reports '["botella-island",false,"manual",""]' \
-    '[.nics[0].network, .failover.restart, .start, .tags]' c show "$clone"
-[[ $(ip -o link show master botella-island | wc -l) == 1 ]] || fail "the bridge has another port"
+reports '[false,"manual",""]' '[.failover.restart, .start, .tags]' c show "$clone"
+island=$(get '.nics[0].network' c show "$clone")
+[[ $(ip -o link show master "$island" | wc -l) == 2 ]] ||
+    fail "the bridge has other ports than the clone's and the prober's"
 [[ $(ip -o link show master lan | wc -l) == 1 ]] || fail "the clone is on the real network"
-[[ -z $(ip -o address show botella-island) ]] || fail "the host has an address on the bridge"
+[[ -z $(ip -o address show "$island") ]] || fail "the host has an address on the bridge"
 expect 3 "busy with a rehearsal" c failover rehearse beta
 expect 0 "" a task cancel "$task"
 wait_until is_clean

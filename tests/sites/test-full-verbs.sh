@@ -62,7 +62,7 @@ done+   done+   a bin purge model --yes
 done+   done+   a delete stray --purge --yes
 done+   done+   a iso rm first.iso
 refused refused a site sync west outside
-done    refused b site test east live
+refused refused b site test east live
 refused refused b site failover east outside --at $old_point --force --yes
 done    done    b site failover east outside --force --yes --start-all
 done+   done+   b site remove east live --yes

@@ -68,7 +68,7 @@ static void
 test_copies_lack_excluded_disks(void **unused)
 {
     json_auto_t *pairing = json_object();
-    json_auto_t *kept = point_of("kept", CONF EXCLUDED "template = yes\n", NULL);
+    json_auto_t *kept = point_of("kept", CONF EXCLUDED, NULL);
     CLEANUP_ARRIVAL struct site_arrival clone = { 0 }, test = { 0 };
     (void)unused;
     arrive(SITE_TO_CLONE, kept, pairing, &(struct site_stay){ 0 }, &clone);
@@ -76,7 +76,6 @@ test_copies_lack_excluded_disks(void **unused)
     assert_int_equal(json_array_size(clone.warnings), 1);
     arrive(SITE_TO_TEST, kept, pairing, &(struct site_stay){ 0 }, &test);
     assert_value(&test, "disk.1.file", "-");
-    assert_value(&test, "template", "-");
 }
 
 static void

@@ -4,6 +4,7 @@
 
 #include "base/scope.h"
 #include "base/table.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "hypervisor/conf/guest_text.h"
 #include "sites/definition.h"
 #include "sites/keep.h"
@@ -82,7 +83,7 @@ test_rules(void **unused)
     (void)unused;
     assert_int_equal(site_rpo_of(rules, "b", UUID, "dbx"), 60000);
     assert_int_equal(site_rpo_of(rules, "b", UUID, "prod,db"), 5000);
-    assert_int_equal(site_rpo_of(rules, "b", UUID, SITE_TEST_TAG), 0);
+    assert_int_equal(site_rpo_of(rules, "b", UUID, GUEST_SITE_TEST_TAG), 0);
     assert_int_equal(site_rpo_of(rules, "c", "9CCD24B9-1DAC-40C3-AE75-E657532A227F", "db"), 9000);
     assert_int_equal(site_rpo_of(rules, "d", UUID, NULL), 0);
 }

@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What a drill recovers a guest from. */
+#ifndef BOTELLA_API_DRILL_SOURCE_H
+#define BOTELLA_API_DRILL_SOURCE_H
+
+#include <assert.h>
+#include <stdbool.h>
+#include <string.h>
+
+enum drill_source {
+    DRILL_BACKUP,   /* a restore point */
+    DRILL_REPLICA,  /* a replica at this site */
+    DRILL_FAILOVER, /* the disks of the running guest, on the host that would restart it */
+    DRILL_SOURCES,
+};
+
+#define DRILL_SOURCE_RULE "backup, replica or failover"
+/* Takes the state directory, the guest's UUID, the name of the source, and "png" or "log". */
+#define DRILL_EVIDENCE_PATH "%s/drills/%s.%s.%s"
+
+static inline const char *
+drill_source_name(enum drill_source source)
+{
+    static const char *const names[] = { "backup", "replica", "failover" };
+    assert(source < DRILL_SOURCES);
+    return names[source];
+}
+
+/* 'name' may be NULL. */
+static inline bool
+drill_source_parse(const char *name, enum drill_source *ret_source)
+{
+    for (enum drill_source source = 0; name && source < DRILL_SOURCES; source++) {
+        if (strcmp(name, drill_source_name(source)) == 0) {
+            *ret_source = source;
+            return true;
+        }
+    }
+    return false;
+}
+
+#endif
