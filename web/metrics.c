@@ -89,6 +89,32 @@ ask_volume(struct client *client)
     respond(client);
 }
 
+static void ask_protections(struct client *client);
+
+/* A token that may not see the whole cluster gets none. */
+static void
+on_protections(void *data, const struct rpc_answer *answer)
+{
+    struct client *client = data;
+    json_t *rows = json_object_get(answer->result, "guests");
+    json_array_extend(fact(client, "protections"), rows);
+    if (json_array_size(rows) == PAGE) {
+        ask_protections(client);
+        return;
+    }
+
+    note(client, "drill.report", !answer->error || answer->error == -EACCES);
+    ask_volume(client);
+}
+
+static void
+ask_protections(struct client *client)
+{
+    json_int_t offset = (json_int_t)json_array_size(fact(client, "protections"));
+    link_call(client->now.link, "drill.report",
+              json_pack("{s:I, s:i}", "offset", offset, "limit", PAGE), CALL_MS, on_protections);
+}
+
 static void
 on_usage(void *data, const struct rpc_answer *answer)
 {
@@ -96,7 +122,7 @@ on_usage(void *data, const struct rpc_answer *answer)
     json_array_extend(fact(client, "usage"), json_object_get(answer->result, "guests"));
     note(client, "guest.top",
          !answer->error && !json_array_size(json_object_get(answer->result, "unreachable")));
-    ask_volume(client);
+    ask_protections(client);
 }
 
 static void ask_guests(struct client *client);
@@ -138,8 +164,8 @@ on_status(void *data, const struct rpc_answer *answer)
         return;
     }
     json_object_del(answer->result, "guests");
-    scrape->facts = json_pack("{s:O?, s:[], s:[], s:[], s:[]}", "status", answer->result, "guests",
-                              "usage", "volumes", "calls");
+    scrape->facts = json_pack("{s:O?, s:[], s:[], s:[], s:[], s:[]}", "status", answer->result,
+                              "guests", "usage", "protections", "volumes", "calls");
     ask_guests(client);
 }
 

@@ -45,6 +45,12 @@ static const struct source guest_details = {
       { "tags", "tags" } },
 };
 static const struct source usage = { "usage", { { "guest", "guest" }, { "host", "host" } } };
+static const struct source protections = {
+    "protections", { { "guest", "guest" }, { "volume_uuid", "volume_uuid" } }
+};
+static const struct source proofs = {
+    "proofs", { { "guest", "guest" }, { "volume_uuid", "volume_uuid" }, { "source", "source" } }
+};
 static const struct source calls = { "calls", { { "call", "call" } } };
 static const struct source web = { "web" };
 
@@ -70,6 +76,12 @@ static const struct family families[] = {
     { &usage, "guest_disk_writes_per_second", "disk_writes_per_s", "Disk write operations." },
     { &usage, "guest_network_receive_bytes_per_second", "net_rx_bytes_per_s", "Receive rate." },
     { &usage, "guest_network_transmit_bytes_per_second", "net_tx_bytes_per_s", "Transmit rate." },
+    { &protections, "guest_protected", "protected", "Whether drill report finds no gap." },
+    { &protections, "guest_backup_timestamp_seconds", "backup_ms", "Its last backup.", 0.001 },
+    { &protections, "guest_replica_timestamp_seconds", "replica_ms", "Its last replica.", 0.001 },
+    { &proofs, "guest_drill_passed", "passed", "Whether its last drill has passed." },
+    { &proofs, "guest_drill_proven_timestamp_seconds", "proven_ms", "Its last proof.", 0.001 },
+    { &proofs, "guest_drill_duration_seconds", "duration_ms", "How long that took.", 0.001 },
     { &calls, "scrape_success", "ok", "Whether the call behind some of these metrics succeeded." },
     { &web, "web_connections", "connections", "Open connections to botella-web." },
     { &web, "web_requests_total", "requests", "Requests since botella-web has started." },
@@ -121,6 +133,25 @@ count_alarms(const json_t *status)
     return list;
 }
 
+static json_t *
+list_proofs(const json_t *rows)
+{
+    json_t *list = json_array();
+    const char *source;
+    json_t *row, *proof;
+    size_t i;
+
+    json_array_foreach(rows, i, row) {
+        json_object_foreach(json_object_get(row, "proofs"), source, proof) {
+            json_t *item = json_pack("{s:s, s:s, s:s}", "guest", json_str(row, "guest"),
+                                     "volume_uuid", json_str(row, "volume_uuid"), "source", source);
+            json_object_update_missing(item, proof);
+            json_array_append_new(list, item);
+        }
+    }
+    return list;
+}
+
 /* Returns 'facts' with a list for each source, and the values that are derived. */
 static json_t *
 derive(json_t *facts)
@@ -129,6 +160,7 @@ derive(json_t *facts)
     size_t i;
     json_object_set(lists, "hosts", json_object_get(status, "hosts"));
     json_object_set_new(lists, "alarms", count_alarms(status));
+    json_object_set_new(lists, "proofs", list_proofs(json_object_get(facts, "protections")));
     json_object_set_new(lists, "web", json_pack("[O*]", json_object_get(facts, "web")));
     json_object_set_new(lists, "cluster",
                         json_pack("[{s:s, s:I}]", "cluster", rpc_args_text(status, "cluster"),

@@ -10,7 +10,8 @@
  *
  *      "status"    the result of status            "guests"    of guest.list
  *      "usage"     "guests" of guest.top           "volumes"   of volume.df
- *      "calls"     [{call, ok}]                    "web"       {connections, requests} */
+ *      "calls"     [{call, ok}]                    "web"       {connections, requests}
+ *      "protections"   "guests" of drill.report */
 void prometheus_write(FILE *out, json_t *facts);
 
 #endif

@@ -6,6 +6,11 @@ import type { TaskCall } from '../api/types';
 export type Tone = 'good' | 'busy' | 'warning' | 'bad' | 'off';
 
 const STATES: Record<string, [Text, Tone]> = {
+  proven: ['Proven', 'good'],
+  unproven: ['Not proven', 'warning'],
+  overdue: ['Overdue', 'warning'],
+  protected: ['No gap', 'good'],
+  exposed: ['Has gaps', 'warning'],
   // Guests
   running: ['Running', 'good'],
   stopped: ['Stopped', 'off'],
@@ -73,6 +78,10 @@ const CALLS: Record<string, Text> = {
   'balance.apply': 'Load balancing',
   'disk.move': 'Move disk',
   'volume.qualify': 'Qualify array',
+  'drill.run': 'Recovery drill',
+  'drill.backup': 'Recovery drill',
+  'drill.replica': 'Recovery drill',
+  'drill.failover': 'Recovery drill',
   'failover.rehearse': 'Rehearse failover',
   'guest.export': 'Export',
   'guest.import': 'Import',
@@ -177,6 +186,7 @@ const TOPICS: Record<string, Text> = {
   cluster: 'Cluster',
   corosync: 'Cluster membership',
   directory: 'Logins',
+  drill: 'Drills',
   failover: 'Failover',
   guest: 'Guests',
   history: 'History database',

@@ -24,6 +24,7 @@ import { dialogsAbout } from '../ui/dialogs';
 import { Card, IconTool, Page, PageTabs, State, Tool } from '../ui/parts';
 import { Empty, Loaded, Notice } from '../ui/states';
 import { openJob } from '../wizards/backup';
+import { Recovery } from './Recovery';
 import { RestorePoints } from './RestorePoints';
 import { Sites } from './Sites';
 import { Targets } from './Targets';
@@ -149,7 +150,9 @@ function Jobs({ inventory }: { inventory: Inventory }) {
                 ),
               ),
               column.text(t('Guests'), selection),
-              column.text(t('Backup target'), (job) => job.settings.to ?? t('Snapshots')),
+              column.text(t('Backup target'), ({ settings }) =>
+                settings.drill ? t('Drills') : (settings.to ?? t('Snapshots')),
+              ),
               column.text(t('Schedule'), (job) =>
                 job.enabled ? job.settings.schedule : t('Disabled'),
               ),
@@ -186,6 +189,7 @@ export function BackupsPage({ inventory }: { inventory: Inventory }) {
             hidden: !isAdministrator(),
             content: <RestorePoints inventory={inventory} />,
           },
+          { id: 'recovery', label: t('Recovery'), content: <Recovery inventory={inventory} /> },
           { id: 'sites', label: t('Second site'), content: <Sites inventory={inventory} /> },
         ]}
       />

@@ -214,6 +214,31 @@ const snapshotFields = (): Field[] => [
   { key: 'keep', label: t('Snapshots to keep'), help: '24 · last=24,daily=7', required: true },
 ];
 
+function drillFields(known: Target[], values: Values, isNew: boolean): Field[] {
+  return [
+    {
+      key: 'drill',
+      label: t('Source'),
+      hidden: !isNew,
+      choices: [
+        { value: 'backup', label: t('Restore points') },
+        { value: 'replica', label: t('Replica') },
+        { value: 'failover', label: t('Failover') },
+      ],
+    },
+    {
+      key: 'from',
+      label: t('Backup target'),
+      required: true,
+      hidden: values.drill !== 'backup',
+      suggestions: known.map((one) => one.url),
+    },
+    { key: 'site', label: t('Second site'), required: true, hidden: values.drill !== 'replica' },
+    { key: 'budget', label: t('Time for each run'), placeholder: '2h', half: true },
+    { key: 'max-age', label: t('A proof is overdue after'), placeholder: '30d', half: true },
+  ];
+}
+
 function backupFields(known: Target[], values: Values): Field[] {
   const path = {
     help: t('A path on the host'),
@@ -271,6 +296,7 @@ function jobSteps({ inventory, job, preset }: JobProps, known: Target[], typed: 
     schedule: 'daily 02:00',
     keep: '7',
     to: known.find((one) => isName(one.url))?.url,
+    from: known.find((one) => isName(one.url))?.url,
     ...preset,
   };
   const by = typed.by ?? SELECTORS.find((key) => settings[key]) ?? 'all';
@@ -296,20 +322,25 @@ function jobSteps({ inventory, job, preset }: JobProps, known: Target[], typed: 
     ]),
   ];
   if (settings.snapshot) steps[1] = step(t('Snapshots'), snapshotFields());
+  if (settings.drill)
+    steps[1] = step(t('Drills'), drillFields(known, { ...settings, ...typed }, !job));
   return steps;
 }
 
 export const openSnapshotJob = (inventory: Inventory, guest: Guest) =>
   openJob(inventory, undefined, { snapshot: 'disks', guests: guest.name });
 
+export const openDrillJob = (inventory: Inventory) =>
+  openJob(inventory, undefined, { drill: 'backup', schedule: 'daily 04:00' });
+
 function JobWizard(props: JobProps) {
   const { job } = props;
   const known = useTargets().data ?? [];
   const submit = async ({ job: name = job?.job, by, test, ...values }: Values) => {
     if (test) await call('target.test', { to: values.to ?? '', credentials: values.credentials });
-    const keys = jobSteps(props, known, {}).flatMap((step) =>
-      step.fields.map((field) => field.key),
-    );
+    const keys = jobSteps(props, known, {})
+      .flatMap((step) => step.fields.map((field) => field.key))
+      .filter((key) => key !== 'drill'); // which cannot change
     // An empty value removes a setting that the job had.
     const cleared = Object.fromEntries(
       [...keys, 'all'].filter((key) => job?.settings[key]).map((key) => [key, '']),
