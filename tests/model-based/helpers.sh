@@ -256,6 +256,13 @@ moves_are_settled() {
 
 await_moves() { lab_wait 120 "interrupted moves to be settled" moves_are_settled "$1"; }
 
+has_no_copies() {
+    on "$1" botella list --refresh --json | jq -e 'all(.copy_of == null)' >/dev/null &&
+        ! on "$1" ip -o link show | grep -q ': drill'
+}
+
+await_no_copies() { lab_wait 180 "the test copies to be deleted" has_no_copies "$1"; }
+
 has_failed_over() {
     on "$1" botella list --json | jq -e --arg dead "$2" \
         'all(.host != $dead and (.wanted == "running") == (.state == "running")) and

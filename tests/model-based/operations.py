@@ -6,6 +6,7 @@ import ops_backup
 import ops_balance
 import ops_bin
 import ops_disk
+import ops_drill
 import ops_file
 import ops_guest
 import ops_hosts
@@ -86,6 +87,8 @@ OPERATIONS = {
     "damage": Operation(2, scenario=scenarios.damage),
     "verify": Operation(1, scenario=scenarios.verify),
     "salvage": Operation(1, scenario=scenarios.salvage),
+    "drill": Operation(2, scenario=ops_drill.drill),
+    "drill-crash": Operation(1, scenario=ops_drill.drill_with_crash),
     "job-typo": Operation(1, scenario=scenarios.job_with_typo),
     "job-unmounted": Operation(1, scenario=scenarios.job_without_volume),
     "host-facts": Operation(1, scenario=ops_hosts.facts),

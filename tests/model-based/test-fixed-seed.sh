@@ -11,6 +11,6 @@ done
 # Without the operations whose outcome depends on timing, so that each run takes the same course.
 # Those on volumes are slow, and have tests of their own.
 without=race,crash,provision,site,file,cluster-config,host-facts,register,retire-needed,spare-volume
-without+=,balance-repair,balance-start,iso,cdrom,full,scrub-every
+without+=,balance-repair,balance-start,iso,cdrom,full,scrub-every,drill
 exec python3 -B "$srcdir/tests/model-based/main.py" --build "$LAB_BUILD" --seed 1 --steps 125 \
     --without "$without"
