@@ -8,11 +8,9 @@
 backup_cli() { "$BENCH_BUILD/cli/botella" "$@" --root "$work/host"; }
 backup_has_volume() { backup_cli status --json 2>/dev/null | grep -q '"label": "bench"'; }
 
-backup_setup() {
-    local program id
-    for program in restic borg qemu-img qemu-storage-daemon fio socat; do
-        command -v $program >/dev/null || die "backup: needs $program"
-    done
+# A host with one volume, which has room for 16 times $backup_mib.
+backup_host() {
+    local id
     mkdir -p "$work/host/run/botella"
     chmod 755 "$work" "$work"/host{,/run,/run/botella} # QEMU runs as another user
     backup_cli init bench --name bench --address 127.0.0.1 --listen 127.0.0.1 \
@@ -28,6 +26,14 @@ backup_setup() {
     backup_volume=$spawned
     bench_mounts+=("$work/volume")
     until_ready 120 "the volume" backup_has_volume
+}
+
+backup_setup() {
+    local program
+    for program in restic borg qemu-img qemu-storage-daemon fio socat; do
+        command -v $program >/dev/null || die "backup: needs $program"
+    done
+    backup_host
     export RESTIC_REPOSITORY=$work/targets/restic RESTIC_PASSWORD=bench
     export RESTIC_CACHE_DIR=$work/targets/cache BORG_BASE_DIR=$work/targets/cache
     export BORG_REPO=$work/targets/borg

@@ -48,6 +48,7 @@ the ratios are medians of ratios within a round. Run it on a machine that does n
   vsphere   an import by HTTPS, beside curl (only when named)
   import    a VMware guest, beside qemu-img convert (only when named)
   backup    backup and restore, beside restic, borg and qemu-img (only when named)
+  drill     the drill of a backup, with ten times the data (only when named)
   sites     replication to a second site, beside rsync; 64 guests for 20 minutes; a failover (only when named)
   console   the browser console with 640 guests: its first page, and a change on screen (only when named)
   migration downtime of 30 live migrations, beside bare QEMU (only when named)

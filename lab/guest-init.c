@@ -11,7 +11,7 @@
  * Console lines:  "guest: booted BOOT first N" once, then "record N BOOT N" for each.  A line that is being printed when the guest
  * moves begins on one host's console and ends on the next one's, behind whatever was cut off there earlier: "record 2130 BOOT 30".
  * Kernel command line: guest.ip=ADDRESS guest.pause_ms=N (between records, default 10) guest.disk=DEVICE (default /dev/vda)
- * guest.second=DEVICE (gets each record after the first disk has it).
+ * guest.second=DEVICE (gets each record after the first disk has it).  TCP port 7 opens when it has read its disk.
  */
 #include "lab/record.h"
 
@@ -100,6 +100,16 @@ network_up(const char *address)
     close(fd);
 }
 
+/* The kernel accepts connections for a recovery drill.  Nothing reads them. */
+static void
+open_port(void)
+{
+    const struct sockaddr_in any = { .sin_family = AF_INET, .sin_port = htons(7) };
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 || bind(fd, (const struct sockaddr *)&any, sizeof any) < 0 || listen(fd, 16) < 0)
+        die("port 7");
+}
+
 /* Finds the first block without a valid record of its number.  Records are written in order, so the blocks are valid up to
  * some number and never after it: binary search, then a look backwards is not needed. */
 static uint64_t
@@ -163,6 +173,7 @@ main(void)
     if (!block)
         die("memory");
     uint64_t number = first_free(fd, block, blocks);
+    open_port();
     printf("guest: booted %s first %llu\n", boot, (unsigned long long)number);
 
     command_line("guest.second", text, sizeof text);

@@ -137,6 +137,26 @@ step_backup() {
     typed h7 stop restored
 }
 
+# Only the copies boot with these addresses, as the guests are not restarted any more.
+step_drill() {
+    local guest append n=100 target=$LAB_DATA/drills
+    step "recovery drill of the zone extranet"
+    for guest in $(site_guests extranet); do
+        append=$(lab_on h7 sed -n 's/^boot.append = //p' "/vmfs/extranet/vms/$guest/guest.conf")
+        b h7 set "$guest" "boot.append=$append guest.ip=10.0.0.$((++n))" "drill.address=10.0.0.$n" \
+            drill.ports=7 >/dev/null || mec_failed "botella set $guest"
+    done
+    typed h7 delete restored --all --purge --yes
+    mkdir -p "$target"
+    typed "$STANDBY" job create nightly schedule=manual zone=extranet "to=$target" hosts=h7
+    await 30 "h7 to know the job" b h7 job show nightly
+    typed h7 job run nightly
+    typed h7 drill run backup --zone extranet --from "$target" --timeout 10min
+    typed h7 drill report --zone extranet
+    b h7 drill report --zone extranet --html >"$output/recovery.html"
+    echo "   report: $output/recovery.html"
+}
+
 step_crossings() {
     step "zone crossings"
     refused "a migration into the DMZ" h1 migrate intranet-01 h8
@@ -167,4 +187,5 @@ steps_run() {
     mapfile -t guests < <(site_guests)
     await_progress 120 "${guests[@]}"
     typed "$STANDBY" zone report
+    step_drill
 }

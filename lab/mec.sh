@@ -22,8 +22,8 @@ mec_usage() {
 Usage: sudo ./setup mec [OPTION]...
 Runs 10 hosts on this machine: zones of 6, 1 and 2 hosts with a LUN each, and one standby.  64
 guests are deployed from templates and write records.  Then: migrations, an evacuation, a host
-killed in each zone, a stall of the array, a backup and a restore, and refused zone crossings.
-It needs 18 GiB of memory.
+killed in each zone, a stall of the array, a backup and a restore, refused zone crossings, and a
+recovery drill of one zone.  It needs 18 GiB of memory.
 
   --keep                leave the lab up afterwards (./setup lab down ends it)
   --guests A,B,C        guests in the zones intranet, extranet and dmz (44,4,16); at least 6,1,2
