@@ -155,6 +155,17 @@ trial_place(struct trial *trial, struct trial_copy *copy, const struct volume_re
 }
 
 static int
+check_volumes(const struct trial_copy *copy, struct target_error *why)
+{
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        int error = copy->disk_volumes[n] ? check_room(copy->disk_volumes[n], why) : 0;
+        if (error)
+            return error;
+    }
+    return check_room(copy->volume, why);
+}
+
+static int
 find_end(const struct trial *trial, struct target_error *why)
 {
     if (op_serve_cancelled())
@@ -164,13 +175,8 @@ find_end(const struct trial *trial, struct target_error *why)
     if (trial->until_ms && clock_now_ms() >= trial->until_ms)
         return backup_fail(why, TRIAL_OUT_OF_TIME, "the budget is used up");
 
-    const struct volume_ref *checked = NULL;
     trial_foreach(trial, copy) {
-        if (!copy->is_running || copy->volume == checked)
-            continue;
-
-        checked = copy->volume;
-        int error = check_room(checked, why);
+        int error = copy->is_running ? check_volumes(copy, why) : 0;
         if (error)
             return error;
     }
@@ -254,6 +260,10 @@ enlist(struct trial *trial, struct trial_copy *copy, struct prober_islands *isla
     if (error)
         return backup_fail(&trial->job->why, error, "cannot read the definition of %s: %s",
                            copy->name, bot_strerror(error));
+
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (conf->disks[n].present && conf->disks[n].volume[0])
+            copy->disk_volumes[n] = op_volume_labelled(&trial->job->op, conf->disks[n].volume);
 
     text_copy(copy->copy_uuid, conf->uuid);
     copy->start_order = conf->start_order;

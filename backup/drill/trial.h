@@ -47,6 +47,7 @@ struct trial_copy {
     /* Set by the trial. */
     enum trial_stage stage;
     char copy_uuid[37];
+    const struct volume_ref *disk_volumes[GUEST_DISKS_MAX]; /* NULL: 'volume' */
     uint64_t start_order, start_delay_ms;
     bool has_started, is_running;
     uint64_t making_ms;  /* how long the source took */

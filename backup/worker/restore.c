@@ -421,10 +421,8 @@ can_be_live(struct restore *restore, const struct backup_file *file)
 static int
 create_unfinished(struct restore *restore, const struct backup_file *file)
 {
+    const struct unfinished disk = { .folder = restore->directory, .file = file->name };
     const struct backup_restoration *how = restore->how;
-    const struct unfinished disk = { .folder = restore->directory,
-                                     .file = file->name,
-                                     .is_on_demand = how->copying != NULL };
     int error = create_file(restore, GUEST_RESTORE_DATA, file->name, file->entry, -1, NULL);
     if (error)
         return error;

@@ -10,12 +10,13 @@
 
 #include "backup/reader.h"
 #include "base/clock.h"
-#include "base/json_member.h"
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "hypervisor/conf/guest_drill.h"
 #include "hypervisor/host/nbd_server.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -175,12 +176,15 @@ fetch_rest(struct server *server, struct target_error *why)
     return error;
 }
 
-/* Until a botella restore replaces the source. */
+/* The copy of a drill needs only what it reads.  One that was kept must not depend on its point. */
 static bool
-is_on_demand(const struct server *server)
+is_short_lived(const char *folder)
 {
-    json_auto_t *source = unfinished_source(&server->disk);
-    return json_flag(source, "on_demand");
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, folder);
+
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    return conf && guest_conf_read(path, NULL, conf) == 0 && guest_gives_way(conf);
 }
 
 static void *
@@ -189,8 +193,8 @@ run_background(void *arg)
     struct server *server = arg;
     struct target_error why;
 
-    while (is_on_demand(server))
-        clock_sleep_ms(RETRY_MS);
+    if (is_short_lived(server->disk.folder))
+        return NULL;
 
     for (;;) {
         server->source_changed = false;

@@ -51,9 +51,6 @@ unfinished_set_source(const struct unfinished *disk, const struct backup_store_c
                                config->credentials, "key_file", config->key_file, "bwlimit",
                                (json_int_t)config->bwlimit, "folder", point->folder, "point",
                                point->id, "attempt", (json_int_t)clock_wall_ns());
-    if (disk->is_on_demand)
-        json_object_set_new(source, "on_demand", json_true());
-
     CLEANUP_FREE char *text = json_dumps(source, JSON_INDENT(2));
     json_decref(source);
     if (!text)

@@ -2,8 +2,7 @@
 /*
  * The files of a disk that is being restored live (hypervisor/files/guest_restore.h).
  *
- * The source is JSON: {version, from, credentials, key_file, bwlimit, folder, point, attempt,
- * on_demand?}.
+ * The source is JSON: {version, from, credentials, key_file, bwlimit, folder, point, attempt}.
  * The map begins with 4 KiB of status, JSON that ends with a NUL: {done_bytes, attempt, error,
  * damaged}.  "attempt" is the time of the command that has written the source.
  *
@@ -19,8 +18,7 @@ struct unfinished {
     const char *folder, *file; /* the guest's folder, the disk's name */
     struct backup_overlay_config config;
     struct backup_overlay *overlay;
-    bool is_on_demand; /* of a test copy: only what the guest reads is fetched */
-    bool is_done;      /* the disk has its own name */
+    bool is_done; /* the disk has its own name */
 };
 
 /* A connection to the restore point. */

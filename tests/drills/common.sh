@@ -16,3 +16,17 @@ is_clean() {
 }
 # row GUEST FILTER: a filter for drill report.
 row() { echo ".guests[] | select(.guest == \"$1\") | $2"; }
+
+free_bytes() { echo $(($(stat -f -c '%f * %S' "$1"))); }
+has_free() { (($(free_bytes "$1") > $2)); }
+# evicted_by_filling HOST VOLUME TASK
+evicted_by_filling() {
+    local mount=$dir/$1/$2 free
+    free=$(free_bytes "$mount")
+    fallocate -l $((free - (64 << 20))) "$mount/filler"
+    expect 1 "test copies leave that" on "$1" task wait "$3"
+
+    rm "$mount/filler"
+    wait_until is_clean "$1"
+    wait_until has_free "$mount" $((free / 2))
+}

@@ -75,13 +75,21 @@ expect 0 "" a stop db
 
 echo "# it gives way to a filling volume"
 begin_drill
-free=$(($(stat -f -c '%f * %S' "$dir/a/here")))
-fallocate -l $((free - (64 << 20))) "$dir/a/here/filler"
-expect 1 "test copies leave that" a task wait "$task"
-rm "$dir/a/here/filler"
-wait_until is_clean a
-has_room() { (($(stat -f -c '%f * %S' "$dir/a/here") > free / 2)); }
-wait_until has_room
+evicted_by_filling a here "$task"
+
+echo "# a copy that is kept stops depending on its backup"
+begin_drill
+worker=$(pgrep -n -P "${running[a]}" -x botella-backup)
+kill -STOP "$worker"
+expect 0 "" a stop "$copy"
+expect 0 "" a rename "$copy" kept
+kill -CONT "$worker"
+expect 1 "" a task wait "$task"
+expect 0 "" a set kept nic.0.network=lan nic.0.mac= trial.of=
+expect 0 "" a start kept
+wait_until test -e "$dir/a/here/vms/kept/disk0.img"
+expect 0 "" a stop kept
+expect 0 "" a delete kept --all --purge --yes
 
 echo "# a crash leaves nothing"
 begin_drill

@@ -10,6 +10,8 @@ add_host edge --zone dmz
 volume inner core spare --zone intranet
 volume outer edge spare --zone dmz
 stopped_guest core payroll
+volume cold core spare --zone intranet
+expect 0 "" on core disk add payroll 8M --on cold
 stopped_guest edge www
 expect 0 "" on core start payroll --on core
 expect 0 "" on edge start www --on edge
@@ -28,6 +30,11 @@ echo "# the standby drills one zone after the other, and stays spare"
 reports '["payroll unproven","www unproven"]' "$outcomes" on spare drill run failover --all \
     --timeout 1s
 assert '.serving == null' on spare host show
+
+echo "# a copy gives way when the volume of its second disk fills up"
+task=$(get .task on spare drill run failover payroll --timeout 1h --no-wait)
+wait_until copy_runs spare
+evicted_by_filling spare cold "$task"
 
 echo "# a failover in one zone evicts the copies of another"
 task=$(get .task on spare drill run failover payroll --timeout 1h --no-wait)
