@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 console_tests = tests/console/test-console.sh tests/console/test-pages.sh \
 	tests/console/test-balance-page.sh \
+	tests/console/test-recovery-page.sh \
 	tests/console/test-story.sh tests/console/test-files.sh tests/console/test-site-page.sh
 console_tests += tests/console/test-storage-page.sh tests/console/test-vsphere-wizard.sh
 EXTRA_DIST += tests/console/storage.mjs tests/console/storage-steps.mjs tests/console/vsphere.mjs
@@ -12,7 +13,7 @@ EXTRA_DIST += $(addprefix tests/console/,admin.mjs manual.mjs provider.mjs provi
 	provider/package-lock.json)
 SYSTEM_TESTS += $(console_tests)
 EXTRA_DIST += $(console_tests) $(addprefix tests/console/,bench.sh common.sh ministry.sh echo.s \
-	balance.mjs \
+	balance.mjs recovery.mjs \
 	bench.mjs browser.mjs console.mjs files.mjs pages.mjs sites.mjs story.mjs units.mjs)
 EXTRA_DIST += tests/console/first-day.mjs tests/console/setup.mjs
 

@@ -97,9 +97,15 @@ post 200 console/close "$stream"
 
 echo "# metrics"
 expect 0 "" a set dark tags=one,two
+mkdir "$dir/target"
+expect 0 "" b backup run dark --to "$dir/target"
+expect 1 "unproven" b drill run backup dark --from "$dir/target" --timeout 1s
+wait_until has_alarm a drill.failed
 http 200 /metrics
 promtool check metrics <"$dir/last.out" || fail "promtool refuses the metrics"
 says 'host="b",state="paused",tags="one,two"} 1'
+says 'botella_guest_protected{guest="web",volume_uuid="'
+says 'source="backup"} 0'
 says 'botella_host_up{host="c"} 1'
 says 'botella_alarms_active{kind="corosync.down",severity="warning"} 1'
 says 'botella_alarms_active{kind="volume.lost",severity="critical"} 0'

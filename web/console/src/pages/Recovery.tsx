@@ -110,11 +110,16 @@ function Table({ guests }: { guests: Protection[] }) {
         column.text(t('Guest'), (guest) => guest.guest),
         column.text(
           t('State'),
-          (guest) => stateLabel(state(guest)),
+          (guest) => [stateLabel(state(guest)), ...guest.gaps].join('; '),
           (guest) => (
-            <span title={guest.gaps.join('; ')}>
+            <>
               <State state={state(guest)} />
-            </span>
+              {guest.gaps.map((gap) => (
+                <Text key={gap} size="xs">
+                  {gap}
+                </Text>
+              ))}
+            </>
           ),
         ),
         column.time(t('Last backup'), (guest) => guest.backup_ms),
