@@ -47,6 +47,7 @@ kill_hard b
 start_daemon b
 wait_until holds '.memory_bytes == 48 * 1048576 and .used_bytes > 0' b host capacity beta
 wait_until sees_alive b 2
+wait_until a host capacity beta # its end of the new connection may open later
 expect 0 "(auto)" a host capacity beta auto
 
 echo "# apart and together, from either side, and edited while running"
