@@ -41,6 +41,7 @@ case_alarms() {
     create twin owner=twins
     copy twin twin2 twins
     wait_until gives 1 "$count" as "$ours" b alarm ls
+    wait_until gives 1 "$count" as "$ours" a alarm ls
     for word in volume host a; do create "$word" owner=others; done
     is "$(get "$count" as "$ours" b alarm ls)" 1
     is "$(get "$count" as "$ours" b status)" 1
