@@ -3,8 +3,11 @@
 #ifndef BOTELLA_API_DRILL_SOURCE_H
 #define BOTELLA_API_DRILL_SOURCE_H
 
+#include "base/siphash.h"
+
 #include <assert.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 
 enum drill_source {
@@ -15,7 +18,7 @@ enum drill_source {
 };
 
 #define DRILL_SOURCE_RULE "backup, replica or failover"
-/* Takes the state directory, the guest's UUID, the name of the source, and "png" or "log". */
+/* Takes the state directory, a drill_slot(), the name of the source, and "png" or "log". */
 #define DRILL_EVIDENCE_PATH "%s/drills/%s.%s.%s"
 
 static inline const char *
@@ -24,6 +27,29 @@ drill_source_name(enum drill_source source)
     static const char *const names[] = { "backup", "replica", "failover" };
     assert(source < DRILL_SOURCES);
     return names[source];
+}
+
+/* Each target has its own proof of a guest, so that a good backup does not hide a bad one. */
+struct drill_slot {
+    char text[48];
+};
+
+/* 'url' is that of the target, and NULL or empty for the other sources. */
+static inline struct drill_slot
+drill_slot(const char *uuid, const char *url)
+{
+    static const uint8_t key[16] = "botella targets";
+    size_t length = url ? strlen(url) : 0;
+    while (length && url[length - 1] == '/')
+        length--;
+
+    struct drill_slot slot;
+    if (length)
+        snprintf(slot.text, sizeof slot.text, "%.36s-%08x", uuid,
+                 (unsigned)siphash24(key, url, length));
+    else
+        snprintf(slot.text, sizeof slot.text, "%.36s", uuid);
+    return slot;
 }
 
 /* 'name' may be NULL. */

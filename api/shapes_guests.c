@@ -30,6 +30,7 @@ static const struct api_shape shape_guest_base = GROUP(
     OPT("nic_words", "for searching: its MAC addresses and networks, with blanks between", STRING),
     OPT("template", "it is a template", BOOLEAN),
     OPT("copy_of", "it is a test copy of the guest with this UUID", STRING),
+    OPT("gives_way", "that copy is deleted when its drill ends", BOOLEAN),
     OPT("drill", "its keys for drills, if it sets any", &shape_drill_keys),
     OPT("suspended", "it is stopped, and its memory is on the volume", BOOLEAN),
     OPT("errors", "what is wrong with its guest.conf", STRING),

@@ -10,6 +10,7 @@
     OPTION("session", "NAME", "backup: only this session (default: all)"),   \
     OPTION("credentials", "FILE", "backup: login for the target"),           \
     OPTION("key_file", "FILE", "backup: passphrase of the encryption")
+#define URL_OF_PROOF { "url", API_TEXT, .help = "the target of a backup, as in a proof" }
 #define OUTCOME ENUM("proven", "unproven", "failed")
 
 /* One trial, on the host that boots the copies. */
@@ -31,7 +32,9 @@ const struct api_shape shape_proof = TYPE("Proof", "the drills of one guest from
     KEY("passed", "it was proven, or showed the text that a boot test waits for", BOOLEAN),
     KEY("tried_ms", "when that was", INTEGER),
     OPT("host", "the host that booted the copy", STRING),
+    OPT("url", "the target of a backup; of several, that with the worst outcome", STRING),
     OPT("why", "why it was not proven", STRING),
+    OPT("without", "the guest's disks that the copy lacked, or had empty", STRING),
     OPT("screenshot", "that host has the last screen of the copy", BOOLEAN),
     OPT("proven_ms", "when it was last proven; the following keys are about that", INTEGER),
     OPT("duration_ms", "from the beginning of the recovery to the guest's answer", INTEGER),
@@ -48,6 +51,7 @@ static const struct api_shape shape_drilled = TYPE("Drilled", "the drill of one 
     OPT("outcome", "missing if the drill could not take place", OUTCOME),
     OPT("error", "why it is not proven", STRING),
     OPT("error_number", "negative error number", INTEGER),
+    OPT("without", "the guest's disks that the copy lacked, or had empty", STRING),
     OPT("host", "the host that booted the copy", STRING),
     OPT("sign", "how the guest answered: agent or ports", STRING),
     OPT("address", "the IP address at which it answered", STRING),
@@ -104,7 +108,7 @@ const struct api_verb api_drills_verbs[] = {
         .call = "drill.run",
         .summary = "prove that guests can be recovered, by booting isolated copies",
         .help = "A guest is proven when its copy answers by its agent or on its ports.  Those\n"
-                "whose last drill is oldest go first.  Exits with 1 unless all that had their\n"
+                "whose last drill is oldest go first.  It fails unless all that had their\n"
                 "turn are proven.\n"
                 "\n"
                 "Example:   botella drill run backup --zone dmz --budget 1h",
@@ -142,6 +146,7 @@ const struct api_verb api_drills_verbs[] = {
             KEY("time_ms", "time of the report", INTEGER),
             KEY("total", "number of guests", INTEGER),
             KEY("protected", "number of those without gaps", INTEGER),
+            KEY("exempt", "number of those that need no drill", INTEGER),
             KEY("doubts", "why the report may be incomplete", ARRAY(STRING)),
             KEY("guests", "for each guest", ARRAY(&shape_protection))),
         .list = LIST("guests", { "guest", "guest_uuid" }),
@@ -167,6 +172,7 @@ const struct api_verb api_drills_verbs[] = {
             { "host", API_TEXT, API_REQUIRED, .help = "the host that booted the copy" },
             { "source", API_TEXT, API_REQUIRED, .help = DRILL_SOURCE_RULE },
             { "uuid", API_TEXT, API_REQUIRED, .help = "the guest's UUID" },
+            URL_OF_PROOF,
             { "offset", API_INT, .help = "\"next\" of the previous answer", .max = INT32_MAX },
         },
         .result = OBJECT(
@@ -177,7 +183,7 @@ const struct api_verb api_drills_verbs[] = {
         .call = "drill.proofs",
         .summary = "list the stored proofs of one source",
         .right = API_RIGHT_VIEW,
-        .params = { SOURCE_ARG },
+        .params = { SOURCE_ARG, URL_OF_PROOF },
         .result = OBJECT(KEY("guests", "by UUID", MAP(&shape_proof))),
     },
     {
@@ -193,6 +199,9 @@ const struct api_verb api_drills_verbs[] = {
             { "outcome", API_TEXT, API_REQUIRED, .help = "proven, unproven or failed" },
             { "zone", API_TEXT, .help = "its zone" },
             { "site", API_TEXT, .help = "the site that a replica comes from" },
+            URL_OF_PROOF,
+            { "boot_test", API_BOOL, .help = "it was no drill, but a boot test or rehearsal" },
+            { "without", API_TEXT, .help = "as in a proof" },
             { "passed", API_BOOL, .help = "as in a proof" },
             { "screenshot", API_BOOL, .help = "as in a proof" },
             { "why", API_TEXT, 0, "TEXT", "as in a proof" },

@@ -53,6 +53,7 @@ const struct api_verb api_plan_verbs[] = {
                 KEY("outcome", "the verdict", STRING),
                 OPT("proof", "what it has shown", ENUM("proven", "unproven", "failed")),
                 OPT("why", "the reason for it", STRING),
+                OPT("without", "the raw LUNs that the clone lacked", STRING),
                 OPT("sign", "what showed that the clone had booted", STRING),
                 OPT("boot_ms", "how long that took", INTEGER),
                 OPT("unverified", "the clone could not be identified, and was kept", BOOLEAN)))),

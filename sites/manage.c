@@ -2,6 +2,7 @@
 /* The calls site.pair, site.replicas, site.remove and site.demote. */
 #include "sites/choose.h"
 
+#include "backup/drill/drill.h"
 #include "base/clock.h"
 #include "base/text.h"
 #include "sites/cycle.h"
@@ -223,7 +224,13 @@ remove_replica(const struct site *site, struct site_report *report)
         return site_fail(site, -ENOENT, "there is no such replica");
 
     const char *at = backup_job_text(site->job, "at");
-    return at ? remove_one(&replica, at) : remove_whole(&replica, report);
+    if (at)
+        return remove_one(&replica, at);
+
+    error = remove_whole(&replica, report);
+    if (!error)
+        drill_forget_replica(site->job, report->uuid);
+    return error;
 }
 
 int

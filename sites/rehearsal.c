@@ -195,6 +195,19 @@ publish_clone(const struct site_replica *replica, const json_t *point,
     return error;
 }
 
+/* A raw LUN is dropped from the definition when a point arrives. */
+static uint64_t
+disks_of_original(const json_t *point)
+{
+    uint64_t disks = trial_disks_of(json_str(point, "conf"));
+    const json_t *key;
+    size_t i;
+
+    json_array_foreach(json_object_get(site_point_facts(point), "dropped"), i, key)
+        disks |= trial_disk_named(json_string_value(key));
+    return disks;
+}
+
 /* From now on, 'report' is about the clone instead of the replica. */
 static void
 name_clone(const struct trial *trial, struct trial_copy *copy, const struct site_replica *replica,
@@ -203,6 +216,8 @@ name_clone(const struct trial *trial, struct trial_copy *copy, const struct site
     struct site_report *report = copy->data;
     text_copy(copy->point, site_point_id(point));
     copy->point_ms = site_point_time_ms(replica, point);
+    copy->is_old = backup_job_text(trial->job, "at") && point != json_array_get(replica->points, 0);
+    copy->guest_disks = disks_of_original(point);
     if (trial->is_boot_test)
         snprintf(copy->name, sizeof copy->name, "%.58s-test", report->guest);
     else

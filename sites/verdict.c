@@ -272,7 +272,7 @@ shorten_obstacle(const json_t *verdict, size_t *size)
     return json_stringn(json_string_value(text), length);
 }
 
-/* Returns only the times and the outcome of 'proof', or NULL.  The rest stays at its site. */
+/* Returns only the times, the outcome and the lacking disks of 'proof', or NULL. */
 static json_t *
 shorten_proof(const json_t *proof)
 {
@@ -287,6 +287,10 @@ shorten_proof(const json_t *proof)
     for (size_t i = 0; i < ARRAY_SIZE(numbers); i++)
         if (json_number(proof, numbers[i]) > 0)
             json_object_set(short_proof, numbers[i], json_object_get(proof, numbers[i]));
+
+    const char *without = json_str(proof, "without");
+    if (*without && strlen(without) < 64 && !without[strspn(without, "disk.0123456789, ")])
+        json_object_set_new(short_proof, "without", json_string(without));
     return short_proof;
 }
 

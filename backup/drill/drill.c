@@ -12,7 +12,7 @@
 #include <errno.h>
 #include <stdio.h>
 
-/* After so many turns in a row that no host could begin, the rest would fail in the same way. */
+/* A host that could not begin so many turns in a row is not asked again: each may take long. */
 #define MISFIRES_MAX 3
 #define TIMEOUT_MAX_MS (24 * 3600 * 1000ULL)
 
@@ -23,8 +23,8 @@ struct drill {
     uint64_t began_ms, budget_ms;
     json_t *done, *postponed, *skipped; /* the lists of the result */
     bool has_verdict;                   /* for any guest */
-    unsigned misfires;
-    bool has_ended; /* it was cancelled or evicted, or has used its budget */
+    json_t *misfires;                   /* { HOST: { count, error, why } } */
+    bool has_ended;                     /* it was cancelled or evicted, or has used its budget */
 };
 
 static int
@@ -85,6 +85,14 @@ add_failure(struct drill *drill, const struct entrant *entrant, int error)
     json_array_append_new(drill->done, item);
 }
 
+void
+drill_forget_replica(struct backup_job *job, const char *uuid)
+{
+    const char *source = drill_source_name(DRILL_REPLICA);
+    (void)!backup_job_call(job, "drill.forget",
+                           json_pack("{s:s, s:s}", "source", source, "name", uuid), NULL);
+}
+
 /* --- one turn --------------------------------------------------------------------------------- */
 
 static json_t *
@@ -110,12 +118,33 @@ allowance_ms(const struct drill *drill)
                               !drill->has_verdict);
 }
 
+static int
+call_host(struct drill *drill, const json_t *args, json_t **ret_result)
+{
+    struct backup_job *job = drill->job;
+    const char *host = json_str(args, "host");
+    const json_t *misfires = json_object_get(drill->misfires, host);
+    json_int_t count = json_number(misfires, "count");
+    if (count == MISFIRES_MAX)
+        return backup_fail(&job->why, (int)json_number(misfires, "error"), "%s",
+                           json_str(misfires, "why"));
+
+    char call[32];
+    snprintf(call, sizeof call, "drill.%s", drill_source_name(drill->source));
+    int error = backup_job_call(job, call, json_deep_copy(args), ret_result);
+    if (error)
+        json_object_set_new(drill->misfires, host,
+                            json_pack("{s:I, s:i, s:o}", "count", count + 1, "error", error, "why",
+                                      rpc_json_text(job->why.text)));
+    else
+        json_object_del(drill->misfires, host);
+    return error;
+}
+
 /* Returns the "drills" of the first host that does not decline. */
 static int
 try_hosts(struct drill *drill, const json_t *hosts, json_t *args, json_t **ret_items)
 {
-    char call[32];
-    snprintf(call, sizeof call, "drill.%s", drill_source_name(drill->source));
     int error = 0;
 
     for (size_t i = 0; i < json_array_size(hosts); i++) {
@@ -127,7 +156,7 @@ try_hosts(struct drill *drill, const json_t *hosts, json_t *args, json_t **ret_i
             json_object_set_new(args, "within_ms", json_integer((json_int_t)within_ms));
 
         json_auto_t *result = NULL;
-        error = backup_job_call(drill->job, call, json_copy(args), &result);
+        error = call_host(drill, args, &result);
         json_t *items = json_object_get(result, "drills");
         if (!error && json_number(json_array_get(items, 0), "error_number") != TRIAL_DECLINED) {
             *ret_items = json_incref(items);
@@ -165,8 +194,7 @@ take_turn(struct drill *drill, const struct turn_guest *turn, size_t length)
 
     backup_job_activity(drill->job, "drill of %s%s", first->name, length > 1 ? " and others" : "");
     int error = try_hosts(drill, first->hosts, args, &items);
-    drill->misfires = error ? drill->misfires + 1 : 0;
-    if (drill->misfires == MISFIRES_MAX || op_serve_cancelled())
+    if (op_serve_cancelled())
         drill->has_ended = true;
 
     for (size_t i = 0; error && i < length; i++)
@@ -190,6 +218,8 @@ line_up(struct drill *drill, const struct entrants *entrants, const json_t *proo
             json_t *item = name_of(entrant);
             json_object_set_new(item, "why", json_string(entrant->skipped));
             json_array_append_new(drill->skipped, item);
+            if (drill->source == DRILL_REPLICA)
+                drill_forget_replica(drill->job, entrant->uuid);
         } else if (entrant->error) {
             drill->job->why = entrant->why;
             add_failure(drill, entrant, entrant->error);
@@ -240,7 +270,10 @@ drill_perform(struct backup_job *job, const json_t *args)
 
     const char *source = drill_source_name(drill.source);
     json_auto_t *proofs = NULL;
-    error = backup_job_call(job, "drill.proofs", json_pack("{s:s}", "source", source), &proofs);
+    error = backup_job_call(job, "drill.proofs",
+                            json_pack("{s:s, s:s*}", "source", source, "url",
+                                      rpc_args_text(args, "from")),
+                            &proofs);
     if (error)
         return error;
 
@@ -248,6 +281,7 @@ drill_perform(struct backup_job *job, const json_t *args)
     if (!queue)
         return backup_fail(&job->why, -ENOMEM, "out of memory");
 
+    json_auto_t *misfires = drill.misfires = json_object();
     drill.done = json_array();
     drill.postponed = json_array();
     drill.skipped = json_array();

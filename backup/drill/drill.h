@@ -11,5 +11,7 @@
 backup_handler drill_run;
 /* The same with 'args' (borrowed) in place of the job's own. */
 int drill_perform(struct backup_job *job, const json_t *args) BOT_CHECK_RESULT;
+/* Removes the proof and the alarm of a replica that is gone, or exempt. */
+void drill_forget_replica(struct backup_job *job, const char *uuid);
 
 #endif

@@ -83,7 +83,7 @@ keep_screen(struct backup_job *job, json_t *args, const char *path)
 }
 
 bool
-evidence_keep(struct backup_job *job, json_t *copy, enum drill_source source, const char *uuid,
+evidence_keep(struct backup_job *job, json_t *copy, enum drill_source source, const char *slot,
               const struct evidence_console *console)
 {
     json_auto_t *args = copy;
@@ -91,16 +91,16 @@ evidence_keep(struct backup_job *job, json_t *copy, enum drill_source source, co
     char path[PATH_MAX];
 
     snprintf(path, sizeof path, "%s/drills", state_dir);
-    if (!*state_dir || text_check_name(uuid) || file_make_folder(path, 0700))
+    if (!*state_dir || text_check_name(slot) || file_make_folder(path, 0700))
         return false;
 
     size_t size = MIN_OF(console->size, (size_t)KEPT_BYTES);
     const char *tail = size ? console->bytes + console->size - size : "";
-    snprintf(path, sizeof path, DRILL_EVIDENCE_PATH, state_dir, uuid, drill_source_name(source),
+    snprintf(path, sizeof path, DRILL_EVIDENCE_PATH, state_dir, slot, drill_source_name(source),
              "log");
     (void)!file_replace_unsynced(path, tail, size, 0600);
 
-    snprintf(path, sizeof path, DRILL_EVIDENCE_PATH, state_dir, uuid, drill_source_name(source),
+    snprintf(path, sizeof path, DRILL_EVIDENCE_PATH, state_dir, slot, drill_source_name(source),
              "png");
     if (keep_screen(job, args, path))
         return true;

@@ -6,10 +6,14 @@
 #include "backup/drill/trial.h"
 #include "backup/worker/origin.h"
 #include "backup/worker/restore.h"
+#include "backup/worker/unfinished.h"
+#include "base/scope.h"
 #include "base/text.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
+#include <string.h>
 
 #define VERIFY_TIMEOUT "10min"
 
@@ -28,6 +32,11 @@ restore_copy(struct trial *trial, struct trial_copy *copy, struct backup_point *
     trial_name(trial, copy, trial->is_boot_test ? "verify" : "drill");
     text_copy(copy->point, point->id);
     copy->point_ms = json_number(point->manifest, "time_ms");
+
+    const json_t *disk;
+    size_t i;
+    json_array_foreach(json_object_get(point->manifest, "left_out"), i, disk)
+        copy->lacking_disks |= trial_disk_named(json_str(disk, "disk"));
 
     const struct guest_copying copying = trial_copying(trial, copy);
     const struct backup_restoration how = {
@@ -65,6 +74,62 @@ add_guest(struct trial *trial, json_t *guest, const char *name, const char *uuid
 
 /* --- drill.backup ----------------------------------------------------------------------------- */
 
+/* Returns what keeps the live restore of disk 'file' from reading its point. */
+static int
+check_restore(const char *folder, const char *file, struct target_error *why)
+{
+    json_auto_t *status = unfinished_status(&(struct unfinished){ .folder = folder, .file = file });
+    const char *trouble = rpc_args_text(status, "error");
+    if (!trouble)
+        return 0;
+
+    if (json_flag(status, "damaged"))
+        return backup_fail(why, BOT_ECORRUPT, "its backup is damaged: %s", trouble);
+    return backup_fail(why, -EAGAIN, "its copy had to wait for the restore point: %s", trouble);
+}
+
+static int
+blame_target(struct trial *trial, const struct trial_copy *copy)
+{
+    char folder[PATH_MAX], path[PATH_MAX + sizeof GUEST_CONF_NAME];
+    snprintf(folder, sizeof folder, "%s/vms/%s", copy->volume->mount_point, copy->name);
+    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, folder);
+
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    if (!conf || guest_conf_read(path, NULL, conf))
+        return 0;
+
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &conf->disks[n];
+        int error = disk->present ? check_restore(folder, disk->file, &trial->job->why) : 0;
+        if (error)
+            return error;
+    }
+    return 0;
+}
+
+/* A share that is not mounted, or a mistyped session, is no verdict on any guest. */
+static int
+check_not_empty(struct backup_job *job, struct backup_store *store)
+{
+    const char *session = backup_job_text(job, "session");
+    if (session && text_check_name(session))
+        return backup_fail(&job->why, -EINVAL, "session: expected a name");
+
+    struct target_listing listing;
+    int error = backup_store_list(store, session ? session : "", &listing, &job->why);
+    if (error)
+        return error;
+
+    size_t count = listing.count;
+    target_listing_free(&listing);
+    if (count)
+        return 0;
+    return backup_fail(&job->why, -ENODEV, "host %s finds no backups%s%s at %s",
+                       backup_job_host(job), session ? " of session " : "", session ? session : "",
+                       target_name(store->target));
+}
+
 static int
 make_from_newest(struct trial *trial, struct trial_copy *copy)
 {
@@ -97,7 +162,9 @@ try_newest(struct backup_job *job, struct shelf *shelf)
     CLEANUP_TRIAL struct trial trial = {
         .job = job,
         .source = DRILL_BACKUP,
+        .url = shelf->store->config.url,
         .make = make_from_newest,
+        .blame = blame_target,
         .data = shelf,
     };
     int error = trial_open(&trial, DRILL_TIMEOUT);
@@ -127,6 +194,8 @@ drill_backup(struct backup_job *job)
     struct shelf shelf = { .guests = guests };
     error = backup_job_store(job, "from", "credentials", &shelf.store);
     if (!error)
+        error = check_not_empty(job, shelf.store);
+    if (!error)
         error = try_newest(job, &shelf);
     backup_store_close(shelf.store);
     return error;
@@ -141,6 +210,20 @@ make_from_given(struct trial *trial, struct trial_copy *copy)
     return restore_copy(trial, copy, shelf->point, backup_job_text(trial->job, "volume"));
 }
 
+static bool
+is_newest(struct backup_job *job, struct backup_store *store, const struct backup_point *point)
+{
+    const struct backup_query query = { .guest = json_str(point->manifest, "uuid"),
+                                        .session = backup_job_text(job, "session") };
+    struct backup_point *newest = NULL;
+    struct target_error why;
+
+    bool is_same = backup_find(store, &query, &newest, &why) == 0 &&
+                   strcmp(newest->id, point->id) == 0;
+    backup_point_free(newest);
+    return is_same;
+}
+
 int
 drill_try_point(struct backup_job *job, struct backup_store *store, struct backup_point *point,
                 json_t *report)
@@ -149,6 +232,7 @@ drill_try_point(struct backup_job *job, struct backup_store *store, struct backu
     CLEANUP_TRIAL struct trial trial = {
         .job = job,
         .source = DRILL_BACKUP,
+        .url = store->config.url,
         .make = make_from_given,
         .data = &shelf,
         .is_boot_test = true,
@@ -170,6 +254,7 @@ drill_try_point(struct backup_job *job, struct backup_store *store, struct backu
 
     const char *uuid = json_str(point->manifest, "uuid");
     add_guest(&trial, json_find(guests, "uuid", uuid), json_str(point->manifest, "guest"), uuid);
+    trial.copies[0].is_old = !is_newest(job, store, point);
     trial_run(&trial);
     return trial_report_boot(&trial, &trial.copies[0], report);
 }

@@ -36,7 +36,7 @@ edit_clone(void *arg, const char *text, size_t size, char **ret_text, char *why,
 
 /* A host of release 0.5 or older makes an ordinary clone. */
 static int
-mark_clone(struct trial *trial, const struct trial_copy *copy)
+mark_clone(struct trial *trial, struct trial_copy *copy)
 {
     struct target_error *why = &trial->job->why;
     const char *mount_point = copy->volume->mount_point;
@@ -48,6 +48,7 @@ mark_clone(struct trial *trial, const struct trial_copy *copy)
     int error = file_read(path, GUEST_CONF_BYTES_MAX, &original, &size);
     if (error)
         return backup_fail(why, -EAGAIN, "%s: %s", path, bot_strerror(error));
+    copy->guest_disks = trial_disks_of(original);
 
     CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
     error = guest_lock(mount_point, copy->name, &lock, why->text, sizeof why->text);
@@ -184,6 +185,7 @@ add_result(struct rehearsal *rehearsal, struct trial *trial, const struct trial_
         json_object_set_new(result, "volume", json_string(copy->volume->uuid));
     if (copy->copy_uuid[0])
         json_object_set_new(result, "clone_uuid", json_string(copy->copy_uuid));
+    json_object_set_new(result, "without", trial_lacking_disks(copy));
     if (trial_report_boot(trial, copy, result))
         json_object_set_new(result, "why", rpc_json_text(copy->why.text));
 

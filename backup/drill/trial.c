@@ -119,6 +119,53 @@ trial_fail(struct trial *trial, struct trial_copy *copy, int error, bool is_verd
         copy->verdict.outcome = JUDGE_FAILED;
 }
 
+/* --- disks ------------------------------------------------------------------------------------ */
+
+_Static_assert(GUEST_DISKS_MAX <= 64, "each disk has a bit");
+
+static uint64_t
+present_disks(const struct guest_conf *conf)
+{
+    uint64_t disks = 0;
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (conf->disks[n].present)
+            disks |= UINT64_C(1) << n;
+    return disks;
+}
+
+uint64_t
+trial_disks_of(const char *text)
+{
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    if (!conf || guest_conf_parse(text, strlen(text), GUEST_CONF_NAME, NULL, conf))
+        return 0;
+    return present_disks(conf);
+}
+
+uint64_t
+trial_disk_named(const char *key)
+{
+    static const char prefix[] = "disk.";
+    if (!key || strncmp(key, prefix, strlen(prefix)) != 0)
+        return 0;
+
+    unsigned long n = strtoul(key + strlen(prefix), NULL, 10);
+    return n < GUEST_DISKS_MAX ? UINT64_C(1) << n : 0;
+}
+
+json_t *
+trial_lacking_disks(const struct trial_copy *copy)
+{
+    char text[GUEST_DISKS_MAX * sizeof "disk.00, "];
+    size_t length = 0;
+
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (copy->lacking_disks >> n & 1)
+            length += (size_t)snprintf(text + length, sizeof text - length, "%sdisk.%u",
+                                       length ? ", " : "", n);
+    return length ? json_string(text) : NULL;
+}
+
 /* --- giving way ------------------------------------------------------------------------------- */
 
 /* Unlike room_check(), this does not count the recycle bin: a drill must not empty that. */
@@ -265,6 +312,7 @@ enlist(struct trial *trial, struct trial_copy *copy, struct prober_islands *isla
         if (conf->disks[n].present && conf->disks[n].volume[0])
             copy->disk_volumes[n] = op_volume_labelled(&trial->job->op, conf->disks[n].volume);
 
+    copy->lacking_disks |= copy->guest_disks & ~present_disks(conf);
     text_copy(copy->copy_uuid, conf->uuid);
     copy->start_order = conf->start_order;
     copy->start_delay_ms = conf->start_delay_ms;
@@ -280,14 +328,12 @@ enlist(struct trial *trial, struct trial_copy *copy, struct prober_islands *isla
     return order_nics(trial, conf, islands, order);
 }
 
-/* Whether an error in making a copy says that the guest cannot be recovered from this source, and
- * not just that this is the wrong time or place. */
-static bool
-is_about_source(int error)
+bool
+trial_is_about_source(int error)
 {
     static const int others[] = {
-        -ECANCELED, -ENOSPC,    -EEXIST, -ENOMEM,     -ENODEV,        -EBUSY,
-        -EAGAIN,    -ETIMEDOUT, -EROFS,  BOT_ELOCKED, TRIAL_DECLINED, -ENOTCONN,
+        -ECANCELED, -ENOSPC, -EEXIST,     -ENOMEM,        -ENODEV,   -EBUSY,    -EAGAIN,
+        -ETIMEDOUT, -EROFS,  BOT_ELOCKED, TRIAL_DECLINED, -ENOTCONN, BOT_EAUTH,
     };
     for (size_t i = 0; i < ARRAY_SIZE(others); i++)
         if (error == others[i])
@@ -308,7 +354,7 @@ make_copy(struct trial *trial, struct trial_copy *copy, struct prober_islands *i
         return;
     }
     if (error) {
-        trial_fail(trial, copy, error, is_about_source(error));
+        trial_fail(trial, copy, error, trial_is_about_source(error));
         return;
     }
 
@@ -336,13 +382,15 @@ prepare(struct trial *trial)
 /* --- the end ---------------------------------------------------------------------------------- */
 
 /* Only a guest with the mark of this trial is deleted: an administrator may have kept the copy by
- * renaming it, and have given its name to another guest. */
+ * renaming it or removing trial.of, and have given its name to another guest. */
 static void
 discard(struct trial *trial, struct trial_copy *copy)
 {
     struct backup_job *job = trial->job;
     CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
-    if (!conf || read_definition(copy, conf) || strcmp(conf->trial.id, trial->lease.id) != 0)
+    if (!conf || read_definition(copy, conf))
+        return;
+    if (!guest_is_copy(conf) || strcmp(conf->trial.id, trial->lease.id) != 0)
         return;
 
     (void)!backup_job_call(job, "guest.stop", trial_args(copy), NULL);
@@ -366,6 +414,7 @@ describe(const struct trial_copy *copy)
 
     json_object_set_new(json, "outcome", json_string(judge_outcome_name(copy->verdict.outcome)));
     json_object_set_new(json, "screenshot", json_boolean(copy->has_screenshot));
+    json_object_set_new(json, "without", trial_lacking_disks(copy));
     if (copy->point[0])
         json_object_update_new(json, json_pack("{s:s, s:I}", "point", copy->point, "point_ms",
                                                (json_int_t)copy->point_ms));
@@ -386,6 +435,8 @@ note(struct trial *trial, struct trial_copy *copy)
                                            drill_source_name(trial->source), "uuid", copy->uuid,
                                            "name", copy->guest, "zone", copy->zone, "site",
                                            trial->site, "passed", copy->verdict.passed));
+    json_object_update_new(args, json_pack("{s:s*, s:b}", "url", trial->url, "boot_test",
+                                           trial->is_boot_test));
     if (copy->verdict.outcome != JUDGE_PROVEN)
         json_object_set_new(args, "why", rpc_json_text(copy->why.text));
 
@@ -393,6 +444,34 @@ note(struct trial *trial, struct trial_copy *copy)
     if (error && !copy->error)
         copy->error = backup_fail(&copy->why, error, "its outcome was not recorded: %s",
                                   trial->job->why.text);
+}
+
+/* Returns a member of the group that could not be tried, or NULL. */
+static const struct trial_copy *
+find_absent(const struct trial *trial)
+{
+    trial_foreach(trial, copy)
+        if (copy->stage == TRIAL_OVER && !copy->has_started && copy->verdict.outcome == JUDGE_OPEN)
+            return copy;
+    return NULL;
+}
+
+/* A guest may need the absent one in order to answer. */
+static void
+excuse_group(struct trial *trial)
+{
+    const struct trial_copy *absent = trial->is_boot_test ? NULL : find_absent(trial);
+    if (!absent)
+        return;
+
+    trial_foreach(trial, copy) {
+        if (!copy->has_started || copy->verdict.outcome == JUDGE_OPEN || copy->verdict.passed)
+            continue;
+        copy->verdict = (struct judge_verdict){ .outcome = JUDGE_OPEN };
+        copy->error = backup_fail(&copy->why, -EAGAIN,
+                                  "it did not answer, but %s of its group could not be started",
+                                  absent->guest);
+    }
 }
 
 static void
@@ -408,7 +487,7 @@ conclude(struct trial *trial, struct trial_copy *copy)
         trial->job->why = trial->why;
         trial_fail(trial, copy, trial->error, false);
     }
-    if (copy->verdict.outcome != JUDGE_OPEN && copy->uuid[0])
+    if (copy->verdict.outcome != JUDGE_OPEN && copy->uuid[0] && !copy->is_old)
         note(trial, copy);
 }
 
@@ -424,6 +503,7 @@ trial_run(struct trial *trial)
             discard(trial, copy);
     island_remove_all(trial->lease.id);
 
+    excuse_group(trial);
     trial_foreach(trial, copy)
         conclude(trial, copy);
 }

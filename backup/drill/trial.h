@@ -41,7 +41,10 @@ struct trial_copy {
     const struct volume_ref *volume; /* from before the copy may exist */
     char point[BACKUP_ID_SIZE];      /* "": the present state */
     int64_t point_ms;
-    bool has_keys; /* 'keys' count instead of those in the copy's definition */
+    bool is_old;            /* a newer point exists, so its outcome is not recorded */
+    uint64_t guest_disks;   /* bit N: the original has disk.N */
+    uint64_t lacking_disks; /* the copy has none of their data; the trial adds to it */
+    bool has_keys;          /* 'keys' count instead of those in the copy's definition */
     struct guest_drill keys;
 
     /* Set by the trial. */
@@ -65,10 +68,13 @@ struct trial {
     struct backup_job *job;
     enum drill_source source;
     const char *site; /* of a replica */
+    const char *url;  /* of the target of a backup */
     /* Creates the guest copy->name on copy->volume, with a definition from trial_copying(). */
     int (*make)(struct trial *trial, struct trial_copy *copy);
     /* If set, starts the copies instead of the trial, and calls trial_started() for each. */
     void (*start_all)(struct trial *trial);
+    /* If set, returns an error if the source is why 'copy' has not passed. */
+    int (*blame)(struct trial *trial, const struct trial_copy *copy);
     void *data;
     bool is_boot_test;   /* a text on the console is enough to pass, though it proves nothing */
     bool boots_in_waves; /* a copy that the host refuses waits until the others are done */
@@ -115,6 +121,12 @@ struct guest_copying trial_copying(const struct trial *trial, const struct trial
 /* Sets copy->volume, unless that is too full for a trial. */
 int trial_place(struct trial *trial, struct trial_copy *copy,
                 const struct volume_ref *volume) BOT_CHECK_RESULT;
+/* These return bits for the disks that the definition 'text' has, and for one that 'key' begins
+ * with, such as "disk.1" or "disk.1.lun". */
+uint64_t trial_disks_of(const char *text);
+uint64_t trial_disk_named(const char *key);
+/* Returns "without" of a result, or NULL. */
+json_t *trial_lacking_disks(const struct trial_copy *copy);
 /* 'error' comes with job->why. */
 void trial_started(struct trial *trial, struct trial_copy *copy, int error);
 
@@ -130,6 +142,9 @@ void trial_started(struct trial *trial, struct trial_copy *copy, int error);
 json_t *trial_args(const struct trial_copy *copy);
 /* Ends 'copy' with 'error' and job->why, and with the verdict "failed" if 'is_verdict'. */
 void trial_fail(struct trial *trial, struct trial_copy *copy, int error, bool is_verdict);
+/* Whether an error of the source says that the guest cannot be recovered from it, and not just
+ * that this is the wrong time or place, or the wrong key. */
+bool trial_is_about_source(int error);
 /* Whether the trial must end now.  Sets trial->error. */
 bool trial_is_over(struct trial *trial);
 /* Starts the copies that are made, and watches them until each has a verdict. */

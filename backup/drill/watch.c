@@ -290,9 +290,16 @@ examine(struct trial *trial, struct trial_copy *copy)
         return;
     }
 
+    error = !verdict.passed && trial->blame ? trial->blame(trial, copy) : 0;
+    if (error) {
+        trial_fail(trial, copy, error, trial_is_about_source(error));
+        return;
+    }
+
     pronounce(trial, copy, verdict);
-    copy->has_screenshot = evidence_keep(job, trial_args(copy), trial->source, copy->uuid,
-                                         &console);
+    if (!copy->is_old)
+        copy->has_screenshot = evidence_keep(job, trial_args(copy), trial->source,
+                                             drill_slot(copy->uuid, trial->url).text, &console);
 }
 
 /* Returns whether any copy is still booting. */

@@ -220,6 +220,18 @@ ledger_good(const struct ledger *ledger, const char *name)
     return good;
 }
 
+json_t *
+ledger_failing(const struct ledger *ledger, const char *name)
+{
+    json_t *failing = json_object();
+    json_t *entry;
+    const char *key;
+
+    json_object_foreach(ledger->map.entries, key, entry)
+        json_object_update(failing, json_object_get(history_at(ledger, key, name), "failing"));
+    return failing;
+}
+
 /* Older releases write no "covered_ms", so their successful runs count too. */
 static int64_t
 covered_ms(const struct ledger *ledger, const json_t *history)

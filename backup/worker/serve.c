@@ -30,8 +30,10 @@
 struct server {
     int fd; /* the connection to QEMU */
     struct unfinished disk;
+    bool is_short_lived; /* the copy of a drill: it needs only what it reads */
     _Atomic uint64_t done_bytes;
     atomic_bool source_changed; /* cancels the background's attempt, and ends its pause */
+    pthread_mutex_t finishing;  /* keeps the process from exiting with half of its files removed */
     atomic_bool finished;       /* the disk is complete and has its name */
 
     pthread_mutex_t fetching; /* guards what follows */
@@ -42,6 +44,48 @@ struct server {
     struct target_error trouble; /* explains 'error' */
     int error;                   /* of the background; 0 while it makes progress */
 };
+
+/* --- the status ------------------------------------------------------------------------------- */
+
+static void
+note_outcome(struct server *server, int error, const struct target_error *why)
+{
+    SCOPED_LOCK(&server->reporting);
+    if (error && error != server->error)
+        fprintf(stderr, "%s: the restore is stalled: %s\n", server->disk.file, why->text);
+    if (error)
+        server->trouble = *why;
+    server->error = error;
+}
+
+static json_t *
+status_of(struct server *server, const json_t *source)
+{
+    SCOPED_LOCK(&server->reporting);
+    json_t *status = json_pack("{s:I, s:O*}", "done_bytes", (json_int_t)server->done_bytes,
+                               "attempt", json_object_get(source, "attempt"));
+    if (server->error && !server->source_changed) {
+        json_object_set_new(status, "error", rpc_json_text(server->trouble.text));
+        json_object_set_new(status, "damaged", json_boolean(backup_is_damage(server->error)));
+    }
+    return status;
+}
+
+/* Without a background, the guest's reads tell the drill how the target fares.  Damage stays, and
+ * is stored before the guest learns of it. */
+static void
+report_demand(struct server *server, int error, const struct target_error *why)
+{
+    pthread_mutex_lock(&server->reporting);
+    bool is_damaged = backup_is_damage(server->error);
+    pthread_mutex_unlock(&server->reporting);
+    if (is_damaged)
+        return;
+
+    note_outcome(server, error, why);
+    if (error)
+        unfinished_set_status(&server->disk, status_of(server, NULL));
+}
 
 /* --- on demand -------------------------------------------------------------------------------- */
 
@@ -68,20 +112,20 @@ connect_reader(struct server *server, struct target_error *why)
 
 /* '*ret_is_lost': a new connection has found the point, but not this block. */
 static int
-try_fetch(struct server *server, void *buffer, size_t size, uint64_t offset, bool *ret_is_lost)
+try_fetch(struct server *server, void *buffer, size_t size, uint64_t offset, bool *ret_is_lost,
+          struct target_error *why)
 {
-    struct target_error why;
     SCOPED_LOCK(&server->fetching);
 
     bool is_new = !server->reader;
-    int error = is_new ? connect_reader(server, &why) : 0;
+    int error = is_new ? connect_reader(server, why) : 0;
     if (error)
         return error;
 
-    error = backup_reader_read(server->reader, buffer, size, offset, &why);
+    error = backup_reader_read(server->reader, buffer, size, offset, why);
     *ret_is_lost = is_new && backup_is_damage(error);
     if (*ret_is_lost)
-        fprintf(stderr, "%s: read error: %s\n", server->disk.file, why.text);
+        fprintf(stderr, "%s: read error: %s\n", server->disk.file, why->text);
     if (error)
         disconnect(server);
     return error;
@@ -94,8 +138,11 @@ fetch(void *arg, void *buffer, size_t size, uint64_t offset)
 {
     struct server *server = arg;
     for (unsigned tries = 0;; tries++) {
+        struct target_error why;
         bool is_lost = false;
-        int error = try_fetch(server, buffer, size, offset, &is_lost);
+        int error = try_fetch(server, buffer, size, offset, &is_lost, &why);
+        if (server->is_short_lived)
+            report_demand(server, error && !is_lost ? -EAGAIN : error, &why);
         if (!error || is_lost || backup_overlay_has(server->disk.overlay, offset))
             return error;
         if (tries)
@@ -138,17 +185,6 @@ run_nbd(void *arg)
 /* --- the background --------------------------------------------------------------------------- */
 
 static void
-note_outcome(struct server *server, int error, const struct target_error *why)
-{
-    SCOPED_LOCK(&server->reporting);
-    if (error && error != server->error)
-        fprintf(stderr, "%s: the restore is stalled: %s\n", server->disk.file, why->text);
-    if (error)
-        server->trouble = *why;
-    server->error = error;
-}
-
-static void
 on_progress(void *arg, uint64_t done, uint64_t total)
 {
     struct server *server = arg;
@@ -176,7 +212,7 @@ fetch_rest(struct server *server, struct target_error *why)
     return error;
 }
 
-/* The copy of a drill needs only what it reads.  One that was kept must not depend on its point. */
+/* A test copy that was kept must not depend on its point. */
 static bool
 is_short_lived(const char *folder)
 {
@@ -187,13 +223,20 @@ is_short_lived(const char *folder)
     return conf && guest_conf_read(path, NULL, conf) == 0 && guest_gives_way(conf);
 }
 
+static int
+finish(struct server *server, struct target_error *why)
+{
+    SCOPED_LOCK(&server->finishing);
+    return unfinished_finish(&server->disk, why);
+}
+
 static void *
 run_background(void *arg)
 {
     struct server *server = arg;
     struct target_error why;
 
-    if (is_short_lived(server->disk.folder))
+    if (server->is_short_lived)
         return NULL;
 
     for (;;) {
@@ -202,7 +245,7 @@ run_background(void *arg)
         if (!backup_overlay_is_complete(server->disk.overlay))
             error = fetch_rest(server, &why);
         if (!error)
-            error = unfinished_finish(&server->disk, &why);
+            error = finish(server, &why);
         if (!error)
             break;
 
@@ -217,19 +260,6 @@ run_background(void *arg)
 }
 
 /* --- the main thread -------------------------------------------------------------------------- */
-
-static json_t *
-status_of(struct server *server, const json_t *source)
-{
-    SCOPED_LOCK(&server->reporting);
-    json_t *status = json_pack("{s:I, s:O*}", "done_bytes", (json_int_t)server->done_bytes,
-                               "attempt", json_object_get(source, "attempt"));
-    if (server->error && !server->source_changed) {
-        json_object_set_new(status, "error", rpc_json_text(server->trouble.text));
-        json_object_set_new(status, "damaged", json_boolean(backup_is_damage(server->error)));
-    }
-    return status;
-}
 
 /* A repeated botella restore replaces the source. */
 static void
@@ -260,6 +290,7 @@ watch(struct server *server)
     }
 
     json_decref(source);
+    pthread_mutex_lock(&server->finishing); /* for good */
 }
 
 static int
@@ -287,10 +318,12 @@ start(struct server *server, struct target_error *why)
 int
 unfinished_serve(int fd, const char *folder, const char *file)
 {
-    static struct server server = { .fetching = PTHREAD_MUTEX_INITIALIZER,
+    static struct server server = { .finishing = PTHREAD_MUTEX_INITIALIZER,
+                                    .fetching = PTHREAD_MUTEX_INITIALIZER,
                                     .reporting = PTHREAD_MUTEX_INITIALIZER };
     signal(SIGPIPE, SIG_IGN);
     server.fd = fd;
+    server.is_short_lived = is_short_lived(folder);
     server.disk = (struct unfinished){
         .folder = folder,
         .file = file,

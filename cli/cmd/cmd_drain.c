@@ -136,6 +136,15 @@ try_call(const struct drain *drain, const char *verb, json_t *args, uint64_t tim
     return error;
 }
 
+/* botellad stops and deletes the copies of a drill by itself. */
+static void
+drop_test_copies(json_t *guests)
+{
+    for (size_t i = json_array_size(guests); i-- > 0;)
+        if (json_flag(json_array_get(guests, i), "gives_way"))
+            json_array_remove(guests, i);
+}
+
 /* Returns NULL if botellad does not answer. */
 static json_t *
 list_guests(const struct drain *drain)
@@ -151,6 +160,8 @@ list_guests(const struct drain *drain)
         count = json_array_size(page);
         json_array_extend(guests, page);
     }
+
+    drop_test_copies(guests);
     return guests;
 }
 

@@ -46,6 +46,10 @@ show_run(const json_t *result)
         table_print(table);
     }
 
+    json_array_foreach(drills, i, item)
+        if (rpc_args_text(item, "without"))
+            printf("The copy of %s lacked the data of %s.\n", json_text(item, "guest"),
+                   json_text(item, "without"));
     json_array_foreach(json_object_get(result, "skipped"), i, item)
         printf("Skipped %s: %s.\n", json_text(item, "guest"), json_text(item, "why"));
 
@@ -57,7 +61,7 @@ show_run(const json_t *result)
 static void
 show_forgotten(const json_t *result)
 {
-    printf("The %s drills of %s are forgotten.\n", json_text(result, "source"),
+    printf("The last %s drill of %s is forgotten.\n", json_text(result, "source"),
            json_text(result, "guest"));
 }
 
@@ -89,11 +93,12 @@ state_cell(const json_t *row, const char *key, const char *time_key, char to[CEL
 }
 
 static const char *
-proof_cell(const json_t *proof, char to[CELL_SIZE])
+proof_cell(const json_t *row, enum drill_source source, char to[CELL_SIZE])
 {
+    const json_t *proof = proof_of(row, source);
     char date[FIELDS_DATE_SIZE], duration[CELL_SIZE];
     if (!proof)
-        return "-";
+        return json_flag(row, "exempt") ? "exempt" : "-";
 
     fields_date(json_number(proof, "tried_ms"), date);
     if (json_says(proof, "outcome", "proven"))
@@ -101,6 +106,13 @@ proof_cell(const json_t *proof, char to[CELL_SIZE])
                  json_flag(proof, "overdue") ? " (overdue)" : "");
     else
         snprintf(to, CELL_SIZE, "%.10s %s", date, json_text(proof, "outcome"));
+
+    size_t length = strlen(to);
+    if (json_flag(row, "exempt"))
+        snprintf(to + length, CELL_SIZE - length, " (exempt)");
+    length = strlen(to);
+    if (rpc_args_text(proof, "without"))
+        snprintf(to + length, CELL_SIZE - length, ", without %s", json_text(proof, "without"));
     return to;
 }
 
@@ -119,7 +131,7 @@ cell_of(const json_t *row, unsigned column, char to[CELL_SIZE])
     case FAILOVER:
         return json_text(row, json_says(row, "failover", "ok") ? "failover_host" : "failover");
     default:
-        return proof_cell(proof_of(row, column - FIRST_PROOF), to);
+        return proof_cell(row, column - FIRST_PROOF, to);
     }
 }
 
@@ -130,6 +142,15 @@ warn_of_doubts(const json_t *result)
     size_t i;
     json_array_foreach(json_object_get(result, "doubts"), i, doubt)
         fprintf(stderr, "botella: warning: %s\n", text_or_dash(json_string_value(doubt)));
+}
+
+static const char *
+summary_of(const json_t *result, char to[CELL_SIZE])
+{
+    snprintf(to, CELL_SIZE, "%lld of %lld guests have no gap. Exempt from drills: %lld.",
+             json_number(result, "protected"), json_number(result, "total"),
+             json_number(result, "exempt"));
+    return to;
 }
 
 static void
@@ -151,8 +172,8 @@ show_report(const json_t *result)
     }
     table_print(table);
 
-    printf("\n%lld of %lld guests have no gap.\n", json_number(result, "protected"),
-           json_number(result, "total"));
+    char summary[CELL_SIZE];
+    printf("\n%s\n", summary_of(result, summary));
     json_array_foreach(rows, i, row) {
         char gaps[400];
         if (!json_flag(row, "protected"))
@@ -177,6 +198,7 @@ print_proof_cells(const json_t *proof)
     fields_csv_text(json_str(proof, "outcome"));
     print_time_cell(proof, "tried_ms");
     fields_csv_text(json_str(proof, "why"));
+    fields_csv_text(json_str(proof, "without"));
     print_time_cell(proof, "proven_ms");
 
     putchar(',');
@@ -210,9 +232,8 @@ print_csv_row(const json_t *result, const json_t *row)
 static void
 show_csv(const json_t *result)
 {
-    static const char *const of_proof[] = {
-        "outcome", "tried", "why", "proven", "seconds", "point"
-    };
+    static const char *const of_proof[] = { "outcome", "tried",          "why",         "without",
+                                            "proven",  "proven_seconds", "proven_point" };
 
     printf("time,guest,uuid,zone,backup,backup_job,replica,replica_site,failover,failover_host,"
            "last_backup,last_replica");
@@ -246,7 +267,7 @@ print_element(const char *tag, const char *text)
 static void
 print_summary(const json_t *result)
 {
-    char date[FIELDS_DATE_SIZE], text[2 * CELL_SIZE];
+    char date[FIELDS_DATE_SIZE], summary[CELL_SIZE], text[2 * CELL_SIZE];
 
     printf("<!DOCTYPE html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"
            "<title>Recovery report</title>\n<style>\n"
@@ -259,9 +280,8 @@ print_summary(const json_t *result)
 
     snprintf(text, sizeof text, "Recovery report for cluster %s", json_text(result, "cluster"));
     print_element("h1", text);
-    snprintf(text, sizeof text, "%s: %lld of %lld guests have no gap.",
-             fields_date(json_number(result, "time_ms"), date), json_number(result, "protected"),
-             json_number(result, "total"));
+    snprintf(text, sizeof text, "%s: %s", fields_date(json_number(result, "time_ms"), date),
+             summary_of(result, summary));
     print_element("p", text);
     print_element("p", "A proof means that an isolated copy of the guest was started from that "
                        "source, and responded by its agent or on its network ports.");
@@ -308,6 +328,7 @@ print_screenshot(struct command *command, const json_t *row, enum drill_source s
     json_auto_t *args = json_pack("{s:s, s:s, s:s}", "host",
                                   json_str(proof_of(row, source), "host"), "source",
                                   drill_source_name(source), "uuid", json_str(row, "guest_uuid"));
+    json_object_set(args, "url", json_object_get(proof_of(row, source), "url"));
     printf("<img alt=\"The screenshot is not available.\" src=\"data:image/png;base64,");
 
     for (bool has_more = true; has_more;) {
@@ -337,6 +358,8 @@ print_evidence(struct command *command, const json_t *row, enum drill_source sou
 
     printf("<figure>");
     print_element("figcaption", caption);
+    if (rpc_args_text(proof, "url"))
+        print_element("p", json_text(proof, "url"));
     if (json_flag(proof, "screenshot"))
         print_screenshot(command, row, source);
     printf("</figure>\n");

@@ -74,11 +74,20 @@ show_texts(const char *label, const json_t *texts)
         printf("%s%s\n", label, json_is_string(text) ? json_string_value(text) : "");
 }
 
-static void
-show_guests(const json_t *guests, bool are_snapshots)
+static const char *
+heading_of(const json_t *settings)
 {
-    struct table *table = table_new(are_snapshots ? "GUEST|LAST SNAPSHOT|"
-                                                  : "GUEST|LAST GOOD BACKUP|");
+    if (json_object_get(settings, "drill"))
+        return "GUEST|LAST PROOF|";
+    if (json_object_get(settings, "snapshot"))
+        return "GUEST|LAST SNAPSHOT|";
+    return "GUEST|LAST GOOD BACKUP|";
+}
+
+static void
+show_guests(const json_t *guests, const json_t *settings)
+{
+    struct table *table = table_new(heading_of(settings));
     char date[FIELDS_DATE_SIZE];
     const json_t *guest;
     size_t i;
@@ -116,8 +125,9 @@ show_job(const json_t *job)
         printf("%s = %s\n", key, json_is_string(value) ? json_string_value(value) : "");
     printf("\n");
     if (json_number(job, "guests_total"))
-        show_guests(json_object_get(job, "guests"),
-                    json_object_get(json_object_get(job, "settings"), "snapshot"));
+        show_guests(json_object_get(job, "guests"), json_object_get(job, "settings"));
+    else if (json_says(json_object_get(job, "settings"), "drill", "replica"))
+        printf("Replicas are listed once a run has found them.\n");
     else
         printf("No guest matches this job at present.\n");
     json_array_foreach(json_object_get(job, "deleted"), i, guest)

@@ -102,6 +102,11 @@ show_rehearsal(const json_t *result)
     }
     table_print(table);
 
+    json_array_foreach(json_object_get(result, "guests"), i, guest)
+        if (rpc_args_text(guest, "without"))
+            printf("The clone of %s had no raw LUNs: %s.\n", json_text(guest, "guest"),
+                   json_text(guest, "without"));
+
     size_t unproven = 0;
     for (size_t n = 0; n < json_array_size(json_object_get(result, "guests")); n++)
         if (json_says(json_array_get(json_object_get(result, "guests"), n), "proof", "unproven"))

@@ -51,11 +51,30 @@ copy_members(json_t *to, const json_t *from, const char *const *keys)
         json_object_set(to, *keys, json_object_get(from, *keys));
 }
 
+/* Cuts between characters. */
+static json_t *
+shorten(const char *text)
+{
+    size_t length = strnlen(text, WHY_BYTES);
+    while (length && (text[length] & 0xc0) == 0x80)
+        length--;
+    return json_stringn(text, length);
+}
+
+/* A text on the console makes up for a boot test that has failed, but says less than any drill. */
+static bool
+says_less(const json_t *args, const json_t *before)
+{
+    bool has_only_booted = json_flag(args, "passed") && !json_says(args, "outcome", "proven");
+    return has_only_booted && before && !json_flag(before, "boot_test");
+}
+
 /* A drill that proves nothing leaves what the last one has proven. */
 static json_t *
 next_proof(const struct agent *agent, const json_t *args, const json_t *before, json_int_t now_ms)
 {
-    static const char *const of_trial[] = { "uuid", "name", "site", "outcome", "screenshot", NULL };
+    static const char *const of_trial[] = { "uuid",       "name",      "site",    "url", "outcome",
+                                            "screenshot", "boot_test", "without", NULL };
     static const char *const of_proof[] = { "proven_ms", "duration_ms", "sign", "address",
                                             "point",     "point_ms",    NULL };
     bool is_proven = json_says(args, "outcome", "proven");
@@ -68,9 +87,7 @@ next_proof(const struct agent *agent, const json_t *args, const json_t *before, 
     if (is_proven) {
         json_object_set_new(proof, "proven_ms", json_integer(now_ms));
     } else {
-        char why[WHY_BYTES];
-        snprintf(why, sizeof why, "%s", json_str(args, "why"));
-        json_object_set_new(proof, "why", rpc_json_text(why));
+        json_object_set_new(proof, "why", shorten(json_str(args, "why")));
     }
     return proof;
 }
@@ -79,13 +96,15 @@ next_proof(const struct agent *agent, const json_t *args, const json_t *before, 
 static void
 forget_old(struct agent *agent, enum drill_source source, const char *zone, json_int_t now_ms)
 {
-    json_auto_t *proofs = proofs_of_source(agent, source);
-    const char *uuid;
-    json_t *proof;
+    json_auto_t *proofs = proofs_list(agent, source);
+    const json_t *proof;
+    size_t i;
 
-    json_object_foreach(proofs, uuid, proof)
-        if (now_ms - json_number(proof, "tried_ms") > FORGOTTEN_MS)
-            (void)!proofs_store(agent, source, zone, uuid, NULL);
+    json_array_foreach(proofs, i, proof) {
+        bool is_old = now_ms - json_number(proof, "tried_ms") > FORGOTTEN_MS;
+        if (is_old && json_says(proof, "zone", zone))
+            (void)!proofs_remove(agent, source, proof);
+    }
 }
 
 static void
@@ -113,13 +132,16 @@ on_note(struct rpc_request *request, json_t *args, void *data)
         return;
     }
 
-    const char *zone = json_str(args, "zone");
-    const char *uuid = json_str(args, "uuid");
-    json_int_t now_ms = clock_wall_ns() / (int64_t)NS_PER_MS;
-    json_auto_t *proof = next_proof(agent, args, proofs_find(agent, source, zone, uuid), now_ms);
+    const json_t *before = proofs_stored(agent, source, args);
+    if (says_less(args, before)) {
+        rpc_request_result(request, json_object());
+        return;
+    }
 
-    forget_old(agent, source, zone, now_ms);
-    int error = proofs_store(agent, source, zone, uuid, json_incref(proof));
+    json_int_t now_ms = clock_wall_ns() / (int64_t)NS_PER_MS;
+    json_auto_t *proof = next_proof(agent, args, before, now_ms);
+    forget_old(agent, source, json_str(args, "zone"), now_ms);
+    int error = proofs_store(agent, source, proof);
     if (error) {
         rpc_request_error(request, error, "%s", settings_strerror(error));
         return;
@@ -138,7 +160,7 @@ on_proofs(struct rpc_request *request, json_t *args, void *data)
     if (!parse_source(request, args, &source))
         return;
 
-    json_auto_t *proofs = proofs_of_source(drills->agent, source);
+    json_auto_t *proofs = proofs_by_uuid(drills->agent, source, rpc_args_text(args, "url"));
     json_t *shown = json_object();
     const char *uuid;
     json_t *proof;
@@ -171,7 +193,7 @@ on_forget(struct rpc_request *request, json_t *args, void *data)
 
     const struct inventory_table *table = inventory_table(agent->inventory);
     const char *word = json_str(args, "name");
-    json_auto_t *proofs = proofs_of_source(agent, source);
+    json_auto_t *proofs = proofs_by_uuid(agent, source, NULL);
     json_auto_t *found = json_array();
     const char *uuid;
     json_t *proof;
@@ -188,8 +210,7 @@ on_forget(struct rpc_request *request, json_t *args, void *data)
         return;
     }
 
-    proof = json_array_get(found, 0);
-    int error = proofs_store(agent, source, json_str(proof, "zone"), json_str(proof, "uuid"), NULL);
+    int error = proofs_remove(agent, source, json_array_get(found, 0));
     drills_judge(drills);
     if (error)
         rpc_request_error(request, error, "%s", settings_strerror(error));
@@ -260,9 +281,9 @@ on_screen(struct rpc_request *request, json_t *args, void *data)
     }
     fetching->request = request;
     fetching->offset = json_number(args, "offset");
+    const struct drill_slot slot = drill_slot(json_str(args, "uuid"), json_str(args, "url"));
     snprintf(fetching->path, sizeof fetching->path, DRILL_EVIDENCE_PATH,
-             drills->agent->host.state_dir, json_str(args, "uuid"), drill_source_name(source),
-             "png");
+             drills->agent->host.state_dir, slot.text, drill_source_name(source), "png");
 
     const struct run_config config = {
         .arg = fetching,

@@ -24,7 +24,7 @@ on_called(void *data, const struct rpc_answer *answer)
 {
     (void)data;
     if (answer->error && answer->error != -ENOENT && answer->error != BOT_ENOTRUNNING)
-        log_note("a test copy cannot be removed yet: %s", answer->message);
+        log_note("what a drill has left cannot be removed yet: %s", answer->message);
 }
 
 void
@@ -43,11 +43,12 @@ static json_t *
 failed_guests(struct agent *agent, enum drill_source source)
 {
     const struct inventory_table *table = agent->known;
+    json_auto_t *proofs = proofs_by_guest(agent, source);
     json_t *failed = json_array();
 
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
-        const json_t *proof = proofs_find(agent, source, viewer_zone_of(table, entry->volume),
+        const json_t *proof = proofs_find(proofs, viewer_zone_of(table, entry->volume),
                                           entry->guest.uuid);
         if (!proof || json_flag(proof, "passed") || !inventory_shows(table, entry) ||
             !guest_drill_decode(entry->guest.drill).enabled)
@@ -63,7 +64,7 @@ failed_guests(struct agent *agent, enum drill_source source)
 static json_t *
 failed_replicas(struct agent *agent)
 {
-    json_auto_t *proofs = proofs_of_source(agent, DRILL_REPLICA);
+    json_auto_t *proofs = proofs_by_uuid(agent, DRILL_REPLICA, NULL);
     json_t *failed = json_array();
     const char *uuid;
     json_t *proof;
@@ -152,9 +153,17 @@ on_network(void *self, const struct roster_host *host, bool silent)
 static void
 on_event(void *self, json_t *event)
 {
-    if (json_says(event, "event", event_kinds[EVENT_FAILOVER_GUEST].name) ||
-        json_says(event, "event", event_kinds[EVENT_SITE_ACTIVATED].name))
-        drills_evict(self, "a real failover is in progress");
+    struct drills *drills = self;
+    bool is_activation = json_says(event, "event", event_kinds[EVENT_SITE_ACTIVATED].name);
+
+    if (is_activation || json_says(event, "event", event_kinds[EVENT_FAILOVER_GUEST].name))
+        drills_evict(drills, "a real failover is in progress");
+
+    /* It is no replica any more. */
+    if (is_activation)
+        drills_call(drills->agent, "drill.forget",
+                    json_pack("{s:s, s:s}", "source", drill_source_name(DRILL_REPLICA), "name",
+                              json_str(event, "guest_uuid")));
 }
 
 static void

@@ -26,6 +26,7 @@ struct report {
     json_t *backups;  /* { inventory key: the guest in the job with its best backup, and "job" } */
     json_t *overdue;  /* { "SOURCE UUID": true } */
     json_t *replicas; /* { inventory key: its row of site.status } */
+    json_t *backup_proofs, *failover_proofs; /* proofs_by_guest() */
     json_t *rows, *doubts;
 };
 
@@ -240,11 +241,10 @@ add_guest(struct report *report, const struct inventory_entry *entry)
     add_replica(row, stream);
     add_failover(row, report->table, entry);
 
-    struct agent *agent = report->agent;
-    add_proof(report, row, DRILL_BACKUP, proofs_find(agent, DRILL_BACKUP, zone, facts->uuid),
+    add_proof(report, row, DRILL_BACKUP, proofs_find(report->backup_proofs, zone, facts->uuid),
               json_object_get(row, "backup_ms") != NULL);
     add_proof(report, row, DRILL_REPLICA, json_object_get(stream, "proof"), stream != NULL);
-    add_proof(report, row, DRILL_FAILOVER, proofs_find(agent, DRILL_FAILOVER, zone, facts->uuid),
+    add_proof(report, row, DRILL_FAILOVER, proofs_find(report->failover_proofs, zone, facts->uuid),
               false);
 }
 
@@ -252,7 +252,7 @@ add_guest(struct report *report, const struct inventory_entry *entry)
 static void
 add_visitors(struct report *report)
 {
-    json_auto_t *proofs = proofs_of_source(report->agent, DRILL_REPLICA);
+    json_auto_t *proofs = proofs_by_uuid(report->agent, DRILL_REPLICA, NULL);
     const char *uuid;
     json_t *proof;
 
@@ -279,19 +279,21 @@ compose(struct report *report)
     add_visitors(report);
 
     json_int_t protected = 0;
+    json_int_t exempt = 0;
     json_t *row;
     size_t i;
     json_array_foreach(report->rows, i, row) {
         bool is_protected = !json_array_size(json_object_get(row, "gaps"));
         json_object_set_new(row, "protected", json_boolean(is_protected));
         protected += is_protected;
+        exempt += json_flag(row, "exempt");
     }
 
-    return json_pack("{s:s, s:I, s:I, s:I, s:O, s:O}", "cluster",
+    return json_pack("{s:s, s:I, s:I, s:I, s:I, s:O, s:O}", "cluster",
                      report->agent->host.roster->cluster, "time_ms",
                      (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS), "total",
-                     (json_int_t)json_array_size(report->rows), "protected", protected, "doubts",
-                     report->doubts, "guests", report->rows);
+                     (json_int_t)json_array_size(report->rows), "protected", protected, "exempt",
+                     exempt, "doubts", report->doubts, "guests", report->rows);
 }
 
 static void
@@ -306,6 +308,9 @@ on_site_status(void *data, const struct rpc_answer *answer)
     json_auto_t *backups = report->backups = json_object();
     json_auto_t *overdue = report->overdue = json_object();
     json_auto_t *replicas = report->replicas = json_object();
+    json_auto_t *of_backups = report->backup_proofs = proofs_by_guest(report->agent, DRILL_BACKUP);
+    json_auto_t *of_failover = report->failover_proofs = proofs_by_guest(report->agent,
+                                                                         DRILL_FAILOVER);
     json_auto_t *rows = report->rows = json_array();
     json_auto_t *doubts = report->doubts = json_array();
 
@@ -315,10 +320,26 @@ on_site_status(void *data, const struct rpc_answer *answer)
     rpc_request_result(report->request, compose(report));
 }
 
+static bool
+is_known_zone(const struct roster *roster, const char *zone)
+{
+    for (unsigned i = 0; i < roster->host_count; i++)
+        if (roster_zones_have(&roster->hosts[i].zones, zone))
+            return true;
+    return false;
+}
+
 void
 drills_on_report(struct rpc_request *request, json_t *args, void *data)
 {
     const struct drills *drills = data;
+    const char *zone = rpc_args_text(args, "zone");
+    if (zone && !is_known_zone(drills->agent->host.roster, zone)) {
+        rpc_request_error(request, -ENOENT, "no host is in a zone %.64s; see botella host ls",
+                          zone);
+        return;
+    }
+
     struct report *report = malloc(sizeof *report);
     if (!report) {
         rpc_request_error(request, -ENOMEM, "out of memory");
@@ -328,7 +349,7 @@ drills_on_report(struct rpc_request *request, json_t *args, void *data)
     *report = (struct report){
         .agent = drills->agent,
         .request = request,
-        .zone = rpc_args_text(args, "zone"),
+        .zone = zone,
     };
     rpc_verbs_call(drills->agent->client_verbs, "site.status", json_object(),
                    rpc_request_peer(request),

@@ -14,6 +14,7 @@
 #include "daemon/peers/protocol.h"
 #include "daemon/peers/reach.h"
 #include "daemon/settings/job_ledger.h"
+#include "daemon/settings/pairings.h"
 #include "daemon/settings/stored_login.h"
 
 #include <errno.h>
@@ -153,6 +154,11 @@ check(const struct jobs *jobs, const json_t *settings, const json_t *changes,
             why, BOT_ECONFIG,
             "there is no target %s; see botella target ls, or give a URL or an absolute path",
             target);
+
+    json_auto_t *sites = sites_paired(jobs->agent);
+    const char *site = job_drills(settings) ? job_text(changes, "site") : NULL;
+    if (site && !json_object_get(sites, site))
+        return target_fail(why, BOT_ECONFIG, "there is no site %.64s; see botella site ls", site);
 
     int error = job_settings_check(resolved, why);
     if (error)

@@ -147,9 +147,10 @@ is_skipped(const struct jobs *jobs, const json_t *job, enum drill_source source,
 
 /* Returns { UUID: { ms } }, as ledger_good().  A drill by hand counts, too. */
 static json_t *
-last_proofs(const struct jobs *jobs, enum drill_source source)
+last_proofs(const struct jobs *jobs, const json_t *job, enum drill_source source)
 {
-    json_auto_t *proofs = proofs_of_source(jobs->agent, source);
+    json_auto_t *settings = targets_resolve_job(jobs->agent, json_object_get(job, "settings"));
+    json_auto_t *proofs = proofs_by_uuid(jobs->agent, source, job_text(settings, "from"));
     json_t *good = json_object();
     const char *uuid;
     json_t *proof;
@@ -161,22 +162,28 @@ last_proofs(const struct jobs *jobs, enum drill_source source)
     return good;
 }
 
-/* Only a worker can list replicas, so these are the ones that have had a drill. */
+/* Only a worker can list replicas, so these are the ones that a drill or this job has met. */
 static json_t *
 select_replicas(const struct jobs *jobs, const char *name)
 {
-    json_auto_t *proofs = proofs_of_source(jobs->agent, DRILL_REPLICA);
+    json_auto_t *proofs = proofs_by_uuid(jobs->agent, DRILL_REPLICA, NULL);
     json_auto_t *good = ledger_good(&jobs->ledger, name);
+    json_auto_t *failing = ledger_failing(&jobs->ledger, name);
     const json_t *settings = json_object_get(ledger_job(&jobs->ledger, name), "settings");
     json_t *items = json_array();
     const char *uuid;
     json_t *proof;
 
     json_object_foreach(proofs, uuid, proof)
-        if (json_object_get(good, uuid) ||
+        if (json_object_get(good, uuid) || json_object_get(failing, uuid) ||
             (job_flag(settings, "all") && json_same(proof, settings, "site")))
             json_array_append_new(items, json_pack("{s:s, s:s}", "name", json_str(proof, "name"),
                                                    "uuid", uuid));
+
+    /* The ledger knows no name of one that has never had its turn. */
+    json_object_foreach(failing, uuid, proof)
+        if (!json_object_get(proofs, uuid))
+            json_array_append_new(items, json_pack("{s:s, s:s}", "name", uuid, "uuid", uuid));
     return json_pack("{s:o, s:[]}", "guests", items, "deleted");
 }
 
@@ -189,7 +196,7 @@ coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
     const json_t *job = ledger_job(&jobs->ledger, name);
     enum drill_source source = DRILL_SOURCES;
     bool drills = drill_source_parse(job_drills(json_object_get(job, "settings")), &source);
-    json_auto_t *good = drills ? last_proofs(jobs, source) : ledger_good(&jobs->ledger, name);
+    json_auto_t *good = drills ? last_proofs(jobs, job, source) : ledger_good(&jobs->ledger, name);
     json_auto_t *selector = jobs_selector(job);
     json_object_set_new(selector, "away", sites_away(jobs->agent));
     json_auto_t *selection = source == DRILL_REPLICA ? select_replicas(jobs, name)

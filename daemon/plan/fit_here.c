@@ -94,8 +94,13 @@ check_memory(struct guests *guests, const struct volume *volume, const struct gu
 
     /* Test copies take room only from each other. */
     uint64_t copies_bytes = guest_gives_way(conf) ? guests_copies(guests).memory_bytes : 0;
-    if (!is_here)
-        return capacity_check(guests, conf->memory_bytes + copies_bytes, why, why_size);
+    if (!is_here) {
+        int error = capacity_check(guests, conf->memory_bytes + copies_bytes, why, why_size);
+        size_t length = error ? strlen(why) : 0;
+        if (error && copies_bytes)
+            snprintf(why + length, why_size - length, "; its need includes the other test copies");
+        return error;
+    }
 
     /* It has its memory already, but for what is to be hot-added. */
     const struct qemu_config *running = guest_resolved(known);

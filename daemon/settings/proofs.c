@@ -35,12 +35,15 @@ struct place {
     char key[SETTINGS_KEY_MAX + 1];
 };
 
+/* 'proof' needs only "zone", "uuid" and "url". */
 static struct place
-place_of(enum drill_source source, const char *zone, const char *uuid)
+place_of(enum drill_source source, const json_t *proof)
 {
+    const struct drill_slot slot = drill_slot(json_str(proof, "uuid"), json_str(proof, "url"));
     struct place place;
+
     snprintf(place.section, sizeof place.section, "drill-%s", drill_source_name(source));
-    snprintf(place.key, sizeof place.key, "%.63s/%.36s", zone, uuid);
+    snprintf(place.key, sizeof place.key, "%.63s/%s", json_str(proof, "zone"), slot.text);
     text_lower(strrchr(place.key, '/'));
     return place;
 }
@@ -53,50 +56,103 @@ proofs_is_outcome(const char *text)
 }
 
 json_t *
-proofs_find(const struct agent *agent, enum drill_source source, const char *zone, const char *uuid)
+proofs_stored(const struct agent *agent, enum drill_source source, const json_t *like)
 {
-    if (!uuid)
-        return NULL;
-
-    const struct place place = place_of(source, zone ? zone : "", uuid);
+    const struct place place = place_of(source, like);
     json_t *proof = settings_get(agent->settings, place.section, place.key);
     return proofs_is_outcome(json_str(proof, "outcome")) ? proof : NULL;
 }
 
 json_t *
-proofs_of_source(const struct agent *agent, enum drill_source source)
+proofs_list(const struct agent *agent, enum drill_source source)
 {
-    json_auto_t *stored = settings_list(agent->settings, place_of(source, "", "").section);
-    json_t *proofs = json_object();
+    json_auto_t *stored = settings_list(agent->settings, place_of(source, NULL).section);
+    json_t *proofs = json_array();
     const char *key;
     json_t *proof;
 
-    json_object_foreach(stored, key, proof) {
-        /* Only the key tells which zone's hosts may have written it. */
-        const char *uuid = json_str(proof, "uuid");
-        if (proofs_find(agent, source, json_str(proof, "zone"), uuid) != proof)
-            continue;
-        if (json_number(proof, "tried_ms") >=
-            json_number(json_object_get(proofs, uuid), "tried_ms"))
-            json_object_set(proofs, uuid, proof);
-    }
+    /* Only the key tells which zone's hosts may have written it. */
+    json_object_foreach(stored, key, proof)
+        if (proofs_stored(agent, source, proof) == proof)
+            json_array_append(proofs, proof);
     return proofs;
 }
 
-int
-proofs_store(struct agent *agent, enum drill_source source, const char *zone, const char *uuid,
-             json_t *proof)
+/* A drill that has not passed counts before one that has, and otherwise the later one. */
+static void
+keep_weightier(json_t *proofs, const char *key, json_t *proof)
 {
-    const struct place place = place_of(source, zone, uuid);
-    if (!proof && !settings_get(agent->settings, place.section, place.key))
-        return 0;
-    return settings_set(agent->settings, place.section, place.key, proof);
+    const json_t *other = json_object_get(proofs, key);
+    bool is_weightier = json_number(proof, "tried_ms") >= json_number(other, "tried_ms");
+    if (other && json_flag(other, "passed") != json_flag(proof, "passed"))
+        is_weightier = json_flag(other, "passed");
+
+    if (is_weightier)
+        json_object_set(proofs, key, proof);
+}
+
+json_t *
+proofs_by_uuid(const struct agent *agent, enum drill_source source, const char *url)
+{
+    json_auto_t *list = proofs_list(agent, source);
+    const struct drill_slot wanted = drill_slot("", url);
+    json_t *proofs = json_object();
+    json_t *proof;
+    size_t i;
+
+    json_array_foreach(list, i, proof)
+        if (!url || strcmp(drill_slot("", json_str(proof, "url")).text, wanted.text) == 0)
+            keep_weightier(proofs, json_str(proof, "uuid"), proof);
+    return proofs;
+}
+
+static struct place
+guest_key(const char *zone, const char *uuid)
+{
+    struct place place = { .section = "" };
+    snprintf(place.key, sizeof place.key, "%.63s/%.36s", zone ? zone : "", uuid ? uuid : "");
+    text_lower(strrchr(place.key, '/'));
+    return place;
+}
+
+json_t *
+proofs_by_guest(const struct agent *agent, enum drill_source source)
+{
+    json_auto_t *list = proofs_list(agent, source);
+    json_t *proofs = json_object();
+    json_t *proof;
+    size_t i;
+
+    json_array_foreach(list, i, proof)
+        keep_weightier(proofs, guest_key(json_str(proof, "zone"), json_str(proof, "uuid")).key,
+                       proof);
+    return proofs;
+}
+
+json_t *
+proofs_find(const json_t *proofs, const char *zone, const char *uuid)
+{
+    return json_object_get(proofs, guest_key(zone, uuid).key);
+}
+
+int
+proofs_store(struct agent *agent, enum drill_source source, json_t *proof)
+{
+    const struct place place = place_of(source, proof);
+    return settings_set(agent->settings, place.section, place.key, json_incref(proof));
+}
+
+int
+proofs_remove(struct agent *agent, enum drill_source source, const json_t *proof)
+{
+    const struct place place = place_of(source, proof);
+    return settings_set(agent->settings, place.section, place.key, NULL);
 }
 
 json_t *
 proofs_show(const json_t *proof)
 {
-    static const char *const private_keys[] = { "uuid", "name", "zone", "site" };
+    static const char *const private_keys[] = { "uuid", "name", "zone", "site", "boot_test" };
     json_t *shown = json_deep_copy(proof);
     for (size_t i = 0; i < ARRAY_SIZE(private_keys); i++)
         json_object_del(shown, private_keys[i]);

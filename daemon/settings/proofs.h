@@ -10,7 +10,8 @@
  *
  * Each source of drills has a section of its own, which the hosts of the guest's zone write:
  *
- *      "ZONE/GUEST-UUID"       shape_proof of api/verbs_drills.c, with uuid, name, zone and site
+ *      "ZONE/SLOT"             shape_proof of api/verbs_drills.c, with uuid, name, zone, site and
+ *                              boot_test; SLOT is from drill_slot()
  */
 #ifndef BOTELLA_DAEMON_SETTINGS_PROOFS_H
 #define BOTELLA_DAEMON_SETTINGS_PROOFS_H
@@ -23,14 +24,22 @@
 /* 'proof' is taken over. */
 void proofs_note(struct agent *agent, const char *kind, const char *name, json_t *proof);
 
-/* Returns the proof (borrowed), or NULL.  'zone' and 'uuid' may be NULL. */
-json_t *proofs_find(const struct agent *agent, enum drill_source source, const char *zone,
-                    const char *uuid);
-/* Returns { UUID: proof }, which must not be modified. */
-json_t *proofs_of_source(const struct agent *agent, enum drill_source source);
-/* 'proof' is taken over; NULL removes it.  Returns as settings_set(). */
-int proofs_store(struct agent *agent, enum drill_source source, const char *zone, const char *uuid,
-                 json_t *proof) BOT_CHECK_RESULT;
+/* Returns the proof (borrowed) with the "zone", "uuid" and "url" of 'like', or NULL. */
+json_t *proofs_stored(const struct agent *agent, enum drill_source source, const json_t *like);
+
+/* These return new containers of proofs that must not be modified.  If a guest has proofs from
+ * several targets, the two objects have the worst one.  A 'url' of NULL means all targets. */
+json_t *proofs_list(const struct agent *agent, enum drill_source source);
+json_t *proofs_by_uuid(const struct agent *agent, enum drill_source source, const char *url);
+json_t *proofs_by_guest(const struct agent *agent, enum drill_source source);
+/* Looks a guest up in proofs_by_guest().  'zone' and 'uuid' may be NULL. */
+json_t *proofs_find(const json_t *proofs, const char *zone, const char *uuid);
+
+/* These return as settings_set(). */
+int proofs_store(struct agent *agent, enum drill_source source, json_t *proof) BOT_CHECK_RESULT;
+int proofs_remove(struct agent *agent, enum drill_source source,
+                  const json_t *proof) BOT_CHECK_RESULT;
+
 /* Returns a new object in the shape of a result; NULL if 'proof' is. */
 json_t *proofs_show(const json_t *proof);
 bool proofs_is_outcome(const char *text);

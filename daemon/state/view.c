@@ -320,6 +320,8 @@ inventory_view(const struct inventory_table *table, const struct inventory_entry
     copy(view, "owner", facts, NULL, NULL);
     copy(view, "template", facts, NULL, NULL);
     copy(view, "copy_of", facts, NULL, NULL);
+    if (entry->guest.trial.id)
+        json_object_set_new(view, "gives_way", json_true());
     copy(view, "drill", facts, NULL, NULL);
     if (!place.host)
         copy(view, "suspended", facts, NULL, NULL);

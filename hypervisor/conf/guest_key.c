@@ -125,7 +125,7 @@ static const struct guest_key general_keys[] = {
     { "migrate.bandwidth", BY(ADMIN), GUEST_KEY_SIZE, FIELD(guest_conf, migrate_bandwidth),
       0, 800 * GBIT_PER_S, ADMIN, RATE, LIVE },
     { "qemu.args", BY(HOST), GUEST_KEY_TEXT, FIELD(guest_conf, qemu_args), FREE_TEXT, NOT_IN(TEST) },
-    { "drill", BY(OWNER), GUEST_KEY_YESNO, FIELD(guest_conf, drill.enabled), .words = YESNO, SINCE(5), ADMIN, AT_ONCE },
+    { "drill", BY(ADMIN), GUEST_KEY_YESNO, FIELD(guest_conf, drill.enabled), .words = YESNO, SINCE(5), ADMIN, AT_ONCE },
     { "drill.ports", BY(OWNER), GUEST_KEY_PORTS, FIELD(guest_conf, drill.ports), SINCE(5), ADMIN, AT_ONCE },
     { "drill.address", BY(OWNER), GUEST_KEY_SUBNETS, FIELD(guest_conf, drill.address), SINCE(5), ADMIN, AT_ONCE,
       NOT_IN(COPY) },

@@ -280,7 +280,7 @@ try_key(void *arg, const struct guest_key_ref *ref)
     bool sets = copies && !is_among(" disk.0.shared disk.0.backend cpu.pin memory.hugepages "
                                     "memory.share cpu.weight cpu.limit disk.0.iops "
                                     "disk.0.bandwidth nic.0.limit nic.0.filter nic.0.addresses "
-                                    "drill.group trial.of trial.host trial.id trial.site "
+                                    "drill drill.group trial.of trial.host trial.id trial.site "
                                     "migrate.bandwidth failover.priority failover.limit together "
                                     "apart disk.0.reservations ",
                                     key);

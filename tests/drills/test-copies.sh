@@ -27,11 +27,14 @@ expect 2 "needs --site" a drill run replica --all
 expect 2 "budget" a drill run backup --all --budget soon
 expect 1 "no guest matches" a drill run backup --tag none
 expect 2 "from=TARGET" a job create proof schedule=manual drill=backup all=yes
+expect 2 "there is no site" a job create proof schedule=manual drill=replica site=none all=yes
+expect 1 "no host is in a zone" a drill report --zone typo
 expect 2 "keep does not apply" a job create proof schedule=manual drill=failover all=yes keep=3
 
 echo "# a guest without a backup fails, and one without a sign is not proven"
-reports '["db failed"]' "$outcomes" a drill run backup db
 reports '"never"' "$(row web .backup)" a drill report
+expect 0 "" a backup run lab
+reports '["db failed"]' "$outcomes" a drill run backup db
 expect 0 "" a job run nightly
 reports '[["db unproven","web unproven"],["lab"]]' "[($outcomes), [.skipped[].guest]]" \
     a drill run backup --all --timeout 1s

@@ -254,6 +254,8 @@ export const es = {
   'Has gaps': 'Con carencias',
   Recovery: 'Recuperación',
   'Schedule drills': 'Programar simulacros',
+  Exempt: 'Exenta',
+  'Without {disks}': 'Sin {disks}',
   'Its last screen': 'Su última pantalla',
   'Last proven on {date}, in {duration}': 'Probada por última vez el {date}, en {duration}',
   'Backup proof': 'Prueba de la copia',

@@ -26,14 +26,15 @@ interface ProofProps {
   proof: Proof;
 }
 
-async function fetchScreenshot(host: string, source: Source, uuid: string): Promise<string> {
+async function fetchScreenshot({ guest, source, proof }: ProofProps): Promise<string> {
   let text = '';
   let offset: number | undefined = 0;
   while (offset !== undefined) {
     const piece: { png_base64: string; next?: number } = await call('drill.screen', {
-      host,
+      host: proof.host ?? '',
       source,
-      uuid,
+      uuid: guest.guest_uuid,
+      url: proof.url,
       offset,
     });
     text += piece.png_base64;
@@ -45,7 +46,7 @@ async function fetchScreenshot(host: string, source: Source, uuid: string): Prom
 function Screenshot({ guest, source, proof }: ProofProps) {
   const image = useQuery({
     queryKey: ['drill.screen', guest.guest_uuid, source, proof.tried_ms],
-    queryFn: () => fetchScreenshot(proof.host ?? '', source, guest.guest_uuid),
+    queryFn: () => fetchScreenshot({ guest, source, proof }),
     staleTime: Infinity,
   });
   return <Loaded from={image}>{(url) => <Image src={url} alt={t('Its last screen')} />}</Loaded>;
@@ -56,6 +57,7 @@ function Evidence(props: ProofProps) {
   return (
     <Stack>
       <Text>{[dateTime(proof.tried_ms), stateLabel(proof.outcome)].join(': ')}</Text>
+      {proof.url && <Text>{proof.url}</Text>}
       {proof.why && <Notice>{proof.why}</Notice>}
       {proof.proven_ms && (
         <Text>
@@ -80,7 +82,7 @@ function proofText(proof?: Proof): string | undefined {
 
 function ProofCell({ guest, source }: Omit<ProofProps, 'proof'>) {
   const proof = guest.proofs[source];
-  if (!proof) return NONE;
+  if (!proof) return guest.exempt ? t('Exempt') : NONE;
   const open = () => openDialog(guest.guest, <Evidence {...{ guest, source, proof }} />, true);
   return (
     <>
@@ -89,6 +91,8 @@ function ProofCell({ guest, source }: Omit<ProofProps, 'proof'>) {
         {dateTime(proof.tried_ms)}
       </Anchor>
       {proof.outcome === 'proven' && ` (${duration(proof.duration_ms)})`}
+      {guest.exempt && <Text size="xs">{t('Exempt')}</Text>}
+      {proof.without && <Text size="xs">{t('Without {disks}', { disks: proof.without })}</Text>}
     </>
   );
 }
