@@ -41,9 +41,9 @@ struct trial_copy {
     const struct volume_ref *volume; /* from before the copy may exist */
     char point[BACKUP_ID_SIZE];      /* "": the present state */
     int64_t point_ms;
-    bool is_old;            /* a newer point exists, so its outcome is not recorded */
     uint64_t guest_disks;   /* bit N: the original has disk.N */
     uint64_t lacking_disks; /* the copy has none of their data; the trial adds to it */
+    bool is_old;            /* a newer point exists, so its outcome is not recorded */
     bool has_keys;          /* 'keys' count instead of those in the copy's definition */
     struct guest_drill keys;
 

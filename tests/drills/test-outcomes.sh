@@ -17,7 +17,7 @@ reader() {
     scribble "$disk" 0 32768
     {
         printf '\x31\xc0\x8e\xd8\xba\xf8\x03\xb0\x52\xee'     # ds = 0; print R
-        printf '\xfb\xf4\xb2\xfd\xec\xa8\x01\x74\xf1'         # wait for a tick; repeat without a key
+        printf '\xfb\xf4\xb2\xfd\xec\xa8\x01\x74\xf1'         # after a tick, repeat without a key
         printf '\xb8\x00\x42\xbe\x21\x7c\xb2\x80\xcd\x13'     # int 13h with this packet:
         printf '\xfb\xf4\xeb\xfc'                             # (then it idles)
         printf '\x10\0\x01\0\0\x80\0\0\x01\xf0\0\0\0\0\0\0'   # one sector, at 8000h, number f001h
@@ -136,7 +136,9 @@ case_group() {
     is "$(proof front .outcome) $(proof back .outcome)" "null null"
 }
 
+# shellcheck disable=SC2016 # the inner shell expands it
 hide_target() { exec unshare -m sh -c 'mount -t tmpfs none "$0" && exec "$@"' "$dir/mnt" "$@"; }
+
 case_lame_host() {
     local guest
     for guest in app1 app2 app3 app4; do stopped_guest b $guest --volume two tags=apps; done
