@@ -49,11 +49,11 @@ consoles() { cat /dev/null "$LAB_DIR"/h*/var-lib-botella/log/"$1".console.log 2>
 printed() { consoles "$1" | awk '/^record / { n++ } END { print n + 0 }'; }
 has_printed() { (($(printed "$1") >= $2)); }
 
-# Prints "GUEST RECORDS" for all guests, in one process.
+# Prints "GUEST RECORDS" for all guests, in two processes.  The standby's logs come and go.
 printed_by_all() {
-    awk '/^record / { guest = FILENAME; sub(/.*\//, "", guest); sub(/\..*/, "", guest); n[guest]++ }
-        END { for (guest in n) print guest, n[guest] }' \
-        /dev/null "$LAB_DIR"/h*/var-lib-botella/log/*.console.log
+    { grep -asc '^record ' /dev/null "$LAB_DIR"/h*/var-lib-botella/log/*.console.log || :; } |
+        awk -F: '$2 { sub(/.*\//, "", $1); sub(/\..*/, "", $1); n[$1] += $2 }
+            END { for (guest in n) print guest, n[guest] }'
 }
 
 # have_progressed BEFORE GUEST...

@@ -64,6 +64,7 @@ site_hosts() {
     cgroups=$(lab_cgroup_root)
     array_favor
     for host in "$LAB_DIR"/h*/etc-botella; do site_policy >"$host/guest-policy.conf"; done
+    echo "allow.live-restore = yes" >>"$LAB_DIR/h7/etc-botella/guest-policy.conf" # for the drill
 }
 
 site_policy() {

@@ -141,31 +141,48 @@ call_host(struct drill *drill, const json_t *args, json_t **ret_result)
     return error;
 }
 
+/* Returns its "drills", or TRIAL_DECLINED. */
+static int
+try_host(struct drill *drill, json_t *host, bool may_decline, json_t *args, json_t **ret_items)
+{
+    uint64_t within_ms = MAX_OF(allowance_ms(drill), (uint64_t)1);
+    json_object_set(args, "host", host);
+    json_object_set_new(args, "may_decline", json_boolean(may_decline));
+    if (within_ms != TURNS_UNLIMITED)
+        json_object_set_new(args, "within_ms", json_integer((json_int_t)within_ms));
+
+    json_auto_t *result = NULL;
+    int error = call_host(drill, args, &result);
+    if (error)
+        return error;
+
+    json_t *items = json_object_get(result, "drills");
+    if (may_decline && json_number(json_array_get(items, 0), "error_number") == TRIAL_DECLINED)
+        return TRIAL_DECLINED;
+    *ret_items = json_incref(items);
+    return 0;
+}
+
 /* Returns the "drills" of the first host that does not decline. */
 static int
 try_hosts(struct drill *drill, const json_t *hosts, json_t *args, json_t **ret_items)
 {
+    json_t *reluctant = NULL;
     int error = 0;
 
     for (size_t i = 0; i < json_array_size(hosts); i++) {
-        bool is_last = i + 1 == json_array_size(hosts);
-        uint64_t within_ms = MAX_OF(allowance_ms(drill), (uint64_t)1);
-        json_object_set(args, "host", json_array_get(hosts, i));
-        json_object_set_new(args, "may_decline", json_boolean(!is_last));
-        if (within_ms != TURNS_UNLIMITED)
-            json_object_set_new(args, "within_ms", json_integer((json_int_t)within_ms));
-
-        json_auto_t *result = NULL;
-        error = call_host(drill, args, &result);
-        json_t *items = json_object_get(result, "drills");
-        if (!error && json_number(json_array_get(items, 0), "error_number") != TRIAL_DECLINED) {
-            *ret_items = json_incref(items);
+        json_t *host = json_array_get(hosts, i);
+        error = try_host(drill, host, i + 1 < json_array_size(hosts), args, ret_items);
+        if (!error)
             return 0;
-        }
         if (op_serve_cancelled())
             return backup_fail(&drill->job->why, -ECANCELED, "cancelled");
+        if (error == TRIAL_DECLINED && !reluctant)
+            reluctant = host;
     }
-    return error;
+
+    /* The others cannot be asked, as by a host of one zone, so its reason is the one that helps. */
+    return reluctant ? try_host(drill, reluctant, false, args, ret_items) : error;
 }
 
 static void

@@ -26,6 +26,11 @@ reports '["payroll"]' '[.guests[].guest]' on core drill report
 no_alarm core drill.failed || fail "another zone has the alarm"
 ! grep -q '"www"' "$dir/core/var/lib/botella/settings.json" || fail "another zone has the proof"
 
+echo "# it reports its own obstacle, and not that the standby takes no orders from it"
+expect 0 "" on edge host capacity edge 48M
+expect 3 "not enough memory" on edge drill run backup www --from "$dir/target" --timeout 1s
+expect 0 "" on edge host capacity edge auto
+
 echo "# the standby drills one zone after the other, and stays spare"
 reports '["payroll unproven","www unproven"]' "$outcomes" on spare drill run failover --all \
     --timeout 1s
