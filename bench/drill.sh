@@ -14,7 +14,8 @@ drill_guest() {
         drill.address=10.0.0.9 drill.ports=7 --disk 64M >/dev/null
     backup_cli disk add "$1" "$2M" >/dev/null
     backup_fio "$work/volume/vms/$1/disk1.img" --rw=write --bs=1M --direct=1 --size="$2M"
-    backup_cli backup run "$1" --to "$work/target" >/dev/null 2>&1
+    backup_cli backup run "$1" --to "$work/target" >"$work/timed.out" 2>&1 ||
+        die "backup: $(<"$work/timed.out")"
 }
 
 # drill_timed NAME ROUND: the whole command, with the deletion of the copy.
@@ -37,6 +38,7 @@ bench_drill() {
         mkdir -m 755 "$work/guest"
         guest_image_make "$work/guest"
     )
+    mkdir -p "$work/target"
     drill_guest small "$backup_mib"
     drill_guest large $((backup_mib * 10))
 
