@@ -469,7 +469,7 @@ excuse_group(struct trial *trial)
             continue;
         copy->verdict = (struct judge_verdict){ .outcome = JUDGE_OPEN };
         copy->error = backup_fail(&copy->why, -EAGAIN,
-                                  "it did not answer, but %s of its group could not be started",
+                                  "it did not respond, but %s of its group could not be started",
                                   absent->guest);
     }
 }

@@ -82,7 +82,7 @@ evicted_by_filling a here "$task"
 
 echo "# a copy that is kept stops depending on its backup"
 begin_drill
-worker=$(pgrep -n -P "${running[a]}" -x botella-backup)
+worker=$(pgrep -n -P "${running[a]}" -f 'botella-backup$') # and not the server of its disk
 kill -STOP "$worker"
 expect 0 "" a stop "$copy"
 expect 0 "" a rename "$copy" kept
