@@ -135,6 +135,9 @@ def arrival(replica: Replica, point: SitePoint, name: str) -> Guest:
         guest.machine.images = stayed(replica) | guest.machine.images
         guest.snapshots, guest.template_snapshots = stay.snapshots, stay.template_snapshots
         for number, image in left_behind(guest.machine).items():
+            # An excluded disk arrives outside the folder if the guest has moved to another volume.
+            if image in point.guest.machine.images and image not in stayed(replica):
+                continue
             if image.file in {other.file for other in point.guest.machine.images}:
                 taken = {other.file for other in [*guest.machine.images, *guest.aside()]}
                 names = (f"disk{number}{f'-{n}' * (n > 1)}.img" for n in count(1))
