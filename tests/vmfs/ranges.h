@@ -63,6 +63,7 @@ struct unit {
     uint64_t table, root, leaf; /* the blocks that lead to it; the inode if there is no other */
     uint64_t branch;            /* the leaf's parent; 0: the leaf is the root */
     uint64_t owner;             /* of the leaf */
+    uint32_t birth;             /* the epoch in which the leaf was first written */
     uint64_t low, high;         /* the leaf's range in the file, in clusters */
 };
 

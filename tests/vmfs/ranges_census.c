@@ -72,6 +72,7 @@ add_tree(struct census *census, struct unit unit, uint64_t block)
     const struct vmfs_disk_extent *extents = (const void *)node->body;
     unit.leaf = block;
     unit.owner = le64toh(node->header.owner);
+    unit.birth = le32toh(node->header.birth);
     if (node->level) {
         unit.branch = block;
         add_target(census, AT_BRANCH, block);

@@ -79,19 +79,55 @@ header_is_hit(const struct trial *trial, uint64_t leaf)
     return is_hit(leaf - leaf % vmfs_cluster_blocks(&trial->before->super));
 }
 
-/* The leaf could be a deleted file's, and the repair has given a part of its range to another. */
+static bool
+is_sure(const struct trial *trial, uint64_t node)
+{
+    return node && !is_hit(node) && !header_is_hit(trial, node);
+}
+
+static bool
+maps_cluster_of(const struct census *census, uint64_t leaf, uint64_t block)
+{
+    uint64_t cluster = vmfs_cluster_of_block(&census->super, block);
+    for (size_t i = 0; i < census->unit_count; i++) {
+        const struct unit *unit = &census->units[i];
+        if (unit->leaf == leaf && vmfs_cluster_of_block(&census->super, unit->block) == cluster)
+            return true;
+    }
+    return false;
+}
+
+/* Its chunk header is lost, and no sure node points to it or shares a cluster with it. */
+static bool
+is_isolated(const struct trial *trial, uint64_t leaf)
+{
+    const struct census *before = trial->before;
+    if (!header_is_hit(trial, leaf))
+        return false;
+
+    for (size_t i = 0; i < before->unit_count; i++) {
+        const struct unit *other = &before->units[i];
+        if (other->leaf == leaf && is_sure(trial, other->branch))
+            return false;
+        if (is_sure(trial, other->leaf) && maps_cluster_of(before, leaf, other->block))
+            return false;
+    }
+    return true;
+}
+
+/* The leaf could be a deleted file's, and an older one has got a part of its range. */
 static bool
 is_displaced(const struct trial *trial, const struct unit *unit)
 {
-    if (!unit->branch || !is_hit(unit->branch) || !header_is_hit(trial, unit->leaf))
+    if (!unit->branch || !is_hit(unit->branch))
         return false;
 
     for (unsigned i = 0; i < trial->after->leaf_count; i++) {
         const struct unit *other = &trial->after->leaves[i];
         bool is_of_tree = other->file->inode == unit->file->inode && other->epoch == unit->epoch;
         bool overlaps = other->low < unit->high && unit->low < other->high;
-        if (is_of_tree && overlaps && other->leaf != unit->leaf)
-            return true;
+        if (is_of_tree && overlaps && other->birth < unit->birth)
+            return is_isolated(trial, unit->leaf);
     }
     return false;
 }
