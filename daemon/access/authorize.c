@@ -5,6 +5,7 @@
 #include "base/mirror.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/text.h"
 #include "daemon/calls/originals.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/zones/zones.h"
@@ -26,13 +27,21 @@ relayed_identity(const struct rpc_peer *caller, const json_t *args)
                                  : NULL;
 }
 
+/* A new token may have got the name of the revoked one. */
+static bool
+token_is_revoked(const struct agent *agent, const struct call *call)
+{
+    const char *digest = identity_token_digest(agent, call->viewer.identity);
+    return digest && (!*digest || strcmp(digest, call->token_digest) != 0);
+}
+
 /* A bulk action may take hours, so each of its steps gets the rights that its user has by then.  A
  * logout or an expiry withdraws nothing. */
 static int
 identify_step(struct call *call, struct agent *agent, const struct call *parent)
 {
     json_t *identity = parent->viewer.identity;
-    bool is_revoked = parent->is_revoked || identity_is_of_revoked_token(agent, identity);
+    bool is_revoked = parent->is_revoked || token_is_revoked(agent, parent);
 
     viewer_init(&call->viewer, agent, is_revoked ? NULL : json_incref(identity), false);
     if (call->viewer.rights.cluster == API_RIGHT_ADMIN)
@@ -68,6 +77,10 @@ authorize_identify(struct call *call, struct agent *agent, const struct sessions
         identity = json_incref(parent->viewer.identity);
     else if (call->hops && (!is_root || call->verb->flags & API_HAS_STEPS))
         identity = relayed_identity(caller, args);
+
+    const char *digest = identity_token_digest(agent, identity);
+    if (digest)
+        text_copy(call->token_digest, digest);
 
     viewer_init(&call->viewer, agent, identity, is_root);
     /* The name must not be empty: that marks a peer whose caller has not been identified. */

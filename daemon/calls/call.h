@@ -3,6 +3,7 @@
 #ifndef BOTELLA_DAEMON_CALLS_CALL_H
 #define BOTELLA_DAEMON_CALLS_CALL_H
 
+#include "access/secret.h"
 #include "api/page.h"
 #include "api/verb.h"
 #include "daemon/calls/caller.h"
@@ -25,7 +26,9 @@ struct call {
     struct rpc_peer caller;
     char actor[CALLER_TEXT_SIZE];
     struct viewer viewer;
-    bool is_revoked;            /* its session, since the call has begun */
+    bool is_revoked; /* its session, since the call has begun */
+    /* Of its API token, when the call began; "": none. */
+    char token_digest[SECRET_DIGEST_SIZE];
     char id[37];                /* in the audit log; the same on each host that it is passed to */
     char via[ROSTER_NAME_SIZE]; /* the host that has passed it on; "": none */
     unsigned hops;

@@ -180,13 +180,15 @@ identity_of_token(const struct agent *agent, const struct sessions *sessions, co
 }
 
 /* By its user, as a relayed identity has no kind. */
-bool
-identity_is_of_revoked_token(const struct agent *agent, const json_t *identity)
+const char *
+identity_token_digest(const struct agent *agent, const json_t *identity)
 {
     const char *user = json_str(identity, "user");
     if (!agent->settings || strncmp(user, TOKEN_USER, strlen(TOKEN_USER)) != 0)
-        return false;
-    return !settings_get(agent->settings, SETTINGS_TOKENS, user + strlen(TOKEN_USER));
+        return NULL;
+
+    const char *name = user + strlen(TOKEN_USER);
+    return json_str(settings_get(agent->settings, SETTINGS_TOKENS, name), "sha256");
 }
 
 /* Only /etc/group is read: a directory service that hangs must not stop the event loop. */

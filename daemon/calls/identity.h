@@ -49,8 +49,9 @@ unsigned sessions_end(struct sessions *sessions, const char *key, const char *va
 /* Returns a new reference to the identity, or NULL if 'token' is unknown or has expired. */
 json_t *identity_of_token(const struct agent *agent, const struct sessions *sessions,
                           const char *token);
-/* Whether it is that of an API token which no longer exists. */
-bool identity_is_of_revoked_token(const struct agent *agent, const json_t *identity);
+/* Returns the digest of the API token that now has the identity's name, "" if there is none, or
+ * NULL if the identity is not a token's. */
+const char *identity_token_digest(const struct agent *agent, const json_t *identity);
 /* Returns a new reference to a session's identity with the groups that it has now, or NULL. */
 json_t *identity_with_groups(const struct agent *agent, json_t *identity);
 /* Returns the identity of the local process at the other end of 'conn'. */

@@ -113,6 +113,11 @@ is_held_at_g2() {
         a task show "$(last_task)"
 }
 
+replace_token() {
+    a token revoke "$1"
+    new_token "$@"
+}
+
 case_rights_are_withdrawn_meanwhile() {
     token=$(new_token boss)
     a grant add token:boss administrator --cluster >/dev/null
@@ -137,6 +142,11 @@ case_rights_are_withdrawn_meanwhile() {
     token=$(new_token member --groups shop-team)
     a grant add shop-team owner --tag shop &>/dev/null
     withdrawn "$token" revoked b token revoke member
+    reports '"done done failed failed"' "$outcomes" a task show "$task"
+
+    echo "# a token that has leaked is replaced by one with the same name"
+    token=$(new_token member --groups shop-team)
+    withdrawn "$token" replaced replace_token member --groups shop-team
     reports '"done done failed failed"' "$outcomes" a task show "$task"
 
     echo "# a session that is revoked, but not one that is ended by its user"
