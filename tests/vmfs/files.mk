@@ -132,6 +132,9 @@ vmfs_quick_mount_tests = tests/vmfs/test-file-data.sh tests/vmfs/test-image-lock
 SYSTEM_TESTS += $(vmfs_quick_mount_tests)
 EXTRA_DIST += $(vmfs_quick_mount_tests) tests/vmfs/mounts.sh
 
+SYSTEM_TESTS += tests/vmfs/test-turns-lio.sh
+EXTRA_DIST += tests/vmfs/test-turns-lio.sh
+
 SYSTEM_TESTS += tests/vmfs/test-libvirt.sh tests/vmfs/test-standalone.sh
 EXTRA_DIST += tests/vmfs/test-libvirt.sh tests/vmfs/test-standalone.sh
 

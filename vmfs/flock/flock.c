@@ -311,7 +311,7 @@ tell_waiters(struct vmfs_flocks *flocks, struct flock_file *file, enum vmfs_floc
         file->untold = true;
         vmfs_flock_look(flocks, file, clock_now_ms());
     } else if (mode_here(file, kind) == VMFS_FLOCK_NONE) {
-        file->yield_ms = clock_now_ms() + YIELD_MS;
+        file->yield_ms = clock_now_ms() + YIELD_MS + vmfs_lock_handover_ms();
         vmfs_flock_look(flocks, file, file->yield_ms);
     }
 }

@@ -44,6 +44,15 @@ vmfs_lock_deadline_ms(const struct vmfs_volume *vol, uint64_t since_ms, uint64_t
     return vol->ls && timeout_ms >= 1000 ? lockspace_deadline_ms(vol->ls, since_ms, array_time_scale(timeout_ms)) : since_ms + timeout_ms;
 }
 
+uint64_t
+vmfs_lock_handover_ms(void)
+{
+    /* The waiter's poll under way, its next one, and a take by intents. */
+    const uint64_t round_trips = 8;
+
+    return round_trips * array_time_latency_ms();
+}
+
 struct vmfs_vlock *
 vmfs_vlock_root_of(const struct vmfs_vlock *vlock)
 {

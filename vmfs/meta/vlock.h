@@ -115,6 +115,8 @@ void vmfs_lock_get_record(struct vmfs_volume *vol, const struct vmfs_lock *lock,
                           struct lock_record *ret_record);
 /* Whether the root of 'lock', which is begun, is pinned. */
 bool vmfs_lock_is_pinned(struct vmfs_volume *vol, const struct vmfs_lock *lock);
+/* How much longer another host needs to take a released lock because the array is slow. */
+uint64_t vmfs_lock_handover_ms(void);
 /* The caller's bytes in the record of 'lock', as this host knows it. */
 void vmfs_lock_get_app(struct vmfs_volume *vol, const struct vmfs_lock *lock, uint8_t ret_app[VMFS_LOCK_APP_BYTES]);
 /* Stores the caller's bytes in the record of 'lock' (begun for WRITE, or in its release hook). */

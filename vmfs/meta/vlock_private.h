@@ -59,7 +59,7 @@ struct vmfs_vlock {
     uint64_t torn_ms;                   /* ... the last one then */
     uint64_t wanted_ms, taken_ms;
     uint64_t asked_ms;                  /* when another host has asked for it last */
-    uint64_t needed_ms;                 /* the same, not only to read */
+    uint64_t needed_ms;                 /* the same, not only to read; 0: not since the last release */
     uint64_t yield_ms;                  /* until then it is left to whom it was given back for */
     uint64_t reads_since_ms;            /* 'reads' began without the lock since */
     uint32_t reads;

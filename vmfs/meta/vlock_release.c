@@ -344,15 +344,20 @@ vlock_give_back_forgotten(struct vmfs_locks *locks, struct vmfs_vlock *vlock)
 static void
 vlock_give_to_others(struct vmfs_locks *locks, struct vmfs_vlock *vlock, uint64_t now)
 {
-    bool asked = vlock->asked_ms != 0 && vlock->asked_ms >= vlock->taken_ms;
-    bool needed = vlock->needed_ms != 0 && vlock->needed_ms >= vlock->taken_ms;
+    /* On a slow array, most requests arrive before our own take is complete. */
+    uint64_t handover_ms = vmfs_lock_handover_ms();
+    bool needed = vlock->needed_ms != 0 && (handover_ms || vlock->needed_ms >= vlock->taken_ms);
+    bool asked = needed || (vlock->asked_ms != 0 && vlock->asked_ms >= vlock->taken_ms);
 
+    vlock->needed_ms = 0;
     if (vmfs_vlock_give_back(locks, vlock, now) < 0) {
         vlock->wanted = false;
     } else if (asked) {
         bool brief = !needed && vmfs_vlock_is_for_readers(vlock);       /* who is not through then may take it */
 
         vlock->yield_ms = clock_now_ms() + (brief ? VLOCK_YIELD_READ_MS : VLOCK_YIELD_MS);
+        if (needed)
+            vlock->yield_ms += handover_ms;
     }
 }
 
