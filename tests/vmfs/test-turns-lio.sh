@@ -27,48 +27,56 @@ mount_slowly() {
     wait_for 120 mountpoint -q "$dir/$1"
 }
 
-# take_turns HOST ROUNDS: ends early when $dir/stop exists.
+# take_turns HOST: a goes on until $dir/stop exists.  b takes four turns, and counts how often a
+# overtakes it: about ten times, until its request has arrived.
 take_turns() {
-    timeout 300 python3 - "$dir" "$1" "$2" <<'PYTHON'
+    timeout 400 python3 - "$dir" "$1" <<'PYTHON'
 import fcntl, os, sys, time
-folder, host, rounds = sys.argv[1], sys.argv[2], int(sys.argv[3])
+folder, host = sys.argv[1:]
 fd = os.open(f"{folder}/{host}/file", os.O_RDWR | os.O_CREAT)
-for _ in range(rounds):
-    if os.path.exists(f"{folder}/stop"):
-        break
+
+def rounds_of_a():
+    return os.path.getsize(f"{folder}/rounds")
+
+def use_lock():
+    before = rounds_of_a()
     fcntl.flock(fd, fcntl.LOCK_EX)
+    overtaken = rounds_of_a() - before
     os.pwrite(fd, b"x" * 4096, 0)
     time.sleep(0.02)
     fcntl.flock(fd, fcntl.LOCK_UN)
-    with open(f"{folder}/rounds", "a") as log:
-        log.write(host)
+    return overtaken
+
+while host == "a" and not os.path.exists(f"{folder}/stop"):
+    use_lock()
+    with open(f"{folder}/rounds", "a") as rounds:
+        rounds.write("a")
+
+for _ in range(4 if host == "b" else 0):
+    enough = rounds_of_a() + 3
+    while rounds_of_a() < enough:
+        time.sleep(0.1)
+    overtaken = use_lock()
+    print(f"# b was overtaken {overtaken} times", flush=True)
+    assert overtaken <= 40
 PYTHON
 }
 
-rounds_of_a() { tr -cd a <"$dir/rounds" | wc -c; }
-a_is_beyond() { (($(rounds_of_a) > $1)); }
-
 for method in ${CASES:-intent caw}; do
+    echo "# locks by $method"
     "$builddir/mkfs.botella" -q -ff -L slow --slots 2 --lockop "$method" "$url"
     mount_slowly a
     mount_slowly b
 
     rm -f "$dir/stop"
     : >"$dir/rounds"
-    take_turns a 100000 &
+    take_turns a &
     busy=$!
-
-    for turn in 1 2 3 4; do
-        wait_for 120 a_is_beyond $(($(rounds_of_a) + 2))
-        before=$(rounds_of_a)
-        take_turns b 1
-        overtaken=$(($(rounds_of_a) - before))
-        echo "# locks by $method, turn $turn: b was overtaken $overtaken times"
-        ((overtaken <= 40))
-    done
-
+    wait_for 120 test -s "$dir/rounds"
+    take_turns b
     touch "$dir/stop"
     wait $busy
+
     umount "$dir"/{a,b}
     wait "${target_pids[@]: -2}"
 done
