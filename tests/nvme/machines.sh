@@ -54,6 +54,7 @@ machines_prepare() {
 machine_number() { if [[ $1 == array ]]; then echo 10; else echo $((10 + ${1#h})); fi; }
 
 # machine_on NAME SAN-ADDRESS QEMU-OPTION...: a node of the lab, to be frozen and killed as usual.
+# The machines have many equal pages.  KSM would split their huge pages to merge those.
 machine_on() {
     local net nics=() i=0 n
     n=$(machine_number "$1")
@@ -68,8 +69,8 @@ machine_on() {
     (
         lab_close_inherited
         echo "$BASHPID" >"$(lab_cgroup_root)/$1/cgroup.procs"
-        lab_net_on net qemu-system-x86_64 -machine q35 -accel tcg -smp 1,maxcpus=2 -m 1280 \
-            -nodefaults -display none -no-reboot "${nics[@]}" "${@:3}" \
+        lab_net_on net qemu-system-x86_64 -machine q35,mem-merge=off -accel tcg -smp 1,maxcpus=2 \
+            -m 1280 -nodefaults -display none -no-reboot "${nics[@]}" "${@:3}" \
             -kernel "$kernel/vmlinuz" -initrd "$LAB_DATA/initramfs.gz" -append "console=ttyS0 \
             loglevel=5 no_timer_check panic=-1 norandmaps $GUEST_FRUGAL name=$1 lab=$LAB_DIR \
             transparent_hugepage=never \
