@@ -253,7 +253,11 @@ on_tick(void *data)
     json_decref(inventory->witnessed);
     inventory->witnessed = witness_step(&inventory->table, clock_now_ms());
     inventory_take_alarms(inventory);
-    AGENT_FOR_PARTS(inventory->agent, inventory, inventory_table(inventory));
+
+    const struct inventory_table *table = inventory_table(inventory);
+    AGENT_FOR_PARTS(inventory->agent, inventory, table);
+    (void)inventory_table(inventory); /* publishes what the parts have changed */
+
     catalog_tick(inventory);
     inventory_kick(inventory);
     agent_timer(inventory->agent, &inventory->tick, TICK_MS, on_tick, inventory);

@@ -46,6 +46,16 @@ mkdir "$dir/backups"
 truncate -s 1M "$dir/raw.img" "$dir/cd.iso"
 printf '\1CD001\1' | dd of="$dir/cd.iso" bs=32K seek=1 conv=notrunc status=none
 
+echo "# an idle host builds its report a few times a second, and not once for each part"
+reports_built() { grep -c '^openat.*ksm/pages_sharing' "$dir/c.trace"; }
+builds_few_reports() {
+    local before
+    before=$(reports_built)
+    sleep 3
+    (($(reports_built) - before <= 30))
+}
+wait_until builds_few_reports
+
 echo "# guests, backups and hosts"
 each <<LIST
 a create traced memory=32M nic.0.network=lan --disk 1M --volume here
