@@ -6,6 +6,11 @@ source "$(dirname "$0")/../rig/rig.sh"
 source "$srcdir/tests/rig/linux.sh"
 ulimit -Sn 1024 # as under systemd
 ip link add lan type bridge
+# memory.share starts KSM, which must not stay on in the machine that runs the tests.
+readonly KSM=/sys/kernel/mm/ksm
+[[ -d $KSM ]] || skip "needs a kernel with KSM"
+mount -t tmpfs tmpfs $KSM
+echo 0 >$KSM/run
 cluster bottle a=alpha b=beta --zone here
 volume here a b
 volume cold
@@ -34,6 +39,7 @@ echo "# what the guest sees"
 expect 0 "x86-64-v3" a zone show here
 expect 0 "big: running" a start big
 booted a big
+[[ $(<$KSM/run) == 1 ]] || fail "KSM was not started"
 guest_says avx2 a big "grep -o avx2 /proc/cpuinfo"
 guest_says 12 a big "ls /sys/class/net | grep -c eth"
 guest_says 0x0005 a big "cat /sys/bus/virtio/drivers/virtio_balloon/*/device"
