@@ -27,6 +27,7 @@ for program in tests/lun/conform tests/lun/probe tests/lun/block-left tests/lun/
 done
 cp "$(find "$tools" -type f -name iscsistart)" "$(command -v dmsetup)" "$root/sbin/"
 cp "$(find "$others" -type f -name kpartx -perm -u+x)" "$(find "$others" -type f -name udevadm -perm -u+x)" "$builddir/cli/botella" "$root/sbin/"
+ln -s udevadm "$root/sbin/systemd-udevd"
 cp "$(find "$others" -name 60-persistent-storage.rules)" "$root/etc/udev/rules.d/"
 sed 's|@sbindir@|/sbin|' "$here/cli/61-botella.rules.in" >"$root/etc/udev/rules.d/61-botella.rules"
 # Their libraries.

@@ -45,13 +45,21 @@ volume() {
     grep -q "fenced by persistent reservation .*; verified by the probe" /tmp/made && /t/fsck.botella "$1" &&
         ! /t/mkfs.botella --no-probe --lockop caw --fence time --force "$1"
 }
-# udev_says DISK: its properties after Debian's rules and ours.
-udev_says() { udevadm test --action=change "/sys/class/block/$1" 2>/dev/null; }
+# udev_says DISK: its properties after Debian's rules and ours.  It takes the daemon, as
+# "udevadm test" of Debian 13 does not run the programs that rules name.
+udev_says() {
+    systemd-udevd --daemon </dev/null >/dev/null 2>&1
+    udevadm trigger --settle --action=change "/sys/class/block/$1"
+    udevadm control --exit
+    while pidof systemd-udevd >/dev/null; do sleep 0.1; done
+    udevadm info --query=property "/sys/class/block/$1"
+}
 # The link of LABEL= leads to the disk, not to the partition of its protective GPT.
 labelled() {
     /t/mkfs.botella -q --no-probe -L lone "/dev/$1" && blockdev --rereadpt "/dev/$1" || return
     udev_says "$1" | grep 'ID_PART_TABLE_TYPE=gpt' && udev_says "$1" | grep 'DEVLINKS=.*by-label/lone' || return
     udev_says "${1}1" | grep 'ID_PART_ENTRY_NAME=Botella' && ! udev_says "${1}1" | grep -e ID_FS_ -e by-label || return
+    [ "$(realpath /dev/disk/by-label/lone)" = "/dev/$1" ] || return
     /t/fsck.botella -n label:lone | grep "^/dev/$1: clean" || return
     # Another system's table hides what is left of the volume.
     dd if=/dev/zero of="/dev/$1" bs=1024 count=20 conv=fsync && printf 'o\nn\np\n1\n\n\nw\n' | fdisk "/dev/$1"
