@@ -141,6 +141,12 @@ def backed_up_volumes(guest: Guest) -> set[str]:
     return {guest.volume} | {image.volume for image in captured(guest.machine).images} - {""}
 
 
+def keeps_busy(guest: Guest, volume: str) -> bool:
+    """It runs with a disk or an ISO image on that volume."""
+    has_iso = guest.machine.iso().startswith(f"/vmfs/{volume}/")
+    return bool(guest.host) and (has_iso or volume in guest.volumes())
+
+
 def job_without_volume(model: Model, dice: Dice, lab: Lab) -> None:
     """The same for guests on a volume that no host has mounted."""
     require_link(model)
@@ -148,7 +154,7 @@ def job_without_volume(model: Model, dice: Dice, lab: Lab) -> None:
     selected = model.selected_by(job)
     missing = dice.one(selected)
     volume = dice.one(sorted(backed_up_volumes(missing)))
-    if any(guest.host and volume in guest.volumes() for guest in model.guests.values()):
+    if any(keeps_busy(guest, volume) for guest in model.guests.values()):
         raise NotApplicable
     lab.helper("unmount_volume", volume)
     reply = lab.botella(dice.host(), "job", "run", name)
