@@ -79,7 +79,8 @@ wait_until slowly has_moved '.[-1] | .guest == "f" and .reason == "standby"'
 expect 0 "" on h1 stop f
 
 echo "starts at the same time are spread"
-for guest in g1 g2 g3 g4; do define $guest; done
+# Waiting for a CPU counts as load.  The limit keeps that low, also on an overloaded machine.
+for guest in g1 g2 g3 g4; do define $guest cpu.limit=0.2; done
 settle_locks
 starts=()
 for guest in g1 g2 g3 g4; do
