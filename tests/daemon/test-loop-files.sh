@@ -49,10 +49,11 @@ printf '\1CD001\1' | dd of="$dir/cd.iso" bs=32K seek=1 conv=notrunc status=none
 echo "# an idle host builds its report a few times a second, and not once for each part"
 reports_built() { grep -c '^openat.*ksm/pages_sharing' "$dir/c.trace"; }
 builds_few_reports() {
-    local before
+    local before built
     before=$(reports_built)
     sleep 3
-    (($(reports_built) - before <= 30))
+    built=$(($(reports_built) - before))
+    ((built > 0 && built <= 30))
 }
 wait_until builds_few_reports
 
