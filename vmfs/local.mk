@@ -41,6 +41,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/format/format.c vmfs/format/format.h \
 	vmfs/format/geometry.h \
 	vmfs/format/limits.h \
+	vmfs/format/logbook.c vmfs/format/logbook.h \
 	vmfs/format/mirror.c vmfs/format/mirror.h \
 	vmfs/format/super.c vmfs/format/super.h \
 	vmfs/format/xattr_format.c \

@@ -98,6 +98,12 @@ tests_vmfs_test_mirror_SOURCES = tests/vmfs/test-mirror.c $(vmfs_block_samples)
 tests_vmfs_test_mirror_LDADD = $(VMFS_TEST_LIBS)
 tests/vmfs/test-mirror-crash.needs: tests/vmfs/test-snapshot-crash$(EXEEXT) tests/vmfs/test-clone$(EXEEXT)
 
+check_PROGRAMS += tests/vmfs/test-logbook
+TESTS += tests/vmfs/test-logbook
+tests_vmfs_test_logbook_SOURCES = tests/vmfs/test-logbook.c $(vmfs_samples) \
+	tests/vmfs/ram_lun.c tests/vmfs/ram_lun.h
+tests_vmfs_test_logbook_LDADD = $(VMFS_TEST_LIBS)
+
 check_PROGRAMS += tests/vmfs/test-patrol
 TESTS += tests/vmfs/test-patrol
 tests_vmfs_test_patrol_SOURCES = tests/vmfs/test-patrol.c vmfs/mount/patrol_step.c
