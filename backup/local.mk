@@ -4,7 +4,7 @@ AM_CFLAGS += $(ZSTD_CFLAGS) $(NETTLE_CFLAGS)
 
 noinst_LIBRARIES += backup/libbackup.a
 backup_libbackup_a_SOURCES = \
-	backup/bitmap.c backup/bitmap.h \
+	backup/bitmap.c backup/bitmap.h backup/source.c backup/source.h \
 	backup/commit.c backup/commit.h \
 	backup/copy.c \
 	backup/extract.c \

@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/unchanged.h"
 
+#include "backup/source.h"
+#include "base/json_member.h"
 #include "base/scope.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <string.h>
-#include <unistd.h>
 
 #define SECTOR_BYTES 512U
 
@@ -36,9 +38,9 @@ part_before(uint64_t end, uint64_t offset)
 
 /* Whether 'span' has a part of the block at 'offset'. */
 static bool
-touches(struct backup_span span, uint64_t offset)
+touches(struct byte_span span, uint64_t offset)
 {
-    return offset < span.to && offset + BACKUP_BLOCK_BYTES > span.from;
+    return span_overlaps(span, span_at(offset, BACKUP_BLOCK_BYTES));
 }
 
 static struct block
@@ -82,19 +84,38 @@ backup_unchanged_expect(struct backup_former *former, const struct backup_page *
             former->sums.blocks[i] = zeros;
 }
 
-static bool
-read_base(const struct backup_former *former, uint8_t *to, size_t size, uint64_t offset)
+int
+backup_base_failed(const struct backup_source *source, const struct backup_base *base, int error,
+                   struct target_error *why)
 {
-    const struct backup_base *base = former->source->base;
-    return base && pread(base->fd, to, size, (off_t)offset) == (ssize_t)size;
+    const char *name = json_str(source->entry, "name");
+    if (backup_source_is_gone(error))
+        return backup_fail(why, -ESTALE, "snapshot %s of %s was deleted meanwhile; try again",
+                           base->snapshot, name);
+
+    return backup_fail(why, error,
+                       "cannot check %s against snapshot %s: %s; if that persists, delete the "
+                       "snapshot",
+                       name, base->snapshot, bot_strerror(error));
 }
 
+/* Reads from the parent's snapshot, which must have all those bytes. */
+static int
+read_base(const struct backup_former *former, uint8_t *to, size_t size, uint64_t offset)
+{
+    ssize_t got = backup_source_read(former->store, former->source->base->fd, to, size, offset);
+    if (got < 0)
+        return (int)got;
+    return (size_t)got == size ? 0 : -ENODATA;
+}
+
+/* A block of a base that cannot be read stays suspect, and fails when it is settled. */
 uint32_t
 backup_unchanged_screen(const struct backup_former *former, const struct backup_run *run,
                         uint8_t *scratch)
 {
     uint32_t suspects = 0;
-    bool has_base = false;
+    bool has_read = false, has_base = false;
     if (run->offset >= former->size)
         return 0;
 
@@ -106,7 +127,9 @@ backup_unchanged_screen(const struct backup_former *former, const struct backup_
 
         bool is_clear;
         if (needs_base(&block)) {
-            has_base = has_base || read_base(former, scratch, shared, run->offset);
+            if (!has_read && former->source->base)
+                has_base = read_base(former, scratch, shared, run->offset) == 0;
+            has_read = true;
             size_t size = MIN_OF(block.former_size, block.size);
             is_clear = has_base && sums_of(scratch + at, size) == block.sum;
         } else {
@@ -139,13 +162,6 @@ fetch_copy(const struct backup_former *former, const struct block *block, uint8_
     return backup_reader_read(former->reader, to, block->former_size, block->offset, why);
 }
 
-void
-backup_span_add(struct backup_span *span, uint64_t offset, uint64_t size)
-{
-    span->from = span->to ? MIN_OF(span->from, offset) : offset;
-    span->to = MAX_OF(span->to, offset + size);
-}
-
 /* A damaged sector is one that differs from its copy, and that the source still has. */
 static void
 keep_copy(struct backup_source *source, const struct block *block, const struct versions *versions,
@@ -158,7 +174,7 @@ keep_copy(struct backup_source *source, const struct block *block, const struct 
             continue;
 
         memcpy(raw + at, versions->copy + at, size);
-        backup_span_add(&source->damage, block->offset + at, size);
+        span_widen(&source->damage, span_at(block->offset + at, size));
     }
 }
 
@@ -171,16 +187,20 @@ shares_sector(const uint8_t *one, const uint8_t *other, size_t size)
     return false;
 }
 
-/* Returns false if the parent's version cannot be read from the LUN. */
-static bool
+/* Gets what the LUN has for the parent's version of the block. */
+static int
 load_lun(const struct backup_former *former, const struct block *block, const uint8_t *raw,
-         uint8_t *to)
+         uint8_t *to, struct target_error *why)
 {
-    if (needs_base(block) && read_base(former, to, block->former_size, block->offset))
-        return true;
+    const struct backup_base *base = former->source->base;
+    if (!base || !needs_base(block)) {
+        assert(!block->is_written);
+        memcpy(to, raw, block->size);
+        return 0;
+    }
 
-    memcpy(to, raw, block->size);
-    return !block->is_written;
+    int error = read_base(former, to, block->former_size, block->offset);
+    return error ? backup_base_failed(former->source, base, error, why) : 0;
 }
 
 static int
@@ -190,11 +210,14 @@ settle_block(const struct backup_former *former, const struct block *block, uint
     CLEANUP_FREE struct versions *versions = calloc(1, sizeof *versions);
     if (!versions)
         return backup_fail(why, -ENOMEM, "out of memory");
-    if (*sum == block->sum || !load_lun(former, block, raw, versions->lun) ||
-        sums_of(versions->lun, sizeof versions->lun) == block->sum)
+    if (*sum == block->sum)
         return 0;
 
-    int error = fetch_copy(former, block, versions->copy, why);
+    int error = load_lun(former, block, raw, versions->lun, why);
+    if (error || sums_of(versions->lun, sizeof versions->lun) == block->sum)
+        return error;
+
+    error = fetch_copy(former, block, versions->copy, why);
     if (error && !backup_is_damage(error) && error != -EIO)
         return error;
 
@@ -206,7 +229,7 @@ settle_block(const struct backup_former *former, const struct block *block, uint
     }
 
     if (has_sum && shares_sector(versions->lun, raw, block->size)) {
-        backup_span_add(&former->source->damage, block->offset, block->size);
+        span_widen(&former->source->damage, span_at(block->offset, block->size));
         *sum = SUMS_DAMAGED;
     }
     return 0;
@@ -251,42 +274,70 @@ needs_witness(struct evidence it)
     return it.parent == SUMS_UNKNOWN || (it.is_witness_newer && it.witness != it.parent);
 }
 
-/* Whether the block is damaged in the witness, and the point has some of that. */
-static bool
-has_witnessed_damage(const struct backup_source *source, uint64_t offset, struct evidence it,
-                     struct versions *buffers)
-{
-    uint8_t *then = buffers->lun, *now = buffers->copy;
-    memset(buffers, 0, sizeof *buffers);
-    if (pread(source->witness->fd, then, BACKUP_BLOCK_BYTES, (off_t)offset) <= 0 ||
-        sums_of(then, BACKUP_BLOCK_BYTES) == it.witness)
-        return false;
+/* One block of the new point that is being judged. */
+struct inquiry {
+    const struct backup_former *former;
+    uint64_t offset;
+    struct evidence it;
+    struct versions *buffers;
+    struct target_error *why;
+};
 
-    ssize_t size = pread(source->fd, now, BACKUP_BLOCK_BYTES, (off_t)offset);
-    if (size <= 0)
-        return false;
+/* Sets '*sum' to SUMS_DAMAGED if the block is damaged in the witness, and the point has some of
+ * that. */
+static int
+check_witness(const struct inquiry *inquiry, uint32_t *sum)
+{
+    const struct backup_store *store = inquiry->former->store;
+    struct backup_source *source = inquiry->former->source;
+    const struct evidence it = inquiry->it;
+    uint8_t *then = inquiry->buffers->lun, *now = inquiry->buffers->copy;
+    memset(inquiry->buffers, 0, sizeof *inquiry->buffers);
+
+    ssize_t size = backup_source_read(store, source->witness->fd, then, BACKUP_BLOCK_BYTES,
+                                      inquiry->offset);
+    if (size < 0)
+        return backup_base_failed(source, source->witness, (int)size, inquiry->why);
+    if (size == 0 || sums_of(then, BACKUP_BLOCK_BYTES) == it.witness)
+        return 0;
+
+    size = backup_source_read(store, source->fd, now, BACKUP_BLOCK_BYTES, inquiry->offset);
+    if (size < 0)
+        return backup_fail(inquiry->why, (int)size, "cannot read %s from the snapshot: %s",
+                           json_str(source->entry, "name"), bot_strerror((int)size));
 
     bool has_good_copy = it.own > SUMS_DOUBTED && it.own != sums_of(now, (size_t)size);
-    return !has_good_copy && shares_sector(then, now, (size_t)size);
+    if (!has_good_copy && shares_sector(then, now, (size_t)size)) {
+        *sum = SUMS_DAMAGED;
+        span_widen(&source->damage, span_at(inquiry->offset, BACKUP_BLOCK_BYTES));
+    }
+    return 0;
+}
+
+/* Whether the parent's snapshot is seen to have the damage, so that its copy has settled the block.
+ */
+static bool
+is_settled(const struct inquiry *inquiry)
+{
+    const struct backup_former *former = inquiry->former;
+    size_t size = part_before(former->size, inquiry->offset);
+    if (!former->source->base || inquiry->it.parent <= SUMS_DOUBTED)
+        return false;
+
+    return read_base(former, inquiry->buffers->lun, size, inquiry->offset) == 0 &&
+           sums_of(inquiry->buffers->lun, size) != inquiry->it.parent;
 }
 
 /* Whether the block may have the damage that is known to lie in its range. */
 static bool
-is_unproven(const struct backup_former *former, uint64_t offset, struct evidence it,
-            struct versions *buffers)
+is_unproven(const struct inquiry *inquiry)
 {
+    const struct evidence it = inquiry->it;
     if (!it.is_fresh || !it.is_doubted || it.own == SUMS_DAMAGED)
         return false;
     if (!it.is_new)
         return it.parent == SUMS_DOUBTED;
-    if (it.own == it.parent || it.own == it.witness)
-        return false;
-
-    /* If the parent's snapshot has the damage, its copy has settled the block. */
-    size_t size = part_before(former->size, offset);
-    bool is_settled = it.parent > SUMS_DOUBTED && read_base(former, buffers->lun, size, offset) &&
-                      sums_of(buffers->lun, size) != it.parent;
-    return !is_settled;
+    return it.own != it.parent && it.own != it.witness && !is_settled(inquiry);
 }
 
 static struct evidence
@@ -314,7 +365,7 @@ backup_unchanged_witness(const struct backup_former *former, const struct backup
                          struct target_error *why)
 {
     struct backup_source *source = former->source;
-    if (!source->witness && !source->doubted.to)
+    if (!source->witness && !source->doubted.end)
         return 0;
 
     CLEANUP_FREE struct versions *buffers = malloc(sizeof *buffers);
@@ -323,15 +374,15 @@ backup_unchanged_witness(const struct backup_former *former, const struct backup
 
     for (unsigned i = 0; i < BACKUP_PAGE_BLOCKS; i++) {
         uint64_t offset = page->offset + (uint64_t)i * BACKUP_BLOCK_BYTES;
-        const struct evidence it = evidence_of(former, page, i);
+        const struct inquiry inquiry = { former, offset, evidence_of(former, page, i), buffers,
+                                         why };
+        uint32_t *sum = &page->sums->blocks[i];
 
-        if (source->witness && needs_witness(it) &&
-            has_witnessed_damage(source, offset, it, buffers)) {
-            page->sums->blocks[i] = SUMS_DAMAGED;
-            backup_span_add(&source->damage, offset, BACKUP_BLOCK_BYTES);
-        } else if (is_unproven(former, offset, it, buffers)) {
-            page->sums->blocks[i] = SUMS_DOUBTED;
-        }
+        int error = source->witness && needs_witness(inquiry.it) ? check_witness(&inquiry, sum) : 0;
+        if (error)
+            return error;
+        if (*sum != SUMS_DAMAGED && is_unproven(&inquiry))
+            *sum = SUMS_DOUBTED;
     }
     return 0;
 }

@@ -5,6 +5,8 @@
  * written in part.  The checksums of the parent's snapshot (base/sums.h) tell whether that data is
  * still right.  If it is not, or has no checksum, the parent's copy decides sector by sector.
  *
+ * What cannot be read of the snapshots or their checksums fails the backup.
+ *
  * A corrupt block without a good copy gets the sum SUMS_DAMAGED.  Later points inherit that with
  * the block, until the guest overwrites all of it or an administrator accepts it.
  */
@@ -16,6 +18,7 @@
 
 /* The parent's version of the page in progress. */
 struct backup_former {
+    const struct backup_store *store;
     const struct backup_survey *survey;
     const struct backup_point *point;
     struct backup_reader *reader; /* NULL: the page cannot be read */
@@ -31,8 +34,9 @@ struct backup_run {
     uint8_t *raw;
 };
 
-/* Makes 'span' cover these bytes too. */
-void backup_span_add(struct backup_span *span, uint64_t offset, uint64_t size);
+/* Says that 'base' of the source cannot be read.  Returns 'error', or -ESTALE if it has gone. */
+int backup_base_failed(const struct backup_source *source, const struct backup_base *base,
+                       int error, struct target_error *why);
 
 /* Completes former->sums: a block that the parent's 'page' (may be NULL) lacks is zeros. */
 void backup_unchanged_expect(struct backup_former *former, const struct backup_page *page);
@@ -58,7 +62,7 @@ struct backup_outcome {
 
 /* The parent knows nothing of what was written after it, or if there is none.  This gives
  * SUMS_DAMAGED to the blocks that the witness shows to be corrupt, and SUMS_DOUBTED to new ones in
- * the range of known damage that nothing clears. */
+ * the range of known damage that nothing clears.  -ESTALE: a snapshot has gone. */
 int backup_unchanged_witness(const struct backup_former *former, const struct backup_outcome *page,
                              struct target_error *why) BOT_CHECK_RESULT;
 

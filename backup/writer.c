@@ -5,9 +5,8 @@
 #include "backup/inherit.h"
 #include "backup/pool.h"
 #include "backup/reader.h"
+#include "backup/source.h"
 #include "backup/unchanged.h"
-#include "base/array_time.h"
-#include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -23,9 +22,8 @@
 /* Up to so many bytes of pages share a pack with data, and the next point stores them again. */
 #define INDEX_SMALL_BYTES 4096
 #define PACK_PENDING UINT32_MAX
-/* Reads fail for a moment while the guest's host changes its snapshots, or is being recovered. */
-#define READ_RETRY_MS 60000
-#define READ_PAUSE_MS 100
+/* Witnesses that vanish while one page is checked. */
+#define WITNESS_RENEWALS_MAX 16
 #define TOO_LARGE "too much data for one restore point; leave a disk out with disk.N.backup = no"
 
 struct writer {
@@ -151,27 +149,10 @@ append(struct writer *writer, const uint8_t *stored, struct backup_frame *frame,
 
 /* --- reading the source ----------------------------------------------------------------------- */
 
-/* Waits if a call that has failed with 'error' should be repeated.  '*until_ms' starts at 0. */
-static bool
-try_again(const struct writer *writer, int fd, int error, uint64_t *until_ms)
-{
-    array_time_ask_fd(fd);
-    if (!*until_ms)
-        *until_ms = array_time_ms() + READ_RETRY_MS;
-
-    bool may_pass = error == EIO || error == EAGAIN || error == EINTR || error == EBUSY ||
-                    error == ETIMEDOUT;
-    if (!may_pass || array_time_ms() >= *until_ms || backup_store_cancelled(writer->store))
-        return false;
-
-    clock_sleep_ms(READ_PAUSE_MS);
-    return true;
-}
-
 static int
 source_failed(const struct backup_source *source, int error, struct target_error *why)
 {
-    bool gone = error == -ENOENT || error == -ESTALE;
+    bool gone = backup_source_is_gone(error);
     return backup_fail(why, gone ? -ESTALE : error, "cannot read %s from the snapshot: %s",
                        json_text(source->entry, "name"),
                        gone ? "the file or the snapshot was deleted" : bot_strerror(error));
@@ -181,17 +162,8 @@ source_failed(const struct backup_source *source, int error, struct target_error
 static int64_t
 seek(const struct writer *writer, int fd, uint64_t offset, int whence, uint64_t size)
 {
-    uint64_t until_ms = 0;
-    for (;;) {
-        off_t found = lseek(fd, (off_t)offset, whence);
-        int error = errno;
-        if (found >= 0)
-            return found;
-        if (error == ENXIO)
-            return (int64_t)size;
-        if (!try_again(writer, fd, error, &until_ms))
-            return -error;
-    }
+    int64_t found = backup_source_seek(writer->store, fd, offset, whence);
+    return found == -ENXIO ? (int64_t)size : found;
 }
 
 /* Finds the blocks of file 'index' that are mapped, and are among 'changed' unless that is NULL. */
@@ -251,16 +223,10 @@ run_of(const struct writer *writer, const struct backup_item *item, uint8_t *raw
 static int
 read_run(struct writer *writer, const struct backup_run *run)
 {
-    uint64_t until_ms = 0;
-    for (size_t done = 0; done < run->size;) {
-        ssize_t got = pread(writer->source->fd, run->raw + done, run->size - done,
-                            (off_t)(run->offset + done));
-        int error = got ? errno : ENODATA;
-        if (got > 0)
-            done += (size_t)got;
-        else if (!try_again(writer, writer->source->fd, error, &until_ms))
-            return -error;
-    }
+    ssize_t got = backup_source_read(writer->store, writer->source->fd, run->raw, run->size,
+                                     run->offset);
+    if (got != (ssize_t)run->size)
+        return got < 0 ? (int)got : -ENODATA;
 
     uint32_t *sums = &writer->sums.blocks[(run->offset - writer->page_offset) / BACKUP_BLOCK_BYTES];
     for (size_t at = 0; at < run->size; at += BACKUP_BLOCK_BYTES)
@@ -575,18 +541,33 @@ sums_key_of(const struct writer *writer, uint64_t identity)
     return key;
 }
 
+/* Reads the sums of the page in progress that 'base' (may be NULL) has.  -ESTALE: it has gone. */
+static int
+read_sums(const struct writer *writer, const struct backup_base *base, struct sums_page *ret_page,
+          struct target_error *why)
+{
+    const struct sums_key key = sums_key_of(writer, base ? base->identity : 0);
+    struct backup_retry retry = { .store = writer->store, .fd = writer->source->fd };
+
+    int error;
+    do
+        error = sums_read(base ? base->sums : NULL, &key, ret_page);
+    while (backup_retry_after(&retry, error));
+    return error && base ? backup_base_failed(writer->source, base, error, why) : error;
+}
+
 /* Begins the sums of the page in progress with those of its unchanged blocks. */
-static void
-inherit_sums(struct writer *writer)
+static int
+inherit_sums(struct writer *writer, struct target_error *why)
 {
     const struct backup_source *source = writer->source;
-    bool has_base = source->base && writer->former.size;
-    const struct sums_key key = sums_key_of(writer, has_base ? source->base->identity : 0);
-
     memset(&writer->sums, 0, sizeof writer->sums);
     memset(writer->to_read, 0, sizeof writer->to_read);
-    if (!sums_read(has_base ? source->base->sums : NULL, &key, &writer->former.sums))
-        return;
+
+    const struct backup_base *base = writer->former.size ? source->base : NULL;
+    int error = read_sums(writer, base, &writer->former.sums, why);
+    if (error || !base)
+        return error;
 
     bool has_shrunk = writer->size < writer->former.size;
     uint64_t end = has_shrunk ? writer->size / BACKUP_BLOCK_BYTES : blocks_in(writer->size);
@@ -594,14 +575,15 @@ inherit_sums(struct writer *writer)
     for (unsigned i = 0; i < BACKUP_PAGE_BLOCKS && first + i < end; i++)
         if (!backup_bitmap_has(source->changed, first + i))
             writer->sums.blocks[i] = writer->former.sums.blocks[i];
+    return 0;
 }
 
 static int
 ask_witness(struct writer *writer, struct target_error *why)
 {
-    const struct backup_base *witness = writer->source->witness;
-    const struct sums_key key = sums_key_of(writer, witness ? witness->identity : 0);
-    sums_read(witness ? witness->sums : NULL, &key, &writer->witness_sums);
+    int error = read_sums(writer, writer->source->witness, &writer->witness_sums, why);
+    if (error)
+        return error;
 
     const struct backup_outcome page = {
         .offset = writer->page_offset,
@@ -613,20 +595,32 @@ ask_witness(struct writer *writer, struct target_error *why)
 }
 
 static int
-store_sums(struct writer *writer, struct target_error *why)
+ask_present_witness(struct writer *writer, struct target_error *why)
 {
     const struct backup_plan *plan = writer->plan;
-    struct backup_source *source = writer->source;
-    do {
+    for (unsigned renewals = 0;; renewals++) {
         int error = ask_witness(writer, why);
+        if (error != -ESTALE || !writer->source->witness || renewals == WITNESS_RENEWALS_MAX)
+            return error;
+
+        error = plan->renew_witness(plan->arg, writer->source, why);
         if (error)
             return error;
-    } while (plan->renew_witness && plan->renew_witness(plan->arg, source));
+    }
+}
+
+static int
+store_sums(struct writer *writer, struct target_error *why)
+{
+    struct backup_source *source = writer->source;
+    int error = ask_present_witness(writer, why);
+    if (error)
+        return error;
 
     for (unsigned i = 0; i < BACKUP_PAGE_BLOCKS; i++) {
         uint64_t offset = writer->page_offset + (uint64_t)i * BACKUP_BLOCK_BYTES;
         if (writer->sums.blocks[i] == SUMS_DAMAGED || writer->sums.blocks[i] == SUMS_DOUBTED)
-            backup_span_add(&source->corrupt, offset, BACKUP_BLOCK_BYTES);
+            span_widen(&source->corrupt, span_at(offset, BACKUP_BLOCK_BYTES));
     }
 
     const struct sums_key key = sums_key_of(writer, source->identity);
@@ -652,6 +646,7 @@ write_file(struct writer *writer, unsigned file, struct target_error *why)
             return error;
     }
     writer->former = (struct backup_former){
+        .store = writer->store,
         .survey = writer->plan->survey,
         .point = parent,
         .size = old >= 0 ? parent->files[old].size : 0,
@@ -664,7 +659,10 @@ write_file(struct writer *writer, unsigned file, struct target_error *why)
             ref = backup_catalog_page(parent, (unsigned)old, offset / BACKUP_PAGE_BYTES);
 
         writer->page_offset = offset;
-        inherit_sums(writer);
+        error = inherit_sums(writer, why);
+        if (error)
+            break;
+
         if (ref && writer->inherited.shared[ref - parent->pages]) {
             struct backup_page_ref shared = *ref;
             shared.file = file;
@@ -816,14 +814,14 @@ complete_manifest(const struct writer *writer, const char *catalog)
     for (unsigned i = 0; i < plan->source_count; i++) {
         const struct backup_source *source = &plan->sources[i];
         json_array_append(files, source->entry);
-        if (!source->corrupt.to)
+        if (!source->corrupt.end)
             continue;
 
         json_object_set_new(plan->manifest, BACKUP_CORRUPT_SOURCE, json_true());
         json_object_set_new(source->entry, BACKUP_CORRUPT_SOURCE,
-                            json_pack("{s:I, s:I}", "offset", (json_int_t)source->corrupt.from,
+                            json_pack("{s:I, s:I}", "offset", (json_int_t)source->corrupt.begin,
                                       "length",
-                                      (json_int_t)(source->corrupt.to - source->corrupt.from)));
+                                      (json_int_t)(source->corrupt.end - source->corrupt.begin)));
     }
 
     json_t *encryption = json_null();

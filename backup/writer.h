@@ -14,19 +14,16 @@
 #include "backup/bitmap.h"
 #include "backup/lock.h"
 #include "backup/survey.h"
+#include "base/span.h"
 #include "base/sums.h"
-
-/* The bytes from 'from' up to 'to'. */
-struct backup_span {
-    uint64_t from, to;
-};
 
 /* A file as an earlier snapshot has it. */
 struct backup_base {
+    const char *snapshot;
     int fd;
-    uint64_t identity;           /* as in struct sums_key */
-    const struct sums *sums;     /* may be NULL */
-    struct backup_span accepted; /* since then: right as it is now */
+    uint64_t identity;         /* as in struct sums_key */
+    const struct sums *sums;   /* may be NULL */
+    struct byte_span accepted; /* since then: right as it is now */
 };
 
 struct backup_source {
@@ -40,11 +37,11 @@ struct backup_source {
     const struct backup_base *base;    /* of the parent; its 'accepted' are among 'changed' */
     const struct backup_base *witness; /* of the last backup to another target or session */
     bool is_witness_newer;
-    struct backup_span doubted; /* known damage lies in there */
+    struct byte_span doubted; /* known damage lies in there */
 
     /* Results. */
-    struct backup_span damage;  /* spans what it has found changed, although nothing wrote there */
-    struct backup_span corrupt; /* where the point may have such data, for lack of a good copy */
+    struct byte_span damage;  /* spans what it has found changed, although nothing wrote there */
+    struct byte_span corrupt; /* where the point may have such data, for lack of a good copy */
 };
 
 struct backup_plan {
@@ -60,9 +57,9 @@ struct backup_plan {
     json_t *manifest;
     FILE *sums; /* gets those of the sources; may be NULL */
 
-    /* Another backup may delete a witness at any time.  If the source's has gone, this gives it the
-     * present one and returns true.  May be NULL. */
-    bool (*renew_witness)(void *arg, struct backup_source *source);
+    /* Another backup may delete a witness at any time.  This gives the source the present one, or
+     * none.  It may be NULL if no source has a witness. */
+    int (*renew_witness)(void *arg, struct backup_source *source, struct target_error *why);
     void *arg;
 };
 

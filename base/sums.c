@@ -6,6 +6,7 @@
 
 #include <assert.h>
 #include <endian.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
@@ -106,16 +107,34 @@ compare_keys(const void *left, const void *right)
     return (a->page > b->page) - (a->page < b->page);
 }
 
-/* Whether a plausible header is at 'offset'.  Its file name can be appended to a path. */
-static bool
+static int
+error_of_call(void)
+{
+    return errno == ESTALE ? -ENOENT : -errno;
+}
+
+/* Returns 0, BOT_ECORRUPT if the file ends first, or another error. */
+static int
+read_exactly(int fd, void *to, size_t size, off_t offset)
+{
+    ssize_t got = pread(fd, to, size, offset);
+    if (got < 0)
+        return error_of_call();
+    return (size_t)got == size ? 0 : BOT_ECORRUPT;
+}
+
+/* Returns BOT_ECORRUPT unless a plausible header is at 'offset'. */
+static int
 read_header(int fd, off_t offset, struct header *ret_header)
 {
-    if (pread(fd, ret_header, sizeof *ret_header, offset) != sizeof *ret_header)
-        return false;
+    int error = read_exactly(fd, ret_header, sizeof *ret_header, offset);
+    if (error)
+        return error;
 
-    return memcmp(ret_header->magic, MAGIC, sizeof ret_header->magic) == 0 &&
-           le32toh(ret_header->count) <= SUMS_PAGE_BLOCKS && ret_header->file[NAME_MAX] == '\0' &&
-           !strchr(ret_header->file, '/');
+    bool is_plausible = memcmp(ret_header->magic, MAGIC, sizeof ret_header->magic) == 0 &&
+                        le32toh(ret_header->count) <= SUMS_PAGE_BLOCKS &&
+                        ret_header->file[NAME_MAX] == '\0';
+    return is_plausible ? 0 : BOT_ECORRUPT;
 }
 
 static struct sums_key
@@ -126,23 +145,27 @@ key_of(const struct header *header)
     return key;
 }
 
-static void
+/* The list ends where the file is torn or damaged. */
+static int
 list_pages(struct sums *sums, int fd)
 {
-    struct header header;
     size_t capacity = 0;
 
-    for (off_t offset = 0; read_header(fd, offset, &header);) {
+    for (off_t offset = 0;;) {
+        struct header header;
+        int error = read_header(fd, offset, &header);
+        if (error)
+            return error == BOT_ECORRUPT ? 0 : error;
         if (!header.count) {
             sums->time_ms = (int64_t)le64toh(header.identity);
-            return;
+            return 0;
         }
 
         if (sums->count == capacity) {
             capacity = 2 * capacity + 16;
             struct place *places = reallocarray(sums->places, capacity, sizeof *places);
             if (!places)
-                return;
+                return -ENOMEM;
             sums->places = places;
         }
 
@@ -154,22 +177,30 @@ list_pages(struct sums *sums, int fd)
 static int
 open_file(const char *path)
 {
-    return open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    return fd < 0 ? error_of_call() : fd;
 }
 
-struct sums *
-sums_open(const char *path)
+int
+sums_open(const char *path, struct sums **ret_sums)
 {
+    *ret_sums = NULL;
     CLEANUP_CLOSE int fd = open_file(path);
-    struct sums *sums = fd < 0 ? NULL : calloc(1, sizeof *sums);
-    if (!sums)
-        return NULL;
+    if (fd < 0)
+        return fd;
+
+    struct sums *sums = calloc(1, sizeof *sums);
+    int error = sums ? list_pages(sums, fd) : -ENOMEM;
+    if (error) {
+        sums_close(sums);
+        return error;
+    }
 
     snprintf(sums->path, sizeof sums->path, "%s", path);
-    list_pages(sums, fd);
     if (sums->count)
         qsort(sums->places, sums->count, sizeof *sums->places, compare_keys);
-    return sums;
+    *ret_sums = sums;
+    return 0;
 }
 
 void
@@ -186,33 +217,28 @@ sums_time_ms(const struct sums *sums)
     return sums ? sums->time_ms : 0;
 }
 
-const struct sums_key *
-sums_key_at(const struct sums *sums, size_t index)
-{
-    return sums && index < sums->count ? &sums->places[index].key : NULL;
-}
-
-/* Leaves the sums in the byte order of the file. */
-static bool
+/* Leaves the sums in the byte order of the file.  BOT_ECORRUPT: the page is damaged. */
+static int
 read_page(const struct sums *sums, const struct place *place, struct sums_page *ret_stored)
 {
     CLEANUP_CLOSE int fd = open_file(sums->path);
     struct header header;
-    if (fd < 0 || !read_header(fd, place->offset, &header))
-        return false;
+    int error = fd < 0 ? fd : read_header(fd, place->offset, &header);
+    if (error)
+        return error;
 
     const struct sums_key found = key_of(&header);
     if (compare_keys(&found, &place->key) != 0)
-        return false;
+        return BOT_ECORRUPT;
 
     size_t size = le32toh(header.count) * sizeof *ret_stored->blocks;
-    off_t offset = place->offset + (off_t)sizeof header;
-    if (pread(fd, ret_stored->blocks, size, offset) != (ssize_t)size)
-        return false;
-    return checksum_of(header, ret_stored) == le32toh(header.checksum);
+    error = read_exactly(fd, ret_stored->blocks, size, place->offset + (off_t)sizeof header);
+    if (error)
+        return error;
+    return checksum_of(header, ret_stored) == le32toh(header.checksum) ? 0 : BOT_ECORRUPT;
 }
 
-bool
+int
 sums_read(const struct sums *sums, const struct sums_key *key, struct sums_page *ret_page)
 {
     const struct place *place = NULL;
@@ -221,13 +247,15 @@ sums_read(const struct sums *sums, const struct sums_key *key, struct sums_page 
 
     memset(ret_page, 0, sizeof *ret_page);
     if (!place)
-        return false;
-    if (!read_page(sums, place, ret_page)) {
+        return 0;
+
+    int error = read_page(sums, place, ret_page);
+    if (error) {
         memset(ret_page, 0, sizeof *ret_page);
-        return false;
+        return error == BOT_ECORRUPT ? 0 : error;
     }
 
     for (unsigned i = 0; i < SUMS_PAGE_BLOCKS; i++)
         ret_page->blocks[i] = le32toh(ret_page->blocks[i]);
-    return true;
+    return 0;
 }

@@ -9,6 +9,8 @@
 #ifndef BOTELLA_BASE_SUMS_H
 #define BOTELLA_BASE_SUMS_H
 
+#include "base/err.h"
+
 #include <limits.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -42,14 +44,15 @@ void sums_append(FILE *stream, const struct sums_key *key, const struct sums_pag
 /* Completes the file with the time of its snapshot, in ms since 1970. */
 void sums_finish(FILE *stream, int64_t time_ms);
 
-/* Returns NULL if 'path' cannot be read.  The following accept that, as a file without pages. */
-struct sums *sums_open(const char *path);
+/* Returns 0, -ENOENT or another error, and then sets NULL.  The following accept that, as a file
+ * without pages. */
+int sums_open(const char *path, struct sums **ret_sums) BOT_CHECK_RESULT;
 void sums_close(struct sums *sums);
 /* Returns that time, or 0 if the file is not complete. */
 int64_t sums_time_ms(const struct sums *sums);
-/* Returns the keys in order of file and page, then NULL. */
-const struct sums_key *sums_key_at(const struct sums *sums, size_t index);
-/* Returns false, and a page of SUMS_UNKNOWN, if there is no intact one for 'key'. */
-bool sums_read(const struct sums *sums, const struct sums_key *key, struct sums_page *ret_page);
+/* Gives a page of SUMS_UNKNOWN if there is no intact one for 'key', and after an error.  Returns 0,
+ * -ENOENT if the file has been deleted, or another error. */
+int sums_read(const struct sums *sums, const struct sums_key *key,
+              struct sums_page *ret_page) BOT_CHECK_RESULT;
 
 #endif

@@ -57,7 +57,7 @@ load(struct site_base *base, uint64_t offset, struct site_piece piece)
 }
 
 int
-site_base_mark(struct site_base *base, struct site_changes *written, struct guest_span accepted,
+site_base_mark(struct site_base *base, struct site_changes *written, struct byte_span accepted,
                const uint8_t *message, uint64_t offset, size_t length,
                struct site_unchanged *ret_marks)
 {
@@ -85,11 +85,11 @@ site_base_mark(struct site_base *base, struct site_changes *written, struct gues
     return 0;
 }
 
-struct guest_span
+struct byte_span
 site_base_keep(struct site_base *base, const struct site_unchanged *marks, uint8_t *message,
                uint64_t offset, size_t length)
 {
-    struct guest_span differing = { 0 };
+    struct byte_span differing = { 0 };
     struct site_piece shared = clip(base, offset, (struct site_piece){ 0, length });
     if (!site_unchanged_any(marks, shared))
         return differing;
@@ -100,8 +100,8 @@ site_base_keep(struct site_base *base, const struct site_unchanged *marks, uint8
         if (!has_all && !load(base, offset, piece))
             continue;
 
-        struct guest_span kept = site_unchanged_keep(marks, piece, message, base->data);
-        guest_span_widen(&differing, (struct guest_span){ offset + kept.begin, offset + kept.end });
+        struct byte_span kept = site_unchanged_keep(marks, piece, message, base->data);
+        span_widen(&differing, (struct byte_span){ offset + kept.begin, offset + kept.end });
     }
     return differing;
 }

@@ -20,13 +20,13 @@ void site_base_close(struct site_base *base);
 /* The sender's check of the 'length' bytes that it has read at 'offset', where a block begins.
  * 'written' iterates over the changes since the base.  Blocks that touch 'accepted' get no marks.
  */
-int site_base_mark(struct site_base *base, struct site_changes *written, struct guest_span accepted,
+int site_base_mark(struct site_base *base, struct site_changes *written, struct byte_span accepted,
                    const uint8_t *message, uint64_t offset, size_t length,
                    struct site_unchanged *ret_marks) BOT_CHECK_RESULT;
 
 /* The receiver's check: puts the base's bytes into the marked sectors of 'message', and returns the
  * span of the file in which they differed. */
-struct guest_span site_base_keep(struct site_base *base, const struct site_unchanged *marks,
-                                 uint8_t *message, uint64_t offset, size_t length);
+struct byte_span site_base_keep(struct site_base *base, const struct site_unchanged *marks,
+                                uint8_t *message, uint64_t offset, size_t length);
 
 #endif

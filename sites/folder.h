@@ -202,8 +202,8 @@ bool site_point_has(const struct site_folder *folder, const json_t *point, const
 
 /* Returns the part of a guest's 'file' that counts as written since 'point', because an
  * administrator has accepted its content. */
-struct guest_span site_point_accepted(const struct site_folder *folder, const json_t *point,
-                                      const char *file);
+struct byte_span site_point_accepted(const struct site_folder *folder, const json_t *point,
+                                     const char *file);
 
 /* Whether a cycle would find nothing to send: site_point_is_current(), and nothing is accepted. */
 int site_point_is_idle(const struct site_folder *folder, const json_t *point,
@@ -233,12 +233,12 @@ struct site_changes {
     const char *to;   /* a snapshot; NULL: now */
     int fd;
     uint64_t size;
-    struct guest_span accepted; /* counts as changed too */
-    struct backup_diff diff;    /* private, zero at first */
+    struct byte_span accepted; /* counts as changed too */
+    struct backup_diff diff;   /* private, zero at first */
 };
 
 /* Returns the first block from 'block' on that touches 'span', or SITE_NO_BLOCK. */
-uint64_t site_span_next(struct guest_span span, uint64_t block);
+uint64_t site_span_next(struct byte_span span, uint64_t block);
 
 /* Returns the first changed block from 'block' on, which must not decrease, or SITE_NO_BLOCK. */
 int site_changes_next(struct site_changes *changes, uint64_t block,

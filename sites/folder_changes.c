@@ -42,7 +42,7 @@ fetch_changes(void *arg, uint64_t offset, json_t **ret_files)
 }
 
 uint64_t
-site_span_next(struct guest_span span, uint64_t block)
+site_span_next(struct byte_span span, uint64_t block)
 {
     if (span.begin == span.end || block * BACKUP_BLOCK_BYTES >= span.end)
         return SITE_NO_BLOCK;

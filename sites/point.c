@@ -500,15 +500,15 @@ site_point_is_current(const struct site_folder *folder, const json_t *point, boo
     return 0;
 }
 
-struct guest_span
+struct byte_span
 site_point_accepted(const struct site_folder *folder, const json_t *point, const char *file)
 {
     json_int_t time_ms = json_number(site_point_facts(point), "time_ms");
-    struct guest_span span = guest_changed_accepted(folder->path, file, time_ms);
+    struct byte_span span = guest_changed_accepted(folder->path, file, time_ms);
 
     /* What lies beyond the point's end of the file is sent anyway. */
     span.end = MIN_OF(span.end, (uint64_t)json_number(content_of(point, file), "size"));
-    return span.begin < span.end ? span : (struct guest_span){ 0 };
+    return span.begin < span.end ? span : (struct byte_span){ 0 };
 }
 
 int

@@ -58,7 +58,7 @@ struct receiving {
     uint64_t blocks;
     uint64_t summed; /* the sender knows the checksums below this block, and may write there */
     struct site_base base_file;
-    struct guest_span differing; /* where it has kept the base's bytes instead of the sender's */
+    struct byte_span differing; /* where it has kept the base's bytes instead of the sender's */
 
     uint8_t sums[SITE_SUMS_MAX * SITE_SUM_BYTES];
     uint8_t raw[BACKUP_DATA_FRAME_MAX];
@@ -167,7 +167,7 @@ open_file(struct receiving *it, const char *name, uint64_t size, const char *fro
     };
     it->blocks = (size + BACKUP_BLOCK_BYTES - 1) / BACKUP_BLOCK_BYTES;
     it->summed = 0;
-    it->differing = (struct guest_span){ 0 };
+    it->differing = (struct byte_span){ 0 };
 
     if (fstat(fd, &status))
         return site_fail_at(it->site, -errno, path);
@@ -198,9 +198,9 @@ next_file(struct receiving *it, const json_t *message)
     }
 
     uint64_t size = (uint64_t)json_number(file, "size");
-    struct guest_span accepted;
+    struct byte_span accepted;
     const char *wrong = site_wire_span(json_object_get(message, "accepted"),
-                                       (struct guest_span){ 0, size }, &accepted);
+                                       (struct byte_span){ 0, size }, &accepted);
     if (wrong)
         return malformed(it, wrong);
 
@@ -273,8 +273,8 @@ static bool
 keep_unchanged(struct receiving *it, const struct site_unchanged *marks, uint64_t offset,
                size_t length)
 {
-    struct guest_span kept = site_base_keep(&it->base_file, marks, it->raw, offset, length);
-    guest_span_widen(&it->differing, kept);
+    struct byte_span kept = site_base_keep(&it->base_file, marks, it->raw, offset, length);
+    span_widen(&it->differing, kept);
     return kept.begin != kept.end;
 }
 

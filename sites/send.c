@@ -47,8 +47,8 @@ struct sending {
     /* To tell the receiver which sectors of the open file are unchanged. */
     struct site_base base_file;
     struct site_changes written; /* since the base, also if everything is compared */
-    struct guest_span accepted;
-    struct guest_span marked; /* covers the messages that have had such sectors */
+    struct byte_span accepted;
+    struct byte_span marked; /* covers the messages that have had such sectors */
 
     /* The receiver's checksums, of blocks below 'sums_end'. */
     uint8_t sums[SITE_SUMS_MAX * SITE_SUM_BYTES];
@@ -101,7 +101,7 @@ mark_unchanged(struct sending *it, json_t *message, const uint8_t *data, uint64_
 
     site_wire_unchanged_encode(message, &marks, size);
     if (site_unchanged_any(&marks, (struct site_piece){ 0, size }))
-        guest_span_widen(&it->marked, (struct guest_span){ offset, offset + size });
+        span_widen(&it->marked, (struct byte_span){ offset, offset + size });
     return 0;
 }
 
@@ -246,7 +246,7 @@ begin_file(struct sending *it, struct site_changes *changes, const json_t **ret_
     bool has_base = site_point_is_in(changes->folder, it->base, changes->file);
     bool based = has_base && !it->order->compare;
 
-    it->marked = (struct guest_span){ 0 };
+    it->marked = (struct byte_span){ 0 };
     it->accepted = site_point_accepted(&it->folder, it->base, changes->file);
     it->accepted.end = MIN_OF(it->accepted.end, changes->size);
     it->accepted.begin = MIN_OF(it->accepted.begin, it->accepted.end);
@@ -296,10 +296,10 @@ send_blocks(struct sending *it, struct site_changes *changes)
 /* Records that the sites have different bytes in 'span' of 'file', and has botellad raise the
  * alarm. */
 static int
-note_difference(struct sending *it, const char *file, struct guest_span span)
+note_difference(struct sending *it, const char *file, struct byte_span span)
 {
     /* The next cycle sends what was accepted during this one. */
-    struct guest_span accepted = site_point_accepted(&it->folder, it->point, file);
+    struct byte_span accepted = site_point_accepted(&it->folder, it->point, file);
     if (accepted.begin <= span.begin && span.end <= accepted.end)
         return 0;
 
@@ -334,7 +334,7 @@ ask_for_difference(struct sending *it, const char *file)
     if (error)
         return error;
 
-    struct guest_span span;
+    struct byte_span span;
     const char *wrong = site_wire_span(json_object_get(answer, "range"), it->marked, &span);
     if (wrong)
         return site_fail(it->site, BOT_EPROTO, "%s", wrong);

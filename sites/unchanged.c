@@ -60,18 +60,18 @@ site_unchanged_mark(struct site_unchanged *marks, struct site_piece piece, const
             mark(marks, at);
 }
 
-struct guest_span
+struct byte_span
 site_unchanged_keep(const struct site_unchanged *marks, struct site_piece piece, uint8_t *message,
                     const uint8_t *base)
 {
-    struct guest_span altered = { 0 };
+    struct byte_span altered = { 0 };
     for (size_t at = piece.at; at < end_of(piece); at += SITE_SECTOR_BYTES) {
         size_t size = sector_size(piece, at);
         if (!is_marked(marks, at) || memcmp(message + at, base + at, size) == 0)
             continue;
 
         memcpy(message + at, base + at, size);
-        guest_span_widen(&altered, (struct guest_span){ at, at + size });
+        span_widen(&altered, (struct byte_span){ at, at + size });
     }
     return altered;
 }

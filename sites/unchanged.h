@@ -35,7 +35,7 @@ void site_unchanged_mark(struct site_unchanged *marks, struct site_piece piece,
 
 /* Gives the marked sectors of 'piece' the bytes of 'base' in 'message'.  Returns the span of the
  * message that this has altered. */
-struct guest_span site_unchanged_keep(const struct site_unchanged *marks, struct site_piece piece,
-                                      uint8_t *message, const uint8_t *base);
+struct byte_span site_unchanged_keep(const struct site_unchanged *marks, struct site_piece piece,
+                                     uint8_t *message, const uint8_t *base);
 
 #endif

@@ -63,7 +63,7 @@ site_wire_generation(const json_t *value)
 }
 
 json_t *
-site_wire_span_encode(struct guest_span span)
+site_wire_span_encode(struct byte_span span)
 {
     if (span.begin == span.end)
         return NULL;
@@ -72,9 +72,9 @@ site_wire_span_encode(struct guest_span span)
 }
 
 const char *
-site_wire_span(const json_t *object, struct guest_span bounds, struct guest_span *ret_span)
+site_wire_span(const json_t *object, struct byte_span bounds, struct byte_span *ret_span)
 {
-    *ret_span = (struct guest_span){ 0 };
+    *ret_span = (struct byte_span){ 0 };
     if (!object)
         return NULL;
 
@@ -84,7 +84,7 @@ site_wire_span(const json_t *object, struct guest_span bounds, struct guest_span
     if (!length || ckd_add(&end, begin, length) || begin < bounds.begin || end > bounds.end)
         return "a range is out of bounds";
 
-    *ret_span = (struct guest_span){ begin, end };
+    *ret_span = (struct byte_span){ begin, end };
     return NULL;
 }
 

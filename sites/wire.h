@@ -35,10 +35,10 @@ int site_wire_error(const json_t *message) BOT_CHECK_RESULT;
 json_int_t site_wire_generation(const json_t *value);
 
 /* Returns the object for a span of a file, or NULL if it is empty. */
-json_t *site_wire_span_encode(struct guest_span span);
+json_t *site_wire_span_encode(struct byte_span span);
 /* The reverse.  The span must lie within 'bounds'. */
-const char *site_wire_span(const json_t *object, struct guest_span bounds,
-                           struct guest_span *ret_span);
+const char *site_wire_span(const json_t *object, struct byte_span bounds,
+                           struct byte_span *ret_span);
 
 /* What a sender says. */
 const char *site_wire_check_cycle(const json_t *request);

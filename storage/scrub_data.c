@@ -55,7 +55,7 @@ struct file {
     struct guest_sums base;
     uint64_t offset;       /* up to which it is checked, also in earlier snapshots */
     struct sums_page sums; /* of the page at 'offset' */
-    struct guest_span damaged;
+    struct byte_span damaged;
 };
 
 /* --- reading ---------------------------------------------------------------------------------- */
@@ -152,7 +152,7 @@ add_damage(struct guest *guest, struct file *file, uint64_t offset)
     size_t count = json_array_size(scrub->damage);
 
     scrub->damaged_bytes += SUMS_BLOCK_BYTES;
-    guest_span_widen(&file->damaged, (struct guest_span){ offset, offset + SUMS_BLOCK_BYTES });
+    span_widen(&file->damaged, (struct byte_span){ offset, offset + SUMS_BLOCK_BYTES });
     if (count == RANGES_TOLD_MAX)
         return;
 
@@ -189,7 +189,7 @@ check_run(struct guest *guest, struct file *file, const uint32_t *sums, unsigned
         return check_mounted(scrub);
     }
 
-    const struct guest_span accepted = file->base.accepted;
+    const struct byte_span accepted = file->base.accepted;
     scrub->checked_bytes += size;
     for (size_t at = 0; at < size; at += SUMS_BLOCK_BYTES) {
         uint64_t offset = file->offset + at;
@@ -209,7 +209,7 @@ note_damage(const struct guest *guest, struct file *file)
                      "the damage of guest %s cannot be noted in %s, so its backups are still "
                      "pruned: %s",
                      guest->name, guest->home, bot_strerror(error));
-    file->damaged = (struct guest_span){ 0 };
+    file->damaged = (struct byte_span){ 0 };
 }
 
 static bool
@@ -226,8 +226,9 @@ check_page(struct guest *guest, struct file *file)
     struct sums_key key = { .identity = file->base.identity,
                             .page = (uint32_t)(file->offset / SUMS_PAGE_BYTES) };
     text_copy(key.file, file->name);
-    if (!sums_read(file->base.sums, &key, &file->sums) && access(file->base.path, F_OK))
-        return -ENOENT;
+    int error = sums_read(file->base.sums, &key, &file->sums);
+    if (error)
+        return error;
 
     unsigned first = (unsigned)(file->offset % SUMS_PAGE_BYTES / SUMS_BLOCK_BYTES);
     for (unsigned next; first < SUMS_PAGE_BLOCKS; first = next) {
@@ -237,7 +238,7 @@ check_page(struct guest *guest, struct file *file)
             next++;
 
         uint64_t size = (uint64_t)(next - first) * SUMS_BLOCK_BYTES;
-        int error = is_known ? check_run(guest, file, &sums[first], next - first) : 0;
+        error = is_known ? check_run(guest, file, &sums[first], next - first) : 0;
         if (error)
             return error;
         if (!is_known && !guest->lacks_sums)

@@ -194,8 +194,12 @@ needed_snapshot(const struct capture *capture)
 
     for (size_t i = json_array_size(capture->snapshots); i-- > 0;) {
         const char *name = json_str(json_array_get(capture->snapshots, i), "snapshot");
-        if (strncmp(name, capture->prefix, strlen(capture->prefix)) == 0 &&
-            guest_sums_time_ms(capture->directory, name))
+        if (strncmp(name, capture->prefix, strlen(capture->prefix)) != 0)
+            continue;
+
+        /* Checksums that cannot be read now may be complete. */
+        int64_t time_ms;
+        if (guest_sums_time_ms(capture->directory, name, &time_ms) || time_ms)
             return name;
     }
     return NULL;
@@ -550,9 +554,10 @@ add_base(struct capture *capture, const struct foreign_disk *foreign, unsigned i
     int64_t copied_ms = sums_time_ms(capture->base_sums);
     if (!copied_ms)
         copied_ms = json_number(capture->parent->manifest, "time_ms");
-    struct guest_span accepted = guest_changed_accepted(capture->directory, name, copied_ms);
+    struct byte_span accepted = guest_changed_accepted(capture->directory, name, copied_ms);
     backup_bitmap_add(changed, accepted.begin, accepted.end - accepted.begin);
-    base->accepted = (struct backup_span){ accepted.begin, accepted.end };
+    base->snapshot = base_snapshot(capture);
+    base->accepted = accepted;
     base->sums = capture->base_sums;
     base->identity = snapshot_identity(path, status.st_ino);
 
@@ -561,7 +566,7 @@ add_base(struct capture *capture, const struct foreign_disk *foreign, unsigned i
     return 0;
 }
 
-static void
+static int
 add_witness(struct capture *capture, const struct foreign_disk *foreign, unsigned index)
 {
     struct backup_source *source = &capture->sources[index];
@@ -569,15 +574,15 @@ add_witness(struct capture *capture, const struct foreign_disk *foreign, unsigne
     folder_of(capture, foreign, folder);
 
     const struct guest_file file = { capture->directory, folder, json_str(source->entry, "name") };
-    capture->witnesses[index] = witness_open(&file, source->base ? base_snapshot(capture) : NULL,
-                                             source);
+    return witness_open(capture->order->store, &file, source, &capture->witnesses[index],
+                        &capture->job->why);
 }
 
-static bool
-renew_witness(void *arg, struct backup_source *source)
+static int
+renew_witness(void *arg, struct backup_source *source, struct target_error *why)
 {
     struct capture *capture = arg;
-    return witness_renew(capture->witnesses[source - capture->sources]);
+    return witness_renew(capture->witnesses[source - capture->sources], why);
 }
 
 static int
@@ -601,9 +606,9 @@ add_file(struct capture *capture, const struct foreign_disk *foreign, const char
                               backup_file_identity(path, &status));
     source->identity = snapshot_identity(path, status.st_ino);
     error = capture->parent ? add_base(capture, foreign, index) : 0;
-    if (!error)
-        add_witness(capture, foreign, index);
-    return error;
+    if (error)
+        return error;
+    return add_witness(capture, foreign, index);
 }
 
 /* Returns the index of 'name' among the files of the snapshot, or -1. */
@@ -829,13 +834,23 @@ finish_sums(struct capture *capture, FILE *sums)
     warn(capture, "checksums for volume scrub were not stored");
 }
 
-static struct sums *
-open_base_sums(const struct capture *capture)
+/* Opens the parent's checksums, and chooses the time of the new ones. */
+static int
+prepare_sums(struct capture *capture)
 {
     char path[PATH_MAX];
-    if (!capture->parent)
-        return NULL;
-    return sums_open(guest_snapshot_sums_path(capture->directory, base_snapshot(capture), path));
+    int error = guest_sums_now_ms(capture->directory, &capture->sums_ms);
+    if (!error && capture->parent) {
+        guest_snapshot_sums_path(capture->directory, base_snapshot(capture), path);
+        error = sums_open(path, &capture->base_sums);
+    }
+
+    if (error && error != -ENOENT)
+        return backup_fail(&capture->job->why, error,
+                           "cannot read the checksums of earlier backups: %s; if that persists, "
+                           "delete the guest's snapshots named backup-*",
+                           bot_strerror(error));
+    return 0;
 }
 
 static int
@@ -1027,9 +1042,9 @@ make_point(struct capture *capture)
         return error;
     int64_t time_ms = backup_wall_ms();
 
-    capture->sums_ms = guest_sums_now_ms(capture->directory);
-    capture->base_sums = open_base_sums(capture);
-    error = add_sources(capture);
+    error = prepare_sums(capture);
+    if (!error)
+        error = add_sources(capture);
     if (!error)
         error = read_back(capture);
     if (!error)

@@ -76,10 +76,10 @@ static int
 note_damage(struct backup_job *job, const struct volume_ref *volume, const char *directory,
             const struct backup_source *source, json_t *report)
 {
-    const struct guest_span span = { source->damage.from, source->damage.to };
+    const struct byte_span span = source->damage;
     const char *file = json_str(source->entry, "name");
-    struct guest_span accepted = guest_changed_accepted(directory, file,
-                                                        json_number(report, "time_ms"));
+    struct byte_span accepted = guest_changed_accepted(directory, file,
+                                                       json_number(report, "time_ms"));
     if (accepted.begin <= span.begin && span.end <= accepted.end)
         return 0;
 
@@ -87,7 +87,7 @@ note_damage(struct backup_job *job, const struct volume_ref *volume, const char 
     backup_fail(&text, 0,
                 "%s has changed between the offsets %llu and %llu, although nothing wrote there%s",
                 file, (unsigned long long)span.begin, (unsigned long long)span.end,
-                source->corrupt.to ? "" : "; the backup keeps the former data");
+                source->corrupt.end ? "" : "; the backup keeps the former data");
 
     int error = guest_changed_note(directory, file, span);
     if (error)
@@ -105,10 +105,10 @@ health_note_differences(struct backup_job *job, const struct volume_ref *volume,
                         json_t *report)
 {
     for (const struct backup_source *source = sources; source < sources + count; source++) {
-        int error = source->damage.to ? note_damage(job, volume, directory, source, report) : 0;
+        int error = source->damage.end ? note_damage(job, volume, directory, source, report) : 0;
         if (error)
             return error;
-        if (!source->corrupt.to)
+        if (!source->corrupt.end)
             continue;
 
         struct target_error text;
@@ -128,7 +128,7 @@ health_mark_restored(struct backup_job *job, const struct backup_point *point,
     for (unsigned i = 0; i < point->file_count; i++) {
         const json_t *range = json_object_get(point->files[i].entry, BACKUP_CORRUPT_SOURCE);
         uint64_t offset = (uint64_t)json_number(range, "offset");
-        const struct guest_span span = { offset, offset + (uint64_t)json_number(range, "length") };
+        const struct byte_span span = { offset, offset + (uint64_t)json_number(range, "length") };
 
         int error = range ? guest_changed_note(directory, point->files[i].name, span) : 0;
         if (error)
@@ -176,7 +176,11 @@ backup_accept(struct backup_job *job)
     char directory[PATH_MAX];
     json_t *files = NULL;
     snprintf(directory, sizeof directory, "%s/vms/%s", volume->mount_point, guest);
-    int error = guest_changed_accept(directory, guest_sums_now_ms(directory), &files);
+
+    int64_t now_ms;
+    int error = guest_sums_now_ms(directory, &now_ms);
+    if (!error)
+        error = guest_changed_accept(directory, now_ms, &files);
     if (error == -ENOENT)
         return backup_fail(&job->why, BOT_EREFUSED,
                            "no silent data corruption is known in guest %s", guest);

@@ -9,12 +9,14 @@
 
 struct witness;
 
-/* Sets the source's 'witness', 'is_witness_newer' and 'doubted'.  'base' is the parent's snapshot,
- * or NULL.  All but file->folder must outlive the result, which is NULL without memory. */
-struct witness *witness_open(const struct guest_file *file, const char *base,
-                             struct backup_source *source);
-/* Sets them again if the snapshot has gone, and returns whether it had.  Both accept NULL. */
-bool witness_renew(struct witness *witness);
+/* Sets the source's 'witness', 'is_witness_newer' and 'doubted'; its 'base' must be set.  All but
+ * file->folder must outlive '*ret_witness', which is to be closed also after an error. */
+int witness_open(const struct backup_store *store, const struct guest_file *file,
+                 struct backup_source *source, struct witness **ret_witness,
+                 struct target_error *why) BOT_CHECK_RESULT;
+/* Sets them again, as the snapshot has gone. */
+int witness_renew(struct witness *witness, struct target_error *why) BOT_CHECK_RESULT;
+/* Accepts NULL. */
 void witness_close(struct witness *witness);
 
 #endif

@@ -99,18 +99,23 @@ store(const char *path, const char *text, size_t size, mode_t mode)
     return fsync(fd) ? -errno : 0;
 }
 
-/* They can be large, and a part of them is better than none. */
-static void
-copy_sums(const struct copying *copying, int folder, const char *file)
+/* They can be large.  -ENOENT: a backup has replaced them meanwhile. */
+static int
+copy_sums(int folder, const char *file, const char *path)
 {
-    char path[CHANGE_PATH_SIZE];
     CLEANUP_CLOSE int from = openat(folder, file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    if (from < 0 || !move_folder_path(copying->change, copying->move->to, file, path))
-        return;
+    if (from < 0)
+        return -errno;
 
     CLEANUP_CLOSE int to = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    while (to >= 0 && sendfile(to, from, NULL, RECORD_BYTES_MAX) > 0)
-        continue;
+    if (to < 0)
+        return -errno;
+
+    ssize_t sent;
+    do
+        sent = sendfile(to, from, NULL, RECORD_BYTES_MAX);
+    while (sent > 0);
+    return sent < 0 || fsync(to) ? -errno : 0;
 }
 
 static int
@@ -130,8 +135,10 @@ copy_record(void *arg, int folder, const struct dirent *entry)
 
     char snapshot[GUEST_NAME_SIZE];
     if (guest_snapshot_of_sums(entry->d_name, snapshot)) {
-        copy_sums(copying, folder, entry->d_name);
-        return 0;
+        if (!move_folder_path(change, copying->move->to, entry->d_name, path))
+            return op_fail_at(&change->op, -ENODEV, path);
+        int error = copy_sums(folder, entry->d_name, path);
+        return error && error != -ENOENT ? op_fail_at(&change->op, error, path) : 0;
     }
 
     if (!move_folder_path(change, copying->move->home, entry->d_name, path))

@@ -17,6 +17,7 @@
 /* vmfs/mount/ctl_inventory.c has the first name too. */
 #define CHANGED GUEST_SNAPSHOT_PREFIX ".changed"
 #define ACCEPTED GUEST_SNAPSHOT_PREFIX ".accepted"
+#define NOTE_BYTES_MAX (1U << 20)
 #define ACCEPTANCES_MAX 64 /* a copy that is older than these raises the alarm again */
 
 struct path {
@@ -31,45 +32,52 @@ path_of(const char *folder, const char *name)
     return path;
 }
 
-void
-guest_span_widen(struct guest_span *span, struct guest_span other)
-{
-    if (other.begin == other.end)
-        return;
-    if (span->begin == span->end)
-        *span = other;
-
-    span->begin = MIN_OF(span->begin, other.begin);
-    span->end = MAX_OF(span->end, other.end);
-}
-
-static struct guest_span
+static struct byte_span
 span_of(const json_t *files, const char *file)
 {
     const json_t *range = json_object_get(files, file);
     json_int_t offset = json_number(range, "offset");
     json_int_t length = json_number(range, "length");
     if (offset < 0 || length < 0)
-        return (struct guest_span){ 0 };
-    return (struct guest_span){ (uint64_t)offset, (uint64_t)offset + (uint64_t)length };
+        return (struct byte_span){ 0 };
+    return (struct byte_span){ (uint64_t)offset, (uint64_t)offset + (uint64_t)length };
 }
 
 static void
-add_span(json_t *files, const char *file, struct guest_span span)
+add_span(json_t *files, const char *file, struct byte_span span)
 {
-    guest_span_widen(&span, span_of(files, file));
+    span_widen(&span, span_of(files, file));
     json_object_set_new(files, file,
                         json_pack("{s:I, s:I}", "offset", (json_int_t)span.begin, "length",
                                   (json_int_t)(span.end - span.begin)));
 }
 
-/* Returns the "files" of a note, which are empty if it cannot be read. */
-static json_t *
-load_files(const char *folder, const char *name)
+/* Gives NULL for a note that does not exist, or after an error.  BOT_ECORRUPT: it is damaged. */
+static int
+load(const char *folder, const char *name, json_t **ret_note)
 {
-    json_auto_t *note = json_load_file(path_of(folder, name).text, 0, NULL);
+    CLEANUP_FREE char *text = NULL;
+    size_t size;
+    *ret_note = NULL;
+
+    int error = file_read(path_of(folder, name).text, NOTE_BYTES_MAX, &text, &size);
+    if (error)
+        return error == -ENOENT ? 0 : error;
+
+    *ret_note = json_loadb(text, size, 0, NULL);
+    return *ret_note ? 0 : BOT_ECORRUPT;
+}
+
+/* Gives the "files" of the findings, which are empty after an error. */
+static int
+load_files(const char *folder, json_t **ret_files)
+{
+    json_auto_t *note = NULL;
+    int error = load(folder, CHANGED, &note);
+
     json_t *files = json_object_get(note, "files");
-    return json_is_object(files) ? json_incref(files) : json_object();
+    *ret_files = json_is_object(files) ? json_incref(files) : json_object();
+    return note && !json_is_object(files) ? BOT_ECORRUPT : error;
 }
 
 static json_t *
@@ -88,10 +96,15 @@ store(const char *folder, const char *name, const json_t *content)
     return file_replace(path_of(folder, name).text, text, strlen(text), 0640);
 }
 
+/* A damaged note is replaced. */
 int
-guest_changed_note(const char *folder, const char *file, struct guest_span span)
+guest_changed_note(const char *folder, const char *file, struct byte_span span)
 {
-    json_auto_t *files = load_files(folder, CHANGED);
+    json_auto_t *files = NULL;
+    int error = load_files(folder, &files);
+    if (error && error != BOT_ECORRUPT)
+        return error;
+
     add_span(files, file, span);
     json_auto_t *note = new_note(files);
     return store(folder, CHANGED, note);
@@ -100,9 +113,13 @@ guest_changed_note(const char *folder, const char *file, struct guest_span span)
 int
 guest_changed_copy(const char *from, const char *to)
 {
-    json_auto_t *files = load_files(from, CHANGED);
+    json_auto_t *files = NULL;
+    int error = load_files(from, &files);
+    if (error || !json_object_size(files))
+        return error;
+
     json_auto_t *note = new_note(files);
-    return json_object_size(files) ? store(to, CHANGED, note) : 0;
+    return store(to, CHANGED, note);
 }
 
 bool
@@ -111,18 +128,20 @@ guest_changed_has(const char *folder)
     return access(path_of(folder, CHANGED).text, F_OK) == 0 || errno != ENOENT;
 }
 
-struct guest_span
-guest_changed_in(const char *folder, const char *file)
+int
+guest_changed_in(const char *folder, const char *file, struct byte_span *ret_span)
 {
-    json_auto_t *files = load_files(folder, CHANGED);
-    return span_of(files, file);
+    json_auto_t *files = NULL;
+    int error = load_files(folder, &files);
+    *ret_span = span_of(files, file);
+    return error;
 }
 
 static json_t *
 load_acceptances(const char *folder)
 {
-    json_auto_t *notes = json_load_file(path_of(folder, ACCEPTED).text, 0, NULL);
-    return json_is_array(notes) ? json_incref(notes) : json_array();
+    json_t *notes;
+    return load(folder, ACCEPTED, &notes) ? NULL : notes;
 }
 
 int
@@ -131,15 +150,24 @@ guest_changed_accept(const char *folder, int64_t now_ms, json_t **ret_files)
     if (access(path_of(folder, CHANGED).text, F_OK))
         return -errno;
 
+    json_auto_t *found = NULL;
+    int error = load_files(folder, &found);
+    if (error && error != BOT_ECORRUPT)
+        return error;
+
     /* A target may not have been written to since an earlier acceptance. */
-    json_auto_t *found = load_files(folder, CHANGED);
-    json_auto_t *accepted = load_acceptances(folder);
+    json_auto_t *earlier = NULL;
+    error = load(folder, ACCEPTED, &earlier);
+    if (error && error != BOT_ECORRUPT)
+        return error;
+
+    json_auto_t *accepted = json_is_array(earlier) ? json_incref(earlier) : json_array();
     json_array_append_new(accepted,
                           json_pack("{s:I, s:O}", "time_ms", (json_int_t)now_ms, "files", found));
     while (json_array_size(accepted) > ACCEPTANCES_MAX)
         json_array_remove(accepted, 0);
 
-    int error = store(folder, ACCEPTED, accepted);
+    error = store(folder, ACCEPTED, accepted);
     if (error)
         return error;
     error = file_remove(path_of(folder, CHANGED).text);
@@ -150,17 +178,17 @@ guest_changed_accept(const char *folder, int64_t now_ms, json_t **ret_files)
     return 0;
 }
 
-struct guest_span
+struct byte_span
 guest_changed_accepted(const char *folder, const char *file, int64_t copied_ms)
 {
     json_auto_t *notes = load_acceptances(folder);
-    struct guest_span span = { 0 };
+    struct byte_span span = { 0 };
     const json_t *note;
     size_t i;
 
     json_array_foreach(notes, i, note)
         if (json_number(note, "time_ms") >= copied_ms)
-            guest_span_widen(&span, span_of(json_object_get(note, "files"), file));
+            span_widen(&span, span_of(json_object_get(note, "files"), file));
     return span;
 }
 

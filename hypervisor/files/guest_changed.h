@@ -14,32 +14,27 @@
 #define BOTELLA_HYPERVISOR_FILES_GUEST_CHANGED_H
 
 #include "base/err.h"
+#include "base/span.h"
 
 #include <jansson.h>
 #include <stdint.h>
 
-/* The bytes from 'begin' up to 'end'; none if they are equal. */
-struct guest_span {
-    uint64_t begin, end;
-};
-
-/* Makes 'span' cover 'other' too. */
-void guest_span_widen(struct guest_span *span, struct guest_span other);
-
 /* Records that 'span' of 'file' differs from its copy. */
 int guest_changed_note(const char *folder, const char *file,
-                       struct guest_span span) BOT_CHECK_RESULT;
+                       struct byte_span span) BOT_CHECK_RESULT;
 /* Gives the findings in the folder 'from', if any, to a copy of that guest. */
 int guest_changed_copy(const char *from, const char *to) BOT_CHECK_RESULT;
 /* Whether the guest has a finding, or that cannot be told. */
 bool guest_changed_has(const char *folder);
-/* Returns the span of the findings in 'file'. */
-struct guest_span guest_changed_in(const char *folder, const char *file);
+/* Gives the span of the findings in 'file'.  BOT_ECORRUPT: the note is damaged. */
+int guest_changed_in(const char *folder, const char *file,
+                     struct byte_span *ret_span) BOT_CHECK_RESULT;
 /* Ends the findings at 'now_ms', and returns their "files" as a new reference.  -ENOENT: there are
  * none. */
 int guest_changed_accept(const char *folder, int64_t now_ms, json_t **ret_files) BOT_CHECK_RESULT;
-/* Returns what a copy of 'file' from the time 'copied_ms' must take as written since. */
-struct guest_span guest_changed_accepted(const char *folder, const char *file, int64_t copied_ms);
+/* Returns what a copy of 'file' from the time 'copied_ms' must take as written since.
+ * An acceptance that cannot be read raises the alarm again. */
+struct byte_span guest_changed_accepted(const char *folder, const char *file, int64_t copied_ms);
 /* Returns the time of the last acceptance, or 0. */
 int64_t guest_changed_accepted_ms(const char *folder);
 

@@ -35,7 +35,9 @@ consider(void *arg, int, const struct dirent *entry)
     if (stat(next.path, &status))
         return errno == ENOENT || errno == ESTALE ? 0 : -errno;
 
-    next.sums = sums_open(guest_snapshot_sums_path(file->home, next.snapshot, path));
+    int error = sums_open(guest_snapshot_sums_path(file->home, next.snapshot, path), &next.sums);
+    if (error)
+        return error == -ENOENT ? 0 : error;
     if (sums_time_ms(next.sums) <= sums_time_ms(search->found->sums)) {
         sums_close(next.sums);
         return 0;
@@ -64,14 +66,16 @@ guest_sums_newest(const struct guest_file *file, const char *skipped, struct gue
     return ret_sums->sums ? 0 : -ENOENT;
 }
 
-int64_t
-guest_sums_time_ms(const char *home, const char *snapshot)
+int
+guest_sums_time_ms(const char *home, const char *snapshot, int64_t *ret_ms)
 {
     char path[PATH_MAX];
-    struct sums *sums = sums_open(guest_snapshot_sums_path(home, snapshot, path));
-    int64_t time_ms = sums_time_ms(sums);
+    struct sums *sums;
+    int error = sums_open(guest_snapshot_sums_path(home, snapshot, path), &sums);
+
+    *ret_ms = sums_time_ms(sums);
     sums_close(sums);
-    return time_ms;
+    return error == -ENOENT ? 0 : error;
 }
 
 struct latest {
@@ -84,17 +88,22 @@ note_time(void *arg, int, const struct dirent *entry)
 {
     struct latest *latest = arg;
     char snapshot[GUEST_NAME_SIZE];
-    if (guest_snapshot_of_sums(entry->d_name, snapshot))
-        latest->time_ms = MAX_OF(latest->time_ms, guest_sums_time_ms(latest->home, snapshot));
-    return 0;
+    if (!guest_snapshot_of_sums(entry->d_name, snapshot))
+        return 0;
+
+    int64_t time_ms;
+    int error = guest_sums_time_ms(latest->home, snapshot, &time_ms);
+    latest->time_ms = MAX_OF(latest->time_ms, time_ms);
+    return error;
 }
 
-int64_t
-guest_sums_now_ms(const char *home)
+int
+guest_sums_now_ms(const char *home, int64_t *ret_ms)
 {
     struct latest latest = { home, guest_changed_accepted_ms(home) };
-    (void)!tree_each(AT_FDCWD, home, note_time, &latest);
+    int error = tree_each(AT_FDCWD, home, note_time, &latest);
 
     int64_t now_ms = clock_wall_ns() / (int64_t)NS_PER_MS;
-    return now_ms > latest.time_ms || latest.time_ms == INT64_MAX ? now_ms : latest.time_ms + 1;
+    *ret_ms = now_ms > latest.time_ms || latest.time_ms == INT64_MAX ? now_ms : latest.time_ms + 1;
+    return error;
 }

@@ -22,18 +22,18 @@ struct guest_sums {
     char path[PATH_MAX];
     uint64_t identity; /* snapshot_identity.h */
     uint64_t size;
-    struct guest_span accepted; /* since the snapshot, so that the sums say nothing there */
-    struct sums *sums;          /* for sums_close() */
+    struct byte_span accepted; /* since the snapshot, so that the sums say nothing there */
+    struct sums *sums;         /* for sums_close() */
 };
 
 /* Finds the newest snapshot that has the file and complete checksums, other than 'skipped' (may be
  * NULL).  Returns 0, -ENOENT or another error. */
 int guest_sums_newest(const struct guest_file *file, const char *skipped,
                       struct guest_sums *ret_sums) BOT_CHECK_RESULT;
-/* Returns the time of day, or if hosts' clocks differ a time after all checksums and acceptances in
+/* Gives the time of day, or if hosts' clocks differ a time after all checksums and acceptances in
  * the guest's folder. */
-int64_t guest_sums_now_ms(const char *home);
-/* Returns the time of a snapshot's checksums, or 0 unless they are complete. */
-int64_t guest_sums_time_ms(const char *home, const char *snapshot);
+int guest_sums_now_ms(const char *home, int64_t *ret_ms) BOT_CHECK_RESULT;
+/* Gives the time of a snapshot's checksums, or 0 unless they are complete. */
+int guest_sums_time_ms(const char *home, const char *snapshot, int64_t *ret_ms) BOT_CHECK_RESULT;
 
 #endif

@@ -55,7 +55,9 @@ static struct {
     uint64_t read_bytes;               /* by the last backup */
     uint64_t differs_from, differs_to; /* as it has found */
     bool is_corrupt;
-    bool has_no_sums; /* the next backups write none, like release 0.6.0 */
+    bool has_no_sums;                      /* the next backups write none, like release 0.6.0 */
+    void (*meanwhile)(struct state *last); /* once a backup has opened the earlier checksums */
+    unsigned renewals;                     /* of witnesses */
 } world;
 
 static const struct backup_owner by_hand = { .kind = BACKUP_MANUAL };
@@ -194,17 +196,35 @@ create_sums(struct state *state)
     return fdopen(fd, "w");
 }
 
+static struct sums *
+open_sums(const struct state *state)
+{
+    struct sums *sums = NULL;
+    if (state)
+        assert_int_equal(sums_open(state->sums, &sums), 0);
+    return sums;
+}
+
+/* The last point's snapshot has gone, and no other has taken its place. */
+static int
+drop_witness(void *, struct backup_source *source, struct target_error *)
+{
+    source->witness = NULL;
+    world.renewals++;
+    return 0;
+}
+
 /* Every block that has a sum must have that of the data which the guest has written. */
 static void
 check_sums(const struct state *state)
 {
     static struct sums_page page;
-    struct sums *sums = sums_open(state->sums);
+    struct sums *sums = open_sums(state);
     for (uint64_t at = 0; WINDOW_AT + at < state->size; at += BACKUP_BLOCK_BYTES) {
         uint64_t offset = WINDOW_AT + at;
         const struct sums_key key = { "disk", 1, (uint32_t)(offset / SUMS_PAGE_BYTES) };
         if (at == 0 || offset % SUMS_PAGE_BYTES == 0)
-            sums_read(sums, &key, &page);
+            assert_int_equal(sums_read(sums, &key, &page), 0);
 
         uint32_t sum = page.blocks[offset % SUMS_PAGE_BYTES / SUMS_BLOCK_BYTES];
         if (sum != SUMS_UNKNOWN)
@@ -230,10 +250,13 @@ write_point(struct backup_plan *plan)
 
     /* The witness is the last point, unless that is the parent. */
     const struct state *last = world.count > 1 ? world.points[world.count - 2] : NULL;
-    struct sums *base_sums = base ? sums_open(base->sums) : NULL;
-    struct sums *last_sums = last ? sums_open(last->sums) : NULL;
-    const struct backup_base snapshot = { base ? base->snapshot : -1, 1, base_sums };
-    const struct backup_base witness = { last ? last->snapshot : -1, 1, last_sums };
+    struct sums *base_sums = open_sums(base);
+    struct sums *last_sums = open_sums(last);
+    if (world.meanwhile)
+        world.meanwhile(world.points[world.count - 2]);
+
+    const struct backup_base snapshot = { "base", base ? base->snapshot : -1, 1, base_sums };
+    const struct backup_base witness = { "last", last ? last->snapshot : -1, 1, last_sums };
     source.witness = last && last != base ? &witness : NULL;
     source.is_witness_newer = true;
     FILE *sums = create_sums(state);
@@ -245,6 +268,7 @@ write_point(struct backup_plan *plan)
     plan->id = state->id;
     plan->owner = world.owner;
     plan->is_full = world.is_full;
+    plan->renew_witness = drop_witness;
     plan->sources = &source;
     plan->source_count = 1;
     plan->manifest = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:i}", "guest", "web", "uuid", UUID,
@@ -254,14 +278,14 @@ write_point(struct backup_plan *plan)
     assert_int_equal(fclose(sums), 0);
     sums_close(base_sums);
     sums_close(last_sums);
-    if (!source.corrupt.to)
+    if (!source.corrupt.end)
         check_sums(state);
 
     state->kept = !error;
-    world.is_corrupt = source.corrupt.to != 0;
+    world.is_corrupt = source.corrupt.end != 0;
     assert_int_equal(json_flag(plan->manifest, BACKUP_CORRUPT_SOURCE), !error && world.is_corrupt);
-    world.differs_from = source.damage.from;
-    world.differs_to = source.damage.to;
+    world.differs_from = source.damage.begin;
+    world.differs_to = source.damage.end;
     world.read_bytes = (uint64_t)json_number(plan->manifest, "read_bytes");
     json_decref(plan->manifest);
     json_decref(source.entry);
@@ -1075,6 +1099,62 @@ test_the_last_backup_is_a_witness(void **unused)
     }
 }
 
+static void
+spoil_snapshot(struct state *state)
+{
+    close(state->snapshot);
+    state->snapshot = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+static void
+delete_sums(struct state *state)
+{
+    assert_int_equal(unlink(state->sums), 0);
+}
+
+static void
+spoil_sums(struct state *state)
+{
+    delete_sums(state);
+    assert_int_equal(symlink("/", state->sums), 0);
+}
+
+/* The last point is the parent, or the witness of a first backup.  What it cannot tell is no proof
+ * of good data. */
+static void
+test_unreadable_evidence_fails_the_backup(void **unused)
+{
+    (void)unused;
+    for (unsigned way = 0; way < 4; way++) {
+        begin(way, false);
+        change(WRITE, 0, WINDOW);
+        assert_ok(back_up(0));
+        rot_from(0);
+        change(WRITE, WINDOW - BACKUP_BLOCK_BYTES, 512);
+
+        world.meanwhile = way % 2 ? spoil_sums : spoil_snapshot;
+        assert_int_equal(back_up(way / 2), way % 2 ? -ELOOP : -EISDIR);
+        assert_non_null(strstr(world.why.text, way / 2 ? "snapshot last" : "snapshot base"));
+        assert_false(is_visible(world.points[1]));
+        end();
+    }
+}
+
+static void
+test_a_deleted_witness_is_renewed(void **unused)
+{
+    (void)unused;
+    begin(1, false);
+    change(WRITE, 0, WINDOW);
+    assert_ok(back_up(0));
+
+    world.meanwhile = delete_sums;
+    assert_ok(back_up(1));
+    assert_int_equal(world.renewals, 1);
+    check_points(world.store);
+    end();
+}
+
 /* A host whose clock is behind must not remove the claims of later runs. */
 static void
 test_only_old_claims_go(void **unused)
@@ -1115,6 +1195,8 @@ main(void)
         cmocka_unit_test(test_overwritten_damage_is_none),
         cmocka_unit_test(test_damage_without_a_copy_is_flagged),
         cmocka_unit_test(test_the_last_backup_is_a_witness),
+        cmocka_unit_test(test_unreadable_evidence_fails_the_backup),
+        cmocka_unit_test(test_a_deleted_witness_is_renewed),
         cmocka_unit_test(test_only_old_claims_go),
         cmocka_unit_test(test_random_sequences),
     };

@@ -4,11 +4,13 @@
 #include "tests/fuzz.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #define PATH_SIZE 32
+#define HEADER_BYTES 280
 
 static FILE *
 new_file(char path[PATH_SIZE])
@@ -25,8 +27,8 @@ new_file(char path[PATH_SIZE])
 static struct sums *
 reopen(FILE *stream, const char *path)
 {
-    int error = fclose(stream);
-    struct sums *sums = sums_open(path);
+    struct sums *sums = NULL;
+    int error = fclose(stream) ? -1 : sums_open(path, &sums);
     assert(!error && sums);
     return sums;
 }
@@ -40,10 +42,23 @@ check_round_trip(const struct sums_key *key, const struct sums_page *page)
     sums_append(stream, key, page);
 
     struct sums *sums = reopen(stream, path);
-    sums_read(sums, key, &again);
-    assert(memcmp(page, &again, sizeof again) == 0);
+    int error = sums_read(sums, key, &again);
+    assert(!error && memcmp(page, &again, sizeof again) == 0);
     sums_close(sums);
     unlink(path);
+}
+
+/* The key of the header at 'at', as docs/reference/stored-files.md describes it. */
+static struct sums_key
+key_at(const uint8_t *at)
+{
+    struct sums_key key = { .page = 0 };
+    memcpy(&key.identity, at + 8, sizeof key.identity);
+    memcpy(&key.page, at + 16, sizeof key.page);
+    memcpy(key.file, at + 24, NAME_MAX);
+    key.identity = le64toh(key.identity);
+    key.page = le32toh(key.page);
+    return key;
 }
 
 int
@@ -56,11 +71,14 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     assert(written == size);
 
     struct sums *sums = reopen(stream, path);
-    const struct sums_key *key;
-    for (size_t i = 0; (key = sums_key_at(sums, i)); i++) {
-        assert(!strchr(key->file, '/'));
-        if (sums_read(sums, key, &page))
-            check_round_trip(key, &page);
+    for (size_t at = 0; at + HEADER_BYTES <= size; at += sizeof(uint32_t)) {
+        if (memcmp(data + at, "BSM1", 4) != 0)
+            continue;
+
+        const struct sums_key key = key_at(data + at);
+        int error = sums_read(sums, &key, &page);
+        assert(!error);
+        check_round_trip(&key, &page);
     }
 
     sums_close(sums);

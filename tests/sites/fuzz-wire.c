@@ -107,7 +107,7 @@ check_unchanged(const json_t *message)
     memset(base, 1, length);
 
     const struct site_piece whole = { 0, length };
-    struct guest_span kept = site_unchanged_keep(&marks, whole, raw, base);
+    struct byte_span kept = site_unchanged_keep(&marks, whole, raw, base);
     assert(kept.begin <= kept.end && kept.end <= length);
     assert(site_unchanged_any(&marks, whole) == (kept.begin < kept.end));
     assert(!memchr(raw, 1, kept.begin) && !memchr(raw + kept.end, 1, length - kept.end));
@@ -117,8 +117,8 @@ check_unchanged(const json_t *message)
 static void
 check_span(const json_t *object)
 {
-    const struct guest_span bounds = { BACKUP_BLOCK_BYTES, FILE_BYTES };
-    struct guest_span span;
+    const struct byte_span bounds = { BACKUP_BLOCK_BYTES, FILE_BYTES };
+    struct byte_span span;
     if (site_wire_span(object, bounds, &span) || !object)
         return;
     assert(bounds.begin <= span.begin && span.begin < span.end && span.end <= bounds.end);

@@ -14,7 +14,7 @@
 static const struct site_piece whole = { 0, LENGTH };
 
 static void
-assert_span(struct guest_span span, uint64_t begin, uint64_t end)
+assert_span(struct byte_span span, uint64_t begin, uint64_t end)
 {
     assert_int_equal(span.begin, begin);
     assert_int_equal(span.end, end);
@@ -100,8 +100,8 @@ test_a_span_stays_in_its_bounds(void **unused)
         { 511, 2 },   { 512, 1537 },  { 1024, 0 },
         { 1024, -1 }, { -512, 1536 }, { INT64_MAX, INT64_MAX },
     };
-    const struct guest_span bounds = { 512, 2048 };
-    struct guest_span span;
+    const struct byte_span bounds = { 512, 2048 };
+    struct byte_span span;
     (void)unused;
 
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
@@ -113,7 +113,7 @@ test_a_span_stays_in_its_bounds(void **unused)
     assert_null(site_wire_span(all, bounds, &span));
     assert_span(span, 512, 2048);
 
-    assert_null(site_wire_span_encode((struct guest_span){ 512, 512 }));
+    assert_null(site_wire_span_encode((struct byte_span){ 512, 512 }));
     assert_null(site_wire_span(NULL, bounds, &span));
     assert_span(span, 0, 0);
 }
