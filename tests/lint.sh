@@ -12,8 +12,8 @@
 # BUILD is a configured build directory.  Exit status: 0 clean, 1 findings, 2 usage.
 set -euo pipefail
 
-readonly COLUMNS_MAX=100 EXEMPT_LIST=tests/lint-exempt
-declare -A exempt typed changed
+readonly COLUMNS_MAX=100 BATCH_MAX=24 EXEMPT_LIST=tests/lint-exempt
+declare -A exempt typed changed batch_of size_of
 failed=0
 
 die_usage() {
@@ -21,18 +21,46 @@ die_usage() {
     exit 2
 }
 
-# Prints "c", "shell", "perl" or "python", or nothing if no linter reads the file.
-language_of() {
+# nearest FILE NAME: sets the caller's "folder" to the nearest one above FILE that has such a file,
+# or to nothing.  The top of the tree does not count.
+nearest() {
+    folder=$1
+    while [[ $folder == */* ]]; do
+        folder=${folder%/*}
+        [[ ! -f $folder/$2 ]] || return 0
+    done
+    folder=
+}
+
+# Sets the caller's "kind" for a C file.  Files of one kind get the same options of clang-tidy.
+# They also have the same .clang-tidy, or the checks that one disables would be lost for the others.
+classify_c() {
+    local folder text
+    nearest "$1" .clang-tidy
+    kind=c:$folder
+    if [[ $scope == --analyze-changed && -z ${changed[$1]:-} ]]; then
+        kind+=:pathless
+        return
+    fi
+
+    IFS= read -r -d '' text <"$1" || true
+    [[ $text != *CLEANUP_FREE* && $text != *'(cleanup('* ]] || kind+=:cleanup
+    [[ ! $text =~ va_(list|start|copy|arg|end) ]] || kind+=:variadic
+}
+
+# Sets it for any file; to nothing if no linter reads the file.
+classify() {
     local first=
+    kind=
     case ${1##*/} in
-    *.c | *.h) echo c ;;
-    *.sh | *.bash) echo shell ;;
-    *.py) echo python ;;
-    *.pl | *.pm) echo perl ;;
+    *.c | *.h) classify_c "$1" ;;
+    *.sh | *.bash) kind=shell ;;
+    *.py) kind=python ;;
+    *.pl | *.pm) kind=perl ;;
     *.*) ;;
     *)
         IFS= read -r -n 80 first <"$1" || true
-        [[ ! $first =~ ^#!.*[/\ ](ba|da)?sh( |$) ]] || echo shell
+        [[ ! $first =~ ^#!.*[/\ ](ba|da)?sh( |$) ]] || kind=shell
         ;;
     esac
 }
@@ -83,22 +111,26 @@ read_changes() {
 check_width() {
     perl -CSD -lne 'BEGIN { $max = shift }
         if (length > $max) { print "$ARGV:$.: longer than $max columns"; $wide = 1 }
-        END { exit !!$wide }' "$COLUMNS_MAX" "$1"
+        close ARGV if eof;
+        END { exit !!$wide }' "$COLUMNS_MAX" "$@"
 }
 
+# run_clang_tidy KIND FILE...
 run_clang_tidy() {
-    local options=(--quiet) nodes=20000
-    if [[ $scope == --analyze-changed && -z ${changed[$1]:-} ]]; then
-        nodes=1 # the analyzer's checks that need no paths still run
-    fi
-    if grep -qE 'CLEANUP_FREE|\(cleanup\(' "$1"; then
-        # The analyzer ignores the cleanup attribute and would report each such variable as a leak.
-        options+=(--checks=-clang-analyzer-unix.Malloc)
-    fi
-    # It also knows only the va_start() of the standards before C23.
-    (cd "$build" && clang-tidy-22 "${options[@]}" "$tree/$1" -- -x c "${compiler_flags[@]}" \
-        -D__builtin_c23_va_start=__builtin_va_start -Wreserved-identifier -fno-caret-diagnostics \
-        -Xclang -analyzer-config -Xclang max-nodes=$nodes)
+    local kind=$1 checks='' nodes=20000
+    shift
+    # The analyzer's checks that need no paths still run.
+    [[ $kind != *:pathless* ]] || nodes=1
+    # It ignores the cleanup attribute and would report each such variable as a leak.
+    [[ $kind != *:cleanup* ]] || checks+=,-clang-analyzer-unix.Malloc
+    # This checker can mistake functions in all but a process's first file, so its files run alone.
+    [[ $kind == *:variadic* ]] || checks+=,-clang-analyzer-security.VAList
+
+    # The analyzer knows only the va_start() of the standards before C23.
+    (cd "$build" && clang-tidy-22 --quiet --checks="$checks" "${@/#/$tree/}" -- -x c \
+        "${compiler_flags[@]}" -D__builtin_c23_va_start=__builtin_va_start -Wreserved-identifier \
+        -fno-caret-diagnostics -Xclang -analyzer-config -Xclang max-nodes=$nodes) 2>&1 |
+        sed '/^\[[0-9]*\/[0-9]*\] Processing file /d'
 }
 
 # A test that sources ../rig/rig.sh then finds the outline, and is checked in a third of the time.
@@ -109,37 +141,56 @@ make_outline() {
     [[ ! -e tests/rig/outline.pl ]] || perl tests/rig/outline.pl >"$outline/rig/rig.sh"
 }
 
-# Adds the nearest folder above FILE that has a mypy.ini to "typed".
 note_typed() {
-    local folder=$1
-    while [[ $folder == */* ]]; do
-        folder=${folder%/*}
-        [[ -f $folder/mypy.ini ]] || continue
-        typed[$folder]=1
-        break
-    done
+    local folder
+    nearest "$1" mypy.ini
+    [[ -z $folder ]] || typed[$folder]=1
 }
 
-# lint_file LANGUAGE FILE: prints the findings in one piece, as several files run in parallel.
-lint_file() {
-    local findings status=0
+# lint_batch KIND FILE...: prints the findings in one piece, as several batches run in parallel.
+lint_batch() {
+    local kind=$1 findings status=0
+    shift
     findings=$(
         exec 2>&1
-        if [[ $1 == c ]]; then
-            [[ -z $fix ]] || clang-format-22 -i "$2" || status=1
-            run_clang_tidy "$2" || status=1
-        elif [[ $1 == python ]]; then
-            flake8 --isolated --max-line-length="$COLUMNS_MAX" "$2" || status=1
-        elif [[ $1 == perl ]]; then
-            perlcritic --quiet --profile .perlcriticrc "$2" || status=1
-        else
-            shellcheck --format=gcc --source-path="$outline/folder" "$2" || status=1
-        fi
-        check_width "$2" || status=1
+        case $kind in
+        python) flake8 --isolated --jobs=1 --max-line-length="$COLUMNS_MAX" "$@" || status=1 ;;
+        perl) perlcritic --quiet --profile .perlcriticrc "$@" || status=1 ;;
+        shell) shellcheck --format=gcc --source-path="$outline/folder" "$@" || status=1 ;;
+        *)
+            [[ -z $fix ]] || clang-format-22 -i "$@" || status=1
+            clang-format-22 --dry-run --Werror --ferror-limit=3 "$@" || status=1
+            run_clang_tidy "$kind" "$@" || status=1
+            ;;
+        esac
+        check_width "$@" || status=1
         exit $status
     ) || status=1
     [[ -z $findings ]] || echo "$findings"
     return $status
+}
+
+# start_batch KIND: lints the files that wait in its batch, in the background.
+start_batch() {
+    local batch
+    mapfile -t batch < <(printf %s "${batch_of[$1]}")
+    unset "batch_of[$1]" "size_of[$1]"
+
+    if ((${#running[@]} >= jobs_max)); then
+        wait "${running[0]}" || failed=1
+        running=("${running[@]:1}")
+    fi
+    lint_batch "$1" "${batch[@]}" &
+    running+=($!)
+}
+
+# add_to_batch KIND FILE: most linters take longer to start than to check a file.
+add_to_batch() {
+    batch_of[$1]+=$2$'\n'
+    size_of[$1]=$((${size_of[$1]:-0} + 1))
+    if [[ $1 == *:variadic* ]] || ((size_of[$1] == BATCH_MAX)); then
+        start_batch "$1"
+    fi
 }
 
 (($# >= 2)) || die_usage "usage: lint.sh TREE BUILD [--fix] [FILE...]"
@@ -166,32 +217,24 @@ flags=$(make -C "$build" -rs --no-print-directory V=1 print-lint-flags)
 mapfile -t compiler_flags <<<"$flags"
 make_outline
 
-# The loop waits for its oldest job, so with one job per core a slow file would leave cores idle.
-checked=0 skipped=0 running=() c_files=() jobs_max=$((2 * $(nproc)))
+# A batch waits for the oldest job, so with one job per core a slow one would leave cores idle.
+checked=0 skipped=0 running=() jobs_max=$((2 * $(nproc)))
 for file in "${files[@]}"; do
     [[ $scope != --changed || ${changed[$file]:-} ]] || continue
     if [[ ${exempt[$file]:-} ]]; then
         skipped=$((skipped + 1))
         continue
     fi
-    language=$(language_of "$file")
-    [[ $language ]] || continue
-    [[ $language != python ]] || note_typed "$file"
-    [[ $language != c ]] || c_files+=("$file")
-    if ((${#running[@]} >= jobs_max)); then
-        wait "${running[0]}" || failed=1
-        running=("${running[@]:1}")
-    fi
-    lint_file "$language" "$file" &
-    running+=($!)
+    classify "$file"
+    [[ $kind ]] || continue
+    [[ $kind != python ]] || note_typed "$file"
+    add_to_batch "$kind" "$file"
     checked=$((checked + 1))
 done
+for kind in "${!batch_of[@]}"; do start_batch "$kind"; done
 for job in "${running[@]}"; do
     wait "$job" || failed=1
 done
-# One process for all, as it takes longer to start than to check a file.
-((${#c_files[@]} == 0)) ||
-    clang-format-22 --dry-run --Werror --ferror-limit=3 "${c_files[@]}" 2>&1 || failed=1
 for folder in "${!typed[@]}"; do
     (cd "$folder" && mypy --cache-dir=/dev/null --no-error-summary --show-absolute-path) || failed=1
 done

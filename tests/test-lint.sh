@@ -80,6 +80,34 @@ expect 0 '3 files checked' --analyze-changed <<<README.md
 printf '#define TWICE(n) n * 2\n\nvoid\ndead(int n)\n{\n    n = 1;\n}\n' >base/other.c
 expect 1 'macro-parentheses.*DeadStores' --analyze-changed <<<README.md
 
+# Files share a linter's process, but each keeps its options, its line numbers and all checks.
+rm base/*
+cp "$srcdir/tests/.clang-tidy" tests
+for name in base/{first,second} tests/third; do
+    printf 'int\ntidy(void)\n{\n    int *p = 0;\n    return *p;\n}\n' >"$name.c"
+    printf '#include <stdlib.h>\n\nint\nleak(void)\n{\n    return !malloc(1);\n}\n' \
+        >"$name-leak.c"
+    printf '#include <stdarg.h>\n\nvoid\nopen_ended(int n, ...)\n{\n%s\n%s\n}\n' \
+        '    va_list rest;' '    va_start(rest, n);' >"$name-list.c"
+    printf '#!/bin/sh\necho %0100d\n' 0 >"$name.sh"
+done
+echo '/* CLEANUP_FREE */' >base/cleanup.c
+findings=$("$srcdir/tests/lint.sh" "$work" "$builddir" 2>&1) || :
+diff - <(sed -nE 's|^/.*/(.*):[0-9]+:[0-9]+: error: .*\[clang-analyzer-([^,]*).*|\1 \2|p
+    s,: longer than.*,,p' <<<"$findings" | LC_ALL=C sort) <<'LIST'
+base/first.sh:2
+base/second.sh:2
+first-leak.c unix.Malloc
+first-list.c security.VAList
+first.c core.NullDereference
+second-leak.c unix.Malloc
+second-list.c security.VAList
+second.c core.NullDereference
+tests/third.sh:2
+third-leak.c unix.Malloc
+third-list.c security.VAList
+LIST
+
 # A test of the rig is checked against the rig's variables and functions.
 (cd "$srcdir" && cp --no-preserve=mode --parents \
     tests/{rig/*.{sh,pl},cli/common.sh,told.sh} "$work")
