@@ -11,10 +11,13 @@ AM_CFLAGS = -g $(WARN_CFLAGS) $(SAN_CFLAGS) \
 	$(QB_CFLAGS) $(JANSSON_CFLAGS) $(UUID_CFLAGS) $(BLKID_CFLAGS) $(ISAL_CFLAGS) $(ISCSI_CFLAGS) $(URING_CFLAGS) \
 	$(DEVMAPPER_CFLAGS) $(URCU_CFLAGS) $(FUSE_CFLAGS) $(COROSYNC_CFLAGS) $(GNUTLS_CFLAGS) $(MNL_CFLAGS) $(CMOCKA_CFLAGS)
 # Debian's compiler passes --build-id and --as-needed by itself, but others do not.
-AM_LDFLAGS = $(SAN_CFLAGS) -Wl,--build-id
-if !SANITIZED
-AM_LDFLAGS += -Wl,--as-needed
-else
+AM_LDFLAGS = $(SAN_CFLAGS) -Wl,--build-id -Wl,--as-needed
+# mold links hundreds of test programs in a third of the time.  What is installed keeps the default linker.
+fast_linker := $(if $(shell command -v ld.mold),-fuse-ld=mold)
+AM_LDFLAGS += $(if $(filter tests/%,$(filter-out %.so,$@)),$(fast_linker))
+if SANITIZED
+# The tests start thousands of programs, and the sanitizer's tables have many relocations.
+AM_LDFLAGS += $(if $(filter %.so,$@),,-no-pie)
 # Tests spend little time in this code, and it compiles twice as fast without optimization.
 unoptimized = access api cli daemon history integrations migrate qualify storage templates web lab bench \
 	backup/jobs backup/drill sites backup/worker hypervisor/bin hypervisor/change hypervisor/qemu hypervisor/snapshot

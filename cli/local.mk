@@ -59,11 +59,6 @@ cli_botella_SOURCES = \
 	cli/cmd/volume_source.c \
 	cli/cmd/volumes_here.h
 cli_botella_LDADD = $(STORAGE_LIBS) $(HYPERVISOR_LIBS) $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(CLUSTER_LIBS) $(BLKID_LIBS)
-cli_botella_LDFLAGS = $(AM_LDFLAGS)
-if SANITIZED
-# The tests start it thousands of times, and the sanitizer's tables have many relocations.
-cli_botella_LDFLAGS += -no-pie
-endif
 
 # LABEL= and UUID= for volumes on block devices.
 udevdir = $(prefix)/lib/udev/rules.d

@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "${builddir:?}"
 if readelf --dynamic cli/botella | grep 'NEEDED.*lib[a-z]*san\.'; then
-    echo "SKIP: sanitized programs keep all their libraries"
+    echo "SKIP: a sanitizer's library replaces functions of the others"
     exit 77
 fi
 
