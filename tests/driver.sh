@@ -7,6 +7,7 @@
 #
 #     driver.sh SECONDS DRIVER --test-name NAME --trs-file FILE ...
 set -euo pipefail
+here=${0%/*}
 
 limit=${BOTELLA_TEST_SECONDS:-$1}
 shift
@@ -26,7 +27,7 @@ for argument; do
 done
 
 export BOTELLA_ACCEL=${BOTELLA_ACCEL:-tcg} # the same on every machine, and no alarm
-export CMOCKA_MESSAGE_OUTPUT=TAP MALLOC_PERTURB_=77
+export CMOCKA_MESSAGE_OUTPUT=TAP
 export ASAN_OPTIONS=handle_sigill=1:${ASAN_OPTIONS:-} # for -fsanitize-trap
 weight=${BOTELLA_TEST_WEIGHT:-1}
 allowed_skips=${BOTELLA_ALLOWED_SKIPS:-}
@@ -68,15 +69,15 @@ fail_on() {
 }
 
 id=$$-$EPOCHREALTIME
-command=("${@:1:$#-1}" "$(dirname "$0")/sandbox.sh" --cpu-file "$cpu" --weight "$weight"
-    env "BOTELLA_TEST_ID=$id")
+command=("${@:1:$#-1}" "$here/sandbox.sh" --cpu-file "$cpu" --weight "$weight"
+    env "BOTELLA_TEST_ID=$id" "MALLOC_PERTURB_=${MALLOC_PERTURB_:-77}")
 # cmocka 1.1.5 prints "not ok" for a skipped case, which automake counts as a failure.
 if [[ $1 == */tap-driver.sh ]]; then
     # shellcheck disable=SC2016 # the inner shell expands it
     command+=("$BASH" -o pipefail -c '"$0" | sed -uE "s/^not (ok [0-9]+ # SKIP)/\\1/"')
 fi
 
-exec {running}> >("$(dirname "$0")/watchdog.sh" "$limit" "$id" >"$hang" 2>&1)
+exec {running}> >("$here/watchdog.sh" "$limit" "$id" >"$hang" 2>&1)
 watchdog=$!
 begin=${EPOCHREALTIME//[!0-9]/}
 "$BASH" "${command[@]}" "${!#}" >/dev/null {running}>&-
@@ -85,16 +86,18 @@ seconds=$((tenths / 10)).$((tenths % 10))
 exec {running}>&-
 wait $watchdog
 
-sed '/^raised /d' "$BOTELLA_RESULT_LOG" | sort -u | fail_on "not as declared in api/: "
+if [[ -s $BOTELLA_RESULT_LOG ]]; then
+    sed '/^raised /d' "$BOTELLA_RESULT_LOG" | sort -u | fail_on "not as declared in api/: "
+fi
 if [[ $allowed_skips ]] && grep -q '^:test-result: SKIP' "$trs"; then
     unlisted_skips | fail_on "not in ${allowed_skips##*/}: "
 fi
 [[ ! -s $hang ]] || fail_test <"$hang"
 
-if grep -q '^:global-test-result: PASS' "$trs"; then
+result=$(sed -n 's/^:global-test-result: //p' "$trs")
+if [[ $result == PASS && -s $BOTELLA_RESULT_LOG ]]; then
     sed -n 's/^raised /:alarm: /p' "$BOTELLA_RESULT_LOG" | sort -u >>"$trs"
 fi
 cpu_seconds=$(LC_ALL=C awk '{ printf "%.1f", $1 / 1e6 }' "$cpu")
 printf ':duration: %s\n:cpu: %s\n' "$seconds" "$cpu_seconds" >>"$trs"
-printf '%-5s %7s s %7s s CPU  %s\n' "$(sed -n 's/^:global-test-result: //p' "$trs")" "$seconds" \
-    "${cpu_seconds:--}" "$name"
+printf '%-5s %7s s %7s s CPU  %s\n' "$result" "$seconds" "${cpu_seconds:--}" "$name"

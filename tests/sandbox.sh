@@ -90,18 +90,17 @@ make_cgroups() {
 }
 
 clean_up() {
-    local group deadline=$((SECONDS + 60))
+    local deadline=$((SECONDS + 60))
     set +e
     trap '' INT TERM HUP
     if [[ $unified ]]; then
         echo 1 >"$unified/cgroup.kill"
         sed -n 's/^usage_usec //p' "$unified/cpu.stat" >"$cpu_file"
     fi
-    for group in "${groups[@]}"; do
-        until find "$group" -depth -type d -delete 2>/dev/null; do
-            ((SECONDS < deadline)) || { echo "FAILED: processes remain in $group" && exit 1; }
-            sleep 0.1
-        done
+    while ((${#groups[@]})) && ! find "${groups[@]}" -depth -type d -delete 2>/dev/null; do
+        mapfile -t groups < <(find "${groups[@]}" -maxdepth 0 2>/dev/null)
+        ((SECONDS < deadline)) || { echo "FAILED: processes remain in ${groups[*]}" && exit 1; }
+        sleep 0.1
     done
     # The demo, the model and the torture test leave their evidence in a folder.
     if ((status == 1)) && [[ $(find "$private" -path "$private/*tmp/botella-*/*") ]]; then
