@@ -112,6 +112,9 @@ echo "# the README's commands need no browser, npm, Go or linter"
 (cd "$srcdir" && cp --parents ./*/packages ./*/*/packages "$dir/tree")
 expect 0 "installing these Debian packages" ./setup demo
 expect 0 "1 passed" ./setup check
+cp -r build build-tsan # .ci/run builds this beside the basic tests
+echo "QUICK_THREAD_TESTS = ${quick[0]}" >>build-tsan/Makefile
+expect 0 "building in $PWD/build-tsan" ./setup check --quick --sanitize thread --build-only
 expect 1 "" grep -E 'chromium|npm|mkdocs|clang|shellcheck' ../apt.calls
 expect 0 "chromium" ./setup check --quick
 
