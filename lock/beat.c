@@ -304,6 +304,7 @@ beat_take_renewal(struct lockspace *ls, struct ls_part *part)
 static void
 beat_meet_conflict(struct lockspace *ls, uint64_t spent_ns)
 {
+    ls_past_shut_out(ls);
     if (spent_ns >= ls_reserve6_patience_ns(ls) && !ls->round_broke) {
         ls->round_broke = true;
         int r = ls_reserve6_break(ls, ls->data, ls_beat_run);

@@ -421,6 +421,8 @@ guard_done(struct lun_io *lower, int result)
             guard_finish(io, BOT_EATTENTION);   /* not carried out; who sent it looks at everything again */
             return;
         }
+        if (guard->reserve6)
+            ls_past_shut_out(ls);
         if (guard->reserve6 || reset) {
             if (guard->proof)
                 ls_beat_kick(guard->ls);        /* which tells a reset from a fence */
@@ -457,9 +459,10 @@ guard_send(struct guard_io *io)
     io->lower = *io->upper;
     io->lower.done = guard_done;
     io->lower.arg = io;
+    bool is_held = guard->reserve6 && guard_changes_something(io->lower.op) && ls_past_holds_writes(guard->ls);
     /* The clock is looked at last. */
     int r = guard_rights(guard->ls);
-    if (r == -EAGAIN) {
+    if (r == -EAGAIN || (r == 0 && is_held)) {
         guard_wait(io, GUARD_RETRY_MS);
         return;
     }

@@ -229,6 +229,9 @@ struct lockspace {
         _Atomic uint64_t coverable;     /* ls_past_flush_covers() */
         _Atomic uint64_t durable;       /* this sequence is on stable storage */
         _Atomic uint32_t path_events;
+        _Atomic uint64_t looked_ns;     /* when a round last had our BEAT; 0: none has */
+        _Atomic uint32_t looked_resets; /* 'resets' at that time */
+        _Atomic bool was_shut_out;      /* by a RESERVE(6), since then */
     } past;
 
     struct {

@@ -2,6 +2,7 @@
 /* Carries out past_step.h. */
 #include "lock/past.h"
 
+#include "base/clock.h"
 #include "base/mutate.h"
 #include "base/scope.h"
 
@@ -133,6 +134,35 @@ ls_past_look(struct lockspace *ls, ls_runner *run)
 
     ls_past_see_beat(ls, block);
     return ls->lost == BOT_EREVERTED ? BOT_EREVERTED : 0;
+}
+
+void
+ls_past_looked(struct lockspace *ls)
+{
+    ls->past.looked_resets = ls->resets;
+    ls->past.looked_ns = clock_now_ns();
+    ls->past.was_shut_out = false;
+}
+
+void
+ls_past_shut_out(struct lockspace *ls)
+{
+    ls->past.was_shut_out = true;
+}
+
+bool
+ls_past_holds_writes(struct lockspace *ls)
+{
+    uint64_t looked_ns = ls->past.looked_ns;
+    if (ls->geometry.lockop != LOCK_BY_RESERVE6 || !looked_ns || ls->beat_stop || ls->lost)
+        return false;
+
+    bool is_overdue = clock_now_ns() > looked_ns + ls->geometry.beat_interval_ms * NS_PER_MS;
+    if (ls->past.looked_resets == ls->resets && !(ls->past.was_shut_out && is_overdue))
+        return false;
+
+    ls_beat_kick(ls);
+    return true;
 }
 
 /* --- STATE ----------------------------------------------------------------------------------- */

@@ -103,6 +103,7 @@ ls_renewal_next(struct lockspace *ls)
         ls->past.has_read_again = true;
         return LS_OWN_BEAT;
     }
+    ls_past_looked(ls);
 
     /* The lease may have ended meanwhile, and the array that should refuse a late BEAT may have
      * lost its power. */

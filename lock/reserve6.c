@@ -21,6 +21,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "lock/past.h"
 #include "lock/timeouts.h"
 
 #include <errno.h>
@@ -82,6 +83,7 @@ reserve6_reserve(struct reserve6_try *t)
         t->conflict_since_ns = 0;
         return r;
     }
+    ls_past_shut_out(t->ls);
     if (t->conflict_since_ns == 0)
         t->conflict_since_ns = now_ns;
     if (now_ns - t->conflict_since_ns < ls_reserve6_patience_ns(t->ls))
@@ -140,6 +142,8 @@ static int
 reserve6_once(struct reserve6_try *t)
 {
     struct lockspace *ls = t->ls;
+    if (ls_past_holds_writes(ls))
+        return BOT_ERESERVED;
     int r = ls->guard ? guard_hold(ls->guard, ls->geometry.lease_ms / 4) : 0;
     if (r < 0)
         return BOT_ERESERVED;                   /* something of ours is under way for long: a little later */

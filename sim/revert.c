@@ -14,6 +14,7 @@ static struct {
     uint8_t snapshot[SIM_PLACES][SIM_BLOCK];
     bool is_calm; /* no heartbeat has failed since shortly before the snapshot */
     enum outage outage;
+    uint64_t at_ns;
     bool must_notice[SIM_HOSTS_MAX];
     int lost[SIM_HOSTS_MAX];
 } revert;
@@ -108,6 +109,7 @@ revert_now(void)
 
     TRACE("fault: the array reverts the LUN");
     sim.reverted = true;
+    revert.at_ns = fiber_now_ns();
     array_replace(revert.snapshot[0]);
     if (revert.outage == OUTAGE_NONE)
         return fiber_now_ns() + round_ns();
@@ -152,6 +154,10 @@ revert_see_write(const struct array_task *task, unsigned place)
     /* A kernel sends what it has as soon as a path is back. */
     if (revert.outage != OUTAGE_NONE && !sim.config.kernel)
         fail(host, "writes to a LUN that was reverted during an outage");
+
+    /* Also if a RESERVE(6) has kept it from reading its BEAT, and its writes have waited. */
+    if (revert.outage == OUTAGE_NONE && fiber_now_ns() > revert.at_ns + round_ns())
+        fail(host, "writes to the LUN more than a heartbeat after it was reverted");
 }
 
 void

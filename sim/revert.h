@@ -5,7 +5,8 @@
  *
  *      noticed     a host whose slot has gone back gives the volume up, and says why: within a
  *                  heartbeat, or as soon as an outage is over
- *      no write    after an outage, none of its writes lands before that
+ *      no write    none of its writes lands later than a heartbeat after the revert, or at all
+ *                  after an outage
  *      only then   no other fault is taken for a revert
  */
 #ifndef BOTELLA_SIM_REVERT_H
