@@ -6,6 +6,7 @@ base_libbase_a_SOURCES = \
 	base/conf.c base/conf.h \
 	base/crc32c.c base/crc32c.h \
 	base/span.h base/sums.c base/sums.h \
+	base/doubt_note.c base/doubt_note.h \
 	base/debug_stop.c base/debug_stop.h \
 	base/deferred.c base/deferred.h \
 	base/encoding.c base/encoding.h \

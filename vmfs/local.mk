@@ -86,6 +86,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/fsck/scrub_heal.c vmfs/fsck/scrub_heal.h \
 	vmfs/fsck/scrub_judge.c \
 	vmfs/fsck/scrub_private.h \
+	vmfs/guest/doubt.c vmfs/guest/doubt.h \
 	vmfs/guest/guest.c \
 	vmfs/guest/guest_app.c vmfs/guest/guest_app.h \
 	vmfs/guest/guest_config.c \
@@ -193,6 +194,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/volume/holders.c vmfs/volume/holders.h \
 	vmfs/volume/inuse.c vmfs/volume/inuse.h \
 	vmfs/volume/mkfs.c vmfs/volume/mkfs.h \
+	vmfs/volume/purser.c vmfs/volume/purser.h vmfs/volume/visit.c vmfs/volume/visit.h \
 	vmfs/volume/recover.c vmfs/volume/recover.h \
 	vmfs/volume/request_poll.c vmfs/volume/request_poll.h \
 	vmfs/volume/refence.c vmfs/volume/refence.h \

@@ -110,7 +110,7 @@ tests_vmfs_test_patrol_SOURCES = tests/vmfs/test-patrol.c vmfs/mount/patrol_step
 tests_vmfs_test_patrol_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 
 # Fuzz targets whose corpora are run.
-vmfs_fuzz = tests/vmfs/fuzz-image tests/vmfs/fuzz-super tests/vmfs/fuzz-vhost
+vmfs_fuzz = tests/vmfs/fuzz-doubts tests/vmfs/fuzz-image tests/vmfs/fuzz-super tests/vmfs/fuzz-vhost
 check_PROGRAMS += $(vmfs_fuzz)
 TESTS += $(vmfs_fuzz)
 EXTRA_DIST += tests/vmfs/volume.deflate
@@ -120,6 +120,8 @@ tests_vmfs_fuzz_image_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_fuzz_vhost_SOURCES = tests/vmfs/fuzz-vhost.c tests/vmfs/vhost_guest.c tests/vmfs/vhost_guest.h $(FUZZ_DRIVER) \
 	$(vmfs_mount_fixture)
 tests_vmfs_fuzz_vhost_LDADD = $(VMFS_TEST_LIBS)
+tests_vmfs_fuzz_doubts_SOURCES = tests/vmfs/fuzz-doubts.c $(FUZZ_DRIVER) $(vmfs_samples)
+tests_vmfs_fuzz_doubts_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_fuzz_super_SOURCES = tests/vmfs/fuzz-super.c $(FUZZ_DRIVER) $(vmfs_samples)
 tests_vmfs_fuzz_super_LDADD = $(VMFS_TEST_LIBS)
 

@@ -6,6 +6,7 @@
 #include "tests/test.h"
 #include "tests/vmfs/ram_lun.h"
 #include "tests/vmfs/sample.h"
+#include "vmfs/volume/visit.h"
 
 static struct vmfs_super super;
 static struct ram_lun *ram;
@@ -133,6 +134,41 @@ a_slot_keeps_the_visits_of_its_last_hosts(void **)
     assert_int_equal(vmfs_logbooks_visits(after, 0, (uint8_t[16]){ 3 }), 3);
 }
 
+static void
+only_an_unreported_loss_of_visits_is_a_revert(void **)
+{
+    static const struct {
+        uint64_t count, era; /* on the LUN; the host remembers 5 and 1 */
+        bool has_gap, has_seen_revert;
+        bool expected;
+    } cases[] = {
+        { 5, 1, .expected = false },
+        { 6, 1, .expected = false }, /* a crash before the memory was written */
+        { 4, 1, .expected = true },
+        { 4, 0, .expected = true },  /* to before an earlier revert */
+        { 4, 2, .expected = false }, /* another host has reported it */
+        { 0, 1, .expected = true },  /* to before this host's first mount */
+        { 0, 1, .has_gap = true, .expected = false },
+        { 4, 1, .has_gap = true, .expected = true },
+        { 5, 1, .has_seen_revert = true, .expected = true },
+        { 5, 2, .has_seen_revert = true, .expected = false },
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        const struct visit_memory memory = {
+            .host = { 1 }, .slot = 1, .count = 5, .era = 1, .is_reverted = cases[i].has_seen_revert
+        };
+        CLEANUP_FREE struct vmfs_logbooks *books = read_books();
+        books->era = cases[i].era;
+        books->has_gap = cases[i].has_gap;
+        if (cases[i].count)
+            vmfs_logbooks_visit(books, 1, (struct vmfs_visit){ { 1 }, cases[i].count });
+        vmfs_logbooks_visit(books, 1, (struct vmfs_visit){ { 2 }, 1000 });
+
+        assert_int_equal(visit_finds_revert(&memory, books), cases[i].expected);
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int
@@ -145,6 +181,7 @@ main(void)
         TEST(damage_to_one_logbook_spares_the_others),
         TEST(an_earlier_volume_leaves_no_doubts),
         TEST(a_slot_keeps_the_visits_of_its_last_hosts),
+        TEST(only_an_unreported_loss_of_visits_is_a_revert),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

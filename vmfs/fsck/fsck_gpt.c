@@ -96,8 +96,8 @@ propose(const struct sight *sight, const struct repair_options *options,
 
 /* The consent may have taken long, and a growth meanwhile would have moved the backup's place. */
 static int
-write_table(struct lun *lun, struct lun_queue *queue, struct sight *sight,
-            struct repair_result *result)
+write_table(struct lun *lun, struct lun_queue *queue, const struct repair_options *options,
+            struct sight *sight, struct repair_result *result)
 {
     struct vmfs_super now;
     int error = vmfs_super_find(queue, lun_size(lun), &now, NULL, NULL, 0);
@@ -105,7 +105,11 @@ write_table(struct lun *lun, struct lun_queue *queue, struct sight *sight,
         return error;
 
     result->outdated = now.sequence != sight->super.sequence;
-    return result->outdated ? -EBUSY : vmfs_gpt_give(queue, lun_size(lun), &now);
+    if (result->outdated)
+        return -EBUSY;
+
+    error = options->begin ? options->begin(options->check.arg, &now) : 0;
+    return error ? error : vmfs_gpt_give(queue, lun_size(lun), &now);
 }
 
 int
@@ -123,7 +127,7 @@ fsck_gpt_repair(struct lun *lun, struct lun_queue *queue, const struct repair_op
         return 0;
     }
 
-    error = write_table(lun, queue, &sight, result);
+    error = write_table(lun, queue, options, &sight, result);
     result->done |= !error;
     return error;
 }

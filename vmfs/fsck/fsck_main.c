@@ -2,6 +2,7 @@
 /* fsck.botella: checks a volume, and repairs it.  Exit codes of fsck(8): 0 nothing wrong, 1 repaired, 4 errors left, 8 could not
  * check, 16 usage, 32 cancelled. */
 #include "lun/initiator.h"
+#include "vmfs/format/logbook.h"
 #include "vmfs/format/mirror.h"
 #include "vmfs/format/partial.h"
 #include "vmfs/format/super.h"
@@ -49,6 +50,9 @@ struct settings {
     bool free_unattributed;
     bool finds_super;
     bool overwritten;           /* metadata was destroyed, so guest data may be, too */
+    struct vmfs_doubt doubts[VMFS_LOGBOOK_DOUBTS / 2];      /* about the files that the plan affects */
+    size_t doubt_count;         /* may exceed their room */
+    bool doubts_all;            /* that every guest is in doubt has been stored */
     struct fsck_host *host;     /* during a repair */
     struct lun_queue *queue;
     int admit_error;
@@ -187,9 +191,42 @@ print_change(void *arg, const struct repair_change *change)
 }
 
 static void
+note_doubt(struct settings *settings, const struct repair_loss *loss)
+{
+    if (!strcmp(loss->state, "attributes-lost"))
+        return;
+
+    if (settings->doubt_count < ARRAY_SIZE(settings->doubts))
+        settings->doubts[settings->doubt_count] = (struct vmfs_doubt){ VMFS_DOUBT_REPAIR, loss->inode, loss->offset, loss->length };
+    settings->doubt_count++;
+}
+
+/* The hosts then keep these guests from starting by themselves, and from losing their copies. */
+static int
+store_doubts(void *arg, const struct vmfs_super *super)
+{
+    struct settings *settings = arg;
+    struct vmfs_doubt doubts[ARRAY_SIZE(settings->doubts) + 1];
+    size_t count = MIN_OF(settings->doubt_count, ARRAY_SIZE(settings->doubts));
+    memcpy(doubts, settings->doubts, count * sizeof *doubts);
+
+    bool doubts_all = settings->overwritten || settings->doubt_count > count;
+    if (doubts_all && !settings->doubts_all)
+        doubts[count++] = (struct vmfs_doubt){ VMFS_DOUBT_REPAIR };
+    settings->doubt_count = 0;
+    settings->doubts_all = settings->doubts_all || doubts_all;
+
+    /* Without a slot of its own it takes the one that a host would take last. */
+    const struct lockspace *ls = settings->host->ls;
+    unsigned slot = ls ? lockspace_self(ls).slot : super->slot_count - 1U;
+    return count ? vmfs_logbook_add(settings->queue, super, slot, doubts, count) : 0;
+}
+
+static void
 print_loss(void *arg, const struct repair_loss *loss)
 {
     struct settings *settings = arg;
+    note_doubt(settings, loss);
     if (settings->json) {
         json_t *length = loss->length ? json_integer((json_int_t)loss->length) : json_null();
         json_array_append_new(settings->affected,
@@ -266,8 +303,8 @@ print_result(const struct settings *settings, const struct fsck_result *result, 
         return;
     }
     if (settings->overwritten)
-        puts("warning: parts of the LUN were overwritten or are unreadable.  Guest data has no checksums, so fsck.botella cannot vouch for "
-             "it, even in files that it does not list.  Check every guest of this volume, or restore it from a backup.");
+        puts("warning: parts of the LUN were overwritten or are unreadable.  fsck.botella cannot vouch for guest data, even in files that "
+             "it does not list.  After the repair, this volume's guests start only by hand: check or restore each, then run botella accept.");
     snprintf(used, sizeof used, "%llu", (unsigned long long)result->clusters_used);
     snprintf(all, sizeof all, "%llu", (unsigned long long)result->clusters);
     printf("%s: %s: %llu errors, %llu leaks; %llu inodes (%llu files, %llu directories), %s of %s initialized clusters used\n",
@@ -381,7 +418,7 @@ static int
 repair(struct settings *settings, struct lun *lun, struct lun_queue *queue, const struct fsck_options *check,
        struct repair_result *ret_result)
 {
-    struct repair_options options = { .check = *check, .change = print_change, .agree = agree, .loss = print_loss,
+    struct repair_options options = { .check = *check, .change = print_change, .agree = agree, .loss = print_loss, .begin = store_doubts,
                                       .free_unattributed = settings->free_unattributed, .enable_mirror = settings->enables_mirror };
     struct fsck_host host = { .name = settings->host_name[0] ? settings->host_name : NULL, .id = settings->host_id,
                               .leave_out = settings->mode == MODE_ALL };

@@ -399,6 +399,8 @@ write_plan(struct repair *r, struct repair_batch *batch)
     /* A mount takes its slot and then reads the superblock, so at least one of the two sees the other. */
     if (!error && !r->unfinished)
         error = check_no_mount(r);
+    if (!error && r->options->begin)
+        error = r->options->begin(r->options->check.arg, &super);
     for (; out.turn < TURN_LAST && !error; out.turn++) {
         if (!(out.turns >> out.turn & 1))
             continue;

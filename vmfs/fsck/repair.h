@@ -38,6 +38,8 @@ struct repair_options {
     /* Asked when the plan is complete and has changes: whether to carry it out. */
     bool (*agree)(void *arg, const struct repair_result *plan);
     void (*loss)(void *arg, const struct repair_loss *loss);            /* told before 'agree'; may be NULL */
+    /* Called once no host can mount, before the damage is written over; an error ends the repair.  May be NULL. */
+    int (*begin)(void *arg, const struct vmfs_super *super);
     uint64_t lost_journals;     /* bit n: the caller could not replay all of slot n's journal */
     bool enable_mirror;         /* BOT_EREFUSED if the volume has no room for it; 'after.why' says more */
     bool free_unattributed;     /* instead of keeping it */

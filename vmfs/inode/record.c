@@ -3,6 +3,7 @@
  * Records are the files that Botella writes to delete, move, start or fail over a guest
  * (docs/reference/stored-files.md).  Only they get the last clusters of a volume.
  */
+#include "base/doubt_note.h"
 #include "base/scope.h"
 #include "vmfs/inode/name.h"
 
@@ -21,7 +22,8 @@ static const struct {
     { "vms", 2, "run.json" },    { "vms", 2, ".snapshot-*" },    { "disks", 1, NULL },
     { ".locks", 1, "*" },        { ".backup-locks", 1, "*" },    { ".moves", 1, "*" },
     { ".reservations", 1, "*" }, { ".recycle", DEPTH_MAX, "*" }, { ".replicas", DEPTH_MAX, "*" },
-    { ".cluster", 1, "*" },      { ".vsphere", 1, "*.json*" },
+    { ".cluster", 1, "*" },      { ".vsphere", 1, "*.json*" },   { DOUBT_REVERTED, 0, NULL },
+    { "disks", 2, DOUBT_NOTE },
 };
 
 /* The folder in the root that 'dir' lies in, unless '*ret_depth' is 0 or exceeds DEPTH_MAX. */

@@ -2,6 +2,7 @@
 /* The calls guest.list, guest.names and guest.describe, for botellad's inventory. */
 #include "vmfs/mount/ctl.h"
 
+#include "base/doubt_note.h"
 #include "base/json_member.h"
 #include "base/maximums.h"
 #include "base/recycle.h"
@@ -9,7 +10,9 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "vmfs/as_of.h"
+#include "vmfs/guest/doubt.h"
 #include "vmfs/guest/guest_find.h"
+#include "vmfs/volume/purser.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -119,6 +122,24 @@ stamp_bin(struct vmfs_volume *vol, json_t **ret_result)
     return is_absent(err) ? 0 : err;
 }
 
+static int
+add_volume_doubts(struct vmfs_volume *vol, json_t *result)
+{
+    uint64_t settled = purser_settled(vol);
+    if (settled)
+        json_object_set_new(result, "doubts_stamp",
+                            json_integer((json_int_t)(settled & INT64_MAX)));
+
+    struct vmfs_inode *mark;
+    int err = vmfs_walk(vol, DOUBT_REVERTED, &mark);
+    if (err)
+        return is_absent(err) ? 0 : err;
+
+    vmfs_inode_put(mark);
+    json_object_set_new(result, "reverted", json_true());
+    return 0;
+}
+
 int
 vmfs_ctl_guest_list(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
 {
@@ -158,7 +179,7 @@ vmfs_ctl_guest_names(struct vmfs_volume *vol, const json_t *args, json_t **ret_r
     }
     if (err)
         return err;
-    return *ret_result ? 0 : -ENOMEM;
+    return *ret_result ? add_volume_doubts(vol, *ret_result) : -ENOMEM;
 }
 
 /* Whether the error is one of this guest's files, which every host would meet, and not one of this
@@ -255,6 +276,20 @@ add_changed(struct vmfs_inode *dir, json_t *result)
     json_object_set_new(result, "changed",
                         json_is_object(files) ? json_incref(files) : json_object());
     return 0;
+}
+
+static int
+add_doubts(struct vmfs_inode *dir, json_t *result)
+{
+    json_t *doubts;
+    int err = purser_settle_known(dir);
+    if (err == -ENOSPC || err == -EDQUOT)
+        err = 0; /* the guest is listed all the same; its start and its backups ask again */
+    if (!err)
+        err = vmfs_doubts_read(dir, &doubts);
+    if (!err)
+        json_object_set_new(result, "doubts", doubts);
+    return is_lasting(err) || is_absent(err) ? 0 : err;
 }
 
 struct unfinished_disks {
@@ -360,6 +395,8 @@ vmfs_ctl_guest_describe(struct vmfs_volume *vol, const json_t *args, json_t **re
             err = add_restoring(dir, json_flag(args, "restore_status"), *ret_result);
         if (!err)
             err = add_changed(dir, *ret_result);
+        if (!err)
+            err = add_doubts(dir, *ret_result);
         if (!err)
             err = add_conf(dir, *ret_result);
         vmfs_inode_put(dir);

@@ -9,8 +9,10 @@
 #include "vmfs/fsck/scrub.h"
 #include "vmfs/fsck/scrub_gpt.h"
 #include "vmfs/space/metamap.h"
+#include "vmfs/volume/purser.h"
 
 #include <errno.h>
+#include <string.h>
 
 #define RATE_MIB         32
 #define RATE_MIB_MAX     100000
@@ -79,6 +81,8 @@ vmfs_ctl_scrub(struct vmfs_volume *vol, const json_t *args, struct vmfs_ctl_job 
     const char *gpt = NULL;
     if (!err)
         err = vmfs_scrub_gpt(vol, !json_is_true(json_object_get(args, "automatic")), &options, &result, &gpt);
+    if (!err)
+        err = purser_scrubbed(vol, result.damaged, strcmp(gpt, "foreign") == 0);
     if (err) {
         if (was_wanted)
             atomic_store(&vol->wants_scrub, true);

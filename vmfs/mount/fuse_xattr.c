@@ -5,6 +5,7 @@
 
 #include "base/array_time.h"
 #include "base/clock.h"
+#include "base/doubt_note.h"
 #include "base/file_use.h"
 #include "base/read_batch.h"
 #include "base/recycle.h"
@@ -13,6 +14,7 @@
 #include "vmfs/core.h"
 #include "vmfs/pool.h"
 #include "vmfs/snapshot/unused.h"
+#include "vmfs/volume/purser.h"
 #include "vmfs/volume/recycle.h"
 
 #include <errno.h>
@@ -199,6 +201,19 @@ reply_with_user(fuse_req_t req, fuse_ino_t node, size_t size)
     reply_data(req, err, user.host, size, length);
 }
 
+/* base/doubt_note.h */
+static void
+reply_when_settled(fuse_req_t req, fuse_ino_t node, size_t size)
+{
+    struct vmfs_inode *folder;
+    int err = vmfs_in_hurry() ? -EAGAIN : vmfs_fuse_inode(req, node, NULL, &folder);
+    if (!err) {
+        err = purser_settle(folder);
+        vmfs_inode_put(folder);
+    }
+    reply_data(req, err, "", size, 0);
+}
+
 void
 vmfs_fuse_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, size_t size)
 {
@@ -210,6 +225,10 @@ vmfs_fuse_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, size_t siz
     }
     if (!vmfs_view_is(node) && strcmp(name, FILE_USE_XATTR) == 0) {
         reply_with_user(req, node, size);
+        return;
+    }
+    if (!vmfs_view_is(node) && strcmp(name, DOUBT_SETTLE_XATTR) == 0) {
+        reply_when_settled(req, node, size);
         return;
     }
     CLEANUP_FREE char *data = malloc(size + 1);

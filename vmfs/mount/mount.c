@@ -37,7 +37,9 @@
 #include "vmfs/mount/umount.h"
 #include "vmfs/mount/watchdog.h"
 #include "vmfs/pool.h"
+#include "vmfs/volume/purser.h"
 #include "vmfs/volume/request_poll.h"
+#include "vmfs/volume/visit.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -63,6 +65,7 @@ struct daemon {
     char dir[PATH_MAX];             /* absolute */
     char source[PATH_MAX];          /* the same, if it is a path */
     char ctl_path[512];
+    char visit_path[PATH_MAX];      /* vmfs/volume/visit.h; empty: this host has no state directory */
     int ready;                      /* the parent waits at its other end; -1: none */
     struct relay *relay;            /* NULL: nobody goes on after this daemon */
     pid_t supervisor;               /* if there is a relay */
@@ -88,6 +91,7 @@ struct daemon {
     struct vmfs_net_lease net_lease;
     char label[VMFS_LABEL_MAX + 1];
     uint8_t uuid[16];
+    uint64_t identity;              /* visit_identity() */
     uint32_t suspect_ms;
     uint32_t time_fence_ms;         /* W if it writes with fence = time, else 0 */
 };
@@ -164,6 +168,7 @@ on_lost(void *arg, int error, const char *why)
     snprintf(d->lost_why, sizeof d->lost_why, "%s", why);
     if (!d->live)
         return;
+    purser_wake(d->vol);
     vmfs_fuse_lost(d->fuse);
     vmfs_ctl_lost(d->ctl, error, why);
 }
@@ -287,6 +292,9 @@ read_label(struct daemon *d, char *why, size_t why_size)
     snprintf(d->label, sizeof d->label, "%s", super.label);
     memcpy(d->uuid, super.uuid, sizeof d->uuid);
     uuid_unparse_lower(d->uuid, uuid);
+    d->identity = visit_identity(&super);
+    if (d->options.state_dir)
+        snprintf(d->visit_path, sizeof d->visit_path, "%s/visit-%s", d->options.state_dir, uuid);
     d->suspect_ms = super.suspect_ms;
     d->time_fence_ms = super.fence == LOCK_FENCE_TIME && !d->options.read_only ? super.fence_wait_ms : 0;
     if (d->options.ctl)
@@ -345,8 +353,12 @@ mount_volume(struct daemon *d, char *why, size_t why_size)
         is_over(d);
     if (err == BOT_EREVERTED) {
         is_reverted(d);
+        if (d->visit_path[0])
+            visit_note_revert(d->visit_path, d->identity, d->options.host_uuid);
         log_console("volume %s is lost: its LUN has gone back in time (%s). " REVERTED_ADVICE, d->label, bot_errname(err));
     }
+    if (!err)
+        err = purser_start(d->vol, d->visit_path[0] ? d->visit_path : NULL, d->options.host_uuid);
     return err || !d->options.standalone ? err : request_poll_start(d->vol);
 }
 
@@ -482,6 +494,8 @@ stop(struct daemon *d)
         vmfs_ctl_stop(d->ctl);          /* first: it may have files open, and vmfs_fuse_close() closes all that are */
     vmfs_fuse_close(d->fuse);
     rejoin_restore(d->dir, d->dead_mount);      /* if the start failed after the new mount was made */
+    if (d->vol)
+        purser_stop(d->vol);
     /* Mute before our slot is free for others. */
     if (d->netlease && netlease_stop(d->netlease, MUTE_MS))
         log_warn("volume %s: the kernel does not respond about the network lease; it will expire", d->label);

@@ -263,6 +263,7 @@ mount_options_clear(struct mount_options *options)
     free(options->host_id);
     free(options->run_dir);
     free(options->ctl);
+    free(options->state_dir);
     free(options->initiator);
     free(options->secret_file);
     free(options->filter);
@@ -331,6 +332,30 @@ derive_identity(struct mount_options *options)
     return 0;
 }
 
+/* A host below another root than /, as in a lab, has its run directory there too. */
+static int
+find_state_dir(struct mount_options *options)
+{
+    size_t length = strlen(options->run_dir), tail = strlen(BOTELLA_RUNDIR);
+    bool has_root = length > tail && strcmp(options->run_dir + length - tail, BOTELLA_RUNDIR) == 0;
+    CLEANUP_FREE char *root = has_root ? strndup(options->run_dir, length - tail) : NULL;
+    if (has_root && !root)
+        return -ENOMEM;
+
+    /* With its identity in the options, a mount does not depend on that file. */
+    struct conf *conf;
+    char why[256];
+    if (vmfs_host_conf(root, "botella.conf", &conf, why, sizeof why) || !conf)
+        return 0;
+
+    char usual[PATH_MAX];
+    snprintf(usual, sizeof usual, "%s/var/lib/botella", root ? root : "");
+    bool is_ours = strcasecmp(conf_text(conf, "uuid", ""), options->host_id) == 0;
+    int err = is_ours ? set_text(&options->state_dir, conf_text(conf, "state-dir", usual)) : 0;
+    conf_free(conf);
+    return err;
+}
+
 int
 mount_options_configure(struct mount_options *options, char *why, size_t why_size)
 {
@@ -358,6 +383,8 @@ mount_options_configure(struct mount_options *options, char *why, size_t why_siz
         options->rejoin = false;        /* it has no slot, and is never fenced */
     if (!err)
         err = check_identity(options, why, why_size);
+    if (!err && !options->standalone)
+        err = find_state_dir(options);
     if (!err && !options->zones_given)
         err = read_zones(options, why, why_size);
     return err;

@@ -34,6 +34,7 @@ struct mount_options {
     unsigned zone_count;
     bool zones_given;                       /* on the command line: those of the configuration do not count */
     char *run_dir, *ctl;                    /* where sockets are; path of the control socket */
+    char *state_dir;                        /* of the cluster's host; NULL: it is none */
     char *initiator, *secret_file;          /* iSCSI */
     char *filter;                           /* of the LUN, for tests */
     char *watchdog;                         /* a device, "off" or NULL */

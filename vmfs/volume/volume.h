@@ -22,6 +22,7 @@ struct vmfs_mounted {
     int follow_error;               /* the keeper's last: told when it changes */
     pthread_mutex_t follow_mutex;   /* one thread at a time follows the volume's size; taken before any cluster lock */
     pthread_mutex_t recycle_mutex;  /* one writer at a time purges the recycle bin */
+    struct purser *purser;          /* NULL: nobody keeps its logbook */
     struct request_poll *_Atomic request_poll;      /* NULL: the mount is not standalone */
 };
 
