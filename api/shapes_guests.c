@@ -36,6 +36,7 @@ static const struct api_shape shape_guest_base = GROUP(
     OPT("drill", "its keys for drills, if it sets any", &shape_drill_keys),
     OPT("suspended", "it is stopped, and its memory is on the volume", BOOLEAN),
     OPT("restoring", "its live restore is not complete", BOOLEAN),
+    OPT("in_doubt", "its data may be wrong, so it starts only by hand", BOOLEAN),
     OPT("errors", "what is wrong with its guest.conf", STRING),
     OPT("record", "its run record", OBJECT(
         OPT("phase", "phase of the record's lock", STRING),

@@ -176,6 +176,46 @@ const struct api_verb api_storage_verbs[] = {
     },
     {
         .noun = "volume",
+        .name = "accept",
+        .call = "volume.accept",
+        .summary = "accept a reverted or repaired volume and all its guests",
+        .help = "Ends the alarms volume.reverted and guest.in_doubt, for all hosts.",
+        .confirm = "Start the guests that should run, overwrite their replicas, and prune their "
+                   "backups again?",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_VOLUME,
+        .route = API_ROUTE_VOLUME,
+        .flags = API_MUTATES,
+        .params = { ARG("volume", "VOLUME", "label, UUID or mount point"), YES_SWITCH },
+        .result = OBJECT(
+            KEY("volume", "its label", STRING),
+            KEY("reverted", "a revert of its LUN was accepted", BOOLEAN),
+            KEY("guests", "those that were in doubt", ARRAY(OBJECT(
+                KEY("guest", "its name", STRING),
+                KEY("volume_uuid", "the volume of its folder", STRING))))),
+    },
+    {
+        .name = "accept",
+        .call = "guest.accept",
+        .summary = "accept the data of a guest that is in doubt",
+        .help = "Automatic starts, replication and the pruning of its backups then resume.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_GUEST,
+        .route = API_ROUTE_GUEST,
+        .flags = API_MUTATES,
+        .params = { GUEST_ARG, VOLUME_OPTION },
+        .result = OBJECT(
+            KEY("guest", "its name", STRING),
+            OPT("host", "the host that did the work", STRING),
+            KEY("doubts", "what was accepted", ARRAY(OBJECT(
+                KEY("cause", "journal, repair, overwritten, revert or unknown", STRING),
+                KEY("time_ms", "when it was found; 0: unknown", INTEGER),
+                OPT("file", "the file concerned", STRING),
+                OPT("offset", "start of the range", INTEGER),
+                OPT("length", "its length in bytes", INTEGER))))),
+    },
+    {
+        .noun = "volume",
         .name = "restart",
         .call = "volume.restart",
         .summary = "restart mount.botella while guests run",

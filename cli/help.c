@@ -32,7 +32,7 @@ static const struct {
     { "hosts", "hosts, maintenance and upgrades", "host,evacuate,updates" },
     { "placement", "migration, failover and load balancing",
       "migrate,bulk-migrate,failover,balance" },
-    { "storage", "LUNs, volumes and locks", "lun,volume,lock" },
+    { "storage", "LUNs, volumes and locks", "lun,volume,lock,accept" },
     { "networks", "security zones, networks and host interfaces",
       "zone,network,interface,management" },
     { "backups", "targets, backups, restores, recovery drills and scheduled jobs",

@@ -45,7 +45,7 @@ cli_botella_SOURCES = \
 	cli/cmd/cmd_probe.c \
 	cli/cmd/cmd_reservations.c \
 	cli/cmd/cmd_resign.c \
-	cli/cmd/cmd_restart.c \
+	cli/cmd/cmd_doubts.c cli/cmd/cmd_restart.c \
 	cli/cmd/cmd_luns.c \
 	cli/cmd/cmd_scan.c \
 	cli/cmd/cmd_scrub.c \

@@ -59,6 +59,8 @@ static const struct verb_code codes[] = {
     { "volume", "df", cmd_volume_df },
     { "volume", "scrub", cmd_volume_scrub },
     { "volume", "grow", cmd_volume_grow },
+    { "volume", "accept", .show = show_volume_accepted },
+    { NULL, "accept", .show = show_guest_accepted },
     { "volume", "restart", cmd_volume_restart },
     { "volume", "reservations", cmd_volume_reservations },
     { "volume", "scan", cmd_volume_scan },

@@ -228,6 +228,7 @@ daemon_botellad_SOURCES = \
 	daemon/storage/part_multipath.c \
 	daemon/storage/part_outage.c \
 	daemon/storage/part_qualify.c \
+	daemon/storage/part_doubts.c \
 	daemon/storage/part_space.c \
 	daemon/storage/part_storage.c \
 	daemon/storage/part_volumes.c \

@@ -17,6 +17,7 @@ const struct agent_part *const agent_parts[] = {
     &part_multipath,
     &part_snapshots,
     &part_space,
+    &part_doubts,
     &part_bin,
     &part_storage,
     &part_volumes,

@@ -27,6 +27,7 @@ extern const struct agent_part part_shutdown;
 extern const struct agent_part part_uplinks;
 extern const struct agent_part part_snapshots;
 extern const struct agent_part part_space;
+extern const struct agent_part part_doubts;
 extern const struct agent_part part_storage;
 extern const struct agent_part part_volumes;
 extern const struct agent_part part_devices;

@@ -301,12 +301,12 @@ load_for_start(struct guest *guest, bool rescue, char *why, size_t why_size)
 }
 
 static int
-check_no_twin(const struct guest *guest, char *why, size_t why_size)
+check_unattended(const struct guest *guest, char *why, size_t why_size)
 {
     const struct guest_host_config *config = &guest->host->config;
-    if (!config->ops || !config->ops->has_no_twin)
+    if (!config->ops || !config->ops->may_start_itself)
         return 0;
-    return config->ops->has_no_twin(config->context, guest->volume, &guest->conf, why, why_size);
+    return config->ops->may_start_itself(config->context, guest->volume, &guest->conf, why, why_size);
 }
 
 /* Starts what is down from its definition as it is now, if it may start here. */
@@ -319,8 +319,9 @@ check_start(struct guest *guest, enum guest_event event, bool rescue, const char
     int error = guest_check_idle(guest, why, why_size);
     if (!error && !known)
         error = load_for_start(guest, rescue, why, why_size);
-    if (!error && (rescue || (by && !strcmp(by, RUN_RECORD_AUTO))))
-        error = check_no_twin(guest, why, why_size);
+    guest->unattended = rescue || (by && !strcmp(by, RUN_RECORD_AUTO));
+    if (!error && guest->unattended)
+        error = check_unattended(guest, why, why_size);
     guest->conf_unconfirmed = !error && !rescue && event == GUEST_EV_START;
     if (guest->conf_unconfirmed) {
         debug_stop_here(guest->host->run_directory, "start.read");

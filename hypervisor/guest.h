@@ -65,9 +65,9 @@ struct guest_host_ops {
     /* Whether no other guest has its UUID or a MAC address of it: 0, or BOT_EREFUSED with 'why'.  Not
      * asked for failover and migration. */
     int (*is_unique)(void *context, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
-    /* For a start that no person has asked for: whether no other guest with its UUID runs or may be the newer one.  0; or with
-     * 'why' BOT_EREFUSED, or -EAGAIN while that guest's volume has not been read. */
-    int (*has_no_twin)(void *context, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
+    /* For a start that no person has asked for: whether no other guest with its UUID runs or may be the newer one, and it is not
+     * known to be in doubt.  0; or with 'why' BOT_EREFUSED, or -EAGAIN while that guest's volume has not been read. */
+    int (*may_start_itself)(void *context, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
     /* Returns a survey (bin/survey.h).  NULL: there are only this host's volumes. */
     json_t *(*survey)(void *context);
     /* A guest was deleted into the entry 'bin' of the recycle bin; NULL: permanently. */

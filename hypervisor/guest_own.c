@@ -18,6 +18,7 @@
 #include "hypervisor/conf/guest_key.h"
 #include "hypervisor/conf/guest_lock.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/files/guest_doubt.h"
 #include "hypervisor/files/guest_folder.h"
 #include "hypervisor/files/guest_memory.h"
 #include "hypervisor/files/guest_nvram.h"
@@ -38,7 +39,7 @@ struct owning {
     struct launch_ticket ticket;
     char directory[GUEST_PATH_SIZE + GUEST_NAME_SIZE + 8];
     char volume[GUEST_PATH_SIZE];
-    bool incoming, unconfirmed;
+    bool incoming, unconfirmed, unattended;
     bool unprivileged;                  /* else QEMU runs as we do, and needs no rights */
     struct file_user user;
     struct guest_conf conf;
@@ -245,6 +246,21 @@ confirm_definition(struct owning *owning)
     return -EBUSY;
 }
 
+/* The run record is ours by now, so the recovery of its last holder has stored its doubts. */
+static int
+check_no_doubt(struct owning *owning)
+{
+    int result = guest_doubt_collect(owning->directory, &owning->conf);
+    if (!result)
+        result = guest_doubt_look(owning->directory);
+
+    if (result > 0)
+        snprintf(owning->why, sizeof owning->why, GUEST_DOUBT_REFUSAL, owning->conf.name);
+    else if (result < 0)
+        snprintf(owning->why, sizeof owning->why, "it cannot be told whether its data is in doubt: %s", bot_strerror(result));
+    return result > 0 ? BOT_EREFUSED : result;
+}
+
 static void
 own_work(void *arg)
 {
@@ -255,6 +271,8 @@ own_work(void *arg)
     owning->error = owning->incoming ? 0 : snapshot_journal_check_start(owning->volume, owning->conf.name, owning->why, sizeof owning->why);
     if (!owning->error && owning->unconfirmed)
         owning->error = confirm_definition(owning);
+    if (!owning->error && owning->unattended)
+        owning->error = check_no_doubt(owning);
     if (!owning->error)
         own_files(owning);
     owning->suspended = !owning->error && !owning->incoming && guest_memory_is_suspended(owning->directory) != 0;
@@ -393,7 +411,8 @@ launch_own_files(struct guest *guest)
     owning->ticket = launch_wait(guest);
     owning->incoming = incoming;
     owning->unconfirmed = guest->conf_unconfirmed && !incoming;
-    guest->conf_unconfirmed = false;
+    owning->unattended = (guest->unattended || guest->crashed_ms) && !incoming;
+    guest->conf_unconfirmed = guest->unattended = false;
     owning->unprivileged = host->config.unprivileged;
     owning->user = (struct file_user){ host->user.uid, host->user.gid };
     owning->conf = *conf;

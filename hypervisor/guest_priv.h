@@ -56,6 +56,7 @@ struct guest {
     struct qemu_config *resolved;       /* NULL: not decided */
     char last_version[GUEST_VERSION_SIZE];      /* machine.version of its last start; "": unknown */
     struct guest_machine machine;
+    bool unattended;                    /* no person has asked for the next LAUNCH */
     bool conf_unconfirmed;              /* conf was read before the run record was taken; the next LAUNCH compares it */
     bool starting_fresh;                /* the next LAUNCH decides anew from conf */
 

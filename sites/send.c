@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "hypervisor/conf/guest_text.h"
 #include "hypervisor/host/disk_format.h"
+#include "hypervisor/files/guest_doubt.h"
 #include "sites/base.h"
 #include "sites/definition.h"
 #include "sites/group.h"
@@ -412,14 +413,15 @@ agree_on_base(struct sending *it)
 }
 
 /* Deletes it->points, except for 'base' (may be NULL), the point of a group, those of the kind
- * SITE_KEPT, and those that the guest has brought along: these stay for a while, and during a
- * finding. */
+ * SITE_KEPT, and those that the guest has brought along: these stay for a while, and as long as
+ * the guest keeps its copies. */
 static int
 prune(struct sending *it, const json_t *base)
 {
     int64_t keep_ms = (int64_t)site_keep_ms(it->site->pairing.json);
+    const char *what;
     bool expired = site_sending_ms(it->site, it->points) > keep_ms &&
-                   !guest_changed_has(it->folder.path);
+                   !guest_keeps_copies(it->folder.path, &what);
     const json_t *of_group = site_point_find(it->points, it->order->point);
 
     const json_t *point;
@@ -623,6 +625,13 @@ run(struct sending *it)
         if (error)
             return error;
     }
+
+    /* The replica may be the only good copy.  Without a cycle, none of its points expires. */
+    if (guest_doubt_has(it->folder.path))
+        return site_fail(it->site, BOT_EREFUSED,
+                         "guest %s has data that is in doubt, so its replica is left as it is; "
+                         "restore it, or run botella accept %s",
+                         it->order->guest, it->order->guest);
 
     error = it->order->point ? adopt(it) : capture(it);
     if (error)

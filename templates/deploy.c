@@ -13,6 +13,7 @@
 #include "hypervisor/conf/guest_text.h"
 #include "hypervisor/conf/guest_update.h"
 #include "hypervisor/files/guest_changed.h"
+#include "hypervisor/files/guest_doubt.h"
 #include "hypervisor/files/guest_stage.h"
 #include "templates/copy.h"
 #include "templates/plan.h"
@@ -331,6 +332,8 @@ static int
 give_findings(struct deployment *job, const char *folder)
 {
     int error = guest_changed_copy(job->folder, folder);
+    if (!error)
+        error = guest_doubt_copy(job->folder, folder);
     return error ? op_fail_at(&job->work->op, error, folder) : 0;
 }
 

@@ -5,6 +5,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/files/guest_doubt.h"
 #include "hypervisor/files/guest_sums.h"
 
 #include <errno.h>
@@ -154,13 +155,13 @@ health_check_choice(struct backup_job *job, const struct backup_point *point)
 bool
 health_allows_pruning(struct backup_job *job, const char *directory, const char *guest)
 {
-    if (!guest_changed_has(directory))
+    const char *what;
+    const char *command = guest_keeps_copies(directory, &what);
+    if (!command)
         return true;
 
-    backup_fail(&job->why, 0,
-                "guest %s has silent data corruption; restore it, or run botella backup accept "
-                "%s",
-                guest, guest);
+    backup_fail(&job->why, 0, "guest %s has %s; restore it, or run %s %s", guest, what, command,
+                guest);
     return false;
 }
 

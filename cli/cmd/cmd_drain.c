@@ -657,6 +657,11 @@ start_noted(const struct drain *drain, const json_t *guests, json_t *noted, json
             return 0; /* a repeated drain has noted it twice */
     if (is_in_state(guest, "stopped") && json_says(guest, "wanted", "running"))
         return 0; /* it is parked, so botellad starts it */
+    if (is_off(guest) && json_flag(guest, "in_doubt")) {
+        fprintf(stderr, "%s: not started, as its data is in doubt; see botella status\n",
+                json_text(guest, "name"));
+        return 0;
+    }
 
     int code = is_off(guest) ? call(drain, "guest.start", reference_to(guest)) : 0;
     if (is_off(guest) && !code)

@@ -110,6 +110,9 @@ guest_page_show(const json_t *guest)
     if (json_flag(guest, "restoring"))
         row("Restore", "incomplete; to follow or complete it: botella restore %s --resume",
             json_text(guest, "name"));
+    if (json_flag(guest, "in_doubt"))
+        row("Data", "in doubt, see botella status; after checking it, run: botella accept %s",
+            json_text(guest, "name"));
     row("Paused by", "%s", json_list(guest, "paused_by", list, sizeof list));
     row("Stale", "%s", json_str(guest, "stale_why"));
     row("Errors", "%s", json_str(guest, "errors"));

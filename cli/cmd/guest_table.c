@@ -52,8 +52,8 @@ static bool
 needs_attention(const json_t *guest)
 {
     return guest_table_is_down(guest) || is_stale(guest) || first_error(guest) ||
-           json_flag(guest, "restoring") || has_state(guest, "crashed") ||
-           has_state(guest, "paused") || has_state(guest, "unknown");
+           json_flag(guest, "restoring") || json_flag(guest, "in_doubt") ||
+           has_state(guest, "crashed") || has_state(guest, "paused") || has_state(guest, "unknown");
 }
 
 static void
@@ -65,9 +65,10 @@ add_row(struct table *table, const json_t *guest)
         snprintf(count, sizeof count, "%lld", cpus);
     if (bytes > 0)
         text_format_size((uint64_t)bytes, memory, sizeof memory);
-    snprintf(notes, sizeof notes, "%s%s%s%s%s",
+    snprintf(notes, sizeof notes, "%s%s%s%s%s%s",
              json_is_true(json_object_get(guest, "template")) ? ", template" : "",
              json_flag(guest, "restoring") ? ", restore incomplete" : "",
+             json_flag(guest, "in_doubt") ? ", in doubt" : "",
              guest_table_is_down(guest) ? ", desired state: running" : "",
              first_error(guest) ? ", errors" : "", is_stale(guest) ? ", stale" : "");
     table_row(table, "%s|%s|%s|%s|%s|%s|%s", json_text(guest, "name"),

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "daemon/balance/start.h"
 #include "daemon/local/guests.h"
+#include "daemon/state/table.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -51,6 +52,11 @@ on_placed(void *arg, const char *host)
 static void
 revive(struct balancer *balancer, const struct guest *guest, const struct volume *volume)
 {
+    const struct inventory_entry *entry = inventory_table_find(balancer->agent->known, volume->uuid,
+                                                               guest_name(guest));
+    if (entry && entry->guest.doubts)
+        return;
+
     struct revival *revival = malloc(sizeof *revival);
     if (!revival)
         return;

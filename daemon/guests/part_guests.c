@@ -340,7 +340,7 @@ static const struct guest_host_ops guest_ops = {
     .may_start = guests_check_start, .changed = changed, .crashed = crashed, .vm_event = vm_event_seen,
     .elsewhere = guests_not_running, .is_unique = guests_identity_check, .has_room = fit_has_room, .zone = guests_zone,
     .network = find_network, .confine = confine, .survey = survey, .deleted = deleted,
-    .restarted = guests_note_restart, .must_wait = must_wait, .is_cold = is_cold, .has_no_twin = guests_identity_check_twin,
+    .restarted = guests_note_restart, .must_wait = must_wait, .is_cold = is_cold, .may_start_itself = guests_may_start_itself,
     .cancel_migration = cancel_migration,
 };
 

@@ -174,6 +174,7 @@ inventory_facts(const char *name, const json_t *described)
         add_definition(facts, name, hex, read_error);
 
     json_object_set(facts, "changed", json_object_get(described, "changed"));
+    json_object_set(facts, "doubts", json_object_get(described, "doubts"));
 
     /* The copy of a drill fetches only what it reads, and is not meant to be completed. */
     if (json_flag(described, "restoring") && !json_object_get(facts, "trial_id"))

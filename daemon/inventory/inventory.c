@@ -292,6 +292,14 @@ inventory_refresh(struct inventory *inventory, const char *volume, const char *n
     inventory_kick(inventory);
 }
 
+struct volume_doubts
+inventory_doubts(const struct inventory *inventory, const char *volume)
+{
+    const struct reader *reader = readers_find(&inventory->readers, volume);
+    return reader && reader->mounted && reader->loaded ? reader->doubts
+                                                       : (struct volume_doubts){ 0 };
+}
+
 bool
 inventory_is_quiet(struct inventory *inventory, const char *volume)
 {

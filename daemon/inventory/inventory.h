@@ -29,6 +29,14 @@ void inventory_volume_event(struct inventory *inventory, const char *volume);
 /* Reads a guest again, in the background. */
 void inventory_refresh(struct inventory *inventory, const char *volume, const char *name);
 
+struct volume_doubts {
+    uint64_t settled; /* changes whenever guests have been put in doubt; 0: none ever were */
+    bool is_reverted; /* and that has not been accepted */
+};
+
+/* Returns zeros if 'volume' (a UUID) is not read here. */
+struct volume_doubts inventory_doubts(const struct inventory *inventory, const char *volume);
+
 /* Returns the table, with this host's report and the reachability of the others up to date.
  * The hooks that it calls use agent->known instead. */
 const struct inventory_table *inventory_table(struct inventory *inventory);

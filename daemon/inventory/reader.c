@@ -190,6 +190,22 @@ compare(struct reader *reader, json_t *names)
     }
 }
 
+/* New notes of doubt may be in any folder. */
+static void
+take_doubts(struct reader *reader, const json_t *result)
+{
+    const struct inventory_table *table = reader->readers->table;
+    const struct volume_doubts doubts = {
+        .settled = (uint64_t)json_number(result, "doubts_stamp"),
+        .is_reverted = json_flag(result, "reverted"),
+    };
+
+    for (size_t i = 0; doubts.settled != reader->doubts.settled && i < table->count; i++)
+        if (is_of(reader, table->entries[i]) && !table->entries[i]->due)
+            table->entries[i]->due = INVENTORY_DUE_LATER;
+    reader->doubts = doubts;
+}
+
 static void
 take_listing(struct reader *reader, const json_t *result)
 {
@@ -198,6 +214,7 @@ take_listing(struct reader *reader, const json_t *result)
     size_t i;
 
     snprintf(reader->stamp, sizeof reader->stamp, "%s", json_str(result, "stamp"));
+    take_doubts(reader, result);
     if (!json_is_array(list))
         return; /* unchanged */
 

@@ -11,6 +11,7 @@
 #define BOTELLA_DAEMON_INVENTORY_READER_H
 
 #include "daemon/agent.h"
+#include "daemon/inventory/inventory.h"
 #include "daemon/state/table.h"
 
 #define READER_PERIOD_MS 2000
@@ -38,6 +39,7 @@ struct reader {
     uint64_t event_ms; /* a host has come or gone then, and failover has not listed it since */
     unsigned reading;  /* guests being read */
     size_t sweep;      /* index in the table of the guest that is read next */
+    struct volume_doubts doubts; /* as of the last listing */
 };
 
 struct readers {

@@ -52,6 +52,9 @@ void guests_start_waiting(struct guests *guests);
 /* guest_host_ops.may_start, without guests_qemu_can_run(). */
 int guests_may_start(struct guests *guests, const char *volume, const struct guest_conf *conf,
                      char *why, size_t why_size) BOT_CHECK_RESULT;
+/* As guest_host_ops.may_start_itself. */
+int guests_may_start_itself(void *guests, const char *volume, const struct guest_conf *conf,
+                            char *why, size_t why_size);
 /* As guest_host_ops.may_start. */
 int guests_check_start(void *guests, const char *volume, const struct guest_conf *conf, char *why,
                        size_t why_size) BOT_CHECK_RESULT;

@@ -12,7 +12,7 @@
 /* For guest_host_ops.is_unique. */
 int guests_identity_check(void *guests, const char *mount_point, const struct guest_conf *conf,
                           char *why, size_t why_size) BOT_CHECK_RESULT;
-/* For guest_host_ops.has_no_twin; see daemon/state/twin.h. */
+/* For guest_host_ops.may_start_itself; see daemon/state/twin.h. */
 int guests_identity_check_twin(void *guests, const char *mount_point, const struct guest_conf *conf,
                                char *why, size_t why_size) BOT_CHECK_RESULT;
 /* Adds the MAC addresses in use on this host to its report. */

@@ -12,6 +12,7 @@
 #include "daemon/sites/sites.h"
 #include "daemon/state/identity.h"
 #include "daemon/zones/zones.h"
+#include "hypervisor/files/guest_doubt.h"
 #include "migrate/failover.h"
 
 #include <errno.h>
@@ -65,6 +66,26 @@ guests_check_start(void *context, const char *volume, const struct guest_conf *c
     if (error)
         return error;
     return guests_qemu_can_run(guests->qemu, conf, why, why_size);
+}
+
+/* The start itself looks for a doubt again, but takes the run record for that. */
+int
+guests_may_start_itself(void *context, const char *mount_point, const struct guest_conf *conf,
+                        char *why, size_t why_size)
+{
+    int error = guests_identity_check_twin(context, mount_point, conf, why, why_size);
+    if (error)
+        return error;
+
+    const struct agent *agent = ((struct guests *)context)->agent;
+    const struct volume *volume = volumes_find(agent->volumes, mount_point);
+    const struct inventory_entry *entry =
+        volume ? inventory_table_find(agent->known, volume->uuid, conf->name) : NULL;
+    if (!entry || !entry->guest.doubts || !guest_facts_have_uuid(&entry->guest, conf->uuid))
+        return 0;
+
+    snprintf(why, why_size, GUEST_DOUBT_REFUSAL, conf->name);
+    return BOT_EREFUSED;
 }
 
 int

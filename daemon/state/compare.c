@@ -602,6 +602,32 @@ compare_data(struct round *round, const struct inventory_entry *entry)
 }
 
 static void
+raise_doubt(struct round *round, const struct inventory_entry *entry, const json_t *doubt)
+{
+    if (!count_guest_alarm(round))
+        return;
+
+    alarm_raise(round->status, ALARM_GUEST_IN_DOUBT,
+                subject_guest(entry->guest.uuid, entry->volume, entry->name), "cause",
+                json_str(doubt, "cause"), "file", rpc_args_text(doubt, "file"), "offset",
+                json_number(doubt, "offset"), "length", json_number(doubt, "length"));
+}
+
+/* Returns whether the guest is in doubt. */
+static bool
+compare_doubts(struct round *round, const struct inventory_entry *entry)
+{
+    if (!entry->guest.doubts || !inventory_shows(round->input->table, entry))
+        return false;
+
+    const json_t *doubt;
+    size_t i;
+    json_array_foreach(entry->guest.doubts, i, doubt)
+        raise_doubt(round, entry, doubt);
+    return true;
+}
+
+static void
 compare_guest(struct round *round, const struct inventory_entry *entry)
 {
     const struct inventory_table *table = round->input->table;
@@ -620,12 +646,19 @@ compare_guest(struct round *round, const struct inventory_entry *entry)
 
     compare_restore(round, entry, key);
     compare_data(round, entry);
+    bool is_in_doubt = compare_doubts(round, entry);
     if (!should_run(table, entry))
         return;
 
     /* The host on which a guest has crashed raises that alarm. */
     const struct condition condition = decode_condition(inventory_told(table, entry));
-    if (!condition.is_up && !condition.has_crashed)
+    if (condition.is_up || condition.has_crashed)
+        return;
+
+    /* The doubt explains that it is down, unless a twin does that better. */
+    if (is_in_doubt)
+        (void)raise_twin(round, entry);
+    else
         compare_down(round, entry, key, &condition);
 }
 

@@ -74,6 +74,7 @@ guest_facts_decode(const json_t *json)
         .suspended = json_flag(json, "suspended"),
         .restoring = json_flag(json, "restoring"),
         .changed = json_object_get(json, "changed"),
+        .doubts = json_object_get(json, "doubts"),
         .is_template = json_flag(json, "template"),
         .uuid = rpc_args_text(json, "uuid"),
         .tags = rpc_args_text(json, "tags"),

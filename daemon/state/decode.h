@@ -49,6 +49,7 @@ struct guest_facts {
     bool restoring; /* it has a disk that a live restore has not completed */
     const char *uuid, *tags, *owner;
     json_t *changed;   /* { FILE: { offset, length } } of data that has changed by itself */
+    json_t *doubts;    /* doubt_note_parse(), if its data is in doubt */
     json_t *placement; /* placing_policy() */
     json_t *drill;     /* guest_drill_encode() */
     struct {

@@ -326,6 +326,8 @@ inventory_view(const struct inventory_table *table, const struct inventory_entry
         json_object_set_new(view, "gives_way", json_true());
     copy(view, "drill", facts, NULL, NULL);
     copy(view, "restoring", facts, NULL, NULL);
+    if (entry->guest.doubts)
+        json_object_set_new(view, "in_doubt", json_true());
     if (!place.host)
         copy(view, "suspended", facts, NULL, NULL);
 

@@ -10,6 +10,7 @@
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/change/move.h"
 #include "hypervisor/files/guest_changed.h"
+#include "hypervisor/files/guest_doubt.h"
 #include "hypervisor/files/guest_stage.h"
 
 #include <errno.h>
@@ -91,6 +92,8 @@ publish(struct cloning *cloning)
     /* A drill's copy is gone in a moment, and needs no alarm of its own. */
     bool is_trial = rpc_args_text(spread->change->op.args, "trial");
     int error = is_trial ? 0 : guest_changed_copy(spread->change->folder, cloning->folder);
+    if (!error && !is_trial)
+        error = guest_doubt_copy(spread->change->folder, cloning->folder);
     if (error)
         return op_fail_at(&spread->change->op, error, cloning->folder);
 

@@ -21,6 +21,13 @@ TESTS += tests/daemon/test-no-wait
 THREAD_TESTS += tests/daemon/test-no-wait
 tests_daemon_test_no_wait_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 
+check_PROGRAMS += tests/hypervisor/test-guest-doubt
+TESTS += tests/hypervisor/test-guest-doubt
+tests_hypervisor_test_guest_doubt_LDADD = $(HYPERVISOR_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+dist_check_SCRIPTS += tests/daemon/test-doubts.sh
+SYSTEM_TESTS += tests/daemon/test-doubts.sh
+LONG_TESTS += tests/daemon/test-doubts.sh
+
 dist_check_SCRIPTS += tests/daemon/test-twins.sh
 SYSTEM_TESTS += tests/daemon/test-twins.sh
 LONG_TESTS += tests/daemon/test-twins.sh

@@ -59,6 +59,12 @@ revert_check_and_mount() {
     mount_volume b fast
     wait_until shares fast a b
     is "$(cat b/fast/note)" before
+    wait_until has_alarm a volume.reverted
+}
+
+accept() {
+    assert .reverted b volume accept fast --yes
+    wait_until no_alarm a volume.reverted
 }
 
 case_while_mounted() {
@@ -88,6 +94,9 @@ case_while_mounted() {
     expect 0 "" a volume reservations "$dir/fast.lun" --clear --yes
     revert_check_and_mount
     wait_until no_alarm a volume.lost
+    wait_until has_alarm a guest.in_doubt
+    check state_is a web stopped
+    accept
     wait_until state_is a web running
     expect 0 "" a stop web
 }
@@ -100,6 +109,7 @@ case_safely() {
     unmount_all
     revert_check_and_mount
     check no_alarm a volume.lost
+    accept
 }
 
 # The next daemon has the caches of the last one, but none of its heartbeats.
@@ -127,6 +137,7 @@ case_between_daemons() {
     start_daemon a
     expect 0 "" a volume reservations "$dir/fast.lun" --clear --yes
     revert_check_and_mount
+    accept
 }
 
 cluster lab a b

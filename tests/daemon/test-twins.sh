@@ -39,6 +39,7 @@ twins() {
     cp --sparse=always snapshot fast.lun
     mount_volume a fast
     mount_volume b fast
+    expect 0 "" a volume accept fast --yes
 
     wait_until alarm_says a "has the same UUID and runs on host $2"
     check is_kept_down a fast

@@ -4,12 +4,12 @@
 source "$(dirname "$0")/../rig/rig.sh"
 
 # They start, stop or run something, and leave no setting changed.
-operations=(guest.{start,shutdown,stop,reboot,reset,pause,suspend,resume,migrate,export}
+operations=(guest.{start,shutdown,stop,reboot,reset,pause,suspend,resume,migrate,export,accept}
     backup.{run,verify,prune,copy,assign,accept} job.{run,test}
     site.{sync,test} task.{cancel,retry} migrate.many
     host.{evacuate,rolling,release,fence,renew,invite} cluster.{upgrade,shutdown,accept}
     alarm.{ack,test} history.test directory.check failover.rehearse balance.apply drill.{run,forget}
-    volume.{restart,qualify} lock.break session.revoke interface.confirm zone.release)
+    volume.{restart,qualify,accept} lock.break session.revoke interface.confirm zone.release)
 # They add or remove a whole object, which their arguments name.
 objects=(guest.{create,delete,undelete,import,register} snapshot.{create,delete,clone} bin.purge
     iso.{add,remove} zone.restore host.{remove,leave,copy_ca,take_ca}

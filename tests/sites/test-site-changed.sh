@@ -161,6 +161,16 @@ result '.idle and (.warnings | length == 1)'
 is "$(pinned)" "[\"$(field .point)\"]" "pinned points"
 accepts
 
+echo "# a guest in doubt is not replicated over its replica"
+cp good.img replicated.img
+echo '{"cause": "revert"}' >$folder/.snapshot-.doubt
+writes 1024 4
+expect 3 "botella accept web" a site sync west web
+same_file "$(newest b web)" replicated.img
+expect 0 "no longer in doubt" a accept web
+cycle
+is_clean
+
 echo "# a group"
 new_guest db 4M tags=shop
 expect 0 "" a set web tags=shop

@@ -37,6 +37,13 @@ function Notices({ guest }: { guest: Guest }) {
             : t('Its disks are still being fetched from the backup.')}
         </Notice>
       )}
+      {guest.in_doubt && (
+        <Notice title={t('Its data is in doubt')}>
+          {t(
+            'It starts only by hand, is not replicated, and keeps its restore points. Restore it, or check it and accept its data under More.',
+          )}
+        </Notice>
+      )}
       {guest.errors && <Notice title={t('Its definition has an error')}>{guest.errors}</Notice>}
     </>
   );

@@ -438,6 +438,8 @@ export const es = {
   Run: 'Ejecutar',
   'Second site': 'Segundo sitio',
   'Special file': 'Archivo especial',
+  'Start the guests that should run, overwrite their replicas, and prune their backups again?':
+    '¿Arrancar las máquinas que deban funcionar, sobrescribir sus réplicas y volver a eliminar sus copias antiguas?',
   'Stop expecting backups of the guests on this volume?':
     '¿Dejar de esperar copias de las máquinas de este volumen?',
   'Stop guests that do not shut down in time': 'Detener las máquinas que no se apaguen a tiempo',
@@ -1401,7 +1403,15 @@ export const es = {
   'Back up the cluster configuration': 'Copiar la configuración del clúster',
   'Verify a restore point of each target.': 'Verifique un punto de restauración de cada destino.',
   'Accept changed data': 'Aceptar los datos alterados',
+  'Accept data that is in doubt': 'Aceptar los datos dudosos',
+  'Accept a revert or repair': 'Aceptar un retroceso o una reparación',
+  'Its data is in doubt': 'Sus datos son dudosos',
+  'It starts only by hand, is not replicated, and keeps its restore points. Restore it, or check it and accept its data under More.':
+    'Solo arranca a mano, no se replica y conserva sus puntos de restauración. Restáurela, o revísela y acepte sus datos en Más.',
   'Assign restore points': 'Asignar puntos de restauración',
+  'accept the data of a guest that is in doubt': 'acepta los datos de una máquina que son dudosos',
+  'accept a reverted or repaired volume and all its guests':
+    'acepta un volumen que ha retrocedido o se ha reparado, y todas sus máquinas',
   "accept a guest's disks although they differ from their copies":
     'acepta los discos de una máquina aunque difieran de sus copias',
   'give restore points to a job, whose retention then applies to them':
