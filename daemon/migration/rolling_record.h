@@ -44,7 +44,7 @@ struct rolling_record {
     uint64_t timeout_ms; /* for one phase of one host; 0: none */
 
     /* For an upgrade. */
-    json_t *plan;      /* NULL: it has yet to be made, or a host with 0.5.0 has begun the work */
+    json_t *plan;      /* NULL: it has yet to be made, or release 0.5.0 has stored the work */
     bool defers;       /* a host whose guests cannot leave is neither evacuated nor rebooted */
     json_t *deferred;  /* [HOST] to which that has happened; may be NULL */
     bool skips_reboot; /* the present host is only evacuated */

@@ -6,8 +6,8 @@
 #     upgrade.sh check|install|reboot RUN_DIR [VOLUME...] [/plan [PACKAGE=VERSION|PACKAGE-]...]
 #
 # A survey prints the lines of updates_survey.h.  botellad runs the other actions as maintenance
-# hooks, and reports their last line after a failure.  Each can be repeated.  A task that release
-# 0.5.0 has stored has no plan, and gets whatever the sources offer.
+# hooks, and reports their last line after a failure.  Each can be repeated.  Only what the plan
+# names is installed.
 set -uo pipefail
 export LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 action=$1 run=$2 words=("${@:3}")
@@ -43,13 +43,13 @@ source "$(dirname "$(realpath "$0")")/upgrade-apt.sh"
 source "$(dirname "$(realpath "$0")")/upgrade-running.sh"
 cd / || exit
 
-volumes=() has_plan='' plan=()
+volumes=() plan=()
 read_plan() {
-    local word
+    local word in_plan=''
     for word in "${words[@]}"; do
         if [[ $word == /plan ]]; then
-            has_plan=yes
-        elif [[ $has_plan ]]; then
+            in_plan=yes
+        elif [[ $in_plan ]]; then
             plan+=("$word")
         else
             volumes+=("$word")
@@ -100,7 +100,6 @@ check_changes() {
     local text
     text=$(sed -n 's/^problem //p' <<<"$1" | head -n 1)
     [[ -z $text ]] || fail "$text"
-    [[ $has_plan ]] || return 0
 
     text=$(unplanned "$1" | head -n 1)
     [[ -z $text ]] || fail "apt would install $text, which is not in the plan"
@@ -121,12 +120,8 @@ do_check() {
     text=$(obstacles | head -n 1)
     [[ -z $text ]] || fail "$text"
 
-    if [[ $has_plan ]]; then
-        freeze_lists || fail "its package lists cannot be copied to $frozen"
-        use_frozen_lists
-    else
-        refresh || fail "it cannot read all of its package sources"
-    fi
+    freeze_lists || fail "its package lists cannot be copied to $frozen"
+    use_frozen_lists
 
     changes=$(list_changes)
     check_changes "$changes"
@@ -189,11 +184,7 @@ put_in_force() {
 do_install() {
     local changes effects kind name
     [[ $(dpkg_state) != broken ]] || fail "$(obstacles | tail -n 1)"
-    if [[ $has_plan ]]; then
-        use_frozen_lists
-    else
-        refresh || fail "it cannot read all of its package sources"
-    fi
+    use_frozen_lists
 
     # The file keeps what these packages call for, in case this action has to be repeated.
     changes=$(list_changes)

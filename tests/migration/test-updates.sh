@@ -176,8 +176,12 @@ END
         ["iscsid", "ovs-vswitchd", "starter", "systemd-networkd", "vpn"]' \
         on h1 updates ls h1 --refresh
 
+    local script=$srcdir/daemon/migration/upgrade.sh run=$dir/h1/run/botella plan
+    expect 1 "which is not in the plan" apt_on h1 "$script" check "$run"
+    expect 1 "which is not in the plan" apt_on h1 "$script" install "$run"
+    mapfile -t plan < <(apt_on h1 "$script" survey "$run" | awk '/^package/ { print $2 "=" $4 }')
     rm -f systemctl.calls
-    check apt_on h1 "$srcdir/daemon/migration/upgrade.sh" install "$dir/h1/run/botella"
+    check apt_on h1 "$script" install "$run" /plan "${plan[@]}"
     is "$(<systemctl.calls)" "restart other.service
 start iscsid.socket
 try-restart plain.service
