@@ -56,12 +56,6 @@ set(const struct plan *plan, const char *key, const char *value)
     return json_str(plan->keys, key);
 }
 
-static bool
-knows_tuned_level(const struct plan *plan)
-{
-    return strtoul(json_str(plan->options->level, "hardware"), NULL, 10) >= GUEST_HARDWARE_TUNED;
-}
-
 static const char *
 key_of(const char *kind, size_t n, const char *name, char to[48])
 {
@@ -320,12 +314,13 @@ is_old_linux(const struct plan *plan)
 static const char *
 plan_ports(const struct plan *plan)
 {
-    const char *level = json_str(plan->options->settings, "hardware");
-    if (!knows_tuned_level(plan) || (*level && strtoul(level, NULL, 10) < GUEST_HARDWARE_TUNED))
-        return strcmp(set(plan, "hardware", "3"), "3") == 0 ? NULL : "hardware=3";
-
     /* The keys are validated before those of every new guest are added. */
-    set(plan, "hardware", json_str(plan->options->level, "hardware"));
+    char tuned[12];
+    snprintf(tuned, sizeof tuned, "%d", GUEST_HARDWARE_TUNED);
+    unsigned long level = strtoul(set(plan, "hardware", tuned), NULL, 10);
+
+    if (level < GUEST_HARDWARE_TUNED)
+        return level == GUEST_HARDWARE_PORTS ? NULL : "hardware=3";
     return set_flag(plan, "pcie-ports", true) ? NULL : "pcie-ports=yes";
 }
 

@@ -17,7 +17,7 @@ void zone_hardware_keep(struct agent *agent, const struct inventory_table *table
  * 0 stands for that of a new guest. */
 void zone_hardware_choose(struct agent *agent, const char *zone, uint64_t hardware,
                           struct qemu_zone *ret_zone);
-/* Returns the keys of a new guest (guest_level.h); NULL while some host would refuse them. */
+/* Returns the keys of a new guest (guest_level.h). */
 json_t *zone_hardware_level(struct agent *agent, const char *zone);
 /* This host's last offer, borrowed, or NULL. */
 json_t *zone_hardware_last_offer(struct agent *agent);

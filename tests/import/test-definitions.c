@@ -500,7 +500,7 @@ test_nic_names(void **state)
         "</Item></VirtualHardwareSection></VirtualSystem></Envelope>");
     (void)state;
     assert_plan(vmx, "br0", "{}",
-                LINES("hardware = 3", "nic.0.slot = 192", "nic.1.slot = 161", "!nic.2.slot"));
+                LINES("hardware = 4", "nic.0.slot = 192", "nic.1.slot = 161", "!nic.2.slot"));
     assert_plan(vmx, "br0", "{\"hardware\": \"2\"}", LINES("hardware = 2", "!nic.0.slot"));
     assert_plan(vmx, "br0", "{\"machine\": \"pc\"}", LINES("!hardware", "!nic.0.slot"));
     assert_plan(vmx, "br0", "{\"os\": \"windows\"}", LINES("!hardware", "!nic.0.slot"));
