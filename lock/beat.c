@@ -181,7 +181,7 @@ ls_beat_fill(struct lockspace *ls, struct slot_beat *ret_beat)
 {
     *ret_beat = (struct slot_beat){
         .slot = ls->self.slot, .volume_key = ls->geometry.volume_key, .generation = ls->self.generation,
-        .incarnation = ls->incarnation, .sequence = ++ls->sequence, .uptime_ms = clock_now_ms(), .power = ls->power.now,
+        .incarnation = ls->incarnation, .sequence = ++ls->sequence, .journal_end = ls->journal_end, .power = ls->power.now,
     };
     ls_past_beat_begins(ls);
     uint64_t now_ns = clock_now_ns(), again_ns = 4 * ls->geometry.beat_interval_ms * NS_PER_MS;

@@ -48,6 +48,8 @@ struct join {
     size_t why_size;
     struct slot_state states[LOCK_SLOTS_MAX];
     bool valid[LOCK_SLOTS_MAX];
+    struct lock_host journal_of;    /* our life of before, and what its BEAT said of its journal */
+    uint64_t journal_end;
     bool restarted;
     bool watched;                   /* 'seen' was looked at for long enough: its BEAT stood still */
     struct slot_state seen;
@@ -190,6 +192,10 @@ join_watch(struct join *j, const struct slot_state *old)
     uint64_t until_ns = clock_now_ns() + (3 * ls->geometry.beat_interval_ms + 50) * NS_PER_MS;
     if (r == 0 && first.generation == old->generation && first.sequence > ls->sequence)
         ls->sequence = first.sequence;
+    if (r == 0 && first.generation == old->generation) {
+        j->journal_of = (struct lock_host){ .slot = old->slot, .generation = old->generation };
+        j->journal_end = first.journal_end;
+    }
     while (!join_is_ended(j, old) && clock_now_ns() < until_ns) {
         clock_sleep_ms(ls->geometry.beat_interval_ms / 4);
         int again = ls_read_beat(ls, old->slot, &beat);
@@ -408,6 +414,8 @@ join_beat(struct join *j)
     struct lockspace *ls = j->ls;
     struct slot_beat beat;
     uint8_t bytes[SLOT_BLOCK_BYTES];
+    if (j->restarted && lock_host_equal(j->journal_of, ls->self))
+        ls->journal_end = j->journal_end;       /* the replay needs it */
     ls_beat_fill(ls, &beat);
     slot_beat_encode(&beat, bytes);
     uint64_t start_ns = clock_now_ns();

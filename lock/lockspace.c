@@ -305,6 +305,12 @@ lockspace_set_journal(struct lockspace *ls, uint64_t offset, uint64_t bytes)
     return own_write(ls, state);
 }
 
+void
+lockspace_set_journal_end(struct lockspace *ls, uint64_t position)
+{
+    ls->journal_end = position;
+}
+
 int
 ls_touch_state(struct lockspace *ls)
 {

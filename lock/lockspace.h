@@ -220,6 +220,8 @@ void lockspace_may_land(struct lockspace *ls);
 
 /* Stores the place of our journal in our STATE. */
 int lockspace_set_journal(struct lockspace *ls, uint64_t offset, uint64_t bytes) BOT_CHECK_RESULT;
+/* Our journal is durable up to 'position'.  The next BEAT says so, by which a replay notices a missing tail. */
+void lockspace_set_journal_end(struct lockspace *ls, uint64_t position);
 
 /* --- locks; each is one compare-and-write when the record is known ------------------------------------------------ */
 

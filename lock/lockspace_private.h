@@ -286,6 +286,7 @@ struct lockspace {
     bool lun_lost_told;
     struct netlease_voice voice;        /* what ops->voice() was told last */
     uint64_t sequence;                  /* of our BEAT */
+    _Atomic uint64_t journal_end;       /* for our BEAT */
     struct ls_request requests[SLOT_REQUESTS_MAX];
     uint32_t request_id;
     uint32_t heard[LOCK_SLOTS_MAX][SLOT_REQUESTS_MAX];  /* ids of the requests in each peer's last BEAT */

@@ -39,6 +39,7 @@
 #define SLOT_CRC_AT       508
 #define SLOT_STATE_END    176
 #define SLOT_BEAT_REQUESTS 64
+#define SLOT_BEAT_HAS_END (1ull << 63)      /* without it, the field of the journal's end means nothing */
 #define SLOT_BEAT_END     448
 
 _Static_assert(SLOT_BEAT_REQUESTS + SLOT_REQUESTS_MAX * 16 == SLOT_BEAT_END, "requests do not fit");
@@ -349,7 +350,7 @@ slot_beat_encode(const struct slot_beat *b, uint8_t *to)
     wire_put32(&w, b->incarnation);
     wire_put32(&w, b->power.losses);
     wire_put64(&w, b->sequence);
-    wire_put64(&w, b->uptime_ms);
+    wire_put64(&w, b->journal_end ? b->journal_end | SLOT_BEAT_HAS_END : 0);
     wire_put64(&w, b->silent);
     wire_put32(&w, b->power.generation);
     wire_put_zero(&w, SLOT_BEAT_REQUESTS - wire_offset(&w));
@@ -392,7 +393,8 @@ slot_beat_decode(const uint8_t *from, uint16_t slot, uint16_t volume_key, struct
     b.incarnation = wire_get32(&w);
     b.power.losses = wire_get32(&w);
     b.sequence = wire_get64(&w);
-    b.uptime_ms = wire_get64(&w);
+    uint64_t end = wire_get64(&w);
+    b.journal_end = end & SLOT_BEAT_HAS_END ? end & ~SLOT_BEAT_HAS_END : 0;
     b.silent = wire_get64(&w);
     b.power.generation = wire_get32(&w);
     if (b.request_count > SLOT_REQUESTS_MAX)

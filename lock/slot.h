@@ -79,7 +79,7 @@ struct slot_beat {
     uint16_t volume_key;
     uint32_t generation, incarnation;
     uint64_t sequence;              /* + 1 at each renewal */
-    uint64_t uptime_ms;             /* of the host; for people */
+    uint64_t journal_end;           /* the host's journal is durable up to this position; 0: unknown */
     uint64_t silent;                /* bit n: the network says that slot n is silent */
     struct slot_power power;
     uint16_t request_count;

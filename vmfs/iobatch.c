@@ -47,6 +47,7 @@ iobatch_start(struct iobatch *batch, struct lun_queue *queue, enum lun_op op, st
     item->batch = batch;
     item->iov = (struct iovec){ .iov_base = item->data, .iov_len = item->size };
     item->io.op = op;
+    item->io.fua = op == LUN_WRITE && item->fua;
     item->io.offset = item->offset;
     item->io.iov = &item->iov;
     item->io.iovcnt = op != LUN_UNMAP;

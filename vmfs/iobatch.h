@@ -11,6 +11,7 @@ struct vmfs_io_item {
     uint64_t offset;
     void *data;
     uint32_t size;
+    bool fua;                       /* of a write */
     int result;                     /* 0 or the error, afterwards */
     /* inside */
     struct lun_io io;

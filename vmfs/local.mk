@@ -124,8 +124,11 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/meta/journal_merge.c vmfs/meta/journal_merge.h \
 	vmfs/meta/journal_private.h \
 	vmfs/meta/journal_relay.c vmfs/meta/journal_relay.h \
+	vmfs/meta/journal_ring.c vmfs/meta/journal_ring.h \
 	vmfs/meta/journal_scan.c vmfs/meta/journal_scan.h \
+	vmfs/meta/journal_survey.c vmfs/meta/journal_survey.h \
 	vmfs/meta/replay.c vmfs/meta/replay.h \
+	vmfs/meta/replay_loss.c vmfs/meta/replay_loss.h \
 	vmfs/meta/replay_tenure.c vmfs/meta/replay_tenure.h \
 	vmfs/meta/slab.c vmfs/meta/slab.h \
 	vmfs/meta/tx.c vmfs/meta/tx.h \
@@ -159,6 +162,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/space/group_private.h \
 	vmfs/space/group_take.c \
 	vmfs/space/journal_place.c \
+	vmfs/space/twin.c vmfs/space/twin.h \
 	vmfs/space/list.c vmfs/space/list.h \
 	vmfs/space/metamap.c vmfs/space/metamap.h \
 	vmfs/space/places.c vmfs/space/places.h \

@@ -2,7 +2,8 @@
 /*
  * Writes of metadata that the array refuses.  Most often the pool below a thin LUN is full, which only some arrays say (ENOSPC): others
  * give a generic error, while heartbeats go on because their blocks are allocated.  Guests get such an error, pause, and go on later.
- * Metadata cannot be left out; so it is written again until that succeeds, and who waits for it waits as well.  Giving the volume up would
+ * Journals and chunks are filled when they are made, so metadata needs no new space unless the array moves what is overwritten.
+ * It cannot be left out; so it is written again until that succeeds, and who waits for it waits as well.  Giving the volume up would
  * not help, as the host that replays the journal must write the same blocks.
  *
  * The wait for space has no limit.  Other errors have that of an outage (lockspace_ride_through()), and then fail the volume.
@@ -11,6 +12,13 @@
 #define BOTELLA_VMFS_POOL_H
 
 #include "vmfs/core.h"
+
+#include <errno.h>
+
+/* Space for metadata is written once with this, so that a thin LUN allocates it.  Many arrays do not store zeros. */
+#define VMFS_FILLER_BYTE 0xa5
+/* The pool has no room for that.  Unlike with -ENOSPC, no other place on the volume would do. */
+#define VMFS_EPOOL (-EDQUOT)
 
 struct vmfs_pool_wait {
     bool flush;                 /* the caller's: it is a flush */

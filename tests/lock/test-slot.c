@@ -27,7 +27,7 @@ static struct slot_beat
 beat_full(void)
 {
     struct slot_beat b = {
-        .slot = SLOT, .volume_key = VOLUME, .generation = 3, .incarnation = 2, .sequence = 99, .uptime_ms = 123456,
+        .slot = SLOT, .volume_key = VOLUME, .generation = 3, .incarnation = 2, .sequence = 99, .journal_end = 123456,
         .silent = 0x8000000000000001, .power = { .losses = 7, .generation = 81 }, .request_count = SLOT_REQUESTS_MAX,
     };
     for (unsigned i = 0; i < SLOT_REQUESTS_MAX; i++)
@@ -77,7 +77,7 @@ test_beat_round_trip(void **unused)
     slot_beat_encode(&beat, bytes);
     assert_int_equal(slot_beat_decode(bytes, SLOT, VOLUME, &back), 0);
     assert_int_equal(back.request_count, SLOT_REQUESTS_MAX);
-    assert_true(back.sequence == 99 && back.uptime_ms == 123456 && back.silent == beat.silent);
+    assert_true(back.sequence == 99 && back.journal_end == 123456 && back.silent == beat.silent);
     assert_true(back.power.losses == 7 && back.power.generation == 81);
     for (unsigned i = 0; i < SLOT_REQUESTS_MAX; i++) {
         assert_true(back.requests[i].address == beat.requests[i].address);

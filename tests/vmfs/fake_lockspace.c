@@ -544,6 +544,13 @@ fake_lockspace_landings(const struct lockspace *ls)
     return ls->landings;
 }
 
+/* There are no BEATs here. */
+void
+lockspace_set_journal_end(struct lockspace *ls, uint64_t position)
+{
+    (void)ls, (void)position;
+}
+
 int
 lockspace_set_journal(struct lockspace *ls, uint64_t offset, uint64_t bytes)
 {

@@ -56,7 +56,7 @@ fuzz_write(uint64_t offset, const uint8_t *from)
 {
     if (offset >= place.offset && offset < place.offset + place.bytes) {
         marks_written++;
-        assert(marks_written == 1 && offset > place.offset);
+        assert(marks_written == 1 ? offset > place.offset : marks_written <= 3);       /* after damage, an anchor and filler follow */
         return;
     }
     assert(marks_written == 0);
@@ -158,11 +158,12 @@ make_good(void)
         vmfs_block_init(&super, images[i], node_block[i], VMFS_BLOCK_OVERFLOW, lock_address / VMFS_BLOCK_BYTES);
     }
     ring = journal_ring_bytes(&place);
+    journal_filler_encode(good + VMFS_BLOCK_BYTES, ring);
     position = previous = tail = ring + 8 * VMFS_BLOCK_BYTES;
     for (unsigned round = 0; round < 7; round++) {
         add_commit(&position, &previous, &lsn, tail, 11, round);
         if (round == 2)
-            journal_anchor_encode(&place, previous, lsn, good);
+            journal_anchor_encode(&place, place.offset, &(struct journal_commit){ .position = previous, .last_lsn = lsn }, good);
     }
     assert(position - tail < ring && position / ring > tail / ring);
 }

@@ -5,8 +5,10 @@
 
 #include "tests/vmfs/mount_fixture.h"
 #include "vmfs/fsck/repair.h"
+#include "vmfs/meta/journal_format.h"
 
 #define RANGES_LUN_BYTES (3ULL << 30) /* a mirror is half of it away */
+#define RANGES_SMALL_BYTES (512ULL << 20)
 #define RANGES_SECTOR 512U
 #define RANGES_FILES 128U
 #define RANGES_LOSSES 4096U
@@ -20,7 +22,7 @@ struct damage {
     enum fill fill;
 };
 
-struct ram_lun *ranges_lun(void);
+struct ram_lun *ranges_lun(uint64_t bytes);
 /* Each sector of the range is damaged until it is written.  The image keeps the old content. */
 void ranges_damage(const struct damage *damage);
 bool ranges_hit(uint64_t offset, uint64_t length);
@@ -42,7 +44,21 @@ struct stamp {
 #define FAMILY_DELETED 1000U
 #define FAMILY_BUSY 1001U /* on a mounted volume, its last changes are only in the journal */
 
-struct ram_lun *ranges_volume(uint64_t seed, bool mounted, bool deep, bool mirror);
+struct volume_kind {
+    bool mounted; /* by a host that has died */
+    bool deep, mirror, small;
+    bool aged; /* the journal has gone round, and the twin of an earlier life is left */
+};
+
+/* The journal of slot 0, as the last host has left it. */
+struct last_journal {
+    struct journal_place place;
+    uint64_t twin;
+    uint64_t tail, end; /* positions */
+};
+
+struct ram_lun *ranges_volume(uint64_t seed, const struct volume_kind *kind,
+                              struct last_journal *ret_journal);
 void ranges_write(struct vmfs_inode *inode, uint32_t family, uint64_t offset, unsigned units);
 
 /* --- ranges_census.c: reads the image of a consistent volume, without the code of fsck --- */
@@ -82,7 +98,7 @@ struct census {
     unsigned leaf_count;
     uint64_t targets[TARGET_KINDS][TARGETS]; /* blocks, by kind of metadata */
     unsigned target_count[TARGET_KINDS];
-    uint64_t journal, journal_bytes; /* of slot 0 */
+    uint64_t journal; /* of slot 0 */
 };
 
 struct census *census_take(const struct ram_lun *ram);
@@ -95,6 +111,11 @@ size_t census_find(const struct census *census, const struct stamp *stamp);
 /* As ranges_damage(), while a host uses the volume.  It has unmounted it afterwards, or tried. */
 void ranges_damage_live(struct ram_lun *ram, const struct census *census,
                         const struct damage *damage);
+
+/* Lets a host recover the dead one, and adds the files that it doubts to 'outcome'.  The damage may
+ * prevent that, unless it 'must' work. */
+struct outcome;
+void ranges_recover(struct ram_lun *ram, bool must, struct outcome *outcome);
 
 /* --- ranges_judge.c --- */
 
@@ -110,7 +131,8 @@ enum {
 
 struct outcome {
     bool mounted;
-    bool journal_is_reported;
+    struct last_journal journal;
+    bool was_recovered;                       /* by another host, before the repair */
     struct repair_loss losses[RANGES_LOSSES]; /* their strings are not valid */
     unsigned loss_count;
 };

@@ -203,7 +203,6 @@ add_fixed_targets(struct census *census)
                                        &state),
                      0);
     census->journal = state.journal_offset;
-    census->journal_bytes = state.journal_bytes;
 
     add_target(census, AT_START, 0);
     add_target(census, AT_STATE, VMFS_STATE_OFFSET >> VMFS_BLOCK_SHIFT);

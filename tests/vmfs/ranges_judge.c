@@ -67,10 +67,23 @@ place_in(const struct census *census, const struct unit *unit)
 }
 
 static bool
-journal_is_hit(const struct trial *trial, const struct unit *unit)
+commits_are_hit(const struct last_journal *journal, uint64_t extent)
 {
+    for (uint64_t at = journal->tail; at < journal->end; at += VMFS_BLOCK_BYTES)
+        if (ranges_hit(journal_offset_in(&journal->place, extent, at), VMFS_BLOCK_BYTES))
+            return true;
+    return false;
+}
+
+/* Only the journal knew of it, and the range reaches from its commits to the twin. */
+static bool
+both_rings_are_hit(const struct trial *trial, const struct unit *unit)
+{
+    const struct last_journal *journal = &trial->outcome->journal;
+
     return trial->outcome->mounted && unit->stamp.family == FAMILY_BUSY &&
-           ranges_hit(trial->before->journal, trial->before->journal_bytes);
+           commits_are_hit(journal, journal->place.offset) &&
+           (commits_are_hit(journal, journal->twin) || ranges_hit(journal->twin, VMFS_BLOCK_BYTES));
 }
 
 static bool
@@ -137,7 +150,7 @@ promised_place(const struct trial *trial, const struct unit *unit)
 {
     bool inode_is_hit = is_hit(unit->file->inode + 1);
     bool is_inherited = unit->owner != unit->file->inode;
-    if (is_hit(unit->leaf) || journal_is_hit(trial, unit))
+    if (is_hit(unit->leaf) || both_rings_are_hit(trial, unit))
         return NOWHERE;
 
     /* The name of the snapshot is lost. */
@@ -213,17 +226,15 @@ judge_old(struct trial *trial, const struct unit *unit)
     if (is_hit(unit->block) || place == UNDER_ITS_NAME)
         return;
     trial->failures |= FAILS_FULL;
-    if (vmfs_has_mirror(&trial->before->super) && !journal_is_hit(trial, unit))
+    if (vmfs_has_mirror(&trial->before->super) && !both_rings_are_hit(trial, unit))
         blame(trial, FAILS_MAPPED, unit, "not under its name, although the volume has a mirror");
-
-    /* A journal whose last commits are overwritten looks as if its host had died earlier. */
-    if (journal_is_hit(trial, unit) && !ranges_hit(trial->before->journal, 1) &&
-        !trial->outcome->journal_is_reported)
-        return;
 
     if (place < promised_place(trial, unit) && !is_displaced(trial, unit))
         blame(trial, FAILS_MAPPED, unit, "missing, although its leaf survives");
-    if (place == NOWHERE && !is_kept(trial->after, unit))
+
+    /* A host keeps what a lost commit had mapped only until the repair. */
+    bool is_due = trial->outcome->was_recovered && both_rings_are_hit(trial, unit);
+    if (place == NOWHERE && !is_due && !is_kept(trial->after, unit))
         blame(trial, FAILS_KEPT, unit, "freed or overwritten");
     if (!is_reported(trial, unit, place))
         blame(trial, FAILS_REPORT, unit, "its loss was not reported");

@@ -6,6 +6,9 @@
 #include "tests/test.h"
 #include "tests/vmfs/ranges.h"
 
+#include "base/scope.h"
+#include "vmfs/format/logbook.h"
+
 #include <string.h>
 
 #define HOST 3U
@@ -69,4 +72,34 @@ ranges_damage_live(struct ram_lun *ram, const struct census *census, const struc
     vmfs_inode_put(host.root);
     (void)!vmfs_unmount(host.vol);
     fake_lockspace_detach(&ram->lun);
+}
+
+static void
+add_doubts(struct vmfs_volume *vol, struct outcome *outcome)
+{
+    CLEANUP_FREE struct vmfs_logbooks *books = NULL;
+    assert_int_equal(vmfs_logbooks_read(vol->queue, &vol->super, &books), 0);
+
+    for (unsigned i = 0; i < books->of[0].doubt_count; i++) {
+        const struct vmfs_doubt *doubt = &books->of[0].doubts[i];
+        outcome->losses[outcome->loss_count++] = (struct repair_loss){ .inode = doubt->inode,
+                                                                       .offset = doubt->offset,
+                                                                       .length = doubt->length };
+    }
+}
+
+void
+ranges_recover(struct ram_lun *ram, bool must, struct outcome *outcome)
+{
+    struct vmfs_mount_options options = { .host_name = "test", .lock_timeout_ms = 100 };
+    struct vmfs_volume *vol;
+
+    memset(options.host_uuid, HOST + 1, sizeof options.host_uuid);
+    if (vmfs_mount(&ram->lun, &options, &vol, NULL, 0) == 0) {
+        outcome->was_recovered = fake_lockspace_recover(vol->ls, 0) == 0;
+        add_doubts(vol, outcome);
+        (void)!vmfs_unmount(vol);
+    }
+    fake_lockspace_detach(&ram->lun);
+    assert_true(outcome->was_recovered || !must);
 }

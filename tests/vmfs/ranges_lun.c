@@ -100,10 +100,10 @@ submit(struct lun_queue *queue, struct lun_io *io)
 }
 
 struct ram_lun *
-ranges_lun(void)
+ranges_lun(uint64_t bytes)
 {
     static struct lun_ops ops;
-    struct ram_lun *ram = mount_lun(RANGES_LUN_BYTES, false);
+    struct ram_lun *ram = mount_lun(bytes, false);
     ram->direct = true;
     ram->lun.info.can_unmap = false; /* so the data of deleted files stays */
 

@@ -5,6 +5,7 @@
 
 #include "base/scope.h"
 #include "vmfs/format/super.h"
+#include "vmfs/meta/journal_private.h"
 #include "vmfs/space/freeq.h"
 
 #include <fcntl.h>
@@ -184,36 +185,84 @@ shorten_lease(struct ram_lun *ram)
     lun_queue_close(queue);
 }
 
+/* The recovery frees the twin, which stays readable until its place is used again. */
+static void
+lose_a_life(struct ram_lun *ram)
+{
+    struct mount_host host;
+    struct mount_host other;
+
+    mount_up(&host, ram, 0);
+    mount_up(&other, ram, 1);
+    vmfs_inode_put(make_disk(&host, "survivor", 5, 20));
+    assert_int_equal(vmfs_sync_all(host.vol), 0);
+    mount_crash(&host);
+    assert_int_equal(fake_lockspace_recover(other.vol->ls, 0), 0);
+    mount_down(&other);
+}
+
+/* Stops at a random place of the second turn. */
+static void
+turn_journal(struct mount_host *host)
+{
+    struct vmfs_journal_stats stats;
+    vmfs_journal_stats(host->vol, &stats);
+    uint64_t goal = stats.size_bytes + ram_random(&dice) % stats.size_bytes;
+
+    while (stats.bytes < goal) {
+        vmfs_inode_put(mount_make(host->root, "passing", S_IFREG | 0600));
+        assert_int_equal(vmfs_unlink(host->root, "passing"), 0);
+        assert_int_equal(vmfs_checkpoint(host->vol, NULL), 0);
+        vmfs_journal_stats(host->vol, &stats);
+    }
+}
+
+static struct last_journal
+journal_of(const struct mount_host *host)
+{
+    struct vmfs_journal *journal = host->vol->journal;
+    SCOPED_LOCK(&journal->mutex);
+
+    assert_int_not_equal(journal->twin, 0);
+    return (struct last_journal){ journal->place, journal->twin, journal->published_position,
+                                  journal->head_position };
+}
+
 struct ram_lun *
-ranges_volume(uint64_t seed, bool mounted, bool deep, bool mirror)
+ranges_volume(uint64_t seed, const struct volume_kind *kind, struct last_journal *ret_journal)
 {
     dice = seed;
     if (ram_random(&dice) % 4)
         setenv("BOTELLA_TEST_PARTIAL_COW", "1", true);
     else
         unsetenv("BOTELLA_TEST_PARTIAL_COW");
-    if (mirror)
+    if (kind->mirror)
         setenv("BOTELLA_TEST_MIRROR", "1", true);
     else
         unsetenv("BOTELLA_TEST_MIRROR");
 
-    struct ram_lun *ram = ranges_lun();
+    struct ram_lun *ram = ranges_lun(kind->small ? RANGES_SMALL_BYTES : RANGES_LUN_BYTES);
     struct mount_host host;
     mount_up(&host, ram, 0);
     make_deleted(&host, "vms/early");
     mount_down(&host);
+
+    if (kind->aged)
+        lose_a_life(ram);
 
     /* A second host allocates in other groups. */
     struct mount_host other;
     mount_up(&host, ram, 0);
     mount_up(&other, ram, 1);
     make_family(ram_random(&dice) % 2 ? &host : &other);
-    make_others(ram_random(&dice) % 2 ? &host : &other, deep);
+    make_others(ram_random(&dice) % 2 ? &host : &other, kind->deep);
     make_deleted(&host, "vms/late");
     mount_down(&other);
     mount_down(&host);
 
     mount_up(&host, ram, 0);
+    if (kind->aged)
+        turn_journal(&host);
     mount_without_timers(&host);
     struct vmfs_inode *busy = make_disk(&host, "busy", FAMILY_BUSY, 100);
     assert_int_equal(vmfs_fsync(busy, false), 0);
@@ -224,7 +273,8 @@ ranges_volume(uint64_t seed, bool mounted, bool deep, bool mirror)
     }
     vmfs_inode_put(busy);
 
-    if (mounted)
+    *ret_journal = journal_of(&host);
+    if (kind->mounted)
         mount_crash(&host);
     else
         mount_down(&host);

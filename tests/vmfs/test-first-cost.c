@@ -151,7 +151,7 @@ expect_cost(struct world *w, uint64_t reads, uint64_t bytes)
     assert_in_range(read, reads * CLUSTERS, reads * CLUSTERS + 4);
     assert_in_range(ram->writes - writes, CLUSTERS, CLUSTERS + 4);
     assert_int_equal(ram->flushes - flushes, 1);
-    assert_in_range(written / CLUSTERS, bytes, bytes + 400);
+    assert_in_range(written / CLUSTERS, bytes, bytes + 2UL * 400); /* in the journal and its twin */
 }
 
 static void

@@ -603,7 +603,11 @@ repair_goes_on_with_half_a_journal() {
     done
     kill_host a
     journal=$("$builddir/cli/botella" volume debug "$lun" SLOT 0 | sed -n 's/.*journal_offset: //p')
-    garbage $((journal / 4096 + 2))             # behind the anchor and the first commit
+    twin=$(grep -a -b -o -m 1 VMjt "$lun" | sed -n '1s/:.*//p')
+    for block in {2..40}; do                    # behind the anchor and the first commit
+        garbage $((journal / 4096 + block))
+        garbage $((twin / 4096 + block))
+    done
     "$fsck" -n "$lun" | tee "$work/fsck" || true
     grep -q "^error: journal-damaged" "$work/fsck"
     ends_with 8 "$fsck" -p "$lun"

@@ -5,12 +5,16 @@
  *      test-ranges [--mirror] [--full] [--verbose] [FIRST COUNT]
  *
  * On a volume with a metadata mirror, every byte outside the damage must be under its name, unless
- * only a destroyed journal knew of it.  One without must keep the weaker promise of repair.md.
+ * both rings of a journal are hit.  One without must keep the weaker promise of repair.md.
  * Half of the volumes have a mirror; with --mirror, all.  --full allows no exception.
  *
  * Consecutive seeds share a volume, and each runs in a child process on its own copy.  Every second
  * volume was mounted by a host that has died.  On the others, every third damage happens under a
- * live host.  Every fourth repair is first cut short.
+ * live host.  Every fourth repair is first cut short.  A third of the volumes are small, and a
+ * third are aged.
+ *
+ * After a death, half of the ranges are aimed at the last commits, in one ring or in both.  Half of
+ * those are followed by a failover before the repair.
  */
 #include "tests/test.h"
 #include "tests/vmfs/ranges.h"
@@ -92,7 +96,6 @@ repair(struct ram_lun *ram, unsigned cut)
     struct lun_queue *queue;
     assert_int_equal(lun_queue_open(&ram->lun, &(struct lun_queue_options){ 0 }, &queue), 0);
     join(&host, ram, queue);
-    outcome.journal_is_reported |= host.lost_journals != 0;
 
     /* Until the superblock is marked, only this process knows of a lost journal (repair.md). */
     if (cut && host.lost_journals)
@@ -120,7 +123,30 @@ repair(struct ram_lun *ram, unsigned cut)
     fake_lockspace_detach(&ram->lun);
 }
 
-/* A range that starts at, ends at or surrounds a sector of some kind of metadata. */
+/* It does not reach from a block to its mirror. */
+static uint64_t
+longest_range(const struct census *census)
+{
+    return census->super.size_bytes / 3;
+}
+
+/* A range of less than 2^'orders' sectors that starts at, ends at or surrounds sector 'target'. */
+static struct damage
+range_around(const struct census *census, uint64_t target, unsigned orders, uint64_t *dice)
+{
+    uint64_t most = 1ULL << ram_random(dice) % orders;
+    most = MIN_OF(most, longest_range(census) / RANGES_SECTOR);
+
+    uint64_t sectors = most - ram_random(dice) % ((most + 1) / 2);
+    uint64_t leads[] = { 0, sectors - 1, ram_random(dice) % sectors };
+    uint64_t lead = leads[ram_random(dice) % ARRAY_SIZE(leads)];
+    uint64_t first = target - MIN_OF(lead, target);
+    uint64_t end = MIN_OF(target + sectors - lead, census->super.size_bytes / RANGES_SECTOR);
+    return (struct damage){ first * RANGES_SECTOR, (end - first) * RANGES_SECTOR,
+                            (enum fill)(ram_random(dice) % FILLS) };
+}
+
+/* Around a sector of some kind of metadata. */
 static struct damage
 choose_damage(const struct census *census, uint64_t *dice)
 {
@@ -132,15 +158,42 @@ choose_damage(const struct census *census, uint64_t *dice)
     uint64_t target = census->targets[kind][ram_random(dice) % census->target_count[kind]] * 8;
     if (ram_random(dice) % 2)
         target += ram_random(dice) % 8;
+    return range_around(census, target, 22, dice);
+}
 
-    uint64_t most = 1ULL << ram_random(dice) % 22;
-    uint64_t sectors = most - ram_random(dice) % ((most + 1) / 2);
-    uint64_t leads[] = { 0, sectors - 1, ram_random(dice) % sectors };
-    uint64_t lead = leads[ram_random(dice) % ARRAY_SIZE(leads)];
-    uint64_t first = target - MIN_OF(lead, target);
-    uint64_t end = MIN_OF(target + sectors - lead, (uint64_t)(RANGES_LUN_BYTES / RANGES_SECTOR));
-    return (struct damage){ first * RANGES_SECTOR, (end - first) * RANGES_SECTOR,
-                            (enum fill)(ram_random(dice) % FILLS) };
+/* A sector of a commit that is needed, or of the blocks around them. */
+static uint64_t
+choose_commit_sector(uint64_t extent, uint64_t *dice)
+{
+    const struct last_journal *journal = &outcome.journal;
+    uint64_t first = journal->tail - VMFS_BLOCK_BYTES;
+    uint64_t blocks = (journal->end - first) / VMFS_BLOCK_BYTES + 1;
+    uint64_t block = ram_random(dice) % 2 ? blocks - 2 : ram_random(dice) % blocks;
+
+    uint64_t offset = journal_offset_in(&journal->place, extent, first + block * VMFS_BLOCK_BYTES);
+    return offset / RANGES_SECTOR + ram_random(dice) % 2 * (ram_random(dice) % 8);
+}
+
+static struct damage
+choose_journal_damage(const struct census *census, uint64_t *dice)
+{
+    uint64_t in_own = choose_commit_sector(outcome.journal.place.offset, dice);
+    uint64_t in_twin = choose_commit_sector(outcome.journal.twin, dice);
+    uint64_t low = MIN_OF(in_own, in_twin);
+    uint64_t sectors = MAX_OF(in_own, in_twin) + 1 - low;
+
+    unsigned aim = (unsigned)(ram_random(dice) % 5);
+    if (aim == 0 && sectors * RANGES_SECTOR <= longest_range(census))
+        return (struct damage){ low * RANGES_SECTOR, sectors * RANGES_SECTOR,
+                                (enum fill)(ram_random(dice) % FILLS) };
+    return range_around(census, aim == 1 ? in_twin : in_own, 15, dice);
+}
+
+static bool
+is_within(const struct damage *damage, uint64_t extent)
+{
+    return damage->offset >= extent &&
+           damage->offset + damage->length <= extent + outcome.journal.place.bytes;
 }
 
 static void
@@ -148,7 +201,12 @@ run_seed(struct ram_lun *ram, const struct census *census, uint64_t seed)
 {
     static const char *const fills[] = { "zeroes", "noise", "unreadable" };
     uint64_t dice = seed;
-    struct damage damage = choose_damage(census, &dice);
+    bool aims_at_journal = outcome.mounted && seed % 2 == 0;
+    struct damage damage = aims_at_journal ? choose_journal_damage(census, &dice)
+                                           : choose_damage(census, &dice);
+    bool hits_only_journal = is_within(&damage, outcome.journal.place.offset) ||
+                             is_within(&damage, outcome.journal.twin);
+    bool fails_over = aims_at_journal && seed % 4 == 0;
     unsigned cut = seed % 4 == 3 ? 1 + (unsigned)(ram_random(&dice) % 60) : 0;
     bool is_live = !outcome.mounted && seed % 3 == 0;
 
@@ -159,6 +217,8 @@ run_seed(struct ram_lun *ram, const struct census *census, uint64_t seed)
             ranges_damage_live(ram, census, &damage);
         else
             ranges_damage(&damage);
+        if (fails_over)
+            ranges_recover(ram, hits_only_journal, &outcome);
         if (cut)
             repair(ram, cut);
         repair(ram, 0);
@@ -182,16 +242,23 @@ run_seed(struct ram_lun *ram, const struct census *census, uint64_t seed)
     printf("seed %" PRIu64 " fails: blocks %" PRIu64 " to %" PRIu64 ", %s, %s%s, power cut %u\n",
            seed, damage.offset / VMFS_BLOCK_BYTES,
            (damage.offset + damage.length - 1) / VMFS_BLOCK_BYTES, fills[damage.fill],
-           outcome.mounted ? "mounted" : "unmounted", is_live ? ", then in use" : "", cut);
+           outcome.mounted ? "mounted" : "unmounted", is_live || fails_over ? ", then in use" : "",
+           cut);
 }
 
 static void
 run_volume(uint64_t volume, uint64_t first, uint64_t end)
 {
-    outcome.mounted = volume % 2;
-    bool has_mirror = all_have_mirror || volume / 2 % 2 == 0;
     bool is_deep = volume % 40 == 36 || volume % 40 == 38;
-    struct ram_lun *ram = ranges_volume(volume, outcome.mounted, is_deep, has_mirror);
+    const struct volume_kind kind = {
+        .mounted = volume % 2,
+        .mirror = all_have_mirror || volume / 2 % 2 == 0,
+        .deep = is_deep,
+        .small = !is_deep && volume % 3 == 1,
+        .aged = volume % 9 == 1 || volume % 9 == 3 || volume % 9 == 8,
+    };
+    struct ram_lun *ram = ranges_volume(volume, &kind, &outcome.journal);
+    outcome.mounted = kind.mounted;
 
     /* The truth is the volume with its journal replayed. */
     ranges_mark();

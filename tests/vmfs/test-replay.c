@@ -177,8 +177,8 @@ test_other_generation(void **state)
     assert_int_equal(f->report.commits, 0);
     f->info.generation--;
     f->info.journal_offset += VMFS_BLOCK_BYTES;
-    assert_int_equal(replay(f), 0);
-    assert_int_equal(f->report.commits, 0);
+    assert_int_equal(replay(f), BOT_ECORRUPT);      /* it looks destroyed */
+    assert_int_equal(home(f, 0)[AT], 0);
     f->info.journal_bytes = 0;
     assert_int_equal(replay(f), 0);
 }
@@ -284,12 +284,14 @@ test_damage_between_tail_and_end(void **state)
 
     journal_at(f, first)[5000] ^= 1;
     assert_int_equal(replay(f), BOT_ECORRUPT);
-    assert_non_null(strstr(f->why, "between its tail and its end"));
+    assert_non_null(strstr(f->why, "changes may be lost"));
     assert_int_equal(home(f, 0)[AT], 0);
     journal_at(f, first)[5000] ^= 1;
 
-    /* The last one damaged is the torn one that nobody was told of. */
+    /* The last one damaged is the torn one that nobody was told of, unless the anchor names it. */
     journal_at(f, second)[500] ^= 1;
+    assert_int_equal(replay(f), BOT_ECORRUPT);
+    memset(f->array.ram->image + f->info.journal_offset, 0, VMFS_BLOCK_BYTES);
     assert_int_equal(replay(f), 0);
     assert_int_equal(home(f, 0)[AT], 10);
 }
@@ -300,16 +302,11 @@ test_lost_blocks(void **state)
 {
     struct fixture *f = *state;
     struct vmfs_replay_report report;
-    bool whole = true;
 
     kill_a(f);
     f->array.ram->unreadable = f->info.journal_offset + 2 * VMFS_BLOCK_BYTES;         /* the commit of the six blocks */
-    assert_int_equal(replay(f), BOT_EMEDIUM);
-    assert_int_equal(vmfs_replay_whole(f->b.vol.queue, &f->array.super, 0, &f->info, &whole), 0);
-    assert_true(whole);                 /* nothing comes after it */
-    assert_int_equal(vmfs_replay_trusting(f->b.vol.queue, &f->array.super, 0, &f->info, VMFS_TRUST_LOCKS, &report, NULL, 0), BOT_EMEDIUM);
-    f->array.ram->unreadable = f->info.journal_offset + VMFS_BLOCK_BYTES;
-    assert_int_equal(vmfs_replay_whole(f->b.vol.queue, &f->array.super, 0, &f->info, &whole), 0);
+    assert_int_equal(replay(f), BOT_ECORRUPT);
+    assert_int_equal(vmfs_replay_trusting(f->b.vol.queue, &f->array.super, 0, &f->info, VMFS_TRUST_LOCKS, &report, NULL, 0), BOT_ECORRUPT);
     f->array.ram->unreadable = f->inode[1] * VMFS_BLOCK_BYTES;
     assert_int_equal(replay(f), BOT_EMEDIUM);
     assert_int_equal(home(f, 0)[AT], 0);
@@ -325,6 +322,18 @@ test_lost_anchor(void **state)
 
     kill_a(f);
     f->array.ram->unreadable = f->info.journal_offset;
+    assert_int_equal(replay(f), 0);
+    assert_int_equal(f->report.written, 6);
+}
+
+/* The commit that the anchor names is before the tail. */
+static void
+test_obsolete_commit(void **state)
+{
+    struct fixture *f = *state;
+
+    kill_a(f);
+    f->array.ram->unreadable = f->info.journal_offset + VMFS_BLOCK_BYTES;
     assert_int_equal(replay(f), 0);
     assert_int_equal(f->report.written, 6);
 }
@@ -507,6 +516,7 @@ main(void)
         cmocka_unit_test_setup_teardown(test_damage_between_tail_and_end, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lost_blocks, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lost_anchor, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_obsolete_commit, setup, teardown),
         cmocka_unit_test_setup_teardown(test_damage_anywhere, setup, teardown),
         cmocka_unit_test_setup_teardown(test_adopted_before_the_slot_is_free, setup, teardown),
         cmocka_unit_test_setup_teardown(test_recoverer_dies_adopting, setup, teardown),

@@ -2,8 +2,10 @@
 #include "tests/test.h"
 #include "tests/vmfs/volume_fixture.h"
 
+#include "base/scope.h"
 #include "vmfs/meta/buf.h"
 #include "vmfs/meta/flush.h"
+#include "vmfs/meta/journal_ring.h"
 #include "vmfs/format/geometry.h"
 #include "vmfs/space/group.h"
 #include "vmfs/volume/mkfs.h"
@@ -142,6 +144,18 @@ host_free(struct volume_host *host)
     memset(&host->vol, 0, sizeof(host->vol));
 }
 
+/* Does to a slot's first journal what vmfs_journal_place() would. */
+static int
+place_journal(struct volume_host *host, uint64_t offset)
+{
+    struct lock_slot_info slots[16];
+    int r = lockspace_slots(host->ls, slots, ARRAY_SIZE(slots));
+
+    if (r >= 0 && !slots[lockspace_self(host->ls).slot].journal_bytes)
+        r = journal_ring_clear_anchor(host->vol.queue, offset);
+    return r < 0 ? r : lockspace_set_journal(host->ls, offset, host->array->journal_bytes);
+}
+
 int
 volume_host_try_up(struct volume_host *host, struct volume_array *array, unsigned number)
 {
@@ -163,7 +177,7 @@ volume_host_try_up(struct volume_host *host, struct volume_array *array, unsigne
     host->vol.queue = lockspace_queue(host->ls);
     host->vol.super = array->super;
     offset = array_journal_offset(array, lockspace_self(host->ls).slot);
-    r = lockspace_set_journal(host->ls, offset, array->journal_bytes);
+    r = place_journal(host, offset);
     if (r == 0)
         r = vmfs_flusher_open(&host->vol);
     if (r == 0)

@@ -453,10 +453,6 @@ replay_journals(struct fsck *fsck)
                                        .journal_bytes = state->journal_bytes };
         char why[256] = "";
         struct vmfs_replay_report report;
-        bool whole = true;
-        if (!vmfs_replay_whole(fsck->queue, &fsck->super, i, &info, &whole) && !whole)
-            fsck_tell(fsck, FSCK_ERROR, "journal-damaged", state->journal_offset >> VMFS_BLOCK_SHIFT, 0,
-                      "journal of slot %u (host %s) is damaged in the middle: later changes are lost", i, state->host_name);
         /* A repair replays only journals that have lost their STATE, and the same damage may have hit their locks. */
         unsigned trust = VMFS_TRUST_END | (fsck->repairing ? VMFS_TRUST_LOCKS : 0);
         int error = vmfs_replay_trusting(fsck->queue, &fsck->super, i, &info, trust, &report, why, sizeof why);
@@ -464,6 +460,9 @@ replay_journals(struct fsck *fsck)
             tell_journal(fsck, state, error, why);
             continue;
         }
+        if (report.is_incomplete)
+            fsck_tell(fsck, FSCK_ERROR, "journal-damaged", state->journal_offset >> VMFS_BLOCK_SHIFT, 0,
+                      "journal of slot %u (host %s) is damaged: changes may be lost", i, state->host_name);
         fsck->result->journals_replayed++;
         fsck_tell(fsck, FSCK_NOTE, "journal", 0, 0,
                   "host %s did not leave the volume cleanly; its journal was replayed in memory (the next mount replays it on disk)",

@@ -24,50 +24,20 @@ is_damage(int error)
     return error == BOT_ECORRUPT || error == BOT_EMEDIUM;
 }
 
-/* A journal that was overwritten from its start looks empty to a replay. */
-static bool
-anchor_is_lost(struct fsck_host *host, const struct lock_slot_info *info)
-{
-    uint8_t data[VMFS_BLOCK_BYTES] __attribute__((aligned(4096)));
-    int error = lun_read(lockspace_queue(host->ls), info->journal_offset, data, sizeof data);
-    if (error)
-        return is_damage(error);
-    return vmfs_block_check(&host->super, data, info->journal_offset >> VMFS_BLOCK_SHIFT, VMFS_BLOCK_JOURNAL, NULL);
-}
-
 static int
 replay(void *arg, unsigned slot, const struct lock_slot_info *info)
 {
     struct fsck_host *host = arg;
-    struct vmfs_replay_report report;
-    bool whole = true;
+    struct vmfs_replay_report report = { 0 };
     if (!info->journal_offset)
         return 0;
-    if (anchor_is_lost(host, info)) {
-        snprintf(host->why, sizeof host->why, "the journal of slot %u (host %s) is damaged at its start: changes may be lost", slot,
-                 info->host_name);
-        if (!host->leave_out)
-            return BOT_ECORRUPT;
-        host->lost_journals |= 1ull << slot;
-    }
-    if (!vmfs_replay_whole(lockspace_queue(host->ls), &host->super, slot, info, &whole) && !whole) {
-        snprintf(host->why, sizeof host->why,
-                 "the journal of slot %u (host %s) is damaged in the middle: later changes are lost",
-                 slot, info->host_name);
-        if (!host->leave_out)
-            return BOT_ECORRUPT;
-        host->cut_short = true;
-    }
-    int error = whole ? vmfs_replay(lockspace_queue(host->ls), &host->super, slot, info, &report, host->why, sizeof host->why)
-                      : BOT_ECORRUPT;
+    int error = vmfs_replay(lockspace_queue(host->ls), &host->super, slot, info, &report, host->why, sizeof host->why);
     if (!is_damage(error) || !host->leave_out)
         return error;
     /* What was found stays in 'why': it is told. */
-    bool lost = error == BOT_EMEDIUM || !whole;
-    error = vmfs_replay_trusting(lockspace_queue(host->ls), &host->super, slot, info, VMFS_TRUST_LOCKS | (lost ? VMFS_TRUST_END : 0),
-                                 &report, NULL, 0);
-    host->cut_short = host->cut_short || (lost && !error);
-    if (lost || is_damage(error))
+    error = vmfs_replay_trusting(lockspace_queue(host->ls), &host->super, slot, info, VMFS_TRUST_LOCKS | VMFS_TRUST_END, &report, NULL, 0);
+    host->cut_short = host->cut_short || report.is_incomplete;
+    if (report.is_incomplete || is_damage(error))
         host->lost_journals |= 1ull << slot;
     if (!is_damage(error))
         return error;

@@ -41,6 +41,7 @@
 #include "vmfs/fsck/repair_safe.h"
 #include "vmfs/fsck/salvage.h"
 #include "vmfs/format/super.h"
+#include "vmfs/meta/journal_format.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -320,10 +321,11 @@ turn_of(const struct vmfs_super *super, uint64_t block, const void *data)
     struct lock_record record;
     if (!lock_record_decode(data, block << VMFS_BLOCK_SHIFT, &record))
         return TURN_FIXED;
+    if (journal_is_filler(data) || (le32toh(header->magic) == VMFS_MAGIC && le16toh(header->type) == VMFS_BLOCK_JOURNAL))
+        return TURN_FIXED;      /* also in a twin, where a commit does not name its own place */
     if (vmfs_block_check(super, data, block, 0, NULL))
         return TURN_DATA;
     switch (le16toh(header->type)) {
-    case VMFS_BLOCK_JOURNAL: return TURN_FIXED;
     case VMFS_BLOCK_EXTENTS: return TURN_NODES + le16toh(((const struct vmfs_disk_node *)data)->level);
     case VMFS_BLOCK_SNAPSHOTS: return TURN_SNAPSHOTS;
     case VMFS_BLOCK_INODE: return TURN_INODES;

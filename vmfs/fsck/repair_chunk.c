@@ -242,6 +242,8 @@ repair_found_again(struct repair *r)
     for (uint64_t group = 0; group < r->fsck->groups_begun && !r->error && !r->leaks_searched; group++)
         if (r->fsck->bitmaps[group])
             for_each_unused(r, group, look_into_leak, NULL);
+    if (!r->error && !r->leaks_searched && r->result->changes == changes)
+        repair_journals_by_twins(r);
     r->leaks_searched = r->result->changes == changes;
     follow_all(r);
     revive_inodes(r);

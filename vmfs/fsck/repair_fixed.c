@@ -5,7 +5,7 @@
 #include "base/scope.h"
 
 #include "vmfs/format/bits.h"
-#include "vmfs/meta/journal_format.h"
+#include "vmfs/meta/journal_survey.h"
 #include "vmfs/format/super.h"
 #include "vmfs/fsck/repair_safe.h"
 
@@ -259,27 +259,83 @@ repair_states(struct repair *r)
     }
 }
 
-bool
-repair_journal(struct repair *r, uint64_t cluster, const void *data)
+/* Gives a journal back to its slot, if that has lost its STATE. */
+static bool
+restore_journal(struct repair *r, const struct journal_place *place)
 {
-    const struct vmfs_disk_anchor *anchor = data;
     const struct fsck *fsck = r->fsck;
-    uint64_t slot = le64toh(anchor->header.owner), bytes = le64toh(anchor->ring_bytes) + VMFS_BLOCK_BYTES;
-    if (le32toh(anchor->kind) != JOURNAL_MAGIC_ANCHOR || slot >= fsck->super.slot_count || !fsck->state_valid[slot] ||
-        fsck->states[slot].state != LOCK_SLOT_FREE || fsck->states[slot].journal_bytes || bytes % VMFS_MIB ||
-        bytes > VMFS_JOURNAL_BYTES_MAX ||
-        !vmfs_clusters_are_valid(&fsck->super, cluster, bytes >> fsck->super.cluster_shift))
+    unsigned slot = place->slot;
+    if (slot >= fsck->super.slot_count || !fsck->state_valid[slot] || fsck->states[slot].state != LOCK_SLOT_FREE ||
+        fsck->states[slot].journal_bytes || place->bytes % VMFS_MIB || place->bytes > VMFS_JOURNAL_BYTES_MAX ||
+        !vmfs_clusters_are_valid(&fsck->super, place->offset >> fsck->super.cluster_shift, place->bytes >> fsck->super.cluster_shift))
         return false;
     struct slot_state state = fsck->states[slot];
-    state.generation = le32toh(anchor->generation);
+    state.generation = place->generation;
+    if (!slot_state_is_valid(&state) || state.generation == SLOT_GENERATION_MAX)
+        return false;
     state = slot_state_joined(&state, fsck->super.uuid, "repair", r->sequence);
-    state.journal_offset = cluster << fsck->super.cluster_shift;
-    state.journal_bytes = bytes;
+    state.journal_offset = place->offset;
+    state.journal_bytes = place->bytes;
     if (!slot_state_is_valid(&state))
         return false;
     put_state(r, &state);
-    repair_did(r, false, "journal-place", 0, "the journal of slot %llu is found again", (unsigned long long)slot);
+    repair_did(r, false, "journal-place", 0, "the journal of slot %u is found again", slot);
     return true;
+}
+
+bool
+repair_journal(struct repair *r, uint64_t cluster, const void *data)
+{
+    const struct vmfs_super *super = &r->fsck->super;
+    struct journal_anchor anchor;
+    return !journal_anchor_parse(vmfs_super_made_as(super), cluster << super->cluster_shift, data, &anchor) && !anchor.is_twin &&
+           restore_journal(r, &anchor.place);
+}
+
+/* Whether nothing that was found uses the clusters of 'place'. */
+static bool
+is_unclaimed(const struct fsck *fsck, const struct journal_place *place)
+{
+    uint64_t cluster = place->offset >> fsck->super.cluster_shift, count = place->bytes >> fsck->super.cluster_shift;
+    if (place->offset % VMFS_MIB || !fsck_clusters_in_range(fsck, cluster, count))
+        return false;
+    uint64_t group = vmfs_group_of_cluster(&fsck->super, cluster);
+    uint32_t from = (uint32_t)(cluster - vmfs_group_first_cluster(&fsck->super, group)), to = from + (uint32_t)count;
+    return fsck->seen[group] && bits_find(fsck->seen[group], from, to, true) == to;
+}
+
+struct twins {
+    uint64_t *offsets;
+    struct journal_place places[VMFS_SLOTS_MAX];
+};
+
+/* Keeps the youngest twin of each slot: that of an earlier life may have been freed and not overwritten. */
+static bool
+note_twin(void *arg, uint64_t twin, const struct journal_anchor *anchor)
+{
+    struct twins *twins = arg;
+    unsigned slot = anchor->place.slot;
+    if (slot < VMFS_SLOTS_MAX && anchor->place.generation > twins->places[slot].generation) {
+        twins->places[slot] = anchor->place;
+        twins->offsets[slot] = twin;
+    }
+    return false;
+}
+
+void
+repair_journals_by_twins(struct repair *r)
+{
+    const struct fsck *fsck = r->fsck;
+    struct twins twins = { .offsets = r->twins };
+    if (!r->lost_journals)
+        return;
+    r->error = journal_twins_find(fsck->queue, &fsck->super, fsck->groups_begun, note_twin, &twins);
+    for (unsigned slot = 0; slot < fsck->super.slot_count && !r->error; slot++) {
+        const struct journal_place *place = &twins.places[slot];
+        bool is_of_last_life = r->twins[slot] && place->generation >= fsck->generations[slot];      /* a later one may have had none */
+        if (r->lost_journals >> slot & 1 && is_of_last_life && is_unclaimed(fsck, place))
+            (void)restore_journal(r, place);
+    }
 }
 
 void

@@ -23,6 +23,7 @@ struct repair {
     struct fsck_blocks lost_snapshots;  /* inodes that may have nodes of lost snapshots */
     struct fsck_array losses, names;    /* for salvage_report() */
     uint64_t lost_journals;     /* a bit for each slot, until salvage_journals() */
+    uint64_t twins[VMFS_SLOTS_MAX];     /* byte offsets, as far as repair_journals_by_twins() has found them */
     uint64_t hold;              /* the inode that salvage_hold() has made */
     bool maps_lost;             /* clusters that nothing uses may hold data */
     bool leaks_searched;        /* no metadata is left among those clusters */
@@ -73,6 +74,8 @@ void repair_queues(struct repair *r);
 /* If 'data' is the beginning of the journal of a slot that has lost its own: its STATE gets it, with the life it is of, so that
  * the next check replays it. */
 bool repair_journal(struct repair *r, uint64_t cluster, const void *data);
+/* The same for journals whose anchors are lost too, by those of their twins. */
+void repair_journals_by_twins(struct repair *r);
 void repair_groups(struct repair *r);           /* repair_space.c */
 void repair_marks(struct repair *r);
 void repair_leaks(struct repair *r);

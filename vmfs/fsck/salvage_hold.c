@@ -49,6 +49,24 @@ salvage_fill_bitmap(struct repair *r, uint64_t group, struct vmfs_disk_bitmap *b
         bits_set(bitmap->bits, n, true);
 }
 
+/* A twin is unused as soon as its slot root is lost, which says nothing about a journal. */
+static uint64_t
+unused_twins(const struct repair *r, uint64_t group)
+{
+    const struct vmfs_super *super = &r->fsck->super;
+    uint64_t count = 0;
+
+    for (unsigned slot = 0; slot < super->slot_count; slot++) {
+        uint64_t cluster = r->twins[slot] >> super->cluster_shift;
+        if (vmfs_group_of_cluster(super, cluster) != group)
+            continue;
+
+        uint32_t n = (uint32_t)(cluster - vmfs_group_first_cluster(super, group));
+        count += bits_get(r->fsck->bitmaps[group], n) && !bits_get(r->fsck->seen[group], n);
+    }
+    return count;
+}
+
 /* A slot that has lost its STATE may never have had a journal.  One that was destroyed has left
  * clusters that are marked, but that nothing uses. */
 static bool
@@ -63,7 +81,7 @@ may_miss_a_journal(const struct repair *r)
         uint64_t unused = 0;
         for (size_t i = 0; i < VMFS_BODY_BYTES; i++)
             unused += (unsigned)__builtin_popcount(fsck->bitmaps[group][i] & ~fsck->seen[group][i]);
-        if (unused >= journal_clusters)
+        if (unused >= (1 + unused_twins(r, group)) * journal_clusters)
             return true;
     }
     return false;

@@ -15,6 +15,7 @@
 #include "vmfs/meta/buf.h"
 #include "vmfs/meta/journal_private.h"
 #include "vmfs/meta/journal_relay.h"
+#include "vmfs/meta/journal_ring.h"
 #include "vmfs/meta/journal_scan.h"
 #include "vmfs/meta/tx.h"
 #include "vmfs/meta/vlock_private.h"
@@ -137,19 +138,20 @@ journal_alloc(struct vmfs_volume *vol, const struct journal_place *place, struct
     return 0;
 }
 
-/* Writing makes sectors that the array has lost readable again. */
+/* Fills the ring around its last commit, unless that was done before and nothing of it is lost.  Writing also makes sectors readable
+ * again.  A pool that has no room for it must not keep a host from mounting the volume. */
 static int
-journal_erase(struct vmfs_journal *journal)
+journal_fill_ring(struct vmfs_journal *journal, const struct journal_end *end, bool has_lost_blocks)
 {
-    CLEANUP_FREE uint8_t *zeros = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_MIB);
-    if (!zeros)
-        return -ENOMEM;
-    memset(zeros, 0, VMFS_MIB);
+    const struct journal_place *place = &journal->place;
+    uint64_t kept = end->empty ? 0 : end->next_position - end->commit.position;
+    int r = journal_ring_is_filled(journal->vol->queue, place, place->offset, &journal->is_filled);
 
-    int r = 0;
-    for (uint64_t at = 0; at < journal->place.bytes && r == 0; at += VMFS_MIB)
-        r = lun_write(journal->vol->queue, journal->place.offset + at, zeros, MIN_OF(journal->place.bytes - at, (uint64_t)VMFS_MIB), false);
-    return r;
+    if (r < 0 || (journal->is_filled && !has_lost_blocks))
+        return r;
+    r = journal_ring_fill(journal->vol->queue, place, place->offset, end->next_position, journal_ring_bytes(place) - kept);
+    journal->is_filled = r == 0;
+    return journal_ring_is_refused(r) ? 0 : r;
 }
 
 /* Goes on after what an earlier incarnation of this life has written, which counts no more. */
@@ -157,11 +159,14 @@ static int
 journal_begin(struct vmfs_journal *journal)
 {
     struct journal_end end;
-    int r = journal_scan_end(journal->vol->queue, &journal->place, NULL, &end);
+    struct journal_window window = { 0 };
+    int r = journal_scan_end(journal->vol->queue, &journal->place, &window, &end);
 
-    /* The first incarnation has nothing in its journal yet. */
-    if (r == BOT_EMEDIUM && lockspace_incarnation(journal->vol->ls) == 1 && journal_erase(journal) == 0)
-        r = journal_scan_end(journal->vol->queue, &journal->place, NULL, &end);
+    journal_window_free(&window);
+    if (r == 0)
+        r = journal_fill_ring(journal, &end, window.has_lost_blocks);
+    if (r == 0)
+        r = journal_ring_confirm_twin(journal->vol->queue, &journal->place, end.commit.twin, &journal->twin);
     if (r < 0)
         return r;
     journal->head_position = end.next_position;
@@ -359,6 +364,7 @@ journal_append_one(struct vmfs_journal *journal, struct vmfs_cached *cached, uin
     assert(!cached->tx_fresh || full);
     assert(journal->fill.bytes + journal_record_bytes(record.lines) <= journal->fill_room);
     vmfs_vlock_root(vmfs_vlock_of(journal->vol, cached->buf.lock), &record.lock, &record.lock_sequence);
+    journal_locks_add(&journal->new_locks, record.lock);
     journal->fill.bytes += (uint32_t)journal_record_encode(&record, cached->buf.data,
                                                             journal->fill.stream + journal->fill.bytes);
     journal->fill.records++;
@@ -486,6 +492,34 @@ vmfs_checkpoint(struct vmfs_volume *vol, struct vmfs_lock *lock)
     return r;
 }
 
+const struct journal_place *
+vmfs_journal_place_of(const struct vmfs_volume *vol)
+{
+    return &vol->journal->place;
+}
+
+int
+vmfs_journal_set_twin(struct vmfs_volume *vol, uint64_t offset)
+{
+    struct vmfs_journal *journal = vol->journal;
+
+    pthread_mutex_lock(&journal->mutex);
+    journal->twin = offset;
+    pthread_mutex_unlock(&journal->mutex);
+
+    /* The twin has none of the commits so far. */
+    int r = vmfs_checkpoint(vol, NULL);
+
+    SCOPED_LOCK(&journal->mutex);
+    while (r == 0 && journal->written_twin != offset) {
+        journal->publish_wanted = true;
+        pthread_cond_signal(&journal->flush_work);
+        pthread_cond_wait(&journal->changed, &journal->mutex);
+        r = atomic_load(&vol->failed);
+    }
+    return r;
+}
+
 void
 vmfs_journal_stats(struct vmfs_volume *vol, struct vmfs_journal_stats *ret_stats)
 {
@@ -497,5 +531,6 @@ vmfs_journal_stats(struct vmfs_volume *vol, struct vmfs_journal_stats *ret_stats
     ret_stats->lsn_durable = journal->lsn_durable;
     ret_stats->lsn_tail = journal->published_lsn;
     ret_stats->used_bytes = journal_used(journal);
+    ret_stats->twin = journal->written_twin;
     ret_stats->size_bytes = journal_ring_bytes(&journal->place);
 }

@@ -8,6 +8,7 @@
 
 #include "vmfs/core.h"
 
+struct journal_place;
 struct vmfs_cached;
 
 /* A transaction changes at most so many blocks (less in a small journal: vmfs_journal_tx_blocks_max()). */
@@ -30,6 +31,11 @@ int vmfs_journal_open(struct vmfs_volume *vol, uint64_t offset, uint64_t bytes, 
 /* Ends it: checkpoint first if everything shall be at home (what is not is forgotten: replay will bring it).  NULL is fine. */
 void vmfs_journal_close(struct vmfs_volume *vol);
 
+const struct journal_place *vmfs_journal_place_of(const struct vmfs_volume *vol);
+/* From now on, commits also go to the filled twin at byte 'offset', which belongs to our slot.  Returns when the twin alone would
+ * do for a replay.  Outside of transactions. */
+int vmfs_journal_set_twin(struct vmfs_volume *vol, uint64_t offset) BOT_CHECK_RESULT;
+
 /* How many blocks a transaction may ask for. */
 unsigned vmfs_journal_tx_blocks_max(const struct vmfs_volume *vol);
 
@@ -43,6 +49,7 @@ struct vmfs_journal_stats {
     uint64_t commits, transactions, bytes, tail_commits, merges;
     uint64_t lsn_last, lsn_durable, lsn_tail;
     uint64_t used_bytes, size_bytes;
+    uint64_t twin;              /* its byte offset; 0: commits have one copy */
 };
 void vmfs_journal_stats(struct vmfs_volume *vol, struct vmfs_journal_stats *ret_stats);
 

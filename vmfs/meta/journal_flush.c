@@ -21,6 +21,7 @@
 #include "vmfs/meta/journal_merge.h"
 #include "vmfs/meta/journal_private.h"
 #include "vmfs/meta/journal_relay.h"
+#include "vmfs/meta/journal_ring.h"
 #include "vmfs/pool.h"
 #include "vmfs/meta/writeback.h"
 
@@ -64,18 +65,6 @@ journal_may_publish(const struct vmfs_journal *journal)
 }
 
 static int
-journal_write_at(struct vmfs_volume *vol, uint64_t offset, const uint8_t *data, uint64_t bytes, bool fua)
-{
-    struct vmfs_pool_wait wait = { .blocks = true };
-    int r;
-
-    do
-        r = lun_write(vol->queue, offset, data, bytes, fua);
-    while (vmfs_pool_again(vol, r, &wait));
-    return r;
-}
-
-static int
 journal_flush_data(struct vmfs_volume *vol)
 {
     struct vmfs_pool_wait wait = { .flush = true, .blocks = true };
@@ -88,36 +77,52 @@ journal_flush_data(struct vmfs_volume *vol)
 }
 
 static int
-journal_write(struct vmfs_journal *journal, uint64_t position, uint64_t bytes)
+journal_write(struct vmfs_journal *journal, const struct journal_commit *commit)
 {
     struct vmfs_volume *vol = journal->vol;
-    uint64_t ring = journal_ring_bytes(&journal->place), first = MIN_OF(bytes, ring - position % ring);
-    bool fua = vol->lun->info.volatile_cache;
-    int r = 0;
+    struct vmfs_pool_wait wait = { .blocks = true };
+    int r = vol->lun->info.volatile_cache ? journal_flush_data(vol) : 0;
 
-    if (fua)
-        r = journal_flush_data(vol);
-    if (r == 0)
-        r = journal_write_at(vol, journal_offset_of(&journal->place, position), journal->commit_data, first, fua);
-    if (r == 0 && first < bytes)
-        r = journal_write_at(vol, journal_offset_of(&journal->place, position + first), journal->commit_data + first, bytes - first,
-                             fua);
+    if (r < 0)
+        return r;
+    do
+        r = journal_ring_write(vol->queue, &journal->place, commit, journal->commit_data);
+    while (vmfs_pool_again(vol, r, &wait));
     return r;
 }
 
-/* Now and then, so that reading begins near the end.  An older one is good enough, but what is not flushed counts as something that the host
- * can lose with the array's power. */
+/* Now and then, so that reading begins near the end.  A twin is found only by its anchor, so a new one gets it at once. */
 static int
-journal_write_anchor(struct vmfs_journal *journal, uint64_t position, uint64_t last_lsn)
+journal_write_anchor(struct vmfs_journal *journal, const struct journal_commit *commit)
 {
     uint64_t ring = journal_ring_bytes(&journal->place);
+    struct vmfs_pool_wait wait = { .blocks = true };
+    int r;
 
-    if (journal->anchor_position != UINT64_MAX && position - journal->anchor_position < ring / 8)
+    if (journal->anchor_position != UINT64_MAX && commit->position - journal->anchor_position < ring / 8 &&
+        commit->twin == journal->written_twin)
         return 0;
-    journal_anchor_encode(&journal->place, position, last_lsn, journal->commit_data);
-    journal->anchor_position = position;
-    return journal_write_at(journal->vol, journal->place.offset, journal->commit_data, VMFS_BLOCK_BYTES,
-                            journal->vol->lun->info.volatile_cache);
+    journal->anchor_position = commit->position;
+    do
+        r = journal_ring_anchor(journal->vol->queue, &journal->place, commit);
+    while (vmfs_pool_again(journal->vol, r, &wait));
+    return r;
+}
+
+/* Names in 'commit' the locks that have changes from its tail on, and forgets older ones. */
+static void
+journal_name_changes(struct vmfs_journal *journal, struct journal_commit *commit)
+{
+    if (commit->tail_lsn > commit->last_lsn)
+        journal->new_locks = (struct journal_locks){ 0 };
+    if (commit->tail_lsn > journal->locks_lsn) {
+        journal->old_locks = journal->new_locks;
+        journal->new_locks = (struct journal_locks){ 0 };
+        journal->locks_lsn = commit->last_lsn;
+    }
+    for (size_t i = 0; i < sizeof(commit->changed.bits); i++)
+        commit->changed.bits[i] = journal->new_locks.bits[i] | journal->old_locks.bits[i];
+    commit->traits |= JOURNAL_TRAIT_CHANGED;
 }
 
 /* The commit is durable: what it published counts. */
@@ -138,6 +143,8 @@ journal_written(struct vmfs_journal *journal, const struct journal_commit *commi
         journal->index_count--;
     }
     journal->lsn_durable = commit->last_lsn;
+    journal->written_twin = commit->twin;
+    lockspace_set_journal_end(journal->vol->ls, commit->position + journal_commit_bytes(commit->stream_bytes));
     journal->stats.commits++;
     journal->stats.tail_commits += commit->records == 0;
     journal->stats.bytes += journal_commit_bytes(commit->stream_bytes);
@@ -155,12 +162,15 @@ journal_flush_one(struct vmfs_journal *journal)
         .last_lsn = journal->lsn_last,
         .stream_bytes = taken.bytes,
         .records = taken.records,
+        .twin = journal->twin,
+        .traits = journal->is_filled ? JOURNAL_TRAIT_FILLED : 0,
     };
     uint64_t bytes = journal_commit_bytes(commit.stream_bytes);
     int r;
 
     journal->lsn_tail = commit.tail_lsn = journal_tail_now(journal);
     commit.tail_position = journal_position_of(journal, commit.tail_lsn, commit.position);
+    journal_name_changes(journal, &commit);
     /* One block stays free for the mark of who replays this journal. */
     assert(commit.position + bytes + VMFS_BLOCK_BYTES - journal->published_position <= journal_ring_bytes(&journal->place));
     journal->fill = journal->flushing;
@@ -173,9 +183,9 @@ journal_flush_one(struct vmfs_journal *journal)
     journal->due_ms = 0;
     pthread_mutex_unlock(&journal->mutex);
     journal_commit_encode(&journal->place, &commit, taken.stream, journal->commit_data);
-    r = journal_write(journal, commit.position, bytes);
+    r = journal_write(journal, &commit);
     if (r == 0)
-        r = journal_write_anchor(journal, commit.position, commit.last_lsn);
+        r = journal_write_anchor(journal, &commit);
     pthread_mutex_lock(&journal->mutex);
     if (r == 0)
         journal_written(journal, &commit);

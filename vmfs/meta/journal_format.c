@@ -8,6 +8,7 @@
 #include "base/crc32c.h"
 #include "base/scope.h"
 #include "base/wire.h"
+#include "vmfs/format/bits.h"
 
 #include <assert.h>
 #include <endian.h>
@@ -15,6 +16,7 @@
 
 #define FIRST_ROOM (VMFS_BLOCK_BYTES - JOURNAL_FIRST_PREFIX)
 #define PIECE_ROOM (VMFS_BLOCK_BYTES - JOURNAL_PIECE_PREFIX)
+#define LOCK_HASHES 3u
 
 bool
 journal_place_is_valid(const struct journal_place *place, uint64_t size_bytes)
@@ -100,6 +102,9 @@ journal_commit_encode(const struct journal_place *place, const struct journal_co
     disk->ring_bytes = htole64(journal_ring_bytes(place));
     disk->stream_bytes = htole32(commit->stream_bytes);
     disk->records = htole32(commit->records);
+    disk->twin = htole64(commit->twin);
+    disk->traits = htole32(commit->traits);
+    disk->changed = commit->changed;
     for (uint64_t at = 0; at < bytes; at += VMFS_BLOCK_BYTES) {
         uint32_t prefix = at ? JOURNAL_PIECE_PREFIX : JOURNAL_FIRST_PREFIX;
         struct wire w = wire_writer(to + at, JOURNAL_PIECE_PREFIX);
@@ -125,7 +130,7 @@ journal_commit_is_sane(const struct journal_place *place, const struct journal_c
     uint64_t ring = journal_ring_bytes(place), bytes = journal_commit_bytes(commit->stream_bytes);
 
     return commit->position % VMFS_BLOCK_BYTES == 0 && bytes <= ring && commit->first_lsn >= 1 &&
-           commit->position < UINT64_MAX - bytes &&
+           commit->position <= JOURNAL_POSITION_MAX &&
            commit->last_lsn < UINT64_MAX - 1 && commit->first_lsn <= commit->last_lsn + 1 &&
            commit->previous <= commit->position && commit->position - commit->previous <= ring &&
            commit->tail_position <= commit->position && commit->tail_position % VMFS_BLOCK_BYTES == 0 &&
@@ -159,6 +164,9 @@ journal_commit_decode_fields(const struct journal_place *place, const uint8_t *d
     commit.tail_lsn = le64toh(disk->tail_lsn);
     commit.stream_bytes = le32toh(disk->stream_bytes);
     commit.records = le32toh(disk->records);
+    commit.twin = le64toh(disk->twin);
+    commit.traits = le32toh(disk->traits);
+    commit.changed = disk->changed;
     if (!journal_commit_is_sane(place, &commit) || le64toh(disk->header.sequence) != commit.last_lsn)
         return BOT_ECORRUPT;
     *ret_commit = commit;
@@ -190,39 +198,135 @@ journal_commit_decode(const struct journal_commit *commit, const uint8_t *data, 
 /* --- the anchor ------------------------------------------------------------------------------------------------------------------ */
 
 void
-journal_anchor_encode(const struct journal_place *place, uint64_t position, uint64_t last_lsn, uint8_t *to)
+journal_anchor_encode(const struct journal_place *place, uint64_t extent, const struct journal_commit *commit, uint8_t *to)
 {
     struct vmfs_disk_anchor *disk = (struct vmfs_disk_anchor *)to;
+    bool is_twin = extent != place->offset;
 
     memset(to, 0, VMFS_BLOCK_BYTES);
-    journal_header_encode(place, place->offset, last_lsn, &disk->header);
-    disk->kind = htole32(JOURNAL_MAGIC_ANCHOR);
+    journal_header_encode(place, extent, commit->last_lsn, &disk->header);
+    disk->kind = htole32(is_twin ? JOURNAL_MAGIC_TWIN : JOURNAL_MAGIC_ANCHOR);
     disk->generation = htole32(place->generation);
-    disk->position = htole64(position);
-    disk->last_lsn = htole64(last_lsn);
+    disk->position = htole64(commit->position);
+    disk->last_lsn = htole64(commit->last_lsn);
     disk->ring_bytes = htole64(journal_ring_bytes(place));
+    disk->journal_offset = htole64(is_twin ? place->offset : 0);
+    disk->traits = htole32(commit->traits & JOURNAL_TRAIT_FILLED);
     disk->header.crc = htole32(journal_crc(to, VMFS_BLOCK_BYTES));
+}
+
+int
+journal_anchor_parse(const uint8_t volume[16], uint64_t extent, const uint8_t *data, struct journal_anchor *ret_anchor)
+{
+    const struct vmfs_disk_anchor *disk = (const struct vmfs_disk_anchor *)data;
+    struct journal_anchor anchor = {
+        .place.slot = (uint16_t)le64toh(disk->header.owner),
+        .place.generation = le32toh(disk->generation),
+        .position = le64toh(disk->position),
+        .last_lsn = le64toh(disk->last_lsn),
+        .is_twin = le32toh(disk->kind) == JOURNAL_MAGIC_TWIN,
+        .is_filled = le32toh(disk->traits) & JOURNAL_TRAIT_FILLED,
+    };
+
+    memcpy(anchor.place.volume, volume, sizeof(anchor.place.volume));
+    int r = journal_header_check(&anchor.place, extent, &disk->header);
+    if (r < 0)
+        return r;
+    if (!anchor.is_twin && le32toh(disk->kind) != JOURNAL_MAGIC_ANCHOR)
+        return BOT_EMAGIC;
+    if (le32toh(disk->header.crc) != journal_crc(data, VMFS_BLOCK_BYTES))
+        return BOT_ECHECKSUM;
+    if (anchor.position % VMFS_BLOCK_BYTES || anchor.position > JOURNAL_POSITION_MAX || le64toh(disk->ring_bytes) > JOURNAL_POSITION_MAX)
+        return BOT_ECORRUPT;
+
+    anchor.place.offset = anchor.is_twin ? le64toh(disk->journal_offset) : extent;
+    anchor.place.bytes = le64toh(disk->ring_bytes) + VMFS_BLOCK_BYTES;
+    *ret_anchor = anchor;
+    return 0;
+}
+
+bool
+journal_anchor_is_of(const struct journal_anchor *anchor, const struct journal_place *place)
+{
+    return anchor->place.slot == place->slot && anchor->place.offset == place->offset && anchor->place.bytes == place->bytes;
 }
 
 int
 journal_anchor_decode(const struct journal_place *place, const uint8_t *data, uint64_t *ret_position, uint64_t *ret_last_lsn)
 {
-    const struct vmfs_disk_anchor *disk = (const struct vmfs_disk_anchor *)data;
-    int r = journal_header_check(place, place->offset, &disk->header);
+    struct journal_anchor anchor;
+    int r = journal_anchor_parse(place->volume, place->offset, data, &anchor);
 
     if (r < 0)
         return r;
-    if (le32toh(disk->kind) != JOURNAL_MAGIC_ANCHOR)
-        return BOT_EMAGIC;
-    if (le32toh(disk->header.crc) != journal_crc(data, VMFS_BLOCK_BYTES))
-        return BOT_ECHECKSUM;
-    if (le32toh(disk->generation) != place->generation || le64toh(disk->ring_bytes) != journal_ring_bytes(place))
+    if (anchor.is_twin || !journal_anchor_is_of(&anchor, place) || anchor.place.generation != place->generation)
         return BOT_EADDRESS;
-    if (le64toh(disk->position) % VMFS_BLOCK_BYTES)
-        return BOT_ECORRUPT;
-    *ret_position = le64toh(disk->position);
-    *ret_last_lsn = le64toh(disk->last_lsn);
+    *ret_position = anchor.position;
+    *ret_last_lsn = anchor.last_lsn;
     return 0;
+}
+
+/* --- filler ---------------------------------------------------------------------------------------------------------------------- */
+
+void
+journal_filler_encode(uint8_t *to, size_t bytes)
+{
+    const __le32 magic = htole32(JOURNAL_MAGIC_FILLER);
+
+    memset(to, VMFS_FILLER_BYTE, bytes);
+    for (size_t at = 0; at < bytes; at += VMFS_BLOCK_BYTES)
+        memcpy(to + at, &magic, sizeof(magic));
+}
+
+static uint32_t
+magic_of(const uint8_t *data)
+{
+    struct wire w = wire_reader(data, JOURNAL_PIECE_PREFIX);
+
+    return wire_get32(&w);
+}
+
+bool
+journal_is_filler(const uint8_t *data)
+{
+    return magic_of(data) == JOURNAL_MAGIC_FILLER;
+}
+
+bool
+journal_block_is_ours(const struct journal_place *place, const uint8_t *data, uint64_t ring_at)
+{
+    const struct vmfs_disk_commit *disk = (const struct vmfs_disk_commit *)data;
+    struct journal_place then = *place;
+    struct journal_commit commit;
+
+    if (journal_is_filler(data) || magic_of(data) == JOURNAL_MAGIC_PIECE)
+        return true;
+    then.generation = le32toh(disk->generation);
+    return journal_commit_decode_fields(&then, data, ring_at, &commit) == 0;
+}
+
+/* --- changed locks --------------------------------------------------------------------------------------------------------------- */
+
+static uint32_t
+lock_bit(uint64_t address, unsigned n)
+{
+    return (uint32_t)(address / LOCK_PLACE_BYTES * 0x9e3779b97f4a7c15ull >> (56 - 8 * n)) & 0xff;
+}
+
+void
+journal_locks_add(struct journal_locks *locks, uint64_t address)
+{
+    for (unsigned n = 0; n < LOCK_HASHES; n++)
+        bits_set(locks->bits, lock_bit(address, n), true);
+}
+
+bool
+journal_locks_may_have(const struct journal_locks *locks, uint64_t address)
+{
+    for (unsigned n = 0; n < LOCK_HASHES; n++)
+        if (!bits_get(locks->bits, lock_bit(address, n)))
+            return false;
+    return true;
 }
 
 /* --- records --------------------------------------------------------------------------------------------------------------------- */

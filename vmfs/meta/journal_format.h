@@ -37,26 +37,44 @@
  * them (after the tail) are of a block that has been written home since: they are left out.
  *
  * The anchor names one commit not far from the end, so that reading begins there instead of searching the ring.  It is written
- * now and then, never flushed, and checked against what stands there: an old or torn anchor costs a search, nothing else.
+ * now and then, and checked against what stands there: an old or torn anchor costs a search, nothing else.
+ *
+ * The twin is a second extent of the same size in a distant group.  Its ring gets the same bytes; only its anchor differs.
+ *
+ * A ring is filled before it is used.  Each of its blocks then begins with a magic of the journal for ever, so that damage behind
+ * the last commit differs from space that was not written yet.
  */
 #ifndef BOTELLA_VMFS_META_JOURNAL_FORMAT_H
 #define BOTELLA_VMFS_META_JOURNAL_FORMAT_H
 
 #include "vmfs/core.h"
+#include "vmfs/pool.h"
 
 #define VMFS_LINE_BYTES      64u                /* unit of change that is recorded; a block has 64 lines */
 #define JOURNAL_MAGIC_COMMIT 0x6d6a4d56u        /* "VMjm" */
 #define JOURNAL_MAGIC_ANCHOR 0x616a4d56u        /* "VMja" */
 #define JOURNAL_MAGIC_PIECE  0x636a4d56u        /* "VMjc" */
+#define JOURNAL_MAGIC_TWIN   0x746a4d56u        /* "VMjt": the anchor of a twin */
+#define JOURNAL_MAGIC_FILLER 0x666a4d56u        /* "VMjf" */
 #define JOURNAL_FIRST_PREFIX 192u
 #define JOURNAL_PIECE_PREFIX 8u
 #define JOURNAL_RECORD_BYTES 56u
 #define JOURNAL_COMMIT_MAX   (5u << 20)     /* no commit takes more bytes of the ring */
 #define JOURNAL_LINES_FULL   UINT64_MAX
 #define JOURNAL_BYTES_MIN    (64u * 1024)
+#define JOURNAL_POSITION_MAX (1ull << 62)
 
 #define JOURNAL_COMMIT_REPLAYED 0x1u    /* written by who replayed the journal: nothing before it counts */
 #define JOURNAL_RECORD_FRESH    0x1u
+
+/* Unlike flags, traits may be ignored. */
+#define JOURNAL_TRAIT_FILLED  0x1u      /* the ring was filled */
+#define JOURNAL_TRAIT_CHANGED 0x2u      /* the commit's field 'changed' is valid */
+
+/* A Bloom filter of the addresses of locks. */
+struct journal_locks {
+    uint8_t bits[32];
+};
 
 struct vmfs_disk_commit {
     struct vmfs_disk_header header;     /* type JOURNAL; sequence = last_lsn; owner = slot */
@@ -71,19 +89,25 @@ struct vmfs_disk_commit {
     __le64 ring_bytes;
     __le32 stream_bytes;
     __le32 records;
-    __u8 reserved[JOURNAL_FIRST_PREFIX - 64 - 16 - 7 * 8 - 8];
+    __le64 twin;                        /* byte offset of the twin that gets this commit too; 0: none */
+    __le32 traits;                      /* JOURNAL_TRAIT_* */
+    __le32 reserved;
+    struct journal_locks changed;       /* has each lock that a record names, from the tail up to this commit */
 };
 _Static_assert(sizeof(struct vmfs_disk_commit) == JOURNAL_FIRST_PREFIX, "commit's prefix");
 
 struct vmfs_disk_anchor {
     struct vmfs_disk_header header;     /* type JOURNAL; crc of the block; owner = slot */
-    __le32 kind;                        /* JOURNAL_MAGIC_ANCHOR */
+    __le32 kind;                        /* JOURNAL_MAGIC_ANCHOR or JOURNAL_MAGIC_TWIN */
     __le32 generation;
     __le64 position;                    /* of a commit ... */
     __le64 last_lsn;                    /* ... that ends with this LSN */
     __le64 ring_bytes;
+    __le64 journal_offset;              /* in a twin: of the journal itself */
+    __le32 traits;                      /* JOURNAL_TRAIT_FILLED */
+    __le32 reserved;
 };
-static_assert(sizeof(struct vmfs_disk_anchor) == 96);
+static_assert(sizeof(struct vmfs_disk_anchor) == 112);
 
 /* Whose journal it is and where. */
 struct journal_place {
@@ -100,6 +124,16 @@ struct journal_commit {
     uint64_t first_lsn, last_lsn;
     uint64_t tail_position, tail_lsn;
     uint32_t stream_bytes, records;
+    uint64_t twin;
+    uint32_t traits;
+    struct journal_locks changed;
+};
+
+/* The anchor of a journal or of a twin. */
+struct journal_anchor {
+    struct journal_place place;         /* of the journal itself */
+    uint64_t position, last_lsn;
+    bool is_twin, is_filled;
 };
 
 /* An insertion into a sorted block moves its tail, which need not be recorded line by line. */
@@ -121,11 +155,18 @@ journal_ring_bytes(const struct journal_place *place)
     return place->bytes - VMFS_BLOCK_BYTES;
 }
 
-/* Byte offset on the LUN of 'position'. */
+/* Byte offset on the LUN of 'position', in the journal or twin that begins at byte 'extent'. */
+static inline uint64_t
+journal_offset_in(const struct journal_place *place, uint64_t extent, uint64_t position)
+{
+    return extent + VMFS_BLOCK_BYTES + position % journal_ring_bytes(place);
+}
+
+/* The same in the journal itself. */
 static inline uint64_t
 journal_offset_of(const struct journal_place *place, uint64_t position)
 {
-    return place->offset + VMFS_BLOCK_BYTES + position % journal_ring_bytes(place);
+    return journal_offset_in(place, place->offset, position);
 }
 
 /* Whether 'place' can be a journal's: aligned, long enough, inside a volume of 'size_bytes'. */
@@ -149,9 +190,25 @@ int journal_commit_decode_fields(const struct journal_place *place, const uint8_
  * Errors: BOT_ECHECKSUM, BOT_ECORRUPT (a piece is out of place). */
 int journal_commit_decode(const struct journal_commit *commit, const uint8_t *data, uint8_t *stream) BOT_CHECK_RESULT;
 
-void journal_anchor_encode(const struct journal_place *place, uint64_t position, uint64_t last_lsn, uint8_t *to);
+/* Makes the anchor of the journal or twin that begins at byte 'extent'. */
+void journal_anchor_encode(const struct journal_place *place, uint64_t extent, const struct journal_commit *commit, uint8_t *to);
+/* Reads an anchor of any slot and generation of 'volume', which was found at byte 'extent'.  Errors as for a commit. */
+int journal_anchor_parse(const uint8_t volume[16], uint64_t extent, const uint8_t *data, struct journal_anchor *ret_anchor)
+    BOT_CHECK_RESULT;
+/* Whether it is one of this journal or of its twin, in any generation. */
+bool journal_anchor_is_of(const struct journal_anchor *anchor, const struct journal_place *place);
+/* Reads the anchor of the journal itself, in this generation. */
 int journal_anchor_decode(const struct journal_place *place, const uint8_t *data, uint64_t *ret_position,
                           uint64_t *ret_last_lsn) BOT_CHECK_RESULT;
+
+/* Makes 'bytes' of filler, which are whole blocks. */
+void journal_filler_encode(uint8_t *to, size_t bytes);
+bool journal_is_filler(const uint8_t *data);
+/* Whether the block at byte 'ring_at' of the ring begins like one that this slot has put there, in any turn or generation. */
+bool journal_block_is_ours(const struct journal_place *place, const uint8_t *data, uint64_t ring_at);
+
+void journal_locks_add(struct journal_locks *locks, uint64_t address);
+bool journal_locks_may_have(const struct journal_locks *locks, uint64_t address);
 
 /* Bytes in the stream of a record with 'lines'. */
 size_t journal_record_bytes(uint64_t lines);

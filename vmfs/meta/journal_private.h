@@ -70,6 +70,12 @@ struct vmfs_journal {
     bool publish_wanted;
     uint64_t head_position, previous_position;
     uint64_t anchor_position;           /* of the last anchor written */
+    uint64_t twin;                      /* byte offset of the twin of the next commit; 0: there is none */
+    uint64_t written_twin;              /* ... and of the last durable one */
+    bool is_filled;
+    struct journal_locks new_locks;     /* named by the transactions after 'locks_lsn' */
+    struct journal_locks old_locks;     /* ... and by those up to it, unless they are before the tail */
+    uint64_t locks_lsn;
     struct journal_index *index;        /* a ring of its own */
     unsigned index_room, index_first, index_count;
 

@@ -2,7 +2,8 @@
 #include "vmfs/meta/journal_relay.h"
 
 #include "base/scope.h"
-#include "vmfs/meta/journal_scan.h"
+#include "vmfs/meta/journal_ring.h"
+#include "vmfs/meta/journal_survey.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -23,17 +24,6 @@ mark_of(const struct journal_relay *relay, unsigned i)
     return &relay->streams[i].marks[atomic_load(&relay->streams[i].current) & 1];
 }
 
-/* Round the end of the ring, if need be. */
-static int
-write_ring(struct lun_queue *queue, const struct journal_place *place, uint64_t position, const uint8_t *data, uint64_t bytes)
-{
-    uint64_t ring = journal_ring_bytes(place), first = MIN_OF(bytes, ring - position % ring);
-    int err = lun_write(queue, journal_offset_of(place, position), data, first, true);
-    if (!err && first < bytes)
-        err = lun_write(queue, journal_offset_of(place, position + first), data + first, bytes - first, true);
-    return err;
-}
-
 /* Writes one commit behind 'end', and moves that on.  The room was there before the transactions came in (journal_private.h). */
 static int
 write_commit(struct lun_queue *queue, const struct journal_place *place, const struct journal_mark *mark, const uint8_t *stream,
@@ -44,6 +34,7 @@ write_commit(struct lun_queue *queue, const struct journal_place *place, const s
         .incarnation = end->commit.incarnation, .position = end->next_position, .previous = end->commit.position,
         .first_lsn = mark->first_lsn, .last_lsn = mark->last_lsn, .tail_position = end->commit.tail_position,
         .tail_lsn = end->commit.tail_lsn, .stream_bytes = mark->bytes, .records = mark->records,
+        .twin = end->commit.twin, .traits = end->commit.traits & JOURNAL_TRAIT_FILLED,
     };
     if (mark->first_lsn != end->last_lsn + 1 || mark->bytes > JOURNAL_FILL_MAX ||
         commit.position + bytes + VMFS_BLOCK_BYTES - commit.tail_position > journal_ring_bytes(place))
@@ -54,7 +45,7 @@ write_commit(struct lun_queue *queue, const struct journal_place *place, const s
     journal_commit_encode(place, &commit, stream, data);
     int err = lun_flush(queue);         /* the data that it points to comes first */
     if (!err)
-        err = write_ring(queue, place, commit.position, data, bytes);
+        err = journal_ring_write(queue, place, &commit, data);
     if (err)
         return err;
     end->commit = commit;
@@ -64,14 +55,19 @@ write_commit(struct lun_queue *queue, const struct journal_place *place, const s
 }
 
 int
-journal_relay_finish(const struct journal_relay *relay, struct lun_queue *queue, const struct journal_place *place, uint64_t *ret_count,
-                     uint64_t *ret_last)
+journal_relay_finish(const struct journal_relay *relay, struct lun_queue *queue, const struct vmfs_super *super,
+                     const struct journal_place *place, uint64_t *ret_count, uint64_t *ret_last)
 {
-    struct journal_end end;
-    int err = journal_scan_end(queue, place, NULL, &end);
+    struct journal_survey survey;
+    int err = journal_survey_take(queue, super, place, &survey);
+    struct journal_end end = survey.end;
+    journal_survey_free(&survey);
     *ret_count = *ret_last = 0;
+    if (!err && survey.lacks_tail)
+        err = BOT_ECORRUPT;
     if (err || end.empty)
         return err;
+    end.commit.twin = survey.confirmed_twin;
     uint64_t before = end.last_lsn;
     unsigned first = mark_of(relay, 0)->last_lsn > mark_of(relay, 1)->last_lsn;
     for (unsigned i = 0; !err && i < 2; i++) {

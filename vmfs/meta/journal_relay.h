@@ -37,7 +37,7 @@ void journal_relay_mark(struct journal_relay *relay, const struct journal_fill *
 /* Writes the commits that the journal at 'place' lacks, in order, through 'queue'; before it is replayed.  '*ret_count': how many transactions
  * that were; '*ret_last': the LSN of the last one that there is.  May be repeated.  Errors: I/O; -ENOMEM; BOT_ECORRUPT: the records do not
  * go on where the journal ends. */
-int journal_relay_finish(const struct journal_relay *relay, struct lun_queue *queue, const struct journal_place *place,
-                         uint64_t *ret_count, uint64_t *ret_last) BOT_CHECK_RESULT;
+int journal_relay_finish(const struct journal_relay *relay, struct lun_queue *queue, const struct vmfs_super *super,
+                         const struct journal_place *place, uint64_t *ret_count, uint64_t *ret_last) BOT_CHECK_RESULT;
 
 #endif

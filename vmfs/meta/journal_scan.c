@@ -29,14 +29,27 @@ window_part(uint64_t ring, uint64_t at, uint64_t bytes)
     return MIN_OF(to_end, bytes);
 }
 
-/* lun_read() of whole blocks; who forgives gets zeros for those that the array has lost. */
+static uint64_t
+window_extent(const struct journal_place *place, const struct journal_window *window)
+{
+    return window->twin ? window->twin : place->offset;
+}
+
+static uint64_t
+window_offset(const struct journal_place *place, const struct journal_window *window, uint64_t position)
+{
+    return journal_offset_in(place, window_extent(place, window), position);
+}
+
+/* lun_read() of whole blocks, with zeros for those that the array has lost. */
 static int
-scan_blocks(struct lun_queue *queue, const struct journal_window *window, uint64_t offset, uint8_t *to, uint64_t bytes)
+scan_blocks(struct lun_queue *queue, struct journal_window *window, uint64_t offset, uint8_t *to, uint64_t bytes)
 {
     int r = lun_read(queue, offset, to, bytes);
 
-    if (r != BOT_EMEDIUM || !window->forgives)
+    if (r != BOT_EMEDIUM)
         return r;
+    window->has_lost_blocks = true;
     r = 0;
     for (uint64_t at = 0; at < bytes && r == 0; at += VMFS_BLOCK_BYTES) {
         r = lun_read(queue, offset + at, to + at, VMFS_BLOCK_BYTES);
@@ -64,7 +77,7 @@ window_chunk(struct lun_queue *queue, const struct journal_place *place, struct 
     chunk = &window->chunks[at / WINDOW_CHUNK];
     if (!*chunk) {
         *chunk = aligned_alloc(VMFS_BLOCK_BYTES, WINDOW_CHUNK);
-        if (*chunk && scan_blocks(queue, window, journal_offset_of(place, first), *chunk, window_part(ring, first, WINDOW_CHUNK)) < 0) {
+        if (*chunk && scan_blocks(queue, window, window_offset(place, window, first), *chunk, window_part(ring, first, WINDOW_CHUNK)) < 0) {
             free(*chunk);
             *chunk = NULL;
         }
@@ -90,7 +103,7 @@ window_read_ahead(struct lun_queue *queue, const struct journal_place *place,
         if (!data)
             continue;
         chunks[count] = &window->chunks[n];
-        items[count++] = (struct vmfs_io_item){ .offset = journal_offset_of(place, at), .data = data,
+        items[count++] = (struct vmfs_io_item){ .offset = window_offset(place, window, at), .data = data,
                                                 .size = (uint32_t)window_part(ring, at, WINDOW_CHUNK) };
     }
     (void)!vmfs_iobatch_run(queue, LUN_READ, items, count);
@@ -125,7 +138,7 @@ scan_read(struct lun_queue *queue, const struct journal_place *place, struct jou
         if (chunk)
             memcpy(to, chunk + at % WINDOW_CHUNK, part);
         else
-            r = scan_blocks(queue, window, journal_offset_of(place, at), to, part);         /* what is bad in the chunk may not be needed */
+            r = scan_blocks(queue, window, window_offset(place, window, at), to, part);         /* what is bad in the chunk may not be needed */
         position += part;
         to += part;
         bytes -= part;
@@ -133,8 +146,8 @@ scan_read(struct lun_queue *queue, const struct journal_place *place, struct jou
     return r;
 }
 
-static bool
-scan_is_decoding_error(int r)
+bool
+journal_scan_is_missing(int r)
 {
     return r == BOT_EMAGIC || r == BOT_EADDRESS || r == BOT_EVERSION || r == BOT_ECORRUPT || r == BOT_ECHECKSUM;
 }
@@ -188,7 +201,7 @@ scan_on(struct lun_queue *queue, const struct journal_place *place, struct journ
         uint8_t *stream;
         int r = journal_scan_commit(queue, place, window, end->next_position, &commit, &stream);
 
-        if (scan_is_decoding_error(r))
+        if (journal_scan_is_missing(r))
             return 0;
         if (r < 0)
             return r;
@@ -225,23 +238,25 @@ scan_from_anchor(struct lun_queue *queue, const struct journal_place *place, str
 {
     CLEANUP_FREE uint8_t *data = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
     struct journal_commit commit;
-    uint64_t position, last_lsn;
+    struct journal_anchor anchor;
     uint8_t *stream;
     int r;
 
     if (!data)
         return -ENOMEM;
-    r = scan_blocks(queue, window, place->offset, data, VMFS_BLOCK_BYTES);
-    if (r == BOT_EMEDIUM)
-        return BOT_EMAGIC;              /* lost, it says as little as a damaged one */
+    r = scan_blocks(queue, window, window_extent(place, window), data, VMFS_BLOCK_BYTES);
     if (r == 0)
-        r = journal_anchor_decode(place, data, &position, &last_lsn);
-    if (r == 0)
-        r = journal_scan_commit(queue, place, window, position, &commit, &stream);
+        r = journal_anchor_parse(place->volume, window_extent(place, window), data, &anchor);
+    if (r < 0)
+        return r;
+    if (!journal_anchor_is_of(&anchor, place) || anchor.place.generation != place->generation)
+        return BOT_EADDRESS;
+    window->anchored = anchor.position + VMFS_BLOCK_BYTES;
+    r = journal_scan_commit(queue, place, window, anchor.position, &commit, &stream);
     if (r < 0)
         return r;
     free(stream);
-    if (commit.last_lsn != last_lsn)
+    if (commit.last_lsn != anchor.last_lsn)
         return BOT_EADDRESS;
     scan_set_end(ret_end, &commit);
     return scan_on(queue, place, window, ret_end);
@@ -279,7 +294,7 @@ scan_highest(struct lun_queue *queue, const struct journal_place *place, struct 
     while (left > 0) {
         const uint8_t *known = window->chunks ? window->chunks[at / WINDOW_CHUNK] : NULL;
         uint64_t to_end = MIN_OF((uint64_t)SEARCH_BYTES, ring - at), part = known ? window_part(ring, at, left) : MIN_OF(to_end, left);
-        int r = known ? 0 : scan_blocks(queue, window, journal_offset_of(place, at), data, part);
+        int r = known ? 0 : scan_blocks(queue, window, window_offset(place, window, at), data, part);
 
         if (r < 0)
             return r;
@@ -309,7 +324,7 @@ scan_ring(struct lun_queue *queue, const struct journal_place *place, struct jou
             scan_set_end(ret_end, &whole);
             return 0;
         }
-        if (!scan_is_decoding_error(r))
+        if (!journal_scan_is_missing(r))
             return r;
         below = commit.position;
     }
@@ -325,9 +340,10 @@ journal_scan_end(struct lun_queue *queue, const struct journal_place *place, str
     window = window ? window : &own;
     r = scan_from_anchor(queue, place, window, &end);
 
-    if (scan_is_decoding_error(r)) {
+    if (journal_scan_is_missing(r)) {
         memset(&end, 0, sizeof(end));
         end.empty = true;
+        window->has_gap = true;
         r = scan_ring(queue, place, window, &end);
     }
     journal_window_free(&own);
@@ -336,17 +352,86 @@ journal_scan_end(struct lun_queue *queue, const struct journal_place *place, str
     return r;
 }
 
-int
-journal_scan_beyond(struct lun_queue *queue, const struct journal_place *place, struct journal_window *window,
-                    const struct journal_end *end, uint64_t bytes, bool *ret_more)
+enum journal_behind
+journal_judge_behind(const struct journal_place *place, const struct journal_end *end, const uint8_t *data)
 {
+    uint64_t ring = journal_ring_bytes(place), at = end->next_position % ring;
     struct journal_commit commit;
-    uint64_t from = end->empty ? 0 : end->next_position;
-    bool found;
 
-    window_read_ahead(queue, place, window, from);
-    int r = scan_highest(queue, place, window, from, bytes, UINT64_MAX, &commit, &found);
+    if (!data)
+        return JOURNAL_BEHIND_DAMAGE;
+    if (journal_commit_decode_fields(place, data, at, &commit) == 0 && commit.position >= end->next_position)
+        return JOURNAL_BEHIND_BEGUN;
+    if (journal_block_is_ours(place, data, at))
+        return JOURNAL_BEHIND_UNTOUCHED;
+    return end->commit.traits & JOURNAL_TRAIT_FILLED || end->next_position >= ring ? JOURNAL_BEHIND_DAMAGE : JOURNAL_BEHIND_UNKNOWN;
+}
+
+/* Judges the block at 'end->next_position', which it reads into 'data'. */
+static int
+scan_judge(struct lun_queue *queue, const struct journal_place *place, struct journal_window *window, const struct journal_end *end,
+           uint8_t *data, enum journal_behind *ret_behind)
+{
+    int r = scan_read(queue, place, window, end->next_position, data, VMFS_BLOCK_BYTES);
+
+    if (r == 0 && window->has_lost_blocks)      /* the window does not tell them from zeros */
+        r = lun_read(queue, window_offset(place, window, end->next_position), data, VMFS_BLOCK_BYTES);
+    if (r < 0 && r != BOT_EMEDIUM)
+        return r;
+    *ret_behind = journal_judge_behind(place, end, r == 0 ? data : NULL);
+    return 0;
+}
+
+int
+journal_scan_behind(struct lun_queue *queue, const struct journal_place *place, struct journal_window *window,
+                    const struct journal_end *end, enum journal_behind *ret_behind)
+{
+    alignas(VMFS_BLOCK_BYTES) uint8_t data[VMFS_BLOCK_BYTES];
+    struct journal_end within = *end;
+    struct journal_commit begun;
+    int r = scan_judge(queue, place, window, end, data, ret_behind);
+
+    if (r < 0 || *ret_behind != JOURNAL_BEHIND_BEGUN)
+        return r;
+    r = journal_commit_decode_fields(place, data, end->next_position % journal_ring_bytes(place), &begun);
+
+    /* A torn write leaves each sector old or new, and never anything else. */
+    for (uint64_t at = VMFS_BLOCK_BYTES; r == 0 && at < journal_commit_bytes(begun.stream_bytes); at += VMFS_BLOCK_BYTES) {
+        enum journal_behind block;
+
+        within.next_position = end->next_position + at;
+        r = scan_judge(queue, place, window, &within, data, &block);
+        if (r == 0 && block == JOURNAL_BEHIND_DAMAGE)
+            *ret_behind = block;
+    }
+    return r;
+}
+
+int
+journal_scan_last(struct lun_queue *queue, const struct journal_place *place, struct journal_window *window,
+                  struct journal_end *ret_end, uint64_t *ret_durable)
+{
+    struct journal_commit highest;
+    enum journal_behind behind;
+    bool found;
+    int r = journal_scan_end(queue, place, window, ret_end);
+
     if (r == 0)
-        *ret_more = found && commit.position > from;
+        r = journal_scan_behind(queue, place, window, ret_end, &behind);
+    if (r < 0)
+        return r;
+
+    /* A write that the array has lost hides one commit, and damage any number of them. */
+    uint64_t from = ret_end->next_position, bytes = behind == JOURNAL_BEHIND_UNTOUCHED ? JOURNAL_COMMIT_MAX : UINT64_MAX;
+    window_read_ahead(queue, place, window, from);
+    r = scan_highest(queue, place, window, from, bytes, UINT64_MAX, &highest, &found);
+    if (r == 0 && found && highest.position > from) {
+        window->has_gap = true;
+        r = scan_highest(queue, place, window, 0, UINT64_MAX, UINT64_MAX, &highest, &found);
+        if (r == 0)
+            r = scan_ring(queue, place, window, ret_end);
+    }
+    if (r == 0)
+        *ret_durable = MAX_OF(window->anchored, found ? highest.position : 0);
     return r;
 }

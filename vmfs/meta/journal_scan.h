@@ -17,7 +17,10 @@ struct journal_end {
 struct journal_window {
     uint8_t **chunks;
     unsigned count;
-    bool forgives;                  /* set by the caller: a block that the array has lost is one that holds no commit, not an error */
+    uint64_t anchored;              /* behind the first block of the commit that the anchor names; 0: there is no anchor */
+    bool has_gap;                   /* the last commit was not reached from the anchor */
+    uint64_t twin;                  /* set by the caller: it reads the twin at this byte offset, not the journal itself */
+    bool has_lost_blocks;           /* the array has lost some; they are read as zeros */
 };
 
 void journal_window_free(struct journal_window *window);
@@ -34,10 +37,27 @@ int journal_scan_on(struct lun_queue *queue, const struct journal_place *place, 
  * decoding when there is no whole commit of this journal. */
 int journal_scan_commit(struct lun_queue *queue, const struct journal_place *place, struct journal_window *window, uint64_t position,
                         struct journal_commit *ret_commit, uint8_t **ret_stream) BOT_CHECK_RESULT;
-/* Whether there are commits beyond 'end' and what may be torn there: as one is begun when the one before is durable, a block
- * between them was damaged later, and what they hold is lost.  Looks at 'bytes' from the end on; JOURNAL_COMMIT_MAX bytes are
- * enough to find the next one, UINT64_MAX reads all. */
-int journal_scan_beyond(struct lun_queue *queue, const struct journal_place *place, struct journal_window *window,
-                        const struct journal_end *end, uint64_t bytes, bool *ret_more) BOT_CHECK_RESULT;
+
+/* Whether 'error' of journal_scan_commit() means that no whole commit stands there. */
+bool journal_scan_is_missing(int error);
+
+/* What stands behind the last commit, by how much it proves. */
+enum journal_behind {
+    JOURNAL_BEHIND_UNKNOWN,         /* anything, in a ring that was never written there */
+    JOURNAL_BEHIND_BEGUN,           /* a commit that is torn, or was damaged later */
+    JOURNAL_BEHIND_DAMAGE,
+    JOURNAL_BEHIND_UNTOUCHED,       /* filler, or what an earlier turn has left */
+};
+
+/* Judges the first block behind 'end' by 'data'; NULL: the array has lost it. */
+enum journal_behind journal_judge_behind(const struct journal_place *place, const struct journal_end *end, const uint8_t *data);
+/* The same from the LUN; of a commit that was begun, with all its blocks. */
+int journal_scan_behind(struct lun_queue *queue, const struct journal_place *place, struct journal_window *window,
+                        const struct journal_end *end, enum journal_behind *ret_behind) BOT_CHECK_RESULT;
+
+/* Finds the last whole commit, also beyond damage.  '*ret_durable': the ring shows that all before this position was durable once,
+ * as a commit is begun only then. */
+int journal_scan_last(struct lun_queue *queue, const struct journal_place *place, struct journal_window *window,
+                      struct journal_end *ret_end, uint64_t *ret_durable) BOT_CHECK_RESULT;
 
 #endif

@@ -2,7 +2,7 @@
 /*
  * Replay, in passes:
  *
- *      1  find the end; read all commits from its tail on into memory              (journal_scan.c)
+ *      1  find the end; read all commits from its tail on into memory              (journal_survey.c)
  *      2  read the lock record of every lock that is named, judge each (lock, sequence)
  *      3  build the final image of each block from the records that count, in order
  *      4  check all images; read what is at home; write what is newer; flush
@@ -10,6 +10,9 @@
  *
  * A record counts if its lock is still the dead host's, in the same tenure; then nobody else can have changed the block since.
  * Nothing is written before every image has been built and found valid.
+ *
+ * If a commit is lost in all copies, those before it are replayed, as if the host had died then.  But it has lived on, and may have
+ * written newer blocks home: so a lock is left out if any of its blocks has gone on, and replay_loss.c limits the harm.
  *
  * Why the mark: after replay, and before the slot is free, the recoverer changes blocks under the dead host's own name (its
  * free queue, its orphans).  If it dies in that, the next recoverer must not bring the older images back.
@@ -23,7 +26,9 @@
 #include "lock/slot.h"
 #include "vmfs/format/mirror.h"
 #include "vmfs/iobatch.h"
-#include "vmfs/meta/journal_scan.h"
+#include "vmfs/meta/journal_ring.h"
+#include "vmfs/meta/journal_survey.h"
+#include "vmfs/meta/replay_loss.h"
 #include "vmfs/meta/replay_tenure.h"
 
 #include <endian.h>
@@ -48,6 +53,7 @@ struct replay_lock {
     uint64_t sequence;                  /* with which it is the dead host's; UINT64_MAX: it is not */
     uint64_t named;                     /* the highest one in the journal */
     int damage;                         /* of its record; then 'sequence' is a guess, until 'tenure' has been examined */
+    bool is_outdated;                   /* commits are lost, and its images may be older than what is at home */
     struct replay_tenure tenure;
 };
 
@@ -69,8 +75,7 @@ struct replay {
     const struct lock_slot_info *info;
     unsigned slot;
     struct journal_place place;
-    struct journal_end end;
-    struct journal_window window;
+    struct journal_survey survey;
     struct replay_commit *commits;
     struct replay_lock *locks[REPLAY_BUCKETS];
     struct replay_image *images[REPLAY_BUCKETS];
@@ -120,38 +125,45 @@ replay_free(struct replay *replay)
             free(image);
         }
     }
-    journal_window_free(&replay->window);
+    journal_survey_free(&replay->survey);
     free(replay->all);
     free(replay);
 }
 
 /* --- pass 1: commits ---------------------------------------------------------------------------------------------------------------- */
 
+/* Reads from the tail to the end, or to the first transaction that is missing.  A commit that has none may be missing itself. */
 static int
 replay_read_commits(struct replay *replay)
 {
+    const struct journal_end *end = &replay->survey.end;
     struct replay_commit **tail = &replay->commits;
-    uint64_t position = replay->end.commit.tail_position;
+    uint64_t position = end->commit.tail_position, next_lsn = end->commit.tail_lsn;
 
-    while (position < replay->end.next_position) {
-        struct replay_commit *commit = calloc(1, sizeof(*commit));
-        int r;
+    while (position < end->next_position && next_lsn <= end->last_lsn) {
+        CLEANUP_FREE uint8_t *stream = NULL;
+        struct journal_commit commit;
+        int r = journal_survey_read(&replay->survey, position, &commit, &stream);
 
-        if (!commit)
-            return -ENOMEM;
-        r = journal_scan_commit(replay->queue, &replay->place, &replay->window, position, &commit->commit, &commit->stream);
-        if (r < 0) {
-            free(commit);
-            if (r == -ENOMEM || r > BOT_ECHECKSUM || r < BOT_ECORRUPT)
-                return r;
-            return replay_fail(replay, BOT_ECORRUPT, "journal of slot %u: no complete commit at position %llu, between its tail "
-                               "and its end (%s)", replay->slot, (unsigned long long)position, bot_strerror(r));
+        if (journal_scan_is_missing(r)) {
+            position += VMFS_BLOCK_BYTES;
+            continue;
         }
-        *tail = commit;
-        tail = &commit->next;
-        position += journal_commit_bytes(commit->commit.stream_bytes);
+        if (r < 0)
+            return r;
+        if (commit.first_lsn > next_lsn)
+            break;
+        *tail = malloc(sizeof(**tail));
+        if (!*tail)
+            return -ENOMEM;
+        **tail = (struct replay_commit){ .commit = commit, .stream = stream };
+        stream = NULL;
+        tail = &(*tail)->next;
+        position += journal_commit_bytes(commit.stream_bytes);
+        next_lsn = MAX_OF(next_lsn, commit.last_lsn + 1);
         replay->report.commits++;
     }
+    replay->report.is_incomplete = replay->survey.lacks_tail || (!end->empty && next_lsn <= end->last_lsn);
     return 0;
 }
 
@@ -165,7 +177,7 @@ replay_each(struct replay *replay, int (*visit)(struct replay *replay, const str
         int r;
 
         while ((r = journal_record_next(&commit->commit, replay->super->size_bytes, commit->stream, &at, &record)) > 0) {
-            if (record.lsn < replay->end.commit.tail_lsn)
+            if (record.lsn < replay->survey.end.commit.tail_lsn)
                 continue;
             r = visit(replay, &record);
             if (r < 0)
@@ -440,6 +452,32 @@ replay_check_images(struct replay *replay)
     return 0;
 }
 
+/* Whether the home of 'image' is a later version of it, or has been freed and reused. */
+static int
+replay_is_outdated(const struct replay *replay, const struct replay_image *image, bool *ret_outdated)
+{
+    alignas(VMFS_BLOCK_BYTES) uint8_t data[VMFS_BLOCK_BYTES];
+    const struct vmfs_disk_header *home = (const struct vmfs_disk_header *)data, *own = (const struct vmfs_disk_header *)image->data;
+    int r = lun_read(replay->queue, image->block << VMFS_BLOCK_SHIFT, data, sizeof(data));
+
+    if (r < 0 && r != BOT_EMEDIUM)
+        return r;
+    *ret_outdated = r == 0 && vmfs_block_check(replay->super, data, image->block, 0, NULL) == 0 &&
+                    (home->type != own->type || home->owner != own->owner || le64toh(home->sequence) > image->version);
+    return 0;
+}
+
+static int
+replay_find_outdated(struct replay *replay)
+{
+    int r = 0;
+
+    for (unsigned i = 0; i < replay->image_count && r == 0; i++)
+        if (!replay->all[i]->lock->is_outdated)
+            r = replay_is_outdated(replay, replay->all[i], &replay->all[i]->lock->is_outdated);
+    return r;
+}
+
 /* Keeps the images under a damaged lock record only if their blocks prove that this is right. */
 static int
 replay_judge_tenures(struct replay *replay)
@@ -457,6 +495,8 @@ replay_judge_tenures(struct replay *replay)
         const struct replay_lock *lock = replay->all[i]->lock;
         enum tenure_verdict verdict = lock->damage ? replay_tenure_verdict(&lock->tenure) : TENURE_REPLAY;
 
+        if (lock->is_outdated || (verdict == TENURE_UNKNOWN && replay->report.is_incomplete))
+            continue;
         if (verdict == TENURE_UNKNOWN)
             return replay_fail(replay, lock->damage, "the lock record at byte %llu, named in the journal of slot %u, is damaged, and "
                                "its blocks do not show who held it: run fsck.botella", (unsigned long long)lock->address, replay->slot);
@@ -597,25 +637,39 @@ replay_write_home(struct replay *replay)
 
 /* --- pass 5 -------------------------------------------------------------------------------------------------------------------------- */
 
+/* After a loss the slot no longer owns its twin, which must not be found again. */
 static int
 replay_write_mark(struct replay *replay)
 {
-    CLEANUP_FREE uint8_t *data = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
+    alignas(VMFS_BLOCK_BYTES) uint8_t data[VMFS_BLOCK_BYTES] = { 0 };
+    const struct journal_survey *survey = &replay->survey;
+    const struct journal_end *end = &survey->end;
+    bool is_incomplete = replay->report.is_incomplete, is_damaged = survey->is_damaged || is_incomplete;
     struct journal_commit mark = {
         .flags = JOURNAL_COMMIT_REPLAYED,
-        .incarnation = replay->end.commit.incarnation,
-        .position = replay->end.next_position,
-        .previous = replay->end.commit.position,
-        .first_lsn = replay->end.last_lsn + 1,
-        .last_lsn = replay->end.last_lsn,
-        .tail_position = replay->end.next_position,
-        .tail_lsn = replay->end.last_lsn + 1,
+        .incarnation = end->commit.incarnation,
+        .position = survey->durable,
+        .previous = survey->durable == end->next_position ? end->commit.position : survey->durable,
+        .first_lsn = end->last_lsn + 1,
+        .last_lsn = end->last_lsn,
+        .tail_position = survey->durable,
+        .tail_lsn = end->last_lsn + 1,
+        .twin = is_incomplete ? 0 : survey->confirmed_twin,
+        .traits = is_damaged ? 0 : end->commit.traits & JOURNAL_TRAIT_FILLED,
     };
 
-    if (!data)
-        return -ENOMEM;
     journal_commit_encode(&replay->place, &mark, data, data);
-    return lun_write(replay->queue, journal_offset_of(&replay->place, mark.position), data, VMFS_BLOCK_BYTES, true);
+    int r = journal_ring_write(replay->queue, &replay->place, &mark, data);
+    if (r < 0 || !is_damaged)
+        return r;
+
+    /* Any reader shall reach the mark, and see that nothing has followed it. */
+    r = journal_ring_anchor(replay->queue, &replay->place, &mark);
+    if (r == 0)
+        r = journal_ring_fill(replay->queue, &replay->place, replay->place.offset, mark.position + VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
+    if (r == 0 && is_incomplete && survey->confirmed_twin)
+        r = journal_ring_clear_anchor(replay->queue, survey->confirmed_twin);
+    return r;
 }
 
 /* --- all together -------------------------------------------------------------------------------------------------------------------- */
@@ -624,6 +678,7 @@ replay_write_mark(struct replay *replay)
 static int
 replay_open(struct replay *replay, bool *ret_dirty)
 {
+    const struct journal_end *end = &replay->survey.end;
     int r;
 
     *ret_dirty = false;
@@ -638,25 +693,46 @@ replay_open(struct replay *replay, bool *ret_dirty)
         return replay_fail(replay, BOT_ECORRUPT, "slot %u: its journal cannot be at byte %llu, %llu bytes long", replay->slot,
                            (unsigned long long)replay->info->journal_offset,
                            (unsigned long long)replay->info->journal_bytes);
-    r = journal_scan_end(replay->queue, &replay->place, &replay->window, &replay->end);
+    r = journal_survey_take(replay->queue, replay->super, &replay->place, &replay->survey);
     if (r < 0)
         return r;
-    *ret_dirty = !replay->end.empty && replay->end.commit.tail_lsn <= replay->end.last_lsn;
+    *ret_dirty = replay->survey.lacks_tail || (!end->empty && end->commit.tail_lsn <= end->last_lsn);
     return 0;
 }
 
-/* The chain of commits was followed until one could not be read.  That one was being written when the host died, unless there is
- * another one after it. */
 static int
-replay_check_end(struct replay *replay)
+replay_contain_loss(const struct replay *replay)
 {
-    bool more = false;
-    int r = 0;
+    const struct journal_commit *last = &replay->survey.end.commit;
+    bool knows_locks = !replay->survey.lacks_tail && last->traits & JOURNAL_TRAIT_CHANGED;
+    struct lock_host dead = { .slot = (uint16_t)replay->slot, .generation = replay->info->generation };
 
-    if (replay->info->journal_bytes && !(replay->trust & VMFS_TRUST_END))
-        r = journal_scan_beyond(replay->queue, &replay->place, &replay->window, &replay->end, JOURNAL_COMMIT_MAX, &more);
-    if (r == 0 && more)
-        r = replay_fail(replay, BOT_ECORRUPT, "the journal of slot %u is damaged in the middle: run fsck.botella", replay->slot);
+    return replay_loss_contain(replay->queue, replay->super, dead, knows_locks ? &last->changed : NULL);
+}
+
+static int
+replay_bring_home(struct replay *replay)
+{
+    int r = replay_read_commits(replay);
+    bool is_incomplete = replay->report.is_incomplete;
+
+    if (r == 0 && is_incomplete && !(replay->trust & VMFS_TRUST_END))
+        return replay_fail(replay, BOT_ECORRUPT, "the journal of slot %u (host %s) is damaged: changes may be lost", replay->slot,
+                           replay->info->host_name);
+    if (r == 0)
+        r = replay_judge_locks(replay);
+    if (r == 0)
+        r = replay_each(replay, replay_apply);
+    if (r == 0)
+        r = replay_check_images(replay);
+    if (r == 0 && is_incomplete)
+        r = replay_find_outdated(replay);
+    if (r == 0)
+        r = replay_judge_tenures(replay);
+    if (r == 0)
+        r = replay_write_home(replay);
+    if (r == 0 && is_incomplete && replay->trust & VMFS_CONTAIN_LOSS)
+        r = replay_contain_loss(replay);
     return r;
 }
 
@@ -666,21 +742,9 @@ replay_run(struct replay *replay)
     bool dirty;
     int r = replay_open(replay, &dirty);
 
-    if (r == 0)
-        r = replay_check_end(replay);
     if (r == 0 && dirty)
-        r = replay_read_commits(replay);
-    if (r == 0 && dirty)
-        r = replay_judge_locks(replay);
-    if (r == 0 && dirty)
-        r = replay_each(replay, replay_apply);
-    if (r == 0 && dirty)
-        r = replay_check_images(replay);
-    if (r == 0 && dirty)
-        r = replay_judge_tenures(replay);
-    if (r == 0 && dirty)
-        r = replay_write_home(replay);
-    if (r == 0 && dirty)
+        r = replay_bring_home(replay);
+    if (r == 0 && (dirty || replay->survey.is_damaged))
         r = replay_write_mark(replay);
     return r;
 }
@@ -712,7 +776,6 @@ replay_all(struct lun_queue *queue, const struct vmfs_super *super, unsigned slo
     if (!replay)
         return -ENOMEM;
     replay->trust = trust;
-    replay->window.forgives = trust & VMFS_TRUST_END;
     (void)replay_fail(replay, 0, "%s", "");
     r = replay_run(replay);
     if (r < 0 && why && why_size && why[0] == '\0')
@@ -750,26 +813,6 @@ vmfs_replay_needed(struct lun_queue *queue, const struct vmfs_super *super, unsi
     r = replay_open(replay, &dirty);
     if (r == 0)
         *ret_dirty = dirty;
-    replay_free(replay);
-    return r;
-}
-
-int
-vmfs_replay_whole(struct lun_queue *queue, const struct vmfs_super *super, unsigned slot, const struct lock_slot_info *info,
-                  bool *ret_whole)
-{
-    struct replay *replay = replay_new(queue, super, slot, info, NULL, 0);
-    bool dirty, more = false;
-    int r;
-
-    if (!replay)
-        return -ENOMEM;
-    replay->window.forgives = true;
-    r = replay_open(replay, &dirty);
-    if (r == 0 && info->journal_bytes)
-        r = journal_scan_beyond(queue, &replay->place, &replay->window, &replay->end, UINT64_MAX, &more);
-    if (r == 0)
-        *ret_whole = !more;
     replay_free(replay);
     return r;
 }

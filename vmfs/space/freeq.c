@@ -23,10 +23,12 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "vmfs/pace.h"
+#include "vmfs/pool.h"
 #include "vmfs/space/group_private.h"
 #include "vmfs/space/places.h"
 #include "vmfs/reads.h"
 #include "vmfs/space/reserve.h"
+#include "vmfs/space/twin.h"
 #include "vmfs/space/warm.h"
 
 #include <assert.h>
@@ -317,7 +319,7 @@ stock_clusters(struct vmfs_volume *vol, bool ask, uint64_t floor)
 static bool
 is_passing(int err)
 {
-    return err == -ENOSPC || err == BOT_ELOCKED || err == BOT_ESTALE;
+    return err == -ENOSPC || err == VMFS_EPOOL || err == BOT_ELOCKED || err == BOT_ESTALE;
 }
 
 /* Keeps the first error that matters. */
@@ -375,6 +377,7 @@ round_of_work(struct vmfs_freeq *freeq, bool hungry, uint64_t floor)
         keep(&first, stock_items(vol, VMFS_CHUNK_INODES, GROUPS_INODES_LOW));
         keep(&first, vmfs_reserve_fill(vol));
     }
+    keep(&first, vmfs_twin_stock(vol));
     keep(&first, vmfs_groups_look(groups, LOOK_GROUPS));
     return first;
 }

@@ -167,6 +167,7 @@ vmfs_group_disown(struct vmfs_groups *groups, struct vmfs_group *group)
     group->seen_taken = false;
     group->seen_free = vmfs_group_free(group);
     group->seen_inodes = vmfs_group_items_free(group, VMFS_CHUNK_INODES);
+    group->seen_nodes = vmfs_group_items_free(group, VMFS_CHUNK_NODES);
     group->seen_chunks = vmfs_group_inode_chunks(group);
     group->seen_mirror_slots = vmfs_group_mirror_slots(group);
     group->lock = NULL;

@@ -68,7 +68,7 @@ struct vmfs_group {
     bool stale;                         /* a host has changed it since it was seen */
     bool seen;                          /* looked at without the lock: */
     bool seen_taken;                    /* a live host held it */
-    uint32_t seen_free, seen_inodes, seen_chunks, seen_mirror_slots;
+    uint32_t seen_free, seen_inodes, seen_nodes, seen_chunks, seen_mirror_slots;
     uint64_t not_before_ms;             /* after a failed attempt to take it */
 };
 
@@ -119,6 +119,7 @@ struct vmfs_groups {
     bool active;                        /* something was allocated since the volume was opened */
     _Atomic bool lost;                  /* some group has such clusters */
     _Atomic bool lacks_mirror_room;     /* no group with room in its mirror area could be had */
+    uint64_t twin_due_ms;               /* when the thread looks for a twin again; 0: never */
     bool head_lost;                     /* the same of a group that was to be begun; the thread's */
     _Atomic uint64_t demand;            /* for warm clusters, in this period and in the last; warm.c */
     uint64_t last_demand, demand_ends_ms;
@@ -237,12 +238,18 @@ void vmfs_groups_changed(struct vmfs_groups *groups, uint64_t number, uint32_t c
 int vmfs_groups_try_more(struct vmfs_groups *groups) BOT_CHECK_RESULT;
 /* The same for one that has much free, also in its mirror area. */
 int vmfs_groups_try_roomy(struct vmfs_groups *groups) BOT_CHECK_RESULT;
-/* Gets such a group if the owned ones are running out of mirror slots.  For the thread, outside of transactions. */
+/* The same for one that has free items of 'kind'. */
+int vmfs_groups_try_items(struct vmfs_groups *groups, uint32_t kind) BOT_CHECK_RESULT;
+/* Gets a roomy group if the owned ones are running out of mirror slots.  For the thread, outside of transactions. */
 int vmfs_groups_stock_mirror(struct vmfs_groups *groups) BOT_CHECK_RESULT;
 /* Whether there are enough groups that nobody holds for this host to take one more just because it would be nice. */
 bool vmfs_groups_are_left(struct vmfs_groups *groups);
 /* Gets one more group; 'ask' other hosts, too.  For the thread, outside of transactions.  -ENOSPC: there is none. */
 int vmfs_groups_gain(struct vmfs_groups *groups, bool ask) BOT_CHECK_RESULT;
+/* Begins the next group and owns it; likewise.  -EAGAIN: other hosts have begun some that were not known. */
+int vmfs_groups_begin_new(struct vmfs_groups *groups) BOT_CHECK_RESULT;
+/* Owns 'group' if no other host holds it; likewise.  1: it is full. */
+int vmfs_groups_try_one(struct vmfs_groups *groups, struct vmfs_group *group) BOT_CHECK_RESULT;
 /* Looks at up to 'count' groups without locking them, going round. */
 int vmfs_groups_look(struct vmfs_groups *groups, unsigned count) BOT_CHECK_RESULT;
 /* The same for groups whose counters are unknown, even if another thread is reading them; or 'stale'. */

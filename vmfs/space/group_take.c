@@ -97,6 +97,7 @@ look_at(struct vmfs_groups *groups, uint64_t number, uint8_t *data)
     group->seen_taken = taken;
     group->seen_free = valid ? le32toh(summary->clusters_free) : 0;
     group->seen_inodes = valid ? le32toh(summary->inode_items_free) : 0;
+    group->seen_nodes = valid ? le32toh(summary->node_items_free) : 0;
     group->seen_chunks = valid ? le32toh(summary->inode_chunks) : 0;
     group->seen_mirror_slots = valid ? le32toh(summary->mirror_slots) : 0;
     return 0;
@@ -142,7 +143,7 @@ vmfs_groups_look_unseen(struct vmfs_groups *groups, unsigned count, bool stale)
 
 /* --- choosing ----------------------------------------------------------------------------------------------------------------- */
 
-enum choice { CHOOSE_ROOMY, CHOOSE_FREE, CHOOSE_HELD, CHOOSE_HELD_FULL };
+enum choice { CHOOSE_ROOMY, CHOOSE_FREE, CHOOSE_INODES, CHOOSE_NODES, CHOOSE_HELD, CHOOSE_HELD_FULL };
 
 /* Whether 'group' fits 'choice' now; under the mutex.  The last few clusters of another host are left to it, unless we have
  * none at all. */
@@ -159,6 +160,8 @@ fits(const struct vmfs_groups *groups, const struct vmfs_group *group, enum choi
         return false;
     if (choice != CHOOSE_HELD && (group->seen_taken || group->not_before_ms > now_ms))
         return false;
+    if (choice == CHOOSE_INODES || choice == CHOOSE_NODES)
+        return choice == CHOOSE_INODES ? group->seen_inodes : group->seen_nodes;
     if (choice != CHOOSE_ROOMY)
         return true;
 
@@ -249,15 +252,15 @@ is_of_group(struct vmfs_volume *vol, int err)
 }
 
 static int
-try_another(struct vmfs_groups *groups, bool only_roomy)
+try_another(struct vmfs_groups *groups, enum choice choice)
 {
     struct vmfs_group *group;
     if (vmfs_in_hurry())
         return -EAGAIN;
     for (unsigned tries = 0; tries < 4; tries++) {
-        group = choose(groups, CHOOSE_ROOMY, CHOOSE_NEAR);
-        if (!group && !only_roomy)
-            group = choose(groups, CHOOSE_FREE, CHOOSE_NEAR);
+        group = choice == CHOOSE_FREE ? choose(groups, CHOOSE_ROOMY, CHOOSE_NEAR) : NULL;
+        if (!group)
+            group = choose(groups, choice, CHOOSE_NEAR);
         if (!group)
             break;
         struct vmfs_lock *lock;
@@ -273,13 +276,19 @@ try_another(struct vmfs_groups *groups, bool only_roomy)
 int
 vmfs_groups_try_more(struct vmfs_groups *groups)
 {
-    return try_another(groups, false);
+    return try_another(groups, CHOOSE_FREE);
 }
 
 int
 vmfs_groups_try_roomy(struct vmfs_groups *groups)
 {
-    return try_another(groups, true);
+    return try_another(groups, CHOOSE_ROOMY);
+}
+
+int
+vmfs_groups_try_items(struct vmfs_groups *groups, uint32_t kind)
+{
+    return try_another(groups, kind == VMFS_CHUNK_INODES ? CHOOSE_INODES : CHOOSE_NODES);
 }
 
 /* The same outside of a transaction, with time. */
@@ -299,6 +308,12 @@ take(struct vmfs_groups *groups, struct vmfs_group *group, uint64_t timeout_ms)
     err = own_or_end(groups, group, lock);
     (void)vmfs_tx_commit(tx);
     return err;
+}
+
+int
+vmfs_groups_try_one(struct vmfs_groups *groups, struct vmfs_group *group)
+{
+    return take(groups, group, 0);
 }
 
 /* --- beginning a new group ---------------------------------------------------------------------------------------------------- */
@@ -352,8 +367,8 @@ begin_next(struct vmfs_groups *groups, struct vmfs_lock *lock, uint64_t *ret_num
     return err;
 }
 
-static int
-begin_new(struct vmfs_groups *groups)
+int
+vmfs_groups_begin_new(struct vmfs_groups *groups)
 {
     struct vmfs_volume *vol = groups->vol;
     struct vmfs_lock *lock;
@@ -463,7 +478,7 @@ vmfs_groups_stock_mirror(struct vmfs_groups *groups)
     if (!has_room && !err)
         err = gain_roomy(groups);
     if (!has_room && err == -ENOSPC && vmfs_groups_are_left(groups))
-        err = begin_new(groups);
+        err = vmfs_groups_begin_new(groups);
 
     groups->lacks_mirror_room = err == -ENOSPC;
     return err == -EAGAIN ? 0 : err;    /* the next round looks at the groups that others have begun */
@@ -477,7 +492,7 @@ vmfs_groups_gain(struct vmfs_groups *groups, bool ask)
         err = gain_roomy(groups);
         if (err != -ENOSPC)
             return err;
-        err = begin_new(groups);
+        err = vmfs_groups_begin_new(groups);
         if (err != -EAGAIN)             /* another host has begun groups meanwhile: they may be free */
             break;
         err = -ENOSPC;

@@ -3,7 +3,7 @@
  * Room for a slot's journal, found before there is a journal to record it in.
  *
  *      1. a group's lock is taken                              its bitmap has a run of free clusters
- *      2. the group's new bitmap and summary are written into the last two blocks of that run
+ *      2. the group's new bitmap and summary are written into the last two blocks of that run, and filler into the first
  *      3. STATE of our slot gets the place                     from here the journal is ours
  *      4. bitmap and summary are written at home               lock released
  *
@@ -21,7 +21,7 @@
 #include "base/scope.h"
 #include "vmfs/format/mirror.h"
 #include "vmfs/format/super.h"
-#include "vmfs/meta/journal_format.h"
+#include "vmfs/meta/journal_ring.h"
 #include "vmfs/meta/heal.h"
 
 #include <assert.h>
@@ -129,7 +129,9 @@ place_in(struct vmfs_volume *vol, uint64_t number, uint8_t *head, uint64_t *ret_
         return -ENOSPC;
     uint64_t offset = (vmfs_group_first_cluster(&vol->super, number) + from) << vol->super.cluster_shift;
     mark(&vol->super, head, from, count);
-    err = write_durably(vol, images_at(offset, vol->super.journal_bytes), part(head, VMFS_GROUP_BITMAP), IMAGE_BYTES);
+    err = journal_ring_clear_anchor(vol->queue, offset);
+    if (!err)
+        err = write_durably(vol, images_at(offset, vol->super.journal_bytes), part(head, VMFS_GROUP_BITMAP), IMAGE_BYTES);
     if (!err)
         err = lockspace_set_journal(vol->ls, offset, vol->super.journal_bytes);
     if (!err)

@@ -2,12 +2,15 @@
 /*
  *      slot root: reserve_head, reserve_clusters --> one list block of runs; taken from the end
  *
+ * The first run may be the twin of the journal (twin.h), which is never taken.
+ *
  * Failure modes: a reserve list that cannot be read is no reserve; everything else works.
  */
 #include "vmfs/space/reserve.h"
 
 #include "base/scope.h"
 #include "vmfs/space/group_private.h"
+#include "vmfs/space/twin.h"
 
 #include <assert.h>
 #include <endian.h>
@@ -16,6 +19,7 @@
 struct reserve {
     struct vmfs_buf *slot, *list;       /* 'list' NULL: there is none yet */
     uint16_t owner;
+    struct vmfs_disk_run twin;          /* all 0: there is none */
 };
 
 static void
@@ -37,17 +41,29 @@ reserve_get(struct vmfs_volume *vol, struct reserve *ret_reserve)
     uint64_t head = le64toh(reserve.slot->slot->reserve_head);
     if (head)
         err = vmfs_buf_get(vol, NULL, head, VMFS_BLOCK_LIST, reserve.owner, &reserve.list);
-    if (err)
+    if (err) {
         vmfs_buf_put(vol, reserve.slot);
-    else
-        *ret_reserve = reserve;
-    return err;
+        return err;
+    }
+    const struct vmfs_disk_list *list = reserve.list ? reserve.list->list : NULL;
+    if (list && list->first != list->count && vmfs_twin_fits(vol, &list->run[le32toh(list->first)]))
+        reserve.twin = list->run[le32toh(list->first)];
+    *ret_reserve = reserve;
+    return 0;
 }
 
 static uint32_t
 run_count(const struct reserve *reserve)
 {
-    return reserve->list ? le32toh(reserve->list->list->count) - le32toh(reserve->list->list->first) : 0;
+    uint32_t all = reserve->list ? le32toh(reserve->list->list->count) - le32toh(reserve->list->list->first) : 0;
+    return all - (reserve->twin.count != 0);
+}
+
+static uint64_t
+cluster_count(const struct reserve *reserve)
+{
+    uint64_t all = le64toh(reserve->slot->slot->reserve_clusters);
+    return all - MIN_OF(all, (uint64_t)le32toh(reserve->twin.count));
 }
 
 /* The last run. */
@@ -131,10 +147,46 @@ vmfs_reserve_count(struct vmfs_volume *vol, uint64_t *ret_clusters)
         return err;
     err = reserve_get(vol, &reserve);
     if (!err) {
-        *ret_clusters = le64toh(reserve.slot->slot->reserve_clusters);
+        *ret_clusters = cluster_count(&reserve);
         reserve_put(vol, &reserve);
     }
     vmfs_tx_abort(tx);
+    return err;
+}
+
+int
+vmfs_reserve_find_twin(struct vmfs_volume *vol, uint64_t *ret_start)
+{
+    struct vmfs_tx *tx;
+    struct reserve reserve;
+    int err = vmfs_tx_begin(vol, 1, &tx);
+    if (err)
+        return err;
+    err = reserve_get(vol, &reserve);
+    if (!err) {
+        *ret_start = le64toh(reserve.twin.start);
+        reserve_put(vol, &reserve);
+    }
+    vmfs_tx_abort(tx);
+    return err;
+}
+
+int
+vmfs_reserve_add_twin(struct vmfs_tx *tx, uint64_t start, uint32_t count)
+{
+    struct vmfs_volume *vol = vmfs_tx_volume(tx);
+    struct reserve reserve;
+    int err = reserve_get(vol, &reserve);
+    if (err)
+        return err;
+    err = reserve_add(tx, &reserve, start, count);
+    if (!err) {
+        uint32_t first = le32toh(reserve.list->list->first), last = le32toh(reserve.list->list->count) - 1;
+        struct vmfs_disk_run twin = reserve.list->list->run[last], other = reserve.list->list->run[first];
+        vmfs_tx_set(tx, reserve.list, list->run[first], twin);
+        vmfs_tx_set(tx, reserve.list, list->run[last], other);
+    }
+    reserve_put(vol, &reserve);
     return err;
 }
 
@@ -149,7 +201,7 @@ fill_once(struct vmfs_tx *tx, bool *ret_full)
     int err = reserve_get(vol, &reserve);
     if (err)
         return err;
-    uint64_t has = le64toh(reserve.slot->slot->reserve_clusters);
+    uint64_t has = cluster_count(&reserve);
     *ret_full = has >= VMFS_RESERVE_CLUSTERS
         || vmfs_groups_owned_free(vol->groups) <= vmfs_groups_low_clusters(vol->groups);
     if (!*ret_full)

@@ -14,6 +14,10 @@
 int vmfs_reserve_take(struct vmfs_tx *tx, uint32_t want, uint64_t *ret_start, uint32_t *ret_got) BOT_CHECK_RESULT;
 /* How many clusters are in it. */
 int vmfs_reserve_count(struct vmfs_volume *vol, uint64_t *ret_clusters) BOT_CHECK_RESULT;
+/* The first cluster of the journal's twin, which the list keeps beside the reserve; 0: there is none.  Outside of transactions. */
+int vmfs_reserve_find_twin(struct vmfs_volume *vol, uint64_t *ret_start) BOT_CHECK_RESULT;
+/* Makes the clusters that 'tx' has allocated the twin.  -ENOSPC. */
+int vmfs_reserve_add_twin(struct vmfs_tx *tx, uint64_t start, uint32_t count) BOT_CHECK_RESULT;
 /* Fills it up, if the owned groups have enough.  For the thread, outside of transactions. */
 int vmfs_reserve_fill(struct vmfs_volume *vol) BOT_CHECK_RESULT;
 /* Makes a chunk of 'kind' from the reserve, taking the group it lies in.  For the thread, outside of transactions.

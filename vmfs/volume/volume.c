@@ -34,6 +34,7 @@
 #include "vmfs/meta/journal.h"
 #include "vmfs/meta/journal_relay.h"
 #include "vmfs/space/metamap.h"
+#include "vmfs/space/twin.h"
 #include "vmfs/pool.h"
 #include "vmfs/meta/replay.h"
 #include "vmfs/meta/vlock.h"
@@ -62,7 +63,7 @@ relay_is_of(const struct vmfs_volume *vol, unsigned slot, uint32_t generation)
 
 /* Our daemon of before has answered more than it has written. */
 static int
-finish_journal(struct vmfs_volume *vol, unsigned slot, const struct lock_slot_info *info)
+finish_journal(struct vmfs_volume *vol, const struct vmfs_super *super, unsigned slot, const struct lock_slot_info *info)
 {
     struct journal_place place = { .slot = (uint16_t)slot, .generation = info->generation, .offset = info->journal_offset,
                                    .bytes = info->journal_bytes };
@@ -70,8 +71,8 @@ finish_journal(struct vmfs_volume *vol, unsigned slot, const struct lock_slot_in
     if (!relay_is_of(vol, slot, info->generation))
         return 0;
     memcpy(place.volume, vmfs_super_made_as(&vol->super), sizeof place.volume);
-    int err = journal_relay_finish(relay_part(vol->relay, RELAY_JOURNAL, NULL), lockspace_queue(vol->ls), &place, &count,
-                                   &last);
+    int err = journal_relay_finish(relay_part(vol->relay, RELAY_JOURNAL, NULL), lockspace_queue(vol->ls), super, &place,
+                                   &count, &last);
     if (err)
         return err;
     relay_head(vol->relay)->lsn = last;
@@ -90,14 +91,19 @@ replay_journal(struct vmfs_mounted *m, const struct vmfs_super *super, unsigned 
     uint64_t began_ms = clock_now_ms();
     if (!info->journal_offset)
         return 0;
-    int err = finish_journal(vol, slot, info);
+    int err = finish_journal(vol, super, slot, info);
+    /* A daemon that goes on under running guests cannot do without changes that they have seen. */
+    unsigned trust = relay_is_of(vol, slot, info->generation) ? 0 : VMFS_TRUST_END | VMFS_CONTAIN_LOSS;
     if (!err)
-        err = vmfs_replay(queue, super, slot, info, &report, why, sizeof why);
+        err = vmfs_replay_trusting(queue, super, slot, info, trust, &report, why, sizeof why);
     if (err) {
         log_err("volume %s: the journal of slot %u cannot be replayed: %s", vol->super.label, slot,
                 why[0] ? why : bot_strerror(err));
         return err;
     }
+    if (report.is_incomplete)
+        log_err("volume %s: the journal of slot %u (%s) has lost commits: the guests that it was changing are in doubt, and "
+                "fsck.botella finds the space that it was using", vol->super.label, slot, info->host_name);
     log_note("volume %s: journal of slot %u (%s) replayed in %lu ms: %lu commits, %lu blocks written", vol->super.label,
              slot, info->host_name, (unsigned long)(clock_now_ms() - began_ms), (unsigned long)report.commits,
              (unsigned long)report.written);
@@ -420,6 +426,8 @@ open_parts(struct vmfs_mounted *m, const struct vmfs_mount_options *options)
         err = vmfs_groups_open(vol);
     if (!err && !vol->read_only)
         err = vmfs_metamap_open(vol);
+    if (!err && !vol->read_only)
+        err = vmfs_twin_open(vol);
     if (!err && !vol->read_only)
         err = vmfs_freeq_open(vol, false);
     if (!err)
