@@ -21,10 +21,20 @@ trap 'exit 1' INT TERM
 
 CAUSE='LIO reports a full pool'
 
+# thin_twins: overwriting a journal needs space, as on an array that never writes in place.
+thin_twins() {
+    local mib
+    for mib in {9..600}; do
+        if cmp -s -n 4 -i $(((mib << 20) + 64)):0 "$pool/lun" <(echo VMjt); then
+            fallocate -p -o $(((mib << 20) + 4096)) -l $(((4 << 20) - 4096)) "$pool/lun"
+        fi
+    done
+}
 # fill_pool HOST: that host has a file to change afterwards.
 fill_pool() {
     on "$1" 30 sh -c "touch $VOLUME/$1 && sync $VOLUME/$1" || test_fail "a file on $1"
     touch "$LAB_DIR/full"
+    thin_twins
     cat /dev/zero >"$pool/filler" 2>/dev/null || :
 }
 free_pool() { rm "$pool/filler" "$LAB_DIR/full"; }

@@ -4,6 +4,7 @@
 #include "base/deferred.h"
 #include "base/scope.h"
 #include "vmfs/format/format.h"
+#include "vmfs/pool.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -216,7 +217,7 @@ ram_loses(struct ram_lun *ram, const struct lun_io *io)
         return false;
 
     struct ram_write write = ram_write_of(io);
-    if (ram->loses_only_zeroes && !vmfs_is_zero(write.data, write.size)) {
+    if (ram->loses_only_filler && (write.data[0] != VMFS_FILLER_BYTE || memcmp(write.data, write.data + 1, write.size - 1))) {
         free(write.data);
         return false;
     }
@@ -227,6 +228,15 @@ ram_loses(struct ram_lun *ram, const struct lun_io *io)
     return true;
 }
 
+static bool
+ram_needs_space(const struct ram_lun *ram, const struct lun_io *io)
+{
+    for (uint64_t at = io->offset; io->op == LUN_WRITE && at < io->offset + io->length; at += RAM_PAGE)
+        if (vmfs_is_zero(ram->image + ROUND_DOWN(at, (uint64_t)RAM_PAGE), RAM_PAGE))
+            return true;
+    return false;
+}
+
 static int
 ram_answer(struct ram_lun *ram, struct lun_io *io)
 {
@@ -234,6 +244,8 @@ ram_answer(struct ram_lun *ram, struct lun_io *io)
     ram->io_count++;
     if (ram_loses(ram, io))
         return BOT_EUNKNOWN;
+    if (ram->pool_is_full && ram_needs_space(ram, io))
+        return -ENOSPC;
     if (ram->fail_at && (ram->io_count == ram->fail_at || (ram->fail_all_after && ram->io_count > ram->fail_at))) {
         ram->failed_count++;
         if (ram->fail_error == BOT_EUNKNOWN)

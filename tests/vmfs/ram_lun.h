@@ -40,11 +40,12 @@ struct ram_lun {
     bool loses;                     /* ram_lun_lose() */
     enum lun_op lose_op;
     uint64_t lose_bytes;
-    bool loses_only_zeroes;         /* set by the test: a write of other data is not the one to lose */
+    bool loses_only_filler;         /* set by the test: a write of other data is not the one to lose */
     void (*lose_call)(void *arg);
     void *lose_arg;
     struct ram_write lost;
     uint64_t unreadable;            /* byte offset of a block of 4 KiB that cannot be read until it is written (BOT_EMEDIUM); 0: none */
+    _Atomic bool pool_is_full;      /* a write that reaches a block of zeros fails with -ENOSPC */
     uint64_t call_at;               /* ram_lun_call_at() */
     void (*call)(void *arg);
     void *call_arg;

@@ -582,7 +582,7 @@ a_full_area_stops_nothing(void **state)
 static void
 the_mirrors_of_new_inodes_are_allocated(void **state)
 {
-    enum { NEVER_WRITTEN = 0xa5 };
+    enum { NEVER_WRITTEN = 0x3c };
     struct ram_lun *ram = mount_lun(SAMPLES_LUN_BYTES, false);
     const struct vmfs_super super = super_of(ram);
     const uint32_t cluster_blocks = vmfs_cluster_blocks(&super);
@@ -621,7 +621,7 @@ note_loss(void *arg)
     atomic_store((atomic_bool *)arg, true);
 }
 
-/* The zeroes may land at any time, and would then wipe the mirrors of the next chunk. */
+/* The filler may land at any time, and would then wipe the mirrors of the next chunk. */
 static void
 a_lost_write_to_a_mirror_slot_fails_the_volume(void **state)
 {
@@ -634,10 +634,10 @@ a_lost_write_to_a_mirror_slot_fails_the_volume(void **state)
     int error = 0;
     (void)state;
 
-    ram->loses_only_zeroes = true;
-    ram_lun_lose(ram, LUN_WRITE, (uint64_t)(vmfs_cluster_blocks(&super) - 1) * VMFS_BLOCK_BYTES,
-                 note_loss, &is_lost);
     mount_up(&a, ram, 0);
+    mount_without_timers(&a);
+    ram->loses_only_filler = true;
+    ram_lun_lose(ram, LUN_WRITE, 1ULL << super.cluster_shift, note_loss, &is_lost);
     for (unsigned i = 0; !error && i < 1000; i++) {
         char name[16];
         snprintf(name, sizeof name, "first%u", i);

@@ -146,7 +146,7 @@ test_lost_places_are_left_alone(void **state)
     struct mount_host a;
     (void)state;
     mount_up(&a, ram, 0);
-    uint32_t bytes = vmfs_cluster_bytes(a.vol) - VMFS_BLOCK_BYTES;
+    uint32_t bytes = vmfs_cluster_bytes(a.vol);
     mount_without_freeq_thread(&a);
     make_file(&a, 0);
     ram_lun_lose(ram, LUN_WRITE, bytes, fake_lockspace_lost, a.vol->ls);
@@ -156,7 +156,7 @@ test_lost_places_are_left_alone(void **state)
         assert_int_equal(vmfs_freeq_step(a.vol), n == 0 ? BOT_EUNKNOWN : 0);
     }
     assert_true(vmfs_locks_ready(a.vol) > ready);
-    uint64_t address = ram_lun_land(ram);
+    uint64_t address = ram_lun_land(ram) + VMFS_BLOCK_BYTES;
     assert_false(vmfs_lock_is_ready(a.vol, address));
     fake_lockspace_landed(a.vol->ls);
     mount_down(&a);

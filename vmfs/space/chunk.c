@@ -3,8 +3,8 @@
  * Metadata items: nodes and inodes, in chunks.
  *
  * A chunk is a cluster; its header's bitmap says which items are in use, the group's chunk map which clusters are chunks, the
- * group's summary how many items are free.  A chunk stays one for ever.  The lock places of an inode chunk are written when
- * it is made, directly and durably, before the transaction that makes it: until that is committed the cluster is free, so
+ * group's summary how many items are free.  A chunk stays one for ever.  It is filled when it is made, and the lock places
+ * of an inode chunk are written, directly and durably, before the transaction that makes it: until that is committed the cluster is free, so
  * nobody looks there.
  */
 #include "vmfs/space/chunk.h"
@@ -14,6 +14,7 @@
 #include "vmfs/space/group_private.h"
 #include "vmfs/space/places.h"
 #include "vmfs/meta/vlock.h"
+#include "vmfs/pool.h"
 
 #include <assert.h>
 #include <endian.h>
@@ -88,15 +89,18 @@ vmfs_chunk_add(struct vmfs_tx *tx, struct vmfs_group *group, uint64_t cluster, u
     return 0;
 }
 
-int
-vmfs_chunk_make_at(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t from, uint32_t kind)
+/* A write that fails leaves the transaction as it was. */
+static int
+make_chunk(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t from, uint32_t kind, bool is_marked)
 {
     struct vmfs_volume *vol = vmfs_tx_volume(tx);
     uint64_t cluster = vmfs_group_first_cluster(&vol->super, group->number) + from;
-    struct vmfs_places places = { .vol = vol, .group = group, .clusters = 1, .cluster = &cluster };
-    if (bits_get(group->chunkmap->bitmap->bits, from))
+    struct vmfs_places places = { .vol = vol, .group = group, .kind = kind, .clusters = 1, .cluster = &cluster };
+    if (bits_get(group->chunkmap->bitmap->bits, from) || bits_get(group->bitmap->bitmap->bits, from) != is_marked)
         return BOT_ECORRUPT;
-    int err = kind == VMFS_CHUNK_INODES ? vmfs_places_write(tx, &places) : 0;
+    int err = vmfs_places_write(tx, &places);
+    if (!err && !is_marked)
+        err = vmfs_group_mark(tx, group, from, 1);
     if (!err && kind == VMFS_CHUNK_INODES)
         vmfs_places_tell(&places);
     free(places.data);
@@ -104,14 +108,17 @@ vmfs_chunk_make_at(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t from, 
 }
 
 int
+vmfs_chunk_make_at(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t from, uint32_t kind)
+{
+    return make_chunk(tx, group, from, kind, true);
+}
+
+int
 vmfs_chunk_make(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t kind)
 {
     struct vmfs_groups *groups = vmfs_tx_volume(tx)->groups;
     uint32_t from = vmfs_group_free(group) ? vmfs_group_find_chunk_place(groups, group) : 0;
-    if (!from)
-        return -ENOSPC;
-    int err = vmfs_group_mark(tx, group, from, 1);
-    return err ? err : vmfs_chunk_make_at(tx, group, from, kind);
+    return from ? make_chunk(tx, group, from, kind, false) : -ENOSPC;
 }
 
 /* Makes a chunk in the first owned group that has room for it; with 'mirrored', also in its mirror area. */
@@ -235,6 +242,18 @@ make_somewhere(struct vmfs_tx *tx, struct vmfs_group *near, uint32_t kind)
     return -ENOSPC;
 }
 
+/* A full pool takes no new chunk, but a deletion needs some items.  Another group may have them, or the one just taken. */
+static int
+take_in_full_pool(struct vmfs_tx *tx, uint32_t kind, int refusal, uint64_t *ret_block)
+{
+    int err = take_existing(tx, NULL, kind, ret_block);
+    if (err == -ENOENT && vmfs_groups_try_items(vmfs_tx_volume(tx)->groups, kind) == 0)
+        err = take_existing(tx, NULL, kind, ret_block);
+    if (err != -ENOENT)
+        return err;
+    return refusal == VMFS_EPOOL ? -ENOSPC : refusal;
+}
+
 static int
 alloc_item(struct vmfs_tx *tx, uint64_t near_block, uint32_t kind, uint64_t *ret_block)
 {
@@ -245,7 +264,9 @@ alloc_item(struct vmfs_tx *tx, uint64_t near_block, uint32_t kind, uint64_t *ret
     int err = take_existing(tx, near, kind, ret_block);
     if (err == -ENOENT) {
         err = make_somewhere(tx, near, kind);
-        if (!err)
+        if (err == VMFS_EPOOL || err == -EIO)       /* not every array says why it refuses */
+            err = take_in_full_pool(tx, kind, err, ret_block);
+        else if (!err)
             err = take_existing(tx, near, kind, ret_block);
         if (err == -ENOENT)
             err = BOT_ECORRUPT;

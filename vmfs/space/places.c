@@ -21,6 +21,7 @@
 #include "vmfs/iobatch.h"
 #include "vmfs/meta/journal.h"
 #include "vmfs/meta/vlock.h"
+#include "vmfs/pool.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -33,14 +34,7 @@
 #define SHARE       32u         /* of a group's clusters */
 #define TX_BLOCKS   (CHUNKS_MAX + 8u)
 
-/* --- lock places of new chunks ---------------------------------------------------------------------------------------------- */
-
-/* Without the chunk's header. */
-static size_t
-places_bytes(const struct vmfs_super *super)
-{
-    return (size_t)(vmfs_cluster_blocks(super) - 1) * VMFS_BLOCK_BYTES;
-}
+/* --- the first write of new chunks ------------------------------------------------------------------------------------------ */
 
 static uint64_t
 place_address(const struct vmfs_places *places, unsigned n, uint32_t item)
@@ -52,14 +46,27 @@ place_address(const struct vmfs_places *places, unsigned n, uint32_t item)
 static uint8_t *
 place_data(const struct vmfs_places *places, unsigned n, uint32_t item)
 {
-    uint64_t first = place_address(places, n, 0);
-    return places->data + n * places_bytes(&places->vol->super) + (place_address(places, n, item) - first);
+    uint64_t first = places->cluster[n] << places->vol->super.cluster_shift;
+    return places->data + (size_t)n * vmfs_cluster_bytes(places->vol) + (place_address(places, n, item) - first);
 }
 
-/* Adds a write of 'zeroes' to each mirror slot that the chunks are going to get, and returns how many.  A thin LUN thus allocates the
- * mirrors of inodes together with their homes.  Otherwise a full pool would stop the next checkpoint, and so every release of a lock. */
+static void
+encode_places(const struct vmfs_places *places, unsigned n)
+{
+    for (uint32_t item = 0; item < vmfs_chunk_items(&places->vol->super, VMFS_CHUNK_INODES); item++) {
+        struct lock_record record;
+        if (places->ours)
+            lockspace_record_new(places->vol->ls, place_address(places, n, item), LOCK_KIND_INODE, &record);
+        else
+            lock_record_init(&record, place_address(places, n, item), LOCK_KIND_INODE);
+        memset(place_data(places, n, item), 0, LOCK_PLACE_BYTES);
+        lock_record_encode(&record, place_data(places, n, item));
+    }
+}
+
+/* Adds a write of 'filler' to each mirror slot that the chunks are going to get, and returns how many. */
 static unsigned
-add_mirror_slots(const struct vmfs_places *places, void *zeroes, struct vmfs_io_item *ret_items)
+add_mirror_slots(const struct vmfs_places *places, void *filler, struct vmfs_io_item *ret_items)
 {
     const struct vmfs_super *super = &places->vol->super;
     if (!vmfs_has_mirror(super))
@@ -68,9 +75,9 @@ add_mirror_slots(const struct vmfs_places *places, void *zeroes, struct vmfs_io_
     uint32_t taken = vmfs_group_mirror_slots(places->group);
     unsigned count = MIN_OF(places->clusters, vmfs_mirror_room(super, taken));
     for (unsigned n = 0; n < count; n++) {
-        uint64_t mirror = vmfs_mirror_place(super, place_address(places, n, 0) >> VMFS_BLOCK_SHIFT, taken + 1 + n);
-        ret_items[n] = (struct vmfs_io_item){ .offset = mirror << VMFS_BLOCK_SHIFT, .data = zeroes,
-                                              .size = (uint32_t)places_bytes(super) };
+        uint64_t mirror = vmfs_mirror_place(super, places->cluster[n] * vmfs_cluster_blocks(super), taken + 1 + n);
+        ret_items[n] = (struct vmfs_io_item){ .offset = mirror << VMFS_BLOCK_SHIFT, .data = filler,
+                                              .size = vmfs_cluster_bytes(places->vol) };
     }
     return count;
 }
@@ -79,7 +86,7 @@ int
 vmfs_places_write(struct vmfs_tx *tx, struct vmfs_places *places)
 {
     struct vmfs_volume *vol = places->vol;
-    size_t size = places_bytes(&vol->super);
+    size_t size = vmfs_cluster_bytes(vol);
     struct vmfs_io_item items[2 * CHUNKS_MAX] = { 0 };
     assert(places->clusters <= CHUNKS_MAX);
     if (vmfs_in_hurry())
@@ -87,22 +94,16 @@ vmfs_places_write(struct vmfs_tx *tx, struct vmfs_places *places)
     places->data = aligned_alloc(VMFS_BLOCK_BYTES, (places->clusters + 1) * size);
     if (!places->data)
         return -ENOMEM;
-    memset(places->data, 0, (places->clusters + 1) * size);
+    memset(places->data, VMFS_FILLER_BYTE, (places->clusters + 1) * size);
     for (unsigned n = 0; n < places->clusters; n++) {
-        for (uint32_t item = 0; item < vmfs_chunk_items(&vol->super, VMFS_CHUNK_INODES); item++) {
-            struct lock_record record;
-            if (places->ours)
-                lockspace_record_new(vol->ls, place_address(places, n, item), LOCK_KIND_INODE, &record);
-            else
-                lock_record_init(&record, place_address(places, n, item), LOCK_KIND_INODE);
-            lock_record_encode(&record, place_data(places, n, item));
-        }
-        items[n] = (struct vmfs_io_item){ .offset = place_address(places, n, 0), .data = place_data(places, n, 0),
+        if (places->kind == VMFS_CHUNK_INODES)
+            encode_places(places, n);
+        items[n] = (struct vmfs_io_item){ .offset = places->cluster[n] << vol->super.cluster_shift, .data = places->data + n * size,
                                           .size = (uint32_t)size };
     }
 
-    uint8_t *zeroes = places->data + places->clusters * size;
-    unsigned count = places->clusters + add_mirror_slots(places, zeroes, items + places->clusters);
+    uint8_t *filler = places->data + places->clusters * size;
+    unsigned count = places->clusters + add_mirror_slots(places, filler, items + places->clusters);
     int err = vmfs_iobatch_run(vol->queue, LUN_WRITE, items, count);
 
     /* A write without a reply may still land.  A cluster can be left unused, but the next chunk would get the same slot. */
@@ -114,7 +115,9 @@ vmfs_places_write(struct vmfs_tx *tx, struct vmfs_places *places)
         else
             vmfs_volume_fail(vol, BOT_EUNKNOWN);
     }
-    return err ? err : lun_flush(vol->queue);
+    if (!err && places->kind == VMFS_CHUNK_INODES)
+        err = lun_flush(vol->queue);
+    return err == -ENOSPC ? VMFS_EPOOL : err;
 }
 
 void
@@ -207,7 +210,7 @@ make_chunks(struct vmfs_volume *vol, unsigned want)
     uint64_t clusters[CHUNKS_MAX];
     uint32_t items = vmfs_chunk_items(&vol->super, VMFS_CHUNK_INODES);
     unsigned most = MIN_OF(share(&vol->super), CHUNKS_MAX), chunks = MIN_OF((want + items - 1) / items, most);
-    struct vmfs_places places = { .vol = vol, .clusters = chunks, .ours = true, .cluster = clusters };
+    struct vmfs_places places = { .vol = vol, .kind = VMFS_CHUNK_INODES, .clusters = chunks, .ours = true, .cluster = clusters };
     struct vmfs_tx *tx;
     int err = vmfs_tx_begin(vol, TX_BLOCKS, &tx);
     if (err)

@@ -26,6 +26,7 @@
 #include "vmfs/space/group_private.h"
 #include "vmfs/format/partial.h"
 #include "vmfs/format/super.h"
+#include "vmfs/pool.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -388,6 +389,23 @@ put_empty_groups(struct mkfs *m)
         m->err = vmfs_group_write_new(m->queue, m->super, number, head, false);
 }
 
+/* As a mount does with a new chunk and its mirror slot (places.h). */
+static void
+fill_chunk(struct mkfs *m, uint64_t cluster, uint32_t mirror_slot)
+{
+    size_t size = (size_t)1 << m->super->cluster_shift;
+    uint64_t block = cluster << vmfs_cluster_shift_blocks(m->super);
+    CLEANUP_FREE uint8_t *filler = aligned_alloc(VMFS_BLOCK_BYTES, size);
+    if (!filler && !m->err)
+        m->err = -ENOMEM;
+    if (m->err)
+        return;
+    memset(filler, VMFS_FILLER_BYTE, size);
+    m->err = lun_write(m->queue, block << VMFS_BLOCK_SHIFT, filler, size, false);
+    if (!m->err && vmfs_has_mirror(m->super))
+        m->err = lun_write(m->queue, vmfs_mirror_place(m->super, block, mirror_slot) << VMFS_BLOCK_SHIFT, filler, size, false);
+}
+
 /* Group 0: its first cluster, and in the second one a chunk of inodes, the first two of which are taken. */
 static void
 put_group(struct mkfs *m)
@@ -418,6 +436,7 @@ put_group(struct mkfs *m)
 
     for (uint32_t n = 0; n < chunks; n++) {
         struct vmfs_disk_chunk *chunk = (void *)m->block;
+        fill_chunk(m, chunk_cluster + n, n + 1);
         vmfs_block_init(super, m->block, (chunk_cluster + n) << vmfs_cluster_shift_blocks(super), VMFS_BLOCK_CHUNK, 0);
         chunk->kind = htole32(VMFS_CHUNK_INODES);
         chunk->items = htole32(items);
