@@ -57,17 +57,31 @@ const struct api_shape shape_scrubbed = GROUP(
         STRING),
     KEY("ended_ns", "when it ended", INTEGER));
 
+static const struct api_shape shape_tally = GROUP(
+    KEY("ended_s", "when the check ended, in seconds since 1970; 0: it did not", INTEGER),
+    KEY("checked_bytes", "compared with their checksums", INTEGER),
+    KEY("damaged_bytes", "in the blocks that differed", INTEGER),
+    KEY("unreadable_bytes", "that could not be read", INTEGER),
+    KEY("covered_bytes", "that have checksums since", INTEGER),
+    KEY("guests", "guests with files on the volume", INTEGER),
+    KEY("guests_without_checksums", "those with data that was not checked", INTEGER),
+    KEY("guests_uncovered", "those of them that still have data without checksums", INTEGER));
+
 const struct api_shape shape_scrub = TYPE("Scrub", "the outcome of scrubbing a volume",
     KEY("label", "label of the volume", STRING),
     INCLUDE(shape_scrubbed),
     OPT("every_s", "time between automatic scrubs; 0: never", INTEGER),
     OPT("clean_s", "when one last found nothing, in seconds since 1970; 0: unknown", INTEGER),
+    OPT("data_ended_s", "when a scrub last read all guest data; 0: never", INTEGER),
+    OPT("holds_snapshots", "the scrub may have snapshots of its own", BOOLEAN),
     OPT("data", "the check of guest data, which follows if the metadata is intact", OBJECT(
-        KEY("checked_bytes", "compared with their checksums", INTEGER),
-        KEY("damaged_bytes", "in the blocks that differ", INTEGER),
-        KEY("unreadable_bytes", "that could not be read", INTEGER),
-        KEY("guests", "guests with files on the volume", INTEGER),
-        KEY("guests_without_checksums", "those with data that was not checked", INTEGER),
+        INCLUDE(shape_tally),
+        KEY("cleared", "guests that are no longer in doubt, as all their data matches", ARRAY(OBJECT(
+            KEY("guest", "its name", STRING),
+            KEY("volume_uuid", "the volume of its folder", STRING)))),
+        KEY("not_covered", "the first 100 guests that got no new checksums", ARRAY(OBJECT(
+            KEY("guest", "its name", STRING),
+            KEY("why", "the reason", STRING)))),
         KEY("damage", "the first 1,000 ranges that differ", ARRAY(OBJECT(
             KEY("guest", "its name", STRING),
             KEY("volume_uuid", "the volume of its folder", STRING),
@@ -142,6 +156,8 @@ const struct api_shape shape_mounted_volume = TYPE("MountedVolume",
         KEY("evictions", "blocks dropped to make room for others", INTEGER),
         KEY("too_small", "it cannot grow, and has been evicting for some minutes", BOOLEAN))),
     OPT("damaged_inode", "the last inode that an operation has found damaged", NULLABLE(INTEGER)),
+    OPT("guest_data", "the last check of guest data; null: none yet", NULLABLE(OBJECT(
+        INCLUDE(shape_tally)))),
     OPT("scrubbed", "the last scrub", NULLABLE(OBJECT(
         INCLUDE(shape_scrubbed)))),
     INCLUDE(shape_paged));

@@ -204,6 +204,52 @@ const struct api_verb api_backup_verbs[] = {
     },
     {
         .noun = "backup",
+        .name = "repair",
+        .call = "backup.repair",
+        .summary = "repair silent data corruption from a guest's copies, while it runs",
+        .help = "It looks at all targets and paired sites for blocks with the right checksum,\n"
+                "and never overwrites what the guest has written since.  botellad tries this\n"
+                "automatically.  The exit code is 1 if damage is left.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_CLUSTER } },
+        .route = API_ROUTE_OWNER,
+        .flags = API_MUTATES | API_TASK,
+        .since = SINCE(7, "a repair"),
+        .params = {
+            GUEST_ARG,
+            VOLUME_OPTION,
+            { "from", API_TEXT, API_OPTION | API_TARGET, "TARGET",
+              "also look at this directory or URL" },
+            OPTION("clone", "GUEST", "also look at this clone or template, which you trust"),
+            CREDENTIALS, KEY_FILE, NO_WAIT_SWITCH,
+        },
+        .result = OBJECT(
+            KEY("guest", "its name", STRING),
+            KEY("repaired_bytes", "in the blocks that were repaired", INTEGER),
+            KEY("warnings", "copies that could not be read", ARRAY(STRING)),
+            INCLUDE(shape_tasked)),
+    },
+    {
+        .call = "backup.sums",
+        .summary = "renew or delete the scrub's own checksums of a guest's files on one volume",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_CLUSTER } },
+        .route = API_ROUTE_GUEST,
+        .params = {
+            GUEST_ARG,
+            VOLUME_OPTION,
+            { "data_volume", API_TEXT, API_REQUIRED, .help = "the volume of the files" },
+            { "rate", API_INT, API_REQUIRED, .help = "MiB per second", .min = 1, .max = 100000 },
+            { "release", API_BOOL, .help = "only delete the snapshot" },
+        },
+        .result = OBJECT(
+            OPT("covered_bytes", "data that has checksums now", INTEGER),
+            OPT("host", "the host that did the work", STRING)),
+    },
+    {
+        .noun = "backup",
         .name = "accept",
         .call = "backup.accept",
         .summary = "accept a guest's disks although they differ from their copies",

@@ -121,8 +121,8 @@ const struct api_verb api_storage_verbs[] = {
         .call = "volume.scrub",
         .summary = "check metadata and guest data on the LUN while guests run",
         .help = "Restores damaged metadata that has a second copy, and compares guest data with\n"
-                "the checksums of its last backup.  The exit code is 1 if damage is left, and 4\n"
-                "if some blocks could not be verified.",
+                "its checksums, which it computes where no backup has.  The exit code is 1 for\n"
+                "damage, and 4 if some blocks could not be verified.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_VOLUME,
         .route = API_ROUTE_VOLUME,
@@ -131,8 +131,9 @@ const struct api_verb api_storage_verbs[] = {
             OPTIONAL_ARG("volume", "VOLUME", "label, UUID or mount point (default: all)"),
             { "rate", API_INT, API_OPTION, "MIB", "read limit in MiB per second (default: 32)",
               .min = 1, .max = 100000 },
-            OPTION("every", "TIME", "also check metadata automatically (at first 7d; 0: never)"),
+            OPTION("every", "TIME", "also scrub and repair automatically (at first 7d; 0: never)"),
             SWITCH("metadata_only", "do not read guest data"),
+            { "resume", API_BOOL, .help = "skip the guests that an interrupted scrub has checked" },
             NO_WAIT_SWITCH,
         },
         .result = OBJECT(

@@ -63,6 +63,10 @@ backup_botella_backup_SOURCES = \
 	backup/worker/space.c backup/worker/space.h \
 	backup/worker/startable.c backup/worker/startable.h \
 	backup/worker/unfinished.c backup/worker/unfinished.h \
+	backup/worker/mend.c backup/worker/mend.h \
+	backup/worker/own_sums.c backup/worker/own_sums.h \
+	backup/worker/repair.c backup/worker/repair.h \
+	backup/worker/summer.c backup/worker/summer.h \
 	backup/worker/witness.c backup/worker/witness.h \
 	backup/worker/zone.c
 backup_botella_backup_LDADD = $(BACKUP_LIBS) $(API_LIBS) zones/libzones.a $(HYPERVISOR_LIBS)

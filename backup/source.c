@@ -20,7 +20,7 @@ may_pass(int error)
 bool
 backup_retry_after(struct backup_retry *retry, int error)
 {
-    if (!may_pass(error) || backup_store_cancelled(retry->store))
+    if (!may_pass(error) || (retry->cancel && atomic_load(retry->cancel)))
         return false;
 
     array_time_ask_fd(retry->fd);
@@ -40,9 +40,9 @@ backup_source_is_gone(int error)
 }
 
 ssize_t
-backup_source_read(const struct backup_store *store, int fd, void *to, size_t size, uint64_t offset)
+backup_source_read(const atomic_bool *cancel, int fd, void *to, size_t size, uint64_t offset)
 {
-    struct backup_retry retry = { .store = store, .fd = fd };
+    struct backup_retry retry = { .cancel = cancel, .fd = fd };
     size_t done = 0;
 
     while (done < size) {
@@ -60,9 +60,9 @@ backup_source_read(const struct backup_store *store, int fd, void *to, size_t si
 }
 
 int64_t
-backup_source_seek(const struct backup_store *store, int fd, uint64_t offset, int whence)
+backup_source_seek(const atomic_bool *cancel, int fd, uint64_t offset, int whence)
 {
-    struct backup_retry retry = { .store = store, .fd = fd };
+    struct backup_retry retry = { .cancel = cancel, .fd = fd };
     for (;;) {
         off_t found = lseek(fd, (off_t)offset, whence);
         if (found >= 0)

@@ -103,7 +103,8 @@ backup_base_failed(const struct backup_source *source, const struct backup_base 
 static int
 read_base(const struct backup_former *former, uint8_t *to, size_t size, uint64_t offset)
 {
-    ssize_t got = backup_source_read(former->store, former->source->base->fd, to, size, offset);
+    ssize_t got = backup_source_read(former->store->config.cancel, former->source->base->fd, to,
+                                     size, offset);
     if (got < 0)
         return (int)got;
     return (size_t)got == size ? 0 : -ENODATA;
@@ -294,14 +295,15 @@ check_witness(const struct inquiry *inquiry, uint32_t *sum)
     uint8_t *then = inquiry->buffers->lun, *now = inquiry->buffers->copy;
     memset(inquiry->buffers, 0, sizeof *inquiry->buffers);
 
-    ssize_t size = backup_source_read(store, source->witness->fd, then, BACKUP_BLOCK_BYTES,
-                                      inquiry->offset);
+    ssize_t size = backup_source_read(store->config.cancel, source->witness->fd, then,
+                                      BACKUP_BLOCK_BYTES, inquiry->offset);
     if (size < 0)
         return backup_base_failed(source, source->witness, (int)size, inquiry->why);
     if (size == 0 || sums_of(then, BACKUP_BLOCK_BYTES) == it.witness)
         return 0;
 
-    size = backup_source_read(store, source->fd, now, BACKUP_BLOCK_BYTES, inquiry->offset);
+    size = backup_source_read(store->config.cancel, source->fd, now, BACKUP_BLOCK_BYTES,
+                              inquiry->offset);
     if (size < 0)
         return backup_fail(inquiry->why, (int)size, "cannot read %s from the snapshot: %s",
                            json_str(source->entry, "name"), bot_strerror((int)size));

@@ -162,7 +162,7 @@ source_failed(const struct backup_source *source, int error, struct target_error
 static int64_t
 seek(const struct writer *writer, int fd, uint64_t offset, int whence, uint64_t size)
 {
-    int64_t found = backup_source_seek(writer->store, fd, offset, whence);
+    int64_t found = backup_source_seek(writer->store->config.cancel, fd, offset, whence);
     return found == -ENXIO ? (int64_t)size : found;
 }
 
@@ -223,8 +223,8 @@ run_of(const struct writer *writer, const struct backup_item *item, uint8_t *raw
 static int
 read_run(struct writer *writer, const struct backup_run *run)
 {
-    ssize_t got = backup_source_read(writer->store, writer->source->fd, run->raw, run->size,
-                                     run->offset);
+    ssize_t got = backup_source_read(writer->store->config.cancel, writer->source->fd, run->raw,
+                                     run->size, run->offset);
     if (got != (ssize_t)run->size)
         return got < 0 ? (int)got : -ENODATA;
 
@@ -547,7 +547,8 @@ read_sums(const struct writer *writer, const struct backup_base *base, struct su
           struct target_error *why)
 {
     const struct sums_key key = sums_key_of(writer, base ? base->identity : 0);
-    struct backup_retry retry = { .store = writer->store, .fd = writer->source->fd };
+    struct backup_retry retry = { .cancel = writer->store->config.cancel,
+                                  .fd = writer->source->fd };
 
     int error;
     do

@@ -5,7 +5,7 @@ base_libbase_a_SOURCES = \
 	base/clock.c base/clock.h \
 	base/conf.c base/conf.h \
 	base/crc32c.c base/crc32c.h \
-	base/span.h base/sums.c base/sums.h \
+	base/repair_xattr.h base/scrub_notes.h base/span.h base/sums.c base/sums.h \
 	base/doubt_note.c base/doubt_note.h \
 	base/debug_stop.c base/debug_stop.h \
 	base/deferred.c base/deferred.h \

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/sums.h"
 
+#include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/scope.h"
 
@@ -258,4 +259,12 @@ sums_read(const struct sums *sums, const struct sums_key *key, struct sums_page 
     for (unsigned i = 0; i < SUMS_PAGE_BLOCKS; i++)
         ret_page->blocks[i] = le32toh(ret_page->blocks[i]);
     return 0;
+}
+
+unsigned
+sums_pace_ms(uint64_t *due_ns, uint64_t now_ns, size_t size, uint64_t bytes_per_s)
+{
+    uint64_t wait_ns = *due_ns - MIN_OF(*due_ns, now_ns);
+    *due_ns = now_ns + wait_ns + size * NS_PER_S / bytes_per_s;
+    return (unsigned)(wait_ns / NS_PER_MS);
 }

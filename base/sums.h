@@ -4,7 +4,7 @@
  * (docs/reference/stored-files.md).
  *
  * It is a series of pages, each for one GiB of one file and with a checksum of its own.  What is
- * missing, torn or damaged in it only leaves blocks without a sum, so it needs no sync.
+ * missing, torn or damaged in it only leaves blocks without a sum.
  */
 #ifndef BOTELLA_BASE_SUMS_H
 #define BOTELLA_BASE_SUMS_H
@@ -54,5 +54,8 @@ int64_t sums_time_ms(const struct sums *sums);
  * -ENOENT if the file has been deleted, or another error. */
 int sums_read(const struct sums *sums, const struct sums_key *key,
               struct sums_page *ret_page) BOT_CHECK_RESULT;
+
+/* Returns how long to wait before 'size' bytes are read, at that rate.  '*due_ns' starts at 0. */
+unsigned sums_pace_ms(uint64_t *due_ns, uint64_t now_ns, size_t size, uint64_t bytes_per_s);
 
 #endif

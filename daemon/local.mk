@@ -33,6 +33,8 @@ daemon_botellad_SOURCES = \
 	daemon/backup/backup_worker.c daemon/backup/backup_worker.h \
 	daemon/backup/part_backup.c \
 	daemon/backup/part_files.c \
+	daemon/backup/part_integrity.c daemon/backup/integrity.h \
+	daemon/backup/integrity_step.c daemon/backup/integrity_step.h \
 	daemon/backup/target_rules.c \
 	daemon/backup/targets.c daemon/backup/targets.h \
 	daemon/balance/advice.c \

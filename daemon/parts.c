@@ -33,6 +33,7 @@ const struct agent_part *const agent_parts[] = {
     &part_jobs,
     &part_members, /* closes before the jobs that wait for it */
     &part_sites,
+    &part_integrity,
     &part_files,
     &part_plan,
     &part_drills,

@@ -38,6 +38,7 @@ extern const struct agent_part part_provision;
 extern const struct agent_part part_import;
 extern const struct agent_part part_backup;
 extern const struct agent_part part_jobs;
+extern const struct agent_part part_integrity;
 extern const struct agent_part part_sites;
 extern const struct agent_part part_files;
 extern const struct agent_part part_operations;

@@ -9,8 +9,9 @@ demo_here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$demo_here/lab.sh"
 
 readonly GUEST=web VOLUME=/vmfs/fast RECORDS=200 RECORDS_COPYING=20 BOOT_SECONDS=180
-keep='' profile=fast array=lio sabotage='' order=cut lab_options=() hosts=(h1 h2 h3)
+keep='' repair='' profile=fast array=lio sabotage='' order=cut lab_options=() hosts=(h1 h2 h3)
 . "$demo_here/demo-evidence.sh"
+. "$demo_here/demo-repair.sh"
 . "$demo_here/demo-sabotage.sh"
 . "$demo_here/web.sh"
 . "$demo_here/../tests/access/accounts.sh"
@@ -23,6 +24,7 @@ Runs three hosts on this machine, formats and mounts a LUN, boots a guest, migra
   --sites               instead: two sites, replication, failover and failback (./setup demo --sites --help)
   --keep                leave the lab up afterwards, and print the address of the console and a login
                         (./setup lab down ends it)
+  --repair              at the end, corrupt a sector of the guest's disk, and see it repaired
   --profile fast|safe   how soon a silent host is suspected (fast)
   --array lio|tgt       the kind of array (lio)
   --like NAME           let it answer like that product; --like list names them
@@ -101,6 +103,7 @@ demo_options() {
     while (($#)); do
         case $1 in
         --keep) keep=yes ;;
+        --repair) repair=yes ;;
         --unmasked) lab_options+=(--unmasked) ;;
         --profile) profile=${2:-}; shift ;;
         --array) array=${2:-}; shift ;;
@@ -231,6 +234,7 @@ demo_h2_empty() { grep -qx 'populated 0' "$(lab_cgroup_root)/h2/cgroup.events"; 
 demo_end() {
     local host
     evidence_timeline
+    [[ -z $repair ]] || demo_repair
     say "the end: stop, unmount, look from outside"
     sabotage_second_end
     typed h3 botella stop $GUEST || demo_failed "botella stop"

@@ -38,6 +38,7 @@ backup_botella_backup_SOURCES += \
 	sites/start.c \
 	sites/stay.c sites/stay.h \
 	sites/switchover.c sites/switchover.h \
+	sites/blocks.c sites/blocks.h \
 	sites/verdict.c sites/verdict.h \
 	sites/watch.c
 backup_botella_backup_LDADD += sites/libsite.a $(BACKUP_LIBS) cluster/libcluster.a $(HYPERVISOR_LIBS)

@@ -7,6 +7,7 @@
 
 #include "base/scope.h"
 #include "cluster/tls.h"
+#include "sites/blocks.h"
 #include "sites/census.h"
 #include "sites/offer.h"
 #include "sites/role.h"
@@ -100,6 +101,8 @@ converse(const struct site *site, struct site_link *link)
         return site_answer_verdicts(site, link, request);
     if (strcmp(op, "check") == 0)
         return site_answer_offers(site, link);
+    if (strcmp(op, "blocks") == 0)
+        return site_answer_blocks(site, link, request);
     if (strcmp(op, "handover") == 0)
         return site_accept_handover(site, link, request);
     return site_fail(site, -ENOSYS, "unknown operation");

@@ -71,8 +71,9 @@ add_data(struct storage_op *op, const json_t *volume, const json_t *args, json_t
 
     json_t *data = NULL;
     json_int_t rate_mib = json_number(args, "rate");
-    int error = storage_scrub_data(op, volume, rate_mib ? (uint64_t)rate_mib : DATA_RATE_MIB,
-                                   &data);
+    const struct scrub_order order = { rate_mib ? (uint64_t)rate_mib : DATA_RATE_MIB,
+                                       json_flag(args, "resume") };
+    int error = storage_scrub_data(op, volume, order, &data);
     json_object_set_new(result, "data", data);
     return error;
 }

@@ -6,6 +6,7 @@
 #include "base/volume_name.h"
 #include "cluster/host.h"
 #include "storage/calls.h"
+#include "storage/scrub_tally.h"
 
 #include <errno.h>
 #include <glob.h>
@@ -139,6 +140,37 @@ storage_volume_list(struct storage_op *op, const json_t *args, json_t **ret_resu
     return storage_collect(op, storage_volumes(op), ret_result);
 }
 
+/* A host that has missed a heartbeat may be dead, and hold any lock until it is recovered. */
+static bool
+all_hosts_beat(const json_t *volume)
+{
+    const json_t *slot;
+    size_t i;
+
+    json_array_foreach(json_object_get(volume, "slots"), i, slot) {
+        bool is_late = json_number(slot, "beat_age_ms") >
+                       3 * json_number(volume, "beat_interval_ms");
+        if (!json_says(slot, "state", "free") && (is_late || !json_says(slot, "state", "active")))
+            return false;
+    }
+    return true;
+}
+
+/* It is left out while reading the root directory could take long. */
+static void
+add_guest_data(struct storage_op *op, json_t *volume)
+{
+    json_auto_t *answer = NULL;
+    struct scrub_tally tally;
+    if (storage_volume_is_lost(volume) || json_flag(volume, "suspended") ||
+        !all_hosts_beat(volume) ||
+        storage_volume_ask(op, volume, "volume.scrub_tally", NULL, STORAGE_STATUS_MS, &answer))
+        return;
+
+    bool is_noted = scrub_tally_parse(json_str(answer, "tally"), &tally);
+    json_object_set_new(volume, "guest_data", is_noted ? scrub_tally_encode(&tally) : json_null());
+}
+
 int
 storage_volume_show(struct storage_op *op, const json_t *args, json_t **ret_result)
 {
@@ -146,6 +178,7 @@ storage_volume_show(struct storage_op *op, const json_t *args, json_t **ret_resu
     if (!volume)
         return op->error;
     *ret_result = volume;
+    add_guest_data(op, volume);
     if (!storage_volume_has_pr(volume) || json_flag(volume, "read_only") ||
         storage_volume_is_lost(volume))
         return 0;

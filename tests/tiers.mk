@@ -27,7 +27,7 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 	$(call scripts,alarms,alone causes ring) \
 	$(call scripts,ansible,contract modules sanity) \
 	$(call scripts,backup,backup-disks backup-faults backup-hosts backup-keeps \
-		backup-trust rebuild restore-checks restore-live) \
+		backup-trust rebuild repair-data restore-checks restore-live sums-faults) \
 	$(call scripts,bin,full-volume) \
 	$(call scripts,cli,cluster-corosync copy full-volume input operability rejoin) \
 	$(call scripts,daemon,hung-peer loop-files) \

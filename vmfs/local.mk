@@ -144,6 +144,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/meta/writeback.c vmfs/meta/writeback.h \
 	vmfs/snapshot/clone.c \
 	vmfs/snapshot/rollback.c \
+	vmfs/snapshot/repair.c vmfs/snapshot/repair.h \
 	vmfs/snapshot/unused.c vmfs/snapshot/unused.h \
 	vmfs/snapshot/snapset.c vmfs/snapshot/snapset.h \
 	vmfs/snapshot/snapspace.c vmfs/snapshot/snapspace.h \

@@ -488,18 +488,7 @@ read_changes(struct capture *capture, const struct foreign_disk *foreign, const 
              struct backup_bitmap *bitmap)
 {
     struct comparison comparison = { .capture = capture, .foreign = foreign, .name = name };
-    struct backup_diff diff = { 0 };
-    int error;
-
-    for (;;) {
-        error = backup_diff_next(&diff, fetch_changes, &comparison, &capture->job->why);
-        if (error || diff.begin == UINT64_MAX)
-            break;
-        backup_bitmap_add(bitmap, diff.begin, diff.end - diff.begin);
-    }
-
-    backup_diff_clear(&diff);
-    return error;
+    return backup_diff_mark(fetch_changes, &comparison, bitmap, &capture->job->why);
 }
 
 static bool
@@ -806,32 +795,31 @@ stored_disks(const struct capture *capture)
     return files;
 }
 
-static FILE *
-create_sums(const struct capture *capture)
+static void
+warn_of_sums(struct capture *capture, int error)
 {
-    char path[PATH_MAX];
-    guest_snapshot_sums_path(capture->directory, capture->snapshot, path);
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    FILE *sums = fd < 0 ? NULL : fdopen(fd, "w");
-    if (!sums)
-        scope_close(&fd);
+    backup_fail(&capture->job->why, 0, "volume %s: %s", capture->volume->label,
+                bot_strerror(error));
+    warn(capture, "checksums for volume scrub were not stored");
+}
+
+/* A full volume must not prevent a backup. */
+static FILE *
+create_sums(struct capture *capture)
+{
+    FILE *sums = NULL;
+    int error = guest_sums_create(capture->directory, capture->snapshot, &sums);
+    if (error)
+        warn_of_sums(capture, error);
     return sums;
 }
 
 static void
 finish_sums(struct capture *capture, FILE *sums)
 {
-    if (sums)
-        sums_finish(sums, capture->sums_ms);
-
-    bool is_written = sums && !ferror(sums);
-    if (sums && fclose(sums))
-        is_written = false;
-    if (is_written)
-        return;
-
-    backup_fail(&capture->job->why, 0, "volume %s may be full", capture->volume->label);
-    warn(capture, "checksums for volume scrub were not stored");
+    int error = guest_sums_complete(sums, capture->sums_ms);
+    if (error)
+        warn_of_sums(capture, error);
 }
 
 /* Opens the parent's checksums, and chooses the time of the new ones. */
@@ -874,7 +862,7 @@ write_point(struct capture *capture, int64_t time_ms)
     };
 
     int error = backup_write(capture->order->store, &plan, &capture->job->why);
-    if (!error && capture->taken)
+    if (!error && plan.sums)
         finish_sums(capture, plan.sums);
     else if (plan.sums)
         (void)fclose(plan.sums);

@@ -75,3 +75,16 @@ backup_diff_clear(struct backup_diff *diff)
     json_decref(diff->ranges);
     diff->ranges = NULL;
 }
+
+int
+backup_diff_mark(backup_diff_fetch *fetch, void *arg, struct backup_bitmap *bitmap,
+                 struct target_error *why)
+{
+    __attribute__((cleanup(backup_diff_clear))) struct backup_diff diff = { 0 };
+    for (;;) {
+        int error = backup_diff_next(&diff, fetch, arg, why);
+        if (error || diff.begin == UINT64_MAX)
+            return error;
+        backup_bitmap_add(bitmap, diff.begin, diff.end - diff.begin);
+    }
+}

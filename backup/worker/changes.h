@@ -3,6 +3,7 @@
 #ifndef BOTELLA_BACKUP_WORKER_CHANGES_H
 #define BOTELLA_BACKUP_WORKER_CHANGES_H
 
+#include "backup/bitmap.h"
 #include "backup/target/target.h"
 
 #include <jansson.h>
@@ -32,5 +33,8 @@ struct backup_diff {
 int backup_diff_next(struct backup_diff *diff, backup_diff_fetch *fetch, void *arg,
                      struct target_error *why) BOT_CHECK_RESULT;
 void backup_diff_clear(struct backup_diff *diff);
+/* Adds all changed ranges to 'bitmap'. */
+int backup_diff_mark(backup_diff_fetch *fetch, void *arg, struct backup_bitmap *bitmap,
+                     struct target_error *why) BOT_CHECK_RESULT;
 
 #endif

@@ -262,6 +262,21 @@ backup_job_store(struct backup_job *job, const char *url_key, const char *creden
 }
 
 int
+backup_job_store_at(struct backup_job *job, const json_t *access, struct backup_store **ret_store)
+{
+    const struct backup_store_config config = {
+        .url = json_str(access, "url"),
+        .credentials = rpc_args_text(access, "credentials"),
+        .key_file = rpc_args_text(access, "key_file"),
+        .cancel = &job->op.cancelled,
+        .progress = on_store_progress,
+        .arg = job,
+        .retry = { .cancelled = op_serve_cancelled },
+    };
+    return backup_store_open(&config, ret_store, &job->why);
+}
+
+int
 backup_job_admit(struct backup_job *job, const char *zone)
 {
     const json_t *refusals = json_object_get(job->context, "refusals");

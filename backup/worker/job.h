@@ -73,6 +73,9 @@ void backup_job_summarize(struct backup_job *job, const char *key, json_t *repor
 /* Opens the target of the argument 'url_key' with the file of the argument 'credentials_key'. */
 int backup_job_store(struct backup_job *job, const char *url_key, const char *credentials_key,
                      struct backup_store **ret_store) BOT_CHECK_RESULT;
+/* Opens a target { url, credentials?, key_file? }, and does not wait if it is unreachable. */
+int backup_job_store_at(struct backup_job *job, const json_t *access,
+                        struct backup_store **ret_store) BOT_CHECK_RESULT;
 /* Fails unless data of 'zone' (NULL: the cluster's configuration) may go to the target "to". */
 int backup_job_admit(struct backup_job *job, const char *zone) BOT_CHECK_RESULT;
 /* Returns the argument "lock_for" in seconds, or 0.  backup_job_store() refuses an invalid one. */

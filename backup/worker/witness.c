@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <unistd.h>
 
 struct witness {
     const struct backup_store *store;
@@ -36,7 +35,7 @@ static int
 find_sums(struct witness *witness)
 {
     struct guest_sums *found = &witness->found;
-    int error = guest_sums_newest(&witness->file, NULL, found);
+    int error = guest_sums_newest(&witness->file, &(struct guest_sums_choice){ 0 }, found);
     if (error)
         return error;
 
@@ -46,7 +45,8 @@ find_sums(struct witness *witness)
         return 0;
 
     sums_close(found->sums);
-    return guest_sums_newest(&witness->file, witness->base, found);
+    const struct guest_sums_choice choice = { .skipped = witness->base };
+    return guest_sums_newest(&witness->file, &choice, found);
 }
 
 /* Returns 0 also if there is no witness, and -EAGAIN if it has just been replaced. */
@@ -60,9 +60,9 @@ find_once(struct witness *witness)
     if (error)
         return error == -ENOENT ? 0 : error;
 
-    int fd = open(found->path, O_RDONLY | O_CLOEXEC);
+    int fd = guest_sums_open_file(found, O_RDONLY);
     if (fd < 0)
-        return backup_source_is_gone(-errno) ? -EAGAIN : -errno;
+        return fd == -ENOENT ? -EAGAIN : fd;
 
     witness->opened = (struct backup_base){
         .snapshot = found->snapshot,
@@ -79,7 +79,8 @@ static int
 find(struct witness *witness, struct target_error *why)
 {
     const struct guest_file *file = &witness->file;
-    struct backup_retry retry = { .store = witness->store, .fd = witness->source->fd };
+    struct backup_retry retry = { .cancel = witness->store->config.cancel,
+                                  .fd = witness->source->fd };
 
     int error;
     do

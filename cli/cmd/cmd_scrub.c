@@ -39,7 +39,7 @@ show_schedule(const json_t *result)
     char text[32];
     unsigned long long every_s = (unsigned long long)json_number(result, "every_s");
     if (every_s)
-        printf("Its metadata is scrubbed automatically every %s.\n", text_duration(every_s * 1000, text, sizeof text));
+        printf("It is scrubbed automatically every %s.\n", text_duration(every_s * 1000, text, sizeof text));
     else if (json_object_get(result, "every_s"))
         printf("It is not scrubbed automatically; --every turns that on.\n");
 }
@@ -75,8 +75,8 @@ show_data_damage(const json_t *data)
         table_row(table, "%s|%s|%lld|%lld", json_text(range, "guest"), json_text(range, "file"),
                   json_number(range, "offset"), json_number(range, "length"));
     table_print(table);
-    printf("What to do: look for errors at the array, and restore these guests.  Their backups are\n"
-           "not pruned meanwhile (docs/guide/backup.md, \"Silent data corruption\").\n");
+    printf("What to do: look for errors at the array.  botellad repairs what a backup or replica has;\n"
+           "botella backup repair GUEST tells what is left (docs/guide/backup.md, \"Silent data corruption\").\n");
 }
 
 static void
@@ -91,7 +91,7 @@ show_data(const json_t *data)
     }
 
     if (json_number(data, "checked_bytes")) {
-        printf("Guest data as of the last backups: %s checked, ",
+        printf("Guest data: %s checked, ",
                text_format_size((uint64_t)json_number(data, "checked_bytes"), size, sizeof size));
         if (damaged)
             printf("%s DAMAGED\n", text_format_size((uint64_t)damaged, size, sizeof size));
@@ -101,8 +101,14 @@ show_data(const json_t *data)
     if (damaged)
         show_data_damage(data);
     if (without)
-        printf("Guests with data that has no checksums: %lld of %lld.  A full backup makes them.\n",
-               without, json_number(data, "guests"));
+        printf("Guests with data that had no checksums: %lld of %lld, and now %lld.\n", without, json_number(data, "guests"),
+               json_number(data, "guests_uncovered"));
+    const json_t *guest;
+    size_t i;
+    json_array_foreach(json_object_get(data, "cleared"), i, guest)
+        printf("Guest %s is no longer in doubt: all its data matches its checksums.\n", json_text(guest, "guest"));
+    json_array_foreach(json_object_get(data, "not_covered"), i, guest)
+        printf("No new checksums for %s: %s\n", json_text(guest, "guest"), json_text(guest, "why"));
 }
 
 static void

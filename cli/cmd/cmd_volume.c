@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 static void
 print_warning(void *data, json_t *progress)
@@ -182,6 +183,23 @@ show_scrubbed(const json_t *volume, const json_t *scrubbed)
 }
 
 static void
+show_guest_data(const json_t *data)
+{
+    char size[32], since[32];
+    long long age_s = time(NULL) - json_number(data, "ended_s");
+    if (json_is_null(data)) {
+        printf("Guest data: not checked yet\n");
+        return;
+    }
+    printf("Guest data: checked %s ago; %s have checksums; %lld of %lld guests have data without%s%s\n",
+           text_duration(age_s > 0 ? (unsigned long long)age_s * 1000 : 0, since, sizeof since),
+           text_format_size((uint64_t)json_number(data, "covered_bytes"), size, sizeof size),
+           json_number(data, "guests_uncovered"), json_number(data, "guests"),
+           json_number(data, "damaged_bytes") ? "; damage was found" : "",
+           json_number(data, "unreadable_bytes") ? "; some could not be read" : "");
+}
+
+static void
 show_cache(const json_t *cache)
 {
     char used[32], share[32];
@@ -224,6 +242,8 @@ show_volume(const json_t *volume)
         show_net_lease(json_object_get(volume, "net_lease"));
     if (json_is_object(json_object_get(volume, "scrubbed")))
         show_scrubbed(volume, json_object_get(volume, "scrubbed"));
+    if (json_object_get(volume, "guest_data"))
+        show_guest_data(json_object_get(volume, "guest_data"));
     printf("\n");
     if (read_only)
         printf("Mounted read-only: this host has no slot. Run this on a read-write host to see who uses the volume.\n");

@@ -34,6 +34,7 @@ struct backup_workers {
     struct agent *agent;
     backup_observer *observe;
     const struct target_watcher *watcher; /* NULL until botellad has started */
+    backup_pairings *pairings;            /* likewise */
     struct backup_undo *undo;
     struct child *children;
     struct runner runner;
@@ -211,6 +212,30 @@ hides_owner(struct agent *agent, const struct rpc_peer *peer)
     return is_remote && protocol_release_of(agent, peer->host) < OWNERS_RELEASE;
 }
 
+/* Adds the targets and sites that may have copies of the guests of a volume. */
+static void
+add_copies(const struct backup_workers *workers, const json_t *args, json_t *context)
+{
+    struct agent *agent = workers->agent;
+    const char *uuid = json_str(args, "volume");
+    const struct volume *volume = agent->volumes ? volumes_find(agent->volumes, uuid) : NULL;
+    if (!volume)
+        return;
+
+    json_t *targets = targets_known(agent), *access;
+    const char *name;
+    void *next;
+    json_object_foreach_safe(targets, next, name, access) {
+        json_auto_t *objection = targets_objection(agent, name, volume->zone);
+        if (objection)
+            json_object_del(targets, name);
+    }
+
+    json_object_set_new(context, "targets", targets);
+    if (workers->pairings)
+        json_object_set_new(context, "pairings", workers->pairings(agent, volume));
+}
+
 void
 backup_worker_handle(struct rpc_request *request, json_t *args, void *data)
 {
@@ -238,6 +263,8 @@ backup_worker_handle(struct rpc_request *request, json_t *args, void *data)
                         json_sprintf("%s/%s", backup_undo_directory(workers->undo), child->record));
     if (json_flag(args, "resume"))
         json_object_set_new(context, "targets", targets_known(workers->agent));
+    if (strcmp(rpc_request_verb(request), "backup.repair") == 0)
+        add_copies(workers, args, context);
     json_object_set_new(context, "refusals", targets_refusals(workers->agent, args));
     json_object_update_new(context, json_pack("{s:s, s:s, s:s, s:s*}", "conf_dir", host->conf_dir,
                                               "ca_host", host->roster->ca_host, "cluster_uuid",
@@ -287,6 +314,12 @@ void
 backup_workers_watch(struct backup_workers *workers, const struct target_watcher *watcher)
 {
     workers->watcher = watcher;
+}
+
+void
+backup_workers_use_sites(struct backup_workers *workers, backup_pairings *pairings)
+{
+    workers->pairings = pairings;
 }
 
 void

@@ -34,6 +34,9 @@ int backup_workers_open(struct agent *agent, backup_observer *observe,
 /* Kills the processes. */
 void backup_workers_close(struct backup_workers *workers);
 void backup_workers_watch(struct backup_workers *workers, const struct target_watcher *watcher);
+/* Returns { SITE: its pairing for a worker } of the sites that the guests of 'volume' may go to. */
+typedef json_t *backup_pairings(const struct agent *agent, const struct volume *volume);
+void backup_workers_use_sites(struct backup_workers *workers, backup_pairings *pairings);
 /* Returns the "context" of a worker's call, without "undo". */
 json_t *backup_worker_context(struct agent *agent);
 /* An rpc_handler; its 'data' is the struct backup_workers. */

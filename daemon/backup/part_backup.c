@@ -10,10 +10,11 @@
 #include <string.h>
 
 static const char *const calls[] = {
-    "backup.run",     "backup.guest",   "backup.list",   "backup.verify",  "backup.prune",
-    "backup.copy",    "backup.restore", "zone.restore",  "job.work",       "target.test",
-    "backup.cluster", "drill.run",      "drill.backup",  "drill.failover", "drill.rehearse",
-    "backup.look",    "backup.assign",  "backup.accept",
+    "backup.run",          "backup.guest",   "backup.list",   "backup.verify",  "backup.prune",
+    "backup.copy",         "backup.restore", "zone.restore",  "job.work",       "target.test",
+    "backup.cluster",      "drill.run",      "drill.backup",  "drill.failover", "drill.rehearse",
+    "backup.look",         "backup.assign",  "backup.accept", "backup.repair",  "backup.sums",
+    "backup.release_sums",
 };
 
 static void
@@ -47,6 +48,7 @@ observe(struct agent *agent, const json_t *args, json_t *progress)
     json_t *finished = json_object_get(progress, "finished");
     json_t *restoring = json_object_get(progress, "restoring");
     json_t *restored = json_object_get(progress, "restored");
+    json_t *repaired = json_object_get(progress, "repaired");
     json_t *copied = json_object_get(progress, "copied"); /* a test copy, which is no event */
 
     /* Another host reports the guests that were passed on to it. */
@@ -55,6 +57,8 @@ observe(struct agent *agent, const json_t *args, json_t *progress)
 
     if (copied)
         refresh_guest(agent, copied);
+    if (repaired)
+        agent_event(agent, EVENT_GUEST_REPAIRED, json_copy(repaired));
     if (restoring)
         tell_restore(agent, EVENT_GUEST_RESTORING, restoring);
     if (restored)

@@ -10,15 +10,23 @@
 #include "backup/worker/cluster.h"
 #include "backup/worker/health.h"
 #include "backup/worker/look.h"
+#include "backup/worker/own_sums.h"
 #include "backup/worker/unfinished.h"
 #include "base/scope.h"
 #include "hypervisor/files/guest_restore.h"
+#include "sites/blocks.h"
 #include "sites/site.h"
 
 #include <errno.h>
 #include <sched.h>
 #include <string.h>
 #include <sys/syscall.h>
+
+static int
+repair(struct backup_job *job)
+{
+    return backup_repair(job, site_offer_replica);
+}
 
 static const struct {
     const char *call;
@@ -35,6 +43,9 @@ static const struct {
     { "backup.prune", backup_prune_all },
     { "backup.assign", backup_assign_all },
     { "backup.accept", backup_accept },
+    { "backup.repair", repair },
+    { "backup.sums", backup_own_sums, .in_background = true },
+    { "backup.release_sums", backup_release_own_sums },
     { "backup.copy", backup_copy_all, .in_background = true },
     { "backup.restore", backup_restore },
     { "zone.restore", backup_restore_zone },

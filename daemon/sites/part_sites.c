@@ -289,6 +289,19 @@ sites_pairing(const struct sites *sites, const char *name)
     return pairing;
 }
 
+static json_t *
+pairings_of(const struct agent *agent, const struct volume *volume)
+{
+    json_auto_t *paired = agent->sites ? sites_paired(agent) : NULL;
+    json_t *pairings = json_object(), *stored;
+    const char *name;
+
+    json_object_foreach(paired, name, stored)
+        if (site_is_of_zone(stored, volume->zone))
+            json_object_set_new(pairings, name, sites_pairing(agent->sites, name));
+    return pairings;
+}
+
 json_t *
 sites_former_pairing(const struct sites *sites, const char *name)
 {
@@ -464,6 +477,9 @@ open_part(struct agent *agent, void **ret_self)
         return error;
     }
 
+    struct backup_workers *workers = agent_part_self(agent, &part_backup);
+    if (workers)
+        backup_workers_use_sites(workers, pairings_of);
     agent->site_watches = sites->watches;
     agent->sites = sites;
     *ret_self = sites;

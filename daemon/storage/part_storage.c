@@ -5,6 +5,7 @@
 #include "api/args.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "daemon/backup/integrity.h"
 #include "daemon/inventory/inventory.h"
 #include "storage/calls.h"
 
@@ -66,17 +67,30 @@ run(struct op *op)
     return error;
 }
 
-/* Raises the alarms of the guests whose data a scrub has found damaged. */
+static void
+refresh_guests(struct inventory *inventory, const json_t *guests)
+{
+    const json_t *guest;
+    size_t i;
+    json_array_foreach(guests, i, guest)
+        inventory_refresh(inventory, json_str(guest, "volume_uuid"), json_str(guest, "guest"));
+}
+
+/* Raises and clears the alarms of the guests whose data a scrub has checked. */
 static void
 done(struct op *op, int error)
 {
     struct inventory *inventory = ((struct job *)op)->agent->inventory;
-    const json_t *volume, *range;
-    size_t i, j;
+    const json_t *volume;
+    size_t i;
 
-    json_array_foreach(json_object_get(op->result, "volumes"), i, volume)
-        json_array_foreach(json_object_get(json_object_get(volume, "data"), "damage"), j, range)
-            inventory_refresh(inventory, json_str(range, "volume_uuid"), json_str(range, "guest"));
+    json_array_foreach(json_object_get(op->result, "volumes"), i, volume) {
+        const json_t *data = json_object_get(volume, "data");
+        refresh_guests(inventory, json_object_get(data, "damage"));
+        refresh_guests(inventory, json_object_get(data, "cleared"));
+    }
+    if (json_object_get(op->args, "every"))
+        integrity_read_schedules(((struct job *)op)->agent);
     op_answer(op, error);
 }
 

@@ -6,6 +6,7 @@
 #include "base/json_member.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/text.h"
 #include "hypervisor/conf/guest_conf.h"
 
 #include <errno.h>
@@ -18,6 +19,7 @@
 #define CHANGED GUEST_SNAPSHOT_PREFIX ".changed"
 #define ACCEPTED GUEST_SNAPSHOT_PREFIX ".accepted"
 #define NOTE_BYTES_MAX (1U << 20)
+#define FINDINGS_MAX 256   /* further ones widen the last of their file */
 #define ACCEPTANCES_MAX 64 /* a copy that is older than these raises the alarm again */
 
 struct path {
@@ -33,14 +35,26 @@ path_of(const char *folder, const char *name)
 }
 
 static struct byte_span
-span_of(const json_t *files, const char *file)
+range_of(const json_t *range)
 {
-    const json_t *range = json_object_get(files, file);
     json_int_t offset = json_number(range, "offset");
     json_int_t length = json_number(range, "length");
     if (offset < 0 || length < 0)
         return (struct byte_span){ 0 };
-    return (struct byte_span){ (uint64_t)offset, (uint64_t)offset + (uint64_t)length };
+    return span_at((uint64_t)offset, (uint64_t)length);
+}
+
+static struct byte_span
+span_of(const json_t *files, const char *file)
+{
+    return range_of(json_object_get(files, file));
+}
+
+static json_t *
+new_finding(const char *file, struct byte_span span)
+{
+    return json_pack("{s:o, s:I, s:I}", "file", json_string_nocheck(file), "offset",
+                     (json_int_t)span.begin, "length", (json_int_t)(span.end - span.begin));
 }
 
 static void
@@ -68,23 +82,37 @@ load(const char *folder, const char *name, json_t **ret_note)
     return *ret_note ? 0 : BOT_ECORRUPT;
 }
 
-/* Gives the "files" of the findings, which are empty after an error. */
+/* Gives the "findings", which are empty after an error. */
 static int
-load_files(const char *folder, json_t **ret_files)
+load_findings(const char *folder, json_t **ret_findings)
 {
     json_auto_t *note = NULL;
     int error = load(folder, CHANGED, &note);
 
-    json_t *files = json_object_get(note, "files");
-    *ret_files = json_is_object(files) ? json_incref(files) : json_object();
-    return note && !json_is_object(files) ? BOT_ECORRUPT : error;
+    json_t *findings = json_object_get(note, "findings");
+    *ret_findings = json_is_array(findings) ? json_incref(findings) : json_array();
+    return note && !json_is_array(findings) ? BOT_ECORRUPT : error;
 }
 
 static json_t *
-new_note(json_t *files)
+files_of(const json_t *findings)
 {
-    json_int_t now_ms = clock_wall_ns() / (int64_t)NS_PER_MS;
-    return json_pack("{s:I, s:O}", "time_ms", now_ms, "files", files);
+    json_t *files = json_object();
+    const json_t *finding;
+    size_t i;
+
+    json_array_foreach(findings, i, finding)
+        add_span(files, json_str(finding, "file"), range_of(finding));
+    return files;
+}
+
+static int
+load_files(const char *folder, json_t **ret_files)
+{
+    json_auto_t *findings = NULL;
+    int error = load_findings(folder, &findings);
+    *ret_files = files_of(findings);
+    return error;
 }
 
 static int
@@ -96,30 +124,106 @@ store(const char *folder, const char *name, const json_t *content)
     return file_replace(path_of(folder, name).text, text, strlen(text), 0640);
 }
 
+static int
+store_findings(const char *folder, json_t *findings)
+{
+    json_int_t now_ms = clock_wall_ns() / (int64_t)NS_PER_MS;
+    json_auto_t *note = json_pack("{s:I, s:o, s:O}", "time_ms", now_ms, "files", files_of(findings),
+                                  "findings", findings);
+    return store(folder, CHANGED, note);
+}
+
+/* Returns its index, or -1. */
+static int
+find(const json_t *findings, const char *file, struct byte_span span)
+{
+    json_auto_t *wanted = new_finding(file, span);
+    for (size_t i = 0; i < json_array_size(findings); i++)
+        if (json_equal(json_array_get(findings, i), wanted))
+            return (int)i;
+    return -1;
+}
+
+static int
+add_finding(json_t *findings, const char *file, struct byte_span span)
+{
+    for (size_t i = json_array_size(findings); json_array_size(findings) >= FINDINGS_MAX && i--;) {
+        const json_t *last = json_array_get(findings, i);
+        if (!json_says(last, "file", file))
+            continue;
+
+        span_widen(&span, range_of(last));
+        json_array_remove(findings, i);
+        break;
+    }
+    return json_array_append_new(findings, new_finding(file, span)) ? -ENOMEM : 0;
+}
+
 /* A damaged note is replaced. */
 int
 guest_changed_note(const char *folder, const char *file, struct byte_span span)
 {
-    json_auto_t *files = NULL;
-    int error = load_files(folder, &files);
+    json_auto_t *findings = NULL;
+    int error = load_findings(folder, &findings);
     if (error && error != BOT_ECORRUPT)
         return error;
+    if (find(findings, file, span) >= 0)
+        return 0;
 
-    add_span(files, file, span);
-    json_auto_t *note = new_note(files);
-    return store(folder, CHANGED, note);
+    error = add_finding(findings, file, span);
+    return error ? error : store_findings(folder, findings);
 }
 
 int
 guest_changed_copy(const char *from, const char *to)
 {
-    json_auto_t *files = NULL;
-    int error = load_files(from, &files);
-    if (error || !json_object_size(files))
+    json_auto_t *findings = NULL;
+    int error = load_findings(from, &findings);
+    if (error || !json_array_size(findings))
+        return error;
+    return store_findings(to, findings);
+}
+
+int
+guest_changed_list(const char *folder, struct guest_findings *ret_findings)
+{
+    json_auto_t *findings = NULL;
+    *ret_findings = (struct guest_findings){ 0 };
+    int error = load_findings(folder, &findings);
+    if (error || !json_array_size(findings))
         return error;
 
-    json_auto_t *note = new_note(files);
-    return store(to, CHANGED, note);
+    ret_findings->items = calloc(json_array_size(findings), sizeof *ret_findings->items);
+    if (!ret_findings->items)
+        return -ENOMEM;
+
+    const json_t *finding;
+    size_t i;
+    json_array_foreach(findings, i, finding) {
+        text_copy(ret_findings->items[i].file, json_str(finding, "file"));
+        ret_findings->items[i].span = range_of(finding);
+    }
+    ret_findings->count = json_array_size(findings);
+    return 0;
+}
+
+int
+guest_changed_end(const char *folder, const struct guest_findings *repaired)
+{
+    json_auto_t *findings = NULL;
+    int error = load_findings(folder, &findings);
+    if (error || !json_array_size(findings))
+        return error;
+
+    for (size_t i = 0; i < repaired->count; i++) {
+        int index = find(findings, repaired->items[i].file, repaired->items[i].span);
+        if (index >= 0)
+            json_array_remove(findings, (size_t)index);
+    }
+
+    if (json_array_size(findings))
+        return store_findings(folder, findings);
+    return file_remove(path_of(folder, CHANGED).text);
 }
 
 bool

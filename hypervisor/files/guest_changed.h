@@ -6,9 +6,9 @@
  *      .snapshot-.changed      where it was found; while it exists, no copy of the guest is pruned
  *      .snapshot-.accepted     what an administrator has since declared right, and when
  *
- * The first is {time_ms, files: {FILE: {offset, length}}}, with one range for each file that spans
- * all findings, and the second an array of those.  The functions do file I/O on a volume, and
- * return 0 or a negative error.
+ * The first is {time_ms, files: {FILE: {offset, length}}, findings: [{file, offset, length}]}.  Its
+ * "files" have one range for each file that spans all findings.  The second is an array of
+ * {time_ms, files}.  The functions do file I/O on a volume, and return 0 or a negative error.
  */
 #ifndef BOTELLA_HYPERVISOR_FILES_GUEST_CHANGED_H
 #define BOTELLA_HYPERVISOR_FILES_GUEST_CHANGED_H
@@ -17,7 +17,18 @@
 #include "base/span.h"
 
 #include <jansson.h>
+#include <limits.h>
 #include <stdint.h>
+
+struct guest_finding {
+    char file[NAME_MAX + 1];
+    struct byte_span span;
+};
+
+struct guest_findings {
+    struct guest_finding *items; /* for the caller to free */
+    size_t count;
+};
 
 /* Records that 'span' of 'file' differs from its copy. */
 int guest_changed_note(const char *folder, const char *file,
@@ -29,6 +40,9 @@ bool guest_changed_has(const char *folder);
 /* Gives the span of the findings in 'file'.  BOT_ECORRUPT: the note is damaged. */
 int guest_changed_in(const char *folder, const char *file,
                      struct byte_span *ret_span) BOT_CHECK_RESULT;
+int guest_changed_list(const char *folder, struct guest_findings *ret_findings) BOT_CHECK_RESULT;
+/* Ends exactly these findings, which are repaired.  Those that were added meanwhile stay. */
+int guest_changed_end(const char *folder, const struct guest_findings *repaired) BOT_CHECK_RESULT;
 /* Ends the findings at 'now_ms', and returns their "files" as a new reference.  -ENOENT: there are
  * none. */
 int guest_changed_accept(const char *folder, int64_t now_ms, json_t **ret_files) BOT_CHECK_RESULT;

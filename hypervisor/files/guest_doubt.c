@@ -139,7 +139,7 @@ guest_doubt_accept(const char *folder, json_t **ret_doubts)
 }
 
 int
-guest_doubt_compared(const char *folder, int64_t began_ms)
+guest_doubt_compared(const char *folder, int64_t summed_ms, int64_t began_ms)
 {
     int found = guest_doubt_look(folder);
     if (found <= 0)
@@ -156,7 +156,8 @@ guest_doubt_compared(const char *folder, int64_t began_ms)
     json_array_foreach(doubts, i, doubt) {
         bool is_damage = json_says(doubt, "cause", DOUBT_REPAIR) ||
                          json_says(doubt, "cause", DOUBT_OVERWRITTEN);
-        if (!is_damage || json_number(doubt, "time_ms") >= began_ms)
+        int64_t time_ms = json_number(doubt, "time_ms");
+        if (!is_damage || time_ms <= summed_ms || time_ms >= began_ms)
             return 0;
     }
 

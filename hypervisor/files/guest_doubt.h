@@ -29,9 +29,10 @@ int guest_doubt_copy(const char *from, const char *to) BOT_CHECK_RESULT;
 /* Ends the doubts, and returns them as doubt_note_parse() does.  -ENOENT: there are none.  The
  * volume must be settled, or the note would come back. */
 int guest_doubt_accept(const char *folder, json_t **ret_doubts) BOT_CHECK_RESULT;
-/* All data of the guest has matched its checksums in a comparison that began at 'began_ms'.  Ends
- * the doubts if all are older, and are about damage: checksums cannot show that writes are lost. */
-int guest_doubt_compared(const char *folder, int64_t began_ms) BOT_CHECK_RESULT;
+/* All data of the guest has matched checksums from up to 'summed_ms', in a comparison that began at
+ * 'began_ms'.  Ends the doubts if all are from between, and are about damage: checksums cannot show
+ * that writes are lost. */
+int guest_doubt_compared(const char *folder, int64_t summed_ms, int64_t began_ms) BOT_CHECK_RESULT;
 
 /* The rule for all pruning.  Returns NULL, or the command by which the guest's backups and replica
  * points can be pruned again; '*ret_what' then says what the guest has. */

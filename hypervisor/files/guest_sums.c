@@ -11,12 +11,29 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 struct search {
     const struct guest_file *file;
-    const char *skipped;
+    const struct guest_sums_choice *choice;
     struct guest_sums *found; /* its 'sums' are NULL until there is one */
 };
+
+bool
+guest_sums_is_own(const char *snapshot)
+{
+    return strncmp(snapshot, GUEST_SUMS_OWN_PREFIX, strlen(GUEST_SUMS_OWN_PREFIX)) == 0 &&
+           guest_snapshot_is_backup_base(snapshot);
+}
+
+static bool
+is_chosen(const struct guest_sums_choice *choice, const char *snapshot)
+{
+    if (choice->skipped && strcmp(choice->skipped, snapshot) == 0)
+        return false;
+    return choice->maker == GUEST_SUMS_ANY ||
+           guest_sums_is_own(snapshot) == (choice->maker == GUEST_SUMS_SCRUB);
+}
 
 static int
 consider(void *arg, int, const struct dirent *entry)
@@ -28,7 +45,7 @@ consider(void *arg, int, const struct dirent *entry)
     char path[PATH_MAX];
 
     if (!guest_snapshot_of_sums(entry->d_name, next.snapshot) ||
-        (search->skipped && strcmp(search->skipped, next.snapshot) == 0))
+        !is_chosen(search->choice, next.snapshot))
         return 0;
 
     tree_path(next.path, "%s/.snapshots/%s/%s", file->folder, next.snapshot, file->name);
@@ -38,23 +55,26 @@ consider(void *arg, int, const struct dirent *entry)
     int error = sums_open(guest_snapshot_sums_path(file->home, next.snapshot, path), &next.sums);
     if (error)
         return error == -ENOENT ? 0 : error;
-    if (sums_time_ms(next.sums) <= sums_time_ms(search->found->sums)) {
+
+    int64_t time_ms = sums_time_ms(next.sums), before_ms = search->choice->before_ms;
+    if (time_ms <= sums_time_ms(search->found->sums) || (before_ms && time_ms >= before_ms)) {
         sums_close(next.sums);
         return 0;
     }
 
     next.identity = snapshot_identity(next.path, status.st_ino);
     next.size = (uint64_t)status.st_size;
-    next.accepted = guest_changed_accepted(file->home, file->name, sums_time_ms(next.sums));
+    next.accepted = guest_changed_accepted(file->home, file->name, time_ms);
     sums_close(search->found->sums);
     *search->found = next;
     return 0;
 }
 
 int
-guest_sums_newest(const struct guest_file *file, const char *skipped, struct guest_sums *ret_sums)
+guest_sums_newest(const struct guest_file *file, const struct guest_sums_choice *choice,
+                  struct guest_sums *ret_sums)
 {
-    struct search search = { .file = file, .skipped = skipped, .found = ret_sums };
+    struct search search = { .file = file, .choice = choice, .found = ret_sums };
     *ret_sums = (struct guest_sums){ .sums = NULL };
 
     int error = tree_each(AT_FDCWD, file->home, consider, &search);
@@ -64,6 +84,45 @@ guest_sums_newest(const struct guest_file *file, const char *skipped, struct gue
         return error;
     }
     return ret_sums->sums ? 0 : -ENOENT;
+}
+
+int
+guest_sums_open_file(const struct guest_sums *found, int flags)
+{
+    struct stat status = { 0 };
+    int fd = open(found->path, flags | O_CLOEXEC);
+    int error = fd < 0 || fstat(fd, &status) ? -errno : 0;
+    if (!error && snapshot_identity(found->path, status.st_ino) == found->identity)
+        return fd;
+
+    scope_close(&fd);
+    return !error || error == -ESTALE ? -ENOENT : error;
+}
+
+int
+guest_sums_create(const char *home, const char *snapshot, FILE **ret_stream)
+{
+    char path[PATH_MAX];
+    guest_snapshot_sums_path(home, snapshot, path);
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    *ret_stream = fd < 0 ? NULL : fdopen(fd, "w");
+    if (*ret_stream)
+        return 0;
+
+    int error = -errno;
+    scope_close(&fd);
+    return error;
+}
+
+/* The checksums that they replace are deleted next, so they must be durable. */
+int
+guest_sums_complete(FILE *stream, int64_t time_ms)
+{
+    sums_finish(stream, time_ms);
+    int error = fflush(stream) || fsync(fileno(stream)) ? -errno : 0;
+    if (!error && ferror(stream))
+        error = -EIO;
+    return fclose(stream) && !error ? -errno : error;
 }
 
 int

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The checksums that backups leave in a guest's folder, one file for each of their snapshots.  Each
- * backup takes over what the newest ones know.  File I/O on a volume.
+ * The checksums that backups and the scrub leave in a guest's folder, one file for each of their
+ * snapshots.  Each takes over what the newest ones know.  File I/O on a volume.
  */
 #ifndef BOTELLA_HYPERVISOR_FILES_GUEST_SUMS_H
 #define BOTELLA_HYPERVISOR_FILES_GUEST_SUMS_H
@@ -26,10 +26,29 @@ struct guest_sums {
     struct sums *sums;         /* for sums_close() */
 };
 
-/* Finds the newest snapshot that has the file and complete checksums, other than 'skipped' (may be
- * NULL).  Returns 0, -ENOENT or another error. */
-int guest_sums_newest(const struct guest_file *file, const char *skipped,
+/* The scrub names its snapshots like a backup, so every command treats them alike. */
+#define GUEST_SUMS_OWN_PREFIX "backup-00000001-"
+
+struct guest_sums_choice {
+    enum { GUEST_SUMS_ANY, GUEST_SUMS_BACKUP, GUEST_SUMS_SCRUB } maker;
+    const char *skipped; /* a snapshot; may be NULL */
+    int64_t before_ms;   /* 0: of any time */
+};
+
+/* Whether the snapshot is one of the scrub's. */
+bool guest_sums_is_own(const char *snapshot);
+
+/* Finds the newest such snapshot that has the file and complete checksums.  Returns 0, -ENOENT or
+ * another error. */
+int guest_sums_newest(const struct guest_file *file, const struct guest_sums_choice *choice,
                       struct guest_sums *ret_sums) BOT_CHECK_RESULT;
+/* Opens the file in that snapshot.  Returns the descriptor, -ENOENT if it has gone, or an error. */
+int guest_sums_open_file(const struct guest_sums *found, int flags) BOT_CHECK_RESULT;
+
+/* Begins a snapshot's checksums for sums_append().  The second closes the stream in any case. */
+int guest_sums_create(const char *home, const char *snapshot, FILE **ret_stream) BOT_CHECK_RESULT;
+int guest_sums_complete(FILE *stream, int64_t time_ms) BOT_CHECK_RESULT;
+
 /* Gives the time of day, or if hosts' clocks differ a time after all checksums and acceptances in
  * the guest's folder. */
 int guest_sums_now_ms(const char *home, int64_t *ret_ms) BOT_CHECK_RESULT;

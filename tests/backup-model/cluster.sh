@@ -9,6 +9,7 @@ source "$srcdir/tests/web/common.sh"
 # The second zone joins last, so b is a manager only if it has stayed one.
 cluster lab a b --zone inner --profile safe
 volume fast a b --size 1G
+a volume scrub fast --every 0 >/dev/null # a repair is a step, and does not begin by itself
 add_host d --zone dmz
 
 mkdir "$dir/console"

@@ -2,6 +2,7 @@
 """Compares what is stored with the model: which points are there, and what they restore to."""
 from collections import Counter
 from pathlib import Path
+from typing import Any
 
 import retention
 from hosts import Answer, Fault, Hosts, eventually
@@ -99,10 +100,13 @@ class Judge:
         raise Fault(f"{view} claims a point that does not restore",
                     f"{backup}: {self.restore_failure(*places[0])}")
 
+    def alarms_of(self, guest: Guest) -> list[dict[str, Any]]:
+        return [alarm for alarm in self.hosts.ask("status")["alarm_details"]
+                if alarm.get("kind") == "guest.data_changed" and
+                alarm["values"]["guest"] == guest.name]
+
     def has_alarm(self, guest: Guest) -> bool:
-        return any(alarm.get("kind") == "guest.data_changed" and
-                   alarm["values"]["guest"] == guest.name
-                   for alarm in self.hosts.ask("status")["alarm_details"])
+        return bool(self.alarms_of(guest))
 
     def await_no_alarm(self, guest: Guest) -> None:
         def check() -> None:

@@ -20,6 +20,7 @@ VITAL_JUDGEMENTS = [
       ("backup ls", "backup verify", "backup copy", "job show", "the report", "the checklist",
        "metrics")),
     "changed data is found, and the good copy stays",
+    "changed data is repaired",
     "damaged point is listed as such",
     "expired point is gone",
     "live restore is completed",

@@ -28,6 +28,7 @@ STEPS: dict[str, tuple[Callable[[Actor], object], int]] = {
     "backup prune --at": (steps_backup.prune_point, 4),
     "backup assign": (steps_backup.assign, 2),
     "backup accept": (steps_backup.accept, 8),
+    "backup repair": (steps_backup.repair, 8),
     "backup copy": (steps_backup.copy, 4),
     "backup ls": (steps_backup.list_points, 5),
     "backup verify": (steps_backup.verify, 6),
@@ -61,11 +62,13 @@ EPISODES = {
     3: ["manager is lost", "job run", ANY, "manager returns"],
     4: ["changed sector on the LUN", "job run", "backup run --full", "job run", "backup accept",
         "job run"],
-    5: ["changed sector on the LUN", "write beside that sector", "job run", ANY, "job run"],
+    5: ["changed sector on the LUN", "write beside that sector", "job run", ANY, "backup repair",
+        "job run"],
     6: ["changed sector on the LUN", "volume scrub", "job run", "backup accept", "volume scrub",
         "job run"],
     7: ["guest write", "backup run", "changed sector on the LUN", "emptied target", "job run",
         "backup run", "backup ls"],
+    8: ["changed sector on the LUN", "volume scrub", "backup repair", "job run"],
 }
 
 

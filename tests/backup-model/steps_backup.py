@@ -271,6 +271,32 @@ def accept(actor: Actor) -> None:
     actor.judge.await_no_alarm(guest)
 
 
+def repair(actor: Actor) -> None:
+    """It only turns rot into the guest's data, and ends the alarm only if its range is clean."""
+    guest = actor.dice.one(guest for guest in actor.state.guests if guest.is_held)
+    found, = (alarm["values"] for alarm in actor.judge.alarms_of(guest))
+    actor.tell(actor.hosts.main, "backup repair", guest.name)
+    answer = actor.hosts.call("backup.repair", guest=guest.name)
+
+    disk, right = actor.hosts.disks_of(guest.name)["disk0.img"], guest.disks["disk0.img"]
+    repaired = {at for at in guest.rot if disk[at:at + SECTOR] == right[at:at + SECTOR]}
+    for offset in repaired:
+        del guest.rot[offset]
+        for folder in actor.state.folders:
+            folder.chains[guest.name].base_rot.discard(offset)
+    actor.judge.compare_guest(guest, "a repair changes other data")
+    actor.counts["changed data is repaired"] += bool(repaired)
+    if answer.failure:
+        actor.judge.await_alarm(guest, "a failed repair ends the alarm")
+        return
+
+    ends = {found["offset"] // BLOCK, (found["offset"] + found["length"] - 1) // BLOCK}
+    if any(offset // BLOCK in ends for offset in guest.rot):
+        raise Fault("a repair reports success for corrupt data", f"{guest.name}: {found}")
+    guest.is_held = False
+    actor.judge.await_no_alarm(guest)
+
+
 def copy(actor: Actor) -> None:
     source = used_folder(actor)
     destination = actor.dice.one(folder for folder in actor.state.targets.values()

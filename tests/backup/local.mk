@@ -17,6 +17,7 @@ backup_scripts = tests/backup/test-backup.sh tests/backup/test-backup-faults.sh 
 	tests/backup/test-backup-hosts.sh tests/backup/test-restore-live.sh \
 	tests/backup/test-backup-disks.sh tests/backup/test-backup-keeps.sh \
 	tests/backup/test-released-owner.sh tests/backup/test-scrub-data.sh \
+	tests/backup/test-repair-data.sh tests/backup/test-sums-faults.sh \
 	tests/backup/test-backup-trust.sh tests/backup/test-restore-checks.sh
 SYSTEM_TESTS += $(backup_scripts)
 dist_check_SCRIPTS += $(backup_scripts)

@@ -151,13 +151,14 @@ restores_as web "$disk" --from "$nas"
 owners_are "nightly"
 
 echo "# data that has changed on the LUN does not replace its copy"
+expect 0 "" a volume scrub fast --every 0 --metadata-only # or botellad would repair it
 cp "$disk" "$dir/right.img"
 expect 0 "" a backup run web --to "$dir/site2" --session hurt
 rot "$dir/fast.lun" "$disk" $((7 << 20))
 expect 3 "no silent data corruption is known" a backup accept web
 expect 0 "between the offsets 7341056 and 7341568" a backup run web --to "$nas" --full --keep 1
 wait_until has_alarm a guest.data_changed
-alarm_says a "disk0.img differs from its backup or replica within 512 bytes at offset 7341056"
+alarm_says a "disk0.img differs from its checksums or copies within 512 bytes at offset 7341056"
 run nightly "backup accept web"
 expect 3 "backup accept web" a backup prune --from "$nas" --keep 1 --job nightly
 owners_are "nightly manual nightly"

@@ -25,14 +25,19 @@ disk=$dir/a/fast/vms/web/disk0.img far=$(echo "$dir"/a/slow/disks/*/disk1.img)
 scribble "$disk" 0 4096
 scribble "$far" 0 2048
 
+expect 0 "" a volume scrub --every 0 --metadata-only # nothing is repaired by itself
+scribble "$dir/a/fast/vms/bare/disk0.img" 0 64
+
 echo "# it says what it has not seen, and reads only the newest snapshot"
-expect 0 "has no checksums: 2 of 2" a volume scrub fast
+expect 0 "had no checksums: 2 of 2, and now 0" a volume scrub fast
+expect 0 "" a delete bare --all --yes --purge
 for session in one one two; do
     scribble "$disk" 0 4
     expect 0 "" a backup run web --to "$nas" --session $session
 done
+is "$(sums)" 3
+scrub 0 fast '[.checked_bytes, .guests, .guests_without_checksums]' "[$((4 * mib)),1,0]"
 is "$(sums)" 2
-scrub 0 fast '[.checked_bytes, .guests, .guests_without_checksums]' "[$((4 * mib)),2,1]"
 scrub 0 slow '[.checked_bytes, .guests, .guests_without_checksums]' "[$((2 * mib)),1,0]"
 
 echo "# the checksums follow a guest that is renamed and moved"

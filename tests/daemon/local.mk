@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 include tests/daemon/storage.mk
-daemon_tests = tests/daemon/test-caller tests/daemon/test-history tests/daemon/test-inventory \
+daemon_tests = tests/daemon/test-integrity-step \
+	tests/daemon/test-caller tests/daemon/test-history tests/daemon/test-inventory \
 	tests/daemon/fuzz-inventory
 check_PROGRAMS += $(daemon_tests)
 TESTS += $(daemon_tests) tests/daemon/test-dispatch.sh
 inventory_sources = daemon/state/decode.c daemon/state/decode.h \
 	daemon/state/table.c daemon/state/view.c daemon/state/find.c
+tests_daemon_test_integrity_step_SOURCES = tests/daemon/test-integrity-step.c \
+	daemon/backup/integrity_step.c
+tests_daemon_test_integrity_step_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 tests_daemon_test_caller_SOURCES = tests/daemon/test-caller.c daemon/calls/caller.c
 tests_daemon_test_caller_LDADD = $(API_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_daemon_test_history_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(TEST_LIBS)

@@ -13,7 +13,7 @@ is_sequence() { [[ $(sequence "$1") == "$2" ]]; }
 all_run() { holds 'map(select(.state == "running").name) == ["app", "db", "web"]' a list; }
 app_waits() { holds 'any(.orphans[]; .guest == "app" and .waits)' a failover status; }
 
-cluster c a b --zone z
+cluster c a b
 volume v a b
 volume w a b
 stopped_guest a idle --volume v

@@ -65,7 +65,9 @@ a_comparison_ends_only_earlier_doubts_about_damage(void **)
         assert_int_equal(file_replace(path, cases[i].note, strlen(cases[i].note), 0600), 0);
         assert_string_equal(guest_keeps_copies(folder, &what), "botella accept");
 
-        assert_int_equal(guest_doubt_compared(folder, cases[i].began_ms), 0);
+        assert_int_equal(guest_doubt_compared(folder, INT64_MAX - 1, INT64_MAX), 0);
+        assert_true(guest_doubt_has(folder));
+        assert_int_equal(guest_doubt_compared(folder, 0, cases[i].began_ms), 0);
         assert_int_equal(guest_doubt_has(folder), cases[i].stays);
 
         json_auto_t *doubts = NULL;

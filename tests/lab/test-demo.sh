@@ -99,7 +99,8 @@ run_good() {
 }
 # An old array: RESERVE(6), and the dead are fenced by time.
 run_tgt() {
-    run_demo 0 "$OK" --array tgt
+    run_demo 0 "$OK" --array tgt --repair
+    grep -q 'repaired disk0.img from restore point' "$work/output" || test_fail "it shows no repair"
     figures_fit
 }
 # The address and the login that --keep has printed.

@@ -51,7 +51,7 @@ is_clean() {
 finds() {
     result ".warnings[0] | test(\"disk0.img.* 512 bytes at offset $1,.*cannot tell\")"
     wait_until alarm_says a \
-        "disk0.img differs from its backup or replica within 512 bytes at offset $1,"
+        "disk0.img differs from its checksums or copies within 512 bytes at offset $1,"
 }
 # accepts [BYTES]: the next cycle sends one block, or so much data, and the sites agree again.
 accepts() {
@@ -182,6 +182,15 @@ expect 0 "" a site sync west db --compare --json
 same_file "$(newest b web)" good.img
 finds $at
 accepts
+
+echo "# with the scrub's checksums, the replica repairs the guest"
+expect 0 "" a volume scrub fast --rate 1000
+spoil fast.lun $((4 << 20))
+expect 1 "64 KiB of damaged guest data" a volume scrub fast --rate 1000
+wait_until holds 'any(.events[]; .copy == "the replica at site west")' a events
+wait_until no_alarm a guest.data_changed
+same_file $disk good.img
+expect 0 "" a volume scrub fast --every 0 --metadata-only
 
 echo "# a switchover continues with the replica's copy, and says so"
 at=$(((2 << 20) + 4096))

@@ -6,7 +6,7 @@ vmfs_file_tests = tests/vmfs/test-bypass tests/vmfs/test-clone tests/vmfs/test-d
 	tests/vmfs/test-abort tests/vmfs/test-ageing \
 	tests/vmfs/test-full tests/vmfs/test-overlap \
 	tests/vmfs/test-many tests/vmfs/test-mode tests/vmfs/test-names tests/vmfs/test-places tests/vmfs/test-punch tests/vmfs/test-readcache \
-	tests/vmfs/test-orphan tests/vmfs/test-pairs tests/vmfs/test-partial tests/vmfs/test-relay tests/vmfs/test-resign tests/vmfs/test-snapshot tests/vmfs/test-snapshot-crash tests/vmfs/test-spans tests/vmfs/test-together tests/vmfs/test-unmount tests/vmfs/test-vhost tests/vmfs/test-vhost-dirty tests/vmfs/test-xattr
+	tests/vmfs/test-data-repair tests/vmfs/test-orphan tests/vmfs/test-pairs tests/vmfs/test-partial tests/vmfs/test-relay tests/vmfs/test-resign tests/vmfs/test-snapshot tests/vmfs/test-snapshot-crash tests/vmfs/test-spans tests/vmfs/test-together tests/vmfs/test-unmount tests/vmfs/test-vhost tests/vmfs/test-vhost-dirty tests/vmfs/test-xattr
 vmfs_mount_fixture = tests/vmfs/mount_fixture.c tests/vmfs/mount_fixture.h \
 	tests/vmfs/fake_lockspace.c tests/vmfs/fake_lockspace.h tests/vmfs/ram_lun.c tests/vmfs/ram_lun.h
 check_PROGRAMS += $(vmfs_file_tests) tests/vmfs/exercise tests/vmfs/posix
@@ -44,6 +44,8 @@ tests_vmfs_test_undo_SOURCES = tests/vmfs/test-undo.c $(vmfs_mount_fixture)
 tests_vmfs_test_undo_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_pairs_SOURCES = tests/vmfs/test-pairs.c $(vmfs_mount_fixture)
 tests_vmfs_test_pairs_LDADD = $(VMFS_TEST_LIBS)
+tests_vmfs_test_data_repair_SOURCES = tests/vmfs/test-data-repair.c $(vmfs_mount_fixture)
+tests_vmfs_test_data_repair_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_partial_SOURCES = tests/vmfs/test-partial.c $(vmfs_mount_fixture)
 tests_vmfs_test_partial_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_flock_SOURCES = tests/vmfs/test-flock.c $(vmfs_mount_fixture)

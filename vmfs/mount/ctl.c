@@ -17,6 +17,7 @@
 #include "base/loop.h"
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "base/scrub_notes.h"
 #include "vmfs/core.h"
 #include "vmfs/guest/guest_find.h"
 #include "vmfs/mount/patrol.h"
@@ -261,7 +262,19 @@ run_scrub_schedule(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result
     }
 
     const struct patrol_schedule schedule = patrol_read_schedule(ctl->options.vol);
-    *ret_result = json_pack("{s:I, s:I}", "every_s", (json_int_t)schedule.every_s, "clean_s", (json_int_t)schedule.clean_s);
+    *ret_result = json_pack("{s:I, s:I, s:I, s:b}", "every_s", (json_int_t)schedule.every_s, "clean_s", (json_int_t)schedule.clean_s,
+                            "data_ended_s", (json_int_t)schedule.data_ended_s, "holds_snapshots", schedule.holds_snapshots);
+    return *ret_result ? 0 : -ENOMEM;
+}
+
+static int
+run_scrub_tally(struct vmfs_ctl *ctl, const json_t *, json_t **ret_result)
+{
+    char text[SCRUB_TALLY_BYTES];
+    int err = patrol_read_tally(ctl->options.vol, text, sizeof text);
+    if (err)
+        return err;
+    *ret_result = json_pack("{s:o}", "tally", rpc_json_text(text));
     return *ret_result ? 0 : -ENOMEM;
 }
 
@@ -273,6 +286,7 @@ static const struct verb verbs[] = {
     { "cluster.record", run_cluster_record },
     { "volume.scrub", .run_long = run_scrub },
     { "volume.scrub_schedule", run_scrub_schedule },
+    { "volume.scrub_tally", run_scrub_tally },
     { "volume.usage", run_usage },
     { "volume.grow", run_grow },
     { "volume.fenced", run_fenced, .no_io = true },

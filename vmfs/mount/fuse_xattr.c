@@ -9,10 +9,13 @@
 #include "base/file_use.h"
 #include "base/read_batch.h"
 #include "base/recycle.h"
+#include "base/repair_xattr.h"
 #include "base/scope.h"
+#include "base/text.h"
 #include "vmfs/inode/read_ahead.h"
 #include "vmfs/core.h"
 #include "vmfs/pool.h"
+#include "vmfs/snapshot/repair.h"
 #include "vmfs/snapshot/unused.h"
 #include "vmfs/volume/purser.h"
 #include "vmfs/volume/recycle.h"
@@ -48,9 +51,31 @@ drops_set_group(fuse_req_t req, struct vmfs_inode *inode, const char *name)
     return !is_member(req, st.st_gid);
 }
 
+/* base/repair_xattr.h */
+static int
+repair(fuse_req_t req, fuse_ino_t node, const char *position, const char *data, size_t size)
+{
+    struct vmfs_inode *inode;
+    uint32_t epoch;
+    uint64_t offset;
+    if (!vmfs_view_is(node) || size != VMFS_REPAIR_BYTES || text_u64(position, &offset))
+        return -EINVAL;
+
+    int err = vmfs_in_hurry() ? -EAGAIN : vmfs_view_file(req, node, &inode, &epoch);
+    if (err)
+        return err;
+    err = vmfs_snapshot_repair(inode, epoch, offset, (const uint8_t *)data);
+    vmfs_inode_put(inode);
+    return err;
+}
+
 void
 vmfs_fuse_setxattr(fuse_req_t req, fuse_ino_t node, const char *name, const char *value, size_t size, int flags)
 {
+    if (strncmp(name, REPAIR_XATTR, strlen(REPAIR_XATTR)) == 0) {
+        fuse_reply_err(req, vmfs_errno(repair(req, node, name + strlen(REPAIR_XATTR), value, size)));
+        return;
+    }
     struct vmfs_inode *inode;
     int err = vmfs_fuse_inode(req, node, NULL, &inode);
     if (!err) {

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "base/scrub_notes.h"
 #include "base/text.h"
 #include "vmfs/core.h"
 #include "vmfs/mount/patrol_step.h"
@@ -28,20 +29,29 @@ struct patrol {
 
 /* --- the schedule ----------------------------------------------------------------------------- */
 
+static int
+load_text(struct vmfs_volume *vol, const char *name, char *to, size_t size)
+{
+    struct vmfs_inode *root;
+    size_t length = 0;
+
+    int error = vmfs_inode_get(vol, vmfs_root(vol), 0, &root);
+    if (error)
+        return error;
+    error = vmfs_getxattr(root, name, to, size - 1, &length);
+    vmfs_inode_put(root);
+
+    to[error ? 0 : length] = '\0';
+    return error;
+}
+
 static uint64_t
 load(struct vmfs_volume *vol, const char *name, uint64_t fallback)
 {
-    struct vmfs_inode *root;
-    char text[24] = "";
-    size_t length;
+    char text[24];
     uint64_t value;
 
-    if (vmfs_inode_get(vol, vmfs_root(vol), 0, &root))
-        return fallback;
-    int error = vmfs_getxattr(root, name, text, sizeof text - 1, &length);
-    vmfs_inode_put(root);
-
-    if (error || text_u64(text, &value) || value > INT64_MAX)
+    if (load_text(vol, name, text, sizeof text) || text_u64(text, &value) || value > INT64_MAX)
         return fallback;
     return value;
 }
@@ -70,7 +80,16 @@ patrol_read_schedule(struct vmfs_volume *vol)
     return (struct patrol_schedule){
         .every_s = load(vol, ATTRIBUTE_EVERY, DEFAULT_EVERY_S),
         .clean_s = load(vol, ATTRIBUTE_CLEAN, 0),
+        .data_ended_s = load(vol, SCRUB_NOTE_ENDED, 0),
+        .holds_snapshots = load(vol, SCRUB_NOTE_HOLDS, 0),
     };
+}
+
+int
+patrol_read_tally(struct vmfs_volume *vol, char *to, size_t size)
+{
+    int error = load_text(vol, SCRUB_NOTE_TALLY, to, size);
+    return error == -ENODATA ? 0 : error;
 }
 
 int

@@ -19,8 +19,10 @@ struct patrol_config {
 };
 
 struct patrol_schedule {
-    uint64_t every_s; /* 0: never */
-    uint64_t clean_s; /* when an automatic scrub last found nothing, since 1970; 0: unknown */
+    uint64_t every_s;      /* 0: never */
+    uint64_t clean_s;      /* when an automatic scrub last found nothing, since 1970; 0: unknown */
+    uint64_t data_ended_s; /* botellad's part: base/scrub_notes.h */
+    bool holds_snapshots;
 };
 
 int patrol_start(const struct patrol_config *config, struct patrol **ret_patrol) BOT_CHECK_RESULT;
@@ -29,6 +31,8 @@ void patrol_stop(struct patrol *patrol);
 
 /* What is absent or unreadable has its default. */
 struct patrol_schedule patrol_read_schedule(struct vmfs_volume *vol);
+/* Reads botellad's note of its last scrub of guest data as text; "" if there is none. */
+int patrol_read_tally(struct vmfs_volume *vol, char *to, size_t size) BOT_CHECK_RESULT;
 /* Stores the interval durably.  Other hosts follow within ten minutes. */
 int patrol_set_interval(struct patrol *patrol, uint64_t every_s) BOT_CHECK_RESULT;
 

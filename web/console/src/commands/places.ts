@@ -10,6 +10,7 @@ export const PLACES: Record<Place, Item[]> = {
   guest: [
     ['upgrade-hardware', 'Upgrade virtual hardware', 'guest'],
     ['export', 'Export', 'guest'],
+    ['backup repair', 'Repair changed data', 'guest'],
     ['backup accept', 'Accept changed data', 'guest'],
     ['accept', 'Accept data that is in doubt', 'guest'],
     ['lock show', 'Show the lock', 'what'],

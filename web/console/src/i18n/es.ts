@@ -1402,6 +1402,9 @@ export const es = {
   'Load of the hosts': 'Carga de los hosts',
   'Back up the cluster configuration': 'Copiar la configuración del clúster',
   'Verify a restore point of each target.': 'Verifique un punto de restauración de cada destino.',
+  'Repair changed data': 'Reparar los datos alterados',
+  "repair silent data corruption from a guest's copies, while it runs":
+    'repara la corrupción silenciosa con las copias de una máquina, sin detenerla',
   'Accept changed data': 'Aceptar los datos alterados',
   'Accept data that is in doubt': 'Aceptar los datos dudosos',
   'Accept a revert or repair': 'Aceptar un retroceso o una reparación',

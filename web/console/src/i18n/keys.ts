@@ -29,6 +29,7 @@ export const keys: Record<string, string | undefined> = {
   checksum: 'suma de control',
   clean: 'limpiar',
   client_id: 'ID de cliente',
+  clone: 'clon',
   cluster: 'clúster',
   cluster_config: 'configuración del clúster',
   cold: 'en frío',

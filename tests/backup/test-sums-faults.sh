@@ -1,0 +1,56 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# What the checksums know of damage outlasts a dead host and a wrong clock.
+source "$(dirname "$0")/../rig/rig.sh"
+source "$srcdir/tests/backup/points.sh"
+need faketime
+cluster bottle a b
+volume fast a b
+nas=$dir/nas mib=$((1 << 20))
+mkdir "$nas"
+
+new_guest() {
+    expect 0 "" a create "$1" memory=32M display=none --volume fast --disk 16M
+    disk=$dir/a/fast/vms/$1/disk0.img
+    scribble "$disk" 0 16384
+}
+
+case_wrong_clock() {
+    new_guest db
+    stop_daemon b
+    start_daemon b with_clock +40d
+    wait_until shares fast a b
+    expect 0 "" b backup run db --to "$nas" --session ahead
+    stop_daemon b
+    start_daemon b
+    wait_until shares fast a b
+
+    # The later checksums must count as the newer ones.
+    scribble "$disk" 2048 64
+    expect 0 "" a backup run db --to "$nas" --session right
+    rot "$dir/fast.lun" "$disk" $((2 * mib))
+    expect 1 "64 KiB of damaged guest data" a volume scrub fast --rate 1000
+
+    expect 0 "" a backup accept db
+    expect 0 "" a volume scrub fast --rate 1000
+    expect 0 "" a delete db --all --yes --purge
+}
+
+case_host_dies_in_a_first_backup() {
+    new_guest web
+    expect 0 "" a backup run web --to "$nas"
+    rot "$dir/fast.lun" "$disk" $((15 * mib))
+    rm -r "${nas:?}"/*
+
+    expect 0 "" b backup run web --to "$nas" --bwlimit 1M --no-wait
+    wait_until compgen -G "$nas/default/web.*/data"
+    power_off b
+
+    wait_until a backup run web --to "$nas"
+    assert '[.points[].state] == ["damaged"]' a backup ls web --from "$nas"
+    wait_until has_alarm a guest.data_changed
+    expect 0 "" a delete web --all --yes --purge
+    power_on b fast
+}
+
+run_cases
