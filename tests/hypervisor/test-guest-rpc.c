@@ -230,7 +230,10 @@ guests_run_and_stop(void **state)
     must("guest.start", "{'guest':'web1','no_wait':true}");
     must("guest.show", "{'guest':'web1'}");
     assert_string_not_equal(text_at(last.result, "state"), "stopped");
-    wait_until(loop, NULL, NULL, 1000);
+    for (unsigned tries = 0; tries < 1200 && strcmp(text_at(last.result, "state"), "running") != 0; tries++) {
+        wait_until(loop, NULL, NULL, 50);
+        must("guest.show", "{'guest':'web1'}");
+    }
     refused("guest.shutdown", "{'guest':'web1'}", -ETIMEDOUT, "did not power off in time");
     must("guest.shutdown", "{'guest':'web1','force':true}");
     assert_string_equal(text_at(last.result, "state"), "stopped");
