@@ -570,6 +570,12 @@ failover_status(struct failover *failover)
     return list;
 }
 
+void
+failover_retry(struct failover *failover, const char *volume, const char *guest)
+{
+    rescue_retry(failover->rescue, volume, guest);
+}
+
 json_t *
 failover_orphans(struct failover *failover)
 {

@@ -121,6 +121,8 @@ json_t *failover_orphans(struct failover *failover);
 json_t *failover_unseen(struct failover *failover);
 /* Timelines, newest last, as JSON array (new). */
 json_t *failover_history(struct failover *failover);
+/* As rescue_retry(). */
+void failover_retry(struct failover *failover, const char *volume, const char *guest);
 /* Ends the quarantine of a host; '*ret_was' tells whether it was in one.  0 or -ENOENT. */
 int failover_release(struct failover *failover, const char *host, bool *ret_was) BOT_CHECK_RESULT;
 /* Since when 'host' is quarantined, as of clock_now_ns(); 0: it is not. */

@@ -432,6 +432,18 @@ rescue_enqueue(struct rescue *rescue, struct orphan *orphan, json_t *spec, bool 
     rescue->starts = start;
 }
 
+void
+rescue_retry(struct rescue *rescue, const char *volume, const char *guest)
+{
+    struct orphan *orphan = rescue_find_orphan(rescue, volume, guest);
+    if (!orphan)
+        return;
+
+    orphan->step.tries = 0;
+    orphan->step.next_ns = 0;
+    orphan->failure[0] = '\0';
+}
+
 static bool
 is_open(const struct start *start)
 {

@@ -15,8 +15,10 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/local/guests.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/files/guest_doubt.h"
+#include "migrate/failover.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -36,6 +38,7 @@ struct sight {
 struct doubts {
     struct agent *agent;
     struct runner calls, rounds;
+    json_t *doubted;        /* { inventory key: true } at the last tick */
     struct sight collected; /* when the last round of collecting began */
     bool is_collecting;
     bool has_left;     /* that round found no guest for a note */
@@ -406,11 +409,10 @@ is_round_due(const struct doubts *part, struct sight now)
 }
 
 static void
-on_inventory(void *self, const struct inventory_table *table)
+collect_if_due(struct doubts *part, const struct inventory_table *table)
 {
     static const struct op_class class = { sizeof(struct job), collect_all, collected,
                                            clear_round };
-    struct doubts *part = self;
 
     const struct sight now = look(part, table);
     struct job *job = is_round_due(part, now) ? op_new(&class, NULL, NULL) : NULL;
@@ -426,6 +428,46 @@ on_inventory(void *self, const struct inventory_table *table)
 }
 
 /* --- the part --------------------------------------------------------------------------------- */
+
+/* The starts that a doubt has refused must not stay as failures, on any host. */
+static void
+forget_refusals(const struct agent *agent, const char *key)
+{
+    char uuid[37];
+    const char *name = inventory_split_key(key, uuid);
+    failover_retry(agent->guests->failover, uuid, name);
+
+    struct guest *guest = guest_find(agent->guests->host, name);
+    const struct volume *volume = guest ? guests_volume_of(agent->guests, guest) : NULL;
+    if (volume && strcmp(volume->uuid, uuid) == 0 && guest_autostart_failure(guest))
+        guest_autostart_dismiss(guest);
+}
+
+static void
+follow_doubted(struct doubts *part, const struct inventory_table *table)
+{
+    json_auto_t *before = part->doubted;
+    part->doubted = json_object();
+
+    char buffer[INVENTORY_KEY_SIZE];
+    for (size_t i = 0; i < table->count; i++)
+        if (table->entries[i]->guest.doubts)
+            json_object_set_new(part->doubted, inventory_key(table->entries[i], buffer),
+                                json_true());
+
+    const char *key;
+    const json_t *unused;
+    json_object_foreach(before, key, unused)
+        if (!json_object_get(part->doubted, key))
+            forget_refusals(part->agent, key);
+}
+
+static void
+on_inventory(void *self, const struct inventory_table *table)
+{
+    follow_doubted(self, table);
+    collect_if_due(self, table);
+}
 
 static void
 add_status(void *self, json_t *status)
@@ -444,13 +486,14 @@ close_part(void *self)
     struct doubts *part = self;
     runner_stop(&part->calls);
     runner_stop(&part->rounds);
+    json_decref(part->doubted);
     free(part);
 }
 
 static int
 open_part(struct agent *agent, void **ret_self)
 {
-    if (!agent->volumes)
+    if (!agent->guests)
         return BOT_EREFUSED; /* the part "guests" did not open, and has said why */
 
     struct doubts *part = malloc(sizeof *part);

@@ -49,6 +49,7 @@ repair() {
 case_revert_while_off() {
     running_guest a web --volume fast start=auto
     running_guest a gone --volume fast
+    stopped_guest a idle --volume fast start=auto
     snapshot fast
     expect 0 "" a stop gone
     expect 0 "" a delete gone --yes
@@ -59,21 +60,25 @@ case_revert_while_off() {
 
     power_on a fast slow
     wait_until has_alarm a volume.reverted
-    wait_until doubts_are a "gone:revert web:revert"
+    wait_until doubts_are a "gone:revert idle:revert web:revert"
 
     power_off a
     : >a.log
     power_on a fast slow
     wait_until is_refused web
     wait_until is_refused gone
+    wait_until is_refused idle
     wait_until has_alarm a volume.reverted
     ! runs web && ! runs gone || fail "a guest has started by itself"
 
     wait_until a stop gone
     wait_until a delete gone --yes
-    assert '.reverted and [.guests[].guest] == ["web"]' a volume accept fast --yes
+    assert '.reverted and ([.guests[].guest] | sort) == ["idle", "web"]' \
+        a volume accept fast --yes
     wait_until no_alarm a volume.reverted
     wait_until runs web
+    wait_until no_alarm a guest.down
+    expect 0 "" a delete idle --yes
 
     # Host b knows of writes that the LUN lacks, and was off until now.
     power_on b fast slow
