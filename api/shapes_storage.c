@@ -76,7 +76,7 @@ const struct api_shape shape_scrub = TYPE("Scrub", "the outcome of scrubbing a v
     OPT("holds_snapshots", "the scrub may have snapshots of its own", BOOLEAN),
     OPT("data", "the check of guest data, which follows if the metadata is intact", OBJECT(
         INCLUDE(shape_tally),
-        KEY("cleared", "guests that are no longer in doubt, as all their data matches", ARRAY(OBJECT(
+        KEY("cleared", "guests whose doubt has ended, as all their data matches", ARRAY(OBJECT(
             KEY("guest", "its name", STRING),
             KEY("volume_uuid", "the volume of its folder", STRING)))),
         KEY("not_covered", "the first 100 guests that got no new checksums", ARRAY(OBJECT(

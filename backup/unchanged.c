@@ -179,15 +179,6 @@ keep_copy(struct backup_source *source, const struct block *block, const struct 
     }
 }
 
-static bool
-shares_sector(const uint8_t *one, const uint8_t *other, size_t size)
-{
-    for (size_t at = 0; at < size; at += SECTOR_BYTES)
-        if (memcmp(one + at, other + at, MIN_OF(size - at, (size_t)SECTOR_BYTES)) == 0)
-            return true;
-    return false;
-}
-
 /* Gets what the LUN has for the parent's version of the block. */
 static int
 load_lun(const struct backup_former *former, const struct block *block, const uint8_t *raw,
@@ -229,7 +220,7 @@ settle_block(const struct backup_former *former, const struct block *block, uint
         return 0;
     }
 
-    if (has_sum && shares_sector(versions->lun, raw, block->size)) {
+    if (has_sum && sums_share_sector(versions->lun, raw, block->size)) {
         span_widen(&former->source->damage, span_at(block->offset, block->size));
         *sum = SUMS_DAMAGED;
     }
@@ -309,7 +300,7 @@ check_witness(const struct inquiry *inquiry, uint32_t *sum)
                            json_str(source->entry, "name"), bot_strerror((int)size));
 
     bool has_good_copy = it.own > SUMS_DOUBTED && it.own != sums_of(now, (size_t)size);
-    if (!has_good_copy && shares_sector(then, now, (size_t)size)) {
+    if (!has_good_copy && sums_share_sector(then, now, (size_t)size)) {
         *sum = SUMS_DAMAGED;
         span_widen(&source->damage, span_at(inquiry->offset, BACKUP_BLOCK_BYTES));
     }

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #define MAGIC "BSM1"
+#define SECTOR_BYTES 512U
 
 /* Little-endian.  The sums of the page's first 'count' blocks follow.  One with a 'count' of 0 is
  * the last, and has the snapshot's time as its 'identity'. */
@@ -259,6 +260,15 @@ sums_read(const struct sums *sums, const struct sums_key *key, struct sums_page 
     for (unsigned i = 0; i < SUMS_PAGE_BLOCKS; i++)
         ret_page->blocks[i] = le32toh(ret_page->blocks[i]);
     return 0;
+}
+
+bool
+sums_share_sector(const uint8_t *one, const uint8_t *other, size_t size)
+{
+    for (size_t at = 0; at < size; at += SECTOR_BYTES)
+        if (memcmp(one + at, other + at, MIN_OF(size - at, (size_t)SECTOR_BYTES)) == 0)
+            return true;
+    return false;
 }
 
 unsigned

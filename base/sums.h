@@ -55,6 +55,9 @@ int64_t sums_time_ms(const struct sums *sums);
 int sums_read(const struct sums *sums, const struct sums_key *key,
               struct sums_page *ret_page) BOT_CHECK_RESULT;
 
+/* Whether two versions of a block have an equal sector, which may then be the damaged one. */
+bool sums_share_sector(const uint8_t *one, const uint8_t *other, size_t size);
+
 /* Returns how long to wait before 'size' bytes are read, at that rate.  '*due_ns' starts at 0. */
 unsigned sums_pace_ms(uint64_t *due_ns, uint64_t now_ns, size_t size, uint64_t bytes_per_s);
 

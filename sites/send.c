@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_text.h"
+#include "hypervisor/files/guest_check.h"
 #include "hypervisor/host/disk_format.h"
 #include "hypervisor/files/guest_doubt.h"
 #include "sites/base.h"
@@ -49,7 +50,8 @@ struct sending {
     struct site_base base_file;
     struct site_changes written; /* since the base, also if everything is compared */
     struct byte_span accepted;
-    struct byte_span marked; /* covers the messages that have had such sectors */
+    struct byte_span marked;   /* covers the messages that have had such sectors */
+    struct guest_check *check; /* instead, if the receiver has no base of it */
 
     /* The receiver's checksums, of blocks below 'sums_end'. */
     uint8_t sums[SITE_SUMS_MAX * SITE_SUM_BYTES];
@@ -146,6 +148,28 @@ judge(struct sending *it, uint64_t block, const uint8_t *data, size_t size)
     return backup_is_zero(data, size) ? ZERO : DATA;
 }
 
+/* Has botellad raise the alarm for a new finding. */
+static void
+announce_finding(const struct sending *it)
+{
+    op_progress(&it->site->job->op, json_pack("{s:{s:s, s:s}}", "noted", "guest", it->order->guest,
+                                              "volume", it->folder.volume->uuid));
+}
+
+/* A later repair changes no snapshot's history, so no cycle would send its block. */
+static int
+check_run(struct sending *it, const char *file, size_t size, uint64_t offset)
+{
+    uint64_t at = 0;
+    int error = it->check ? guest_check_data(it->check, it->raw, size, offset, &at) : 0;
+    if (error != BOT_ECORRUPT)
+        return site_fail_at(it->site, error, file);
+
+    announce_finding(it);
+    return site_fail(it->site, error, GUEST_CHECK_REFUSAL, file, (unsigned long long)at,
+                     it->order->guest);
+}
+
 /* Sends 'count' adjacent blocks.  Neighbours with the same action share a message. */
 static int
 send_run(struct sending *it, const struct site_changes *changes, uint64_t first, unsigned count)
@@ -153,6 +177,8 @@ send_run(struct sending *it, const struct site_changes *changes, uint64_t first,
     uint64_t offset = first * BACKUP_BLOCK_BYTES;
     size_t size = MIN_OF((uint64_t)count * BACKUP_BLOCK_BYTES, changes->size - offset);
     int error = site_changes_read(changes, it->raw, size, offset);
+    if (!error)
+        error = check_run(it, changes->file, size, offset);
     if (error)
         return error;
 
@@ -309,8 +335,7 @@ note_difference(struct sending *it, const char *file, struct byte_span span)
         return site_fail_at(it->site, error, it->folder.path);
 
     const char *guest = it->order->guest;
-    op_progress(&it->site->job->op, json_pack("{s:{s:s, s:s}}", "noted", "guest", guest, "volume",
-                                              it->folder.volume->uuid));
+    announce_finding(it);
 
     json_t *warning = json_sprintf(
         "guest %s: %s differs from its replica at site %s within the %llu "
@@ -363,7 +388,13 @@ send_file(struct sending *it, const char *name, uint64_t size)
         .fd = fd,
         .size = size,
     };
-    error = send_blocks(it, &changes);
+    const struct guest_file place = { it->folder.path, part.path, name };
+    bool has_base = site_point_is_in(&part, it->base, name);
+    it->check = has_base ? NULL : guest_check_open(&place);
+
+    error = has_base || it->check ? send_blocks(it, &changes)
+                                  : site_fail_at(it->site, -ENOMEM, path);
+    guest_check_close(it->check);
     site_changes_clear(&changes);
     site_changes_clear(&it->written);
     site_base_close(&it->base_file);

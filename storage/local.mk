@@ -12,6 +12,7 @@ storage_libstorage_a_SOURCES = \
 	storage/restart.c \
 	storage/scrub.c \
 	storage/scrub_data.c storage/scrub_data.h \
+	storage/scrub_file.c storage/scrub_file.h \
 	storage/scrub_tally.c storage/scrub_tally.h \
 	storage/slots.c storage/slots.h \
 	storage/volumes.c storage/volumes.h

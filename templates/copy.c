@@ -3,6 +3,7 @@
 
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/files/guest_check.h"
 #include "hypervisor/host/disk_format.h"
 
 #include <errno.h>
@@ -23,7 +24,9 @@ struct copy {
     int in, out;
     off_t size;
     char *buffer;
-    gnutls_hash_hd_t hash; /* may be NULL */
+    gnutls_hash_hd_t hash;           /* may be NULL */
+    const struct guest_file *origin; /* may be NULL */
+    struct guest_check *check;       /* of that */
 };
 
 static int
@@ -50,6 +53,7 @@ copy_close(struct copy *copy)
     scope_close(&copy->in);
     scope_close(&copy->out);
     free(copy->buffer);
+    guest_check_close(copy->check);
 }
 
 /* Finds the first range of data from '*start' on.  At the end of the file, it is empty. */
@@ -90,6 +94,21 @@ write_chunk(struct copy *copy, off_t offset, size_t size)
 }
 
 static int
+check_chunk(struct copy *copy, off_t offset, size_t size)
+{
+    const struct guest_file *origin = copy->origin;
+    if (!copy->check && !(copy->check = guest_check_open(origin)))
+        return op_fail_at(&copy->work->op, -ENOMEM, origin->name);
+
+    uint64_t at = 0;
+    int error = guest_check_data(copy->check, copy->buffer, size, (uint64_t)offset, &at);
+    if (error == BOT_ECORRUPT)
+        return op_fail(&copy->work->op, error, GUEST_CHECK_REFUSAL, origin->name,
+                       (unsigned long long)at, strrchr(origin->home, '/') + 1);
+    return error ? op_fail_at(&copy->work->op, error, origin->name) : 0;
+}
+
+static int
 copy_range(struct copy *copy, off_t offset, off_t end)
 {
     struct work *work = copy->work;
@@ -106,7 +125,9 @@ copy_range(struct copy *copy, off_t offset, off_t end)
             return op_fail(&work->op, -EIO, "%s was truncated while it was read", copy->from);
         if (copy->hash && gnutls_hash(copy->hash, copy->buffer, (size_t)n))
             return op_fail(&work->op, -EIO, "%s: SHA-256 failed", copy->from);
-        int error = copy->to ? write_chunk(copy, offset, (size_t)n) : 0;
+        int error = copy->origin ? check_chunk(copy, offset, (size_t)n) : 0;
+        if (!error && copy->to)
+            error = write_chunk(copy, offset, (size_t)n);
         if (error)
             return error;
         offset += n;
@@ -130,11 +151,12 @@ copy_measure(struct work *work, const char *path, uint64_t *ret_bytes)
 }
 
 int
-copy_thin(struct work *work, const char *from, const char *to)
+copy_thin(struct work *work, const struct guest_file *origin, const char *from, const char *to)
 {
     struct copy copy;
     char mark[128];
     int error = copy_open(&copy, work, from, to);
+    copy.origin = origin;
     for (off_t start = 0, end = 0; !error && start < copy.size; start = end) {
         error = next_data(&copy, &start, &end);
         if (!error)

@@ -270,6 +270,15 @@ shares_base(const struct deployment *job)
 }
 
 static int
+copy_base(struct deployment *job, size_t index, const char *to)
+{
+    char from[WORK_PATH_SIZE];
+    const struct guest_file origin = { job->folder, job->folder,
+                                       json_string_value(json_array_get(job->files, index)) };
+    return copy_thin(job->work, &origin, base_path(job->from, index, from), to);
+}
+
+static int
 make_base(struct deployment *job)
 {
     struct work *work = job->work;
@@ -288,7 +297,7 @@ make_base(struct deployment *job)
     guest_unlock(job->lock);
     job->lock = NULL;
     for (size_t i = 0; !error && job->linked && job->moves && i < count; i++)
-        error = copy_thin(work, base_path(job->from, i, from), base_path(job->to, i, to));
+        error = copy_base(job, i, base_path(job->to, i, to));
     for (size_t i = 0; !error && shares_base(job) && i < count; i++)
         error = op_call(&work->op, work->destination, "snapshot.create",
                         json_pack("{s:s, s:s}", "path",
@@ -310,7 +319,7 @@ give_file(struct deployment *job, size_t index, const char *folder)
              json_string_value(json_array_get(job->files, index)));
     base_path(job->linked ? job->to : job->from, index, base);
     if (!job->linked)
-        return copy_thin(work, base, path);
+        return copy_base(job, index, path);
     if (!shares_base(job))
         return rename(base, path) ? op_fail_at(&work->op, -errno, path) : 0;
     json_t *args = clone_args(work->destination, base, BASE_SNAPSHOT, path);

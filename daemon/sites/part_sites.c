@@ -292,7 +292,10 @@ sites_pairing(const struct sites *sites, const char *name)
 static json_t *
 pairings_of(const struct agent *agent, const struct volume *volume)
 {
-    json_auto_t *paired = agent->sites ? sites_paired(agent) : NULL;
+    if (!agent->sites)
+        return NULL;
+
+    json_auto_t *paired = sites_paired(agent);
     json_t *pairings = json_object(), *stored;
     const char *name;
 

@@ -171,6 +171,8 @@ finish(struct op *op, int error)
         calls_event(agent->calls, op->request, job->operation->event, event_values(work));
     if (job->operation->run == bin_call_purge)
         tell_purged(agent, work);
+    if (error == BOT_ECORRUPT && work->volume) /* a copy may have found damage in its source */
+        inventory_refresh(agent->inventory, work->volume->uuid, json_str(op->args, "guest"));
 
     if (!job->error && job->operation->run == bin_call_undelete)
         publish_undeleted(job);

@@ -124,6 +124,22 @@ case_other_volume_and_target() {
     forget far
 }
 
+case_full_copy_checks_its_source() {
+    new_guest gold
+    expect 0 "" a backup run gold --to nas
+    writes 4200 # after the checksums, and no damage
+    expect 0 "" a set gold template=yes
+    expect 0 "" a create good --from gold --volume slow
+    rot "$dir/fast.lun" "$right" $mib
+
+    expect 1 "silent data corruption at offset $mib" a create bad --from gold --volume slow
+    wait_until was_repaired a gold
+    expect 0 "" a create bad --from gold --volume slow
+    same_file "$dir/a/slow/vms/bad/disk0.img" "$right"
+    expect 0 "" a set gold template=no
+    for guest in bad good gold; do forget $guest; done
+}
+
 case_automatic_scrub() {
     new_guest auto
     expect 0 "" a backup run auto --to nas

@@ -11,12 +11,12 @@ pair_sites
 folder=a/fast/vms/web
 disk=$folder/disk0.img
 
-# spoil LUN OFFSET: zeroes the sector of the LUN that holds this part of good.img.
+# spoil LUN OFFSET [FILE]: zeroes the sector of the LUN that holds this part of good.img, or FILE.
 spoil() {
-    python3 - "$1" "$2" <<'PYTHON'
+    python3 - "$1" "$2" "${3:-good.img}" <<'PYTHON'
 import mmap, os, sys
 lun, offset = os.open(sys.argv[1], os.O_RDWR), int(sys.argv[2])
-with open("good.img", "rb") as good:
+with open(sys.argv[3], "rb") as good:
     sector = os.pread(good.fileno(), 512, offset)
 view, end = mmap.mmap(lun, 0), 0
 while True:
@@ -191,6 +191,17 @@ wait_until holds 'any(.events[]; .copy == "the replica at site west")' a events
 wait_until no_alarm a guest.data_changed
 same_file $disk good.img
 expect 0 "" a volume scrub fast --every 0 --metadata-only
+
+echo "# a first replica is not made of data that fails its checksum"
+new_guest late 4M
+scribble a/fast/vms/late/disk0.img 0 1024
+expect 0 "" a volume scrub fast --rate 1000
+spoil fast.lun 4096 a/fast/vms/late/disk0.img
+expect 0 "" a site protect west late --rpo 24h
+wait_until alarm_says a "guest late: disk0.img differs"
+expect 1 "silent data corruption at offset 0" a site sync west late
+expect 0 "" a backup accept late
+wait_until a site sync west late
 
 echo "# a switchover continues with the replica's copy, and says so"
 at=$(((2 << 20) + 4096))

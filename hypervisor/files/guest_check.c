@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/files/guest_check.h"
+
+#include "base/scope.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#define BLOCK SUMS_BLOCK_BYTES
+#define RENEWALS_MAX 16 /* snapshots that vanish while one block is checked */
+#define NO_PAGE UINT32_MAX
+
+struct guest_check {
+    const struct guest_file *file;
+    bool has_searched;
+    struct guest_sums found; /* its 'sums' are NULL if there are none */
+    uint32_t page_number;
+    struct sums_page page;
+    uint8_t block[BLOCK];
+};
+
+/* A part of one block. */
+struct piece {
+    const uint8_t *data;
+    uint64_t offset;
+    size_t size;
+};
+
+struct guest_check *
+guest_check_open(const struct guest_file *file)
+{
+    struct guest_check *check = calloc(1, sizeof *check);
+    if (check)
+        check->file = file;
+    return check;
+}
+
+static int
+search(struct guest_check *check)
+{
+    sums_close(check->found.sums);
+    check->page_number = NO_PAGE;
+
+    int error = guest_sums_newest(check->file, &(struct guest_sums_choice){ 0 }, &check->found);
+    check->has_searched = !error || error == -ENOENT;
+    return check->has_searched ? 0 : error;
+}
+
+static int
+find_sum(struct guest_check *check, uint64_t offset, uint32_t *ret_sum)
+{
+    struct sums_key key = { .identity = check->found.identity,
+                            .page = (uint32_t)(offset / SUMS_PAGE_BYTES) };
+    if (key.page != check->page_number) {
+        text_copy(key.file, check->file->name);
+        int error = sums_read(check->found.sums, &key, &check->page);
+        if (error)
+            return error;
+        check->page_number = key.page;
+    }
+
+    *ret_sum = check->page.blocks[offset % SUMS_PAGE_BYTES / BLOCK];
+    return 0;
+}
+
+static int
+read_block(struct guest_check *check, uint64_t offset)
+{
+    CLEANUP_CLOSE int fd = guest_sums_open_file(&check->found, O_RDONLY);
+    if (fd < 0)
+        return fd;
+
+    memset(check->block, 0, BLOCK);
+    if (pread(fd, check->block, BLOCK, (off_t)offset) < 0)
+        return errno == ESTALE ? -ENOENT : -errno;
+    return 0;
+}
+
+/* -ENOENT: the snapshot has gone. */
+static int
+check_once(struct guest_check *check, struct piece piece)
+{
+    const struct byte_span block = span_at(ROUND_DOWN(piece.offset, (uint64_t)BLOCK), BLOCK);
+    uint32_t sum;
+    int error = find_sum(check, block.begin, &sum);
+    if (error || sum == SUMS_UNKNOWN || span_overlaps(check->found.accepted, block))
+        return error;
+    if (piece.offset == block.begin && sums_of(piece.data, piece.size) == sum)
+        return 0;
+
+    error = read_block(check, block.begin);
+    if (error || sums_of(check->block, BLOCK) == sum)
+        return error;
+    if (!sums_share_sector(check->block + (piece.offset - block.begin), piece.data, piece.size))
+        return 0;
+
+    error = guest_changed_note(check->file->home, check->file->name, block);
+    return error ? error : BOT_ECORRUPT;
+}
+
+static int
+check_piece(struct guest_check *check, struct piece piece)
+{
+    int error = check->has_searched ? 0 : search(check);
+    for (unsigned renewals = 0; !error && check->found.sums; renewals++) {
+        error = check_once(check, piece);
+        if (error != -ENOENT || renewals == RENEWALS_MAX)
+            break;
+        error = search(check);
+    }
+    return error;
+}
+
+int
+guest_check_data(struct guest_check *check, const void *data, size_t size, uint64_t offset,
+                 uint64_t *ret_offset)
+{
+    for (size_t at = 0; at < size;) {
+        struct piece piece = { (const uint8_t *)data + at, offset + at, size - at };
+        piece.size = MIN_OF(piece.size, (size_t)(BLOCK - piece.offset % BLOCK));
+        *ret_offset = ROUND_DOWN(piece.offset, (uint64_t)BLOCK);
+
+        int error = check_piece(check, piece);
+        if (error)
+            return error;
+        at += piece.size;
+    }
+    return 0;
+}
+
+void
+guest_check_close(struct guest_check *check)
+{
+    if (check)
+        sums_close(check->found.sums);
+    free(check);
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Keeps silent data corruption out of a copy that has no earlier version to compare with: a full
+ * clone, or a new replica.  Data that differs from its newest checksum was either written since, or
+ * is damaged in that checksum's snapshot too.  File I/O on a volume.
+ */
+#ifndef BOTELLA_HYPERVISOR_FILES_GUEST_CHECK_H
+#define BOTELLA_HYPERVISOR_FILES_GUEST_CHECK_H
+
+#include "hypervisor/files/guest_sums.h"
+
+/* Arguments: the file, the offset, the guest. */
+#define GUEST_CHECK_REFUSAL                                                                \
+    "%s has silent data corruption at offset %llu, which must not be copied; run botella " \
+    "backup repair %s"
+
+struct guest_check;
+
+/* Returns NULL without memory.  '*file' must outlive the result. */
+struct guest_check *guest_check_open(const struct guest_file *file);
+/* Checks 'size' bytes that were read at 'offset', a multiple of 512.  Returns 0, or an error. After
+ * BOT_ECORRUPT the guest has a finding for the block at '*ret_offset'. */
+int guest_check_data(struct guest_check *check, const void *data, size_t size, uint64_t offset,
+                     uint64_t *ret_offset) BOT_CHECK_RESULT;
+/* Accepts NULL. */
+void guest_check_close(struct guest_check *check);
+
+#endif
