@@ -7,6 +7,7 @@ source "$(dirname "$0")/../rig/rig.sh"
 source "$srcdir/tests/rig/sites.sh"
 two_sites
 pair_sites
+expect 0 "" a volume scrub fast --every 0 # or botellad would repair what a checksum shows
 
 folder=a/fast/vms/web
 disk=$folder/disk0.img
@@ -184,7 +185,7 @@ finds $at
 accepts
 
 echo "# with the scrub's checksums, the replica repairs the guest"
-expect 0 "" a volume scrub fast --rate 1000
+expect 0 "" a volume scrub fast --rate 1000 --every 7d
 spoil fast.lun $((4 << 20))
 expect 1 "64 KiB of damaged guest data" a volume scrub fast --rate 1000
 wait_until holds 'any(.events[]; .copy == "the replica at site west")' a events
