@@ -134,7 +134,6 @@ struct vmfs_volume {
     struct vmfs_super super;
     unsigned number_bits;       /* vmfs_number_bits() */
     bool read_only;
-    bool local_spans;           /* as in vmfs_mount_options */
     bool resigns;               /* vmfs_mount_options.resigns */
     struct vmfs_locks *locks;
     struct vmfs_cache *cache;

@@ -54,7 +54,6 @@ struct vmfs_mount_options {
     const char *host_name;
     const char *const *zones;       /* of this host, NULL at the end; NULL: the zone is not checked */
     bool read_only;                 /* no slot, nothing is written */
-    bool local_spans;               /* of byte-range locks, only QEMU's image locks hold between hosts */
     bool resigns;                   /* it may be a copy that is being made a volume of its own (resign.h) */
     /* What the daemon before this one has left, and this one leaves to the next; stays the caller's.  NULL: there is none, nor will be. */
     struct relay *relay;

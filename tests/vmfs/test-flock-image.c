@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* QEMU's image locks between hosts whose other byte-range locks are local. */
+/* QEMU's image locks between hosts, beside other byte-range locks. */
 #include "tests/test.h"
 
 #include "tests/vmfs/fake_lockspace.h"
@@ -35,10 +35,8 @@ static void
 up(struct world *w, unsigned count)
 {
     *w = (struct world){ .ram = mount_lun(1ull << 30, false), .count = count };
-    for (unsigned i = 0; i < count; i++) {
+    for (unsigned i = 0; i < count; i++)
         mount_up(&w->hosts[i], w->ram, i);
-        w->hosts[i].vol->local_spans = true;
-    }
     prepare_guest(w, 0);
     struct vmfs_inode *dir = mount_walk(&w->hosts[0], "vms/vm");
     vmfs_inode_put(mount_make(dir, "disk", S_IFREG | 0600));
@@ -127,16 +125,27 @@ test_all_pairs(void **state)
 }
 
 static void
-test_other_ranges_are_local(void **state)
+test_other_ranges_exclude(void **state)
 {
     struct world w;
     (void)state;
     up(&w, 2);
     assert_int_equal(ask(w.files[0], VMFS_FLOCK_SHARED, 0, INT64_MAX, false), 0);
     assert_true(open_image(w.files[1], true, false));
-    assert_int_equal(ask(w.files[0], VMFS_FLOCK_EXCLUSIVE, 0, INT64_MAX, true), 0);
+    assert_int_equal(ask(w.files[1], VMFS_FLOCK_EXCLUSIVE, 0, 9, false), -EWOULDBLOCK);
+    assert_int_equal(ask(w.files[0], VMFS_FLOCK_EXCLUSIVE, 0, INT64_MAX, false), -EWOULDBLOCK);
+    close_image(w.files[1]);
+
+    /* A write lock is no image lock, wherever it lies. */
     assert_int_equal(ask(w.files[0], VMFS_FLOCK_EXCLUSIVE, 0, INT64_MAX, false), 0);
-    assert_int_equal(ask(w.files[1], VMFS_FLOCK_EXCLUSIVE, 0, 9, false), 0);
+    assert_false(open_image(w.files[1], false, false));
+    close_image(w.files[0]);
+    assert_int_equal(ask(w.files[0], VMFS_FLOCK_EXCLUSIVE, 100, 100, false), 0);
+    assert_int_equal(ask(w.files[1], VMFS_FLOCK_EXCLUSIVE, 100, 100, false), -EWOULDBLOCK);
+
+    /* The other host hears that it has become one. */
+    assert_int_equal(ask(w.files[0], VMFS_FLOCK_SHARED, 100, 100, false), 0);
+    assert_int_equal(ask(w.files[1], VMFS_FLOCK_SHARED, 0, 9, false), 0);
     down(&w);
 }
 
@@ -150,6 +159,9 @@ test_many_readers(void **state)
     for (unsigned i = 0; i < HOSTS - 1; i++)
         assert_true(open_image(w.files[i], false, false));
     assert_false(open_image(w.files[HOSTS - 1], true, false));
+
+    /* The tenth host has the image, but no entry by which a plain lock could exclude others. */
+    assert_int_equal(ask(w.files[HOSTS - 2], VMFS_FLOCK_SHARED, 0, 9, false), -ENOLCK);
     for (unsigned i = 0; i < HOSTS - 1; i++)
         close_image(w.files[i]);
     assert_true(open_image(w.files[HOSTS - 1], true, false));
@@ -235,17 +247,33 @@ test_a_reader_does_not_block_a_guest(void **state)
     down(&w);
 }
 
+static void
+test_a_plain_lock_does_not_block_a_guest(void **state)
+{
+    struct world w;
+    (void)state;
+    up(&w, 2);
+    assert_int_equal(ask(w.files[1], VMFS_FLOCK_EXCLUSIVE, 0, INT64_MAX, false), 0);
+    assert_false(open_image(w.files[0], true, false));
+    prepare_guest(&w, 1);
+    assert_int_equal(vmfs_guest_take(w.hosts[0].vol, "vm"), 0);
+    assert_true(open_image(w.files[0], true, false));
+    assert_int_equal(vmfs_guest_release(w.hosts[0].vol, "vm"), 0);
+    down(&w);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_record),
         cmocka_unit_test(test_all_pairs),
-        cmocka_unit_test(test_other_ranges_are_local),
+        cmocka_unit_test(test_other_ranges_exclude),
         cmocka_unit_test(test_many_readers),
         cmocka_unit_test(test_locks_end_with_their_host),
         cmocka_unit_test(test_disk_of_a_guest),
         cmocka_unit_test(test_a_reader_does_not_block_a_guest),
+        cmocka_unit_test(test_a_plain_lock_does_not_block_a_guest),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

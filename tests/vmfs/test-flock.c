@@ -709,7 +709,7 @@ test_deadlock(void **state)
     down(&w);
 }
 
-/* QEMU has locked bytes of the disk when its guest is handed over: the next host's can lock them at once, and nothing is left behind. */
+/* A program has locked bytes of the disk when its guest is handed over: the next host's can lock them at once, and nothing is left behind. */
 static void
 test_bytes_of_a_guest(void **state)
 {
@@ -728,15 +728,15 @@ test_bytes_of_a_guest(void **state)
     assert_int_equal(vmfs_open(on_a, false), 0);
     assert_int_equal(vmfs_open(on_b, false), 0);
     assert_int_equal(vmfs_guest_take(w.a.vol, "vm"), 0);
-    assert_int_equal(set(on_a, bytes(1, SHARED, 100, 103)), 0);
-    assert_int_equal(set(on_b, bytes(1, SHARED, 100, 103)), -EWOULDBLOCK);
-    assert_int_equal(test(on_b, bytes(1, SHARED, 100, 103)).mode, EXCLUSIVE);
+    assert_int_equal(set(on_a, bytes(1, SHARED, 300, 303)), 0);
+    assert_int_equal(set(on_b, bytes(1, SHARED, 300, 303)), -EWOULDBLOCK);
+    assert_int_equal(test(on_b, bytes(1, SHARED, 300, 303)).mode, EXCLUSIVE);
 
     assert_true(lockspace_slots(w.a.vol->ls, slots, LOCK_SLOTS_MAX) > 1);
     assert_int_equal(vmfs_guest_grant(w.a.vol, "vm", slots[lockspace_self(w.b.vol->ls).slot].host_uuid), 0);
     assert_int_equal(vmfs_guest_accept(w.b.vol, "vm"), 0);
-    assert_int_equal(set(on_b, bytes(1, EXCLUSIVE, 100, 103)), 0);
-    assert_int_equal(set(on_a, bytes(2, SHARED, 100, 103)), -EWOULDBLOCK);
+    assert_int_equal(set(on_b, bytes(1, EXCLUSIVE, 300, 303)), 0);
+    assert_int_equal(set(on_a, bytes(2, SHARED, 300, 303)), -EWOULDBLOCK);
     uint8_t app[VMFS_LOCK_APP_BYTES];
     vmfs_lock_get_app(w.b.vol, on_b->lock, app);
     assert_true(vmfs_flock_decode(app, &told) && told.count == 0);
@@ -745,7 +745,7 @@ test_bytes_of_a_guest(void **state)
         assert_int_equal(set(on_a, bytes(2, SHARED, 0, 0)), -EWOULDBLOCK);
     assert_int_equal(set(on_a, bytes(1, NONE, 0, INT64_MAX)), 0);
     assert_int_equal(set(on_b, bytes(1, NONE, 0, INT64_MAX)), 0);
-    assert_int_equal(set(on_a, bytes(1, EXCLUSIVE, 100, 103)), 0);
+    assert_int_equal(set(on_a, bytes(1, EXCLUSIVE, 300, 303)), 0);
     assert_int_equal(set(on_a, bytes(1, NONE, 0, INT64_MAX)), 0);
     close_and_put(on_b);
     close_and_put(on_a);

@@ -67,6 +67,16 @@ locks_survive_a_restart_of_the_daemon() {
     writes b
 }
 
+other_ranges_exclude_other_hosts() {
+    local lock='import fcntl, sys
+with open(sys.argv[1], "a") as here, open(sys.argv[2], "a") as there:
+    fcntl.lockf(here, fcntl.LOCK_EX)
+    fcntl.lockf(there, fcntl.LOCK_EX | fcntl.LOCK_NB)'
+    both_up "$@"
+    fails python3 -c "$lock" "$work"/{a,b}/image 2>"$work/error"
+    grep BlockingIOError "$work/error"
+}
+
 local_locks_stay_on_their_host() {
     fails up a local-locks,range-locks
     both_up local-locks
@@ -111,7 +121,8 @@ live_migration_hands_the_image_over() {
 
 all_tests() {
     try a_writer_excludes_other_hosts
-    try a_writer_excludes_other_hosts range-locks
+    try other_ranges_exclude_other_hosts
+    try other_ranges_exclude_other_hosts range-locks
     try readers_share_and_exclude_writers
     try locks_survive_a_restart_of_the_daemon
     try local_locks_stay_on_their_host

@@ -263,8 +263,8 @@ hold() {
 programs_of_two_hosts_lock_bytes() {
     local posix=$builddir/tests/vmfs/posix holder
     fresh 1G --profile fast
-    up a range-locks
-    up b range-locks
+    up a
+    up b
     mkdir "$work/a/dir"
     "$posix" "$work/a/dir" --between "$work/b/dir"
     chmod 1777 "$work/a"
@@ -286,8 +286,8 @@ programs_of_two_hosts_lock_bytes() {
 forced_unmount_ends_those_that_wait() {
     local posix=$builddir/tests/vmfs/posix holder waiter
     fresh 1G --profile fast
-    up a range-locks
-    up b range-locks
+    up a
+    up b
     touch "$work/a/file"
     hold a write
     "$posix" "$work/b" --hold file write 0 & waiter=$!

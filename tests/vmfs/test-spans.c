@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "base/scope.h"
-#include "vmfs/flock/spans.h"
+#include "vmfs/flock/image.h"
 
 #include <errno.h>
 
@@ -60,7 +60,7 @@ check_all(const struct vmfs_spans *spans, table has)
         }
     }
     assert_int_equal(count, runs);
-    assert_int_equal(vmfs_spans_mode(spans), most);
+    assert_int_equal(vmfs_image_plain_mode(spans, NULL), most);
 }
 
 /* Locks are taken when nobody is in the way, as programs do it, so that no byte has two owners but to share it. */
@@ -82,12 +82,12 @@ test_as_a_table(void **state)
             refused++;
             continue;
         }
-        enum vmfs_flock_mode expected = vmfs_spans_mode_after(&spans, &what);
+        enum vmfs_flock_mode expected = vmfs_image_plain_mode(&spans, &what);
         assert_int_equal(vmfs_spans_set(&spans, &what), 0);
         for (uint64_t byte = what.first; byte <= MIN_OF(what.last, (uint64_t)BYTES - 1); byte++)
             has[what.owner][byte] = what.mode;
         check_all(&spans, has);
-        assert_int_equal(vmfs_spans_mode(&spans), expected);
+        assert_int_equal(vmfs_image_plain_mode(&spans, NULL), expected);
     }
     assert_in_range(refused, STEPS / 10, STEPS * 9 / 10);
     vmfs_spans_clear(&spans);

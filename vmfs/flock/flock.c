@@ -116,11 +116,20 @@ mode_of_holders(const struct flock_file *file)
     return file->holders ? file->holders->mode : VMFS_FLOCK_NONE;       /* all the same, or it is the only one */
 }
 
+/* What other hosts are to read of the bytes that programs here have, after vmfs_spans_set() of 'what' (may be NULL). */
+static enum vmfs_flock_mode
+mode_of_spans(const struct flock_file *file, const struct vmfs_span *what)
+{
+    const struct vmfs_span *unlocked = what && what->mode == VMFS_FLOCK_NONE ? what : NULL;
+    enum vmfs_flock_mode plain = vmfs_image_plain_mode(&file->spans, what);
+    return !plain && vmfs_image_held(&file->spans, unlocked) ? VMFS_FLOCK_SHARED : plain;
+}
+
 /* The most that a program of this host has: what counts for others. */
 static enum vmfs_flock_mode
 mode_here(const struct flock_file *file, enum vmfs_flock_kind kind)
 {
-    return kind == VMFS_FLOCK_FILE ? mode_of_holders(file) : vmfs_spans_mode(&file->spans);
+    return kind == VMFS_FLOCK_FILE ? mode_of_holders(file) : mode_of_spans(file, NULL);
 }
 
 /* The same after 'owner' has let go of what he has by flock(2). */
@@ -150,8 +159,6 @@ vmfs_flock_others(struct vmfs_flocks *flocks, const struct flock_file *file, con
     if (!vmfs_flock_decode(app, ret_others) || ret_others->generation != file->generation)
         *ret_others = (struct vmfs_flock_record){ .count = 0 };
     vmfs_flock_drop_hosts(flocks->vol->ls, ret_others, flocks->self);
-    if (flocks->vol->local_spans)
-        ret_others->modes[VMFS_FLOCK_SPAN] = VMFS_FLOCK_NONE;
 }
 
 static void
@@ -201,13 +208,6 @@ vmfs_flock_yield_to_writer(struct vmfs_inode *inode)
         release_early(inode->vol, inode->lock);
 }
 
-/* Whether only the image locks among those of 'kind' concern other hosts. */
-static bool
-is_local(const struct vmfs_flocks *flocks, enum vmfs_flock_kind kind)
-{
-    return kind == VMFS_FLOCK_SPAN && flocks->vol->local_spans;
-}
-
 /* Whether the file of generation 'a' had its place after that of 'b'. */
 static bool
 is_newer(uint32_t a, uint32_t b)
@@ -228,10 +228,8 @@ describe(struct vmfs_flocks *flocks, uint64_t number, bool with_guest)
     if (!newest)
         return (struct vmfs_flock_record){ .count = 0 };
     newest->told[VMFS_FLOCK_FILE] = mode_of_holders(newest);
-    newest->told[VMFS_FLOCK_SPAN] = with_guest ? VMFS_FLOCK_NONE : vmfs_spans_mode(&newest->spans);
+    newest->told[VMFS_FLOCK_SPAN] = with_guest ? VMFS_FLOCK_NONE : mode_of_spans(newest, NULL);
     newest->told_image = with_guest ? 0 : vmfs_image_held(&newest->spans, NULL);
-    if (is_local(flocks, VMFS_FLOCK_SPAN))
-        newest->told[VMFS_FLOCK_SPAN] = newest->told_image ? VMFS_FLOCK_SHARED : VMFS_FLOCK_NONE;
     newest->untold_spans |= with_guest && newest->spans.first;
     return (struct vmfs_flock_record){ .modes = { newest->told[0], newest->told[1] }, .wanted = newest->elsewhere,
                                        .generation = newest->generation, .hosts[0].image = newest->told_image };
@@ -327,7 +325,7 @@ must_yield(struct vmfs_flocks *flocks, const struct flock_file *file)
 
 /* What 'others', the hosts that have the file, say to 'flock'. */
 static int
-check_elsewhere(const struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_flock *flock, const struct vmfs_flock_record *others)
+check_elsewhere(struct flock_file *file, struct vmfs_flock *flock, const struct vmfs_flock_record *others)
 {
     enum vmfs_flock_mode mode = others->modes[flock->kind];
     if (vmfs_flock_is_shut_out(mode, flock)) {
@@ -341,7 +339,7 @@ check_elsewhere(const struct vmfs_flocks *flocks, struct flock_file *file, struc
         return -EWOULDBLOCK;
     }
     /* Any number of hosts can share an image: those in the record keep out what must be kept out. */
-    return others->count == VMFS_FLOCK_HOSTS_MAX && !flock->test && !is_local(flocks, flock->kind) ? -ENOLCK : 0;
+    return others->count == VMFS_FLOCK_HOSTS_MAX && !flock->test && !vmfs_image_is_meant(flock) ? -ENOLCK : 0;
 }
 
 /* As on any Linux, who changes what he has loses it first. */
@@ -381,7 +379,7 @@ take_span(struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_flock
 static int
 take(struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_flock *flock, const struct vmfs_flock_record *others)
 {
-    int elsewhere = check_elsewhere(flocks, file, flock, others);
+    int elsewhere = check_elsewhere(file, flock, others);
     int err = flock->kind == VMFS_FLOCK_FILE ? take_file(flocks, file, flock, elsewhere) : take_span(flocks, file, flock, elsewhere);
     if (!flock->test)
         vmfs_flock_leave(flocks, file);
@@ -393,7 +391,7 @@ static bool
 may_lower(struct flock_file *file, const struct vmfs_flock *flock)
 {
     if (flock->kind == VMFS_FLOCK_SPAN)
-        return !flock->test && vmfs_spans_mode_after(&file->spans, &flock->span) < file->told[VMFS_FLOCK_SPAN];
+        return !flock->test && mode_of_spans(file, &flock->span) < MIN_OF(file->told[VMFS_FLOCK_SPAN], mode_of_spans(file, NULL));
     const struct flock_holder *before = *holder_find(file, flock->owner);
     return before && before->mode != flock->mode;
 }
@@ -417,7 +415,9 @@ has_enough(struct vmfs_flocks *flocks, struct flock_file *file, const struct vmf
 {
     if (flock->kind == VMFS_FLOCK_SPAN && file->untold_spans)
         return false;
-    return mode_here(file, flock->kind) >= flock->mode &&
+    /* An image lock may have been granted without the record. */
+    enum vmfs_flock_mode mode = flock->kind == VMFS_FLOCK_SPAN ? vmfs_image_plain_mode(&file->spans, NULL) : mode_of_holders(file);
+    return mode >= flock->mode &&
            (file->told[flock->kind] >= flock->mode || vmfs_lock_is_held(flocks->vol, file->lock));
 }
 
@@ -427,8 +427,8 @@ is_decided_here(struct vmfs_flocks *flocks, struct flock_file *file, const struc
 {
     if (!file->lock)
         return true;
-    if (is_local(flocks, flock->kind))
-        return !vmfs_image_wanted(flock);
+    if (vmfs_image_is_meant(flock) && !vmfs_image_wanted(flock))
+        return !lowers;
     /* While other hosts are kept from all bytes they have no image locks, and need not know ours. */
     if (vmfs_image_wanted(flock) && file->told[VMFS_FLOCK_SPAN] != VMFS_FLOCK_EXCLUSIVE)
         return false;
@@ -442,7 +442,7 @@ take_without_record(struct vmfs_flocks *flocks, struct flock_file *file, struct 
 {
     const struct vmfs_flock_record nobody = { .count = 0 };
     struct lock_record record;
-    if (!is_local(flocks, flock->kind))
+    if (!vmfs_image_is_meant(flock))
         return -EWOULDBLOCK;
     int err = lockspace_read(flocks->vol->ls, file->lock->address, &record);
     if (err)
@@ -460,7 +460,7 @@ vmfs_flock_try(struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_
     if (err)
         return err;
     pthread_mutex_lock(&flocks->mutex);
-    bool lowers = !is_local(flocks, flock->kind) && may_lower(file, flock), is_enough = is_decided_here(flocks, file, flock, lowers);
+    bool lowers = may_lower(file, flock), is_enough = is_decided_here(flocks, file, flock, lowers);
     err = check_here(flocks, file, flock);
     if (!err && is_enough)
         err = take(flocks, file, flock, &others);
@@ -472,6 +472,8 @@ vmfs_flock_try(struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_
     if (err)
         return err == BOT_ELOCKED ? take_without_record(flocks, file, flock) : err;
     read_others(flocks, file, &others);
+    if (vmfs_image_is_meant(flock) && vmfs_lock_is_pinned(flocks->vol, file->lock))
+        others.modes[VMFS_FLOCK_SPAN] = VMFS_FLOCK_NONE;        /* nor must their plain locks block a guest */
     pthread_mutex_lock(&flocks->mutex);
     err = take(flocks, file, flock, &others);
     pthread_mutex_unlock(&flocks->mutex);
@@ -523,9 +525,9 @@ static int
 let_go(struct vmfs_flocks *flocks, struct flock_file *file, uint64_t owner, const struct vmfs_span *span)
 {
     enum vmfs_flock_kind kind = span ? VMFS_FLOCK_SPAN : VMFS_FLOCK_FILE;
-    enum vmfs_flock_mode after = span ? vmfs_spans_mode_after(&file->spans, span) : mode_without(file, owner);
+    enum vmfs_flock_mode after = span ? mode_of_spans(file, span) : mode_without(file, owner);
     bool ends_image = span && (file->told_image & ~vmfs_image_held(&file->spans, span));
-    bool lowers = file->lock && (ends_image || (!is_local(flocks, kind) && after < file->told[kind]));  /* else nobody need hear of it */
+    bool lowers = file->lock && (ends_image || after < file->told[kind]);     /* else nobody need hear of it */
     int untold = 0, err = 0;
     if (lowers) {
         pthread_mutex_unlock(&flocks->mutex);

@@ -21,7 +21,8 @@
  * Bytes of a guest's disk are not told of when the guest is handed over: QEMU locks some as long as it has the disk open, and the new host's
  * must get them while the old one's is still there.
  *
- * QEMU's image locks (image.h) are recorded exactly, for each host.  With 'local_spans' they are the only byte ranges that other hosts see.
+ * QEMU's image locks (image.h) are recorded exactly, for each host, and are granted also when the record has no room for another host.
+ * Those that say nothing about writing are not recorded at all.
  *
  * Order of locks: vmfs_lock, begun -> 'tell' -> 'mutex' -> the table of cluster locks.
  */
@@ -131,7 +132,7 @@ void vmfs_flock_yield_to_writer(struct vmfs_inode *inode);
 
 /* --- between flock*.c ----------------------------------------------------------------------------------------------------- */
 
-/* The other hosts that have 'file' according to 'app', as far as they count on this mount. */
+/* The other hosts that have 'file' according to 'app'. */
 void vmfs_flock_others(struct vmfs_flocks *flocks, const struct flock_file *file, const uint8_t app[VMFS_LOCK_APP_BYTES],
                        struct vmfs_flock_record *ret_others);
 /* Tries once, without the mutex; 'file' is in use.  -EWOULDBLOCK: another one has the file. */

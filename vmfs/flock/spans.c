@@ -115,25 +115,6 @@ vmfs_spans_set(struct vmfs_spans *spans, const struct vmfs_span *what)
     return 0;
 }
 
-enum vmfs_flock_mode
-vmfs_spans_mode(const struct vmfs_spans *spans)
-{
-    enum vmfs_flock_mode mode = VMFS_FLOCK_NONE;
-    for (const struct vmfs_span *span = spans->first; span; span = span->next)
-        mode = MAX_OF(mode, span->mode);
-    return mode;
-}
-
-enum vmfs_flock_mode
-vmfs_spans_mode_after(const struct vmfs_spans *spans, const struct vmfs_span *what)
-{
-    enum vmfs_flock_mode mode = what->mode;
-    for (const struct vmfs_span *span = spans->first; span; span = span->next)
-        if (span->owner != what->owner || span->first < what->first || span->last > what->last)
-            mode = MAX_OF(mode, span->mode);
-    return mode;
-}
-
 const struct vmfs_span *
 vmfs_spans_through(const struct vmfs_spans *spans, uint64_t handle)
 {

@@ -23,10 +23,6 @@ bool vmfs_spans_has(const struct vmfs_spans *spans, const struct vmfs_span *what
 const struct vmfs_span *vmfs_spans_blocker(const struct vmfs_spans *spans, const struct vmfs_span *wanted);
 /* Does it, whoever has the bytes; mode NONE: they are let go.  -ENOLCK (no memory): nothing has changed. */
 int vmfs_spans_set(struct vmfs_spans *spans, const struct vmfs_span *what) BOT_CHECK_RESULT;
-/* The most that anybody has. */
-enum vmfs_flock_mode vmfs_spans_mode(const struct vmfs_spans *spans);
-/* The same after vmfs_spans_set() of 'what'. */
-enum vmfs_flock_mode vmfs_spans_mode_after(const struct vmfs_spans *spans, const struct vmfs_span *what);
 /* One that came through the open file 'handle', or NULL. */
 const struct vmfs_span *vmfs_spans_through(const struct vmfs_spans *spans, uint64_t handle);
 void vmfs_spans_clear(struct vmfs_spans *spans);

@@ -342,7 +342,7 @@ mount_volume(struct daemon *d, char *why, size_t why_size)
     const struct vmfs_mount_options options = {
         .host_name = d->options.host_name, .zones = (const char *const *)d->options.zones,
         .read_only = d->options.read_only, .relay = d->relay, .reopen = d->device >= 0 ? make_fuse : NULL,
-        .local_spans = !d->options.range_locks, .run_dir = d->options.run_dir, .watch = &watch, .arg = d,
+        .run_dir = d->options.run_dir, .watch = &watch, .arg = d,
     };
     struct vmfs_mount_options copy = options;
     memcpy(copy.host_uuid, d->options.host_uuid, sizeof copy.host_uuid);

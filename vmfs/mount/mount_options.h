@@ -23,7 +23,7 @@ struct mount_options {
     bool remount;                           /* it is mounted, and 'given' is to change: remount.h */
     bool rejoin;                            /* it is mounted again when it was lost: then with 'given' */
     bool standalone;                        /* no botellad relays lock requests or mounts it again */
-    bool range_locks;                       /* those of fcntl(2) hold between hosts */
+    bool range_locks;                       /* the default, said aloud: those of fcntl(2) hold between hosts */
     bool trust_fua;                         /* struct lun_options */
     bool no_xcopy;                          /* accepted, without effect */
     bool local_locks;                       /* they stay in the kernel, QEMU's image locks included */

@@ -487,7 +487,6 @@ vmfs_mount(struct lun *lun, const struct vmfs_mount_options *options, struct vmf
         why[0] = '\0';
     m->vol.lun = lun;
     m->vol.read_only = options->read_only;
-    m->vol.local_spans = options->local_spans;
     m->vol.resigns = options->resigns;
     m->vol.relay = options->relay;
     m->watch = options->watch ? *options->watch : (struct vmfs_watch){ 0 };
