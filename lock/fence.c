@@ -13,6 +13,8 @@
  * stands in our STATE before the host is fenced, so a restarted daemon knows it, and whoever recovers us does (ls_keep_key()).  The
  * word that it may end is an administrator's ("botella volume reservations --clear", mkfs --force), who knows that the host is off.
  *
+ * Otherwise the last member leaves the idle key, which keeps only other systems out (idle.h).
+ *
  * What a round finds and what follows:
  *
  *      our key is there, the reservation stands     all is well
@@ -31,6 +33,7 @@
 #include "base/log.h"
 #include "base/mutate.h"
 #include "base/scope.h"
+#include "lock/idle.h"
 #include "lock/intent_private.h"
 #include "lock/past.h"
 #include "lock/seal.h"
@@ -393,6 +396,32 @@ fence_leave_queues(struct lockspace *ls, uint64_t key)
     return data < 0 ? data : beat;
 }
 
+/* Only the heartbeat's sessions get the idle key: tools have the initiator name of the others, and LIO would ignore them if that held the
+ * reservation. */
+static int
+fence_leave_idle(struct lockspace *ls)
+{
+    bool one = ls->beat_queue == ls->data || ls->lun->info.reach == LUN_REACH_BLOCK;
+    char why[128];
+
+    ls->key = lock_idle_key(ls->geometry.volume_key);
+    int r = fence_register_queue(ls, ls->beat_queue, ls->key, 0, ls_fence_wait);
+    int data = one ? 0 : fence_register_queue(ls, ls->data, 0, 0, ls_fence_wait);
+    if (r < 0 || data < 0)
+        return r < 0 ? r : data;
+    return ls_fence_reserve(ls, why, sizeof why, ls_fence_wait);
+}
+
+/* Whether the LUN has a reservation of 'type' (0: none), and no other member. */
+static bool
+fence_is_alone_with(struct lockspace *ls, unsigned type)
+{
+    bool held;
+    enum lun_pr_type found;
+    uint64_t key;
+    return !fence_has_company(ls) && ls_fence_holder(ls, &held, &found, &key) == 0 && (held ? (unsigned)found : 0) == type;
+}
+
 int
 ls_fence_leave(struct lockspace *ls)
 {
@@ -407,7 +436,12 @@ ls_fence_leave(struct lockspace *ls)
         if (fence_has_company(ls))          /* they take it over, or have done so */
             return 0;
     }
-    return ls_fence_register(ls, 0, ls_fence_wait);
+    if (ls->stays_reserved && fence_is_alone_with(ls, ls->geometry.pr_type))
+        return fence_leave_idle(ls);
+
+    /* Of two that leave at once, each may have counted on the other. */
+    int r = ls_fence_register(ls, 0, ls_fence_wait);
+    return r == 0 && ls->stays_reserved && fence_is_alone_with(ls, 0) ? fence_leave_idle(ls) : r;
 }
 
 static unsigned

@@ -319,6 +319,9 @@ join_register(struct join *j)
     r = ls_fence_reserve(ls, j->why, j->why_size, ls_fence_wait);
     if (r < 0)
         return r;
+    r = ls_fence_end_idle(ls);
+    if (r < 0)
+        return join_fails(j, r, "the reservation cannot be taken over");
     ls_fence_warn_of_strangers(ls);
     return 0;
 }

@@ -10,6 +10,7 @@ lock_liblock_a_SOURCES = \
 	lock/fence.c \
 	lock/guard.c lock/guard_private.h lock/guard_retry.c \
 	lock/heir.c \
+	lock/idle.c lock/idle.h \
 	lock/intent.c lock/intent_flag.c lock/intent_io.c lock/intent_records.c lock/intent_rivals.c lock/intent_states.c \
 	lock/intent.h lock/intent_private.h \
 	lock/join.c \

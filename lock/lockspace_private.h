@@ -174,6 +174,7 @@ struct lockspace {
     } stray;                            /* the beat thread's: see stray.c */
     _Atomic uint32_t stray_paths;       /* for data: away since strays were shut out there, which the reservation keeps out */
     _Atomic bool keep_keys;             /* our registrations outlive us: see fence.c */
+    _Atomic bool stays_reserved;        /* lockspace_stay_reserved() */
     struct {
         uint32_t generation;            /* 0: none */
         uint8_t host_uuid[16];
@@ -510,7 +511,10 @@ bool ls_fence_is_forgotten(const struct lockspace *ls);
 bool ls_fence_outlives(struct lockspace *ls) BOT_CHECK_RESULT;
 /* Removes a key whose owner is nobody: there are no commands of it to be ended, and nobody else's are touched. */
 int ls_fence_forget(struct lockspace *ls, uint64_t key, ls_runner *run) BOT_CHECK_RESULT;
-/* Unregisters; but of type 5 a reservation that is ours stays until another member takes it over, if there is one. */
+/* For who joins, once it is registered: removes the idle key (idle.h), if there is one. */
+int ls_fence_end_idle(struct lockspace *ls) BOT_CHECK_RESULT;
+/* Unregisters; but of type 5 a reservation that is ours stays until another member takes it over, if there is one.  The last member may
+ * leave the idle key. */
 int ls_fence_leave(struct lockspace *ls) BOT_CHECK_RESULT;
 /* Reads the reservation. */
 int ls_fence_holder(struct lockspace *ls, bool *ret_held, enum lun_pr_type *ret_type, uint64_t *ret_key) BOT_CHECK_RESULT;

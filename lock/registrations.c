@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "lock/idle.h"
 
 #include <errno.h>
 #include <string.h>
@@ -79,6 +80,28 @@ ls_fence_warn_of_strangers(struct lockspace *ls)
         if (keys[i] >> 48 != ls->geometry.volume_key)
             log_warn("lock: a foreign key is registered on the LUN: %016llx; its initiator can write to the volume",
                      (unsigned long long)keys[i]);
+}
+
+int
+ls_fence_end_idle(struct lockspace *ls)
+{
+    uint64_t keys[LUN_PR_KEYS_MAX];
+    struct lun_pr pr = { .key = ls->key, .type = (enum lun_pr_type)ls->geometry.pr_type };
+
+    int count = ls_fence_keys(ls, keys, ls_fence_wait);
+    for (int i = 0; i < count && !pr.victim; i++)
+        pr.victim = lock_key_is_idle(keys[i]) ? keys[i] : 0;
+    if (!pr.victim)
+        return count < 0 ? count : 0;
+
+    /* LIO refuses a session that has the holder's initiator name, but another ISID.  Our two queues have different names. */
+    ls->stays_reserved = true;
+    int r = ls_fence_run(ls, ls->beat_queue, LUN_PR_PREEMPT, &pr, ls_fence_wait);
+    if (r == BOT_ERESERVED && ls->lun->info.is_lio)
+        r = ls_fence_run(ls, ls->data, LUN_PR_PREEMPT, &pr, ls_fence_wait);
+
+    /* Another host was faster, or ls_fence_clean() will tell. */
+    return r == BOT_ERESERVED || r == BOT_EUNKNOWN ? 0 : r;
 }
 
 int
@@ -184,6 +207,12 @@ ls_fence_outlives(struct lockspace *ls)
 {
     SCOPED_LOCK(&ls->mutex);
     return fenced_is_away(ls);
+}
+
+void
+lockspace_stay_reserved(struct lockspace *ls, bool stays)
+{
+    ls->stays_reserved = stays;
 }
 
 void

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "sim/client.h"
 
+#include "lock/idle.h"
 #include "lock/timeouts.h"
 #include "sim/calls.h"
 #include "sim/disk.h"
@@ -598,6 +599,7 @@ client_main(void *arg)
     TRACE("host %u has joined: slot %u generation %u incarnation %u", c->host, c->ls->self.slot, c->ls->self.generation,
           c->ls->incarnation);
     oracle_joined(c->host);
+    lockspace_stay_reserved(c->ls, true);
     if (sim.config.ride_through)
         lockspace_ride_through(c->ls, LOCKSPACE_FOREVER);
     /* What the last daemon held and we know nothing of. */

@@ -28,7 +28,7 @@ sim_botella_sim_SOURCES = \
 	sim/words.c sim/words.h \
 	lock/beat.c lock/beat_step.c lock/caw_watch.c lock/fence.c lock/guard.c lock/heir.c lock/join.c lock/locks.c lock/lockspace.c lock/paths.c lock/power.c lock/proof.c lock/reach.c lock/record.c \
 	lock/intent.c lock/intent_flag.c lock/intent_io.c lock/intent_records.c lock/intent_rivals.c lock/intent_states.c \
-	lock/slot_mend.c lock/slot_mend_step.c lock/past.c lock/past_step.c lock/renewal.c lock/seal.c \
+	lock/idle.c lock/slot_mend.c lock/slot_mend_step.c lock/past.c lock/past_step.c lock/renewal.c lock/seal.c \
 	lock/drain.c lock/faults.c lock/guard_retry.c lock/outage.c lun/block/lost_step.c lun/reply.c \
 	lock/recover_step.c lock/recovery.c lock/registrations.c lock/reserve6.c lock/scan.c lock/slot.c lock/slot_io.c lock/stray.c lock/take_step.c lock/timeouts.c \
 	lun/probe/caw_check.c lun/emulated/reservation.c lun/iscsi/standin_step.c \

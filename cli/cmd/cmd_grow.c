@@ -14,6 +14,7 @@
 #include "storage/describe.h"
 #include "vmfs/volume/grow.h"
 #include "vmfs/volume/inuse.h"
+#include "lock/idle.h"
 #include "vmfs/format/super.h"
 
 #include <errno.h>
@@ -74,10 +75,14 @@ grow(struct command *command, struct lun *lun, struct lun_queue *queue)
     int code = look(command, lun, queue, &super);
     if (code)
         return code;
-    int error = vmfs_grow_begin(queue, lun->info.size_bytes, 0, dry_run, &growth, why, sizeof why);
+    struct lock_visit visit = { 0 };
+    int error = dry_run ? 0 : lock_idle_enter(queue, &visit);
+    if (!error)
+        error = vmfs_grow_begin(queue, lun->info.size_bytes, 0, dry_run, &growth, why, sizeof why);
     /* Somebody may have mounted it since we looked: then its daemon does the rest. */
     if (!error && !dry_run)
         error = vmfs_grow_finish(queue, lun->info.size_bytes, &growth);
+    lock_idle_leave(&visit);
     if (error == BOT_ERESERVED)
         return command_fail(command, BOT_EREFUSED, "the LUN has a stale reservation; clear it with: botella volume reservations "
                             "%s --clear", command->args[0]);

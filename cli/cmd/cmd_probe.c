@@ -11,7 +11,9 @@
 #include "base/table.h"
 
 #include "base/scope.h"
+#include "lock/idle.h"
 #include "lun/probe/probe.h"
+#include "vmfs/format/super.h"
 #include "vmfs/format/format.h"
 #include "vmfs/volume/claim.h"
 #include "vmfs/volume/inuse.h"
@@ -50,6 +52,7 @@ judge_findings(struct command *command, const struct vmfs_findings *findings)
 
 struct saved {
     struct vmfs_claim claim;
+    bool was_idle;              /* its reservation was released for the probe */
     _Alignas(VMFS_BLOCK_BYTES) uint8_t scratch[LUN_PROBE_SCRATCH_MIN];
 };
 
@@ -59,12 +62,29 @@ save(struct command *command, struct lun_queue *queue, struct saved *saved)
     char why[WHY_SIZE] = "";
     if (queue->lun->info.size_bytes < VMFS_GROUPS_OFFSET)
         return command_fail(command, -EINVAL, "the LUN is too small: the scratch area does not fit");
-    int error = vmfs_claim_take(queue, false, &saved->claim, why, sizeof why);
+    int error = lock_idle_release(queue);
+    saved->was_idle = error > 0;
+    if (error >= 0)
+        error = vmfs_claim_take(queue, false, &saved->claim, why, sizeof why);
     if (error == BOT_ERESERVED)
         return command_fail(command, BOT_EREFUSED, "the LUN is reserved: it is in use, or was left by a host that died");
     if (!error && (error = lun_read(queue, VMFS_SCRATCH_OFFSET, saved->scratch, sizeof saved->scratch)))
         (void)vmfs_claim_release(queue, &saved->claim, false);
     return error ? command_fail(command, error, "the LUN cannot be probed: %s", *why ? why : bot_strerror(error)) : 0;
+}
+
+/* As the volume's last host had left it. */
+static int
+reserve_again(struct lun *lun, struct lun_queue *queue)
+{
+    struct vmfs_super super;
+    struct lock_geometry geometry;
+    int error = vmfs_super_find(queue, lun->info.size_bytes, &super, NULL, NULL, 0);
+    if (error)
+        return error;
+
+    vmfs_super_geometry(&super, &geometry);
+    return lock_idle_reserve(lun, &geometry);
 }
 
 /* With a 'verdict' the volume gets that, too: returns as vmfs_refence(). */
@@ -83,6 +103,8 @@ restore(const char *source, const struct lun_options *options, struct saved *sav
     if (error)
         fprintf(stderr, "botella: warning: the scratch area cannot be restored: %s\n", bot_strerror(error));
     int applied = !verdict ? 0 : error ? error : vmfs_refence(queue, verdict, why, WHY_SIZE);
+    if (saved->was_idle && (error || reserve_again(lun, queue)))
+        fprintf(stderr, "botella: warning: the LUN is not reserved until the volume is mounted again\n");
     lun_queue_close(queue);
     lun_close(lun);
     return applied;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * volume.retire: proves that nothing needs a volume, unmounts it on all hosts and forgets it.
- * Nothing on the LUN is erased.
+ * Its reservation ends, but nothing on the LUN is erased.
  *
  * The hosts unmount one by one, and each checks the contents again just before.  So the last one
  * sees whatever has been put there meanwhile.

@@ -299,12 +299,25 @@ step_release(struct step *step)
 
 /* --- retiring --------------------------------------------------------------------------------- */
 
-bool
-step_unmount(struct step *step)
+/* A mount.botella without this call never leaves the LUN reserved. */
+static int
+stay_reserved(const struct volume_ref *volume, bool stays)
 {
-    const struct volume_ref *volume = step_volume(step, json_str(step->op.args, "uuid"));
-    if (!volume)
-        return step_error(step, "the volume does not respond");
+    struct rpc_client *client;
+    json_auto_t *result = NULL;
+    int error = rpc_client_open(volume->socket, &client);
+    if (error)
+        return error;
+
+    error = rpc_client_call(client, "volume.stay_reserved", json_pack("{s:b}", "stays", stays),
+                            BUSY_MS, NULL, &result);
+    rpc_client_close(client);
+    return error == -ENOSYS ? 0 : error;
+}
+
+static bool
+unmount_unused(struct step *step, const struct volume_ref *volume)
+{
     const char *dir = volume->mount_point;
     uint64_t until_ms = clock_now_ms() + BUSY_MS;
     char path[PATH_MAX];
@@ -324,6 +337,19 @@ step_unmount(struct step *step)
     (void)unlink(secret_path(step, path));
     return !error ||
            step_error(step, "%s is unmounted, but not cleanly: %s", dir, bot_strerror(error));
+}
+
+bool
+step_unmount(struct step *step)
+{
+    const struct volume_ref *volume = step_volume(step, json_str(step->op.args, "uuid"));
+    if (!volume || stay_reserved(volume, false))
+        return step_error(step, "the volume does not respond");
+    if (unmount_unused(step, volume))
+        return true;
+
+    (void)stay_reserved(volume, true); /* it fails if the volume is unmounted after all */
+    return false;
 }
 
 static bool

@@ -61,4 +61,20 @@ unmount near "$dir/copy"
 unmount far "$dir/mnt"
 expect 0 "clean: 0 errors" "$builddir/fsck.botella" LABEL=far
 expect 0 "clean: 0 errors" "$builddir/fsck.botella" LABEL=near
+
+echo "# the LUN stays reserved, also after tools of its last host have written to it"
+expect 0 "Reserved:   yes" volume reservations "$source"
+dd if=/dev/zero of="$dir/lio.img" bs=4k count=1 conv=notrunc,fsync status=none
+expect 1 "repaired" "$builddir/fsck.botella" -p "$source"
+expect 0 "Reserved:   yes" volume reservations "$source"
+expect 0 "fencing by pr" volume probe "$source" --force
+expect 0 "Reserved:   yes" volume reservations "$source"
+
+# The probe's key has the initiator name of this mount's heartbeat, but another ISID.
+expect 0 "" "$builddir/mount.botella" "$source" "$dir/mnt"
+write again
+unmount far "$dir/mnt"
+expect 0 "Reserved:   yes" volume reservations "$source"
+expect 0 "" "$builddir/mkfs.botella" -q --force --no-probe -L next "$source"
+expect 0 "Registered: 0 keys" volume reservations "$source"
 echo "ok"

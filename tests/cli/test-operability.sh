@@ -142,8 +142,9 @@ expect 1 "no volume nix is mounted" a volume reservations nix
 expect 1 "No such file" a volume reservations "$dir/nix"
 down a
 down b
+expect 0 "Reserved:   yes" a volume reservations "$lun"
 "$builddir/tests/cli/leave-key" "$lun" deadbeef
-expect 0 "Registered: 1 key" a volume reservations "$lun"
+expect 0 "Registered: 2 keys" a volume reservations "$lun"
 expect 3 "not confirmed" a volume reservations "$lun" --clear
 expect 0 "Cleared." a volume reservations "$lun" --clear --yes
 expect 0 "Registered: 0 keys" a volume reservations "$lun"

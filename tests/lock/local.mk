@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 lock_tests = tests/lock/test-registrations tests/lock/test-keys tests/lock/test-beat-step tests/lock/test-block-caw tests/lock/test-caw-watch tests/lock/test-heir tests/lock/test-hiccups tests/lock/test-lockspace tests/lock/test-lost-places tests/lock/test-power tests/lock/test-reach tests/lock/test-record tests/lock/test-recover-step tests/lock/test-slot tests/lock/test-stray tests/lock/test-take-step tests/lock/test-timeouts tests/lock/fuzz-blocks \
-	tests/lock/test-drain tests/lock/test-intent tests/lock/test-waits
+	tests/lock/test-drain tests/lock/test-idle tests/lock/test-intent tests/lock/test-waits
 check_PROGRAMS += $(lock_tests)
 TESTS += $(lock_tests)
 # Not test-reach: it changes what a host that runs knows of its LUN.
@@ -18,6 +18,8 @@ tests_lock_test_caw_watch_SOURCES = tests/lock/test-caw-watch.c tests/lock/hosts
 tests_lock_test_caw_watch_LDADD = $(LOCK_TEST_LIBS)
 tests_lock_test_drain_SOURCES = tests/lock/test-drain.c tests/lock/hosts.c tests/lock/hosts.h
 tests_lock_test_drain_LDADD = $(LOCK_TEST_LIBS)
+tests_lock_test_idle_SOURCES = tests/lock/test-idle.c tests/lock/hosts.c tests/lock/hosts.h
+tests_lock_test_idle_LDADD = $(LOCK_TEST_LIBS)
 tests_lock_test_intent_SOURCES = tests/lock/test-intent.c tests/lock/hosts.c tests/lock/hosts.h
 tests_lock_test_intent_LDADD = $(LOCK_TEST_LIBS)
 tests_lock_test_heir_SOURCES = tests/lock/test-heir.c tests/lock/hosts.c tests/lock/hosts.h

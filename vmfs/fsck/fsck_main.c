@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* fsck.botella: checks a volume, and repairs it.  Exit codes of fsck(8): 0 nothing wrong, 1 repaired, 4 errors left, 8 could not
  * check, 16 usage, 32 cancelled. */
+#include "lock/idle.h"
 #include "lun/initiator.h"
 #include "vmfs/format/logbook.h"
 #include "vmfs/format/mirror.h"
@@ -544,15 +545,20 @@ run(struct settings *settings)
         snprintf(settings->host_id, sizeof settings->host_id, "%s", FSCK_HOST_ID);
     if (open_lun(settings, writes, &lun, &queue))
         return EXIT_OPERATIONAL;
-    if (settings->finds_super) {
+    struct lock_visit visit = { 0 };
+    int error = writes ? lock_idle_enter(queue, &visit) : 0;
+    if (!error && settings->finds_super) {
         int status = restore_super(settings, lun, queue, &options);
+        lock_idle_leave(&visit);
         lun_queue_close(queue);
         lun_close(lun);
         return status;
     }
-    int error = writes ? repair(settings, lun, queue, &options, &result) : vmfs_fsck(lun, queue, &options, &result.before);
+    if (!error)
+        error = writes ? repair(settings, lun, queue, &options, &result) : vmfs_fsck(lun, queue, &options, &result.before);
     if (!error && !writes)
         error = fsck_gpt_check(lun, queue, &options, &result.before);
+    lock_idle_leave(&visit);
     lun_queue_close(queue);
     lun_close(lun);
     if (settings->progress)

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "lock/idle.h"
 #include "lock/slot.h"
 #include "lock/timeouts.h"
 #include "vmfs/fsck/fsck.h"
@@ -64,7 +65,7 @@ event(void *arg, enum lockspace_event what, unsigned slot, uint64_t now_ns)
 }
 
 /* Whether the LUN is reserved: by hosts that are there, or by one that left this way because it could not shut out a dead one
- * for good. */
+ * for good.  An idle LUN does not count, as the caller visits it (lock/idle.h). */
 static int
 is_reserved(struct lun_queue *queue, bool *ret_reserved)
 {
@@ -72,7 +73,12 @@ is_reserved(struct lun_queue *queue, bool *ret_reserved)
     struct lun_io io = { .op = LUN_PR_READ_RESERVATION, .pr = &held };
     int error = lun_run(queue, &io);
     *ret_reserved = error >= 0 && held.held;
-    return error == -EOPNOTSUPP || error > 0 ? 0 : error;
+    if (!*ret_reserved)
+        return error == -EOPNOTSUPP || error > 0 ? 0 : error;
+
+    int idle = lock_idle_look(queue);
+    *ret_reserved = idle == 0;
+    return idle < 0 ? idle : 0;
 }
 
 /* Whether any slot is taken, as far as STATEs can be read; '*ret_unknown' has a bit for each slot of which that cannot be said. */
@@ -176,6 +182,8 @@ fsck_host_join(struct fsck_host *host, struct lun *lun, struct lun_queue *queue)
     }
     if (error)
         return error;
+    if (reserved)
+        lockspace_stay_reserved(host->ls, true);
     error = vmfs_recover_all(host->ls, &host->super, host->why, sizeof host->why);
     if (error)
         fsck_host_leave(host);

@@ -210,6 +210,7 @@ VOLUME_CALL(run_bypass, vmfs_ctl_bypass)
 VOLUME_CALL(run_bypass_list, vmfs_ctl_bypass_list)
 VOLUME_CALL(run_lock_list, vmfs_ctl_lock_list)
 VOLUME_CALL(run_lock_show, vmfs_ctl_lock_show)
+VOLUME_CALL(run_stay_reserved, vmfs_ctl_stay_reserved)
 CALL(run_restart, vmfs_ctl_restart, &ctl->options)
 CALL(run_reconnect, vmfs_ctl_reconnect, &ctl->options)
 VOLUME_CALL(run_cluster_record, vmfs_ctl_cluster_record)
@@ -291,6 +292,7 @@ static const struct verb verbs[] = {
     { "volume.grow", run_grow },
     { "volume.fenced", run_fenced, .no_io = true },
     { "volume.expect_fence", run_expect_fence },
+    { "volume.stay_reserved", run_stay_reserved },
     { "bypass.expect", run_bypass },
     { "bypass.list", run_bypass_list },
     { "guest.prepare", run_prepare },

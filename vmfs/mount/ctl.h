@@ -62,6 +62,7 @@ int vmfs_ctl_lock_show(struct vmfs_volume *vol, const json_t *args, json_t **ret
 int vmfs_ctl_registrations(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 int vmfs_ctl_forget_key(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 int vmfs_ctl_force(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
+int vmfs_ctl_stay_reserved(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 /* volume.fenced: another host says that it has recovered us while we are suspended. */
 int vmfs_ctl_fenced(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 int vmfs_ctl_cluster_record(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;

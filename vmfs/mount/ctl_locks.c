@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "lock/idle.h"
 #include "vmfs/inode/inode.h"
 #include "vmfs/meta/vlock.h"
 #include "vmfs/volume/fence_mark.h"
@@ -244,6 +245,19 @@ vmfs_ctl_fenced(struct vmfs_volume *vol, const json_t *args, json_t **ret_result
         json_integer_value(json_object_get(args, "generation")) != self.generation)
         return BOT_ESTALE;
     lockspace_give_up(ls, BOT_EFENCED, "another host reports that it has recovered this host's slot");
+    return 0;
+}
+
+int
+vmfs_ctl_stay_reserved(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
+{
+    const json_t *stays = json_object_get(args, "stays");
+    (void)ret_result;
+    if (!json_is_boolean(stays))
+        return -EINVAL;
+
+    if (vmfs_lockspace(vol))
+        lockspace_stay_reserved(vmfs_lockspace(vol), json_is_true(stays));
     return 0;
 }
 

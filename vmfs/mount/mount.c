@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/loop.h"
 #include "base/scope.h"
+#include "lock/idle.h"
 #include "lock/netlease.h"
 #include "lun/filter/filter.h"
 #include "lun/initiator.h"
@@ -357,6 +358,8 @@ mount_volume(struct daemon *d, char *why, size_t why_size)
             visit_note_revert(d->visit_path, d->identity, d->options.host_uuid);
         log_console("volume %s is lost: its LUN has gone back in time (%s). " REVERTED_ADVICE, d->label, bot_errname(err));
     }
+    if (!err && vmfs_lockspace(d->vol))
+        lockspace_stay_reserved(vmfs_lockspace(d->vol), true);
     if (!err)
         err = purser_start(d->vol, d->visit_path[0] ? d->visit_path : NULL, d->options.host_uuid);
     return err || !d->options.standalone ? err : request_poll_start(d->vol);

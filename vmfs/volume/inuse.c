@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "lock/idle.h"
 #include "lock/slot.h"
 #include "vmfs/format/super.h"
 #include "vmfs/volume/claim.h"
@@ -299,7 +300,7 @@ look_for_registrations(struct lun_queue *queue, struct vmfs_findings *findings)
         return 0;
     if (err < 0)
         return err;
-    if (pr.key_count)
+    if (pr.key_count && !lock_keys_are_idle(&pr))
         found(findings, VMFS_FOUND_OLD, "%u host path%s registered a reservation key, the first is %#llx", pr.key_count,
               pr.key_count == 1 ? " has" : "s have", (unsigned long long)keys[0]);
     struct lun_pr held = { 0 };

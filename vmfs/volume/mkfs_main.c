@@ -11,6 +11,7 @@
 #include "base/quantity.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "lock/idle.h"
 #include "lun/lun.h"
 #include "lun/probe/probe.h"
 #include "vmfs/format/mirror.h"
@@ -470,7 +471,9 @@ claim(struct mkfs_outcome *outcome, const struct session *session)
 {
     unsigned force = outcome->arguments->force;
     char why[200] = "";
-    int err = vmfs_claim_take(session->queue, force > 1, &outcome->claim, why, sizeof why);
+    int err = lock_idle_release(session->queue);
+    if (err >= 0)
+        err = vmfs_claim_take(session->queue, force > 1, &outcome->claim, why, sizeof why);
     if (err && err != BOT_EREFUSED && (force > 1 || (force && vmfs_claim_look(session->queue, why, sizeof why) == 0))) {
         err = vmfs_inuse_clear(session->queue);
         if (!err)

@@ -23,6 +23,7 @@
 #include "vmfs/volume/resign.h"
 
 #include "base/scope.h"
+#include "lock/idle.h"
 #include "vmfs/space/group.h"
 #include "vmfs/volume/gpt.h"
 #include "vmfs/volume/recover.h"
@@ -106,7 +107,18 @@ has_no_registrations(struct lun_queue *queue)
     uint64_t keys[LUN_PR_KEYS_MAX];
     struct lun_pr pr = { .keys = keys };
     struct lun_io io = { .op = LUN_PR_READ_KEYS, .pr = &pr };
-    return lun_run(queue, &io) >= 0 && pr.key_count == 0;
+    return lun_run(queue, &io) >= 0 && (pr.key_count == 0 || lock_keys_are_idle(&pr));
+}
+
+static int
+write_super(struct lun_queue *queue, struct vmfs_super *super)
+{
+    struct lock_visit visit;
+    int err = lock_idle_enter(queue, &visit);
+    if (!err)
+        err = vmfs_super_write(queue, super);
+    lock_idle_leave(&visit);
+    return err;
 }
 
 /* One that was interrupted goes on with what it has; and writes nothing here, as the LUN may be reserved by whoever was interrupted. */
@@ -126,7 +138,7 @@ begin(struct lun *lun, const struct vmfs_resign_options *options, bool *ret_unus
         set_uuid(&super);
         set_identity(&super, &lun->info);
         set_label(&super, options->label);
-        err = vmfs_super_write(queue, &super);
+        err = write_super(queue, &super);
         ret_before->sequence = super.sequence;
     }
     lun_queue_close(queue);
@@ -140,7 +152,7 @@ undo(struct lun *lun, struct vmfs_super *before)
     struct lun_queue *queue = NULL;
     int err = lun_queue_open(lun, &(struct lun_queue_options){ .role = "tool" }, &queue);
     if (!err)
-        err = vmfs_super_write(queue, before);
+        err = write_super(queue, before);
     lun_queue_close(queue);
     return err;
 }
@@ -331,6 +343,9 @@ vmfs_resign_same(struct lun *lun, const char *label, struct vmfs_super *ret_supe
         snprintf(why, why_size, "volume '%s' has an interrupted resignature: finish it without --replace", ret_super->label);
         err = BOT_EREFUSED;
     }
+    struct lock_visit visit = { 0 };
+    if (!err)
+        err = lock_idle_enter(queue, &visit);
     if (!err) {
         set_identity(ret_super, &lun->info);
         if (label)
@@ -339,6 +354,7 @@ vmfs_resign_same(struct lun *lun, const char *label, struct vmfs_super *ret_supe
     }
     if (!err)
         err = vmfs_super_write(queue, ret_super);
+    lock_idle_leave(&visit);
     lun_queue_close(queue);
     return err;
 }
