@@ -11,7 +11,7 @@
 #define MOUNT_OPTIONS \
     OPTION("host", "HOST", "the host on which SOURCE names the LUN; default: this one"), \
     OPTION("id", "ID", "refuse a LUN with another identity than this, from botella lun ls"), \
-    OPTION("watchdog", "DEVICE", "the mount option, for a LUN that cannot fence; or off"), \
+    OPTION("watchdog", "DEVICE", "for a LUN that cannot fence; or off (default: any)"), \
     OPTION("trust_fua", "yes|no", "send no flush after a FUA write; default: no"), \
     LOGIN_OPTIONS, \
     DRY_RUN_SWITCH, \

@@ -6,6 +6,7 @@
 # the other; a ratio is made of two figures of the same round, and the median of the rounds' ratios is told.
 
 : "${BENCH_BUILD:=$top/build}"
+export BOTELLA_WATCHDOG=off # it would reset this machine
 bench_pids=()
 bench_mounts=()
 bench_at_end=''         # a command to run then

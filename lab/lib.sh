@@ -116,7 +116,7 @@ lab_programs() {
 }
 lab_runs() { [[ -n $(lab_programs "$@") ]]; }
 
-# lab_on NODE COMMAND...: runs it in the node's namespaces and cgroup; waits for it.
+# lab_on NODE COMMAND...: runs it in the node's namespaces and cgroup; waits for it.  A node must not arm the machine's watchdog.
 lab_on() {
     local node=$1 pid
     shift
@@ -125,7 +125,7 @@ lab_on() {
         echo "$BASHPID" >"$(lab_cgroup_root)/$node/cgroup.procs"
         [[ -w /dev/kvm ]] || : "${BOTELLA_ACCEL:=tcg}"
         exec nsenter -t "$pid" -m -n -p -u -i -- env -i BOTELLA_ACCEL="${BOTELLA_ACCEL-}" \
-            BOTELLA_RESULT_LOG="${BOTELLA_RESULT_LOG-}" \
+            BOTELLA_RESULT_LOG="${BOTELLA_RESULT_LOG-}" BOTELLA_WATCHDOG=off \
             PATH="$LAB_DIR/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
             HOME=/root TERM="${TERM:-dumb}" LANG=C.UTF-8 LAB_HOST="$node" "$@"
     )

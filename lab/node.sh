@@ -84,6 +84,8 @@ node_host_start() {
         mount --rbind /dev/pts /mnt/pts
         mount --move /mnt /dev
         mount -t tmpfs -o mode=755 tmpfs /dev/shm
+        # Whatever its environment, no program of a node finds the watchdog of the machine.
+        [[ ! -d /sys/class/watchdog ]] || mount -t tmpfs -o ro tmpfs /sys/class/watchdog
         mount -t tmpfs -o mode=755 tmpfs /var/log/corosync
         # mount(8) looks for its helpers in /sbin only.
         mount -t overlay -o "lowerdir=/usr/sbin,upperdir=$dir/sbin-upper,workdir=$dir/sbin-work" overlay /usr/sbin

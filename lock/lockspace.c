@@ -156,6 +156,12 @@ lockspace_shuts_out(const struct lockspace *ls)
     return ls->geometry.fence == LOCK_FENCE_PR && ls->geometry.pr_type == LUN_PR_WRITE_EXCLUSIVE_ALL_REGISTRANTS && ls->is_kept;
 }
 
+bool
+lockspace_may_forget(const struct lockspace *ls)
+{
+    return ls->geometry.fence == LOCK_FENCE_PR && ls->lun->info.reach == LUN_REACH_BLOCK && !ls->read_only && !ls->is_kept;
+}
+
 uint64_t
 lockspace_confirmed(const struct lockspace *ls)
 {

@@ -215,6 +215,8 @@ bool lockspace_has_landed(const struct lockspace *ls);
  * Cheap; from any thread.
  */
 bool lockspace_shuts_out(const struct lockspace *ls);
+/* Whether a restart of the array would undo a fence, while the kernel of the fenced host may still send its writes. */
+bool lockspace_may_forget(const struct lockspace *ls);
 uint64_t lockspace_confirmed(const struct lockspace *ls);
 void lockspace_may_land(struct lockspace *ls);
 

@@ -50,7 +50,7 @@
  *    byte on the wire, for longer than that rest (with fence = time: and W), and whose write is sent when it goes on.  Nor a
  *    virtual machine that was paused: its clock may have stood still with it, and its lease looks good for up to L
  *    after it goes on.  With fence = pr the array refuses those writes, whenever they come.  With fence = time nothing does:
- *    such a volume keeps promise S1 only with a watchdog that resets a host which stood still (mkfs says so), and not
+ *    such a volume keeps promise S1 only with a watchdog that resets a host which stood still (vmfs/mount/watchdog.h), and not
  *    between hosts that are virtual machines.
  *
  *    With fence = pr what reads show is bounded by this too, and by nothing else: a host that was stopped for longer than its
@@ -86,7 +86,8 @@
  *
  *    With fence = time W counts from D and
  *    must be at least the longest I/O of a host: lun/ gives up (and closes the session, so that the target drops what it
- *    had queued) LOCK_IO_TIMEOUT_MS after it was given a request.  With a clock that is turned by
+ *    had queued) LOCK_IO_TIMEOUT_MS after it was given a request.  If the process has stalled or died, the kernel ends the connection
+ *    by then.  With a clock that is turned by
  *    1/12 its last write ends at t0 + L * 11/10 + 5 s * 11/10; by one that is turned the other way D and W seem over after
  *    (D + W) * 11/12.  So W is at least 6 s + L/12: (L + L/8 + 6 s + L/12) * 11/12 = L * 1.107 + 5.5 s.  This believes that an
  *    array carries out no command of a session that was closed; on one that does W is too short, and no probe can tell.

@@ -60,10 +60,12 @@ step_mount_from(struct step *step, const char *source)
             return step_error(step, "cannot write %s: %s", kept, bot_strerror(error));
         secret = kept;
     }
+
+    /* A test volume is no reason to reset a host. */
     json_auto_t *options =
-        json_sprintf("host=%s,hostid=%s,run-dir=%s,nosuid,nodev,suspend=60s%s%s%s%s", step->host,
-                     step->options.host_id, run, name ? ",initiator=" : "", name ? name : "",
-                     secret ? ",secret-file=" : "", secret ? secret : "");
+        json_sprintf("host=%s,hostid=%s,run-dir=%s,nosuid,nodev,suspend=60s,watchdog=off%s%s%s%s",
+                     step->host, step->options.host_id, run, name ? ",initiator=" : "",
+                     name ? name : "", secret ? ",secret-file=" : "", secret ? secret : "");
     return !step_run(step, (const char *[]){ "mount.botella", source, step->mount_point, "-o",
                                              json_string_value(options), NULL });
 }

@@ -27,6 +27,7 @@ for argument; do
 done
 
 export BOTELLA_ACCEL=${BOTELLA_ACCEL:-tcg} # the same on every machine, and no alarm
+export BOTELLA_WATCHDOG=off                # it would reset this machine
 export CMOCKA_MESSAGE_OUTPUT=TAP
 export ASAN_OPTIONS=handle_sigill=1:${ASAN_OPTIONS:-} # for -fsanitize-trap
 weight=${BOTELLA_TEST_WEIGHT:-1}

@@ -52,7 +52,7 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 		site-failover site-faults site-groups site-handover site-return site-space \
 		site-volumes site-changed) \
 	$(call scripts,snapshots,memory-faults) \
-	$(call scripts,storage,mkfs-race volumes) \
+	$(call scripts,storage,late-write mkfs-race volumes) \
 	$(call scripts,templates,concurrent create deploy-faults rules) \
 	$(call scripts,trips,failover-batch trips-failover) \
 	$(call scripts,vmfs,array-errors-all bad-input dumper growing in-use libvirt mount \

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # shellcheck disable=SC2154 # the kernel's command line sets the variables
 # Process 1 of a host: a writable /etc, /run and /var, the network, and a shell on port 2222.
-export PATH=/usr/local/bin:/usr/sbin:/usr/bin BOTELLA_ACCEL=tcg
+export PATH=/usr/local/bin:/usr/sbin:/usr/bin BOTELLA_ACCEL=tcg BOTELLA_WATCHDOG=off
 mount -t proc proc /proc
 mount -t sysfs sysfs /sys
 mountpoint -q /dev || mount -t devtmpfs dev /dev

@@ -74,9 +74,8 @@ show_added(const json_t *result)
                "volume again. Evacuate and reboot these hosts in turn.\n",
                json_list(result, "pending_on", hosts, sizeof hosts));
     if (json_says(result, "fence", "time"))
-        printf("Warning: this LUN cannot fence a host. Each host needs a watchdog: botella volume "
-               "mount %s --watchdog /dev/watchdog\n",
-               json_text(result, "volume"));
+        puts("Warning: this LUN cannot fence a host. Each host needs a watchdog, which resets it "
+             "if it stalls.");
 }
 
 static void

@@ -244,7 +244,7 @@ static const struct lun_ops block_ops = {
 static int
 open_node(const char *source, bool any, const struct lun_options *options, struct lun **ret_lun, char *why, size_t why_size)
 {
-    /* Only here: a LUN that is open keeps following its paths, and botellad raises an alarm. */
+    /* Only here: a LUN that is open keeps following its paths (block_watch.c), and botellad raises an alarm. */
     struct multipath map;
     int error = multipath_read(source, &map, why, why_size);
     if (error < 0 && error != -ENOTBLK)

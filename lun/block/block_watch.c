@@ -13,8 +13,10 @@
 #include "lun/block/block.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/scope.h"
 #include "lun/backend.h"
+#include "lun/block/multipath.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -147,11 +149,20 @@ test_all(struct block_queue *q)
     }
 }
 
+/* It was refused when the LUN was opened, but multipathd may have been reconfigured since.  What fails is tried at the next look. */
+static void
+end_queueing(const struct block_lun *lun)
+{
+    if (!lun->lun.read_only && multipath_end_queueing(lun->node) > 0)
+        log_warn("%s has lost a path, and would hold writes back past this host's lease: queue_if_no_path is switched off", lun->node);
+}
+
 static void
 search_work(struct worker_job *job)
 {
     struct block_queue *q = CONTAINER_OF(job, struct block_queue, search);
     struct block_paths found;
+    end_queueing((const struct block_lun *)q->queue.lun);
     if (block_find(((const struct block_lun *)q->queue.lun)->node, false, &found, NULL, 0) == 0)
         q->removed = block_path_set(q, &found);
 }

@@ -176,6 +176,26 @@ multipath_read(const char *node, struct multipath *ret_map, char *why, size_t wh
     return 0;
 }
 
+int
+multipath_end_queueing(const char *node)
+{
+    struct multipath map;
+    int error = multipath_read(node, &map, NULL, 0);
+    if (error)
+        return error;
+    if (!map.queues || (map.path_count > 0 && map.failed_count == 0))
+        return 0;
+
+    SCOPED_LOCK(&dm_mutex);
+    struct dm_task *task = dm_task_create(DM_DEVICE_TARGET_MSG);
+    if (!task)
+        return -ENOMEM;
+    bool is_done = dm_task_set_name(task, map.name) && dm_task_set_sector(task, 0) &&
+                   dm_task_set_message(task, "fail_if_no_path") && dm_task_run(task);
+    dm_task_destroy(task);
+    return is_done ? 1 : -EIO;
+}
+
 /* Reads an attribute of a path's iSCSI session or Fibre Channel remote port. */
 static unsigned
 transport_seconds(dev_t path, const char *attribute)

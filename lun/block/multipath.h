@@ -53,6 +53,11 @@ int multipath_read(const char *node, struct multipath *ret_map, char *why,
                    size_t why_size) BOT_CHECK_RESULT;
 struct multipath_timeouts multipath_timeouts(const struct multipath *map);
 
+/* If 'node' has queue_if_no_path and a path that has failed, switches that off.  While all paths
+ * work the setting does no harm, and stays for the alarm to show.  Returns 1 if it has switched, 0,
+ * or an error. */
+int multipath_end_queueing(const char *node) BOT_CHECK_RESULT;
+
 /* Whether a path has failed, or there is only one where there could be more. */
 bool multipath_is_degraded(const struct multipath *map);
 

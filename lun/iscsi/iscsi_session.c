@@ -14,6 +14,8 @@
 #include <iscsi/iscsi.h>
 #include <iscsi/scsi-lowlevel.h>
 #include <linux/sockios.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -386,6 +388,24 @@ on_login(struct iscsi_context *context, int status, void *data, void *private_da
     identify_send(session);
 }
 
+/* Whether the kernel throws away what it has not sent yet when the socket is closed.  It would try for minutes otherwise, and a write
+ * that was given up long ago would land when the network comes back. */
+static int
+drop_unsent(struct iscsi_context *context, bool drops)
+{
+    struct linger at_once = { .l_onoff = drops, .l_linger = 0 };
+    return setsockopt(iscsi_get_fd(context), SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+}
+
+/* A process that stalls or is killed cannot give its writes up, so the kernel has to. */
+static bool
+limit_resending(const struct iscsi_session *session)
+{
+    int fd = iscsi_get_fd(session->context);
+    return setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &session->send_ms, sizeof session->send_ms) == 0 &&
+           drop_unsent(session->context, true) == 0;
+}
+
 /* Called a second time when the connection breaks. */
 static void
 on_connect(struct iscsi_context *context, int status, void *data, void *private_data)
@@ -398,6 +418,8 @@ on_connect(struct iscsi_context *context, int status, void *data, void *private_
     if (status != SCSI_STATUS_GOOD || iscsi_set_tcp_keepalive(context, 5, 3, 5) < 0)
         doom(session, -ECONNREFUSED, "%s%s%s: %s", session->login.portal, session->redirect_count ? ", redirected to " : "",
              session->redirect_count ? session->redirect.portal : "", iscsi_error_text(context));
+    else if (session->state == ISCSI_CONNECTING && !limit_resending(session))
+        doom(session, -ECONNREFUSED, "%s: its TCP timeout cannot be set: %s", session->login.portal, strerror(errno));
     else if (session->state == ISCSI_CONNECTING && iscsi_login_async(context, on_login, session) == 0)
         enter(session, ISCSI_LOGIN);
     else
@@ -472,17 +494,6 @@ follow_redirect(struct iscsi_session *session)
     connect_to(session, portal);
 }
 
-/* Has the kernel throw away what it has not sent yet when the socket is closed.  It would try for minutes otherwise, and a write
- * that was given up long ago would land when the network comes back. */
-static void
-drop_unsent(struct iscsi_context *context)
-{
-    struct linger at_once = { .l_onoff = 1, .l_linger = 0 };
-    int fd = iscsi_get_fd(context);
-    if (fd >= 0)
-        (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);     /* not connected yet: nothing to drop */
-}
-
 /* Carries out doom(). */
 static void
 go_down(struct iscsi_session *session)
@@ -490,8 +501,8 @@ go_down(struct iscsi_session *session)
     enter(session, ISCSI_IDLE);
     struct iscsi_context *context = session->context;
     session->context = NULL;
-    if (context && session->error != -ESHUTDOWN)
-        drop_unsent(context);
+    if (context)
+        (void)drop_unsent(context, session->error != -ESHUTDOWN);       /* not connected yet: nothing to drop */
     if (context)
         iscsi_destroy_context(context);     /* completes what is under way as cancelled */
     iscsi_address_free(session->redirect_address);
@@ -668,6 +679,7 @@ iscsi_session_init(struct iscsi_session *session, const struct iscsi_session_ops
                    const struct iscsi_login *login, uint32_t silence_ms)
 {
     *session = (struct iscsi_session){ .ops = ops, .arg = arg, .path = path, .login = *login, .silence_ms = silence_ms,
+                                       .send_ms = MAX_OF(silence_ms, (uint32_t)LUN_TIMEOUT_MS_DEFAULT),
                                        .caw_silence_ms = LUN_TIMEOUT_MS_DEFAULT,
                                        .port_group = -1, .backoff_ms = BACKOFF_FIRST_MS };
 }

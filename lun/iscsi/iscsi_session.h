@@ -73,6 +73,7 @@ struct iscsi_session {
     struct lun_info expected;       /* identity that it must have; id_length 0: any */
 
     /* private */
+    uint32_t send_ms;               /* for so long the kernel tries to deliver what was sent */
     struct iscsi_context *context;
     struct iscsi_flight *oldest, *newest;
     struct iscsi_flight *leftovers; /* have ended, but data of theirs may be on its way out */

@@ -39,9 +39,18 @@ wait_until told 1 raised "host b: this host is in maintenance"
 wait_until told 1 cleared "host b: this host is in maintenance"
 wait_until told 1 cleared "host a: this host cannot send alarms by mail"
 
-echo "# fence = time without a watchdog"
-volume here c --size 1G --fence time
-wait_until told 1 raised "host c: volume here is fenced by time"
+echo "# a mount without a watchdog is restarted by a mount.botella that wants one"
+mkdir older
+cp "$builddir"/{mount,mkfs}.botella older
+ln -s "$builddir/cli" older/cli
+build_of[c]=$dir/older
+BOTELLA_WATCHDOG=off supervised=1 volume here c --size 1G --fence time
+unset 'build_of[c]'
+printf '#!/bin/sh\nexec env -u BOTELLA_WATCHDOG %s "$@"\n' "$builddir/mount.botella" >newer
+install -m 755 newer older/mount.botella
+check c volume restart here
+wait_until told 1 raised "host c: volume here needs a watchdog"
+check touch c/here/file
 
 told 1 raised "no corosync" || fail "a standing alarm was repeated"
 told 0 cleared "no corosync" || fail "a standing alarm was cleared"

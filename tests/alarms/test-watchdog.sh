@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# mount.botella -o watchdog=, with the kernel's softdog driver in an emulated machine.
+# The watchdog of mount.botella, with the kernel's softdog driver in an emulated machine.
 # shellcheck disable=SC2154,SC2034 # variables of common.sh and lib.sh
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -38,7 +38,7 @@ unset 'running[qemu]'
 
 tr -d '\r' <"$dir/serial.log" | tee "$dir/output"
 ! grep -q ^FAILED "$dir/output" || fail "a check has failed"
-[[ $(grep -c ^PASSED "$dir/output") == 17 ]] || fail "the machine was reset too early"
+[[ $(grep -c ^PASSED "$dir/output") == 22 ]] || fail "the machine was reset too early"
 grep -q "softdog: Initiating system reboot" "$dir/output" || fail "the machine was not reset"
 # Profile fast: the lease is 6 s, and other hosts may recover 13.5 s after the last heartbeat.
 stalled=$(grep -c ^STALLED "$dir/output")

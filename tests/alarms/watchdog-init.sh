@@ -9,7 +9,8 @@ mount -t sysfs sysfs /sys
 mount -t devtmpfs dev /dev
 mount -t tmpfs tmpfs /tmp
 export PATH=/bin:/sbin:/usr/bin:/usr/sbin:/t
-while read -r module; do insmod "/modules/$module"; done </modules/order
+grep -v softdog /modules/order | while read -r module; do insmod "/modules/$module"; done
+rm -f /sbin/modprobe
 
 check() {
     if "$@" >/tmp/out 2>&1; then echo "PASSED $*"; else echo "FAILED $*" && cat /tmp/out; fi
@@ -25,6 +26,10 @@ up() {
     mount.botella "/tmp/$1" "/$1" \
         -o "host=a,hostid=11111111-1111-4111-8111-111111111111,run-dir=/run/a,watchdog=$2"
 }
+up_by_default() {
+    mount.botella /tmp/one /one -o host=a,hostid=11111111-1111-4111-8111-111111111111
+}
+no_watchdog() { ! up_by_default 2>/tmp/error && grep "no usable watchdog" /tmp/error; }
 refused() { ! up one "$1" 2>/tmp/error && grep "$2" /tmp/error; }
 state_is() { [ "$(cat /sys/class/watchdog/watchdog0/state)" = "$1" ]; }
 # process NAME TEXT: the process of that name with TEXT in its arguments.
@@ -45,10 +50,21 @@ for volume in one two pr; do
         --fence "$([ $volume = pr ] && echo pr || echo time)" /tmp/$volume
 done
 
+# By default it takes any watchdog, and softdog if there is none.
+check no_watchdog
+# shellcheck disable=SC2016 # for the script
+printf '#!/bin/sh\nexec insmod "/modules/$1.ko"\n' >/sbin/modprobe
+chmod +x /sbin/modprobe
+check up_by_default
+check state_is active
+umount /one
+check soon state_is inactive
+
 check refused /dev/absent "load the driver"
 check refused /dev/null "not a watchdog"
 exec 7>/dev/watchdog
 check refused /dev/watchdog "another program uses it"
+check no_watchdog
 printf V >&7
 exec 7>&-
 check up pr /dev/watchdog

@@ -174,8 +174,10 @@ idle=$(number "$name")
 dmsetup create standby --uuid mpath-standby \
     --table "0 $size multipath 0 0 2 1 round-robin 0 1 1 $(number "$first") 1 round-robin 0 1 1 $idle 1"
 result "multipath: a failed path holds writes only if it has had one" /t/block-paths /dev/mapper/standby \
-    "dmsetup message standby 0 fail_path $idle" \
+    "dmsetup message standby 0 queue_if_no_path; dmsetup message standby 0 fail_path $idle" \
     "dmsetup message standby 0 reinstate_path $idle; dmsetup message standby 0 switch_group 2; ip link set eth1 down"
+result "multipath: queueing that begins later ends when a path fails" \
+    sh -c '! dmsetup table standby | grep queue_if_no_path'
 echo BLOCK-DONE
 sleep 2
 poweroff -f

@@ -26,6 +26,7 @@ root) ;;
     ;;
 esac
 
+export BOTELLA_WATCHDOG=off # an emulated machine stalls whenever the real one is busy
 mount -t proc proc /proc
 mount -t sysfs sysfs /sys
 mount -t devtmpfs dev /dev

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-volume_tests = tests/storage/test-browse.sh tests/storage/test-mkfs-race.sh \
+volume_tests = tests/storage/test-browse.sh tests/storage/test-late-write.sh \
+	tests/storage/test-mkfs-race.sh tests/storage/test-one-writer.sh \
 	tests/storage/test-repair-race.sh tests/storage/test-volumes.sh
 SYSTEM_TESTS += $(volume_tests)
 EXTRA_DIST += $(volume_tests)

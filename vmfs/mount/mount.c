@@ -20,9 +20,11 @@
 #include "base/scope.h"
 #include "lock/idle.h"
 #include "lock/netlease.h"
+#include "lock/timeouts.h"
 #include "lun/filter/filter.h"
 #include "lun/initiator.h"
 #include "vmfs/core.h"
+#include "vmfs/format/super.h"
 #include "vmfs/mount/claim.h"
 #include "vmfs/mount/ctl.h"
 #include "vmfs/mount/exit_file.h"
@@ -84,7 +86,8 @@ struct daemon {
     int dead_mount;                     /* from rejoin_detach(), until the new one serves; else -1 */
     struct vmfs_ctl *ctl;
     struct netlease *netlease;      /* NULL: none, mounted read-only */
-    struct watchdog *watchdog;      /* NULL: not armed */
+    struct watchdog *_Atomic watchdog;      /* NULL: not armed */
+    const char *watchdog_state;     /* as in struct vmfs_ctl_options */
     pthread_mutex_t mutex;          /* over 'live' and what it guards */
     bool live;                      /* 'ctl' and 'fuse' may be told news */
     int lost;
@@ -323,6 +326,46 @@ start_netlease(struct daemon *d)
     return err;
 }
 
+/* 'lack' says why the volume needs it.  A restarted daemon goes on without one, as it would take its guests' disks away: release 0.6.0
+ * mounted such volumes without a watchdog. */
+static int
+start_watchdog(struct daemon *d, uint32_t wait_ms, const char *lack, char *why, size_t why_size)
+{
+    const char *device = d->options.watchdog;
+    struct watchdog *watchdog = NULL;
+    char cause[500] = "";
+    if (device && strcmp(device, "off") == 0) {
+        d->watchdog_state = "off";
+        return 0;
+    }
+
+    int err = watchdog_start(device, d->options.run_dir, wait_ms, &watchdog, cause, sizeof cause);
+    d->watchdog = watchdog;
+    d->watchdog_state = err ? "missing" : "armed";
+    if (!err)
+        return 0;
+
+    snprintf(why, why_size, "%s, so writing needs a watchdog: %s. Name a device with watchdog=DEVICE (botella volume mount --watchdog), or "
+             "accept with watchdog=off that a stalled host can overwrite data", lack, cause[0] ? cause : bot_strerror(err));
+    if (!d->options.resume)
+        return err;
+    log_warn("volume %s stays mounted, but its next mount will be refused: %s", d->label, why);
+    why[0] = '\0';
+    return 0;
+}
+
+/* Only a registration shows whether the array keeps it, so this follows the join. */
+static int
+guard_against_forgetting(struct daemon *d, char *why, size_t why_size)
+{
+    struct lock_geometry geometry;
+    if (!vmfs_lockspace(d->vol) || !lockspace_may_forget(vmfs_lockspace(d->vol)))
+        return 0;
+
+    vmfs_super_geometry(vmfs_super(d->vol), &geometry);
+    return start_watchdog(d, lock_fence_wait_min_ms(&geometry), "the array forgets its reservations when it restarts", why, why_size);
+}
+
 static int
 make_fuse(void *arg, struct vmfs_volume *vol)
 {
@@ -394,7 +437,7 @@ serve(struct daemon *d)
                                     /* One in the foreground is started again by whoever watches it. */
                                     .rejoin = d->options.rejoin && !d->options.foreground && !d->options.standalone ? d->options.given : NULL,
                                     .supervisor = d->supervisor, .resume = d->device >= 0,
-                                    .watchdog = watchdog_state(d->options.watchdog, d->time_fence_ms) };
+                                    .watchdog = d->watchdog_state };
     int err = vmfs_ctl_open(&ctl, &d->ctl);
     if (err)
         return fail(d->ctl_path, err, err == -EADDRINUSE ? "another daemon listens there already" : "");
@@ -451,9 +494,12 @@ start(struct daemon *d)
     err = start_netlease(d);
     if (err)
         return fail(d->options.source, err, "");
-    err = watchdog_start(d->options.watchdog, d->options.run_dir, d->time_fence_ms, &d->watchdog, why, sizeof why);
+    if (d->time_fence_ms)
+        err = start_watchdog(d, d->time_fence_ms, "the volume is fenced by time", why, sizeof why);
     if (!err)
         err = mount_volume(d, why, sizeof why);
+    if (!err)
+        err = guard_against_forgetting(d, why, sizeof why);
     if (err)
         return fail(d->options.source, err, why);
     int code = serve(d);

@@ -356,6 +356,16 @@ find_state_dir(struct mount_options *options)
     return err;
 }
 
+static int
+read_watchdog(struct mount_options *options, char *why, size_t why_size)
+{
+    const char *value = getenv("BOTELLA_WATCHDOG");
+    int err = value && value[0] ? take_value(options, "watchdog", value) : 0;
+    if (err)
+        snprintf(why, why_size, "BOTELLA_WATCHDOG must be a device or off");
+    return err;
+}
+
 int
 mount_options_configure(struct mount_options *options, char *why, size_t why_size)
 {
@@ -385,6 +395,8 @@ mount_options_configure(struct mount_options *options, char *why, size_t why_siz
         err = check_identity(options, why, why_size);
     if (!err && !options->standalone)
         err = find_state_dir(options);
+    if (!err && !options->watchdog)
+        err = read_watchdog(options, why, why_size);
     if (!err && !options->zones_given)
         err = read_zones(options, why, why_size);
     return err;

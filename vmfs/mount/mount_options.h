@@ -37,7 +37,7 @@ struct mount_options {
     char *state_dir;                        /* of the cluster's host; NULL: it is none */
     char *initiator, *secret_file;          /* iSCSI */
     char *filter;                           /* of the LUN, for tests */
-    char *watchdog;                         /* a device, "off" or NULL */
+    char *watchdog;                         /* a device, "off" or NULL: any */
     uint64_t suspend_ms;                    /* how long to wait for a LUN that is away */
     unsigned data_threads;                  /* 0: default */
     uint32_t timeout_ms;                    /* of each I/O; 0: default */

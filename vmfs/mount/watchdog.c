@@ -77,6 +77,8 @@ start_feeder(struct watchdog *watchdog, char *why, size_t why_size)
 
     ssize_t size = pread(output, why, why_size - 1, 0);
     why[MAX_OF(size - 1, 0)] = '\0';
+    for (char *end = why; (end = strchr(end, '\n'));)
+        *end = ' ';
     return -ENODEV;
 }
 
@@ -145,22 +147,14 @@ start_thread(struct watchdog *watchdog)
     return error;
 }
 
-const char *
-watchdog_state(const char *device, uint32_t wait_ms)
-{
-    if (!wait_ms)
-        return NULL;
-    if (!device)
-        return "missing";
-    return strcmp(device, "off") == 0 ? "off" : "armed";
-}
-
 int
 watchdog_start(const char *device, const char *run_dir, uint32_t wait_ms,
                struct watchdog **ret_watchdog, char *why, size_t why_size)
 {
-    if (!wait_ms || !device || strcmp(device, "off") == 0)
-        return 0;
+    if (!device && strcmp(run_dir, BOTELLA_RUNDIR) != 0) {
+        snprintf(why, why_size, "none is chosen automatically with a run-dir of its own");
+        return -ENODEV;
+    }
 
     struct watchdog *watchdog = malloc(sizeof *watchdog);
     if (!watchdog)
@@ -168,7 +162,7 @@ watchdog_start(const char *device, const char *run_dir, uint32_t wait_ms,
 
     *watchdog = (struct watchdog){ .file = -1, .feeder = -1, .wait_ms = wait_ms };
     pthread_mutex_init(&watchdog->mutex, NULL);
-    snprintf(watchdog->device, PATH_SIZE, "%s", device);
+    snprintf(watchdog->device, PATH_SIZE, "%s", device ? device : WATCHDOG_ANY);
     snprintf(watchdog->folder, PATH_SIZE, "%s/watchdog", run_dir);
     helper_path(HELPER_WATCHDOG, watchdog->program);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The host watchdog for a volume with fence = time (lock/timeouts.h, 2).
+ * The host watchdog for a volume whose array does not keep a stalled host out: with fence = time
+ * (lock/timeouts.h, 2), or if it may forget its reservations (lockspace_may_forget()).
  *
  *      mount.botella --deadline--> RUN_DIR/watchdog/mount-XXXXXX <--reads-- botella-watchdog
  *                                                                                  | feeds
@@ -13,6 +14,10 @@
  *
  * A deadline counts while its file is locked.  A mount.botella that has died writes no more, and
  * causes no reset; nor does an outage of the LUN.
+ *
+ * If no device is named, the feeder takes the first that suits, and loads softdog if none does.  It
+ * does so only for the machine's own run directory: any other belongs to one of several hosts on a
+ * machine, which must not reset it unasked.
  */
 #ifndef BOTELLA_VMFS_MOUNT_WATCHDOG_H
 #define BOTELLA_VMFS_MOUNT_WATCHDOG_H
@@ -30,13 +35,11 @@
 #define WATCHDOG_NEVER UINT64_MAX
 #define WATCHDOG_PREFIX "mount-" /* a file with a uint64_t of clock_now_ms() */
 #define WATCHDOG_FEEDER "feeder" /* locked by botella-watchdog */
+#define WATCHDOG_ANY "any"       /* in place of its argument DEVICE */
 
 struct watchdog;
 
-/* 'device' is the mount option; 'wait_ms' is W, or 0 if the volume needs no watchdog.  Returns
- * "armed", "off", "missing" or NULL. */
-const char *watchdog_state(const char *device, uint32_t wait_ms);
-/* Does nothing unless that is "armed".  Returns 0, or a negative error with 'why'. */
+/* 'device' is a path, or NULL for any; 'wait_ms' is W.  Returns 0, or an error with 'why'. */
 int watchdog_start(const char *device, const char *run_dir, uint32_t wait_ms,
                    struct watchdog **ret_watchdog, char *why, size_t why_size) BOT_CHECK_RESULT;
 /* The lease was renewed.  From any thread.  Accepts NULL. */

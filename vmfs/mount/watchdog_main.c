@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* botella-watchdog DEVICE FOLDER: feeds the host watchdog for mount.botella; see watchdog.h. */
 #include "base/clock.h"
+#include "base/file.h"
 #include "base/log.h"
+#include "base/process.h"
 #include "base/scope.h"
 #include "vmfs/mount/harden.h"
 #include "vmfs/mount/watchdog.h"
 
 #include <dirent.h>
 #include <errno.h>
+#include <glob.h>
 #include <linux/watchdog.h>
 #include <sched.h>
 #include <signal.h>
@@ -16,6 +19,9 @@
 #include <sys/file.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+
+#define CLASS "/sys/class/watchdog/"
+#define MODPROBE_MS 30000
 
 /* Returns whether there is any mount.botella, and the earliest deadline. */
 static bool
@@ -77,8 +83,8 @@ feed(int device, int timeout_s, DIR *folder, const sigset_t *terminate)
         if (!late)
             (void)ioctl(device, WDIOC_KEEPALIVE, 0);
         if (late && !starving)
-            log_console("a mount.botella with fence = time has stalled: unless it continues, the "
-                        "watchdog resets this host in %d s",
+            log_console("a mount.botella has stalled: unless it continues, the watchdog resets "
+                        "this host in %d s",
                         timeout_s);
         starving = late;
 
@@ -124,6 +130,64 @@ open_device(const char *path, int *ret_timeout_s)
     return -1;
 }
 
+/* Once opened, such a device resets the host even if we find that it does not suit. */
+static bool
+has_no_way_out(const char *folder)
+{
+    char path[PATH_MAX];
+    CLEANUP_FREE char *text = NULL;
+    size_t size;
+
+    snprintf(path, sizeof path, "%s/nowayout", folder);
+    return file_read(path, PATH_MAX, &text, &size) == 0 && text[0] == '1';
+}
+
+static int
+open_first(char path[PATH_MAX], int *ret_timeout_s)
+{
+    glob_t found = { 0 };
+    int device = -1;
+
+    (void)glob(CLASS "watchdog*", 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc && device < 0; i++) {
+        snprintf(path, PATH_MAX, "/dev/%s", found.gl_pathv[i] + strlen(CLASS));
+        if (has_no_way_out(found.gl_pathv[i]))
+            fprintf(stderr, "%s cannot be disarmed, and is used only if it is named;\n", path);
+        else
+            device = open_device(path, ret_timeout_s);
+    }
+    globfree(&found);
+    return device;
+}
+
+static bool
+load_softdog(void)
+{
+    char program[] = "/sbin/modprobe", module[] = "softdog";
+    CLEANUP_FREE char *output = NULL;
+    int status = 0;
+
+    if (access("/sys/module/softdog", F_OK) == 0)
+        return false; /* it has been tried */
+
+    int error = process_run((char *[]){ program, module, NULL }, MODPROBE_MS, &output, &status);
+    if (error || status)
+        fprintf(stderr, "modprobe softdog has failed;\n");
+    return !error && !status;
+}
+
+/* As open_device(), for WATCHDOG_ANY.  'path' gets the device's name. */
+static int
+open_any(char path[PATH_MAX], int *ret_timeout_s)
+{
+    int device = open_first(path, ret_timeout_s);
+    if (device < 0 && load_softdog())
+        device = open_first(path, ret_timeout_s);
+    if (device < 0)
+        fprintf(stderr, "this host has no usable watchdog\n");
+    return device;
+}
+
 static void
 detach(void)
 {
@@ -140,8 +204,9 @@ detach(void)
 
 /* The folder's lock lets one start at a time, so that a locked feeder file means an open device. */
 static int
-run(const char *path, DIR *folder)
+run(const char *wanted, DIR *folder)
 {
+    char path[PATH_MAX];
     sigset_t terminate;
     int timeout_s;
 
@@ -158,7 +223,9 @@ run(const char *path, DIR *folder)
     if (fcntl(feeder, F_OFD_SETLK, &(struct flock){ .l_type = F_WRLCK }))
         return 0; /* another feeder runs */
 
-    CLEANUP_CLOSE int device = open_device(path, &timeout_s);
+    snprintf(path, sizeof path, "%s", wanted);
+    CLEANUP_CLOSE int device = strcmp(wanted, WATCHDOG_ANY) == 0 ? open_any(path, &timeout_s)
+                                                                 : open_device(path, &timeout_s);
     if (device < 0)
         return 1;
     pid_t child = fork();
@@ -185,7 +252,7 @@ main(int argc, char **argv)
 {
     DIR *folder = argc == 3 ? opendir(argv[2]) : NULL;
     if (!folder) {
-        fprintf(stderr, "botella-watchdog is started by mount.botella -o watchdog=DEVICE\n");
+        fprintf(stderr, "botella-watchdog is started by mount.botella\n");
         return 2;
     }
 

@@ -353,10 +353,10 @@ print_locking(const struct vmfs_super *super, const struct vmfs_mkfs_verdict *ve
     printf("  heartbeat every %u ms; a host is suspected after %u ms, and its lease expires %u ms after its last heartbeat\n",
            super->beat_interval_ms, super->suspect_ms, super->lease_ms);
     if (verdict->one_host && !verdict->aptpl)
-        puts("  WARNING: this array forgets reservations when it restarts. Switch a frozen host off before you start the array.");
+        puts("  WARNING: this array forgets reservations when it restarts. Each host needs a watchdog to mount it.");
     if (super->fence == LOCK_FENCE_TIME)
-        printf("  WARNING: this LUN cannot fence a host. A dead host's guests start elsewhere only after %u s, and a host\n"
-               "  that froze and thaws could still write once unless a watchdog resets it: mount with -o watchdog=/dev/watchdog.\n",
+        printf("  WARNING: this LUN cannot fence a host. A dead host's guests start elsewhere only after %u s, and each host\n"
+               "  that mounts the volume arms its watchdog, which resets the host if it stalls.\n",
                (lock_dead_ms(&geometry) + super->fence_wait_ms + 999) / 1000);
     if (super->fence == LOCK_FENCE_TIME)
         printf("  A storage outage longer than the lease (%u s) stops all guests.%s\n", super->lease_ms / 1000,
