@@ -69,7 +69,8 @@ case_revert_while_off() {
     wait_until is_refused gone
     wait_until is_refused idle
     wait_until has_alarm a volume.reverted
-    ! runs web && ! runs gone || fail "a guest has started by itself"
+    ! runs web || fail "web has started"
+    ! runs gone || fail "the deleted guest has started"
 
     wait_until a stop gone
     wait_until a delete gone --yes

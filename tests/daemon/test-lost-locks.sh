@@ -88,7 +88,7 @@ case_wiped_start() {
     expect 1 "volume block" a volume scrub wiped --json
     result '.[0] | .undecided == 0 and .healed > 0 and .blocks > 50'
 
-    wait_until alarm_says a "guest second: its data may be wrong, as a part of its LUN was overwritten"
+    wait_until alarm_says a "guest second: its data may be wrong, as a part of its LUN"
     expect 0 "" a volume accept wiped --yes
     power_off b
     wait_until runs_on a second

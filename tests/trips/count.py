@@ -15,6 +15,7 @@ MIB = 1 << 20
 BLOCK = 4096
 # vmfs/format/format.h
 SUPER0, STATES, BEATS, SCRATCH, SUPER1 = 1 * MIB, 2 * MIB, 3 * MIB, 5 * MIB, 6 * MIB
+LOGBOOKS = range(SUPER1 + MIB // 4, SUPER1 + MIB // 2)
 GROUP_HEAD = 3 * BLOCK
 
 
@@ -52,6 +53,20 @@ def without_superblocks(commands: list[Command]) -> list[Command]:
     return [c for c in commands if (c.op, c.length) != ("read", BLOCK) or c.offset not in copies]
 
 
+def without_visits(commands: list[Command]) -> list[Command]:
+    """Every 10 s a mount reads the logbooks and writes its own.  Other reads of them count."""
+    rest = []
+    visiting: set[str] = set()
+    for c in reversed(commands):
+        if c.offset in LOGBOOKS and c.op == "write":
+            visiting.add(c.host)
+        elif c.offset in LOGBOOKS and c.host in visiting:
+            visiting.remove(c.host)
+        else:
+            rest.append(c)
+    return rest[::-1]
+
+
 def read_trace(path: Path) -> list[Command]:
     rows = (line.split() for line in path.read_text().split("\n")[:-1])
     return foreground(
@@ -77,7 +92,7 @@ def main() -> None:
     parser.add_argument("trace", type=Path)
     parser.add_argument("--keep", type=Path, help="list each operation's commands in this folder")
     args = parser.parse_args()
-    trace = read_trace(args.trace)
+    trace = without_visits(read_trace(args.trace))
     for number, line in enumerate(sys.stdin):
         name, begin, end, hosts = line.split()
         recovers = name.startswith("failover")  # which reads the superblock itself

@@ -16,6 +16,8 @@ got=$(python3 -S "$(dirname "$0")/count.py" /dev/fd/3 <<<"op 100 200 a" 3<<'TRAC
 171 175 a read 1048576 4096 0 ok
 176 180 a read 6291456 4096 0 ok
 181 185 a read 99614720 4096 0 ok
+186 188 a read 6553600 65536 0 ok
+189 190 a write 6557696 4096 0 ok
 195 205 a flush 0 0 0 ok
 TRACE
 )

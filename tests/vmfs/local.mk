@@ -98,8 +98,10 @@ tests_vmfs_test_mirror_SOURCES = tests/vmfs/test-mirror.c $(vmfs_block_samples)
 tests_vmfs_test_mirror_LDADD = $(VMFS_TEST_LIBS)
 tests/vmfs/test-mirror-crash.needs: tests/vmfs/test-snapshot-crash$(EXEEXT) tests/vmfs/test-clone$(EXEEXT)
 
-check_PROGRAMS += tests/vmfs/test-logbook
-TESTS += tests/vmfs/test-logbook
+check_PROGRAMS += tests/vmfs/test-logbook tests/vmfs/test-doubt-notes
+TESTS += tests/vmfs/test-logbook tests/vmfs/test-doubt-notes
+tests_vmfs_test_doubt_notes_SOURCES = tests/vmfs/test-doubt-notes.c $(vmfs_mount_fixture)
+tests_vmfs_test_doubt_notes_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_logbook_SOURCES = tests/vmfs/test-logbook.c $(vmfs_samples) \
 	tests/vmfs/ram_lun.c tests/vmfs/ram_lun.h
 tests_vmfs_test_logbook_LDADD = $(VMFS_TEST_LIBS)

@@ -306,8 +306,10 @@ do_round(struct purser *purser)
     int judged = judge_damage(purser, purser->damaged, purser->is_foreign);
     pthread_mutex_unlock(&purser->writing);
 
+    /* A visit has read the logbooks already. */
     int visited = visit(purser);
-    int settled = settle_all(purser);
+    bool may_be_due = !purser->path || visited || purser->knows_due;
+    int settled = may_be_due ? settle_all(purser) : 0;
     if (judged)
         return judged;
     return settled ? settled : visited;
