@@ -161,7 +161,7 @@ const struct api_shape shape_active_migration = TYPE("ActiveMigration", "a migra
 const struct api_shape shape_placement = TYPE("Placement", "where an evacuation puts a guest",
     KEY("guest", "name of the guest", STRING),
     OPT("to", "its destination", NULLABLE(STRING)),
-    KEY("why", "why it stays", NULLABLE(STRING)),
+    KEY("why", "why it stays, or what went wrong", NULLABLE(STRING)),
     OPT("soon", "the obstacle is temporary", BOOLEAN),
     OPT("unfit", "for each host, why it cannot run there", MAP(ARRAY(&shape_reason))));
 

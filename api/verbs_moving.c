@@ -66,6 +66,8 @@ const struct api_verb api_moving_verbs[] = {
             CASE("an evacuation", OBJECT(
                 OPT("moved", "the migrations", ARRAY(&shape_migration)),
                 OPT("left", "guests that are still on the host", ARRAY(&shape_placement)),
+                OPT("interrupted", "guests that have left, but booted again or were not confirmed",
+                    ARRAY(&shape_placement)),
                 OPT("resumed", "botellad was restarted meanwhile", BOOLEAN),
                 INCLUDE(shape_tasked),
                 INCLUDE(shape_warned))),

@@ -164,7 +164,8 @@ step_once(struct guest *guest, enum guest_event event)
         guest->discards_memory = false;
     if (guest->machine.ran || guest->machine.state == GUEST_INCOMING)
         guest->rescuing = false;
-    if (step.actions & GUEST_DO_TELL_CRASH && !guest->crashed_ms)
+    bool has_lost_memory = (event == GUEST_EV_INCOMING_COLD || event == GUEST_EV_START_OWNED) && !step.error;
+    if ((step.actions & GUEST_DO_TELL_CRASH || has_lost_memory) && !guest->crashed_ms)
         guest->crashed_ms = clock_now_ms();
     guest_perform(guest, step.actions);
     guest_tell_wanted(guest);

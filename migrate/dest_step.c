@@ -103,7 +103,7 @@ ours(struct dest *dest, uint64_t now_ns)
 {
     if (dest->qemu_gone) {
         move(dest, DEST_COLD, now_ns);
-        return DEST_DO_START_COLD;
+        return DEST_DO_START_COLD | DEST_DO_TELL_COLD;
     }
     move(dest, DEST_STARTING, now_ns);
     dest->tries = 1;
@@ -252,7 +252,7 @@ cont_again(struct dest *dest, uint64_t now_ns)
         return DEST_DO_CONT;
     }
     move(dest, DEST_COLD, now_ns);
-    return DEST_DO_KILL | DEST_DO_START_COLD | DEST_DO_TELL_RUNS;
+    return DEST_DO_KILL | DEST_DO_START_COLD | DEST_DO_TELL_COLD;
 }
 
 static unsigned
@@ -269,7 +269,7 @@ step_starting(struct dest *dest, enum dest_event event, uint64_t now_ns)
     case DEST_EV_QEMU_GONE:
         dest->qemu_gone = true;
         move(dest, DEST_COLD, now_ns);
-        return DEST_DO_START_COLD | DEST_DO_TELL_RUNS;
+        return DEST_DO_START_COLD | DEST_DO_TELL_COLD;
     default:
         return 0;
     }
@@ -289,7 +289,7 @@ dest_step(struct dest *dest, enum dest_event event, uint64_t now_ns)
         /* The source did not hear us, or is told by somebody to abort: the answer is the same. */
         return event == DEST_EV_ACCEPT || event == DEST_EV_ABORT ? DEST_DO_TELL_RUNS : 0;
     case DEST_COLD:
-        return event == DEST_EV_ACCEPT || event == DEST_EV_ABORT ? DEST_DO_TELL_RUNS : 0;
+        return event == DEST_EV_ACCEPT || event == DEST_EV_ABORT ? DEST_DO_TELL_COLD : 0;
     case DEST_GONE:
         /* A grant that was on its way when we gave up must not stay with us. */
         return event == DEST_EV_ACCEPT || event == DEST_EV_ABORT ? DEST_DO_RETURN | DEST_DO_TELL_REFUSED : 0;

@@ -7,7 +7,7 @@
  *          any of those before ACCEPTING: ABORTING -> GONE
  *
  * QEMU here is paused until the record says held(D).  Whoever says "abort" after that is too late: the answer is that the guest
- * runs here.  Told to abort while the record is granted to us, we give it back, and only then throw QEMU away.  If the source
+ * runs here, or is started cold.  Told to abort while the record is granted to us, we give it back, and only then throw QEMU away.  If the source
  * falls silent while we are READY, the record tells: granted to us -> take it; held(S) -> keep waiting, until it is nobody's
  * (the source's slot was recovered: then this is a failover and our copy is thrown away).  GONE still answers: "accept" or
  * "abort" make it give back a grant that landed late.  A botellad that knows nothing of a migration answers like GONE.
@@ -66,7 +66,8 @@ enum dest_event {
     X(TELL_RUNS, 8)                                                                                                     \
     X(KILL, 9)          /* end QEMU here */                                                                             \
     X(START_COLD, 10)   /* the guest is ours but its memory is lost: start it from its disks */                         \
-    X(ASK_SOURCE, 11)   /* does this migration still exist?  The source answers ACCEPT, ABORT, or nothing new */
+    X(ASK_SOURCE, 11)   /* does this migration still exist?  The source answers ACCEPT, ABORT, or nothing new */        \
+    X(TELL_COLD, 12)
 
 enum dest_action {
 #define X(name, bit) DEST_DO_##name = 1 << (bit),

@@ -232,21 +232,51 @@ started(void *arg, int error, const char *why)
 }
 
 static void
-start(struct incoming *in)
+take_over(struct incoming *in)
 {
     struct guest *guest = guest_of(in);
-    in->held_ns = in->held_ns ? in->held_ns : clock_now_ns();
-    if (guest && !guest_migration(guest, GUEST_EV_INCOMING_WON, started, in))
-        in->calls++;
-    else
+    if (!guest || !sent(in, guest_migration(guest, GUEST_EV_INCOMING_WON, started, in)))
         feed(in, DEST_EV_CONT_FAILED);
 }
 
 static void
-tell_runs(struct incoming *in)
+paused_answered(void *arg, int error, const struct transfer_status *status, const char *why)
+{
+    struct incoming *in = arg;
+    (void)status;
+    if (error) {
+        started(in, error, why);
+        return;
+    }
+
+    in->calls--;
+    if (in->step.state == DEST_STARTING && !in->migrations->stopped)
+        take_over(in);
+}
+
+/* A paused guest gets no `cont`, so its QEMU must show in another way that it still has the memory. */
+static void
+start(struct incoming *in)
+{
+    struct guest *guest = guest_of(in);
+    in->held_ns = in->held_ns ? in->held_ns : clock_now_ns();
+    if (!guest || !guest_machine(guest)->paused_by)
+        take_over(in);
+    else if (!sent(in, guest_transfer_query(guest, paused_answered, in)))
+        feed(in, DEST_EV_CONT_FAILED);
+}
+
+static bool
+stays_paused(struct incoming *in)
 {
     const struct guest *guest = guest_of(in);
-    bool paused = guest && guest_is_held_paused(guest);
+    return in->step.state == DEST_RUNNING && guest && guest_is_held_paused(guest);
+}
+
+static void
+tell_outcome(struct incoming *in)
+{
+    bool paused = stays_paused(in);
     json_t *result = in->accept ? json_pack("{s:b, s:b}", "runs", true, "paused", paused) : NULL;
     /* Started anew, it does not go on: nothing can be said of how long it stood still. */
     if (in->step.state == DEST_RUNNING && in->resume_ns && in->accept_ns && !paused) {
@@ -314,6 +344,8 @@ start_cold(struct incoming *in, struct guest *guest)
     log_warn("guest %s from %s: its memory is lost; it is started from its disks", in->guest, in->from);
     if (!guest)
         return -ENOENT;
+    if (guest_machine(guest)->state == GUEST_LAUNCHING)     /* as after any crash */
+        return 0;
     if (guest_machine(guest)->state == GUEST_INCOMING)
         return guest_migration(guest, GUEST_EV_INCOMING_COLD, NULL, NULL);
     return guest_wish(guest, GUEST_EV_START_OWNED, NULL, NULL, in->why, sizeof in->why);
@@ -339,8 +371,8 @@ carry_out(struct incoming *in, unsigned actions)
         log_err("guest %s from %s: QEMU here: %s", in->guest, in->from, bot_strerror(error));
     if (actions & DEST_DO_TELL_REFUSED)
         tell_refused(in);
-    if (actions & DEST_DO_TELL_RUNS)
-        tell_runs(in);
+    if (actions & (DEST_DO_TELL_RUNS | DEST_DO_TELL_COLD))
+        tell_outcome(in);
     if ((actions & DEST_DO_ASK_SOURCE) && !in->asking && in->from[0]) {
         unsigned before = in->calls;
         tell_source(in, "migrate.ask", asked);
@@ -465,7 +497,9 @@ void
 incoming_guest_changed(struct migrations *migrations, struct guest *guest)
 {
     struct incoming *in = find(migrations, guest_name(guest));
-    if (!in || in->step.state == DEST_OPENING || guest_machine(guest)->qemu)
+    /* A QEMU that dies while the record is ours is replaced at once, by one that boots. */
+    bool is_gone = !guest_machine(guest)->qemu || guest_machine(guest)->state == GUEST_LAUNCHING;
+    if (!in || in->step.state == DEST_OPENING || !is_gone)
         return;
     say(in, guest_why(guest));
     end_doomed(in);
@@ -552,13 +586,27 @@ find_called(struct migrations *migrations, struct rpc_request *request, const js
     return in;
 }
 
+/* Finds the migration that a question means, also one that is over.  A botellad that was restarted, here or there, has lost the id.  The
+ * list begins with the newest. */
+static struct incoming *
+find_asked(struct migrations *migrations, struct rpc_request *request, const json_t *args)
+{
+    const char *id = rpc_args_text(args, "id"), *from = rpc_request_peer(request)->host;
+    for (struct incoming *in = migrations->incoming; in; in = in->next) {
+        bool is_theirs = json_says(args, "guest", in->guest) && (!in->from[0] || strcmp(in->from, from) == 0);
+        if (is_theirs && (!id || strcmp(in->id, id) == 0 || strcmp(in->id, MIGRATION_ADOPTED) == 0))
+            return in;
+    }
+    return NULL;
+}
+
 static void
 on_status(struct rpc_request *request, json_t *args, void *data)
 {
-    const struct incoming *in = find_called(data, request, args);
-    bool gone = !in || in->step.state == DEST_GONE;
-    rpc_request_result(request, json_pack("{s:b, s:b, s:s}", "ready", in && in->step.state == DEST_READY, "gone", gone, "state",
-                                          in ? dest_state_name(in->step.state) : "unknown"));
+    struct incoming *in = find_asked(data, request, args);
+    bool gone = !in || in->step.state == DEST_GONE || (in->over && in->adopting);
+    rpc_request_result(request, json_pack("{s:b, s:b, s:s, s:b}", "ready", in && in->step.state == DEST_READY, "gone", gone, "state",
+                                          in ? dest_state_name(in->step.state) : "unknown", "paused", in && stays_paused(in)));
 }
 
 static void

@@ -180,7 +180,7 @@ migrations_leftover(const struct migrations *migrations, const struct guest *gue
         out = out->next;
     while (in && strcmp(in->guest, guest_name(guest)) != 0)
         in = in->next;
-    if (out && out->step.outcome == SOURCE_MOVED)
+    if (out && source_has_left(&out->step))
         *ret_leftover = (struct migration_leftover){ migrations->self, out->to, true };
     else if (!out && in && in->step.state != DEST_RUNNING && !machine->ran)
         *ret_leftover = (struct migration_leftover){ in->from, migrations->self, false };
@@ -202,6 +202,18 @@ migrations_list(struct migrations *migrations)
             json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s, s:s}", "guest", in->guest, "from", in->from, "to",
                                                   migrations->self, "state", dest_state_name(in->step.state), "id", in->id));
     return list;
+}
+
+enum source_event
+migration_word(const struct rpc_answer *status)
+{
+    if (status->error)
+        return SOURCE_EV_D_LOST;
+    if (json_flag(status->result, "gone"))
+        return SOURCE_EV_D_REFUSED;
+    if (json_says(status->result, "state", dest_state_name(DEST_RUNNING)))
+        return SOURCE_EV_D_RUNS;
+    return json_says(status->result, "state", dest_state_name(DEST_COLD)) ? SOURCE_EV_D_COLD : SOURCE_EV_D_BUSY;
 }
 
 void

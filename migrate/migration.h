@@ -6,12 +6,15 @@
  *      S                                                   D
  *      migrate.prepare {id, ..., config, paused} -------->  QEMU -incoming, answers {uri, secret, devices}
  *      (memory, over TLS: dial.h, relay.h) -------------->
- *      migrate.status {id} ------------------------------>  {ready}          <------ migrate.ready {id} comes unasked
+ *      migrate.status {id} ------------------------------>  {ready, gone, state, paused}   <------ migrate.ready {id} comes unasked
  *      migrate.accept {id, guest, volume} --------------->  accepts the record, cont, answers {took_ns, accept_ns, paused}
  *      migrate.abort {id, guest, volume, broke} --------->  {why}: with 'broke', what has gone wrong there
  *                                         <------ migrate.ask {id}: does it still exist?   migrate.refused, migrate.runs
  *
- * The receiver of each call checks the record on the volume; a call proves nothing.  Everything belongs to the loop's thread.
+ * Without an id, migrate.status is about the caller's last migration of the guest.  An answer to migrate.accept with neither 'took_ns'
+ * nor 'paused' says that the memory is lost.
+ *
+ * The receiver of each call checks the record on the volume; a call grants nothing.  Everything belongs to the loop's thread.
  */
 #ifndef BOTELLA_MIGRATE_MIGRATION_H
 #define BOTELLA_MIGRATE_MIGRATION_H
@@ -94,10 +97,15 @@ int migrations_survey(struct migrations *migrations, struct guest *guest, const 
 /*
  * Moves 'guest' to host 'to'.  'request' is answered when it is over: {"guest", "from", "to", "total_ms", "downtime_ms",
  * "memory_bytes", ...} or an error; progress on the way.  Returns 0, or a negative error with 'why': then it is not answered.
- * Either error is -EAGAIN if the guest has just released a device or gone to sleep, and another attempt should succeed.
+ * Either error is -EAGAIN if the guest has just released a device or gone to sleep, and another attempt should succeed.  The answer
+ * is that of migration_explain_loss() if the guest has left this host all the same.
  */
 int migrations_start(struct migrations *migrations, struct guest *guest, const char *to, struct migration_limit limit,
                      struct rpc_request *request, char *why, size_t why_size) BOT_CHECK_RESULT;
+/* What an answer to migrate.status says of a guest whose run record has left: SOURCE_EV_D_RUNS, D_COLD, D_BUSY, D_REFUSED or D_LOST. */
+enum source_event migration_word(const struct rpc_answer *status);
+/* Writes the message for SOURCE_REBOOTED or SOURCE_UNCONFIRMED, and returns its error: BOT_EQEMU or BOT_EUNKNOWN. */
+int migration_explain_loss(enum source_outcome outcome, const char *guest, const char *to, char *why, size_t why_size);
 /* Asks an outgoing migration of 'guest' to end.  'request' (NULL: nobody waits) is answered when it has: {"guest", "from", "to",
  * "cancelled"}, or BOT_EREFUSED if it was too late.  Returns 0, -ENOENT: there is none, or -EALREADY; then it is not answered. */
 int migrations_cancel(struct migrations *migrations, const char *guest, struct rpc_request *request) BOT_CHECK_RESULT;

@@ -54,6 +54,7 @@ struct outgoing {
     bool off;                           /* the guest has powered off on the way */
     bool died;                          /* QEMU here has died on the way, and is started again */
     bool adopting;                      /* an earlier botellad began it; QEMU was not asked yet */
+    bool is_adopted;                    /* an earlier botellad began it, so D does not know 'id' */
     bool asking, querying, telling;
     enum source_event queue[MIGRATION_EVENTS_MAX];
     unsigned queued;

@@ -164,7 +164,10 @@ status_told(void *data, const struct rpc_answer *answer)
     struct outgoing *out = data;
     out->calls--;
     out->asking = false;
-    if (is_lost(answer->error))
+    if (out->step.state == SOURCE_CONFIRMING) {
+        out->paused = json_flag(answer->result, "paused");
+        outgoing_feed(out, migration_word(answer));
+    } else if (is_lost(answer->error))
         lost(out);
     else if (!answer->error && json_is_true(json_object_get(answer->result, "ready")))
         outgoing_feed(out, SOURCE_EV_D_READY);
@@ -175,8 +178,13 @@ status_told(void *data, const struct rpc_answer *answer)
 static void
 ask_dest(struct outgoing *out)
 {
-    if (!out->asking)
-        out->asking = !call_dest(out, "migrate.status", named(out), status_told);
+    if (out->asking)
+        return;
+
+    json_t *args = named(out);
+    if (out->is_adopted)
+        json_object_del(args, "id");
+    out->asking = !call_dest(out, "migrate.status", args, status_told);
 }
 
 static void
@@ -185,6 +193,8 @@ accepted(void *data, const struct rpc_answer *answer)
     struct outgoing *out = data;
     out->calls--;
     out->telling = false;
+    if (answer->error && source_has_left(&out->step))
+        return;             /* a restarted botellad may not know the id, and yet know the outcome */
     if (answer->error) {
         outgoing_say(out, answer->message);
         outgoing_feed(out, is_lost(answer->error) ? SOURCE_EV_D_LOST : SOURCE_EV_D_REFUSED);
@@ -195,7 +205,7 @@ accepted(void *data, const struct rpc_answer *answer)
     out->took_ns = json_integer_value(took);
     out->accept_ns = json_integer_value(json_object_get(answer->result, "accept_ns"));
     out->paused = json_is_true(json_object_get(answer->result, "paused"));
-    outgoing_feed(out, SOURCE_EV_D_RUNS);
+    outgoing_feed(out, out->timed || out->paused ? SOURCE_EV_D_RUNS : SOURCE_EV_D_COLD);
 }
 
 static void
@@ -529,7 +539,7 @@ void
 outgoing_vm_event(struct migrations *migrations, struct guest *guest, const struct vm_event *event)
 {
     struct outgoing *out = find(migrations, guest_name(guest));
-    if (!out)
+    if (!out || source_has_left(&out->step))    /* a failover may have brought the guest back */
         return;
     if (event->kind == VM_EVENT_CPUS_STOPPED)
         out->stop_ns = event->seen_ns;
@@ -701,7 +711,7 @@ outgoing_adopt(struct migrations *migrations, struct guest *guest)
     if (!out)
         return;
     outgoing_say(out, "botellad was restarted during the migration");
-    out->adopting = true;
+    out->adopting = out->is_adopted = true;
 }
 
 /* A new botellad has no connection to QEMU yet.  If QEMU has ended, only the record tells whose the guest is, as when it had sent all. */

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "migrate/forecast.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 
@@ -127,6 +128,21 @@ report_success(struct outgoing *out)
     json_decref(body);
 }
 
+int
+migration_explain_loss(enum source_outcome outcome, const char *guest, const char *to, char *why, size_t why_size)
+{
+    assert(outcome == SOURCE_REBOOTED || outcome == SOURCE_UNCONFIRMED);
+    if (outcome == SOURCE_REBOOTED) {
+        snprintf(why, why_size, "guest %s has lost its memory on the way to %s, and boots again there; see its QEMU log on that host",
+                 guest, to);
+        return BOT_EQEMU;
+    }
+
+    snprintf(why, why_size, "guest %s has left, but host %s has not confirmed that it continues there; it may be down or have booted "
+             "again: see botella show %s and botella alarm ls", guest, to, guest);
+    return BOT_EUNKNOWN;
+}
+
 static void
 report_failure(struct outgoing *out, const char *outcome)
 {
@@ -134,9 +150,17 @@ report_failure(struct outgoing *out, const char *outcome)
     log_warn("guest %s: not migrated to %s: %s%s%s", out->guest, out->to, outcome, out->why[0] ? ": " : "", out->why);
     migration_tell(out->migrations, "migrate.failed", json_pack("{s:s, s:s, s:s, s:s}", "guest", out->guest, "to", out->to, "outcome",
                                                                 outcome, "why", out->why));
-    if (out->request)
-        rpc_request_error(out->request, error, "guest %s was not migrated to %s: %s%s%s", out->guest, out->to, outcome,
-                          out->why[0] ? ": " : "", out->why);
+    if (!out->request)
+        return;
+
+    if (source_has_left(&out->step)) {
+        char why[GUEST_WHY_SIZE];
+        error = migration_explain_loss(out->step.outcome, out->guest, out->to, why, sizeof why);
+        rpc_request_error(out->request, error, "%s", why);
+        return;
+    }
+    rpc_request_error(out->request, error, "guest %s was not migrated to %s: %s%s%s", out->guest, out->to, outcome,
+                      out->why[0] ? ": " : "", out->why);
 }
 
 /* Whoever has asked to cancel it wants to know whether the guest is still here. */
@@ -158,8 +182,15 @@ answer_canceller(struct outgoing *out, const char *outcome)
 static const char *
 outcome_of(const struct outgoing *out)
 {
-    static const char *const outcomes[] = { "", "it runs here as before", "it was cancelled and runs here as before",
-                                            "its QEMU died during the migration", "it is stopped here and could not be resumed" };
+    static const char *const outcomes[] = {
+        [SOURCE_MOVED] = "",
+        [SOURCE_REBOOTED] = "it has lost its memory, and boots again there",
+        [SOURCE_UNCONFIRMED] = "it has left, but that host has not confirmed that it continues",
+        [SOURCE_KEPT] = "it runs here as before",
+        [SOURCE_CANCELLED] = "it was cancelled and runs here as before",
+        [SOURCE_DIED] = "its QEMU died during the migration",
+        [SOURCE_STOPPED] = "it is stopped here and could not be resumed",
+    };
     bool runs = out->step.outcome == SOURCE_KEPT || out->step.outcome == SOURCE_CANCELLED;
     return out->off ? "it has powered off" : out->died && runs ? "its QEMU died during the migration, and it was restarted here"
                                                                : outcomes[out->step.outcome];

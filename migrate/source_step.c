@@ -13,7 +13,7 @@
 
 const struct source_deadlines source_deadlines_default = {
     .prepare_ms = 30000, .checkpoint_ms = 15000, .copy_ms = 0, .finish_ms = 60000,
-    .ready_ms = 30000, .grant_ms = 15000, .accept_ms = 5000, .cancel_ms = 15000,
+    .ready_ms = 30000, .grant_ms = 15000, .accept_ms = 5000, .confirm_ms = 15000, .cancel_ms = 15000,
 };
 
 struct source_deadlines
@@ -39,8 +39,9 @@ static const uint32_t moves[] = {
     [SOURCE_WAITING]     = TO(GRANTING) | TO(RESUMING) | TO(FAILED),
     [SOURCE_GRANTING]    = TO(GRANTED) | TO(DOUBT) | TO(RESUMING) | TO(FAILED),
     [SOURCE_GRANTED]     = TO(DONE) | TO(DOUBT),
-    [SOURCE_DOUBT]       = TO(DONE) | TO(GRANTED) | TO(TAKING_BACK) | TO(RESUMING) | TO(FAILED),
+    [SOURCE_DOUBT]       = TO(DONE) | TO(CONFIRMING) | TO(GRANTED) | TO(TAKING_BACK) | TO(RESUMING) | TO(FAILED),
     [SOURCE_TAKING_BACK] = TO(RESUMING) | TO(DOUBT) | TO(FAILED),
+    [SOURCE_CONFIRMING]  = TO(DONE),
     [SOURCE_CANCELLING]  = TO(RESUMING) | TO(FAILED) | TO(WAITING),
     [SOURCE_RESUMING]    = TO(FAILED),
     [SOURCE_DONE]        = 0,
@@ -300,6 +301,13 @@ step_waiting(struct source *source, enum source_event event, uint64_t now_ns)
 /* --- the record decides -------------------------------------------------------------------------------------------------------- */
 
 static unsigned
+take_word(struct source *source, enum source_event word, uint64_t now_ns)
+{
+    assert(word == SOURCE_EV_D_RUNS || word == SOURCE_EV_D_COLD);
+    return finish(source, SOURCE_DONE, word == SOURCE_EV_D_RUNS ? SOURCE_MOVED : SOURCE_REBOOTED, now_ns);
+}
+
+static unsigned
 step_granting(struct source *source, enum source_event event, uint64_t now_ns)
 {
     switch (event) {
@@ -322,7 +330,8 @@ step_granted(struct source *source, enum source_event event, uint64_t now_ns)
 {
     switch (event) {
     case SOURCE_EV_D_RUNS:
-        return finish(source, SOURCE_DONE, SOURCE_MOVED, now_ns) | SOURCE_DO_QUIT;
+    case SOURCE_EV_D_COLD:
+        return take_word(source, event, now_ns) | SOURCE_DO_QUIT;
     case SOURCE_EV_D_REFUSED:
     case SOURCE_EV_D_LOST:
         return doubt(source, now_ns);
@@ -338,9 +347,12 @@ static unsigned
 step_doubt(struct source *source, enum source_event event, uint64_t now_ns)
 {
     switch (event) {
-    case SOURCE_EV_RECORD_MOVED:
     case SOURCE_EV_D_RUNS:
-        return finish(source, SOURCE_DONE, SOURCE_MOVED, now_ns) | SOURCE_DO_QUIT;
+    case SOURCE_EV_D_COLD:
+        return take_word(source, event, now_ns) | SOURCE_DO_QUIT;
+    case SOURCE_EV_RECORD_MOVED:
+        move(source, SOURCE_CONFIRMING, now_ns);
+        return SOURCE_DO_QUIT | SOURCE_DO_ASK_D;
     case SOURCE_EV_RECORD_HELD:
         /* Not enough: the grant may still be on its way to the LUN.  Taking back changes the record's token, after which that
          * grant's compare fails. */
@@ -374,6 +386,35 @@ step_taking_back(struct source *source, enum source_event event, uint64_t now_ns
     }
 }
 
+/* A D that answers may need as long as it would for the guest's last state. */
+static bool
+is_word_overdue(const struct source *source, uint64_t now_ns)
+{
+    uint64_t silent_ns = now_ns - MAX_OF(source->heard_ns, source->entered_ns);
+    return silent_ns >= source->deadlines.confirm_ms * NS_PER_MS || late(source, source->deadlines.finish_ms, now_ns);
+}
+
+static unsigned
+step_confirming(struct source *source, enum source_event event, uint64_t now_ns)
+{
+    switch (event) {
+    case SOURCE_EV_D_RUNS:
+    case SOURCE_EV_D_COLD:
+        return take_word(source, event, now_ns);
+    case SOURCE_EV_D_BUSY:
+        source->heard_ns = now_ns;
+        return 0;
+    case SOURCE_EV_D_REFUSED:
+        return finish(source, SOURCE_DONE, SOURCE_UNCONFIRMED, now_ns);
+    case SOURCE_EV_TICK:
+        if (is_word_overdue(source, now_ns))
+            return finish(source, SOURCE_DONE, SOURCE_UNCONFIRMED, now_ns);
+        return ask_again(source, now_ns) ? SOURCE_DO_ASK_D : 0;
+    default:
+        return 0;
+    }
+}
+
 static unsigned
 step_resuming(struct source *source, enum source_event event, uint64_t now_ns)
 {
@@ -401,6 +442,7 @@ step_qemu_gone(struct source *source, uint64_t now_ns)
     case SOURCE_GRANTED:
     case SOURCE_DOUBT:
     case SOURCE_TAKING_BACK:
+    case SOURCE_CONFIRMING:
         return 0;
     default:
         return finish(source, SOURCE_FAILED, SOURCE_DIED, now_ns) | SOURCE_DO_ABORT_D;
@@ -436,6 +478,7 @@ source_step(struct source *source, enum source_event event, uint64_t now_ns)
     case SOURCE_GRANTED:     return step_granted(source, event, now_ns);
     case SOURCE_DOUBT:       return step_doubt(source, event, now_ns);
     case SOURCE_TAKING_BACK: return step_taking_back(source, event, now_ns);
+    case SOURCE_CONFIRMING:  return step_confirming(source, event, now_ns);
     case SOURCE_CANCELLING:  return step_cancelling(source, event, now_ns);
     case SOURCE_RESUMING:    return step_resuming(source, event, now_ns);
     case SOURCE_DONE:
@@ -453,11 +496,18 @@ source_may_run(const struct source *source)
     case SOURCE_GRANTED:
     case SOURCE_DOUBT:
     case SOURCE_TAKING_BACK:
+    case SOURCE_CONFIRMING:
     case SOURCE_DONE:
         return false;
     default:
         return true;
     }
+}
+
+bool
+source_has_left(const struct source *source)
+{
+    return source->state == SOURCE_CONFIRMING || source->state == SOURCE_DONE;
 }
 
 bool

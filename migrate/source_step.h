@@ -10,9 +10,12 @@
  *                                                                                          |          |
  *              any of those before GRANTING: failure -> RESUMING -> FAILED              DOUBT ----> TAKING_BACK
  *
- *   GRANTING, GRANTED and DOUBT: only the record tells.  Read it: held(D) -> DONE; granted(S,D) -> tell D again, and wait: the
+ *   GRANTING, GRANTED and DOUBT: only the record tells.  Read it: held(D) -> CONFIRMING; granted(S,D) -> tell D again, and wait: the
  *   source stays stopped; held(S) or returned(S,D) -> take it back.  That is needed for held(S) too: a grant whose outcome is
  *   unknown may still be on its way to the LUN.  -> RESUMING only when the take-back is certain.
+ *
+ *   CONFIRMING: the record has left, and QEMU here ends.  But that does not say that the guest runs, or has its memory: only D's word
+ *   makes the outcome SOURCE_MOVED.  D is asked until it tells, or has been silent for confirm_ms.  -> DONE.
  *
  * No clock, no I/O: time comes with each event, what to do comes back as actions.
  */
@@ -24,7 +27,7 @@
 
 #define SOURCE_STATES(X)                                                                                                \
     X(IDLE) X(PREPARING) X(CHECKPOINT) X(COPYING) X(SWITCHOVER) X(FINISHING) X(WAITING) X(GRANTING) X(GRANTED)          \
-    X(DOUBT) X(TAKING_BACK) X(CANCELLING) X(RESUMING) X(DONE) X(FAILED)
+    X(DOUBT) X(TAKING_BACK) X(CONFIRMING) X(CANCELLING) X(RESUMING) X(DONE) X(FAILED)
 
 enum source_state {
 #define X(name) SOURCE_##name,
@@ -46,7 +49,9 @@ enum source_state {
     X(GRANT_OK)         /* record: granted(S,D) */                                                                      \
     X(GRANT_FAILED)     /* record certainly still held(S) */                                                            \
     X(GRANT_UNKNOWN)                                                                                                    \
-    X(D_RUNS)           /* D says: held(D), running */                                                                  \
+    X(D_RUNS)           /* D says: held(D), and the guest continues from the migrated memory */                         \
+    X(D_COLD)           /* D says: held(D), but the memory is lost */                                                   \
+    X(D_BUSY)           /* D says: neither yet */                                                                       \
     X(RECORD_HELD)      /* record read: held(S) */                                                                      \
     X(RECORD_GRANTED)   /* record read: granted(S,D) */                                                                 \
     X(RECORD_RETURNED)  /* record read: returned(S,D) */                                                                \
@@ -73,7 +78,7 @@ enum source_event {
     X(MIGRATE, 2)       /* QMP migrate */                                                                               \
     X(CONTINUE, 3)      /* QMP migrate-continue from pre-switchover */                                                  \
     X(CANCEL_QEMU, 4)   /* QMP migrate_cancel */                                                                        \
-    X(ASK_D, 5)         /* is D paused with all state? */                                                               \
+    X(ASK_D, 5)         /* is D paused with all state?  In CONFIRMING: does the guest continue there? */                \
     X(GRANT, 6)         /* flush, drop caches, record: granted(S,D) */                                                  \
     X(TELL_D, 7)        /* D may accept and run */                                                                      \
     X(READ_RECORD, 8)                                                                                                   \
@@ -92,7 +97,9 @@ enum source_action {
 
 /* Why it ended as it did; for people and for the exit code. */
 enum source_outcome {
-    SOURCE_MOVED,               /* the guest runs at D, or D is answerable for it */
+    SOURCE_MOVED,               /* the guest continues at D */
+    SOURCE_REBOOTED,            /* D has it, but without its memory */
+    SOURCE_UNCONFIRMED,         /* it has left, and D has not told what became of it */
     SOURCE_KEPT,                /* failed; the guest runs here as before */
     SOURCE_CANCELLED,           /* asked for; the guest runs here as before */
     SOURCE_DIED,                /* QEMU here died: a matter for restart in place */
@@ -101,7 +108,7 @@ enum source_outcome {
 
 /* Longest time in a state, ms; 0 = as long as it takes. */
 struct source_deadlines {
-    uint32_t prepare_ms, checkpoint_ms, copy_ms, finish_ms, ready_ms, grant_ms, accept_ms, cancel_ms;
+    uint32_t prepare_ms, checkpoint_ms, copy_ms, finish_ms, ready_ms, grant_ms, accept_ms, confirm_ms, cancel_ms;
 };
 
 struct source {
@@ -110,6 +117,7 @@ struct source {
     struct source_deadlines deadlines;
     uint64_t entered_ns;        /* the present state */
     uint64_t asked_ns;          /* last time D was asked, told, or the record read; in COPYING: memory was sent */
+    uint64_t heard_ns;          /* last time D said that it is busy */
     uint64_t extra_ns;          /* added to the present state's deadline */
     bool pause_at_limit;        /* after copy_ms, pause the guest rather than cancel */
     bool timed_out;             /* copy_ms has passed */
@@ -138,6 +146,9 @@ void source_extend(struct source *source, uint64_t ns);
 /* True when the step is in a state in which QEMU here may run or be resumed by itself (S1 depends on it). */
 bool source_may_run(const struct source *source);
 
+/* True when the run record is another host's for certain. */
+bool source_has_left(const struct source *source);
+
 /*
  * Whether D, which the network does not hear, is to be taken for lost (SOURCE_EV_D_LOST).  Only after a second without any sign of life:
  * what QEMU sends may drown the hosts' pings, so that memory gets through ('sent_ns': when it was last seen to; 0: never) is one, and so is
@@ -148,8 +159,7 @@ bool source_misses_dest(const struct source *source, uint64_t sent_ns, uint64_t 
 /*
  * How long the guest's CPUs stood still: they stopped here at 'stop_ns' (0: not seen), D was told of the grant at 'told_ns', and
  * says that from then on it took it 'took_ns' until they ran there (negative: they ran before this question came).  Returns false if
- * that is not known: 'took_ns' is NULL when only the record says that D has the guest (its answer was lost, it has died since, or it
- * has started the guest anew).
+ * that is not known: 'took_ns' is NULL when D's answer to that question was lost.
  */
 bool source_downtime(uint64_t stop_ns, uint64_t told_ns, const int64_t *took_ns, int64_t *ret_ns);
 

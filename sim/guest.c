@@ -18,7 +18,7 @@ enum qemu { Q_NONE, Q_RUNS, Q_COPYING, Q_PRE_SWITCHOVER, Q_SENT, Q_WAITS, Q_READ
 
 /* What one agent gets: a message of another host, an answer of its own QEMU, or of the lock layer. */
 enum word {
-    W_PREPARE, W_PREPARED, W_REFUSED, W_ASK, W_READY, W_ACCEPT, W_RUNS, W_ABORT, W_ASK_SOURCE,
+    W_PREPARE, W_PREPARED, W_REFUSED, W_ASK, W_READY, W_ACCEPT, W_RUNS, W_COLD, W_ABORT, W_ASK_SOURCE,
     W_SOURCE,               /* an event of the source's step */
     W_DEST,                 /* an event of the destination's step */
     W_START,                /* for failover; 'from' wants it */
@@ -55,7 +55,7 @@ static bool admin_started;              /* for the first time; it is wanted from
 
 static const struct source_deadlines source_deadlines = {
     .prepare_ms = 400, .checkpoint_ms = 400, .copy_ms = 800, .finish_ms = 400, .ready_ms = 400, .grant_ms = 400,
-    .accept_ms = 300, .cancel_ms = 400,
+    .accept_ms = 300, .confirm_ms = 300, .cancel_ms = 400,
 };
 static const struct dest_deadlines dest_deadlines = { .open_ms = 400, .receive_ms = 1500, .accept_ms = 300, .cont_tries = 2 };
 
@@ -332,6 +332,7 @@ dest_do(struct agent *a, unsigned actions)
     if (actions & DEST_DO_TELL_READY) agent_send(a, a->peer, W_READY, a->id);
     if (actions & DEST_DO_TELL_REFUSED) agent_send(a, a->peer, W_REFUSED, a->id);
     if (actions & DEST_DO_TELL_RUNS) agent_send(a, a->peer, W_RUNS, a->id);
+    if (actions & DEST_DO_TELL_COLD) agent_send(a, a->peer, W_COLD, a->id);
     if (actions & DEST_DO_ASK_SOURCE) agent_send(a, a->peer, W_ASK_SOURCE, a->id);
     if (actions & DEST_DO_ACCEPT) agent_call(a, CALL_ACCEPT);
     if (actions & DEST_DO_RETURN) agent_call(a, CALL_RETURN);
@@ -402,6 +403,7 @@ agent_to_source(struct agent *a, const struct letter *letter)
 {
     static const enum source_event events[] = {
         [W_PREPARED] = SOURCE_EV_PREPARED, [W_REFUSED] = SOURCE_EV_D_REFUSED, [W_READY] = SOURCE_EV_D_READY, [W_RUNS] = SOURCE_EV_D_RUNS,
+        [W_COLD] = SOURCE_EV_D_COLD,
     };
     if (a->is_source && a->id == letter->id)
         source_feed(a, events[letter->word]);
@@ -417,6 +419,8 @@ agent_to_dest(struct agent *a, const struct letter *letter)
             agent_send(a, a->peer, W_READY, a->id);
         else if (a->dest.state == DEST_GONE)
             agent_send(a, a->peer, W_REFUSED, a->id);
+        else if (a->dest.state == DEST_RUNNING || a->dest.state == DEST_COLD)
+            agent_send(a, a->peer, a->dest.state == DEST_RUNNING ? W_RUNS : W_COLD, a->id);
     } else {
         dest_feed(a, letter->word == W_ACCEPT ? DEST_EV_ACCEPT : DEST_EV_ABORT);
     }
@@ -429,7 +433,7 @@ agent_read(struct agent *a, const struct letter *letter)
 {
     switch (letter->word) {
     case W_PREPARE: agent_prepare(a, letter); break;
-    case W_PREPARED: case W_REFUSED: case W_READY: case W_RUNS: agent_to_source(a, letter); break;
+    case W_PREPARED: case W_REFUSED: case W_READY: case W_RUNS: case W_COLD: agent_to_source(a, letter); break;
     case W_ASK: case W_ACCEPT: case W_ABORT: agent_to_dest(a, letter); break;
     case W_ASK_SOURCE: agent_ask_source(a, letter); break;
     case W_SOURCE:

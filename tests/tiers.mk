@@ -44,7 +44,8 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 		target-seaweedfs target-servers target-sftp target-smb) \
 	$(call scripts,members,lockouts reconnect rehearsed) \
 	$(call scripts,operations,drain-retry shutdown-ends shutdown-spreads) \
-	$(call scripts,migration,cluster-upgrade machines recorded rolling-lapse stalls updates) \
+	$(call scripts,migration,cluster-upgrade machines outcomes recorded rolling-lapse stalls \
+		updates) \
 	$(call scripts,plan,elsewhere many-defined start) \
 	$(call scripts,pve,recovery tpm) \
 	$(call scripts,qualify,qualify) \

@@ -61,7 +61,8 @@ struct drain {
     uint64_t shut_down_ms, stop_ms, end_ms; /* when each phase begins at the latest, or NEVER */
     int save_code;                          /* not 0: a save() has failed */
     bool is_auto;                           /* the deadline grows with the guests' memory */
-    uint64_t memory_bytes;                  /* of the guests that ran here at first */
+    unsigned interrupted;  /* guests that have left, and may not have kept their memory */
+    uint64_t memory_bytes; /* of the guests that ran here at first */
 };
 
 /* The timeout of a call that must end by 'until_ms'; never 0, which means none. */
@@ -268,7 +269,7 @@ cancel_evacuation(const struct drain *drain)
 
 /* Returns whether the host is known to be in maintenance. */
 static bool
-evacuate(const struct drain *drain)
+evacuate(struct drain *drain)
 {
     bool begun = false;
     for (unsigned round = 1; clock_now_ms() < drain->shut_down_ms;) {
@@ -284,6 +285,10 @@ evacuate(const struct drain *drain)
         json_array_foreach(json_object_get(result, "left"), i, left)
             fprintf(stderr, "%s: not migrated: %s\n", json_text(left, "guest"),
                     json_text(left, "why"));
+        json_array_foreach(json_object_get(result, "interrupted"), i, left) {
+            fprintf(stderr, "%s\n", json_text(left, "why"));
+            drain->interrupted++;
+        }
         json_decref(result);
         /* -EBUSY: an evacuation is running, perhaps this one after a restart of botellad. */
         if (error != -EBUSY && clock_now_ms() + POLL_MS < drain->shut_down_ms) {
@@ -562,6 +567,11 @@ empty_host(struct drain *drain, json_t *here, json_t *result)
     if (!code && !in_maintenance)
         code = command_fail(drain->command, BOT_EPEER, "host %s could not be put into maintenance",
                             drain->host.name);
+    if (!code && drain->interrupted)
+        code = command_fail(drain->command, BOT_EQEMU,
+                            "host %s is drained, but %u of its guests did not migrate live; see "
+                            "botella list",
+                            drain->host.name, drain->interrupted);
     return code ? code : drain->save_code;
 }
 

@@ -157,6 +157,8 @@ show_evacuated(const json_t *result)
     json_array_foreach(json_object_get(result, "moved"), i, guest)
         if (i >= moves_shown)
             show_migrated(guest);
+    json_array_foreach(json_object_get(result, "interrupted"), i, guest)
+        printf("%s\n", json_text(guest, "why"));
     json_array_foreach(left, i, guest)
         printf("%s is still on %s: %s\n", json_text(guest, "guest"), host, json_text(guest, "why"));
     if (json_array_size(left))

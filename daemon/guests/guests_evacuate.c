@@ -41,6 +41,7 @@ struct evacuation {
     struct rpc_request *request;
     json_t *args;
     json_t *moved; /* results of guest.migrate */
+    json_t *lost;  /* the guests that have left, and may not have kept their memory */
     json_t *tried; /* guest -> why it is not tried again */
     json_t *avoid; /* guest -> host -> why its migration there has failed */
     struct slot slots[API_MIGRATE_PARALLEL_MAX];
@@ -64,6 +65,7 @@ release(struct evacuation *evacuation)
     agent_timer_stop(evacuation->guests->agent, &evacuation->timer);
     json_decref(evacuation->args);
     json_decref(evacuation->moved);
+    json_decref(evacuation->lost);
     json_decref(evacuation->tried);
     json_decref(evacuation->avoid);
     free(evacuation);
@@ -106,8 +108,13 @@ finish(struct evacuation *evacuation, json_t *plan)
     snprintf(why, sizeof why, "%s%zu guest%s still on host %s",
              evacuation->cancelled ? "the evacuation was cancelled: " : "", json_array_size(plan),
              json_array_size(plan) == 1 ? " is" : "s are", self);
+    if (json_array_size(evacuation->lost))
+        json_object_set(result, "interrupted", evacuation->lost);
+
     if (json_array_size(plan))
         api_set_incomplete(result, evacuation->cancelled ? -ECANCELED : BOT_EPEER, why);
+    else if (json_array_size(evacuation->lost))
+        api_set_incomplete(result, BOT_EQEMU, json_str(json_array_get(evacuation->lost, 0), "why"));
 
     release(evacuation);
     rpc_request_result(request, result);
@@ -120,8 +127,13 @@ note_failure(struct evacuation *evacuation, const struct slot *slot,
 {
     int error = answer->error;
     json_t *why = rpc_json_text(answer->message);
-    if (error == -ECANCELED || error == BOT_ENOTRUNNING || error == BOT_EUNKNOWN ||
-        error == -ETIMEDOUT) {
+
+    bool has_left = error == BOT_EQEMU || error == BOT_EUNKNOWN; /* migration_explain_loss() */
+    if (has_left)
+        json_array_append_new(evacuation->lost, json_pack("{s:s, s:s, s:O}", "guest", slot->guest,
+                                                          "to", slot->to, "why", why));
+
+    if (has_left || error == -ECANCELED || error == BOT_ENOTRUNNING || error == -ETIMEDOUT) {
         json_object_set_new(evacuation->tried, slot->guest, why);
         return;
     }
@@ -393,6 +405,7 @@ guests_on_evacuate(struct rpc_request *request, json_t *args, void *data)
         .request = request,
         .args = json_incref(args),
         .moved = json_array(),
+        .lost = json_array(),
         .tried = json_object(),
         .avoid = json_object(),
         .parallel = parallel ? (unsigned)parallel : migrations_parallel(guests->migrations),

@@ -153,6 +153,47 @@ on_migrated(void *data, const struct rpc_answer *answer)
 
 static void await_outcome(void *data);
 
+static void
+on_word(void *data, const struct rpc_answer *answer)
+{
+    struct move *move = data;
+    struct agent *agent = move->guests->agent;
+    enum source_event word = migration_word(answer);
+
+    if (word == SOURCE_EV_D_RUNS) {
+        json_auto_t *result = json_pack("{s:s, s:s, s:s, s:n, s:n, s:b}", "guest", move->guest,
+                                        "from", agent->host.name, "to", move->to, "total_ms",
+                                        "downtime_ms", "resumed", true);
+        on_migrated(move, &(struct rpc_answer){ .message = "", .result = result });
+        return;
+    }
+
+    bool may_come = word == SOURCE_EV_D_BUSY || word == SOURCE_EV_D_LOST;
+    if (may_come && array_time_ms() < move->until_ms) {
+        agent_timer(agent, &move->timer, RESUME_POLL_MS, await_outcome, move);
+        return;
+    }
+
+    char why[GUEST_WHY_SIZE];
+    enum source_outcome outcome = word == SOURCE_EV_D_COLD ? SOURCE_REBOOTED : SOURCE_UNCONFIRMED;
+    int error = migration_explain_loss(outcome, move->guest, move->to, why, sizeof why);
+    finish(move, error, why);
+}
+
+/* Only the host that has the run record knows whether the guest has kept its memory. */
+static void
+ask_destination(struct move *move, const char *host)
+{
+    const struct rpc_callback callback = { .done = on_word, .data = move };
+    json_t *args = json_pack("{s:s, s:s}", "guest", move->guest, "volume", move->volume);
+
+    snprintf(move->to, sizeof move->to, "%s", host);
+    int error = agent_call_host(move->guests->agent, move->to, "migrate.status", args, SHOW_MS,
+                                &callback);
+    if (error)
+        on_word(move, &(struct rpc_answer){ .error = error, .message = "" });
+}
+
 /* migrate/ has completed or undone the migration by now, and the run record says which. */
 static void
 on_record(void *data, const struct rpc_answer *answer)
@@ -174,10 +215,7 @@ on_record(void *data, const struct rpc_answer *answer)
                  move->guest, answer->message);
         finish(move, BOT_EUNKNOWN, why);
     } else if (has_arrived) {
-        json_t *result = json_pack("{s:s, s:s, s:s, s:n, s:n, s:b}", "guest", move->guest, "from",
-                                   self, "to", host, "total_ms", "downtime_ms", "resumed", true);
-        on_migrated(move, &(struct rpc_answer){ .message = "", .result = result });
-        json_decref(result);
+        ask_destination(move, host);
     } else {
         snprintf(why, sizeof why, "botellad was restarted during the migration: guest %s %s%s",
                  move->guest, host ? "runs on " : "is not running", host ? host : "");

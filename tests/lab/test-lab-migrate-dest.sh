@@ -17,11 +17,11 @@ dies_at() {
     until_stopped_at h2 "$1"
     kill_host h2
     last=$(last_of_all)
-    # Once the record is h2's, the guest has moved: that h2 died then is another matter.
-    [[ $1 == dest.STARTING || $1 == dest.RUNNING ]] && succeeds=0 || succeeds=1
+    # Once the record is h2's, only h2 could tell the outcome.
+    [[ $1 == dest.STARTING || $1 == dest.RUNNING ]] && expected=4 || expected=1
     status=0
-    migrate_ended || status=1
-    ((status == succeeds)) || test_fail "botella migrate says the contrary"
+    migrate_ended || status=$?
+    ((status == expected)) || test_fail "botella migrate exits with $status"
 }
 # back_to_h1: from the standby.
 back_to_h1() {

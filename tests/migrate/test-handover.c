@@ -6,6 +6,7 @@
  *
  *      never two running      QEMU runs at S, or at D, never at both
  *      only the owner runs    QEMU at S runs only while the record is held(S); at D only while it is held(D)
+ *      no false success       S reports "moved" only if the CPUs at D have continued from the migrated memory
  * and from each state in which no more faults happen an end can be reached in which exactly one side is answerable.
  */
 #include "tests/test.h"
@@ -23,20 +24,22 @@ enum qemu { Q_NONE, Q_RUNS, Q_PRE_SWITCHOVER, Q_SENT, Q_READY, Q_WAITS, Q_DEAD }
 
 /* Messages and completions on their way, as bits: each is there or not (a repeated one is the same bit). */
 enum {
-    M_PREPARE, M_PREPARED, M_READY, M_REFUSED, M_ACCEPT, M_RUNS, M_ABORT, M_ASK, /* network: may be lost */
+    M_PREPARE, M_PREPARED, M_READY, M_REFUSED, M_ACCEPT, M_RUNS, M_COLD, M_ABORT, M_ASK, /* network: may be lost */
     C_S_CHECKPOINT, C_S_GRANT, C_S_READ, C_S_TAKE_BACK, C_S_RESUME,             /* completions: come, in any order */
     C_D_ACCEPT, C_D_RETURN, C_D_READ, C_D_CONT,
     C_D_OLD_READ,                                                               /* it has found held(S), and answers late */
     L_GRANT,                                                                    /* outcome unknown, may land late */
 };
 #define BIT(n) (1u << (n))
-#define NETWORK (BIT(M_PREPARE) | BIT(M_PREPARED) | BIT(M_READY) | BIT(M_REFUSED) | BIT(M_ACCEPT) | BIT(M_RUNS) | BIT(M_ABORT) | BIT(M_ASK))
+#define NETWORK (BIT(M_PREPARE) | BIT(M_PREPARED) | BIT(M_READY) | BIT(M_REFUSED) | BIT(M_ACCEPT) | BIT(M_RUNS) | BIT(M_COLD) | \
+                 BIT(M_ABORT) | BIT(M_ASK))
 
 struct world {
     struct source source;
     struct dest dest;
     bool dest_exists;
     bool d_dead;                /* the host */
+    bool continued;             /* the CPUs at D have run with the migrated memory */
     uint8_t record, s_qemu, d_qemu;
     uint8_t losses;             /* how many faults may still happen */
     uint32_t flying;
@@ -80,6 +83,7 @@ canonical(const struct world *from, struct world *ret_to)
     ret_to->dest.qemu_gone = from->dest.qemu_gone;
     ret_to->dest_exists = from->dest_exists;
     ret_to->d_dead = from->d_dead;
+    ret_to->continued = from->continued;
     ret_to->record = from->record;
     ret_to->s_qemu = from->s_qemu;
     ret_to->d_qemu = from->d_qemu;
@@ -123,8 +127,11 @@ check(uint32_t n)
 {
     const struct world *world = &worlds[n];
     bool bad = (world->s_qemu == Q_RUNS && world->record != HELD_S) || (world->d_qemu == Q_RUNS && world->record != HELD_D);
-    if (bad)
+    bool lies = world->source.outcome == SOURCE_MOVED && !world->continued;
+    if (bad || lies)
         transcript(n);
+    if (lies)
+        fail_msg("success is reported for a guest that has not continued");
     bool s_runs = world->s_qemu == Q_RUNS, d_runs = world->d_qemu == Q_RUNS;
     if (s_runs && d_runs)
         fail_msg("two run: source %s, destination %s", source_state_name(world->source.state),
@@ -170,6 +177,7 @@ do_dest(struct world *world, unsigned actions)
     if (actions & DEST_DO_TELL_READY) world->flying |= BIT(M_READY);
     if (actions & DEST_DO_TELL_REFUSED) world->flying |= BIT(M_REFUSED);
     if (actions & DEST_DO_TELL_RUNS) world->flying |= BIT(M_RUNS);
+    if (actions & DEST_DO_TELL_COLD) world->flying |= BIT(M_COLD);
     if (actions & DEST_DO_ACCEPT) world->flying |= BIT(C_D_ACCEPT);
     if (actions & DEST_DO_RETURN) world->flying |= BIT(C_D_RETURN);
     if ((actions & DEST_DO_READ_RECORD) && !(world->flying & BIT(C_D_OLD_READ))) world->flying |= BIT(C_D_READ);
@@ -216,6 +224,7 @@ deliver_network(struct world world, unsigned message)
     case M_READY:    source_event(world, SOURCE_EV_D_READY, 0); return;
     case M_REFUSED:  source_event(world, SOURCE_EV_D_REFUSED, 0); return;
     case M_RUNS:     source_event(world, SOURCE_EV_D_RUNS, 0); return;
+    case M_COLD:     source_event(world, SOURCE_EV_D_COLD, 0); return;
     }
     add(world);
 }
@@ -329,6 +338,7 @@ complete_dest(struct world world, unsigned completion)
     }
     if (world.d_qemu != Q_DEAD) {       /* cont */
         struct world runs = world;
+        runs.continued |= world.d_qemu == Q_READY;
         runs.d_qemu = Q_RUNS;
         dest_event(runs, DEST_EV_RUNS, 0);
     }
@@ -537,7 +547,7 @@ without_faults_the_guest_arrives(void **state)
     (void)state;
     uint32_t count = explore(0), moved = 0;
     for (uint32_t n = 0; n < count; n++)
-        if (worlds[n].source.state == SOURCE_DONE && worlds[n].dest.state == DEST_RUNNING)
+        if (worlds[n].source.outcome == SOURCE_MOVED && worlds[n].dest.state == DEST_RUNNING)
             moved++;
     assert_true(moved > 0);
 }
@@ -619,8 +629,49 @@ cont_is_not_waited_for_for_ever(void **state)
         assert_int_equal(dest_step(&dest, DEST_EV_TICK, now_ns), DEST_DO_CONT);
     }
     now_ns += step_ns;
-    assert_int_equal(dest_step(&dest, DEST_EV_TICK, now_ns), DEST_DO_KILL | DEST_DO_START_COLD | DEST_DO_TELL_RUNS);
+    assert_int_equal(dest_step(&dest, DEST_EV_TICK, now_ns), DEST_DO_KILL | DEST_DO_START_COLD | DEST_DO_TELL_COLD);
     assert_int_equal(dest.state, DEST_COLD);
+}
+
+static struct source
+confirming(void)
+{
+    struct source source;
+    (void)source_adopt(&source, &source_deadlines_default, true, 0);
+    assert_int_equal(source_step(&source, SOURCE_EV_RECORD_MOVED, 0), SOURCE_DO_QUIT | SOURCE_DO_ASK_D);
+    assert_int_equal(source_step(&source, SOURCE_EV_QEMU_GONE, 0), 0);
+    assert_false(source_may_run(&source));
+    return source;
+}
+
+static void
+only_the_destination_tells_the_outcome(void **state)
+{
+    static const struct { enum source_event word; enum source_outcome outcome; } words[] = {
+        { SOURCE_EV_D_RUNS, SOURCE_MOVED }, { SOURCE_EV_D_COLD, SOURCE_REBOOTED }, { SOURCE_EV_D_REFUSED, SOURCE_UNCONFIRMED },
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
+        struct source source = confirming();
+        assert_int_equal(source_step(&source, words[i].word, 0), SOURCE_DO_REPORT);
+        assert_int_equal(source.outcome, words[i].outcome);
+    }
+}
+
+static void
+the_wait_for_its_word_ends(void **state)
+{
+    (void)state;
+    for (int busy = 0; busy < 2; busy++) {
+        struct source source = confirming();
+        uint32_t ms = 0;
+        do {
+            ms += 1000;
+            (void)source_step(&source, busy ? SOURCE_EV_D_BUSY : SOURCE_EV_D_LOST, ms * NS_PER_MS);
+        } while (source_step(&source, SOURCE_EV_TICK, ms * NS_PER_MS) == SOURCE_DO_ASK_D);
+        assert_int_equal(ms, busy ? source.deadlines.finish_ms : source.deadlines.confirm_ms);
+        assert_int_equal(source.outcome, SOURCE_UNCONFIRMED);
+    }
 }
 
 static void
@@ -707,6 +758,8 @@ main(void)
         cmocka_unit_test(cont_is_not_waited_for_for_ever),
         cmocka_unit_test(a_slow_array_costs_no_guest_its_memory),
         cmocka_unit_test(the_copy_ends_at_its_limit),
+        cmocka_unit_test(only_the_destination_tells_the_outcome),
+        cmocka_unit_test(the_wait_for_its_word_ends),
         cmocka_unit_test(a_downtime_that_nobody_has_seen_is_not_told),
         cmocka_unit_test(silence_is_no_loss_as_long_as_there_are_other_signs),
         cmocka_unit_test(every_order_of_events_keeps_one_writer),

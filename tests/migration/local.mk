@@ -31,7 +31,8 @@ migration_scripts = tests/migration/test-evacuate.sh tests/migration/test-releas
 	tests/migration/test-compatibility.sh tests/migration/test-versions.sh \
 	tests/migration/test-qemu-10.sh tests/migration/test-power-cut.sh \
 	tests/migration/test-cluster-upgrade.sh tests/migration/test-machines.sh \
-	tests/migration/test-recorded.sh tests/migration/test-stalls.sh
+	tests/migration/test-recorded.sh tests/migration/test-stalls.sh \
+	tests/migration/test-outcomes.sh
 EXTRA_DIST += tests/migration/soak-streams.py tests/migration/common.sh tests/migration/pattern.s
 EXTRA_DIST += tests/migration/packages tests/migration/packages.sh tests/migration/proxy.py
 EXTRA_DIST += tests/migration/corpus
