@@ -285,8 +285,6 @@ access_complete_args(const struct access_rights *rights, const struct api_verb *
         tag = only_owned_tag(rights, rights->tags);
     if (tag && !json_object_get(conf, "tags"))
         json_object_set_new(conf, "tags", json_string(tag));
-    if (template && template->owner && template->owner[0] && !json_object_get(conf, "owner"))
-        json_object_set_new(conf, "owner", json_string(""));
     json_object_set_new(args, "conf", conf);
     json_decref(inherited);
 }

@@ -300,6 +300,7 @@ const struct api_shape shape_deployment = TYPE("Deployment", "guests created fro
         KEY("name", "its name", STRING),
         OPT("uuid", "its UUID", STRING),
         OPT("address", "its static address", STRING)))),
+    OPT("not_inherited", "the template's tags and owner, which they did not get", MAP(STRING)),
     INCLUDE(shape_warned),
     OPT("dry_run", "nothing was changed", BOOLEAN),
     INCLUDE(shape_tasked));

@@ -449,6 +449,8 @@ deploy(struct deployment *job)
     work->op.result = json_pack("{s:s, s:s, s:b, s:I, s:O}", "template", job->template, "volume",
                                 work->destination->label, "linked", job->linked, "copied_bytes",
                                 (json_int_t)work->total_bytes, "guests", job->guests);
+    if (json_object_size(job->plan.withheld))
+        json_object_set(work->op.result, "not_inherited", job->plan.withheld);
     if (error)
         api_set_incomplete(work->op.result, error, work->op.why);
     if (dry_run)

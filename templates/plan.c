@@ -57,6 +57,24 @@ add_own_settings(struct plan *plan, char *why, size_t why_size)
     return 0;
 }
 
+/* Tags and owners say who may use the template, and which jobs take it.  Its guests have theirs
+ * only if the call names them. */
+static void
+withhold_keys(struct plan *plan)
+{
+    for (const struct guest_key *key = NULL; (key = guest_key_next_general(key));) {
+        if (!key->not_in[GUEST_DERIVED_DEPLOYED] || json_object_get(plan->settings, key->name))
+            continue;
+        json_object_set_new(plan->settings, key->name, json_string(""));
+
+        char value[GUEST_TEXT_SIZE];
+        guest_key_value(plan->source, &(struct guest_key_ref){ .key = key }, value);
+        bool is_obvious = key->kind == GUEST_KEY_YESNO; /* a guest is no template */
+        if (value[0] && !is_obvious)
+            json_object_set_new(plan->withheld, key->name, rpc_json_text(value));
+    }
+}
+
 /* The template's own answer file is for another computer, so its drive counts as free. */
 static int
 place_answer_file(struct plan *plan, const struct guest_conf *source, char *why, size_t why_size)
@@ -100,7 +118,8 @@ plan_init(struct plan *plan, json_t *args, const char *text, const struct guest_
         .args = args,
         .text = text,
         .source = source,
-        .settings = json_pack("{s:s}", "template", ""),
+        .settings = json_object(),
+        .withheld = json_object(),
         .count = json_is_integer(count) ? (unsigned)json_integer_value(count) : 1,
         .first = json_is_integer(first) ? (unsigned)json_integer_value(first) : 1,
         .numbered = json_is_integer(count) || json_is_integer(first),
@@ -110,6 +129,8 @@ plan_init(struct plan *plan, json_t *args, const char *text, const struct guest_
         join_file(args, "unattend", &plan->unattend, why, why_size) ||
         add_own_settings(plan, why, why_size))
         return -EINVAL;
+
+    withhold_keys(plan);
     if (wants_cloud_init(plan))
         json_object_set_new(plan->settings, "cloud-init", json_string("yes"));
     return place_answer_file(plan, source, why, why_size);
@@ -119,6 +140,7 @@ void
 plan_clear(struct plan *plan)
 {
     json_decref(plan->settings);
+    json_decref(plan->withheld);
     free(plan->ssh_keys);
     free(plan->user_data);
     free(plan->unattend);

@@ -13,6 +13,7 @@ struct plan {
     json_t *args;                    /* of template.deploy; borrowed */
     const char *text;                /* the template's guest.conf; borrowed */
     json_t *settings;                /* what changes in it for all guests */
+    json_t *withheld;                /* { KEY: VALUE } of the template that they do not get */
     const struct guest_conf *source; /* 'text', parsed; borrowed */
     const json_t *level; /* guest_level.h; borrowed, and set by the caller; may be NULL */
     unsigned count, first;

@@ -74,6 +74,12 @@ show_deployed(const json_t *result)
                json_is_true(json_object_get(result, "linked")) ? "linked" : "full",
                address ? ", address " : "", address ? address : "");
     }
+
+    const char *key;
+    json_t *value;
+    json_object_foreach(json_object_get(result, "not_inherited"), key, value)
+        printf("Not inherited from the template: %s=%s\n", key, json_string_value(value));
+
     if (dry_run && json_number(result, "copied_bytes"))
         printf("%s would be copied\n",
                text_format_size((uint64_t)json_number(result, "copied_bytes"), size, sizeof size));

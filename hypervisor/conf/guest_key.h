@@ -60,6 +60,7 @@ enum guest_key_setter {
 enum guest_derived {
     GUEST_DERIVED_COPY,         /* one with a UUID of its own: guest_identity_renew() */
     GUEST_DERIVED_TEST,         /* a test copy: guest_trial_define() */
+    GUEST_DERIVED_DEPLOYED,     /* a copy that is deployed from a template: templates/plan.c */
     GUEST_DERIVED_KINDS,
 };
 

@@ -84,6 +84,10 @@ expect 0 "" as "$web" a create web4 memory=32M
 expect 0 "" as "$web" b clone web3 web5
 expect 0 "" a list --json
 is "$(field '.[] | select(.name > "web2") | .tags, .owner')" "web null web null web null" new
+expect 0 "Not inherited from the template: tags=images" a create secret --from base
+assert 'all(.name != "secret")' as "$web" b list
+assert '.[] | select(.name == "secret") | .owner == null' a list
+check a delete secret --yes --purge
 guest=$(new_token guest)
 expect 0 "" a grant add token:guest viewer --guest base
 expect 0 template.deploy as "$web" a history tasks --json

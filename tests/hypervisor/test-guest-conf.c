@@ -293,6 +293,7 @@ each_property_has_its_keys(void **state)
     EXPECT_KEYS(not_in[GUEST_DERIVED_COPY],
                 "smbios.uuid smbios.serial drill.address drill.group trial.of trial.host trial.id "
                 "trial.site nic.0.mac");
+    EXPECT_KEYS(not_in[GUEST_DERIVED_DEPLOYED], "tags owner template");
     EXPECT_KEYS(not_in[GUEST_DERIVED_TEST],
                 "tags owner template cpu.pin memory.hugepages passthrough failover "
                 "failover.priority failover.limit failover.hosts start together apart migrate "
@@ -313,6 +314,7 @@ check_general_only(void *arg, const struct guest_key_ref *ref)
 
     assert_false(key->names_guests);
     assert_false(key->not_in[GUEST_DERIVED_TEST]);
+    assert_false(key->not_in[GUEST_DERIVED_DEPLOYED]);
 }
 
 static void

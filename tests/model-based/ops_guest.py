@@ -117,7 +117,8 @@ class Deploy(Command):
         template = self.guest(model)
         self.add_guest(model, reply, Guest(
             self.new_name, reply.learn("uuid", ["guests", EACH, "uuid"]), self.volume,
-            template.machine.local(), template.admin | {"template": ""}, template.apart))
+            template.machine.local(), template.admin | {"template": "", "tags": "", "owner": ""},
+            template.apart))
 
 
 class Start(Command):

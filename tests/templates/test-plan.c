@@ -101,6 +101,21 @@ guests_are_numbered(void **state)
 }
 
 static void
+tags_and_owner_are_not_inherited(void **state)
+{
+    static const char shared[] = GOLD "tags = templates,nightly\nowner = builders\n";
+    (void)state;
+
+    assert_int_equal(plan_from(shared, "{}", 0), 0);
+    assert_string_equal(guest.conf.tags, "");
+    assert_string_equal(guest.conf.owner, "");
+
+    assert_int_equal(plan_from(shared, "{'conf':{'tags':'nightly','owner':'web'}}", 0), 0);
+    assert_string_equal(guest.conf.tags, "nightly");
+    assert_string_equal(guest.conf.owner, "web");
+}
+
+static void
 a_guest_has_its_own_identity(void **state)
 {
     (void)state;
@@ -285,6 +300,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(guests_are_numbered),
         cmocka_unit_test(a_guest_has_its_own_identity),
+        cmocka_unit_test(tags_and_owner_are_not_inherited),
         cmocka_unit_test(bad_addresses_are_refused),
         cmocka_unit_test(addresses_count_as_integers_do),
         cmocka_unit_test(the_seed_has_name_network_and_users),
