@@ -179,6 +179,7 @@ const struct api_shape shape_token = TYPE("Token", "an API token",
     KEY("created_by", "who created it", STRING),
     OPT("account", "the user with whose account it ends", STRING),
     OPT("expires_ms", "when it expires", INTEGER),
+    OPT("disabled", "it comes from a backup of the cluster, and is not valid yet", BOOLEAN),
     INCLUDE(shape_paged));
 
 const struct api_shape shape_directory = TYPE("Directory", "the directory that checks passwords",

@@ -221,7 +221,20 @@ const struct api_verb api_access_verbs[] = {
         .params = { ARG("name", "NAME", "name of the token") },
         .result = OBJECT(
             KEY("name", "name of the token", STRING),
-            OPT("unreachable", "hosts that accept it until they reconnect", ARRAY(STRING))),
+            OPT("unreachable", "hosts that have not got the revocation", ARRAY(STRING))),
+    },
+    {
+        .noun = "token",
+        .name = "enable",
+        .call = "token.enable",
+        .summary = "make an API token valid again after cluster restore",
+        .help = "Make sure first that it was not revoked after the backup.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES,
+        .params = { ARG("name", "NAME", "name of the token") },
+        .result = OBJECT(KEY("name", "name of the token", STRING)),
     },
     {
         .noun = "directory",

@@ -367,7 +367,7 @@ const struct api_verb api_backup_verbs[] = {
         .summary = "rebuild a cluster whose hosts are all lost",
         .help = "Use it instead of init on a new host.  The CA, grants, networks, jobs and\n"
                 "pairings come from a backup of the cluster's configuration.  The former\n"
-                "hosts count as removed, and the jobs are disabled.",
+                "hosts count as removed, and the jobs and API tokens are disabled.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_OFFLINE,
@@ -400,6 +400,7 @@ const struct api_verb api_backup_verbs[] = {
                 KEY("standby", "it was a standby", BOOLEAN)))),
             KEY("files", "the files in the backup", ARRAY(STRING)),
             KEY("disabled_jobs", "the jobs that were enabled", ARRAY(STRING)),
+            KEY("disabled_tokens", "the API tokens that were enabled", ARRAY(STRING)),
             KEY("dry_run", "nothing was changed", BOOLEAN),
             OPT("host", "name of this host", STRING),
             OPT("uuid", "its new UUID", STRING),

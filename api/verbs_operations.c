@@ -137,8 +137,10 @@ const struct api_verb api_operations_verbs[] = {
         .call = "cluster.accept",
         .summary = "accept the present settings, although later changes are missing",
         .help = "For the alarm settings.behind, if every host that had those changes is lost.\n"
-                "Check the retention of each job and site first: they delete by it again.",
-        .confirm = "Let jobs delete by their present retention?",
+                "Check the grants, the tokens and the retention of each job and site first:\n"
+                "they apply again.",
+        .confirm = "Admit users by the present grants and tokens, and delete by the present "
+                   "retention?",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,

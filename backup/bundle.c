@@ -5,6 +5,7 @@
 #include "backup/jobs/settings.h"
 #include "backup/store.h"
 #include "base/file.h"
+#include "base/replica.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -27,6 +28,7 @@
 #define ROSTER "former/cluster.conf"
 #define JOBS "state/jobs.json"
 #define SETTINGS "state/settings.json"
+#define TOKENS "tokens/" /* begins their keys in the settings */
 
 static json_t *
 files_of(const json_t *bundle)
@@ -398,13 +400,45 @@ bundle_disable_jobs(json_t *bundle, int64_t time_ms, json_t *names, struct targe
     return 0;
 }
 
+static void
+disable_tokens(struct replica *settings, int64_t time_ms, json_t *names)
+{
+    json_auto_t *entries = replica_entries(settings);
+    json_auto_t *fields = json_pack("{s:b}", "disabled", true);
+    json_t *entry;
+    size_t i;
+
+    json_array_foreach(entries, i, entry) {
+        const char *key = json_str(entry, "key");
+        const json_t *token = strncmp(key, TOKENS, strlen(TOKENS)) ? NULL : replica_get(settings, key);
+        if (!json_is_object(token) || json_flag(token, "disabled"))
+            continue;
+
+        json_array_append_new(names, json_string(key + strlen(TOKENS)));
+        replica_change(settings, key, fields, time_ms);
+    }
+}
+
 int
-bundle_omit_hosts(json_t *bundle, struct target_error *why)
+bundle_adapt_settings(json_t *bundle, int64_t time_ms, json_t *names, struct target_error *why)
 {
     json_auto_t *map = map_of(bundle, SETTINGS);
-    sections_omit_hosts(map);
     if (!map)
-        return 0;
+        map = json_pack("{s:i}", "version", MAP_VERSION);
+    sections_omit_hosts(map);
+
+    struct replica settings;
+    json_t *entry;
+    size_t i;
+    replica_init(&settings, "restore");
+    json_array_foreach(json_object_get(map, "entries"), i, entry)
+        (void)replica_merge(&settings, entry);
+
+    disable_tokens(&settings, time_ms, names);
+    replica_write(&settings, SECTION_REBUILD "/" SECTION_REBUILD_KEY,
+                  json_pack("{s:I}", "time_ms", (json_int_t)time_ms), time_ms);
+    json_object_set_new(map, "entries", replica_entries(&settings));
+    replica_clear(&settings);
 
     CLEANUP_FREE char *text = json_dumps(map, JSON_COMPACT);
     if (!text || !set_file(bundle, SETTINGS, 0600, text, strlen(text)))

@@ -32,8 +32,11 @@ int bundle_check(const json_t *bundle, struct roster **ret_roster,
  * added to 'names'. */
 int bundle_disable_jobs(json_t *bundle, int64_t time_ms, json_t *names,
                         struct target_error *why) BOT_CHECK_RESULT;
-/* Removes the settings that are about the former hosts. */
-int bundle_omit_hosts(json_t *bundle, struct target_error *why) BOT_CHECK_RESULT;
+/* Removes the settings that are about the former hosts, and marks the others as restored from a
+ * backup of 'time_ms'.  Disables the API tokens, as any may have been revoked since; those that
+ * were enabled are added to 'names'. */
+int bundle_adapt_settings(json_t *bundle, int64_t time_ms, json_t *names,
+                          struct target_error *why) BOT_CHECK_RESULT;
 /* Writes the files below 'directory'. */
 int bundle_unpack(const json_t *bundle, const char *directory,
                   struct target_error *why) BOT_CHECK_RESULT;

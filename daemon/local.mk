@@ -19,6 +19,7 @@ daemon_botellad_SOURCES = \
 	daemon/access/part_access.c \
 	daemon/access/private.h \
 	daemon/access/review.c \
+	daemon/access/revocation.c \
 	daemon/access/sessions.c \
 	daemon/access/sids.c \
 	daemon/access/sso.c daemon/access/sso.h \
@@ -197,6 +198,7 @@ daemon_botellad_SOURCES = \
 	daemon/settings/settings.c daemon/settings/settings.h \
 	daemon/settings/signed_roster.c daemon/settings/signed_roster.h \
 	daemon/settings/stored_login.c daemon/settings/stored_login.h \
+	daemon/settings/rebuild.c daemon/settings/rebuild.h \
 	daemon/settings/zone_mounts.c daemon/settings/zone_mounts.h \
 	daemon/sites/asks.c \
 	daemon/sites/calls.c \

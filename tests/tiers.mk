@@ -42,7 +42,7 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 		backup-seaweedfs job-claims job-trust \
 		target-ftp target-ftps target-nfs target-replies target-s3 \
 		target-seaweedfs target-servers target-sftp target-smb) \
-	$(call scripts,members,lockouts reconnect rehearsed) \
+	$(call scripts,members,lockouts reconnect rehearsed revoked) \
 	$(call scripts,operations,drain-retry shutdown-ends shutdown-spreads) \
 	$(call scripts,migration,cluster-upgrade machines outcomes recorded rolling-lapse stalls \
 		updates) \

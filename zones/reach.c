@@ -393,8 +393,9 @@ reach_call(const struct reach *reach, const char *call, enum reach_kind kind, co
 {
     /* These reveal no guest, or check the caller themselves. */
     static const char *const open[] = {
-        "gossip.push",   "gossip.flush", "rpc.ping",        "rpc.verbs",   "failover.capacity",
-        "migrate.ready", "migrate.runs", "migrate.refused", "migrate.ask", NULL,
+        "gossip.push",       "gossip.flush",     "rpc.ping",     "rpc.verbs",
+        "failover.capacity", "migrate.ready",    "migrate.runs", "migrate.refused",
+        "migrate.ask",       "session.withdraw", NULL,
     };
     /* These name a volume, unless the caller has lost it. */
     static const char *const optional[] = { "migrate.status", "migrate.accept", "migrate.abort",

@@ -15,6 +15,10 @@
 /* As the "zone" of an entry.  No zone can have this name, so only managers reach it. */
 #define SECTION_MANAGERS_ONLY "@managers"
 
+/* Left by `cluster restore`: see daemon/settings/rebuild.h. */
+#define SECTION_REBUILD "rebuild"
+#define SECTION_REBUILD_KEY "backup"
+
 /* Who gets an entry, besides the managers. */
 enum section_holders {
     SECTION_MANAGERS,
@@ -34,6 +38,7 @@ enum section_flags {
     SECTION_NAMES_ZONE = 1 << 2, /* an entry keeps its zone in existence */
     SECTION_BY_ZONES = 1 << 3,   /* its keys are ZONE/..., and that zone's hosts write them too */
     SECTION_DIGESTS = 1 << 4,    /* its secrets only verify a login, so all hosts may have them */
+    SECTION_ACCESS = 1 << 5,     /* a host that has missed a change of it admits only root */
 };
 
 struct section {

@@ -322,15 +322,20 @@ describe(struct backup_job *job, const struct backup_point *point, const json_t 
                                      "former_hosts", hosts, "files", files));
 }
 
-/* Adapts the bundle to a new cluster, and unpacks it.  'jobs' gets the jobs that it disables. */
+/* Adapts the bundle to a new cluster, and unpacks it.  The result names what was disabled. */
 static int
-unpack(struct backup_job *job, const struct backup_point *point, json_t *bundle, json_t *jobs)
+unpack(struct backup_job *job, const struct backup_point *point, json_t *bundle)
 {
-    int error = bundle_disable_jobs(bundle, json_number(point->manifest, "time_ms"), jobs,
-                                    &job->why);
+    int64_t time_ms = json_number(point->manifest, "time_ms");
+    json_auto_t *jobs = json_array();
+    json_auto_t *tokens = json_array();
+    json_object_set(job->op.result, "disabled_jobs", jobs);
+    json_object_set(job->op.result, "disabled_tokens", tokens);
+
+    int error = bundle_disable_jobs(bundle, time_ms, jobs, &job->why);
     if (error)
         return error;
-    error = bundle_omit_hosts(bundle, &job->why);
+    error = bundle_adapt_settings(bundle, time_ms, tokens, &job->why);
     if (error)
         return error;
 
@@ -372,12 +377,10 @@ backup_cluster_fetch(struct backup_job *job)
         backup_fail(&job->why, error, "%s; choose another restore point with --at or --session",
                     job->why.text);
 
-    json_auto_t *jobs = json_array();
     if (!error)
-        error = unpack(job, point, bundle, jobs);
+        error = unpack(job, point, bundle);
     if (!error)
         describe(job, point, bundle, roster);
-    json_object_set(job->op.result, "disabled_jobs", jobs);
 
     backup_point_free(point);
     backup_store_close(store);

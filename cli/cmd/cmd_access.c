@@ -114,7 +114,8 @@ show_tokens(const json_t *result)
         json_list(token, "groups", groups, sizeof groups);
         table_row(table, "%s|%s|%s|%s|%s|%s", json_text(token, "name"), json_text(token, "role"),
                   printable(groups), fields_date(json_number(token, "created_ms"), created),
-                  cell(token, "created_by", by), expiry_of(token, expires));
+                  cell(token, "created_by", by),
+                  json_flag(token, "disabled") ? "disabled" : expiry_of(token, expires));
     }
     table_print(table);
 }
@@ -126,8 +127,15 @@ show_token_revoked(const json_t *token)
 
     printf("Token %s is revoked.\n", json_text(token, "name"));
     if (json_array_size(json_object_get(token, "unreachable")))
-        printf("These hosts cannot be reached, and accept it until they reconnect: %s\n",
+        printf("These hosts cannot be reached. If a volume tells them of it, they admit only root; "
+               "if none does, they accept it until they reconnect: %s\n",
                json_list(token, "unreachable", hosts, sizeof hosts));
+}
+
+static void
+show_token_enabled(const json_t *token)
+{
+    printf("Token %s is enabled.\n", json_text(token, "name"));
 }
 
 /* --- sessions --------------------------------------------------------------------------------- */
@@ -406,6 +414,7 @@ const struct verb_code access_codes[] = {
     { "token", "create", NULL, show_token },
     { "token", "ls", NULL, show_tokens },
     { "token", "revoke", NULL, show_token_revoked },
+    { "token", "enable", NULL, show_token_enabled },
     { "directory", "set", cmd_directory_set, show_directory },
     { "directory", "show", NULL, show_directory },
     { "directory", "rm", NULL, show_directory },

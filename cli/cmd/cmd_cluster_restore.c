@@ -247,6 +247,10 @@ show(const json_t *result)
     json_array_foreach(json_object_get(result, "disabled_jobs"), i, item)
         printf("Job %s is disabled. Once the guests are back: botella job set %s enabled=yes\n",
                json_string_value(item), json_string_value(item));
+    json_array_foreach(json_object_get(result, "disabled_tokens"), i, item)
+        printf("Token %s is disabled. Unless it was revoked since: botella token enable %s\n",
+               json_string_value(item), json_string_value(item));
+    puts("Only root is admitted until you have checked the grants, and run: botella cluster accept");
     json_array_foreach(json_object_get(result, "warnings"), i, item)
         printf("warning: %s\n", json_string_value(item));
 }

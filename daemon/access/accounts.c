@@ -242,7 +242,7 @@ apply_to_sessions(struct agent *agent, const json_t *answers, json_int_t asked_m
             continue;
 
         if (verdict) {
-            count += calls_revoke_session(agent->calls, digest);
+            count += revocation_end_session(agent, digest);
             agent_event(agent, EVENT_SESSION_REVOKED,
                         notice_values("user", json_text(identity, "user"), "state", verdict));
         } else if (sids && !json_equal(sids, json_object_get(identity, "sids"))) {

@@ -9,6 +9,7 @@
 #include "daemon/backup/targets.h"
 #include "daemon/calls/originals.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/members/members.h"
 #include "daemon/zones/zones.h"
 #include "templates/series.h"
 
@@ -23,14 +24,18 @@
 static json_t *
 relayed_identity(const struct rpc_peer *caller, const json_t *args)
 {
-    json_t *groups = json_object_get(json_object_get(args, "caller"), "groups");
-    return json_is_array(groups) ? json_pack("{s:s, s:O}", "user", caller->user, "groups", groups)
-                                 : NULL;
+    const json_t *told = json_object_get(args, "caller");
+    json_t *groups = json_object_get(told, "groups");
+    if (!json_is_array(groups))
+        return NULL;
+
+    return json_pack("{s:s, s:O, s:s*}", "user", caller->user, "groups", groups, "session",
+                     rpc_args_text(told, "session"));
 }
 
 /* A new token may have got the name of the revoked one. */
-static bool
-token_is_revoked(const struct agent *agent, const struct call *call)
+bool
+authorize_token_is_revoked(const struct agent *agent, const struct call *call)
 {
     const char *digest = identity_token_digest(agent, call->viewer.identity);
     return digest && (!*digest || strcmp(digest, call->token_digest) != 0);
@@ -42,7 +47,7 @@ static int
 identify_step(struct call *call, struct agent *agent, const struct call *parent)
 {
     json_t *identity = parent->viewer.identity;
-    bool is_revoked = parent->is_revoked || token_is_revoked(agent, parent);
+    bool is_revoked = parent->is_revoked || authorize_token_is_revoked(agent, parent);
 
     viewer_init(&call->viewer, agent, is_revoked ? NULL : json_incref(identity), false);
     if (call->viewer.rights.cluster == API_RIGHT_ADMIN)
@@ -76,7 +81,7 @@ authorize_identify(struct call *call, struct agent *agent, const struct sessions
         identity = identity_of_process(conn);
     else if (!is_root && parent)
         identity = json_incref(parent->viewer.identity);
-    else if (call->hops && (!is_root || call->verb->flags & API_HAS_STEPS))
+    else if (call->hops && (!is_root || call->verb->flags & API_TASK))
         identity = relayed_identity(caller, args);
 
     const char *digest = identity_token_digest(agent, identity);
@@ -111,6 +116,24 @@ authorize_is_possible(const struct call *call)
         return false;
     return call->verb->flags & API_NO_ROLE ||
            viewer_best_role(viewer, inventory_table(viewer->agent->inventory));
+}
+
+bool
+authorize_needs_settings(const json_t *identity)
+{
+    return identity && !json_flag(identity, "root");
+}
+
+int
+authorize_check_settings(struct agent *agent, const json_t *identity, char why[ACCESS_WHY_SIZE])
+{
+    json_auto_t *doubt = authorize_needs_settings(identity) ? members_doubt_access(agent) : NULL;
+    if (!doubt)
+        return 0;
+
+    snprintf(why, ACCESS_WHY_SIZE, "host %s admits only root, as it may lack a revocation: %s",
+             agent->host.name, json_string_value(doubt));
+    return BOT_EREFUSED;
 }
 
 /* --- what ------------------------------------------------------------------------------------- */
@@ -333,6 +356,12 @@ authorize_call(struct call *call, const json_t *task, const json_t *definition,
     if (viewer->identity && mirror_is(MIRROR_ACCOUNTS, MIRROR_STALLED)) {
         snprintf(why, ACCESS_WHY_SIZE, MIRROR_STALLED_TEXT, viewer->agent->host.name);
         return -EAGAIN;
+    }
+
+    if (!(call->verb->flags & (API_NO_ROLE | API_NO_LOGIN))) {
+        int error = authorize_check_settings(viewer->agent, viewer->identity, why);
+        if (error)
+            return error;
     }
 
     if (is_admin || call->verb->flags & API_NO_LOGIN) /* nothing else needs to be looked up */

@@ -22,4 +22,12 @@ int authorize_call(struct call *call, const json_t *task, const json_t *definiti
 int authorize_destination(struct calls *calls, const struct rpc_peer *caller, const char *host,
                           char *why, size_t why_size) BOT_CHECK_RESULT;
 
+/* Whether the API token with which 'call' began no longer exists. */
+bool authorize_token_is_revoked(const struct agent *agent, const struct call *call);
+/* Whether what 'identity' (may be NULL) may do follows from the cluster settings. */
+bool authorize_needs_settings(const json_t *identity);
+/* Returns 0, or BOT_EREFUSED with 'why' if it does, and this host knows them to be outdated. */
+int authorize_check_settings(struct agent *agent, const json_t *identity,
+                             char why[ACCESS_WHY_SIZE]) BOT_CHECK_RESULT;
+
 #endif

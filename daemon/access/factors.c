@@ -333,7 +333,7 @@ on_user(void *data, const char *section, const char *key, json_t *value)
     (void)section;
     json_object_foreach(all, session, identity)
         if (json_says(identity, "factor", key) || !strcmp(key_of(agent, identity, own), key))
-            (void)calls_revoke_session(agent->calls, session);
+            (void)revocation_end_session(agent, session);
 }
 
 int

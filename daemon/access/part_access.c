@@ -50,6 +50,7 @@ open_features(struct access_part *part)
     static int (*const add_verbs[])(struct agent *) = {
         sessions_add_verbs, grants_add_verbs,    groups_add_verbs,
         tokens_add_verbs,   directory_add_verbs, sids_add_verbs,
+        revocation_add_verbs,
     };
     static const char *const watched[] = { SETTINGS_DIRECTORY, SETTINGS_SIDS, SETTINGS_GRANTS };
     struct agent *agent = part->agent;
@@ -117,6 +118,7 @@ on_inventory(void *self, const struct inventory_table *table)
     const struct access_part *part = self;
     originals_follow(part->agent, table);
     account_review_tick(part->review);
+    revocation_cancel_tasks(part->agent);
 }
 
 const struct agent_part part_access = {

@@ -88,6 +88,13 @@ void account_review_tick(struct account_review *review);
 void account_review_soon(struct account_review *review);
 void account_review_add_alarms(const struct account_review *review, json_t *status);
 
+/* revocation.c */
+int revocation_add_verbs(struct agent *agent) BOT_CHECK_RESULT;
+/* As calls_revoke_session(), on all hosts that can be reached. */
+unsigned revocation_end_session(struct agent *agent, const char *digest);
+/* Cancels this host's tasks whose session or token has been revoked. */
+void revocation_cancel_tasks(struct agent *agent);
+
 /* tokens.c, directory.c */
 int tokens_revoke(struct agent *agent, const char *name) BOT_CHECK_RESULT;
 int tokens_add_verbs(struct agent *agent) BOT_CHECK_RESULT;

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/calls/call.h"
 #include "daemon/calls/caller.h"
 
 #include <errno.h>
@@ -189,12 +190,26 @@ is_called(const struct agent *agent, json_t *identity, const char *user)
     return strchr(user, '@') && strncmp(name, user, length) == 0 && name[length] == '@';
 }
 
+/* Returns { DIGEST: identity } of the sessions that have a task here.  Such a session may be
+ * another host's, or have ended by a logout. */
+static json_t *
+sessions_at_work(const struct agent *agent)
+{
+    json_t *working = json_object();
+    for (const struct call *call = agent->calls->first; call; call = call->next) {
+        const char *digest = rpc_args_text(call->viewer.identity, "session");
+        if (digest && call->task && !call->is_revoked)
+            json_object_set(working, digest, call->viewer.identity);
+    }
+    return working;
+}
+
 static void
 on_revoke(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
     struct sessions *sessions = calls_sessions(agent->calls);
-    json_auto_t *all = json_copy(sessions->all);
+    json_auto_t *all = sessions_at_work(agent);
     json_auto_t *persons = json_object();
     const char *digest;
     const char *similar = NULL;
@@ -207,6 +222,8 @@ on_revoke(struct rpc_request *request, json_t *args, void *data)
         return;
     }
 
+    json_object_update(all, sessions->all);
+
     /* Collect the digests, SIDs and subjects of the sessions of that name, so that the same
      * person's sessions under other names end too.  A missing SID or subject must match none. */
     json_object_foreach(all, digest, identity)
@@ -218,12 +235,12 @@ on_revoke(struct rpc_request *request, json_t *args, void *data)
     json_object_foreach(all, digest, identity)
         if (json_object_get(persons, digest) || json_object_get(persons, sid_of(identity)) ||
             json_object_get(persons, json_str(identity, "subject")))
-            count += calls_revoke_session(agent->calls, digest);
+            count += revocation_end_session(agent, digest);
         else if (!strncasecmp(json_str(identity, "user"), user, strcspn(user, "@")))
             similar = json_str(identity, "user");
 
-    rpc_request_result(request,
-                       json_pack("{s:i, s:s*}", "revoked", (int)count, "similar", similar));
+    rpc_request_result(request, json_pack("{s:i, s:b, s:s*}", "revoked", (int)count, "found",
+                                          json_object_size(persons) > 0, "similar", similar));
 }
 
 static json_t *
@@ -232,11 +249,13 @@ merge_revoked(json_t *parts, json_t *unreachable, const json_t *args)
     json_int_t count = 0;
     const char *host;
     const char *similar = "";
+    bool is_found = false; /* also if only a task was left of a session */
     char why[600], hosts[400];
     json_t *part;
 
     json_object_foreach(parts, host, part) {
         count += json_number(part, "revoked");
+        is_found |= json_flag(part, "found");
         if (!*similar)
             similar = json_str(part, "similar");
     }
@@ -248,7 +267,7 @@ merge_revoked(json_t *parts, json_t *unreachable, const json_t *args)
             "sessions may remain on %s: repeat this when they respond, unless they have rebooted",
             json_list(result, "unreachable", hosts, sizeof hosts));
         api_set_incomplete(result, -EHOSTUNREACH, why);
-    } else if (!count) {
+    } else if (!count && !is_found) {
         snprintf(why, sizeof why, "%.200s has no session%s%.200s; see botella session ls",
                  json_text(args, "user"), *similar ? ", but there is one of " : "", similar);
         api_set_incomplete(result, -ENOENT, why);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* API tokens.  Each is stored under its name as {sha256, groups, created_ms, created_by,
- * expires_ms, account}.  It is revoked with that account (accounts.c). */
+ * expires_ms, account, disabled}.  It is revoked with that account (accounts.c), and disabled by a
+ * rebuild (backup/bundle.h). */
 #include "daemon/access/private.h"
 
 #include "base/scope.h"
@@ -195,6 +196,21 @@ on_revoke(struct rpc_request *request, json_t *args, void *data)
 }
 
 static void
+on_enable(struct rpc_request *request, json_t *args, void *data)
+{
+    struct agent *agent = data;
+    const char *name = rpc_args_text(args, "name");
+    if (!settings_get(agent->settings, SETTINGS_TOKENS, name)) {
+        rpc_request_error(request, -ENOENT, "there is no token %.64s; see botella token ls", name);
+        return;
+    }
+
+    json_auto_t *fields = json_pack("{s:n}", "disabled");
+    int error = settings_change(agent->settings, SETTINGS_TOKENS, name, fields);
+    access_answer(request, error, json_pack("{s:s}", "name", name));
+}
+
+static void
 on_list(struct rpc_request *request, json_t *args, void *data)
 {
     const struct agent *agent = data;
@@ -217,6 +233,9 @@ tokens_add_verbs(struct agent *agent)
     if (error)
         return error;
     error = rpc_verbs_add(agent->verbs, "token.revoke", on_revoke, agent);
+    if (error)
+        return error;
+    error = rpc_verbs_add(agent->verbs, "token.enable", on_enable, agent);
     if (error)
         return error;
     return rpc_verbs_add(agent->verbs, "token.list", on_list, agent);

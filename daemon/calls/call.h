@@ -26,7 +26,8 @@ struct call {
     struct rpc_peer caller;
     char actor[CALLER_TEXT_SIZE];
     struct viewer viewer;
-    bool is_revoked; /* its session, since the call has begun */
+    bool is_revoked;   /* its session, since the call has begun */
+    bool is_withdrawn; /* its task was cancelled for that, or for its token */
     /* Of its API token, when the call began; "": none. */
     char token_digest[SECRET_DIGEST_SIZE];
     char id[37];                /* in the audit log; the same on each host that it is passed to */

@@ -71,8 +71,8 @@ bool calls_sees_guest(const struct calls *calls, const struct rpc_peer *caller, 
 /* Returns the rights behind these answers; never NULL. */
 const struct viewer *calls_viewer(const struct calls *calls, const struct rpc_peer *caller);
 struct sessions *calls_sessions(struct calls *calls);
-/* Ends a session against its user's will, so that its bulk actions change no further guest.
- * Returns as sessions_end(). */
+/* Ends a session against its user's will, and marks its calls on this host.  Returns as
+ * sessions_end(). */
 unsigned calls_revoke_session(struct calls *calls, const char *digest);
 
 /* There is one observer; NULL removes it. */

@@ -169,7 +169,8 @@ identity_of_token(const struct agent *agent, const struct sessions *sessions, co
 
     const json_t *record = agent->settings ? settings_get(agent->settings, SETTINGS_TOKENS, name)
                                            : NULL;
-    if (!json_says(record, "sha256", digest) || has_expired(record))
+    if (!json_says(record, "sha256", digest) || has_expired(record) ||
+        json_flag(record, "disabled"))
         return NULL;
 
     json_t *user = json_sprintf(TOKEN_USER "%s", name);

@@ -76,10 +76,12 @@ caller_relay(const struct call *call)
     json_t *args = json_copy(call->args);
     json_t *caller = caller_to_json(&call->caller);
 
-    /* The steps of an administrator's bulk action are checked again where it runs. */
-    bool has_steps = call->verb->flags & API_HAS_STEPS;
-    if (call->caller.uid != 0 || (has_steps && !json_flag(call->viewer.identity, "root")))
-        json_object_set(caller, "groups", json_object_get(call->viewer.identity, "groups"));
+    /* Also an administrator's task must learn of a revocation where it runs. */
+    const json_t *identity = call->viewer.identity;
+    if (call->caller.uid != 0 || (call->verb->flags & API_TASK && !json_flag(identity, "root"))) {
+        json_object_set(caller, "groups", json_object_get(identity, "groups"));
+        json_object_set(caller, "session", json_object_get(identity, "session"));
+    }
     json_object_set_new(caller, "id", json_string(call->id));
     if (call->part_of[0])
         json_object_set_new(caller, "part_of", json_string(call->part_of));

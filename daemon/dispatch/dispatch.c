@@ -24,6 +24,7 @@
 #include "daemon/dispatch/review.h"
 #include "daemon/dispatch/subscribers.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/members/members.h"
 #include "daemon/peers/protocol.h"
 #include "daemon/tasks/tasks.h"
 #include "daemon/zones/zones.h"
@@ -581,6 +582,13 @@ route_or_yield(void *arg)
 }
 
 static void
+on_records_read(void *call, bool stopping)
+{
+    (void)stopping; /* the dispatcher has stopped before */
+    route_or_yield(call);
+}
+
+static void
 on_call(struct rpc_request *request, json_t *args, void *data)
 {
     struct dispatcher *dispatcher = data;
@@ -632,7 +640,12 @@ on_call(struct rpc_request *request, json_t *args, void *data)
         }
     }
 
-    route_or_yield(call);
+    /* A revocation is on the volumes before it is answered, so it stops the next change also on a
+     * host that is cut off. */
+    if (authorize_needs_settings(call->viewer.identity) && api_mutates(call->verb, call->args))
+        members_catch_up(agent, on_records_read, call);
+    else
+        route_or_yield(call);
 }
 
 /* --- interface -------------------------------------------------------------------------------- */

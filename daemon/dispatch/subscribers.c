@@ -2,6 +2,7 @@
 #include "daemon/dispatch/subscribers.h"
 
 #include "base/json_member.h"
+#include "daemon/access/authorize.h"
 #include "daemon/calls/calls.h"
 #include "daemon/calls/viewer.h"
 #include "daemon/inventory/inventory.h"
@@ -37,8 +38,11 @@ may_get(void *data, struct rpc_conn *conn, const json_t *context, const char *na
 
     struct viewer viewer;
     viewer_init(&viewer, agent, identity, false);
+    char why[ACCESS_WHY_SIZE];
     bool gets;
-    if (event)
+    if (event && authorize_check_settings(agent, identity, why))
+        gets = false;
+    else if (event)
         gets = viewer.rights.cluster ||
                viewer_sees_event(&viewer, inventory_table(agent->inventory), event);
     else

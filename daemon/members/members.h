@@ -11,6 +11,8 @@ bool members_awaits(const struct agent *agent, const struct volume *volume);
 /* Returns why nothing may be deleted by the setting 'rule', such as "jobs/nightly", as a new
  * string; or NULL if this host can show that it is current. */
 json_t *members_doubt(struct agent *agent, const char *rule);
+/* Returns why this host may lack a revocation, as a new string; or NULL. */
+json_t *members_doubt_access(struct agent *agent);
 /* Whether a volume has shown a change of that section which this host lacks. */
 bool members_lacks(struct agent *agent, const char *section);
 
@@ -24,11 +26,13 @@ json_t *members_shutdowns(const struct agent *agent, const char *zone);
 void members_note_return(struct agent *agent);
 bool members_has_returned(const struct agent *agent);
 
-/* These two call 'done' within a limited time, possibly at once.  That does not mean that all
+/* These three call 'done' within a limited time, possibly at once.  That does not mean that all
  * volumes have answered.  'stopping' says that botellad is ending. */
 typedef void members_done(void *arg, bool stopping);
 /* Reads the records anew. */
 void members_check(struct agent *agent, members_done *done, void *arg);
+/* The same, but only if a host is unreachable, and for a few seconds at most. */
+void members_catch_up(struct agent *agent, members_done *done, void *arg);
 /* Waits until the volumes know of a change that was just made. */
 void members_flush(struct agent *agent, members_done *done, void *arg);
 

@@ -21,10 +21,12 @@
 #include "daemon/peers/gossip.h"
 #include "daemon/peers/reach.h"
 #include "daemon/settings/job_ledger.h"
+#include "daemon/settings/rebuild.h"
 #include "daemon/settings/settings.h"
 #include "daemon/settings/signed_roster.h"
 #include "daemon/state/compare.h"
 #include "daemon/state/record.h"
+#include "zones/sections.h"
 
 #include <errno.h>
 #include <string.h>
@@ -485,6 +487,19 @@ members_check(struct agent *agent, members_done *done, void *arg)
 }
 
 void
+members_catch_up(struct agent *agent, members_done *done, void *arg)
+{
+    struct members *members = agent_part_self(agent, &part_members);
+    if (!members || !has_absent_host(agent)) {
+        done(arg, false);
+        return;
+    }
+
+    members->round++;
+    await(members, clock_now_ms() + FLUSH_MS, done, arg);
+}
+
+void
 members_flush(struct agent *agent, members_done *done, void *arg)
 {
     struct members *members = agent_part_self(agent, &part_members);
@@ -590,25 +605,72 @@ members_lacks(struct agent *agent, const char *section)
     return false;
 }
 
-/* Returns a new string about a change that a volume shows and this host lacks, or NULL. */
+/* Returns a new string about a 'mark' that this host lacks; NULL if that is NULL or malformed. */
+static json_t *
+describe_mark(const char *mark)
+{
+    const char *slash = mark ? strrchr(mark, '/') : NULL; /* the host's name follows it */
+    if (!slash)
+        return NULL;
+
+    char text[300];
+    snprintf(text, sizeof text,
+             "host %.*s has changed %.*s; start a host that has the change, or see botella "
+             "cluster accept",
+             (int)MIN_OF(strcspn(slash + 1, REPLICA_ALIAS), (size_t)63), slash + 1,
+             (int)MIN_OF(slash - mark, 80L), mark);
+    return rpc_json_text(text);
+}
+
+/* Returns a new string about a change that this host lacks, or NULL. */
 static json_t *
 describe_missing(const struct members *members)
 {
+    json_t *missing = rebuild_doubt(members->agent);
+    for (const struct copy *copy = members->copies; copy && !missing; copy = copy->next)
+        missing = describe_mark(record_missing(copy->changes, members->marks));
+    return missing;
+}
+
+static bool
+stays_behind(const struct members *members)
+{
+    return members->behind_ms && clock_now_ms() - members->behind_ms >= POLL_MS;
+}
+
+/* Returns a mark of 'section' that this host lacks, or NULL.  A change of a connected host may only
+ * have reached the volume first; that host answers its command once this one has it. */
+static const char *
+missed_mark(const struct members *members, const struct section *section)
+{
+    char prefix[64];
+    snprintf(prefix, sizeof prefix, "%s/", section->name);
+
     for (const struct copy *copy = members->copies; copy; copy = copy->next) {
-        const char *mark = record_missing(copy->changes, members->marks);
-        const char *slash = mark ? strrchr(mark, '/') : NULL; /* the host's name follows it */
-        if (!slash)
+        const char *mark = record_missing_under(copy->changes, members->marks, prefix);
+        if (!mark)
             continue;
 
-        char text[300];
-        snprintf(text, sizeof text,
-                 "host %.*s has changed %.*s; start a host that has the change, or see botella "
-                 "cluster accept",
-                 (int)MIN_OF(strcspn(slash + 1, REPLICA_ALIAS), (size_t)63), slash + 1,
-                 (int)MIN_OF(slash - mark, 80L), mark);
-        return rpc_json_text(text);
+        const char *author = mark + strlen(prefix);
+        if (stays_behind(members) || !gossip_is_current(members->agent->gossip, author))
+            return mark;
     }
     return NULL;
+}
+
+json_t *
+members_doubt_access(struct agent *agent)
+{
+    struct members *members = agent_part_self(agent, &part_members);
+    json_t *doubt = rebuild_doubt(agent);
+    if (doubt || !members)
+        return doubt;
+
+    refresh(members);
+    for (const struct section *section = sections; section->name && !doubt; section++)
+        if (section->flags & SECTION_ACCESS)
+            doubt = describe_mark(missed_mark(members, section));
+    return doubt;
 }
 
 /* Whether a change on that manager would show on one of this host's volumes. */
@@ -679,6 +741,12 @@ on_accept(struct rpc_request *request, json_t *args, void *self)
     bool is_asked_here = strcmp(rpc_request_peer(request)->host, members->agent->host.name) == 0;
     if (is_asked_here && zones_check_manager(members->agent, why, sizeof why)) {
         rpc_request_error(request, BOT_EZONE, "%s", why);
+        return;
+    }
+
+    int error = is_asked_here ? rebuild_accept(members->agent) : 0;
+    if (error) {
+        rpc_request_error(request, error, "%s", settings_strerror(error));
         return;
     }
 
@@ -769,8 +837,7 @@ add_status(void *self, json_t *status)
     json_auto_t *missing = describe_missing(members);
     uint64_t now_ms = clock_now_ms();
 
-    bool stays_behind = missing && members->behind_ms && now_ms - members->behind_ms >= POLL_MS;
-    if (stays_behind && members->agent->host.self && !MUTATE(STALE_SILENTLY))
+    if (missing && stays_behind(members) && members->agent->host.self && !MUTATE(STALE_SILENTLY))
         alarm_raise(status, ALARM_SETTINGS_BEHIND, NULL, "why", json_incref(missing));
 
     for (const struct copy *copy = members->copies; copy; copy = copy->next) {

@@ -67,7 +67,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         assert(*path != '/' && *path != '.' && !strstr(path, "/../") && strchr(path, '/'));
         assert(json_number(file, "mode") >= 0 && json_number(file, "mode") <= 0777);
     }
-    int error = bundle_disable_jobs(bundle, 1, names, &why) || bundle_check(bundle, &roster, &why);
+    int error = bundle_disable_jobs(bundle, 1, names, &why) ||
+                bundle_adapt_settings(bundle, 1, names, &why) ||
+                bundle_check(bundle, &roster, &why);
     assert(!error);
     roster_free(roster);
     return 0;

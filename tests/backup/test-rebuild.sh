@@ -126,6 +126,7 @@ expect 0 "$etc/pki/ca.key" find "$dir/a" -name ca.key
 expect 1 "" cmp "$etc/cluster.key" "$dir/former-a/etc/botella/cluster.key"
 start_daemon a
 via=a add_host b --zone dmz
+expect 0 "" a token enable monitor
 configuration | diff "$dir/before" -
 has_grant() { b grant ls | grep users; }
 wait_until has_grant
@@ -154,6 +155,7 @@ expect 0 "" a site protect west db
 expect 0 "" a site sync west db
 expect 0 db on c site replicas east
 expect 0 "can write" a job test nightly
+expect 0 "" a cluster accept --yes
 expect 0 "" a job set nightly enabled=yes
 expect 0 "2 of 2 guests" a job run nightly
 expect 0 "" a backup ls @cluster --from "$dir/target" --json

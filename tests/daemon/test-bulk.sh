@@ -157,6 +157,20 @@ case_rights_are_withdrawn_meanwhile() {
     reports '"done done done done"' "$outcomes" a task show "$task"
     withdrawn "$(login nobody secret)" dismissed b session revoke nobody
     reports '"done done failed failed"' "$outcomes" a task show "$task"
+
+    echo "# also if the session is another host's, and its user has logged out"
+    pam_account "$dir/b/etc/botella" nobody secret
+    token=$(b login nobody <<<secret)
+    expect 1 "" a snapshot create g1,g2,g3,g4 left --parallel 1
+    task=$(last_task)
+    a snapshot delete --tag shop left >/dev/null
+    hold g2
+    as "$token" b task retry "$task" --no-wait >/dev/null 7>&-
+    wait_until is_held_at_g2 left
+    check as "$token" b logout
+    check b session revoke nobody
+    release
+    expect 1 "g3: failed: not logged in" a task wait "$(last_task)"
 }
 
 case_cancel() {

@@ -35,6 +35,7 @@ const ACTIONS: Record<string, Text> = {
   'grant.remove': 'Revoke a role',
   'token.create': 'Create token',
   'token.revoke': 'Revoke token',
+  'token.enable': 'Enable token',
   'directory.set': 'Change the directory',
   'directory.remove': 'Remove the directory',
   'sso.set': 'Change single sign-on',

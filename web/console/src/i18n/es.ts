@@ -311,6 +311,7 @@ export const es = {
   Results: 'Resultados',
   'Revoke a role': 'Revocar un rol',
   'Revoke token': 'Revocar token',
+  'Enable token': 'Activar token',
   Columns: 'Columnas',
   'Save and test': 'Guardar y probar',
   'Scan this with an authenticator app, or type in the key.':

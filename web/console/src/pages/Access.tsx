@@ -190,7 +190,9 @@ export function Tokens() {
               />
             }
             columns={(column) => [
-              column.text(t('Name'), (one) => one.name),
+              column.text(t('Name'), (one) =>
+                one.disabled ? `${one.name} (${t('Disabled')})` : one.name,
+              ),
               column.text(t('Role on the cluster'), (one) =>
                 one.role && one.role !== 'none' ? wordLabel(one.role) : null,
               ),
