@@ -367,7 +367,8 @@ const struct api_verb api_backup_verbs[] = {
         .summary = "rebuild a cluster whose hosts are all lost",
         .help = "Use it instead of init on a new host.  The CA, grants, networks, jobs and\n"
                 "pairings come from a backup of the cluster's configuration.  The former\n"
-                "hosts count as removed, and the jobs and API tokens are disabled.",
+                "hosts count as removed, and the jobs and API tokens are disabled.  The\n"
+                "cluster is passive until: botella cluster take-over",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_OFFLINE,

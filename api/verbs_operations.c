@@ -150,6 +150,33 @@ const struct api_verb api_operations_verbs[] = {
     },
     {
         .noun = "cluster",
+        .name = "take-over",
+        .call = "cluster.take_over",
+        .summary = "let a restored cluster replace the former one",
+        .help = "It then mounts the volumes, starts their guests and contacts paired sites.\n"
+                "The former hosts are removed for good.",
+        .confirm = "Are the former hosts lost for good?",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES,
+        .params = {
+            SWITCH("dry_run", "only show how the former hosts have left each volume"),
+            SWITCH("force", "also if a former host still uses a volume"),
+            YES_SWITCH,
+        },
+        .result = OBJECT(
+            KEY("volumes", "those that the cluster mounts automatically", ARRAY(OBJECT(
+                KEY("label", "its label", STRING),
+                KEY("uuid", "its UUID", STRING),
+                KEY("state", "how the former hosts have left it",
+                    ENUM("in-use", "abandoned", "unmounted", "unreachable")),
+                KEY("hosts", "those that use it, or else have not unmounted it", ARRAY(STRING)),
+                OPT("why", "why it is unreachable", STRING)))),
+            KEY("dry_run", "nothing was changed", BOOLEAN)),
+    },
+    {
+        .noun = "cluster",
         .name = "shutdown",
         .call = "cluster.shutdown",
         .summary = "shut down all guests and power all hosts off",

@@ -410,7 +410,8 @@ disable_tokens(struct replica *settings, int64_t time_ms, json_t *names)
 
     json_array_foreach(entries, i, entry) {
         const char *key = json_str(entry, "key");
-        const json_t *token = strncmp(key, TOKENS, strlen(TOKENS)) ? NULL : replica_get(settings, key);
+        const json_t *token = strncmp(key, TOKENS, strlen(TOKENS)) ? NULL
+                                                                   : replica_get(settings, key);
         if (!json_is_object(token) || json_flag(token, "disabled"))
             continue;
 
@@ -436,7 +437,8 @@ bundle_adapt_settings(json_t *bundle, int64_t time_ms, json_t *names, struct tar
 
     disable_tokens(&settings, time_ms, names);
     replica_write(&settings, SECTION_REBUILD "/" SECTION_REBUILD_KEY,
-                  json_pack("{s:I}", "time_ms", (json_int_t)time_ms), time_ms);
+                  json_pack("{s:I, s:b}", "time_ms", (json_int_t)time_ms, "passive", true),
+                  time_ms);
     json_object_set_new(map, "entries", replica_entries(&settings));
     replica_clear(&settings);
 

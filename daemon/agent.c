@@ -16,9 +16,11 @@
 #include "daemon/dispatch/dispatch.h"
 #include "daemon/peers/gossip.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/passive.h"
 #include "daemon/peers/reach.h"
 #include "daemon/plan/capacity.h"
 #include "daemon/preload.h"
+#include "daemon/settings/rebuild.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -355,12 +357,23 @@ start_ring(struct agent *agent)
                     "why", bot_strerror(error));
 }
 
+static bool
+is_open(const struct agent *agent, const struct agent_part *part)
+{
+    for (unsigned i = 0; i < agent->part_count; i++)
+        if (agent->parts[i].part == part)
+            return true;
+    return false;
+}
+
 static void
 start_parts(struct agent *agent)
 {
     for (unsigned i = 0; agent_parts[i]; i++) {
         void *self = NULL;
         assert(i < AGENT_PARTS_MAX);
+        if (is_open(agent, agent_parts[i]) || passive_withholds(agent, agent_parts[i]))
+            continue;
         int error = agent_parts[i]->open ? agent_parts[i]->open(agent, &self) : 0;
         if (error) {
             alarm_raise(agent->start_alarms, ALARM_PART_FAILED, NULL, "part", agent_parts[i]->name,
@@ -370,6 +383,23 @@ start_parts(struct agent *agent)
         agent->parts[agent->part_count].part = agent_parts[i];
         agent->parts[agent->part_count++].self = self;
     }
+}
+
+static void
+start_network(struct agent *agent)
+{
+    if (rebuild_is_passive(agent))
+        return;
+    start_channel(agent);
+    start_ping(agent);
+}
+
+void
+agent_activate(struct agent *agent)
+{
+    assert(!agent->channel && !agent->ping);
+    start_parts(agent);
+    start_network(agent);
 }
 
 /* Makes what has to be there in any case. */
@@ -440,8 +470,7 @@ agent_open(qb_loop_t *loop, const char *root, struct agent **ret_agent, struct c
     error = writer_open(loop);
     if (error)
         log_err("cannot start the writer threads: %s; a slow system disk will delay pings", bot_strerror(error));
-    start_channel(agent);
-    start_ping(agent);
+    start_network(agent);
     const json_t *failures = json_object_get(agent->start_alarms, "alarms");
     for (size_t i = 0; i < json_array_size(failures); i++)
         log_err("%s", json_string_value(json_array_get(failures, i)));

@@ -7,6 +7,7 @@ daemon_botellad_SOURCES = \
 	daemon/botellad.c \
 	daemon/part_settings.c \
 	daemon/parts.c daemon/parts.h \
+	daemon/passive.c daemon/passive.h \
 	daemon/preload.c daemon/preload.h \
 	daemon/access/accounts.c \
 	daemon/access/audit_list.c \

@@ -2,6 +2,7 @@
 #include "daemon/parts.h"
 
 #include "daemon/bin/part_bin.h"
+#include "daemon/passive.h"
 
 const struct agent_part *const agent_parts[] = {
     &part_settings,
@@ -53,5 +54,6 @@ const struct agent_part *const agent_parts[] = {
     &part_accel,
     &part_successors,
     &part_checklist,
+    &part_passive,
     NULL,
 };

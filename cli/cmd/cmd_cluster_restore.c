@@ -241,7 +241,8 @@ show(const json_t *result)
     table_print(table);
     if (!is_done)
         return;
-    printf("These count as removed. Host %s at %s holds the CA; add the others with botella join.\n"
+    printf("These count as removed. Host %s at %s holds the CA.\n"
+           "The cluster is passive. Unless this is a rehearsal, run: botella cluster take-over\n"
            "The former cluster.conf, botella.conf and fstab are in %s.\n",
            json_text(result, "host"), json_text(result, "address"), json_text(result, "former"));
     json_array_foreach(json_object_get(result, "disabled_jobs"), i, item)
@@ -250,7 +251,8 @@ show(const json_t *result)
     json_array_foreach(json_object_get(result, "disabled_tokens"), i, item)
         printf("Token %s is disabled. Unless it was revoked since: botella token enable %s\n",
                json_string_value(item), json_string_value(item));
-    puts("Only root is admitted until you have checked the grants, and run: botella cluster accept");
+    puts(
+        "Only root is admitted until you have checked the grants, and run: botella cluster accept");
     json_array_foreach(json_object_get(result, "warnings"), i, item)
         printf("warning: %s\n", json_string_value(item));
 }

@@ -139,9 +139,61 @@ show_accepted(const json_t *result)
         printf("Not reached: %s\n", json_list(result, "unreachable", hosts, sizeof hosts));
 }
 
+static const char *
+fate_of(const json_t *volume)
+{
+    if (json_says(volume, "state", "in-use"))
+        return "they still use it";
+    if (json_says(volume, "state", "abandoned"))
+        return "they have stopped without unmounting it";
+    if (json_says(volume, "state", "unmounted"))
+        return "all have unmounted it in order, as in a planned shutdown";
+    return json_text(volume, "why");
+}
+
+static void
+show_former_hosts(const json_t *result)
+{
+    struct table *table = table_new("VOLUME|STATE|FORMER HOSTS|DETAIL");
+    const json_t *volume;
+    char hosts[1024];
+    size_t i;
+
+    json_array_foreach(json_object_get(result, "volumes"), i, volume)
+        table_row(table, "%s|%s|%s|%s", json_text(volume, "label"), json_text(volume, "state"),
+                  json_list(volume, "hosts", hosts, sizeof hosts), fate_of(volume));
+    table_print(table);
+}
+
+static void
+show_taken_over(const json_t *result)
+{
+    if (json_flag(result, "dry_run"))
+        show_former_hosts(result);
+    else
+        puts("The cluster is active, and mounts its volumes. Add the other hosts with botella "
+             "join.");
+}
+
+/* Shows what the volumes know of the former hosts before it asks. */
+static int
+cmd_take_over(struct command *command)
+{
+    if (!command->json && !command_has(command, "dry-run") && !command_has(command, "yes")) {
+        json_auto_t *preview = NULL;
+        int code = run_call(command, json_pack("{s:b}", "dry_run", true), &preview);
+        if (code)
+            return code;
+        show_former_hosts(preview);
+        fflush(stdout);
+    }
+    return run_generic(command);
+}
+
 const struct verb_code operations_codes[] = {
     { "host", "set", .show = show_address },
     { "cluster", "accept", .show = show_accepted },
+    { "cluster", "take-over", cmd_take_over, show_taken_over },
     { "host", "renew", .show = show_renewed },
     { "host", "require-kvm", .show = show_required },
     { "host", "copy-ca", .show = show_copied },

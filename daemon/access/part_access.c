@@ -7,6 +7,7 @@
 #include "daemon/access/private.h"
 #include "daemon/access/sso.h"
 #include "daemon/calls/originals.h"
+#include "daemon/settings/rebuild.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -48,9 +49,8 @@ static int
 open_features(struct access_part *part)
 {
     static int (*const add_verbs[])(struct agent *) = {
-        sessions_add_verbs, grants_add_verbs,    groups_add_verbs,
-        tokens_add_verbs,   directory_add_verbs, sids_add_verbs,
-        revocation_add_verbs,
+        sessions_add_verbs,  grants_add_verbs, groups_add_verbs,     tokens_add_verbs,
+        directory_add_verbs, sids_add_verbs,   revocation_add_verbs,
     };
     static const char *const watched[] = { SETTINGS_DIRECTORY, SETTINGS_SIDS, SETTINGS_GRANTS };
     struct agent *agent = part->agent;
@@ -117,7 +117,8 @@ on_inventory(void *self, const struct inventory_table *table)
 {
     const struct access_part *part = self;
     originals_follow(part->agent, table);
-    account_review_tick(part->review);
+    if (!rebuild_is_passive(part->agent)) /* it asks the directory */
+        account_review_tick(part->review);
     revocation_cancel_tasks(part->agent);
 }
 

@@ -26,6 +26,7 @@
 #include "daemon/inventory/inventory.h"
 #include "daemon/members/members.h"
 #include "daemon/peers/protocol.h"
+#include "daemon/settings/rebuild.h"
 #include "daemon/tasks/tasks.h"
 #include "daemon/zones/zones.h"
 #include "hypervisor/conf/guest_update.h"
@@ -309,6 +310,12 @@ on_handled(void *data, const struct rpc_answer *outcome)
     }
     if (place_again(call, outcome))
         return;
+    if (outcome->error == -ENOSYS && rebuild_is_passive(agent)) { /* its part is not open */
+        fail(call, BOT_EREFUSED,
+             "the restored cluster is passive; unless this is a rehearsal, run botella cluster "
+             "take-over");
+        return;
+    }
 
     call_keep_outcome(call, outcome);
     shown_learn_guest(agent, call);

@@ -8,6 +8,8 @@
 
 /* Whether automatic starts must wait, as the volume may yet show that this host was removed. */
 bool members_awaits(const struct agent *agent, const struct volume *volume);
+/* Takes the roster of the record 'stored', which was read before 'volume' (a UUID) is mounted. */
+void members_preview(struct agent *agent, const char *volume, json_t *stored);
 /* Returns why nothing may be deleted by the setting 'rule', such as "jobs/nightly", as a new
  * string; or NULL if this host can show that it is current. */
 json_t *members_doubt(struct agent *agent, const char *rule);

@@ -24,6 +24,7 @@
 #include "daemon/settings/rebuild.h"
 #include "daemon/settings/settings.h"
 #include "daemon/settings/signed_roster.h"
+#include "daemon/settings/zone_mounts.h"
 #include "daemon/state/compare.h"
 #include "daemon/state/record.h"
 #include "zones/sections.h"
@@ -244,6 +245,36 @@ choose_marker(struct members *members)
     jobs_mark_as(agent, marker);
 }
 
+/* Adopts the roster 'recorded' of the record 'stored', unless that is foreign.  Returns the
+ * beginning of the input for record_step(). */
+static struct record_input
+learn_roster(struct agent *agent, const char *volume, json_t *stored, const struct roster *recorded,
+             bool has_outlived)
+{
+    struct record_input input = {
+        .stored = stored,
+        .recorded = recorded,
+        .roster = agent->host.roster,
+        .volume = volume,
+        .added_ms = json_number(zone_mounts_find(agent, volume), "since_ms"),
+        .now_ms = clock_wall_ns() / (int64_t)NS_PER_MS,
+        .has_outlived = has_outlived,
+    };
+
+    if (!record_is_foreign(&input))
+        signed_roster_adopt(agent, recorded);
+    input.roster = agent->host.roster; /* that may have replaced it */
+    return input;
+}
+
+void
+members_preview(struct agent *agent, const char *volume, json_t *stored)
+{
+    struct roster *recorded = signed_roster_open(agent, stored);
+    (void)learn_roster(agent, volume, stored, recorded, false);
+    roster_free(recorded);
+}
+
 /* Learns from the record 'stored'.  Returns the record to be written, or NULL. */
 static json_t *
 judge(struct copy *copy, const struct volume *volume, json_t *stored)
@@ -259,26 +290,19 @@ judge(struct copy *copy, const struct volume *volume, json_t *stored)
     if (!is_rebuilt)
         copy->member_ns = volume->known_ns;
 
-    /* This may replace agent->host.roster, so it comes first. */
-    if (!has_outlived)
-        signed_roster_adopt(agent, recorded);
+    struct record_input input = learn_roster(agent, copy->uuid, stored, recorded, has_outlived);
     refresh(members);
 
     json_auto_t *zone_marks = marks_to_record(agent, volume->zone);
-    const struct record_input input = {
-        .stored = stored,
-        .recorded = recorded,
-        .roster = agent->host.roster,
-        .self = agent->host.uuid,
-        .signed_roster = members->signed_roster,
-        .marks = members->marks,
-        .zone_marks = zone_marks,
-        .name = agent->host.name,
-        .shutdown = members->shutdown,
-        .has_outlived = has_outlived,
-        .has_strangers = has_strangers(volume, agent->host.roster),
-        .forgets = copy->forgets,
-    };
+    input.self = agent->host.uuid;
+    input.signed_roster = members->signed_roster;
+    input.marks = members->marks;
+    input.zone_marks = zone_marks;
+    input.name = agent->host.name;
+    input.shutdown = members->shutdown;
+    input.has_strangers = has_strangers(volume, agent->host.roster);
+    input.forgets = copy->forgets;
+
     struct record_verdict verdict = record_step(&input);
     roster_free(recorded);
 

@@ -5,6 +5,7 @@
 #include "daemon/settings/settings.h"
 #include "zones/sections.h"
 
+#include <errno.h>
 #include <time.h>
 
 static json_t *
@@ -12,6 +13,21 @@ setting(const struct agent *agent)
 {
     return agent->settings ? settings_get(agent->settings, SECTION_REBUILD, SECTION_REBUILD_KEY)
                            : NULL;
+}
+
+bool
+rebuild_is_passive(const struct agent *agent)
+{
+    return json_flag(setting(agent), "passive");
+}
+
+int
+rebuild_activate(struct agent *agent)
+{
+    json_t *active = json_pack("{s:I}", "time_ms", json_number(setting(agent), "time_ms"));
+    if (!active)
+        return -ENOMEM;
+    return settings_set(agent->settings, SECTION_REBUILD, SECTION_REBUILD_KEY, active);
 }
 
 json_t *

@@ -12,7 +12,7 @@
 enum record_owner {
     OWNER_NONE,  /* there is no record, or it names no cluster */
     OWNER_SELF,  /* this host's cluster */
-    OWNER_OTHER, /* another cluster */
+    OWNER_OTHER, /* another cluster, or another life of this one */
 };
 
 /* A stored record, as far as it counts here.  Only this cluster's has a version and changes. */
@@ -24,11 +24,13 @@ struct record {
 };
 
 static struct record
-decode_record(const json_t *stored, const char *cluster)
+decode_record(const struct record_input *input)
 {
+    const json_t *stored = input->stored;
+
     if (!json_object_get(stored, "cluster"))
         return (struct record){ .owner = OWNER_NONE };
-    if (!json_says(stored, "cluster", cluster))
+    if (!json_says(stored, "cluster", input->roster->uuid) || record_is_foreign(input))
         return (struct record){ .owner = OWNER_OTHER };
 
     return (struct record){
@@ -106,16 +108,55 @@ has_removed_a_host_of(const struct roster *roster, const struct roster *other)
     return false;
 }
 
+static bool
+share_a_host(const struct roster *roster, const struct roster *other)
+{
+    for (unsigned i = 0; i < other->host_count; i++)
+        if (record_has_member(roster, other->hosts[i].uuid))
+            return true;
+    return false;
+}
+
 bool
 record_is_rebuild(const struct roster *roster, const struct roster *former)
 {
-    if (!roster || !former)
-        return false;
+    return roster && former && !share_a_host(roster, former) &&
+           has_removed_a_host_of(roster, former);
+}
 
-    for (unsigned i = 0; i < former->host_count; i++)
-        if (record_has_member(roster, former->hosts[i].uuid))
-            return false;
-    return has_removed_a_host_of(roster, former);
+/* Returns the "hosts" of "left", or NULL.  A resignatured copy has those of its original. */
+static json_t *
+hosts_that_left(const struct record_input *input)
+{
+    const json_t *left = json_object_get(input->stored, "left");
+    return input->volume && json_says(left, "volume", input->volume)
+               ? json_object_get(left, "hosts")
+               : NULL;
+}
+
+/* Whether hosts of another roster have taken the volume from ours.  An administrator who has added
+ * it to this cluster since then has overruled that. */
+static bool
+is_displaced(const struct record_input *input)
+{
+    const json_t *left = hosts_that_left(input);
+
+    for (unsigned i = 0; i < input->roster->host_count; i++)
+        if (json_number(left, input->roster->hosts[i].uuid) > input->added_ms)
+            return true;
+    return false;
+}
+
+bool
+record_is_foreign(const struct record_input *input)
+{
+    const struct roster *recorded = input->recorded;
+
+    if (!recorded || share_a_host(input->roster, recorded))
+        return false;
+    if (has_removed_a_host_of(input->roster, recorded))
+        return false; /* it is this cluster's past */
+    return input->has_outlived || !is_displaced(input);
 }
 
 /* Whether this host's roster replaces the recorded one, which may be NULL. */
@@ -179,6 +220,27 @@ merge_shutdowns(const struct record *record, const struct record_input *input)
     return shutdowns;
 }
 
+/* Notes in 'next' which hosts this host's roster displaces. */
+static void
+note_leavers(const struct record_input *input, json_t *next)
+{
+    const struct roster *recorded = input->recorded;
+    json_auto_t *hosts = json_object();
+    json_object_update(hosts, hosts_that_left(input));
+
+    for (unsigned i = 0; recorded && i < recorded->host_count; i++)
+        if (!record_has_member(input->roster, recorded->hosts[i].uuid))
+            json_object_set_new(hosts, recorded->hosts[i].uuid, json_integer(input->now_ms));
+    for (unsigned i = 0; i < input->roster->host_count; i++)
+        json_object_del(hosts, input->roster->hosts[i].uuid);
+
+    if (json_object_size(hosts))
+        json_object_set_new(next, "left",
+                            json_pack("{s:s, s:O}", "volume", input->volume, "hosts", hosts));
+    else
+        json_object_del(next, "left");
+}
+
 static json_t *
 encode_record(const struct record *record, const struct record_input *input,
               const struct record_verdict *verdict)
@@ -194,21 +256,26 @@ encode_record(const struct record *record, const struct record_input *input,
         json_object_set(next, "shutdowns", verdict->shutdowns);
     else
         json_object_del(next, "shutdowns");
-    if (input->has_outlived || replaces_roster(input->roster, input->recorded))
+
+    bool replaces = record->owner != OWNER_SELF || replaces_roster(input->roster, input->recorded);
+    if (replaces && input->signed_roster) {
         json_object_update(next, input->signed_roster);
+        note_leavers(input, next);
+    }
     return next;
 }
 
 struct record_verdict
 record_step(const struct record_input *input)
 {
-    const struct record record = decode_record(input->stored, input->roster->uuid);
+    const struct record record = decode_record(input);
 
     /* A record is taken over only when no stranger uses the volume.  The hosts from before a
-     * rebuild are strangers, and if they are alive, the rebuild is only a rehearsal. */
-    bool takes_over = record.owner == OWNER_OTHER ||
-                      record_is_rebuild(input->roster, input->recorded);
-    if (takes_over && input->has_strangers)
+     * rebuild are strangers, and if they are alive, or have taken the volume back, the rebuild is
+     * only a rehearsal. */
+    bool succeeds = record_is_rebuild(input->roster, input->recorded);
+    bool takes_over = record.owner == OWNER_OTHER || succeeds;
+    if ((takes_over && input->has_strangers) || (succeeds && is_displaced(input)))
         return (struct record_verdict){ .is_ours = false, .changes = json_object() };
 
     struct record_verdict verdict = {

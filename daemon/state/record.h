@@ -4,7 +4,8 @@
  * date (docs/reference/stored-files.md).  No I/O and no clock.
  *
  *      { version: 1, cluster: UUID, roster?, signature?, changes: { MARK: NUMBER },
- *        shutdowns?: { HOST: { id, began_ms, until_ms, ended? } } }
+ *        shutdowns?: { HOST: { id, began_ms, until_ms, ended? } },
+ *        left?: { volume: UUID, hosts: { UUID: TIME_MS } } }
  *
  * A mark names a part of the settings and a host that has changed it: "SECTION/HOST", or
  * "jobs/JOB/HOST".  Its number grows with each such change.  A set of marks is a dictionary
@@ -13,6 +14,11 @@
  * "shutdowns" has the hosts that were given a cluster.shutdown, until each boots again or cancels
  * it.  The first to do so marks those with the same "id" as "ended".  The times are on the wall
  * clock.
+ *
+ * "left" has the hosts that this record once had as members, and when a roster without them
+ * replaced theirs.  A rehearsal of a rebuild has the CA too, and signs the removal of all former
+ * hosts.  So a roster that shares no host with the reader's counts only where it has taken the
+ * volume from them.
  *
  * Any host of the volume can write the record.  So the roster counts only with the CA's signature,
  * a mark can only keep a host from deleting, and a shutdown only stops the guests of its zone.
@@ -35,6 +41,9 @@ struct record_input {
     json_t *zone_marks;    /* those of them that concern the volume's zone */
     const char *name;      /* this host's name */
     json_t *shutdown;      /* its item of "shutdowns"; NULL if it is not shutting down */
+    const char *volume;    /* its UUID */
+    int64_t added_ms;      /* when this cluster last added it to its mounts; 0 if never */
+    int64_t now_ms;        /* both on the wall clock */
     bool has_outlived;     /* it has been on the volume since before a rebuild that is recorded */
     bool has_strangers;    /* a host that is no member has the volume mounted */
     bool forgets;          /* the changes that this host lacks are given up */
@@ -47,6 +56,10 @@ struct record_verdict {
     json_t *shutdowns; /* likewise; may be NULL */
     json_t *next;      /* the record to write; NULL if it is up to date, or must be left alone */
 };
+
+/* Whether another life of this cluster has written the record, such as a rehearsal.  Nothing in it
+ * counts then.  It needs 'stored', the rosters, 'volume', 'added_ms' and 'has_outlived'. */
+bool record_is_foreign(const struct record_input *input);
 
 /* Merges what this host knows into a volume's record.  Unknown members of the record are kept. */
 struct record_verdict record_step(const struct record_input *input);

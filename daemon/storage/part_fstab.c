@@ -16,10 +16,10 @@
 #include "base/mutate.h"
 #include "base/text.h"
 #include "base/worker.h"
+#include "daemon/members/members.h"
 #include "daemon/parts.h"
 #include "daemon/peers/gossip.h"
 #include "daemon/settings/settings.h"
-#include "daemon/settings/signed_roster.h"
 #include "daemon/settings/zone_mounts.h"
 #include "daemon/state/table.h"
 #include "daemon/storage/mounts.h"
@@ -191,13 +191,12 @@ on_mounted(void *arg, const struct rpc_answer *outcome)
     struct entry *entry = arg;
     entry->busy = false;
 
-    const json_t *record = json_object_get(outcome->result, "record");
-    if (record) { /* nothing was mounted; without a good signature, the next try does that */
-        struct roster *roster = signed_roster_open(entry->fstab->agent, record);
-        signed_roster_adopt(entry->fstab->agent, roster);
-        roster_free(roster);
+    json_t *record = json_object_get(outcome->result, "record");
+    if (record) { /* nothing was mounted; if the record does not count, the next try does that */
+        members_preview(entry->fstab->agent, json_str(entry->wanted, "uuid"), record);
         entry->was_accused = true;
-        answer(entry, BOT_EREFUSED, "the volume records that this host was removed");
+        if (!entry->fstab->agent->host.self)
+            answer(entry, BOT_EREFUSED, "the volume records that this host was removed");
         return;
     }
 

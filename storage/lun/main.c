@@ -59,6 +59,7 @@ dispatch(struct step *step)
         { "check-guests", step_check_guests },
         { "format", step_format },
         { "mount", step_mount },
+        { "hosts", step_hosts },
         { "reconnect", step_reconnect },
         { "release", step_release },
         { "check-needs", step_check_needs },

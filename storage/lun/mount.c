@@ -12,6 +12,7 @@
 #include "vmfs/format/super.h"
 #include "vmfs/mount/ctl.h"
 #include "vmfs/mount/exit_file.h"
+#include "vmfs/volume/inuse.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -253,6 +254,28 @@ step_mount(struct step *step)
     };
     CLEANUP_FREE char *text = run(argv, MOUNT_MS, &failed);
     return !failed || step_error(step, "%s", text && *text ? text : "mount.botella has failed");
+}
+
+bool
+step_hosts(struct step *step)
+{
+    struct vmfs_findings findings = { 0 };
+    if (!step_locate(step) || !check_volume(step))
+        return false;
+    int error = vmfs_inuse_look(step->lun, step->queue, &findings);
+    if (error)
+        return step_error(step, "cannot read %s: %s", step->source, bot_strerror(error));
+
+    json_auto_t *alive = json_array();
+    json_auto_t *dead = json_array();
+    for (unsigned i = 0; i < findings.host_count; i++)
+        json_array_append_new(findings.hosts[i].beats ? alive : dead,
+                              rpc_json_text(findings.hosts[i].name));
+
+    bool is_in_use = json_array_size(alive) > 0;
+    const char *state = json_array_size(dead) ? "abandoned" : "unmounted";
+    step_note(step, "state", "%s", is_in_use ? "in-use" : state);
+    return json_object_set(step->op.result, "hosts", is_in_use ? alive : dead) == 0;
 }
 
 /* A daemon that has to log in anew exits instead of answering, and its successor answers. */

@@ -125,6 +125,7 @@ expect 0 "$etc/pki/ca.key" find "$dir/a" -name ca.key
 [[ $(wc -l <"$dir/last.out") == 1 ]] || fail "a copy of the CA's key is left"
 expect 1 "" cmp "$etc/cluster.key" "$dir/former-a/etc/botella/cluster.key"
 start_daemon a
+expect 0 "" a cluster take-over --yes
 via=a add_host b --zone dmz
 expect 0 "" a token enable monitor
 configuration | diff "$dir/before" -

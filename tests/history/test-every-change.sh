@@ -7,7 +7,7 @@ source "$(dirname "$0")/../rig/rig.sh"
 operations=(guest.{start,shutdown,stop,reboot,reset,pause,suspend,resume,migrate,export,accept}
     backup.{run,verify,prune,copy,assign,accept,repair} job.{run,test}
     site.{sync,test} task.{cancel,retry} migrate.many
-    host.{evacuate,rolling,release,fence,renew,invite} cluster.{upgrade,shutdown,accept}
+    host.{evacuate,rolling,release,fence,renew,invite} cluster.{upgrade,shutdown,accept,take_over}
     alarm.{ack,test} history.test directory.check failover.rehearse balance.apply drill.{run,forget}
     volume.{restart,qualify,accept} lock.break session.revoke interface.confirm zone.release)
 # They add or remove a whole object, which their arguments name.

@@ -90,7 +90,9 @@ check b start web --on b
 ip link set n-lan nomaster
 identify n
 check on n cluster restore --from "$dir/config" --key-file "$key" "${identity[@]}"
-power_on n fast
+start_daemon n
+check on n cluster take-over --yes
+mount_volume n fast
 wait_until has_alarm a volume.stranger
 shut_down n
 check a grant add root viewer --cluster

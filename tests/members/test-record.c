@@ -2,6 +2,7 @@
 /* The marks of changes: a volume tells exactly who is behind, and only a real loss is reported. */
 #include "daemon/state/record.h"
 
+#include "base/json_member.h"
 #include "base/replica.h"
 
 #include <errno.h>
@@ -236,6 +237,87 @@ test_a_rebuild_is_known_also_if_a_host_has_joined_since_the_backup(void **state)
     roster_free(smaller);
 }
 
+/* Gives the only host of 'own' a round on the volume.  Returns whether the record counted. */
+static bool
+visits(const struct roster *own, const struct roster **recorded, json_t **stored,
+       const char *volume, int64_t added_ms, int64_t now_ms)
+{
+    json_auto_t *marks = json_pack("{s:i}", own->hosts[0].uuid, 1);
+    json_auto_t *signed_roster = json_pack("{s:s}", "roster", own->hosts[0].uuid);
+    const struct record_input input = {
+        .stored = *stored,
+        .recorded = *recorded,
+        .roster = own,
+        .self = own->hosts[0].uuid,
+        .signed_roster = signed_roster,
+        .marks = marks,
+        .zone_marks = marks,
+        .name = "h",
+        .volume = volume,
+        .added_ms = added_ms,
+        .now_ms = now_ms,
+    };
+    bool counts = !record_is_foreign(&input);
+    struct record_verdict verdict = record_step(&input);
+
+    assert_true(counts || !record_missing(verdict.changes, marks));
+    json_decref(verdict.changes);
+    json_decref(verdict.shutdowns);
+    if (verdict.next) {
+        json_decref(*stored);
+        *stored = verdict.next;
+    }
+    if (json_says(*stored, "roster", own->hosts[0].uuid))
+        *recorded = own;
+    return counts;
+}
+
+static struct roster_removed old_host[] = { { "old", "a" } };
+static const struct roster original = { .uuid = "ours", .host_count = 1, .hosts[0].uuid = "old" };
+static const struct roster restored = {
+    .uuid = "ours",
+    .host_count = 1,
+    .hosts[0].uuid = "new",
+    .removed = old_host,
+    .removed_count = 1,
+};
+
+static void
+test_a_rebuild_counts_only_where_it_has_taken_the_volume(void **state)
+{
+    static const struct {
+        bool was_ours;      /* before the restored cluster came */
+        const char *volume; /* its UUID when the original one returns */
+        int64_t added_ms;
+        bool counts;
+    } cases[] = {
+        { true, "v", 10, true },
+        { false, "v", 0, false },        /* a rehearsal has made it */
+        { true, "resigned", 10, false }, /* it has used a copy */
+        { true, "v", 40, false },        /* an administrator has added it again */
+    };
+    (void)state;
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const struct roster *recorded = NULL;
+        json_auto_t *stored = NULL;
+        if (cases[i].was_ours)
+            assert_true(visits(&original, &recorded, &stored, "v", 10, 20));
+        assert_true(visits(&restored, &recorded, &stored, "v", 10, 30));
+        assert_ptr_equal(recorded, &restored);
+
+        assert_int_equal(visits(&original, &recorded, &stored, cases[i].volume, cases[i].added_ms,
+                                50),
+                         cases[i].counts);
+        const struct roster *winner = cases[i].counts ? &restored : &original;
+        assert_ptr_equal(recorded, winner);
+
+        /* A rehearsal that still runs does not get it back. */
+        assert_true(visits(&restored, &recorded, &stored, cases[i].volume, 10, 60));
+        assert_ptr_equal(recorded, winner);
+    }
+}
+
 int
 main(void)
 {
@@ -244,6 +326,7 @@ main(void)
         cmocka_unit_test(test_only_an_unknown_change_of_the_same_field_is_lost),
         cmocka_unit_test(test_a_record_of_others_is_left_alone),
         cmocka_unit_test(test_a_rebuild_is_known_also_if_a_host_has_joined_since_the_backup),
+        cmocka_unit_test(test_a_rebuild_counts_only_where_it_has_taken_the_volume),
         cmocka_unit_test(test_no_two_hosts_begin_the_same_term),
         cmocka_unit_test(test_a_later_term_keeps_the_removals_of_an_earlier_one),
     };

@@ -1,49 +1,77 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# A rehearsal of `cluster restore` that saw the LUN while all hosts were off looks like a rebuild.
-# The way out of rebuild.md gets the guests running again.
+# A rehearsal of `cluster restore` changes nothing in production.  Only a take-over removes it.
 source "$(dirname "$0")/../rig/rig.sh"
 
 restore_on() {
     identify "$1"
     check on "$1" cluster restore --from "$dir/config" --key-file "$key" "${identity[@]}"
-    power_on "$1" fast
+    start_daemon "$1"
 }
+new_volume() {
+    truncate -s 512M "$2.lun"
+    check on "$1" volume create "$2" "$dir/$2.lun" --no-probe --watchdog off --profile fast
+}
+sees_fast() { reports "$1" '.volumes[] | [.state, .hosts]' on n cluster take-over --dry-run; }
+is_idle() { [[ -z $(mounts_below "$dir/$1") ]] && has_alarm "$1" cluster.passive; }
 
-cluster lab a b --zone z --profile fast
-volume fast a b
+cluster lab a --zone z --profile fast
+new_volume a fast
 stopped_guest a web shutdown.timeout=1s
-check b start web --on b
+check a start web
 key=$(secret_file key "a long passphrase")
 mkdir config
 check a backup run --cluster-config --to "$dir/config" --key-file "$key"
-power_off a
-power_off b
 
+echo "# a restored cluster is passive, and does not take over from hosts that live"
 restore_on n
-wait_until runs_on n web
-uuid=$(sed -n 's/^uuid = //p' n/etc/botella/botella.conf)
-wait_until grep "$uuid" n/fast/.cluster/record.json
-check on n grant add daemon viewer --cluster # this waits until the volume has its record
+check on n grant ls
+expect 3 "is passive" on n join --token
+expect 3 "is passive" on n volume mount fast
+sees_fast '["in-use",["a"]]'
+expect 3 "in use by a" on n cluster take-over --yes
+expect 3 "is active" a cluster take-over --yes
+
+echo "# it stays so while they are off, also after a reboot"
+check a host drain --unmount
+shut_down a
 power_off n
+start_daemon n
+sees_fast '["unmounted",[]]'
+expect 3 "in order" on n cluster take-over </dev/null
+holds_for 5 is_idle n
+check on n leave --yes
+power_off n
+start_daemon a
+wait_until has_volume a a fast
+check a host undrain
+wait_until runs_on a web
 
-echo "# the production hosts say that they were removed, and leave"
-for host in a b; do
-    start_daemon $host
-    mount_lun $host fast
-    wait_until has_alarm $host host.removed
-    check on $host host drain --unmount
-    check on $host leave --yes
-    power_off $host
-done
+echo "# a volume that an isolated rehearsal has used does not remove production"
+mv fast.lun hidden.lun
+restore_on m
+assert '.volumes[0].state == "unreachable"' on m cluster take-over --yes
+check on m volume forget fast --yes
+new_volume m spare
+check on m token create rehearsed
+check grep -F removed. m/vmfs/spare/.cluster/record.json
+check on m volume retire spare --yes
+power_off m
+mv hidden.lun fast.lun
+check a volume mount "$dir/spare.lun" --watchdog off
+wait_until jq -e '.left.hosts | length == 1' a/vmfs/spare/.cluster/record.json
+check no_alarm a host.removed
+check a list
+BOTELLA_TOKEN=$(get .token a token create real --role viewer) check a list
 
-echo "# one of them is rebuilt, and the other joins it"
-restore_on a
-via=a add_host b
-mount_volume b fast
-wait_until state_is a web running
-check a grant add root viewer --cluster
-for host in a b; do holds_for 3 no_alarm $host host.removed; done
-wait_until has_alarm a settings.behind # the change that was made in the rehearsal
-check a cluster accept --yes
-wait_until no_alarm a settings.behind
+echo "# a take-over starts the guests of lost hosts, and removes those for good"
+power_off a
+restore_on n
+sees_fast '["abandoned",["a"]]'
+check on n cluster take-over --yes
+check no_alarm n cluster.passive
+wait_until runs_on n web
+wait_until jq -e '.left.hosts | length == 1' n/vmfs/fast/.cluster/record.json
+power_off n
+start_daemon a
+wait_until has_alarm a host.removed

@@ -49,6 +49,7 @@ identify n
 expect 0 "" on n cluster restore --from "$dir/config" --key-file "$key" "${identity[@]}" --json
 result_is '.disabled_tokens | sort' '["kept","leaked"]'
 start_daemon n
+check on n cluster take-over --yes
 check on n token enable kept
 pam_account "$dir/n/etc/botella" nobody secret
 only_root "$(on n login nobody <<<secret)" on n list

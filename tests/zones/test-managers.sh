@@ -77,6 +77,7 @@ kill_hard core
 identify new
 expect 0 "" on new cluster restore --from "$dir/store" --key-file "$dir/key" "${identity[@]}"
 start_daemon new
+check on new cluster take-over --yes
 has_secrets new || fail "the secrets were not restored"
 via=new add_host early --zone inner
 catch_up early

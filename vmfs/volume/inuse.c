@@ -198,6 +198,18 @@ read_slots(struct lun_queue *queue, unsigned slots, uint8_t *states, uint8_t *be
     return err ? err : lun_read(queue, VMFS_BEAT_OFFSET, beats, slots * (size_t)VMFS_BLOCK_BYTES);
 }
 
+/* When there is no room left, a host that beats takes the last place. */
+static void
+note_host(struct vmfs_findings *findings, const char *name, bool beats)
+{
+    if (findings->host_count < VMFS_FINDINGS_MAX)
+        findings->host_count++;
+    else if (!beats)
+        return;
+    snprintf(findings->hosts[findings->host_count - 1].name, sizeof findings->hosts[0].name, "%s", name);
+    findings->hosts[findings->host_count - 1].beats = beats;
+}
+
 static void
 report_slot(const struct vmfs_super *super, uint16_t slot, const uint8_t *block, bool moves, struct vmfs_findings *findings)
 {
@@ -206,6 +218,8 @@ report_slot(const struct vmfs_super *super, uint16_t slot, const uint8_t *block,
     int err = slot_state_decode(block, slot, super->volume_key, &state);
     if (!err)
         uuid_unparse_lower(state.host_uuid, uuid);
+    if (moves || err || state.state != LOCK_SLOT_FREE)
+        note_host(findings, err ? "?" : state.host_name, moves);
     if (moves)
         found(findings, VMFS_FOUND_LIVE, "host '%s' uses it now: its heartbeat in slot %u is active", err ? "?" : state.host_name,
               slot);

@@ -23,6 +23,11 @@ struct vmfs_finding {
 struct vmfs_findings {
     unsigned count;             /* when there is no room left, the last one says so */
     struct vmfs_finding item[VMFS_FINDINGS_MAX];
+    unsigned host_count;        /* of a Botella volume: the first hosts that have not left their slots */
+    struct {
+        char name[64];
+        bool beats;
+    } hosts[VMFS_FINDINGS_MAX];
     bool vmware;                /* one of them is a VMware VMFS datastore */
     bool our_gpt;               /* it has a protective GPT (gpt.h), which is no finding beside its volume */
 };

@@ -69,6 +69,7 @@ const ACTIONS: Record<string, Text> = {
   'alarm.test': 'Test',
   'bin.retention': 'Retention of the recycle bin',
   'cluster.accept': 'Accept the present settings',
+  'cluster.take_over': 'Replace the former cluster',
   'cluster.shutdown': 'Shut down the cluster',
   'directory.check': 'Check',
   'directory.rebind': 'Change the directory',

@@ -42,6 +42,7 @@ export const es = {
     'Un destino es un servidor o un directorio, con sus credenciales y su frase de cifrado.',
   Accelerator: 'Acelerador',
   'Accept the present settings': 'Aceptar la configuración actual',
+  'Replace the former cluster': 'Sustituir el clúster anterior',
   'Access key': 'Clave de acceso',
   Acknowledge: 'Confirmar',
   'Acknowledge alarm': 'Confirmar alarma',
