@@ -28,6 +28,10 @@ dist_check_SCRIPTS += tests/daemon/test-doubts.sh
 SYSTEM_TESTS += tests/daemon/test-doubts.sh
 LONG_TESTS += tests/daemon/test-doubts.sh
 
+dist_check_SCRIPTS += tests/daemon/test-lost-commits.sh
+SYSTEM_TESTS += tests/daemon/test-lost-commits.sh
+LONG_TESTS += tests/daemon/test-lost-commits.sh
+
 dist_check_SCRIPTS += tests/daemon/test-twins.sh
 SYSTEM_TESTS += tests/daemon/test-twins.sh
 LONG_TESTS += tests/daemon/test-twins.sh

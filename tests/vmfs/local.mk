@@ -127,6 +127,10 @@ tests_vmfs_fuzz_doubts_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_fuzz_super_SOURCES = tests/vmfs/fuzz-super.c $(FUZZ_DRIVER) $(vmfs_samples)
 tests_vmfs_fuzz_super_LDADD = $(VMFS_TEST_LIBS)
 
+SYSTEM_TESTS += tests/vmfs/test-previous-journal.sh
+LONG_TESTS += tests/vmfs/test-previous-journal.sh
+EXTRA_DIST += tests/vmfs/test-previous-journal.sh
+
 SYSTEM_TESTS += tests/vmfs/test-repair-mounted.sh
 EXTRA_DIST += tests/vmfs/test-repair-mounted.sh
 

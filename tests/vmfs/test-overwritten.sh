@@ -283,8 +283,9 @@ the_only_head_is_lost() {
         count=1 | grep -a precious
 }
 
-# What the repair keeps includes the place of the lost journal.
+# What the repair keeps includes the place of the lost journal, if no twin names it.
 the_message_leads_out_of_a_full_volume() {
+    local twin
     truncate -s 600M "$lun"
     "$builddir/mkfs.botella" -qff -L test --slots 2 --profile fast "$lun"
     up a
@@ -297,6 +298,8 @@ the_message_leads_out_of_a_full_volume() {
     done
     umount "$work/a"
     by_dd
+    twin=$(grep -a -b -o -m 1 VMjt "$lun")
+    zero 4K $((${twin%%:*} / 4096)) 1
 
     repair 1 -y
     fails up a 2>"$work/told"
