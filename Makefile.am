@@ -19,9 +19,13 @@ if SANITIZED
 # The tests start thousands of programs, and the sanitizer's tables have many relocations.
 AM_LDFLAGS += $(if $(filter %.so,$@),,-no-pie)
 # Tests spend little time in this code, and it compiles twice as fast without optimization.
-unoptimized = access api cli daemon history integrations migrate qualify storage templates web lab bench \
-	backup/jobs backup/drill sites backup/worker hypervisor/bin hypervisor/change hypervisor/qemu hypervisor/snapshot
-override CFLAGS += $(if $(filter $(addsuffix /%.o,$(unoptimized)),$@),-O0)
+unoptimized = daemon hypervisor migrate sites backup/jobs backup/drill backup/worker $(seldom_run)
+# They spend even less in this, which compiles a third faster again if the checks are calls.
+seldom_run = access api cli history integrations qualify storage templates web lab bench tests
+checks_as_calls := $(if $(findstring clang,$(CC)),,--param=asan-instrumentation-with-call-threshold=0)
+# The models of these tests compute for long.
+is_below = $(filter $(addsuffix /%.o,$(1)),$(filter-out tests/vmfs/% tests/migrate/%,$@))
+override CFLAGS += $(if $(call is_below,$(unoptimized)),-O0) $(if $(call is_below,$(seldom_run)),$(checks_as_calls))
 endif
 if COVERAGE
 # The process for a connection from another site would end without writing its counters.
