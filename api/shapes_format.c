@@ -89,7 +89,7 @@ static const struct api_shape shape_space_fields = GROUP(
     OPT("inode_items_free", "summary: free places for inodes", INTEGER),
     OPT("node_items_free", "summary: free places for nodes", INTEGER),
     OPT("inode_chunks", "summary: chunks of inodes", INTEGER),
-    OPT("mirror_slots", "summary: chunks that have a mirror", INTEGER),
+    OPT("mirror_slots", "summary: slots of its mirror area that are in use", INTEGER),
     OPT("kind", "chunk: inodes or nodes", STRING),
     OPT("items", "chunk: number of places", INTEGER),
     OPT("used", "chunk: the places in use, such as 1-5 7", STRING),

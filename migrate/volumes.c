@@ -87,6 +87,19 @@ damage_of(const json_t *status)
     return damage;
 }
 
+static struct volume_one_copy
+one_copy_of(const json_t *status)
+{
+    const json_t *json = json_object_get(status, "one_copy");
+    struct volume_one_copy one_copy = {
+        .age_ms = (uint64_t)json_integer_value(json_object_get(json, "age_ms")),
+        .grow_bytes = (uint64_t)json_integer_value(json_object_get(json, "grow_bytes")),
+    };
+
+    copy_text(one_copy.reason, sizeof one_copy.reason, json, "reason");
+    return one_copy;
+}
+
 static void
 take_status(struct volume *volume, const json_t *status)
 {
@@ -116,6 +129,9 @@ take_status(struct volume *volume, const json_t *status)
     volume->self_slot = self ? (int)json_integer_value(json_object_get(self, "slot")) : -1;
     volume->self_generation = self ? (uint32_t)json_integer_value(json_object_get(self, "generation")) : 0;
     volume->damage = damage_of(status);
+    volume->one_copy = one_copy_of(status);
+    const char *upgrade = rpc_args_text(status, "upgrade");
+    volume->holds_upgrade = upgrade && strcmp(upgrade, "held") == 0;
     volume->cache_too_small = json_is_true(json_object_get(json_object_get(status, "cache"), "too_small"));
     const json_t *path;
     volume->paths_down = 0;

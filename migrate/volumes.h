@@ -38,6 +38,12 @@ struct volume_damage {
     uint64_t healed;                /* blocks that were restored from their other copy */
 };
 
+/* Why some of its metadata has no mirror. */
+struct volume_one_copy {
+    char reason[16];                /* as in volume-calls.md; "": all has one */
+    uint64_t age_ms, grow_bytes;
+};
+
 struct volumes;
 
 struct volume {
@@ -76,6 +82,8 @@ struct volume {
     bool array_error_is_space;      /* that was for lack of room */
     bool cache_too_small;           /* its metadata cache */
     struct volume_damage damage;
+    struct volume_one_copy one_copy;
+    bool holds_upgrade;             /* its daemon waits for volume.upgrade */
     char watchdog[12];              /* of volume.status: "armed", "off", "missing"; "": it needs none */
     char net_lease[12], net_lease_why[128];     /* of volume.status; "": its daemon knows of none */
     struct volume_slot slots[VOLUME_SLOTS_MAX];

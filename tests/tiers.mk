@@ -74,7 +74,7 @@ SLOW_UNDER_ASAN = $(tree_tests) tests/test-wording.sh tests/lab/test-chaos.sh \
 SLOW_UNDER_TSAN = tests/lun/test-block tests/lun/test-probe \
 	$(addprefix tests/lock/test-,lockspace lost-places) \
 	$(addprefix tests/vmfs/test-,full many names orphan pairs partial places replay scrub) \
-	$(addprefix tests/vmfs/test-,flock mirror snapshot vhost xattr) tests/backup/test-chain
+	$(addprefix tests/vmfs/test-,flock mirror snapshot upkeep vhost xattr) tests/backup/test-chain
 
 # Long tests that have failed on Debian 13 while they passed on Debian 12.  --full runs them there.
 TRIXIE_TESTS = tests/access/test-directory.sh tests/hypervisor/test-firmware.sh \

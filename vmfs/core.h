@@ -57,7 +57,8 @@ struct vmfs_super {
     uint8_t uuid[16];
     uint8_t made_as[16];        /* with VMFS_INCOMPAT_MADE_AS: vmfs_super_made_as() */
     char label[VMFS_LABEL_MAX + 1], zone[VMFS_LABEL_MAX + 1];
-    uint64_t compat, ro_compat, incompat;
+    uint64_t compat, ro_compat;
+    _Atomic uint64_t incompat, pending;     /* of a mounted volume: may gain features (vmfs_super_follow()) */
     _Atomic uint64_t size_bytes, super2_offset, group_count;     /* of a mounted volume: may become larger (vmfs_groups_follow()) */
     uint64_t groups_closed;     /* so many of the last groups may not be begun yet */
     uint32_t group_clusters, cluster_shift, block_bytes;

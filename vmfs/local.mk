@@ -56,6 +56,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/fsck/fsck_overlay.c vmfs/fsck/fsck_overlay.h \
 	vmfs/fsck/fsck_private.h \
 	vmfs/fsck/fsck_space.c \
+	vmfs/fsck/gaps.c vmfs/fsck/gaps.h \
 	vmfs/fsck/readcache.c vmfs/fsck/readcache.h \
 	vmfs/fsck/repair.c vmfs/fsck/repair.h \
 	vmfs/fsck/repair_alloc.c \
@@ -86,6 +87,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/fsck/scrub_heal.c vmfs/fsck/scrub_heal.h \
 	vmfs/fsck/scrub_judge.c \
 	vmfs/fsck/scrub_private.h \
+	vmfs/fsck/start.c vmfs/fsck/start.h \
 	vmfs/guest/doubt.c vmfs/guest/doubt.h \
 	vmfs/guest/guest.c \
 	vmfs/guest/guest_app.c vmfs/guest/guest_app.h \
@@ -150,6 +152,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/snapshot/snapspace.c vmfs/snapshot/snapspace.h \
 	vmfs/snapshot/snapview.c \
 	vmfs/space/alloc.c \
+	vmfs/space/areas.c vmfs/space/areas.h \
 	vmfs/space/changes.c \
 	vmfs/space/chunk.c vmfs/space/chunk.h \
 	vmfs/space/freeq.c vmfs/space/freeq.h \
@@ -192,6 +195,8 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/volume/fence_mark.c vmfs/volume/fence_mark.h \
 	vmfs/volume/claim.c vmfs/volume/claim.h \
 	vmfs/volume/find.c vmfs/volume/find.h \
+	vmfs/volume/feature.c vmfs/volume/feature.h \
+	vmfs/volume/known.c vmfs/volume/known.h \
 	vmfs/volume/follow.c \
 	vmfs/volume/gpt.c vmfs/volume/gpt.h \
 	vmfs/volume/grow.c vmfs/volume/grow.h \
@@ -226,6 +231,7 @@ mount_botella_SOURCES = \
 	vmfs/mount/ctl_restart.c \
 	vmfs/mount/ctl_scrub.c \
 	vmfs/mount/patrol.c vmfs/mount/patrol.h vmfs/mount/patrol_step.c vmfs/mount/patrol_step.h \
+	vmfs/mount/upkeep.c vmfs/mount/upkeep.h \
 	vmfs/mount/ctl_snapshots.c \
 	vmfs/mount/ctl_usage.c \
 	vmfs/mount/ctl_waits.c \

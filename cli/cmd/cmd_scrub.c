@@ -52,7 +52,7 @@ show_mirror(const json_t *result)
         printf("Repaired blocks: %lld.  Guest data may be damaged too: find the cause,\n"
                "and check the guests (docs/guide/storage.md, \"A damaged volume\").\n", healed);
     if (unmirrored)
-        printf("Without a second copy, as the mirror areas are full: %lld.  Growing the volume adds areas for new files.\n", unmirrored);
+        printf("Without a second copy: %lld.  botella volume show says why.\n", unmirrored);
 }
 
 static void

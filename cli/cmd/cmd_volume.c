@@ -200,6 +200,38 @@ show_guest_data(const json_t *data)
 }
 
 static void
+show_mirror(const json_t *volume)
+{
+    const json_t *one_copy = json_object_get(volume, "one_copy");
+    char size[32];
+
+    printf("Metadata:   ");
+    if (json_is_true(json_object_get(volume, "metadata_mirror"))) {
+        puts(json_object_get(volume, "upgrade") ? "mirrored, except for the volume block and slot roots until all hosts are upgraded"
+                                                : "mirrored");
+        return;
+    }
+    if (json_says(one_copy, "reason", "checking")) {
+        puts("its second copies are being checked");
+        return;
+    }
+
+    if (json_number(one_copy, "blocks"))
+        printf("one copy of %lld blocks", json_number(one_copy, "blocks"));
+    else
+        printf("one copy");
+    if (json_says(one_copy, "reason", "hosts"))
+        printf(", until all hosts are upgraded");
+    else if (json_says(one_copy, "reason", "copying"))
+        printf("; the second is being written");
+    else if (json_says(one_copy, "reason", "full"))
+        printf(", as the mirror is full: grow the volume");
+    else if (json_says(one_copy, "reason", "no_room"))
+        printf("; a mirror needs the volume grown by %s", text_format_size((uint64_t)json_number(one_copy, "grow_bytes"), size, sizeof size));
+    putchar('\n');
+}
+
+static void
 show_cache(const json_t *cache)
 {
     char used[32], share[32];
@@ -232,7 +264,7 @@ show_volume(const json_t *volume)
     if (json_object_get(volume, "fencing"))
         printf("Fencing:    %s\n", json_text(volume, "fencing"));
     if (json_object_get(volume, "metadata_mirror"))
-        printf("Metadata:   %s\n", json_is_true(json_object_get(volume, "metadata_mirror")) ? "mirrored" : "one copy");
+        show_mirror(volume);
     if (json_object_get(volume, "cache"))
         show_cache(json_object_get(volume, "cache"));
     printf("Times:      heartbeat every %lld ms, suspected after %lld ms, lease %lld ms\n",

@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#define ONE_COPY_MS 60000U
 #define GAP_GRACE_MS 5000 /* until a gap in the failover plan is an alarm */
 #define GAP_NAMES 3       /* guests that this alarm names */
 #define POINT_NAMES 5     /* guests that one alarm about restore points names */
@@ -206,6 +207,21 @@ compare_damage(const struct round *round, const struct volume *volume)
                 host);
 }
 
+/* What usually ends by itself within a minute is no alarm until then. */
+static void
+compare_mirror(const struct round *round, const struct volume *volume)
+{
+    const struct volume_one_copy *one_copy = &volume->one_copy;
+    const char *reason = one_copy->reason;
+    if (!*reason || strcmp(reason, "checking") == 0)
+        return;
+
+    bool needs_room = strcmp(reason, "no_room") == 0 || strcmp(reason, "full") == 0;
+    if (needs_room || one_copy->age_ms >= ONE_COPY_MS)
+        alarm_raise(round->status, ALARM_VOLUME_ONE_COPY, subject_volume(volume->uuid), "volume",
+                    volume->label, "reason", reason, "bytes", one_copy->grow_bytes);
+}
+
 static void
 compare_users(const struct round *round, const struct volume *volume)
 {
@@ -235,6 +251,7 @@ compare_mounted(const struct round *round, const struct volume *volume)
         return;
 
     compare_damage(round, volume);
+    compare_mirror(round, volume);
     if (volume->cache_too_small)
         alarm_raise(round->status, ALARM_CACHE_TOO_SMALL, subject_volume(volume->uuid), "volume",
                     volume->label);

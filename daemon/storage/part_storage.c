@@ -7,6 +7,7 @@
 #include "base/table.h"
 #include "daemon/backup/integrity.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/storage/volume_job.h"
 #include "storage/calls.h"
 
 #include <errno.h>
@@ -19,6 +20,7 @@
 /* Counted separately, so that queries that wait for a hung volume cannot prevent fencing. */
 #define QUERIES_MAX 32
 #define CHANGES_MAX 8
+#define UPGRADE_CALL_MS 10000
 
 struct storage {
     struct agent *agent;
@@ -138,6 +140,31 @@ on_call(struct rpc_request *request, json_t *args, void *data)
 }
 
 static void
+on_upgrade_allowed(void *data, const struct rpc_answer *answer)
+{
+    /* If the call has failed, the volume's next status asks for it again. */
+    (void)data, (void)answer;
+}
+
+/* A mount sees only the hosts that have the volume now, and an older one may be rebooting. */
+static void
+allow_upgrades(void *self, const struct inventory_table *table)
+{
+    struct agent *agent = ((struct storage *)self)->agent;
+    const struct rpc_callback callback = { .done = on_upgrade_allowed };
+    (void)table;
+    if (!agent->volumes)
+        return;
+
+    for (struct volume *volume = volumes_first(agent->volumes); volume; volume = volume->next) {
+        if (!volume->holds_upgrade || !volume_features_are_allowed(agent))
+            continue;
+        if (!volume_call(volume, "volume.upgrade", json_object(), UPGRADE_CALL_MS, &callback))
+            volume->holds_upgrade = false;
+    }
+}
+
+static void
 storage_close(void *self)
 {
     struct storage *storage = self;
@@ -175,4 +202,5 @@ const struct agent_part part_storage = {
     .name = "storage",
     .open = storage_open,
     .close = storage_close,
+    .inventory = allow_upgrades,
 };

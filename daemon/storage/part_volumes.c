@@ -127,6 +127,7 @@ on_task(struct rpc_request *request, json_t *args, void *data)
     if (!job)
         return;
     job->run = kind->work;
+    job->has_all_features = volume_features_are_allowed(part->agent);
     job->fanout = (struct fanout){ .agent = part->agent,
                                    .request = request,
                                    .step_call = VOLUME_STEP_CALL,

@@ -238,8 +238,9 @@ format(struct volume_job *job)
 
     size_t hosts = json_array_size(json_object_get(job->op.result, "hosts"));
     size_t slots = MAX_OF(2 * hosts, (size_t)SLOTS_MIN);
-    json_t *more = json_pack("{s:i, s:s*}", "slots", (int)MIN_OF(slots, (size_t)SLOTS_MAX),
-                             "profile", rpc_args_text(job->op.args, "profile"));
+    json_t *more = json_pack("{s:i, s:s*, s:b}", "slots", (int)MIN_OF(slots, (size_t)SLOTS_MAX),
+                             "profile", rpc_args_text(job->op.args, "profile"), "full_mirror",
+                             job->has_all_features);
     json_auto_t *told = NULL;
     error = volume_job_step(job, common(job, "by"), "format", more, &told);
     if (error)

@@ -4,6 +4,7 @@
 #include "base/table.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/settings/settings.h"
+#include "daemon/peers/protocol.h"
 #include "daemon/settings/zone_mounts.h"
 
 #include <errno.h>
@@ -191,4 +192,12 @@ volume_job_verb(struct volume_job *job, const char *verb, json_t *args, json_t *
     if (!error && ret_result)
         *ret_result = json_incref(json_object_get(json_array_get(calls, 0), "result"));
     return error;
+}
+
+bool
+volume_features_are_allowed(struct agent *agent)
+{
+    const unsigned release = 7;
+    char why[256];
+    return !protocol_require(agent, release, "upgrading a volume", why, sizeof why);
 }

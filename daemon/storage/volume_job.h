@@ -16,7 +16,8 @@ struct volume_job {
     struct op op;
     int (*run)(struct volume_job *job);
     struct fanout fanout;
-    json_t *common; /* what each step gets */
+    bool has_all_features; /* a new volume may: volume_features_are_allowed() */
+    json_t *common;        /* what each step gets */
     /* From volume_job_look():
      *      { self, hosts: [{ name, zones, up }], mounts: zone_mounts.h,
      *        volumes: { UUID: { label, zone, hosts: [those that are up and can read it],
@@ -27,6 +28,9 @@ struct volume_job {
 int volume_create(struct volume_job *job);
 int volume_mount(struct volume_job *job);
 int volume_retire(struct volume_job *job);
+
+/* Whether every host of the cluster can mount a volume that has full-mirror.  On the loop. */
+bool volume_features_are_allowed(struct agent *agent);
 
 /* --- for these --- */
 

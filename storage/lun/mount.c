@@ -126,7 +126,7 @@ run_mkfs(struct step *step)
     char slots[24];
     bool failed;
     snprintf(slots, sizeof slots, "%lld", json_number(step->op.args, "slots"));
-    const char *argv[20] = {
+    const char *argv[22] = {
         "mkfs.botella", "--json",
         "--label",      json_str(step->op.args, "label"),
         "--zone",       json_str(step->op.args, "zone"),
@@ -143,6 +143,10 @@ run_mkfs(struct step *step)
         *next++ = "--no-probe";
     if (op_has(&step->op, "no_xcopy"))
         *next++ = "--no-xcopy";
+    if (!op_has(&step->op, "full_mirror")) { /* it is added once all hosts are upgraded */
+        *next++ = "--disable";
+        *next++ = "full-mirror";
+    }
     *next = step->source;
     CLEANUP_FREE char *text = run(argv, MKFS_MS, &failed);
     const char *start = text ? strstr(text, "{ ") : NULL; /* after any warnings */

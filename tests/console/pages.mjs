@@ -357,12 +357,12 @@ await runSteps({
     await page.goto('/failover/plan');
     await sees(main(page), 'Every guest has a host to restart on.');
 
-    // The second copy of the superblock.
+    // The second copy of the superblock. No host overwrites that of another volume.
     const lun = fs.openSync(process.env.CONSOLE_LUN, 'r+');
     const block = { length: 4096, position: 6 << 20 };
     const saved = Buffer.alloc(block.length);
     fs.readSync(lun, saved, block);
-    fs.writeSync(lun, Buffer.alloc(block.length), block);
+    fs.writeSync(lun, fs.readFileSync(process.env.CONSOLE_FOREIGN_SUPERBLOCK), block);
     await assert.rejects(botella('volume', 'scrub', 'fast'));
     await until('the plan has the risk', async () =>
       (await botella('failover', 'plan')).hosts.some(({ guests }) => guests.some((g) => g.risk)),

@@ -11,4 +11,7 @@ on h1 create db1 --from echo tags=database,production
 on h1 start web1
 on h1 start db1 --on h2
 
-CONSOLE_LUN=$dir/fast.lun in_browser pages
+truncate -s 256M other.lun
+"$builddir/mkfs.botella" -q other.lun
+dd if=other.lun of=superblock bs=4096 skip=1536 count=1 status=none
+CONSOLE_LUN=$dir/fast.lun CONSOLE_FOREIGN_SUPERBLOCK=$PWD/superblock in_browser pages

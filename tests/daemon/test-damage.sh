@@ -9,6 +9,8 @@ super=1536  # the second copy of the superblock
 # copy_block FROM BLOCK TO BLOCK
 copy_block() { dd if="$1" skip="$2" of="$3" seek="$4" bs=4096 count=1 conv=notrunc status=none; }
 zero() { copy_block /dev/zero 0 fast.lun "$1"; }
+# No host overwrites the superblock of another volume, which a misdirected write has left.
+spoil_super() { copy_block other.lun $super fast.lun $super; }
 slot_of() { get '.[0].self.slot' on "$1" volume ls; }
 plan_says() { holds ".hosts[0].guests[0] | $1" a failover plan b; }
 
@@ -89,7 +91,7 @@ case_plan() {
     wait_until no_alarm a volume.slot_damaged
     wait_until plan_says '.to == "a"'
 
-    zero $super
+    spoil_super
     expect 1 "DAMAGED" b volume scrub fast
     wait_until has_alarm b volume.damaged
     wait_until plan_says '.to == "a" and (.risk | contains("damaged"))'
@@ -98,19 +100,34 @@ case_plan() {
     wait_until no_alarm b volume.damaged
 }
 
+# mirror_of BLOCK: the other block whose header has that number.
+mirror_of() {
+    # shellcheck disable=SC2016 # for perl
+    perl -e 'open my $lun, "<", "fast.lun" or die;
+        for (my $at = 0; $at = sysseek $lun, $at, 3; $at += 4096) {
+            sysread $lun, my $header, 16;
+            my ($magic, $block) = unpack "a4 x4 Q<", $header;
+            print $at / 4096 if $magic eq "VMfs" && $block == $ARGV[0] && $at / 4096 != $block;
+        }' "$1"
+}
+
 case_read() {
-    local block
+    local block mirror
     echo data >a/fast/file
     block=$(($(stat -c %i a/fast/file) + 1))
     unmount_volume a fast
     mount_volume a fast
 
     copy_block fast.lun $block saved 0
+    mirror=$(mirror_of $block)
+    copy_block fast.lun "$mirror" saved 1
     zero $block
+    zero "$mirror"
     expect 1 "" cat a/fast/file
     wait_until has_alarm a volume.damaged
 
     copy_block saved 0 fast.lun $block
+    copy_block saved 1 fast.lun "$mirror"
     expect 0 "none is damaged" a volume scrub fast
     wait_until no_alarm a volume.damaged
 }
@@ -122,7 +139,7 @@ case_schedule() {
 
     # Nobody asks for the scrubs that raise and clear this alarm.
     copy_block fast.lun $super saved 0
-    zero $super
+    spoil_super
     wait_until has_alarm a volume.damaged
     copy_block saved 0 fast.lun $super
     wait_until no_alarm a volume.damaged
@@ -135,5 +152,6 @@ case_schedule() {
 }
 
 cluster lab a b
-volume fast a b --disable metadata-mirror # test-heal.sh has one
+volume fast a b
+volume other
 run_cases

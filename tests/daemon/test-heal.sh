@@ -33,23 +33,38 @@ case_a_guest_migrates_and_is_healed() {
     check runs_on a web
 }
 
-case_an_existing_volume_gets_a_mirror() {
-    volume old a --disable metadata-mirror
+case_the_start_of_the_lun_heals() {
+    dd if=/dev/zero of=fast.lun bs=1M seek=6 count=2 conv=notrunc status=none
+    wait_until is_intact $((6 * 256))
+    wait_until is_intact $((7 * 256 + 1))
+    wait_until holds 'any(.alarms[]; .kind == "volume.healed")' a alarm ls
+}
+
+case_an_old_volume_gets_a_mirror() {
+    local block
+    volume old a b --disable metadata-mirror --disable gpt
     echo kept >a/old/note
     expect 0 "one copy" a volume show old
-    local block
     block=$(inode_block a/old/note)
+    wait_until holds '.metadata_mirror and .upgrade == null' a volume show old
+    expect 0 "mirrored" a volume show old
+    assert '.[0] | .unmirrored == 0 and .partition_table == "whole"' a volume scrub old
 
-    expect 8 "mounted" "$builddir/fsck.botella" -p --enable metadata-mirror "$dir/old.lun"
     unmount_volume a old
-    expect 0 "is enabled" "$builddir/fsck.botella" -p --enable metadata-mirror "$dir/old.lun"
-    expect 0 "is enabled" "$builddir/fsck.botella" -p --enable metadata-mirror "$dir/old.lun"
-
+    unmount_volume b old
     dd if=/dev/zero of=old.lun bs=4096 seek="$block" count=1 conv=notrunc status=none
     expect 4 "mirror is intact" "$builddir/fsck.botella" -n "$dir/old.lun"
-    mount_volume a old
-    is "$(cat a/old/note)" kept
-    expect 0 "mirrored" a volume show old
+    mount_volume b old
+    is "$(cat b/old/note)" kept
+}
+
+case_fsck_adds_a_mirror_too() {
+    volume idle --disable metadata-mirror
+    expect 0 "is enabled" "$builddir/fsck.botella" -p --enable metadata-mirror "$dir/idle.lun"
+    expect 0 "is enabled" "$builddir/fsck.botella" -p --enable metadata-mirror "$dir/idle.lun"
+    mount_volume a idle
+    assert .metadata_mirror a volume show idle
+    expect 8 "mounted" "$builddir/fsck.botella" -p --enable metadata-mirror "$dir/idle.lun"
 }
 
 cluster lab a b

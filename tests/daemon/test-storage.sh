@@ -126,7 +126,9 @@ for stop in stop_daemon kill_hard; do
 done
 
 echo "# damage fails the task, and its result is stored"
-dd if=/dev/urandom of="$lun" bs=4096 count=1 seek=1536 conv=notrunc status=none
+truncate -s 256M "$dir/other" # no host overwrites the superblock of another volume
+"$builddir/mkfs.botella" -q "$dir/other"
+dd if="$dir/other" of="$lun" bs=4096 count=1 skip=1536 seek=1536 conv=notrunc status=none
 expect 1 "1536  superblock" a volume scrub ops --rate 1000
 task=$(a tasks --json | jq -r '.tasks? // . | last.id')
 ends_as "$task" '.state == "failed" and .result.volumes[0].damage[0].block == 1536'

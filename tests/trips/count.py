@@ -16,6 +16,7 @@ BLOCK = 4096
 # vmfs/format/format.h
 SUPER0, STATES, BEATS, SCRATCH, SUPER1 = 1 * MIB, 2 * MIB, 3 * MIB, 5 * MIB, 6 * MIB
 LOGBOOKS = range(SUPER1 + MIB // 4, SUPER1 + MIB // 2)
+ROOTS, VOLUME_BLOCK = 4 * MIB, 7 * MIB + BLOCK
 GROUP_HEAD = 3 * BLOCK
 
 
@@ -45,6 +46,15 @@ def foreground(commands: list[Command]) -> list[Command]:
         elif not is_background(c):
             rest.append(c)
     return rest
+
+
+def without_watch(commands: list[Command]) -> list[Command]:
+    """Every 5 s a mount reads the GPT, its superblocks, volume block and slot roots at once."""
+    end = max((c.offset for c in commands), default=0)
+    places = (0, SUPER0, SUPER1, end, VOLUME_BLOCK, ROOTS)
+    looks = [c for c in commands if (c.op, c.offset) == ("read", 0)]
+    return [c for c in commands if c.op != "read" or c.offset not in places or not any(
+        look.host == c.host and look.start <= c.end and c.start <= look.end for look in looks)]
 
 
 def without_superblocks(commands: list[Command]) -> list[Command]:
@@ -92,7 +102,7 @@ def main() -> None:
     parser.add_argument("trace", type=Path)
     parser.add_argument("--keep", type=Path, help="list each operation's commands in this folder")
     args = parser.parse_args()
-    trace = without_visits(read_trace(args.trace))
+    trace = without_watch(without_visits(read_trace(args.trace)))
     for number, line in enumerate(sys.stdin):
         name, begin, end, hosts = line.split()
         recovers = name.startswith("failover")  # which reads the superblock itself

@@ -92,6 +92,7 @@ sub block {
     substr($data, 24, 4, "\0" x 4);
     crc32c($data) == $crc or wrong("%s has a wrong checksum", $where);
     $version == 1 && $is_block == $number && $flags == 0 or wrong("%s has a wrong header", $where);
+    check_fixed_mirror($number, $type eq 'SLOT' ? 2 + $is_owner : 1, $data, $crc) if $super{full} && $type =~ /^(VOLUME|SLOT)$/;
     $slot == 0 || ($super{area} && $is_type >= $TYPE{CHUNK}) or wrong("%s names a mirror slot", $where);
     check_mirror($number, $slot, $data, $crc) if $slot || ($super{area} && $type =~ /^(BITMAP|SUMMARY|CHUNKMAP)$/);
     $is_type == $TYPE{$type} or wrong("%s has type %d, not %s", $where, $is_type, $type);
@@ -107,14 +108,29 @@ sub area_at {
     return $super{first_cluster} + ($host + 1) * $super{group_clusters} - ($index + 1) * $super{area};
 }
 
+sub area_of {
+    my $group = shift;
+    return $group < $super{early} ? area_at($super{early} + int($group / $super{share}), 1 + $group % $super{share})
+                                  : area_at($group - $super{stride}, 0);
+}
+
+sub compare_mirror {
+    my ($number, $place, $data, $crc) = @_;
+    substr($data, 24, 4, pack('V', $crc ^ $super{salt}));
+    bytes_at($place * $BLOCK, $BLOCK) eq $data or wrong("block %d differs from its mirror", $number);
+}
+
 sub check_mirror {
     my ($number, $slot, $data, $crc) = @_;
     my $group = int((int($number / $super{cb}) - $super{first_cluster}) / $super{group_clusters});
-    my $area = $group < $super{early} ? area_at($super{early} + int($group / $super{share}), 1 + $group % $super{share})
-                                      : area_at($group - $super{stride}, 0);
-    substr($data, 24, 4, pack('V', $crc ^ $super{salt}));
-    bytes_at((($area + $slot) * $super{cb} + $number % $super{cb}) * $BLOCK, $BLOCK) eq $data
-        or wrong("block %d differs from its mirror", $number);
+    $group = int($slot / $super{area}) - 1 if $slot >= $super{area};
+    compare_mirror($number, (area_of($group) + $slot % $super{area}) * $super{cb} + $number % $super{cb}, $data, $crc);
+}
+
+sub check_fixed_mirror {
+    my ($number, $turn, $data, $crc) = @_;
+    my $n = $turn < $super{early} ? 0 : 3 + int($turn / $super{early});
+    compare_mirror($number, area_of($turn % $super{early}) * $super{cb} + $n, $data, $crc) if $n < $super{cb};
 }
 
 sub own_areas {
@@ -144,7 +160,8 @@ sub read_super {
     $super{wide} = $incompat & 64;
     @super{qw(first_host stride share area salt)} = unpack('Q<2 V3', substr($data, 432, 28));
     $super{early} = $super{first_host} + $super{stride};
-    ($incompat & ~760) == 0 or wrong("the volume has features that are not known");
+    $super{full} = ($incompat & 1536) == 1536;
+    ($incompat & ~1784) == 0 or wrong("the volume has features that are not known");
     $super{super2} == $super{size} - $MIB or wrong("superblock copy 2 is not at the end");
     zero(substr($data, 0, 432), $incompat & 8 ? 432 : 408, 'superblock');
     zero($data, $incompat & 512 ? 460 : 432, 'superblock');

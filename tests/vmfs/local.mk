@@ -94,8 +94,14 @@ TESTS += tests/vmfs/test-mirror tests/vmfs/test-mirror-crash.sh
 LONG_TESTS += tests/vmfs/test-mirror-crash.sh
 THREAD_TESTS += tests/vmfs/test-mirror
 EXTRA_DIST += tests/vmfs/test-mirror-crash.sh
-tests_vmfs_test_mirror_SOURCES = tests/vmfs/test-mirror.c $(vmfs_block_samples)
+vmfs_mirror_fixture = tests/vmfs/mirror_fixture.c tests/vmfs/mirror_fixture.h $(vmfs_block_samples)
+tests_vmfs_test_mirror_SOURCES = tests/vmfs/test-mirror.c $(vmfs_mirror_fixture)
 tests_vmfs_test_mirror_LDADD = $(VMFS_TEST_LIBS)
+check_PROGRAMS += tests/vmfs/test-upkeep
+TESTS += tests/vmfs/test-upkeep
+THREAD_TESTS += tests/vmfs/test-upkeep
+tests_vmfs_test_upkeep_SOURCES = tests/vmfs/test-upkeep.c $(vmfs_mirror_fixture)
+tests_vmfs_test_upkeep_LDADD = $(VMFS_TEST_LIBS)
 tests/vmfs/test-mirror-crash.needs: tests/vmfs/test-snapshot-crash$(EXEEXT) tests/vmfs/test-clone$(EXEEXT)
 
 check_PROGRAMS += tests/vmfs/test-logbook tests/vmfs/test-doubt-notes

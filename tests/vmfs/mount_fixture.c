@@ -2,6 +2,10 @@
 #include "tests/test.h"
 #include "tests/vmfs/mount_fixture.h"
 
+#include "vmfs/format/mirror.h"
+#include "vmfs/fsck/gaps.h"
+#include "vmfs/space/group.h"
+#include "vmfs/volume/feature.h"
 #include "vmfs/data/fold.h"
 #include "vmfs/meta/journal_private.h"
 #include "vmfs/space/freeq.h"
@@ -10,6 +14,7 @@
 #include "vmfs/volume/mkfs.h"
 
 #include <stdio.h>
+#include <errno.h>
 #include <string.h>
 
 struct ram_lun *
@@ -31,7 +36,9 @@ mount_lun_with(uint64_t size, bool volatile_cache, uint32_t block_bytes)
     ram->lun.info.block_bytes = block_bytes;
     options.uuid[0] = 9;
     options.partial_cow = getenv("BOTELLA_TEST_PARTIAL_COW");
-    options.mirror = getenv("BOTELLA_TEST_MIRROR");
+    const char *mirror = getenv("BOTELLA_TEST_MIRROR");
+    options.mirror = mirror;
+    options.no_full_mirror = mirror && strcmp(mirror, "0.6.0") == 0;
     assert_int_equal(vmfs_mkfs_plan(&options, &ram->lun.info, &verdict, &super, why, sizeof why), 0);
     assert_int_equal(lun_queue_open(&ram->lun, &(struct lun_queue_options){ .role = "tool" }, &queue), 0);
     assert_int_equal(vmfs_mkfs_write(&ram->lun, queue, &super), 0);
@@ -122,6 +129,43 @@ mount_settle(struct mount_host *host)
     for (unsigned n = 0; n < 8; n++)
         assert_int_equal(vmfs_freeq_step(host->vol), 0);
     assert_int_equal(vmfs_checkpoint(host->vol, NULL), 0);
+}
+
+static bool
+upkeep_round(struct vmfs_volume *vol, struct vmfs_features *features, struct vmfs_gaps *gaps, uint64_t now_ms)
+{
+    int err = vmfs_features_step(vol, features);
+    if (err != -EAGAIN && err != BOT_ELOCKED)
+        assert_int_equal(err, 0);
+
+    bool has_more;
+    assert_int_equal(vmfs_checkpoint(vol, NULL), 0);
+    assert_int_equal(vmfs_groups_refresh(vol), 0);
+    assert_int_equal(vmfs_gaps_step(gaps, now_ms, &has_more), 0);
+
+    struct vmfs_gaps_count count = vmfs_gaps_count(gaps);
+    return vmfs_full_mirror_is_on(&vol->super) && !count.blocks && !count.unchecked;
+}
+
+void
+mount_upgrade(struct mount_host *hosts, unsigned count)
+{
+    struct vmfs_features features[2] = { { .may_add = true }, { .may_add = true } };
+    struct vmfs_gaps *gaps[2];
+    assert_in_range(count, 1, 2);
+    for (unsigned n = 0; n < count; n++)
+        assert_int_equal(vmfs_gaps_open(hosts[n].vol, &gaps[n]), 0);
+
+    unsigned done = 0;
+    for (uint64_t round = 0; done < count; round++) {
+        assert_true(round < 200);
+        done = 0;
+        for (unsigned n = 0; n < count; n++)
+            done += upkeep_round(hosts[n].vol, &features[n], gaps[n], round * 3600000);
+    }
+
+    for (unsigned n = 0; n < count; n++)
+        vmfs_gaps_close(gaps[n]);
 }
 
 void

@@ -38,6 +38,8 @@ void mount_without_freeq_thread(struct mount_host *host);
 void mount_without_timers(struct mount_host *host);
 /* Does the pending background I/O now, so that it neither meets a fault meant for the test's own nor is counted with it. */
 void mount_settle(struct mount_host *host);
+/* Does what these hosts' mount daemons would, until the volume has all features and its mirror has no gaps. */
+void mount_upgrade(struct mount_host *hosts, unsigned count);
 /* Unmounts cleanly. */
 void mount_down(struct mount_host *host);
 /* The host dies; its slot stays. */

@@ -537,7 +537,10 @@ scrubbing_finds_damage_while_mounted() {
     echo data >"$work/a/file"
     scrub 0 "none is damaged" --rate 1000
     dd if="$lun" of="$work/super" bs=4096 skip=1536 count=1 status=none
-    garbage 1536                # the second copy of the superblock
+    truncate -s 256M "$work/other"
+    "$builddir/mkfs.botella" -qf "$work/other"
+    # No host overwrites the superblock of another volume.
+    dd if="$work/other" of="$lun" bs=4096 count=1 skip=1536 seek=1536 conv=notrunc status=none
     scrub 1 "1536  superblock"
     scrub 1 '"block": 1536' --json
     "$builddir/cli/botella" volume show test --root "$work" | tee "$work/shown"

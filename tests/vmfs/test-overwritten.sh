@@ -132,6 +132,7 @@ a_live_host_stops_the_repair() {
 
 # a_failed_mount_advises_fsck MIB: 2 has the slots, and 7 the volume block.
 a_failed_mount_advises_fsck() {
+    without_mirror
     zero 1M "$1" 1
     fails up a 2>"$work/told"
     grep 'run fsck.botella' "$work/told"

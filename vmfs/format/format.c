@@ -26,6 +26,7 @@
 #include "vmfs/format/partial.h"
 #include "base/scope.h"
 #include "vmfs/format/geometry.h"
+#include "vmfs/format/mirror.h"
 #include "vmfs/format/super.h"
 #include "vmfs/inode/xattr.h"
 
@@ -127,7 +128,9 @@ check_slot(struct check *c)
 static int
 check_known(struct check *c)
 {
-    REQUIRE(c, rest_is_zero(c, offsetof(struct vmfs_disk_known, reserved)), "rest of a note of the size");
+    const struct vmfs_disk_known *known = (const void *)c->header;
+    REQUIRE(c, !known->incarnation == !known->features, "incarnation of a note");
+    REQUIRE(c, rest_is_zero(c, sizeof *known), "rest of a note of the size");
     return 0;
 }
 
@@ -164,8 +167,14 @@ check_summary(struct check *c)
     REQUIRE(c, le32toh(summary->node_items_free) <= chunks * vmfs_chunk_items(c->super, VMFS_CHUNK_NODES), "free nodes");
     uint64_t inode_chunks = le32toh(summary->inode_chunks), most = c->super->incompat & VMFS_INCOMPAT_INODE_COUNT ? chunks : 0;
     REQUIRE(c, inode_chunks <= most, "chunks of inodes");
-    REQUIRE(c, !summary->mirror_slots || le32toh(summary->mirror_slots) < c->super->mirror.area_clusters, "mirror slots");
-    REQUIRE(c, rest_is_zero(c, sizeof *summary), "rest of the summary");
+    REQUIRE(c, !summary->mirror_slots || (vmfs_has_mirror(c->super) && le32toh(summary->mirror_slots) < c->super->mirror.area_clusters),
+            "mirror slots");
+    REQUIRE(c, le32toh(summary->mirror_lent) <= le32toh(summary->mirror_slots), "lent mirror slots");
+    REQUIRE(c, (le32toh(summary->flags) & ~VMFS_SUMMARY_MIRRORED) == 0, "flags of the summary");
+    REQUIRE(c, le32toh(summary->set_aside) <= clusters / 2, "clusters set aside");
+    size_t size = c->super->incompat & VMFS_INCOMPAT_FULL_MIRROR ? offsetof(struct vmfs_disk_summary, reserved)
+                                                                 : offsetof(struct vmfs_disk_summary, mirror_lent);
+    REQUIRE(c, rest_is_zero(c, size), "rest of the summary");
     return 0;
 }
 
@@ -593,7 +602,7 @@ check_header(struct check *c, uint16_t type)
     REQUIRE(c, type == 0 || is == type, "block of another type");
     bool may_have_slot = is >= VMFS_BLOCK_CHUNK && is <= VMFS_BLOCK_OVERFLOW && vmfs_has_mirror(c->super);
     REQUIRE(c, header->flags == 0 && (may_have_slot || header->mirror_slot == 0), "reserved field of the header");
-    REQUIRE(c, !may_have_slot || le32toh(header->mirror_slot) < c->super->mirror.area_clusters, "mirror slot");
+    REQUIRE(c, !may_have_slot || vmfs_mirror_slot_is_valid(c->super, le32toh(header->mirror_slot)), "mirror slot");
     REQUIRE(c, header->birth == 0 || is == VMFS_BLOCK_EXTENTS, "birth of what is no node of an extent tree");
     return 0;
 }

@@ -49,6 +49,8 @@
 #define VMFS_SCRATCH_OFFSET     (5ull * VMFS_MIB)       /* for probes; never holds anything */
 #define VMFS_SUPER1_OFFSET      (6ull * VMFS_MIB)
 #define VMFS_VOLUME_OFFSET      (7ull * VMFS_MIB)       /* lock place of the volume; the volume block is the next one */
+#define VMFS_VOLUME_BLOCK       ((VMFS_VOLUME_OFFSET >> VMFS_BLOCK_SHIFT) + 1)
+#define VMFS_SLOT_BLOCK(slot)   ((VMFS_SLOT_OFFSET >> VMFS_BLOCK_SHIFT) + (slot))
 #define VMFS_REPAIR_OFFSET      (VMFS_VOLUME_OFFSET + VMFS_MIB / 2)    /* copies of the blocks that a repair is writing */
 #define VMFS_REPAIR_BLOCKS      32u
 #define VMFS_GROUPS_OFFSET      (8ull * VMFS_MIB)
@@ -93,7 +95,7 @@ struct vmfs_disk_header {
     __u8 volume[16];            /* uuid that the volume had when it was made */
     __le64 owner;               /* inode number, group number or slot it belongs to; 0 for super and volume */
     __le32 birth;               /* EXTENTS: epoch in which this node was written first */
-    __le32 mirror_slot;         /* blocks of a chunk: which cluster of the group's mirror area has their copies; 0: none */
+    __le32 mirror_slot;         /* blocks of a chunk: which cluster of a mirror area has their copies; 0: none */
 };
 _Static_assert(sizeof(struct vmfs_disk_header) == 64, "header is 64 bytes");
 
@@ -110,9 +112,11 @@ _Static_assert(sizeof(struct vmfs_disk_header) == 64, "header is 64 bytes");
 #define VMFS_INCOMPAT_FAST_COW 0x80ull      /* shared pairs take writes (tree/pair.h), and journal records may shift bytes */
 #define VMFS_INCOMPAT_INTENTS 0x100ull      /* lockop is LOCK_BY_INTENT */
 #define VMFS_INCOMPAT_MIRROR 0x200ull       /* the blocks of groups have a second copy: mirror.h */
+#define VMFS_INCOMPAT_FULL_MIRROR 0x400ull  /* the mirror includes the volume block and slot roots, and its gaps are closed */
+#define VMFS_INCOMPAT_ADDED  (VMFS_INCOMPAT_MIRROR | VMFS_INCOMPAT_FULL_MIRROR)     /* to mounted volumes: volume/feature.h */
 #define VMFS_INCOMPAT_KNOWN  (VMFS_INCOMPAT_REPAIR | VMFS_INCOMPAT_GROWING | VMFS_INCOMPAT_RESIGN | VMFS_INCOMPAT_MADE_AS | \
                               VMFS_INCOMPAT_INODE_COUNT | VMFS_INCOMPAT_PARTIAL_COW | VMFS_INCOMPAT_WIDE_EPOCHS | \
-                              VMFS_INCOMPAT_FAST_COW | VMFS_INCOMPAT_INTENTS | VMFS_INCOMPAT_MIRROR)
+                              VMFS_INCOMPAT_FAST_COW | VMFS_INCOMPAT_INTENTS | VMFS_INCOMPAT_ADDED)
 #define VMFS_RO_COMPAT_KNOWN 0ull
 #define VMFS_COMPAT_KNOWN    0ull
 
@@ -152,8 +156,9 @@ struct vmfs_disk_super {
     __le64 mirror_first_host, mirror_stride;    /* struct vmfs_mirror_layout; zero without VMFS_INCOMPAT_MIRROR */
     __le32 mirror_share, mirror_area_clusters, mirror_salt;
     __le32 reserved_end;
+    __le64 pending;             /* the bits of 'incompat' that are being added */
 };
-static_assert(sizeof(struct vmfs_disk_super) == 464);
+static_assert(sizeof(struct vmfs_disk_super) == 472);
 
 /* Protected by the volume's lock. */
 struct vmfs_disk_volume {
@@ -175,14 +180,15 @@ struct vmfs_disk_slot {
 };
 static_assert(sizeof(struct vmfs_disk_slot) == 120);
 
-/* Written by the host of a slot while the volume grows; means nothing unless it is of the slot's generation. */
+/* Written by the host of a slot while the volume grows or gains a feature; means nothing unless it is of the slot's generation. */
 struct vmfs_disk_known {
     struct vmfs_disk_header header;     /* owner = slot number */
     __le64 size_bytes;          /* the host knows all groups of a volume of this size */
     __le32 generation;          /* of the slot */
-    __le32 reserved;
+    __le32 incarnation;         /* of the daemon that knows 'features'; else 0 */
+    __le64 features;            /* the bits of 'incompat' that may be added as far as it is concerned */
 };
-static_assert(sizeof(struct vmfs_disk_known) == 80);
+static_assert(sizeof(struct vmfs_disk_known) == 88);
 
 struct vmfs_disk_bitmap {
     struct vmfs_disk_header header;     /* owner = group number */
@@ -199,9 +205,14 @@ struct vmfs_disk_summary {
     __le32 inode_items_free;    /* in the group's inode chunks */
     __le32 node_items_free;
     __le32 inode_chunks;        /* chunks of inodes; 0 without VMFS_INCOMPAT_INODE_COUNT */
-    __le32 mirror_slots;        /* the highest that a chunk has; 0 without VMFS_INCOMPAT_MIRROR */
+    __le32 mirror_slots;        /* the highest that its area has given out; 0 without VMFS_INCOMPAT_MIRROR */
+    __le32 mirror_lent;         /* how many of those belong to chunks of other groups; 0 without VMFS_INCOMPAT_FULL_MIRROR */
+    __le32 flags;               /* VMFS_SUMMARY_*; likewise */
+    __le32 set_aside;           /* its last clusters, for areas that are being added; means nothing with VMFS_INCOMPAT_MIRROR */
+    __le32 reserved;
 };
-static_assert(sizeof(struct vmfs_disk_summary) == 88);
+static_assert(sizeof(struct vmfs_disk_summary) == 104);
+#define VMFS_SUMMARY_MIRRORED 0x1u      /* all chunks of the group, and their items in use, name a mirror slot */
 
 /* A cluster of metadata items. */
 struct vmfs_disk_chunk {

@@ -113,6 +113,13 @@ vmfs_chunk_item_block(const struct vmfs_super *super, uint64_t cluster, uint32_t
     return (cluster << vmfs_cluster_shift_blocks(super)) + 1 + (kind == VMFS_CHUNK_INODES ? 2 * item : item);
 }
 
+/* Whether all hosts know the feature 'bit', so that it may be used.  What it stores may be met as soon as it is in 'incompat'. */
+static inline bool
+vmfs_feature_is_on(const struct vmfs_super *super, uint64_t bit)
+{
+    return super->incompat & bit && !(super->pending & bit);
+}
+
 static inline bool
 vmfs_has_mirror(const struct vmfs_super *super)
 {
@@ -130,7 +137,7 @@ static inline uint32_t
 vmfs_mirror_hosted(const struct vmfs_super *super, uint64_t group)
 {
     const struct vmfs_mirror_layout *layout = &super->mirror;
-    if (!layout->area_clusters || group < layout->first_host)
+    if (!vmfs_has_mirror(super) || group < layout->first_host)
         return 0;
 
     uint64_t early = vmfs_mirror_early_groups(super), areas = 1;

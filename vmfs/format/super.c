@@ -41,10 +41,10 @@ vmfs_super_offset(unsigned n, uint64_t size_bytes)
 }
 
 /* The place where the lock of group 0 would have its mirror, which begins at a whole MiB. */
-static uint64_t
-spare_block(const struct vmfs_super *super)
+uint64_t
+vmfs_super_spare_offset(const struct vmfs_super *super)
 {
-    return vmfs_mirror_place(super, vmfs_group_block(super, 0, VMFS_GROUP_LOCK), 0);
+    return vmfs_mirror_place(super, vmfs_group_block(super, 0, VMFS_GROUP_LOCK), 0) << VMFS_BLOCK_SHIFT;
 }
 
 static void __attribute__((format(printf, 3, 4)))
@@ -132,6 +132,8 @@ vmfs_super_fields_check(const struct vmfs_disk_super *disk, const char **why)
     bool made_as = super.incompat & VMFS_INCOMPAT_MADE_AS;
     REQUIRE(made_as != vmfs_is_zero(disk->made_as, sizeof disk->made_as), "original uuid");
     REQUIRE(memcmp(disk->made_as, disk->uuid, sizeof disk->uuid), "original uuid");
+    uint64_t may_be_pending = super.incompat & VMFS_INCOMPAT_FULL_MIRROR ? super.incompat & VMFS_INCOMPAT_ADDED : 0;
+    REQUIRE((super.pending & ~may_be_pending) == 0, "pending features");
     REQUIRE(super.block_bytes == 512 || super.block_bytes == 4096, "block size");
     REQUIRE(disk->fence_needs_reset <= 1, "fence");
     REQUIRE(super.unmap_granule_bytes % 512 == 0, "granule of unmap");
@@ -146,7 +148,7 @@ vmfs_super_fields_check(const struct vmfs_disk_super *disk, const char **why)
     int err = check_layout(&super, why);
     if (err)
         return err;
-    REQUIRE(is_copy || block == spare_block(&super), "place of the superblock");
+    REQUIRE(is_copy || block == vmfs_super_spare_offset(&super) >> VMFS_BLOCK_SHIFT, "place of the superblock");
     return check_locking(&super, why);
 }
 
@@ -176,6 +178,7 @@ vmfs_super_encode(const struct vmfs_super *super, uint64_t offset, void *to)
     disk->compat = htole64(super->compat);
     disk->ro_compat = htole64(super->ro_compat);
     disk->incompat = htole64(super->incompat);
+    disk->pending = htole64(super->pending);
     disk->size_bytes = htole64(super->size_bytes);
     disk->super2_offset = htole64(super->super2_offset);
     disk->group_count = htole64(super->group_count);
@@ -213,6 +216,7 @@ vmfs_super_decode(const void *from, struct vmfs_super *ret_super)
     struct vmfs_super super = {
         .sequence = le64toh(disk->header.sequence),
         .compat = le64toh(disk->compat), .ro_compat = le64toh(disk->ro_compat), .incompat = le64toh(disk->incompat),
+        .pending = le64toh(disk->pending),
         .size_bytes = le64toh(disk->size_bytes), .super2_offset = le64toh(disk->super2_offset),
         .group_count = le64toh(disk->group_count), .group_clusters = le32toh(disk->group_clusters),
         .cluster_shift = le32toh(disk->cluster_shift), .block_bytes = le32toh(disk->block_bytes),
@@ -235,6 +239,18 @@ vmfs_super_decode(const void *from, struct vmfs_super *ret_super)
     memcpy(super.hash_key, disk->hash_key, sizeof super.hash_key);
     memcpy(super.lun_id, disk->lun_id, sizeof super.lun_id);
     *ret_super = super;
+}
+
+/* Other threads test the bit, and then read what belongs to it. */
+void
+vmfs_super_follow(struct vmfs_super *mine, const struct vmfs_super *super)
+{
+    uint64_t added = super->incompat & ~mine->incompat & VMFS_INCOMPAT_ADDED;
+    if (added & VMFS_INCOMPAT_MIRROR)
+        mine->mirror = super->mirror;
+    mine->pending |= added;
+    mine->incompat |= added;
+    mine->pending &= ~(super->incompat & ~super->pending);
 }
 
 const uint8_t *
@@ -467,7 +483,7 @@ vmfs_super_write(struct lun_queue *queue, struct vmfs_super *super)
     /* The areas of a mirror that a repair is adding may still turn out to be in use. */
     bool has_spare = vmfs_has_mirror(super) && !(super->incompat & VMFS_INCOMPAT_REPAIR);
     for (unsigned i = 0; i < VMFS_SUPER_COPIES + (unsigned)has_spare; i++) {
-        uint64_t offset = i < VMFS_SUPER_COPIES ? vmfs_super_offset(i, super->size_bytes) : spare_block(super) << VMFS_BLOCK_SHIFT;
+        uint64_t offset = i < VMFS_SUPER_COPIES ? vmfs_super_offset(i, super->size_bytes) : vmfs_super_spare_offset(super);
         vmfs_super_encode(super, offset, data);
         int err = vmfs_block_check(NULL, data, offset >> VMFS_BLOCK_SHIFT, VMFS_BLOCK_SUPER, &field);
         if (err)

@@ -14,6 +14,11 @@
 
 /* Byte offset of copy 'n' (0 to 2) of a volume of 'size_bytes'. */
 uint64_t vmfs_super_offset(unsigned n, uint64_t size_bytes);
+/* The same of the spare that a volume with a mirror has. */
+uint64_t vmfs_super_spare_offset(const struct vmfs_super *super);
+
+/* Gives 'mine', which is in use, the features that 'super' has gained.  An older 'super' changes nothing.  One call at a time. */
+void vmfs_super_follow(struct vmfs_super *mine, const struct vmfs_super *super);
 
 /* Checks the fields of a superblock against each other; header and checksum are vmfs_block_check()'s.  Returns 0, or
  * BOT_ECORRUPT with the name of the field in '*why'. */

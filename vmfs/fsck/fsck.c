@@ -509,6 +509,7 @@ run_passes(struct fsck *fsck)
     if (error)
         return error;
     replay_journals(fsck);
+    fsck_fixed_mirrors(fsck);
     check_volume_block(fsck);
     fsck_mirrors(fsck);
     fsck->bitmaps = calloc(fsck->groups_begun + 1, sizeof *fsck->bitmaps);

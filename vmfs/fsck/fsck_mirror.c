@@ -128,7 +128,11 @@ compare(struct walk *walk, unsigned n)
 {
     struct fsck *fsck = walk->fsck;
     const struct vmfs_disk_header *header = (const void *)walk->home.blocks[n];
-    if (!walk->compares)
+    if (!walk->compares || !vmfs_mirror_is_kept(&fsck->super, walk->home.first + n))
+        return;
+
+    /* A mount has given its chunk a slot, and has not come to this item yet. */
+    if (vmfs_has_full_mirror(&fsck->super) && !vmfs_mirror_of(&fsck->super, header))
         return;
     if (vmfs_mirror_of(&fsck->super, header) == walk->mirror.first + n &&
         vmfs_mirror_matches(&fsck->super, walk->mirror.blocks[n], header))
@@ -194,6 +198,23 @@ check_head(struct walk *walk, uint64_t group)
     return is_valid(walk, VMFS_GROUP_CHUNKMAP);
 }
 
+/* Whether the area that has 'slot' knows it as used.  The chunk's own has given out 'given'. */
+static bool
+is_given(struct walk *walk, uint32_t slot, uint32_t given)
+{
+    const struct vmfs_super *super = &walk->fsck->super;
+    struct vmfs_mirror_slot where = vmfs_mirror_slot_decode(super, slot);
+    if (where.lender == VMFS_GROUP_NONE)
+        return where.index <= given;
+
+    const struct vmfs_disk_summary *summary = (const void *)walk->mirror.blocks[0];
+    uint64_t block = vmfs_group_block(super, where.lender, VMFS_GROUP_SUMMARY);
+    if (!read_cluster(walk, block, 1, &walk->mirror) ||
+        vmfs_block_check(super, summary, block, VMFS_BLOCK_SUMMARY, NULL))
+        return true; /* that is reported by itself */
+    return summary->mirror_lent && where.index <= le32toh(summary->mirror_slots);
+}
+
 static void
 check_group(struct walk *walk, uint64_t group)
 {
@@ -206,6 +227,7 @@ check_group(struct walk *walk, uint64_t group)
         *(struct vmfs_disk_bitmap *)walk->home.blocks[VMFS_GROUP_CHUNKMAP];
     uint32_t given = is_valid(walk, VMFS_GROUP_SUMMARY) ? le32toh(summary->mirror_slots)
                                                         : UINT32_MAX;
+    bool is_flagged = given != UINT32_MAX && le32toh(summary->flags) & VMFS_SUMMARY_MIRRORED;
     uint32_t end = fsck->super.group_clusters;
     uint64_t first = vmfs_group_block(&fsck->super, group, 0);
 
@@ -213,29 +235,73 @@ check_group(struct walk *walk, uint64_t group)
          n = bits_find(map.bits, n + 1, end, true)) {
         uint64_t header = first + (uint64_t)n * fsck->cluster_blocks;
         uint32_t slot = check_chunk(walk, header);
-        if (slot > given && walk->compares)
+        if (!walk->compares || fsck->error)
+            continue;
+
+        if (!is_given(walk, slot, given))
             fsck_tell(fsck, FSCK_ERROR, "mirror-damaged", header, 0,
                       "group %" PRIu64 ": mirror slot %u is in use, but counts as free", group,
                       slot);
+        if (!slot && is_flagged && is_valid(walk, 0))
+            fsck_tell(fsck, FSCK_ERROR, "mirror-damaged", header, 0,
+                      "group %" PRIu64 " counts as mirrored, but has a chunk without a mirror",
+                      group);
     }
 }
 
-void
-fsck_mirrors(struct fsck *fsck)
+static void
+check_fixed(struct walk *walk, uint64_t block)
+{
+    const struct vmfs_super *super = &walk->fsck->super;
+    if (!vmfs_mirror_is_kept(super, block) || !read_cluster(walk, block, 1, &walk->home) ||
+        !read_cluster(walk, vmfs_mirror_of_fixed(super, block), 1, &walk->mirror))
+        return;
+
+    if (is_valid(walk, 0))
+        compare(walk, 0);
+    else
+        (void)restore(walk, 0);
+}
+
+/* Returns NULL if there is nothing to do, or no memory. */
+static struct walk *
+begin_walk(struct fsck *fsck)
 {
     /* In the later rounds of a repair, only a replay can bring more blocks into use. */
     if (!vmfs_has_mirror(&fsck->super) || (fsck->repairing && !fsck->result->journals_replayed))
-        return;
+        return NULL;
 
-    CLEANUP_FREE struct walk *walk = aligned_alloc(_Alignof(struct walk), sizeof *walk);
+    struct walk *walk = aligned_alloc(_Alignof(struct walk), sizeof *walk);
     if (!walk) {
         fsck->error = -ENOMEM;
-        return;
+        return NULL;
     }
 
     walk->fsck = fsck;
     walk->compares = !fsck->repairing && !fsck->was_interrupted;
     walk->unmirrored = 0;
+    return walk;
+}
+
+void
+fsck_fixed_mirrors(struct fsck *fsck)
+{
+    CLEANUP_FREE struct walk *walk = begin_walk(fsck);
+    if (!walk)
+        return;
+
+    check_fixed(walk, VMFS_VOLUME_BLOCK);
+    for (unsigned slot = 0; slot < fsck->super.slot_count; slot++)
+        check_fixed(walk, VMFS_SLOT_BLOCK(slot));
+}
+
+void
+fsck_mirrors(struct fsck *fsck)
+{
+    CLEANUP_FREE struct walk *walk = begin_walk(fsck);
+    if (!walk)
+        return;
+
     for (uint64_t group = 0; group < fsck->groups_begun && !fsck->error; group++) {
         fsck_progress(fsck, 2, "mirrors", group, fsck->groups_begun);
         check_group(walk, group);
@@ -243,6 +309,7 @@ fsck_mirrors(struct fsck *fsck)
 
     if (walk->unmirrored)
         fsck_tell(fsck, FSCK_NOTE, "mirror-full", 0, 0,
-                  "%" PRIu64 " clusters of metadata have no mirror, as their area was full",
+                  "%" PRIu64
+                  " clusters of metadata have no mirror; a mount adds it where there is room",
                   walk->unmirrored);
 }

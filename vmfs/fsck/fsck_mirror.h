@@ -19,7 +19,9 @@ int fsck_read_cluster(struct lun_queue *queue, uint64_t first, unsigned count,
                       struct fsck_cluster *to) BOT_CHECK_RESULT;
 /* Whether block 'n' of a chunk is its header or an item in use, other than a lock place. */
 bool fsck_chunk_uses(const struct vmfs_disk_chunk *chunk, unsigned n);
-/* The pass; it comes after the journals, and before any other reads a group. */
+/* The two passes come after the journals, and before any other reads the blocks that they cover:
+ * the volume block and slot roots, and then the groups. */
+void fsck_fixed_mirrors(struct fsck *fsck);
 void fsck_mirrors(struct fsck *fsck);
 
 /* --- repair_mirror.c --- */

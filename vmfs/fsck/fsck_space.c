@@ -123,6 +123,10 @@ check_summary(struct fsck *fsck, uint64_t group, uint64_t block, const struct it
     if (!fsck_block(fsck, block, VMFS_BLOCK_SUMMARY, group, 0, data))
         return;
     const struct vmfs_disk_summary *summary = (const struct vmfs_disk_summary *)data;
+    uint32_t aside = vmfs_has_mirror(&fsck->super) ? 0 : le32toh(summary->set_aside);
+    if (aside)
+        fsck_claim(fsck, &(struct fsck_claim){ .start = group_first_cluster(fsck, group + 1) - aside, .length = aside,
+                                               .kind = FSCK_CLAIM_FIXED });
     const uint8_t *marked = fsck->bitmaps[group];
     uint32_t clusters_free = marked ? fsck->super.group_clusters - bits_count(marked, 0, fsck->super.group_clusters) : 0;
     struct { const char *what; uint32_t said, found; bool known; } counts[] = {

@@ -62,21 +62,13 @@ most_chunks(const struct fsck *fsck)
 static void
 refuse_for_room(struct repair *r, uint64_t first_host, uint32_t chunks)
 {
-    struct vmfs_super grown = r->fsck->super;
-    uint64_t group_bytes = r->fsck->group_bytes;
+    uint64_t needed = vmfs_mirror_growth_needed(&r->fsck->super, first_host, chunks);
     char size[32];
 
-    do {
-        grown.group_count++;
-        grown.size_bytes += group_bytes;
-    } while (vmfs_mirror_plan(&grown, first_host, chunks, 1));
-
-    /* Rounded up generously, as the size is printed with few digits. */
-    uint64_t needed = grown.size_bytes - r->fsck->super.size_bytes + group_bytes;
     snprintf(r->fsck->result->why, sizeof r->fsck->result->why,
              "the end of the volume has no room for the mirror; enlarge the LUN by %s, and run "
              "botella volume grow",
-             text_format_size(needed + needed / 16, size, sizeof size));
+             text_format_size(needed, size, sizeof size));
     r->error = BOT_EREFUSED;
 }
 
@@ -127,6 +119,12 @@ struct writes {
     unsigned count;
 };
 
+/* A chunk whose slot is in the area of another group. */
+struct loan {
+    uint64_t header; /* 0: it must give the slot up */
+    uint32_t slot;
+};
+
 struct rewrite {
     struct fsck_cluster home, mirror;
     struct writes homes, mirrors; /* of blocks in those two */
@@ -134,8 +132,11 @@ struct rewrite {
     struct fsck *fsck;
     struct lun_queue *queue;
     bool erases_all;                           /* also the slots above the highest in use */
-    uint16_t slot_of[VMFS_GROUP_CLUSTERS_MAX]; /* by cluster of the group */
-    uint8_t taken[VMFS_BODY_BYTES];            /* a bit for each slot */
+    struct fsck_array loans;                   /* of the whole volume */
+    uint32_t slot_of[VMFS_GROUP_CLUSTERS_MAX]; /* by cluster of the group */
+    uint8_t taken[VMFS_BODY_BYTES];            /* a bit for each slot of its area */
+    uint32_t lent;                             /* how many of those are loans */
+    bool has_bare_chunk;
 };
 
 static void
@@ -240,18 +241,14 @@ erase_slot(struct rewrite *work, uint64_t group, uint32_t slot)
     return run_writes(work);
 }
 
-/* Chunks keep the slots that they have, unless two name the same. */
+/* Calls 'each' for the valid chunk headers of 'group'. */
 static void
-keep_slots(struct rewrite *work, uint64_t group)
+each_header(struct rewrite *work, uint64_t group,
+            void (*each)(struct rewrite *, uint64_t header, uint32_t slot))
 {
     struct fsck *fsck = work->fsck;
     struct fsck_heads *heads = work->heads;
-    uint64_t first = vmfs_group_first_cluster(&fsck->super, group);
     uint32_t from = 0;
-
-    memset(work->slot_of, 0, sizeof work->slot_of);
-    memset(work->taken, 0, sizeof work->taken);
-    bits_set(work->taken, 0, true);
 
     do {
         fsck_read_heads(fsck, group, fsck->chunkmaps[group], &from, heads);
@@ -261,15 +258,92 @@ keep_slots(struct rewrite *work, uint64_t group)
             uint64_t block = item->offset >> VMFS_BLOCK_SHIFT;
             if (item->result && !fsck_is_lost(fsck, block, item->result))
                 return;
-            if (item->result || vmfs_block_check(&fsck->super, header, block, 0, NULL))
-                continue;
-
-            uint32_t slot = le32toh(header->mirror_slot);
-            if (!bits_get(work->taken, slot))
-                work->slot_of[vmfs_cluster_of_block(&fsck->super, block) - first] = (uint16_t)slot;
-            bits_set(work->taken, slot, true);
+            if (!item->result && !vmfs_block_check(&fsck->super, header, block, 0, NULL))
+                each(work, block, le32toh(header->mirror_slot));
         }
     } while (heads->count);
+}
+
+static void
+note_loan(struct rewrite *work, uint64_t header, uint32_t slot)
+{
+    struct fsck *fsck = work->fsck;
+    uint64_t lender = vmfs_mirror_slot_decode(&fsck->super, slot).lender;
+    if (lender >= fsck->groups_begun || !fsck->chunkmaps[lender])
+        return;
+
+    struct loan *loan = fsck_array_add(fsck, &work->loans, sizeof *loan);
+    if (loan)
+        *loan = (struct loan){ .header = header, .slot = slot };
+}
+
+static int
+by_slot(const void *a, const void *b)
+{
+    const struct loan *x = a;
+    const struct loan *y = b;
+    return (x->slot > y->slot) - (x->slot < y->slot);
+}
+
+static void
+find_loans(struct rewrite *work)
+{
+    struct fsck *fsck = work->fsck;
+    for (uint64_t group = 0; group < fsck->groups_begun && !fsck->error; group++)
+        if (fsck->chunkmaps[group])
+            each_header(work, group, note_loan);
+
+    struct loan *loans = work->loans.items;
+    if (work->loans.count)
+        qsort(loans, work->loans.count, sizeof *loans, by_slot);
+    for (size_t i = 1; i < work->loans.count; i++)
+        if (loans[i].slot == loans[i - 1].slot)
+            loans[i].header = 0;
+}
+
+static uint32_t *
+slot_of(struct rewrite *work, uint64_t header)
+{
+    const struct vmfs_super *super = &work->fsck->super;
+    uint64_t first = vmfs_group_first_cluster(super, vmfs_group_of_block(super, header));
+    return &work->slot_of[vmfs_cluster_of_block(super, header) - first];
+}
+
+static void
+keep_own_slot(struct rewrite *work, uint64_t header, uint32_t slot)
+{
+    if (slot >= work->fsck->super.mirror.area_clusters || bits_get(work->taken, slot))
+        return;
+
+    *slot_of(work, header) = slot;
+    bits_set(work->taken, slot, true);
+}
+
+/* Chunks keep the slots that they have, unless two name the same. */
+static void
+keep_slots(struct rewrite *work, uint64_t group)
+{
+    const struct vmfs_super *super = &work->fsck->super;
+    const struct loan *loans = work->loans.items;
+
+    memset(work->slot_of, 0, sizeof work->slot_of);
+    memset(work->taken, 0, sizeof work->taken);
+    bits_set(work->taken, 0, true);
+    work->lent = 0;
+
+    for (size_t i = 0; i < work->loans.count; i++) {
+        struct vmfs_mirror_slot where = vmfs_mirror_slot_decode(super, loans[i].slot);
+        if (!loans[i].header)
+            continue;
+
+        if (where.lender == group) {
+            bits_set(work->taken, where.index, true);
+            work->lent++;
+        }
+        if (vmfs_group_of_block(super, loans[i].header) == group)
+            *slot_of(work, loans[i].header) = loans[i].slot;
+    }
+    each_header(work, group, keep_own_slot);
 }
 
 /* Returns 0 if none is left. */
@@ -300,8 +374,13 @@ rewrite_head(struct rewrite *work, uint64_t group, uint32_t highest)
     if (error)
         return error;
 
-    if (is_valid(work, VMFS_GROUP_SUMMARY) && le32toh(summary->mirror_slots) != highest) {
-        summary->mirror_slots = htole32(highest);
+    struct vmfs_disk_summary wanted = *summary;
+    bool is_mirrored = vmfs_has_full_mirror(super) && !work->has_bare_chunk;
+    wanted.mirror_slots = htole32(highest);
+    wanted.mirror_lent = htole32(work->lent);
+    wanted.flags = htole32(is_mirrored ? VMFS_SUMMARY_MIRRORED : 0);
+    if (is_valid(work, VMFS_GROUP_SUMMARY) && memcmp(summary, &wanted, sizeof wanted) != 0) {
+        *summary = wanted;
         vmfs_block_seal(summary);
         add_write(&work->homes, &work->home, VMFS_GROUP_SUMMARY);
     }
@@ -321,16 +400,20 @@ rewrite_group(struct rewrite *work, uint64_t group)
     const uint8_t *map = fsck->chunkmaps[group];
     uint64_t first = vmfs_group_block(&fsck->super, group, 0);
     uint32_t end = fsck->super.group_clusters;
-    uint32_t highest = 0;
 
     keep_slots(work, group);
+    work->has_bare_chunk = false;
     int error = fsck->error;
     for (uint32_t n = bits_find(map, 0, end, true); n < end && !error;
          n = bits_find(map, n + 1, end, true)) {
         uint32_t slot = work->slot_of[n] ? work->slot_of[n] : take_slot(work);
-        highest = MAX_OF(highest, slot);
+        work->has_bare_chunk |= !slot;
         error = rewrite_chunk(work, first + (uint64_t)n * fsck->cluster_blocks, slot);
     }
+
+    uint32_t highest = fsck->super.mirror.area_clusters - 1;
+    while (!bits_get(work->taken, highest))
+        highest--;
 
     /* Free slots may hold the mirrors of chunks that a lost journal had made. */
     uint32_t slots = work->erases_all ? fsck->super.mirror.area_clusters : highest;
@@ -341,6 +424,42 @@ rewrite_group(struct rewrite *work, uint64_t group)
         return error;
 
     return rewrite_head(work, group, highest);
+}
+
+static int
+rewrite_fixed(struct rewrite *work, uint64_t block)
+{
+    uint64_t place = vmfs_mirror_of_fixed(&work->fsck->super, block);
+    if (!place)
+        return 0;
+
+    int error = fsck_read_cluster(work->queue, block, 1, &work->home);
+    if (!error)
+        error = fsck_read_cluster(work->queue, place, 1, &work->mirror);
+    if (error)
+        return error;
+
+    if (is_valid(work, 0))
+        copy_block(work, 0);
+    else
+        erase_block(work, 0);
+    return run_writes(work);
+}
+
+static int
+rewrite_all(struct rewrite *work)
+{
+    struct fsck *fsck = work->fsck;
+    if (vmfs_has_full_mirror(&fsck->super))
+        find_loans(work);
+
+    int error = fsck->error ? fsck->error : rewrite_fixed(work, VMFS_VOLUME_BLOCK);
+    for (unsigned slot = 0; slot < fsck->super.slot_count && !error; slot++)
+        error = rewrite_fixed(work, VMFS_SLOT_BLOCK(slot));
+    for (uint64_t group = 0; group < fsck->groups_begun && !error; group++)
+        if (fsck->chunkmaps[group])
+            error = rewrite_group(work, group);
+    return error;
 }
 
 int
@@ -362,12 +481,7 @@ repair_write_mirrors(struct repair *r)
     work->queue = r->lower;
     work->erases_all = r->result->losses || r->unfinished;
 
-    for (uint64_t group = 0; group < fsck->groups_begun; group++) {
-        if (!fsck->chunkmaps[group])
-            continue;
-        int error = rewrite_group(work, group);
-        if (error)
-            return error;
-    }
-    return lun_flush(r->lower);
+    int error = rewrite_all(work);
+    free(work->loans.items);
+    return error ? error : lun_flush(r->lower);
 }

@@ -8,6 +8,7 @@
 #include "vmfs/format/geometry.h"
 #include "vmfs/format/mirror.h"
 #include "vmfs/format/super.h"
+#include "vmfs/fsck/scrub_heal.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -177,19 +178,31 @@ scrub_look_or_mirror(struct scrub *scrub, unsigned n, const struct scrub_place *
            !vmfs_block_check(&scrub->super, data, place->block, place->type, NULL);
 }
 
+/* Counts the blocks that have no mirror, and returns the others. */
+static uint64_t
+drop_unmirrored(struct scrub *scrub, uint64_t first, uint64_t blocks)
+{
+    for (uint64_t left = blocks; left; left &= left - 1) {
+        unsigned n = (unsigned)__builtin_ctzll(left);
+        const struct vmfs_disk_header *header = (const void *)(scrub->data + n * VMFS_BLOCK_BYTES);
+        if (vmfs_mirror_is_kept(&scrub->super, first + n) && vmfs_mirror_of(&scrub->super, header))
+            continue;
+
+        blocks &= ~(1ull << n);
+        scrub->result->unmirrored += !scrub_is_list_of_free_slot(scrub->queue, &scrub->super, header);
+    }
+    return blocks;
+}
+
 int
 scrub_mirrors(struct scrub *scrub, uint64_t first, uint64_t blocks, uint64_t chunk)
 {
-    if (!vmfs_has_mirror(&scrub->super) || !blocks)
+    blocks = vmfs_has_mirror(&scrub->super) ? drop_unmirrored(scrub, first, blocks) : 0;
+    if (!blocks)
         return 0;
 
     unsigned lowest = (unsigned)__builtin_ctzll(blocks), count = 64 - (unsigned)__builtin_clzll(blocks);
     uint64_t mirror = vmfs_mirror_of(&scrub->super, scrub->data + lowest * VMFS_BLOCK_BYTES);
-    if (!mirror) {
-        scrub->result->unmirrored += (unsigned)__builtin_popcountll(blocks);
-        return 0;
-    }
-
     memcpy(scrub->homes, scrub->data, (size_t)count * VMFS_BLOCK_BYTES);
     int err = scrub_read(scrub, mirror - lowest, count);
     for (unsigned n = lowest; n < count && !err; n++) {
@@ -221,6 +234,19 @@ scrub_supers(struct scrub *scrub)
     return err;
 }
 
+/* Looks at the mirror of the volume block or a slot root.  scrub->data is overwritten. */
+static int
+scrub_fixed_mirror(struct scrub *scrub, uint64_t block)
+{
+    if (!vmfs_mirror_is_kept(&scrub->super, block))
+        return 0;
+
+    int err = scrub_read(scrub, block, 1);
+    if (err || scrub->errors[0] || vmfs_block_check(&scrub->super, scrub->data, block, 0, NULL))
+        return err;
+    return scrub_mirrors(scrub, block, 1, 0);
+}
+
 static int
 scrub_slots(struct scrub *scrub)
 {
@@ -233,6 +259,8 @@ scrub_slots(struct scrub *scrub)
         err = scrub_read(scrub, roots, count);
     for (unsigned n = 0; n < count && !err; n++)
         (void)scrub_look(scrub, n, &(struct scrub_place){ .block = roots + n, .type = VMFS_BLOCK_SLOT });
+    for (unsigned n = 0; n < count && !err; n++)
+        err = scrub_fixed_mirror(scrub, roots + n);
     return err;
 }
 
@@ -245,9 +273,9 @@ scrub_volume_block(struct scrub *scrub, uint64_t *ret_begun)
     if (err)
         return err;
     (void)scrub_look(scrub, 0, &(struct scrub_place){ .block = block, .form = SCRUB_LOCK, .kind = LOCK_KIND_VOLUME });
-    bool good = scrub_look(scrub, 1, &(struct scrub_place){ .block = block + 1, .type = VMFS_BLOCK_VOLUME });
+    bool good = scrub_look_or_mirror(scrub, 1, &(struct scrub_place){ .block = block + 1, .type = VMFS_BLOCK_VOLUME });
     *ret_begun = good ? le64toh(((const struct vmfs_disk_volume *)(scrub->data + VMFS_BLOCK_BYTES))->groups_begun) : 0;
-    return 0;
+    return scrub_fixed_mirror(scrub, block + 1);
 }
 
 /* --- the whole ------------------------------------------------------------------------------------------------------------ */

@@ -50,7 +50,7 @@ struct vmfs_scrub_result {
     uint64_t blocks;                /* that were checked */
     uint64_t damaged;               /* and still are */
     uint64_t healed;                /* from their other copies */
-    uint64_t unmirrored;            /* are good, but their mirror area was full */
+    uint64_t unmirrored;            /* are good, but have no mirror yet */
     uint64_t undecided;             /* looked damaged, but a host may still have them in its journal */
 };
 

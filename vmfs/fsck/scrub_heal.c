@@ -5,6 +5,7 @@
  */
 #include "vmfs/fsck/scrub_heal.h"
 
+#include "lock/slot.h"
 #include "vmfs/format/geometry.h"
 #include "vmfs/inode/inode.h"
 #include "vmfs/meta/heal.h"
@@ -132,8 +133,8 @@ head_has(const struct vmfs_tree *tree, const struct sought *sought)
     }
 }
 
-static int
-file_has(const struct vmfs_tree *tree, const struct vmfs_disk_node *node)
+int
+scrub_file_has(const struct vmfs_tree *tree, const struct vmfs_disk_node *node)
 {
     struct sought sought = {
         .block = le64toh(node->header.block),
@@ -179,11 +180,27 @@ heal_node(struct vmfs_volume *vol, const struct vmfs_disk_node *node)
 
     error = vmfs_access_begin_within(&access, inode, VMFS_LOCK_WRITE, false, LOCK_MS);
     if (!error) {
-        error = heal_if_found(vol, le64toh(node->header.block), file_has(&access.tree, node));
+        error = heal_if_found(vol, le64toh(node->header.block), scrub_file_has(&access.tree, node));
         vmfs_access_close(&access);
     }
     vmfs_inode_put(inode);
     return error == -ESTALE ? -ENOENT : error;
+}
+
+int
+scrub_own_slot_has(struct vmfs_volume *vol, uint64_t block)
+{
+    unsigned slot = lockspace_self(vol->ls).slot;
+    struct vmfs_buf *root;
+    int error = vmfs_buf_get(vol, NULL, VMFS_SLOT_BLOCK(slot), VMFS_BLOCK_SLOT, slot, &root);
+    if (error)
+        return error;
+
+    int found = chain_has(vol, NULL, root->slot->reserve_head, block);
+    if (!found)
+        found = chain_has(vol, NULL, root->slot->queue_head, block);
+    vmfs_buf_put(vol, root);
+    return found;
 }
 
 /* The lists of a slot are its host's alone, and change only in transactions. */
@@ -191,7 +208,6 @@ static int
 heal_slot_list(struct vmfs_volume *vol, uint64_t slot, uint64_t block)
 {
     struct vmfs_tx *tx;
-    struct vmfs_buf *root;
     if (slot != lockspace_self(vol->ls).slot)
         return BOT_ELOCKED;
 
@@ -199,17 +215,38 @@ heal_slot_list(struct vmfs_volume *vol, uint64_t slot, uint64_t block)
     if (error)
         return error;
 
-    error = vmfs_buf_get(vol, NULL, (VMFS_SLOT_OFFSET >> VMFS_BLOCK_SHIFT) + slot, VMFS_BLOCK_SLOT,
-                         slot, &root);
-    if (!error) {
-        int found = chain_has(vol, NULL, root->slot->reserve_head, block);
-        if (!found)
-            found = chain_has(vol, NULL, root->slot->queue_head, block);
-        error = heal_if_found(vol, block, found);
-        vmfs_buf_put(vol, root);
-    }
+    error = heal_if_found(vol, block, scrub_own_slot_has(vol, block));
     vmfs_tx_abort(tx);
     return error;
+}
+
+static bool
+slot_is_free(struct lun_queue *queue, const struct vmfs_super *super, uint64_t slot)
+{
+    alignas(VMFS_BLOCK_BYTES) uint8_t place[LOCK_PLACE_BYTES];
+    struct slot_state state;
+
+    return !lun_read(queue, VMFS_STATE_OFFSET + slot * LOCK_PLACE_BYTES, place, sizeof place) &&
+           !slot_state_decode(place, (uint16_t)slot, super->volume_key, &state) &&
+           state.state == LOCK_SLOT_FREE;
+}
+
+bool
+scrub_is_list_of_free_slot(struct lun_queue *queue, const struct vmfs_super *super,
+                           const struct vmfs_disk_header *header)
+{
+    uint64_t owner = le64toh(header->owner);
+    return le16toh(header->type) == VMFS_BLOCK_LIST && owner < VMFS_SLOTS_MAX &&
+           slot_is_free(queue, super, owner);
+}
+
+/* A host that takes a free slot meanwhile reads the same content from the good copy. */
+static int
+heal_slot_root(struct vmfs_volume *vol, uint64_t slot)
+{
+    if (slot != lockspace_self(vol->ls).slot && !slot_is_free(vol->queue, &vol->super, slot))
+        return BOT_ELOCKED;
+    return vmfs_heal_block(vol, VMFS_SLOT_BLOCK(slot));
 }
 
 /* For a block that has the same lock for ever. */
@@ -244,6 +281,10 @@ scrub_heal(struct vmfs_volume *vol, uint64_t block)
 
     uint16_t type = le16toh(node.header.type);
     uint64_t owner = le64toh(node.header.owner);
+    if (type == VMFS_BLOCK_VOLUME)
+        return heal_under(vol, VMFS_VOLUME_OFFSET, block);
+    if (type == VMFS_BLOCK_SLOT)
+        return heal_slot_root(vol, owner);
     if (type < VMFS_BLOCK_BITMAP || type > VMFS_BLOCK_OVERFLOW)
         return -ENOENT;
     if (type <= VMFS_BLOCK_CHUNK)

@@ -7,6 +7,7 @@
 #include "vmfs/format/geometry.h"
 #include "vmfs/fsck/fsck_beat.h"
 #include "vmfs/fsck/scrub_heal.h"
+#include "vmfs/fsck/start.h"
 #include "vmfs/meta/journal_scan.h"
 #include "vmfs/meta/vlock_mend.h"
 #include "vmfs/format/super.h"
@@ -283,6 +284,8 @@ heal_or_tell(struct scrub *scrub, struct scrub_suspect *suspect)
         err = scrub_heal(vol, home_of(&suspect->place));
     else if (vol && suspect->place.form == SCRUB_LOCK)
         err = heal_lock(scrub, &suspect->place);
+    else if (vol && suspect->place.type == VMFS_BLOCK_SUPER)
+        err = vmfs_start_heal_supers(vol, NULL);
     suspect->is_in_use_elsewhere = err == BOT_ELOCKED;
     if (err)
         scrub_tell(scrub, suspect);

@@ -288,6 +288,8 @@ vmfs_space_again_for(struct vmfs_volume *vol, int err, unsigned *tries, uint64_t
 {
     if (err != -ENOSPC || vmfs_in_hurry())
         return false;
+    if (vmfs_space_await_mirror(vol))
+        return true;
     bool lost_race = *tries > 0 && vmfs_space_is_elsewhere(vol);
     if ((lost_race || (*tries)++ < SPACE_TRIES) && vmfs_space_wait(vol) == 0)
         return true;

@@ -621,6 +621,17 @@ vmfs_nodes_are_home(struct vmfs_volume *vol, struct vmfs_lock *lock, uint32_t bi
     return true;
 }
 
+void
+vmfs_cache_set_mirror_slot(struct vmfs_volume *vol, struct vmfs_buf *buf, uint32_t slot)
+{
+    struct vmfs_cached *cached = vmfs_cached_of(buf);
+
+    SCOPED_LOCK(&vol->cache->mutex);
+    assert(!cached->first_lsn && !cached->in_tx);
+    buf->header->mirror_slot = htole32(slot);
+    cached->clean_crc = cache_crc(cached);
+}
+
 /* --- transactions ---------------------------------------------------------------------------------------------------------------- */
 
 /* Puts away all copies of 'block', whose highest sequence is '*ret_sequence'; false if one is dirty. */

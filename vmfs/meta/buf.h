@@ -81,6 +81,9 @@ void vmfs_cache_drop(struct vmfs_volume *vol, struct vmfs_vlock *vlock);
 /* Drops those that are clean: the same place begins a new life, for which nothing counts that was read before. */
 void vmfs_cache_drop_clean(struct vmfs_volume *vol, struct vmfs_vlock *vlock);
 
+/* Changes that field of a clean block, whose home has just been changed likewise. */
+void vmfs_cache_set_mirror_slot(struct vmfs_volume *vol, struct vmfs_buf *buf, uint32_t slot);
+
 /* --- for budget.c; one thread at a time ------------------------------------------------------------------------------------------ */
 
 /* Sets the limit, which is at least the base size, and gives the memory of dropped blocks back.  Other threads go on meanwhile. */

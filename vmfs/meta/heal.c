@@ -58,10 +58,15 @@ heal_mirror(struct vmfs_volume *vol, uint64_t block, const void *data, bool *ret
 
     /* The array has lost a write, and it may have been that of the home. */
     bool is_valid = !error && vmfs_mirror_decode(&vol->super, mirror, place, block);
-    if (is_valid && sequence_of(mirror) > sequence_of(data))
+    bool is_newer = is_valid && sequence_of(mirror) > sequence_of(data);
+
+    /* Only blocks at fixed places never begin their sequence again. */
+    if (is_newer && !vmfs_mirror_of_fixed(&vol->super, block))
         return BOT_ECORRUPT;
 
     *ret_written = true;
+    if (is_newer)
+        return lun_write(vol->queue, block << VMFS_BLOCK_SHIFT, mirror, sizeof mirror, true);
     return vmfs_mirror_write(vol->queue, &vol->super, data, 1, true);
 }
 
@@ -81,22 +86,30 @@ heal(struct vmfs_volume *vol, uint64_t block, bool *ret_written)
     return lun_write(vol->queue, block << VMFS_BLOCK_SHIFT, data, sizeof data, true);
 }
 
-int
-vmfs_heal_block(struct vmfs_volume *vol, uint64_t block)
+typedef int rewriter(struct vmfs_volume *vol, uint64_t block, bool *ret_written);
+
+/* The block may be dirty.  Its newer version must go home after this one, not before. */
+static int
+rewrite(struct vmfs_volume *vol, uint64_t block, rewriter *write, bool *ret_written)
 {
     if (!vol->journal)
         return -EROFS;
 
-    /* The block may be dirty.  Its newer version must go home after this one, not before. */
-    bool is_written = false;
     vmfs_writeback_pause(vol->journal->writeback);
     int error = atomic_load(&vol->failed);
     if (!error)
-        error = heal(vol, block, &is_written);
-    if (is_written && error == BOT_EUNKNOWN)
+        error = write(vol, block, ret_written);
+    if (*ret_written && error == BOT_EUNKNOWN)
         vmfs_volume_fail(vol, error); /* it could land on a newer version */
     vmfs_writeback_resume(vol->journal->writeback);
+    return error;
+}
 
+int
+vmfs_heal_block(struct vmfs_volume *vol, uint64_t block)
+{
+    bool is_written = false;
+    int error = rewrite(vol, block, heal, &is_written);
     if (error || !is_written)
         return error;
 
@@ -104,6 +117,47 @@ vmfs_heal_block(struct vmfs_volume *vol, uint64_t block)
         log_warn("volume %s: a copy of metadata block %" PRIu64 " was damaged, and is restored "
                  "from the other",
                  vol->super.label, block);
+    return 0;
+}
+
+static int
+copy(struct vmfs_volume *vol, uint64_t block, bool *ret_written)
+{
+    alignas(VMFS_BLOCK_BYTES) uint8_t data[VMFS_BLOCK_BYTES];
+    bool is_damaged;
+
+    int error = vmfs_heal_read(vol, block, data, &is_damaged);
+    if (error)
+        return error;
+
+    *ret_written = true;
+    return vmfs_mirror_write(vol->queue, &vol->super, data, 1, true);
+}
+
+int
+vmfs_heal_copy(struct vmfs_volume *vol, uint64_t block)
+{
+    bool is_written = false;
+    return rewrite(vol, block, copy, &is_written);
+}
+
+int
+vmfs_heal_name_slot(struct vmfs_volume *vol, struct vmfs_buf *node, uint32_t slot)
+{
+    alignas(VMFS_BLOCK_BYTES) struct vmfs_disk_node named = *node->node;
+    named.header.mirror_slot = htole32(slot);
+    vmfs_block_seal(&named);
+
+    /* The mirror comes first, in case the home is torn. */
+    int error = vmfs_mirror_write(vol->queue, &vol->super, &named, 1, true);
+    if (!error)
+        error = lun_write(vol->queue, node->block << VMFS_BLOCK_SHIFT, &named, sizeof named, true);
+    if (error == BOT_EUNKNOWN)
+        vmfs_volume_fail(vol, error); /* it could land after the node is freed */
+    if (error)
+        return error;
+
+    vmfs_cache_set_mirror_slot(vol, node, slot);
     return 0;
 }
 

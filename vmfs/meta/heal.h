@@ -20,6 +20,17 @@ int vmfs_heal_read(struct vmfs_volume *vol, uint64_t block, void *ret_data,
  */
 int vmfs_heal_block(struct vmfs_volume *vol, uint64_t block) BOT_CHECK_RESULT;
 
+/* Writes the first mirror of 'block' from its home, under the same conditions. */
+int vmfs_heal_copy(struct vmfs_volume *vol, uint64_t block) BOT_CHECK_RESULT;
+
+/*
+ * Gives a node that snapshots share the mirror slot 'slot'.  This takes no transaction, because
+ * clones read the node under their own locks, and must never find it dirty.  The caller has
+ * exclusive access to its file; 'node' is clean, and in no journal.
+ */
+int vmfs_heal_name_slot(struct vmfs_volume *vol, struct vmfs_buf *node,
+                        uint32_t slot) BOT_CHECK_RESULT;
+
 /* A reader under 'lock' has found the home of 'block' damaged: heals it, or asks for a scrub. */
 void vmfs_heal_after_read(struct vmfs_volume *vol, struct vmfs_lock *lock, uint64_t block);
 

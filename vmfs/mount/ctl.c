@@ -21,6 +21,7 @@
 #include "vmfs/core.h"
 #include "vmfs/guest/guest_find.h"
 #include "vmfs/mount/patrol.h"
+#include "vmfs/mount/upkeep.h"
 #include "vmfs/pool.h"
 #include "vmfs/space/metamap.h"
 
@@ -46,6 +47,7 @@ struct vmfs_ctl {
     struct vmfs_ctl_job *scrubbing; /* NULL: no scrub is running */
     bool stopping;                  /* none may begin */
     struct patrol *patrol;          /* NULL: mounted read-only */
+    struct upkeep *upkeep;
     qb_loop_timer_handle latency_timer;
     char disks_path[PATH_MAX];
     struct vhost_server *disks;     /* those served past the kernel */
@@ -93,7 +95,16 @@ run_status(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result)
     pthread_mutex_unlock(&ctl->mutex);
     *ret_result = vmfs_json_status(ctl->options.vol, &ctl->options, &lost, &net_lease);
     json_object_set_new(*ret_result, "scrubbed", scrubbed);
+    upkeep_add_status(ctl->upkeep, *ret_result);
     return *ret_result ? 0 : -ENOMEM;
+}
+
+static int
+run_upgrade(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result)
+{
+    (void)args, (void)ret_result;
+    upkeep_allow_features(ctl->upkeep);
+    return 0;
 }
 
 /* Calls that need no more than the guest's name. */
@@ -290,6 +301,7 @@ static const struct verb verbs[] = {
     { "volume.scrub_tally", run_scrub_tally },
     { "volume.usage", run_usage },
     { "volume.grow", run_grow },
+    { "volume.upgrade", run_upgrade, .no_io = true },
     { "volume.fenced", run_fenced, .no_io = true },
     { "volume.expect_fence", run_expect_fence },
     { "volume.stay_reserved", run_stay_reserved },
@@ -688,6 +700,10 @@ vmfs_ctl_open(const struct vmfs_ctl_options *options, struct vmfs_ctl **ret_ctl)
         err = vhost_server_open(&(struct vhost_server_options){ .vol = options->vol, .state = ctl->disks_path, .resume = options->resume,
                                                                 .event = on_disk_event, .arg = ctl }, &ctl->disks);
     if (!err)
+        err = upkeep_start(options->vol, &ctl->upkeep);
+    if (!err && options->standalone)
+        upkeep_allow_features(ctl->upkeep);
+    if (!err)
         err = rpc_server_open(options->loop, options->path, ctl->verbs, &ctl->server);
     if (!err && !options->vol->read_only)
         err = patrol_start(&(struct patrol_config){ options->vol, scrub_automatically, knows_damage, ctl }, &ctl->patrol);
@@ -718,6 +734,8 @@ vmfs_ctl_stop(struct vmfs_ctl *ctl)
     pthread_mutex_unlock(&ctl->mutex);
     patrol_stop(ctl->patrol);
     ctl->patrol = NULL;
+    upkeep_stop(ctl->upkeep);
+    ctl->upkeep = NULL;
     vhost_server_close(ctl->disks);
     ctl->disks = NULL;
 }

@@ -26,6 +26,7 @@ struct vmfs_ctl_options {
     const char *rejoin;             /* options to mount it with again when it was lost; NULL: nobody shall */
     pid_t supervisor;               /* our parent, as long as it lives: starts another daemon if this one dies; 0: nobody does */
     bool resume;                    /* another daemon has served it until now */
+    bool standalone;                /* no botellad says when the volume may be upgraded */
     const char *watchdog;           /* "armed", "off", "missing"; NULL: the volume needs none */
     const struct lun_options *login;        /* with which 'source' was opened */
     const char *secret;             /* what its secret file held then; NULL: it has none */

@@ -226,7 +226,6 @@ vmfs_json_status(struct vmfs_volume *vol, const struct vmfs_ctl_options *options
         json_object_set_new(json, "paths_down", json_bits(lockspace_paths_down(ls)));
         json_object_set_new(json, "damaged_slots", json_bits(lockspace_damaged_slots(ls)));
     }
-    json_object_set_new(json, "metadata_mirror", json_boolean(vmfs_super(vol)->incompat & VMFS_INCOMPAT_MIRROR));
     json_object_set_new(json, "healed_blocks", json_integer((json_int_t)atomic_load(&vol->healed)));
     json_object_set_new(json, "cache", json_cache(vol));
     uint64_t inode = vmfs_metamap_told(vol);

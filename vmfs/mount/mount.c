@@ -436,7 +436,7 @@ serve(struct daemon *d)
                                     .mount_point = d->dir, .login = &d->login, .secret = d->secret,
                                     /* One in the foreground is started again by whoever watches it. */
                                     .rejoin = d->options.rejoin && !d->options.foreground && !d->options.standalone ? d->options.given : NULL,
-                                    .supervisor = d->supervisor, .resume = d->device >= 0,
+                                    .supervisor = d->supervisor, .resume = d->device >= 0, .standalone = d->options.standalone,
                                     .watchdog = d->watchdog_state };
     int err = vmfs_ctl_open(&ctl, &d->ctl);
     if (err)

@@ -6,6 +6,9 @@
  * group's summary how many items are free.  A chunk stays one for ever.  It is filled when it is made, and the lock places
  * of an inode chunk are written, directly and durably, before the transaction that makes it: until that is committed the cluster is free, so
  * nobody looks there.
+ *
+ * A chunk without a mirror slot is "bare".  None is made, and no item of one is allocated, while any group of the volume can
+ * offer a mirror: the allocation fails, and its caller waits for the thread to get that group (vmfs_space_await_mirror()).
  */
 #include "vmfs/space/chunk.h"
 
@@ -53,8 +56,11 @@ take_mirror_slot(struct vmfs_tx *tx, struct vmfs_group *group, struct vmfs_buf *
 {
     struct vmfs_volume *vol = vmfs_tx_volume(tx);
     uint32_t slots = vmfs_group_mirror_slots(group);
-    if (!vmfs_has_mirror(&vol->super) || !vmfs_mirror_room(&vol->super, slots))
+    if (!vmfs_feature_is_on(&vol->super, VMFS_INCOMPAT_MIRROR) || !vmfs_mirror_room(&vol->super, slots)) {
+        uint32_t flags = le32toh(group->summary->summary->flags);
+        vmfs_tx_set_counter(tx, group->summary, summary->flags, htole32(flags & ~VMFS_SUMMARY_MIRRORED));
         return;
+    }
 
     vmfs_tx_set(tx, header, header->mirror_slot, htole32(slots + 1));
     vmfs_tx_set_counter(tx, group->summary, summary->mirror_slots, htole32(slots + 1));
@@ -143,56 +149,80 @@ vmfs_chunk_make_anywhere(struct vmfs_tx *tx, uint32_t kind)
 {
     struct vmfs_volume *vol = vmfs_tx_volume(tx);
     int err = make_in_owned(tx, kind, true);
-    if (err != -ENOSPC || !vmfs_has_mirror(&vol->super))
+    if (err != -ENOSPC || !vmfs_feature_is_on(&vol->super, VMFS_INCOMPAT_MIRROR))
         return err;
 
-    err = vmfs_groups_try_roomy(vol->groups);
+    err = vmfs_groups_try_slots(vol->groups);
     if (!err)
         err = make_in_owned(tx, kind, true);
-
-    /* Metadata with one copy is better than a write or a deletion that fails. */
-    return err == -ENOSPC ? make_in_owned(tx, kind, false) : err;
+    if (err == -ENOSPC && vmfs_groups_may_go_bare(vol->groups, kind))
+        err = make_in_owned(tx, kind, false);
+    return err;
 }
 
 /* --- items -------------------------------------------------------------------------------------------------------------------- */
 
 #define ANY_ITEM UINT32_MAX
 
-/* Takes 'item', or any free one, of the chunk in cluster 'from' of the group, if that is of that kind and it is free; else -ENOENT. */
+static bool
+is_bare(const struct vmfs_volume *vol, const struct vmfs_disk_chunk *chunk)
+{
+    return !chunk->header.mirror_slot && vmfs_feature_is_on(&vol->super, VMFS_INCOMPAT_MIRROR);
+}
+
+/* What an allocation asks for, and what it has met. */
+struct wish {
+    uint32_t kind;
+    bool may_be_bare;
+    bool has_passed_bare;       /* a free item */
+};
+
+/* Takes 'item', or any free one, of the chunk in cluster 'from' of the group, if that is as wished and it is free; else -ENOENT. */
 static int
-take_item(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t from, uint32_t kind, uint32_t item, uint64_t *ret_block)
+take_item(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t from, struct wish *wish, uint32_t item, uint64_t *ret_block)
 {
     struct vmfs_volume *vol = vmfs_tx_volume(tx);
     uint64_t cluster = vmfs_group_first_cluster(&vol->super, group->number) + from;
+    uint32_t kind = wish->kind;
     struct vmfs_buf *header;
     int err = get_header(vol, group->lock, cluster, &header);
     if (err)
         return err;
+
     uint64_t used = le64toh(header->chunk->used), all = (1ull << le32toh(header->chunk->items)) - 1;
     if (item == ANY_ITEM && used != all)
         item = (uint32_t)__builtin_ctzll(~used);
-    if (le32toh(header->chunk->kind) == kind && item < le32toh(header->chunk->items) && !(used >> item & 1)) {
-        vmfs_tx_set(tx, header, chunk->used, htole64(used | 1ull << item));
-        set_items_free(tx, group, kind, vmfs_group_items_free(group, kind) - 1);
-        group->chunk_hint[kind] = from;
-        *ret_block = vmfs_chunk_item_block(&vol->super, cluster, kind, item);
-    } else {
-        err = -ENOENT;
+    bool is_free = le32toh(header->chunk->kind) == kind && item < le32toh(header->chunk->items) && !(used >> item & 1);
+    bool bare = is_free && is_bare(vol, header->chunk);
+    if (!is_free || (bare && !wish->may_be_bare)) {
+        wish->has_passed_bare |= bare;
+        vmfs_buf_put(vol, header);
+        return -ENOENT;
     }
+
+    vmfs_tx_set(tx, header, chunk->used, htole64(used | 1ull << item));
     vmfs_buf_put(vol, header);
-    return err;
+    set_items_free(tx, group, kind, vmfs_group_items_free(group, kind) - 1);
+    group->chunk_hint[kind] = from;
+    if (bare) {
+        group->bare_free[kind] -= group->bare_free[kind] > 0;
+        vol->groups->bare_taken++;
+        vol->groups->wants_mirrored = true;
+    }
+    *ret_block = vmfs_chunk_item_block(&vol->super, cluster, kind, item);
+    return 0;
 }
 
 /* Takes an item of any chunk of the group; -ENOENT: there is none, whatever the summary says. */
 static int
-take_item_of_group(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t kind, uint64_t *ret_block)
+take_item_of_group(struct vmfs_tx *tx, struct vmfs_group *group, struct wish *wish, uint64_t *ret_block)
 {
-    uint32_t end = vmfs_tx_volume(tx)->super.group_clusters, hint = group->chunk_hint[kind];
+    uint32_t end = vmfs_tx_volume(tx)->super.group_clusters, hint = group->chunk_hint[wish->kind];
     const uint8_t *map = group->chunkmap->bitmap->bits;
     for (unsigned round = 0; round < 2; round++) {
         uint32_t from = round ? 0 : hint, to = round ? hint : end;
         for (uint32_t n = bits_find(map, from, to, true); n < to; n = bits_find(map, n + 1, to, true)) {
-            int err = take_item(tx, group, n, kind, ANY_ITEM, ret_block);
+            int err = take_item(tx, group, n, wish, ANY_ITEM, ret_block);
             if (err != -ENOENT)
                 return err;
         }
@@ -202,30 +232,54 @@ take_item_of_group(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t kind, 
 
 /* Takes an item of an owned group, that of 'near' first. */
 static int
-take_existing(struct vmfs_tx *tx, const struct vmfs_group *near, uint32_t kind, uint64_t *ret_block)
+take_owned(struct vmfs_tx *tx, const struct vmfs_group *near, uint32_t kind, bool may_be_bare, uint64_t *ret_block)
 {
     struct vmfs_groups *groups = vmfs_tx_volume(tx)->groups;
     struct vmfs_group *group;
     for (unsigned round = 0; round < 2; round++)
         TAILQ_FOREACH(group, &groups->owned, link) {
-            if ((group == near) != (round == 0) || !vmfs_group_items_free(group, kind))
+            uint32_t items = may_be_bare ? vmfs_group_items_free(group, kind) : vmfs_group_items_mirrored(group, kind);
+            if ((group == near) != (round == 0) || !items)
                 continue;
-            int err = take_item_of_group(tx, group, kind, ret_block);
-            if (err == -ENOENT) {
-                log_err("group %lu: free items of metadata are not where the summary says: run fsck.botella",
-                        (unsigned long)group->number);
-                set_items_free(tx, group, kind, 0);
+
+            struct wish wish = { .kind = kind, .may_be_bare = may_be_bare };
+            int err = take_item_of_group(tx, group, &wish, ret_block);
+            if (err != -ENOENT)
+                return err;
+
+            if (wish.has_passed_bare) {
+                group->bare_free[kind] = vmfs_group_items_free(group, kind);
                 continue;
             }
-            return err;
+            log_err("group %lu: free items of metadata are not where the summary says: run fsck.botella",
+                    (unsigned long)group->number);
+            set_items_free(tx, group, kind, 0);
         }
     return -ENOENT;
+}
+
+static int
+take_existing(struct vmfs_tx *tx, const struct vmfs_group *near, uint32_t kind, bool may_be_bare, uint64_t *ret_block)
+{
+    int err = take_owned(tx, near, kind, false, ret_block);
+    return err == -ENOENT && may_be_bare ? take_owned(tx, near, kind, true, ret_block) : err;
+}
+
+static bool
+has_slot_left(const struct vmfs_groups *groups)
+{
+    const struct vmfs_group *group;
+    TAILQ_FOREACH(group, &groups->owned, link)
+        if (vmfs_group_chunk_room(groups, group))
+            return true;
+    return false;
 }
 
 static int
 make_somewhere(struct vmfs_tx *tx, struct vmfs_group *near, uint32_t kind)
 {
     struct vmfs_groups *groups = vmfs_tx_volume(tx)->groups;
+    bool needs_mirror = !vmfs_groups_may_go_bare(groups, kind);
     /* The map of a preallocated disk grows on a full volume too, but not into the space for records. */
     int err = vmfs_tx_use(tx) == VMFS_USE_RECORD ? 0 : vmfs_groups_admit(groups, VMFS_USE_SMALL);
     if (err)
@@ -237,8 +291,12 @@ make_somewhere(struct vmfs_tx *tx, struct vmfs_group *near, uint32_t kind)
         err = vmfs_chunk_make_anywhere(tx, kind);
         if (err != -ENOSPC)
             return err;
-    } while (vmfs_groups_try_more(groups) == 0);
-    vmfs_groups_starve(groups, 0);
+    } while (!needs_mirror && vmfs_groups_try_more(groups) == 0);
+
+    if (needs_mirror && !has_slot_left(groups))
+        vmfs_groups_want_mirrored(groups, kind);
+    else
+        vmfs_groups_starve(groups, 0);
     return -ENOSPC;
 }
 
@@ -246,9 +304,9 @@ make_somewhere(struct vmfs_tx *tx, struct vmfs_group *near, uint32_t kind)
 static int
 take_in_full_pool(struct vmfs_tx *tx, uint32_t kind, int refusal, uint64_t *ret_block)
 {
-    int err = take_existing(tx, NULL, kind, ret_block);
+    int err = take_existing(tx, NULL, kind, true, ret_block);
     if (err == -ENOENT && vmfs_groups_try_items(vmfs_tx_volume(tx)->groups, kind) == 0)
-        err = take_existing(tx, NULL, kind, ret_block);
+        err = take_existing(tx, NULL, kind, true, ret_block);
     if (err != -ENOENT)
         return err;
     return refusal == VMFS_EPOOL ? -ENOSPC : refusal;
@@ -261,13 +319,13 @@ alloc_item(struct vmfs_tx *tx, uint64_t near_block, uint32_t kind, uint64_t *ret
     struct vmfs_groups *groups = vol->groups;
     uint64_t number = near_block ? vmfs_group_of_block(&vol->super, near_block) : VMFS_GROUP_NONE;
     struct vmfs_group *near = vmfs_group_if_owned(groups, number);
-    int err = take_existing(tx, near, kind, ret_block);
+    int err = take_existing(tx, near, kind, vmfs_groups_may_go_bare(groups, kind), ret_block);
     if (err == -ENOENT) {
         err = make_somewhere(tx, near, kind);
         if (err == VMFS_EPOOL || err == -EIO)       /* not every array says why it refuses */
             err = take_in_full_pool(tx, kind, err, ret_block);
         else if (!err)
-            err = take_existing(tx, near, kind, ret_block);
+            err = take_existing(tx, near, kind, true, ret_block);       /* the new chunk is bare only if it may be */
         if (err == -ENOENT)
             err = BOT_ECORRUPT;
     }
@@ -295,7 +353,8 @@ take_place(struct vmfs_tx *tx, uint64_t block, uint64_t *ret_inode)
     uint32_t from = (uint32_t)(vmfs_cluster_of_block(&vol->super, block) - first);
     if (!bits_get(group->chunkmap->bitmap->bits, from))
         return -ENOENT;         /* the transaction that made the chunk was aborted */
-    return take_item(tx, group, from, VMFS_CHUNK_INODES, item_of_block(vol, block, VMFS_CHUNK_INODES), ret_inode);
+    struct wish wish = { .kind = VMFS_CHUNK_INODES, .may_be_bare = vmfs_groups_may_go_bare(vol->groups, VMFS_CHUNK_INODES) };
+    return take_item(tx, group, from, &wish, item_of_block(vol, block, VMFS_CHUNK_INODES), ret_inode);
 }
 
 int
@@ -329,7 +388,7 @@ static void
 add_unready(struct vmfs_volume *vol, uint64_t cluster, const struct vmfs_disk_chunk *chunk, uint64_t *inodes, unsigned room,
             unsigned *count)
 {
-    if (le32toh(chunk->kind) != VMFS_CHUNK_INODES)
+    if (le32toh(chunk->kind) != VMFS_CHUNK_INODES || (is_bare(vol, chunk) && !vmfs_groups_may_go_bare(vol->groups, VMFS_CHUNK_INODES)))
         return;
     for (uint32_t item = 0; item < le32toh(chunk->items) && *count < room; item++) {
         uint64_t block = vmfs_chunk_item_block(&vol->super, cluster, VMFS_CHUNK_INODES, item);

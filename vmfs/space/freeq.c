@@ -280,7 +280,7 @@ stock_items(struct vmfs_volume *vol, uint32_t kind, uint32_t low)
         return 0;               /* these are for small files, and a chunk can still be made when it is needed */
     while (!err && owned_items(vol->groups, kind) < low) {
         err = make_chunk(vol, kind);
-        if (err == -ENOSPC)
+        if (err == -ENOSPC && (!owned_free(vol->groups) || vmfs_groups_may_go_bare(vol->groups, kind)))
             err = vmfs_reserve_make_chunk(vol, kind);
     }
     return err;

@@ -11,6 +11,8 @@
  */
 #include "vmfs/space/group_private.h"
 #include "vmfs/format/mirror.h"
+#include "vmfs/format/super.h"
+#include "vmfs/meta/heal.h"
 #include "vmfs/meta/vlock.h"
 
 #include "base/array_time.h"
@@ -30,6 +32,7 @@
 #define SPACE_LOOK_MS       100u
 
 static _Thread_local uint64_t floor_met;        /* vmfs_groups_starve() */
+static _Thread_local uint32_t kind_wanted;      /* vmfs_groups_want_mirrored() */
 
 struct vmfs_group *
 vmfs_group_find(struct vmfs_groups *groups, uint64_t number)
@@ -144,6 +147,7 @@ vmfs_group_own(struct vmfs_groups *groups, struct vmfs_group *group, struct vmfs
     group->lock = lock;
     group->owned = true;
     group->unready_hint = 0;
+    group->bare_free[VMFS_CHUNK_INODES] = group->bare_free[VMFS_CHUNK_NODES] = 0;
     group->cluster_hint = group->no_mib.skips = group->no_unreserved.skips = 0;
     group->mib_hint = group->chunk_hint[VMFS_CHUNK_INODES] = group->chunk_hint[VMFS_CHUNK_NODES] = 0;
     TAILQ_INSERT_TAIL(&groups->owned, group, link);
@@ -168,6 +172,7 @@ vmfs_group_disown(struct vmfs_groups *groups, struct vmfs_group *group)
     group->seen_free = vmfs_group_free(group);
     group->seen_inodes = vmfs_group_items_free(group, VMFS_CHUNK_INODES);
     group->seen_nodes = vmfs_group_items_free(group, VMFS_CHUNK_NODES);
+    group->seen_mirrored = vmfs_group_is_mirrored(group);
     group->seen_chunks = vmfs_group_inode_chunks(group);
     group->seen_mirror_slots = vmfs_group_mirror_slots(group);
     group->lock = NULL;
@@ -193,13 +198,28 @@ vmfs_groups_owned_free(const struct vmfs_groups *groups)
     return clusters;
 }
 
+uint32_t
+vmfs_group_items_mirrored(const struct vmfs_group *group, uint32_t kind)
+{
+    uint32_t items = kind == VMFS_CHUNK_INODES ? group->seen_inodes : group->seen_nodes;
+    bool is_mirrored = group->seen_mirrored;
+    if (group->owned) {
+        items = vmfs_group_items_free(group, kind);
+        is_mirrored = vmfs_group_is_mirrored(group);
+    }
+
+    uint32_t bare = is_mirrored ? 0 : group->bare_free[kind];
+    return items - MIN_OF(items, bare);
+}
+
 uint64_t
 vmfs_groups_owned_items(const struct vmfs_groups *groups, uint32_t kind)
 {
     const struct vmfs_group *group;
+    bool may_be_bare = vmfs_groups_may_go_bare(groups, kind);
     uint64_t items = 0;
     TAILQ_FOREACH(group, &groups->owned, link)
-        items += vmfs_group_items_free(group, kind);
+        items += may_be_bare ? vmfs_group_items_free(group, kind) : vmfs_group_items_mirrored(group, kind);
     return items;
 }
 
@@ -214,13 +234,28 @@ bool
 vmfs_groups_have_chunk_room(const struct vmfs_groups *groups, const struct vmfs_group *except)
 {
     const struct vmfs_group *group;
-    if (!vmfs_has_mirror(&groups->vol->super))
+    if (!vmfs_feature_is_on(&groups->vol->super, VMFS_INCOMPAT_MIRROR))
         return true;
 
     TAILQ_FOREACH(group, &groups->owned, link)
         if (group != except && vmfs_group_chunk_room(groups, group) >= vmfs_mirror_room_low(&groups->vol->super))
             return true;
     return false;
+}
+
+bool
+vmfs_groups_can_mirror(const struct vmfs_groups *groups, uint32_t kind, const struct vmfs_group *except)
+{
+    const struct vmfs_super *super = &groups->vol->super;
+    if (!vmfs_feature_is_on(super, VMFS_INCOMPAT_MIRROR))
+        return true;
+
+    const struct vmfs_group *group;
+    uint64_t items = 0;
+    TAILQ_FOREACH(group, &groups->owned, link)
+        if (group != except)
+            items += vmfs_group_items_mirrored(group, kind) + vmfs_group_chunk_room(groups, group) * vmfs_chunk_items(super, kind);
+    return items >= (kind == VMFS_CHUNK_NODES ? GROUPS_NODES_LOW : 1);
 }
 
 uint64_t
@@ -336,6 +371,15 @@ worth_of(const struct vmfs_group *group)
         + vmfs_group_items_free(group, VMFS_CHUNK_NODES);
 }
 
+static bool
+is_needed_for_mirrors(const struct vmfs_groups *groups, const struct vmfs_group *group)
+{
+    for (uint32_t kind = VMFS_CHUNK_INODES; kind <= VMFS_CHUNK_NODES; kind++)
+        if (vmfs_groups_can_mirror(groups, kind, NULL) && !vmfs_groups_can_mirror(groups, kind, group))
+            return true;
+    return vmfs_groups_have_chunk_room(groups, NULL) && !vmfs_groups_have_chunk_room(groups, group);
+}
+
 /* The fullest owned group if there are too many, else the emptiest if the others have plenty; in an open transaction. */
 static struct vmfs_group *
 find_surplus(struct vmfs_groups *groups)
@@ -345,7 +389,7 @@ find_surplus(struct vmfs_groups *groups)
     TAILQ_FOREACH(group, &groups->owned, link) {
         if (group->promised_count || group->warm_count)
             continue;
-        if (vmfs_groups_have_chunk_room(groups, NULL) && !vmfs_groups_have_chunk_room(groups, group))
+        if (is_needed_for_mirrors(groups, group))
             continue;           /* it would be taken again at once */
         if (!best || vmfs_group_free(group) > vmfs_group_free(best))
             best = group;
@@ -426,6 +470,32 @@ vmfs_groups_starve(struct vmfs_groups *groups, uint64_t floor)
     vmfs_groups_kick(groups, true);
 }
 
+void
+vmfs_groups_want_mirrored(struct vmfs_groups *groups, uint32_t kind)
+{
+    kind_wanted = kind;
+    groups->wants_mirrored = true;
+    vmfs_groups_kick(groups, false);
+}
+
+bool
+vmfs_space_await_mirror(struct vmfs_volume *vol)
+{
+    struct vmfs_groups *groups = vol->groups;
+    uint32_t kind = kind_wanted;
+    if (!kind)
+        return false;
+    kind_wanted = 0;
+
+    SCOPED_LOCK(&groups->mutex);
+    while (!atomic_load(&vol->failed) && !groups->lacks_mirrored[kind] && !vmfs_groups_can_mirror(groups, kind, NULL)) {
+        groups->wants_mirrored = groups->kicked = true;
+        pthread_cond_broadcast(&groups->work);
+        pthread_cond_wait(&groups->progress, &groups->mutex);
+    }
+    return !atomic_load(&vol->failed);
+}
+
 /* Whether a host that is there, we included, has something in its free queue, or files to destroy. */
 static bool
 somebody_is_freeing(struct vmfs_volume *vol)
@@ -494,6 +564,9 @@ vmfs_space_is_elsewhere(struct vmfs_volume *vol)
 int
 vmfs_space_wait(struct vmfs_volume *vol)
 {
+    if (vmfs_space_await_mirror(vol))
+        return 0;
+
     uint64_t began_ms = clock_now_ms(), floor = MAX_OF(floor_met, (uint64_t)GROUPS_FLOOR_CLUSTERS);
     bool freeing = false, reserved = false;
     floor_met = 0;
@@ -555,15 +628,12 @@ int
 vmfs_groups_read_begun(struct vmfs_volume *vol, uint64_t *ret_begun)
 {
     CLEANUP_FREE struct vmfs_disk_volume *volume = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
-    uint64_t block = (VMFS_VOLUME_OFFSET >> VMFS_BLOCK_SHIFT) + 1;
+    bool is_damaged;
     if (!volume)
         return -ENOMEM;
     int err = BOT_ECHECKSUM;
-    for (unsigned round = 0; round < 3 && err; round++) {       /* somebody may be writing it */
-        err = lun_read(vol->queue, block << VMFS_BLOCK_SHIFT, volume, VMFS_BLOCK_BYTES);
-        if (!err)
-            err = vmfs_block_check(&vol->super, volume, block, VMFS_BLOCK_VOLUME, NULL);
-    }
+    for (unsigned round = 0; round < 3 && err; round++)         /* somebody may be writing it */
+        err = vmfs_heal_read(vol, VMFS_VOLUME_BLOCK, volume, &is_damaged);
     if (!err)
         *ret_begun = le64toh(volume->groups_begun);
     return err;
@@ -602,6 +672,7 @@ vmfs_groups_open(struct vmfs_volume *vol)
     pthread_cond_init(&groups->progress, NULL);
     pthread_mutex_init(&groups->mutex, NULL);
     pthread_mutex_init(&groups->announcing, NULL);
+    pthread_mutex_init(&groups->beginning, NULL);
     TAILQ_INIT(&groups->owned);
     /* Hosts begin to look at different places, so that they do not all try the same groups. */
     if (vol->ls && !vol->read_only)
@@ -624,6 +695,7 @@ vmfs_groups_follow(struct vmfs_volume *vol, const struct vmfs_super *super)
 {
     struct vmfs_groups *groups = vol->groups;
     uint64_t known = vol->super.group_count, usable = vmfs_groups_usable(super);
+    vmfs_super_follow(&vol->super, super);
     if (super->group_count < known || usable < vmfs_groups_usable(&vol->super))
         return 0;
     if (groups && super->group_count > known) {
@@ -660,6 +732,7 @@ vmfs_groups_close(struct vmfs_volume *vol)
     pthread_cond_destroy(&groups->progress);
     pthread_mutex_destroy(&groups->mutex);
     pthread_mutex_destroy(&groups->announcing);
+    pthread_mutex_destroy(&groups->beginning);
     free(groups->table);
     free(groups);
 }

@@ -25,9 +25,14 @@ int vmfs_groups_open(struct vmfs_volume *vol) BOT_CHECK_RESULT;
  * vmfs_freeq_close() comes before.  NULL is fine. */
 void vmfs_groups_close(struct vmfs_volume *vol);
 
-/* The volume has become larger, or more of its groups may be begun, as 'super' says: from now on we know them ('vol->super'), also before
- * vmfs_groups_open().  What is smaller than what we know is an older superblock: nothing changes.  One call at a time. */
+/* The volume has become larger, or more of its groups may be begun, as 'super' says: from now on we know them, and its features
+ * ('vol->super'), also before vmfs_groups_open().
+ * What is smaller than what we know is an older superblock: nothing changes.  One call at a time. */
 int vmfs_groups_follow(struct vmfs_volume *vol, const struct vmfs_super *super) BOT_CHECK_RESULT;
+
+/* Keeps this host from beginning groups until vmfs_groups_resume(), and says how many are begun.  The volume's 'lock' is begun for WRITE. */
+int vmfs_groups_pause(struct vmfs_volume *vol, struct vmfs_lock *lock, uint64_t *ret_begun) BOT_CHECK_RESULT;
+void vmfs_groups_resume(struct vmfs_volume *vol);
 
 /* For lockspace_ops.wanted, beside vmfs_locks_wanted(): another host wants the lock at 'address'.  If it is a group of ours the
  * thread gives it up soon.  Any address will do.  Does not block. */
@@ -40,7 +45,10 @@ void vmfs_groups_wanted(struct vmfs_volume *vol, uint64_t address);
  * No transaction and no lock of a group may be begun by the caller; other cluster locks may.
  */
 int vmfs_space_wait(struct vmfs_volume *vol) BOT_CHECK_RESULT;
-/* One round of that, without waiting for what is being freed: whether to try again. */
+/* If that allocation has lacked only a mirror for its metadata, waits until the thread has got room in a mirror area, or has found that
+ * there is none.  Returns whether that was so: then try again. */
+bool vmfs_space_await_mirror(struct vmfs_volume *vol);
+/* One round of vmfs_space_wait(), without waiting for what is being freed: whether to try again. */
 bool vmfs_space_look(struct vmfs_volume *vol);
 
 /* Counters for statfs: of the whole volume, as far as this host knows; other hosts' groups are looked at without locking. */
@@ -69,7 +77,7 @@ int vmfs_journal_check_room(struct vmfs_volume *vol) BOT_CHECK_RESULT;
 /*
  * Completes what a host that died in vmfs_journal_place() has left: its STATE names the journal but the clusters may not be
  * marked yet.  Called for a dead host after its journal is replayed, before its slot is freed; and for our own slot when its
- * life is taken over.  Idempotent.  'offset' 0: nothing to do.
+ * life is taken over.  Idempotent.  'offset' 0: it has none, but may have been beginning a group.
  */
 int vmfs_journal_place_finish(struct vmfs_volume *vol, struct lock_host host, uint64_t offset, uint64_t bytes)
     BOT_CHECK_RESULT;

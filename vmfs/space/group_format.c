@@ -3,6 +3,7 @@
 #include "vmfs/space/group_private.h"
 
 #include "vmfs/format/mirror.h"
+#include "vmfs/format/super.h"
 
 #include <endian.h>
 
@@ -28,6 +29,7 @@ vmfs_group_format(const struct vmfs_super *super, uint64_t number, uint8_t *to)
             struct vmfs_disk_summary *summary = block;
             summary->clusters = htole32(super->group_clusters);
             summary->clusters_free = htole32(super->group_clusters - 1 - vmfs_mirror_hosted(super, number));
+            summary->flags = htole32(vmfs_full_mirror_is_on(super) ? VMFS_SUMMARY_MIRRORED : 0);
         }
         vmfs_block_seal(block);
     }
@@ -36,6 +38,15 @@ vmfs_group_format(const struct vmfs_super *super, uint64_t number, uint8_t *to)
 int
 vmfs_group_write_new(struct lun_queue *queue, const struct vmfs_super *super, uint64_t number, uint8_t *head, bool fua)
 {
+    /* The mirror may have been added since we looked, and then this group may have to host areas. */
+    struct vmfs_super now;
+    if ((super->incompat & VMFS_INCOMPAT_ADDED) == VMFS_INCOMPAT_FULL_MIRROR) {
+        int err = vmfs_super_find(queue, lun_size(queue->lun), &now, NULL, NULL, 0);
+        if (err)
+            return err;
+        super = &now;
+    }
+
     memset(head, 0, VMFS_GROUP_HEAD_BYTES);
     vmfs_group_format(super, number, head);
 

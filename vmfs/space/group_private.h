@@ -44,6 +44,7 @@ struct vmfs_miss {
 
 struct vmfs_group {
     uint64_t number;
+    _Atomic uint32_t bare_free[3];      /* by kind: free items in chunks without a mirror slot, as far as this host has met them */
     /* while owned: */
     _Atomic bool owned;                 /* changed by whoever has the transaction, under the mutex: each alone may look */
     struct vmfs_lock *lock;             /* begun for WRITE */
@@ -68,6 +69,7 @@ struct vmfs_group {
     bool stale;                         /* a host has changed it since it was seen */
     bool seen;                          /* looked at without the lock: */
     bool seen_taken;                    /* a live host held it */
+    bool seen_mirrored;                 /* VMFS_SUMMARY_MIRRORED */
     uint32_t seen_free, seen_inodes, seen_nodes, seen_chunks, seen_mirror_slots;
     uint64_t not_before_ms;             /* after a failed attempt to take it */
 };
@@ -118,9 +120,13 @@ struct vmfs_groups {
     _Atomic bool took_inode;            /* since that was last judged */
     bool active;                        /* something was allocated since the volume was opened */
     _Atomic bool lost;                  /* some group has such clusters */
-    _Atomic bool lacks_mirror_room;     /* no group with room in its mirror area could be had */
     uint64_t twin_due_ms;               /* when the thread looks for a twin again; 0: never */
-    bool head_lost;                     /* the same of a group that was to be begun; the thread's */
+    pthread_mutex_t beginning;          /* of a group; the volume's lock keeps out only other hosts */
+    bool head_lost;                     /* a write to one that was to be begun may still land; under 'beginning' */
+    _Atomic bool lacks_mirrored[3];     /* by kind: the volume has no more items with a mirror */
+    _Atomic bool wants_mirrored;        /* somebody needs one, so other hosts are asked */
+    uint64_t refused_since_ms[3];       /* they have, and do not give them; the thread's */
+    _Atomic uint64_t bare_taken;        /* counts the items that were allocated without a mirror */
     _Atomic uint64_t demand;            /* for warm clusters, in this period and in the last; warm.c */
     uint64_t last_demand, demand_ends_ms;
     uint64_t rounds;                    /* of the thread, while hungry */
@@ -162,7 +168,7 @@ vmfs_group_inode_chunks(const struct vmfs_group *group)
 static inline uint32_t
 vmfs_mirror_room(const struct vmfs_super *super, uint32_t slots)
 {
-    return vmfs_has_mirror(super) ? super->mirror.area_clusters - 1 - slots : UINT32_MAX;
+    return vmfs_feature_is_on(super, VMFS_INCOMPAT_MIRROR) ? super->mirror.area_clusters - 1 - slots : UINT32_MAX;
 }
 
 static inline uint32_t
@@ -175,7 +181,20 @@ vmfs_group_mirror_slots(const struct vmfs_group *group)
 static inline uint32_t
 vmfs_mirror_room_low(const struct vmfs_super *super)
 {
-    return super->mirror.area_clusters / 4;
+    return vmfs_has_mirror(super) ? super->mirror.area_clusters / 4 : 0;
+}
+
+static inline bool
+vmfs_group_is_mirrored(const struct vmfs_group *group)
+{
+    return le32toh(__atomic_load_n(&group->summary->summary->flags, __ATOMIC_RELAXED)) & VMFS_SUMMARY_MIRRORED;
+}
+
+/* Whether items of 'kind' may be allocated without a mirror.  That is better than a write or a deletion that fails. */
+static inline bool
+vmfs_groups_may_go_bare(const struct vmfs_groups *groups, uint32_t kind)
+{
+    return !vmfs_feature_is_on(&groups->vol->super, VMFS_INCOMPAT_MIRROR) || groups->lacks_mirrored[kind];
 }
 
 /* --- group.c --- */
@@ -201,12 +220,18 @@ bool vmfs_group_fits(const struct vmfs_super *super, const struct vmfs_disk_bitm
                      const struct vmfs_disk_bitmap *chunkmap);
 /* Clusters that can be allocated from the owned groups; in an open transaction. */
 uint64_t vmfs_groups_owned_free(const struct vmfs_groups *groups);
-/* Items of chunks of 'kind' in the owned groups. */
+/* Items of chunks of 'kind' that may be allocated in the owned groups. */
 uint64_t vmfs_groups_owned_items(const struct vmfs_groups *groups, uint32_t kind);
 /* How many more mirrored chunks an owned group has room for, in its area and in its own clusters. */
 uint32_t vmfs_group_chunk_room(const struct vmfs_groups *groups, const struct vmfs_group *group);
 /* Whether an owned group other than 'except' (may be NULL) has enough of that; in an open transaction or under the mutex. */
 bool vmfs_groups_have_chunk_room(const struct vmfs_groups *groups, const struct vmfs_group *except);
+/* How many free items of 'kind' have a mirror, in a group that is owned or was seen; likewise. */
+uint32_t vmfs_group_items_mirrored(const struct vmfs_group *group, uint32_t kind);
+/* Whether the owned groups other than 'except' (may be NULL) have or can make enough of those for any transaction; likewise. */
+bool vmfs_groups_can_mirror(const struct vmfs_groups *groups, uint32_t kind, const struct vmfs_group *except);
+/* An allocation of this thread has failed for want of those: wakes the thread, and tells vmfs_space_await_mirror(). */
+void vmfs_groups_want_mirrored(struct vmfs_groups *groups, uint32_t kind);
 /* Wakes the thread; 'hungry': somebody has got -ENOSPC. */
 void vmfs_groups_kick(struct vmfs_groups *groups, bool hungry);
 /* How many clusters of the owned groups that use leaves alone. */
@@ -236,11 +261,11 @@ void vmfs_groups_changed(struct vmfs_groups *groups, uint64_t number, uint32_t c
 
 /* Tries to own one more group with free clusters, without waiting for anybody; in an open transaction.  -ENOSPC: none. */
 int vmfs_groups_try_more(struct vmfs_groups *groups) BOT_CHECK_RESULT;
-/* The same for one that has much free, also in its mirror area. */
-int vmfs_groups_try_roomy(struct vmfs_groups *groups) BOT_CHECK_RESULT;
+/* The same for one that also has a mirror slot left. */
+int vmfs_groups_try_slots(struct vmfs_groups *groups) BOT_CHECK_RESULT;
 /* The same for one that has free items of 'kind'. */
 int vmfs_groups_try_items(struct vmfs_groups *groups, uint32_t kind) BOT_CHECK_RESULT;
-/* Gets a roomy group if the owned ones are running out of mirror slots.  For the thread, outside of transactions. */
+/* Gets groups if the owned ones are running out of mirrored items, or finds that none has any.  For the thread, outside of transactions. */
 int vmfs_groups_stock_mirror(struct vmfs_groups *groups) BOT_CHECK_RESULT;
 /* Whether there are enough groups that nobody holds for this host to take one more just because it would be nice. */
 bool vmfs_groups_are_left(struct vmfs_groups *groups);
@@ -281,7 +306,7 @@ void vmfs_reservations_drop(struct vmfs_groups *groups, struct vmfs_group *group
 
 /* Makes a chunk of 'kind' in an owned group, in 'tx'.  -ENOSPC. */
 int vmfs_chunk_make(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t kind) BOT_CHECK_RESULT;
-/* The same in any owned group: in one that can mirror it, if there is one. */
+/* The same in any owned group: in one that can mirror it, unless vmfs_groups_may_go_bare() and there is none. */
 int vmfs_chunk_make_anywhere(struct vmfs_tx *tx, uint32_t kind) BOT_CHECK_RESULT;
 /* Makes one of cluster 'from' (in the group), whose bit is already set. */
 int vmfs_chunk_make_at(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t from, uint32_t kind) BOT_CHECK_RESULT;

@@ -18,6 +18,7 @@
  */
 #include "vmfs/space/group_private.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
@@ -33,6 +34,8 @@
 #define LOOK_FIRST 8u           /* known groups that are read again before a new one is begun */
 #define LOOK_MORE  64u
 #define CHOOSE_NEAR 256u        /* groups that an allocation chooses among; the thread that it then waits for considers all */
+#define SUPPLIERS_MAX 32u       /* groups that one round takes for their mirrored items */
+#define REFUSED_MS 20000u       /* so long metadata waits for such a group while another host keeps it */
 
 /* --- looking ------------------------------------------------------------------------------------------------------------------ */
 
@@ -98,6 +101,7 @@ look_at(struct vmfs_groups *groups, uint64_t number, uint8_t *data)
     group->seen_free = valid ? le32toh(summary->clusters_free) : 0;
     group->seen_inodes = valid ? le32toh(summary->inode_items_free) : 0;
     group->seen_nodes = valid ? le32toh(summary->node_items_free) : 0;
+    group->seen_mirrored = valid && le32toh(summary->flags) & VMFS_SUMMARY_MIRRORED;
     group->seen_chunks = valid ? le32toh(summary->inode_chunks) : 0;
     group->seen_mirror_slots = valid ? le32toh(summary->mirror_slots) : 0;
     return 0;
@@ -143,7 +147,7 @@ vmfs_groups_look_unseen(struct vmfs_groups *groups, unsigned count, bool stale)
 
 /* --- choosing ----------------------------------------------------------------------------------------------------------------- */
 
-enum choice { CHOOSE_ROOMY, CHOOSE_FREE, CHOOSE_INODES, CHOOSE_NODES, CHOOSE_HELD, CHOOSE_HELD_FULL };
+enum choice { CHOOSE_ROOMY, CHOOSE_SLOTS, CHOOSE_FREE, CHOOSE_INODES, CHOOSE_NODES, CHOOSE_HELD, CHOOSE_HELD_FULL };
 
 /* Whether 'group' fits 'choice' now; under the mutex.  The last few clusters of another host are left to it, unless we have
  * none at all. */
@@ -162,10 +166,12 @@ fits(const struct vmfs_groups *groups, const struct vmfs_group *group, enum choi
         return false;
     if (choice == CHOOSE_INODES || choice == CHOOSE_NODES)
         return choice == CHOOSE_INODES ? group->seen_inodes : group->seen_nodes;
-    if (choice != CHOOSE_ROOMY)
-        return true;
 
     const struct vmfs_super *super = &groups->vol->super;
+    if (choice == CHOOSE_SLOTS)
+        return vmfs_mirror_room(super, group->seen_mirror_slots) > 0;
+    if (choice != CHOOSE_ROOMY)
+        return true;
     return group->seen_free >= super->group_clusters / 8 &&
            vmfs_mirror_room(super, group->seen_mirror_slots) >= vmfs_mirror_room_low(super);
 }
@@ -229,16 +235,17 @@ take_lock(struct vmfs_groups *groups, struct vmfs_group *group, uint64_t timeout
     return 0;
 }
 
-/* In an open transaction: makes the group whose lock is begun ours, or gives the lock back.  1: it is full. */
+/* In an open transaction: makes the group whose lock is begun ours, or gives the lock back.  1: it is full, and not wanted
+ * 'for_items'. */
 static int
-own_or_end(struct vmfs_groups *groups, struct vmfs_group *group, struct vmfs_lock *lock)
+own_or_end(struct vmfs_groups *groups, struct vmfs_group *group, struct vmfs_lock *lock, bool for_items)
 {
     int err = group->owned ? -EALREADY : vmfs_group_own(groups, group, lock);
     if (err) {
         vmfs_group_end_lock(groups->vol, lock);
         return err;
     }
-    if (vmfs_group_free(group))
+    if (for_items || vmfs_group_free(group))
         return 0;
     vmfs_group_disown(groups, group);
     return 1;
@@ -258,7 +265,7 @@ try_another(struct vmfs_groups *groups, enum choice choice)
     if (vmfs_in_hurry())
         return -EAGAIN;
     for (unsigned tries = 0; tries < 4; tries++) {
-        group = choice == CHOOSE_FREE ? choose(groups, CHOOSE_ROOMY, CHOOSE_NEAR) : NULL;
+        group = choice == CHOOSE_FREE || choice == CHOOSE_SLOTS ? choose(groups, CHOOSE_ROOMY, CHOOSE_NEAR) : NULL;
         if (!group)
             group = choose(groups, choice, CHOOSE_NEAR);
         if (!group)
@@ -266,7 +273,7 @@ try_another(struct vmfs_groups *groups, enum choice choice)
         struct vmfs_lock *lock;
         int err = take_lock(groups, group, 0, &lock);
         if (!err)
-            err = own_or_end(groups, group, lock);
+            err = own_or_end(groups, group, lock, false);
         if (err <= 0 && (!err || !is_of_group(groups->vol, err)))
             return err;
     }
@@ -280,9 +287,9 @@ vmfs_groups_try_more(struct vmfs_groups *groups)
 }
 
 int
-vmfs_groups_try_roomy(struct vmfs_groups *groups)
+vmfs_groups_try_slots(struct vmfs_groups *groups)
 {
-    return try_another(groups, CHOOSE_ROOMY);
+    return try_another(groups, CHOOSE_SLOTS);
 }
 
 int
@@ -293,7 +300,7 @@ vmfs_groups_try_items(struct vmfs_groups *groups, uint32_t kind)
 
 /* The same outside of a transaction, with time. */
 static int
-take(struct vmfs_groups *groups, struct vmfs_group *group, uint64_t timeout_ms)
+take(struct vmfs_groups *groups, struct vmfs_group *group, uint64_t timeout_ms, bool for_items)
 {
     struct vmfs_lock *lock;
     struct vmfs_tx *tx;
@@ -305,7 +312,7 @@ take(struct vmfs_groups *groups, struct vmfs_group *group, uint64_t timeout_ms)
         vmfs_group_end_lock(groups->vol, lock);
         return err;
     }
-    err = own_or_end(groups, group, lock);
+    err = own_or_end(groups, group, lock, for_items);
     (void)vmfs_tx_commit(tx);
     return err;
 }
@@ -313,7 +320,7 @@ take(struct vmfs_groups *groups, struct vmfs_group *group, uint64_t timeout_ms)
 int
 vmfs_groups_try_one(struct vmfs_groups *groups, struct vmfs_group *group)
 {
-    return take(groups, group, 0);
+    return take(groups, group, 0, false);
 }
 
 /* --- beginning a new group ---------------------------------------------------------------------------------------------------- */
@@ -381,13 +388,37 @@ vmfs_groups_begin_new(struct vmfs_groups *groups)
         vmfs_lock_put(vol, lock);
         return err;
     }
-    err = begin_next(groups, lock, &number);
+    err = BOT_ELOCKED;
+    if (pthread_mutex_trylock(&groups->beginning) == 0) {
+        err = begin_next(groups, lock, &number);
+        pthread_mutex_unlock(&groups->beginning);
+    }
     vmfs_group_end_lock(vol, lock);
     if (err)
         return err;
     struct vmfs_group *group = vmfs_group_find(groups, number);
-    err = group ? take(groups, group, 0) : -ENOMEM;
+    err = group ? take(groups, group, 0, false) : -ENOMEM;
     return err == -EALREADY ? 0 : err;          /* an allocation has taken it first */
+}
+
+int
+vmfs_groups_pause(struct vmfs_volume *vol, struct vmfs_lock *lock, uint64_t *ret_begun)
+{
+    struct vmfs_buf *buf;
+    int err = vmfs_buf_get(vol, lock, VMFS_VOLUME_BLOCK, VMFS_BLOCK_VOLUME, 0, &buf);
+    if (err)
+        return err;
+
+    pthread_mutex_lock(&vol->groups->beginning);
+    *ret_begun = le64toh(buf->volume->groups_begun);
+    vmfs_buf_put(vol, buf);
+    return 0;
+}
+
+void
+vmfs_groups_resume(struct vmfs_volume *vol)
+{
+    pthread_mutex_unlock(&vol->groups->beginning);
 }
 
 /* --- all together --------------------------------------------------------------------------------------------------------------- */
@@ -407,7 +438,7 @@ gain_begun(struct vmfs_groups *groups, enum choice choice)
     struct vmfs_group *group;
     bool held = choice == CHOOSE_HELD || choice == CHOOSE_HELD_FULL;
     for (unsigned tries = choice == CHOOSE_HELD_FULL ? 7 : 0; tries < 8 && (group = choose(groups, choice, UINT64_MAX)); tries++) {
-        int err = take(groups, group, held ? GROUPS_ASK_MS : 0);
+        int err = take(groups, group, held ? GROUPS_ASK_MS : 0, false);
         if (err == 1 || (err < 0 && is_of_group(groups->vol, err))) {
             if (held) {
                 forget_free_space(groups, group);
@@ -464,24 +495,128 @@ gain_roomy(struct vmfs_groups *groups)
     return err;
 }
 
-int
-vmfs_groups_stock_mirror(struct vmfs_groups *groups)
+/* Ahead of need, so it leaves the last groups to hosts that want space. */
+static int
+stock_slots(struct vmfs_groups *groups)
 {
     pthread_mutex_lock(&groups->mutex);
     bool has_room = vmfs_groups_have_chunk_room(groups, NULL);
     pthread_mutex_unlock(&groups->mutex);
+    if (has_room || !vmfs_groups_are_left(groups))
+        return 0;
 
-    /* The last groups are left to hosts that need space. */
-    int err = 0;
-    if (!has_room && !vmfs_groups_are_left(groups))
-        err = -ENOSPC;
-    if (!has_room && !err)
-        err = gain_roomy(groups);
-    if (!has_room && err == -ENOSPC && vmfs_groups_are_left(groups))
+    int err = gain_roomy(groups);
+    if (err == -ENOSPC && vmfs_groups_are_left(groups))
         err = vmfs_groups_begin_new(groups);
-
-    groups->lacks_mirror_room = err == -ENOSPC;
     return err == -EAGAIN ? 0 : err;    /* the next round looks at the groups that others have begun */
+}
+
+/* The group that has or can make most mirrored items of 'kind', of those that another host has 'taken', or of the others. */
+static struct vmfs_group *
+choose_supplier(struct vmfs_groups *groups, uint32_t kind, bool taken)
+{
+    const struct vmfs_super *super = &groups->vol->super;
+    struct vmfs_group *best = NULL;
+    uint64_t most = 0;
+
+    SCOPED_LOCK(&groups->mutex);
+    for (uint64_t n = 0; n < groups->begun; n++) {
+        struct vmfs_group *group = groups->table[n];
+        if (!group || group->owned || group->damaged || !group->seen || group->seen_taken != taken)
+            continue;
+
+        uint64_t chunks = MIN_OF(vmfs_mirror_room(super, group->seen_mirror_slots), group->seen_free);
+        uint64_t items = vmfs_group_items_mirrored(group, kind) + chunks * vmfs_chunk_items(super, kind);
+        if (items > most) {
+            most = items;
+            best = group;
+        }
+    }
+    return best;
+}
+
+/* 0: something has changed, so look again.  -EBUSY: only other hosts have such groups, and we do not 'ask'.  -ENOSPC: nobody has. */
+static int
+gain_supplier(struct vmfs_groups *groups, uint32_t kind, bool ask)
+{
+    int err = vmfs_groups_look_unseen(groups, GROUPS_LOOK_MAX, true);
+    if (err && err != BOT_EMEDIUM)
+        return err;
+
+    struct vmfs_group *group = choose_supplier(groups, kind, false);
+    if (group) {
+        err = take(groups, group, 0, true);
+        return is_of_group(groups->vol, err) ? 0 : err;
+    }
+
+    pthread_mutex_lock(&groups->mutex);
+    bool are_all_begun = groups->begun >= groups->usable;
+    pthread_mutex_unlock(&groups->mutex);
+    err = are_all_begun ? -ENOSPC : vmfs_groups_begin_new(groups);
+    if (err != -ENOSPC)
+        return err == -EAGAIN ? 0 : err;
+
+    group = choose_supplier(groups, kind, true);
+    if (!group)
+        return -ENOSPC;
+    err = ask ? take(groups, group, GROUPS_ASK_MS, true) : -EBUSY;
+    return err == -EALREADY ? 0 : err;
+}
+
+static bool
+can_mirror(struct vmfs_groups *groups, uint32_t kind)
+{
+    SCOPED_LOCK(&groups->mutex);
+    return vmfs_groups_can_mirror(groups, kind, NULL);
+}
+
+static int
+gain_mirrored(struct vmfs_groups *groups, uint32_t kind, bool ask)
+{
+    for (unsigned n = 0; !can_mirror(groups, kind); n++) {
+        int err = n < SUPPLIERS_MAX ? gain_supplier(groups, kind, ask) : BOT_ELOCKED;
+        if (err)
+            return err;
+    }
+    return 0;
+}
+
+/* Metadata goes without a mirror only if no group has room for one, or if those that have cannot be had for long. */
+static int
+stock_mirrored(struct vmfs_groups *groups, uint32_t kind, bool ask)
+{
+    int err = gain_mirrored(groups, kind, ask);
+    if (err == -ENOSPC && !groups->lacks_mirrored[kind]) {
+        err = vmfs_checkpoint(groups->vol, NULL);       /* what we have freed in other groups */
+        if (!err)
+            err = vmfs_groups_look(groups, (unsigned)MIN_OF(groups->begun, (uint64_t)GROUPS_LOOK_MAX));
+        if (!err)
+            err = gain_mirrored(groups, kind, ask);
+    }
+
+    uint64_t *since_ms = &groups->refused_since_ms[kind];
+    if (!err || err == -ENOSPC || (err == -EBUSY && !groups->lacks_mirrored[kind]))
+        *since_ms = 0;
+    else if (err != -EBUSY && !*since_ms)
+        *since_ms = clock_now_ms();
+
+    bool is_refused = *since_ms && clock_now_ms() - *since_ms >= array_time_scale(REFUSED_MS);
+    groups->lacks_mirrored[kind] = err == -ENOSPC || is_refused;
+    return err == -EBUSY ? 0 : err;
+}
+
+int
+vmfs_groups_stock_mirror(struct vmfs_groups *groups)
+{
+    bool ask = atomic_exchange(&groups->wants_mirrored, false);
+    int err = stock_slots(groups);
+
+    for (uint32_t kind = VMFS_CHUNK_INODES; kind <= VMFS_CHUNK_NODES; kind++) {
+        int kind_err = stock_mirrored(groups, kind, ask);
+        if (kind_err && (!err || err == -ENOSPC))
+            err = kind_err;
+    }
+    return err;
 }
 
 int

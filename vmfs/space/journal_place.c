@@ -169,16 +169,21 @@ try_group(struct vmfs_volume *vol, uint64_t number, uint64_t timeout_ms, uint8_t
 static int
 read_volume(struct vmfs_volume *vol, struct vmfs_disk_volume *volume)
 {
-    uint64_t block = (VMFS_VOLUME_OFFSET >> VMFS_BLOCK_SHIFT) + 1;
-    int err = lun_read(vol->queue, block << VMFS_BLOCK_SHIFT, volume, VMFS_BLOCK_BYTES);
-    return err ? err : vmfs_block_check(&vol->super, volume, block, VMFS_BLOCK_VOLUME, NULL);
+    bool is_from_mirror;
+    return vmfs_heal_read(vol, VMFS_VOLUME_BLOCK, volume, &is_from_mirror);
+}
+
+static int
+write_volume(struct vmfs_volume *vol, const struct vmfs_disk_volume *volume)
+{
+    int err = vmfs_mirror_write(vol->queue, &vol->super, volume, 1, true);
+    return err ? err : write_durably(vol, VMFS_VOLUME_BLOCK << VMFS_BLOCK_SHIFT, volume, VMFS_BLOCK_BYTES);
 }
 
 /* With the volume's lock taken: begins the next group. */
 static int
 begin_group(struct vmfs_volume *vol, struct vmfs_disk_volume *volume, uint8_t *head, uint64_t *ret_number)
 {
-    uint64_t block = (VMFS_VOLUME_OFFSET >> VMFS_BLOCK_SHIFT) + 1;
     int err = read_volume(vol, volume);
     if (err)
         return err;
@@ -195,7 +200,7 @@ begin_group(struct vmfs_volume *vol, struct vmfs_disk_volume *volume, uint8_t *h
         err = write_durably(vol, vmfs_group_block(&vol->super, number, VMFS_GROUP_SPARE) << VMFS_BLOCK_SHIFT, volume,
                             VMFS_BLOCK_BYTES);
     if (!err)
-        err = write_durably(vol, block << VMFS_BLOCK_SHIFT, volume, VMFS_BLOCK_BYTES);
+        err = write_volume(vol, volume);
     if (!err)
         *ret_number = number;
     return err;
@@ -300,6 +305,23 @@ was_opened(struct vmfs_volume *vol, struct lock_host host, uint64_t offset, uint
     return !lun_read(vol->queue, offset, anchor, sizeof anchor) && !journal_anchor_decode(&place, anchor, &position, &lsn);
 }
 
+/* A host without a journal may have died between the two copies of the volume block.  Either is right, as its new group is unused. */
+static int
+finish_volume(struct vmfs_volume *vol, struct lock_host host, struct vmfs_disk_volume *volume)
+{
+    struct lock_record record;
+    if (!vmfs_mirror_is_kept(&vol->super, VMFS_VOLUME_BLOCK))
+        return 0;
+
+    int err = lockspace_read(vol->ls, VMFS_VOLUME_OFFSET, &record);
+    if (err || record.mode != LOCK_EXCLUSIVE || !lock_host_equal(record.owner, host))
+        return lock_is_damage(err) ? 0 : err;
+    err = read_volume(vol, volume);
+    if (err)
+        return lock_is_damage(err) ? 0 : err;
+    return write_volume(vol, volume);
+}
+
 int
 vmfs_journal_place_finish(struct vmfs_volume *vol, struct lock_host host, uint64_t offset, uint64_t bytes)
 {
@@ -308,7 +330,7 @@ vmfs_journal_place_finish(struct vmfs_volume *vol, struct lock_host host, uint64
     if (!heads)
         return -ENOMEM;
     if (!offset)
-        return 0;
+        return finish_volume(vol, host, part(heads, 0));
     uint8_t *home = heads, *image = heads + VMFS_GROUP_HEAD_BYTES;
     uint64_t start = offset >> super->cluster_shift;
     if (!vmfs_clusters_are_valid(super, start, bytes >> super->cluster_shift))

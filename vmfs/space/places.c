@@ -69,7 +69,7 @@ static unsigned
 add_mirror_slots(const struct vmfs_places *places, void *filler, struct vmfs_io_item *ret_items)
 {
     const struct vmfs_super *super = &places->vol->super;
-    if (!vmfs_has_mirror(super))
+    if (!vmfs_feature_is_on(super, VMFS_INCOMPAT_MIRROR))
         return 0;
 
     uint32_t taken = vmfs_group_mirror_slots(places->group);
@@ -193,7 +193,7 @@ mark_chunks(struct vmfs_tx *tx, struct vmfs_groups *groups, unsigned chunks, uin
     const struct vmfs_super *super = &groups->vol->super;
     struct vmfs_group *group;
     TAILQ_FOREACH(group, &groups->owned, link)
-        if (has_room(super, group, chunks) && (groups->lacks_mirror_room || vmfs_group_chunk_room(groups, group) >= chunks))
+        if (has_room(super, group, chunks) && (vmfs_groups_may_go_bare(groups, VMFS_CHUNK_INODES) || vmfs_group_chunk_room(groups, group) >= chunks))
             break;
     for (unsigned n = 0; group && n < chunks && !*ret_err; n++) {
         uint32_t from = vmfs_group_find_chunk_place(groups, group);

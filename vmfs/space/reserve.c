@@ -266,6 +266,8 @@ make_chunk(struct vmfs_volume *vol, struct vmfs_group *group, struct vmfs_lock *
         err = vmfs_group_own(vol->groups, group, lock);
         *ret_owned = err == 0;
     }
+    if (!err && !vmfs_mirror_room(&vol->super, vmfs_group_mirror_slots(group)) && !vmfs_groups_may_go_bare(vol->groups, kind))
+        err = -ENOSPC;
     if (!err)
         err = vmfs_reserve_take(tx, 1, &start, &got);
     if (!err && vmfs_group_of_cluster(&vol->super, start) != group->number)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A host that has the volume mounted follows its size.
+ * A host that has the volume mounted follows its size and its features.
  *
  *      keeper, every few seconds --.
  *      after joining --------------+--> superblock --> LUN's size --> vmfs_groups_follow() --> KNOWN[our slot]
@@ -19,33 +19,14 @@
 #include "base/text.h"
 #include "vmfs/space/group.h"
 #include "vmfs/format/super.h"
+#include "vmfs/volume/known.h"
 #include "vmfs/volume/volume.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define VOLUME_LOCK_MS 10000u
-
-/* Says that this life of this host knows the size. */
-static int
-note(struct vmfs_volume *vol, const struct vmfs_super *super)
-{
-    struct lock_host self = lockspace_self(vol->ls);
-    uint64_t block = (VMFS_KNOWN_OFFSET >> VMFS_BLOCK_SHIFT) + self.slot;
-    CLEANUP_FREE struct vmfs_disk_known *known = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
-    if (!known)
-        return -ENOMEM;
-    vmfs_block_init(super, known, block, VMFS_BLOCK_KNOWN, self.slot);
-    known->header.sequence = htole64(super->sequence);
-    known->size_bytes = htole64(super->size_bytes);
-    known->generation = htole32(self.generation);
-    vmfs_block_seal(known);
-    /* What we have read may be in the array's cache only: a size that we know must not be forgotten there. */
-    int err = lun_flush(vol->queue);
-    return err ? err : lun_write(vol->queue, block << VMFS_BLOCK_SHIFT, known, VMFS_BLOCK_BYTES, true);
-}
 
 int
 vmfs_follow(struct vmfs_volume *vol, char *why, size_t why_size)
@@ -59,7 +40,7 @@ vmfs_follow(struct vmfs_volume *vol, char *why, size_t why_size)
     }
     if (!err)
         err = vmfs_groups_follow(vol, &super);
-    return err || vol->read_only || !super.groups_closed ? err : note(vol, &super);
+    return err || vol->read_only || !super.groups_closed ? err : vmfs_known_tell(vol, &super, 0);
 }
 
 /* --- the second step ----------------------------------------------------------------------------------------------------------- */

@@ -32,10 +32,10 @@
 
 #include "base/scope.h"
 #include "base/text.h"
-#include "lock/slot.h"
 #include "vmfs/format/geometry.h"
 #include "vmfs/format/super.h"
 #include "vmfs/volume/gpt.h"
+#include "vmfs/volume/known.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -120,15 +120,6 @@ vmfs_grow_begin(struct lun_queue *queue, uint64_t lun_bytes, uint64_t wanted_byt
 
 /* --- who knows it -------------------------------------------------------------------------------------------------------------- */
 
-/* Whether the host that has 'slot' in 'generation' has said that it knows a volume of this size. */
-static bool
-knows(const struct vmfs_super *super, uint16_t slot, uint32_t generation, const void *block)
-{
-    const struct vmfs_disk_known *known = block;
-    return !vmfs_block_check(super, block, (VMFS_KNOWN_OFFSET >> VMFS_BLOCK_SHIFT) + slot, VMFS_BLOCK_KNOWN, NULL)
-        && le32toh(known->generation) == generation && le64toh(known->size_bytes) >= super->size_bytes;
-}
-
 static void
 wait_for(struct vmfs_growth *growth, uint16_t slot, const char *name)
 {
@@ -140,22 +131,12 @@ wait_for(struct vmfs_growth *growth, uint16_t slot, const char *name)
 static int
 ask_hosts(struct lun_queue *queue, const struct vmfs_super *super, struct vmfs_growth *growth)
 {
-    size_t size = super->slot_count * (size_t)VMFS_BLOCK_BYTES;
-    CLEANUP_FREE uint8_t *data = aligned_alloc(VMFS_BLOCK_BYTES, 2 * size);
-    if (!data)
-        return -ENOMEM;
-    /* In this order: who is not active yet will read the superblock after this. */
-    int err = lun_read(queue, VMFS_STATE_OFFSET, data, size);
-    if (!err)
-        err = lun_read(queue, VMFS_KNOWN_OFFSET, data + size, size);
+    CLEANUP_FREE struct vmfs_known *known = malloc(sizeof *known);
+    int err = known ? vmfs_known_ask(queue, super, 0, known) : -ENOMEM;
     growth->wait_count = 0;
-    for (uint16_t slot = 0; slot < super->slot_count && !err; slot++) {
-        struct slot_state state;
-        if (slot_state_decode(data + slot * VMFS_BLOCK_BYTES, slot, super->volume_key, &state))
-            wait_for(growth, slot, "?");            /* being written; or damaged: fsck's */
-        else if (state.state == LOCK_SLOT_ACTIVE && !knows(super, slot, state.generation, data + size + slot * VMFS_BLOCK_BYTES))
-            wait_for(growth, slot, state.host_name);
-    }
+    for (uint16_t slot = 0; slot < super->slot_count && !err; slot++)
+        if (known->unaware >> slot & 1)
+            wait_for(growth, slot, known->states[slot].host_name);
     return err;
 }
 

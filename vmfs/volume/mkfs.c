@@ -202,6 +202,7 @@ plan_layout(const struct vmfs_mkfs_options *options, const struct lun_info *info
         return 0;
 
     uint32_t salt;
+    super->incompat |= options->no_full_mirror ? 0 : VMFS_INCOMPAT_FULL_MIRROR;
     int err = random_bytes(&salt, sizeof salt);
     return err ? err : vmfs_mirror_plan(super, 0, 0, salt);
 }
@@ -430,6 +431,7 @@ put_group(struct mkfs *m)
     summary->clusters = htole32(super->group_clusters);
     summary->clusters_free = htole32(super->group_clusters - 1 - chunks - vmfs_mirror_hosted(super, 0));
     summary->mirror_slots = htole32(vmfs_has_mirror(super) ? chunks : 0);
+    summary->flags = htole32(vmfs_has_full_mirror(super) ? VMFS_SUMMARY_MIRRORED : 0);
     summary->inode_items_free = htole32(chunks * items - 2);
     summary->inode_chunks = htole32(chunks);
     put_block(m);

@@ -19,6 +19,7 @@ struct vmfs_mkfs_options {
     bool no_wide_epochs;                /* otherwise partial_cow includes them */
     bool no_fast_cow;                   /* otherwise wide epochs include it */
     bool mirror;                        /* format/mirror.h */
+    bool no_full_mirror;                /* otherwise the mirror includes it */
     bool no_gpt;                        /* gpt.h */
     unsigned slots;                     /* 1 to 64; 0: 16 */
     enum lock_op_kind lockop;           /* 0: what the verdict says */

@@ -72,7 +72,8 @@ static const char usage[] =
     "      --enable partial-cow   fast first writes after a snapshot (the default with clusters of at most 64K)\n"
     "      --disable partial-cow  copy a whole cluster at its first write after a snapshot\n"
     "      --disable wide-epochs  limit partial-cow to a disk's first 65,535 snapshots\n"
-    "      --disable metadata-mirror  keep one copy of the metadata\n"
+    "      --disable metadata-mirror  make a volume that release 0.5.0 can mount\n"
+    "      --disable full-mirror  make a volume that release 0.6.0 can mount\n"
     "  -s, --slots N           how many hosts may have it mounted at once, 1 to 64 (16)\n"
     "      --lockop METHOD         caw, intent or reserve6 (what the LUN can do best)\n"
     "      --fence pr|time     how dead hosts are fenced (what the LUN can do best)\n"
@@ -172,10 +173,15 @@ read_feature(const char *value, bool enable, struct mkfs_arguments *a)
         return 0;
     }
 
+    if (strcmp(value, VMFS_FULL_MIRROR_FEATURE) == 0) {
+        a->options.no_full_mirror = !enable;
+        return 0;
+    }
+
     uint64_t features = vmfs_cow_features(value);
     bool is_fast = features & VMFS_INCOMPAT_FAST_COW, is_wide = features & VMFS_INCOMPAT_WIDE_EPOCHS;
     if (!features) {
-        fprintf(stderr, "mkfs.botella: %s: '%s' is not partial-cow, wide-epochs, fast-cow, metadata-mirror or gpt\n",
+        fprintf(stderr, "mkfs.botella: %s: '%s' is not partial-cow, wide-epochs, fast-cow, metadata-mirror, full-mirror or gpt\n",
                 enable ? "--enable" : "--disable", value);
         return -EINVAL;
     }
