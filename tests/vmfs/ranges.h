@@ -46,8 +46,9 @@ struct stamp {
 
 struct volume_kind {
     bool mounted; /* by a host that has died */
-    bool deep, mirror, small;
-    bool aged; /* the journal has gone round, and the twin of an earlier life is left */
+    bool deep, small;
+    bool upgraded; /* it was filled before it got its mirror */
+    bool aged;     /* the journal has gone round, and the twin of an earlier life is left */
 };
 
 /* The journal of slot 0, as the last host has left it. */
@@ -66,26 +67,20 @@ void ranges_write(struct vmfs_inode *inode, uint32_t family, uint64_t offset, un
 struct census_file {
     char path[200];
     uint64_t inode, size;
-    uint64_t way[16]; /* the blocks that its path depends on, then zeros */
 };
 
 /* 4 KiB of a file or of a snapshot. */
 struct unit {
     struct stamp stamp;
     const struct census_file *file;
-    uint32_t epoch;             /* 0: of the file itself */
-    uint64_t offset;            /* in the file */
-    uint64_t block;             /* on the LUN */
-    uint64_t table, root, leaf; /* the blocks that lead to it; the inode if there is no other */
-    uint64_t branch;            /* the leaf's parent; 0: the leaf is the root */
-    uint64_t owner;             /* of the leaf */
-    uint32_t birth;             /* the epoch in which the leaf was first written */
-    uint64_t low, high;         /* the leaf's range in the file, in clusters */
+    uint32_t epoch;  /* 0: of the file itself */
+    uint64_t offset; /* in the file */
+    uint64_t block;  /* on the LUN */
+    uint64_t leaf;   /* that maps it, or the inode */
 };
 
 #define TARGET_KINDS 25U
 #define TARGETS 512U
-#define LEAVES 8192U
 
 struct census {
     const uint8_t *image;
@@ -94,8 +89,6 @@ struct census {
     unsigned file_count;
     struct unit *units; /* by serial and offset */
     size_t unit_count;
-    struct unit leaves[LEAVES]; /* of each tree, also those that map no stamp */
-    unsigned leaf_count;
     uint64_t targets[TARGET_KINDS][TARGETS]; /* blocks, by kind of metadata */
     unsigned target_count[TARGET_KINDS];
     uint64_t journal; /* of slot 0 */

@@ -71,18 +71,8 @@ add_tree(struct census *census, struct unit unit, uint64_t block)
     const struct vmfs_disk_branch *branches = (const void *)node->body;
     const struct vmfs_disk_extent *extents = (const void *)node->body;
     unit.leaf = block;
-    unit.owner = le64toh(node->header.owner);
-    unit.birth = le32toh(node->header.birth);
-    if (node->level) {
-        unit.branch = block;
+    if (node->level)
         add_target(census, AT_BRANCH, block);
-    } else if (node->count) {
-        const struct vmfs_disk_extent *last = &extents[le16toh(node->count) - 1];
-        unit.low = le64toh(extents[0].logical);
-        unit.high = le64toh(last->logical) + le32toh(last->length);
-        assert_true(census->leaf_count < LEAVES);
-        census->leaves[census->leaf_count++] = unit;
-    }
 
     for (unsigned i = 0; i < le16toh(node->count); i++) {
         if (node->level)
@@ -97,35 +87,32 @@ add_data(struct census *census, const struct census_file *file)
 {
     uint64_t home = file->inode + 1;
     const struct vmfs_disk_inode *inode = block_at(census, home);
-    struct unit unit = {
-        .file = file, .table = home, .root = home, .leaf = home, .owner = file->inode
-    };
+    struct unit unit = { .file = file, .leaf = home };
     for (unsigned i = 0; i < le16toh(inode->root.count); i++)
         add_extent(census, unit, (const struct vmfs_disk_extent *)inode->inline_area + i);
 
-    unit.root = le64toh(inode->root.block);
-    if (unit.root) {
+    uint64_t root = le64toh(inode->root.block);
+    if (root) {
         add_target(census, AT_DISK, home);
-        add_tree(census, unit, unit.root);
+        add_tree(census, unit, root);
     }
 
-    for (unit.table = le64toh(inode->snapshots); unit.table;) {
-        const struct vmfs_disk_snapshots *table = block_at(census, unit.table);
+    for (uint64_t block = le64toh(inode->snapshots); block;) {
+        const struct vmfs_disk_snapshots *table = block_at(census, block);
         for (unsigned i = 0; i < le32toh(table->count); i++) {
             unit.epoch = le32toh(table->entry[i].epoch);
-            unit.root = le64toh(table->entry[i].root.block);
-            if (unit.root && !table->entry[i].flags)
-                add_tree(census, unit, unit.root);
+            root = le64toh(table->entry[i].root.block);
+            if (root && !table->entry[i].flags)
+                add_tree(census, unit, root);
         }
-        unit.table = le64toh(table->next);
+        block = le64toh(table->next);
     }
 }
 
 static void add_file(struct census *census, const struct census_file *found);
 
 static void
-add_entries(struct census *census, const struct census_file *dir, uint64_t block, const uint8_t *at,
-            unsigned count)
+add_entries(struct census *census, const struct census_file *dir, const uint8_t *at, unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
         const struct vmfs_disk_dirent *entry = (const void *)at;
@@ -136,11 +123,6 @@ add_entries(struct census *census, const struct census_file *dir, uint64_t block
         snprintf(file.path + length, sizeof file.path - length, "/%.*s", entry->name_length,
                  (const char *)entry->name);
         file.inode = le64toh(entry->inode);
-
-        unsigned depth = 0;
-        while (file.way[depth])
-            depth++;
-        file.way[depth] = block;
         if (!strstr(file.path, "/unattributed-"))
             add_file(census, &file);
     }
@@ -152,7 +134,7 @@ add_directory(struct census *census, const struct census_file *dir, uint64_t blo
     const struct vmfs_disk_node *node = block_at(census, block);
     const struct vmfs_disk_dirbranch *branches = (const void *)node->body;
     if (!node->level)
-        add_entries(census, dir, block, node->body, le16toh(node->count));
+        add_entries(census, dir, node->body, le16toh(node->count));
     for (unsigned i = 0; node->level && i < le16toh(node->count); i++)
         add_directory(census, dir, le64toh(branches[i].block));
 }
@@ -173,7 +155,7 @@ add_file(struct census *census, const struct census_file *found)
     }
 
     add_target(census, AT_DIRECTORY, file->inode + 1);
-    add_entries(census, file, file->inode + 1, inode->inline_area, le16toh(inode->root.count));
+    add_entries(census, file, inode->inline_area, le16toh(inode->root.count));
     if (inode->root.level)
         add_directory(census, file, le64toh(inode->root.block));
 }

@@ -17,7 +17,6 @@ enum place { NOWHERE, IN_ANY_FILE, IN_ITS_INODE, UNDER_ITS_NAME };
 struct trial {
     const struct census *before, *after;
     const struct outcome *outcome;
-    bool is_proven[RANGES_FILES]; /* a leaf of its own survives, with its chunk header */
     unsigned failures;
 };
 
@@ -25,15 +24,6 @@ static bool
 is_hit(uint64_t block)
 {
     return ranges_hit(block << VMFS_BLOCK_SHIFT, VMFS_BLOCK_BYTES);
-}
-
-static bool
-name_is_hit(const struct census_file *file)
-{
-    for (unsigned i = 0; file->way[i]; i++)
-        if (is_hit(file->way[i]))
-            return true;
-    return false;
 }
 
 static void
@@ -84,89 +74,6 @@ both_rings_are_hit(const struct trial *trial, const struct unit *unit)
     return trial->outcome->mounted && unit->stamp.family == FAMILY_BUSY &&
            commits_are_hit(journal, journal->place.offset) &&
            (commits_are_hit(journal, journal->twin) || ranges_hit(journal->twin, VMFS_BLOCK_BYTES));
-}
-
-static bool
-header_is_hit(const struct trial *trial, uint64_t leaf)
-{
-    return is_hit(leaf - leaf % vmfs_cluster_blocks(&trial->before->super));
-}
-
-static bool
-is_sure(const struct trial *trial, uint64_t node)
-{
-    return node && !is_hit(node) && !header_is_hit(trial, node);
-}
-
-static bool
-maps_cluster_of(const struct census *census, uint64_t leaf, uint64_t block)
-{
-    uint64_t cluster = vmfs_cluster_of_block(&census->super, block);
-    for (size_t i = 0; i < census->unit_count; i++) {
-        const struct unit *unit = &census->units[i];
-        if (unit->leaf == leaf && vmfs_cluster_of_block(&census->super, unit->block) == cluster)
-            return true;
-    }
-    return false;
-}
-
-/* Its chunk header is lost, and no sure node points to it or shares a cluster with it. */
-static bool
-is_isolated(const struct trial *trial, uint64_t leaf)
-{
-    const struct census *before = trial->before;
-    if (!header_is_hit(trial, leaf))
-        return false;
-
-    for (size_t i = 0; i < before->unit_count; i++) {
-        const struct unit *other = &before->units[i];
-        if (other->leaf == leaf && is_sure(trial, other->branch))
-            return false;
-        if (is_sure(trial, other->leaf) && maps_cluster_of(before, leaf, other->block))
-            return false;
-    }
-    return true;
-}
-
-/* The leaf could be a deleted file's, and an older one has got a part of its range. */
-static bool
-is_displaced(const struct trial *trial, const struct unit *unit)
-{
-    if (!unit->branch || !is_hit(unit->branch))
-        return false;
-
-    for (unsigned i = 0; i < trial->after->leaf_count; i++) {
-        const struct unit *other = &trial->after->leaves[i];
-        bool is_of_tree = other->file->inode == unit->file->inode && other->epoch == unit->epoch;
-        bool overlaps = other->low < unit->high && unit->low < other->high;
-        if (is_of_tree && overlaps && other->birth < unit->birth)
-            return is_isolated(trial, unit->leaf);
-    }
-    return false;
-}
-
-static enum place
-promised_place(const struct trial *trial, const struct unit *unit)
-{
-    bool inode_is_hit = is_hit(unit->file->inode + 1);
-    bool is_inherited = unit->owner != unit->file->inode;
-    if (is_hit(unit->leaf) || both_rings_are_hit(trial, unit))
-        return NOWHERE;
-
-    /* The name of the snapshot is lost. */
-    if (unit->epoch && is_hit(unit->table))
-        return IN_ANY_FILE;
-
-    /* Nothing may be left that links a clone to its origin's leaf. */
-    const struct vmfs_disk_header *root =
-        (const void *)(trial->after->image + (unit->root << VMFS_BLOCK_SHIFT));
-    if (is_inherited && inode_is_hit &&
-        (is_hit(unit->root) || le64toh(root->owner) != unit->file->inode))
-        return IN_ANY_FILE;
-
-    if (inode_is_hit && !trial->is_proven[unit->file - trial->before->files])
-        return IN_ITS_INODE;
-    return name_is_hit(unit->file) ? IN_ITS_INODE : UNDER_ITS_NAME;
 }
 
 static bool
@@ -226,11 +133,8 @@ judge_old(struct trial *trial, const struct unit *unit)
     if (is_hit(unit->block) || place == UNDER_ITS_NAME)
         return;
     trial->failures |= FAILS_FULL;
-    if (vmfs_has_mirror(&trial->before->super) && !both_rings_are_hit(trial, unit))
-        blame(trial, FAILS_MAPPED, unit, "not under its name, although the volume has a mirror");
-
-    if (place < promised_place(trial, unit) && !is_displaced(trial, unit))
-        blame(trial, FAILS_MAPPED, unit, "missing, although its leaf survives");
+    if (!both_rings_are_hit(trial, unit))
+        blame(trial, FAILS_MAPPED, unit, "not under its name");
 
     /* A host keeps what a lost commit had mapped only until the repair. */
     bool is_due = trial->outcome->was_recovered && both_rings_are_hit(trial, unit);
@@ -354,13 +258,6 @@ ranges_judge(struct ram_lun *ram, const struct census *before, const struct outc
     use_volume(ram, after);
 
     struct trial trial = { .before = before, .after = after, .outcome = outcome };
-    for (size_t i = 0; i < before->unit_count; i++) {
-        const struct unit *unit = &before->units[i];
-        bool is_own = unit->owner == unit->file->inode;
-        if (is_own && !is_hit(unit->leaf) && !header_is_hit(&trial, unit->leaf))
-            trial.is_proven[unit->file - before->files] = true;
-    }
-
     for (size_t i = 0; i < before->unit_count; i++)
         judge_old(&trial, &before->units[i]);
     for (size_t i = 0; i < after->unit_count; i++)

@@ -236,10 +236,10 @@ ranges_volume(uint64_t seed, const struct volume_kind *kind, struct last_journal
         setenv("BOTELLA_TEST_PARTIAL_COW", "1", true);
     else
         unsetenv("BOTELLA_TEST_PARTIAL_COW");
-    if (kind->mirror)
-        setenv("BOTELLA_TEST_MIRROR", "1", true);
-    else
+    if (kind->upgraded)
         unsetenv("BOTELLA_TEST_MIRROR");
+    else
+        setenv("BOTELLA_TEST_MIRROR", "1", true);
 
     struct ram_lun *ram = ranges_lun(kind->small ? RANGES_SMALL_BYTES : RANGES_LUN_BYTES);
     struct mount_host host;
@@ -261,6 +261,8 @@ ranges_volume(uint64_t seed, const struct volume_kind *kind, struct last_journal
     mount_down(&host);
 
     mount_up(&host, ram, 0);
+    if (kind->upgraded)
+        mount_upgrade(&host, 1);
     if (kind->aged)
         turn_journal(&host);
     mount_without_timers(&host);

@@ -2,11 +2,10 @@
 /*
  * Damage to one range of a LUN, from a sector to 1 GiB, and what is left after the repair.
  *
- *      test-ranges [--mirror] [--full] [--verbose] [FIRST COUNT]
+ *      test-ranges [--full] [--verbose] [FIRST COUNT]
  *
- * On a volume with a metadata mirror, every byte outside the damage must be under its name, unless
- * both rings of a journal are hit.  One without must keep the weaker promise of repair.md.
- * Half of the volumes have a mirror; with --mirror, all.  --full allows no exception.
+ * Every byte outside the damage must be under its name, unless both rings of a journal are hit;
+ * --full allows not even that.  Half of the volumes got their mirror from an upgrade.
  *
  * Consecutive seeds share a volume, and each runs in a child process on its own copy.  Every second
  * volume was mounted by a host that has died.  On the others, every third damage happens under a
@@ -34,7 +33,7 @@ static const char *const failure_names[] = {
     "the full promise", "mapped data", "kept data", "the report", "foreign data", "the repair",
 };
 
-static bool all_have_mirror, is_full, is_verbose;
+static bool is_upgraded, is_full, is_verbose;
 static unsigned failures[ARRAY_SIZE(failure_names)], failed_seeds;
 static struct outcome outcome;
 
@@ -127,7 +126,7 @@ repair(struct ram_lun *ram, unsigned cut)
 static uint64_t
 longest_range(const struct census *census)
 {
-    return census->super.size_bytes / 3;
+    return census->super.size_bytes / (is_upgraded ? 8 : 3);
 }
 
 /* A range of less than 2^'orders' sectors that starts at, ends at or surrounds sector 'target'. */
@@ -252,13 +251,14 @@ run_volume(uint64_t volume, uint64_t first, uint64_t end)
     bool is_deep = volume % 40 == 36 || volume % 40 == 38;
     const struct volume_kind kind = {
         .mounted = volume % 2,
-        .mirror = all_have_mirror || volume / 2 % 2 == 0,
+        .upgraded = volume / 2 % 2,
         .deep = is_deep,
         .small = !is_deep && volume % 3 == 1,
         .aged = volume % 9 == 1 || volume % 9 == 3 || volume % 9 == 8,
     };
     struct ram_lun *ram = ranges_volume(volume, &kind, &outcome.journal);
     outcome.mounted = kind.mounted;
+    is_upgraded = kind.upgraded;
 
     /* The truth is the volume with its journal replayed. */
     ranges_mark();
@@ -283,15 +283,13 @@ main(int argc, char **argv)
         char *rest = argv[i];
         if (strcmp(argv[i], "--full") == 0) {
             is_full = true;
-        } else if (strcmp(argv[i], "--mirror") == 0) {
-            all_have_mirror = true;
         } else if (strcmp(argv[i], "--verbose") == 0) {
             is_verbose = true;
         } else {
             if (given < ARRAY_SIZE(numbers))
                 numbers[given++] = strtoull(argv[i], &rest, 10);
             if (*rest) {
-                fputs("usage: test-ranges [--mirror] [--full] [--verbose] [FIRST COUNT]\n", stderr);
+                fputs("usage: test-ranges [--full] [--verbose] [FIRST COUNT]\n", stderr);
                 return 2;
             }
         }
