@@ -75,12 +75,17 @@ a_slot_goes_back_and_forth() {
     both_releases_find_it_clean
 }
 
+on_a_previous_volume() {
+    "$release_build/mkfs.botella" -qf -L test --slots 2 --profile fast "$lun"
+    "$1"
+}
+
 all_tests() {
     # shellcheck source=tests/rig/released.sh
     source "$srcdir/tests/rig/released.sh"
-    try the_previous_release_recovers_this_one
-    try this_release_recovers_the_previous_one_despite_damage
-    try a_slot_goes_back_and_forth
+    try on_a_previous_volume the_previous_release_recovers_this_one
+    try on_a_previous_volume this_release_recovers_the_previous_one_despite_damage
+    try on_a_previous_volume a_slot_goes_back_and_forth
 }
 
 # shellcheck source=tests/vmfs/mounts.sh
