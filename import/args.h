@@ -11,6 +11,10 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+/* Tells which import has made a guest.  Its UUID cannot, as clones in VMware may share that.  With
+ * this prefix, the file is moved and deleted with the guest. */
+#define IMPORT_MARK_NAME ".snapshot-.imported"
+
 struct import_args {
     /* What is read. */
     const char *source;  /* an absolute path, or a URL of VSPHERE_SCHEME */
@@ -32,6 +36,7 @@ struct import_args {
     /* An object with the options that a warm copy stores for later passes: "network", "conf",
      * "new_identity" and "generic".  Other members are ignored. */
     json_t *options;
+    const char *mark; /* for IMPORT_MARK_NAME in its folder; NULL: none */
 
     /* What is done.  Without 'warm', 'cutover' and 'abandon', the import is cold. */
     bool warm;      /* copy a running guest up to its last snapshot, and publish nothing */

@@ -7,12 +7,14 @@
 #include "import/calls.h"
 
 #include "api/args.h"
+#include "base/file.h"
 #include "base/room.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/files/guest_stage.h"
 #include "import/fill.h"
+#include "import/paths.h"
 #include "import/plan.h"
 #include "import/read/package.h"
 #include "import/read/vmx.h"
@@ -382,10 +384,27 @@ convert(struct import *import, struct guest *guest, const struct virtio_guest *s
 }
 
 static int
+write_mark(const struct import *import, const struct guest *guest)
+{
+    const char *mark = import->job->args.mark;
+    if (!mark)
+        return 0;
+
+    char path[PATH_MAX];
+    paths_join(guest->fill.folder, IMPORT_MARK_NAME, path);
+    int error = file_replace(path, mark, strlen(mark), 0644);
+    if (error)
+        return WHY(&import->job->why, error, "cannot write %s: %s", path, bot_strerror(error));
+    return 0;
+}
+
+static int
 publish(const struct import *import, struct guest *guest)
 {
     struct why *why = &import->job->why;
     int error = job_check(import->job);
+    if (!error)
+        error = write_mark(import, guest);
     if (!error)
         error = guest_stage_publish(guest->stage, guest->fill.name, guest->text, why->text,
                                     sizeof why->text);

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/conf.h"
+#include "base/file.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -12,6 +13,7 @@
 #include <string.h>
 
 #define CALL_MS 3600000
+#define MARK_BYTES_MAX 256
 #define LISTED_MS 60000 /* until botellad has found a new guest */
 
 static int
@@ -86,6 +88,53 @@ show(const struct remote *remote, json_t **ret_guest)
     }
 }
 
+/* Returns 1 if 'guest', which has the journal's UUID, is this move's copy; 0 if it is that of a
+ * clone with the same BIOS UUID; or an error. */
+static int
+is_own_copy(const struct remote *remote, const json_t *guest)
+{
+    const struct journal *journal = &remote->journal;
+    CLEANUP_FREE char *mark = NULL;
+    char path[PATH_MAX];
+    size_t size;
+
+    int is_there = is_in_place(remote);
+    if (is_there < 0)
+        return is_there;
+    if (is_there)
+        snprintf(path, sizeof path, "%s/vms/%s/" IMPORT_MARK_NAME,
+                 remote->batch->args.import.mount_point, journal->name);
+    else
+        snprintf(path, sizeof path, "%s/" IMPORT_MARK_NAME, json_str(guest, "directory"));
+
+    int error = file_read(path, MARK_BYTES_MAX, &mark, &size);
+    if (!error)
+        return strcmp(mark, journal->snapshot) == 0;
+    if (error != -ENOENT)
+        return WHY(remote->batch->client.why, error, "cannot read %s: %s", path,
+                   bot_strerror(error));
+
+    /* A restore drops the mark, 0.6.0 has made none, and the volume may not be mounted here.  A
+     * command may have ended between publishing the copy and noting that. */
+    return journal_has_published(journal) || (journal->has_stopped && is_there);
+}
+
+/* As show(), but only this move's copy is found. */
+static int
+find_copy(const struct remote *remote, json_t **ret_guest)
+{
+    if (!journal_has_cutover_begun(&remote->journal))
+        return -ENOENT;
+    int error = show(remote, ret_guest);
+    if (error)
+        return error;
+
+    int is_own = is_own_copy(remote, *ret_guest);
+    if (is_own < 0)
+        return is_own;
+    return is_own ? 0 : -ENOENT;
+}
+
 /* Returns 1 if its run record proves that it has never been started, 0 if not, or an error. */
 static int
 is_fresh(const struct remote *remote)
@@ -110,7 +159,7 @@ copy_look(struct remote *remote, enum copy *ret_copy)
 {
     json_auto_t *guest = NULL;
 
-    int error = journal_has_cutover_begun(&remote->journal) ? show(remote, &guest) : -ENOENT;
+    int error = find_copy(remote, &guest);
     text_copy(remote->copy_name, error ? remote->journal.name : json_str(guest, "name"));
     if (error == -ENOENT) {
         *ret_copy = COPY_NONE;

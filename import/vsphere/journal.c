@@ -184,6 +184,14 @@ journal_has_cutover_begun(const struct journal *journal)
     return journal->state != JOURNAL_NEW && journal->state != JOURNAL_COPYING;
 }
 
+bool
+journal_has_published(const struct journal *journal)
+{
+    if (journal->state == JOURNAL_IMPORTED || journal->state == JOURNAL_MOVED)
+        return true;
+    return journal->report || journal->content || journal->has_started;
+}
+
 void
 journal_set_uuid(struct journal *journal, const char *uuid)
 {

@@ -35,7 +35,7 @@ struct journal {
     enum journal_state state;
     const char *name;     /* of the guest here */
     const char *uuid;     /* of the guest here; see journal_set_uuid() */
-    const char *snapshot; /* the name of all snapshots that this move takes in VMware */
+    const char *snapshot; /* unique: names the move's snapshots in VMware, and marks its copy */
     /* What the commands so far have given of "luns" and of the options in struct import_args.
      * It belongs to 'stored'; see journal_merge_options(). */
     const json_t *options;
@@ -80,6 +80,9 @@ int journal_save(struct journal *journal, const char *path, struct why *why) BOT
 
 /* Whether the move has gone beyond copying, so that only --cutover or --revert can end it. */
 bool journal_has_cutover_begun(const struct journal *journal);
+
+/* Whether it has seen its copy published. */
+bool journal_has_published(const struct journal *journal);
 
 /* These copy or reference their arguments.  An empty 'uuid' changes nothing. */
 void journal_set_uuid(struct journal *journal, const char *uuid);

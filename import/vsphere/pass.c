@@ -542,6 +542,7 @@ run_importer(struct pass *pass, json_t **ret_result)
         .level = given->level,
         .name = pass->remote->journal.name,
         .options = options,
+        .mark = pass->remote->journal.snapshot,
         .warm = is_warm,
         .cutover = pass->kind == PASS_CUTOVER,
         .dry_run = pass->kind == PASS_PLAN,

@@ -309,6 +309,29 @@ def same_instance_uuid(server):
 
 
 @quick
+def same_bios_uuid(server):
+    first = Guest(server, "first", shutdown_s=600)
+    second = Guest(server, "second", uuid=first.uuid)
+    move(server, "--guest", "first", "--cutover", "--timeout", "1s").expect(1, "may still")
+    move(server, "--guest", "second", "--cutover").expect(0)
+
+    first.power_off()
+    move(server, "--guest", "first", "--cutover").expect(1, "--new-identity", "it runs in VMware")
+    assert first.is_on and first.connects and has_moved(second)
+    move(server, "--guest", "first", "--revert").expect(0)
+    assert has_moved(second)
+
+    # Nor does a finished move take a later clone's copy for its own, even under the same name.
+    botella("stop", "second")
+    botella("delete", "second", "--yes")
+    first.shutdown_s = 0
+    move(server, "--guest", "first", "--name", "second", "--cutover").expect(0)
+    move(server, "--guest", "second", "--cutover").expect(1, "no longer here")
+    move(server, "--guest", "second", "--revert").expect(0)
+    assert states()["second"] == "running" and has_arrived(first, "second")
+
+
+@quick
 def journal_without_proof(server):
     db = Guest(server, "db")
     move(server, "--all", "--cutover", "--no-start").expect(0)
