@@ -61,6 +61,7 @@ close_part(void *self)
     runner_stop(&alarms->runner);
     settings_unwatch(alarms->agent->settings, alarms);
     json_decref(alarms->seen);
+    json_decref(alarms->witnessed);
     json_decref(alarms->told);
     json_decref(alarms->filed);
     json_decref(alarms->taken);

@@ -29,6 +29,7 @@ struct alarms {
     struct runner runner;
     char path[HOST_PATH_SIZE + 32];
     json_t *seen;
+    json_t *witnessed; /* 'seen' when another host was last heard as the sender; or NULL */
     json_t *told;
     json_t *filed;     /* what the file 'path' has */
     json_t *taken;     /* { HOST: its stored state, as it was adopted } */

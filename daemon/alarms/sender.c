@@ -473,6 +473,24 @@ observe(struct alarms *alarms, const struct inventory_table *table, json_t *away
     json_decref(reports);
 }
 
+/* Remembers what another sender may be raising, and makes up for it after a takeover.  The copy
+ * shares its alarms with alarms->seen, so it follows them until they end. */
+static void
+witness(struct alarms *alarms, const struct inventory_table *table, const struct told_input *input)
+{
+    const struct inventory_host *sender = inventory_table_host(table, alarms->sender);
+
+    if (input->may_raise && alarms->witnessed) {
+        struct told_input earlier = *input;
+        earlier.seen = alarms->witnessed;
+        told_recall(alarms->told, &earlier);
+        json_decrefp(&alarms->witnessed);
+    } else if (!input->may_raise && sender && sender->reachable) {
+        json_decref(alarms->witnessed);
+        alarms->witnessed = json_copy(alarms->seen);
+    }
+}
+
 /* A host that may not store the state sends only while no other can; it clears what it raised. */
 void
 alarms_tick(struct alarms *alarms, const struct inventory_table *table)
@@ -499,6 +517,7 @@ alarms_tick(struct alarms *alarms, const struct inventory_table *table)
         json_object_clear(alarms->taken);
         alarms->adopted = false;
     }
+    witness(alarms, table, &input);
 
     for (unsigned channel = 0; channel < CHANNEL_COUNT; channel++)
         input.channels |= (unsigned)alarms_is_configured(alarms, channel) << channel;

@@ -3,9 +3,12 @@
 
 #include "api/conform.h"
 #include "base/rpc.h"
+#include "base/scope.h"
 #include "base/table.h"
 
 #include <string.h>
+
+#define SKEW_MAX_MS 2000 /* between the times for which two hosts see the same alarm */
 
 static unsigned
 bits(const json_t *entry, const char *key)
@@ -189,6 +192,26 @@ told_step(json_t *state, const struct told_input *input)
             json_object_set_new(entry, "cleared_ms", json_integer(input->time.wall_ms));
         if (has_cleared(entry) && !(input->channels & ~bits(entry, "cleared")))
             json_object_del(state, id);
+    }
+}
+
+void
+told_recall(json_t *state, const struct told_input *input)
+{
+    json_auto_t *alarms = by_key(state, input);
+    int64_t least_ms = input->time.delay_ms -
+                       MIN_OF(input->time.delay_ms / 4, (int64_t)SKEW_MAX_MS);
+    size_t used = bytes_of(state);
+    const char *id;
+    json_t *alarm;
+
+    json_object_foreach(alarms, id, alarm) {
+        bool has_ended = !json_array_size(json_object_get(alarm, "hosts"));
+        bool was_due = json_number(alarm, "last_ms") - json_number(alarm, "first_ms") >= least_ms;
+
+        /* Without room, what is broken now matters more. */
+        if (has_ended && was_due && !json_object_get(state, id))
+            (void)raise_alarm(state, id, alarm, &used);
     }
 }
 

@@ -12,6 +12,9 @@
  * state for TOLD_HOLD_MS before it is told, which lets the state reach the disk and the other
  * hosts.  The next sender marks it TOLD_IN_DOUBT, and tells every channel if that alarm comes back.
  *
+ * It can also fail between raising an alarm and recording that.  So the next sender raises the
+ * alarms that it saw last long enough, also if they have ended since, and then clears them.
+ *
  * An alarm that was raised under the ID of its text (alarms_text.h) clears under that; 'alarm' is
  * its own ID.
  *
@@ -45,5 +48,8 @@ json_t *told_pending(const json_t *state, unsigned channel, int64_t wall_ms);
 void told_confirm(json_t *state, unsigned channel, const json_t *notice);
 /* Adds what another sender has told. */
 void told_adopt(json_t *state, const json_t *other);
+/* Adds what the last sender may have raised without recording it.  input->seen has the alarms that
+ * were known when it was last heard. */
+void told_recall(json_t *state, const struct told_input *input);
 
 #endif

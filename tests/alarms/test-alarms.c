@@ -233,6 +233,38 @@ test_random_alarms_outages_and_handovers(void **state)
     }
 }
 
+/* The sender has raised it, and failed before its state reached anybody. */
+static void
+test_a_new_sender_clears_what_it_has_witnessed(void **state)
+{
+    (void)state;
+    for (unsigned seconds = 1; seconds <= 5; seconds++) {
+        struct world world = new_world();
+        json_auto_t *none = json_object();
+        struct told_input input = { .away = world.away, .time.delay_ms = DELAY_MS };
+        run_for(&world, seconds, report_of(1, 90));
+
+        json_auto_t *witnessed = json_copy(world.seen);
+        bool was_raised = world.raised[0];
+        for (unsigned i = 0; i < CHANNELS; i++) {
+            const char *id;
+            json_t *value;
+            json_object_foreach(world.standing[i], id, value)
+                json_object_set_new(world.standing[i], id, json_false());
+        }
+        hand_over(&world, none);
+        run_for(&world, 10, report_of(0, 0));
+
+        input.seen = witnessed;
+        told_recall(world.state, &input);
+        assert_int_equal(json_object_size(world.state), was_raised);
+        run_for(&world, 5, report_of(0, 0));
+        assert_int_equal(json_object_size(world.standing[0]), 0);
+        assert_int_equal(json_object_size(world.state), 0);
+        free_world(&world);
+    }
+}
+
 static void
 test_delay_and_absent_host(void **state)
 {
@@ -426,6 +458,7 @@ main(void)
         cmocka_unit_test(test_syslog_url),
         cmocka_unit_test(test_random_alarms_outages_and_handovers),
         cmocka_unit_test(test_alarm_comes_back_after_a_lost_clearing),
+        cmocka_unit_test(test_a_new_sender_clears_what_it_has_witnessed),
         cmocka_unit_test(test_delay_and_absent_host),
         cmocka_unit_test(test_storm_fits_the_settings),
     };
