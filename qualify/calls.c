@@ -2,6 +2,7 @@
 #include "qualify/checks.h"
 
 #include "base/rpc.h"
+#include "base/scope.h"
 #include "base/table.h"
 
 #include <stdio.h>
@@ -19,6 +20,8 @@ qualify_call(const struct qualify *q, size_t host, const char *step, json_t *arg
                             (int)json_array_size(q->hosts));
     json_object_update(all, q->op.args);
     json_object_update_new(all, args);
+    if (q->is_repeating)
+        json_object_set_new(all, "again", json_true());
     return json_pack("{s:s, s:o}", "host", qualify_host(q, host), "args", all);
 }
 
@@ -35,6 +38,7 @@ qualify_together(struct qualify *q, json_t *calls, json_t **ret_results)
         const char *who = json_text(call, json_object_get(call, "host") ? "host" : "verb");
         int error = (int)json_number(call, "error");
         json_array_append(results, result ? result : json_null());
+        q->stalled_ms = MAX_OF(q->stalled_ms, json_number(result, "stalled_ms"));
         if (rpc_args_text(result, "unsafe"))
             outcome = op_reword(&q->op, UNSAFE, "%s: %s", who, json_text(result, "unsafe"));
         else if (!outcome && !result)

@@ -78,6 +78,18 @@ check_locking(struct qualify *q, size_t host)
     return error ? error : contend(q, "count-flock");
 }
 
+/* Returns STALLED if a write of 'ms' is beyond 'limit_ms' by no more than the hosts' stalls. */
+static int
+excuse_stall(struct qualify *q, long long ms, long long limit_ms)
+{
+    if (ms <= limit_ms || ms - q->stalled_ms > limit_ms)
+        return 0;
+    return op_reword(&q->op, STALLED,
+                     "a write took %lld ms, but a host stood still for %lld ms; repeat this when "
+                     "the hosts are less busy",
+                     ms, q->stalled_ms);
+}
+
 /* The next host reads what 'host' has written.  It must equal 'earlier', unless that is NULL. */
 static int
 confirm_writes(struct qualify *q, size_t host, const json_t *written, const json_t *earlier)
@@ -101,6 +113,8 @@ confirm_writes(struct qualify *q, size_t host, const json_t *written, const json
                          "fenced by %s after %lld writes: none lost, none late; "
                          "the other hosts' slowest write took %lld ms",
                          qualify_host(q, host + 1), sum, json_number(earlier, "slowest_ms"));
+    if (excuse_stall(q, json_number(written, "slowest_ms"), LOCK_GUEST_PATIENCE_MS))
+        return STALLED;
     if (json_number(written, "slowest_ms") > LOCK_GUEST_PATIENCE_MS)
         return op_reword(&q->op, UNSAFE, "a write took %lld ms",
                          json_number(written, "slowest_ms"));
@@ -109,11 +123,11 @@ confirm_writes(struct qualify *q, size_t host, const json_t *written, const json
                      json_number(written, "paths"), sum, json_number(written, "slowest_ms"));
 }
 
-/* Keeps the longest pause of all checks. */
+/* Keeps the longest pause of all checks, as far as the array has caused it. */
 static void
 note_pause(struct qualify *q, long long ms)
 {
-    q->longest_pause_ms = MAX_OF(q->longest_pause_ms, ms);
+    q->longest_pause_ms = MAX_OF(q->longest_pause_ms, ms - q->stalled_ms);
 }
 
 /* Leaves the slowest write of both survivors in the result of the first. */
@@ -121,6 +135,9 @@ static int
 judge_survivors(struct qualify *q, json_t *fencer, const json_t *bystander)
 {
     long long ms = MAX_OF(json_number(fencer, "slowest_ms"), json_number(bystander, "slowest_ms"));
+    if (excuse_stall(q, ms, PAUSE_MAX_MS))
+        return STALLED;
+
     note_pause(q, ms);
     json_object_set_new(fencer, "slowest_ms", json_integer(ms));
     json_object_set_new(q->op.result, "fence_pause_ms",
@@ -194,7 +211,9 @@ static int
 await_records(struct qualify *q, size_t host, json_t **ring)
 {
     long long first = -1;
-    for (uint64_t until = clock_now_ms() + WAIT_MS; clock_now_ms() < until;) {
+
+    /* It counts polls, so that a stall of this host costs only one. */
+    for (unsigned polls = 0; polls < WAIT_MS / POLL_MS; polls++) {
         json_auto_t *now = NULL;
         int error = q->op.cancelled ? -ECANCELED : qualify_step(q, host, "read-guest", NULL, &now);
         if (error)

@@ -8,6 +8,7 @@
 /* Every function returns 0, UNSAFE, or a negative error: then nothing is proved.  'why' explains.
  * Arguments in JSON are taken over, and 'ret_' may be NULL. */
 #define UNSAFE 1
+#define STALLED (-ETIME) /* a time limit was missed, but a host's own stall may be the cause */
 
 /* calls.c.  Hosts are counted in a circle. */
 const char *qualify_host(const struct qualify *q, size_t n);

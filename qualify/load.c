@@ -2,6 +2,7 @@
 #include "qualify/load.h"
 
 #include "base/clock.h"
+#include "base/json_member.h"
 #include "base/scope.h"
 #include "qualify/judge.h"
 
@@ -13,11 +14,13 @@
 #define STRIDE ((size_t)4096)
 #define RING_BYTES (PLACES * STRIDE)
 #define ADVANCE 4
+#define STALL_MIN_MS 1000 /* a shorter delay is only load */
 
 const char *
-load_name(const char *purpose, const char *host, char to[LOAD_NAME_SIZE])
+load_name(const struct step *step, const char *purpose, const char *host, char to[LOAD_NAME_SIZE])
 {
-    snprintf(to, LOAD_NAME_SIZE, "test.%s.%.64s", purpose, host);
+    const char *prefix = json_flag(step->op.args, "again") ? "again" : "test";
+    snprintf(to, LOAD_NAME_SIZE, "%s.%s.%.64s", prefix, purpose, host);
     return to;
 }
 
@@ -69,16 +72,33 @@ write_records(void *arg)
     return NULL;
 }
 
+static void *
+watch_host(void *arg)
+{
+    struct load *load = arg;
+    uint64_t last_ms = clock_now_ms();
+
+    while (!load->has_ended) {
+        clock_sleep_ms(STEP_POLL_MS);
+        uint64_t gap_ms = clock_now_ms() - last_ms;
+        last_ms += gap_ms;
+        if (gap_ms >= STALL_MIN_MS)
+            load->stalled_ms += gap_ms;
+    }
+    return NULL;
+}
+
+/* It counts polls, so that a stall of this host costs only one. */
 bool
 load_advances(struct load *load, uint64_t ms)
 {
-    uint64_t until = clock_now_ms() + ms;
+    uint64_t polls = ms / STEP_POLL_MS;
     unsigned goals[LOAD_WRITERS];
     for (unsigned i = 0; i < LOAD_WRITERS; i++)
         goals[i] = load->writers[i].acknowledged + ADVANCE;
     for (unsigned i = 0; i < LOAD_WRITERS; i++) {
         while (load->writers[i].acknowledged < goals[i]) {
-            if (load->error || clock_now_ms() > until)
+            if (load->error || polls-- == 0)
                 return false;
             clock_sleep_ms(STEP_POLL_MS);
         }
@@ -99,10 +119,15 @@ bool
 load_start(struct step *step, const char *purpose, struct load *load)
 {
     *load = (struct load){ .fd = -1 };
-    load_name(purpose, step->host, load->file);
+    load_name(step, purpose, step->host, load->file);
     load->fd = step_open_file(step, load->file, O_RDWR | O_CREAT | O_EXCL);
     if (load->fd < 0 || !allocate(load->fd))
         return step_error(step, "cannot create %s: %m", load->file);
+
+    load->is_watched = pthread_create(&load->watcher, NULL, watch_host, load) == 0;
+    if (!load->is_watched)
+        return step_error(step, "cannot start a thread");
+
     for (; load->count < LOAD_WRITERS; load->count++) {
         struct load_writer *writer = &load->writers[load->count];
         writer->load = load;
@@ -119,6 +144,11 @@ load_stop(struct step *step, struct load *load)
     load->stopping = true;
     for (unsigned i = 0; i < load->count; i++)
         pthread_join(load->writers[i].thread, NULL);
+
+    load->has_ended = true;
+    if (load->is_watched)
+        pthread_join(load->watcher, NULL);
+
     scope_close(&load->fd);
     return !load->mismatch || step_unsafe(step, "an acknowledged write is lost or damaged");
 }
@@ -134,6 +164,7 @@ load_report(struct step *step, const struct load *load)
     }
     json_object_set_new(step->op.result, "acknowledged", acknowledged);
     step_number(step, "slowest_ms", slowest_ms);
+    step_number(step, "stalled_ms", load->stalled_ms);
     step_note(step, "file", "%s", load->file);
 }
 

@@ -81,6 +81,29 @@ unmount(struct qualify *q)
     return qualify_everywhere(q, "unmount", NULL, NULL);
 }
 
+static int
+attempt(struct qualify *q, const struct check *check, size_t host, bool is_repeating)
+{
+    q->is_repeating = is_repeating;
+    q->stalled_ms = 0;
+
+    int outcome = unmount(q);
+    if (!outcome)
+        outcome = check->run(q, host);
+
+    q->is_repeating = false;
+    return outcome;
+}
+
+static int
+run_check(struct qualify *q, const struct check *check, size_t host)
+{
+    int outcome = attempt(q, check, host, false);
+    if (outcome != STALLED || !q->stalled_ms || q->op.cancelled)
+        return outcome;
+    return attempt(q, check, host, true);
+}
+
 static void
 run_checks(struct qualify *q)
 {
@@ -94,9 +117,8 @@ run_checks(struct qualify *q)
                 return;
             if (!obstacle)
                 announce(q, check->name, host);
-            int outcome = obstacle ? op_reword(&q->op, -ECANCELED, "%s", obstacle) : unmount(q);
-            if (!outcome)
-                outcome = check->run(q, n);
+            int outcome = obstacle ? op_reword(&q->op, -ECANCELED, "%s", obstacle)
+                                   : run_check(q, check, n);
             const char *word = !outcome ? "passed" : outcome == UNSAFE ? "failed" : "untested";
             json_array_append_new(json_object_get(q->op.result, "checks"),
                                   json_pack("{s:s, s:s*, s:s, s:o}", "check", check->name, "host",

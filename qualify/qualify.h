@@ -25,6 +25,8 @@ struct qualify {
     bool by_cable, is_unattended; /* the administrator fails the paths; and has not done so */
     char uuid[40];                /* of the test volume; "": none was made */
     bool shared;                  /* botellad has seen that volume */
+    bool is_repeating;            /* the present check, after a stall */
+    long long stalled_ms;         /* the longest that a host has stood still during it */
     long long longest_pause_ms;   /* of a write, during a fence or without a path */
 };
 

@@ -20,7 +20,7 @@ signal_path(const struct step *step, const char *signal, char to[PATH_MAX])
 {
     char name[LOAD_NAME_SIZE];
     snprintf(to, PATH_MAX, "%s/%s", step->mount_point,
-             load_name(signal, json_str(step->op.args, "victim"), name));
+             load_name(step, signal, json_str(step->op.args, "victim"), name));
     return to;
 }
 
@@ -138,7 +138,7 @@ step_fence(struct step *step)
                 (await_signal(step, "writing", &load, STEP_WAIT_MS) ||
                  step_error(step, "%s has not begun to write", victim)) &&
                 deliver_signal(step, "ready") && fence(step, victim) &&
-                load_read(step, load_name("victim", victim, file));
+                load_read(step, load_name(step, "victim", victim, file));
     good = has_survived(step, &load, good);
     clock_sleep_ms(LATE_MS);
     if (!good)

@@ -20,6 +20,7 @@
 static struct fault {
     const char *step, *change; /* of its result; NULL: it fails */
     const char *verdict;
+    bool passes; /* it is gone when a check is repeated */
 } fault;
 
 void __wrap_clock_sleep_ms(uint64_t ms); /* NOLINT: the linker's name */
@@ -51,6 +52,7 @@ answer(struct qualify *qualify, json_t *calls)
     json_array_foreach(calls, i, call) {
         const char *step = rpc_args_text(json_object_get(call, "args"), "step");
         bool hit = strcmp(step ? step : json_text(call, "verb"), fault.step) == 0;
+        hit &= !fault.passes || !json_flag(json_object_get(call, "args"), "again");
         json_auto_t *result = parse(GOOD);
         if (step && strcmp(step, "read-guest") == 0)
             json_object_set_new(result, "last", json_integer(records += 10));
@@ -112,6 +114,22 @@ evidence_of_other_hosts_decides(void **state)
 }
 
 static void
+a_stall_of_the_hosts_is_not_the_arrays_fault(void **state)
+{
+    static const struct fault faults[] = {
+        { "fence", "{'slowest_ms': 26000, 'stalled_ms': 25000}", "incomplete" },
+        { "fence", "{'slowest_ms': 26000, 'stalled_ms': 25000}", "safe", .passes = true },
+        { "fence", "{'slowest_ms': 26000, 'stalled_ms': 2000}", "unsafe" },
+        { "cut-paths", "{'slowest_ms': 900000, 'stalled_ms': 899000}", "incomplete" },
+        { "cut-paths", "{'acknowledged': [8], 'slowest_ms': 900000, 'stalled_ms': 899000}",
+          "unsafe" },
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(faults); i++)
+        assert_verdict(faults[i]);
+}
+
+static void
 a_pause_beyond_a_guests_timeout_is_a_warning(void **state)
 {
     static const char *const pauses[][3] = {
@@ -160,6 +178,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_complete_run_is_safe),
         cmocka_unit_test(evidence_of_other_hosts_decides),
+        cmocka_unit_test(a_stall_of_the_hosts_is_not_the_arrays_fault),
         cmocka_unit_test(a_pause_beyond_a_guests_timeout_is_a_warning),
         cmocka_unit_test(every_lost_record_is_found),
     };
