@@ -290,7 +290,7 @@ const struct api_shape shape_membership = TYPE("Membership", "a new member of a 
     KEY("services", "what was done about its services", STRING));
 
 const struct api_shape shape_drained_guest = TYPE("DrainedGuest",
-    "a guest that a drain has shut down",
+    "a guest that a drain has taken down",
     KEY("guest", "its name", STRING),
     OPT("uuid", "its UUID", STRING),
     KEY("volume", "UUID of its volume", STRING));

@@ -79,7 +79,7 @@ const struct api_verb api_operations_verbs[] = {
         .noun = "host",
         .name = "drain",
         .summary = "prepare this host for a reboot",
-        .help = "Evacuates it, and shuts down the guests that cannot migrate.  systemd runs\n"
+        .help = "Evacuates it, and suspends the guests that cannot migrate.  systemd runs\n"
                 "this at every shutdown (botella-guests.service).",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_HOST,
@@ -87,6 +87,7 @@ const struct api_verb api_operations_verbs[] = {
         .flags = API_MUTATES,
         .params = {
             CLIENT_SWITCH("unmount", "then unmount its volumes"),
+            CLIENT_SWITCH("no_suspend", "shut guests down instead of suspending them"),
             CLIENT_OPTION("timeout", "TIME",
                           "finish within TIME, such as 24min; auto grows with the guests' memory "
                           "(default: none)"),
@@ -94,13 +95,35 @@ const struct api_verb api_operations_verbs[] = {
         .result = OBJECT(
             KEY("host", "name of this host", STRING),
             KEY("migrated", "number of guests migrated", INTEGER),
-            KEY("shut_down", "guests that were shut down instead", ARRAY(&shape_drained_guest))),
+            KEY("suspended", "guests that were suspended instead", ARRAY(&shape_drained_guest)),
+            KEY("shut_down", "guests that were shut down instead", ARRAY(&shape_drained_guest)),
+            KEY("power_cut", "guests whose power had to be cut", ARRAY(&shape_drained_guest))),
+    },
+    {
+        .call = "guest.depart",
+        .summary = "take a guest off this host, for host drain",
+        .help = "Suspends it, or else shuts it down, or else cuts its power.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            ARG("guest", "GUEST", "name of the guest"),
+            { "within_ms", API_INT, .help = "its power is cut after this time", .max = INT64_MAX / 2 },
+            { "no_suspend", API_BOOL, .help = "begin with the shutdown" },
+            { "parked_on", API_TEXT, .help = "it stays wanted, and first waits for this host to return" },
+            NO_WAIT_SWITCH,
+        },
+        .result = OBJECT(
+            INCLUDE(shape_guest_state),
+            OPT("way", "how it went down", ENUM("suspended", "shut_down", "power_cut")),
+            OPT("why", "why it was not suspended", STRING)),
     },
     {
         .noun = "host",
         .name = "undrain",
         .summary = "put this host back into service after a drain",
-        .help = "Ends its maintenance, and starts the guests that the drain has shut down.\n"
+        .help = "Ends its maintenance, and starts the guests that the drain has taken down.\n"
                 "systemd runs this at every boot.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_HOST,
@@ -179,10 +202,10 @@ const struct api_verb api_operations_verbs[] = {
         .noun = "cluster",
         .name = "shutdown",
         .call = "cluster.shutdown",
-        .summary = "shut down all guests and power all hosts off",
-        .help = "For a UPS hook.  Guests are shut down in reverse start order, and stopped if\n"
-                "the time runs out.  They return in start order when the hosts boot.  The call\n"
-                "returns at once; the command waits.  Run this on a manager.",
+        .summary = "suspend or shut down all guests, and power all hosts off",
+        .help = "For a UPS hook.  Guests are suspended in reverse start order, or shut down if\n"
+                "the time is too short for that.  They return in start order when the hosts boot.\n"
+                "The call returns at once; the command waits.  Run this on a manager.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,
@@ -190,6 +213,9 @@ const struct api_verb api_operations_verbs[] = {
         .params = {
             OPTION("timeout", "TIME", "all guests are off within TIME (default: 5min)"),
             SWITCH("keep_hosts", "leave the hosts on"),
+            { "no_suspend", API_BOOL, API_OPTION,
+              .help = "shut guests down instead of suspending them",
+              .since = SINCE(7, "a shutdown with --no-suspend") },
             SWITCH("cancel", "end a shutdown, and start its guests again"),
             YES_SWITCH,
         },
@@ -198,7 +224,8 @@ const struct api_verb api_operations_verbs[] = {
             KEY("hosts", "the hosts that take part", ARRAY(OBJECT(
                 KEY("host", "its name", STRING),
                 KEY("shut_down", "number of guests that were told to shut down", INTEGER),
-                KEY("forced", "guests that were stopped at the deadline", ARRAY(STRING)),
+                OPT("suspended", "guests that were suspended", ARRAY(STRING)),
+                KEY("forced", "guests whose power was cut", ARRAY(STRING)),
                 KEY("running", "guests that still run", ARRAY(STRING)),
                 KEY("power_off", "it powers off afterwards", BOOLEAN)))),
             OPT("incomplete", "set if a guest still runs, or a host is missing", &shape_failure),

@@ -173,6 +173,8 @@ daemon_botellad_SOURCES = \
 	daemon/hosts/part_successors.c \
 	daemon/operations/part_inspect.c \
 	daemon/operations/part_operations.c \
+	daemon/operations/depart.c daemon/operations/depart.h \
+	daemon/operations/depart_step.c daemon/operations/depart_step.h \
 	daemon/operations/shutdown.c \
 	daemon/peers/confirm.c daemon/peers/confirm.h \
 	daemon/peers/gossip.c daemon/peers/gossip.h \

@@ -13,7 +13,9 @@
  *
  * With --timeout, its phases are planned backwards from the deadline:
  *
- *      migrate | shut down: the longest timeout for each order, at most half | stop, unmount
+ *      migrate | suspend or shut down, at most half | cut the power, unmount
+ *
+ * botellad decides how each guest that stays goes down (daemon/operations/depart_step.h).
  */
 #include "cli/cmd/cmd_operations.h"
 
@@ -39,9 +41,10 @@
 #define EVACUATIONS 3
 #define UNMOUNT_TRIES 20
 #define RETRY_PAUSE_MS 5000
-#define CANCEL_MS 15000             /* for a cancelled migration to end */
-#define FINISH_MS UINT64_C(120000)  /* to stop guests and unmount; at most a third of the time */
-#define SHUTDOWN_MS (20 * 60000ULL) /* for a guest whose shutdown.timeout is not reported */
+#define CANCEL_MS 15000               /* for a cancelled migration to end */
+#define FINISH_MS UINT64_C(120000)    /* to stop guests and unmount; at most a third of the time */
+#define SHUTDOWN_MS (20 * 60000ULL)   /* for a guest whose shutdown.timeout is not reported */
+#define SUSPEND_MAX_MS (5 * 60000ULL) /* that suspensions take away from the migrations */
 #define TIMEOUT_MIN_MS 10000
 #define TIMEOUT_MAX_MS (7 * 86400000ULL)
 /* --timeout auto.  botella-guests.service and botella-shutdown.conf must allow for the maximum. */
@@ -56,8 +59,10 @@ struct drain {
     struct command *command;
     struct host host;
     char path[HOST_PATH_SIZE + 32], socket[HOST_PATH_SIZE + 32];
-    json_t *record;                         /* NULL: the host is not drained */
-    json_t *status;                         /* for its volumes; older than the list of guests */
+    json_t *record;     /* NULL: the host is not drained */
+    json_t *status;     /* for its volumes; older than the list of guests */
+    json_t *plan;       /* where the guests that have not migrated could run */
+    json_t *departures; /* [{ guest: reference, task?, seen_done?, concluded? }] */
     uint64_t shut_down_ms, stop_ms, end_ms; /* when each phase begins at the latest, or NEVER */
     int save_code;                          /* not 0: a save() has failed */
     bool is_auto;                           /* the deadline grows with the guests' memory */
@@ -226,26 +231,35 @@ is_among(const json_t *references, const json_t *guest)
     return found;
 }
 
-/* Starts a task without waiting for it. */
+/* Starts a task without waiting for it.  'ret_result' may be NULL. */
 static int
-order(const struct drain *drain, const char *verb, json_t *args, const char *option)
+order(const struct drain *drain, const char *verb, json_t *args, const char *option,
+      json_t **ret_result)
 {
     json_object_set_new(args, "no_wait", json_true());
     if (option)
         json_object_set_new(args, option, json_true());
-    return try_call(drain, verb, args, time_until(drain->end_ms, CANCEL_MS), NULL);
+    return try_call(drain, verb, args, time_until(drain->end_ms, CANCEL_MS), ret_result);
+}
+
+/* Returns the destinations of the guests that are still here, or NULL. */
+static json_t *
+plan_moves(const struct drain *drain, uint64_t timeout_ms)
+{
+    json_t *plan = NULL;
+    (void)try_call(drain, "host.evacuate",
+                   json_pack("{s:s, s:b}", "host", drain->host.name, "dry_run", true), timeout_ms,
+                   &plan);
+    return plan;
 }
 
 /* Whether a guest that is still here has a destination. */
 static bool
 can_migrate_more(const struct drain *drain)
 {
-    json_t *plan = NULL, *move;
+    json_t *plan = plan_moves(drain, time_until(drain->shut_down_ms, CALL_MS)), *move;
     size_t i;
     bool can = false;
-    (void)try_call(drain, "host.evacuate",
-                   json_pack("{s:s, s:b}", "host", drain->host.name, "dry_run", true),
-                   time_until(drain->shut_down_ms, CALL_MS), &plan);
     json_array_foreach(plan, i, move)
         can = can || json_is_string(json_object_get(move, "to"));
     json_decref(plan);
@@ -263,7 +277,7 @@ cancel_evacuation(const struct drain *drain)
     json_array_foreach(json_object_get(list, "tasks"), i, task)
         if (json_says(task, "call", "host.evacuate") && json_says(task, "host", drain->host.name))
             (void)order(drain, "task.cancel", json_pack("{s:s}", "task", json_str(task, "id")),
-                        NULL);
+                        NULL, NULL);
     json_decref(list);
 }
 
@@ -327,36 +341,112 @@ is_to_be_parked(const struct drain *drain, const json_t *guest)
            (!drain->host.self || is_last_on(drain, json_str(guest, "volume_uuid")));
 }
 
-/* Takes a guest that runs here one step towards being off.  'asked' has those that were told to
- * shut down. */
-static void
-bring_down(struct drain *drain, const json_t *guest, json_t *asked)
+/* Returns the task, or NULL if botellad has been restarted since, or does not answer. */
+static json_t *
+task_of(const struct drain *drain, const json_t *departure)
 {
-    const char *name = json_text(guest, "name");
-    bool first = !is_among(asked, guest);
+    const char *id = rpc_args_text(departure, "task");
+    json_t *task = NULL;
+    if (id)
+        (void)try_call(drain, "task.show", json_pack("{s:s}", "task", id),
+                       time_until(drain->end_ms, CANCEL_MS), &task);
+    return task;
+}
+
+static json_t *
+find_departure(const struct drain *drain, const json_t *guest)
+{
+    json_auto_t *wanted = reference_to(guest);
+    json_t *departure;
+    size_t i;
+    json_array_foreach(drain->departures, i, departure)
+        if (json_equal(json_object_get(departure, "guest"), wanted))
+            return departure;
+    return NULL;
+}
+
+/* Sees to it that botellad is taking a guest that runs here down. */
+static void
+bring_down(struct drain *drain, const json_t *guest)
+{
     if (is_in_state(guest, "migrating")) {
-        (void)order(drain, "guest.migrate", reference_to(guest), "cancel");
+        (void)order(drain, "guest.migrate", reference_to(guest), "cancel", NULL);
         return;
     }
-    if (first) {
-        json_array_append_new(asked, reference_to(guest));
+
+    json_t *departure = find_departure(drain, guest);
+    if (!departure) {
+        departure = json_pack("{s:o}", "guest", reference_to(guest));
+        json_array_append_new(drain->departures, departure);
         json_array_append_new(json_object_get(drain->record, "guests"), reference_to(guest));
         drain->save_code = save(drain) ? EXIT_FAILED : drain->save_code;
-        fprintf(stderr, "%s: shutting down\n", name);
+        fprintf(stderr, "%s: it cannot migrate, and is taken down\n", json_text(guest, "name"));
     }
-    if (is_in_state(guest, "stopping") || is_in_state(guest, "releasing"))
+
+    /* The list of guests is older than the task's state, so only the next one shows a restart. */
+    json_auto_t *task = task_of(drain, departure);
+    bool has_just_ended = json_says(task, "state", "done") && !json_flag(departure, "seen_done");
+    json_object_set_new(departure, "seen_done", json_boolean(has_just_ended));
+    if (json_says(task, "state", "running") || has_just_ended)
         return;
 
-    json_auto_t *args = reference_to(guest);
+    json_t *args = json_pack("{s:s}", "guest", json_str(guest, "name"));
     if (is_to_be_parked(drain, guest))
         json_object_set_new(args, "parked_on", json_string(drain->host.name));
-    json_object_set_new(args, "drain", json_true());
-    if (clock_now_ms() >= drain->stop_ms) {
-        fprintf(stderr, "%s: stopping it, as the drain's time is running out\n", name);
-        (void)order(drain, "guest.stop", json_incref(args), NULL);
-    } else if (first || is_in_state(guest, "running") || is_in_state(guest, "paused")) {
-        (void)order(drain, "guest.shutdown", json_incref(args), "force");
+    if (drain->stop_ms != NEVER)
+        json_object_set_new(args, "within_ms",
+                            json_integer((json_int_t)time_until(drain->stop_ms, TIMEOUT_MAX_MS)));
+
+    json_auto_t *begun = NULL;
+    const char *option = command_has(drain->command, "no-suspend") ? "no_suspend" : NULL;
+    if (order(drain, "guest.depart", args, option, &begun) == 0)
+        json_object_set(departure, "task", json_object_get(begun, "task"));
+}
+
+/* A guest whose migration has only failed need not wait for this host.  If the start fails, it
+ * stays suspended until the undrain. */
+static void
+resume_elsewhere(const struct drain *drain, const json_t *guest)
+{
+    const char *name = json_str(guest, "name");
+    const char *to = rpc_args_text(json_find(drain->plan, "guest", name), "to");
+    if (!to)
+        return;
+
+    json_t *args = reference_to(guest);
+    json_object_set_new(args, "on", json_string(to));
+    if (order(drain, "guest.start", args, NULL, NULL) == 0)
+        fprintf(stderr, "%s: resuming it on %s\n", name, to);
+}
+
+/* Adds a guest that has been taken down to its list in 'result'.  Returns false if its task has yet
+ * to end. */
+static bool
+conclude(struct drain *drain, const json_t *guest, json_t *departure, json_t *result)
+{
+    if (json_flag(departure, "concluded"))
+        return true;
+    json_auto_t *task = task_of(drain, departure);
+    if (json_says(task, "state", "running"))
+        return false;
+
+    const json_t *outcome = json_object_get(task, "result");
+    const char *name = json_text(guest, "name");
+    const char *way = rpc_args_text(outcome, "way");
+    if (!way)
+        way = json_flag(guest, "suspended") ? "suspended" : "shut_down";
+    json_array_append_new(json_object_get(result, way), reference_to(guest));
+    json_object_set_new(departure, "concluded", json_true());
+
+    if (strcmp(way, "suspended") == 0) {
+        fprintf(stderr, "%s: suspended\n", name);
+        resume_elsewhere(drain, guest);
+    } else {
+        fprintf(stderr, "%s: %s; it was not suspended: %s\n", name,
+                strcmp(way, "power_cut") == 0 ? "its power was cut" : "shut down",
+                json_text(outcome, "why"));
     }
+    return true;
 }
 
 static json_t *
@@ -374,7 +464,6 @@ orders_here(const json_t *guests)
 static int
 shut_down(struct drain *drain, const json_t *before, json_t *result)
 {
-    json_t *asked = json_object_get(result, "shut_down");
     json_auto_t *all = NULL;
     uint64_t began_ms = clock_now_ms(), total_ms = time_until(drain->stop_ms, SHUTDOWN_MS);
     size_t left = 0;
@@ -388,12 +477,15 @@ shut_down(struct drain *drain, const json_t *before, json_t *result)
         all = all ? all : json_incref(running);
         left = 0;
         json_array_foreach(guests, i, guest) {
+            json_t *departure = find_departure(drain, guest);
             left += runs_here(guest);
-            if (!runs_here(guest))
-                migrated += !is_off(guest) && is_among(before, guest) && !is_among(asked, guest);
+            if (!runs_here(guest) && departure)
+                left += !conclude(drain, guest, departure, result);
+            else if (!runs_here(guest))
+                migrated += !is_off(guest) && is_among(before, guest);
             else if (pace_may_shut_down(all, running, json_number(guest, "start_order"),
                                         clock_now_ms() - began_ms, total_ms))
-                bring_down(drain, guest, asked);
+                bring_down(drain, guest);
         }
         json_decref(guests);
         json_object_set_new(result, "migrated", json_integer(migrated));
@@ -465,9 +557,13 @@ unmount_all(const struct drain *drain)
 static void
 show_drained(const json_t *result)
 {
-    printf("Host %s is drained: %lld guests were migrated, %zu shut down.\n",
+    size_t cut = json_array_size(json_object_get(result, "power_cut"));
+    printf("Host %s is drained: %lld guests were migrated, %zu suspended, %zu shut down.\n",
            json_text(result, "host"), json_number(result, "migrated"),
+           json_array_size(json_object_get(result, "suspended")),
            json_array_size(json_object_get(result, "shut_down")));
+    if (cut)
+        printf("The power of %zu guests was cut: they have lost what they had not flushed.\n", cut);
 }
 
 /* Needs no botellad. */
@@ -496,8 +592,8 @@ is_worth_waiting(const struct drain *drain)
     return drain->end_ms != NEVER && clock_now_ms() < drain->end_ms && has_qemus(drain);
 }
 
-/* Adds the guests that run here to 'here'.  Returns the time that their shutdown may need, or 0 if
- * botellad does not answer. */
+/* Adds the guests that run here to 'here'.  Returns the time that taking them down may need, or 0
+ * if botellad does not answer. */
 static uint64_t
 survey(struct drain *drain, json_t *here)
 {
@@ -521,7 +617,10 @@ survey(struct drain *drain, json_t *here)
     }
     json_auto_t *orders = orders_here(guests);
     json_decref(guests);
-    return longest_ms * MAX_OF(json_array_size(orders), (size_t)1) + CANCEL_MS;
+
+    uint64_t suspend_ms = MIN_OF((drain->memory_bytes >> 30) * AUTO_MS_PER_GIB,
+                                 (uint64_t)SUSPEND_MAX_MS);
+    return longest_ms * MAX_OF(json_array_size(orders), (size_t)1) + suspend_ms + CANCEL_MS;
 }
 
 static void
@@ -554,13 +653,19 @@ empty_host(struct drain *drain, json_t *here, json_t *result)
     if (drain->save_code && drain->end_ms == NEVER) /* no shutdown is under way */
         return drain->save_code;
     drain->shut_down_ms = drain->stop_ms - time_until(drain->stop_ms, 2 * needed_ms) / 2;
-    /* Whatever goes wrong here, the guests that stay are shut down.  A removed host gets none. */
+    /* Whatever goes wrong here, the guests that stay are taken down.  A removed host gets none. */
     bool in_maintenance = !drain->host.self || evacuate(drain);
     if (drain->end_ms == NEVER)
-        drain->end_ms = clock_now_ms() + needed_ms + SHUTDOWN_MS;
+        drain->end_ms = clock_now_ms() + needed_ms + SHUTDOWN_MS +
+                        (drain->memory_bytes >> 30) * AUTO_MS_PER_GIB;
     (void)try_call(drain, "status", json_object(), time_until(drain->stop_ms, CANCEL_MS),
                    &drain->status);
+    if (drain->host.self)
+        drain->plan = plan_moves(drain, time_until(drain->stop_ms, CANCEL_MS));
+    drain->departures = json_array();
     int code = shut_down(drain, here, result);
+    json_decrefp(&drain->departures);
+    json_decrefp(&drain->plan);
     json_decrefp(&drain->status);
     if (!code && command_has(drain->command, "unmount"))
         code = unmount_all(drain);
@@ -590,8 +695,8 @@ drain_host(struct drain *drain)
         drain->stop_ms = drain->end_ms - MIN_OF(ms / 3, FINISH_MS);
     }
     json_t *here = json_array();
-    json_t *result = json_pack("{s:s, s:i, s:[]}", "host", drain->host.name, "migrated", 0,
-                               "shut_down");
+    json_t *result = json_pack("{s:s, s:i, s:[], s:[], s:[]}", "host", drain->host.name, "migrated",
+                               0, "suspended", "shut_down", "power_cut");
     int code = empty_host(drain, here, result);
     json_decref(here);
     if (!code)
@@ -730,7 +835,7 @@ undrain_host(struct drain *drain)
     }
     if (!in_service || json_array_size(pending))
         code = command_fail(drain->command, -ETIMEDOUT, "%s has not appeared within an hour",
-                            in_service ? "a guest that was shut down" : "botellad");
+                            in_service ? "a guest that was taken down" : "botellad");
     if (in_service)
         (void)!file_remove(drain->path);
     json_t *result = json_pack("{s:s, s:o}", "host", drain->host.name, "started", started);

@@ -14,6 +14,14 @@
 #define POLL_MS 500
 #define TIMEOUT "5min"
 
+/* Of those that were told to, the ones that did. */
+static long long
+count_shut_down(const json_t *host)
+{
+    long long forced = (long long)json_array_size(json_object_get(host, "forced"));
+    return json_number(host, "shut_down") - forced;
+}
+
 static void
 show_shutdown(const json_t *result)
 {
@@ -27,10 +35,11 @@ show_shutdown(const json_t *result)
         return;
     }
 
-    struct table *table = table_new("HOST|>GUESTS|STOPPED AT THE DEADLINE|STILL RUNNING|POWER");
+    struct table *table = table_new("HOST|>SUSPENDED|>SHUT DOWN|POWER CUT|STILL RUNNING|POWER");
     json_array_foreach(json_object_get(result, "hosts"), i, host)
-        table_row(table, "%s|%lld|%s|%s|%s", json_text(host, "host"),
-                  json_number(host, "shut_down"), json_list(host, "forced", forced, sizeof forced),
+        table_row(table, "%s|%zu|%lld|%s|%s|%s", json_text(host, "host"),
+                  json_array_size(json_object_get(host, "suspended")), count_shut_down(host),
+                  json_list(host, "forced", forced, sizeof forced),
                   json_list(host, "running", running, sizeof running),
                   json_flag(host, "power_off") ? "goes off" : "stays on");
     table_print(table);

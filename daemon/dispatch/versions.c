@@ -54,8 +54,8 @@ need_of(const struct api_verb *verb, json_t *args)
     if (verb->since)
         need_since(&need, verb->since, "");
     for (const struct api_param *param = verb->params; param->key; param++)
-        if (param->since && rpc_args_text(args, param->key))
-            need_since(&need, param->since, rpc_args_text(args, param->key));
+        if (param->since && (rpc_args_text(args, param->key) || json_flag(args, param->key)))
+            need_since(&need, param->since, json_str(args, param->key));
     conf_args_each(verb, args, need_key, &need);
     return need;
 }
@@ -64,7 +64,8 @@ need_of(const struct api_verb *verb, json_t *args)
 static bool
 needs_current_mounts(const struct call *call)
 {
-    static const char *const ways_out[] = { "volume.restart", "guest.shutdown", "guest.stop" };
+    static const char *const ways_out[] = { "volume.restart", "guest.shutdown", "guest.stop",
+                                            "guest.depart" };
     const struct api_verb *verb = call->verb;
 
     for (size_t i = 0; i < ARRAY_SIZE(ways_out); i++)

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The call cluster.shutdown.  Each host shuts down its own guests, in the reverse start order of
- * their zone, and then powers off; it needs neither the caller nor another host for that.
+ * The call cluster.shutdown.  Each host takes its own guests down (depart.h), in the reverse start
+ * order of their zone, and then powers off; it needs neither the caller nor another host for that.
  *
  * The guests are parked (hypervisor/run_record.h), so they return as they do after a power cut.
  * RUNDIR/shutdown.json, which a reboot removes, keeps this host from starting any until then:
  *
- *      { id, began_ms, stop_ms, end_ms, power_off, orders: [start.order],
- *        guests: { NAME: it was forced }, finished?,
- *        notice?: { id, began_ms, until_ms }, follows?: HOST, was_empty? }
+ *      { id, began_ms, stop_ms, end_ms, power_off, no_suspend, orders: [start.order],
+ *        guests: { NAME: enum depart_way }, finished?,
+ *        notice?: { id, began_ms, until_ms, no_suspend? }, follows?: HOST, was_empty? }
  *
  * A host that was given the call publishes its "notice", with times on the wall clock, in its
  * report and on its volumes.  A host that has missed the call follows the first notice that it
@@ -35,6 +35,7 @@
 #include "daemon/inventory/inventory.h"
 #include "daemon/local/guests.h"
 #include "daemon/members/members.h"
+#include "daemon/operations/depart.h"
 #include "daemon/peers/reach.h"
 #include "daemon/storage/mounts.h"
 #include "daemon/zones/zones.h"
@@ -55,6 +56,7 @@
 
 struct shutdown {
     struct guests *guests;
+    struct departures *departures;
     char path[HOST_PATH_SIZE + 16], ended_path[HOST_PATH_SIZE + 32];
     char mark_path[HOST_PATH_SIZE + 16];
     json_t *state;     /* NULL: there is no shutdown */
@@ -102,6 +104,7 @@ end(struct shutdown *it)
 {
     remember(it->ended, json_object_get(it->state, "id"));
     json_decrefp(&it->state);
+    departures_relax(it->departures);
 }
 
 /* Returns the start orders of the guests that still run in 'zone' (NULL: anywhere), once each. */
@@ -146,10 +149,9 @@ bring_down(void *arg, struct guest *guest)
     const struct guest_machine *machine = guest_machine(guest);
     const struct volume *volume = guests_volume_of(it->guests, guest);
     const char *name = guest_name(guest);
-    char by[RUN_RECORD_BY_SIZE], why[GUEST_WHY_SIZE];
+    char by[RUN_RECORD_BY_SIZE];
     bool is_wanted = machine->wanted == GUEST_WANT_RUNNING;
     bool is_late = (json_int_t)clock_now_ms() >= json_number(it->state, "stop_ms");
-    json_t *guests = json_object_get(it->state, "guests");
 
     if (machine->state == GUEST_MIGRATING)
         (void)!migrations_cancel(it->guests->migrations, name, NULL);
@@ -158,13 +160,22 @@ bring_down(void *arg, struct guest *guest)
     if (!is_late && (!is_wanted || !is_its_turn(it, volume, name)))
         return;
 
-    const char *parked = is_wanted ? run_record_parked_on(it->guests->agent->host.name, by) : NULL;
-    int error = guest_wish_by(guest, is_late ? GUEST_EV_STOP : GUEST_EV_SHUTDOWN_FORCE, parked,
-                              NULL, NULL, why, sizeof why);
-    if (error)
-        return; /* the next tick tries again */
+    const struct depart_order order = {
+        .by = is_wanted ? run_record_parked_on(it->guests->agent->host.name, by) : NULL,
+        .stop_ms = (uint64_t)json_number(it->state, "stop_ms"),
+        .may_suspend = !json_flag(it->state, "no_suspend"),
+    };
+    departures_order(it->departures, guest, &order);
+}
 
-    json_object_set_new(guests, name, json_boolean(is_late));
+static void
+note_way(void *arg, const char *guest, enum depart_way way)
+{
+    struct shutdown *it = arg;
+    if (!it->state)
+        return;
+
+    json_object_set_new(json_object_get(it->state, "guests"), guest, json_integer(way));
     save(it);
 }
 
@@ -287,6 +298,7 @@ follow(struct shutdown *it, const char *host, const json_t *notice)
     begin(it, json_str(notice, "id"), (uint64_t)left_ms, it->has_systemd && powers_off);
     it->has_seen_record = false;
     json_object_set_new(it->state, "follows", json_string(host));
+    json_object_set_new(it->state, "no_suspend", json_boolean(json_flag(notice, "no_suspend")));
     json_object_set_new(it->state, "was_empty", json_boolean(running == 0));
     save(it);
 }
@@ -434,6 +446,8 @@ publish(struct shutdown *it, uint64_t timeout_ms)
     json_object_set_new(it->state, "notice",
                         notice_values("id", json_str(it->state, "id"), "began_ms", began_ms,
                                       "until_ms", until_ms));
+    if (json_flag(it->state, "no_suspend"))
+        json_object_set_new(json_object_get(it->state, "notice"), "no_suspend", json_true());
     json_object_del(it->state, "follows");
 }
 
@@ -449,19 +463,24 @@ static json_t *
 describe(const struct shutdown *it)
 {
     json_t *guests = json_object_get(it->state, "guests");
+    json_t *suspended = json_array();
     json_t *forced = json_array();
     json_t *running = json_array();
     const char *name;
-    json_t *was_forced;
+    json_t *way;
 
-    json_object_foreach(guests, name, was_forced)
-        if (json_is_true(was_forced))
+    json_object_foreach(guests, name, way) {
+        if (json_integer_value(way) == DEPART_BY_SUSPENSION)
+            json_array_append_new(suspended, json_string(name));
+        if (json_integer_value(way) == DEPART_BY_POWER_CUT)
             json_array_append_new(forced, json_string(name));
+    }
     guest_host_each(it->guests->host, add_running, running);
 
-    return notice_values("host", it->guests->agent->host.name, "shut_down",
-                         json_object_size(guests), "forced", forced, "running", running,
-                         "power_off", json_flag(it->state, "power_off"));
+    size_t shut_down = json_object_size(guests) - json_array_size(suspended);
+    return notice_values("host", it->guests->agent->host.name, "suspended", suspended, "shut_down",
+                         shut_down, "forced", forced, "running", running, "power_off",
+                         json_flag(it->state, "power_off"));
 }
 
 static void
@@ -494,6 +513,7 @@ on_call(struct rpc_request *request, json_t *args, void *data)
         const struct call *call = calls_find(agent->calls, rpc_request_peer(request));
         begin(it, call ? call->id : "", timeout_ms,
               it->has_systemd && !json_flag(args, "keep_hosts"));
+        json_object_set_new(it->state, "no_suspend", json_boolean(json_flag(args, "no_suspend")));
         publish(it, timeout_ms);
     }
     save(it);
@@ -536,6 +556,7 @@ static void
 close_part(void *self)
 {
     struct shutdown *it = self;
+    departures_close(it->departures);
     worker_close(it->worker);
     json_decref(it->state);
     json_decref(it->ended);
@@ -552,6 +573,8 @@ open_part(struct agent *agent, void **ret_self)
         return -ENOENT;
 
     int error = calls_add_merged(agent->calls, "cluster.shutdown", on_call, it, merge);
+    if (!error)
+        error = departures_open(guests, note_way, it, &it->departures);
     if (error) {
         free(it);
         return error;

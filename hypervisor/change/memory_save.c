@@ -323,7 +323,9 @@ stop_step(struct change *change, void *arg)
     if (!change_guest(change) && guest->machine.wanted == GUEST_WANT_RUNNING)
         return op_fail(&change->op, BOT_ERUNNING, "its QEMU has crashed, and was restarted");
 
-    int error = guest_wish_by(guest, GUEST_EV_STOP, "botella suspend", on_stopped, change,
+    /* Only botellad itself can give this argument, for a guest that is to come back by itself. */
+    const char *by = rpc_args_text(change->op.args, "stopped_by");
+    int error = guest_wish_by(guest, GUEST_EV_STOP, by ? by : "botella suspend", on_stopped, change,
                               change->op.why, sizeof change->op.why);
     return error ? error : CHANGE_LATER;
 }

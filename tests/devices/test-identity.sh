@@ -186,7 +186,7 @@ case_drain() {
         create "$name" migrate=off shutdown.timeout=1s
         expect 0 "" a start "$name"
     done
-    expect 0 "3 shut down" a host drain
+    expect 0 "3 suspended" a host drain
     jq 'del(.guests[] | select(.guest == "older") | .uuid)' "$state/drained.json" >"$dir/stripped"
     cp "$dir/stripped" "$state/drained.json"
     replace dr dr-2

@@ -23,7 +23,7 @@ running_guest b db --volume w start.order=10 shutdown.timeout=1h
 
 echo "# a shutdown; the database's host and volume come last"
 expect 2 "--timeout" a cluster shutdown --timeout 1s
-assert '[.hosts[].forced[]] | index("db")' a cluster shutdown --timeout 30s
+assert '[.hosts[].forced[]] | index("db")' a cluster shutdown --timeout 30s --no-suspend
 wait_until is_sequence shutting-down "web app db"
 stop_daemon a
 start_daemon a
@@ -42,7 +42,8 @@ check runs_on a app
 check no_alarm a guest.restarted
 
 echo "# a cancelled shutdown"
-expect 0 "stays on" a cluster shutdown --timeout 15s --keep-hosts
+assert '([.hosts[].suspended[]] | sort) == ["app", "db", "web"] and all(.hosts[]; .forced == [])' \
+    a cluster shutdown --timeout 10min --keep-hosts
 expect 0 cancelled b cluster shutdown --cancel
 wait_until all_run
 

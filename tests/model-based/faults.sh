@@ -86,7 +86,7 @@ boot_host() {
 
 # As botella-guests.service does at a shutdown.
 halt_host() {
-    on "$1" botella host drain --unmount --timeout 2min
+    on "$1" botella host drain --unmount --no-suspend --timeout 2min
     stop_program "$1" botellad
     cut_power "$1"
 }

@@ -99,7 +99,8 @@ def shutdown(stage: Stage) -> None:
     """No guest may run after the deadline, also on a host that the command has not reached."""
     host = stage.manager()
     running = begin_site_fault(stage)
-    reply = stage.lab.botella(host, "cluster", "shutdown", "--timeout", f"{SHUTDOWN_S}s")
+    reply = stage.lab.botella(host, "cluster", "shutdown", "--no-suspend",
+                              "--timeout", f"{SHUTDOWN_S}s")
     if stage.is_calm():
         reply.exited(0)
         stage.lab.helper("entered_in_order", "shutting-down", *reversed(running))

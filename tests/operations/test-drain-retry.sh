@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# A drain retries a failed migration before it shuts the guest down, and keeps its deadline.
+# A drain retries a failed migration before it suspends the guest, and keeps its deadline.
 source "$(dirname "$0")/../rig/rig.sh"
 
 cluster bottle h1 h2 --zone here
@@ -22,24 +22,27 @@ echo "# it stays unreachable"
 expect 0 "" on h1 host undrain
 block_migration h1 reject
 on h2 host drain --json >"$dir/last.out" 2>"$dir/drain.err" || fail "drain: $(<"$dir/drain.err")"
-result '.migrated == 0 and (.shut_down | map(.guest)) == ["a"]'
+result '.migrated == 0 and (.suspended | map(.guest)) == ["a"]'
 [[ $(grep -c "^a: not migrated" "$dir/drain.err") == 3 ]] || fail "attempts: $(<"$dir/drain.err")"
 
-echo "# a migration that cannot finish is cancelled, and a guest that stays on is stopped"
+wait_until runs_on h1 a
+
+echo "# a migration that cannot finish is cancelled, and a guest that stays on has its power cut"
 unblock_migration
 expect 0 "" on h2 host undrain
+check on h1 migrate a h2
 running_guest h2 slow migrate.bandwidth=1K migrate.max-downtime=1ms shutdown.timeout=1h
 expect 2 "needs a time" on h2 host drain --timeout soon
 expect 0 "" on h2 evacuate h2 --no-wait # the drain takes over from it
 wait_until runs_on h1 a
-on h2 host drain --timeout 30s --unmount --json >"$dir/last.out" 2>"$dir/drain.err" ||
-    fail "drain: $(<"$dir/drain.err")"
-result '(.shut_down | map(.guest)) == ["slow"]'
-[[ $(<"$dir/drain.err") == *Cancelling*"slow: shutting down"*"slow: stopping it"* ]] ||
+on h2 host drain --timeout 30s --unmount --no-suspend --json >"$dir/last.out" \
+    2>"$dir/drain.err" || fail "drain: $(<"$dir/drain.err")"
+result '.shut_down == [] and (.power_cut | map(.guest)) == ["slow"]'
+[[ $(<"$dir/drain.err") == *Cancelling*"slow: its power was cut"* ]] ||
     fail "steps: $(<"$dir/drain.err")"
 ! mountpoint -q "$dir/h2/here" || fail "the volume is still mounted"
 expect 0 "" on h2 tasks --json
-result 'any(.tasks[]; .call == "guest.shutdown" and .target == "slow")'
+result 'any(.tasks[]; .call == "guest.depart" and .target == "slow")'
 expect 0 "" on h1 list --json
 result 'any(.[]; .name == "a" and .shutdown_timeout_ms == 1000)'
 
@@ -55,5 +58,5 @@ drain=$!
 sleep 7 # longer than a drain without guests waits
 start_daemon h1
 ! wait $drain || fail "the drain does not report its lost record"
-[[ $(<"$dir/drain.err") == *drained.json*"a: shutting down"* ]] || fail "$(<"$dir/drain.err")"
+[[ $(<"$dir/drain.err") == *drained.json*"a: suspended"* ]] || fail "$(<"$dir/drain.err")"
 ! mountpoint -q "$dir/h1/here" || fail "the volume is still mounted"

@@ -15,10 +15,11 @@ expect 0 "0 guests were started" a host undrain
 
 echo "# shutdown; the volume is busy until the first unmount has failed"
 (wait_until grep '^umount: ' "$dir/last.err") 7<"$dir/a/here" &
-expect 0 "1 guests were migrated, 1 shut down" a host drain --unmount
+expect 0 "1 guests were migrated, 1 suspended, 0 shut down" a host drain --unmount
 ! mountpoint -q "$dir/a/here" || fail "the volume is still mounted"
 wait_until holds 'any(.[]; .name == "pinned" and .state == "stopped")' b list
 states '["free running beta","idle stopped null","pinned stopped null"]'
+wait_until holds 'any(.[]; .name == "pinned" and .suspended)' b list
 kill_hard a
 
 echo "# boot: botellad and the volume come after the unit has started"
@@ -41,7 +42,9 @@ reports true .maintenance a host show
 echo "# the time limit of a reboot grows with the guests' memory"
 check a host maintenance alpha off
 running_guest a large memory=12G migrate=off shutdown.timeout=1s
-expect 0 "limit is 25 minutes, for 12 GiB" a host drain --timeout auto
+expect 0 "limit is 25 minutes, for 12 GiB" a host drain --timeout auto --no-suspend --json
+result '.shut_down == [] and (.power_cut | map(.guest)) == ["large"]'
+assert 'any(.events[]; .event == "guest.power_cut" and .guest == "large")' a events
 check a host undrain
 check a stop large
 
@@ -52,7 +55,7 @@ check b stop free
 check a start free --on alpha
 expect 0 "1 guests were migrated" a host drain --unmount
 shut_down a
-expect 0 "0 guests were migrated, 1 shut down" b host drain --unmount
+expect 0 "0 guests were migrated, 1 suspended" b host drain --unmount
 shut_down b
 power_on a here
 check a host undrain

@@ -12,7 +12,8 @@ empty_and_shut_down_b() {
     shut_down b
 }
 begin_slow_shutdown() {
-    "$builddir/cli/botella" cluster shutdown --timeout 20min --root "$dir/a" &>/dev/null &
+    "$builddir/cli/botella" cluster shutdown --timeout 20min --no-suspend --root "$dir/a" \
+        &>/dev/null &
     local command=$!
     wait_until is_down web
     kill $command

@@ -31,7 +31,8 @@ check a stop db
 check a set db shutdown.timeout=1h
 check a start db
 shut_down b
-spawn shutdown a "$builddir/cli/botella" cluster shutdown --timeout 20min --root "$dir/a"
+spawn shutdown a "$builddir/cli/botella" cluster shutdown --timeout 20min --no-suspend \
+    --root "$dir/a"
 wait_until is_down web
 power_on b v
 wait_until has_alarm b cluster.shutdown

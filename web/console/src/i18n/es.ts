@@ -1053,7 +1053,6 @@ export const es = {
     'muestra quién retiene una máquina, un archivo o un bloqueo, y si sigue activo',
   'Showing the state of {time}. Reconnecting…': 'Se muestra el estado del {time}. Reconectando…',
   'Shut down': 'Apagar',
-  'shut down all guests and power all hosts off': 'apaga todas las máquinas y todos los hosts',
   'Shut down the cluster': 'Apagar el clúster',
   'Shutting down': 'Apagándose',
   'Since {time}': 'Desde el {time}',
@@ -1072,6 +1071,9 @@ export const es = {
   'Job {name}': 'Trabajo {name}',
   'Reverting then returns to the running guest.': 'Al revertir se vuelve a la máquina en marcha.',
   Suspend: 'Suspender',
+  'Suspend or shut down': 'Suspender o apagar',
+  'suspend or shut down all guests, and power all hosts off':
+    'suspende o apaga todas las máquinas, y apaga todos los hosts',
   Suspended: 'Suspendida',
   'The memory of the suspended guest is lost.': 'Se pierde la memoria de la máquina suspendida.',
   'The next backup or replication then reads the whole disks.':

@@ -118,6 +118,7 @@ export const keys: Record<string, string | undefined> = {
   no_probe: 'sin sondeo',
   no_quiesce: 'sin congelar',
   no_start: 'sin arrancar',
+  no_suspend: 'sin suspender',
   no_wait: 'sin esperar',
   no_xcopy: 'sin XCOPY',
   number: 'número',

@@ -91,6 +91,7 @@ const CALLS: Record<string, Text> = {
   'guest.bulk': 'Bulk action',
   'guest.export': 'Export',
   'guest.import': 'Import',
+  'guest.depart': 'Suspend or shut down',
   'guest.migrate': 'Migrate',
   'guest.move': 'Move to volume',
   'guest.provision': 'Create guest',
