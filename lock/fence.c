@@ -135,6 +135,22 @@ ls_fence_register(struct lockspace *ls, uint64_t key, ls_runner *run)
     return r;
 }
 
+int
+ls_fence_register_anew(struct lockspace *ls)
+{
+    struct lun_queue *queues[] = { ls->data, ls->beat_queue };
+    char why[128];
+
+    for (size_t i = 0; i < ARRAY_SIZE(queues); i++) {
+        int r = fence_register_queue(ls, queues[i], 0, 0, ls_fence_wait);
+        if (r == 0)
+            r = fence_register_queue(ls, queues[i], ls->key, 0, ls_fence_wait);
+        if (r < 0)
+            return r;
+    }
+    return ls_fence_reserve(ls, why, sizeof why, ls_fence_wait);
+}
+
 /* REGISTER tells, which changes nothing then. */
 bool
 ls_fence_is_here(struct lockspace *ls, uint64_t key)

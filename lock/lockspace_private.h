@@ -511,6 +511,9 @@ bool ls_fence_is_forgotten(const struct lockspace *ls);
 bool ls_fence_outlives(struct lockspace *ls) BOT_CHECK_RESULT;
 /* Removes a key whose owner is nobody: there are no commands of it to be ended, and nobody else's are touched. */
 int ls_fence_forget(struct lockspace *ls, uint64_t key, ls_runner *run) BOT_CHECK_RESULT;
+/* Unregisters and registers each queue in turn, and reserves.  When LIO removes a registration it takes all sessions with that initiator
+ * name for unregistered, until one registers that was not. */
+int ls_fence_register_anew(struct lockspace *ls) BOT_CHECK_RESULT;
 /* For who joins, once it is registered: removes the idle key (idle.h), if there is one. */
 int ls_fence_end_idle(struct lockspace *ls) BOT_CHECK_RESULT;
 /* Unregisters; but of type 5 a reservation that is ours stays until another member takes it over, if there is one.  The last member may

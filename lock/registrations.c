@@ -100,8 +100,10 @@ ls_fence_end_idle(struct lockspace *ls)
     if (r == BOT_ERESERVED && ls->lun->info.is_lio)
         r = ls_fence_run(ls, ls->data, LUN_PR_PREEMPT, &pr, ls_fence_wait);
 
-    /* Another host was faster, or ls_fence_clean() will tell. */
-    return r == BOT_ERESERVED || r == BOT_EUNKNOWN ? 0 : r;
+    /* Otherwise another host was faster, or ls_fence_clean() will tell. */
+    if (r < 0 && r != BOT_ERESERVED && r != BOT_EUNKNOWN)
+        return r;
+    return ls->lun->info.is_lio && ls->lun->info.reach == LUN_REACH_ISCSI ? ls_fence_register_anew(ls) : 0;
 }
 
 int
