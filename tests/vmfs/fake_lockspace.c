@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "lock/idle.h"
 #include "lock/mend.h"
 #include "lock/slot.h"
 #include "lock/take_step.h"
@@ -542,6 +543,13 @@ unsigned
 fake_lockspace_landings(const struct lockspace *ls)
 {
     return ls->landings;
+}
+
+/* There are no reservations here. */
+void
+lockspace_stay_reserved(struct lockspace *ls, bool stays)
+{
+    (void)ls, (void)stays;
 }
 
 /* There are no BEATs here. */
