@@ -73,10 +73,9 @@ const struct api_shape shape_scrub = TYPE("Scrub", "the outcome of scrubbing a v
     OPT("every_s", "time between automatic scrubs; 0: never", INTEGER),
     OPT("clean_s", "when one last found nothing, in seconds since 1970; 0: unknown", INTEGER),
     OPT("data_ended_s", "when a scrub last read all guest data; 0: never", INTEGER),
-    OPT("holds_snapshots", "the scrub may have snapshots of its own", BOOLEAN),
     OPT("data", "the check of guest data, which follows if the metadata is intact", OBJECT(
         INCLUDE(shape_tally),
-        KEY("cleared", "guests whose doubt has ended, as all their data matches", ARRAY(OBJECT(
+        KEY("cleared", "guests that are out of doubt, as all their data matches", ARRAY(OBJECT(
             KEY("guest", "its name", STRING),
             KEY("volume_uuid", "the volume of its folder", STRING)))),
         KEY("not_covered", "the first 100 guests that got no new checksums", ARRAY(OBJECT(

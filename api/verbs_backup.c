@@ -231,6 +231,15 @@ const struct api_verb api_backup_verbs[] = {
             INCLUDE(shape_tasked)),
     },
     {
+        .call = "backup.release_sums",
+        .summary = "delete the scrub's own snapshots on a volume",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .params = { { "volume", API_TEXT, API_REQUIRED, .help = "its UUID" } },
+        .result = OBJECT(OPT("host", "the host that did the work", STRING)),
+    },
+    {
         .call = "backup.sums",
         .summary = "renew or delete the scrub's own checksums of a guest's files on one volume",
         .right = API_RIGHT_ADMIN,

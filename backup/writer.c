@@ -614,7 +614,10 @@ static int
 store_sums(struct writer *writer, struct target_error *why)
 {
     struct backup_source *source = writer->source;
+    const struct backup_plan *plan = writer->plan;
     int error = ask_present_witness(writer, why);
+    if (!error && plan->check_repairs)
+        error = plan->check_repairs(plan->arg, source, writer->page_offset, writer->to_read, why);
     if (error)
         return error;
 

@@ -60,6 +60,10 @@ struct backup_plan {
     /* Another backup may delete a witness at any time.  This gives the source the present one, or
      * none.  It may be NULL if no source has a witness. */
     int (*renew_witness)(void *arg, struct backup_source *source, struct target_error *why);
+    /* Fails if a block that was read for the page at 'offset' has been repaired meanwhile.  May be
+     * NULL. */
+    int (*check_repairs)(void *arg, struct backup_source *source, uint64_t offset,
+                         const bool is_fresh[SUMS_PAGE_BLOCKS], struct target_error *why);
     void *arg;
 };
 

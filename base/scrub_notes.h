@@ -7,7 +7,6 @@
 
 /* On a volume's root, in decimal. */
 #define SCRUB_NOTE_ENDED "trusted.botella.scrub-data-ended" /* in seconds since 1970 */
-#define SCRUB_NOTE_HOLDS "trusted.botella.scrub-holds"      /* 1: it may have snapshots here */
 /* On the root and on each folder of guest files: storage/scrub_tally.h. */
 #define SCRUB_NOTE_TALLY "trusted.botella.scrub-data"
 #define SCRUB_TALLY_BYTES 512

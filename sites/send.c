@@ -51,7 +51,7 @@ struct sending {
     struct site_changes written; /* since the base, also if everything is compared */
     struct byte_span accepted;
     struct byte_span marked;   /* covers the messages that have had such sectors */
-    struct guest_check *check; /* instead, if the receiver has no base of it */
+    struct guest_check *check; /* may be NULL */
 
     /* The receiver's checksums, of blocks below 'sums_end'. */
     uint8_t sums[SITE_SUMS_MAX * SITE_SUM_BYTES];
@@ -367,6 +367,19 @@ ask_for_difference(struct sending *it, const char *file)
     return span.begin == span.end ? 0 : note_difference(it, file, span);
 }
 
+/* What older checksums cover, the replica has itself, and keeps if it differs. */
+static int
+open_check(struct sending *it, const struct site_folder *part, const struct guest_file *file)
+{
+    bool has_base = site_point_is_in(part, it->base, file->name);
+    it->check = NULL;
+    if (has_base && it->order->compare)
+        return 0;
+
+    int error = guest_check_open(file, has_base ? site_point_clock_ms(it->base) : 0, &it->check);
+    return site_fail_at(it->site, error, file->name);
+}
+
 static int
 send_file(struct sending *it, const char *name, uint64_t size)
 {
@@ -389,11 +402,9 @@ send_file(struct sending *it, const char *name, uint64_t size)
         .size = size,
     };
     const struct guest_file place = { it->folder.path, part.path, name };
-    bool has_base = site_point_is_in(&part, it->base, name);
-    it->check = has_base ? NULL : guest_check_open(&place);
-
-    error = has_base || it->check ? send_blocks(it, &changes)
-                                  : site_fail_at(it->site, -ENOMEM, path);
+    error = open_check(it, &part, &place);
+    if (!error)
+        error = send_blocks(it, &changes);
     guest_check_close(it->check);
     site_changes_clear(&changes);
     site_changes_clear(&it->written);

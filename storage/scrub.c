@@ -72,7 +72,7 @@ add_data(struct storage_op *op, const json_t *volume, const json_t *args, json_t
     json_t *data = NULL;
     json_int_t rate_mib = json_number(args, "rate");
     const struct scrub_order order = { rate_mib ? (uint64_t)rate_mib : DATA_RATE_MIB,
-                                       json_flag(args, "resume") };
+                                       json_flag(args, "resume"), json_says(args, "every", "0") };
     int error = storage_scrub_data(op, volume, order, &data);
     json_object_set_new(result, "data", data);
     return error;
@@ -85,6 +85,8 @@ scrub(struct storage_op *op, const json_t *volume, const json_t *args, json_t *r
     json_t *result;
     const char *every = json_string_value(json_object_get(args, "every"));
     int error = every ? set_interval(op, volume, every) : 0;
+    if (!error && json_says(args, "every", "0"))
+        error = storage_scrub_release(op, volume);
     if (error)
         return error;
 

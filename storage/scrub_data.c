@@ -65,7 +65,7 @@ keep_own_sums(struct scrubbed_guest *guest)
     struct scrub_tally *tally = &guest->tally;
     bool is_suspect = tally->damaged_bytes || tally->unreadable_bytes ||
                       guest_changed_has(guest->home);
-    if (is_suspect || json_flag(scrub->volume, "read_only") ||
+    if (is_suspect || scrub->order.takes_none || json_flag(scrub->volume, "read_only") ||
         (!guest->needs_own_sums && !guest->has_own_sums))
         return 0;
 
@@ -349,5 +349,20 @@ storage_scrub_data(struct storage_op *op, const json_t *volume, struct scrub_ord
                             label,
                             error == -ENODEV ? "its mount has ended or does not respond"
                                              : bot_strerror(error));
+    return 0;
+}
+
+int
+storage_scrub_release(struct storage_op *op, const json_t *volume)
+{
+    char socket[PATH_MAX];
+    if (access(tree_path(socket, "%s/botellad.sock", op->run_dir), F_OK))
+        return 0;
+
+    json_t *args = json_pack("{s:s}", "volume", json_str(volume, "uuid"));
+    int error = storage_ask(op, socket, "backup.release_sums", args, 0, NULL);
+    if (error)
+        return storage_fail(op, error, "the scrub's snapshots on volume %s were not deleted: %s",
+                            json_str(volume, "label"), op->reply);
     return 0;
 }

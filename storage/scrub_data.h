@@ -11,6 +11,7 @@
 struct scrub_order {
     uint64_t rate_mib; /* per second */
     bool resumes;      /* it skips the guests that were checked since a scrub last ended */
+    bool takes_none;   /* of its own snapshots */
 };
 
 /* Reads the data on 'volume'.  Damage is noted in its guest's folder (guest_changed.h).  Returns 0
@@ -18,5 +19,7 @@ struct scrub_order {
  * then. */
 int storage_scrub_data(struct storage_op *op, const json_t *volume, struct scrub_order order,
                        json_t **ret_data) BOT_CHECK_RESULT;
+/* Has botellad delete the scrub's snapshots on 'volume'.  Returns 0 or storage_fail(). */
+int storage_scrub_release(struct storage_op *op, const json_t *volume) BOT_CHECK_RESULT;
 
 #endif

@@ -97,9 +97,6 @@ static int
 check_chunk(struct copy *copy, off_t offset, size_t size)
 {
     const struct guest_file *origin = copy->origin;
-    if (!copy->check && !(copy->check = guest_check_open(origin)))
-        return op_fail_at(&copy->work->op, -ENOMEM, origin->name);
-
     uint64_t at = 0;
     int error = guest_check_data(copy->check, copy->buffer, size, (uint64_t)offset, &at);
     if (error == BOT_ECORRUPT)
@@ -157,6 +154,9 @@ copy_thin(struct work *work, const struct guest_file *origin, const char *from, 
     char mark[128];
     int error = copy_open(&copy, work, from, to);
     copy.origin = origin;
+    int check_error = error ? 0 : guest_check_open(origin, 0, &copy.check);
+    if (check_error)
+        error = op_fail_at(&work->op, check_error, origin->name);
     for (off_t start = 0, end = 0; !error && start < copy.size; start = end) {
         error = next_data(&copy, &start, &end);
         if (!error)

@@ -574,6 +574,16 @@ renew_witness(void *arg, struct backup_source *source, struct target_error *why)
     return witness_renew(capture->witnesses[source - capture->sources], why);
 }
 
+/* The definition has no witness. */
+static int
+check_repairs(void *arg, struct backup_source *source, uint64_t offset,
+              const bool is_fresh[SUMS_PAGE_BLOCKS], struct target_error *why)
+{
+    struct capture *capture = arg;
+    struct witness *witness = capture->witnesses[source - capture->sources];
+    return witness ? witness_check_repairs(witness, offset, is_fresh, why) : 0;
+}
+
 static int
 add_file(struct capture *capture, const struct foreign_disk *foreign, const char *name)
 {
@@ -857,6 +867,7 @@ write_point(struct capture *capture, int64_t time_ms)
         .source_count = capture->source_count,
         .sums = capture->taken ? create_sums(capture) : NULL,
         .renew_witness = renew_witness,
+        .check_repairs = check_repairs,
         .arg = capture,
         .manifest = new_manifest(capture, time_ms),
     };

@@ -3,11 +3,13 @@
 
 #include "backup/source.h"
 #include "base/clock.h"
+#include "base/crc32c.h"
 #include "base/repair_xattr.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/files/guest_repairs.h"
 #include "hypervisor/files/guest_sums.h"
 #include "hypervisor/files/snapshot_identity.h"
 
@@ -18,6 +20,8 @@
 #include <sys/xattr.h>
 
 #define BLOCK SUMS_BLOCK_BYTES
+#define SECTOR 512U
+#define UNIT 4096U /* what a write copies at least */
 #define PROGRESS_MS 1000
 
 enum state {
@@ -25,7 +29,8 @@ enum state {
     REWRITTEN, /* a newer version has a copy of the damage (vmfs/snapshot/repair.h) */
     UNPROVEN,  /* it is known or feared to be damaged, and its checksum is lost */
     REPAIRED,
-    GONE, /* with its snapshot */
+    OUTDATED, /* it is repaired, and its checksum is that of the damage */
+    GONE,     /* with its snapshot */
 };
 
 struct damage {
@@ -37,6 +42,7 @@ struct damage {
 /* A file in one snapshot, with the blocks of its findings that fail their checksums. */
 struct version {
     char file[NAME_MAX + 1];
+    char folder[PATH_MAX];
     struct guest_sums base; /* without its 'sums' */
     struct damage *damage;  /* by offset */
     size_t count, capacity;
@@ -50,7 +56,8 @@ struct mend {
     struct version *versions; /* those of a file are newest first */
     size_t count;
     uint64_t repaired_bytes, told_ms;
-    uint8_t block[BLOCK];
+    struct guest_repairs log; /* of the zone's volumes, as a guest may have moved; by offset */
+    uint8_t block[BLOCK], copy[BLOCK];
     struct sums_page page;
 };
 
@@ -78,16 +85,16 @@ open_version(const struct version *version)
     return guest_sums_open_file(&version->base, O_RDONLY);
 }
 
-/* Gives whether the snapshot's block has its checksum. */
+/* Reads the snapshot's block into mend->block, and gives its present checksum. */
 static int
-check_block(struct mend *mend, int fd, const struct damage *block, bool *ret_is_good)
+read_block(struct mend *mend, int fd, uint64_t offset, uint32_t *ret_sum)
 {
-    ssize_t got = backup_source_read(&mend->job->op.cancelled, fd, mend->block, BLOCK,
-                                     block->offset);
+    memset(mend->block, 0, BLOCK);
+    ssize_t got = backup_source_read(&mend->job->op.cancelled, fd, mend->block, BLOCK, offset);
     if (got < 0)
         return backup_source_is_gone((int)got) ? -ENOENT : (int)got;
 
-    *ret_is_good = sums_of(mend->block, (size_t)got) == block->sum;
+    *ret_sum = sums_of(mend->block, BLOCK);
     return 0;
 }
 
@@ -99,6 +106,83 @@ mend_read_file(const char *path, uint64_t offset, uint8_t *to)
     if (got > 0)
         return 0;
     return got == 0 || backup_source_is_gone((int)got) ? -ENOENT : (int)got;
+}
+
+/* --- earlier repairs -------------------------------------------------------------------------- */
+
+static int
+compare_repairs(const void *left, const void *right)
+{
+    const struct guest_repair *a = left, *b = right;
+    return (a->offset > b->offset) - (a->offset < b->offset);
+}
+
+static int
+load_log(struct mend *mend, const char *zone)
+{
+    volume_refs_foreach(mend->job->op.volumes, volume) {
+        uint64_t position = 0;
+        if (strcmp(volume->zone, zone) != 0)
+            continue;
+
+        int error = guest_repairs_read(volume->mount_point, &position, &mend->log);
+        if (error)
+            return fail_at(mend, error, volume->mount_point);
+    }
+
+    if (mend->log.count)
+        qsort(mend->log.items, mend->log.count, sizeof *mend->log.items, compare_repairs);
+    return 0;
+}
+
+/* Returns the entries about the 'size' bytes at 'offset'. */
+static struct guest_repairs
+logged(const struct mend *mend, uint64_t offset, uint64_t size)
+{
+    size_t first = 0, end = mend->log.count;
+    while (first < end) {
+        size_t middle = (first + end) / 2;
+        if (mend->log.items[middle].offset < offset)
+            first = middle + 1;
+        else
+            end = middle;
+    }
+
+    while (end < mend->log.count && mend->log.items[end].offset < offset + size)
+        end++;
+    return (struct guest_repairs){ end > first ? &mend->log.items[first] : NULL, end - first };
+}
+
+/* The state of a block whose data has the checksum 'present', as far as the log explains it.
+ * Returns false if nothing is or was wrong with it. */
+static bool
+judge_block(const struct mend *mend, struct damage *block, uint32_t present)
+{
+    const struct guest_repairs found = logged(mend, block->offset, BLOCK);
+    bool has_sum = block->sum > SUMS_DOUBTED;
+    block->state = has_sum ? DAMAGED : UNPROVEN;
+
+    for (size_t i = 0; i < found.count; i++) {
+        if (found.items[i].good_block != present)
+            continue;
+        if (block->sum == present)
+            block->state = REPAIRED;
+        else if (!has_sum || block->sum == found.items[i].bad_block)
+            block->state = OUTDATED;
+    }
+    return block->sum != present || block->state == REPAIRED;
+}
+
+/* Whether writing 'entry' would undo an earlier repair. */
+static bool
+reverses(const struct mend *mend, const struct guest_repair *entry)
+{
+    const struct guest_repairs found = logged(mend, entry->offset, SECTOR);
+    for (size_t i = 0; i < found.count; i++)
+        if (found.items[i].good_sector == entry->bad_sector &&
+            found.items[i].bad_sector == entry->good_sector)
+            return true;
+    return false;
 }
 
 /* --- finding the blocks ----------------------------------------------------------------------- */
@@ -119,33 +203,19 @@ add_damage(struct version *version, struct damage damage)
     return 0;
 }
 
-static bool
-is_suspect(const struct mend *mend, const struct version *version, uint64_t offset)
-{
-    const struct byte_span block = span_at(offset, BLOCK);
-    if (span_overlaps(version->base.accepted, block))
-        return false;
-
-    for (size_t i = 0; i < mend->findings.count; i++) {
-        const struct guest_finding *finding = &mend->findings.items[i];
-        if (span_overlaps(finding->span, block) && strcmp(finding->file, version->file) == 0)
-            return true;
-    }
-    return false;
-}
-
+/* It also examines what lies between the findings, which an outdated checksum may come to span. */
 static int
 examine_block(struct mend *mend, struct version *version, int fd, struct damage block)
 {
-    bool is_good = false;
-    if (block.sum == SUMS_UNKNOWN || !is_suspect(mend, version, block.offset))
+    uint32_t present = 0;
+    if (block.sum == SUMS_UNKNOWN ||
+        span_overlaps(version->base.accepted, span_at(block.offset, BLOCK)))
         return 0;
 
-    block.state = block.sum > SUMS_DOUBTED ? DAMAGED : UNPROVEN;
     int error = step(mend, "finding the damaged blocks");
-    if (!error && block.state == DAMAGED)
-        error = check_block(mend, fd, &block, &is_good);
-    return error || is_good ? error : add_damage(version, block);
+    if (!error)
+        error = read_block(mend, fd, block.offset, &present);
+    return error || !judge_block(mend, &block, present) ? error : add_damage(version, block);
 }
 
 static int
@@ -208,6 +278,7 @@ add_versions(struct mend *mend, const char *file, struct byte_span span)
         struct version *version = &more[mend->count];
         *version = (struct version){ .count = 0 };
         text_copy(version->file, file);
+        text_copy(version->folder, folder);
         int error = guest_sums_newest(&place, &choice, &version->base);
         if (error)
             return error == -ENOENT ? 0 : fail_at(mend, error, folder);
@@ -259,6 +330,7 @@ mend_open(struct backup_job *job, const struct volume_ref *volume, const char *n
     if (error)
         return fail_at(mend, error, mend->home);
 
+    error = load_log(mend, volume->zone);
     for (size_t i = 0; !error && i < mend->findings.count; i++) {
         struct byte_span span = span_of_file(&mend->findings, i);
         if (!span_is_empty(span))
@@ -295,9 +367,9 @@ mend_is_done(const struct mend *mend)
 static int
 look_again(struct mend *mend, int fd, struct damage *block)
 {
-    bool is_good = false;
-    int error = check_block(mend, fd, block, &is_good);
-    if (is_good)
+    uint32_t present = 0;
+    int error = read_block(mend, fd, block->offset, &present);
+    if (present == block->sum)
         block->state = REPAIRED;
     return error;
 }
@@ -313,20 +385,66 @@ release_older(struct mend *mend, const struct version *version, uint64_t offset)
                 older->damage[i].state = DAMAGED;
 }
 
-/* Writes mend->block.  A block is repaired only if it then reads right. */
+#define UNITS (BLOCK / UNIT)
+
+/* Describes how mend->copy differs from mend->block.  Returns the number of entries. */
+static size_t
+describe(const struct mend *mend, const struct damage *block, struct guest_repair entries[UNITS])
+{
+    uint32_t bad_block = sums_of(mend->block, BLOCK);
+    size_t count = 0;
+
+    for (size_t at = 0; at < BLOCK; at += SECTOR) {
+        if (memcmp(mend->block + at, mend->copy + at, SECTOR) == 0)
+            continue;
+
+        entries[count++] = (struct guest_repair){
+            .offset = block->offset + at,
+            .bad_sector = crc32c(mend->block + at, SECTOR),
+            .good_sector = crc32c(mend->copy + at, SECTOR),
+            .bad_block = bad_block,
+            .good_block = block->sum,
+        };
+        at = ROUND_DOWN(at, (size_t)UNIT) + UNIT - SECTOR;
+    }
+    return count;
+}
+
 static int
-write_block(struct mend *mend, int fd, struct damage *block)
+write_logged(struct mend *mend, const struct version *version, int fd, uint64_t offset,
+             struct guest_repairs entries)
 {
     char name[sizeof REPAIR_XATTR + 20];
-    snprintf(name, sizeof name, REPAIR_XATTR "%llu", (unsigned long long)block->offset);
-    if (fsetxattr(fd, name, mend->block, BLOCK, 0) == 0)
-        return look_again(mend, fd, block);
+    snprintf(name, sizeof name, REPAIR_XATTR "%llu", (unsigned long long)offset);
 
-    if (errno == EEXIST)
-        block->state = REWRITTEN;
-    else if (errno != ENXIO)
+    int error = guest_repairs_add(version->folder, entries.items, entries.count);
+    if (error)
+        return error == -ENOENT ? -ENODEV : error;
+    if (fsetxattr(fd, name, mend->copy, BLOCK, 0))
         return backup_source_is_gone(-errno) ? -ENOENT : -errno;
-    return 0;
+    return guest_repairs_add(version->folder, entries.items, entries.count);
+}
+
+/* Writes mend->copy over mend->block.  A block is repaired only if it then reads right. */
+static int
+write_block(struct mend *mend, const struct version *version, int fd, struct damage *block)
+{
+    struct guest_repair entries[UNITS];
+    size_t count = describe(mend, block, entries), reversals = 0;
+    for (size_t i = 0; i < count; i++)
+        reversals += reverses(mend, &entries[i]);
+    if (reversals) {
+        block->state = reversals == count ? OUTDATED : UNPROVEN;
+        return 0;
+    }
+
+    int error = write_logged(mend, version, fd, block->offset,
+                             (struct guest_repairs){ entries, count });
+    if (error == -EEXIST)
+        block->state = REWRITTEN;
+    if (error)
+        return error == -EEXIST || error == -ENXIO ? 0 : error;
+    return look_again(mend, fd, block);
 }
 
 /* One turn of a copy at one version. */
@@ -350,12 +468,12 @@ try_block(struct turn *turn, struct damage *block)
         return error && error != -ENOENT ? fail_at(mend, error, path) : error;
 
     const struct mend_block wanted = { turn->version->file, block->offset, block->sum };
-    memset(mend->block, 0, BLOCK);
-    error = turn->copy->read(turn->copy->arg, &wanted, mend->block);
-    if (error || sums_of(mend->block, BLOCK) != block->sum)
+    memset(mend->copy, 0, BLOCK);
+    error = turn->copy->read(turn->copy->arg, &wanted, mend->copy);
+    if (error || sums_of(mend->copy, BLOCK) != block->sum)
         return error == -ENOENT ? 0 : error;
 
-    error = write_block(mend, turn->fd, block);
+    error = write_block(mend, turn->version, turn->fd, block);
     if (error || block->state != REPAIRED)
         return error && error != -ENOENT ? fail_at(mend, error, path) : error;
 
@@ -415,6 +533,87 @@ mend_from(struct mend *mend, const struct mend_copy *copy)
 
 /* --- the findings ----------------------------------------------------------------------------- */
 
+static bool
+is_mended(enum state state)
+{
+    return state == REPAIRED || state == OUTDATED;
+}
+
+/* A block without a checksum is outdated once it reads like one that was repaired. */
+static int
+settle_unproven(struct mend *mend, const struct version *version, struct damage *block)
+{
+    CLEANUP_CLOSE int fd = open_version(version);
+    uint32_t present = 0;
+    int error = fd < 0 ? fd : read_block(mend, fd, block->offset, &present);
+    if (error)
+        return error == -ENOENT ? 0 : fail_at(mend, error, version->base.path);
+
+    for (const struct version *it = mend->versions; it < mend->versions + mend->count; it++)
+        for (size_t i = 0; strcmp(it->file, version->file) == 0 && i < it->count; i++)
+            if (it->damage[i].offset == block->offset && it->damage[i].state == REPAIRED &&
+                it->damage[i].sum == present)
+                block->state = OUTDATED;
+    return 0;
+}
+
+/* Gives the span of the outdated blocks of 'file'.  Returns whether all its damage is mended. */
+static bool
+is_file_mended(const struct mend *mend, const char *file, struct byte_span *ret_outdated)
+{
+    bool is_whole = true;
+    *ret_outdated = (struct byte_span){ 0 };
+
+    for (const struct version *it = mend->versions; it < mend->versions + mend->count; it++) {
+        for (size_t i = 0; strcmp(it->file, file) == 0 && i < it->count; i++) {
+            is_whole &= is_mended(it->damage[i].state) || it->damage[i].state == GONE;
+            if (it->damage[i].state == OUTDATED)
+                span_widen(ret_outdated, span_at(it->damage[i].offset, BLOCK));
+        }
+    }
+    return is_whole;
+}
+
+/* Has the next backups read the outdated blocks again.  They then take all that lies between those
+ * as it is, so that waits until the file has no other damage. */
+static int
+supersede(struct mend *mend, const char *file, struct mend_outcome *outcome)
+{
+    struct byte_span outdated;
+    bool is_whole = is_file_mended(mend, file, &outdated);
+    if (span_is_empty(outdated))
+        return 0;
+
+    for (struct version *it = mend->versions; !is_whole && it < mend->versions + mend->count; it++)
+        for (size_t i = 0; strcmp(it->file, file) == 0 && i < it->count; i++)
+            if (it->damage[i].state == OUTDATED)
+                it->damage[i].state = UNPROVEN;
+    if (!is_whole)
+        return 0;
+
+    int64_t now_ms;
+    int error = guest_sums_now_ms(mend->home, &now_ms);
+    if (!error)
+        error = guest_changed_supersede(mend->home, file, outdated, now_ms);
+    outcome->has_corrupt_backups = true;
+    return error ? fail_at(mend, error, mend->home) : 0;
+}
+
+static int
+settle(struct mend *mend, struct mend_outcome *outcome)
+{
+    int error = 0;
+    for (struct version *it = mend->versions; it < mend->versions + mend->count; it++)
+        for (size_t i = 0; !error && mend->repaired_bytes && i < it->count; i++)
+            if (it->damage[i].state == UNPROVEN)
+                error = settle_unproven(mend, it, &it->damage[i]);
+
+    for (size_t i = 0; !error && i < mend->findings.count; i++)
+        if (!span_is_empty(span_of_file(&mend->findings, i)))
+            error = supersede(mend, mend->findings.items[i].file, outcome);
+    return error;
+}
+
 /* A finding may come from a comparison that the checksums know nothing of.  So the absence of
  * damage proves nothing: both its ends must have been damaged, and be repaired. */
 static bool
@@ -427,10 +626,10 @@ is_repaired(const struct mend *mend, const struct guest_finding *finding)
             const struct byte_span block = span_at(it->damage[i].offset, BLOCK);
             if (!span_overlaps(block, finding->span))
                 continue;
-            if (it->damage[i].state != REPAIRED && it->damage[i].state != GONE)
+            if (!is_mended(it->damage[i].state) && it->damage[i].state != GONE)
                 return false;
 
-            bool is_seen = it->damage[i].state == REPAIRED;
+            bool is_seen = is_mended(it->damage[i].state);
             has_first |= is_seen && block.begin <= finding->span.begin;
             has_last |= is_seen && block.end >= finding->span.end;
         }
@@ -449,7 +648,7 @@ count_left(const struct mend *mend, struct mend_outcome *outcome)
         uint64_t damaged = 0, rewritten = 0;
         for (size_t k = 0; k < version->count; k++) {
             enum state state = version->damage[k].state;
-            damaged += state != REPAIRED && state != GONE ? BLOCK : 0;
+            damaged += !is_mended(state) && state != GONE ? BLOCK : 0;
             rewritten += state == REWRITTEN ? BLOCK : 0;
         }
         if (damaged > worst.damaged_bytes)
@@ -468,6 +667,9 @@ mend_finish(struct mend *mend, struct mend_outcome *ret_outcome)
 {
     struct guest_findings *findings = &mend->findings;
     *ret_outcome = (struct mend_outcome){ .repaired_bytes = mend->repaired_bytes };
+    int error = settle(mend, ret_outcome);
+    if (error)
+        return error;
     count_left(mend, ret_outcome);
 
     size_t repaired = 0;
@@ -476,7 +678,7 @@ mend_finish(struct mend *mend, struct mend_outcome *ret_outcome)
             findings->items[repaired++] = findings->items[i];
     findings->count = repaired;
 
-    int error = repaired ? guest_changed_end(mend->home, findings) : 0;
+    error = repaired ? guest_changed_end(mend->home, findings) : 0;
     ret_outcome->has_finding = guest_changed_has(mend->home);
     return error ? fail_at(mend, error, mend->home) : 0;
 }
@@ -491,5 +693,6 @@ mend_close(struct mend *mend)
         free(mend->versions[i].damage);
     free(mend->versions);
     free(mend->findings.items);
+    free(mend->log.items);
     free(mend);
 }

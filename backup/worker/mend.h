@@ -34,6 +34,7 @@ struct mend_outcome {
     uint64_t damaged_bytes;   /* that are left */
     uint64_t rewritten_bytes; /* of those: the guest has since written beside or over the damage */
     bool has_finding;
+    bool has_corrupt_backups; /* they were made between the damage and its repair */
 };
 
 /* Finds the damaged blocks of the guest 'name' on 'volume'.  Close it also after an error. */

@@ -17,12 +17,13 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/xattr.h>
 
 /* The files that one guest has on one volume. */
 struct part {
     struct backup_job *job;
     const char *guest;
+    char uuid[37];   /* in lower case; "": not known */
+    bool needs_room; /* a snapshot goes even if another part has no newer one */
     const struct volume_ref *volume, *data_volume;
     char home[PATH_MAX], folder[PATH_MAX];
     struct foreign_disks foreign; /* those on 'data_volume', all of them wanted */
@@ -45,11 +46,24 @@ is_home(const struct part *part)
     return part->volume == part->data_volume;
 }
 
+static void
+read_uuid(struct part *part)
+{
+    char path[PATH_MAX];
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    bool is_read = conf &&
+                   !guest_conf_read(tree_path(path, "%s/" GUEST_CONF_NAME, part->home), NULL, conf);
+
+    text_copy(part->uuid, is_read ? conf->uuid : "");
+    text_lower(part->uuid);
+}
+
 static int
 find_part(struct part *part)
 {
     tree_path(part->home, "%s/vms/%s", part->volume->mount_point, part->guest);
     text_copy(part->folder, part->home);
+    read_uuid(part);
     if (is_home(part))
         return 0;
 
@@ -91,8 +105,6 @@ create_snapshot(struct part *part)
     int error = backup_job_record_undo(job, part->volume->uuid, undo);
     if (error)
         return error;
-    if (setxattr(part->data_volume->mount_point, SCRUB_NOTE_HOLDS, "1", 1, 0))
-        return fail_at(part, -errno, part->data_volume->mount_point);
     if (!is_home(part))
         return foreign_create(&part->foreign, part->snapshot);
 
@@ -101,15 +113,40 @@ create_snapshot(struct part *part)
     return backup_job_call(job, "snapshot.create", args, NULL);
 }
 
+/* After the move of a disk, several parts share a snapshot and its checksums. */
+static bool
+is_shared(const struct part *part, const char *snapshot)
+{
+    char path[PATH_MAX];
+    if (!is_home(part) && !access(tree_path(path, "%s/.snapshots/%s", part->home, snapshot), F_OK))
+        return true;
+
+    volume_refs_foreach(part->job->op.volumes, volume) {
+        tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s/.snapshots/%s", volume->mount_point,
+                  part->uuid, snapshot);
+        if (volume != part->data_volume && part->uuid[0] && !access(path, F_OK))
+            return true;
+    }
+    return false;
+}
+
+/* In the guest's folder, it cannot be deleted without the other parts.  It then stays until their
+ * scrubs have replaced them. */
 static int
 delete_snapshot(struct part *part, const char *snapshot)
 {
     char path[PATH_MAX];
+    bool keeps_sums = is_shared(part, snapshot);
+    if (keeps_sums && is_home(part) && !part->needs_room)
+        return 0;
+
     int error = is_home(part) ? backup_job_insist(part->job, "snapshot.delete",
                                                   snapshot_args(part, snapshot), NULL)
                               : foreign_delete(&part->foreign, snapshot);
     if (error && error != -ENOENT)
         return error;
+    if (keeps_sums && !is_home(part))
+        return 0;
 
     if (unlink(guest_snapshot_sums_path(part->home, snapshot, path)) && errno != ENOENT)
         return fail_at(part, -errno, path);
@@ -321,7 +358,8 @@ backup_own_sums(struct backup_job *job)
     part->guest = json_str(args, "guest");
     part->volume = op_volume(&job->op, json_str(args, "volume"));
     part->data_volume = op_volume(&job->op, json_str(args, "data_volume"));
-    part->summer = (struct summer){ .job = job,
+    part->summer = (struct summer){ .folder = part->folder,
+                                    .job = job,
                                     .bytes_per_s = (uint64_t)json_number(args, "rate") << 20 };
     if (!part->volume || !part->data_volume || text_check_name(part->guest))
         return backup_fail(&job->why, -ENODEV, "host %s cannot write to the guest's volumes",
@@ -392,6 +430,7 @@ backup_release_own_sums(struct backup_job *job)
     struct part *part = &release->part;
     part->job = job;
     part->data_volume = full;
+    part->needs_room = true;
     volume_refs_foreach(job->op.volumes, volume) {
         char path[PATH_MAX];
         if (strcmp(volume->zone, full->zone) != 0)
@@ -409,7 +448,5 @@ backup_release_own_sums(struct backup_job *job)
         job->why = release->why;
         return release->error;
     }
-    if (removexattr(full->mount_point, SCRUB_NOTE_HOLDS) && errno != ENODATA)
-        return fail_at(part, -errno, full->mount_point);
     return 0;
 }

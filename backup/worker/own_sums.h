@@ -10,7 +10,8 @@
 
 /* backup.sums {guest, volume, data_volume, rate, release?} */
 backup_handler backup_own_sums;
-/* backup.release_sums {volume}: deletes all those snapshots, as the volume is filling up. */
+/* backup.release_sums {volume}: deletes all those snapshots, as the volume is filling up, or scrubs
+ * are turned off. */
 backup_handler backup_release_own_sums;
 
 #endif

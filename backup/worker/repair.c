@@ -276,6 +276,10 @@ run(struct repair *repair, const struct volume_ref *volume, repair_replica *from
 
     json_object_set_new(job->op.result, "repaired_bytes",
                         json_integer((json_int_t)outcome.repaired_bytes));
+    if (outcome.has_corrupt_backups)
+        json_array_append_new(json_object_get(job->op.result, "warnings"),
+                              json_string("backups from between the damage and its repair have the "
+                                          "corrupt data; back the guest up again"));
     return outcome.has_finding ? explain_rest(repair, &outcome) : 0;
 }
 

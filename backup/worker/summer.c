@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/files/guest_repairs.h"
 #include "hypervisor/files/snapshot_identity.h"
 
 #include <errno.h>
@@ -23,6 +24,7 @@ struct reading {
     const atomic_bool *cancel;
     int fd, base_fd;
     uint64_t size;
+    uint64_t repairs_seen; /* a position in the volume's log */
     struct byte_span data; /* the extent at or after the present block */
 
     /* The page in progress. */
@@ -150,6 +152,9 @@ add_page(struct reading *it, uint64_t identity)
             next++;
         error = read_run(it, first, next - first);
     }
+    if (!error)
+        error = guest_repairs_missed(it->summer->folder, &it->repairs_seen, it->offset,
+                                     SUMS_PAGE_BYTES);
     if (error)
         return error;
 
@@ -178,7 +183,7 @@ add_pages(struct reading *it)
     it->size = (uint64_t)status.st_size;
     uint64_t identity = snapshot_identity(file->path, status.st_ino);
 
-    int error = 0;
+    int error = guest_repairs_end(it->summer->folder, &it->repairs_seen);
     for (; !error && it->offset < it->size; it->offset += SUMS_PAGE_BYTES)
         error = add_page(it, identity);
     return error;

@@ -9,6 +9,7 @@
 
 struct summer {
     struct backup_job *job;
+    const char *folder; /* of the files */
     FILE *out;
     uint64_t bytes_per_s;
     uint64_t due_ns, told_ms; /* start at 0 */

@@ -4,6 +4,7 @@
 #include "backup/source.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/files/guest_repairs.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,6 +19,7 @@ struct witness {
 
     struct guest_sums found; /* its 'sums' are NULL if there is none */
     struct backup_base opened;
+    uint64_t repairs_seen; /* a position in the volume's log */
 };
 
 static void
@@ -103,6 +105,13 @@ find(struct witness *witness, struct target_error *why)
     return 0;
 }
 
+static int
+repairs_failed(int error, struct target_error *why)
+{
+    return backup_fail(why, error, "cannot read the volume's log of repairs: %s",
+                       bot_strerror(error));
+}
+
 int
 witness_open(const struct backup_store *store, const struct guest_file *file,
              struct backup_source *source, struct witness **ret_witness, struct target_error *why)
@@ -121,13 +130,34 @@ witness_open(const struct backup_store *store, const struct guest_file *file,
     witness->file.folder = witness->folder;
 
     *ret_witness = witness;
-    return find(witness, why);
+    int error = guest_repairs_end(witness->folder, &witness->repairs_seen);
+    return error ? repairs_failed(error, why) : find(witness, why);
 }
 
 int
 witness_renew(struct witness *witness, struct target_error *why)
 {
     return find(witness, why);
+}
+
+int
+witness_check_repairs(struct witness *witness, uint64_t offset,
+                      const bool is_fresh[SUMS_PAGE_BLOCKS], struct target_error *why)
+{
+    struct guest_repairs repairs = { 0 };
+    bool is_outdated = false;
+    int error = guest_repairs_read(witness->folder, &witness->repairs_seen, &repairs);
+
+    for (size_t i = 0; i < repairs.count; i++) {
+        uint64_t at = repairs.items[i].offset - offset;
+        is_outdated |= at < SUMS_PAGE_BYTES && is_fresh[at / SUMS_BLOCK_BYTES];
+    }
+    free(repairs.items);
+
+    if (is_outdated)
+        return backup_fail(why, -EAGAIN, "data of %s may have been repaired meanwhile; try again",
+                           witness->file.name);
+    return error ? repairs_failed(error, why) : 0;
 }
 
 void

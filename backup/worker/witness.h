@@ -16,6 +16,10 @@ int witness_open(const struct backup_store *store, const struct guest_file *file
                  struct target_error *why) BOT_CHECK_RESULT;
 /* Sets them again, as the snapshot has gone. */
 int witness_renew(struct witness *witness, struct target_error *why) BOT_CHECK_RESULT;
+/* For backup_plan.check_repairs. */
+int witness_check_repairs(struct witness *witness, uint64_t offset,
+                          const bool is_fresh[SUMS_PAGE_BLOCKS],
+                          struct target_error *why) BOT_CHECK_RESULT;
 /* Accepts NULL. */
 void witness_close(struct witness *witness);
 

@@ -5,7 +5,8 @@
 
 #include <assert.h>
 
-#define FRESH_S 5              /* a schedule of this age decides a repair or a release */
+#define FRESH_S 5              /* a schedule of this age decides a repair */
+#define FILLING_S 5            /* deleted files may still be giving their space back */
 #define FAILED_ASK_S 30        /* until the next attempt */
 #define LOOK_S 600             /* between two reads of the schedule */
 #define PAUSE_S UINT64_C(3600) /* before a scrub, and between two attempts at a repair */
@@ -38,17 +39,15 @@ static enum integrity_action
 choose(struct integrity_state *state, const struct integrity_facts *facts)
 {
     uint64_t now_s = facts->now_s;
-    bool wants_repair = facts->has_damaged_guest && may(state, INTEGRITY_REPAIR, now_s);
-    bool wants_release = facts->is_first && facts->is_filling &&
-                         may(state, INTEGRITY_RELEASE, now_s);
-    if ((wants_repair || wants_release) && !is_younger(state, now_s, FRESH_S))
-        return INTEGRITY_ASK;
-
-    if (wants_release) {
+    bool is_filling = facts->is_filling && now_s - state->filling_since_s >= FILLING_S;
+    if (facts->is_first && is_filling && may(state, INTEGRITY_RELEASE, now_s)) {
         state->rests_until_s[INTEGRITY_RELEASE] = now_s + LOOK_S;
-        if (state->schedule.holds_snapshots)
-            return INTEGRITY_RELEASE;
+        return INTEGRITY_RELEASE;
     }
+
+    bool wants_repair = facts->has_damaged_guest && may(state, INTEGRITY_REPAIR, now_s);
+    if (wants_repair && !is_younger(state, now_s, FRESH_S))
+        return INTEGRITY_ASK;
     if (wants_repair && state->schedule.every_s)
         return INTEGRITY_REPAIR;
     if (wants_repair)
@@ -67,7 +66,9 @@ enum integrity_action
 integrity_step(struct integrity_state *state, const struct integrity_facts *facts)
 {
     if (!facts->is_filling)
-        state->rests_until_s[INTEGRITY_RELEASE] = 0;
+        state->rests_until_s[INTEGRITY_RELEASE] = state->filling_since_s = 0;
+    else if (!state->filling_since_s)
+        state->filling_since_s = facts->now_s;
     if (state->is_outdated)
         state->rests_until_s[INTEGRITY_REPAIR] = 0;
 

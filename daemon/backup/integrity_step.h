@@ -17,7 +17,6 @@ enum integrity_action {
 struct integrity_schedule {
     uint64_t every_s; /* 0: neither scrub nor repair */
     uint64_t ended_s; /* when a scrub last read all data, since 1970; 0: never */
-    bool holds_snapshots;
 };
 
 /* Its times are on the monotonic clock.  All but 'since_s' start at zero. */
@@ -29,6 +28,7 @@ struct integrity_state {
     bool is_busy[INTEGRITY_ACTIONS];
     uint64_t rests_until_s[INTEGRITY_ACTIONS];
     uint64_t retried_s;
+    uint64_t filling_since_s; /* 0: it is not filling */
 };
 
 struct integrity_facts {

@@ -6,7 +6,7 @@
  *      a guest has a finding           -> backup.repair, on its host or else on that one
  *      a volume is filling up          -> backup.release_sums, on that one
  *
- * All three follow the volume's schedule, which its mount.botella reads for us.
+ * The first two follow the volume's schedule, which its mount.botella reads for us.
  */
 #include "daemon/backup/integrity.h"
 
@@ -118,7 +118,6 @@ on_answer(void *data, const struct rpc_answer *answer)
     const struct integrity_schedule schedule = {
         .every_s = (uint64_t)json_number(answer->result, "every_s"),
         .ended_s = (uint64_t)json_number(answer->result, "data_ended_s"),
-        .holds_snapshots = json_flag(answer->result, "holds_snapshots"),
     };
     bool is_schedule = errand->action == INTEGRITY_ASK && !answer->error;
     integrity_ended(&watched->state, errand->action, is_schedule ? &schedule : NULL,
@@ -234,7 +233,8 @@ on_inventory(void *data, const struct inventory_table *table)
         find_damaged(self, table);
 
     for (struct volume *volume = volumes_first(self->agent->volumes); volume; volume = volume->next)
-        if (volume->known && !volume->lost && !volume->read_only && !volume->failing_over)
+        if (volume->known && !volume->lost && !volume->read_only && !volume->failing_over &&
+            !volume->suspended_ns)
             look_at(self, volume);
 }
 

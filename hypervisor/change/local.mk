@@ -4,6 +4,7 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/files/guest_changed.c hypervisor/files/guest_changed.h \
 	hypervisor/files/guest_doubt.c hypervisor/files/guest_doubt.h \
 	hypervisor/files/guest_check.c hypervisor/files/guest_check.h \
+	hypervisor/files/guest_repairs.c hypervisor/files/guest_repairs.h \
 	hypervisor/files/guest_sums.c hypervisor/files/guest_sums.h \
 	hypervisor/files/guest_restore.c hypervisor/files/guest_restore.h \
 	hypervisor/host/nbd_server.c hypervisor/host/nbd_server.h \

@@ -248,6 +248,31 @@ load_acceptances(const char *folder)
     return load(folder, ACCEPTED, &notes) ? NULL : notes;
 }
 
+/* A target may not have been written to since an earlier acceptance. */
+static int
+add_acceptance(const char *folder, json_t *files, int64_t now_ms)
+{
+    json_auto_t *earlier = NULL;
+    int error = load(folder, ACCEPTED, &earlier);
+    if (error && error != BOT_ECORRUPT)
+        return error;
+
+    json_auto_t *accepted = json_is_array(earlier) ? json_incref(earlier) : json_array();
+    json_array_append_new(accepted,
+                          json_pack("{s:I, s:O}", "time_ms", (json_int_t)now_ms, "files", files));
+    while (json_array_size(accepted) > ACCEPTANCES_MAX)
+        json_array_remove(accepted, 0);
+    return store(folder, ACCEPTED, accepted);
+}
+
+int
+guest_changed_supersede(const char *folder, const char *file, struct byte_span span, int64_t now_ms)
+{
+    json_auto_t *files = json_object();
+    add_span(files, file, span);
+    return add_acceptance(folder, files, now_ms);
+}
+
 int
 guest_changed_accept(const char *folder, int64_t now_ms, json_t **ret_files)
 {
@@ -259,19 +284,7 @@ guest_changed_accept(const char *folder, int64_t now_ms, json_t **ret_files)
     if (error && error != BOT_ECORRUPT)
         return error;
 
-    /* A target may not have been written to since an earlier acceptance. */
-    json_auto_t *earlier = NULL;
-    error = load(folder, ACCEPTED, &earlier);
-    if (error && error != BOT_ECORRUPT)
-        return error;
-
-    json_auto_t *accepted = json_is_array(earlier) ? json_incref(earlier) : json_array();
-    json_array_append_new(accepted,
-                          json_pack("{s:I, s:O}", "time_ms", (json_int_t)now_ms, "files", found));
-    while (json_array_size(accepted) > ACCEPTANCES_MAX)
-        json_array_remove(accepted, 0);
-
-    error = store(folder, ACCEPTED, accepted);
+    error = add_acceptance(folder, found, now_ms);
     if (error)
         return error;
     error = file_remove(path_of(folder, CHANGED).text);

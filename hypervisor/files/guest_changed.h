@@ -43,6 +43,10 @@ int guest_changed_in(const char *folder, const char *file,
 int guest_changed_list(const char *folder, struct guest_findings *ret_findings) BOT_CHECK_RESULT;
 /* Ends exactly these findings, which are repaired.  Those that were added meanwhile stay. */
 int guest_changed_end(const char *folder, const struct guest_findings *repaired) BOT_CHECK_RESULT;
+/* Has copies and checksums from before 'now_ms' take 'span' as written, although it is no finding.
+ */
+int guest_changed_supersede(const char *folder, const char *file, struct byte_span span,
+                            int64_t now_ms) BOT_CHECK_RESULT;
 /* Ends the findings at 'now_ms', and returns their "files" as a new reference.  -ENOENT: there are
  * none. */
 int guest_changed_accept(const char *folder, int64_t now_ms, json_t **ret_files) BOT_CHECK_RESULT;

@@ -3,6 +3,7 @@
 
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/files/guest_repairs.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,7 +16,8 @@
 
 struct guest_check {
     const struct guest_file *file;
-    bool has_searched;
+    int64_t since_ms;
+    uint64_t repairs_seen;   /* a position in the volume's log */
     struct guest_sums found; /* its 'sums' are NULL if there are none */
     uint32_t page_number;
     struct sums_page page;
@@ -29,15 +31,6 @@ struct piece {
     size_t size;
 };
 
-struct guest_check *
-guest_check_open(const struct guest_file *file)
-{
-    struct guest_check *check = calloc(1, sizeof *check);
-    if (check)
-        check->file = file;
-    return check;
-}
-
 static int
 search(struct guest_check *check)
 {
@@ -45,8 +38,26 @@ search(struct guest_check *check)
     check->page_number = NO_PAGE;
 
     int error = guest_sums_newest(check->file, &(struct guest_sums_choice){ 0 }, &check->found);
-    check->has_searched = !error || error == -ENOENT;
-    return check->has_searched ? 0 : error;
+    if (!error && sums_time_ms(check->found.sums) < check->since_ms) {
+        sums_close(check->found.sums);
+        check->found.sums = NULL;
+    }
+    return error == -ENOENT ? 0 : error;
+}
+
+int
+guest_check_open(const struct guest_file *file, int64_t since_ms, struct guest_check **ret_check)
+{
+    struct guest_check *check = *ret_check = calloc(1, sizeof *check);
+    if (!check)
+        return -ENOMEM;
+    check->file = file;
+    check->since_ms = since_ms;
+
+    int error = search(check);
+    if (error || !check->found.sums)
+        return error;
+    return guest_repairs_end(file->folder, &check->repairs_seen);
 }
 
 static int
@@ -104,7 +115,7 @@ check_once(struct guest_check *check, struct piece piece)
 static int
 check_piece(struct guest_check *check, struct piece piece)
 {
-    int error = check->has_searched ? 0 : search(check);
+    int error = 0;
     for (unsigned renewals = 0; !error && check->found.sums; renewals++) {
         error = check_once(check, piece);
         if (error != -ENOENT || renewals == RENEWALS_MAX)
@@ -128,7 +139,10 @@ guest_check_data(struct guest_check *check, const void *data, size_t size, uint6
             return error;
         at += piece.size;
     }
-    return 0;
+
+    if (!check->found.sums)
+        return 0;
+    return guest_repairs_missed(check->file->folder, &check->repairs_seen, offset, size);
 }
 
 void

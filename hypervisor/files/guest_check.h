@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Keeps silent data corruption out of a copy that has no earlier version to compare with: a full
- * clone, or a new replica.  Data that differs from its newest checksum was either written since, or
- * is damaged in that checksum's snapshot too.  File I/O on a volume.
+ * Keeps silent data corruption out of a full clone or a replica.  Data that differs from its newest
+ * checksum was either written since, or is damaged in that checksum's snapshot too.  File I/O on a
+ * volume.
  */
 #ifndef BOTELLA_HYPERVISOR_FILES_GUEST_CHECK_H
 #define BOTELLA_HYPERVISOR_FILES_GUEST_CHECK_H
@@ -16,10 +16,13 @@
 
 struct guest_check;
 
-/* Returns NULL without memory.  '*file' must outlive the result. */
-struct guest_check *guest_check_open(const struct guest_file *file);
+/* Call it before anything is read.  It ignores checksums from before 'since_ms'.  '*file' must
+ * outlive '*ret_check', which is to be closed also after an error. */
+int guest_check_open(const struct guest_file *file, int64_t since_ms,
+                     struct guest_check **ret_check) BOT_CHECK_RESULT;
 /* Checks 'size' bytes that were read at 'offset', a multiple of 512.  Returns 0, or an error. After
- * BOT_ECORRUPT the guest has a finding for the block at '*ret_offset'. */
+ * BOT_ECORRUPT the guest has a finding for the block at '*ret_offset'.  -EAGAIN: they may have
+ * been repaired since they were read. */
 int guest_check_data(struct guest_check *check, const void *data, size_t size, uint64_t offset,
                      uint64_t *ret_offset) BOT_CHECK_RESULT;
 /* Accepts NULL. */

@@ -140,6 +140,76 @@ case_full_copy_checks_its_source() {
     for guest in bad good gold; do forget $guest; done
 }
 
+case_linked_clones() {
+    new_guest base
+    every fast 0
+    expect 0 "" a backup run base --to nas
+    for clone in early late written; do expect 0 "" a clone base $clone; done
+    expect 0 "" a backup run early --to nas
+    dd of="$dir/a/fast/vms/written/disk0.img" bs=4k seek=264 conv=notrunc,fsync status=none <<<x
+
+    # The checksums of the other two are then those of the damage.
+    rot "$dir/fast.lun" "$right" $mib
+    expect 0 "" a backup run late written --to nas
+    scrub 1 fast '.damage | map(.guest)' '["base","early"]'
+    for guest in base early; do expect 0 "" a backup repair $guest; done
+
+    scrub 1 fast '.damage | map(.guest)' '["late","written"]'
+    for guest in late written; do expect 0 "back the guest up again" a backup repair $guest; done
+    same_file "$disk" "$right"
+    scrub 0 fast .damaged_bytes 0
+    expect 0 "" a backup run late --to nas
+    restores_as late "$right" --from nas
+    every fast 7d
+    for guest in early late written base; do forget $guest; done
+}
+
+case_repair_during_a_backup() {
+    new_guest busy
+    expect 0 "" a backup run busy --to nas
+    rot "$dir/fast.lun" "$right" 0
+    task=$(get .task a backup run busy --to nas --session slow --bwlimit 150K --no-wait)
+    wait_until compgen -G "$nas/slow/busy.*/data"
+
+    scrub 1 fast .damaged_bytes 65536
+    wait_until was_repaired a busy
+    a task wait "$task" || true
+    assert 'all(.points[]; .state != "ok")' a backup ls busy --from nas --session slow
+    same_file "$disk" "$right"
+    forget busy
+}
+
+case_flagged_point() {
+    new_guest two
+    every fast 0
+    expect 0 "" a backup run two --to nas
+    rot "$dir/fast.lun" "$right" $mib
+    expect 0 "may have the corrupt data" a backup run two --to nas --session other
+    expect 0 "back the guest up again" a backup repair two
+    scrub 0 fast .damaged_bytes 0
+
+    expect 0 "" a backup run two --to nas --session other
+    restores_as two "$right" --from nas --session other
+    every fast 7d
+    forget two
+}
+
+case_moved_disk_keeps_its_checksums() {
+    new_guest pair
+    expect 0 "" a disk add pair 1M
+    scribble "$dir/a/fast/vms/pair/disk1.img" 0 1024
+    scrub 0 fast .guests_uncovered 0
+    expect 0 "" a disk move pair 1 slow
+    rot "$dir/slow.lun" "$(echo "$dir"/a/slow/disks/*/disk1.img)" 0
+
+    scrub 0 fast .damaged_bytes 0
+    scrub 1 slow .damaged_bytes 65536
+    every fast 0
+    check has_snapshots pair 0
+    every fast 7d
+    forget pair
+}
+
 case_automatic_scrub() {
     new_guest auto
     expect 0 "" a backup run auto --to nas

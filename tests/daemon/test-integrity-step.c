@@ -37,8 +37,6 @@ pass(struct world *w, uint64_t seconds)
             w->schedule.ended_s = w->facts.wall_s;
         if (action == INTEGRITY_REPAIR)
             w->facts.has_damaged_guest = false;
-        if (action == INTEGRITY_RELEASE)
-            w->schedule.holds_snapshots = false;
 
         bool answers = action == INTEGRITY_ASK && !w->is_silent;
         if (action != INTEGRITY_WAIT)
@@ -89,11 +87,10 @@ test_snapshots_go_even_if_scrubs_are_off(void **)
 {
     struct world w = new_world(true, 0);
     for (unsigned round = 1; round <= 2; round++) {
-        w.schedule.holds_snapshots = true;
         w.facts.is_filling = false;
         pass(&w, 10);
         w.facts.is_filling = true;
-        pass(&w, 2);
+        pass(&w, 10);
         assert_int_equal(w.counts[INTEGRITY_RELEASE], round);
     }
 }
@@ -102,7 +99,7 @@ static void
 test_nothing_begins_without_the_schedule(void **)
 {
     struct world w = new_world(true, 1);
-    w.is_silent = w.facts.has_damaged_guest = w.facts.is_filling = true;
+    w.is_silent = w.facts.has_damaged_guest = true;
     pass(&w, HOUR_S);
     assert_int_equal(w.counts[INTEGRITY_ASK], HOUR_S / 30);
     assert_int_equal(w.counts[INTEGRITY_WAIT], HOUR_S - HOUR_S / 30);

@@ -204,6 +204,13 @@ expect 1 "silent data corruption at offset 0" a site sync west late
 expect 0 "" a backup accept late
 wait_until a site sync west late
 
+echo "# nor does a later cycle send such data"
+scribble a/fast/vms/late/disk0.img 2048 64
+expect 0 "" a volume scrub fast --rate 1000
+spoil fast.lun $((2 << 20)) a/fast/vms/late/disk0.img
+expect 1 "silent data corruption at offset $((2 << 20))" a site sync west late
+expect 0 "" a backup accept late
+
 echo "# a switchover continues with the replica's copy, and says so"
 at=$(((2 << 20) + 4096))
 spoil fast.lun $at

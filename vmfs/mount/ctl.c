@@ -274,8 +274,8 @@ run_scrub_schedule(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result
     }
 
     const struct patrol_schedule schedule = patrol_read_schedule(ctl->options.vol);
-    *ret_result = json_pack("{s:I, s:I, s:I, s:b}", "every_s", (json_int_t)schedule.every_s, "clean_s", (json_int_t)schedule.clean_s,
-                            "data_ended_s", (json_int_t)schedule.data_ended_s, "holds_snapshots", schedule.holds_snapshots);
+    *ret_result = json_pack("{s:I, s:I, s:I}", "every_s", (json_int_t)schedule.every_s, "clean_s", (json_int_t)schedule.clean_s,
+                            "data_ended_s", (json_int_t)schedule.data_ended_s);
     return *ret_result ? 0 : -ENOMEM;
 }
 

@@ -81,7 +81,6 @@ patrol_read_schedule(struct vmfs_volume *vol)
         .every_s = load(vol, ATTRIBUTE_EVERY, DEFAULT_EVERY_S),
         .clean_s = load(vol, ATTRIBUTE_CLEAN, 0),
         .data_ended_s = load(vol, SCRUB_NOTE_ENDED, 0),
-        .holds_snapshots = load(vol, SCRUB_NOTE_HOLDS, 0),
     };
 }
 

@@ -22,7 +22,6 @@ struct patrol_schedule {
     uint64_t every_s;      /* 0: never */
     uint64_t clean_s;      /* when an automatic scrub last found nothing, since 1970; 0: unknown */
     uint64_t data_ended_s; /* botellad's part: base/scrub_notes.h */
-    bool holds_snapshots;
 };
 
 int patrol_start(const struct patrol_config *config, struct patrol **ret_patrol) BOT_CHECK_RESULT;
