@@ -168,13 +168,14 @@ case_repair_during_a_backup() {
     new_guest busy
     expect 0 "" a backup run busy --to nas
     rot "$dir/fast.lun" "$right" 0
-    task=$(get .task a backup run busy --to nas --session slow --bwlimit 150K --no-wait)
+    task=$(get .task a backup run busy --to nas --session slow --bwlimit 300K --no-wait)
     wait_until compgen -G "$nas/slow/busy.*/data"
 
     scrub 1 fast .damaged_bytes 65536
     wait_until was_repaired a busy
-    a task wait "$task" || true
-    assert 'all(.points[]; .state != "ok")' a backup ls busy --from nas --session slow
+    expect 0 "" a task wait "$task"
+    restores_as busy "$right" --from nas --session slow
+    scrub 0 fast .damaged_bytes 0
     same_file "$disk" "$right"
     forget busy
 }

@@ -186,6 +186,13 @@ vmfs_space_wait(struct vmfs_volume *vol)
     return -ENOSPC;
 }
 
+bool
+vmfs_space_await_mirror(struct vmfs_volume *vol)
+{
+    (void)vol;
+    return false;
+}
+
 int
 vmfs_groups_space(struct vmfs_volume *vol, struct vmfs_space *ret_space)
 {
