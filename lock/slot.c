@@ -12,7 +12,7 @@
  *       12  generation          4                       16  incarnation         4
  *       16  incarnation         4                       20  losses of power     4
  *       20  recoverer's slot    2                       24  sequence            8
- *       22  reach               1                       32  uptime, ms          8
+ *       22  reach               1                       32  journal's end       8
  *       23  keeps its key       1                       40  silent slots        8
  *       24  its generation      4                       48  PRGENERATION        4
  *       28  since               4                       52  zero               12
@@ -350,7 +350,7 @@ slot_beat_encode(const struct slot_beat *b, uint8_t *to)
     wire_put32(&w, b->incarnation);
     wire_put32(&w, b->power.losses);
     wire_put64(&w, b->sequence);
-    wire_put64(&w, b->journal_end ? b->journal_end | SLOT_BEAT_HAS_END : 0);
+    wire_put64(&w, b->journal_end ? b->journal_end | SLOT_BEAT_HAS_END : b->no_end);
     wire_put64(&w, b->silent);
     wire_put32(&w, b->power.generation);
     wire_put_zero(&w, SLOT_BEAT_REQUESTS - wire_offset(&w));
@@ -395,6 +395,7 @@ slot_beat_decode(const uint8_t *from, uint16_t slot, uint16_t volume_key, struct
     b.sequence = wire_get64(&w);
     uint64_t end = wire_get64(&w);
     b.journal_end = end & SLOT_BEAT_HAS_END ? end & ~SLOT_BEAT_HAS_END : 0;
+    b.no_end = b.journal_end ? 0 : end;
     b.silent = wire_get64(&w);
     b.power.generation = wire_get32(&w);
     if (b.request_count > SLOT_REQUESTS_MAX)

@@ -80,6 +80,7 @@ struct slot_beat {
     uint32_t generation, incarnation;
     uint64_t sequence;              /* + 1 at each renewal */
     uint64_t journal_end;           /* the host's journal is durable up to this position; 0: unknown */
+    uint64_t no_end;                /* what the field has instead, such as a stored uptime */
     uint64_t silent;                /* bit n: the network says that slot n is silent */
     struct slot_power power;
     uint16_t request_count;

@@ -1407,6 +1407,8 @@ export const es = {
   'Back up the cluster configuration': 'Copiar la configuración del clúster',
   'Verify a restore point of each target.': 'Verifique un punto de restauración de cada destino.',
   'Repair changed data': 'Reparar los datos alterados',
+  'Shut guests down instead of suspending them': 'Apagar las máquinas en vez de suspenderlas',
+  'Clone or template': 'Clon o plantilla',
   "repair silent data corruption from a guest's copies, while it runs":
     'repara la corrupción silenciosa con las copias de una máquina, sin detenerla',
   'Accept changed data': 'Aceptar los datos alterados',
