@@ -35,7 +35,7 @@ expect 0 "" on h2 balance set here off --window 10s
 block_migration h2 reject
 for guest in a b; do expect 1 "firewall" on h2 balance apply here; done
 unblock_migration
-must_plan '.moves == [] and .blocked[0].reason == "apart"' h1
+await_plan '.moves == [] and .blocked[0].reason == "apart"' h1 # h2 reports the failures
 expect 0 "" on h1 balance set here advise
 wait_until slowly has_alarm h2 balance.rules_broken
 
