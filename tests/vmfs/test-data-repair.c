@@ -59,6 +59,7 @@ begin(struct world *w)
 static void
 rot(struct world *w, size_t at)
 {
+    SCOPED_LOCK(&w->ram->mutex);
     uint8_t *place = w->ram->image;
     while (memcmp(place, w->then + at, SECTOR) != 0) {
         place += SECTOR;
