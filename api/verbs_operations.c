@@ -109,9 +109,10 @@ const struct api_verb api_operations_verbs[] = {
         .flags = API_MUTATES | API_TASK,
         .params = {
             ARG("guest", "GUEST", "name of the guest"),
-            { "within_ms", API_INT, .help = "its power is cut after this time", .max = INT64_MAX / 2 },
+            { "within_ms", API_INT, .help = "its power is cut after this time",
+              .max = INT64_MAX / 2 },
             { "no_suspend", API_BOOL, .help = "begin with the shutdown" },
-            { "parked_on", API_TEXT, .help = "it stays wanted, and first waits for this host to return" },
+            { "parked_on", API_TEXT, .help = "it stays wanted, and first waits for this host" },
             NO_WAIT_SWITCH,
         },
         .result = OBJECT(

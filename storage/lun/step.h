@@ -71,7 +71,7 @@ bool step_reconnect(struct step *step); /* uuid, socket */
 bool step_release(struct step *step);   /* uuid */
 bool step_mount(struct step *step);     /* uuid, zone, watchdog? */
 bool step_hosts(struct step *step);     /* uuid -> state, hosts: as in cluster.take_over */
-bool step_unmount(struct step *step);   /* as step_check_contents(); the last host releases the LUN */
+bool step_unmount(struct step *step);   /* as step_check_contents(); the last releases the LUN */
 bool step_unlist(struct step *step);    /* directory? -> changed: disables its line in fstab */
 
 #endif

@@ -286,15 +286,15 @@ static void
 test_a_rebuild_counts_only_where_it_has_taken_the_volume(void **state)
 {
     static const struct {
-        bool was_ours;      /* before the restored cluster came */
         const char *volume; /* its UUID when the original one returns */
         int64_t added_ms;
+        bool was_ours; /* before the restored cluster came */
         bool counts;
     } cases[] = {
-        { true, "v", 10, true },
-        { false, "v", 0, false },        /* a rehearsal has made it */
-        { true, "resigned", 10, false }, /* it has used a copy */
-        { true, "v", 40, false },        /* an administrator has added it again */
+        { "v", 10, true, true },
+        { "v", 0, false, false },        /* a rehearsal has made it */
+        { "resigned", 10, true, false }, /* it has used a copy */
+        { "v", 40, true, false },        /* an administrator has added it again */
     };
     (void)state;
 

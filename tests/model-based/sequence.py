@@ -153,6 +153,8 @@ class Sequence:
                 if any(name.startswith("site-") for name, _ in group):
                     settle(model, self.lab)
                     self.check(model, hosts[0], self.site_checks)
+                    # Only the replicas tell whether a cycle came before a change or after it.
+                    self.check(model.other, model.other.site.hosts[0], self.site_checks)
             except Mismatch as mismatch:
                 mismatches.insert(0 if judged else len(mismatches), mismatch)
                 continue

@@ -155,6 +155,8 @@ struct vmfs_mirror_slot
 vmfs_mirror_slot_decode(const struct vmfs_super *super, uint32_t slot)
 {
     uint32_t size = super->mirror.area_clusters;
+    assert(size > 0);
+
     return (struct vmfs_mirror_slot){
         .lender = slot < size ? VMFS_GROUP_NONE : slot / size - 1,
         .index = slot % size,

@@ -374,12 +374,22 @@ begin_next(struct vmfs_groups *groups, struct vmfs_lock *lock, uint64_t *ret_num
     return err;
 }
 
+/* The hosts of a full volume would else pass its lock around in each of their rounds. */
+static bool
+are_all_begun(struct vmfs_groups *groups)
+{
+    SCOPED_LOCK(&groups->mutex);
+    return groups->begun >= groups->usable;
+}
+
 int
 vmfs_groups_begin_new(struct vmfs_groups *groups)
 {
     struct vmfs_volume *vol = groups->vol;
     struct vmfs_lock *lock;
     uint64_t number = 0;
+    if (are_all_begun(groups))
+        return -ENOSPC;
     int err = vmfs_lock_get(vol, VMFS_VOLUME_OFFSET, &lock);
     if (err)
         return err;
@@ -549,10 +559,7 @@ gain_supplier(struct vmfs_groups *groups, uint32_t kind, bool ask)
         return is_of_group(groups->vol, err) ? 0 : err;
     }
 
-    pthread_mutex_lock(&groups->mutex);
-    bool are_all_begun = groups->begun >= groups->usable;
-    pthread_mutex_unlock(&groups->mutex);
-    err = are_all_begun ? -ENOSPC : vmfs_groups_begin_new(groups);
+    err = vmfs_groups_begin_new(groups);
     if (err != -ENOSPC)
         return err == -EAGAIN ? 0 : err;
 

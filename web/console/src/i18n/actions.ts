@@ -14,7 +14,6 @@ const ACTIONS: Record<string, Text> = {
   'guest.upgrade_hardware': 'Upgrade hardware',
   'guest.screenshot': 'Take screenshot',
   'snapshot.set': 'Change snapshot',
-  'backup.repair': 'Repair changed data',
   'backup.accept': 'Accept changed data',
   'guest.accept': 'Accept data that is in doubt',
   'cdrom.insert': 'Insert CD',

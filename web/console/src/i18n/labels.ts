@@ -78,6 +78,7 @@ const CALLS: Record<string, Text> = {
   'backup.prune': 'Delete old restore points',
   'backup.guest': 'Back up',
   'backup.run': 'Back up',
+  'backup.repair': 'Repair changed data',
   'backup.restore': 'Restore',
   'backup.verify': 'Verify',
   'balance.apply': 'Load balancing',
