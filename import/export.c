@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/files/guest_check.h"
 #include "import/image.h"
 #include "import/ova_write.h"
 #include "import/paths.h"
@@ -22,6 +23,7 @@
 
 /* The OVA or the xl configuration, until it is published. */
 #define MAIN_NAME "main"
+#define CHECK_BYTES ((size_t)1 << 20)
 
 enum format { OVA, QCOW2, XL, FORMATS };
 static const struct {
@@ -200,6 +202,54 @@ create(const struct exporter *exporter, const char *name, char path[PATH_MAX])
     return fd < 0 ? WHY_ERRNO(&exporter->job->why, path) : fd;
 }
 
+/* Returns 0, or an error that is not explained yet. */
+static int
+check_data(const struct exporter *exporter, struct guest_check *check, int fd, uint64_t *ret_at)
+{
+    CLEANUP_FREE char *buffer = malloc(CHECK_BYTES);
+    int error = buffer ? 0 : -ENOMEM;
+
+    for (off_t at = 0; !error && !exporter->job->op.cancelled; at += (off_t)CHECK_BYTES) {
+        off_t data = lseek(fd, at, SEEK_DATA);
+        if (data < 0)
+            return errno == ENXIO ? 0 : -errno;
+
+        at = ROUND_DOWN(data, (off_t)CHECK_BYTES);
+        ssize_t got = pread(fd, buffer, CHECK_BYTES, at);
+        error = got < 0 ? -errno
+                        : guest_check_data(check, buffer, (size_t)got, (uint64_t)at, ret_at);
+    }
+    return error;
+}
+
+/* qemu-img reads the disk by itself, so one with checksums is read twice. */
+static int
+check_disk(struct exporter *exporter, size_t i)
+{
+    const char *path = exporter->sources[i];
+    char folder[PATH_MAX];
+    const struct guest_file file = { exporter->folder, paths_folder(path, folder),
+                                     paths_name(path) };
+    struct guest_check *check = NULL;
+    uint64_t at = 0;
+
+    int error = guest_check_open(&file, 0, &check);
+    if (!error && guest_check_has_sums(check)) {
+        job_step(exporter->job, 0, "%s: checking disk.%u", exporter->conf.name,
+                 exporter->disks[i].number);
+        CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+        error = fd < 0 ? -errno : check_data(exporter, check, fd, &at);
+    }
+    guest_check_close(check);
+
+    if (error == BOT_ECORRUPT)
+        return WHY(&exporter->job->why, error, GUEST_CHECK_REFUSAL, file.name,
+                   (unsigned long long)at, exporter->conf.name);
+    if (error)
+        return WHY(&exporter->job->why, error, "%s: %s", path, bot_strerror(error));
+    return job_check(exporter->job);
+}
+
 static int
 convert_disk(struct exporter *exporter, size_t i)
 {
@@ -361,6 +411,8 @@ export_run(struct job *job, json_t **ret_result)
     exporter->stamps = stamps;
     exporter->result = result;
     int error = prepare(exporter);
+    for (size_t i = 0; !error && i < exporter->count; i++)
+        error = check_disk(exporter, i);
     for (size_t i = 0; !error && i < exporter->count; i++)
         error = convert_disk(exporter, i);
     if (!error)

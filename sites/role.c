@@ -14,6 +14,7 @@
 #include "hypervisor/files/guest_memory.h"
 #include "hypervisor/files/guest_snapshot.h"
 #include "hypervisor/files/guest_stage.h"
+#include "hypervisor/files/guest_sums.h"
 #include "hypervisor/files/snapshot_journal.h"
 #include "hypervisor/host/disk_format.h"
 #include "sites/definition.h"
@@ -374,8 +375,9 @@ confirm_unused(const struct site_folder *folder, const json_t *point)
     return current ? 0 : site_fail(folder->site, -EBUSY, "its files have changed");
 }
 
+/* No scrub renews a replica's snapshots, so its own would grow with every cycle. */
 static void
-warn_of_snapshots(const struct site_replica *replica, struct site_report *report)
+settle_snapshots(const struct site_replica *replica, struct site_report *report)
 {
     json_auto_t *snapshots = NULL;
     (void)!site_stay_snapshots(replica, false, &snapshots);
@@ -385,7 +387,10 @@ warn_of_snapshots(const struct site_replica *replica, struct site_report *report
     json_array_foreach(snapshots, i, snapshot) {
         bool is_discarded = report->discards_memory &&
                             json_says(snapshot, "snapshot", GUEST_SUSPENDED);
-        if (is_discarded || guest_snapshot_is_backup_base(json_str(snapshot, "snapshot")))
+        const char *name = json_str(snapshot, "snapshot");
+        bool needs_no_warning = guest_sums_is_own(name) ? !site_stay_delete_snapshot(replica, name)
+                                                        : guest_snapshot_is_backup_base(name);
+        if (is_discarded || needs_no_warning)
             continue;
         json_array_append_new(report->warnings,
                               json_sprintf("snapshot %s stays at this site until the guest "
@@ -472,7 +477,7 @@ site_demote(struct site_replica *replica, const char *name, bool claims, struct 
     }
 
     site_announce(site, "demoted", report);
-    warn_of_snapshots(replica, report);
+    settle_snapshots(replica, report);
     return 0;
 }
 

@@ -343,6 +343,8 @@ give_findings(struct deployment *job, const char *folder)
     int error = guest_changed_copy(job->folder, folder);
     if (!error)
         error = guest_doubt_copy(job->folder, folder);
+    if (!error && job->linked && !job->moves)
+        error = guest_sums_note_origin(job->folder, folder);
     return error ? op_fail_at(&job->work->op, error, folder) : 0;
 }
 

@@ -58,6 +58,25 @@ read_uuid(struct part *part)
     text_lower(part->uuid);
 }
 
+/* It takes the files as they lie there, as a detached disk keeps its snapshots. */
+static int
+add_foreign_file(void *arg, int, const struct dirent *entry)
+{
+    struct part *part = arg;
+    struct foreign_disk *disk = part->foreign.disks;
+    if (entry->d_type != DT_REG || entry->d_name[0] == '.')
+        return 0;
+
+    while (disk->wanted)
+        if (++disk == part->foreign.disks + GUEST_DISKS_MAX)
+            return -E2BIG;
+
+    *disk = (struct foreign_disk){ .volume = part->data_volume, .wanted = true };
+    text_copy(disk->file, entry->d_name);
+    snprintf(disk->folder, sizeof disk->folder, GUEST_DISKS_FOLDER "/%s", part->uuid);
+    return 0;
+}
+
 static int
 find_part(struct part *part)
 {
@@ -66,22 +85,16 @@ find_part(struct part *part)
     read_uuid(part);
     if (is_home(part))
         return 0;
+    if (!part->uuid[0])
+        return fail_at(part, BOT_ECONFIG, part->home);
 
     part->foreign = (struct foreign_disks){ .job = part->job,
                                             .guest = part->guest,
                                             .home = part->volume->uuid };
-    part->folder[0] = '\0';
-    int error = foreign_find(&part->foreign, part->home);
-
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
-        struct foreign_disk *disk = &part->foreign.disks[n];
-        disk->wanted = disk->volume == part->data_volume;
-        if (disk->wanted)
-            tree_path(part->folder, "%s/%s", disk->volume->mount_point, disk->folder);
-        else
-            disk->volume = NULL;
-    }
-    return error;
+    tree_path(part->folder, "%s/" GUEST_DISKS_FOLDER "/%s", part->data_volume->mount_point,
+              part->uuid);
+    int error = tree_each(AT_FDCWD, part->folder, add_foreign_file, part);
+    return error ? fail_at(part, error, part->folder) : 0;
 }
 
 /* --- snapshots -------------------------------------------------------------------------------- */
@@ -168,9 +181,6 @@ static int
 delete_others(struct part *part)
 {
     char path[PATH_MAX];
-    if (!part->folder[0])
-        return 0;
-
     int error = tree_each(AT_FDCWD, tree_path(path, "%s/.snapshots", part->folder), delete_other,
                           part);
     return error < 0 ? fail_at(part, error, path) : -error;
@@ -370,8 +380,6 @@ backup_own_sums(struct backup_job *job)
         error = find_part(part);
     if (error || json_flag(args, "release"))
         return error ? error : delete_others(part);
-    if (!part->folder[0])
-        return backup_fail(&job->why, -ENOENT, "its files there are not attached");
 
     error = check_room(part);
     if (!error)

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/mutate.h"
 #include "base/scope.h"
+#include "hypervisor/files/guest_check.h"
 #include "hypervisor/files/guest_snapshot.h"
 
 #include <errno.h>
@@ -26,6 +27,10 @@ struct pair {
     struct stat st;            /* of the original */
     bool blank;                /* the copy has no data yet */
     uint64_t began_ms, copied; /* for the limit on bandwidth; 'copied' is in bytes */
+
+    char folder[CHANGE_PATH_SIZE]; /* of the original */
+    struct guest_file original;
+    struct guest_check *check; /* while data is copied */
 };
 
 static void
@@ -33,6 +38,7 @@ pair_close(struct pair *pair)
 {
     scope_close(&pair->in);
     scope_close(&pair->out);
+    guest_check_close(pair->check);
 }
 #define PAIR(name) __attribute__((cleanup(pair_close))) struct pair name = { .in = -1, .out = -1 }
 
@@ -140,15 +146,39 @@ is_zero_granule(const char *data, size_t left)
     return !data[0] && memcmp(data, data + 1, MIN_OF(left, (size_t)GRANULE_BYTES) - 1) == 0;
 }
 
+static int
+begin_check(struct change *change, const struct move *move, unsigned i, struct pair *pair)
+{
+    if (!move_item_path(change, move, i, false, pair->folder))
+        return -ENODEV;
+
+    char *slash = strrchr(pair->folder, '/');
+    *slash = '\0';
+    pair->original = (struct guest_file){ change->folder, pair->folder, slash + 1 };
+
+    int error = guest_check_open(&pair->original, 0, &pair->check);
+    return error ? op_fail_at(&change->op, error, pair->from) : 0;
+}
+
+static int
+check_chunk(struct change *change, const struct pair *pair, const char *data, off_t at, size_t size)
+{
+    uint64_t offset = 0;
+    int error = guest_check_data(pair->check, data, size, (uint64_t)at, &offset);
+    if (error == BOT_ECORRUPT)
+        return op_fail(&change->op, error, GUEST_CHECK_REFUSAL, pair->original.name,
+                       (unsigned long long)offset, strrchr(change->folder, '/') + 1);
+    return error ? op_fail_at(&change->op, error, pair->from) : 0;
+}
+
 /* The chunk may span holes of the original. */
 static int
 copy_chunk(struct change *change, const struct pair *pair, char *buffer, off_t at, size_t size)
 {
-    int error = 0;
-
     errno = 0; /* A short read does not set it. */
     if (pread(pair->in, buffer, size, at) != (ssize_t)size)
         return change_fail_errno(change, pair->from);
+    int error = check_chunk(change, pair, buffer, at, size);
 
     /* Each turn handles a run of granules that are all zero, or all not. */
     for (size_t from = 0, to = 0; !error && from < size; from = to) {
@@ -308,6 +338,8 @@ move_copy_ranges(struct change *change, const struct move *move, unsigned i, con
     pair.began_ms = clock_now_ms();
 
     int error = pair_open(change, move, i, false, &pair);
+    if (!error)
+        error = begin_check(change, move, i, &pair);
     for (size_t n = 0; !error && n < json_array_size(ranges); n++) {
         const json_t *range = json_array_get(ranges, n);
         off_t at = json_integer_value(json_array_get(range, 0));

@@ -12,6 +12,7 @@
 #include "hypervisor/files/guest_changed.h"
 #include "hypervisor/files/guest_doubt.h"
 #include "hypervisor/files/guest_stage.h"
+#include "hypervisor/files/guest_sums.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -94,6 +95,8 @@ publish(struct cloning *cloning)
     int error = is_trial ? 0 : guest_changed_copy(spread->change->folder, cloning->folder);
     if (!error && !is_trial)
         error = guest_doubt_copy(spread->change->folder, cloning->folder);
+    if (!error && !is_trial)
+        error = guest_sums_note_origin(spread->change->folder, cloning->folder);
     if (error)
         return op_fail_at(&spread->change->op, error, cloning->folder);
 

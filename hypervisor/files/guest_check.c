@@ -145,6 +145,12 @@ guest_check_data(struct guest_check *check, const void *data, size_t size, uint6
     return guest_repairs_missed(check->file->folder, &check->repairs_seen, offset, size);
 }
 
+bool
+guest_check_has_sums(const struct guest_check *check)
+{
+    return check->found.sums != NULL;
+}
+
 void
 guest_check_close(struct guest_check *check)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Keeps silent data corruption out of a full clone or a replica.  Data that differs from its newest
- * checksum was either written since, or is damaged in that checksum's snapshot too.  File I/O on a
- * volume.
+ * Keeps silent data corruption out of a full clone, a move, an export or a replica.  Data that
+ * differs from its newest checksum was either written since, or is damaged in that checksum's
+ * snapshot too.  File I/O on a volume.
  */
 #ifndef BOTELLA_HYPERVISOR_FILES_GUEST_CHECK_H
 #define BOTELLA_HYPERVISOR_FILES_GUEST_CHECK_H
@@ -25,6 +25,8 @@ int guest_check_open(const struct guest_file *file, int64_t since_ms,
  * been repaired since they were read. */
 int guest_check_data(struct guest_check *check, const void *data, size_t size, uint64_t offset,
                      uint64_t *ret_offset) BOT_CHECK_RESULT;
+/* Whether the file has checksums, without which guest_check_data() finds nothing. */
+bool guest_check_has_sums(const struct guest_check *check);
 /* Accepts NULL. */
 void guest_check_close(struct guest_check *check);
 

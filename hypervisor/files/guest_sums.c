@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "base/text.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/files/guest_snapshot.h"
 #include "hypervisor/files/snapshot_identity.h"
@@ -11,7 +12,10 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
+
+#define ORIGIN "trusted.botella.cloned-from"
 
 struct search {
     const struct guest_file *file;
@@ -97,6 +101,26 @@ guest_sums_open_file(const struct guest_sums *found, int flags)
 
     scope_close(&fd);
     return !error || error == -ESTALE ? -ENOENT : error;
+}
+
+int
+guest_sums_note_origin(const char *origin, const char *clone)
+{
+    const char *name = strrchr(origin, '/') + 1;
+    return setxattr(clone, ORIGIN, name, strlen(name), 0) ? -errno : 0;
+}
+
+int
+guest_sums_origin(const char *home, char ret_folder[PATH_MAX])
+{
+    char name[GUEST_NAME_SIZE] = "";
+    if (getxattr(home, ORIGIN, name, sizeof name - 1) < 0)
+        return errno == ENODATA || errno == ERANGE ? -ENOENT : -errno;
+    if (text_check_name(name))
+        return -ENOENT;
+
+    tree_path(ret_folder, "%s/../%s", home, name);
+    return 0;
 }
 
 int

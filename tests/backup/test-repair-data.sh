@@ -148,9 +148,15 @@ case_linked_clones() {
     expect 0 "" a backup run early --to nas
     dd of="$dir/a/fast/vms/written/disk0.img" bs=4k seek=264 conv=notrunc,fsync status=none <<<x
 
-    # The checksums of the other two are then those of the damage.
     rot "$dir/fast.lun" "$right" $mib
+    expect 0 "" a clone base checked
+    expect 0 "may have the corrupt data" a backup run checked --to nas
+    forget checked
+
+    # Without their origin, the checksums of the other two are those of the damage.
+    expect 0 "" a rename base away
     expect 0 "" a backup run late written --to nas
+    expect 0 "" a rename away base
     scrub 1 fast '.damage | map(.guest)' '["base","early"]'
     for guest in base early; do expect 0 "" a backup repair $guest; done
 
@@ -209,6 +215,35 @@ case_moved_disk_keeps_its_checksums() {
     check has_snapshots pair 0
     every fast 7d
     forget pair
+}
+
+case_move_and_export_check_their_source() {
+    new_guest src
+    every fast 0
+    expect 0 "" a backup run src --to nas
+    writes 4200
+    expect 0 "" a export src "$dir/good.qcow2"
+    rot "$dir/fast.lun" "$right" $mib
+
+    expect 1 "silent data corruption at offset $mib" a export src "$dir/bad.qcow2"
+    expect 1 "silent data corruption at offset $mib" a move src slow
+    expect 0 "" a backup repair src
+    expect 0 "" a move src slow
+    same_file "$dir/a/slow/vms/src/disk0.img" "$right"
+    every fast 7d
+    forget src
+}
+
+case_detached_disk() {
+    new_guest loose
+    expect 0 "" a disk move loose 0 slow
+    scrub 0 slow .covered_bytes $((4 * mib))
+    expect 0 "" a disk remove loose 0
+
+    every slow 0
+    is "$(find "$dir"/a/slow/disks/*/.snapshots -mindepth 1 | wc -l)" 0 "snapshots"
+    every slow 7d
+    forget loose
 }
 
 case_automatic_scrub() {
