@@ -51,6 +51,7 @@ the ratios are medians of ratios within a round. Run it on a machine that does n
   import    a VMware guest, beside qemu-img convert (only when named)
   backup    backup and restore, beside restic, borg and qemu-img (only when named)
   drill     the drill of a backup, with ten times the data (only when named)
+  scrub     the latency of a guest while its data is scrubbed; five rounds (only when named)
   sites     replication to a second site, beside rsync; 64 guests for 20 minutes; a failover (only when named)
   console   the browser console with 200 and 2000 guests: its first page, and a change on screen (only when named)
   migration downtime of 30 live migrations, beside bare QEMU (only when named)

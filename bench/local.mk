@@ -17,7 +17,7 @@ bench_volume_fill_SOURCES = bench/volume-fill.c
 bench_volume_fill_LDADD = $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(BASE_LIBS)
 bench_vhost_load_SOURCES = bench/vhost-load.c
 bench_vhost_load_LDADD = $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(BASE_LIBS)
-EXTRA_DIST += bench/flash.sh
+EXTRA_DIST += bench/flash.sh bench/scrub.sh
 noinst_PROGRAMS += bench/lock-meter.so
 bench_lock_meter_so_SOURCES = bench/lock-meter.c
 bench_lock_meter_so_CFLAGS = $(AM_CFLAGS) -fPIC -fno-sanitize=all
