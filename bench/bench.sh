@@ -71,7 +71,7 @@ Options:
   --quick      one short round with small files: shows that it runs, not how fast
   --profile P  failover: fast or safe (fast)
   --kills N    failover: so many hosts die (5)
-  --baseline DIR  trips: also measure the build in DIR
+  --baseline DIR  trips, workloads: also measure the build in DIR; flash: compare only with that build
   --cross-check   trips: also derive the round trips from the time that 10 ms more per command cost
   --json FILE  all figures as JSON ("-": there instead of tables)
   --picture FILE  data, rivals: their ratios as an SVG
@@ -110,6 +110,9 @@ namespaces=(--mount)
     "${arguments[@]}"
 
 . "$top/bench/lib.sh"
+[[ -z $baseline || -x $baseline/mount.botella ]] ||
+    die "--baseline takes a build folder, but $baseline has no mount.botella"
+export BENCH_BASELINE=${baseline:+$(realpath "$baseline")/}
 for name in "${names[@]}"; do
     # shellcheck source=/dev/null
     . "$top/bench/$name.sh"

@@ -46,7 +46,8 @@ END
 # rivals_run BENCH PROGRAM ARGUMENT...: runs a program of rivals/ in the lab's h1.
 rivals_run() {
     cp "$BENCH_BUILD/bench/vhost-load" "$LAB_DIR/bin/"
-    lab_on h1 python3 -B "$top/bench/rivals/$2" "${@:3}" >"$work/rows" || die "$2 $3 has failed"
+    lab_on h1 env BENCH_BASELINE="$BENCH_BASELINE" python3 -B "$top/bench/rivals/$2" "${@:3}" \
+        >"$work/rows" || die "$2 $3 has failed"
     rivals_collect "$1"
 }
 

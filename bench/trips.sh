@@ -18,8 +18,6 @@ trips_measure() {
 }
 
 bench_trips() {
-    [[ -z $baseline || -x $baseline/mount.botella ]] ||
-        die "--baseline takes a build folder, but $baseline has no mount.botella"
     trips_measure botella "$BENCH_BUILD"
     [[ -z $baseline ]] || trips_measure baseline "$baseline"
     jq -s 'def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;

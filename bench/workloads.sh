@@ -12,7 +12,7 @@ bench_workloads() {
     lab_up --hosts 1 --array tgt --size 16G --unmasked --no-cluster
     say "workloads: replaying the traces"
     rivals_run workloads workloads.py "$(array_source)" "$rivals_rounds" "${WORKLOADS:-*}" \
-        "${PEERS:-raw lvm-qcow2 one-copy}"
+        "${PEERS-raw lvm-qcow2 one-copy} ${baseline:+baseline}"
     say "workloads: single patterns"
     rivals_run workloads patterns.py "$rivals_rounds" "${WORKLOADS:-*}"
     lab_down

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """flash.py FOLDER ROUNDS PATTERN: guests' disks on a fast LUN.  The stacks take turns."""
+import os
 import shutil
 import sys
 from fnmatch import fnmatch
@@ -7,7 +8,7 @@ from pathlib import Path
 from typing import Callable, ContextManager, Iterator
 
 from flash_meter import Figures, held_ns, load
-from flash_stacks import Peers, Served, Volume
+from flash_stacks import Mount, Peers, Served, Volume
 from loads import report
 
 DISK_MIB, SMALL_MIB = 512, 16
@@ -114,8 +115,42 @@ def snapshots(volume: Volume, peers: Peers) -> Rows:
             yield from to_raw(f"4 KiB write after a snapshot, depth {depth}", figures)
 
 
+def to_baseline(volumes: dict[str, Volume], turn: int) -> Rows:
+    """Two builds take turns load by load, so that the machine's drift meets both alike."""
+    for volume in volumes.values():
+        volume.format()
+    with volumes["own"].mounted() as own, volumes["baseline"].mounted() as baseline:
+        mounts = [own, baseline] if turn % 2 else [baseline, own]
+        for mount in mounts:
+            mount.create(range(3), DISK_MIB)
+            mount.snapshot(1, "first")
+            mount.snapshot(2, "first")
+
+        loads = {what: (0, 0, f"{options} {SECONDS}") for what, options in LOADS.items()}
+        loads["4 KiB write after a snapshot, depth 32"] = 1, 2, f"-d 32 {SCATTERED}"
+        for what, (qemu_disk, vhost_disk, options) in loads.items():
+            for name, serve, disk in (("mount", Mount.by_qemu, qemu_disk),
+                                      ("vhost-user", Mount.by_vhost, vhost_disk)):
+                iops = {}
+                for mount in mounts:
+                    with serve(mount, range(disk, disk + 1)) as served:
+                        iops[mount] = load(served, options).iops
+                yield f"{what}: rate to the baseline", name, iops[own] / iops[baseline], iops[own]
+
+
+def compare_builds(work: Path, rounds: int, build: str) -> None:
+    volumes = {"own": Volume(work / "own"), "baseline": Volume(work / "baseline", build)}
+    for turn in range(rounds):
+        for what, stack, value, iops in to_baseline(volumes, turn):
+            report(what, stack, turn, value, iops=iops)
+
+
 def main() -> None:
     work, rounds, pattern = Path(sys.argv[1]), int(sys.argv[2]), sys.argv[3]
+    if os.environ.get("BENCH_BASELINE"):
+        compare_builds(work, rounds, os.environ["BENCH_BASELINE"])
+        return
+
     parts = [part for part in (rates, cpu, many, snapshots, locks)
              if fnmatch(part.__name__, pattern)]
     volume, peers = Volume(work), Peers(work, len(LARGE) * DISK_MIB)

@@ -147,14 +147,15 @@ class Mount:
 
 
 class Volume:
-    def __init__(self, work: Path) -> None:
-        self.work, self.lun = work, work / "volume.img"
-        (work / "mnt").mkdir(exist_ok=True)
+    def __init__(self, work: Path, build: str = "") -> None:
+        """'build' is the programs' folder with its slash, unless they are in the PATH."""
+        self.work, self.lun, self.build = work, work / "volume.img", build
+        (work / "mnt").mkdir(parents=True, exist_ok=True)
         write_file(self.lun, WRITTEN_MIB)
         os.truncate(self.lun, VOLUME_GIB << 30)
 
     def format(self) -> None:
-        run("mkfs.botella", "-qf", "-L", "flash", "--slots", 4, self.lun)
+        run(f"{self.build}mkfs.botella", "-qf", "-L", "flash", "--slots", 4, self.lun)
 
     @contextmanager
     def mounted(self, options: str = "", **env: str) -> Iterator[Mount]:
@@ -162,8 +163,8 @@ class Volume:
         options = f"standalone,run-dir={run_dir},ctl={run_dir}/ctl,{options or 'nosuid'}"
 
         # With a supervisor, as in production: only then are the long buffers in huge pages.
-        subprocess.run(["mount.botella", str(self.lun), str(point), "-o", options], check=True,
-                       env={**os.environ, **env})
+        subprocess.run([f"{self.build}mount.botella", str(self.lun), str(point), "-o", options],
+                       check=True, env={**os.environ, **env})
         mount = Mount(self.work)
         try:
             time.sleep(1)  # it prepares an allocation group

@@ -2,6 +2,7 @@
 """The stacks that need no kernel driver, and so run without emulation.
 
 qemu-storage-daemon has its own iSCSI initiator, and a part of the LUN is a logical volume."""
+import os
 import time
 from contextlib import contextmanager
 from typing import Any, Iterator, TypeVar
@@ -47,10 +48,12 @@ class NativeChain(Chain, NativeRaw):
 class NativeBotella(Botella):
     options = "standalone"
     features = ""
+    build = ""  # the programs' folder with its slash, unless they are in the PATH
 
     def set_up(self) -> None:
-        self.run(f"mkfs.botella -qf -L bench --slots 4 {self.features} {self.array.source}")
-        self.hosts[0].start(f"mount.botella -F {self.array.source} /mnt -o {self.options}")
+        source = self.array.source
+        self.run(f"{self.build}mkfs.botella -qf -L bench --slots 4 {self.features} {source}")
+        self.hosts[0].start(f"{self.build}mount.botella -F {source} /mnt -o {self.options}")
         self.hosts[0].wait("test -d /mnt/vms")
         self.run(f"mkdir /mnt/vms/bench; truncate -s {self.mib}M {self.disk}")
         time.sleep(1)  # a new volume prepares its first allocation group
@@ -63,6 +66,10 @@ class NativeBotella(Botella):
 
 class NativeOneCopy(NativeBotella):
     features = "--disable metadata-mirror"
+
+
+class NativeBaseline(NativeBotella):
+    build = os.environ.get("BENCH_BASELINE", "")
 
 
 @contextmanager

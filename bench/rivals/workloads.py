@@ -5,11 +5,11 @@ import sys
 from pathlib import Path
 
 from loads import MIB, Request, fill, play, report
-from native import NATIVE, NativeOneCopy, started
+from native import NATIVE, NativeBaseline, NativeOneCopy, started
 from stacks import Stack
 
 DISK_MIB = 1536
-STACKS: dict[str, type[Stack]] = {**NATIVE, "one-copy": NativeOneCopy}
+STACKS: dict[str, type[Stack]] = {**NATIVE, "one-copy": NativeOneCopy, "baseline": NativeBaseline}
 
 
 def read(path: Path) -> list[Request]:
