@@ -64,54 +64,68 @@ encode_places(const struct vmfs_places *places, unsigned n)
     }
 }
 
-/* Adds a write of 'filler' to each mirror slot that the chunks are going to get, and returns how many. */
-static unsigned
-add_mirror_slots(const struct vmfs_places *places, void *filler, struct vmfs_io_item *ret_items)
+struct writes {
+    struct vmfs_io_item items[CHUNKS_MAX * 2];
+    unsigned count;
+};
+
+/* Neighbors share a command. */
+static void
+add_write(struct writes *writes, uint64_t offset, uint8_t *data, uint32_t size, bool may_join)
+{
+    struct vmfs_io_item *last = may_join ? &writes->items[writes->count - 1] : NULL;
+    if (last && last->offset + last->size == offset && last->size + size <= VMFS_MIB)
+        last->size += size;
+    else
+        writes->items[writes->count++] = (struct vmfs_io_item){ .offset = offset, .data = data, .size = size };
+}
+
+/* Adds a write of 'filler', which is as large as all chunks, to the mirror slots that they are going to get. */
+static void
+add_mirror_slots(const struct vmfs_places *places, uint8_t *filler, struct writes *writes)
 {
     const struct vmfs_super *super = &places->vol->super;
     if (!vmfs_feature_is_on(super, VMFS_INCOMPAT_MIRROR))
-        return 0;
+        return;
 
     uint32_t taken = vmfs_group_mirror_slots(places->group);
     unsigned count = MIN_OF(places->clusters, vmfs_mirror_room(super, taken));
     for (unsigned n = 0; n < count; n++) {
         uint64_t mirror = vmfs_mirror_place(super, places->cluster[n] * vmfs_cluster_blocks(super), taken + 1 + n);
-        ret_items[n] = (struct vmfs_io_item){ .offset = mirror << VMFS_BLOCK_SHIFT, .data = filler,
-                                              .size = vmfs_cluster_bytes(places->vol) };
+        add_write(writes, mirror << VMFS_BLOCK_SHIFT, filler, vmfs_cluster_bytes(places->vol), n > 0);
     }
-    return count;
 }
 
 int
 vmfs_places_write(struct vmfs_tx *tx, struct vmfs_places *places)
 {
     struct vmfs_volume *vol = places->vol;
-    size_t size = vmfs_cluster_bytes(vol);
-    struct vmfs_io_item items[2 * CHUNKS_MAX] = { 0 };
+    size_t size = vmfs_cluster_bytes(vol), total = places->clusters * size;
+    struct writes writes = { 0 };
     assert(places->clusters <= CHUNKS_MAX);
     if (vmfs_in_hurry())
         return -EAGAIN;
-    places->data = aligned_alloc(VMFS_BLOCK_BYTES, (places->clusters + 1) * size);
+    places->data = aligned_alloc(VMFS_BLOCK_BYTES, 2 * total);
     if (!places->data)
         return -ENOMEM;
-    memset(places->data, VMFS_FILLER_BYTE, (places->clusters + 1) * size);
+    memset(places->data, VMFS_FILLER_BYTE, 2 * total);
     for (unsigned n = 0; n < places->clusters; n++) {
         if (places->kind == VMFS_CHUNK_INODES)
             encode_places(places, n);
-        items[n] = (struct vmfs_io_item){ .offset = places->cluster[n] << vol->super.cluster_shift, .data = places->data + n * size,
-                                          .size = (uint32_t)size };
+        add_write(&writes, places->cluster[n] << vol->super.cluster_shift, places->data + n * size, (uint32_t)size, n > 0);
     }
 
-    uint8_t *filler = places->data + places->clusters * size;
-    unsigned count = places->clusters + add_mirror_slots(places, filler, items + places->clusters);
-    int err = vmfs_iobatch_run(vol->queue, LUN_WRITE, items, count);
+    unsigned of_chunks = writes.count;
+    add_mirror_slots(places, places->data + total, &writes);
+    int err = vmfs_iobatch_run(vol->queue, LUN_WRITE, writes.items, writes.count);
 
     /* A write without a reply may still land.  A cluster can be left unused, but the next chunk would get the same slot. */
-    for (unsigned n = 0; n < count; n++) {
-        if (items[n].result != BOT_EUNKNOWN)
+    for (unsigned n = 0; n < writes.count; n++) {
+        const struct vmfs_io_item *item = &writes.items[n];
+        if (item->result != BOT_EUNKNOWN)
             continue;
-        if (n < places->clusters)
-            vmfs_alloc_lost(tx, places->cluster[n], 1);
+        if (n < of_chunks)
+            vmfs_alloc_lost(tx, item->offset >> vol->super.cluster_shift, item->size >> vol->super.cluster_shift);
         else
             vmfs_volume_fail(vol, BOT_EUNKNOWN);
     }
