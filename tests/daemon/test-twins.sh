@@ -46,11 +46,16 @@ twins() {
     ! runs_on a "$1" || ! runs_on b "$1" || fail "$1 runs twice"
 }
 
+note_advice() {
+    get '.alarms[] | select(contains("on volume fast is kept down"))' a status >advice
+    [[ -s advice ]]
+}
+
 # follow_advice HOST: runs the command that the alarm advises for the copy on fast.
 follow_advice() {
     local words
-    read -ra words < <(get '.alarms[] | select(contains("on volume fast is kept down"))' a status |
-        sed 's/.* run botella //')
+    wait_until note_advice
+    read -ra words < <(sed 's/.* run botella //' advice)
     expect 0 "" on "$1" "${words[@]}" --yes
 }
 
