@@ -100,11 +100,16 @@ goes_with_disks(const char *name)
            !strncmp(name, RESTORE_PREFIX, strlen(RESTORE_PREFIX));
 }
 
+/* Hidden files are notes and the leftovers of crashes.  They would keep a folder that looks empty,
+ * and with it the guest's name. */
 static bool
-is_to_be_deleted(const struct source *source, const char *name)
+is_to_be_deleted(const struct source *source, const struct dirent *entry)
 {
+    const char *name = entry->d_name;
     if (source->what != GUEST_DELETE_DISKS)
         return source->what == GUEST_DELETE_ALL;
+    if (name[0] == '.' && entry->d_type == DT_REG)
+        return true;
     return guest_aside_file(name) || (source->is_home && goes_with_disks(name));
 }
 
@@ -121,7 +126,7 @@ sort_file(void *arg, int folder, const struct dirent *entry)
     if (source->is_home && !strcmp(name, BIN_RUN_RECORD))
         return 0; /* It goes in guest_delete_commit(). */
 
-    if (is_to_be_deleted(source, name))
+    if (is_to_be_deleted(source, entry))
         return take(source, name);
     report(source->deletion, "left", path);
     return 0;

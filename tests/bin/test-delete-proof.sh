@@ -29,6 +29,16 @@ case_detached_image() {
     holds_data "$far"
 }
 
+case_hidden_files() {
+    new_guest dotted
+    add_far_disk dotted
+    touch a/one/vms/dotted/.unknown "${far%/*}/.unknown"
+    assert '.left == [] and .notes == []' a delete dotted --yes
+    [[ ! -e a/one/vms/dotted && ! -e ${far%/*} ]] || fail "a folder is left"
+    expect 0 "" a undelete dotted
+    check ls a/one/vms/dotted/.unknown "${far%/*}/.unknown"
+}
+
 case_delete_in_use() {
     new_guest busy
     add_far_disk busy
