@@ -2,10 +2,12 @@
 /* A doubt of the logbooks becomes a note for the guests that it concerns, and for no other. */
 #include "vmfs/guest/doubt.h"
 
+#include "base/clock.h"
 #include "base/doubt_note.h"
 #include "base/scope.h"
 #include "tests/test.h"
 #include "tests/vmfs/mount_fixture.h"
+#include "vmfs/volume/purser.h"
 
 #include <errno.h>
 
@@ -156,6 +158,56 @@ a_full_volume_takes_notes(void **)
     assert_note("vms/idle", "[{'cause':'revert','time_ms':5}]");
 }
 
+/* Returns when its first round is over, which settles a doubt about no guest. */
+static void
+start_purser(void)
+{
+    const struct vmfs_doubt of_root = { VMFS_DOUBT_REPAIR, vmfs_root(host.vol) };
+
+    assert_int_equal(vmfs_logbook_add(host.vol->queue, vmfs_super(host.vol), 0, &of_root, 1), 0);
+    assert_int_equal(purser_start(host.vol, NULL, (const uint8_t[16]){}), 0);
+    while (!purser_settled(host.vol))
+        clock_sleep_ms(1);
+}
+
+static bool
+is_in_doubt(const char *path)
+{
+    struct vmfs_inode *folder = mount_walk(&host, path);
+    json_auto_t *doubts = NULL;
+    assert_int_equal(purser_settle(folder), 0);
+
+    int error = vmfs_doubts_read(folder, &doubts);
+    vmfs_inode_put(folder);
+    return !error;
+}
+
+static void
+a_start_right_after_healing_finds_the_doubt(void **)
+{
+    start_purser();
+    host.vol->healed = 3;
+    bool by_bad_sectors = is_in_doubt("vms/web");
+    host.vol->healed = 7;
+    bool by_a_range = is_in_doubt("vms/web");
+    purser_stop(host.vol);
+
+    assert_false(by_bad_sectors);
+    assert_true(by_a_range);
+}
+
+static void
+an_unmount_right_after_healing_keeps_the_doubt(void **)
+{
+    start_purser();
+    host.vol->healed = 4;
+    purser_stop(host.vol);
+
+    free(books);
+    assert_int_equal(vmfs_logbooks_read(host.vol->queue, vmfs_super(host.vol), &books), 0);
+    assert_true(vmfs_doubts_are_due(books));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int
@@ -166,6 +218,8 @@ main(void)
         TEST(a_settled_doubt_does_not_come_back),
         TEST(damage_reaches_deleted_guests_and_a_revert_does_not),
         TEST(a_full_volume_takes_notes),
+        TEST(a_start_right_after_healing_finds_the_doubt),
+        TEST(an_unmount_right_after_healing_keeps_the_doubt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -218,42 +218,6 @@ settle_all(struct purser *purser)
     return write_book(purser, 0);
 }
 
-int
-purser_settle(struct vmfs_inode *folder)
-{
-    struct vmfs_volume *vol = vmfs_inode_volume(folder);
-    struct purser *purser = purser_of(vol);
-    if (!purser)
-        return 0;
-    if (vmfs_inode_number(folder) == vmfs_root(vol))
-        return settle_all(purser);
-
-    CLEANUP_FREE struct vmfs_logbooks *books = NULL;
-    int error = read_books(purser, &books);
-    return error ? error : vmfs_doubts_note(folder, books);
-}
-
-int
-purser_settle_known(struct vmfs_inode *folder)
-{
-    const struct purser *purser = purser_of(vmfs_inode_volume(folder));
-    return purser && purser->knows_due ? purser_settle(folder) : 0;
-}
-
-uint64_t
-purser_settled(struct vmfs_volume *vol)
-{
-    struct purser *purser = purser_of(vol);
-    if (!purser)
-        return 0;
-
-    SCOPED_LOCK(&purser->mutex);
-    uint64_t sum = 0;
-    for (unsigned slot = 0; slot < VMFS_SLOTS_MAX; slot++)
-        sum += purser->settled[slot];
-    return sum;
-}
-
 static uint64_t
 growth(uint64_t before, uint64_t now)
 {
@@ -280,6 +244,60 @@ judge_damage(struct purser *purser, uint64_t damaged, bool is_foreign)
     purser->damaged = damaged;
     purser->is_foreign = is_foreign;
     return 0;
+}
+
+/* Healing removes the evidence, so a start or an unmount must not come before the next round. */
+static int
+judge_healed(struct purser *purser)
+{
+    uint64_t healed = atomic_load(&purser->vol->healed);
+    if (healed < OVERWRITTEN_BLOCKS)
+        return 0;
+
+    SCOPED_LOCK(&purser->writing);
+    if (growth(purser->healed, healed) < OVERWRITTEN_BLOCKS)
+        return 0;
+    return judge_damage(purser, purser->damaged, purser->is_foreign);
+}
+
+int
+purser_settle(struct vmfs_inode *folder)
+{
+    struct vmfs_volume *vol = vmfs_inode_volume(folder);
+    struct purser *purser = purser_of(vol);
+    if (!purser)
+        return 0;
+
+    int error = judge_healed(purser);
+    if (error)
+        return error;
+    if (vmfs_inode_number(folder) == vmfs_root(vol))
+        return settle_all(purser);
+
+    CLEANUP_FREE struct vmfs_logbooks *books = NULL;
+    error = read_books(purser, &books);
+    return error ? error : vmfs_doubts_note(folder, books);
+}
+
+int
+purser_settle_known(struct vmfs_inode *folder)
+{
+    const struct purser *purser = purser_of(vmfs_inode_volume(folder));
+    return purser && purser->knows_due ? purser_settle(folder) : 0;
+}
+
+uint64_t
+purser_settled(struct vmfs_volume *vol)
+{
+    struct purser *purser = purser_of(vol);
+    if (!purser)
+        return 0;
+
+    SCOPED_LOCK(&purser->mutex);
+    uint64_t sum = 0;
+    for (unsigned slot = 0; slot < VMFS_SLOTS_MAX; slot++)
+        sum += purser->settled[slot];
+    return sum;
 }
 
 int
@@ -354,8 +372,10 @@ run(void *arg)
             tell_failure(purser, do_round(purser));
     } while (!vmfs_check(purser->vol) && rest(purser));
 
-    if (can_write(purser))
+    if (can_write(purser)) {
+        tell_failure(purser, judge_healed(purser));
         tell_failure(purser, visit(purser));
+    }
     if (vmfs_check(purser->vol) == BOT_EREVERTED)
         tell_failure(purser, remember(purser));
     return NULL;
