@@ -53,6 +53,7 @@ struct settings {
     bool overwritten;           /* metadata was destroyed, so guest data may be, too */
     struct vmfs_doubt doubts[VMFS_LOGBOOK_DOUBTS / 2];      /* about the files that the plan affects */
     size_t doubt_count;         /* may exceed their room */
+    bool loses_journal;         /* the plan gives up changes that a journal had */
     bool doubts_all;            /* that every guest is in doubt has been stored */
     struct fsck_host *host;     /* during a repair */
     struct lun_queue *queue;
@@ -184,6 +185,7 @@ print_change(void *arg, const struct repair_change *change)
 {
     struct settings *settings = arg;
     settings->overwritten |= !strcmp(change->code, "superblock") || !strcmp(change->code, "journal");
+    settings->loses_journal |= change->loses && change->inode && !strcmp(change->code, "journal");
     if (settings->json)
         json_array_append_new(settings->changes, json_pack("{s:b, s:s, s:I, s:s}", "loses", change->loses, "code", change->code,
                                                            "inode", (json_int_t)change->inode, "text", change->text));
@@ -207,13 +209,17 @@ static int
 store_doubts(void *arg, const struct vmfs_super *super)
 {
     struct settings *settings = arg;
-    struct vmfs_doubt doubts[ARRAY_SIZE(settings->doubts) + 1];
+    struct vmfs_doubt doubts[ARRAY_SIZE(settings->doubts) + 2];
     size_t count = MIN_OF(settings->doubt_count, ARRAY_SIZE(settings->doubts));
     memcpy(doubts, settings->doubts, count * sizeof *doubts);
 
     bool doubts_all = settings->overwritten || settings->doubt_count > count;
     if (doubts_all && !settings->doubts_all)
         doubts[count++] = (struct vmfs_doubt){ VMFS_DOUBT_REPAIR };
+    /* Checksums cannot show that writes are lost, so it needs a cause that no scrub ends. */
+    if (settings->loses_journal)
+        doubts[count++] = (struct vmfs_doubt){ VMFS_DOUBT_JOURNAL };
+    settings->loses_journal = false;
     settings->doubt_count = 0;
     settings->doubts_all = settings->doubts_all || doubts_all;
 

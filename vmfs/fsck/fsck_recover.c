@@ -6,6 +6,7 @@
 #include "lock/idle.h"
 #include "lock/slot.h"
 #include "lock/timeouts.h"
+#include "vmfs/format/logbook.h"
 #include "vmfs/fsck/fsck.h"
 #include "vmfs/fsck/fsck_beat.h"
 #include "vmfs/volume/inuse.h"
@@ -36,6 +37,14 @@ replay(void *arg, unsigned slot, const struct lock_slot_info *info)
     if (!is_damage(error) || !host->leave_out)
         return error;
     /* What was found stays in 'why': it is told. */
+    error = vmfs_replay_trusting(lockspace_queue(host->ls), &host->super, slot, info, VMFS_TRUST_LOCKS, &report, NULL, 0);
+    if (!is_damage(error))
+        return error;
+
+    /* The recovery removes the evidence, and the repair may be interrupted before it stores its own doubts. */
+    error = vmfs_logbook_add(lockspace_queue(host->ls), &host->super, slot, &(struct vmfs_doubt){ VMFS_DOUBT_JOURNAL }, 1);
+    if (error)
+        return error;
     error = vmfs_replay_trusting(lockspace_queue(host->ls), &host->super, slot, info, VMFS_TRUST_LOCKS | VMFS_TRUST_END, &report, NULL, 0);
     host->cut_short = host->cut_short || report.is_incomplete;
     if (report.is_incomplete || is_damage(error))
