@@ -147,7 +147,7 @@ const struct api_shape shape_mounted_volume = TYPE("MountedVolume",
     OPT("damaged_slots", "the slots that heartbeats find damaged", ARRAY(INTEGER)),
     OPT("metadata_mirror", "all its metadata has a second copy", BOOLEAN),
     OPT("one_copy", "why that is not so", OBJECT(
-        KEY("reason", "checking, copying, hosts, full or no_room", STRING),
+        KEY("reason", "checking, copying, hosts, full, no_room or journal", STRING),
         KEY("age_ms", "for how long this mount has known it", INTEGER),
         OPT("blocks", "how many blocks it has found without one", INTEGER),
         OPT("grow_bytes", "by how much the volume must grow to get a mirror", INTEGER))),

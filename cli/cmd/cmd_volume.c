@@ -215,6 +215,10 @@ show_mirror(const json_t *volume)
         puts("its second copies are being checked");
         return;
     }
+    if (json_says(one_copy, "reason", "journal")) {
+        puts("one copy of this host's journal, which has no room for a second: free space, or grow the volume");
+        return;
+    }
 
     if (json_number(one_copy, "blocks"))
         printf("one copy of %lld blocks", json_number(one_copy, "blocks"));

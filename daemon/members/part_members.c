@@ -80,7 +80,6 @@ struct members {
     struct waiter *waiters;
     uint64_t round;     /* the number of the round that each volume should have had; at least 1 */
     uint64_t behind_ms; /* since when a volume shows a change that this host lacks; 0 if none */
-    uint64_t cut_ms;    /* when a host last fell silent, or was heard after that; else 0 */
 
     /* What this host has to record, as of the last refresh(). */
     json_t *marks;
@@ -663,15 +662,8 @@ stays_behind(const struct members *members)
     return members->behind_ms && clock_now_ms() - members->behind_ms >= POLL_MS;
 }
 
-static bool
-was_cut_lately(const struct members *members)
-{
-    return members->cut_ms && clock_now_ms() - members->cut_ms < 2 * POLL_MS;
-}
-
 /* Returns a mark of 'section' that this host lacks, or NULL.  A change of a connected host may only
- * have reached the volume first; that host answers its command once this one has it.  One that has
- * just come back may have answered long ago. */
+ * have reached the volume first; that host answers its command once this one has it. */
 static const char *
 missed_mark(const struct members *members, const struct section *section)
 {
@@ -684,8 +676,7 @@ missed_mark(const struct members *members, const struct section *section)
             continue;
 
         const char *author = mark + strlen(prefix);
-        if (stays_behind(members) || was_cut_lately(members) ||
-            !gossip_is_current(members->agent->gossip, author))
+        if (stays_behind(members) || !gossip_is_current(members->agent->gossip, author))
             return mark;
     }
     return NULL;
@@ -939,15 +930,6 @@ add_report(void *self, json_t *report)
     absence_add_report(members->agent, report);
 }
 
-/* A connection can outlast a silence.  A new one counts only when it has brought all changes. */
-static void
-on_network(void *self, const struct roster_host *, bool is_silent)
-{
-    struct members *members = self;
-    if (is_silent || members->cut_ms)
-        members->cut_ms = clock_now_ms();
-}
-
 const struct agent_part part_members = {
     .name = "members",
     .report = add_report,
@@ -957,5 +939,4 @@ const struct agent_part part_members = {
     .inventory = on_tick,
     .event = on_event,
     .roster = on_roster,
-    .network = on_network,
 };

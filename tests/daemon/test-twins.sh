@@ -42,7 +42,7 @@ twins() {
     expect 0 "" a volume accept fast --yes
 
     wait_until alarm_says a "has the same UUID and runs on host $2"
-    wait_until is_kept_down a fast
+    check is_kept_down a fast
     ! runs_on a "$1" || ! runs_on b "$1" || fail "$1 runs twice"
 }
 

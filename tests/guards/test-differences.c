@@ -46,6 +46,8 @@ static struct difference differences[] = {
       .mounted = &(struct volume){ .known = true, .one_copy = { "no_room", 0, 1 << 30 } } },
     { "old_hosts", "volume.one_copy",
       .mounted = &(struct volume){ .known = true, .one_copy = { "hosts", 60000 } } },
+    { "no_room_for_a_twin", "volume.one_copy",
+      .mounted = &(struct volume){ .known = true, .one_copy = { "journal", 60000 } } },
     { "copying_briefly",
       .mounted = &(struct volume){ .known = true, .one_copy = { "copying", 9000 } } },
     { "checking",

@@ -10,6 +10,7 @@
 #include "vmfs/space/freeq.h"
 #include "vmfs/space/group_private.h"
 #include "vmfs/space/reserve.h"
+#include "vmfs/space/twin.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -440,6 +441,7 @@ test_twin_comes_when_there_is_room(void **state)
     mount_up(&second, ram, 1);
     mount_without_timers(&second);
     assert_int_equal(twin_of(&second), 0);
+    assert_true(vmfs_twin_is_missing(second.vol));
 
     assert_int_equal(vmfs_unlink(first.root, "all"), 0);
     mount_down(&first);
@@ -447,9 +449,35 @@ test_twin_comes_when_there_is_room(void **state)
     second.vol->groups->twin_due_ms = 1;
     assert_int_equal(vmfs_freeq_step(second.vol), 0);
     assert_int_not_equal(twin_of(&second), 0);
+    assert_false(vmfs_twin_is_missing(second.vol));
 
     mount_down(&second);
     (void)mount_lun_free(ram);
+}
+
+/* The groups that are begun are all held, and the next ones are near the last journals. */
+static void
+test_every_host_of_an_empty_volume_has_a_twin(void **state)
+{
+    struct ram_lun *ram = mount_lun(4 * LUN_BYTES, false);
+    struct mount_host hosts[12];
+    unsigned lacking = 0;
+    (void)state;
+
+    for (unsigned n = 0; n < ARRAY_SIZE(hosts); n++) {
+        const char name[] = { (char)('a' + n), '\0' };
+        mount_up(&hosts[n], ram, n);
+        lacking += vmfs_twin_is_missing(hosts[n].vol);
+
+        struct vmfs_inode *file = mount_make(hosts[n].root, name, S_IFREG | 0600);
+        write_unit(file, 0);
+        vmfs_inode_put(file);
+    }
+
+    for (unsigned n = 0; n < ARRAY_SIZE(hosts); n++)
+        mount_down(&hosts[n]);
+    (void)mount_lun_free(ram);
+    assert_int_equal(lacking, 0);
 }
 
 int
@@ -469,6 +497,7 @@ main(void)
         cmocka_unit_test(test_beat_proves_a_loss),
         cmocka_unit_test(test_twin_stays_with_its_slot),
         cmocka_unit_test(test_twin_comes_when_there_is_room),
+        cmocka_unit_test(test_every_host_of_an_empty_volume_has_a_twin),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

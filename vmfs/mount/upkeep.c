@@ -7,6 +7,7 @@
 #include "vmfs/format/mirror.h"
 #include "vmfs/fsck/gaps.h"
 #include "vmfs/fsck/start.h"
+#include "vmfs/space/twin.h"
 #include "vmfs/volume/feature.h"
 
 #include <errno.h>
@@ -40,7 +41,7 @@ struct upkeep {
 /* Why some metadata has one copy, as volume-calls.md names it; NULL if none has. */
 static const char *
 reason_of(const struct vmfs_super *super, const struct vmfs_features *features,
-          const struct vmfs_gaps_count *gaps)
+          const struct vmfs_gaps_count *gaps, bool lacks_twin)
 {
     if (!vmfs_has_mirror(super) && features->grow_bytes)
         return "no_room";
@@ -50,6 +51,8 @@ reason_of(const struct vmfs_super *super, const struct vmfs_features *features,
         return "full";
     if (gaps->blocks)
         return !vmfs_full_mirror_is_on(super) && features->awaits_hosts ? "hosts" : "copying";
+    if (lacks_twin)
+        return "journal";
     return gaps->unchecked ? "checking" : NULL;
 }
 
@@ -63,7 +66,8 @@ judge(struct upkeep *upkeep, struct vmfs_gaps_count *ret_gaps)
     if (vmfs_feature_is_on(super, VMFS_INCOMPAT_MIRROR))
         *ret_gaps = vmfs_gaps_count(upkeep->gaps);
 
-    const char *reason = reason_of(super, &upkeep->shown, ret_gaps);
+    const char *reason = reason_of(super, &upkeep->shown, ret_gaps,
+                                   vmfs_twin_is_missing(upkeep->vol));
     if (!reason)
         upkeep->mirrored_ms = clock_now_ms();
     return reason;

@@ -235,6 +235,19 @@ try_new_group(struct vmfs_volume *vol, uint64_t *ret_start)
     return err ? err : given;
 }
 
+/* The next groups may be too near to the journal, so it goes on past those. */
+static int
+try_new_groups(struct vmfs_volume *vol, uint64_t *ret_start)
+{
+    for (;;) {
+        uint64_t number = vol->groups->begun;
+        int err = try_new_group(vol, ret_start);
+        if (err != -ENOSPC || vol->groups->begun == number ||
+            is_distant(vol, vmfs_group_lock_address(&vol->super, number)))
+            return err;
+    }
+}
+
 static int
 fill(struct vmfs_volume *vol, uint64_t offset)
 {
@@ -271,7 +284,7 @@ attach(struct vmfs_volume *vol)
     } else {
         err = try_begun_groups(vol, &start);
         if (err == -ENOSPC)
-            err = try_new_group(vol, &start);
+            err = try_new_groups(vol, &start);
         offset = start << vol->super.cluster_shift;
     }
 
@@ -314,4 +327,15 @@ vmfs_twin_stock(struct vmfs_volume *vol)
     if (!err)
         log_note("volume %s: this host's journal has its second copy now", vol->super.label);
     return err;
+}
+
+bool
+vmfs_twin_is_missing(struct vmfs_volume *vol)
+{
+    struct vmfs_journal_stats stats;
+    if (vol->read_only)
+        return false;
+
+    vmfs_journal_stats(vol, &stats);
+    return !stats.twin;
 }

@@ -16,6 +16,8 @@
 int vmfs_twin_open(struct vmfs_volume *vol) BOT_CHECK_RESULT;
 /* Tries again now and then, if that has found no room.  For the thread. */
 int vmfs_twin_stock(struct vmfs_volume *vol) BOT_CHECK_RESULT;
+/* Whether this host has a journal with only one copy.  Does no I/O. */
+bool vmfs_twin_is_missing(struct vmfs_volume *vol);
 
 /* Whether 'run' has the place and the size of a twin of our journal. */
 bool vmfs_twin_fits(const struct vmfs_volume *vol, const struct vmfs_disk_run *run);
