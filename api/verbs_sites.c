@@ -26,6 +26,11 @@ static const struct api_shape shape_site = TYPE("Site", "a pairing with another 
     KEY("state", "as this host sees it",
         ENUM("invited", "expired", "unknown", "connected", "unreachable")),
     OPT("error", "why it is unreachable", STRING),
+    KEY("permit", "whether this host may run protected guests; overridden: by site proceed",
+        ENUM("held", "overridden", "none")),
+    OPT("witness", "if the pairing has one", OBJECT(
+        KEY("state", "as this host sees it", ENUM("unknown", "ok", "failed")),
+        OPT("error", "why it cannot be used", STRING))),
     KEY("settings", "those of site set", MAP(STRING)),
     KEY("rules", "what is replicated to it", ARRAY(OBJECT(
         KEY("kind", "what the rule names", ENUM("guest", "tag", "all")),
@@ -151,6 +156,7 @@ const struct api_verb api_sites_verbs[] = {
         .summary = "change the settings of a pairing",
         .help = "Sending:    addresses, bwlimit, takeover\n"
                 "Receiving:  volume, volumes, keep, switchover, networks, test-networks, paths\n"
+                "Both:       witness\n"
                 "An empty VALUE removes the key.",
         .right = API_RIGHT_ADMIN,
         .flags = API_MUTATES | API_KEEPS_BY_AGE,
@@ -357,7 +363,7 @@ const struct api_verb api_sites_verbs[] = {
         .call = "site.failover",
         .summary = "turn replicas into guests and start them, when their site is dead",
         .help = "What the guests wrote after the point is not here.  If their site is alive but\n"
-                "cut off, they then run twice.",
+                "cut off, they then run twice, unless the pairing has a witness.",
         .confirm = "Run these guests here, without what they wrote after their last point?",
         ON_REPLICAS,
         .params = {
@@ -368,7 +374,7 @@ const struct api_verb api_sites_verbs[] = {
             OPTION("as", "NAME", "another name; for one guest"),
             SWITCH("no_start", "start no guest"),
             SWITCH("start_all", "also start those that were stopped"),
-            SWITCH("force", "do not ask the other site whether they still run there"),
+            SWITCH("force", "do not ask the other site whether they run, and need no witness"),
             DRY_RUN_SWITCH,
             ON_HOST,
             YES_SWITCH,
@@ -420,6 +426,23 @@ const struct api_verb api_sites_verbs[] = {
             ON_HOST,
             NO_WAIT_SWITCH,
         },
+    },
+    {
+        .noun = "site",
+        .name = "proceed",
+        .call = "site.proceed",
+        .summary = "run the protected guests here, although the other site does not answer",
+        .help = "For the alarm site.waiting.  It lasts until that site or the witness answers, or\n"
+                "until this site has been down again.",
+        .confirm = "Are you sure that the other site has not taken any of them over?",
+        .right = API_RIGHT_ADMIN,
+        .route = API_ROUTE_ALL,
+        .flags = API_MUTATES,
+        .params = { SITE_ARG, YES_SWITCH },
+        .result = OBJECT(
+            KEY("hosts", "the hosts that may run them now", ARRAY(STRING)),
+            OPT("incomplete", "set if no host has that pairing", &shape_failure),
+            INCLUDE(shape_merged)),
     },
     {
         .noun = "site",

@@ -207,11 +207,13 @@ daemon_botellad_SOURCES = \
 	daemon/sites/calls.c \
 	daemon/sites/members.c \
 	daemon/sites/part_sites.c \
+	daemon/sites/permits.c \
 	daemon/sites/private.h \
 	daemon/sites/sites.h \
 	daemon/sites/streams.c \
 	daemon/sites/verdicts.c \
 	daemon/sites/watches.c \
+	daemon/sites/witnesses.c \
 	daemon/snapshots/foresee.c \
 	daemon/snapshots/hooks.c daemon/snapshots/hooks.h \
 	daemon/snapshots/part_snapshots.c \

@@ -233,7 +233,8 @@ refusal(const struct guest *guest, enum guest_event event, int error, char *text
 {
     enum guest_state state = guest->machine.state;
     if (guest->machine.suspended && state == GUEST_PAUSED && (error == BOT_EREFUSED || error == -EBUSY))
-        return "its volume is suspended: all paths to the LUN are down";
+        return guest->lacks_lease ? "its second site may have taken it over; see botella site ls"
+                                  : "its volume is suspended: all paths to the LUN are down";
     if (error == BOT_EREFUSED && (event == GUEST_EV_SHUTDOWN || event == GUEST_EV_REBOOT))
         return "it is paused and cannot power off: resume it, or stop it";
     if ((error == BOT_ERUNNING || error == -EBUSY) && state == GUEST_INCOMING)

@@ -5,11 +5,15 @@
  */
 #include "hypervisor/guest_priv.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "hypervisor/guest_outage.h"
 
 #include <stdio.h>
 #include <string.h>
+
+#define LEASE_CALLS_MS 1000
 
 static void
 gated(void *arg, int error)
@@ -62,6 +66,20 @@ guest_gate_adopt(struct guest *guest, const char *volume_uuid)
     text_copy(guest->volume_uuid, volume_uuid);
     if (guest->volume_uuid[0])
         add_taps(guest, NULL);
+}
+
+/* guest_host_suspend() lets it continue. */
+void
+guest_lease(struct guest *guest, uint64_t until_ms)
+{
+    struct netgate *netgate = guest->host->config.netgate;
+    for (unsigned n = 0; netgate && n < GUEST_NICS_MAX; n++)
+        if (guest->taps[n][0])
+            netgate_lease(netgate, guest->taps[n], until_ms);
+
+    guest->lacks_lease = until_ms <= clock_now_ms() + LEASE_CALLS_MS;
+    if (guest->lacks_lease && !guest->machine.suspended)
+        guest_feed(guest, GUEST_EV_VOLUME_SUSPENDED);
 }
 
 void

@@ -155,9 +155,11 @@ guest_to_json(const struct guest *guest, bool full)
                              "memory_bytes", (json_int_t)conf->memory_bytes, "cpus", (json_int_t)conf->cpu_count,
                                  "wanted",
                              machine->wanted == GUEST_WANT_RUNNING ? "running" : "stopped", "paused_by",
-                             paused_by(machine->paused_by));
+                             paused_by(machine->paused_by & ~(guest->lacks_lease ? (unsigned)GUEST_PAUSED_STORAGE : 0)));
     if (!json)
         return NULL;
+    if (guest->lacks_lease)
+        (void)json_array_append_new(json_object_get(json, "paused_by"), json_string("site"));
     if (guest->sleeps)
         (void)json_array_append_new(json_object_get(json, "paused_by"), json_string("sleep"));
     if (guest->why[0])

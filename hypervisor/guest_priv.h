@@ -99,6 +99,7 @@ struct guest {
     bool switching;                     /* its disks are being switched to their copies: it stays paused */
     bool devices_changed;               /* QEMU may lack devices that 'resolved' has */
     bool is_checked;                    /* a change is finding that out */
+    bool lacks_lease;                   /* see guest_lease() */
     bool sleeps;                        /* it has suspended itself to RAM */
     bool has_refused_keys;              /* a live key of its guest.conf is not applied */
     bool clock_is_unread;               /* it may have set its clock while nobody listened */

@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_text.h"
+#include "sites/claims.h"
 #include "sites/role.h"
 
 #include <errno.h>
@@ -46,19 +47,6 @@ site_left_out(const char *conf, const json_t *dropped)
         json_object_set_new(disks, device + strlen("disk."), json_string(is_plain ? file : ""));
     }
     return disks;
-}
-
-bool
-site_stores(const struct site *site, const char *uuid, const char *suffix)
-{
-    volume_refs_foreach(site->volumes, volume) {
-        char path[PATH_MAX];
-        tree_path(path, "%s/" SITE_FOLDER "/%s/%s%s", volume->mount_point, site->name, uuid,
-                  suffix);
-        if (access(path, F_OK) == 0)
-            return true;
-    }
-    return false;
 }
 
 int
@@ -106,14 +94,12 @@ site_census_ask(const struct site *site, struct site_census *census)
     if (error)
         return error;
 
-    const char *uuid;
-    json_t *value;
-    census->generations = json_object();
     census->guests = json_incref(json_object_get(answer, "guests"));
-    json_object_foreach(json_object_get(answer, "generations"), uuid, value)
-        if (site_is_uuid(uuid) && site_wire_generation(value) &&
-            json_object_size(census->generations) < SITE_CENSUS_MAX)
-            json_object_set(census->generations, uuid, value);
+    census->witness = json_incref(json_object_get(answer, "witness"));
+    census->generations = json_object();
+    site_wire_add_claims(census->generations, json_object_get(answer, "generations"));
+    census->claims = json_copy(census->generations);
+    site_wire_add_claims(census->claims, json_object_get(answer, "pending"));
     return 0;
 }
 
@@ -154,6 +140,8 @@ site_census_clear(struct site_census *census)
 {
     json_decref(census->uuids);
     json_decref(census->generations);
+    json_decref(census->claims);
+    json_decref(census->witness);
     json_decref(census->guests);
 }
 
@@ -179,6 +167,26 @@ list_activated(const struct site *site, json_t *stored, const json_t *guests, js
             json_object_set(generations, uuid, json_object_get(own.record, "generation"));
     }
     return 0;
+}
+
+/* A failover activates its guests before it ends its pending claims, so those are read first. */
+int
+site_census_list_claims(const struct site *site, json_t *claims)
+{
+    json_auto_t *stored = NULL;
+    json_auto_t *guests = NULL;
+    json_auto_t *activated = json_object();
+
+    int error = site_pending_list(site, claims);
+    if (!error)
+        error = site_replica_uuids(site, &stored);
+    if (!error && json_object_size(stored))
+        error = site_guests(site, &guests);
+    if (!error)
+        error = list_activated(site, stored, guests, activated);
+
+    site_wire_add_claims(claims, activated);
+    return error;
 }
 
 /* Removes a guest that was found from 'missing'.  One whose definition cannot be read may be any of
@@ -298,8 +306,11 @@ site_census_answer(const struct site *site, struct site_link *link, const json_t
     if (json_flag(request, "changed"))
         op_progress(&site->job->op, json_pack("{s:s}", "changed", site->name));
 
+    json_auto_t *pending = json_object();
     json_auto_t *stored = NULL;
-    int error = site_replica_uuids(site, &stored);
+    int error = site->pairing.witness.target ? site_pending_list(site, pending) : 0;
+    if (!error)
+        error = site_replica_uuids(site, &stored);
     if (error)
         return error;
 
@@ -320,6 +331,7 @@ site_census_answer(const struct site *site, struct site_link *link, const json_t
     if (json_flag(request, "backups"))
         note_backups(site, described);
 
-    json_t *answer = json_pack("{s:O, s:o}", "generations", generations, "guests", described);
+    json_t *answer = json_pack("{s:O, s:O, s:o, s:s*}", "generations", generations, "pending",
+                               pending, "guests", described, "witness", site->pairing.witness.url);
     return site_link_send(link, answer, NULL, 0);
 }

@@ -4,8 +4,7 @@
 #define BOTELLA_SITES_CENSUS_H
 
 #include "sites/link.h"
-
-#define SITE_CENSUS_MAX 8192 /* guests in a request or an answer */
+#include "sites/wire.h"
 
 struct site_census {
     /* The question.  Name only guests that the other site knows of: it can claim any UUID. */
@@ -16,6 +15,8 @@ struct site_census {
 
     /* The answer. */
     json_t *generations; /* {UUID: generation} of the guests that were activated there */
+    json_t *claims;      /* the same, with those that a failover is about to activate */
+    json_t *witness;     /* the URL of its witness, or NULL */
     json_t *guests;      /* {UUID: {state, running?, backed_up?}}; NULL from an earlier release */
     json_int_t time_ms;  /* when it was asked */
     unsigned round_trip_ms;
@@ -31,6 +32,8 @@ void site_census_note(const struct site *site, const struct site_census *census)
 void site_census_clear(struct site_census *census);
 #define CLEANUP_CENSUS __attribute__((cleanup(site_census_clear)))
 
+/* Adds this site's claims (claims.h) to an object. */
+int site_census_list_claims(const struct site *site, json_t *claims) BOT_CHECK_RESULT;
 /* Handles the request "generations". */
 int site_census_answer(const struct site *site, struct site_link *link,
                        const json_t *request) BOT_CHECK_RESULT;
@@ -39,8 +42,6 @@ int site_census_answer(const struct site *site, struct site_link *link,
 json_int_t site_deleted_ms(const json_t *record);
 /* Returns "left_out" of a record, for the sender's definition and the keys dropped from it. */
 json_t *site_left_out(const char *conf, const json_t *dropped);
-/* Whether a volume has .replicas/SITE/UUID followed by 'suffix'. */
-bool site_stores(const struct site *site, const char *uuid, const char *suffix);
 /* Refuses one more replica if a census could not cover it. */
 int site_census_check_room(const struct site *site) BOT_CHECK_RESULT;
 

@@ -8,6 +8,8 @@
 #include "sites/probe.h"
 #include "sites/role.h"
 #include "sites/verdict.h"
+#include "sites/wire.h"
+#include "sites/witness.h"
 
 #include <errno.h>
 #include <string.h>
@@ -41,7 +43,7 @@ prepare(const struct site *site, struct site_report *report, struct takeover *it
     site_outcome(site, report, it->error);
 }
 
-/* 'generations' are those of the other site, or NULL if it has not answered. */
+/* 'generations' are those of the other site, as far as they are known. */
 static void
 complete(const struct site *site, struct site_report *report, struct takeover *it,
          const json_t *generations)
@@ -73,6 +75,63 @@ can_prepare_ahead(const struct site_reports *reports, size_t index)
     return !index || strcmp(reports->items[index].guest, reports->items[index - 1].guest) != 0;
 }
 
+/* Returns the generations that the guests will get, unless their preparation has failed. */
+static json_t *
+foresee_claims(const struct site *site, const struct site_reports *reports,
+               const struct takeover *all, const json_t *generations)
+{
+    const struct bin_survey survey = { .volumes = site->volumes };
+    json_t *claims = json_object();
+
+    for (size_t i = 0; i < reports->count; i++) {
+        const char *uuid = reports->items[i].uuid;
+        if (all[i].error)
+            continue;
+        json_auto_t *record = register_record(&survey, site->name, uuid);
+        json_int_t highest = MAX_OF(json_number(record, "generation"),
+                                    json_number(generations, uuid));
+        json_object_set_new(claims, uuid, json_integer(highest + 1));
+    }
+    return claims;
+}
+
+/* With --force, the failover continues without the witness. */
+static int
+judge_witness_error(const struct site *site, struct site_reports *reports, int error)
+{
+    if (!error || error == -ECANCELED)
+        return error;
+
+    const struct target_error cause = site->job->why;
+    if (!op_has(&site->job->op, "force"))
+        return site_fail(site, error,
+                         "the witness %s cannot be used: %.700s; if site %s is off, use --force",
+                         site->pairing.witness.target, cause.text, site->name);
+
+    site_fail(site, 0, "site %s may still run it, as the witness cannot be used: %.700s",
+              site->name, cause.text);
+    site_reports_foreach(reports, report)
+        site_warn(report, site->job->why.text);
+    return 0;
+}
+
+/* Returns once the other site's hosts have paused the guests, whether or not they can be reached.
+ * 'generations' gets those that the witness has of that site. */
+static int
+claim(const struct site *site, const struct site_reports *reports, const struct takeover *all,
+      json_t *generations, struct site_pending *ret_pending)
+{
+    int error = site_witness_add_theirs(site, generations);
+    if (error || op_has(&site->job->op, "dry_run"))
+        return error;
+
+    json_auto_t *claims = foresee_claims(site, reports, all, generations);
+    if (!json_object_size(claims))
+        return 0;
+    error = site_pending_store(site, claims, ret_pending);
+    return error ? error : site_witness_outwait(site);
+}
+
 /* While the other site is asked, replicas are prepared, which changes none of them. */
 static int
 take_over(const struct site *site, struct site_reports *reports)
@@ -94,12 +153,19 @@ take_over(const struct site *site, struct site_reports *reports)
         error = site_probe_end(&probe, site, reports);
     }
 
+    CLEANUP_PENDING struct site_pending pending = { 0 };
+    json_auto_t *generations = json_object();
+    site_wire_add_claims(generations, probe.generations);
+    if (!error && site->pairing.witness.target)
+        error = judge_witness_error(site, reports,
+                                    claim(site, reports, all, generations, &pending));
+
     for (size_t i = 0; i < reports->count; i++) {
         struct site_report *report = &reports->items[i];
         if (!error) {
             if (i >= prepared)
                 prepare(site, report, &all[i]);
-            complete(site, report, &all[i], probe.generations);
+            complete(site, report, &all[i], generations);
         }
         site_activation_clear(&all[i].how);
         site_replica_clear(&all[i].replica);
@@ -107,6 +173,23 @@ take_over(const struct site *site, struct site_reports *reports)
 
     site_probe_clear(&probe);
     return error;
+}
+
+/* Unless a witness gives them leases, this site's hosts need the command's word that the other
+ * site is gone.  Otherwise the guests could not start again once they are protected. */
+static void
+permit_guests(const struct site *site, struct site_reports *reports)
+{
+    bool has_any = false;
+    site_reports_foreach(reports, report)
+        has_any |= report->active;
+    if (!has_any || op_has(&site->job->op, "has_lease"))
+        return;
+
+    if (!backup_job_call(site->job, "site.proceed", json_pack("{s:s}", "site", site->name), NULL))
+        return;
+    site_reports_foreach(reports, report)
+        site_warn(report, "its hosts may wait for the other site; run botella site proceed");
 }
 
 int
@@ -140,6 +223,7 @@ site_failover(struct backup_job *job)
         if (error)
             return error;
     } else {
+        permit_guests(&site, &reports);
         site_start_guests(&site, &reports, false);
         site_protect_guests(&site, &reports);
     }

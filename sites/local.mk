@@ -8,6 +8,7 @@ sites_libsite_a_SOURCES = \
 	sites/definition.c sites/definition.h \
 	sites/keep.c sites/keep.h \
 	sites/pairing.c sites/pairing.h \
+	sites/permit.c sites/permit.h \
 	sites/placement.c sites/placement.h \
 	sites/unchanged.c sites/unchanged.h \
 	sites/wire.c sites/wire.h
@@ -16,6 +17,7 @@ backup_botella_backup_SOURCES += \
 	sites/base.c sites/base.h \
 	sites/census.c sites/census.h \
 	sites/choose.c sites/choose.h \
+	sites/claims.c sites/claims.h \
 	sites/cycle.h \
 	sites/failover.c \
 	sites/folder.c sites/folder.h \
@@ -40,7 +42,8 @@ backup_botella_backup_SOURCES += \
 	sites/switchover.c sites/switchover.h \
 	sites/blocks.c sites/blocks.h \
 	sites/verdict.c sites/verdict.h \
-	sites/watch.c
+	sites/watch.c \
+	sites/witness.c sites/witness.h
 backup_botella_backup_LDADD += sites/libsite.a $(BACKUP_LIBS) cluster/libcluster.a $(HYPERVISOR_LIBS)
 
 daemon_botellad_LDADD += sites/libsite.a $(BASE_LIBS)

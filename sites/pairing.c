@@ -14,10 +14,12 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define TOKEN_PREFIX "botella-site1"
 #define LIST_SIZE 2048
+#define LEASE_MS 60000
 #define DAY_MS 86400000ULL
 #define HEX "0123456789abcdef"
 
@@ -82,6 +84,7 @@ add_address(char *word, void *arg)
 struct site_pairing
 site_pairing_decode(const json_t *json)
 {
+    const json_t *access = json_object_get(json, SITE_WITNESS_ACCESS);
     return (struct site_pairing){
         .json = json,
         .id = rpc_args_text(json, "id"),
@@ -91,6 +94,8 @@ site_pairing_decode(const json_t *json)
         .inviter = json_flag(json, "inviter"),
         .expires_ms = json_number(json, "expires_ms"),
         .volume = rpc_args_text(json, "volume"),
+        .witness = { rpc_args_text(json, "witness"), rpc_args_text(access, "url"),
+                     rpc_args_text(access, "credentials") },
         .elsewhere = rpc_args_text(json, "elsewhere"),
         .lost = rpc_args_text(json, "lost"),
         .former = json_flag(json, "former"),
@@ -260,6 +265,7 @@ static const struct setting {
     { "bwlimit", is_rate, NULL, "bytes per second, at least 64K, such as 5M" },
     { "switchover", is_bool, "no", "yes or no" },
     { "takeover", is_bool, "yes", "yes or no" },
+    { "witness", is_name, NULL, "the name of a backup target" },
     { "networks", is_map, NULL, "THEIRS:OURS,..., with each of theirs once" },
     { "test-networks", is_map, NULL, "THEIRS:OURS,..., with each of theirs once" },
     { "paths", is_folders, NULL, "absolute paths of directories other than /" },
@@ -298,7 +304,7 @@ refuse_unknown(const char *key, char *why, size_t why_size)
     else
         snprintf(why, why_size,
                  "unknown setting %.64s; there are addresses, volume, volumes, keep, "
-                 "bwlimit, switchover, takeover, networks, test-networks and paths",
+                 "bwlimit, switchover, takeover, witness, networks, test-networks and paths",
                  key);
     return -EINVAL;
 }
@@ -346,6 +352,14 @@ site_keep_ms(const json_t *pairing)
 {
     uint64_t ms;
     return text_time(value_of(pairing, "keep"), &ms) ? DAY_MS : ms;
+}
+
+uint64_t
+site_lease_ms(void)
+{
+    const char *text = getenv("BOTELLA_SITE_LEASE_MS");
+    uint64_t ms;
+    return text && !text_u64(text, &ms) && ms ? ms : LEASE_MS;
 }
 
 uint64_t

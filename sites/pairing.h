@@ -21,6 +21,9 @@
 /* The setting "volumes" in a worker's pairing, where that key has the mounted volumes. */
 #define SITE_VOLUME_MAP "volume_map"
 
+/* In a worker's pairing: {url, credentials?} of the target that the setting "witness" names. */
+#define SITE_WITNESS_ACCESS "witness_access"
+
 #define SITE_ID_BYTES 8
 #define SITE_KEY_BYTES 32
 #define SITE_ADDRESSES_MAX 16
@@ -28,6 +31,11 @@
 #define SITE_RPO_MIN_MS 5000
 #define SITE_RPO_MAX_MS 86400000
 #define SITE_RPO_DEFAULT_MS 60000
+
+struct site_witness {
+    const char *target;            /* its name; NULL: the pairing has no witness */
+    const char *url, *credentials; /* NULL if this host lacks that target */
+};
 
 /* A pairing as a worker gets it.  Its members are borrowed from 'json', and NULL if that lacks
  * them.  The settings, which users change, have the functions below. */
@@ -38,6 +46,7 @@ struct site_pairing {
     bool inviter;          /* this site has issued the token */
     json_int_t expires_ms; /* of a token that has not been used; else 0 */
     const char *volume;    /* for new replicas */
+    struct site_witness witness;
 
     /* What botellad adds. */
     const char *elsewhere; /* the label of a volume of its zone that only other hosts have */
@@ -73,6 +82,9 @@ int site_settings_apply(json_t *pairing, const json_t *changes, char *why,
 json_t *site_settings(const json_t *pairing);
 /* For how long a replica keeps its points. */
 uint64_t site_keep_ms(const json_t *pairing);
+/* For how long an answer permits a host to run protected guests.  Both sites rely on it, so it is
+ * no setting; tests shorten it with BOTELLA_SITE_LEASE_MS. */
+uint64_t site_lease_ms(void);
 /* Bytes per second; 0: no limit. */
 uint64_t site_bwlimit(const json_t *pairing);
 /* 'key' is "switchover" or "takeover". */

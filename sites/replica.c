@@ -215,6 +215,12 @@ take(const struct site *site, int fd, uint64_t until_ms)
     return 0;
 }
 
+int
+site_lock_file(const struct site *site, int fd, unsigned wait_ms)
+{
+    return take(site, fd, array_time_ms() + wait_ms);
+}
+
 /* Holds UUID.want while it waits for UUID.lock, so that a receiver which has that gives up. */
 static int
 await_lock(const struct site_replica *replica, uint64_t until_ms)
@@ -512,6 +518,19 @@ site_replica_delete(struct site_replica *replica)
     if (error == -ENOENT)
         error = file_sync_folder_of(path);
     return site_fail_at(folder->site, error, path);
+}
+
+bool
+site_stores(const struct site *site, const char *uuid, const char *suffix)
+{
+    volume_refs_foreach(site->volumes, volume) {
+        char path[PATH_MAX];
+        tree_path(path, "%s/" SITE_FOLDER "/%s/%s%s", volume->mount_point, site->name, uuid,
+                  suffix);
+        if (access(path, F_OK) == 0)
+            return true;
+    }
+    return false;
 }
 
 static int

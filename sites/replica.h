@@ -45,6 +45,9 @@ int site_replica_open(const struct site *site, const char *uuid, unsigned wait_m
 /* Reads its record, whether it exists, and its points again. */
 int site_replica_reload(struct site_replica *replica) BOT_CHECK_RESULT;
 
+/* Locks another file of the pairing.  -EBUSY after 'wait_ms'. */
+int site_lock_file(const struct site *site, int fd, unsigned wait_ms) BOT_CHECK_RESULT;
+
 /* Whether another process waits for the lock.  It fits site_link_watch(). */
 bool site_replica_is_wanted(void *replica);
 
@@ -74,6 +77,8 @@ int site_replica_delete(struct site_replica *replica) BOT_CHECK_RESULT;
 void site_replica_clear(struct site_replica *replica);
 #define CLEANUP_REPLICA __attribute__((cleanup(site_replica_clear)))
 
+/* Whether a volume has .replicas/SITE/UUID followed by 'suffix'. */
+bool site_stores(const struct site *site, const char *uuid, const char *suffix);
 /* Returns {UUID: true} of all that have a record or a folder. */
 int site_replica_uuids(const struct site *site, json_t **ret_uuids) BOT_CHECK_RESULT;
 

@@ -59,6 +59,8 @@ site_run_dir(const struct site *site)
 
 /* send.c, serve.c, watch.c */
 backup_handler site_sync, site_serve, site_watch;
+/* witness.c */
+backup_handler site_witness_read, site_witness_write;
 /* verdict.c */
 backup_handler site_ask_verdicts;
 /* manage.c */

@@ -5,8 +5,9 @@
  *
  * The result is {generations, answered_ms, superseded: {UUID: {guest, volume_uuid, why, refusal}},
  * away: {UUID: {name?, tags?, home?, backed_up?}}, late: [{guest, age_ms}], round_trip_ms?, error?,
- * silent?}.  If the site does not answer, the arguments "generations", "answered_ms" and
- * "superseded", which are from an earlier result, stand in for its answer.
+ * silent?, witness?, claimed?}; for the last see claims.h.  If the site does not answer, the
+ * arguments "generations", "answered_ms" and "superseded", which are from an earlier result, stand
+ * in for its answer.
  *
  * With the argument "starting", {UUID: {name, volume_uuid}}, somebody waits for it.  It then judges
  * only those guests and changes nothing, and "away" is left out unless "lists_away" is set.
@@ -16,6 +17,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_conf.h"
+#include "sites/claims.h"
 #include "sites/role.h"
 
 #include <errno.h>
@@ -159,6 +161,7 @@ ask(struct watching *it)
 
     if (was_answered(it)) {
         json_object_set_new(job->op.result, "answered_ms", json_integer(backup_wall_ms()));
+        json_object_set(job->op.result, "witness", census->witness);
         json_object_update(it->generations, census->generations);
     } else {
         json_object_update(it->generations, json_object_get(job->op.args, "generations"));
@@ -438,6 +441,8 @@ site_watch(struct backup_job *job)
     int error = judge_all(&it);
     if (!it.starting)
         site_census_note(&site, &it.census);
+    if (was_answered(&it) && site.pairing.witness.target)
+        json_object_set_new(job->op.result, "claimed", site_claims_judge(&site, it.census.claims));
     if (lists_away)
         list_away(&it);
     if (op_has(&job->op, "checks_replicas")) {

@@ -62,6 +62,19 @@ site_wire_generation(const json_t *value)
     return generation > 0 && generation <= SITE_GENERATION_MAX ? generation : 0;
 }
 
+void
+site_wire_add_claims(json_t *claims, json_t *more)
+{
+    const char *uuid;
+    json_t *value;
+    json_object_foreach(more, uuid, value) {
+        bool has_room = json_object_get(claims, uuid) || json_object_size(claims) < SITE_CENSUS_MAX;
+        if (has_room && site_is_uuid(uuid) &&
+            site_wire_generation(value) > json_number(claims, uuid))
+            json_object_set(claims, uuid, value);
+    }
+}
+
 json_t *
 site_wire_span_encode(struct byte_span span)
 {

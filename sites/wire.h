@@ -21,6 +21,8 @@
 #define SITE_SUMS_MAX 4096                     /* in a message */
 #define SITE_SUM_BYTES (8 + BACKUP_HASH_BYTES) /* a block's number and SHA-256 */
 #define SITE_GENERATION_MAX (1LL << 50)
+#define SITE_CENSUS_MAX 8192 /* guests in a request or an answer */
+#define SITE_CLAIMS_BYTES_MAX (1 << 20)
 
 /* Reads the lengths of a message's JSON and of its data. */
 const char *site_wire_header(const uint8_t header[SITE_HEADER_BYTES], size_t *ret_length,
@@ -33,6 +35,9 @@ json_t *site_wire_printable(const json_t *text);
 int site_wire_error(const json_t *message) BOT_CHECK_RESULT;
 /* Returns 0 unless 'value' is a usable generation. */
 json_int_t site_wire_generation(const json_t *value);
+/* Adds the valid members of 'more', {UUID: generation}, to 'claims'.  The higher generation stays.
+ */
+void site_wire_add_claims(json_t *claims, json_t *more);
 
 /* Returns the object for a span of a file, or NULL if it is empty. */
 json_t *site_wire_span_encode(struct byte_span span);

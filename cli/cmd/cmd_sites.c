@@ -42,6 +42,13 @@ show_site(const json_t *site)
            json_text(site, rpc_args_text(site, "error") ? "error" : "state"));
     json_object_foreach(settings, key, value)
         printf("    %s = %s\n", key, json_text(settings, key));
+    const json_t *witness = json_object_get(site, "witness");
+    if (witness)
+        printf("    state of the witness: %s\n",
+               json_text(witness, rpc_args_text(witness, "error") ? "error" : "state"));
+    if (json_says(site, "state", "unreachable") && !json_says(site, "permit", "held"))
+        printf("    protected guests %s botella site proceed\n",
+               json_says(site, "permit", "none") ? "wait for an answer, or for" : "run because of");
     json_array_foreach(json_object_get(site, "rules"), i, value) {
         char names[1024];
         printf("    protects %s %s, objective %s\n",
@@ -311,6 +318,15 @@ show_demoted(const json_t *result)
 }
 
 static void
+show_proceeding(const json_t *result)
+{
+    char names[1024];
+    if (json_array_size(json_object_get(result, "hosts")))
+        printf("The protected guests may run on %s.\n",
+               json_list(result, "hosts", names, sizeof names));
+}
+
+static void
 show_removed(const json_t *result)
 {
     show_run(result, "deleted");
@@ -331,6 +347,7 @@ const struct verb_code sites_codes[] = {
     { "site", "switchover", .show = show_switchover },
     { "site", "failback", .show = show_switchover },
     { "site", "test", NULL, show_test },
+    { "site", "proceed", NULL, show_proceeding },
     { "site", "demote", NULL, show_demoted },
     { "site", "remove", NULL, show_removed },
     { 0 },

@@ -60,6 +60,8 @@ static const struct {
     { "site.sync", site_sync, .in_background = true },
     { "site.serve", site_serve },
     { "site.watch", site_watch },
+    { "site.witness_read", site_witness_read },
+    { "site.witness_write", site_witness_write },
     { "site.verdicts", site_ask_verdicts },
     { "site.pair", site_pair },
     { "site.replicas", site_list_replicas },

@@ -23,6 +23,7 @@
 #include "daemon/inventory/inventory.h"
 #include "daemon/plan/plan.h"
 #include "daemon/settings/settings.h"
+#include "daemon/sites/sites.h"
 #include "daemon/storage/rejoin.h"
 #include "daemon/zones/uplinks.h"
 #include "daemon/zones/zones.h"
@@ -215,7 +216,8 @@ must_wait(void *context, const char *mount_point, const char *name)
     const struct guests *guests = context;
     const struct volume *volume = guests->agent->volumes ? volumes_find(guests->agent->volumes, mount_point) : NULL;
     return guests->shutting_down || (!guests->agent->host.self && !MUTATE(REMOVED_STARTS)) ||
-           (volume && (members_awaits(guests->agent, volume) || inventory_awaits(guests->agent->inventory, volume->uuid, name)));
+           (volume && (members_awaits(guests->agent, volume) || inventory_awaits(guests->agent->inventory, volume->uuid, name) ||
+                       sites_awaits(guests->agent, volume, name)));
 }
 
 static bool

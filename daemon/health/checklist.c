@@ -10,8 +10,8 @@
 #include <string.h>
 
 const char *const checklist_calls[] = {
-    "status",     "failover.plan", "failover.history", "job.list",     "alarm.show",
-    "grant.list", "otp.show",      "drill.report",     "updates.show", NULL,
+    "status",   "failover.plan", "failover.history", "job.list",  "alarm.show", "grant.list",
+    "otp.show", "drill.report",  "updates.show",     "site.list", NULL,
 };
 
 /* From best to worst.  A row has the worst state of its findings. */
@@ -549,6 +549,23 @@ row_logins(struct row *row)
 }
 
 static void
+row_witness(struct row *row)
+{
+    const json_t *site;
+    size_t i;
+
+    json_array_foreach(json_object_get(result_of(row, "site.list"), "sites"), i, site) {
+        const json_t *witness = json_object_get(site, "witness");
+        if (!witness)
+            note(row, OPEN, "the pairing with site %s has none", json_text(site, "site"));
+        else if (json_says(witness, "state", "failed"))
+            note(row, OPEN, "site %s: %s", json_text(site, "site"), json_text(witness, "error"));
+        else if (!json_says(witness, "state", "ok"))
+            note(row, UNKNOWN, "this host has not read that of site %s", json_text(site, "site"));
+    }
+}
+
+static void
 row_keys(struct row *row)
 {
     note(row, MANUAL, "Botella cannot see what is kept outside the cluster");
@@ -578,6 +595,8 @@ static const struct item {
       "Cover all guests with botella job create, and try it with botella job run." },
     { "restore", row_restore, "The backups are verified",
       "On a manager, run botella backup verify --from TARGET." },
+    { "witness", row_witness, "Each second site has a witness",
+      "At both sites, add a target at a third place, and run botella site set SITE witness=TARGET." },
     { "notifications", row_notifications, "Alarms are sent",
       "Run botella alarm set, and then botella alarm test on a manager." },
     { "logins", row_logins, "Administrators have their own logins, with a second factor",

@@ -3,7 +3,7 @@
  * Asks the other sites now, for a caller that cannot rely on the last watch: a start, or the run of
  * a job.  All who wait for a site share the next short run of site.watch.
  *
- * A watch has "ask", the state of that run: {running?, starting, silent?}.
+ * A watch has "ask", the state of that run: {site, asked_ms, running?, starting, silent?}.
  */
 #include "daemon/sites/private.h"
 
@@ -73,6 +73,7 @@ on_asked(struct sites *sites, json_t *ask, struct rpc_request *request,
     json_object_set_new(ask, "silent", json_boolean(json_object_get(result, "silent")));
     json_object_set(watch, "started", json_object_get(ask, "starting"));
     watches_take_away(watch, result);
+    permits_hear(sites, site, SITE_VOICE_LINK, json_number(ask, "asked_ms"), result);
 
     for (struct site_asker *asker = sites->askers; asker; asker = asker->next) {
         const json_t *found = json_object_get(json_object_get(result, "superseded"), asker->uuid);
@@ -127,7 +128,8 @@ run(struct sites *sites, const char *site)
     json_t *args = watches_args(sites, site);
     json_object_update_new(args, json_pack("{s:O, s:b, s:I}", "starting", starting, "lists_away",
                                            lists_away, "connect_ms", connect_ms(watch, ask)));
-    ask = json_pack("{s:s, s:O}", "site", site, "starting", starting);
+    ask = json_pack("{s:s, s:I, s:O}", "site", site, "asked_ms", (json_int_t)clock_now_ms(),
+                    "starting", starting);
     json_object_set_new(watch, "ask", ask);
     sites_run(sites, "site.watch", args, ask, NULL, on_asked);
 }

@@ -5,12 +5,14 @@
  */
 #include "daemon/sites/private.h"
 
+#include "api/args.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "base/volume_name.h"
 #include "cluster/pki.h"
+#include "daemon/backup/targets.h"
 #include "daemon/calls/calls.h"
 #include "daemon/peers/reach.h"
 #include "daemon/state/view.h"
@@ -123,6 +125,7 @@ describe(const struct sites *sites, const char *site)
     json_t *item = json_pack("{s:s, s:s, s:o, s:o}", "site", site, "zone", json_str(stored, "zone"),
                              "settings", site_settings(stored), "rules", rules);
     watches_describe(sites, site, item);
+    permits_describe(sites, site, item);
     return item;
 }
 
@@ -370,6 +373,20 @@ on_pair(struct rpc_request *request, json_t *args, void *data)
               state, request, on_key_confirmed);
 }
 
+/* Every host of the zone reads the witness. */
+static int
+check_witness(const struct sites *sites, const json_t *pairing, char why[WHY_SIZE])
+{
+    const char *target = site_pairing_decode(pairing).witness.target;
+    const char *zone = targets_zone(sites->agent, target);
+    if (!zone)
+        return FAIL(-ENOENT, "there is no target %s; see botella target add", target);
+    if (*zone && !site_is_of_zone(pairing, zone))
+        return FAIL(BOT_EZONE, "the hosts of zone %s do not have the target %s",
+                    json_text(pairing, "zone"), target);
+    return 0;
+}
+
 static int
 set(struct sites *sites, const char *site, json_t *args, json_t **ret_result, char why[WHY_SIZE])
 {
@@ -391,6 +408,11 @@ set(struct sites *sites, const char *site, json_t *args, json_t **ret_result, ch
 
     if (json_object_get(changes, "volume")) {
         error = check_volume(sites, pairing, rpc_args_text(pairing, "volume"), why);
+        if (error)
+            return error;
+    }
+    if (*json_str(changes, "witness")) {
+        error = check_witness(sites, pairing, why);
         if (error)
             return error;
     }
@@ -673,6 +695,15 @@ add_guest(struct sites *sites, json_t *args, char why[WHY_SIZE])
     return 0;
 }
 
+static bool
+has_lease(const struct sites *sites, const char *site)
+{
+    const struct site_standing *standing = permits_find(sites, site);
+    return standing && standing->permit.has_witness &&
+           !json_object_get(standing->reading, "error") &&
+           site_permit_holds(&standing->permit, clock_now_ms());
+}
+
 static void
 on_work(struct rpc_request *request, json_t *given, void *data)
 {
@@ -694,6 +725,7 @@ on_work(struct rpc_request *request, json_t *given, void *data)
     json_object_set_new(args, "rules", settings_list(sites->agent->settings, SITE_RULE_SECTION));
     json_object_set_new(args, "silent_round_trip_ms",
                         json_integer(watches_silent_round_trip_ms(sites, site)));
+    json_object_set_new(args, "has_lease", json_boolean(has_lease(sites, site)));
     if (!error && strcmp(call, "site.sync") == 0)
         error = add_guest(sites, args, why);
     if (error) {
@@ -737,6 +769,40 @@ merge_status(json_t *parts, json_t *unreachable, const json_t *args)
     return json_pack("{s:o, s:O}", "guests", guests, "unreachable", unreachable);
 }
 
+/* A host of another zone does not have the pairing. */
+static void
+on_proceed(struct rpc_request *request, json_t *args, void *data)
+{
+    struct sites *sites = data;
+    const char *site = json_str(args, "site");
+    bool is_paired = settings_get(sites->agent->settings, SITE_SECTION, site);
+
+    int error = is_paired ? permits_override(sites, site) : 0;
+    if (error)
+        rpc_request_error(request, error, "%s", bot_strerror(error));
+    else
+        rpc_request_result(request, json_pack("{s:b}", "paired", is_paired));
+}
+
+static json_t *
+merge_proceed(json_t *parts, json_t *unreachable, const json_t *args)
+{
+    json_t *hosts = json_array(), *part;
+    const char *host;
+    json_object_foreach(parts, host, part)
+        if (json_flag(part, "paired"))
+            json_array_append_new(hosts, json_string(host));
+
+    json_t *result = json_pack("{s:o, s:O}", "hosts", hosts, "unreachable", unreachable);
+    char why[WHY_SIZE];
+    if (!json_array_size(hosts))
+        api_set_incomplete(result,
+                           FAIL(-ENOENT, "there is no site %.64s; see botella site ls",
+                                json_str(args, "site")),
+                           why);
+    return result;
+}
+
 int
 sites_add_verbs(struct sites *sites)
 {
@@ -756,6 +822,9 @@ sites_add_verbs(struct sites *sites)
         error = rpc_verbs_add(verbs, changes[i].call, on_change, sites);
     for (size_t i = 0; !error && i < ARRAY_SIZE(works); i++)
         error = rpc_verbs_add(verbs, works[i], on_work, sites);
+    if (!error)
+        error = calls_add_merged(sites->agent->calls, "site.proceed", on_proceed, sites,
+                                 merge_proceed);
     if (error)
         return error;
 

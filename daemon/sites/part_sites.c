@@ -10,6 +10,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/backup/backup_worker.h"
+#include "daemon/backup/targets.h"
 #include "daemon/calls/viewer.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/members/members.h"
@@ -21,6 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define QUESTIONS_PER_LEASE 6
 #define CANCEL_GRACE_MS 10000
 #define UNDO_GRACE_MS 300000 /* a cancelled switchover starts its guests again */
 #define LISTEN_FAILURES 3    /* before the alarm; the last listener may still be exiting */
@@ -87,6 +89,8 @@ on_progress(void *data, json_t *progress)
 
     if (activated && !work->is_own)
         json_object_set_new(work->state, json_str(activated, "uuid"), json_true());
+    if (activated)
+        permits_unclaim(work->sites, json_str(activated, "uuid"));
     if (rpc_args_text(progress, "changed"))
         watches_hurry(work->sites, json_str(progress, "changed"));
     tell(work->sites->agent, progress, "activated", EVENT_SITE_ACTIVATED);
@@ -184,6 +188,12 @@ sites_is_activating(const struct sites *sites, const char *uuid)
 
 /* --- pairings --------------------------------------------------------------------------------- */
 
+json_int_t
+sites_period_ms(void)
+{
+    return (json_int_t)(site_lease_ms() / QUESTIONS_PER_LEASE);
+}
+
 int
 sites_port(const struct agent *agent)
 {
@@ -270,6 +280,14 @@ sites_hosts(const struct sites *sites, const json_t *pairing)
     return hosts;
 }
 
+bool
+sites_is_first(const struct sites *sites, const json_t *pairing)
+{
+    json_auto_t *hosts = sites_hosts(sites, pairing);
+    const json_t *first = json_array_get(hosts, 0);
+    return first && !strcmp(json_string_value(first), sites->agent->host.name);
+}
+
 json_t *
 sites_pairing(const struct sites *sites, const char *name)
 {
@@ -280,6 +298,10 @@ sites_pairing(const struct sites *sites, const char *name)
     json_t *pairing = json_copy(stored);
     json_object_set_new(pairing, "name", json_string(name));
     add_volumes(sites, pairing);
+
+    const char *witness = site_pairing_decode(stored).witness.target;
+    if (witness)
+        json_object_set_new(pairing, SITE_WITNESS_ACCESS, targets_access(sites->agent, witness));
 
     char rule[80];
     snprintf(rule, sizeof rule, SITE_SECTION "/%s", name);
@@ -421,6 +443,7 @@ static void
 on_tick(void *self, const struct inventory_table *table)
 {
     update_server(self);
+    permits_update(self);
     watches_update(self);
     asks_update(self);
     streams_update(self, table);
@@ -436,6 +459,7 @@ add_status(void *self, json_t *status)
                     json_text(sites->server, "error"));
     streams_add_alarms(sites, status);
     watches_add_alarms(sites, status);
+    permits_add_alarms(sites, status);
 }
 
 static void
@@ -449,6 +473,7 @@ close_part(void *self)
     runner_stop(&sites->runner);
     asks_update(sites);
     send_replies(sites);
+    permits_close(sites);
 
     json_decref(sites->server);
     json_decref(sites->streams);
@@ -472,6 +497,7 @@ open_part(struct agent *agent, void **ret_self)
         .verdicts = json_object(),
     };
 
+    permits_open(sites);
     int error = sites_add_verbs(sites);
     if (!error)
         error = settings_watch(agent->settings, SITE_SECTION, on_pairing_changed, sites);
@@ -494,6 +520,7 @@ const struct agent_part part_sites = {
     .open = open_part,
     .close = close_part,
     .status = add_status,
+    .report = permits_report,
     .protections = streams_add_protections,
     .inventory = on_tick,
 };

@@ -6,6 +6,8 @@
  *      streams.c       the cycles of the guests that this host sends, and their alarms
  *      watches.c       what the other sites have taken over
  *      asks.c          the same, for a start or a job that waits for the answer
+ *      permits.c       whether this host may run protected guests
+ *      witnesses.c     the witness, which answers while the other site does not
  *      verdicts.c      whether the guests could start there
  *      members.c       what a group needs from the hosts of its guests
  *      calls.c         the verbs
@@ -19,10 +21,25 @@
 #include "daemon/settings/settings.h"
 #include "daemon/sites/sites.h"
 #include "sites/pairing.h"
+#include "sites/permit.h"
 
 struct site_work;
 struct site_reply;
 struct site_asker;
+
+/* Where this host stands with another site. */
+struct site_standing {
+    struct site_standing *next;
+    char site[64];
+    struct site_permit permit;
+    json_t *claimed;  /* {UUID: true}, from the last accepted answer; may be NULL */
+    uint64_t held_ms; /* when it last had the permit, or needed none */
+    bool runs_guests, vouches, guests_wait;
+
+    /* The URL of that site's witness, as it has told it and as it is agreed.  NULL: unknown. */
+    json_t *told, *agreed;
+    json_t *reading, *writing; /* the states of the witness's workers; may be NULL */
+};
 
 struct sites {
     struct agent *agent;
@@ -34,6 +51,8 @@ struct sites {
     json_t *verdicts;           /* by SITE */
     struct site_reply *replies; /* that wait for the listener */
     struct site_asker *askers;
+    struct site_standing *standings;
+    json_t *saved_permits;
     uint64_t guests_hash, hashed_changes; /* of the inventory's UUIDs */
 };
 
@@ -62,6 +81,10 @@ json_t *sites_former_pairing(const struct sites *sites, const char *name);
  * sites_pairing(), and may be NULL.  They are not part of it, or the listener would restart and
  * drop its connections whenever a host comes or goes. */
 json_t *sites_hosts(const struct sites *sites, const json_t *pairing);
+/* Whether this host is the first of those. */
+bool sites_is_first(const struct sites *sites, const json_t *pairing);
+/* How often the other site and the witness are asked. */
+json_int_t sites_period_ms(void);
 int sites_port(const struct agent *agent);
 /* Returns the zone of a volume: "-" for the one without a name, NULL if it is unknown. */
 const char *sites_zone_of(const struct inventory_table *table, const char *volume);
@@ -101,6 +124,34 @@ void watches_add_alarms(const struct sites *sites, json_t *status);
 
 /* Ends the waits that have lasted too long, or all when botellad stops. */
 void asks_update(struct sites *sites);
+
+/* ---- permits.c ---- */
+
+void permits_open(struct sites *sites);
+void permits_close(struct sites *sites);
+void permits_update(struct sites *sites);
+/* Returns NULL for a site that has just been paired. */
+struct site_standing *permits_find(const struct sites *sites, const char *site);
+/* Takes the 'result' (may be NULL) of a worker that was started at 'asked_ms'. */
+void permits_hear(struct sites *sites, const char *site, enum site_voice voice, json_int_t asked_ms,
+                  const json_t *result);
+/* This host has activated the guest, which outranks all earlier claims. */
+void permits_unclaim(struct sites *sites, const char *uuid);
+int permits_override(struct sites *sites, const char *site) BOT_CHECK_RESULT;
+/* -EAGAIN if the guest needs a permit that this host lacks; BOT_EREFUSED if it is claimed. */
+int permits_check_start(const struct sites *sites, const char *site, const struct volume *volume,
+                        const struct guest_conf *conf, char *why, size_t why_size) BOT_CHECK_RESULT;
+void permits_report(void *sites, json_t *report);
+/* Adds "permit" and "witness" to an item that has its "settings". */
+void permits_describe(const struct sites *sites, const char *site, json_t *item);
+void permits_add_alarms(const struct sites *sites, json_t *status);
+
+/* ---- witnesses.c ---- */
+
+void witnesses_update(struct sites *sites, struct site_standing *standing);
+void witnesses_forget(struct sites *sites, struct site_standing *standing);
+void witnesses_describe(const struct sites *sites, const char *site, json_t *item);
+void witnesses_add_alarm(const struct site_standing *standing, json_t *status);
 
 /* ---- verdicts.c ---- */
 

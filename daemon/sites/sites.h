@@ -8,9 +8,12 @@
 struct guest_conf;
 
 /* BOT_EREFUSED if another site has taken the guest over.  -EAGAIN for a short while after its
- * volume has appeared, until that site has been asked. */
+ * volume has appeared, until that site has been asked, and while sites_awaits() holds. */
 int sites_may_start(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
                     char *why, size_t why_size) BOT_CHECK_RESULT;
+
+/* Whether the guest is protected, and this host has no permit to run it (sites/permit.h). */
+bool sites_awaits(const struct agent *agent, const struct volume *volume, const char *name);
 
 /* 'error' is 0 also if a site does not answer. */
 typedef void sites_asked(void *arg, int error, const char *why);

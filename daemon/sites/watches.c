@@ -18,7 +18,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PERIOD_MS 10000
 #define WAIT_MS 30000 /* less than the retries of an automatic start */
 #define NAMES_MAX 8
 #define KEY_SIZE 80
@@ -59,16 +58,19 @@ on_watched(struct sites *sites, json_t *watch, struct rpc_request *request,
     json_t *mounts = json_object_get(watch, "mounts"), *value;
     const char *error = answer->error ? answer->message : rpc_args_text(answer->result, "error");
     const char *key;
-    (void)sites, (void)request;
+    (void)request;
 
+    permits_hear(sites, json_str(watch, "site"), SITE_VOICE_LINK, json_number(watch, "asked_ms"),
+                 answer->error ? NULL : answer->result);
     json_object_del(watch, "error");
     json_object_del(watch, "silent");
     watches_take_away(watch, answer->error ? NULL : answer->result);
     json_object_update(watch, answer->error ? NULL : answer->result);
     json_object_set(watch, "tried", json_object_get(watch, "asked"));
     json_object_update_new(watch,
-                           json_pack("{s:I, s:I}", "due_ms", (json_int_t)clock_now_ms() + PERIOD_MS,
-                                     "attempt", json_number(watch, "attempt") + (error != NULL)));
+                           json_pack("{s:I, s:I}", "due_ms",
+                                     (json_int_t)clock_now_ms() + sites_period_ms(), "attempt",
+                                     json_number(watch, "attempt") + (error != NULL)));
     if (error) {
         json_object_set_new(watch, "error", rpc_json_text(error));
         return;
@@ -143,10 +145,8 @@ static void
 update(struct sites *sites, const char *name, json_t *watch)
 {
     json_auto_t *pairing = sites_pairing(sites, name);
-    json_auto_t *hosts = sites_hosts(sites, pairing);
-    const json_t *first = json_array_get(hosts, 0);
     json_t *stored = settings_get(sites->agent->settings, SITE_SECTION, name);
-    bool is_first = first && !strcmp(json_string_value(first), sites->agent->host.name);
+    bool is_first = sites_is_first(sites, pairing);
     bool hurries = json_object_get(watch, "hurry");
     bool changed = json_object_get(watch, "changed");
 
@@ -159,6 +159,8 @@ update(struct sites *sites, const char *name, json_t *watch)
         return;
 
     json_object_set(watch, "pairing", stored);
+    json_object_update_new(watch, json_pack("{s:s, s:I}", "site", name, "asked_ms",
+                                            (json_int_t)clock_now_ms()));
     json_object_set_new(watch, "asked", json_copy(json_object_get(watch, "mounts")));
     json_object_set(watch, "volume",
                     json_object_get(json_array_get(json_object_get(pairing, "volumes"), 0),
@@ -301,49 +303,74 @@ is_running(struct agent *agent, const struct volume *volume, const char *name)
            !json_flag(view, "stale");
 }
 
+/* Judges by the other site's last answer, and by the wait for its first one. */
+static int
+check_answer(struct agent *agent, const char *site, const struct volume *volume,
+             const struct guest_conf *conf, char *why, size_t why_size)
+{
+    char key[KEY_SIZE], uuid[sizeof conf->uuid];
+    text_copy(uuid, conf->uuid);
+    text_lower(uuid);
+    mount_key(volume, key);
+
+    const json_t *watch = json_object_get(agent->sites->watches, site);
+    const json_t *superseded = json_object_get(json_object_get(watch, "superseded"), uuid);
+    if (superseded) {
+        snprintf(why, why_size, "site %s %s", site, json_text(superseded, "refusal"));
+        return BOT_EREFUSED;
+    }
+    if (!is_waiting(json_object_get(json_object_get(watch, "mounts"), key)))
+        return 0;
+
+    /* A guest without a rule waits only until the site has been asked once. */
+    json_auto_t *rules = settings_list(agent->settings, SITE_RULE_SECTION);
+    bool was_asked = json_object_get(json_object_get(watch, "tried"), key) ||
+                     json_object_get(json_object_get(watch, "started"), uuid);
+    if (!site_rpo_of(rules, site, uuid, conf->tags) && was_asked)
+        return 0;
+
+    snprintf(why, why_size,
+             "site %s is being asked whether it has taken the guest over; try again in up to %d s",
+             site, WAIT_MS / 1000);
+    return -EAGAIN;
+}
+
+static int
+check_site(struct agent *agent, const char *site, const struct volume *volume,
+           const struct guest_conf *conf, char *why, size_t why_size)
+{
+    int error = check_answer(agent, site, volume, conf, why, why_size);
+    if (!error)
+        error = permits_check_start(agent->sites, site, volume, conf, why, why_size);
+    if (!error || !is_running(agent, volume, conf->name))
+        return error;
+
+    /* A running guest may come, unless it would be paused here. */
+    const struct site_standing *standing = permits_find(agent->sites, site);
+    if (standing && standing->permit.has_witness)
+        return permits_check_start(agent->sites, site, volume, conf, why, why_size);
+    return 0;
+}
+
 int
 sites_may_start(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
                 char *why, size_t why_size)
 {
-    if (!agent->sites)
+    char uuid[sizeof conf->uuid];
+    text_copy(uuid, conf->uuid);
+    text_lower(uuid);
+    if (!agent->sites || sites_is_activating(agent->sites, uuid))
         return 0;
 
     json_auto_t *paired = sites_paired(agent);
-    char key[KEY_SIZE], uuid[sizeof conf->uuid];
     const char *site;
     json_t *pairing;
-    text_copy(uuid, conf->uuid);
-    text_lower(uuid);
-
     json_object_foreach(paired, site, pairing) {
-        const json_t *watch = json_object_get(agent->sites->watches, site);
-        const json_t *superseded = json_object_get(json_object_get(watch, "superseded"), uuid);
         if (!sites_may_claim(pairing, volume))
             continue;
-        mount_key(volume, key);
-        if (!superseded && !is_waiting(json_object_get(json_object_get(watch, "mounts"), key)))
-            continue;
-        if (sites_is_activating(agent->sites, uuid))
-            continue;
-
-        /* A guest without a rule waits only until the site has been asked once. */
-        json_auto_t *rules = settings_list(agent->settings, SITE_RULE_SECTION);
-        bool was_asked = json_object_get(json_object_get(watch, "tried"), key) ||
-                         json_object_get(json_object_get(watch, "started"), uuid);
-        if (!superseded && !site_rpo_of(rules, site, uuid, conf->tags) && was_asked)
-            continue;
-        if (is_running(agent, volume, conf->name))
-            continue;
-
-        if (superseded) {
-            snprintf(why, why_size, "site %s %s", site, json_text(superseded, "refusal"));
-            return BOT_EREFUSED;
-        }
-        snprintf(why, why_size,
-                 "site %s is being asked whether it has taken the guest over; try again in up "
-                 "to %d s",
-                 site, WAIT_MS / 1000);
-        return -EAGAIN;
+        int error = check_site(agent, site, volume, conf, why, why_size);
+        if (error)
+            return error;
     }
     return 0;
 }

@@ -330,6 +330,7 @@ enum pause {
     PAUSE_IO_ERROR, /* a disk has failed a request */
     PAUSE_NO_SPACE,
     PAUSE_STORAGE, /* it waits for its volume */
+    PAUSE_SITE,    /* it has no lease from its second site */
     PAUSE_SLEEP,   /* it has suspended itself to RAM */
     PAUSE_OTHER,
 };
@@ -359,6 +360,8 @@ decode_pause(const json_t *told)
         return PAUSE_NO_SPACE;
     if (json_array_has_text(reasons, "storage"))
         return PAUSE_STORAGE;
+    if (json_array_has_text(reasons, "site"))
+        return PAUSE_SITE;
     if (json_array_has_text(reasons, "sleep"))
         return PAUSE_SLEEP;
     return PAUSE_OTHER;
@@ -419,6 +422,11 @@ compare_pause(struct round *round, const struct inventory_entry *entry, const ch
         if (lasts(round, key))
             raise_guest(round, entry, ALARM_GUEST_DOWN, "why",
                         "it is paused until its volume works again");
+        break;
+    case PAUSE_SITE:
+        if (lasts(round, key))
+            raise_guest(round, entry, ALARM_GUEST_DOWN, "why",
+                        "it is paused, as its second site may have taken it over");
         break;
     case PAUSE_SLEEP:
         if (lasts(round, key))

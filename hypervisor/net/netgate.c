@@ -45,6 +45,7 @@ struct netgate {
     struct gate_volume *volumes;
     struct gate_tap *taps;
     bool settled, works, told;
+    bool lacks_leases;                      /* the last job has neither found nor made the set of a tap's lease */
     bool made;                              /* a transaction of ours made the table, or a part of it */
     char why[NETGATE_WHY_SIZE];
     uint64_t changes;                       /* so many there were */
@@ -62,7 +63,7 @@ struct gate_job {
     struct netgate_wish_tap *taps;
     uint64_t changes;
     _Atomic bool worked;                    /* the worker touches it no more */
-    bool made;
+    bool made, lacks_leases;
     int error;
     char why[NETGATE_WHY_SIZE];
 };
@@ -88,6 +89,8 @@ job_work(void *arg)
     bool check = false;
     job->error = job->ops->list(job->ops_context, &listed, job->why, sizeof job->why);
     if (!job->error) {
+        job->lacks_leases = !strstr(listed, "\"" NETGATE_LEASE_SET);
+        job->wish.now_ms = clock_now_ms();
         script = netgate_script(&job->wish, listed, &check);
         if (!script) {
             job->error = -EPROTO;
@@ -199,6 +202,10 @@ job_done(void *arg)
     int error = job->error;
     gate->job = NULL;
     gate->made = gate->made || job->made;
+    gate->lacks_leases = job->lacks_leases;
+    for (size_t i = 0; i < job->wish.tap_count; i++)
+        if (job->taps[i].is_told && job->taps[i].until_ms != UINT64_MAX)
+            gate->lacks_leases = false;
     tell(gate, error, job->why);
     job_free(job);
     if (gate->changes > changes)
@@ -299,6 +306,21 @@ netgate_add(struct netgate *gate, const char *name, const char *const *uuids, un
     change(gate);
     tap->since = gate->changes;
     return 0;
+}
+
+void
+netgate_lease(struct netgate *gate, const char *name, uint64_t until_ms)
+{
+    struct gate_tap *tap = gate->taps;
+    while (tap && strcmp(tap->wish.name, name))
+        tap = tap->next;
+    if (!tap || (tap->wish.is_told && tap->wish.until_ms == until_ms))
+        return;
+    bool changes_nothing = !tap->wish.is_told && until_ms == UINT64_MAX && gate->lacks_leases;
+    tap->wish.is_told = true;
+    tap->wish.until_ms = until_ms;
+    if (!changes_nothing)
+        change(gate);
 }
 
 void

@@ -5,6 +5,7 @@
  *      table bridge botella
  *        set volume-UUID          one for each volume mounted here; mount.botella keeps its element while the rights stand
  *        chain guest3             of a guest's tap: a rule for each volume it has disks on; not in the set: counted, dropped
+ *        set lease-guest3         only for a tap with netgate_lease(), which has one more rule; botellad keeps its element
  *        map taps                 guest3 -> its chain
  *        chain frames             where the bridge takes a frame from a port: looks the port up in 'taps'
  *        counter muted            frames that were dropped
@@ -28,10 +29,12 @@
 #include <qb/qbloop.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #define NETGATE_VOLUMES_MAX 16      /* of one guest */
 #define NETGATE_UUID_SIZE   37
 #define NETGATE_WHY_SIZE    256
+#define NETGATE_LEASE_SET   "lease-"    /* and the name of a tap */
 
 /* The kernel, or a test.  On the gate's thread, one call at a time; may block, for seconds at most. */
 struct netgate_ops {
@@ -72,6 +75,9 @@ void netgate_volume_gone(struct netgate *gate, const char *uuid);
  */
 int netgate_add(struct netgate *gate, const char *name, const char *const *uuids, unsigned count,
                 void (*done)(void *arg, int error), void *arg) BOT_CHECK_RESULT;
+/* The tap's frames pass only until a time of clock_now_ms(); UINT64_MAX: without an end.  Until the first call, what an earlier
+ * botellad has said applies. */
+void netgate_lease(struct netgate *gate, const char *name, uint64_t until_ms);
 /* The tap goes away.  Unknown names are ignored. */
 void netgate_remove(struct netgate *gate, const char *name);
 
@@ -94,6 +100,8 @@ struct netgate_wish_tap {
     char name[IFNAMSIZ];
     unsigned count;
     char uuids[NETGATE_VOLUMES_MAX][NETGATE_UUID_SIZE];
+    bool is_told;                       /* by netgate_lease() */
+    uint64_t until_ms;
 };
 
 struct netgate_wish {
@@ -102,6 +110,7 @@ struct netgate_wish {
     const struct netgate_wish_tap *taps;
     size_t tap_count;
     bool settled;
+    uint64_t now_ms;
 };
 
 /* Returns the script (malloc()ed) that makes what 'listed' tells what 'wish' wants; NULL: no memory, or 'listed' is not JSON.

@@ -89,6 +89,20 @@ gates(const struct netgate_wish *wish, const json_t *listed, const char *uuid)
 }
 
 static void
+put_lease(FILE *to, const struct netgate_wish *wish, const json_t *listed, const struct netgate_wish_tap *tap)
+{
+    char set[sizeof NETGATE_LEASE_SET + IFNAMSIZ];
+    snprintf(set, sizeof set, NETGATE_LEASE_SET "%s", tap->name);
+    if (tap->is_told ? tap->until_ms == UINT64_MAX : !is_listed(listed, set))
+        return;
+    if (tap->is_told)
+        fprintf(to, "add set " T "%s { type iface_type; flags timeout; }\nflush set " T "%s\n", set, set);
+    if (tap->is_told && tap->until_ms > wish->now_ms)
+        fprintf(to, "add element " T "%s { ether timeout %llums }\n", set, (unsigned long long)(tap->until_ms - wish->now_ms));
+    fprintf(to, "add rule " T "%s meta iiftype != @%s counter name muted drop\n", tap->name, set);
+}
+
+static void
 put_tap(FILE *to, const struct netgate_wish *wish, const json_t *listed, const struct netgate_wish_tap *tap)
 {
     fprintf(to, "add chain " T "%s\nflush chain " T "%s\n", tap->name, tap->name);
@@ -96,6 +110,7 @@ put_tap(FILE *to, const struct netgate_wish *wish, const json_t *listed, const s
         if (gates(wish, listed, tap->uuids[i]))
             fprintf(to, "add rule " T "%s meta iiftype != @%s%s counter name muted drop\n", tap->name, NETLEASE_SET,
                     tap->uuids[i]);
+    put_lease(to, wish, listed, tap);
     fprintf(to, "add element " T "taps { \"%s\" : jump %s }\n", tap->name, tap->name);
 }
 
@@ -130,6 +145,8 @@ delete_set(FILE *to, const struct netgate_wish *wish, const char *name)
     for (size_t i = 0; !wanted && i < wish->tap_count; i++)
         for (unsigned k = 0; k < wish->taps[i].count; k++)
             wanted = wanted || !strcmp(name + (strlen(name) < prefix ? 0 : prefix), wish->taps[i].uuids[k]);
+    for (size_t i = 0; !wanted && !strncmp(name, NETGATE_LEASE_SET, strlen(NETGATE_LEASE_SET)) && i < wish->tap_count; i++)
+        wanted = !strcmp(name + strlen(NETGATE_LEASE_SET), wish->taps[i].name) && wish->taps[i].until_ms != UINT64_MAX;
     if (!wanted)
         fprintf(to, "delete set " T "%s\n", name);
 }

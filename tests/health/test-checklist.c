@@ -35,6 +35,7 @@
     "     {'group': 'user:ada', 'role': 'administrator', 'scope': 'cluster'}]}},"                  \
     " 'updates.show': {'result': {'hosts': [{'host': 'h1', 'report': {"                            \
     "     'packaged': true, 'offered': true, 'refreshed_ms': 5}}]}},"                              \
+    " 'site.list': {'result': {'sites': [{'site': 'west', 'witness': {'state': 'ok'}}]}},"         \
     " 'otp.show': {'result': {'required': true}}}"
 
 static json_t *
@@ -140,6 +141,9 @@ each_fault_opens_its_row(void **state)
         { "updates.show result hosts 0 report unreadable", "'404'", "updates", "404" },
         { "updates.show result hosts 0 report broken", "true", "updates", "incomplete" },
         { "updates.show result hosts 0 report outdated_guests", "1", "updates", "outdated" },
+        { "site.list result sites 0 witness", NULL, "witness", "site west has none" },
+        { "site.list result sites 0 witness", "{'state': 'failed', 'error': 'refused'}", "witness",
+          "refused" },
         { "proofs verify/x failed", "1", "restore", "failed" },
         { "proofs verify/y", "{'kind': 'verify', 'target': 'nfs://n/b', 'time_ms': 9, 'failed': 1}",
           "restore", "failed" },
@@ -166,7 +170,7 @@ a_failed_call_is_unknown(void **state)
 {
     static const char *const rows[] = { "alarms",        "plan",   "failover", "backups restore",
                                         "notifications", "logins", "logins",   "backups restore",
-                                        "updates" };
+                                        "updates",       "witness" };
     (void)state;
 
     assert_null(checklist_calls[ARRAY_SIZE(rows)]);

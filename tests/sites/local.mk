@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 site_tests = tests/sites/test-site-rules tests/sites/fuzz-site tests/sites/fuzz-wire \
-	tests/sites/test-site-arrival tests/sites/test-site-unchanged tests/sites/test-replica-lock
+	tests/sites/test-site-arrival tests/sites/test-site-unchanged tests/sites/test-replica-lock \
+	tests/sites/test-site-permit
 check_PROGRAMS += $(site_tests)
 TESTS += $(site_tests)
 site_test_libs = sites/libsite.a $(HYPERVISOR_LIBS)
 tests_sites_test_site_rules_LDADD = $(site_test_libs) $(TEST_LIBS)
+tests_sites_test_site_permit_LDADD = sites/libsite.a $(TEST_LIBS)
 tests_sites_test_site_arrival_LDADD = $(site_test_libs) $(TEST_LIBS)
 tests_sites_test_site_unchanged_LDADD = sites/libsite.a $(BACKUP_LIBS) $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_sites_test_replica_lock_SOURCES = tests/sites/test-replica-lock.c sites/replica.c \
@@ -26,6 +28,7 @@ site_scripts = tests/sites/test-sites.sh tests/sites/test-site-failover.sh \
 site_scripts += tests/sites/test-site-checks.sh tests/sites/test-full-and-old.sh
 site_scripts += tests/sites/test-maximums.sh tests/sites/test-clock-jumps.sh
 site_scripts += tests/sites/test-site-changed.sh
+site_scripts += tests/sites/test-site-silence.sh tests/sites/test-site-witness.sh
 SYSTEM_TESTS += $(site_scripts)
 dist_check_SCRIPTS += $(site_scripts)
 SYSTEM_TESTS += tests/sites/test-full-verbs.sh tests/sites/test-full-pool.sh

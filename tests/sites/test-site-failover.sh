@@ -123,9 +123,3 @@ expect 0 "" a site failover west quick --yes
 expect 0 "" b site protect east quick
 wait_until is_no_guest b quick
 expect 0 "" a site protect west --all --rpo 5s
-
-echo "# without an answer, protected guests start after a wait"
-cut_link
-power_off a
-power_on a fast
-wait_until state_is a mysql running

@@ -88,6 +88,7 @@ const ACTIONS: Record<string, Text> = {
   'site.invite': 'Invite a site',
   'site.pair': 'Pair with a site',
   'site.set': 'Change a site',
+  'site.proceed': 'Run guests without the other site',
   'site.unpair': 'End a pairing',
   'updates.set': 'Change the source of updates',
   'volume.forget': 'Forget a lost volume',

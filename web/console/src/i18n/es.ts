@@ -175,6 +175,11 @@ export const es = {
   'Eject CD': 'Expulsar CD',
   Encrypted: 'Cifrado',
   'Encryption passphrase': 'Frase de cifrado',
+  'Run guests without the other site': 'Ejecutar las máquinas sin el otro sitio',
+  Witness: 'Testigo',
+  'A backup target at a third place, which both sites use':
+    'Un destino de copias situado en un tercer lugar, que usan ambos sitios',
+  'its second site may have taken it over': 'su segundo sitio puede haberla asumido',
   'End a pairing': 'Deshacer un emparejamiento',
   'End replication': 'Finalizar la replicación',
   'End session': 'Finalizar sesión',
@@ -490,6 +495,9 @@ export const es = {
     'Root en este host controlará todas las zonas. Elija uno de la zona de mayor confianza.',
   Successor: 'Sucesor',
   'Each duty has a successor': 'Cada función tiene un sucesor',
+  'Each second site has a witness': 'Cada segundo sitio tiene un testigo',
+  'At both sites, add a target at a third place, and make it the witness.':
+    'En ambos sitios, añada un destino situado en un tercer lugar y hágalo el testigo.',
   'Each host has a firewall': 'Todos los hosts tienen cortafuegos',
   'Each host is healthy': 'Todos los hosts están en buen estado',
   Cancel: 'Cancelar',

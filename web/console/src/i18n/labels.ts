@@ -182,6 +182,7 @@ const PAUSES: Record<string, Text> = {
   'no-space': 'its volume is full',
   'io-error': 'after an I/O error',
   storage: 'its storage does not respond',
+  site: 'its second site may have taken it over',
   sleep: 'it has gone to sleep',
   other: 'by QEMU',
 };

@@ -55,6 +55,11 @@ const ROWS: Record<string, [Known, Known, string]> = {
     '/backups/jobs',
   ],
   restore: ['The backups are verified', 'Verify a restore point of each target.', '/backups/jobs'],
+  witness: [
+    'Each second site has a witness',
+    'At both sites, add a target at a third place, and make it the witness.',
+    'sites.md#a-witness',
+  ],
   notifications: [
     'Alarms are sent',
     'Set up notifications, and test them.',

@@ -84,6 +84,11 @@ const settingFields = (inventory: Inventory): Field[] => [
     half: true,
   },
   { key: 'paths', label: t('Kernel and ISO folders'), help: t('Separated by commas'), half: true },
+  {
+    key: 'witness',
+    label: t('Witness'),
+    help: t('A backup target at a third place, which both sites use'),
+  },
   { key: 'switchover', label: t('It may switch guests over to this site'), kind: 'switch' },
   {
     key: 'takeover',
