@@ -12,6 +12,7 @@
 #include "vmfs/volume/inuse.h"
 #include "vmfs/volume/recover.h"
 #include "vmfs/meta/replay.h"
+#include "vmfs/meta/replay_loss.h"
 #include "vmfs/format/super.h"
 
 #include <errno.h>
@@ -47,12 +48,15 @@ replay(void *arg, unsigned slot, const struct lock_slot_info *info)
         return error;
     error = vmfs_replay_trusting(lockspace_queue(host->ls), &host->super, slot, info, VMFS_TRUST_LOCKS | VMFS_TRUST_END, &report, NULL, 0);
     host->cut_short = host->cut_short || report.is_incomplete;
-    if (report.is_incomplete || is_damage(error))
-        host->lost_journals |= 1ull << slot;
-    if (!is_damage(error))
+    if (is_damage(error))
+        host->left_out |= 1ull << slot;
+    else if (error || !report.is_incomplete)
         return error;
-    host->left_out |= 1ull << slot;
-    return 0;
+    host->lost_journals |= 1ull << slot;
+
+    /* Nor may a mount after such an interruption reuse clusters that the host's files still name. */
+    const struct lock_host dead = { .slot = (uint16_t)slot, .generation = info->generation };
+    return replay_loss_contain(lockspace_queue(host->ls), &host->super, dead, NULL);
 }
 
 static void
