@@ -14,6 +14,7 @@
 #include "daemon/peers/reach.h"
 #include "daemon/settings/holders.h"
 #include "daemon/settings/job_ledger.h"
+#include "daemon/settings/pairings.h"
 #include "daemon/settings/proofs.h"
 #include "daemon/settings/settings.h"
 #include "daemon/settings/stored_login.h"
@@ -504,6 +505,19 @@ on_remove(struct rpc_request *request, json_t *args, void *data)
                           name);
         return;
     }
+
+    json_auto_t *paired = sites_paired(agent);
+    const char *site;
+    json_t *pairing;
+    json_object_foreach(paired, site, pairing) {
+        if (!json_says(pairing, "witness", name))
+            continue;
+        rpc_request_error(request, -EBUSY,
+                          "target %s is the witness for site %s: change that with botella site set",
+                          name, site);
+        return;
+    }
+
     if (json_object_get(shown, "key_file") && !json_flag(args, "force")) {
         rpc_request_error(request, BOT_EREFUSED,
                           "its backups cannot be read without its passphrase: copy %s* to a safe "

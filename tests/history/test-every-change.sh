@@ -6,7 +6,7 @@ source "$(dirname "$0")/../rig/rig.sh"
 # They start, stop or run something, and leave no setting changed.
 operations=(guest.{start,shutdown,stop,reboot,reset,pause,suspend,resume,migrate,export,accept}
     backup.{run,verify,prune,copy,assign,accept,repair} job.{run,test}
-    site.{sync,test} task.{cancel,retry} migrate.many
+    site.{sync,test,proceed} task.{cancel,retry} migrate.many
     host.{evacuate,rolling,release,fence,renew,invite} cluster.{upgrade,shutdown,accept,take_over}
     alarm.{ack,test} history.test directory.check failover.rehearse balance.apply drill.{run,forget}
     volume.{restart,qualify,accept} lock.break session.revoke interface.confirm zone.release)

@@ -72,6 +72,7 @@ wait_until alarm_says a "both sites need a target for the same place"
 check has_alarm a site.witness_failed
 check is_unbound
 expect 0 "" b site set east witness=third
+expect 3 "is the witness for site east" b target rm third
 settle
 wait_until no_alarm a site.witness_failed
 wait_until may_send
