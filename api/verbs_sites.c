@@ -431,7 +431,7 @@ const struct api_verb api_sites_verbs[] = {
         .noun = "site",
         .name = "proceed",
         .call = "site.proceed",
-        .summary = "run the protected guests here, although the other site does not answer",
+        .summary = "run the protected guests here, although the other site does not respond",
         .help = "For the alarm site.waiting.  It lasts until that site or the witness answers, or\n"
                 "until this site has been down again.",
         .confirm = "Are you sure that the other site has not taken any of them over?",

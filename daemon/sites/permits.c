@@ -11,7 +11,6 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/local/guests.h"
 #include "daemon/state/view.h"
 #include "hypervisor/guest_outage.h"
 
@@ -189,7 +188,7 @@ static struct subject
 subject_of_guest(const struct round *round, const struct guest *guest)
 {
     const struct guest_conf *conf = guest_conf(guest);
-    const struct volume *volume = guests_volume_of(round->sites->agent->guests, guest);
+    const struct volume *volume = volumes_find(round->sites->agent->volumes, guest_volume(guest));
 
     /* The inventory has the tags as they are now, and not as they were at the start. */
     const struct inventory_entry *entry =
@@ -385,7 +384,7 @@ permits_check_start(const struct sites *sites, const char *site, const struct vo
         return 0;
 
     snprintf(why, why_size,
-             "site %s does not answer, and may have taken it over; if it has not, run botella "
+             "site %s does not respond, and may have taken it over; if it has not, run botella "
              "site proceed %s",
              site, site);
     return -EAGAIN;
