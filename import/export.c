@@ -234,20 +234,21 @@ check_disk(struct exporter *exporter, size_t i)
     uint64_t at = 0;
 
     int error = guest_check_open(&file, 0, &check);
-    if (!error && guest_check_has_sums(check)) {
+    if (!error && guest_check_can_fail(check)) {
         job_step(exporter->job, 0, "%s: checking disk.%u", exporter->conf.name,
                  exporter->disks[i].number);
         CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
         error = fd < 0 ? -errno : check_data(exporter, check, fd, &at);
     }
-    guest_check_close(check);
 
     if (error == BOT_ECORRUPT)
-        return WHY(&exporter->job->why, error, GUEST_CHECK_REFUSAL, file.name,
-                   (unsigned long long)at, exporter->conf.name);
-    if (error)
-        return WHY(&exporter->job->why, error, "%s: %s", path, bot_strerror(error));
-    return job_check(exporter->job);
+        error = WHY(&exporter->job->why, error, GUEST_CHECK_REFUSAL, file.name,
+                    (unsigned long long)at, guest_check_culprit(check));
+    else if (error)
+        error = WHY(&exporter->job->why, error, "%s: %s", path, bot_strerror(error));
+
+    guest_check_close(check);
+    return error ? error : job_check(exporter->job);
 }
 
 static int

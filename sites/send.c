@@ -167,7 +167,7 @@ check_run(struct sending *it, const char *file, size_t size, uint64_t offset)
 
     announce_finding(it);
     return site_fail(it->site, error, GUEST_CHECK_REFUSAL, file, (unsigned long long)at,
-                     it->order->guest);
+                     guest_check_culprit(it->check));
 }
 
 /* Sends 'count' adjacent blocks.  Neighbours with the same action share a message. */

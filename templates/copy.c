@@ -101,7 +101,7 @@ check_chunk(struct copy *copy, off_t offset, size_t size)
     int error = guest_check_data(copy->check, copy->buffer, size, (uint64_t)offset, &at);
     if (error == BOT_ECORRUPT)
         return op_fail(&copy->work->op, error, GUEST_CHECK_REFUSAL, origin->name,
-                       (unsigned long long)at, strrchr(origin->home, '/') + 1);
+                       (unsigned long long)at, guest_check_culprit(copy->check));
     return error ? op_fail_at(&copy->work->op, error, origin->name) : 0;
 }
 

@@ -32,27 +32,15 @@ forget(struct witness *witness)
     witness->found.sums = NULL;
 }
 
-/* For a linked clone that has no checksums yet. */
-static int
-find_origin(struct witness *witness)
-{
-    char origin[PATH_MAX];
-    int error = guest_sums_origin(witness->file.home, origin);
-    if (error)
-        return error;
-
-    const struct guest_file file = { origin, origin, witness->file.name };
-    return guest_sums_newest(&file, &(struct guest_sums_choice){ 0 }, &witness->found);
-}
-
 /* Finds the newest checksums but the parent's.  Returns 0, -ENOENT or another error. */
 static int
 find_sums(struct witness *witness)
 {
+    char origin[PATH_MAX];
     struct guest_sums *found = &witness->found;
     int error = guest_sums_newest(&witness->file, &(struct guest_sums_choice){ 0 }, found);
     if (error == -ENOENT && !witness->base)
-        error = find_origin(witness);
+        error = guest_sums_of_origin(&witness->file, origin, found);
     if (error)
         return error;
 

@@ -167,7 +167,7 @@ check_chunk(struct change *change, const struct pair *pair, const char *data, of
     int error = guest_check_data(pair->check, data, size, (uint64_t)at, &offset);
     if (error == BOT_ECORRUPT)
         return op_fail(&change->op, error, GUEST_CHECK_REFUSAL, pair->original.name,
-                       (unsigned long long)offset, strrchr(change->folder, '/') + 1);
+                       (unsigned long long)offset, guest_check_culprit(pair->check));
     return error ? op_fail_at(&change->op, error, pair->from) : 0;
 }
 

@@ -16,7 +16,10 @@
 
 struct guest_check {
     const struct guest_file *file;
+    const char *owner;     /* the folder that has the checksums */
+    char origin[PATH_MAX]; /* of a linked clone */
     int64_t since_ms;
+    struct byte_span known;  /* of the findings in the file, for want of checksums */
     uint64_t repairs_seen;   /* a position in the volume's log */
     struct guest_sums found; /* its 'sums' are NULL if there are none */
     uint32_t page_number;
@@ -36,8 +39,15 @@ search(struct guest_check *check)
 {
     sums_close(check->found.sums);
     check->page_number = NO_PAGE;
+    check->owner = check->file->home;
 
     int error = guest_sums_newest(check->file, &(struct guest_sums_choice){ 0 }, &check->found);
+    if (error == -ENOENT && !check->since_ms) {
+        error = guest_sums_of_origin(check->file, check->origin, &check->found);
+        if (!error)
+            check->owner = check->origin;
+    }
+
     if (!error && sums_time_ms(check->found.sums) < check->since_ms) {
         sums_close(check->found.sums);
         check->found.sums = NULL;
@@ -55,9 +65,12 @@ guest_check_open(const struct guest_file *file, int64_t since_ms, struct guest_c
     check->since_ms = since_ms;
 
     int error = search(check);
-    if (error || !check->found.sums)
+    if (error)
         return error;
-    return guest_repairs_end(file->folder, &check->repairs_seen);
+
+    if (check->found.sums)
+        return guest_repairs_end(file->folder, &check->repairs_seen);
+    return since_ms ? 0 : guest_changed_in(file->home, file->name, &check->known);
 }
 
 static int
@@ -108,13 +121,16 @@ check_once(struct guest_check *check, struct piece piece)
     if (!sums_share_sector(check->block + (piece.offset - block.begin), piece.data, piece.size))
         return 0;
 
-    error = guest_changed_note(check->file->home, check->file->name, block);
+    error = guest_changed_note(check->owner, check->file->name, block);
     return error ? error : BOT_ECORRUPT;
 }
 
 static int
 check_piece(struct guest_check *check, struct piece piece)
 {
+    if (span_overlaps(check->known, span_at(piece.offset, piece.size)))
+        return BOT_ECORRUPT;
+
     int error = 0;
     for (unsigned renewals = 0; !error && check->found.sums; renewals++) {
         error = check_once(check, piece);
@@ -146,9 +162,15 @@ guest_check_data(struct guest_check *check, const void *data, size_t size, uint6
 }
 
 bool
-guest_check_has_sums(const struct guest_check *check)
+guest_check_can_fail(const struct guest_check *check)
 {
-    return check->found.sums != NULL;
+    return check->found.sums || !span_is_empty(check->known);
+}
+
+const char *
+guest_check_culprit(const struct guest_check *check)
+{
+    return strrchr(check->owner, '/') + 1;
 }
 
 void

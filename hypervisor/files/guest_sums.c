@@ -111,16 +111,18 @@ guest_sums_note_origin(const char *origin, const char *clone)
 }
 
 int
-guest_sums_origin(const char *home, char ret_folder[PATH_MAX])
+guest_sums_of_origin(const struct guest_file *file, char ret_folder[PATH_MAX],
+                     struct guest_sums *ret_sums)
 {
     char name[GUEST_NAME_SIZE] = "";
-    if (getxattr(home, ORIGIN, name, sizeof name - 1) < 0)
+    if (getxattr(file->home, ORIGIN, name, sizeof name - 1) < 0)
         return errno == ENODATA || errno == ERANGE ? -ENOENT : -errno;
     if (text_check_name(name))
         return -ENOENT;
 
-    tree_path(ret_folder, "%s/../%s", home, name);
-    return 0;
+    tree_path(ret_folder, "%s/../%s", file->home, name);
+    const struct guest_file origin = { ret_folder, ret_folder, file->name };
+    return guest_sums_newest(&origin, &(struct guest_sums_choice){ 0 }, ret_sums);
 }
 
 int

@@ -46,9 +46,11 @@ int guest_sums_newest(const struct guest_file *file, const struct guest_sums_cho
 int guest_sums_open_file(const struct guest_sums *found, int flags) BOT_CHECK_RESULT;
 
 /* A linked clone shares the damage of its origin, whose checksums can thus tell of it.  The first
- * names the origin in the clone's folder.  The second gives the origin's folder, or -ENOENT. */
+ * names the origin in the clone's folder.  The second is guest_sums_newest() for the origin's file
+ * of that name, and also gives the origin's folder. */
 int guest_sums_note_origin(const char *origin, const char *clone) BOT_CHECK_RESULT;
-int guest_sums_origin(const char *home, char ret_folder[PATH_MAX]) BOT_CHECK_RESULT;
+int guest_sums_of_origin(const struct guest_file *file, char ret_folder[PATH_MAX],
+                         struct guest_sums *ret_sums) BOT_CHECK_RESULT;
 
 /* Begins a snapshot's checksums for sums_append().  The second closes the stream in any case. */
 int guest_sums_create(const char *home, const char *snapshot, FILE **ret_stream) BOT_CHECK_RESULT;

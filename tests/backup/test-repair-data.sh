@@ -234,6 +234,41 @@ case_move_and_export_check_their_source() {
     forget src
 }
 
+case_copies_of_linked_clones() {
+    new_guest root
+    every fast 0
+    expect 0 "" a backup run root --to nas
+    expect 0 "" a clone root before
+    expect 0 "" a export before "$dir/before.qcow2"
+    rot "$dir/fast.lun" "$right" $mib
+
+    expect 1 "backup repair root" a export before "$dir/bad.qcow2"
+    expect 1 "backup repair root" a move before slow
+    expect 0 "" a clone root after
+    expect 1 "backup repair root" a export after "$dir/bad.qcow2"
+
+    expect 0 "" a backup repair root
+    expect 0 "" a move before slow
+    same_file "$dir/a/slow/vms/before/disk0.img" "$right"
+    every fast 7d
+    for guest in before after root; do forget $guest; done
+}
+
+case_finding_outlasts_its_checksums() {
+    new_guest lone
+    scrub 0 fast .guests_uncovered 0
+    rot "$dir/fast.lun" "$right" $mib
+    scrub 1 fast .damaged_bytes 65536
+    every fast 0
+    check has_snapshots lone 0
+
+    expect 1 "silent data corruption at offset $mib" a export lone "$dir/lone.qcow2"
+    expect 0 "" a backup accept lone
+    expect 0 "" a export lone "$dir/lone.qcow2"
+    every fast 7d
+    forget lone
+}
+
 case_detached_disk() {
     new_guest loose
     expect 0 "" a disk move loose 0 slow
