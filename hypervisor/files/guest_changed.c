@@ -10,13 +10,16 @@
 #include "hypervisor/conf/guest_conf.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
-/* vmfs/mount/ctl_inventory.c has the first name too. */
+/* vmfs/mount/ctl_inventory.c has the first two names too. */
 #define CHANGED GUEST_SNAPSHOT_PREFIX ".changed"
+#define TEXT_XATTR "trusted.botella.text"
 #define ACCEPTED GUEST_SNAPSHOT_PREFIX ".accepted"
 #define NOTE_BYTES_MAX (1U << 20)
 #define FINDINGS_MAX 256   /* further ones widen the last of their file */
@@ -66,6 +69,14 @@ add_span(json_t *files, const char *file, struct byte_span span)
                                   (json_int_t)(span.end - span.begin)));
 }
 
+static json_t *
+load_attribute(const char *path)
+{
+    CLEANUP_FREE char *text = malloc(XATTR_SIZE_MAX);
+    ssize_t size = text ? getxattr(path, TEXT_XATTR, text, XATTR_SIZE_MAX) : -1;
+    return size < 0 ? NULL : json_loadb(text, (size_t)size, 0, NULL);
+}
+
 /* Gives NULL for a note that does not exist, or after an error.  BOT_ECORRUPT: it is damaged. */
 static int
 load(const char *folder, const char *name, json_t **ret_note)
@@ -78,7 +89,7 @@ load(const char *folder, const char *name, json_t **ret_note)
     if (error)
         return error == -ENOENT ? 0 : error;
 
-    *ret_note = json_loadb(text, size, 0, NULL);
+    *ret_note = size ? json_loadb(text, size, 0, NULL) : load_attribute(path_of(folder, name).text);
     return *ret_note ? 0 : BOT_ECORRUPT;
 }
 
@@ -124,13 +135,31 @@ store(const char *folder, const char *name, const json_t *content)
     return file_replace(path_of(folder, name).text, text, strlen(text), 0640);
 }
 
+/* A full pool has no room for a file's data, but metadata is allocated in advance.  So this leaves
+ * the note empty.  Returns whether it is stored. */
+static bool
+store_attribute(const char *path, const json_t *content)
+{
+    CLEANUP_FREE char *text = json_dumps(content, JSON_COMPACT);
+    CLEANUP_CLOSE int fd = text ? open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0640)
+                                : -1;
+    if (fd < 0 || lseek(fd, 0, SEEK_END) != 0)
+        return false;
+
+    return fsetxattr(fd, TEXT_XATTR, text, strlen(text), 0) == 0 && fsync(fd) == 0 &&
+           file_sync_folder_of(path) == 0;
+}
+
 static int
 store_findings(const char *folder, json_t *findings)
 {
     json_int_t now_ms = clock_wall_ns() / (int64_t)NS_PER_MS;
     json_auto_t *note = json_pack("{s:I, s:o, s:O}", "time_ms", now_ms, "files", files_of(findings),
                                   "findings", findings);
-    return store(folder, CHANGED, note);
+
+    /* Not every array says that its pool is the cause. */
+    int error = store(folder, CHANGED, note);
+    return error && store_attribute(path_of(folder, CHANGED).text, note) ? 0 : error;
 }
 
 /* Returns its index, or -1. */

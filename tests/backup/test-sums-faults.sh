@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# What the checksums know of damage outlasts a dead host and a wrong clock.
+# What the checksums know of damage outlasts a dead host, a wrong clock and a full pool, and keeps
+# the guest's copies on every host.
 source "$(dirname "$0")/../rig/rig.sh"
 source "$srcdir/tests/backup/points.sh"
 need faketime
@@ -9,9 +10,10 @@ volume fast a b
 nas=$dir/nas mib=$((1 << 20))
 mkdir "$nas"
 
+# new_guest NAME [VOLUME]
 new_guest() {
-    expect 0 "" a create "$1" memory=32M display=none --volume fast --disk 16M
-    disk=$dir/a/fast/vms/$1/disk0.img
+    expect 0 "" a create "$1" memory=32M display=none --volume "${2:-fast}" --disk 16M
+    disk=$dir/a/${2:-fast}/vms/$1/disk0.img
     scribble "$disk" 0 16384
 }
 
@@ -51,6 +53,29 @@ case_host_dies_in_a_first_backup() {
     wait_until has_alarm a guest.data_changed
     expect 0 "" a delete web --all --yes --purge
     power_on b fast
+}
+
+case_full_pool() {
+    mkdir pool
+    mount -t tmpfs -o size=256M none pool
+    ln -s pool/thin.lun thin.lun
+    volume thin a --size 512M
+    expect 0 "" a volume scrub thin --every 0 --metadata-only
+    new_guest thin thin
+    cp "$disk" right.img
+    expect 0 "" a backup run thin --to "$nas"
+    rot "$dir/thin.lun" "$disk" $mib
+    mount -o "remount,size=$(df -k --output=used pool | tail -n 1 | xargs)k" pool
+
+    expect 1 "64 KiB of damaged guest data" a volume scrub thin --rate 1000
+    wait_until alarm_says a "within 65536 bytes at offset $mib"
+    expect 3 "silent data corruption" a backup prune thin --from "$nas" --keep 1
+
+    mount -o remount,size=256M pool
+    expect 0 "" a backup repair thin --from "$nas"
+    same_file "$disk" right.img
+    wait_until no_alarm a guest.data_changed
+    expect 0 "" a delete thin --all --yes --purge
 }
 
 run_cases

@@ -28,6 +28,7 @@
 #define SUSPENDED_NAME ".snapshot-botella-suspended.memory"
 /* As in hypervisor/files/guest_changed.h. */
 #define CHANGED_NAME ".snapshot-.changed"
+#define CHANGED_XATTR "trusted.botella.text" /* of an empty note */
 #define CHANGED_BYTES_MAX (128 * 1024)
 /* As in hypervisor/files/guest_restore.h and backup/worker/unfinished.h. */
 #define RESTORE_DATA ".restore-data."
@@ -256,6 +257,19 @@ add_suspended(struct vmfs_inode *dir, json_t *result)
     return is_lasting(err) || is_absent(err) ? 0 : err;
 }
 
+static bool
+read_changed(struct vmfs_inode *file, char to[CHANGED_BYTES_MAX])
+{
+    struct stat st;
+    if (vmfs_stat(file, &st) || !S_ISREG(st.st_mode))
+        return false;
+
+    size_t length;
+    if (!st.st_size)
+        return vmfs_getxattr(file, CHANGED_XATTR, to, CHANGED_BYTES_MAX, &length) == 0;
+    return vmfs_read(file, 0, to, CHANGED_BYTES_MAX) > 0;
+}
+
 /* The note counts even if it cannot be read. */
 static int
 add_changed(struct vmfs_inode *dir, json_t *result)
@@ -265,10 +279,8 @@ add_changed(struct vmfs_inode *dir, json_t *result)
     if (err)
         return is_lasting(err) || is_absent(err) ? 0 : err;
 
-    struct stat st;
     CLEANUP_FREE char *text = calloc(1, CHANGED_BYTES_MAX + 1);
-    bool is_read = text && !vmfs_stat(file, &st) && S_ISREG(st.st_mode) &&
-                   vmfs_read(file, 0, text, CHANGED_BYTES_MAX) > 0;
+    bool is_read = text && read_changed(file, text);
     vmfs_inode_put(file);
 
     json_auto_t *note = is_read ? json_loads(text, 0, NULL) : NULL;
