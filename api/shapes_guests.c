@@ -37,6 +37,7 @@ static const struct api_shape shape_guest_base = GROUP(
     OPT("suspended", "it is stopped, and its memory is on the volume", BOOLEAN),
     OPT("restoring", "its live restore is not complete", BOOLEAN),
     OPT("in_doubt", "its data may be wrong, so it starts only by hand", BOOLEAN),
+    OPT("data_changed", "it has silent data corruption", BOOLEAN),
     OPT("errors", "what is wrong with its guest.conf", STRING),
     OPT("record", "its run record", OBJECT(
         OPT("phase", "phase of the record's lock", STRING),

@@ -8,6 +8,7 @@
 #include "api/args.h"
 #include "backup/jobs/settings.h"
 #include "backup/retention.h"
+#include "backup/worker/health.h"
 #include "backup/worker/select.h"
 #include "base/mutate.h"
 #include "base/scope.h"
@@ -116,6 +117,17 @@ own_snapshots(const struct taking *it, const json_t *list)
     return has_new ? json_incref(own) : NULL;
 }
 
+/* The older snapshots may be the only ones with the right data. */
+static bool
+may_prune(const struct taking *it)
+{
+    if (op_volume(&it->job->op, json_str(it->guest, "volume_uuid")))
+        return health_allows_pruning_of(it->job, it->guest);
+
+    json_auto_t *shown = NULL;
+    return call(it, "guest.show", NULL, &shown) == 0 && health_allows_pruning_of(it->job, shown);
+}
+
 static int
 prune(const struct taking *it)
 {
@@ -133,6 +145,10 @@ prune(const struct taking *it)
     json_auto_t *own = own_snapshots(it, list);
     if (!own)
         return backup_fail(&job->why, -EEXIST, "its snapshot %s is not this job's", it->name);
+    if (!may_prune(it)) {
+        warn(it, "no snapshot was deleted");
+        return 0;
+    }
 
     size_t count = json_array_size(own);
     CLEANUP_FREE int64_t *times_ms = calloc(count, sizeof *times_ms);

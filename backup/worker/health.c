@@ -152,17 +152,40 @@ health_check_choice(struct backup_job *job, const struct backup_point *point)
         point->id, point->id);
 }
 
+static void
+explain_keeping(struct backup_job *job, const char *guest, const char *what, const char *command)
+{
+    backup_fail(&job->why, 0, "guest %s has %s; restore it, or run %s %s", guest, what, command,
+                guest);
+}
+
 bool
 health_allows_pruning(struct backup_job *job, const char *directory, const char *guest)
 {
     const char *what;
     const char *command = guest_keeps_copies(directory, &what);
-    if (!command)
-        return true;
+    if (command)
+        explain_keeping(job, guest, what, command);
+    return !command;
+}
 
-    backup_fail(&job->why, 0, "guest %s has %s; restore it, or run %s %s", guest, what, command,
-                guest);
-    return false;
+bool
+health_allows_pruning_of(struct backup_job *job, const json_t *guest)
+{
+    const char *name = json_str(guest, "name");
+    const struct volume_ref *volume = op_volume(&job->op, json_str(guest, "volume_uuid"));
+    if (volume) {
+        char directory[PATH_MAX];
+        snprintf(directory, sizeof directory, "%s/vms/%s", volume->mount_point, name);
+        return health_allows_pruning(job, directory, name);
+    }
+
+    const char *what;
+    const char *command = guest_keeps_copies_if(json_flag(guest, "data_changed"),
+                                                json_flag(guest, "in_doubt"), &what);
+    if (command)
+        explain_keeping(job, name, what, command);
+    return !command;
 }
 
 int

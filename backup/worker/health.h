@@ -21,6 +21,8 @@ int health_note_differences(struct backup_job *job, const struct volume_ref *vol
 /* Whether the rules of retention may be applied to the guest's points.  If not, it sets job->why.
  */
 bool health_allows_pruning(struct backup_job *job, const char *directory, const char *guest);
+/* The same for a guest as guest.list shows it, whose volume this host may lack. */
+bool health_allows_pruning_of(struct backup_job *job, const json_t *guest);
 
 /* backup.accept */
 backup_handler backup_accept;

@@ -253,19 +253,17 @@ backup_verify_all(struct backup_job *job)
 
 /* --- prune ------------------------------------------------------------------------------------ */
 
-/* A guest on a volume that this host lacks cannot be looked at; its own backups do that. */
+/* After a revert, a guest may be on two volumes. */
 static bool
 may_apply_rules(struct tour *tour, const struct backup_folder *folder)
 {
-    const json_t *guest = json_find(tour->query.guests, "uuid", folder->uuid);
-    const struct volume_ref *volume = op_volume(&tour->job->op, json_str(guest, "volume_uuid"));
-    if (!guest || !volume)
-        return true;
+    const json_t *guest;
+    size_t i;
 
-    char directory[PATH_MAX];
-    snprintf(directory, sizeof directory, "%s/vms/%s", volume->mount_point,
-             json_str(guest, "name"));
-    return health_allows_pruning(tour->job, directory, json_str(guest, "name"));
+    json_array_foreach(tour->query.guests, i, guest)
+        if (json_says(guest, "uuid", folder->uuid) && !health_allows_pruning_of(tour->job, guest))
+            return false;
+    return true;
 }
 
 static void

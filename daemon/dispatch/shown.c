@@ -48,8 +48,9 @@ add_stored(struct call *call)
 static void
 complete_guest(struct agent *agent, struct call *call)
 {
-    static const char *const always[] = { "host",      "volume_label", "volume_uuid", "stale",
-                                          "stale_why", "template",     "restoring",   "in_doubt" };
+    static const char *const always[] = { "host",      "volume_label", "volume_uuid",
+                                          "stale",     "stale_why",    "template",
+                                          "restoring", "in_doubt",     "data_changed" };
     static const char *const running[] = { "state", "wanted", "paused_by", "suspended" };
     static const char *const relative[] = { "held", "volume" };
     json_t *view = cached(agent, &call->route);

@@ -328,6 +328,8 @@ inventory_view(const struct inventory_table *table, const struct inventory_entry
     copy(view, "restoring", facts, NULL, NULL);
     if (entry->guest.doubts)
         json_object_set_new(view, "in_doubt", json_true());
+    if (entry->guest.changed)
+        json_object_set_new(view, "data_changed", json_true());
     if (!place.host)
         copy(view, "suspended", facts, NULL, NULL);
 

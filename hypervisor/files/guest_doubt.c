@@ -166,13 +166,19 @@ guest_doubt_compared(const char *folder, int64_t summed_ms, int64_t began_ms)
 }
 
 const char *
-guest_keeps_copies(const char *folder, const char **ret_what)
+guest_keeps_copies_if(bool has_finding, bool is_in_doubt, const char **ret_what)
 {
-    if (guest_changed_has(folder)) {
+    if (has_finding) {
         *ret_what = "silent data corruption";
         return "botella backup accept";
     }
 
     *ret_what = "data that is in doubt";
-    return guest_doubt_has(folder) ? "botella accept" : NULL;
+    return is_in_doubt ? "botella accept" : NULL;
+}
+
+const char *
+guest_keeps_copies(const char *folder, const char **ret_what)
+{
+    return guest_keeps_copies_if(guest_changed_has(folder), guest_doubt_has(folder), ret_what);
 }

@@ -34,8 +34,10 @@ int guest_doubt_accept(const char *folder, json_t **ret_doubts) BOT_CHECK_RESULT
  * that writes are lost. */
 int guest_doubt_compared(const char *folder, int64_t summed_ms, int64_t began_ms) BOT_CHECK_RESULT;
 
-/* The rule for all pruning.  Returns NULL, or the command by which the guest's backups and replica
- * points can be pruned again; '*ret_what' then says what the guest has. */
+/* The rule for all pruning.  Returns NULL, or the command by which the guest's backups, replica
+ * points and snapshots can be pruned again; '*ret_what' then says what the guest has. */
 const char *guest_keeps_copies(const char *folder, const char **ret_what);
+/* The same for a guest that another host has looked at. */
+const char *guest_keeps_copies_if(bool has_finding, bool is_in_doubt, const char **ret_what);
 
 #endif

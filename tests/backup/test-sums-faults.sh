@@ -78,4 +78,45 @@ case_full_pool() {
     expect 0 "" a delete thin --all --yes --purge
 }
 
+# has_copies COUNT: of the guest 'kept', after each job and a prune on the host without its volume.
+has_copies() {
+    local host
+    for host in a b; do
+        sleep 1 # a snapshot is named after its second
+        expect 0 "" $host job run on-$host
+    done
+    expect 0 "" a backup run kept --to "$nas"
+    expect $(($1 > 1 ? 3 : 0)) "" b backup prune kept --from "$nas" --keep 1
+
+    assert "(.points | length) == $1" a backup ls kept --from "$nas"
+    assert "map(select(.job)) | length == 2 * $1" a snapshot ls kept
+}
+
+case_no_host_prunes() {
+    volume own a --size 512M
+    expect 0 "" a volume scrub own --every 0 --metadata-only
+    new_guest kept own
+    for host in a b; do
+        wait_until $host show kept
+        expect 0 "" $host job create on-$host schedule=manual hosts=$host guests=kept \
+            snapshot=disks keep=1
+    done
+    has_copies 1
+
+    rot "$dir/own.lun" "$disk" $mib
+    expect 1 "64 KiB of damaged guest data" a volume scrub own --rate 1000
+    wait_until holds .data_changed b show kept
+    has_copies 2
+
+    echo '{"cause": "journal", "time_ms": 1}' >a/own/vms/kept/.snapshot-.doubt
+    expect 0 "" a backup accept kept
+    wait_until holds '.in_doubt and (.data_changed | not)' b show kept
+    has_copies 3
+
+    expect 0 "" a accept kept
+    wait_until holds '.in_doubt | not' b show kept
+    has_copies 1
+    expect 0 "" a delete kept --all --yes --purge
+}
+
 run_cases
