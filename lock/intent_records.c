@@ -107,6 +107,7 @@ withdraw(struct lockspace *ls, uint64_t address)
     pthread_mutex_unlock(&ls->mutex);
 
     while (intent_rewrite_records(ls)) {
+        retries.began_ns = ls_outage_since_ns(ls, retries.began_ns);
         if (intent_pause(&retries)) {
             intent_give_up(ls, "a lock intent cannot be withdrawn");
             break;

@@ -234,8 +234,16 @@ is_in_use(struct lockspace *ls, uint16_t slot, const struct mend_evidence *evide
     if (!slot_is_damaged(r))
         return r;
 
-    return peer_of(ls, slot).phase != BEAT_ABSENT ||
-           mend_has_key_of_slot(evidence, ls->geometry.volume_key, slot);
+    const struct beat_peer peer = peer_of(ls, slot);
+    if (peer.phase != BEAT_ABSENT || mend_has_key_of_slot(evidence, ls->geometry.volume_key, slot))
+        return 1;
+    if (peer.seen)
+        return 0;
+
+    /* A loss of power may have taken the key of a member that this host has never seen. */
+    struct slot_beat beat;
+    r = ls_read_beat(ls, slot, &beat);
+    return r < 0 && !slot_is_damaged(r) ? r : r == 0 && beat.generation != 0;
 }
 
 static int
