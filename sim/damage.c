@@ -110,6 +110,7 @@ restore(void *arg, uint64_t value)
         TRACE("STATE %u is back", slot);
         slot_state_encode(oracle_slot(slot), block);
         array_overwrite(SIM_PLACE_STATE + slot, block, false);
+        oracle_see_restore(SIM_PLACE_STATE + slot);
     }
 }
 
@@ -121,12 +122,17 @@ damage_end(uint64_t at_ns)
 }
 
 bool
-damage_is_over(void)
+damage_has_hit(unsigned slot)
 {
     struct slot_state state;
+    return !is_state(slot, array_block(SIM_PLACE_STATE + slot), &state);
+}
 
+bool
+damage_is_over(void)
+{
     for (unsigned slot = 0; slot < sim.config.geometry.slot_count; slot++)
-        if (!is_state(slot, array_block(SIM_PLACE_STATE + slot), &state))
+        if (damage_has_hit(slot))
             return false;
     return true;
 }
@@ -197,8 +203,13 @@ damage_see_write(const struct array_task *task, unsigned place, const uint8_t *o
     if (mend_mark_id(data)) {
         TRACE("STATE %u is marked by host %d", slot, task->sender.host);
         oracle_see_mark(place, data);
+        if (!is_state(slot, old, &new))
+            return true;
+
         bool is_blind = task->op == LUN_WRITE && damage.was_unreadable[slot];
-        if (is_state(slot, old, &new) && !is_blind)
+        if (oracle_compared_before_restore(place, data))
+            damage_end(fiber_now_ns() + sim.config.geometry.lease_ms * SIM_MS); /* once more */
+        else if (!is_blind)
             sim_fail("host %d puts a mark over the sound STATE %u", task->sender.host, slot);
         return true;
     }

@@ -120,6 +120,12 @@ oracle_check_noticed(void *arg, uint64_t value)
         return;
     if (oracle->leases[host].restored_ns + oracle_notice_ns() > fiber_now_ns())
         return;                         /* it has been taken again since, which has its own check */
+    /* Damage has destroyed the news, and its key still works: the fence that must precede a replay will tell it. */
+    struct lock_host self = oracle_self(host);
+    if (oracle_has_rights(host) && damage_has_hit(self.slot) && oracle->closed[self.slot] != self.generation) {
+        fiber_at(fiber_now_ns() + oracle_notice_ns(), (int)host, oracle_check_noticed, NULL, value);
+        return;
+    }
     if (oracle_has_rights(host))
         sim_fail("host %u lost its slot more than a lease ago and still believes that it holds the lease", host);
     fiber_at(fiber_now_ns() + TELLING_NS, (int)host, oracle_check_told, NULL, value);
@@ -599,6 +605,7 @@ void
 oracle_reset(void)
 {
     memset(oracle, 0, sizeof *oracle);
+    oracle_see_format();
     for (unsigned i = 0; i < sim.config.geometry.slot_count; i++)
         if (slot_state_decode(array_block(SIM_PLACE_STATE + i), (uint16_t)i, sim.config.geometry.volume_key, &oracle->slots[i]) != 0)
             sim_fail("STATE %u cannot be read", i);

@@ -22,6 +22,30 @@ oracle_witness(uint64_t address, const uint8_t *expected, const uint8_t *desired
 }
 
 void
+oracle_see_format(void)
+{
+    for (unsigned slot = 0; slot < sim.config.geometry.slot_count; slot++)
+        oracle->changes[SIM_PLACE_STATE + slot].last = crc_of(array_block(SIM_PLACE_STATE + slot));
+}
+
+void
+oracle_see_restore(unsigned at)
+{
+    oracle->changes[at].restored = oracle->changes[at].count;
+}
+
+bool
+oracle_compared_before_restore(unsigned at, const uint8_t *data)
+{
+    const struct oracle_changes *place = &oracle->changes[at];
+    unsigned oldest = place->count > ORACLE_CHANGES ? place->count - ORACLE_CHANGES : 0;
+    for (unsigned n = oldest; n < place->restored; n++)
+        if (place->desired[n % ORACLE_CHANGES] == crc_of(data))
+            return true;
+    return false;
+}
+
+void
 oracle_see_mark(unsigned at, const uint8_t *mark)
 {
     struct oracle_changes *place = &oracle->changes[at];

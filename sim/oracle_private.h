@@ -27,11 +27,15 @@ struct oracle_lease {
 /* The latest attempts to change a block, and what was written last; as CRCs. */
 struct oracle_changes {
     uint32_t expected[ORACLE_CHANGES], desired[ORACLE_CHANGES], last;
-    unsigned count;
+    unsigned count, restored;           /* 'restored': 'count' when the block was last put back from outside */
     uint32_t marks[ORACLE_CHANGES];     /* written since 'last' */
     unsigned mark_count;
 };
 
+void oracle_see_format(void);
+void oracle_see_restore(unsigned at);
+/* Whether the host that writes 'data' had compared the block before that. */
+bool oracle_compared_before_restore(unsigned at, const uint8_t *data);
 void oracle_see_mark(unsigned at, const uint8_t *mark);
 void oracle_check_atomic(const struct array_task *task, unsigned at, const uint8_t *old, const uint8_t *data);
 
