@@ -88,9 +88,9 @@ static int
 add_file(void *arg, int, const struct dirent *entry)
 {
     const struct listing *listing = arg;
-    const int length = 2 * ID_BYTES;
+    constexpr int length = 2 * ID_BYTES;
     char stem[PATH_MAX], path[PATH_MAX];
-    if (strlen(entry->d_name) < length || strcmp(entry->d_name + length, CLAIMS_SUFFIX) != 0)
+    if (strlen(entry->d_name) < (size_t)length || strcmp(entry->d_name + length, CLAIMS_SUFFIX) != 0)
         return 0;
 
     tree_path(stem, "%s/%.*s", listing->folder, length, entry->d_name);

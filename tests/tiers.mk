@@ -37,7 +37,7 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 	$(call scripts,history,migrated postgresql) \
 	$(call scripts,hypervisor,certificates qemu-trouble) \
 	$(call scripts,import,datastore incomplete interrupted layouts samples sources \
-		vsphere-batch vsphere-events-all vsphere-slow vsphere-unproven warm) \
+		vsphere vsphere-batch vsphere-events-all vsphere-slow vsphere-unproven warm) \
 	$(call scripts,jobs,backup-outage backup-over-network backup-rclone backup-s3 bacula \
 		backup-seaweedfs job-claims job-trust \
 		target-ftp target-ftps target-nfs target-replies target-s3 \
@@ -68,12 +68,14 @@ SLOW_UNDER_ASAN = $(tree_tests) tests/test-wording.sh tests/lab/test-chaos.sh \
 	$(addprefix tests/lun/test-,block iscsi probe) \
 	$(addprefix tests/lock/test-,caw-watch hiccups lockspace outage power registrations) \
 	$(addprefix tests/vmfs/test-,dir dir-small flock group many orphan places scrub vhost) \
+	$(addprefix tests/vmfs/test-,mirror ranges snap upkeep) \
 	tests/vmfs/fuzz-tree tests/sim/test-seeds.sh \
 	tests/cluster/fuzz-roster tests/cluster/test-ring-corosync.sh \
 	tests/migrate/test-migration tests/cli/test-botella.sh
 SLOW_UNDER_TSAN = tests/lun/test-block tests/lun/test-probe \
 	$(addprefix tests/lock/test-,lockspace lost-places) \
 	$(addprefix tests/vmfs/test-,full many names orphan pairs partial places replay scrub) \
+	$(addprefix tests/vmfs/test-,flock-image guest journal loads lost-locks overlap relay) \
 	$(addprefix tests/vmfs/test-,flock mirror snapshot upkeep vhost xattr) tests/backup/test-chain
 
 # Long tests that have failed on Debian 13 while they passed on Debian 12.  --full runs them there.
@@ -93,10 +95,14 @@ QUICK_TIER = $(QUICK_UNIT_TESTS) $(QUICK_SYSTEM_TESTS)
 LONG_TIER = $(sort $(LONG_TESTS))
 RIG_TESTS = $(call tests_that_source,rig/rig)
 # Sanitized builds have no console, and would take too long for the stored data of all releases.
-# CI runs these tests only under the address sanitizer.
 ASAN_RIG_TESTS = $(filter-out $(LONG_TESTS) tests/console/% tests/stored/%,$(RIG_TESTS))
 ASAN_TESTS = $(sort $(UNIT_TESTS) $(ASAN_RIG_TESTS))
-QUICK_ASAN_TESTS = $(sort $(filter-out $(SLOW_UNDER_ASAN),$(QUICK_UNIT_TESTS)) $(ASAN_RIG_TESTS))
+# These stand for them in CI, which runs them only under the address sanitizer.
+ASAN_SAMPLE = tests/access/test-rights.sh tests/backup/test-scrub-data.sh \
+	tests/devices/test-devices.sh tests/guards/test-replicas.sh tests/import/test-import.sh \
+	tests/history/test-every-change.sh tests/migration/test-evacuate.sh
+QUICK_ASAN_TESTS = $(sort $(filter-out $(SLOW_UNDER_ASAN) $(RIG_TESTS),$(QUICK_UNIT_TESTS)) \
+	$(ASAN_SAMPLE))
 QUICK_THREAD_TESTS = $(filter-out $(LONG_TESTS) $(SLOW_UNDER_TSAN),$(THREAD_TESTS))
 
 # The README's `./setup check`: a part of the quick tier that needs only the `basic` packages, and
@@ -109,7 +115,7 @@ NOT_BASIC = $(tree_tests) tests/test-wording.sh tests/guards/test-table.sh tests
 	tests/cluster/fuzz-roster tests/vmfs/fuzz-tree
 BASIC_TIER = $(filter-out $(NOT_BASIC),$(QUICK_UNIT_TESTS)) $(BASIC_SYSTEM_TESTS)
 # CI runs these before or after the plain build's quick tier.
-CI_RUNS_ELSEWHERE = $(BASIC_TIER) $(ASAN_RIG_TESTS)
+CI_RUNS_ELSEWHERE = $(BASIC_TIER) $(ASAN_SAMPLE)
 
 # The time limit of the test whose log is being made.  It only ends a test that hangs.
 test_seconds = $(if $(filter $(@:.log=) $(@:.log=.sh),$(LONG_TIER)),7200,900)
@@ -137,7 +143,7 @@ ALONE_TESTS += tests/lab/test-demo.sh tests/lab/test-lab-clean.sh tests/sites/te
 
 # What tests call.  The simulator is built only for its own tests.
 TEST_HELPERS = $(filter-out $(TESTS) sim/botella-sim,$(check_PROGRAMS))
-NAMED_TESTS = $(LONG_TESTS) $(THREAD_TESTS) $(SLOW_UNDER_ASAN) \
+NAMED_TESTS = $(LONG_TESTS) $(THREAD_TESTS) $(SLOW_UNDER_ASAN) $(ASAN_SAMPLE) \
 	$(SLOW_UNDER_TSAN) $(BUSY_TESTS) $(ALONE_TESTS) $(TRIXIE_TESTS) $(BASIC_SYSTEM_TESTS)
 
 # A rule for NAME.needs lists what else the script NAME.sh needs to have been built.

@@ -115,6 +115,12 @@ def snapshots(volume: Volume, peers: Peers) -> Rows:
             yield from to_raw(f"4 KiB write after a snapshot, depth {depth}", figures)
 
 
+def rate_of(mount: Mount, stack: str, disk: int, options: str) -> float:
+    disks = range(disk, disk + 1)
+    with mount.by_qemu(disks) if stack == "mount" else mount.by_vhost(disks) as served:
+        return load(served, options).iops
+
+
 def to_baseline(volumes: dict[str, Volume], turn: int) -> Rows:
     """Two builds take turns load by load, so that the machine's drift meets both alike."""
     for volume in volumes.values():
@@ -129,12 +135,8 @@ def to_baseline(volumes: dict[str, Volume], turn: int) -> Rows:
         loads = {what: (0, 0, f"{options} {SECONDS}") for what, options in LOADS.items()}
         loads["4 KiB write after a snapshot, depth 32"] = 1, 2, f"-d 32 {SCATTERED}"
         for what, (qemu_disk, vhost_disk, options) in loads.items():
-            for name, serve, disk in (("mount", Mount.by_qemu, qemu_disk),
-                                      ("vhost-user", Mount.by_vhost, vhost_disk)):
-                iops = {}
-                for mount in mounts:
-                    with serve(mount, range(disk, disk + 1)) as served:
-                        iops[mount] = load(served, options).iops
+            for name, disk in ("mount", qemu_disk), ("vhost-user", vhost_disk):
+                iops = {mount: rate_of(mount, name, disk, options) for mount in mounts}
                 yield f"{what}: rate to the baseline", name, iops[own] / iops[baseline], iops[own]
 
 

@@ -596,7 +596,7 @@ static const struct item {
     { "restore", row_restore, "The backups are verified",
       "On a manager, run botella backup verify --from TARGET." },
     { "witness", row_witness, "Each second site has a witness",
-      "At both sites, add a target at a third place, and run botella site set SITE witness=TARGET." },
+      "At both sites, add a target at a third place, and run botella site set SITE witness=NAME." },
     { "notifications", row_notifications, "Alarms are sent",
       "Run botella alarm set, and then botella alarm test on a manager." },
     { "logins", row_logins, "Administrators have their own logins, with a second factor",

@@ -219,4 +219,5 @@ finds $at
 expect 0 "" b site set east switchover=yes
 expect 0 "guest.data_changed" a site switchover west --tag shop --yes
 same_file b/far/vms/web/disk0.img good.img
-! compgen -G 'a/fast/.replicas/*/*/.snapshots/backup-00000001-*' || fail "the scrub's snapshot stays"
+! compgen -G 'a/fast/.replicas/*/*/.snapshots/backup-00000001-*' ||
+    fail "the scrub's snapshot stays"
