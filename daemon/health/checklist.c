@@ -23,6 +23,7 @@ struct row {
     enum state state;
     json_t *findings; /* their texts */
     size_t omitted;   /* findings beyond CHECKLIST_FINDINGS_MAX */
+    bool is_needless; /* the cluster does not use what it is about */
 };
 
 /* Adds a finding to the row, unless it has the same one already. */
@@ -551,10 +552,12 @@ row_logins(struct row *row)
 static void
 row_witness(struct row *row)
 {
+    const json_t *sites = json_object_get(result_of(row, "site.list"), "sites");
     const json_t *site;
     size_t i;
 
-    json_array_foreach(json_object_get(result_of(row, "site.list"), "sites"), i, site) {
+    row->is_needless = sites && !json_array_size(sites);
+    json_array_foreach(sites, i, site) {
         const json_t *witness = json_object_get(site, "witness");
         if (!witness)
             note(row, OPEN, "the pairing with site %s has none", json_text(site, "site"));
@@ -650,6 +653,11 @@ checklist_step(const json_t *facts)
     for (size_t i = 0; i < ARRAY_SIZE(items); i++) {
         struct row row = { .facts = facts, .state = DONE, .findings = json_array() };
         items[i].judge(&row);
+        if (row.is_needless) {
+            json_decref(row.findings);
+            continue;
+        }
+
         worst = MAX_OF(worst, row.state);
         json_array_append_new(rows, encode_row(&items[i], &row));
     }

@@ -7,6 +7,11 @@ source "$srcdir/tests/rig/sites.sh"
 lease_s=12
 export BOTELLA_SITE_LEASE_MS=$((lease_s * 1000))
 two_sites
+
+# Both hosts have one kernel here, and would replace each other's table.
+stop_daemon b
+echo 'network-lease = off' >>b/etc/botella/botella.conf
+start_daemon b
 pair_sites
 add_bridges lan
 mkdir third elsewhere
