@@ -140,6 +140,7 @@ case_frozen_daemon() {
     echo "# the lease and its end outlast botellad"
     cut_links a-b a-w
     wait_until is_paused a other
+    wait_until is_mute # a second later
     kill_hard a
     start_daemon a
     holds_for 3 is_mute
