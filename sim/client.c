@@ -4,6 +4,7 @@
 #include "lock/idle.h"
 #include "lock/timeouts.h"
 #include "sim/calls.h"
+#include "sim/damage.h"
 #include "sim/disk.h"
 #include "sim/failover.h"
 #include "sim/guest.h"
@@ -454,6 +455,9 @@ client_prover(void *arg)
         int r = client_prove_one(c, i);
         /* A kernel's lost write from before ends the daemon, as in client_write_two(): it must join anew, and prove it then. */
         if (r == BOT_ELEASE && sim.config.geometry.lockop == LOCK_BY_INTENT && !lockspace_has_landed(c->ls))
+            c->broken = true;
+        /* So does an intent that could not be withdrawn for as long as the host's own STATE was damaged. */
+        if (r == BOT_ELEASE && sim.config.geometry.lockop == LOCK_BY_INTENT && fiber_context() == 0 && damage_was_restored(c->ls->self.slot))
             c->broken = true;
         c->broken = c->broken || (r == BOT_EFENCED && oracle_is_condemned(c->ls->self));
         if (r < 0 && r != BOT_EPOWER && !c->broken)     /* a loss of power may be noticed late; it joins anew */

@@ -13,7 +13,7 @@
 /* Of the first volume. */
 static struct {
     unsigned strikes_left;
-    bool was_unreadable[SIM_SLOTS_MAX];
+    bool was_unreadable[SIM_SLOTS_MAX], was_restored[SIM_SLOTS_MAX];
     uint64_t beaten[SIM_SLOTS_MAX]; /* the last daemon of which a BEAT has landed */
 } damage;
 
@@ -110,6 +110,7 @@ restore(void *arg, uint64_t value)
         TRACE("STATE %u is back", slot);
         slot_state_encode(oracle_slot(slot), block);
         array_overwrite(SIM_PLACE_STATE + slot, block, false);
+        damage.was_restored[slot] = true;
         oracle_see_restore(SIM_PLACE_STATE + slot);
     }
 }
@@ -126,6 +127,12 @@ damage_has_hit(unsigned slot)
 {
     struct slot_state state;
     return !is_state(slot, array_block(SIM_PLACE_STATE + slot), &state);
+}
+
+bool
+damage_was_restored(unsigned slot)
+{
+    return damage.was_restored[slot];
 }
 
 bool
@@ -221,11 +228,13 @@ damage_see_write(const struct array_task *task, unsigned place, const uint8_t *o
     if (damage.strikes_left > 0 && sim_chance(is_news ? 400 : 30))
         plan_strike(slot, 30000);
 
-    if (!mend_mark_id(old) || !passes_over(oracle_slot(slot), &new))
+    bool replaces_mark = mend_mark_id(old) || oracle_compared_before_restore(place, data);
+    if (!replaces_mark || !passes_over(oracle_slot(slot), &new))
         return false;
 
     TRACE("STATE %u is repaired as %s %u by host %d", slot, lock_slot_state_name(new.state),
           new.generation, task->sender.host);
     oracle->slots[slot] = new;
+    oracle_see_repair(place, data);
     return true;
 }

@@ -19,6 +19,8 @@ void damage_end(uint64_t at_ns);
 bool damage_is_over(void);
 /* Whether the STATE of the slot is damaged or marked now. */
 bool damage_has_hit(unsigned slot);
+/* Whether it has stayed so until damage_end(). */
+bool damage_was_restored(unsigned slot);
 
 /* From oracle.c, for each write at a place of a slot; 'old' is what it replaces.  Returns whether
  * that is one of the above, and has been checked. */

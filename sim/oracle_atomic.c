@@ -19,6 +19,8 @@ oracle_witness(uint64_t address, const uint8_t *expected, const uint8_t *desired
     unsigned at = place->count++ % ORACLE_CHANGES;
     place->expected[at] = crc_of(expected);
     place->desired[at] = crc_of(desired);
+    if (fiber_now_ns() < place->stale_until_ns)
+        place->restored = place->count;
 }
 
 void
@@ -31,7 +33,16 @@ oracle_see_format(void)
 void
 oracle_see_restore(unsigned at)
 {
-    oracle->changes[at].restored = oracle->changes[at].count;
+    struct oracle_changes *place = &oracle->changes[at];
+    place->restored = place->count;
+    place->stale_until_ns = fiber_now_ns() + sim.config.geometry.beat_interval_ms * SIM_MS;
+}
+
+void
+oracle_see_repair(unsigned at, const uint8_t *data)
+{
+    oracle->changes[at].last = crc_of(data);
+    oracle->changes[at].mark_count = 0;
 }
 
 bool

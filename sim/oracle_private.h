@@ -28,12 +28,14 @@ struct oracle_lease {
 struct oracle_changes {
     uint32_t expected[ORACLE_CHANGES], desired[ORACLE_CHANGES], last;
     unsigned count, restored;           /* 'restored': 'count' when the block was last put back from outside */
+    uint64_t stale_until_ns;            /* so long a reply may still show what was there before that */
     uint32_t marks[ORACLE_CHANGES];     /* written since 'last' */
     unsigned mark_count;
 };
 
 void oracle_see_format(void);
 void oracle_see_restore(unsigned at);
+void oracle_see_repair(unsigned at, const uint8_t *data);
 /* Whether the host that writes 'data' had compared the block before that. */
 bool oracle_compared_before_restore(unsigned at, const uint8_t *data);
 void oracle_see_mark(unsigned at, const uint8_t *mark);
