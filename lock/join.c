@@ -299,6 +299,28 @@ join_inherit(struct join *j)
     return r < 0 ? r : 0;
 }
 
+/* A damaged slot may have been this host's, and a path that was not registered just now may still have its key.  A kernel would write over that
+ * path after we are fenced. */
+static int
+join_check_old_keys(struct join *j)
+{
+    struct lockspace *ls = j->ls;
+    uint64_t keys[LUN_PR_KEYS_MAX];
+    bool misses_path = ls->paths_down[0] || ls->paths_down[1] || ls->paths_back[0] || ls->paths_back[1];
+    if (ls->lun->info.reach != LUN_REACH_BLOCK || !misses_path || j->restarted)
+        return 0;
+
+    for (uint16_t slot = 0; slot < ls->geometry.slot_count; slot++) {
+        int count = j->valid[slot] ? 0 : ls_fence_keys(ls, keys, ls_fence_wait);
+        if (count < 0)
+            return join_fails(j, count, "the registrations cannot be read");
+        for (int i = 0; i < count; i++)
+            if (slot_key_is_of_slot(keys[i], ls->geometry.volume_key, slot))
+                return join_fails(j, -EBUSY, "a path that is down may have the key of a damaged slot; restore the path, or run fsck.botella");
+    }
+    return 0;
+}
+
 static int
 join_register(struct join *j)
 {
@@ -316,7 +338,9 @@ join_register(struct join *j)
     r = ls_join_register_paths(ls);
     if (r < 0)
         return join_fails(j, r, "our key cannot be registered at the array");
-    r = ls_fence_reserve(ls, j->why, j->why_size, ls_fence_wait);
+    r = join_check_old_keys(j);
+    if (r == 0)
+        r = ls_fence_reserve(ls, j->why, j->why_size, ls_fence_wait);
     if (r < 0)
         return r;
     r = ls_fence_end_idle(ls);
