@@ -150,7 +150,8 @@ class Volume:
     def __init__(self, work: Path, build: str = "") -> None:
         """'build' is the programs' folder with its slash, unless they are in the PATH."""
         self.work, self.lun, self.build = work, work / "volume.img", build
-        (work / "mnt").mkdir(parents=True, exist_ok=True)
+        for folder in "mnt", "run":
+            (work / folder).mkdir(parents=True, exist_ok=True)
         write_file(self.lun, WRITTEN_MIB)
         os.truncate(self.lun, VOLUME_GIB << 30)
 
