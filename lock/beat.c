@@ -436,8 +436,9 @@ beat_decode_scan(struct lockspace *ls, unsigned count, struct beat_sight *sights
 static void
 beat_hear(struct lockspace *ls, const struct beat_sight *sight, const struct slot_beat *beat, unsigned slot)
 {
-    bool valid = sight->state_valid && sight->beat_valid && sight->state.state == LOCK_SLOT_ACTIVE
-        && sight->state.generation == beat->generation;
+    /* A host whose STATE is damaged lives on, and needs locks. */
+    const struct slot_state *state = sight->state_valid ? &sight->state : &ls->beat.peers[slot].state;
+    bool valid = sight->beat_valid && state->state == LOCK_SLOT_ACTIVE && state->generation == beat->generation;
     uint32_t *heard = ls->heard[slot];
     uint32_t now[SLOT_REQUESTS_MAX] = { 0 };
     for (unsigned i = 0; valid && i < beat->request_count; i++) {

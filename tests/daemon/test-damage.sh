@@ -72,6 +72,10 @@ case_own_slot() {
     copy_block fast.lun $((states + 3)) fast.lun $((states + $(slot_of b)))
     wait_until has_alarm b volume.slot_damaged
 
+    # It still gets the locks that another host has.
+    echo more >a/fast/other
+    is "$(timeout 120 cat b/fast/other)" more
+
     repair
     wait_until no_alarm b volume.slot_damaged
     is "$(cat a/fast/note)" kept
