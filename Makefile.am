@@ -12,11 +12,6 @@ AM_CFLAGS = -g $(WARN_CFLAGS) $(SAN_CFLAGS) \
 	$(DEVMAPPER_CFLAGS) $(URCU_CFLAGS) $(FUSE_CFLAGS) $(COROSYNC_CFLAGS) $(GNUTLS_CFLAGS) $(MNL_CFLAGS) $(CMOCKA_CFLAGS)
 # Debian's compiler passes --build-id and --as-needed by itself, but others do not.
 AM_LDFLAGS = $(SAN_CFLAGS) -Wl,--build-id -Wl,--as-needed
-# mold links hundreds of test programs in a third of the time.  What is installed keeps the default linker.
-# Its version 1.10 can begin the RELRO segment in an unmapped page, and such a program does not start.
-mold_flags = -fuse-ld=mold -Wl,-z,norelro
-fast_linker := $(if $(shell command -v ld.mold),$(mold_flags))
-AM_LDFLAGS += $(if $(filter tests/%,$(filter-out %.so,$@)),$(fast_linker))
 if SANITIZED
 # The tests start thousands of programs, and the sanitizer's tables have many relocations.
 AM_LDFLAGS += $(if $(filter %.so,$@),,-no-pie)
