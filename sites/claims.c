@@ -88,12 +88,12 @@ static int
 add_file(void *arg, int, const struct dirent *entry)
 {
     const struct listing *listing = arg;
-    constexpr int length = 2 * ID_BYTES;
+    constexpr size_t length = 2 * ID_BYTES;
     char stem[PATH_MAX], path[PATH_MAX];
-    if (strlen(entry->d_name) < (size_t)length || strcmp(entry->d_name + length, CLAIMS_SUFFIX) != 0)
+    if (strlen(entry->d_name) < length || strcmp(entry->d_name + length, CLAIMS_SUFFIX) != 0)
         return 0;
 
-    tree_path(stem, "%s/%.*s", listing->folder, length, entry->d_name);
+    tree_path(stem, "%s/%.*s", listing->folder, (int)length, entry->d_name);
     if (!has_holder(stem)) {
         remove_files(stem);
         return 0;
