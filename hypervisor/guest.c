@@ -148,6 +148,19 @@ add_waiter(struct guest *guest, enum guest_goal goal, guest_done *done, void *ar
 
 /* --- events ------------------------------------------------------------------------------------------------------- */
 
+/* A guest that was started before release 0.6.0, or while this host's CPU was unknown, has no
+ * record of it.  Its QEMU gives it what a start on this host would. */
+static void
+complete_cpu(struct guest *guest)
+{
+    if (!guest->resolved || guest->resolved->cpu_vendor[0])
+        return;
+
+    const json_t *offer = guest_host_zone(guest->host, guest->volume).own_offer;
+    qemu_config_record_cpu(guest->resolved, rpc_args_text(offer, "vendor"),
+                           rpc_args_text(offer, "features"));
+}
+
 static struct guest_step
 step_once(struct guest *guest, enum guest_event event)
 {
@@ -171,6 +184,8 @@ step_once(struct guest *guest, enum guest_event event)
     guest_tell_wanted(guest);
     const struct guest_host_config *config = &guest->host->config;
     bool is_up = guest->machine.state == GUEST_RUNNING || guest->machine.state == GUEST_PAUSED;
+    if (is_up)
+        complete_cpu(guest);
     if (is_up && (guest->was_orphan || guest->crashed_ms) && config->ops && config->ops->restarted)
         config->ops->restarted(config->context, guest, guest->crashed_ms);
     if (is_up || guest_is_down(guest)) {

@@ -188,8 +188,8 @@ is_masked(const char *model, const char *feature, int length)
     return !fnmatch(pattern, model, FNM_EXTMATCH);
 }
 
-static void
-record_cpu(struct qemu_config *config, const char *vendor, const char *features)
+void
+qemu_config_record_cpu(struct qemu_config *config, const char *vendor, const char *features)
 {
     bool passes_through = !fnmatch("@(host|max)?(,*)", config->cpu_model, FNM_EXTMATCH);
     snprintf(config->cpu_vendor, sizeof config->cpu_vendor, "%s", vendor ? vendor : "");
@@ -289,7 +289,7 @@ qemu_resolve(const struct guest_conf *conf, const struct qemu_resolver *resolver
                                              : QEMU_CPU_BASE_TCG;
     snprintf(config->cpu_model, sizeof config->cpu_model, "%s%s", model, flags ? flags : "");
     widen_addresses(config);
-    record_cpu(config, resolver->cpu_vendor, resolver->cpu_features);
+    qemu_config_record_cpu(config, resolver->cpu_vendor, resolver->cpu_features);
     record_clock(config, NULL);
     config->display_slot = QEMU_SLOT_DISPLAY;
     config->rng_slot = QEMU_SLOT_RNG;
@@ -529,7 +529,8 @@ qemu_config_from_json(const json_t *json, struct qemu_config *ret_config, char *
     }
     text_copy(config->machine, machine);
     text_copy(config->cpu_model, cpu_model);
-    record_cpu(config, json_string_value(json_object_get(json, "cpu_vendor")), json_string_value(json_object_get(json, "cpu_features")));
+    qemu_config_record_cpu(config, json_string_value(json_object_get(json, "cpu_vendor")),
+                           json_string_value(json_object_get(json, "cpu_features")));
     config->accel = strcmp(accel, "kvm") ? ACCEL_TCG : ACCEL_KVM;
     int error = conf_from_json(conf, &config->conf, why, why_size);
     record_clock(config, json_string_value(json_object_get(json, "clock_offset")));

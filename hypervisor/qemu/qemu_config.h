@@ -139,4 +139,7 @@ int qemu_config_from_json(const json_t *json, struct qemu_config *ret_config, ch
 char *qemu_config_format(const struct qemu_config *config) BOT_CHECK_RESULT;
 int qemu_config_parse(const char *text, struct qemu_config *ret_config, char *why, size_t why_size) BOT_CHECK_RESULT;
 
+/* Sets 'cpu_vendor' and 'cpu_features' from those of the host's offer, which may be NULL. */
+void qemu_config_record_cpu(struct qemu_config *config, const char *vendor, const char *features);
+
 #endif

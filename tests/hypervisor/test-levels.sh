@@ -81,6 +81,20 @@ expect 0 "" a start old
 runs_with a old "$newest"
 runs_with a old iothread0
 
+echo "# a running guest without a record of its CPU gets that of its host"
+cpu_on() { jq -c '[.cpu_vendor, .cpu_features]' "$dir/$1/run/botella/guests/any/resolved.json"; }
+running_guest a any cpu.model=max
+cpu=$(cpu_on a)
+check grep sse2 <<<"$cpu"
+stop_daemon a
+older=$(jq 'del(.cpu_vendor, .cpu_features)' a/run/botella/guests/any/resolved.json)
+echo "$older" >a/run/botella/guests/any/resolved.json
+start_daemon a
+wait_until shares here a b
+wait_until a migrate any beta
+is "$(cpu_on b)" "$cpu"
+check a stop any
+
 echo "# failover keeps the generation ID"
 fresh old genid
 genid=$(key old genid)
