@@ -56,6 +56,7 @@ struct copy {
     bool forgets;    /* cluster.accept: this round drops the changes that this host lacks */
 
     bool proves;       /* the record was read and is this cluster's, so 'changes' is complete */
+    bool has_missed;   /* it has shown a change while its author was cut off, and still lacks one */
     json_t *changes;   /* the marks of the record; may be NULL */
     json_t *shutdowns; /* likewise */
     json_t *earlier;   /* those that were there when this mount was first read; likewise */
@@ -275,6 +276,25 @@ members_preview(struct agent *agent, const char *volume, json_t *stored)
     roster_free(recorded);
 }
 
+/* A host that reconnects counts as current before its changes have arrived. */
+static void
+note_missed(struct copy *copy)
+{
+    const struct members *members = copy->members;
+    bool had_missed = copy->has_missed;
+    const char *mark;
+    json_t *number;
+
+    copy->has_missed = false;
+    json_object_foreach(copy->changes, mark, number) {
+        const char *slash = strrchr(mark, '/');
+        if (!slash || json_integer_value(number) <= json_number(members->marks, mark))
+            continue;
+        if (had_missed || !gossip_is_current(members->agent->gossip, slash + 1))
+            copy->has_missed = true;
+    }
+}
+
 /* Learns from the record 'stored'.  Returns the record to be written, or NULL. */
 static json_t *
 judge(struct copy *copy, const struct volume *volume, json_t *stored)
@@ -310,6 +330,7 @@ judge(struct copy *copy, const struct volume *volume, json_t *stored)
     json_decref(copy->shutdowns);
     copy->changes = verdict.changes;
     copy->shutdowns = verdict.shutdowns;
+    note_missed(copy);
     if (copy->read_ns != copy->mounted_ns) {
         json_decref(copy->earlier);
         copy->earlier = json_incref(copy->shutdowns);
@@ -676,7 +697,8 @@ missed_mark(const struct members *members, const struct section *section)
             continue;
 
         const char *author = mark + strlen(prefix);
-        if (stays_behind(members) || !gossip_is_current(members->agent->gossip, author))
+        bool is_connected = gossip_is_current(members->agent->gossip, author);
+        if (!is_connected || copy->has_missed || stays_behind(members))
             return mark;
     }
     return NULL;
