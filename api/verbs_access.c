@@ -221,7 +221,8 @@ const struct api_verb api_access_verbs[] = {
         .params = { ARG("name", "NAME", "name of the token") },
         .result = OBJECT(
             KEY("name", "name of the token", STRING),
-            OPT("unreachable", "hosts that have not got the revocation", ARRAY(STRING))),
+            OPT("unreachable", "hosts that have not got the revocation", ARRAY(STRING)),
+            OPT("incomplete", "set if no volume tells one of them either", &shape_failure)),
     },
     {
         .noun = "token",

@@ -208,6 +208,7 @@ const struct api_verb api_cluster_verbs[] = {
         .result = OBJECT(
             KEY("host", "name of the host", STRING),
             KEY("was_quarantined", "it was in quarantine", BOOLEAN),
+            OPT("incomplete", "set if a host may have kept the quarantine", &shape_failure),
             INCLUDE(shape_merged)),
     },
     {

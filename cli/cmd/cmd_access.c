@@ -127,8 +127,8 @@ show_token_revoked(const json_t *token)
 
     printf("Token %s is revoked.\n", json_text(token, "name"));
     if (json_array_size(json_object_get(token, "unreachable")))
-        printf("These hosts cannot be reached. If a volume tells them of it, they admit only root; "
-               "if none does, they accept it until they reconnect: %s\n",
+        printf("These hosts cannot be reached. Where a volume tells them of it, they admit only "
+               "root until they reconnect: %s\n",
                json_list(token, "unreachable", hosts, sizeof hosts));
 }
 

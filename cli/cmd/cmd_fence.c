@@ -76,5 +76,5 @@ cmd_host_release(struct command *command)
 {
     json_t *result;
     int code = command_call(command, "host.release", json_pack("{s:s}", "host", command->args[0]), &result);
-    return code ? code : command_show(command, result, show_released);
+    return code ? code : run_report_with(command, result, show_released);
 }

@@ -4,10 +4,12 @@
  * rebuild (backup/bundle.h). */
 #include "daemon/access/private.h"
 
+#include "api/args.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/calls/caller.h"
+#include "daemon/members/members.h"
 #include "daemon/peers/confirm.h"
 #include "daemon/peers/gossip.h"
 
@@ -167,18 +169,46 @@ tokens_revoke(struct agent *agent, const char *name)
     return grants_remove_group(agent, group_of(name, group));
 }
 
-static json_t *
-list_unreachable(const struct agent *agent)
+struct revocation {
+    struct agent *agent;
+    struct rpc_request *request;
+    json_t *result;
+};
+
+/* A host that cannot be reached learns of the revocation only from a volume. */
+static void
+on_revocation_recorded(void *arg, bool stopping)
 {
-    const struct roster *roster = agent->host.roster;
-    json_t *names = json_array();
+    CLEANUP_FREE struct revocation *it = arg;
+    const struct roster *roster = it->agent->host.roster;
+    json_auto_t *unreachable = json_array();
+    json_auto_t *untold = json_pack("{s:[]}", "hosts");
+    char why[600], names[400];
+
+    if (stopping) {
+        access_answer(it->request, -ECANCELED, it->result);
+        return;
+    }
 
     for (unsigned i = 0; i < roster->host_count; i++) {
         const struct roster_host *host = &roster->hosts[i];
-        if (host != agent->host.self && !gossip_is_current(agent->gossip, host->name))
-            json_array_append_new(names, json_string(host->name));
+        if (host == it->agent->host.self || gossip_is_current(it->agent->gossip, host->name))
+            continue;
+
+        json_array_append_new(unreachable, json_string(host->name));
+        if (!members_has_told(it->agent, host))
+            json_array_append_new(json_object_get(untold, "hosts"), json_string(host->name));
     }
-    return names;
+
+    json_object_set(it->result, "unreachable", unreachable);
+    if (json_array_size(json_object_get(untold, "hosts"))) {
+        snprintf(why, sizeof why,
+                 "no volume tells these hosts of it, so they accept the token until they "
+                 "reconnect: %s",
+                 json_list(untold, "hosts", names, sizeof names));
+        api_set_incomplete(it->result, -EHOSTUNREACH, why);
+    }
+    rpc_request_result(it->request, it->result);
 }
 
 static void
@@ -191,8 +221,16 @@ on_revoke(struct rpc_request *request, json_t *args, void *data)
         return;
     }
 
-    json_t *result = json_pack("{s:s, s:o}", "name", name, "unreachable", list_unreachable(agent));
-    access_answer(request, tokens_revoke(agent, name), result);
+    struct revocation *it = malloc(sizeof *it);
+    int error = it ? tokens_revoke(agent, name) : -ENOMEM;
+    if (error) {
+        free(it);
+        access_answer(request, error, NULL);
+        return;
+    }
+
+    *it = (struct revocation){ agent, request, json_pack("{s:s}", "name", name) };
+    members_flush(agent, on_revocation_recorded, it);
 }
 
 static void

@@ -2,12 +2,15 @@
 /* What people ask about guests, their moves, failover, and hosts that are worked on. */
 #include "daemon/guests/guests_private.h"
 
+#include "api/args.h"
 #include "base/changes.h"
 #include "base/table.h"
+#include "base/writer.h"
 
 #include "base/scope.h"
 #include "daemon/calls/calls.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/peers/reach.h"
 #include "daemon/plan/standby.h"
 #include "daemon/settings/settings.h"
 #include "hypervisor/guest_rpc.h"
@@ -16,7 +19,9 @@
 #include "migrate/migration.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #define ORDERS "maintenance-orders"     /* settings: { HOST UUID: true } */
 
@@ -141,16 +146,41 @@ merge_histories(json_t *parts, json_t *unreachable, const json_t *args)
     return history_merge(parts, unreachable);
 }
 
+static const char *
+disarmed_path(const struct guests *guests, char to[HOST_PATH_SIZE + 16])
+{
+    return host_path(guests->agent->host.state_dir, "disarmed", to, HOST_PATH_SIZE + 16);
+}
+
 /* failover.arm {armed}; failover.disarm has no such argument. */
 static void
 on_failover_arm(struct rpc_request *request, json_t *args, void *data)
 {
     struct guests *guests = data;
     bool armed = json_is_true(json_object_get(args, "armed"));
+    char path[HOST_PATH_SIZE + 16];
+    disarmed_path(guests, path);
+    int error = armed ? writer_remove(path, WRITER_PROMISED) : writer_replace(path, "", 0644, WRITER_PROMISED);
+    if (error) {
+        rpc_request_error(request, error, "%s cannot be %s: %s", path, armed ? "removed" : "written", bot_strerror(error));
+        return;
+    }
+
     rpc_request_progress(request, changes_progress(changes_of_flag("failover", failover_is_armed(guests->failover), armed)));
     failover_arm(guests->failover, armed);
     agent_event(guests->agent, armed ? EVENT_FAILOVER_ARMED : EVENT_FAILOVER_DISARMED, NULL);
     rpc_request_result(request, NULL);
+}
+
+/* Returns the names of the hosts that can have it in quarantine: those that share a volume. */
+static json_t *
+judges_of(const struct roster *roster, const struct roster_host *host)
+{
+    json_t *names = json_array();
+    for (const struct roster_host *other = roster->hosts; other < roster->hosts + roster->host_count; other++)
+        if (other != host && (!host->zones.count || !other->zones.count || reach_share_a_zone(host, other)))
+            json_array_append_new(names, json_string(other->name));
+    return names;
 }
 
 /* host.release {host}: every host judges for itself, so all are told. */
@@ -168,7 +198,8 @@ on_release(struct rpc_request *request, json_t *args, void *data)
     int error = failover_release(guests->failover, host, &was);
     if (!error && was)
         agent_event(guests->agent, EVENT_HOST_RELEASED, notice_values("which", host));
-    rpc_request_result(request, json_pack("{s:s, s:b}", "host", host, "was_quarantined", was));
+    rpc_request_result(request, json_pack("{s:s, s:b, s:o}", "host", host, "was_quarantined", was, "judges",
+                                          judges_of(roster, roster_find(roster, host))));
 }
 
 /* A host that has not heard it keeps the quarantine, and says so in an alarm. */
@@ -176,11 +207,23 @@ static json_t *
 merge_releases(json_t *parts, json_t *unreachable, const json_t *args)
 {
     const char *host;
-    json_t *part;
-    bool was = false;
-    json_object_foreach(parts, host, part)
+    json_t *part, *judge;
+    bool was = false, is_missed = false;
+    size_t i;
+    json_object_foreach(parts, host, part) {
         was = was || json_is_true(json_object_get(part, "was_quarantined"));
-    return json_pack("{s:s, s:b, s:O}", "host", json_text(args, "host"), "was_quarantined", was, "unreachable", unreachable);
+        json_array_foreach(json_object_get(part, "judges"), i, judge)
+            is_missed = is_missed || json_array_has(unreachable, judge);
+    }
+
+    json_t *result = json_pack("{s:s, s:b, s:O}", "host", json_text(args, "host"), "was_quarantined", was, "unreachable", unreachable);
+    if (is_missed) {
+        char why[600], names[400];
+        snprintf(why, sizeof why, "%s may keep the quarantine: repeat this when all hosts respond",
+                 json_list(result, "unreachable", names, sizeof names));
+        api_set_incomplete(result, -EHOSTUNREACH, why);
+    }
+    return result;
 }
 
 int
@@ -192,6 +235,9 @@ guests_add_verbs(struct guests *guests)
         { "host.plan", on_plan }, { "host.maintenance", on_maintenance },
     };
     struct agent *agent = guests->agent;
+    char path[HOST_PATH_SIZE + 16];
+    failover_arm(guests->failover, access(disarmed_path(guests, path), F_OK) != 0);
+
     int error = guest_rpc_register(agent->verbs, guests->host);
     for (size_t i = 0; !error && i < ARRAY_SIZE(table); i++)
         error = rpc_verbs_add(agent->verbs, table[i].name, table[i].handler, guests);

@@ -37,6 +37,8 @@ void members_check(struct agent *agent, members_done *done, void *arg);
 void members_catch_up(struct agent *agent, members_done *done, void *arg);
 /* Waits until the volumes know of a change that was just made. */
 void members_flush(struct agent *agent, members_done *done, void *arg);
+/* After that: whether a volume of a zone of 'host' has the change. */
+bool members_has_told(struct agent *agent, const struct roster_host *host);
 
 /* Registers host.set, and the call with which it checks an address on the host concerned. */
 int members_add_address_verbs(struct agent *agent) BOT_CHECK_RESULT;

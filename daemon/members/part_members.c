@@ -561,6 +561,19 @@ members_flush(struct agent *agent, members_done *done, void *arg)
     await(members, members->changed_ms + wait_ms, done, arg);
 }
 
+bool
+members_has_told(struct agent *agent, const struct roster_host *host)
+{
+    const struct members *members = agent_part_self(agent, &part_members);
+
+    for (const struct copy *copy = members ? members->copies : NULL; copy; copy = copy->next) {
+        bool is_recorded = volume_of(copy) && copy->proves && !copy->failing_ms;
+        if (is_recorded && (!*copy->zone || roster_zones_have(&host->zones, copy->zone)))
+            return true;
+    }
+    return false;
+}
+
 void
 members_record_shutdown(struct agent *agent, json_t *shutdown)
 {

@@ -135,7 +135,11 @@ case_no_network_lease() {
 case_disarmed_failover() {
     expect 0 "" a failover disarm
     wait_until has_alarm a failover.disarmed
+    restart a
+    assert '.armed == false' a failover status
     expect 0 "" a failover arm
+    restart a
+    assert '.armed' a failover status
     wait_until no_alarm a failover.disarmed
 }
 

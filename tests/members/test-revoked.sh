@@ -42,6 +42,16 @@ reconnect b
 wait_until as "$kept" b list
 expect 3 "not logged in" as "$leaked" b list
 
+echo "# without a volume nothing tells that host, so the revocation is incomplete"
+check a token create unheard --role viewer
+unmount_volume a fast
+disconnect b a
+expect 1 "accept the token until they reconnect: b" a token revoke unheard
+
+echo "# so is the end of a quarantine, unless only the host itself misses it"
+expect 1 "b may keep the quarantine" a host release a
+check a host release b
+
 echo "# a rebuilt cluster has no volume that would show it"
 power_off a
 power_off b
