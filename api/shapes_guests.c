@@ -132,7 +132,8 @@ const struct api_shape shape_guest_state = TYPE("GuestState",
     KEY("guest", "name of the guest", STRING),
     KEY("state", "its state now", STRING),
     OPT("resumed", "it continues from its saved memory", BOOLEAN),
-    OPT("warning", "what may keep it from failing over, or that its memory was discarded", STRING),
+    OPT("warning", "what may keep it from failing over, or that it has lost its memory or power",
+        STRING),
     INCLUDE(shape_tasked));
 
 static const struct api_shape shape_change = GROUP(

@@ -13,7 +13,7 @@ static const struct verb_code codes[] = {
     { NULL, "create", cmd_guest_create, show_guest_created },
     { NULL, "set", cmd_guest_set },
     { NULL, "start", cmd_guest_start, show_guest_state },
-    { NULL, "shutdown", .show = show_guest_state },
+    { NULL, "shutdown", .show = show_powered_off },
     { NULL, "stop", .show = show_powered_off },
     { NULL, "reboot", .show = show_guest_state },
     { NULL, "reset", .show = show_guest_state },

@@ -104,41 +104,80 @@ finish(struct guest_waiter *waiter, int error, const char *why)
     free(waiter);
 }
 
+/* Until then, whoever gets the record next starts the guest. */
+static bool
+has_recorded_stop(const struct guest *guest)
+{
+    return guest->told && guest->told_wanted == GUEST_WANT_STOPPED && !guest->wanted_call;
+}
+
+/* As guest_machine_goal().  After an error, '*ret_why' explains it; it may be guest->why. */
+static int
+judge_wait(const struct guest *guest, const struct guest_waiter *waiter, const char **ret_why)
+{
+    const struct guest_machine *machine = &guest->machine;
+    int reached = guest_machine_goal(machine, waiter->goal);
+    bool stops = waiter->goal == GUEST_GOAL_STOPPED || waiter->goal == GUEST_GOAL_POWERED_OFF;
+    if (!reached && stops && machine->state == GUEST_RELEASING)
+        reached = guest->release_error;
+    /* "Cancelled" is what the machine calls a start that came to nothing: the reason is kept in the guest. */
+    if (reached == -ECANCELED && guest->error)
+        reached = guest->error;
+
+    if (waiter->ends_wanted && guest_is_down(guest) && !has_recorded_stop(guest)) {
+        *ret_why = "it is off, but this host does not have its run record any more, so it may be "
+                   "started again; repeat the command";
+        return BOT_EFENCED;
+    }
+
+    if (reached == -ETIMEDOUT && machine->timed_out)
+        *ret_why = "the guest did not power off in time";
+    else if (reached == BOT_EQEMU && machine->state == GUEST_LAUNCHING)
+        *ret_why = "its QEMU has died, so it has lost its memory and is started again";
+    else if (reached == BOT_EQEMU && waiter->goal == GUEST_GOAL_POWERED_OFF)
+        *ret_why = "it is off, but its QEMU ended before it had powered off, as in a power cut";
+    else if (reached == BOT_EUNKNOWN && waiter->goal == GUEST_GOAL_RESET)
+        *ret_why = "its QEMU has not confirmed the reset; if it hangs, stop and start the guest";
+    else if (reached < 0)
+        *ret_why = guest->why[0] ? guest->why : bot_strerror(reached);
+    return reached;
+}
+
 /* Ends the waits whose goal is reached or out of reach; returns whether there was one. */
 static bool
 check_one_waiter(struct guest *guest)
 {
     for (struct guest_waiter **link = &guest->waiters; *link; link = &(*link)->next) {
         struct guest_waiter *waiter = *link;
-        int reached = guest_machine_goal(&guest->machine, waiter->goal);
-        if (!reached && waiter->goal == GUEST_GOAL_STOPPED && guest->machine.state == GUEST_RELEASING)
-            reached = guest->release_error;
+        const char *reason = "";
+        int reached = judge_wait(guest, waiter, &reason);
         if (!reached)
             continue;
-        *link = waiter->next;
-        int error = reached > 0 ? 0 : reached;
-        /* "Cancelled" is what the machine calls a start that came to nothing: the reason is kept in the guest. */
-        if (error == -ECANCELED && guest->error)
-            error = guest->error;
+
         char why[GUEST_WHY_SIZE];
-        snprintf(why, sizeof why, "%s", error == -ETIMEDOUT  ? "the guest did not power off in time"
-                                        : guest->why[0] ? guest->why
-                                                        : bot_strerror(error));
-        finish(waiter, error, error ? why : "");
+        snprintf(why, sizeof why, "%s", reason);
+        *link = waiter->next;
+        finish(waiter, MIN_OF(reached, 0), why);
         return true;
     }
     return false;
 }
 
+static bool
+is_stop(enum guest_event event)
+{
+    return event == GUEST_EV_STOP || event == GUEST_EV_SHUTDOWN || event == GUEST_EV_SHUTDOWN_FORCE;
+}
+
 static int
-add_waiter(struct guest *guest, enum guest_goal goal, guest_done *done, void *arg)
+add_waiter(struct guest *guest, enum guest_event event, enum guest_goal goal, guest_done *done, void *arg)
 {
     if (!done)
         return 0;
     struct guest_waiter *waiter = calloc(1, sizeof *waiter);
     if (!waiter)
         return -ENOMEM;
-    *waiter = (struct guest_waiter){ .goal = goal, .done = done, .arg = arg };
+    *waiter = (struct guest_waiter){ .goal = goal, .ends_wanted = is_stop(event), .done = done, .arg = arg };
     struct guest_waiter **link = &guest->waiters;
     while (*link)
         link = &(*link)->next;
@@ -234,7 +273,7 @@ ask(struct guest *guest, enum guest_event event, enum guest_goal goal, guest_don
         return -EBUSY; /* from within changed() */
     guest->busy = true;
     struct guest_step step = step_once(guest, event);
-    int error = step.error ? step.error : add_waiter(guest, goal, done, arg);
+    int error = step.error ? step.error : add_waiter(guest, event, goal, done, arg);
     guest->busy = false;
     pump(guest);
     return error;
@@ -272,10 +311,13 @@ static enum guest_goal
 goal_of(enum guest_event event)
 {
     switch (event) {
-    case GUEST_EV_SHUTDOWN:
+    case GUEST_EV_SHUTDOWN: return GUEST_GOAL_POWERED_OFF;
     case GUEST_EV_SHUTDOWN_FORCE:
     case GUEST_EV_STOP: return GUEST_GOAL_STOPPED;
     case GUEST_EV_PAUSE: return GUEST_GOAL_PAUSED;
+    case GUEST_EV_RESUME: return GUEST_GOAL_RESUMED;
+    case GUEST_EV_RESET: return GUEST_GOAL_RESET;
+    case GUEST_EV_REBOOT: return GUEST_GOAL_REBOOTED;
     default: return GUEST_GOAL_RUNNING;
     }
 }
@@ -367,7 +409,7 @@ wish(struct guest *guest, enum guest_event event, bool rescue, const char *by, g
     text_copy(by_before, guest->by);
     if (by)
         guest_set_by(guest, by);
-    if (start || event == GUEST_EV_STOP || event == GUEST_EV_SHUTDOWN || event == GUEST_EV_SHUTDOWN_FORCE)
+    if (start || is_stop(event))
         guest->rescuing = rescue;
     if (event == GUEST_EV_STOP)
         guest->crashed_ms = 0;
@@ -375,6 +417,7 @@ wish(struct guest *guest, enum guest_event event, bool rescue, const char *by, g
         guest->told = false;
     if (!start && event != GUEST_EV_STOP && guest->machine.state == GUEST_RUNNING)
         guest_wake(guest, event == GUEST_EV_SHUTDOWN || event == GUEST_EV_SHUTDOWN_FORCE || event == GUEST_EV_REBOOT);
+    debug_stop_here(guest->host->run_directory, "guest.wish");
     error = ask(guest, event, goal_of(event), done, arg);
     if (error) {
         guest->rescuing = before;

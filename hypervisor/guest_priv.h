@@ -25,6 +25,7 @@
 struct guest_waiter {
     struct guest_waiter *next;
     enum guest_goal goal;
+    bool ends_wanted;                   /* the run record must also say that the guest is not to run */
     guest_done *done;
     void *arg;
     struct rpc_request *request;        /* gets the progress, and is answered by 'done'; may be NULL */

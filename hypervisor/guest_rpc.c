@@ -77,6 +77,9 @@ outcome_of(struct guest_host *host, const char *name, enum guest_event event)
     json_t *result = state_of(host, name);
     if (event == GUEST_EV_START && guest && guest->was_resumed)
         json_object_set_new(result, "resumed", json_true());
+    if (event == GUEST_EV_SHUTDOWN_FORCE && guest && !guest_machine(guest)->powered_off)
+        json_object_set_new(result, "warning",
+                            json_string("it did not power off, so its power was cut"));
     return result;
 }
 
@@ -112,14 +115,14 @@ on_wished(void *arg, int error, const char *why)
 
 /* Makes a wish; answers when it has come true, or at once with 'no_wait'. */
 static void
-wish(struct rpc_request *request, json_t *args, struct guest_host *host, enum guest_event event, bool waits)
+wish(struct rpc_request *request, json_t *args, struct guest_host *host, enum guest_event event)
 {
     char why[4096] = "", by[36];
     bool answered = false;
     struct guest *guest = guest_rpc_guest(request, args, host);
     if (!guest)
         return;
-    waits = waits && !json_is_true(json_object_get(args, "no_wait"));
+    bool waits = !json_is_true(json_object_get(args, "no_wait"));
     struct waiting *waiting = waits ? calloc(1, sizeof *waiting) : NULL;
     if (waits && !waiting) {
         rpc_request_error(request, -ENOMEM, "out of memory");
@@ -156,14 +159,14 @@ wish(struct rpc_request *request, json_t *args, struct guest_host *host, enum gu
 static void
 handle_start(struct rpc_request *request, json_t *args, void *host)
 {
-    wish(request, args, host, GUEST_EV_START, true);
+    wish(request, args, host, GUEST_EV_START);
 }
 
 static void
 handle_shutdown(struct rpc_request *request, json_t *args, void *host)
 {
     bool force = json_is_true(json_object_get(args, "force"));
-    wish(request, args, host, force ? GUEST_EV_SHUTDOWN_FORCE : GUEST_EV_SHUTDOWN, true);
+    wish(request, args, host, force ? GUEST_EV_SHUTDOWN_FORCE : GUEST_EV_SHUTDOWN);
 }
 
 struct waiting_stop {
@@ -189,7 +192,7 @@ handle_stop(struct rpc_request *request, json_t *args, void *data)
     struct waiting_stop *stop = is_changing(host, args) ? malloc(sizeof *stop) : NULL;
     const struct guest *guest = stop ? guest_rpc_guest(request, args, host) : NULL;
     if (!stop) {
-        wish(request, args, host, GUEST_EV_STOP, true);
+        wish(request, args, host, GUEST_EV_STOP);
     } else if (!guest) {
         free(stop);
     } else {
@@ -218,7 +221,7 @@ guest_rpc_resume_stops(struct guest_host *host)
             guest_rpc_handle(stop->request, stop->args, host);
         } else {
             json_object_set_new(stop->args, "volume", json_string(guest->volume)); /* it may have moved */
-            wish(stop->request, stop->args, host, GUEST_EV_STOP, true);
+            wish(stop->request, stop->args, host, GUEST_EV_STOP);
         }
         json_decref(stop->args);
         free(stop);
@@ -228,19 +231,19 @@ guest_rpc_resume_stops(struct guest_host *host)
 static void
 handle_reboot(struct rpc_request *request, json_t *args, void *host)
 {
-    wish(request, args, host, GUEST_EV_REBOOT, true);
+    wish(request, args, host, GUEST_EV_REBOOT);
 }
 
 static void
 handle_reset(struct rpc_request *request, json_t *args, void *host)
 {
-    wish(request, args, host, GUEST_EV_RESET, false);
+    wish(request, args, host, GUEST_EV_RESET);
 }
 
 static void
 handle_pause(struct rpc_request *request, json_t *args, void *host)
 {
-    wish(request, args, host, GUEST_EV_PAUSE, true);
+    wish(request, args, host, GUEST_EV_PAUSE);
 }
 
 static void
@@ -251,7 +254,7 @@ handle_resume(struct rpc_request *request, json_t *args, void *host)
     if (on && guest && !guest_is_down(guest) && strcmp(on, self + strlen("host ")))
         rpc_request_error(request, BOT_EREFUSED, "guest %s is not suspended, but on %s: resume it without --on, then migrate it", guest->name, self);
     else
-        wish(request, args, host, GUEST_EV_RESUME, true);
+        wish(request, args, host, GUEST_EV_RESUME);
 }
 
 /* --- show --------------------------------------------------------------------------------------------------------- */

@@ -68,6 +68,7 @@ launch(struct guest_machine *machine, uint64_t now_ms)
     machine->qemu = true;
     machine->qmp = false;
     machine->powered_off = machine->cold = machine->asleep = false;
+    machine->reset_by_ms = 0;
     machine->pending_reasons = 0;
     return move(machine, GUEST_LAUNCHING, now_ms) | GUEST_DO_LAUNCH;
 }
@@ -128,14 +129,23 @@ settle(struct guest_machine *machine, uint64_t now_ms)
 }
 
 static unsigned
+reset(struct guest_machine *machine, uint64_t now_ms)
+{
+    machine->reset_by_ms = now_ms + GUEST_RESET_MS;
+    machine->reset_unconfirmed = false;
+    return GUEST_DO_RESET;
+}
+
+static unsigned
 powered_off(struct guest_machine *machine, uint64_t now_ms)
 {
     if (machine->state == GUEST_SHUTTING && machine->reboot) {
         machine->reboot = false;
         machine->wanted = GUEST_WANT_RUNNING;
         machine->paused_by = 0;
-        return move(machine, GUEST_STARTING, now_ms) | GUEST_DO_RESET | GUEST_DO_CONT;
+        return move(machine, GUEST_STARTING, now_ms) | reset(machine, now_ms) | GUEST_DO_CONT;
     }
+    machine->powered_off = true;
     machine->wanted = GUEST_WANT_STOPPED;
     return end_qemu(machine, now_ms);
 }
@@ -157,7 +167,7 @@ wish_start(struct guest_machine *machine, bool owned, uint64_t now_ms)
     if (!is(machine, BIT(STOPPED) | BIT(CRASHED)))
         return (struct guest_step){ 0, BOT_ERUNNING };
     machine->wanted = GUEST_WANT_RUNNING;
-    machine->ran = machine->too_often = machine->timed_out = false;
+    machine->ran = machine->too_often = machine->timed_out = machine->powered_off = false;
     machine->crashes = 0;
     machine->paused_by = 0;
     if (owned) {
@@ -251,7 +261,7 @@ wish(struct guest_machine *machine, enum guest_event event, uint64_t now_ms)
     case GUEST_EV_RESET:
         if (!is(machine, BIT(RUNNING) | BIT(PAUSED) | BIT(SHUTTING)) || !machine->qmp)
             return (struct guest_step){ 0, not_running(machine) };
-        return (struct guest_step){ GUEST_DO_RESET, 0 };
+        return (struct guest_step){ reset(machine, now_ms), 0 };
     case GUEST_EV_PAUSE: return wish_pause(machine, true);
     case GUEST_EV_RESUME: return wish_pause(machine, false);
     case GUEST_EV_VOLUME_LOST: return (struct guest_step){ volume_lost(machine, now_ms), 0 };
@@ -286,7 +296,6 @@ migrate_kept(struct guest_machine *machine, uint64_t now_ms)
     if (!machine->qemu)
         return died(machine, now_ms);
     if (machine->powered_off) {
-        machine->powered_off = false;
         machine->wanted = GUEST_WANT_STOPPED;
         return end_qemu(machine, now_ms);
     }
@@ -409,7 +418,8 @@ adopt(struct guest_machine *machine, uint64_t now_ms)
     if (!machine->record_known || machine->looked == GUEST_EV_TICK)
         return 0;
     machine->held = true;
-    if (machine->adopt_stop || machine->looked == GUEST_EV_LOOK_OFF) {
+    machine->powered_off = machine->looked == GUEST_EV_LOOK_OFF;
+    if (machine->adopt_stop || machine->powered_off) {
         machine->wanted = GUEST_WANT_STOPPED;
         return end_qemu(machine, now_ms);
     }
@@ -514,6 +524,8 @@ cpus_stopped(struct guest_machine *machine, uint64_t now_ms)
 {
     if (!is(machine, BIT(STARTING) | BIT(RUNNING) | BIT(PAUSED) | BIT(SHUTTING)))
         return 0;
+    if (machine->state == GUEST_STARTING && machine->reset_by_ms)
+        return 0; /* it belongs to the power-off of a reboot */
     machine->paused_by |= machine->pending_reasons;
     machine->pending_reasons = 0;
     if (is(machine, BIT(PAUSED) | BIT(SHUTTING)))
@@ -563,7 +575,7 @@ qemu_ended(struct guest_machine *machine, uint64_t now_ms)
         return machine->ran ? died(machine, now_ms) : give_up(machine, now_ms);
     case GUEST_RUNNING:
     case GUEST_PAUSED: return died(machine, now_ms);
-    case GUEST_SHUTTING: /* as good as powered off, unless it was to come again */
+    case GUEST_SHUTTING: /* it was to end anyway, unless it was to come again */
         return machine->reboot ? died(machine, now_ms) : give_up(machine, now_ms);
     case GUEST_INCOMING:
         return machine->held ? died(machine, now_ms) : give_up(machine, now_ms);
@@ -580,6 +592,9 @@ told(struct guest_machine *machine, enum guest_event event, uint64_t now_ms)
     switch (event) {
     case GUEST_EV_CPUS_STOPPED: return cpus_stopped(machine, now_ms);
     case GUEST_EV_CPUS_RUN: return cpus_run(machine, now_ms);
+    case GUEST_EV_WAS_RESET:
+        machine->reset_by_ms = 0;
+        return 0;
     case GUEST_EV_NO_SPACE:
     case GUEST_EV_IO_ERROR:
         machine->pending_reasons |= event == GUEST_EV_NO_SPACE ? GUEST_PAUSED_SPACE : GUEST_PAUSED_ERROR;
@@ -587,7 +602,7 @@ told(struct guest_machine *machine, enum guest_event event, uint64_t now_ms)
     case GUEST_EV_POWERED_OFF:
         if (machine->state == GUEST_ADOPTING)
             return looked(machine, GUEST_EV_LOOK_OFF, now_ms);
-        machine->powered_off = machine->state == GUEST_MIGRATING;
+        machine->powered_off |= machine->state == GUEST_MIGRATING;
         return is(machine, BIT(STARTING) | BIT(RUNNING) | BIT(PAUSED) | BIT(SHUTTING)) ? powered_off(machine, now_ms) : 0;
     default:
         assert(event == GUEST_EV_QEMU_ENDED);
@@ -630,6 +645,10 @@ tick(struct guest_machine *machine, uint64_t now_ms)
 {
     uint64_t here_ms = now_ms - machine->entered_ms;
     unsigned connect = machine->qemu && !machine->qmp ? GUEST_DO_CONNECT : 0;
+    if (machine->reset_by_ms && now_ms >= machine->reset_by_ms) {
+        machine->reset_by_ms = 0;
+        machine->reset_unconfirmed = true;
+    }
     switch (machine->state) {
     case GUEST_LAUNCHING: return here_ms >= GUEST_LAUNCH_MS + machine->memory_ms ? GUEST_DO_KILL : 0;
     case GUEST_STARTING: return here_ms >= GUEST_START_MS + machine->memory_ms ? end_qemu(machine, now_ms) : connect;

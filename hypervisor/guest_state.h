@@ -35,6 +35,7 @@
 #define GUEST_LAUNCH_MS 60000           /* until QMP answers; then QEMU is killed */
 #define GUEST_START_MS 60000            /* until the CPUs run after `cont` */
 #define GUEST_QUIT_MS 15000             /* until QEMU has ended after `quit`; then it is killed */
+#define GUEST_RESET_MS 30000            /* until QEMU has confirmed a reset; then its outcome is unknown */
 #define GUEST_RETRY_SPACE_MS 5000       /* paused by a full volume: tried again so often */
 #define GUEST_RETRY_ERROR_MS 30000      /* paused by an I/O error */
 #define GUEST_RETRY_SOON_MS 1000        /* the same, with 'refused_briefly' */
@@ -90,6 +91,7 @@ enum guest_state {
     X(CPUS_STOPPED)                                                                                                    \
     X(CPUS_RUN)                                                                                                        \
     X(POWERED_OFF)      /* the guest did, QEMU is still there */                                                       \
+    X(WAS_RESET)                                                                                                       \
     X(NO_SPACE)         /* a write failed with ENOSPC; CPUS_STOPPED follows */                                         \
     X(IO_ERROR)         /* another error; CPUS_STOPPED follows */                                                      \
     X(QEMU_ENDED)                                                                                                      \
@@ -147,7 +149,8 @@ struct guest_machine {
     bool force, reboot;                 /* in SHUTTING */
     bool cold;                          /* in STOPPING: launch again, it is ours */
     bool too_often;                     /* QEMU died too often */
-    bool powered_off;                   /* while migrate/ decided */
+    bool powered_off;                   /* the guest has, and not for a reboot; it stays so until the next QEMU */
+    bool reset_unconfirmed;             /* QEMU has let 'reset_by_ms' pass */
     bool asleep;                        /* it came here paused and has not run since: see guest_transfer_rouse() */
     bool cont_failed;                   /* in INCOMING; until it is tried again */
     bool record_known, adopt_stop;      /* in ADOPTING; it was being stopped */
@@ -156,6 +159,7 @@ struct guest_machine {
     bool refused_briefly;               /* an I/O error may be one of a path that is not registered yet (guest_bypass.c) */
     enum guest_event looked;            /* in ADOPTING: what QEMU said, or TICK */
     uint64_t entered_ms, retry_ms;
+    uint64_t reset_by_ms;               /* QEMU was told to reset the guest, and has until then; 0: it has */
     uint32_t shutdown_ms;               /* shutdown.timeout */
     uint32_t memory_ms;                 /* in: what QEMU may take to set up or free this guest's memory (conf/guest_time.h) */
     uint64_t crashes_ms[GUEST_RESTARTS_MAX];
@@ -184,7 +188,17 @@ unsigned guest_machine_outage(struct guest_machine *machine, enum guest_event ev
 bool guest_machine_is_leftover(const struct guest_machine *machine);
 
 /* What somebody waits for. */
-enum guest_goal { GUEST_GOAL_RUNNING, GUEST_GOAL_STOPPED, GUEST_GOAL_PAUSED, GUEST_GOAL_INCOMING };
+enum guest_goal {
+    GUEST_GOAL_RUNNING,
+    GUEST_GOAL_INCOMING,
+    GUEST_GOAL_STOPPED,
+    GUEST_GOAL_POWERED_OFF,             /* stopped, after the guest has powered itself off */
+    /* These need the QEMU that was there at the wish.  If it dies, they end with BOT_EQEMU in LAUNCHING. */
+    GUEST_GOAL_PAUSED,
+    GUEST_GOAL_RESUMED,
+    GUEST_GOAL_RESET,
+    GUEST_GOAL_REBOOTED,
+};
 /* Returns 1 if it is reached, 0 if it may still be, a negative error if it will not be. */
 int guest_machine_goal(const struct guest_machine *machine, enum guest_goal goal);
 

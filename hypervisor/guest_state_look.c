@@ -28,32 +28,79 @@ guest_machine_is_leftover(const struct guest_machine *machine)
     return machine->state == GUEST_STOPPING && !machine->held && machine->wanted == GUEST_WANT_STOPPED;
 }
 
+static bool
+is_down(const struct guest_machine *machine)
+{
+    return machine->state == GUEST_STOPPED || machine->state == GUEST_CRASHED;
+}
+
+static bool
+is_up(const struct guest_machine *machine)
+{
+    return machine->state == GUEST_RUNNING || machine->state == GUEST_PAUSED;
+}
+
+static int
+runs(const struct guest_machine *machine)
+{
+    if (machine->state == GUEST_INCOMING && machine->cont_failed)
+        return BOT_EQEMU;
+    if (machine->state == GUEST_PAUSED && !machine->paused_by)
+        return 0; /* it was told to go on, and has not answered yet */
+    if (is_down(machine))
+        return machine->state == GUEST_CRASHED ? BOT_EQEMU : -ECANCELED;
+    return is_up(machine) && machine->ran;
+}
+
+static int
+is_stopped(const struct guest_machine *machine)
+{
+    if (is_up(machine) && machine->timed_out)
+        return -ETIMEDOUT;
+    if (is_up(machine) && machine->wanted == GUEST_WANT_RUNNING)
+        return -ECANCELED;
+    return is_down(machine);
+}
+
+static int
+is_paused(const struct guest_machine *machine)
+{
+    if (is_down(machine))
+        return BOT_ENOTRUNNING;
+    if (!(machine->paused_by & GUEST_PAUSED_ADMIN))
+        return -ECANCELED;
+    return machine->state == GUEST_PAUSED;
+}
+
+static int
+was_reset(const struct guest_machine *machine)
+{
+    if (is_down(machine))
+        return machine->state == GUEST_CRASHED ? BOT_EQEMU : -ECANCELED;
+    return machine->reset_unconfirmed ? BOT_EUNKNOWN : !machine->reset_by_ms;
+}
+
 int
 guest_machine_goal(const struct guest_machine *machine, enum guest_goal goal)
 {
-    bool down = machine->state == GUEST_STOPPED || machine->state == GUEST_CRASHED;
-    bool up = machine->state == GUEST_RUNNING || machine->state == GUEST_PAUSED;
-    switch (goal) {
-    case GUEST_GOAL_RUNNING:
-        if (up && machine->timed_out)
-            return -ETIMEDOUT;
-        if (machine->state == GUEST_INCOMING && machine->cont_failed)
-            return BOT_EQEMU;
-        if (machine->state == GUEST_PAUSED && !machine->paused_by)
-            return 0;                   /* it was told to go on, and has not answered yet */
-        return up && machine->ran ? 1 : down ? (machine->state == GUEST_CRASHED ? BOT_EQEMU : -ECANCELED) : 0;
-    case GUEST_GOAL_STOPPED:
-        if (up && machine->timed_out)
-            return -ETIMEDOUT;
-        return down ? 1 : up && machine->wanted == GUEST_WANT_RUNNING ? -ECANCELED : 0;
-    case GUEST_GOAL_PAUSED:
-        if (machine->state == GUEST_PAUSED && machine->paused_by & GUEST_PAUSED_ADMIN)
-            return 1;
-        return down ? BOT_ENOTRUNNING : machine->paused_by & GUEST_PAUSED_ADMIN ? 0 : -ECANCELED;
-    default:
-        if (machine->state == GUEST_INCOMING)
-            return machine->qmp ? 1 : 0;
+    if (goal >= GUEST_GOAL_PAUSED && machine->state == GUEST_LAUNCHING)
         return BOT_EQEMU;
+
+    switch (goal) {
+    case GUEST_GOAL_INCOMING:
+        return machine->state == GUEST_INCOMING ? machine->qmp : BOT_EQEMU;
+    case GUEST_GOAL_STOPPED:
+        return is_stopped(machine);
+    case GUEST_GOAL_POWERED_OFF:
+        return is_down(machine) && !machine->powered_off ? BOT_EQEMU : is_stopped(machine);
+    case GUEST_GOAL_PAUSED:
+        return is_paused(machine);
+    case GUEST_GOAL_RESET:
+        return was_reset(machine);
+    case GUEST_GOAL_REBOOTED:
+        return is_up(machine) && machine->timed_out ? -ETIMEDOUT : runs(machine);
+    default:
+        return runs(machine);
     }
 }
 

@@ -51,6 +51,13 @@ note_sleep(struct guest *guest, bool sleeps)
 }
 
 static void
+note_reset(struct guest *guest)
+{
+    note_sleep(guest, false);
+    guest_feed(guest, GUEST_EV_WAS_RESET);
+}
+
+static void
 on_event(void *arg, const struct qmp_event *event)
 {
     struct guest *guest = arg;
@@ -67,7 +74,9 @@ on_event(void *arg, const struct qmp_event *event)
         guest_feed(guest, GUEST_EV_NO_SPACE);
     else if (decoded.kind == VM_EVENT_IO_ERROR)
         guest_feed(guest, GUEST_EV_IO_ERROR);
-    else if (decoded.kind == VM_EVENT_SLEEPS || decoded.kind == VM_EVENT_WOKE || decoded.kind == VM_EVENT_RESET)
+    else if (decoded.kind == VM_EVENT_RESET)
+        note_reset(guest);
+    else if (decoded.kind == VM_EVENT_SLEEPS || decoded.kind == VM_EVENT_WOKE)
         note_sleep(guest, decoded.kind == VM_EVENT_SLEEPS);
     else if (decoded.kind == VM_EVENT_CLOCK_SET)
         guest_live_note_clock(guest, decoded.clock_s);

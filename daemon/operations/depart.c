@@ -125,13 +125,18 @@ shut_down(struct departure *it, struct guest *guest)
 }
 
 static void
+note_power_cut(struct departure *it)
+{
+    enter(it, DEPART_CUT, DEPART_BY_POWER_CUT);
+    agent_event(it->all->guests->agent, EVENT_GUEST_POWER_CUT,
+                notice_values("guest", it->guest, "why", it->unsaved));
+}
+
+static void
 cut_power(struct departure *it, struct guest *guest)
 {
-    if (it->phase != DEPART_CUT) {
-        enter(it, DEPART_CUT, DEPART_BY_POWER_CUT);
-        agent_event(it->all->guests->agent, EVENT_GUEST_POWER_CUT,
-                    notice_values("guest", it->guest, "why", it->unsaved));
-    }
+    if (it->phase != DEPART_CUT)
+        note_power_cut(it);
     (void)wish(it, guest, GUEST_EV_STOP);
 }
 
@@ -204,6 +209,8 @@ step(struct departure *it, uint64_t now_ms)
         cut_power(it, guest);
         break;
     case DEPART_DONE:
+        if (it->phase == DEPART_SHUTTING && guest && !guest_machine(guest)->powered_off)
+            note_power_cut(it); /* its QEMU has died, or somebody has stopped it */
         if (!it->saving)
             finish(it);
         break;

@@ -143,8 +143,16 @@ on_started(void *arg, const struct rpc_answer *answer)
     const struct starting *starting = arg;
     struct change *change = &starting->s->change;
     *starting->ret_result = json_deep_copy(answer->result);
-    change_reply(change,
-                 answer->error ? op_reword(&change->op, answer->error, "%s", answer->message) : 0);
+
+    int error = 0;
+    if (answer->error)
+        error = op_reword(&change->op, answer->error, "%s", answer->message);
+    else if (!op_has(&change->op, "no_wait") && !json_flag(answer->result, "resumed"))
+        error = op_reword(&change->op, BOT_EQEMU,
+                          "guest %s has booted from its disks, as its saved memory was discarded "
+                          "meanwhile",
+                          change->name);
+    change_reply(change, error);
 }
 
 /* Only its texts: the start's own task is not the caller's. */

@@ -346,6 +346,14 @@ guest_resume_advise(struct guest *guest, int error, const char *why)
 {
     char reason[GUEST_WHY_SIZE]; /* 'why' may be the text that guest_say() overwrites */
     snprintf(reason, sizeof reason, "%s", why);
+    if (guest->resuming == GUEST_RESUME_LOADED) {
+        guest_say(guest, error,
+                  "it cannot be resumed on %s: %.700s. Its saved memory may be gone: botella start "
+                  "%s then boots it from its disks",
+                  guest->host->name, reason, guest->name);
+        return;
+    }
+
     guest_say(guest, error,
               "it cannot be resumed on %s: %.700s. It stays suspended; to boot it from its disks: "
               "botella start %s --discard-memory",

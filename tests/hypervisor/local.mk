@@ -56,10 +56,10 @@ hardware_tests = tests/hypervisor/test-ports.sh \
 	tests/hypervisor/test-firmware.sh tests/hypervisor/test-tpm.sh tests/hypervisor/test-hardware.sh \
 	tests/hypervisor/test-raw-lun.sh tests/hypervisor/test-levels.sh tests/hypervisor/test-upkeep.sh \
 	tests/hypervisor/test-qemu-trouble.sh tests/hypervisor/test-certificates.sh \
-	tests/hypervisor/test-reservations.sh
+	tests/hypervisor/test-reservations.sh tests/hypervisor/test-power.sh
 dist_check_SCRIPTS += $(hardware_tests)
 SYSTEM_TESTS += $(hardware_tests)
-EXTRA_DIST += tests/hypervisor/tpm-commands.sh
+EXTRA_DIST += tests/hypervisor/tpm-commands.sh tests/hypervisor/button.s
 check_PROGRAMS += tests/hypervisor/test-devices tests/hypervisor/test-lun-fence
 TESTS += tests/hypervisor/test-devices tests/hypervisor/test-lun-fence
 tests_hypervisor_test_devices_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)

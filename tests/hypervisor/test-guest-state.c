@@ -76,6 +76,7 @@ starts_and_shuts_down(void **state)
     expect(GUEST_EV_TICK, "RELEASE", GUEST_RELEASING);
     expect(GUEST_EV_RELEASED, "", GUEST_STOPPED);
     assert_int_equal(guest_machine_goal(&machine, GUEST_GOAL_STOPPED), 1);
+    assert_int_equal(guest_machine_goal(&machine, GUEST_GOAL_POWERED_OFF), 1);
     expect_refused(GUEST_EV_SHUTDOWN, BOT_ENOTRUNNING);
     expect_refused(GUEST_EV_STOP, BOT_ENOTRUNNING);
     expect_refused(GUEST_EV_PAUSE, BOT_ENOTRUNNING);
@@ -125,8 +126,21 @@ a_reboot_stays_in_place(void **state)
     begin_running();
     expect(GUEST_EV_REBOOT, "POWERDOWN", GUEST_SHUTTING);
     expect(GUEST_EV_POWERED_OFF, "RESET CONT", GUEST_STARTING);
+    expect(GUEST_EV_CPUS_STOPPED, "", GUEST_STARTING);
+    expect(GUEST_EV_WAS_RESET, "", GUEST_STARTING);
+    assert_int_equal(guest_machine_goal(&machine, GUEST_GOAL_REBOOTED), 0);
     expect(GUEST_EV_CPUS_RUN, "", GUEST_RUNNING);
+    assert_int_equal(guest_machine_goal(&machine, GUEST_GOAL_REBOOTED), 1);
+
     expect(GUEST_EV_RESET, "RESET", GUEST_RUNNING);
+    assert_int_equal(guest_machine_goal(&machine, GUEST_GOAL_RESET), 0);
+    now += GUEST_RESET_MS;
+    expect(GUEST_EV_TICK, "", GUEST_RUNNING);
+    assert_int_equal(guest_machine_goal(&machine, GUEST_GOAL_RESET), BOT_EUNKNOWN);
+
+    expect(GUEST_EV_RESET, "RESET", GUEST_RUNNING);
+    expect(GUEST_EV_WAS_RESET, "", GUEST_RUNNING);
+    assert_int_equal(guest_machine_goal(&machine, GUEST_GOAL_RESET), 1);
 }
 
 static void

@@ -42,6 +42,26 @@ kill_daemons() {
 # is_halted HOST: its botellad has got SIGSTOP, for example at a place that debug-stop names.
 is_halted() { grep -q '^State:.T' "/proc/${running[$1]}/status"; }
 
+# halt_at HOST PLACE COMMAND...: returns when the command has brought that botellad to the place.
+halt_at() {
+    echo "$2" >"$dir/$1/run/botella/debug-stop"
+    "${@:3}" >"$dir/held.out" 2>&1 &
+    rig_held=$!
+    wait_until is_halted "$1"
+}
+# lose_qemu HOST GUEST: it dies before the botellad that `halt_at` has stopped continues.
+lose_qemu() {
+    kill -9 "$(qemu_of "$@")"
+    kill -CONT "${running[$1]}"
+}
+# answers_with STATUS TEXT: the command of `halt_at` does.
+answers_with() {
+    local status=0
+    wait "$rig_held" || status=$?
+    is $status "$1" "$(<"$dir/held.out")"
+    grep -q -- "$2" "$dir/held.out" || fail "no \"$2\" in: $(<"$dir/held.out")"
+}
+
 # block_migration HOST drop|reject
 block_migration() {
     nft "table ip blocked { chain input { type filter hook input priority 0;
