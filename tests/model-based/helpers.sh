@@ -247,6 +247,33 @@ kill_host_during() {
     lab_wait 20 "the end of $1" node_is_dead "$1"
 }
 
+is_halted() { on "$1" grep -q '^State:.T' "/proc/$2/status"; }
+
+# kill_qemu_at HOST GUEST PLACE: in the background, when its botellad stands still there.
+kill_qemu_at() {
+    local qemu daemon
+    qemu=$(on "$1" botella show "$2" --json | jq -e .process.pid)
+    daemon=$(on "$1" pgrep -o -x botellad)
+    rm -f "$LAB_DIR/qemu-killed"
+    on "$1" tee /run/botella/debug-stop <<<"$3" >/dev/null
+    {
+        lab_wait 60 "botellad to reach $3" is_halted "$1" "$daemon" &&
+            on "$1" kill -9 "$qemu" && touch "$LAB_DIR/qemu-killed"
+        on "$1" kill -CONT "$daemon"
+    } &>/dev/null &
+}
+
+await_qemu_killed() { lab_wait 5 "a QEMU of $1 to be killed" test -e "$LAB_DIR/qemu-killed"; }
+
+# has_no_qemu HOST GUEST: a prestarted one has no disk open.
+has_no_qemu() { [[ -z $(on "$1" find /proc -maxdepth 3 -lname "/vmfs/*/vms/$2/*" 2>/dev/null) ]]; }
+
+# forget_crashes HOST: so that a later failover is told as a new alarm.
+forget_crashes() {
+    on "$1" botella alarm ack guest.restarted &>/dev/null || :
+    [[ ! -e $told_dir/told-hook ]] || told_mark
+}
+
 # A host that reboots before it is declared dead keeps its run records until botellad frees them.
 moves_are_settled() {
     [[ -z $(on "$1" sh -c 'ls /vmfs/*/.moves/*.json' 2>/dev/null) ]] &&

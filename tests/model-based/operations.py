@@ -5,6 +5,7 @@ from typing import Callable, NamedTuple
 import ops_backup
 import ops_balance
 import ops_bin
+import ops_crash
 import ops_disk
 import ops_drill
 import ops_file
@@ -109,7 +110,9 @@ OPERATIONS = {
     "file-backup": Operation(1, scenario=ops_file.file_from_backup),
     "cluster-config": Operation(1, scenario=ops_file.cluster_config),
     "kill-host": Operation(1, scenario=scenarios.kill_host),
-    "crash": Operation(1),  # the same during an interruptible command
+    "crash-during": Operation(1),  # the same during an interruptible command
+    "crash-host": Operation(1),  # the same right after any command that can run concurrently
+    "crash-qemu": Operation(2, scenario=ops_crash.qemu_dies),
     "full": Operation(2),  # some commands while a volume is full: see Sequence.while_full()
     # Three of the commands above, one on each host: see Sequence.choose_group().
     "parallel": Operation(4),

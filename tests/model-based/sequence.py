@@ -13,6 +13,7 @@ from dice import Dice, NotApplicable
 from lab import FAR, MAIN, Lab
 from model import Link, Model
 from operations import OPERATIONS
+from ops_crash import host_dies
 from scenarios import recover, victims_of
 from script import Mismatch
 from settle import settle
@@ -80,8 +81,12 @@ class Sequence:
             succeeded = command.judge(self.model, reply, self.lab)
             if succeeded:
                 command.follow_up(self.model, self.lab)
-        elif name == "crash":
+        elif name == "crash-during":
             self.crash(dice)
+        elif name == "crash-host":
+            host_dies(self.model, dice, self.lab, self.choose(dice.one(
+                n for n, op in self.operations.items()
+                if op.command and op.concurrent and not n.startswith("site-")), dice))
         elif name == "full":
             self.while_full(dice)
         else:
