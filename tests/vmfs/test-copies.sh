@@ -31,7 +31,10 @@ cp_makes_a_clone() {
     cp "$work/image" "$work/a/one"
     before=$(free_mib)
     cp_sparse "$work/a/one" "$work/a/two"
-    (($(free_mib) > before - 12)) # cp 9.1 writes the hole of 8 MiB as zeros
+    # cp 9.1 writes the hole of 8 MiB as zeros.  The host also takes 5 MiB for future inodes, in the
+    # background and at any time after its first file.
+    (($(du -m "$work/a/two" | cut -f 1) <= 9))
+    (($(free_mib) >= before - 9 - 5))
     dd if=/dev/zero of="$work/a/one" bs=1M count=4 conv=notrunc status=none
     rm "$work/a/one"
     cmp "$work/image" "$work/b/two"
