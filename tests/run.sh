@@ -16,8 +16,8 @@ here=$(cd "$(dirname "$0")" && pwd)
 . "$here/queue.sh"
 
 declare -A listed
-tests=() targets=() results=()
-passed=0 failed=0 skipped=0 earlier=0
+tests=() targets=() helpers=() results=()
+passed=0 failed=0 skipped=0 earlier=0 needs_all=
 
 log_of() { echo "${1%.sh}.log"; }
 trs_of() { echo "${1%.sh}.trs"; }
@@ -26,13 +26,13 @@ trs_of() { echo "${1%.sh}.trs"; }
 read_lists() {
     local lists list word
     lists=$(make -rs --no-print-directory named-{abs_srcdir,TESTS,LONG_TIER,TEST_HELPERS} \
-        named-{BUSY,ALONE}_TESTS ${BOTELLA_WITHOUT:+"named-$BOTELLA_WITHOUT"})
+        named-{BUSY,ALONE,QUICK_THREAD}_TESTS ${BOTELLA_WITHOUT:+"named-$BOTELLA_WITHOUT"})
     while read -r list word; do
         [[ $word ]] || continue
         listed[$list $word]=1
         case $list in
         abs_srcdir) export srcdir=$word builddir=$PWD ;;
-        TEST_HELPERS) targets+=("$word") ;;
+        TEST_HELPERS) helpers+=("$word") ;;
         BUSY_TESTS) class_of[$word]=busy ;;
         ALONE_TESTS) class_of[$word]=alone ;;
         esac
@@ -54,6 +54,7 @@ select_test() {
         return 0
     fi
     tests+=("$1")
+    is_in QUICK_THREAD_TESTS "$1" || needs_all=1
     if [[ $1 == *.sh ]]; then targets+=("${1%.sh}.needs"); else targets+=("$1"); fi
 }
 
@@ -161,8 +162,11 @@ for test; do select_test "$test"; done
 
 ((earlier == 0)) || echo "check: $earlier tests have passed earlier in this run"
 echo "check: building in $PWD"
-flock . make -s "-j$queue_cores" all >/dev/null || exit 1
-flock . make -s "-j$queue_cores" all "${targets[@]}" >/dev/null || exit 1
+if [[ $needs_all ]]; then
+    flock . make -s "-j$queue_cores" all >/dev/null || exit 1
+    targets+=(all "${helpers[@]}")
+fi
+((${#targets[@]} == 0)) || flock . make -s "-j$queue_cores" "${targets[@]}" >/dev/null || exit 1
 [[ -z $build_only ]] || exit 0
 
 SECONDS=0

@@ -16,7 +16,7 @@ LONG_TESTS += \
 	tests/vmfs/test-snap-small tests/vmfs/test-repair-space \
 	tests/vmfs/test-repair tests/cluster/test-membership-corosync.sh \
 	tests/hypervisor/test-guest tests/cli/test-bad-input.sh tests/cli/test-restart.sh \
-	tests/sim/test-mutations.sh tests/models/test-models.sh
+	tests/sim/test-mutations.sh tests/models/test-models.sh tests/test-lint.sh
 
 # System tests that use much CPU time, or need a `long` package, an earlier release or the Debian
 # guest.  Four of the busy ones are quick all the same, as they stand for their kind.
@@ -33,6 +33,7 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 	$(call scripts,daemon,hung-peer loop-files) \
 	$(call scripts,devices,identity move-proof move-snapshots spread) \
 	$(call scripts,files,files) \
+	$(call scripts,guards,record) \
 	$(call scripts,health,go-live planned power uplinks) \
 	$(call scripts,history,migrated postgresql) \
 	$(call scripts,hypervisor,certificates qemu-trouble) \
@@ -42,7 +43,7 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 		backup-seaweedfs job-claims job-trust \
 		target-ftp target-ftps target-nfs target-replies target-s3 \
 		target-seaweedfs target-servers target-sftp target-smb) \
-	$(call scripts,members,lockouts reconnect rehearsed revoked) \
+	$(call scripts,members,lockouts reconnect rehearsed revoked secrets) \
 	$(call scripts,operations,drain-retry shutdown-ends shutdown-spreads) \
 	$(call scripts,migration,cluster-upgrade machines outcomes recorded rolling-lapse stalls \
 		updates) \
@@ -76,7 +77,8 @@ SLOW_UNDER_TSAN = tests/lun/test-block tests/lun/test-probe \
 	$(addprefix tests/lock/test-,lockspace lost-places) \
 	$(addprefix tests/vmfs/test-,full many names orphan pairs partial places replay scrub) \
 	$(addprefix tests/vmfs/test-,flock-image guest journal loads lost-locks overlap relay) \
-	$(addprefix tests/vmfs/test-,flock mirror snapshot upkeep vhost xattr) tests/backup/test-chain
+	$(addprefix tests/vmfs/test-,flock mirror snapshot upkeep vhost xattr) tests/backup/test-chain \
+	tests/daemon/test-storage-faults.sh
 
 # Long tests that have failed on Debian 13 while they passed on Debian 12.  --full runs them there.
 TRIXIE_TESTS = tests/access/test-directory.sh tests/hypervisor/test-firmware.sh \
@@ -103,6 +105,7 @@ ASAN_SAMPLE = tests/access/test-rights.sh tests/backup/test-scrub-data.sh \
 	tests/history/test-every-change.sh tests/migration/test-evacuate.sh
 QUICK_ASAN_TESTS = $(sort $(filter-out $(SLOW_UNDER_ASAN) $(RIG_TESTS),$(QUICK_UNIT_TESTS)) \
 	$(ASAN_SAMPLE))
+# These call no program but those of NAME.needs, so the thread sanitizer builds nothing else.
 QUICK_THREAD_TESTS = $(filter-out $(LONG_TESTS) $(SLOW_UNDER_TSAN),$(THREAD_TESTS))
 
 # The README's `./setup check`: a part of the quick tier that needs only the `basic` packages, and

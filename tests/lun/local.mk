@@ -21,6 +21,8 @@ FAKE_SG = tests/lun/fake_sg.c tests/lun/fake_sg.h
 tests_lun_test_block_SOURCES = tests/lun/test-block.c $(FAKE_SG)
 tests_lun_test_block_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=engine_start
 tests_lun_test_block_LDADD = $(LUN_TEST_LIBS)
+tests/lun/conform-file.needs tests/lun/conform-memory.needs tests/lun/conform-tgt.needs: \
+	tests/lun/conform$(EXEEXT) tests/lun/probe$(EXEEXT)
 tests_lun_conform_SOURCES = tests/lun/conform.c $(LUN_HOSTS)
 tests_lun_conform_LDADD = $(LUN_TEST_LIBS)
 tests_lun_test_file_SOURCES = tests/lun/test-file.c $(LUN_HOSTS)

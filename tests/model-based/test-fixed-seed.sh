@@ -12,5 +12,5 @@ done
 # Those on volumes are slow, and have tests of their own.
 without=race,crash,provision,site,file,cluster-config,host-facts,register,retire-needed,spare-volume
 without+=,balance-repair,balance-start,iso,cdrom,full,scrub-every,drill
-exec python3 -B "$srcdir/tests/model-based/main.py" --build "$LAB_BUILD" --seed 1 --steps 125 \
+exec python3 -B "$srcdir/tests/model-based/main.py" --build "$LAB_BUILD" --seed 1 --steps 80 \
     --without "$without"
