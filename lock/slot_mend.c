@@ -243,7 +243,9 @@ is_in_use(struct lockspace *ls, uint16_t slot, const struct mend_evidence *evide
     /* A loss of power may have taken the key of a member that this host has never seen. */
     struct slot_beat beat;
     r = ls_read_beat(ls, slot, &beat);
-    return r < 0 && !slot_is_damaged(r) ? r : r == 0 && beat.generation != 0;
+    if (r == 0)
+        return beat.generation != 0;
+    return slot_is_damaged(r) ? 0 : r;
 }
 
 static int
