@@ -14,6 +14,7 @@
 #include "cluster/pki.h"
 #include "daemon/backup/targets.h"
 #include "daemon/calls/calls.h"
+#include "daemon/peers/protocol.h"
 #include "daemon/peers/reach.h"
 #include "daemon/state/view.h"
 
@@ -27,6 +28,7 @@
 #define COMMANDS_MAX 64
 #define WHY_SIZE 512
 #define KEY_SIZE 160
+#define WITNESS_RELEASE 7
 
 #define FAIL(error, ...) (snprintf(why, WHY_SIZE, __VA_ARGS__), (error))
 
@@ -373,7 +375,7 @@ on_pair(struct rpc_request *request, json_t *args, void *data)
               state, request, on_key_confirmed);
 }
 
-/* Every host of the zone reads the witness. */
+/* Every host of the zone reads the witness; one that does not would hold no lease. */
 static int
 check_witness(const struct sites *sites, const json_t *pairing, char why[WHY_SIZE])
 {
@@ -384,7 +386,7 @@ check_witness(const struct sites *sites, const json_t *pairing, char why[WHY_SIZ
     if (*zone && !site_is_of_zone(pairing, zone))
         return FAIL(BOT_EZONE, "the hosts of zone %s do not have the target %s",
                     json_text(pairing, "zone"), target);
-    return 0;
+    return protocol_require(sites->agent, WITNESS_RELEASE, "a witness", why, WHY_SIZE);
 }
 
 static int
@@ -794,12 +796,19 @@ merge_proceed(json_t *parts, json_t *unreachable, const json_t *args)
             json_array_append_new(hosts, json_string(host));
 
     json_t *result = json_pack("{s:o, s:O}", "hosts", hosts, "unreachable", unreachable);
-    char why[WHY_SIZE];
-    if (!json_array_size(hosts))
-        api_set_incomplete(result,
-                           FAIL(-ENOENT, "there is no site %.64s; see botella site ls",
-                                json_str(args, "site")),
-                           why);
+    char why[WHY_SIZE], names[WHY_SIZE / 2];
+    int error = 0;
+    if (json_array_size(unreachable))
+        error = FAIL(-EHOSTUNREACH,
+                     "protected guests may still wait on %s: repeat this there, or when they "
+                     "respond",
+                     json_list(result, "unreachable", names, sizeof names));
+    else if (!json_array_size(hosts))
+        error = FAIL(-ENOENT, "there is no site %.64s; see botella site ls",
+                     json_str(args, "site"));
+
+    if (error)
+        api_set_incomplete(result, error, why);
     return result;
 }
 

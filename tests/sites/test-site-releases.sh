@@ -79,7 +79,20 @@ seeded=$(traffic)
 
 echo "# a is upgraded while its guest is away"
 moves a web switchover west web
+build_of[a2]=$release_build
+via=a add_host a2
 upgrade a
+
+echo "# a host of that release would run protected guests without the witness's lease"
+mkdir third
+expect 0 "" a target add third "$dir/third"
+wait_until has_channel a a2
+expect 3 "a witness needs Botella 0.7.0 on every host" a site set west witness=third
+stop_daemon a2
+check a host remove a2 --yes
+expect 0 "" a site set west witness=third
+expect 0 "" a site set west witness=
+
 goes_on b web
 moves b web failback east
 travels a web

@@ -63,3 +63,7 @@ check no_alarm a2 site.waiting
 power_off a2
 power_on a2 fast
 check has_permit a2 none
+
+echo "# the command does not claim a host that it has not reached"
+expect 1 "may still wait on a" on a2 site proceed west --yes
+wait_until runs_on a2 db
