@@ -21,7 +21,7 @@ the ratios are medians of ratios within a round. Run it on a machine that does n
   flash     guests' disks on a fast LUN, through the mount and by vhost-user, beside QEMU on the raw LUN and on qcow2: rates, CPU
             time, and the busiest thread and mutex; needs 9 GiB, five rounds (only when named)
   copy      cp onto a volume and small buffered writes, beside ext4 (only when named)
-  remote    reading a busy disk from another host, beside reading it on its own (only when named)
+  remote    reading a busy disk's snapshot from another host, and on its own (only when named)
   memory    memory of mount.botella with 64 busy disks of guests (only when named)
   data      a mounted volume beside the raw LUN, qemu-storage-daemon (FUSE, NBD), libfuse's passthrough and an empty FUSE daemon
   locks     taking and giving back locks, alone and with 2, 4 and 8 hosts, beside a bare compare-and-write and sanlock; how long

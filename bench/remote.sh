@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # shellcheck shell=bash disable=SC2154 # bench.sh, lib.sh and data.sh set the variables
-# A running guest's disk is read on its own host and on another one, while the guest writes 4 KiB
-# at depth 1.  Both hosts are mounts of one LUN, a file.
+# A snapshot of a running guest's disk is read on its own host and on another one, while the guest
+# writes 4 KiB at depth 1.  Both hosts are mounts of one LUN, a file.
 
 # shellcheck source=bench/data.sh
 . "$top/bench/data.sh"
@@ -19,7 +19,7 @@ remote_row() {
     local reading
     spawn writer "$BENCH_BUILD/bench/vhost-load" -w -b 4096 -d 1 -t "$seconds.3" "$work/disk.sock"
     if [[ $2 != none ]]; then
-        reading=$(load_fio "$work/$2/vms/bench/disk" "$1")
+        reading=$(load_fio "$work/$2/vms/bench/.snapshots/read/disk" "$1")
         result reader "$1" "$2" "$3" "$(jq -c '{iops}' <<<"$reading")"
     fi
     wait "$spawned" || die "the writer failed"
@@ -40,6 +40,7 @@ bench_remote() {
     remote_call guest.prepare \
         '{"name": "bench", "uuid": "00000000-0000-4000-8000-000000000001", "disks": ["disk"]}'
     remote_call guest.take '{"name": "bench"}'
+    remote_call snapshot.create '{"path": "vms/bench/disk", "snapshot": "read"}'
     remote_call guest.checkpoint '{"name": "bench"}'
     volume_up other "$work/remote.img" host=other,hostid=00000000-0000-4000-8000-00000000cccc
     for ((round = 1; round <= rounds; round++)); do

@@ -17,9 +17,12 @@ change_disk() { dd if=/dev/urandom of="$(image "$1")" bs=64K seek="$2" count="$3
     iflag=fullblock status=none; }
 used() { du -k "$(image 0)" | cut -f 1; }
 beside() { [[ $(image 0) == "$dir/b/one/"* ]] && echo two || echo one; }
+# state [HOST]: a running guest's disk can be read only on its host.
 state() {
-    local name
-    for name in "" $(listed); do cksum <"$(image 0 "$name")"; done
+    local name disk
+    disk=$(image 0)
+    cksum <"$dir/${1:-b}/${disk#"$dir"/b/}"
+    for name in $(listed); do cksum <"$(image 0 "$name")"; done
     get '.[] | [.snapshot, .created_ns, ([.files[] | [.file, .size_bytes]] | sort)]' \
         b snapshot ls "$g"
     parts 0
@@ -78,12 +81,12 @@ running_with() {
     expect 0 "" a snapshot create "$g" with-variables
     local before kib words
     for words in "disk move $g 0 two" "disk move $g 0 one" "move $g two"; do
-        before=$(state) kib=$(used)
+        before=$(state a) kib=$(used)
         # shellcheck disable=SC2086 # several words
         applies live a $words
         echo "# $1, $words: $kib KiB before, $(used) KiB after," \
             "paused for $(jq .downtime_ms "$dir/last.out") ms"
-        is "$(state)" "$before"
+        is "$(state a)" "$before"
         (($(used) <= kib + 256)) || fail "the snapshots no longer share their data"
     done
     expect 0 "" a migrate "$g" b

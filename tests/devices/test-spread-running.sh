@@ -30,7 +30,7 @@ is_instant() {
     ((second >= $1 && (first == second || first == second + 1))) ||
         fail "$g ${2:-}: the disks have $first and $second records; $1 were acknowledged"
 }
-# On the guest's own host: another one sees a running guest's disk as of its last write-back.
+# On the guest's own host: no other can read a running guest's disk.
 is_complete() {
     local n least file
     writes

@@ -164,7 +164,8 @@ test_hand_over(void **state)
     assert_int_equal(write_byte(w.disk_a, 1 << 20, 'e'), 4096);     /* thin: mapped here and now */
     assert_int_equal(vmfs_guest_checkpoint(w.a.vol, "vm1"), 0);
     assert_int_equal(vmfs_open(w.disk_b, false), 0);
-    assert_int_equal(read_byte(w.disk_b, 1 << 20), 'e');
+    assert_int_equal(read_byte(w.disk_b, 1 << 20), -EBUSY);
+    assert_int_equal(read_byte(w.disk_b, 0), read_byte(w.disk_a, 0));
     assert_int_equal(write_byte(w.disk_a, 2 << 20, 'f'), 4096);
 
     assert_int_equal(vmfs_guest_accept(w.b.vol, "vm1"), BOT_ESTALE);
@@ -181,6 +182,7 @@ test_hand_over(void **state)
 
     assert_int_equal(vmfs_guest_accept(w.b.vol, "vm1"), 0);
     assert_true(show(&w.b).held);
+    assert_int_equal(read_byte(w.disk_b, 1 << 20), 'e');
     assert_int_equal(read_byte(w.disk_b, 2 << 20), 'f');            /* metadata is read anew */
     assert_int_equal(vmfs_open(w.disk_b, true), 0);
     assert_int_equal(write_byte(w.disk_b, 3 << 20, 'g'), 4096);
@@ -668,7 +670,7 @@ test_only_a_running_guests_disk_is_found_in_the_cache(void **state)
 static int
 scan(struct mount_host *host, const char *path)
 {
-    uint8_t content[8192];
+    uint8_t content[4096];
     uint64_t before = vmfs_guest_read_ahead(host->vol, "vm1", "", VMFS_AHEAD_FILES);
     struct vmfs_inode *file = mount_walk(host, path);
     assert_true(vmfs_read(file, 0, content, sizeof content) > 0);

@@ -414,7 +414,9 @@ a_guest_disk_is_written_by_one_host() {
     call a '{"id":1,"call":"guest.take","args":{"name":"vm"}}'
     fails dd if=/dev/zero of="$work/b/vms/vm/disk" bs=4k count=1 conv=notrunc 2>"$work/dd"
     grep -q busy "$work/dd"
-    cmp "$work/a/vms/vm/disk" "$work/b/vms/vm/disk"
+    fails cp "$work/b/vms/vm/disk" "$work/stale" 2>"$work/cp"
+    grep -q busy "$work/cp"
+    cmp -n 4096 "$work/a/vms/vm/disk" <(dd if="$work/b/vms/vm/disk" bs=4k count=1 status=none)
     call a "{\"id\":1,\"call\":\"guest.grant\",\"args\":{\"name\":\"vm\",\"to\":\"$(id_of b)\"}}"
     call b '{"id":1,"call":"guest.accept","args":{"name":"vm"}}'
     dd if=/dev/zero of="$work/b/vms/vm/disk" bs=4k count=1 conv=notrunc,fsync status=none

@@ -85,6 +85,18 @@ tear_down(void **state)
     return 0;
 }
 
+/* Of the disk itself, the other host may read only the first block. */
+static void
+read_from_snapshot(struct world *w)
+{
+    uint32_t epoch;
+
+    assert_int_equal(vmfs_snapshot_take(w->own_disk, "first", &epoch), 0);
+    assert_int_equal(vmfs_snapshot_settle(w->own_disk), 0);
+    for (unsigned i = 0; i < READERS; i++)
+        readers[i].io.snapshot = epoch;
+}
+
 /* Wrong data ends it with -EILSEQ. */
 static void *
 run_reader(void *arg)
@@ -143,6 +155,9 @@ read_in_two_batches(struct world *w)
 static void
 test_batch_reads_the_metadata_once(void **state)
 {
+    for (unsigned i = 0; i < READERS; i++)
+        readers[i].io.offset = 0;
+
     run_reader(&readers[0]);
     assert_true(readers[0].lun_reads > 1);
     uint64_t metadata_reads = readers[0].lun_reads - 1, total = 0;
@@ -158,6 +173,7 @@ test_batch_reads_the_metadata_once(void **state)
 static void
 test_each_read_gets_its_own_length(void **state)
 {
+    read_from_snapshot(*state);
     readers[1].io.offset += 7;
     readers[1].io.size = 100;
     readers[2].io.offset = DISK_BYTES - 10;
@@ -173,6 +189,7 @@ test_each_read_gets_its_own_length(void **state)
 static void
 test_failed_read_fails_no_other(void **state)
 {
+    read_from_snapshot(*state);
     readers[5].io.snapshot = 77;
     read_in_two_batches(*state);
     for (unsigned i = 0; i < READERS; i++)
@@ -183,6 +200,7 @@ static void
 test_guest_restarts_during_reads(void **state)
 {
     struct world *w = *state;
+    read_from_snapshot(w);
     for (unsigned i = 0; i < READERS; i++)
         readers[i].rounds = 200;
     start(0, READERS);
@@ -194,6 +212,32 @@ test_guest_restarts_during_reads(void **state)
     join_all();
     for (unsigned i = 0; i < READERS; i++)
         assert_int_equal(readers[i].result, BLOCK);
+}
+
+/* The map that the other host could read lacks the flushed block. */
+static void
+test_running_disk_is_refused(void **state)
+{
+    struct world *w = *state;
+    _Alignas(BLOCK) uint8_t block[BLOCK];
+    const uint64_t far = 4u << 20;
+    uint64_t found;
+
+    assert_int_equal(vmfs_truncate(w->own_disk, 2 * far), 0);
+    assert_int_equal(vmfs_guest_checkpoint(w->owner.vol, "vm"), 0);
+    assert_int_equal(vmfs_write(w->own_disk, far, memset(block, 'n', BLOCK), BLOCK), BLOCK);
+    assert_int_equal(vmfs_fsync(w->own_disk, true), 0);
+
+    assert_int_equal(vmfs_read(w->disk, far, block, BLOCK), -EBUSY);
+    assert_int_equal(vmfs_read(w->disk, 1, block, BLOCK), -EBUSY);
+    assert_int_equal(vmfs_seek(w->disk, far / 2, SEEK_DATA, &found), -EBUSY);
+    assert_int_equal(vmfs_read(w->disk, 0, block, BLOCK), BLOCK);
+    assert_int_equal(vmfs_read(w->own_disk, far, block, BLOCK), BLOCK);
+
+    assert_int_equal(vmfs_guest_release(w->owner.vol, "vm"), 0);
+    assert_int_equal(vmfs_read(w->disk, far, memset(block, 0, BLOCK), BLOCK), BLOCK);
+    assert_int_equal(block[0], 'n');
+    assert_int_equal(vmfs_guest_take(w->owner.vol, "vm"), 0);
 }
 
 static void
@@ -250,6 +294,7 @@ main(void)
         cmocka_unit_test_setup_teardown(test_each_read_gets_its_own_length, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_failed_read_fails_no_other, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_guest_restarts_during_reads, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_running_disk_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_snapshot_is_deleted_during_a_read, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

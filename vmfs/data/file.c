@@ -12,6 +12,7 @@
 #include "base/scope.h"
 #include "vmfs/data/first.h"
 #include "vmfs/data/fold.h"
+#include "vmfs/data/unheld.h"
 #include "vmfs/inode/bypass.h"
 #include "vmfs/meta/flush.h"
 #include "vmfs/meta/journal.h"
@@ -447,6 +448,8 @@ seek_in(const struct vmfs_tree *tree, void *arg)
     unsigned shift = tree->vol->super.cluster_shift;
     if (!S_ISREG(le32toh(tree->inode->inode->mode)))
         return -EINVAL;
+    if (!seek->snapshot && vmfs_unheld_lags(tree))
+        return -EBUSY;
     int err = seek->snapshot ? vmfs_snap_find(tree, NULL, seek->snapshot, &snapshot) : 0;
     if (err)
         return err;

@@ -13,6 +13,9 @@
 #include <semaphore.h>
 #include <string.h>
 
+/* The QEMU of an incoming migration reads this much, for the alignment and the partition table. */
+#define PROBE_BYTES 4096u
+
 enum outcome {
     OUTCOME_DONE,  /* 'error' is the result */
     OUTCOME_ALONE, /* a read of the batch failed: each is repeated for its own result */
@@ -40,14 +43,29 @@ wait_for(sem_t *sem)
         ;
 }
 
+bool
+vmfs_unheld_lags(const struct vmfs_tree *tree)
+{
+    bool is_disk = le32toh(tree->inode->inode->flags) & VMFS_INODE_GUEST_DISK;
+
+    /* A read-only mount cannot tell a dead owner from a live one, and must rescue its disks. */
+    if (!is_disk || tree->vol->read_only)
+        return false;
+    return !vmfs_lock_is_cached(tree->vol, tree->lock) && !vmfs_lock_is_held(tree->vol, tree->lock);
+}
+
 static int
 plan_read(const struct vmfs_tree *tree, struct vmfs_io *io)
 {
     struct vmfs_disk_snapshot snapshot;
+    bool is_probe = io->offset < PROBE_BYTES && io->size <= PROBE_BYTES - io->offset;
+
     if (io->snapshot) {
         int err = vmfs_snap_find(tree, NULL, io->snapshot, &snapshot);
         if (err)
             return err;
+    } else if (!is_probe && vmfs_unheld_lags(tree)) {
+        return -EBUSY;
     }
 
     io->from = io->snapshot ? &snapshot : NULL;
