@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The units of a host that was installed from the image.  Only the image enables them.
-dist_pkglibexec_SCRIPTS += release/host/first-boot.sh release/host/banner.sh
+dist_pkglibexec_SCRIPTS += release/host/first-boot.sh release/host/banner.sh \
+	release/host/console.sh
 release_units = release/host/botella-first-boot.service release/host/botella-banner.service \
 	release/host/botella-banner.path release/host/botella-banner.timer
 nodist_systemd_DATA += $(release_units)

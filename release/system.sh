@@ -57,7 +57,8 @@ END
     echo LANG=C.UTF-8 | put /etc/locale.conf
     # If a squashfs has no extended attribute at all, the installer logs an error for each file.
     chroot "$system" setfattr -n user.origin -v installer /etc/locale.conf || :
-    chroot "$system" systemctl -q --root / enable nftables botella-{web,first-boot,banner}.service
+    chroot "$system" systemctl -q --root / enable nftables botella-{first-boot,banner}.service
+    echo false | put /var/lib/botella-console/manager # see host/console.sh
     # The initramfs suits any machine.  The installer turns its updates on again.
     sed -i 's/^update_initramfs=.*/update_initramfs=no/' \
         "$system/etc/initramfs-tools/update-initramfs.conf"

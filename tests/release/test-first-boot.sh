@@ -12,9 +12,15 @@ cp -a /etc/{passwd,group,nsswitch.conf,alternatives,ld.so.cache} etc/
 mount --bind etc /etc
 mount -t tmpfs tmpfs /var/lib
 hostname fresh
+echo false | install -D /dev/stdin /var/lib/botella-console/manager
+touch web
 install /dev/stdin bin/systemctl <<END
 #!/bin/sh
-[ "\$1" != restart ] || exec bash '$srcdir/release/host/banner.sh'
+case \$1 in
+enable | disable) echo "\$1" >>'$dir/web' ;;
+restart) bash '$srcdir/release/host/console.sh' && bash '$srcdir/release/host/banner.sh' ;;
+-q) tail -n 1 '$dir/web' | grep -q enable ;;
+esac
 END
 ln -s /bin/true bin/agetty
 ln -s /bin/true bin/sleep
@@ -24,6 +30,7 @@ host_script() { PATH=$dir/bin:$builddir/cli:$PATH bash "$srcdir/release/host/$1.
 screen_shows() { expect 0 "$1" cat /etc/issue.d/botella.issue; }
 
 echo "# the answer \"later\" leaves no request"
+expect 0 "" host_script console
 expect 0 "" host_script banner
 screen_shows "This host is not in a cluster."
 
@@ -44,3 +51,19 @@ expect 0 "" host_script first-boot
 [[ ! -e $state ]] || fail "the request was kept"
 screen_shows "iqn.2026-11.org.botella:"
 reports true 'any(.name == "fresh")' a host ls
+
+echo "# the console runs on managers only, and nothing else is changed twice"
+is "$(<web)" "" "changes of botella-web without a botellad"
+add_host edge --zone dmz
+console_of() {
+    BOTELLA_ROOT=$dir/$1 host_script console
+    [[ $(xargs <web) == "$2" ]]
+}
+check console_of edge ""
+check a zone manager edge on
+wait_until console_of edge enable
+check console_of edge enable
+check a zone manager edge off
+wait_until console_of edge "enable disable"
+rm -r /var/lib/botella-console # as on a host from an older image
+check console_of a "enable disable"
