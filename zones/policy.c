@@ -25,7 +25,11 @@ struct verdict {
 bool
 policy_restricts(const struct policy_host *host)
 {
-    return host->several_zones || host->policy->restricted == POLICY_YES;
+    if (host->several_zones)
+        return true;
+    if (host->policy->restricted == POLICY_AUTO)
+        return host->is_exposed;
+    return host->policy->restricted == POLICY_YES;
 }
 
 bool

@@ -48,6 +48,7 @@ struct policy_host {
     bool several_zones;
     const json_t *volumes;  /* { MOUNT POINT: { zone, label } } */
     const json_t *networks; /* as in zones/network.h */
+    bool is_exposed;        /* a host that reaches less than this one can write its definitions */
 };
 
 /* Returns 0, -ENOMEM, or BOT_ECONFIG with 'why'; '*ret_policy' is written only on success. */
@@ -56,7 +57,8 @@ int policy_parse(const struct conf *conf, struct policy *ret_policy,
 void policy_clear(struct policy *policy);
 const char *policy_kind_name(enum policy_kind kind);
 
-/* A host of several zones is always restricted, and never runs QEMU as root. */
+/* A host of several zones is always restricted, and an exposed one by default.  A restricted host
+ * never runs QEMU as root. */
 bool policy_restricts(const struct policy_host *host);
 bool policy_allows_root(const struct policy_host *host);
 /* Whether a rule for 'zone' has exactly this value. */

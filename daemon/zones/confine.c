@@ -4,7 +4,10 @@
  *
  * STATE-DIR/confinement.json keeps what other hosts must not be able to take back:
  *
- *      { "volumes": { MOUNT POINT: zone }, "zone_users": true }
+ *      { "volumes": { MOUNT POINT: zone }, "zone_users": true, "trusting": false }
+ *
+ * A trusting host is not restricted by default: it had several zones around it under a release
+ * that had no such default, so its guests may need what its policy does not list yet.
  */
 #include "daemon/zones/private.h"
 
@@ -116,13 +119,53 @@ has_several_zones(const struct agent *agent)
     return agent->host.self && agent->host.self->zones.count > 1;
 }
 
+/* Iterates over the known volumes; with NULL it returns the first. */
+static struct volume *
+next_volume(struct agent *agent, const struct volume *last)
+{
+    struct volume *first = agent->volumes ? volumes_first(agent->volumes) : NULL;
+    struct volume *volume = last ? last->next : first;
+    while (volume && !volume->known)
+        volume = volume->next;
+    return volume;
+}
+
+/* Returns a host that reaches less than this one and may write to one of its volumes, or NULL.
+ * Whether that host says that it has the volume mounted proves nothing. */
+static const char *
+find_lesser_writer(struct agent *agent)
+{
+    const struct roster *roster = agent->host.roster;
+    struct reach reach = peers_reach(agent, NULL);
+
+    for (unsigned i = 0; reach.self && i < roster->host_count; i++) {
+        reach.peer = &roster->hosts[i];
+        if (reach.peer == reach.self || reach_is_equal(&reach))
+            continue;
+
+        for (const struct volume *volume = NULL; (volume = next_volume(agent, volume));)
+            if (reach_has(&reach, reach.peer, volume->zone))
+                return reach.peer->name;
+    }
+    return NULL;
+}
+
+static bool
+is_trusting(const struct agent *agent)
+{
+    return json_flag(agent->zones->confine->state, "trusting");
+}
+
 /* The caller adds the volumes and networks if it needs them. */
 static struct policy_host
 this_host(struct agent *agent)
 {
-    return (struct policy_host){ .name = agent->host.name,
-                                 .policy = current_policy(agent),
-                                 .several_zones = has_several_zones(agent) };
+    return (struct policy_host){
+        .name = agent->host.name,
+        .policy = current_policy(agent),
+        .several_zones = has_several_zones(agent),
+        .is_exposed = !is_trusting(agent) && find_lesser_writer(agent),
+    };
 }
 
 bool
@@ -149,17 +192,6 @@ store_state(struct agent *agent)
 }
 
 /* --- volumes ---------------------------------------------------------------------------------- */
-
-/* Iterates over the known volumes; with NULL it returns the first. */
-static struct volume *
-next_volume(struct agent *agent, const struct volume *last)
-{
-    struct volume *first = agent->volumes ? volumes_first(agent->volumes) : NULL;
-    struct volume *volume = last ? last->next : first;
-    while (volume && !volume->known)
-        volume = volume->next;
-    return volume;
-}
 
 /* On a host of several zones, a mount point keeps the zone that it first had, unless the policy
  * lists it for the new one.  Returns whether 'zone' is accepted, and records it. */
@@ -202,6 +234,22 @@ mounts_changed(const struct confine *confine)
     return table.fd < 0 || poll(&table, 1, 0) != 0;
 }
 
+/* A restriction by default can be brief, as while the appointment of a new host is on its way. */
+static void
+unseal_volumes(struct agent *agent)
+{
+    struct mount_attr options = { .attr_clr = MOUNT_ATTR_NOSYMFOLLOW };
+    json_t *sealed = agent->zones->confine->sealed;
+
+    for (const struct volume *volume = NULL; (volume = next_volume(agent, volume));) {
+        if (!json_object_get(sealed, volume->mount_point))
+            continue;
+        if (mount_setattr(AT_FDCWD, volume->mount_point, 0, &options, sizeof options))
+            log_warn("cannot clear nosymfollow on %s: %m", volume->mount_point);
+        json_object_del(sealed, volume->mount_point);
+    }
+}
+
 /* The options protect every program of this host that opens a volume's files, those of root too.
  * Setting them involves only the kernel, so a volume that hangs does not block it. */
 void
@@ -209,8 +257,12 @@ zones_seal_volumes(struct agent *agent)
 {
     struct mount_attr options = { .attr_set = MOUNT_ATTR_NOSYMFOLLOW | MOUNT_ATTR_NODEV |
                                               MOUNT_ATTR_NOSUID };
-    if (!agent->zones || !confine_restricts(agent))
+    if (!agent->zones)
         return;
+    if (!confine_restricts(agent)) {
+        unseal_volumes(agent);
+        return;
+    }
 
     struct confine *confine = agent->zones->confine;
     if (mounts_changed(confine))
@@ -403,11 +455,26 @@ find_shared_user(struct agent *agent, bool possibly)
     return NULL;
 }
 
+/* The trust ends once the administrator has decided, or if there is nobody to distrust. */
+static void
+review_trust(struct agent *agent)
+{
+    if (!is_trusting(agent))
+        return;
+    if (current_policy(agent)->restricted == POLICY_AUTO && !zones_sole(agent))
+        return;
+
+    json_object_set_new(agent->zones->confine->state, "trusting", json_false());
+    store_state(agent);
+}
+
 void
 confine_tick(struct zones *zones)
 {
     struct agent *agent = zones->agent;
     json_t *state = zones->confine->state;
+
+    review_trust(agent);
     zones_seal_volumes(agent);
     if (!has_several_zones(agent) || json_object_get(state, "zone_users") ||
         find_shared_user(agent, true))
@@ -433,6 +500,17 @@ find_void_setting(struct agent *agent)
     return NULL;
 }
 
+static void
+add_trust_alarm(struct agent *agent, json_t *status)
+{
+    if (!is_trusting(agent) || confine_restricts(agent))
+        return;
+
+    const char *other = find_lesser_writer(agent);
+    if (other)
+        alarm_raise(status, ALARM_POLICY_TRUSTING, NULL, "which", agent->host.name, "other", other);
+}
+
 void
 confine_add_alarms(struct zones *zones, json_t *status)
 {
@@ -440,6 +518,7 @@ confine_add_alarms(struct zones *zones, json_t *status)
     const char *wrong = find_void_setting(agent);
     if (wrong)
         alarm_raise(status, ALARM_POLICY_INVALID, NULL, "which", agent->host.name, "why", wrong);
+    add_trust_alarm(agent, status);
 
     bool waits = has_several_zones(agent) && !refuses_shared_user(agent) &&
                  zones->confine->policy.shared_user == POLICY_AUTO;
@@ -467,13 +546,24 @@ confine_open(struct zones *zones)
 
     host_path(zones->agent->host.state_dir, STATE_NAME, path, sizeof path);
     confine->state = json_load_file(path, 0, NULL);
+    bool is_damaged = false;
     if (!json_is_object(json_object_get(confine->state, "volumes"))) {
-        if (access(path, F_OK) == 0)
+        is_damaged = access(path, F_OK) == 0;
+        if (is_damaged)
             log_warn("%s is damaged: the present zones of the volumes are accepted", path);
         json_decref(confine->state);
         confine->state = json_pack("{s:{}}", "volumes");
     }
-    return confine->state && confine->sealed ? 0 : -ENOMEM;
+    if (!confine->state || !confine->sealed)
+        return -ENOMEM;
+
+    /* Only an earlier botellad has stored the releases of the hosts, but not this key. */
+    if (!json_object_get(confine->state, "trusting")) {
+        bool was_upgraded = zones->agent->protocols && !is_damaged;
+        json_object_set_new(confine->state, "trusting", json_boolean(was_upgraded));
+        store_state(zones->agent);
+    }
+    return 0;
 }
 
 void

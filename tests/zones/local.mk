@@ -28,7 +28,7 @@ tests_zones_fuzz_addresses_LDADD = backup/target/libtargeturl.a hypervisor/libhy
 
 zones_system_tests = tests/zones/test-zones.sh tests/zones/test-standby.sh \
 	tests/zones/test-managers.sh tests/zones/test-targets.sh tests/zones/test-second-zone.sh \
-	tests/zones/test-confine.sh \
+	tests/zones/test-confine.sh tests/zones/test-exposed.sh \
 	tests/zones/test-links.sh tests/zones/test-uplinks.sh tests/zones/test-forged-report.sh
 dist_check_SCRIPTS += $(zones_system_tests)
 SYSTEM_TESTS += $(zones_system_tests)
