@@ -76,6 +76,8 @@ static bool
 name_suffices(const json_t *identity, const char *name, const json_t *record, const json_t *binding)
 {
     bool is_user = strncmp(name, "user:", 5) == 0;
+    if (json_array_has_text(json_object_get(identity, "unproven"), name))
+        return false;
     if (binding)
         return !*json_str(binding, "subject") && rpc_args_text(identity, "subject");
     if (!record)

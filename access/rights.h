@@ -44,7 +44,8 @@ bool access_group_normalize(const char *group, char to[ACCESS_GROUP_SIZE]);
  * 'recorded', { GROUP: {sid} }, belongs to that SID alone, whatever that is called now. */
 json_t *access_groups_of_sids(json_t *sids, json_t *recorded);
 /* The same for a user of PAM or single sign-on, who has { groups, sid?, subject? }: names, and
- * perhaps proof.  'subjects' is { "user:NAME": {subject} }; an empty one is for the next login. */
+ * perhaps proof.  'subjects' is { "user:NAME": {subject} }; one without a subject is for the next
+ * login.  A name that is also in the array "unproven" counts only with such proof. */
 json_t *access_groups_of_names(const json_t *identity, json_t *recorded, json_t *subjects);
 
 /* Collects the rights of a member of 'groups' (an array) from 'grants' (an object of grants).

@@ -35,7 +35,8 @@ const struct api_verb api_access_verbs[] = {
         .summary = "log in with a directory or local account",
         .help = "Asks for the password, or reads it from standard input.  Your commands on\n"
                 "this host then use the session.  For root it only prints a token, to be put\n"
-                "into $BOTELLA_TOKEN.  A one-time code, if one is needed, is the next line.",
+                "into $BOTELLA_TOKEN.  An invitation and a one-time code, if they are needed,\n"
+                "are the next lines.",
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
@@ -291,7 +292,10 @@ const struct api_verb api_access_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_MUTATES,
-        .params = { ARG("group", "GROUP", "NAME@DOMAIN or user:NAME@DOMAIN") },
+        .params = {
+            ARG("group", "GROUP", "NAME@DOMAIN or user:NAME@DOMAIN"),
+            OPTION("subject", "SUB", "give them to this account of the single sign-on provider"),
+        },
         .result = OBJECT(
             KEY("group", "the name", STRING),
             KEY("old_sid", "the SID that it stood for", STRING)),

@@ -19,6 +19,7 @@ static const struct api_shape shape_sso = TYPE("Sso", "the OpenID Connect provid
 
 static const struct api_shape shape_factors = TYPE("Factors", "the use of one-time codes",
     KEY("required", "every login with a password needs one", BOOLEAN),
+    OPT("by_invitation", "setting up a factor needs an invitation", BOOLEAN),
     KEY("users", "those who have a second factor", ARRAY(OBJECT(
         KEY("user", "the name at the last login", STRING),
         KEY("since_ms", "when that was", INTEGER),
@@ -109,6 +110,7 @@ const struct api_verb api_logins_verbs[] = {
             ARG("user", "USER", "as for a login"),
             SECRET("password", "the password"),
             OPTION("realm", "REALM", "as for a login"),
+            { "invitation", API_TEXT, API_PRIVATE, .help = "from otp.invite" },
             SOURCE_PARAM,
         },
         .result = OBJECT(
@@ -121,14 +123,30 @@ const struct api_verb api_logins_verbs[] = {
         .name = "require",
         .call = "otp.require",
         .summary = "require a one-time code at every login with a password",
-        .help = "Users set up their authenticator app at their next login.  Root on a host,\n"
-                "Unix users with a shell, API tokens and single sign-on need no code.",
+        .help = "Users without an authenticator app then need botella otp invite.  Root on a\n"
+                "host, Unix users with a shell, API tokens and single sign-on need no code.",
         .right = API_RIGHT_ADMIN,
         .flags = API_MUTATES,
         .params = {
             ARG("state", "on|off", "on also ends the sessions that were opened without a code"),
         },
         .result = &shape_factors,
+    },
+    {
+        .noun = "otp",
+        .name = "invite",
+        .call = "otp.invite",
+        .summary = "let a user set up a second factor",
+        .help = "The invitation is shown once, is valid for 7 days, and replaces an earlier one.",
+        .right = API_RIGHT_ADMIN,
+        .flags = API_MUTATES,
+        .params = {
+            ARG("user", "USER", "NAME, or NAME@DOMAIN for an account of the directory"),
+        },
+        .result = OBJECT(
+            KEY("user", "name of the user", STRING),
+            KEY("invitation", "the secret for session.enroll", STRING),
+            KEY("expires_ms", "when it expires", INTEGER)),
     },
     {
         .noun = "otp",

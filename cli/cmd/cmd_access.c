@@ -57,6 +57,18 @@ scope_of(const json_t *grant, char to[CELL_SIZE])
 }
 
 static void
+show_sign_on(const json_t *grant)
+{
+    const char *group = json_text(grant, "group");
+    bool is_unbound = json_says(grant, "sign_on", "unbound");
+
+    if (is_unbound || json_says(grant, "sign_on", "name"))
+        printf("By single sign-on, %s stands for %s until: botella directory rebind %s "
+               "--subject SUB\n",
+               group, is_unbound ? "no account" : "any account of that name", group);
+}
+
+static void
 show_grants(const json_t *result)
 {
     const json_t *grants = json_object_get(result, "grants"), *grant;
@@ -77,6 +89,7 @@ show_grants(const json_t *result)
             printf("The grant of %s on %s belongs to %s, which %s%s.\n", json_text(grant, "group"),
                    scope_of(grant, scope), json_text(grant, "sid"),
                    *now ? "is now " : "no longer has that name", now);
+        show_sign_on(grant);
     }
 }
 
@@ -86,6 +99,7 @@ show_granted(const json_t *grant)
     char scope[CELL_SIZE];
     printf("%s has the role %s on %s.\n", json_text(grant, "group"), json_text(grant, "role"),
            scope_of(grant, scope));
+    show_sign_on(grant);
 }
 
 static void
@@ -242,13 +256,30 @@ print_qr(const json_t *rows)
     }
 }
 
+/* Asks for an invitation if botellad does. */
+static int
+get_offer(struct command *command, const json_t *args, json_t **ret_offer)
+{
+    char line[200];
+    json_auto_t *login = json_deep_copy(args);
+    json_object_del(login, "seconds");
+
+    command->expected_errors[0] = API_OTP_UNSET;
+    int code = command_call(command, "session.enroll", json_copy(login), ret_offer);
+    command->expected_errors[0] = 0;
+    if (code != API_OTP_UNSET)
+        return code;
+
+    credentials_ask("Invitation from an administrator", line, sizeof line);
+    json_object_set_new(login, "invitation", rpc_json_text(line));
+    return command_call(command, "session.enroll", json_copy(login), ret_offer);
+}
+
 static int
 enroll(struct command *command, const json_t *args)
 {
     json_auto_t *offer = NULL;
-    json_t *login = json_deep_copy(args);
-    json_object_del(login, "seconds");
-    int code = command_call(command, "session.enroll", login, &offer);
+    int code = get_offer(command, args, &offer);
     if (code)
         return code;
     if (isatty(STDERR_FILENO))

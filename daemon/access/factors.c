@@ -12,15 +12,17 @@
 #include <errno.h>
 #include <string.h>
 
-#define POLICY "otp"      /* "required": true */
-#define USERS "otp-users" /* as the secrets, by key_of(): {user, since_ms} */
+#define POLICY "otp"       /* "required": true, and unless 0.6.0 has set it, "invitations": true */
+#define USERS "otp-users"  /* as the secrets, by key_of(): {user, since_ms} */
+#define INVITED "invited/" /* and the user, among the secrets: {sha256, expires_ms} */
+#define INVITATION_MS (7 * 24 * 3600 * 1000LL)
 #define PENDING_MAX 256
 #define PENDING_MS 600000
 #define WRONG "the one-time code is wrong or has been used"
 
 struct factors {
     struct agent *agent;
-    json_t *pending; /* records by key, with "offered_ms"; oldest first */
+    json_t *pending; /* records by key, with "offered_ms" and "invitation"; oldest first */
 };
 
 /* A code that waits for the other managers, as it may have been given to one of them too. */
@@ -98,13 +100,81 @@ check_manager(struct agent *agent, struct rpc_request *request)
     return BOT_EZONE;
 }
 
+/* --- invitations ------------------------------------------------------------------------------ */
+
+static bool
+is_by_invitation(const struct agent *agent)
+{
+    return is_required(agent) && json_is_true(settings_get(agent->settings, POLICY, "invitations"));
+}
+
+static const char *
+invitation_key(const char *user, char to[SETTINGS_KEY_MAX + 1])
+{
+    snprintf(to, SETTINGS_KEY_MAX + 1, INVITED "%s", user);
+    return to;
+}
+
+/* Where a password is not enough to log in, it is not enough to choose the factor either.
+ * 'digest' is that of the invitation that the user has given. */
+static bool
+may_enroll(const struct agent *agent, const json_t *identity, const char *digest)
+{
+    char key[SETTINGS_KEY_MAX + 1];
+    const json_t *invitation = settings_get(agent->settings, SETTINGS_OTP_SECRETS,
+                                            invitation_key(json_str(identity, "user"), key));
+
+    if (json_number(invitation, "expires_ms") > identity_now_ms())
+        return json_says(invitation, "sha256", digest);
+    return !is_by_invitation(agent);
+}
+
+static int
+remove_invitation(struct agent *agent, const char *user)
+{
+    char key[SETTINGS_KEY_MAX + 1];
+
+    if (!settings_get(agent->settings, SETTINGS_OTP_SECRETS, invitation_key(user, key)))
+        return 0;
+    return settings_set(agent->settings, SETTINGS_OTP_SECRETS, key, NULL);
+}
+
+static void
+on_invite(struct rpc_request *request, json_t *args, void *data)
+{
+    struct agent *agent = data;
+    char user[ACCESS_GROUP_SIZE], key[SETTINGS_KEY_MAX + 1];
+    char secret[SECRET_SIZE], digest[SECRET_DIGEST_SIZE];
+
+    if (!access_group_normalize(rpc_args_text(args, "user"), user) || strchr(user, ':')) {
+        refuse(request, -EINVAL, "give the user as NAME, or as NAME@DOMAIN for the directory");
+        return;
+    }
+    if (secret_new(NULL, secret)) {
+        refuse(request, -EIO, "no random numbers are available");
+        return;
+    }
+
+    const char *code = strchr(secret, '.') + 1; /* without the prefix of a session */
+    json_int_t expires_ms = identity_now_ms() + INVITATION_MS;
+    int error = secret_digest(code, digest);
+    if (!error)
+        error = settings_set(agent->settings, SETTINGS_OTP_SECRETS, invitation_key(user, key),
+                             json_pack("{s:s, s:I}", "sha256", digest, "expires_ms", expires_ms));
+
+    access_answer(request, error,
+                  json_pack("{s:s, s:s, s:I}", "user", user, "invitation", code, "expires_ms",
+                            expires_ms));
+}
+
 /* --- logins ----------------------------------------------------------------------------------- */
 
 void
-factors_enroll(struct factors *factors, struct rpc_request *request, const json_t *identity)
+factors_enroll(struct factors *factors, struct rpc_request *request, const json_t *identity,
+               const char *invitation)
 {
     struct agent *agent = factors->agent;
-    char key[SETTINGS_KEY_MAX + 1], issuer[100];
+    char key[SETTINGS_KEY_MAX + 1], issuer[100], digest[SECRET_DIGEST_SIZE];
 
     if (check_manager(agent, request))
         return;
@@ -115,10 +185,19 @@ factors_enroll(struct factors *factors, struct rpc_request *request, const json_
         return;
     }
 
+    if (secret_digest(invitation, digest) || !may_enroll(agent, identity, digest)) {
+        rpc_request_error(request, API_OTP_UNSET,
+                          "setting up a second factor needs a valid invitation: ask an "
+                          "administrator for botella otp invite %s",
+                          json_str(identity, "user"));
+        return;
+    }
+
     json_auto_t *record = otp_new();
     if (json_object_size(factors->pending) >= PENDING_MAX)
         json_object_del(factors->pending, json_object_iter_key(json_object_iter(factors->pending)));
     json_object_set_new(record, "offered_ms", json_integer(identity_now_ms()));
+    json_object_set_new(record, "invitation", json_string(digest));
     snprintf(issuer, sizeof issuer, "Botella %s", agent->host.roster->cluster);
 
     if (json_object_set(factors->pending, key, record))
@@ -155,6 +234,9 @@ store_factor(const struct use *use, const char *key, bool is_first)
     if (is_first) {
         error = settings_set(settings, USERS, key,
                              json_pack("{s:s, s:I}", "user", user, "since_ms", identity_now_ms()));
+        if (error)
+            return error;
+        error = remove_invitation(use->agent, user);
         if (error)
             return error;
     }
@@ -214,7 +296,12 @@ factors_log_in(struct factors *factors, struct rpc_request *request, json_t *ide
         json_deep_copy(enrolled ? settings_get(agent->settings, SETTINGS_OTP_SECRETS, key)
                                 : json_object_get(factors->pending, key));
 
-    if (!enrolled && (!*code || identity_now_ms() - json_number(record, "offered_ms") > PENDING_MS))
+    /* The policy or the invitation may have changed since the offer. */
+    bool is_offered = identity_now_ms() - json_number(record, "offered_ms") <= PENDING_MS &&
+                      may_enroll(agent, identity, json_str(record, "invitation"));
+    json_object_del(record, "invitation");
+
+    if (!enrolled && (!*code || !is_offered))
         return refuse(
             request, API_OTP_UNSET,
             "this account has no second factor yet: set one up with botella login --enroll");
@@ -254,7 +341,8 @@ describe(const struct agent *agent)
                                               : NULL));
     }
 
-    return json_pack("{s:b, s:o}", "required", is_required(agent), "users", users);
+    return json_pack("{s:b, s:b, s:o}", "required", is_required(agent), "by_invitation",
+                     is_by_invitation(agent), "users", users);
 }
 
 static void
@@ -262,6 +350,14 @@ on_show(struct rpc_request *request, json_t *args, void *agent)
 {
     (void)args;
     rpc_request_result(request, describe(agent));
+}
+
+static bool
+has_only_password(const json_t *identity)
+{
+    bool has_password = json_says(identity, "kind", "local") ||
+                        json_says(identity, "kind", "directory");
+    return has_password && !json_flag(identity, "otp");
 }
 
 static void
@@ -274,7 +370,16 @@ on_require(struct rpc_request *request, json_t *args, void *data)
         return;
     }
 
-    int error = settings_set(agent->settings, POLICY, "required", on ? json_true() : NULL);
+    /* The caller's session would end, and nobody might be left to invite them. */
+    if (on && has_only_password(calls_viewer(agent->calls, rpc_request_peer(request))->identity)) {
+        refuse(request, BOT_EREFUSED,
+               "this would lock you out: first log in again, and set up your own second factor");
+        return;
+    }
+
+    int error = on ? settings_set(agent->settings, POLICY, "invitations", json_true()) : 0;
+    if (!error)
+        error = settings_set(agent->settings, POLICY, "required", on ? json_true() : NULL);
     access_answer(request, error, describe(agent));
 }
 
@@ -356,6 +461,9 @@ factors_open(struct agent *agent, struct factors **ret_factors)
     if (error)
         return error;
     error = rpc_verbs_add(agent->verbs, "otp.require", on_require, agent);
+    if (error)
+        return error;
+    error = rpc_verbs_add(agent->verbs, "otp.invite", on_invite, agent);
     if (error)
         return error;
     return rpc_verbs_add(agent->verbs, "otp.reset", on_reset, agent);

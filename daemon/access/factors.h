@@ -19,8 +19,10 @@ void factors_close(struct factors *factors);
 
 /* Both follow a correct password, and answer 'request', now or later. */
 
-/* Gives the user a secret, which becomes their factor at the first login with one of its codes. */
-void factors_enroll(struct factors *factors, struct rpc_request *request, const json_t *identity);
+/* Gives the user a secret, which becomes their factor at the first login with one of its codes.
+ * 'invitation' is from otp.invite, or "". */
+void factors_enroll(struct factors *factors, struct rpc_request *request, const json_t *identity,
+                    const char *invitation);
 /* Starts the session if 'code' is right or none is needed.  Returns 0, BOT_EAUTH for a wrong code,
  * or another error if no code was tried. */
 int factors_log_in(struct factors *factors, struct rpc_request *request, json_t *identity,

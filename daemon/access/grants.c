@@ -147,13 +147,30 @@ check_exists(struct agent *agent, const json_t *args, struct grant *grant, char 
     return strcmp(grant->scope, "guest") == 0 ? find_guest(agent, args, grant, why, why_size) : 0;
 }
 
+/* Repeating a grant of an older release must not take it from its user: see enum sids_claim. */
+static int
+store_grant(struct agent *agent, const struct grant *grant, json_t *json)
+{
+    char key[KEY_SIZE];
+    const json_t *old = settings_get(agent->settings, SETTINGS_GRANTS, key_of(grant, key));
+    bool is_repeated = json_says(old, "role", json_str(json, "role")) && !json_flag(old, "strict");
+    bool may_sign_on = strncmp(grant->group, "user:", 5) == 0 && strchr(grant->group, '@');
+
+    json_auto_t *stored = json_copy(json);
+    if (!stored)
+        return -ENOMEM;
+    if (may_sign_on && !is_repeated && json_object_set_new(stored, "strict", json_true()))
+        return -ENOMEM;
+    return settings_set(agent->settings, SETTINGS_GRANTS, key, json_incref(stored));
+}
+
 static void
 on_add(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
     enum api_right role = access_role_parse(rpc_args_text(args, "role"));
     struct grant grant;
-    char key[KEY_SIZE], why[400];
+    char why[400];
 
     if (!read_grant(request, args, &grant))
         return;
@@ -173,7 +190,8 @@ on_add(struct rpc_request *request, json_t *args, void *data)
         access_answer(request, -ENOMEM, NULL);
         return;
     }
-    error = settings_set(agent->settings, SETTINGS_GRANTS, key_of(&grant, key), json_copy(json));
+    error = store_grant(agent, &grant, json);
+    json_object_set_new(json, "sign_on", json_string(sids_sign_on(agent, grant.group)));
     access_answer(request, error, json);
 }
 
@@ -275,6 +293,7 @@ on_list(struct rpc_request *request, json_t *args, void *agent)
         const char *group = json_str(grant, "group");
         json_object_set_new(grant, "sid", json_string(sids_find(agent, group)));
         json_object_set_new(grant, "group_now", json_string(sids_other_name(agent, group)));
+        json_object_set_new(grant, "sign_on", json_string(sids_sign_on(agent, group)));
         json_array_append(list, grant);
     }
 

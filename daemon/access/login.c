@@ -97,7 +97,8 @@ succeed(struct login *login, const json_t *result)
     }
 
     if (strcmp(rpc_request_verb(login->request), "session.enroll") == 0)
-        factors_enroll(logins->factors, login->request, identity);
+        factors_enroll(logins->factors, login->request, identity,
+                       json_str(login->args, "invitation"));
     else
         error = factors_log_in(logins->factors, login->request, identity,
                                json_str(login->args, "otp"));

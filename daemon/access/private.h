@@ -58,6 +58,17 @@ const char *sids_other_name(const struct agent *agent, const char *name);
 void sids_record(struct agent *agent, const char *name, const char *sid, const char *now);
 /* Records what a login has shown; 'sids' may be NULL. */
 void sids_learn(struct agent *agent, json_t *sids);
+/* How a user of single sign-on gets the roles of a name while it is not bound. */
+enum sids_claim {
+    SIDS_NO_USER,    /* it is no user of the provider */
+    SIDS_BY_PROOF,   /* by having it: the provider vouches for such names */
+    SIDS_BY_SUBJECT, /* not at all: an administrator must give the subject */
+    SIDS_BY_NAME,    /* by having it, as all its grants are from a release where that was enough */
+};
+enum sids_claim sids_claim_of(const struct agent *agent, const char *name);
+bool sids_has_subject(const struct agent *agent, const char *name);
+/* Returns the "sign_on" of a grant to 'name' (api/shapes_common.c), or NULL. */
+const char *sids_sign_on(const struct agent *agent, const char *name);
 /* Binds the user's names in use to the "subject" of 'identity', which has its present groups. */
 void sids_learn_subject(struct agent *agent, const json_t *identity);
 /* Forgets the SID and subject of 'name' unless that is still in use. */

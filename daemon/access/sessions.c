@@ -143,14 +143,16 @@ on_list(struct rpc_request *request, json_t *args, void *data)
 
     (void)args;
     (void)sessions_end(sessions, NULL, NULL);
-    json_object_foreach(sessions->all, digest, identity)
-        json_array_append_new(list,
-                              json_pack("{s:s, s:s, s:s*, s:s, s:I, s:I}", "user",
-                                        json_text(identity, "user"), "kind",
-                                        json_text(identity, "kind"), "source",
-                                        rpc_args_text(identity, "source"), "host", agent->host.name,
-                                        "started_ms", json_number(identity, "started_ms"),
-                                        "expires_ms", json_number(identity, "expires_ms")));
+    json_object_foreach(sessions->all, digest, identity) {
+        json_t *login = json_pack("{s:s, s:s, s:s*, s:s, s:I, s:I}", "user",
+                                  json_text(identity, "user"), "kind", json_text(identity, "kind"),
+                                  "source", rpc_args_text(identity, "source"), "host",
+                                  agent->host.name, "started_ms",
+                                  json_number(identity, "started_ms"), "expires_ms",
+                                  json_number(identity, "expires_ms"));
+        json_object_set(login, "subject", json_object_get(identity, "sub"));
+        json_array_append_new(list, login);
+    }
     rpc_request_result(request, list);
 }
 

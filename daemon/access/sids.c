@@ -5,7 +5,8 @@
  *
  *      NAME@DOMAIN or user:NAME@DOMAIN: { sid, now: its present name; "": it has lost this one }
  *
- * A user of single sign-on is recorded likewise, as user:NAME@DOMAIN: { subject }.
+ * A user of single sign-on is recorded as user:NAME@DOMAIN: { subject }.  People may choose their
+ * names at a provider, so the subject usually comes from an administrator: see enum sids_claim.
  * These are sections of their own, because rewriting a grant could undo its concurrent removal.
  */
 #include "daemon/access/private.h"
@@ -98,6 +99,65 @@ sids_learn(struct agent *agent, json_t *sids)
     }
 }
 
+static bool
+has_only_old_grants(const struct agent *agent, const char *name)
+{
+    json_auto_t *grants = settings_list(agent->settings, SETTINGS_GRANTS);
+    bool has_one = false;
+    const char *key;
+    json_t *grant;
+
+    json_object_foreach(grants, key, grant) {
+        if (!json_says(grant, "group", name))
+            continue;
+        if (json_flag(grant, "strict"))
+            return false;
+        has_one = true;
+    }
+    return has_one;
+}
+
+enum sids_claim
+sids_claim_of(const struct agent *agent, const char *name)
+{
+    const json_t *provider = sso_provider(agent);
+    const char *at = strrchr(name, '@');
+    if (!at || strncmp(name, "user:", 5) != 0 || strcasecmp(at + 1, json_str(provider, "domain")))
+        return SIDS_NO_USER;
+
+    /* botella-login accepts an address only if the provider has verified it. */
+    if (json_says(provider, "user_claim", "sub") || json_says(provider, "user_claim", "email"))
+        return SIDS_BY_PROOF;
+
+    const json_t *binding = settings_get(agent->settings, SETTINGS_SUBJECTS, name);
+    if (json_flag(provider, "strict") || json_flag(binding, "strict"))
+        return SIDS_BY_SUBJECT;
+    return has_only_old_grants(agent, name) ? SIDS_BY_NAME : SIDS_BY_SUBJECT;
+}
+
+bool
+sids_has_subject(const struct agent *agent, const char *name)
+{
+    return *json_str(settings_get(agent->settings, SETTINGS_SUBJECTS, name), "subject");
+}
+
+const char *
+sids_sign_on(const struct agent *agent, const char *name)
+{
+    enum sids_claim claim = sids_claim_of(agent, name);
+    if (claim == SIDS_NO_USER)
+        return NULL;
+    if (claim == SIDS_BY_PROOF || sids_has_subject(agent, name))
+        return "bound";
+
+    /* Unless it was passed on, a name with a strict SID needs that SID. */
+    bool needs_sid = json_flag(settings_get(agent->settings, SETTINGS_SIDS, name), "strict") &&
+                     !settings_get(agent->settings, SETTINGS_SUBJECTS, name);
+    if (needs_sid)
+        return "bound";
+    return claim == SIDS_BY_NAME ? "name" : "unbound";
+}
+
 void
 sids_learn_subject(struct agent *agent, const json_t *identity)
 {
@@ -150,8 +210,29 @@ unbind(struct agent *agent, const char *name)
         return error;
 
     if (sso_provider(agent) && strncmp(name, "user:", 5) == 0)
-        return settings_set(agent->settings, SETTINGS_SUBJECTS, name, json_object());
+        return settings_set(agent->settings, SETTINGS_SUBJECTS, name,
+                            json_pack("{s:b}", "strict", true));
     return forget(agent, SETTINGS_SUBJECTS, name);
+}
+
+/* The SID stays: the same person may also log in with a password. */
+static void
+bind_subject(struct agent *agent, struct rpc_request *request, const json_t *args)
+{
+    char name[ACCESS_GROUP_SIZE];
+    const char *sub = json_str(args, "subject");
+
+    if (!access_group_normalize(rpc_args_text(args, "group"), name) ||
+        sids_claim_of(agent, name) == SIDS_NO_USER || !*sub) {
+        rpc_request_error(request, -EINVAL,
+                          "--subject takes the claim sub of a user:NAME@DOMAIN, with the domain "
+                          "that botella sso show has");
+        return;
+    }
+
+    json_t *binding = json_pack("{s:o}", "subject", sso_subject(sso_provider(agent), sub));
+    int error = binding ? settings_set(agent->settings, SETTINGS_SUBJECTS, name, binding) : -ENOMEM;
+    access_answer(request, error, json_pack("{s:s, s:s}", "group", name, "old_sid", "-"));
 }
 
 static void
@@ -159,6 +240,12 @@ on_rebind(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
     char name[ACCESS_GROUP_SIZE];
+
+    if (rpc_args_text(args, "subject")) {
+        bind_subject(agent, request, args);
+        return;
+    }
+
     if (!access_group_normalize(rpc_args_text(args, "group"), name) ||
         (!sids_find(agent, name) && !settings_get(agent->settings, SETTINGS_SUBJECTS, name))) {
         rpc_request_error(

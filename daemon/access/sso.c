@@ -60,6 +60,16 @@ digest(const char *purpose, const char *text, char to[DIGEST_SIZE])
     return to;
 }
 
+/* A subject is unique only within its issuer. */
+json_t *
+sso_subject(const json_t *provider, const char *sub)
+{
+    char issuer[DIGEST_SIZE], subject[DIGEST_SIZE];
+
+    digest("", json_str(provider, "issuer"), issuer);
+    return json_string(digest(issuer, sub, subject));
+}
+
 /* 'input' is taken over.  'done' frees the exchange. */
 static void
 ask_provider(struct exchange wanted, const char *call, json_t *input, run_done *done)
@@ -142,8 +152,12 @@ on_set(struct rpc_request *request, json_t *args, void *sso)
     }
 
     const struct agent *agent = ((struct sso *)sso)->agent;
+    const json_t *old = sso_provider(agent);
+    if (json_flag(old, "strict") || !json_says(old, "issuer", json_str(provider, "issuer")))
+        json_object_set_new(provider, "strict", json_true());
+
     char why[HOLDERS_WHY_SIZE];
-    int error = holders_choose(agent, SECTION, provider, sso_provider(agent), args, why);
+    int error = holders_choose(agent, SECTION, provider, old, args, why);
     if (error)
         rpc_request_error(request, error, "%s", why);
     else if (!is_https(json_str(provider, "issuer")) || !*json_str(provider, "client_id"))
@@ -313,12 +327,24 @@ add_doubled_names(struct agent *agent, json_t *groups, const char *domain)
 }
 
 static json_t *
+unproven_names(const struct agent *agent, const json_t *groups)
+{
+    json_t *names = json_array();
+    json_t *group;
+    size_t i;
+
+    json_array_foreach(groups, i, group)
+        if (sids_claim_of(agent, json_string_value(group)) == SIDS_BY_SUBJECT)
+            json_array_append(names, group);
+    return names;
+}
+
+static json_t *
 identity_of(const struct exchange *it, const json_t *result)
 {
     const char *domain = json_str(it->provider, "domain");
     json_auto_t *user = qualify(json_str(result, "user"), domain);
     json_auto_t *groups = json_array();
-    char issuer[DIGEST_SIZE], subject[DIGEST_SIZE];
     const json_t *group;
     size_t i;
 
@@ -329,13 +355,39 @@ identity_of(const struct exchange *it, const json_t *result)
     json_t *identity = session_identity(json_string_value(user), "sso", groups, it->args);
     add_doubled_names(it->sso->agent, json_object_get(identity, "groups"), domain);
 
-    /* A subject is unique only within its issuer. */
-    digest("", json_str(it->provider, "issuer"), issuer);
-    digest(issuer, json_str(result, "sub"), subject);
-    json_object_update_new(identity, json_pack("{s:{s:s}, s:s, s:O*}", "account", "user",
-                                               json_str(identity, "user"), "subject", subject,
-                                               "sid", json_object_get(result, "sid")));
+    json_t *unproven = unproven_names(it->sso->agent, json_object_get(identity, "groups"));
+    json_t *subject = sso_subject(it->provider, json_str(result, "sub"));
+    json_t *proof = json_pack("{s:{s:s}, s:o, s:O*, s:o, s:s}", "account", "user",
+                              json_str(identity, "user"), "subject", subject, "sid",
+                              json_object_get(result, "sid"), "unproven", unproven, "sub",
+                              json_str(result, "sub"));
+    if (json_object_update_new(identity, proof))
+        json_decrefp(&identity);
     return identity;
+}
+
+/* Returns the user's own name if it has roles that wait for a subject, or NULL. */
+static const char *
+find_unbound(struct agent *agent, const json_t *identity)
+{
+    const char *name = json_string_value(json_array_get(json_object_get(identity, "unproven"), 0));
+    json_auto_t *in_use = sids_names_in_use(agent);
+
+    return json_object_get(in_use, name) && !sids_has_subject(agent, name) ? name : NULL;
+}
+
+/* The key "owner" gives a role without a grant. */
+static bool
+has_name_in_use(struct agent *agent, const struct viewer *viewer)
+{
+    json_auto_t *in_use = sids_names_in_use(agent);
+    const char *name;
+    json_t *unused;
+
+    json_object_foreach(in_use, name, unused)
+        if (json_object_get(viewer->rights.groups, name))
+            return true;
+    return false;
 }
 
 static void
@@ -352,8 +404,15 @@ start_session(const struct exchange *it, const json_t *result)
         log_warn("single sign-on: %s has no groups: %s", json_text(identity, "user"), why);
 
     viewer_init(&viewer, agent, identity_with_groups(agent, identity), false);
-    if (why == overage && !json_array_size(viewer.rights.grants))
+    bool has_roles = json_array_size(viewer.rights.grants) || has_name_in_use(agent, &viewer);
+    const char *unbound = find_unbound(agent, identity);
+    if (why == overage && !has_roles)
         rpc_request_error(it->request, BOT_EAUTH, "%s", overage);
+    else if (unbound && !has_roles)
+        rpc_request_error(it->request, BOT_EAUTH,
+                          "the roles of %s are not bound to an account yet: give an administrator "
+                          "your subject, %.255s, for botella directory rebind --subject",
+                          unbound, json_str(result, "sub"));
     else
         session_start(agent, it->request, identity, NULL);
     viewer_clear(&viewer);

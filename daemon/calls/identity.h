@@ -8,6 +8,7 @@
  * the user alone (access/rights.h).  'session' is the digest of a session's token.  For 'account'
  * see daemon/access/accounts.c.  The groups of a directory user follow from 'sids' at each call.
  * Single sign-on gives a 'subject', the digest of issuer and "sub", and may give the user's 'sid'.
+ * Its 'unproven' has the groups "user:NAME" that the user may have chosen at the provider.
  *
  * Sessions belong to the host that has checked the password.  They are stored in the run directory,
  * so they outlive a restart of botellad but not a reboot.  API tokens are in the cluster settings.

@@ -547,6 +547,15 @@ row_logins(struct row *row)
         note(row, OPEN, "no user or group is an administrator of the cluster");
     if (otp && !json_flag(otp, "required"))
         note(row, OPEN, "a password alone is enough to log in");
+    else if (otp && !json_flag(otp, "by_invitation"))
+        note(row, OPEN, "a password alone is enough to set up a second factor");
+
+    const json_t *grant;
+    size_t i;
+    json_array_foreach(json_object_get(grants, "grants"), i, grant)
+        if (json_says(grant, "sign_on", "name"))
+            note(row, OPEN, "%s is whoever signs on with that name; see botella grant ls",
+                 json_text(grant, "group"));
 }
 
 static void

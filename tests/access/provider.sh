@@ -51,11 +51,12 @@ signs_on_as() {
     result ".role == \"$1\""
 }
 
-# enrolled USER: a PAM account on host a, with the password "secret".  Sets otp_key and recovery.
+# enrolled USER [INVITATION]: a PAM account on host a, with the password "secret".
+# Sets otp_key and recovery.
 enrolled() {
     local who="\"user\": \"$1\", \"password\": \"secret\""
     pam_account "$dir/a/etc/botella" "$1" secret
-    expect 0 "" ask session.enroll "{$who}"
+    expect 0 "" ask session.enroll "{$who${2:+, \"invitation\": \"$2\"}}"
     otp_key=$(field .secret)
     expect 0 "" ask session.login "{$who, \"otp\": \"$(oathtool --totp --base32 "$otp_key")\"}"
     read -ra recovery <<<"$(field '.recovery_codes[]')"

@@ -2,17 +2,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # One-time codes and recovery codes for `botella login`, on two hosts; oathtool is the phone.
 source "$(dirname "$0")/../rig/rig.sh"
-source "$srcdir/tests/access/common.sh"
-need oathtool
+source "$srcdir/tests/access/provider.sh"
 cluster lab a b
 for host in a b; do pam_account "$dir/$host/etc/botella" ann secret; done
 with_code() { "$1" login ann "${@:3}" <<<"secret"$'\n'"$2"; }
 code_at() { oathtool --totp --base32 --now "@$1" "$key"; }
 offered_key() { sed -n 's/.*authenticator app: //p' "$dir/last.err" | grep .; }
-# enroll TIME: answers the key that the command shows with its code for TIME.
+invite() { get .invitation a otp invite "$1"; }
+# enroll TIME: gives the invitation, and answers the key that is shown with its code for TIME.
 enroll() {
     {
-        echo secret
+        printf '%s\n' secret "$invitation"
         wait_until offered_key
         key=$(offered_key) code_at "$1"
     } | a login ann --enroll --json
@@ -21,9 +21,21 @@ enroll() {
 echo "# requiring a code ends the sessions without one"
 old=$(login ann secret 2>/dev/null)
 expect 0 "ann" as "$old" a whoami
-wait_until a otp require on
+wait_until a grant add user:ann administrator --cluster
+expect 3 "lock you out" as "$old" a otp require on
+early=$(ask session.enroll '{"user": "ann", "password": "secret"}' | jq -r .secret)
+check a otp require on
 expect 3 "not logged in" as "$old" a whoami
 expect 3 "login --enroll" login ann secret
+
+echo "# a password alone sets up no factor, not even with an earlier offer"
+expect 3 "otp invite ann" login ann secret --enroll
+expect 3 "no second factor yet" with_code a "$(key=$early code_at "$(date +%s)")"
+replaced=$(invite ann)
+invitation=$(invite ann)
+for wrong in "" "$replaced" "$(invite bob)"; do
+    expect 3 "valid invitation" with_code a "$wrong" --enroll
+done
 
 echo "# the first code activates the secret"
 expect 3 "wrong user name" login ann wrong --enroll
@@ -48,8 +60,8 @@ wait $! || true
 is "$(cat "$dir/one" "$dir/other" | grep -c '^bts\.')" 1 "sessions for one code on two hosts"
 expect 0 "" a otp show --json
 is "$(field '.required, .users[].recovery_codes')" "true 8" "the state"
-! grep -r -e "$key" -e "${recovery[0]}" "$dir"/*.log "$dir"/?/var/lib/botella/*.jsonl ||
-    fail "a secret was logged"
+! grep -r -e "$key" -e "${recovery[0]}" -e "$invitation" "$dir"/*.log \
+    "$dir"/?/var/lib/botella/*.jsonl || fail "a secret was logged"
 
 echo "# the right password does not reset the count of wrong codes"
 for _ in 1 2 3 4 5 6; do
@@ -63,3 +75,7 @@ a otp require off >/dev/null
 expect 3 "needs a one-time code" login ann secret
 a otp reset ann >/dev/null
 expect 0 "bts." login ann secret
+
+echo "# an invitation works once"
+check a otp require on
+expect 3 "valid invitation" with_code a "$invitation" --enroll

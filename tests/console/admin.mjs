@@ -98,8 +98,18 @@ await runSteps({
     await visitor.close();
   },
 
-  async 'a required second factor is set up at the next login'() {
+  async 'a required second factor is set up with an invitation'() {
+    await button(card('Second factor'), 'Invite a user').click();
+    await dialog(page).getByRole('textbox').fill('admin');
+    await button(dialog(page), 'Review').click();
+    await button(dialog(page), 'Run').click();
+    const code = dialog(page).getByText(/^[\w-]{40,}$/);
+    const invitation = await code.innerText();
+    await page.keyboard.press('Escape');
     await botella('otp', 'require', 'on');
+    await logIn(page, 'admin');
+    await sees(page, 'valid invitation');
+    await fill(page, { Invitation: invitation });
     await logIn(page, 'admin');
     const key = await page.locator('code').innerText();
     await audit(page, 'otp-enroll');

@@ -17,7 +17,8 @@ objects=(guest.{create,delete,undelete,import,register} snapshot.{create,delete,
 # They make the calls guest.edit and interface.set.
 indirect=(guest.tag zone.bridge)
 # They need more than this rig.  The first write cluster settings, like grant.add.
-elsewhere=(directory.{set,rebind,remove} sso.{set,remove} otp.reset history.set token.enable
+elsewhere=(directory.{set,rebind,remove} sso.{set,remove} otp.{invite,reset}
+    history.set token.enable
     site.{invite,pair,set,unpair,protect,unprotect}
     interface.{add,set,remove} host.require_kvm guest.upgrade_hardware)
 

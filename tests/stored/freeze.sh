@@ -121,8 +121,8 @@ store_secrets() {
     check a target add vault "$dir/vault" --key-file "$dir/key"
     start_provider --domain example.org
     check a grant add user:ann operator --cluster
-    check a otp require on
     enrolled ann
+    check a otp require on
     echo "${recovery[0]}" >expected/recovery-code
     kill_hard provider
 }

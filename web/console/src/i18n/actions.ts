@@ -40,6 +40,7 @@ const ACTIONS: Record<string, Text> = {
   'sso.set': 'Change single sign-on',
   'sso.remove': 'Remove single sign-on',
   'otp.require': 'Change the second factor',
+  'otp.invite': 'Invite a user',
   'otp.reset': 'Reset a second factor',
   'job.create': 'Create job',
   'job.set': 'Change job',

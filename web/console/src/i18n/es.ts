@@ -331,6 +331,12 @@ export const es = {
   'set how long deleted guests stay in the recycle bin':
     'fija cuánto tiempo quedan en la papelera las máquinas eliminadas',
   'Set up a second factor': 'Configurar un segundo factor',
+  'Invite a user': 'Invitar a un usuario',
+  Invitation: 'Invitación',
+  'From an administrator, if a second factor is required':
+    'De un administrador, si se exige un segundo factor',
+  'You need a valid invitation from an administrator to set up your second factor.':
+    'Necesita una invitación válida de un administrador para configurar su segundo factor.',
   'Single sign-on': 'Inicio de sesión único',
   'Start order': 'Orden de inicio',
   'Start replication': 'Iniciar la replicación',
@@ -352,8 +358,8 @@ export const es = {
   'The passphrases differ.': 'Las frases no coinciden.',
   'Their other tags stay. Separate several with commas.':
     'Sus demás etiquetas se conservan. Separe varias con comas.',
-  'This ends the sessions that were opened without a code, also yours.':
-    'Se cerrarán las sesiones abiertas sin código, también la suya.',
+  'This ends the sessions without a code. Users without a factor then need an invitation.':
+    'Esto cierra las sesiones sin código. Quien no tenga un factor necesitará una invitación.',
   'Turn single sign-on off, and end its sessions?':
     '¿Desactivar el inicio de sesión único y cerrar sus sesiones?',
   'Undo the acknowledgement': 'Retirar la confirmación',

@@ -175,6 +175,7 @@ export const keys: Record<string, string | undefined> = {
   start_all: 'arrancar todas',
   state: 'estado',
   stay: 'permanecer',
+  subject: 'sujeto',
   subnet: 'subred',
   tag: 'etiqueta',
   tags: 'etiquetas',

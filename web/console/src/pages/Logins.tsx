@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The administration of single sign-on and of the second factor.
-import { Pencil, ShieldCheck, Trash2 } from 'lucide-react';
+import { Pencil, ShieldCheck, Trash2, UserPlus } from 'lucide-react';
 import { change } from '../api/actions';
 import { useCall } from '../api/queries';
 import { redirectUri } from '../api/sso';
 import type { Sso } from '../api/types';
+import { openCommand } from '../commands/dialog';
+import { VERBS } from '../commands/verbs';
 import { t } from '../i18n';
 import { number, yesNo } from '../lib/format';
 import { toPieces } from '../lib/text';
@@ -98,13 +100,20 @@ const editPolicy = (required: boolean) =>
       {
         key: 'on',
         label: t('Required with every password'),
-        help: t('This ends the sessions that were opened without a code, also yours.'),
+        help: t(
+          'This ends the sessions without a code. Users without a factor then need an invitation.',
+        ),
         kind: 'switch',
         initial: required ? 'yes' : '',
       },
     ],
     submit: ({ on }) => change('otp.require', { state: on ? 'on' : 'off' }),
   });
+
+function invite() {
+  const verb = VERBS.find(({ command }) => command === 'otp invite');
+  if (verb) openCommand(verb, t('Invite a user'));
+}
 
 const reset = (user: string) =>
   confirm(t('Remove'), t('Remove the second factor of {name}?', { name: user }), () =>
@@ -119,7 +128,12 @@ export function Logins() {
         {({ required, users }) => (
           <Card
             title={t('Second factor')}
-            actions={<Tool icon={Pencil} label={t('Edit')} onClick={() => editPolicy(required)} />}
+            actions={
+              <>
+                <Tool icon={UserPlus} label={t('Invite a user')} onClick={invite} />
+                <Tool icon={Pencil} label={t('Edit')} onClick={() => editPolicy(required)} />
+              </>
+            }
           >
             <Facts rows={[[t('Required with every password'), yesNo(required)]]} />
             <DataTable

@@ -10,16 +10,27 @@ import { Notice } from '../ui/states';
 import { Preferences } from './Preferences';
 import { SecondFactor, type Challenge } from './SecondFactor';
 
+class NotInvited extends Error {}
+
 /** Returns the next step, if the password is not enough. */
-async function logIn(login: Challenge, enrolls: boolean): Promise<Challenge | undefined> {
+async function logIn(
+  login: Challenge,
+  enrolls: boolean,
+  invitation: string,
+): Promise<Challenge | undefined> {
   try {
-    if (enrolls) return { ...login, offer: await call('session.enroll', login) };
+    if (enrolls) return { ...login, offer: await call('session.enroll', { ...login, invitation }) };
     sessionStore.set({ session: await cookie.create(login) });
     return undefined;
   } catch (error) {
     const { status, code } = error instanceof ApiError ? error : { status: 0, code: '' };
     if (code === 'ENOKEY') return login;
-    if (code === 'EKEYREJECTED' && !enrolls) return logIn(login, true);
+    if (code === 'EKEYREJECTED' && !enrolls) return logIn(login, true, invitation);
+    if (code === 'EKEYREJECTED')
+      throw new NotInvited(
+        t('You need a valid invitation from an administrator to set up your second factor.'),
+        { cause: error },
+      );
     if (status === 401) throw new Error(t('Wrong user name or password.'), { cause: error });
     if (status === 429)
       throw new Error(t('Too many failed logins. Wait a while, then try again.'), { cause: error });
@@ -54,12 +65,16 @@ function Password({ onChallenge }: { onChallenge: (challenge?: Challenge) => voi
   const [user, setUser] = useState('');
   const [password, setPassword] = useState('');
   const [enrolls, setEnrolls] = useState(false);
+  const [invitation, setInvitation] = useState('');
   const { busy, error, run } = useSubmit();
   const onSubmit = (event: SubmitEvent) => {
     event.preventDefault();
     run(() =>
-      logIn({ user: user.trim(), password }, enrolls)
-        .then(onChallenge)
+      logIn({ user: user.trim(), password }, enrolls, invitation.trim())
+        .then(onChallenge, (failure: unknown) => {
+          if (failure instanceof NotInvited) setEnrolls(true);
+          throw failure;
+        })
         .finally(() => setPassword('')),
     );
   };
@@ -93,6 +108,15 @@ function Password({ onChallenge }: { onChallenge: (challenge?: Challenge) => voi
         checked={enrolls}
         onChange={(event) => setEnrolls(event.target.checked)}
       />
+      {enrolls && (
+        <TextInput
+          label={t('Invitation')}
+          description={t('From an administrator, if a second factor is required')}
+          autoComplete="off"
+          value={invitation}
+          onChange={(event) => setInvitation(event.target.value)}
+        />
+      )}
       {error && <Notice>{error}</Notice>}
       <Button type="submit" loading={busy} mt="xs">
         {t('Log in')}
