@@ -339,7 +339,7 @@ const struct api_verb api_sites_verbs[] = {
                 OPT("points", "of a named replica, newest first", ARRAY(OBJECT(
                     KEY("point", "its name", STRING),
                     KEY("snapshot", "name of its snapshot", STRING),
-                    KEY("kind", "received; or sent or kept, from when it was a guest here", STRING),
+                    KEY("kind", "received; sent, as a guest here; or kept until deleted", STRING),
                     KEY("time_ms", "when it was taken", INTEGER),
                     OPT("arrived_ms", "when this site stored it, by its own clock", INTEGER),
                     OPT("pinned", "it stays during the alarm guest.data_changed", BOOLEAN),

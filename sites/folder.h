@@ -31,7 +31,7 @@
 enum site_kind {
     SITE_SENT,     /* taken here to be sent */
     SITE_RECEIVED, /* from the other site */
-    SITE_KEPT,     /* what a guest had, beyond its points, when it became a replica */
+    SITE_KEPT,     /* a state from which the guest at the other site does not descend */
 };
 
 struct site_folder {
@@ -185,6 +185,13 @@ site_point_is_pinned(const json_t *point)
 /* Changes that for a complete point, durably. */
 int site_point_pin(const struct site_folder *folder, json_t *point,
                    bool is_pinned) BOT_CHECK_RESULT;
+
+/* Gives a complete point the kind SITE_KEPT, durably.  Its snapshots keep their name. */
+int site_point_keep(const struct site_folder *folder, json_t *point) BOT_CHECK_RESULT;
+
+/* Notes in the base of a cycle, durably, that the point 'id' is about to follow it. */
+int site_point_note_successor(const struct site_folder *folder, json_t *base,
+                              const char *id) BOT_CHECK_RESULT;
 
 /* Writes the path of 'file' in the point's snapshot, and returns 'to'. */
 const char *site_point_path(const struct site_folder *part, const json_t *point, const char *file,

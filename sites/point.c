@@ -365,6 +365,20 @@ site_point_pin(const struct site_folder *folder, json_t *point, bool is_pinned)
     return store_point(folder, point);
 }
 
+int
+site_point_keep(const struct site_folder *folder, json_t *point)
+{
+    json_object_set_new(site_point_facts(point), "kind", json_string(kinds[SITE_KEPT]));
+    return store_point(folder, point);
+}
+
+int
+site_point_note_successor(const struct site_folder *folder, json_t *base, const char *id)
+{
+    json_object_set_new(site_point_facts(base), "successor", json_string(id));
+    return store_point(folder, base);
+}
+
 /* --- the files of a point --------------------------------------------------------------------- */
 
 static const json_t *

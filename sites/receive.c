@@ -27,6 +27,7 @@
 #include <sys/statvfs.h>
 
 #define FOLDER_FILES_MAX 256
+#define KEPT_POINTS_MAX 32           /* they never expire, and the sender is not trusted */
 #define ROOM_STEP_BYTES (8ULL << 20) /* the free space is checked after so much data */
 #define ROOM_MAX_BYTES (8ULL << 30)
 #define AGE_MAX_MS (365 * 86400000LL) /* of the snapshot that a sender offers */
@@ -42,6 +43,7 @@ struct receiving {
     json_t *request;
     const json_t *base;    /* in replica.points; may be NULL */
     json_int_t instant_ms; /* the sender looks at the guest after this */
+    json_t *answer;        /* the last one */
 
     /* The new point. */
     json_t *point;
@@ -479,6 +481,39 @@ make_point(struct receiving *it, const json_t *message)
     return 0;
 }
 
+/* Whether the sender's guest has been in the state of 'newest'.  'message' is "begin". */
+static bool
+descends_from(const struct receiving *it, const json_t *newest, const json_t *message)
+{
+    if (!it->base)
+        return false;
+    return it->base == newest || json_says(message, "successor", site_point_id(newest));
+}
+
+/* A guest that was restored, or whose LUN was reverted, may be older than its replica.  The newest
+ * point is then the only copy of its last writes, and must not expire. */
+static int
+keep_abandoned_state(struct receiving *it, const json_t *message)
+{
+    json_t *newest = json_array_get(it->replica.points, 0);
+    if (!newest || site_point_kind(newest) == SITE_KEPT || descends_from(it, newest, message))
+        return 0;
+
+    size_t kept = 0;
+    const json_t *point;
+    size_t i;
+    json_array_foreach(it->replica.points, i, point)
+        kept += site_point_kind(point) == SITE_KEPT;
+    if (kept >= KEPT_POINTS_MAX)
+        return site_fail(it->site, BOT_EREFUSED,
+                         "the replica has %d kept points, and needs another; there, delete one "
+                         "with: botella site remove %s %s --at POINT",
+                         KEPT_POINTS_MAX, it->site->name, it->replica.uuid);
+
+    json_object_set_new(it->answer, "kept", json_string(site_point_id(newest)));
+    return site_point_keep(&it->replica.folder, newest);
+}
+
 /* Handles "begin". */
 static int
 begin_point(struct receiving *it, const json_t *message)
@@ -494,10 +529,13 @@ begin_point(struct receiving *it, const json_t *message)
     if (error)
         return error;
     error = make_point(it, message);
-    if (error)
+    if (error || it->is_imagined)
         return error;
 
-    return it->is_imagined ? 0 : prepare_folder(it);
+    error = prepare_folder(it);
+    if (error)
+        return error;
+    return keep_abandoned_state(it, message);
 }
 
 /* Follows "pin" of "commit" or "current", if it is there.  The pinned point is the one that was the
@@ -819,8 +857,10 @@ site_receive(const struct site *site, struct site_link *link, const json_t *requ
     if (!it->codec)
         return site_fail(site, -ENOMEM, "out of memory");
 
+    json_auto_t *answer = json_object();
     it->site = site;
     it->link = link;
+    it->answer = answer;
     it->changes.fd = -1;
     it->base_file.fd = -1;
     it->created = json_array();
@@ -845,5 +885,5 @@ site_receive(const struct site *site, struct site_link *link, const json_t *requ
 
     if (error)
         return error;
-    return site_link_send(link, json_object(), NULL, 0);
+    return site_link_send(link, json_incref(answer), NULL, 0);
 }

@@ -606,7 +606,18 @@ announce_point(struct sending *it)
                                 json_object_get(it->point, "conf"), "running",
                                 json_object_get(facts, "running"), "files", files, "group",
                                 json_object_get(facts, "group"));
+    json_object_set(message, "successor", json_object_get(site_point_facts(it->base), "successor"));
     return site_link_send(it->link, message, NULL, 0);
+}
+
+static void
+warn_of_kept_point(struct sending *it, const char *id)
+{
+    json_t *warning = json_sprintf(
+        "guest %s may be older than its replica at site %s, as after a restore. The replica keeps "
+        "its point %s until you delete that there with botella site remove --at",
+        it->order->guest, it->site->name, id);
+    json_array_append_new(it->warnings, warning);
 }
 
 /* Ends the cycle with "commit" or "current".  During a finding, the receiver pins a point. */
@@ -623,7 +634,12 @@ conclude(struct sending *it, const char *op)
         json_array_append_new(it->warnings, warning);
     }
 
-    return site_link_ask(it->link, json_pack("{s:s, s:b}", "op", op, "pin", has_finding), NULL);
+    const json_t *answer;
+    int error = site_link_ask(it->link, json_pack("{s:s, s:b}", "op", op, "pin", has_finding),
+                              &answer);
+    if (!error && backup_is_id(json_str(answer, "kept")))
+        warn_of_kept_point(it, json_str(answer, "kept"));
+    return error;
 }
 
 /* Returns once the receiver has made the point durable. */
@@ -642,6 +658,13 @@ send_point(struct sending *it)
             return error;
     }
 
+    /* If the answer is lost, a group drops this point before it learns that it has arrived. */
+    if (it->order->point && it->base) {
+        error = site_point_note_successor(&it->folder, (json_t *)it->base,
+                                          site_point_id(it->point));
+        if (error)
+            return error;
+    }
     return conclude(it, "commit");
 }
 

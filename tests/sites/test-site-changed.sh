@@ -211,6 +211,29 @@ spoil fast.lun $((2 << 20)) a/fast/vms/late/disk0.img
 expect 1 "silent data corruption at offset $((2 << 20))" a site sync west late
 expect 0 "" a backup accept late
 
+echo "# a guest that is restored from an older backup leaves its newer replica a lasting point"
+kept_points() {
+    get '.replicas[0].points | map(select(.kind == "kept")) | length' b site replicas east old
+}
+new_guest old 4M
+expect 0 "" a backup run old --to "$dir/nas"
+expect 0 "" a site sync west old
+scribble a/fast/vms/old/disk0.img 64 64
+expect 0 "" a site sync west old
+is "$(kept_points)" 0
+cp a/fast/vms/old/disk0.img newer.img
+last=$(newest b old)
+expect 0 "" a restore old --from "$dir/nas" --replace
+expect 0 "may be older than its replica" a site sync west old
+for n in 1 2 3 4; do
+    scribble a/fast/vms/old/disk0.img $((128 * n)) 4
+    expect 0 "" a site sync west old
+done
+same_file "$last" newer.img
+is "$(kept_points)" 1
+expect 0 "" b site remove east old --at "$(basename "$(dirname "$last")")" --yes
+[[ ! -e $last ]] || fail "the kept point cannot be deleted"
+
 echo "# a switchover continues with the replica's copy, and says so"
 at=$(((2 << 20) + 4096))
 spoil fast.lun $at
