@@ -26,6 +26,7 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/change/memory_save.c hypervisor/change/memory_save.h \
 	hypervisor/change/move.c hypervisor/change/move.h \
 	hypervisor/change/move_clean.c \
+	hypervisor/change/move_compare.c \
 	hypervisor/change/move_copy.c \
 	hypervisor/change/move_export.c \
 	hypervisor/change/move_files.c \

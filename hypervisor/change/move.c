@@ -40,13 +40,31 @@ move_tell(struct change *change, const struct move *move, struct move_meter *met
         return 0;
 
     meter->told_ms = clock_now_ms();
+    const char *activity = meter->compares ? "checking the copy on" : "copying to";
     uint64_t done = MIN_OF(meter->done + more, meter->total);
     double percent = meter->total ? 100.0 * (double)done / (double)meter->total : 0.0;
     op_progress(&change->op,
                 json_pack("{s:o, s:f, s:I, s:I}", "text",
-                          json_sprintf("copying to volume %s", move->to), "percent", percent,
+                          json_sprintf("%s volume %s", activity, move->to), "percent", percent,
                           "done_bytes", (json_int_t)done, "total_bytes", (json_int_t)meter->total));
     return 0;
+}
+
+int
+move_pace(struct change *change, const struct move *move, struct move_meter *meter,
+          uint64_t began_ms, uint64_t bytes)
+{
+    uint64_t until_ms = began_ms + (meter->bandwidth ? bytes * 1000 / meter->bandwidth : 0);
+    for (;;) {
+        int error = move_tell(change, move, meter, 0);
+        if (error)
+            return error;
+
+        uint64_t now_ms = clock_now_ms();
+        if (now_ms >= until_ms)
+            return 0;
+        clock_sleep_ms(MIN_OF(until_ms - now_ms, (uint64_t)CHANGE_POLL_MS));
+    }
 }
 
 int
@@ -179,7 +197,8 @@ flush_items_in_use(struct change *change, const struct move *move)
 }
 
 static int
-copy_all(struct change *change, struct move *move, struct move_meter *meter)
+copy_all(struct change *change, struct move *move, struct move_meter *meter,
+         struct move_suspects *ret_suspects)
 {
     int error = begin_copying(change, move, meter);
     move_reached(change, "move.copy");
@@ -191,6 +210,9 @@ copy_all(struct change *change, struct move *move, struct move_meter *meter)
         if (error)
             return error;
     }
+    error = move_compare(change, move, meter, ret_suspects);
+    if (error)
+        return error;
     error = move_exports_copy(change, move, meter);
     if (error)
         return error;
@@ -256,7 +278,7 @@ pause_and_finish(struct change *change, struct move *move, struct move_meter *me
 
 static int
 switch_over(struct change *change, struct move *move, struct move_meter *meter,
-            uint64_t *ret_paused_ms)
+            const struct move_suspects *suspects, uint64_t *ret_paused_ms)
 {
     int error = prepare_switch(change, move, meter);
     if (error)
@@ -275,6 +297,9 @@ switch_over(struct change *change, struct move *move, struct move_meter *meter,
         return error;
 
     error = move_check_equal(change, move);
+    if (error)
+        return error;
+    error = move_compare_suspects(change, move, suspects);
     if (error)
         return error;
     return move_commit(change, move);
@@ -314,6 +339,7 @@ carry_out(struct change *change, struct move *move, struct move_meter *meter)
 {
     char why[sizeof change->op.why];
     CLEANUP_GUEST_UNLOCK struct guest_lock *destination = NULL;
+    struct move_suspects suspects = { .count = 0 };
     uint64_t paused_ms = 0, resumed_ms = 0;
 
     int error = begin_journal(change, move);
@@ -323,11 +349,11 @@ carry_out(struct change *change, struct move *move, struct move_meter *meter)
     mark_disks(change);
     change_unlock(change);
 
-    error = copy_all(change, move, meter);
+    error = copy_all(change, move, meter, &suspects);
     if (!error && move->whole)
         error = lock_destination(change, move, &destination);
     if (!error)
-        error = switch_over(change, move, meter, &paused_ms);
+        error = switch_over(change, move, meter, &suspects, &paused_ms);
 
     /* The move is settled after a failure too.  That may fail for a reason of its own. */
     text_copy(why, change->op.why);

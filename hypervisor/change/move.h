@@ -2,7 +2,7 @@
 /*
  * Moving a disk, or all files of a guest, to another volume.
  *
- *   plan -> journal -> copy -> pause -> flush -> commit -> settle: pivot, resume, delete originals
+ *   plan -> journal -> copy -> check -> pause -> commit -> settle: pivot, resume, delete originals
  *                       `-----------------------> settle: pause, cancel, resume, delete copies
  *
  * QEMU mirrors the files that it has open, and writes to both sides from then on.  It flushes only
@@ -14,6 +14,10 @@
  *
  * A file with snapshots is copied by botellad too, with either backend (move_history.c).  QEMU's
  * mirror of it starts only in the pause, copies nothing, and serves for the pivot.
+ *
+ * Every copy is read back before the commit.  One that is made in steps lags behind its original,
+ * so each step is checked against checksums of what it has written.  The others are compared with
+ * their originals (move_compare.c).
  *
  * The commit of a disk empties run.json, so that failover reads guest.conf too, and then replaces
  * guest.conf.  The commit of a whole guest holds both run records, marks the old one as not wanted
@@ -40,6 +44,18 @@ struct move_meter {
     uint64_t total, done; /* bytes */
     uint64_t bandwidth;   /* per second; 0: no limit */
     uint64_t told_ms;     /* of the last report; UINT64_MAX: the guest is paused, never report */
+    bool compares;        /* it is about the comparison that follows */
+};
+
+#define MOVE_SUSPECTS_MAX 1024
+
+/* Where a comparison has found differences that may be writes in flight. */
+struct move_suspects {
+    unsigned count;
+    struct {
+        unsigned item;
+        off_t offset;
+    } places[MOVE_SUSPECTS_MAX];
 };
 
 /* move.c */
@@ -51,6 +67,9 @@ int move_need_record(struct change *change) BOT_CHECK_RESULT;
  * or -ECANCELED if the move was cancelled. */
 int move_tell(struct change *change, const struct move *move, struct move_meter *meter,
               uint64_t more) BOT_CHECK_RESULT;
+/* Waits until 'bytes' since 'began_ms' are within the bandwidth, and meanwhile does the same. */
+int move_pace(struct change *change, const struct move *move, struct move_meter *meter,
+              uint64_t began_ms, uint64_t bytes) BOT_CHECK_RESULT;
 /* Stops botellad at 'place' if a test has asked for it (base/debug_stop.h). */
 void move_reached(struct change *change, const char *place);
 
@@ -112,6 +131,18 @@ int move_copy_ranges(struct change *change, const struct move *move, unsigned i,
                      struct move_meter *meter) BOT_CHECK_RESULT;
 /* Gives it the owner and mode of the original, and flushes it. */
 int move_flush(struct change *change, const struct move *move, unsigned i) BOT_CHECK_RESULT;
+
+/* move_compare.c.  Its functions fail with BOT_ECORRUPT if a copy differs. */
+/* Whether the copy is made in steps, and so is not compared. */
+bool move_is_stepwise(const struct move_item *item);
+/* Compares the other items, once their mirrors are in step.  'copying' is the meter of the copy. */
+int move_compare(struct change *change, const struct move *move, const struct move_meter *copying,
+                 struct move_suspects *ret_suspects) BOT_CHECK_RESULT;
+/* Decides about the suspects, while nothing is written. */
+int move_compare_suspects(struct change *change, const struct move *move,
+                          const struct move_suspects *suspects) BOT_CHECK_RESULT;
+/* Returns that error, with its reason. */
+int move_fail_differs(struct change *change, const char *copy, off_t offset);
 
 /* move_history.c: the items that have snapshots */
 /* Sets 'history' if the snapshots of item 'i' move with it, and then adds as move_measure(). */

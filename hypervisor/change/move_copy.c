@@ -3,6 +3,7 @@
 #include "hypervisor/change/move.h"
 
 #include "base/clock.h"
+#include "base/crc32c.h"
 #include "base/file.h"
 #include "base/mutate.h"
 #include "base/scope.h"
@@ -18,6 +19,13 @@
 #define GRANULE_BYTES (64U << 10) /* zeros of this length are not written */
 #define SECTOR_BYTES 512
 #define XATTR_BYTES 4096
+#define WRITTEN_MAX 4096 /* chunks; then they are read back */
+
+/* A chunk that is yet to be read back. */
+struct written {
+    off_t at;
+    uint32_t size, sum;
+};
 
 /* The original of an item and its copy, both open. */
 struct pair {
@@ -30,7 +38,12 @@ struct pair {
 
     char folder[CHANGE_PATH_SIZE]; /* of the original */
     struct guest_file original;
-    struct guest_check *check; /* while data is copied */
+
+    /* While data is copied. */
+    struct guest_check *check;
+    char *buffer;            /* of CHUNK_BYTES */
+    struct written *written; /* NULL unless the copy is made in steps */
+    size_t written_count;
 };
 
 static void
@@ -39,6 +52,8 @@ pair_close(struct pair *pair)
     scope_close(&pair->in);
     scope_close(&pair->out);
     guest_check_close(pair->check);
+    free(pair->buffer);
+    free(pair->written);
 }
 #define PAIR(name) __attribute__((cleanup(pair_close))) struct pair name = { .in = -1, .out = -1 }
 
@@ -195,20 +210,52 @@ copy_chunk(struct change *change, const struct pair *pair, char *buffer, off_t a
     return error;
 }
 
-/* Waits until 'until_ms'.  Meanwhile it reports progress and notices a cancel. */
+/* Reads the chunks that have been written since the last call from the LUN.  It is paced like the
+ * copy. */
 static int
-pace(struct change *change, const struct move *move, struct move_meter *meter, uint64_t until_ms)
+read_back(struct change *change, const struct move *move, struct pair *pair,
+          struct move_meter *meter)
 {
-    for (;;) {
-        int error = move_tell(change, move, meter, 0);
+    if (!pair->written_count)
+        return 0;
+
+    move_reached(change, "move.written");
+    CLEANUP_CLOSE int fd = open(pair->to, O_RDONLY | O_DIRECT | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0)
+        return change_fail_errno(change, pair->to);
+
+    for (size_t n = 0; n < pair->written_count; n++) {
+        const struct written *chunk = &pair->written[n];
+        run_copying(true);
+        ssize_t got = pread(fd, pair->buffer, chunk->size, chunk->at);
+        int error = got < 0 ? change_fail_errno(change, pair->to) : 0;
+        run_copying(false);
         if (error)
             return error;
+        if (got != chunk->size || crc32c(pair->buffer, chunk->size) != chunk->sum)
+            return move_fail_differs(change, pair->to, chunk->at);
 
-        uint64_t now_ms = clock_now_ms();
-        if (now_ms >= until_ms)
-            return 0;
-        clock_sleep_ms(MIN_OF(until_ms - now_ms, (uint64_t)CHANGE_POLL_MS));
+        pair->copied += chunk->size;
+        error = move_pace(change, move, meter, pair->began_ms, pair->copied);
+        if (error)
+            return error;
     }
+
+    pair->written_count = 0;
+    return 0;
+}
+
+/* Notes the chunk that is in pair->buffer for read_back(). */
+static int
+note_written(struct change *change, const struct move *move, struct pair *pair, off_t at,
+             size_t size, struct move_meter *meter)
+{
+    if (!pair->written)
+        return 0;
+
+    pair->written[pair->written_count++] =
+        (struct written){ .at = at, .size = (uint32_t)size, .sum = crc32c(pair->buffer, size) };
+    return pair->written_count == WRITTEN_MAX ? read_back(change, move, pair, meter) : 0;
 }
 
 /* Returns a position up to which data that begins at 'from' may go, at most 'end'; or -1.  Looking
@@ -293,10 +340,6 @@ static int
 copy_range(struct change *change, const struct move *move, struct pair *pair, off_t at, off_t end,
            struct move_meter *meter)
 {
-    CLEANUP_FREE char *buffer = aligned_alloc(4096, CHUNK_BYTES);
-    if (!buffer)
-        return -ENOMEM;
-
     off_t data_end = at;
     while (at < end) {
         if (at >= data_end) {
@@ -312,16 +355,17 @@ copy_range(struct change *change, const struct move *move, struct pair *pair, of
 
         size_t size = (size_t)MIN_OF(data_end - at, (off_t)CHUNK_BYTES);
         run_copying(true);
-        int error = copy_chunk(change, pair, buffer, at, size);
+        int error = copy_chunk(change, pair, pair->buffer, at, size);
         run_copying(false);
+        if (!error)
+            error = note_written(change, move, pair, at, size, meter);
         at += (off_t)size;
         pair->copied += size;
         meter->done += size;
         if (error)
             return error;
 
-        uint64_t due_ms = meter->bandwidth ? pair->copied * 1000 / meter->bandwidth : 0;
-        error = pace(change, move, meter, pair->began_ms + due_ms);
+        error = move_pace(change, move, meter, pair->began_ms, pair->copied);
         if (error)
             return error;
     }
@@ -337,6 +381,12 @@ move_copy_ranges(struct change *change, const struct move *move, unsigned i, con
     pair.blank = blank;
     pair.began_ms = clock_now_ms();
 
+    bool is_stepwise = move_is_stepwise(&move->items[i]);
+    pair.buffer = aligned_alloc(4096, CHUNK_BYTES);
+    pair.written = is_stepwise ? calloc(WRITTEN_MAX, sizeof *pair.written) : NULL;
+    if (!pair.buffer || (is_stepwise && !pair.written))
+        return -ENOMEM;
+
     int error = pair_open(change, move, i, false, &pair);
     if (!error)
         error = begin_check(change, move, i, &pair);
@@ -346,7 +396,7 @@ move_copy_ranges(struct change *change, const struct move *move, unsigned i, con
         off_t length = json_integer_value(json_array_get(range, 1));
         error = copy_range(change, move, &pair, at, MIN_OF(at + length, pair.st.st_size), meter);
     }
-    return error;
+    return error ? error : read_back(change, move, &pair, meter);
 }
 
 int

@@ -5,6 +5,7 @@
 # shellcheck disable=SC2154,SC2317 # common.sh sets dir; the cases are called by name
 source "$(dirname "$0")/../rig/rig.sh"
 source "$srcdir/tests/devices/common.sh"
+source "$srcdir/tests/backup/points.sh"
 cluster bottle a b
 volume one a b --size 1G
 volume two a b --size 1G
@@ -169,6 +170,27 @@ case_bad_copy() {
     fallocate --punch-hole -l 1M "$new/disk0.img"
     goes_on fails "was changed during the move"
     has_data "$old/disk0.img"
+}
+
+# is_spoiled PLACE COMMAND...: after the command, a move begins, and the array loses a sector of it.
+is_spoiled() {
+    scribble "$old/disk0.img" 10240 64
+    cp "$old/disk0.img" "$dir/good.img"
+    expect 0 "" "${@:2}"
+    move_until "$1"
+    wait_until cmp "$dir/good.img" "$new/disk0.img"
+    rot "$dir/two.lun" "$dir/good.img" $((10 << 20))
+    goes_on fails "differs from its original near offset $((10 << 20))"
+    same_file "$old/disk0.img" "$dir/good.img"
+    is_absent "$new"
+}
+case_spoiled() { is_spoiled copy true; }
+case_spoiled_history() { is_spoiled written a snapshot create "$g" early; }
+case_spoiled_mirror() {
+    expect 0 "" a set "$g" disk.0.backend=file
+    is_spoiled copy a start "$g"
+    check runs_on a "$g"
+    expect 0 "" a stop "$g"
 }
 
 case_copy_lost() {
