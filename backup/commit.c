@@ -4,6 +4,7 @@
 #include "backup/ids.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 int
@@ -114,7 +115,11 @@ backup_point_commit(struct backup_store *store, const struct backup_commit *comm
     if (error)
         return error;
 
-    /* The point is valid without the marker, which only reveals a lost manifest. */
-    (void)!put(store, commit, BACKUP_COMPLETE, "", 0, why);
+    /* The point is valid without the marker, which reveals a lost manifest.  If the server confirms
+     * nothing, it also tells pruning since when that has had the point. */
+    char marker[BACKUP_COMPLETE_MAX] = "";
+    if (!target_is_durable(store->target))
+        snprintf(marker, sizeof marker, "%lld\n", (long long)backup_wall_ms());
+    (void)!put(store, commit, BACKUP_COMPLETE, marker, strlen(marker), why);
     return confirm(store, commit, why);
 }

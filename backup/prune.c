@@ -89,6 +89,57 @@ choose_for(struct prune *prune, const struct backup_owner *owner, int64_t *times
     apply_rules(prune, owner, true, times, kept);
 }
 
+/* Whether the server has had time to write the point to its disks.  A marker without a time is from
+ * an earlier release, or has lost it in a crash, after which a verification reads those disks. */
+static int
+has_settled(struct prune *prune, const struct backup_entry *entry, bool *ret_settled,
+            struct target_error *why)
+{
+    struct backup_path path = backup_path("%s/%s/" BACKUP_COMPLETE, prune->survey->folder,
+                                          entry->id);
+    CLEANUP_FREE void *text = NULL;
+    size_t size = 0;
+    int error = target_get_all(prune->store->target, path.text, BACKUP_COMPLETE_MAX, &text, &size,
+                               why);
+    if (error && !backup_is_damage(error))
+        return error;
+
+    int64_t completed_ms = error ? json_number(entry->point->manifest, "time_ms")
+                                 : strtoll(text, NULL, 10);
+    *ret_settled = completed_ms <= backup_wall_ms() - BACKUP_SETTLE_MS;
+    return 0;
+}
+
+/* Reprieves the point of 'owner' that would outlast a power failure of the server. */
+static int
+spare_settled(struct prune *prune, const struct backup_owner *owner, struct target_error *why)
+{
+    const struct backup_survey *survey = prune->survey;
+    size_t chosen = survey->count;
+    bool is_settled = false;
+
+    for (size_t i = survey->count; !is_settled && i-- > 0;) {
+        if (!competes(prune, owner, &survey->entries[i], false))
+            continue;
+        int error = has_settled(prune, &survey->entries[i], &is_settled, why);
+        if (error)
+            return error;
+        chosen = i;
+    }
+    if (chosen == survey->count || !prune->doomed[chosen])
+        return 0;
+
+    /* After a backup this is the rule, and no cause for a warning. */
+    prune->doomed[chosen] = false;
+    if (prune->pruning->warnings && !prune->pruning->backup_began_ms)
+        json_array_append_new(prune->pruning->warnings,
+                              json_sprintf("restore point %s is kept until a newer one is %d "
+                                           "minutes old, as the server does not confirm that data "
+                                           "is on stable storage",
+                                           survey->entries[chosen].id, BACKUP_SETTLE_MS / 60000));
+    return 0;
+}
+
 static bool
 is_first_of_owner(const struct backup_survey *survey, size_t i)
 {
@@ -108,9 +159,17 @@ choose(struct prune *prune, struct target_error *why)
     if (!times || !kept)
         return backup_fail(why, -ENOMEM, "out of memory");
 
-    for (size_t i = 0; pruning->keep && i < survey->count; i++)
-        if (is_ours(pruning, &survey->entries[i].owner) && is_first_of_owner(survey, i))
-            choose_for(prune, &survey->entries[i].owner, times, kept);
+    bool is_durable = target_is_durable(prune->store->target);
+    for (size_t i = 0; pruning->keep && i < survey->count; i++) {
+        const struct backup_owner *owner = &survey->entries[i].owner;
+        if (!is_ours(pruning, owner) || !is_first_of_owner(survey, i))
+            continue;
+
+        choose_for(prune, owner, times, kept);
+        int error = is_durable ? 0 : spare_settled(prune, owner, why);
+        if (error)
+            return error;
+    }
 
     for (size_t i = 0; i < survey->count; i++)
         prune->doomed[i] |= survey->entries[i].state == BACKUP_INCOMPLETE ||

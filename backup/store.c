@@ -120,19 +120,36 @@ read_keys(struct backup_store *store, struct target_error *why)
 }
 
 int
+backup_keys_open(const char *key_file, struct backup_store **ret_store, struct target_error *why)
+{
+    struct backup_store *store = calloc(1, sizeof *store);
+    if (!store)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    store->config.key_file = key_file;
+
+    int error = read_keys(store, why);
+    if (error) {
+        backup_store_close(store);
+        return error;
+    }
+
+    *ret_store = store;
+    return 0;
+}
+
+int
 backup_store_open(const struct backup_store_config *config, struct backup_store **ret_store,
                   struct target_error *why)
 {
     const struct target_options options = { .credentials = config->credentials,
                                             .retry = config->retry };
-    struct backup_store *store = calloc(1, sizeof *store);
+    struct backup_store *store = NULL;
+    int error = backup_keys_open(config->key_file, &store, why);
     if (!store)
-        return backup_fail(why, -ENOMEM, "out of memory");
-    store->config = *config;
+        return error;
 
-    int error = read_keys(store, why);
-    if (!error)
-        error = target_open(config->url, &options, &store->target, why);
+    store->config = *config;
+    error = target_open(config->url, &options, &store->target, why);
     if (error) {
         backup_store_close(store);
         return error;

@@ -24,6 +24,7 @@
 #define BACKUP_SPARE "pages"
 #define BACKUP_SPARE_MAX (256U << 20)
 #define BACKUP_COMPLETE "complete"
+#define BACKUP_COMPLETE_MAX 32
 #define BACKUP_PACK_SUFFIX ".pack"
 #define BACKUP_DAMAGED_SUFFIX ".damaged"
 #define BACKUP_SPELLINGS 4
@@ -79,6 +80,9 @@ struct backup_path backup_pack_path(const char *folder, const char *name, const 
 
 int backup_store_open(const struct backup_store_config *config, struct backup_store **ret_store,
                       struct target_error *why) BOT_CHECK_RESULT;
+/* Returns a store without a target, only for backup_point_unlock().  'key_file' may be NULL. */
+int backup_keys_open(const char *key_file, struct backup_store **ret_store,
+                     struct target_error *why) BOT_CHECK_RESULT;
 void backup_store_close(struct backup_store *store);
 bool backup_store_cancelled(const struct backup_store *store);
 /* Reports progress.  Returns -ECANCELED if the work is to end. */

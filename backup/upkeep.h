@@ -9,6 +9,8 @@
 
 /* ---- prune.c ---- */
 
+#define BACKUP_SETTLE_MS 600000
+
 struct backup_pruning {
     const struct backup_keep *keep; /* NULL: all */
     /* Whose points 'keep' applies to, for each owner separately.  A job without 'created_ms' stands
@@ -36,6 +38,9 @@ struct backup_pruning {
  * damaged or corrupt point stays as long as a whole one would, and until there is a newer whole
  * one; it displaces none.  A pinned point stays; BOT_EREFUSED if that is 'only'.  After a crash,
  * each point is whole or invisible.
+ *
+ * A server that does not confirm durability may still lose what it has just received.  There, each
+ * owner keeps its newest point that was completed BACKUP_SETTLE_MS ago, or else its oldest one.
  *
  * It fails and removes nothing if a listing is in doubt.  With 'keep' also if one of the owner's
  * points that stay has no readable catalog, or if one that displaces another fails its

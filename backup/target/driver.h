@@ -24,7 +24,8 @@ struct driver_config {
     struct credentials credentials;
     unsigned timeout_s;
     struct target_error detail;
-    atomic_bool can_retain; /* set by open() */
+    atomic_bool can_retain;  /* set by open() */
+    atomic_bool lacks_flush; /* set by open() or write(), and never cleared */
 };
 
 struct driver {

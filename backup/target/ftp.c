@@ -367,6 +367,7 @@ remote_open(struct driver_config *config, void **ret_self)
         return -ENOMEM;
     *ret_self = remote;
     remote->config = config;
+    config->lacks_flush = true;
 
     remote->curl = curl_easy_init();
     if (!remote->curl)

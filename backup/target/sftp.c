@@ -18,7 +18,7 @@
 struct sftp {
     struct ssh ssh;
     LIBSSH2_SFTP *channel;
-    bool can_flush;
+    struct driver_config *config;
 };
 
 struct full_path {
@@ -98,6 +98,7 @@ sftp_connect(struct driver_config *config, void **ret_self)
     if (!sftp)
         return -ENOMEM;
     *ret_self = sftp;
+    sftp->config = config;
 
     int error = ssh_begin(&sftp->ssh, config);
     if (error)
@@ -108,7 +109,8 @@ sftp_connect(struct driver_config *config, void **ret_self)
 
     /* The library does not tell which extensions the server has announced. */
     const char *banner = libssh2_session_banner_get(sftp->ssh.session);
-    sftp->can_flush = banner && strstr(banner, "OpenSSH");
+    if (!banner || !strstr(banner, "OpenSSH"))
+        config->lacks_flush = true;
 
     /* The root must be a directory. */
     uint64_t size;
@@ -149,13 +151,13 @@ close_handle(const struct sftp *sftp, LIBSSH2_SFTP_HANDLE *handle, int error)
 static int
 flush(struct sftp *sftp, LIBSSH2_SFTP_HANDLE *file)
 {
-    if (!sftp->can_flush || !libssh2_sftp_fsync(file))
+    if (sftp->config->lacks_flush || !libssh2_sftp_fsync(file))
         return 0;
 
     int error = failure(sftp, -EIO);
     if (error != -ENOTSUP && error != -EACCES) /* the latter: sftp-server -p or -P */
         return error;
-    sftp->can_flush = false;
+    sftp->config->lacks_flush = true;
     return 0;
 }
 

@@ -103,6 +103,7 @@ smb_open(struct driver_config *config, void **ret_self)
         return -ENOMEM;
     *ret_self = smb;
     smb->config = config;
+    config->lacks_flush = true;
 
     if (!load_library())
         return target_fail(&config->detail, -ENOPKG, "%s; install the package libsmbclient",

@@ -420,6 +420,12 @@ target_rmdir(struct target *target, const char *path, struct target_error *why)
 }
 
 bool
+target_is_durable(const struct target *target)
+{
+    return !target->config.lacks_flush;
+}
+
+bool
 target_can_retain(const struct target *target)
 {
     return target->config.can_retain;

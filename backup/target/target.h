@@ -126,6 +126,10 @@ int target_rmdir(struct target *target, const char *path,
  * BOT_EUNKNOWN: it exists, and the reply that would have told who created it was lost. */
 int target_lock(struct target *target, const char *path, struct target_error *why) BOT_CHECK_RESULT;
 
+/* Whether the server confirms that what target_put() has stored is on stable storage.  An SFTP
+ * server may refuse that only at the first write. */
+bool target_is_durable(const struct target *target);
+
 /* Whether the target is a bucket with Object Lock.  If not, the next two fail with -ENOTSUP. */
 bool target_can_retain(const struct target *target);
 /* Makes it impossible to remove or change an object before 'until_s': those calls then fail with

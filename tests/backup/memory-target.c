@@ -17,6 +17,7 @@ static struct memory_object objects[OBJECTS_MAX];
 static size_t count;
 static int changes_left = -1;
 static bool is_full;
+static bool is_durable = true;
 static bool (*liar)(enum memory_call call, const char *path);
 
 void
@@ -35,6 +36,18 @@ void
 memory_set_full(bool full)
 {
     is_full = full;
+}
+
+void
+memory_set_durable(bool durable)
+{
+    is_durable = durable;
+}
+
+bool
+target_is_durable(const struct target *)
+{
+    return is_durable;
 }
 
 void

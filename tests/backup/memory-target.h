@@ -17,6 +17,8 @@ struct memory_object {
 void memory_crash_after(int changes);
 /* A full target takes only empty files. */
 void memory_set_full(bool full);
+/* Whether the target confirms durability, as it does at first. */
+void memory_set_durable(bool durable);
 enum memory_call { MEMORY_LIST, MEMORY_READ, MEMORY_REMOVE };
 /* Makes calls deny that an object exists if 'denies' says so.  NULL: the target is honest. */
 void memory_lie(bool (*denies)(enum memory_call call, const char *path));

@@ -799,6 +799,50 @@ test_full_target_is_pruned(void **unused)
     end();
 }
 
+/* Lets the server have had the point for long enough. */
+static void
+settle(unsigned number)
+{
+    struct backup_path path = backup_path(FOLDER "/%s/" BACKUP_COMPLETE, world.points[number]->id);
+    char marker[BACKUP_COMPLETE_MAX];
+    snprintf(marker, sizeof marker, "%lld", (long long)(backup_wall_ms() - BACKUP_SETTLE_MS));
+    assert_ok(target_put(world.store->target, path.text, marker, strlen(marker), &world.why));
+}
+
+/* 'expected' has a character for each point: x if it is stored. */
+static void
+prunes_to(const char *expected)
+{
+    assert_ok(try_prune(1, true));
+    for (unsigned i = 0; i < world.count; i++) {
+        world.points[i]->kept = expected[i] == 'x';
+        assert_int_equal(is_visible(world.points[i]), world.points[i]->kept);
+    }
+    check_points(world.store);
+}
+
+static void
+test_an_unconfirmed_point_displaces_no_settled_one(void **)
+{
+    begin(1, false);
+    memory_set_durable(false);
+    make_points(3);
+    prunes_to("x-x");
+
+    settle(0);
+    make_points(4);
+    prunes_to("x--x");
+
+    settle(3);
+    make_points(5);
+    prunes_to("---xx");
+
+    settle(4);
+    prunes_to("----x");
+    memory_set_durable(true);
+    end();
+}
+
 /* --- owners and pins -------------------------------------------------------------------------- */
 
 static void
@@ -1187,6 +1231,7 @@ main(void)
         cmocka_unit_test(test_full_target_is_pruned),
         cmocka_unit_test(test_a_rule_prunes_only_its_own),
         cmocka_unit_test(test_a_pinned_point_stays),
+        cmocka_unit_test(test_an_unconfirmed_point_displaces_no_settled_one),
         cmocka_unit_test(test_only_the_pin_of_a_reader_expires),
         cmocka_unit_test(test_every_pack_has_its_turn),
         cmocka_unit_test(test_reading_back_finds_damage),

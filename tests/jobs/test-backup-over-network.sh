@@ -29,8 +29,15 @@ for protocol in smb nfs ftp ftps sftp; do
     expect 0 "can write" a job test "$protocol"
     expect 0 ", full, " a job run "$protocol"
     change_disk 40 1
-    expect 0 "Pruned:" a job run "$protocol"
     from=(--from "$url" --credentials "$credentials")
+    if [[ $protocol == nfs || $protocol == sftp ]]; then
+        expect 0 "Pruned:" a job run "$protocol"
+    else
+        expect 0 ", incremental, " a job run "$protocol"
+        expect 0 "stable storage" a backup prune "${from[@]}" --job "$protocol" --keep 1
+        for marker in "$data/$protocol"/*/*/*/complete; do echo 1 >"$marker"; done
+        expect 0 "deleted" a backup prune "${from[@]}" --job "$protocol" --keep 1
+    fi
     is "$(a backup ls "${from[@]}" --json | jq -c '[.points[].kind]')" '["incremental"]'
     expect 0 "" a backup verify "${from[@]}"
     expect 0 "" a restore web "${from[@]}" --as "$protocol"
