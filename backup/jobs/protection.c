@@ -21,7 +21,7 @@ struct point {
     int64_t job_created_ms;
     const char *place; /* NULL: not known */
     const json_t *files;
-    bool is_damaged;
+    bool is_damaged, has_wrong_key;
 };
 
 static struct point
@@ -40,6 +40,7 @@ decode_point(const json_t *folder, size_t index)
         .place = json_string_value(json_object_get(point, "place")),
         .files = json_object_get(point, "files"),
         .is_damaged = json_flag(point, "damaged"),
+        .has_wrong_key = json_flag(point, "wrong_key"),
     };
 }
 
@@ -89,6 +90,7 @@ judge_point(const struct protection_input *input, const struct point *point, int
     struct protection verdict = {
         .state = PROTECTION_OK,
         .is_too_old = is_older(point->time_ms, input->now_ms, max_age_ms),
+        .has_wrong_key = point->has_wrong_key,
         .url = point->url,
         .point = point->id,
         .session = point->session,
@@ -98,7 +100,7 @@ judge_point(const struct protection_input *input, const struct point *point, int
     };
     json_auto_t *lacking = protection_lacking(&verdict, input->disks);
 
-    if (point->is_damaged)
+    if (point->is_damaged || point->has_wrong_key)
         verdict.state = PROTECTION_DAMAGED;
     else if (is_older(point->seen_ms, input->now_ms, PROTECTION_SEEN_MS))
         verdict.state = PROTECTION_UNCONFIRMED;

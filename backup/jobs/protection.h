@@ -19,7 +19,7 @@ enum protection_state {
     PROTECTION_NONE,        /* no point is known, and no enabled job would make one */
     PROTECTION_NEVER,       /* a job has yet to make the first */
     PROTECTION_MISSING,     /* a job has made points, and they are gone */
-    PROTECTION_DAMAGED,     /* the newest point is */
+    PROTECTION_DAMAGED,     /* the newest point is, or no key of the cluster opens it */
     PROTECTION_UNCONFIRMED, /* it has not been seen lately, or not where the target is now */
     PROTECTION_TOO_OLD,
     PROTECTION_PARTIAL, /* it lacks a disk that the next backup would take */
@@ -53,10 +53,11 @@ struct protection_input {
 /* It borrows from the input. */
 struct protection {
     enum protection_state state;
-    bool is_scheduled; /* an enabled job selects the guest */
-    bool is_too_old;   /* also if the state is worse */
-    const char *job;   /* of the point, or the one that lacks it; may be NULL */
-    const char *url;   /* likewise */
+    bool is_scheduled;  /* an enabled job selects the guest */
+    bool is_too_old;    /* also if the state is worse */
+    bool has_wrong_key; /* the cause of PROTECTION_DAMAGED */
+    const char *job;    /* of the point, or the one that lacks it; may be NULL */
+    const char *url;    /* likewise */
 
     /* The rest is NULL or 0 if there is no point to name. */
     const char *point, *session;

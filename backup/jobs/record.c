@@ -138,6 +138,8 @@ points_of(const json_t *sighting, const json_t *before)
         const json_t *known = json_find(json_object_get(before, "points"), "point", id);
         if (json_flag(known, "failed") && !lists(sighting, "passed", id))
             json_object_update_new(point, json_pack("{s:b, s:b}", "damaged", true, "failed", true));
+        if (!json_object_get(point, "wrong_key") && json_flag(known, "wrong_key"))
+            json_object_set_new(point, "wrong_key", json_true());
     }
     return points;
 }

@@ -5,12 +5,14 @@
  *
  *      ZONE/TARGET/FOLDER  { url, session, uuid, zone, seen_ms, points: [POINT], verified? }
  *      POINT               { point, time_ms, owner, job?, job_created_ms?, place?, files?: [NAME],
- *                            damaged?, failed? }
+ *                            damaged?, failed?, encrypted?, wrong_key? }
  *
  * TARGET is a hash of the URL, and FOLDER the path there.  'points' has the newest point of each
  * owner; it is empty if all are gone.  A point has 'failed' if a verification has found damage,
  * which a mere look cannot refute.  'verified' is { point, time_ms }: the last one that has passed
- * a verification, for as long as it is there.  protection.h judges all this.
+ * a verification, for as long as it is there.  'wrong_key' is what the last look with keys has
+ * found.  The cluster's configuration counts as a guest with the cluster's UUID, in a zone that
+ * only managers reach.  protection.h judges all this.
  *
  * A look at a target (backup/worker/look.h) gives a SIGHTING of each folder:
  *
@@ -24,6 +26,7 @@
 
 #include "base/replica.h"
 
+#define RECORD_CLUSTER_ZONE "@cluster" /* no zone can have this name */
 #define RECORD_OWNERS_MAX 16 /* in one folder; those with the newest points are recorded */
 #define RECORD_ENTRIES_MAX 262144
 #define RECORD_KEPT_MS (35 * 86400000LL) /* after the last sighting */

@@ -5,6 +5,7 @@
 #include "backup/immutable.h"
 #include "backup/reader.h"
 #include "backup/worker/health.h"
+#include "backup/worker/look.h"
 #include "backup/worker/owners.h"
 #include "backup/worker/pins.h"
 #include "backup/writer.h"
@@ -195,11 +196,13 @@ backup_cluster(struct backup_job *job)
              saving.session, roster->uuid);
     backup_job_activity(job, "backing up the cluster's configuration");
     error = save(&saving, bundle);
-    backup_store_close(saving.store);
-
     json_object_update_new(saving.report,
                            json_pack("{s:b, s:s, s:I}", "ok", true, "uuid", roster->uuid,
                                      "duration_ms", (json_int_t)(clock_now_ms() - began_ms)));
+
+    if (error != -ENOTCONN && error != -ETIMEDOUT)
+        backup_look_at_guest(job, saving.store, saving.session, saving.report);
+    backup_store_close(saving.store);
     return error;
 }
 

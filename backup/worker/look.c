@@ -10,12 +10,15 @@
 #include <string.h>
 
 #define SURVEY_TRIES 3
+#define KEYS_MAX 16
 
 struct look {
     struct backup_job *job;
     struct backup_store *store;
     const char *url;
     const json_t *verified; /* the reports of a verification that has just ended, or NULL */
+    struct backup_store *keys[KEYS_MAX];
+    size_t key_count; /* 0: keys are not tried */
     struct target_error why;
 };
 
@@ -55,8 +58,18 @@ verdict_on(const struct look *look, const struct backup_folder *folder, const ch
     return "";
 }
 
+static bool
+has_key_for(const struct look *look, struct backup_point *point)
+{
+    struct target_error ignored;
+    for (size_t i = 0; i < look->key_count; i++)
+        if (!backup_point_unlock(look->keys[i], point, &ignored))
+            return true;
+    return false;
+}
+
 static json_t *
-describe_point(const struct backup_entry *entry, bool has_failed)
+describe_point(const struct look *look, const struct backup_entry *entry, bool has_failed)
 {
     /* Without a manifest, only the second in the id is known. */
     const struct backup_point *point = entry->point;
@@ -72,6 +85,10 @@ describe_point(const struct backup_entry *entry, bool has_failed)
         json_object_set_new(described, "failed", json_true());
     if (!point)
         return described;
+    if (point->encrypted)
+        json_object_set_new(described, "encrypted", json_true());
+    if (look->key_count)
+        json_object_set_new(described, "wrong_key", json_boolean(!has_key_for(look, entry->point)));
 
     json_t *files = json_array();
     for (unsigned i = 0; i < point->file_count; i++)
@@ -113,7 +130,7 @@ find_newest(struct look *look, const struct backup_folder *folder, struct backup
 
         bool has_failed = strcmp(verdict_on(look, folder, entry->id), "damaged") == 0;
         json_array_append(owners, owner);
-        json_array_append_new(*ret_points, describe_point(entry, has_failed));
+        json_array_append_new(*ret_points, describe_point(look, entry, has_failed));
     }
     return 0;
 }
@@ -239,12 +256,38 @@ look_at_target(struct look *look, const char *credentials, const struct backup_q
     return 0;
 }
 
+static void
+close_keys(struct look *look)
+{
+    while (look->key_count)
+        backup_store_close(look->keys[--look->key_count]);
+}
+
+/* It opens all or none: a job's file may exist only on other hosts, and be the right one. */
+static void
+open_keys(struct look *look, const json_t *files)
+{
+    const json_t *file;
+    size_t i;
+
+    json_array_foreach(files, i, file) {
+        if (i == KEYS_MAX ||
+            backup_keys_open(json_string_value(file), &look->keys[i], &look->why)) {
+            close_keys(look);
+            return;
+        }
+        look->key_count++;
+    }
+}
+
 int
 backup_look(struct backup_job *job)
 {
     struct look look = { .job = job, .url = json_str(job->op.args, "from") };
+    open_keys(&look, json_object_get(job->op.args, "key_files"));
     int error = look_at_target(&look, backup_job_text(job, "credentials"),
-                               &(struct backup_query){ 0 });
+                               &(struct backup_query){ .with_cluster = true });
+    close_keys(&look);
     return error ? backup_fail(&job->why, error, "%s", look.why.text) : 0;
 }
 
@@ -295,6 +338,7 @@ backup_look_after(struct backup_job *job, const char *call, int error)
     const struct backup_query query = {
         .guest = rpc_args_text(job->context, "guest_uuid"),
         .session = backup_job_text(job, "session"),
+        .with_cluster = true,
     };
     if (backup_job_text(job, "guest") && !query.guest)
         return;

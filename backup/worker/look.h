@@ -13,7 +13,8 @@
 
 #include "backup/worker/job.h"
 
-/* backup.look {from, credentials?}: the whole target. */
+/* backup.look {from, credentials?, key_files?}: the whole target.  'key_files' are all that the
+ * cluster has for it, with null for "no key".  With them, it tells which points none opens. */
 backup_handler backup_look;
 
 /* These two cannot fail the command: what they cannot read is not confirmed. */

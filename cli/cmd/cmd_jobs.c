@@ -97,6 +97,8 @@ static const char *
 fault_of(const json_t *guest)
 {
     const char *state = json_str(guest, "backup");
+    if (json_flag(guest, "wrong_key"))
+        return "no stored key opens it";
     if (!*state || strcmp(state, "never") == 0 || strcmp(state, "too_old") == 0)
         return json_flag(guest, "too_old") ? "too old" : "";
     return strcmp(state, "ok") == 0 ? "" : state;
@@ -141,8 +143,11 @@ show_job(const json_t *job)
     json_object_foreach(json_object_get(job, "settings"), key, value)
         printf("%s = %s\n", key, json_is_string(value) ? json_string_value(value) : "");
     printf("\n");
-    if (json_number(job, "guests_total"))
-        show_guests(json_object_get(job, "guests"), json_object_get(job, "settings"));
+
+    json_auto_t *covered = json_copy(json_object_get(job, "guests"));
+    json_array_append(covered, json_object_get(job, "cluster_config"));
+    if (json_array_size(covered))
+        show_guests(covered, json_object_get(job, "settings"));
     else if (json_says(json_object_get(job, "settings"), "drill", "replica"))
         printf("Replicas are listed once a run has found them.\n");
     else

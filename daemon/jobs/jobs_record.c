@@ -136,6 +136,8 @@ zone_of_guest(const struct jobs *jobs, const json_t *sighting)
     const struct inventory_table *table = jobs->agent->known;
     const char *uuid = json_str(sighting, "uuid");
     const char *found = NULL;
+    if (jobs_is_cluster(jobs, uuid))
+        return RECORD_CLUSTER_ZONE;
 
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];

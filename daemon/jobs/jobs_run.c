@@ -105,7 +105,13 @@ record_end(const struct job_run *run, const struct rpc_answer *answer)
     } else {
         summarize(record, answer->result);
     }
-    json_auto_t *guests = guests_of(answer->result);
+
+    /* The ledger has the configuration as a guest with the cluster's UUID. */
+    json_auto_t *reported = guests_of(answer->result);
+    json_auto_t *guests = json_copy(reported);
+    json_t *configuration = json_object_get(answer->result, "cluster_config");
+    if (json_flag(configuration, "ok"))
+        json_array_append(guests, configuration);
     store_record(run, guests);
 
     if (run_is(record, "skipped"))

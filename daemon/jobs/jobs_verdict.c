@@ -64,6 +64,12 @@ jobs_targets(const struct jobs *jobs)
     return targets;
 }
 
+bool
+jobs_is_cluster(const struct jobs *jobs, const char *uuid)
+{
+    return strcasecmp(uuid, jobs->agent->host.roster->uuid) == 0;
+}
+
 static void
 prepare_job(struct verdicts *it, const char *name)
 {
@@ -149,7 +155,8 @@ static struct protection_input
 input_for(struct verdicts *it, const json_t *guest, const json_t *place)
 {
     const char *uuid = json_str(guest, "uuid");
-    const char *zone = jobs_zone_of(it->view, guest);
+    bool is_cluster = jobs_is_cluster(it->jobs, uuid);
+    const char *zone = is_cluster ? RECORD_CLUSTER_ZONE : jobs_zone_of(it->view, guest);
 
     for (size_t i = 0; i < it->count; i++) {
         const struct prepared_job *one = &it->prepared[i];

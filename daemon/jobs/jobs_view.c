@@ -2,6 +2,7 @@
 /* What follows from the ledger and the inventory: a job's guests, its host and its alarms. */
 #include "daemon/jobs/private.h"
 
+#include "backup/find.h"
 #include "backup/jobs/settings.h"
 #include "base/clock.h"
 #include "base/scope.h"
@@ -232,15 +233,32 @@ describe_guest(const struct coverage *it, const json_t *item)
 
     if (it->verdicts)
         json_object_set_new(guest, "backup", json_string(protection_name(verdict.state)));
+    if (verdict.has_wrong_key)
+        json_object_set_new(guest, "wrong_key", json_true());
     if (verdict.point)
         json_object_update_new(guest, json_pack("{s:s, s:I}", "point", verdict.point, "seen_ms",
                                                 (json_int_t)verdict.seen_ms));
     return guest;
 }
 
+/* Returns the same for the cluster's configuration, or NULL if the job does not back that up.  Only
+ * managers have its record. */
+static json_t *
+describe_configuration(const struct coverage *it)
+{
+    struct agent *agent = it->jobs->agent;
+    if (!it->verdicts || !job_flag(json_object_get(it->job, "settings"), "cluster-config") ||
+        !zones_reaches_all(agent, agent->host.name))
+        return NULL;
+
+    json_auto_t *item = json_pack("{s:s, s:s}", "name", BACKUP_CLUSTER_NAME, "uuid",
+                                  agent->host.roster->uuid);
+    return describe_guest(it, item);
+}
+
 /* Returns { guests: [{ guest, uuid, volume_uuid?, last_good_ms (null: none), age_ms, too_old,
- * damaged, backup?, point?, seen_ms?, error? }], deleted, away?, errors: [TEXT] }, or NULL without
- * memory.  "errors" are about what is not a known guest. */
+ * damaged, backup?, wrong_key?, point?, seen_ms?, error? }], cluster_config?, deleted, away?,
+ * errors: [TEXT] }, or NULL without memory.  "errors" are about what is not a known guest. */
 static json_t *
 coverage_of(struct jobs *jobs, const char *name, const json_t *view)
 {
@@ -287,9 +305,10 @@ coverage_of(struct jobs *jobs, const char *name, const json_t *view)
         json_array_append_new(guests, guest);
     }
 
+    json_t *configuration = describe_configuration(&it);
     verdicts_close(it.verdicts);
-    return json_pack("{s:o, s:O, s:O*, s:o}", "guests", guests, "deleted",
-                     json_object_get(selection, "deleted"), "away",
+    return json_pack("{s:o, s:o*, s:O, s:O*, s:o}", "guests", guests, "cluster_config",
+                     configuration, "deleted", json_object_get(selection, "deleted"), "away",
                      json_object_get(selection, "away"), "errors", errors);
 }
 
@@ -421,6 +440,7 @@ jobs_describe(struct jobs *jobs, const char *name, const json_t *view, bool with
         json_object_set_new(result, "guests_total",
                             json_integer((json_int_t)json_array_size(guests)));
         shorten(guests);
+        json_object_del(json_object_get(result, "cluster_config"), "age_ms");
     }
     return result;
 }
@@ -575,6 +595,7 @@ jobs_add_alarms(struct jobs *jobs, const char *name, const json_t *view, json_t 
                     objection);
 
     json_t *guests = json_object_get(coverage, "guests");
+    json_array_append(guests, json_object_get(coverage, "cluster_config"));
     json_array_append_new(jobs->protections,
                           notice_values("job", name, "max_age_ms", jobs_age_limit_ms(jobs, name),
                                         "snapshots", snapshots, "drill", drill, "guests",

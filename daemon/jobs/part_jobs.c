@@ -314,6 +314,8 @@ close_part(void *self)
     ledger_clear(&jobs->ledger);
     jobs_record_close(jobs);
     json_decref(jobs->looks.tried);
+    json_decref(jobs->looks.keyed);
+    json_decref(jobs->looks.keying);
     json_decref(jobs->unconfirmed);
     json_decref(jobs->seen);
     json_decref(jobs->alarms);
@@ -335,6 +337,8 @@ open_part(struct agent *agent, void **ret_self)
         .protections = json_array(),
         .unconfirmed = json_object(),
         .looks.tried = json_object(),
+        .looks.keyed = json_object(),
+        .looks.keying = json_object(),
     };
     ledger_init(&jobs->ledger, agent->host.name);
     jobs->ledger.map.lost = on_lost;

@@ -22,7 +22,9 @@ struct kept_record {
 
 /* The looks that this host takes by itself. */
 struct looks {
-    json_t *tried; /* URL: { ms, run_ms } of the last one, or { doubted } */
+    json_t *tried;  /* URL: { ms, run_ms, keys } of the last one, or { doubted } */
+    json_t *keyed;  /* URL: the digest of the keys with which its points have been judged */
+    json_t *keying; /* the same for the look under way */
     bool is_busy;
     uint64_t checked_ms, checked_changes;
 };
@@ -117,6 +119,8 @@ struct verdicts;
 
 /* Returns { URL: the file with its login, or null } of the named targets and the backup jobs. */
 json_t *jobs_targets(const struct jobs *jobs);
+/* Whether 'uuid' stands for the cluster's configuration. */
+bool jobs_is_cluster(const struct jobs *jobs, const char *uuid);
 /* Prepares the verdicts of one backup job, or (NULL) of all.  Returns NULL without memory. */
 struct verdicts *verdicts_open(struct jobs *jobs, const json_t *view, const char *only_job);
 void verdicts_close(struct verdicts *verdicts);

@@ -61,6 +61,36 @@ expect 0 "" a job create j schedule=manual tag=production to=t
 assert '.uncovered == ["db"]' a job ls
 wait_until alarm_says a "upper and lower case: db"
 
+echo "# a target that is added again with another key"
+mkdir vault
+expect 0 "" a target add vault "$dir/vault" --key-file "$dir/key"
+expect 0 "" a job create config schedule=manual guests=db cluster-config=yes to=vault
+expect 0 "" a job run config
+job_says() { holds "[.guests[0], .cluster_config] | map(.backup) == [$1]" a job show config; }
+add_again() {
+    expect 0 "" a job set config to=t
+    expect 0 "" a target remove vault --force
+    expect 0 "" a target add vault "$dir/vault" --key-file "$dir/$1"
+    expect 0 "" a job set config to=vault
+}
+check job_says '"ok", "ok"'
+add_again other
+wait_until job_says '"damaged", "damaged"'
+expect 0 "" a backup ls --from vault
+expect 0 "no stored key opens it" a job show config
+wait_until alarm_says b "of db, @cluster, or no stored key opens it"
+add_again key
+wait_until job_says '"ok", "ok"'
+
+echo "# the configuration is gone from the target"
+rm -r vault/default/@cluster.*
+expect 0 "" a backup ls --from vault
+check job_says '"ok", "missing"'
+wait_until alarm_says b "no restore point of @cluster"
+expect 0 "" a job run config
+wait_until no_alarm a backup.missing
+expect 0 "" a job delete config --yes
+
 echo "# the console's login keeps SMB encryption, and a file decides for itself"
 login() { (umask 077 && printf '%s\n' "user = u" "$@" >login); }
 login "password = old" "encrypt = yes"
