@@ -391,7 +391,7 @@ const struct api_shape shape_imported = TYPE("Imported", "the outcome of an impo
             OPT("delta_bytes", "data of the ESXi snapshots among those", INTEGER),
             KEY("bytes", "its size", INTEGER)))),
         KEY("notes", "what was changed or left out", ARRAY(STRING)),
-        OPT("verified", "with verify: its disks were compared with the source", BOOLEAN),
+        OPT("verified", "with verify or a warm cutover: its disks equal the source's", BOOLEAN),
         OPT("virtio", "with virtio: it was converted", BOOLEAN),
         OPT("expected_downtime_ms", "vSphere: for the last copy of a cutover", INTEGER),
         OPT("cold", "vSphere, in a dry run: all of it is copied while it is off", BOOLEAN),

@@ -16,6 +16,7 @@ import_args_parse(json_t *call)
         .ignore_locks = json_flag(call, "ignore_locks"),
         .mount_point = json_str(call, "mount_point"),
         .socket = json_str(call, "socket"),
+        .botellad = json_str(call, "botellad"),
         .uuids = json_object_get(call, "uuids"),
         .level = json_object_get(call, "level"),
         .name = json_str(call, "name"),

@@ -28,6 +28,7 @@ struct import_args {
     /* Where it goes. */
     const char *mount_point; /* of the volume */
     const char *socket;      /* the volume's control socket */
+    const char *botellad;    /* its socket */
     json_t *uuids;           /* of the cluster's guests; the importer adds each new one */
     const json_t *level;     /* as in struct plan_options (import/plan.h) */
 

@@ -7,12 +7,14 @@
 #include "import/calls.h"
 
 #include "api/args.h"
+#include "base/conf.h"
 #include "base/file.h"
 #include "base/room.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/files/guest_stage.h"
+#include "import/baseline.h"
 #include "import/fill.h"
 #include "import/paths.h"
 #include "import/plan.h"
@@ -358,7 +360,7 @@ discard(const struct guest *guest)
 
 /* If the conversion fails, the guest is imported without it: the copy may have taken hours. */
 static int
-convert(struct import *import, struct guest *guest, const struct virtio_guest *staged)
+convert(struct import *import, struct guest *guest, const struct staged_guest *staged)
 {
     struct why *why = &import->job->why;
     int error = guest_stage_define(guest->stage, guest->fill.name, guest->text, why->text,
@@ -413,20 +415,33 @@ publish(const struct import *import, struct guest *guest)
     return error;
 }
 
+/* An interrupted cutover may have left a conversion half done, and its baseline. */
+static int
+reopen_folder(const struct staged_guest *staged)
+{
+    int error = virtio_undo(staged);
+    if (error)
+        return error;
+    return staged_drop_snapshot(staged, BASELINE_SNAPSHOT, false);
+}
+
 static int
 build(struct import *import, struct guest *guest)
 {
-    const struct virtio_guest staged = { import->job, import->volume, guest->fill.folder };
+    const struct staged_guest staged = { import->job, import->volume, guest->fill.folder };
     struct why *why = &import->job->why;
     bool is_cold = !guest->fill.warm.stage;
-    /* An interrupted cutover may have left a conversion half done. */
     int error = !is_cold && !access(guest->fill.folder, F_OK)
-                    ? virtio_undo(&staged)
+                    ? reopen_folder(&staged)
                     : guest_stage_add(guest->stage, guest->fill.name, guest->fill.folder, why->text,
                                       sizeof why->text);
     if (error)
         return error;
+
+    size_t disks = json_array_size(json_object_get(guest->fill.machine, "disks"));
     error = fill_run(&guest->fill);
+    if (!error && import->is_cutover && disks && !import->job->args.verify)
+        error = staged_snapshot(&staged, BASELINE_SNAPSHOT, disks);
     if (!error && import->job->args.virtio)
         error = convert(import, guest, &staged);
     if (!error)
@@ -538,6 +553,48 @@ import_guest(struct import *import, json_t *machine)
     return error;
 }
 
+/* Returns the name that 'machine' gets here, or "". */
+static const char *
+name_for(const struct import *import, const json_t *machine, char own[GUEST_NAME_SIZE])
+{
+    const char *given = import->job->args.name;
+    return *given ? given : plan_name(json_str(machine, "name"), own, GUEST_NAME_SIZE);
+}
+
+/* Writes the folder of the guest with that name.  Returns whether it has a baseline. */
+static bool
+find_baseline(const struct import *import, const char *name, char ret_folder[PATH_MAX],
+              char ret_baseline[PATH_MAX])
+{
+    char guests[PATH_MAX];
+    paths_join(paths_join(import->volume, "vms", guests), name, ret_folder);
+    return !text_check_name(name) && baseline_find(ret_folder, ret_baseline);
+}
+
+/* Reports the guest if an earlier cutover has published it, and only its comparison is left. */
+static bool
+continue_cutover(const struct import *import, const json_t *machine)
+{
+    char own[GUEST_NAME_SIZE], folder[PATH_MAX], path[PATH_MAX];
+    const char *name = name_for(import, machine, own);
+    if (!import->is_cutover || import->dry_run || import->job->hooks)
+        return false;
+    if (!find_baseline(import, name, folder, path) || warm_exists(import->volume, name))
+        return false;
+
+    struct conf *conf = NULL;
+    struct conf_error unused;
+    if (conf_read(paths_join(folder, GUEST_CONF_NAME, path), &conf, &unused))
+        return false;
+
+    json_t *entry = json_pack("{s:s, s:s, s:[], s:[], s:b}", "name", name, "uuid",
+                              conf_text(conf, "uuid", ""), "disks", "notes", "started", false);
+    conf_free(conf);
+    machine_note(entry, "an earlier run has imported it; this one only compares it");
+    json_array_append_new(import->imported, entry);
+    return true;
+}
+
 /* With several guests, one that fails does not stop the others. */
 static int
 import_chosen(struct import *import, json_t *result)
@@ -547,7 +604,7 @@ import_chosen(struct import *import, json_t *result)
     json_t *machine;
     int last = 0;
     json_array_foreach(import->chosen, i, machine) {
-        int error = import_guest(import, machine);
+        int error = continue_cutover(import, machine) ? 0 : import_guest(import, machine);
         if (error && (count == 1 || import->is_unreadable))
             return error;
         if (error) {
@@ -610,32 +667,108 @@ import_source(struct import *import, json_t *result)
     return error ? error : import_chosen(import, result);
 }
 
-int
-import_compare(struct job *job, const char *folder)
+/* As fill_compare(), for one guest of the open source. */
+static int
+compare_guest(const struct import *import, json_t *machine, const char *name, const char *folder)
 {
-    struct import import = { .job = job };
     CLEANUP_FREE struct guest *guest = calloc(1, sizeof *guest);
     if (!guest)
-        return WHY(&job->why, -ENOMEM, "out of memory");
+        return WHY(&import->job->why, -ENOMEM, "out of memory");
+    if (json_array_size(json_object_get(machine, "disks")) > GUEST_DISKS_MAX)
+        return -EILSEQ;
 
-    int error = source_open(job, &import.source);
     struct fill *fill = &guest->fill;
-    fill->job = job;
-    fill->source = &import.source;
-    fill->machine = json_array_get(import.source.guests, 0);
-    text_copy(fill->name, job->args.name);
+    fill->job = import->job;
+    fill->source = &import->source;
+    fill->machine = machine;
+    text_copy(fill->name, name);
     text_copy(fill->folder, folder);
-    if (!error && json_array_size(json_object_get(fill->machine, "disks")) > GUEST_DISKS_MAX)
-        error = -EILSEQ;
 
-    if (!error)
-        error = open_media(&import, guest);
+    int error = open_media(import, guest);
     if (!error)
         error = fill_compare(fill);
 
     while (fill->count)
         image_close(&fill->media[--fill->count].image);
+    return error;
+}
+
+int
+import_compare(struct job *job, const char *folder)
+{
+    struct import import = { .job = job };
+
+    int error = source_open(job, &import.source);
+    if (!error)
+        error = compare_guest(&import, json_array_get(import.source.guests, 0), job->args.name,
+                              folder);
     source_close(&import.source);
+    return error;
+}
+
+/* 'report' is the guest's entry in the result. */
+static int
+confirm_guest(const struct import *import, json_t *machine, json_t *report)
+{
+    struct why *why = &import->job->why;
+    const char *name = json_str(report, "name");
+    char folder[PATH_MAX], baseline[PATH_MAX];
+    if (!json_array_size(json_object_get(machine, "disks")))
+        return 0;
+    if (!find_baseline(import, name, folder, baseline))
+        return WHY(why, -ENOENT,
+                   "%s was imported, but cannot be compared with its source: it was renamed or "
+                   "moved, or has lost its snapshot " BASELINE_SNAPSHOT,
+                   name);
+
+    int error = compare_guest(import, machine, name, baseline);
+    if (error == -EILSEQ)
+        return WHY(why, BOT_ECORRUPT,
+                   "%s differs from its source, and may be running on wrong data: stop and delete "
+                   "it, and import it without --cutover",
+                   name);
+    if (error)
+        error = datastore_explain(&import->source.datastore, error, why);
+    else
+        error = baseline_confirm(import->job, report);
+    if (error)
+        return WHY(why, error, "%s was imported, but is not confirmed: %s; repeat the command",
+                   name, why->text);
+    return 0;
+}
+
+int
+import_confirm(struct job *job, json_t **ret_result)
+{
+    json_auto_t *chosen = json_array();
+    json_auto_t *result = json_deep_copy(json_object_get(job->op.args, "imported"));
+    struct import import = { .job = job, .chosen = chosen, .is_cutover = true };
+    if (!realpath(job->args.mount_point, import.volume))
+        return WHY_ERRNO(&job->why, job->args.mount_point);
+
+    int error = source_open(job, &import.source);
+    if (!error)
+        error = choose_guests(&import);
+
+    for (size_t i = 0; !error && i < json_array_size(chosen); i++) {
+        char own[GUEST_NAME_SIZE];
+        json_t *machine = json_array_get(chosen, i);
+        json_t *report = json_find(json_object_get(result, "guests"), "name",
+                                   name_for(&import, machine, own));
+        if (!report || json_object_get(report, "verified"))
+            continue;
+
+        int failure = confirm_guest(&import, machine, report);
+        if (!failure)
+            continue;
+        member_set_flag(report, "verified", false);
+        machine_note(report, "%s", job->why.text);
+        api_set_incomplete(result, failure == -ECANCELED ? failure : BOT_ECONFIG, job->why.text);
+    }
+
+    source_close(&import.source);
+    if (!error)
+        *ret_result = json_incref(result);
     return error;
 }
 

@@ -10,6 +10,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#define CALL_MS 3600000
 #define PROGRESS_EVERY_MS 250
 
 bool
@@ -53,4 +54,23 @@ job_progress(struct job *job, double percent)
         member_set_number(progress, "total_bytes", job->step_bytes);
     }
     op_progress(&job->op, progress);
+}
+
+int
+job_call(const char *path, const char *verb, json_t *args, json_t **ret_result, struct why *why)
+{
+    json_auto_t *owned = args;
+    json_auto_t *unused = NULL;
+    struct rpc_client *client;
+
+    if (rpc_client_open(path, &client))
+        return WHY(why, -ECONNREFUSED, "%s cannot be reached", path);
+
+    int error = rpc_client_call(client, verb, json_incref(owned), CALL_MS, NULL,
+                                ret_result ? ret_result : &unused);
+    if (error)
+        why_set(why, "%s", rpc_client_message(client));
+
+    rpc_client_close(client);
+    return error;
 }

@@ -54,4 +54,9 @@ void job_step(struct job *job, uint64_t bytes, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 void job_progress(struct job *job, double percent);
 
+/* Calls botellad or a volume at the socket 'path'.  'args' are taken over.  'ret_result' may be
+ * NULL. */
+int job_call(const char *path, const char *verb, json_t *args, json_t **ret_result,
+             struct why *why) BOT_CHECK_RESULT;
+
 #endif

@@ -21,6 +21,7 @@ import_libimport_a_SOURCES = \
 	import/datastore.c import/datastore.h \
 	import/export.c \
 	import/fd.h \
+	import/baseline.c import/baseline.h \
 	import/fill.c import/fill.h \
 	import/image.c import/image.h \
 	import/import.c \
@@ -37,6 +38,7 @@ import_libimport_a_SOURCES = \
 	import/source.c import/source.h \
 	import/uefi.c import/uefi.h \
 	import/v2v.c import/v2v.h \
+	import/staged.c import/staged.h \
 	import/virtio.c import/virtio.h \
 	import/warm.c import/warm.h \
 	import/esx/array.h \

@@ -25,6 +25,7 @@ run(struct op *op, const char *call)
     int error = has_prefix(job->args.source, VSPHERE_SCHEME) ? vsphere_run(job, &result)
                 : !strcmp(call, "inspect")                   ? source_inspect(job, &result)
                 : !strcmp(call, "import")                    ? import_run(job, &result)
+                : !strcmp(call, "confirm")                   ? import_confirm(job, &result)
                 : !strcmp(call, "export") ? export_run(job, &result)
                                           : WHY(&job->why, -ENOSYS, "there is no call %s", call);
     json_decref(op->result);

@@ -227,7 +227,10 @@ source_check_idle(struct job *job, const struct source *source, json_t *machine,
     if (job->args.warm)
         return source->version ? datastore_verify(&source->datastore, files, machine, &job->why)
                                : 0;
-    if (job->args.cutover && json_flag(machine, "unclean") && !job->args.ignore_locks)
+
+    /* A folder has no locks if it is a copy, or on NFS 4.1. */
+    bool needs_shutdown = job->args.cutover || source_is(source, "vmx");
+    if (needs_shutdown && json_flag(machine, "unclean") && !job->args.ignore_locks)
         return WHY(&job->why, -EBUSY,
                    "the guest is still running (cleanShutdown is FALSE): power it off; if its host "
                    "has crashed, see --ignore-locks in botella(8)");

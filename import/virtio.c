@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "import/virtio.h"
 
-#include "base/rpc.h"
 #include "base/scope.h"
 #include "hypervisor/files/guest_snapshot.h"
 #include "import/child.h"
@@ -12,43 +11,16 @@
 #include <errno.h>
 #include <string.h>
 
-static json_t *
-path_on_volume(const struct virtio_guest *guest, size_t n)
-{
-    return json_sprintf("%s/" PLAN_DISK_FILE, guest->folder + strlen(guest->volume) + 1, n);
-}
-
-/* 'files' is a path or a list of paths, and is taken over. */
-static int
-call_volume(const struct virtio_guest *guest, const char *call, json_t *files)
-{
-    struct why *why = &guest->job->why;
-    struct rpc_client *client = NULL;
-    json_auto_t *result = NULL;
-    json_auto_t *args = json_pack("{s:o, s:s}", json_is_array(files) ? "paths" : "path", files,
-                                  "snapshot", VIRTIO_SNAPSHOT);
-    int error = rpc_client_open(guest->job->args.socket, &client);
-    if (error)
-        return WHY(why, -ENOTCONN, "the volume does not respond: %s", bot_strerror(error));
-    error = rpc_client_call(client, call, json_incref(args), 0, NULL, &result);
-    if (error)
-        why_set(why, "snapshot " VIRTIO_SNAPSHOT ": %s", rpc_client_message(client));
-    rpc_client_close(client);
-    return error;
-}
-
 /* Also gives each of 'disks' its new file name. */
 static int
-take_snapshot(const struct virtio_guest *guest, json_t *disks)
+take_snapshot(const struct staged_guest *guest, json_t *disks)
 {
     json_auto_t *files = json_array();
-    json_t *paths = json_array();
     for (size_t n = 0; n < json_array_size(disks); n++) {
         json_array_append_new(files, json_sprintf(PLAN_DISK_FILE, n));
-        json_array_append_new(paths, path_on_volume(guest, n));
         json_object_set(json_array_get(disks, n), "file", json_array_get(files, n));
     }
-    int error = call_volume(guest, "snapshot.create", paths);
+    int error = staged_snapshot(guest, VIRTIO_SNAPSHOT, json_array_size(disks));
     if (error)
         return error;
     const struct guest_snapshot snapshot = { .name = VIRTIO_SNAPSHOT, .folder = guest->folder };
@@ -58,7 +30,7 @@ take_snapshot(const struct virtio_guest *guest, json_t *disks)
 }
 
 int
-virtio_prepare(const struct virtio_guest *guest, json_t *machine, bool *ret_has_virtio_net)
+virtio_prepare(const struct staged_guest *guest, json_t *machine, bool *ret_has_virtio_net)
 {
     json_auto_t *disks = json_deep_copy(json_object_get(machine, "disks")), *result = NULL;
     json_auto_t *paths = json_array();
@@ -83,15 +55,12 @@ virtio_prepare(const struct virtio_guest *guest, json_t *machine, bool *ret_has_
 }
 
 int
-virtio_undo(const struct virtio_guest *guest)
+virtio_undo(const struct staged_guest *guest)
 {
-    for (size_t n = 0; n < GUEST_DISKS_MAX; n++) {
-        int error = call_volume(guest, "snapshot.rollback", path_on_volume(guest, n));
-        if (!error)
-            error = call_volume(guest, "snapshot.delete", path_on_volume(guest, n));
-        if (error && error != -ENOENT)
-            return error;
-    }
+    int error = staged_drop_snapshot(guest, VIRTIO_SNAPSHOT, true);
+    if (error)
+        return error;
+
     guest_snapshot_forget(
         &(struct guest_snapshot){ .name = VIRTIO_SNAPSHOT, .folder = guest->folder });
     return 0;

@@ -39,7 +39,6 @@ batches_prepare(const struct agent *agent, json_t *args, bool is_import, struct 
                                        "luns",        "timeout",     "cold",   "revert", NULL };
     static const char *const foreign[] = { "allow", "extents", "ignore_locks", NULL };
     static const char *const selectors[] = { "guest", "folder", "tag", "all", NULL };
-    char path[HOST_PATH_SIZE + 16];
     struct target_error unknown;
     uint64_t ms;
 
@@ -66,8 +65,6 @@ batches_prepare(const struct agent *agent, json_t *args, bool is_import, struct 
         return WHY(why, -EINVAL, "%s", unknown.text);
 
     stored_login_resolve(agent, args, "credentials");
-    member_set_text(args, "botellad",
-                    host_path(agent->host.run_dir, "botellad.sock", path, sizeof path));
     return 0;
 }
 

@@ -37,10 +37,11 @@ struct transfer {
     json_t *batch;      /* the entry of a call for vSphere in the part's batches */
     bool is_unfinished; /* it has left a guest down, or with snapshots */
     bool is_import;
-    bool starts;     /* the imported guests are started afterwards */
-    size_t next;     /* the guest of the result that is to be started */
-    bool is_calling; /* start_guests() is on the stack, and goes on by itself after an answer */
-    bool is_waiting; /* for the answer to guest.start */
+    json_t *to_confirm; /* the arguments of a cutover whose guests are compared at the end */
+    bool starts;        /* the imported guests are started afterwards */
+    size_t next;        /* the guest of the result that is to be started */
+    bool is_calling;    /* start_guests() is on the stack, and goes on by itself after an answer */
+    bool is_waiting;    /* for the answer to guest.start */
     char label[64], volume[37];
     int error;
     struct why why;
@@ -63,9 +64,66 @@ answer(void *data)
         rpc_request_error(transfer->request, transfer->error, "%s", transfer->why.text);
     else
         rpc_request_result(transfer->request, json_incref(transfer->result));
+    json_decref(transfer->to_confirm);
     json_decref(transfer->result);
     release(transfer->part);
     free(transfer);
+}
+
+static void
+on_confirmed(void *data, const struct rpc_answer *outcome)
+{
+    struct transfer *transfer = data;
+    if (outcome->error) {
+        why_set(&transfer->why,
+                "imported, but not compared with the source: %s; repeat the command",
+                outcome->message);
+        api_set_incomplete(transfer->result,
+                           outcome->error == -ECANCELED ? -ECANCELED : BOT_ECONFIG,
+                           transfer->why.text);
+    } else {
+        json_decref(transfer->result);
+        transfer->result = json_deep_copy(outcome->result);
+    }
+    answer(transfer);
+}
+
+/* Has the guests of a cutover compared with their source (import/baseline.h), and then answers. */
+static void
+confirm_guests(struct transfer *transfer)
+{
+    const json_t *guests = json_object_get(transfer->result, "guests");
+    bool has_work = false;
+    for (size_t i = 0; i < json_array_size(guests); i++)
+        has_work |= !json_flag(json_array_get(guests, i), "verified");
+
+    if (!transfer->to_confirm || !has_work) {
+        answer(transfer);
+        return;
+    }
+    if (transfer->part->runner.stopped) {
+        on_confirmed(transfer, &(struct rpc_answer){ -ECANCELED, "botellad is stopping" });
+        return;
+    }
+
+    json_object_set(transfer->to_confirm, "imported", transfer->result);
+    const struct run_config config = {
+        .arg = transfer,
+        .done = on_confirmed,
+        .request = transfer->request,
+        .cancellable = true,
+        .idle_ms = RUN_TASK_IDLE_MS,
+        .process = { HELPER_CONVERT, "confirm", transfer->to_confirm, .quiet = true,
+                     .watches_socket = true, .grace_ms = CLEAN_UP_MS },
+    };
+    (void)run_start(&transfer->part->runner, &config);
+}
+
+/* Whether an earlier command has imported it, so that this one only compares it. */
+static bool
+is_earlier(const json_t *guest)
+{
+    return json_object_get(guest, "started") != NULL;
 }
 
 static json_t *
@@ -100,7 +158,7 @@ on_started(void *data, const struct rpc_answer *outcome)
         start_guests(transfer);
 }
 
-/* Starts the guests of a cutover one by one, and then answers. */
+/* Starts the guests of a cutover one by one, and then has them compared. */
 static void
 start_guests(void *data)
 {
@@ -109,7 +167,7 @@ start_guests(void *data)
 
     while (transfer->starts && next_guest(transfer)) {
         const json_t *guest = next_guest(transfer);
-        if (json_is_false(json_object_get(guest, "virtio"))) {
+        if (json_is_false(json_object_get(guest, "virtio")) || is_earlier(guest)) {
             transfer->next++;
             continue;
         }
@@ -128,7 +186,7 @@ start_guests(void *data)
             return;
     }
 
-    answer(transfer);
+    confirm_guests(transfer);
 }
 
 static void
@@ -180,7 +238,9 @@ on_done(void *data, const struct rpc_answer *outcome)
     /* The guests of a batch were announced one by one, in on_progress(). */
     if (!transfer->batch) {
         json_array_foreach(json_object_get(transfer->result, "guests"), i, guest)
-            tell(transfer, EVENT_GUEST_IMPORTED, json_str(guest, "name"), json_str(guest, "uuid"));
+            if (!is_earlier(guest))
+                tell(transfer, EVENT_GUEST_IMPORTED, json_str(guest, "name"),
+                     json_str(guest, "uuid"));
     }
     inventory_settle(agent->inventory, NULL, start_guests, transfer);
 }
@@ -257,6 +317,15 @@ prepare_import(struct transfer *transfer, json_t *args)
 
     transfer->starts = json_flag(args, "cutover") && !json_flag(args, "no_start") &&
                        !json_flag(args, "dry_run") && !batches_is_one(args);
+
+    bool is_file_cutover = json_flag(args, "cutover") && !batches_is_one(args);
+    if (is_file_cutover && !json_flag(args, "dry_run"))
+        transfer->to_confirm = json_incref(args);
+
+    char path[HOST_PATH_SIZE + 16];
+    member_set_text(args, "botellad",
+                    host_path(transfer->part->agent->host.run_dir, "botellad.sock", path,
+                              sizeof path));
 
     json_t *uuids = json_array();
     for (size_t i = 0; i < table->count; i++)

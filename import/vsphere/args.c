@@ -44,7 +44,6 @@ batch_args_parse(json_t *call)
             .order = json_str(call, "order"),
         },
         .import = import_args_parse(call),
-        .botellad = json_str(call, "botellad"),
         .shutdown_ms = DEFAULT_SHUTDOWN_MS,
         .cold = json_flag(call, "cold"),
         .no_start = json_flag(call, "no_start"),

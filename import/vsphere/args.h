@@ -23,7 +23,6 @@ struct batch_args {
     struct vsphere_server server;
     struct estate_selection selection;
     struct import_args import; /* those that any import has; each pass derives its own from them */
-    const char *botellad;      /* the path of its socket */
     uint64_t shutdown_ms;      /* how long each guest may take to shut down in VMware */
     bool cold;                 /* a cutover takes no snapshot, and copies after the shutdown */
     bool no_start;             /* a cutover does not start the copy */

@@ -24,6 +24,7 @@ struct member {
     bool is_down;    /* an earlier command may have left it off at both sides */
     bool is_settled; /* the result has all there is to say about it */
     json_t *preview; /* its report from the check, or NULL */
+    json_t *report;  /* its entry among the result's guests, or NULL; borrowed */
 };
 
 /* The work on the members, and its result. */
@@ -308,6 +309,7 @@ move_member(struct round *round, struct member *member)
         fail(round, member, outcome.runs, error);
     else if (report)
         json_array_append(round->guests, report);
+    member->report = error ? NULL : report;
     round->lacks_virtio |= !error && json_is_false(json_object_get(report, "virtio"));
 
     /* Deleting the snapshots of the other guests can only help. */
@@ -315,6 +317,28 @@ move_member(struct round *round, struct member *member)
         round->halts |= batch->args.goal != GOAL_ABANDON;
         raise_alarm(round);
     }
+}
+
+/* A guest that fails its comparison is not done. */
+static void
+confirm_member(struct round *round, struct member *member)
+{
+    struct outcome outcome = { 0 };
+    struct remote remote;
+
+    int error = remote_open(&remote, round->batch, member->guest, true);
+    if (!error)
+        error = move_confirm(&remote, member->report, &outcome);
+    remote_close(&remote);
+    if (!error)
+        return;
+
+    for (size_t i = json_array_size(round->guests); i-- > 0;)
+        if (json_array_get(round->guests, i) == member->report)
+            json_array_remove(round->guests, i);
+    member->report = NULL;
+    fail(round, member, outcome.runs, error);
+    raise_alarm(round);
 }
 
 static int
@@ -354,6 +378,10 @@ move_members(struct round *round)
         relieve_datastore(round);
 
     answer_await(batch);
+
+    /* This reads all data once more, so it waits until no guest is down for it. */
+    members_foreach(round, member) if (member->report && batch->args.goal == GOAL_CUTOVER)
+        confirm_member(round, member);
     return batch->filling && round->error ? 0 : error;
 }
 

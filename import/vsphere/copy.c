@@ -12,33 +12,13 @@
 
 #include <string.h>
 
-#define CALL_MS 3600000
 #define MARK_BYTES_MAX 256
 #define LISTED_MS 60000 /* until botellad has found a new guest */
-
-static int
-call_socket(const char *path, const char *verb, json_t *args, json_t **ret_result, struct why *why)
-{
-    json_auto_t *owned = args;
-    json_auto_t *unused = NULL;
-    struct rpc_client *client;
-
-    if (rpc_client_open(path, &client))
-        return WHY(why, -ECONNREFUSED, "%s cannot be reached", path);
-
-    int error = rpc_client_call(client, verb, json_incref(owned), CALL_MS, NULL,
-                                ret_result ? ret_result : &unused);
-    if (error)
-        why_set(why, "%s", rpc_client_message(client));
-
-    rpc_client_close(client);
-    return error;
-}
 
 int
 copy_call(const struct batch *batch, const char *verb, json_t *args, json_t **ret_result)
 {
-    return call_socket(batch->args.botellad, verb, args, ret_result, &batch->job->why);
+    return job_call(batch->args.import.botellad, verb, args, ret_result, &batch->job->why);
 }
 
 /* Returns the arguments that name the copy. */
@@ -144,9 +124,9 @@ is_fresh(const struct remote *remote)
     int error = is_in_place(remote);
     if (error <= 0)
         return error;
-    error = call_socket(remote->batch->args.import.socket, "guest.describe",
-                        json_pack("{s:s}", "name", remote->journal.name), &described,
-                        remote->batch->client.why);
+    error = job_call(remote->batch->args.import.socket, "guest.describe",
+                     json_pack("{s:s}", "name", remote->journal.name), &described,
+                     remote->batch->client.why);
     if (error)
         return error;
 
@@ -183,6 +163,24 @@ copy_look(struct remote *remote, enum copy *ret_copy)
         return fresh;
     *ret_copy = fresh ? COPY_FRESH : COPY_STOPPED;
     return 0;
+}
+
+int
+copy_folder(const struct remote *remote, char ret_folder[PATH_MAX])
+{
+    int is_there = is_in_place(remote);
+    if (is_there < 0)
+        return is_there;
+    if (is_there) {
+        snprintf(ret_folder, PATH_MAX, "%s/vms/%s", remote->batch->args.import.mount_point,
+                 remote->journal.name);
+        return 0;
+    }
+
+    json_auto_t *guest = NULL;
+    int error = show(remote, &guest);
+    snprintf(ret_folder, PATH_MAX, "%s", json_str(guest, "directory"));
+    return error;
 }
 
 int

@@ -22,4 +22,7 @@ int copy_reinstate(struct remote *remote) BOT_CHECK_RESULT;
 /* Moves it into the recycle bin. */
 int copy_discard(const struct remote *remote) BOT_CHECK_RESULT;
 
+/* Writes the folder that the published copy has now. */
+int copy_folder(const struct remote *remote, char ret_folder[PATH_MAX]) BOT_CHECK_RESULT;
+
 #endif

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "import/baseline.h"
 #include "import/vsphere/answer.h"
 #include "import/vsphere/check.h"
 #include "import/vsphere/copy.h"
@@ -291,7 +292,10 @@ compare(struct move *move)
 {
     json_auto_t *content = proof_content(move->remote->vm);
 
-    int error = pass_run(move->remote, PASS_COMPARE, &move->report);
+    char folder[PATH_MAX];
+    snprintf(folder, sizeof folder, "%s/vms/%s", volume_of(move), move->journal->name);
+
+    int error = pass_compare(move->remote, folder);
     if (error == -EILSEQ) {
         journal_replace(&move->journal->content, proof_content_differs());
         return remote_save(move->remote);
@@ -915,5 +919,64 @@ move_preview(struct remote *remote, enum batch_goal goal, struct outcome *outcom
     advise_repeat(&move, error);
 
     end(&move, aim, true, error || (step.action == STEP_DONE && goes_back(aim)), outcome);
+    return error;
+}
+
+/* --- the comparison after a cutover ----------------------------------------------------------- */
+
+static int
+compare_baseline(struct move *move, const char *baseline)
+{
+    struct remote *remote = move->remote;
+    int error = 0;
+
+    for (unsigned tries = 0; tries < TRIES_MAX; tries++) {
+        error = look_again(move, error != 0);
+        if (error)
+            return error;
+        if (move->sight->power == POWER_ON || move->sight->proof == PROOF_DIFFERS)
+            return refuse_diverged(move);
+        if (move->sight->power != POWER_OFF)
+            return refuse(move, REFUSAL_UNKNOWN_POWER);
+
+        error = pass_compare(remote, baseline);
+        if (!error || !may_pass(STEP_COMPARE, error))
+            break;
+    }
+    if (error != -EILSEQ)
+        return error;
+
+    /* From now on, no command takes the copy for the original. */
+    journal_replace(&move->journal->content, proof_content_differs());
+    error = remote_save(remote);
+    if (error)
+        return error;
+    return WHY(move->why, BOT_ECORRUPT,
+               "its copy differs from the original, and may be running on wrong data: use "
+               "--revert, then botella delete %s, and repeat --cutover with --cold",
+               remote->copy_name);
+}
+
+int
+move_confirm(struct remote *remote, json_t *report, struct outcome *outcome)
+{
+    char folder[PATH_MAX], baseline[PATH_MAX];
+    *outcome = (struct outcome){ .runs = NULL };
+
+    int error = copy_folder(remote, folder);
+    if (error || !baseline_find(folder, baseline))
+        return error;
+
+    struct move move = begin(remote);
+    error = compare_baseline(&move, baseline);
+    if (!error)
+        error = baseline_confirm(remote->batch->job, report);
+
+    bool has_advice = error == BOT_EREFUSED ||
+                      proof_compare(move.journal->content, remote->vm) == PROOF_DIFFERS;
+    if (error && !has_advice)
+        why_set(move.why, "it was imported, but is not confirmed: %.700s; repeat the command",
+                move.why->text);
+    end(&move, AIM_CUTOVER, false, true, outcome);
     return error;
 }

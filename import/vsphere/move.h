@@ -20,4 +20,8 @@ int move_run(struct remote *remote, enum batch_goal goal, struct outcome *outcom
 int move_preview(struct remote *remote, enum batch_goal goal,
                  struct outcome *outcome) BOT_CHECK_RESULT;
 
+/* Compares the baseline of a guest that move_run() has moved (import/baseline.h), if it has one,
+ * and adds that to its 'report'.  The outcome has none. */
+int move_confirm(struct remote *remote, json_t *report, struct outcome *outcome) BOT_CHECK_RESULT;
+
 #endif

@@ -12,6 +12,7 @@
 #include "import/vsphere/proof.h"
 #include "import/vsphere/route.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <string.h>
 
@@ -32,9 +33,10 @@ struct pass {
     struct remote *remote;
     struct vsphere *client;
     enum pass_kind kind;
-    json_t *before;  /* the guest's object when the pass began */
-    bool exports;    /* its disks come from an export */
-    bool has_opened; /* the importer has opened them */
+    const char *copy; /* the folder for PASS_COMPARE */
+    json_t *before;   /* the guest's object when the pass began */
+    bool exports;     /* its disks come from an export */
+    bool has_opened;  /* the importer has opened them */
     struct web_files web;
     const json_t *home; /* the datastore of the .vmx file */
     char vmx[PATH_MAX]; /* its path there */
@@ -555,9 +557,7 @@ run_importer(struct pass *pass, json_t **ret_result)
     job->hooks = &hooks;
     job->hooks_data = pass;
 
-    char copy[PATH_MAX];
-    snprintf(copy, sizeof copy, "%s/vms/%s", given->mount_point, job->args.name);
-    int error = pass->kind == PASS_COMPARE ? import_compare(job, copy)
+    int error = pass->kind == PASS_COMPARE ? import_compare(job, pass->copy)
                                            : import_run(job, ret_result);
 
     job->args = *given;
@@ -566,7 +566,7 @@ run_importer(struct pass *pass, json_t **ret_result)
     return error;
 }
 
-/* pass_run() unmounts what this has mounted, also after an error. */
+/* The caller unmounts what this has mounted, also after an error. */
 static int
 mount_and_import(struct pass *pass, json_t **ret_result)
 {
@@ -575,7 +575,9 @@ mount_and_import(struct pass *pass, json_t **ret_result)
     int error = web_files_open(&pass->web, pass->client, pass->remote->vm, batch->folder);
     if (error)
         return error;
-    if (!pass->exports || pass->kind == PASS_PLAN) {
+
+    /* A comparison must not share a fault of our reader of VMFS with the copy. */
+    if (pass->kind != PASS_COMPARE && (!pass->exports || pass->kind == PASS_PLAN)) {
         error = open_luns(pass);
         if (error)
             return error;
@@ -614,8 +616,8 @@ uses_export(const struct remote *remote, enum pass_kind kind)
     return route.has_no_files;
 }
 
-int
-pass_run(struct remote *remote, enum pass_kind kind, json_t **report)
+static int
+run(struct remote *remote, enum pass_kind kind, const char *copy, json_t **report)
 {
     struct batch *batch = remote->batch;
     json_auto_t *before = json_copy(remote->vm);
@@ -625,6 +627,7 @@ pass_run(struct remote *remote, enum pass_kind kind, json_t **report)
         .remote = remote,
         .client = &batch->client,
         .kind = kind,
+        .copy = copy,
         .before = before,
         .exports = uses_export(remote, kind),
         .disks = disks,
@@ -650,4 +653,18 @@ pass_run(struct remote *remote, enum pass_kind kind, json_t **report)
         *report = json_incref(entry);
     }
     return error;
+}
+
+int
+pass_run(struct remote *remote, enum pass_kind kind, json_t **report)
+{
+    assert(kind != PASS_COMPARE);
+    return run(remote, kind, NULL, report);
+}
+
+int
+pass_compare(struct remote *remote, const char *folder)
+{
+    json_auto_t *none = NULL;
+    return run(remote, PASS_COMPARE, folder, &none);
 }

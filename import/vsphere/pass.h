@@ -10,11 +10,14 @@ enum pass_kind {
     PASS_WARM,    /* brings the warm copy of a running guest up to its last snapshot */
     PASS_CUTOVER, /* finishes the warm copy of a guest that is off, and publishes it */
     PASS_COLD,    /* copies all of a guest that is off, and publishes it */
-    PASS_COMPARE, /* compares a guest that is off with its published copy; -EILSEQ: they differ */
+    PASS_COMPARE, /* only for pass_compare() */
 };
 
 /* It takes the guest as of the last refresh, and fails with -EAGAIN if that is outdated.  After
  * success, '*report' is replaced by the guest's entry in the result of import_run(), if any. */
 int pass_run(struct remote *remote, enum pass_kind kind, json_t **report) BOT_CHECK_RESULT;
+
+/* Compares a guest that is off with the disks in 'folder', likewise.  -EILSEQ: they differ. */
+int pass_compare(struct remote *remote, const char *folder) BOT_CHECK_RESULT;
 
 #endif

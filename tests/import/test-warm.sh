@@ -154,7 +154,8 @@ case_refusals() {
     sed 's/"a"/"other"/' $a >tree/a/other.vmx
     stops 3 "is of another guest" tree/a/other.vmx --warm --name a
     stops 0 "would be removed" $a --abandon --dry-run
-    expect 0 "its warm copy is not used" a import $a
+    stops 3 "still running" $a
+    expect 0 "its warm copy is not used" a import $a --ignore-locks
     arrived a seen.raw
     copies 1 0 $a --warm
     echo '{' >"$stage/.state.json"
@@ -208,6 +209,28 @@ case_comparison() {
     echo wrong | put "$copy" 100
     stops 1 "disk0.img differs from its source" $a --warm --verify
     abandon
+}
+
+# The frozen file changes without a trace in its metadata.
+case_compared_after_the_start() {
+    running SESPARSE
+    perl "$esxi_tools/make-delta.pl" SESPARSE tree/a/a-1-delta.vmdk seen.raw 1 0
+    copies 0 1 $a --warm
+    esxi_power_off
+    cp -p tree/a/a-0-flat.vmdk whole
+    unnoticed tree/a/a-0-flat.vmdk put tree/a/a-0-flat.vmdk 100 <<<changed
+    expect 1 "a differs from its source" a import $a --cutover
+    check runs_on a a
+    expect 1 "a differs from its source" a import $a --cutover
+
+    # What the guest writes is no difference.
+    expect 0 "" a stop a
+    echo own | put "$vms/a/disk0.img" 4096
+    cp -p whole tree/a/a-0-flat.vmdk
+    imports '.verified and (.started | not)' $a --cutover
+    assert 'length == 0' a snapshot ls a
+    expect 1 "there is a guest a" a import $a --cutover
+    expect 0 "" a delete a --yes
 }
 
 # The second disk has the snapshots of VMware Workstation, which qemu-img applies.

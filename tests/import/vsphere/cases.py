@@ -374,6 +374,41 @@ def repeated_cutover_takes_its_options_seriously(server):
 
 
 @quick
+def warm_copy_is_compared_after_the_start(server):
+    guest = Guest(server, "db")
+    move(server, "--all", "--warm").expect(0)
+    with open(f"{user.VOLUME}/.warm/db.stage/db/disk0.img", "r+b") as file:
+        for offset in range(0, len(guest.disks[0].seen), 4096):
+            file.seek(offset)
+            file.write(b"wrong")
+    since = time.time()
+    move(server, "--all", "--cutover").expect(1, "may be running on wrong data")
+    assert states()["db"] == "running"
+    user.wait_until(lambda: user.has_alarm(since))
+    move(server, "--all", "--cutover").expect(3, "its copy differs")
+
+    botella("stop", "db")
+    move(server, "--all", "--revert").expect(0)
+    botella("delete", "db", "--yes")
+    move(server, "--all", "--cutover").expect(0, "verified")
+    assert has_moved(guest) and not botella("snapshot", "ls", "db", "--json").json()
+
+
+@quick
+def plain_import_is_never_taken_for_current(server):
+    guest = Guest(server, "db")
+    guest.power_off()
+    move(server, "--all").expect(0)
+    guest.power_on()
+    for is_on in True, False:
+        for options in [], ["--warm"], ["--cutover"], ["--cutover", "--name", "other"]:
+            assert move(server, "--guest", "db", *options).status, options
+        assert guest.is_on == is_on and guest.connects and states() == {"db": "stopped"}
+        if is_on:
+            guest.power_off()
+
+
+@quick
 def snapshot_above_an_old_export(server):
     guest = Guest(server, "db", store=Datastore(server, "six", 6))
     move(server, "--all", "--warm").expect(0)
@@ -504,8 +539,11 @@ def export_of_a_snapshot(server):
     on(server.after, "NFC", lambda: throw(Hangup()), lambda request: count(server, "NFC") == 2)
     move(server, "--all", "--warm").expect(0, "by an export")
     assert count(server, "NFC") == 3, "the first disk was exported again"
+    read_while_down = []
+    on(server.before, "RemoveSnapshot_Task",
+       lambda: read_while_down.append(count(server, "GET", is_flat)))
     move(server, "--all", "--cutover").expect(0, "1 new, 2 from earlier passes")
-    assert has_moved(db) and count(server, "NFC") == 3 and not count(server, "GET", is_flat)
+    assert has_moved(db) and count(server, "NFC") == 3 and read_while_down == [0]
 
 
 @quick
