@@ -301,6 +301,11 @@ start_migration(struct outgoing *out)
     sent(out, guest_transfer_prepare(guest, true, command_done, out));
     sent(out, guest_transfer_set_limits(guest, out->aim_ms, command_done, out));
     sent(out, guest_transfer_drop_tls(guest, command_done, out));
+    if (guest_transfer_needs_pause(guest)) {
+        log_note("guest %s: paused for its migration, as this QEMU could miss its writes",
+                 out->guest);
+        sent(out, guest_transfer_pause(guest, command_done, out));
+    }
     sent(out, guest_transfer_send(guest, command_done, out));
     migration_tell(out->migrations, "migrate.copying", json_pack("{s:s, s:s, s:I}", "guest", out->guest, "to", out->to, "now_ns",
                                                                  (json_int_t)clock_now_ns()));

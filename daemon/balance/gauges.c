@@ -8,6 +8,7 @@
 #include "daemon/balance/demand.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/local/guests.h"
+#include "hypervisor/monitor/guest_transfer.h"
 #include "migrate/failover.h"
 
 #include <sched.h>
@@ -212,7 +213,7 @@ report_guest(void *arg, struct guest *guest)
     json_t *told = json_object_get(round->reported, key);
     if (gauge && gauge->pid == guest_pid(guest))
         json_object_set(told, "load", gauge->load);
-    if (guest_stays(guest))
+    if (guest_stays(guest) || guest_transfer_needs_pause(guest))
         json_object_set_new(told, "stays", json_true());
 }
 

@@ -273,6 +273,13 @@ attach_step(struct change *change, void *arg)
 }
 
 static int
+needs_pause_step(struct change *change, void *needs_pause)
+{
+    *(bool *)needs_pause = guest_transfer_needs_pause(change_guest(change));
+    return 0;
+}
+
+static int
 send_step(struct change *change, void *arg)
 {
     (void)arg;
@@ -445,7 +452,12 @@ begin_copy(struct memory_save *save)
     if (error)
         return error;
 
-    if (save->stops) {
+    bool needs_pause = false;
+    error = change_call(change, needs_pause_step, &needs_pause);
+    if (error)
+        return error;
+
+    if (save->stops || needs_pause) {
         error = change_qmp(change, qmp_stop(), NULL);
         if (error)
             return error;

@@ -16,6 +16,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#define QEMU_9_0 90000 /* as qmp_version() */
+
 #define UNSAMPLED_BYTES (128 << 20) /* QEMU skips smaller blocks, and reports a rate of 0 */
 #define SAMPLE_PAGES 65536          /* in all; QEMU takes 128 to 4096 per GiB */
 
@@ -170,6 +172,21 @@ int
 guest_transfer_disconnect(struct guest *guest)
 {
     return qmp_run(monitor_of(guest), qmp_migration_yank(), 0, NULL, NULL);
+}
+
+/* qemu_memory_block_bytes() avoids that fault of QEMU for all other memory. */
+bool
+guest_transfer_needs_pause(const struct guest *guest)
+{
+    const struct qemu_config *config = guest ? guest_resolved(guest) : NULL;
+    if (!config || config->accel != ACCEL_TCG)
+        return false;
+    if (!config->conf.memory_hugepages && !config->dimm_count)
+        return false;
+
+    /* The process may be older than the installed program. */
+    const struct qmp *qmp = guest_qmp(guest);
+    return !qmp || qmp_version(qmp) < QEMU_9_0;
 }
 
 int

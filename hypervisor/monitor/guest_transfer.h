@@ -53,7 +53,9 @@ int guest_transfer_cancel(struct guest *guest, guest_done *done, void *arg) BOT_
 /* Closes the transfer's connection ahead of all queued calls, even if QEMU is blocked on it. */
 int guest_transfer_disconnect(struct guest *guest) BOT_CHECK_RESULT;
 
-/* Stops the CPUs during a transfer.  They run again after it, on whichever host has the guest. */
+/* Whether QEMU could miss writes to the guest's memory if the CPUs ran during a transfer. */
+bool guest_transfer_needs_pause(const struct guest *guest);
+/* Stops the CPUs for a transfer.  They run again after it, on whichever host has the guest. */
 int guest_transfer_pause(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
 int guest_transfer_lift_bandwidth(struct guest *guest, guest_done *done,
                                   void *arg) BOT_CHECK_RESULT;

@@ -51,7 +51,6 @@ says() { [[ $(last_line "$1") == "has $2 / "* ]]; }
 sees() { wait_until says "$@"; }
 boot_on() { last_line "$1" | awk '{ print $NF }'; }
 
-# Before 9.0, QEMU loses emulated writes to hot-added memory in a migration: it stays offline.
 expect 0 "" a create web --volume one memory=256M memory.max=1G cpu.max=4 boot.kernel=vmlinuz \
     "boot.append=console=ttyS0 quiet no_timer_check memhp_default_state=offline" \
     boot.initrd=initrd cdrom.0.file=a.iso --disk 1M

@@ -194,6 +194,20 @@ will_boot
 verify
 
 for trip in "${trips[@]}"; do round "$trip"; done
+
+echo "# QEMU before 9.0 could miss emulated writes to added memory, so the CPUs stand still"
+change_add_memory
+begin_copy
+passes=$(printed .)
+sleep 2
+if [[ -z ${QEMU_ROOT:-} && $(qemu-system-x86_64 --version) == *' version '[78].* ]]; then
+    is "$(printed .)" "$passes" "passes during the copy"
+fi
+copy_succeeds
+verify
+trip_snapshot
+verify
+
 while ((SECONDS < ${MINUTES:-0} * 60)); do
     pick "${trips[@]}"
     round "$picked"
