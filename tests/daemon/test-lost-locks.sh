@@ -85,8 +85,8 @@ case_wiped_start() {
 
     dd if=/dev/zero of=wiped.lun bs=1M count=10 conv=notrunc status=none
     wait_until grep -x kept b/wiped/note
-    expect 1 "volume block" a volume scrub wiped --json
-    result '.[0] | .undecided == 0 and .healed > 0 and .blocks > 50'
+    expect 0 "" a volume scrub wiped --json
+    result '.[0] | .damaged == 0 and .undecided == 0 and .healed > 0 and .blocks > 50'
 
     wait_until alarm_says a "guest second: its data may be wrong, as a part of its LUN"
     expect 0 "" a volume accept wiped --yes
