@@ -44,7 +44,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/format/logbook.c vmfs/format/logbook.h \
 	vmfs/format/mirror.c vmfs/format/mirror.h \
 	vmfs/format/super.c vmfs/format/super.h \
-	vmfs/format/xattr_format.c \
+	vmfs/format/xattr_format.c vmfs/format/wanted_copy.h \
 	vmfs/fsck/debug.c vmfs/fsck/debug.h \
 	vmfs/fsck/debug_block.c \
 	vmfs/fsck/fsck.c vmfs/fsck/fsck.h \
@@ -91,6 +91,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/guest/doubt.c vmfs/guest/doubt.h \
 	vmfs/guest/guest.c \
 	vmfs/guest/guest_app.c vmfs/guest/guest_app.h \
+	vmfs/guest/wanted.c vmfs/guest/wanted.h \
 	vmfs/guest/guest_config.c \
 	vmfs/guest/guest_find.c vmfs/guest/guest_find.h \
 	vmfs/guest/guest_relay.c \

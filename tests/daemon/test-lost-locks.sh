@@ -42,11 +42,16 @@ case_running_guest() {
     expect 0 "" a stop web
 }
 
+# A guest that release 0.6.0 has stopped has no copy of its desired state.
 case_stopped_guest() {
     local run
     running_guest a idle
     run=$(block_of a/fast/vms/idle/run.json)
     expect 0 "" a stop idle
+    check python3 -c 'import os, sys; os.removexattr(*sys.argv[1:])' \
+        b/fast/vms/idle/run.json trusted.botella.wanted
+    unmount_volume b fast
+    mount_volume b fast
 
     overwrite /dev/urandom "$run"
     expect 1 "DAMAGED" b volume scrub fast
@@ -55,6 +60,29 @@ case_stopped_guest() {
     expect 0 "" b stop idle
     expect 0 "none is damaged" b volume scrub fast
     wait_until no_alarm b volume.damaged
+}
+
+# No failover plan outlasts the failure of all hosts.
+case_power_cut() {
+    local wanted unwanted
+    running_guest b wanted
+    running_guest b unwanted
+    expect 0 "" b stop unwanted
+    wanted=$(block_of b/fast/vms/wanted/run.json)
+    unwanted=$(block_of b/fast/vms/unwanted/run.json)
+
+    power_off a
+    power_off b
+    overwrite /dev/zero "$wanted"
+    overwrite /dev/urandom "$unwanted"
+    power_on a fast
+    wait_until runs_on a wanted
+    expect 0 "none is damaged" a volume scrub fast
+    wait_until state_is a unwanted stopped
+
+    expect 0 "" a stop wanted
+    power_on b fast
+    wait_until shares fast a b
 }
 
 case_dead_host() {

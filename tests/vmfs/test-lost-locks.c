@@ -8,7 +8,9 @@
 #include "tests/vmfs/mount_fixture.h"
 #include "vmfs/format/geometry.h"
 #include "vmfs/format/mirror.h"
+#include "vmfs/format/wanted_copy.h"
 #include "vmfs/fsck/scrub.h"
+#include "vmfs/guest/wanted.h"
 #include "vmfs/inode/inode.h"
 #include "vmfs/meta/vlock_mend.h"
 #include "vmfs/meta/vlock_private.h"
@@ -569,13 +571,92 @@ what_a_dead_holder_flushed_is_replayed(void **state)
     assert_int_equal(fake_lockspace_recover(w->b.vol->ls, slot), 0);
     assert_int_equal(vmfs_lock_mend(w->b.vol, vmfs_group_lock_address(super, group)), 0);
 
-    /* A free record would hide that the guest should run, so the damage stays until a start. */
+    /* Without a mirror, a free record would hide that the guest should run: the damage stays. */
     assert_int_equal(vmfs_lock_mend(w->b.vol, w->run), BOT_ECORRUPT);
     assert_true(lock_is_damage(vmfs_guest_show(w->b.vol, "vm", &info)));
     assert_int_equal(vmfs_guest_prepare(w->b.vol, "vm", guest_uuid, disks, 1), 0);
     assert_int_equal(vmfs_guest_take(w->b.vol, "vm"), 0);
     assert_int_equal(record_at(w, w->disk).parent, w->run);
     assert_int_equal(read_at(&w->b, "vms/vm/disk.img", 5), 'j');
+}
+
+/* Damages the record, which nobody holds, and returns what b sees once it has been made anew. */
+static struct vmfs_guest_info
+show_after_damage(struct world *w)
+{
+    struct vmfs_guest_info info;
+
+    damage(w, w->run, NOISE);
+    assert_int_equal(vmfs_lock_mend(w->b.vol, w->run), 0);
+    assert_int_equal(vmfs_guest_show(w->b.vol, "vm", &info), 0);
+    assert_false(info.owned);
+    assert_memory_equal(info.uuid, guest_uuid, sizeof info.uuid);
+    return info;
+}
+
+static void
+the_desired_state_outlasts_its_record(void **state)
+{
+    struct world *w = *state;
+
+    mount_without_timers(&w->a);
+    assert_int_equal(fake_lockspace_recover(w->b.vol->ls, crash_a(w)), 0);
+    struct vmfs_guest_info info = show_after_damage(w);
+    assert_int_equal(info.wanted, VMFS_WANTED_RUNNING);
+    assert_string_equal(info.wanted_by, "admin");
+
+    /* A start that fails must leave it wanted. */
+    assert_int_equal(vmfs_guest_prepare(w->b.vol, "vm", guest_uuid, disks, 1), 0);
+    assert_int_equal(vmfs_guest_take_and_show(w->b.vol, "vm", &info), 0);
+    assert_int_equal(info.wanted, VMFS_WANTED_RUNNING);
+
+    assert_int_equal(vmfs_guest_set_wanted(w->b.vol, "vm", VMFS_WANTED_STOPPED, "drain"), 0);
+    assert_int_equal(vmfs_guest_release(w->b.vol, "vm"), 0);
+    info = show_after_damage(w);
+    assert_int_equal(info.wanted, VMFS_WANTED_STOPPED);
+    assert_string_equal(info.wanted_by, "drain");
+}
+
+static void
+a_guest_from_before_the_upgrade_gets_its_copy(void **state)
+{
+    struct world *w = *state;
+    struct vmfs_inode *run = mount_walk(&w->a, "vms/vm/run.json");
+
+    assert_int_equal(vmfs_removexattr(run, VMFS_XATTR_WANTED), 0);
+    vmfs_inode_put(run);
+    assert_int_equal(vmfs_wanted_copy_all(w->a.vol), 0);
+
+    assert_int_equal(fake_lockspace_recover(w->b.vol->ls, crash_a(w)), 0);
+    assert_int_equal(show_after_damage(w).wanted, VMFS_WANTED_RUNNING);
+}
+
+/* As by `cp -a` of a running guest's folder. */
+static void
+a_copied_file_wants_nothing(void **state)
+{
+    struct world *w = *state;
+    uint8_t bytes[VMFS_LOCK_APP_BYTES];
+    struct vmfs_guest_info info;
+    size_t length;
+
+    struct vmfs_inode *run = mount_walk(&w->a, "vms/vm/run.json");
+    struct vmfs_inode *guests = mount_walk(&w->a, "vms");
+    struct vmfs_inode *folder = mount_make(guests, "twin", S_IFDIR | 0755);
+    struct vmfs_inode *copy = mount_make(folder, "run.json", S_IFREG | 0640);
+    assert_int_equal(vmfs_getxattr(run, VMFS_XATTR_WANTED, bytes, sizeof bytes, &length), 0);
+    assert_int_equal(vmfs_setxattr(copy, VMFS_XATTR_WANTED, bytes, length, 0), 0);
+
+    assert_int_equal(vmfs_guest_show(w->a.vol, "twin", &info), 0);
+    assert_int_equal(info.wanted, VMFS_WANTED_NOTHING);
+    assert_int_equal(vmfs_guest_prepare(w->a.vol, "twin", (uint8_t[16]){ 9 }, NULL, 0), 0);
+    assert_int_equal(vmfs_guest_show(w->a.vol, "twin", &info), 0);
+    assert_int_equal(info.wanted, VMFS_WANTED_NOTHING);
+
+    vmfs_inode_put(copy);
+    vmfs_inode_put(folder);
+    vmfs_inode_put(guests);
+    vmfs_inode_put(run);
 }
 
 /* Leaves images of the file and of a new node of its map in a's journal, and b with newer ones. */
@@ -793,6 +874,11 @@ main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(data_is_never_taken_for_a_lock, setup, teardown),
         cmocka_unit_test_setup_teardown(what_a_dead_holder_flushed_is_replayed, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_desired_state_outlasts_its_record, setup_with_mirror,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_guest_from_before_the_upgrade_gets_its_copy,
+                                        setup_with_mirror, teardown),
+        cmocka_unit_test_setup_teardown(a_copied_file_wants_nothing, setup_with_mirror, teardown),
         cmocka_unit_test_setup_teardown(what_it_had_released_is_not_replayed, setup, teardown),
         cmocka_unit_test_setup_teardown(without_proof_nothing_is_replayed, setup, teardown),
         cmocka_unit_test_setup_teardown(a_replay_does_not_race_with_the_next_holder, setup,

@@ -2,6 +2,8 @@
 /* How extended attributes are packed: see format.h. */
 #include "vmfs/inode/xattr.h"
 
+#include "vmfs/format/wanted_copy.h"
+
 #include <endian.h>
 #include <string.h>
 
@@ -36,4 +38,18 @@ vmfs_xattrs_are_valid(const uint8_t *area, size_t size)
         if (attr->reserved || memchr(attr->data, 0, attr->name_length))
             return false;
     return at <= size && vmfs_is_zero(area + at, size - at);
+}
+
+bool
+vmfs_has_wanted_copy(const struct vmfs_super *super, const struct vmfs_disk_inode *inode)
+{
+    if (!vmfs_keeps_wanted_copies(super) || !(le32toh(inode->flags) & VMFS_INODE_GUEST_RUN))
+        return false;
+
+    const struct vmfs_disk_xattr *attr;
+    size_t at = 0;
+    while ((attr = vmfs_xattr_next(inode->xattrs, sizeof inode->xattrs, &at)))
+        if (vmfs_xattr_is(attr, VMFS_XATTR_WANTED))
+            return true;
+    return false;
 }

@@ -8,6 +8,7 @@
 #include "vmfs/fsck/fsck_private.h"
 
 #include "base/scope.h"
+#include "vmfs/format/wanted_copy.h"
 #include "vmfs/fsck/fsck_overlay.h"
 #include "vmfs/inode/xattr.h"
 
@@ -668,6 +669,7 @@ read_inode(struct walk *walk, struct fsck_inode *inode)
     if (!fsck_block(fsck, number + 1, VMFS_BLOCK_INODE, number, number, &disk))
         return;
     note_fields(inode, &disk);
+    inode->has_wanted_copy = vmfs_has_wanted_copy(&fsck->super, &disk);
     inode->checked = !disk.mode || (!disk.origin_inode && !disk.snapshots);
     if (inode->checked && disk.mode)
         check_inode(walk, inode, &disk);

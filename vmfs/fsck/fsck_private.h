@@ -45,6 +45,7 @@ struct fsck_inode {
     bool readable;              /* its block passed the checks */
     bool checked;               /* as soon as it was read */
     bool family_known;
+    bool has_wanted_copy;       /* run records: vmfs/format/wanted_copy.h */
     bool placed, rebuilt;       /* directories, by the repair in this round: it has its entry; its tree (files: snapshot table) is new */
     uint8_t hangs;              /* directories: enum fsck_hangs */
     bool orphan;                /* found in a slot's chain */

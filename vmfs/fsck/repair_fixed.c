@@ -397,10 +397,10 @@ repair_make_lock(struct repair *r, uint64_t address, enum lock_kind kind)
 
 /* Whether the lock of inode 'number' said who was to run a guest. */
 static bool
-is_run_record(const struct repair *r, uint64_t number)
+holds_only_wanted(const struct repair *r, uint64_t number)
 {
     const struct fsck_inode *inode = fsck_inode_find(r->fsck, number);
-    return inode && inode->flags & VMFS_INODE_GUEST_RUN;
+    return inode && inode->flags & VMFS_INODE_GUEST_RUN && !inode->has_wanted_copy;
 }
 
 void
@@ -413,7 +413,7 @@ repair_locks(struct repair *r)
         uint64_t address = note->block << VMFS_BLOCK_SHIFT;
         enum lock_kind kind = fsck_lock_kind(r->fsck, address);
         repair_make_lock(r, address, kind);
-        bool lost = kind == LOCK_KIND_INODE && is_run_record(r, note->block);
+        bool lost = kind == LOCK_KIND_INODE && holds_only_wanted(r, note->block);
         repair_did(r, lost, "lock", kind == LOCK_KIND_INODE ? note->block : 0, "the lock at block %llu is rebuilt, free%s",
                    (unsigned long long)note->block, lost ? ": the desired state and host of this guest are lost" : "");
     }

@@ -16,8 +16,8 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "vmfs/as_of.h"
-#include "vmfs/guest/guest_app.h"
 #include "vmfs/guest/guest_find.h"
+#include "vmfs/guest/wanted.h"
 #include "vmfs/inode/name.h"
 #include "vmfs/meta/vlock.h"
 
@@ -178,17 +178,6 @@ untie_entry(void *arg, const char *name, uint64_t number, uint32_t generation, u
     return args->err == 0;
 }
 
-static int
-set_app(struct vmfs_inode *run, const struct vmfs_guest_app *app)
-{
-    struct vmfs_volume *vol = run->vol;
-    uint8_t bytes[VMFS_LOCK_APP_BYTES];
-    vmfs_guest_app_encode(app, bytes);
-    if (memcmp(run->lock->record.app, bytes, sizeof bytes) == 0)
-        return 0;
-    return vmfs_lock_set_app(vol, run->lock, bytes);
-}
-
 #define LOOKED_TIMEOUT_MS 1000          /* for a lock whose dead owner has just been seen to be recovered */
 
 /* The host that has it may have been recovered by another one a moment ago, and that asks for the guest to be started here. */
@@ -212,14 +201,14 @@ prepare_run(struct vmfs_inode *run, const uint8_t uuid[16])
     int err = begin_run(run);
     if (err)
         return err;
-    vmfs_guest_app_decode(run->lock->record.app, &app);
-    if (memcmp(app.uuid, none, sizeof none) && memcmp(app.uuid, uuid, sizeof none))
+    err = vmfs_wanted_read(run, &run->lock->record, &app);
+    if (!err && memcmp(app.uuid, none, sizeof none) && memcmp(app.uuid, uuid, sizeof none))
         err = BOT_EREFUSED;                 /* the record of another guest */
     memcpy(app.uuid, uuid, sizeof app.uuid);
     if (!err)
         err = vmfs_inode_change_begun(run, change_flags, &change);
     if (!err)
-        err = set_app(run, &app);
+        err = vmfs_wanted_write(run, &app);
     vmfs_lock_close(vol, run->lock, VMFS_LOCK_WRITE);
     return err;
 }
@@ -312,7 +301,7 @@ vmfs_guest_renew(struct vmfs_volume *vol, const char *name, const uint8_t uuid[1
     if (!err)
         err = vmfs_lock_begin(vol, run->lock, VMFS_LOCK_WRITE, vmfs_inodes_lock_timeout(vol));
     if (!err) {
-        err = set_app(run, &app);
+        err = vmfs_wanted_write(run, &app);
         if (!err && run->lock->pinned)
             err = vmfs_lock_pin(vol, run->lock, false);
         vmfs_lock_close(vol, run->lock, VMFS_LOCK_WRITE);
@@ -525,13 +514,16 @@ vmfs_guest_take_back(struct vmfs_volume *vol, const char *name)
 
 /* --- telling ---------------------------------------------------------------------------------------------------------------------- */
 
-static void
+static int
 describe_run(struct vmfs_inode *run, const char *name, struct lock_record record, struct vmfs_guest_info *ret_info)
 {
     struct vmfs_volume *vol = run->vol;
     struct vmfs_guest_info info = { 0 };
     struct vmfs_guest_app app;
-    vmfs_guest_app_decode(record.app, &app);
+    int err = vmfs_wanted_read(run, &record, &app);
+    if (err)
+        return err;
+
     snprintf(info.name, sizeof info.name, "%s", name);
     memcpy(info.uuid, app.uuid, sizeof info.uuid);
     info.address = record.address;
@@ -555,6 +547,7 @@ describe_run(struct vmfs_inode *run, const char *name, struct lock_record record
     info.deaths = app.deaths;
     info.deaths_next = info.owned && !info.held ? vmfs_guest_app_deaths_next(&app) : app.deaths;
     *ret_info = info;
+    return 0;
 }
 
 static int
@@ -562,9 +555,7 @@ show_run(struct vmfs_inode *run, const char *name, struct vmfs_guest_info *ret_i
 {
     struct lock_record record;
     int err = vmfs_lock_read(run->vol, run->lock, &record);
-    if (!err)
-        describe_run(run, name, record, ret_info);
-    return err;
+    return err ? err : describe_run(run, name, record, ret_info);
 }
 
 int
@@ -578,9 +569,9 @@ vmfs_guest_take_and_show(struct vmfs_volume *vol, const char *name, struct vmfs_
     if (err)
         return err;
     vmfs_lock_get_record(vol, run->lock, &record);
-    describe_run(run, name, record, ret_info);
+    err = describe_run(run, name, record, ret_info);
     vmfs_inode_put(run);
-    return 0;
+    return err;
 }
 
 int
@@ -703,11 +694,28 @@ vmfs_guest_list(struct vmfs_volume *vol, struct vmfs_guest_info **ret_infos, uns
     return 0;
 }
 
+/* Its lock is begun. */
+static int
+set_wanted(struct vmfs_inode *run, enum vmfs_guest_wanted wanted, const char *by)
+{
+    struct vmfs_guest_app app;
+    int err = vmfs_wanted_read(run, &run->lock->record, &app);
+    if (err)
+        return err;
+
+    app.wanted = (uint8_t)wanted;
+    if (wanted == VMFS_WANTED_RUNNING && !is_automatic(by))
+        app.deaths = 0; /* a person starts it, knowing what it did */
+    app.since_ns = clock_wall_ns();
+    memset(app.by, 0, sizeof app.by);
+    snprintf(app.by, sizeof app.by, "%s", by);
+    return vmfs_wanted_write(run, &app);
+}
+
 int
 vmfs_guest_set_wanted(struct vmfs_volume *vol, const char *name, enum vmfs_guest_wanted wanted, const char *by)
 {
     struct vmfs_inode *run;
-    struct vmfs_guest_app app;
     if (wanted > VMFS_WANTED_STOPPED)
         return -EINVAL;
     int err = vmfs_guest_find(vol, name, &run);
@@ -715,14 +723,7 @@ vmfs_guest_set_wanted(struct vmfs_volume *vol, const char *name, enum vmfs_guest
         return err;
     err = vmfs_lock_begin(vol, run->lock, VMFS_LOCK_WRITE, vmfs_inodes_lock_timeout(vol));
     if (!err) {
-        vmfs_guest_app_decode(run->lock->record.app, &app);
-        app.wanted = (uint8_t)wanted;
-        if (wanted == VMFS_WANTED_RUNNING && !is_automatic(by ? by : ""))
-            app.deaths = 0;                 /* a person starts it, knowing what it did */
-        app.since_ns = clock_wall_ns();
-        memset(app.by, 0, sizeof app.by);
-        snprintf(app.by, sizeof app.by, "%s", by ? by : "");
-        err = set_app(run, &app);
+        err = set_wanted(run, wanted, by ? by : "");
         vmfs_lock_close(vol, run->lock, VMFS_LOCK_WRITE);
     }
     vmfs_inode_put(run);

@@ -11,6 +11,12 @@
 
 _Static_assert(28 + VMFS_GUEST_BY_MAX == VMFS_LOCK_APP_BYTES, "the record's bytes are used up");
 
+bool
+vmfs_guest_app_is_written(const uint8_t *bytes)
+{
+    return bytes[0] == APP_VERSION;
+}
+
 void
 vmfs_guest_app_decode(const uint8_t *from, struct vmfs_guest_app *ret_app)
 {

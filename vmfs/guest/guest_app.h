@@ -20,6 +20,8 @@ struct vmfs_guest_app {
     int64_t since_ns;           /* of the wall clock */
 };
 
+/* A new record says nothing, and neither does one that was made anew after damage. */
+bool vmfs_guest_app_is_written(const uint8_t *bytes);
 /* Bytes of another version count as none: all zero. */
 void vmfs_guest_app_decode(const uint8_t *from, struct vmfs_guest_app *ret_app);
 void vmfs_guest_app_encode(const struct vmfs_guest_app *app, uint8_t to[VMFS_LOCK_APP_BYTES]);

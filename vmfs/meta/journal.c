@@ -401,6 +401,16 @@ vmfs_journal_append(struct vmfs_volume *vol, struct vmfs_cached **blocks, unsign
 
 /* --- waiting ------------------------------------------------------------------------------------------------------------------------ */
 
+void
+vmfs_journal_begin_sync(struct vmfs_volume *vol)
+{
+    struct vmfs_journal *journal = vol->journal;
+
+    SCOPED_LOCK(&journal->mutex);
+    journal->lsn_wanted = journal->lsn_last;
+    pthread_cond_signal(&journal->flush_work);
+}
+
 int
 vmfs_sync(struct vmfs_volume *vol, uint64_t lsn)
 {

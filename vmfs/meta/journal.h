@@ -39,6 +39,9 @@ int vmfs_journal_set_twin(struct vmfs_volume *vol, uint64_t offset) BOT_CHECK_RE
 /* How many blocks a transaction may ask for. */
 unsigned vmfs_journal_tx_blocks_max(const struct vmfs_volume *vol);
 
+/* Begins the commit that a later vmfs_sync() is going to wait for. */
+void vmfs_journal_begin_sync(struct vmfs_volume *vol);
+
 /* Whether a transaction waits for blocks to go home. */
 bool vmfs_journal_is_full(struct vmfs_volume *vol);
 

@@ -34,8 +34,8 @@
 /* Why a record is looked at.  Each includes those before it. */
 enum purpose {
     TO_CHECK, /* restore it if it is ours, and vote if a ballot is open */
-    TO_READ,  /* ask the other hosts, and free it unless it is a run record */
-    TO_WRITE, /* free a run record too, which forgets whether its guest should run */
+    TO_READ,  /* ask the other hosts, and free it unless a desired state would be lost */
+    TO_WRITE, /* free it also then */
 };
 
 struct vlock_job {
@@ -238,7 +238,7 @@ aim_of(enum purpose purpose, const struct vmfs_lock_place *place)
 {
     if (purpose == TO_CHECK || place->kind == 0)
         return MEND_ANSWER;
-    if (purpose == TO_READ && place->is_run_record)
+    if (purpose == TO_READ && place->holds_only_wanted)
         return MEND_ASK;
     return MEND_FREE;
 }
@@ -261,7 +261,7 @@ take_part(struct vmfs_mender *mender, struct vlock_job *job, enum purpose purpos
     mend->kind = job->place.kind;
 
     int r = lockspace_mend(vol->ls, mend);
-    if (mend->has_written && job->place.is_run_record)
+    if (mend->has_written && job->place.holds_only_wanted)
         note_rewritten(vol, mend->address, "as free, without its guest's desired state");
     else if (mend->has_written)
         note_rewritten(vol, mend->address, "as free, as no host holds it");
@@ -337,7 +337,7 @@ log_failure(const struct vmfs_volume *vol, const struct vlock_job *job, int erro
                 "slot %d has not agreed that it is free: unmount the volume on that host; if "
                 "that slot is damaged too and stays so, unmount it everywhere and run fsck.botella",
                 label, block, __builtin_ctzll(job->missing));
-    else if (error == BOT_ECORRUPT && job->place.is_run_record)
+    else if (error == BOT_ECORRUPT && job->place.holds_only_wanted)
         log_err("volume %s: the run record at block %" PRIu64 " is damaged, and no host holds "
                 "it: start its guest, which makes a new record",
                 label, block);

@@ -7,6 +7,7 @@
 
 #include "vmfs/format/bits.h"
 #include "vmfs/format/geometry.h"
+#include "vmfs/format/wanted_copy.h"
 #include "vmfs/meta/heal.h"
 
 #include <endian.h>
@@ -88,13 +89,15 @@ kind_at(struct survey *survey, uint64_t address, bool had_record)
 }
 
 static bool
-is_run_record(struct survey *survey, uint64_t address)
+holds_only_wanted(struct survey *survey, uint64_t address)
 {
     const struct vmfs_disk_inode *inode = &survey->block->inode;
 
     if (!read_block(survey, (address >> VMFS_BLOCK_SHIFT) + 1, VMFS_BLOCK_INODE))
         return false;
-    return inode->mode != 0 && (le32toh(inode->flags) & VMFS_INODE_GUEST_RUN);
+    if (inode->mode == 0 || !(le32toh(inode->flags) & VMFS_INODE_GUEST_RUN))
+        return false;
+    return !vmfs_has_wanted_copy(&survey->vol->super, inode);
 }
 
 int
@@ -106,7 +109,7 @@ vmfs_lock_place_find(struct vmfs_volume *vol, uint64_t address, bool had_record,
     struct vmfs_lock_place place = { .kind = kind_at(&survey, address, had_record) };
 
     if (place.kind == LOCK_KIND_INODE)
-        place.is_run_record = is_run_record(&survey, address);
+        place.holds_only_wanted = holds_only_wanted(&survey, address);
     if (survey.error)
         return survey.error;
 

@@ -7,8 +7,8 @@
 #include "vmfs/core.h"
 
 struct vmfs_lock_place {
-    enum lock_kind kind; /* 0: not proven to be one */
-    bool is_run_record;
+    enum lock_kind kind;    /* 0: not proven to be one */
+    bool holds_only_wanted; /* a run record whose desired state has no copy */
 };
 
 /* Reads the blocks that describe 'address'.  'had_record': this host has seen a valid one there. */

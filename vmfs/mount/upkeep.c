@@ -5,8 +5,10 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "vmfs/format/mirror.h"
+#include "vmfs/format/wanted_copy.h"
 #include "vmfs/fsck/gaps.h"
 #include "vmfs/fsck/start.h"
+#include "vmfs/guest/wanted.h"
 #include "vmfs/space/twin.h"
 #include "vmfs/volume/feature.h"
 
@@ -17,7 +19,7 @@
 #define ROUND_MS 5000U
 #define BREATH_MS 200U /* between two steps of a long closing of gaps */
 
-enum job { JOB_START, JOB_FEATURES, JOB_GAPS, JOBS };
+enum job { JOB_START, JOB_FEATURES, JOB_WANTED, JOB_GAPS, JOBS };
 
 struct upkeep {
     struct vmfs_volume *vol;
@@ -27,7 +29,8 @@ struct upkeep {
     /* The thread's. */
     struct vmfs_start start;
     struct vmfs_features features;
-    int told[JOBS]; /* the last error of each */
+    bool owes_copies; /* guests may have been started before the volume kept desired states twice */
+    int told[JOBS];   /* the last error of each */
 
     pthread_mutex_t mutex; /* guards the rest */
     pthread_cond_t changed;
@@ -110,6 +113,7 @@ tell(struct upkeep *upkeep, enum job job, int error)
     static const char *const texts[JOBS] = {
         [JOB_START] = "its first 8 MiB cannot be checked or healed",
         [JOB_FEATURES] = "it cannot be upgraded yet",
+        [JOB_WANTED] = "the desired states of its guests cannot be copied yet",
         [JOB_GAPS] = "its metadata mirror cannot be completed yet",
     };
     if (error == -EAGAIN || error == -ECANCELED || error == BOT_ELOCKED || vmfs_check(upkeep->vol))
@@ -133,6 +137,17 @@ add_features(struct upkeep *upkeep)
     upkeep->shown = upkeep->features;
 }
 
+static void
+copy_wanted(struct upkeep *upkeep)
+{
+    if (!upkeep->owes_copies || !vmfs_keeps_wanted_copies(&upkeep->vol->super))
+        return;
+
+    int error = vmfs_wanted_copy_all(upkeep->vol);
+    upkeep->owes_copies = error != 0;
+    tell(upkeep, JOB_WANTED, error);
+}
+
 /* Returns whether gaps are left that could be closed now. */
 static bool
 work(struct upkeep *upkeep, bool is_round)
@@ -143,8 +158,10 @@ work(struct upkeep *upkeep, bool is_round)
 
     if (is_round && !vol->read_only)
         tell(upkeep, JOB_START, vmfs_start_look(vol, &upkeep->start));
-    if (is_round)
+    if (is_round) {
         add_features(upkeep);
+        copy_wanted(upkeep);
+    }
 
     bool has_more;
     tell(upkeep, JOB_GAPS, vmfs_gaps_step(upkeep->gaps, clock_now_ms(), &has_more));
@@ -193,6 +210,7 @@ upkeep_start(struct vmfs_volume *vol, struct upkeep **ret_upkeep)
 
     *upkeep = (struct upkeep){
         .vol = vol,
+        .owes_copies = !vol->read_only && !vmfs_keeps_wanted_copies(&vol->super),
         .mutex = PTHREAD_MUTEX_INITIALIZER,
         .changed = PTHREAD_COND_INITIALIZER,
         .shown.awaits_hosts = true,
