@@ -88,6 +88,10 @@ daemon_botellad_SOURCES = \
 	daemon/guests/lun_server.c daemon/guests/lun_server.h \
 	daemon/guests/part_guests.c \
 	daemon/health/checklist.c daemon/health/checklist.h \
+	daemon/health/isolation.c daemon/health/isolation.h \
+	daemon/health/isolation_step.c daemon/health/isolation_step.h \
+	daemon/health/letters.c daemon/health/letters.h \
+	daemon/health/taker.c daemon/health/taker.h \
 	daemon/health/part_checklist.c \
 	daemon/health/part_health.c \
 	daemon/health/part_uplinks.c \

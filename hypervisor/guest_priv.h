@@ -74,6 +74,7 @@ struct guest {
     bool told;                          /* and whether that is known */
     bool editing;                       /* the record is taken while its files are changed: guest_take_record() */
     char by[36];                        /* who wants it */
+    char suspended_by[RUN_RECORD_BY_SIZE]; /* who stops it once its memory is saved; "": a user */
     bool rescuing;                      /* failover starts it: until it has run, or a person stops it, it stays wanted */
     bool was_orphan;                    /* this start has found it wanted, and not parked */
     uint64_t crashed_ms;                /* its QEMU died then, and it has not run since; 0: not so */

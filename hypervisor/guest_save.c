@@ -6,7 +6,8 @@
  *   {"version": 1, "boot": "...", "volume": "/vmfs/fast", "state": "running", "wanted": "running", "held": true,
  *    "ran": true, "paused_by": 0, "crashes": 0, "force": false, "reboot": false, "cold": false, "pid": 4711,
  *    "start_ticks": 123456, "taps": ["guest0"], "volume_uuid": "...", "by": "root", "rescuing": false,
- *    "asleep": false, "change": "", "switching": false, "resuming": 0, "mounts": {...}}
+ *    "asleep": false, "change": "", "switching": false, "resuming": 0, "suspended_by": "",
+ *    "mounts": {...}}
  */
 #include "hypervisor/guest_priv.h"
 
@@ -52,6 +53,7 @@ guest_save(const struct guest *guest)
         machine->asleep);
     if (!json || json_object_set_new(json, "change", json_string(guest->change)) ||
         (guest->mounts && json_object_set(json, "mounts", guest->mounts)) ||
+        json_object_set_new(json, "suspended_by", rpc_json_text(guest->suspended_by)) ||
         json_object_set_new(json, "sleeps", json_boolean(guest->sleeps)) ||
         json_object_set_new(json, "resuming", json_integer(guest->resuming)) ||
         json_object_set_new(json, "switching", json_boolean(guest->switching))) {
@@ -125,6 +127,8 @@ read_change(struct guest *guest, json_t *json)
 {
     const char *change = rpc_args_text(json, "change");
     snprintf(guest->change, sizeof guest->change, "%s", change ? change : "");
+    const char *by = rpc_args_text(json, "suspended_by");
+    snprintf(guest->suspended_by, sizeof guest->suspended_by, "%s", by ? by : "");
     guest->switching = json_is_true(json_object_get(json, "switching"));
     json_int_t resuming = json_integer_value(json_object_get(json, "resuming"));
     guest->resuming = resuming == GUEST_RESUME_LOADED ? GUEST_RESUME_LOADED : resuming ? GUEST_RESUME_LOADING : GUEST_RESUME_NONE;

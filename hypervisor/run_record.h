@@ -38,7 +38,7 @@
 /* Who starts a guest after a failure of all hosts.  Like a user's start, that resets its count of host failures. */
 #define RUN_RECORD_COLD_START "cold start"
 
-/* `cluster shutdown` parks guests: they stay wanted, by this text and the name of their host. */
+/* `cluster shutdown` and an isolated host park guests: they stay wanted, by this text and the host that is to start them. */
 #define RUN_RECORD_PARKED "shutdown on "
 #define RUN_RECORD_BY_SIZE 36
 bool run_record_is_parked(const char *by);

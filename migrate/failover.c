@@ -571,6 +571,13 @@ failover_status(struct failover *failover)
 }
 
 void
+failover_expect(struct failover *failover, struct volume *volume, const char *guest)
+{
+    if (!failover->stopped)
+        rescue_expect(failover->rescue, volume, guest);
+}
+
+void
 failover_retry(struct failover *failover, const char *volume, const char *guest)
 {
     rescue_retry(failover->rescue, volume, guest);

@@ -123,6 +123,8 @@ json_t *failover_unseen(struct failover *failover);
 json_t *failover_history(struct failover *failover);
 /* As rescue_retry(). */
 void failover_retry(struct failover *failover, const char *volume, const char *guest);
+/* As rescue_expect(). */
+void failover_expect(struct failover *failover, struct volume *volume, const char *guest);
 /* Ends the quarantine of a host; '*ret_was' tells whether it was in one.  0 or -ENOENT. */
 int failover_release(struct failover *failover, const char *host, bool *ret_was) BOT_CHECK_RESULT;
 /* Since when 'host' is quarantined, as of clock_now_ns(); 0: it is not. */

@@ -631,6 +631,21 @@ rescue_host(struct rescue *rescue, const char *host, struct volume *volume, unsi
 }
 
 void
+rescue_expect(struct rescue *rescue, struct volume *volume, const char *guest)
+{
+    struct looked *looked = get_looked(rescue, volume->uuid);
+    if (!looked || rescue_find_orphan(rescue, volume->uuid, guest))
+        return;
+
+    struct orphan *orphan = get_orphan(rescue, volume->uuid, guest, clock_now_ns());
+    if (!orphan)
+        return;
+    orphan->settled = true; /* until its record says that it needs a host */
+    orphan->check = CHECK_QUEUED;
+    send_checks(rescue, volume, looked);
+}
+
+void
 rescue_host_failing(struct rescue *rescue, const char *host, struct volume *volume)
 {
     struct looked *looked = get_looked(rescue, volume->uuid);

@@ -68,6 +68,8 @@ void rescue_close(struct rescue *rescue);
 void rescue_host(struct rescue *rescue, const char *host, struct volume *volume, unsigned slot, bool by_us);
 /* Some host is about to restart the guests that 'host' has on 'volume'. */
 void rescue_host_failing(struct rescue *rescue, const char *host, struct volume *volume);
+/* 'guest' may need a host soon, and no report will say so: reads its run record. */
+void rescue_expect(struct rescue *rescue, struct volume *volume, const char *guest);
 /* What has kept 'guest' of the volume with this UUID from starting is over: its back-off ends. */
 void rescue_retry(struct rescue *rescue, const char *volume, const char *guest);
 /* Returns the volumes with starts in the queue: { UUID: true }. */

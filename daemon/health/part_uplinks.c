@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Keeps this host's guests on their networks.  A tap that has lost its bridge is attached again,
- * and guests are moved away while their uplink is down here and up on another host.
+ * and guests are moved away while their uplink is down here and up on another host: by
+ * migration, or else as isolation.h says.
  */
 #include "daemon/parts.h"
 
@@ -9,6 +10,7 @@
 #include "base/json_member.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "daemon/health/isolation.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/local/guests.h"
 #include "daemon/peers/reach.h"
@@ -22,11 +24,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SECTION "uplinks"    /* settings: { ZONE: { stay: true } } */
-#define MOVE_AFTER_MS 10000  /* from the loss of the uplink */
-#define LATCH_AFTER_MS 90000 /* the same, if the move takes a standby from other zones */
-#define RETRY_MS 30000       /* from the end of an attempt to move a guest */
-#define SETTLED_MS 120000    /* until a guest that was moved may be moved again */
+#define MOVE_AFTER_MS 10000 /* from the loss of the uplink */
+#define RETRY_MS 30000      /* from the end of an attempt to move a guest */
+#define SETTLED_MS 120000   /* until a guest that was moved may be moved again */
 
 /* A guest that runs here on a bridge whose uplink is down. */
 struct cut_off {
@@ -48,6 +48,7 @@ struct uplinks {
         *moved; /* "uplink_moves" of this host's report: { KEY: when it was moved away, in ms } */
     bool busy;  /* a move is in progress; there is one at a time */
     struct cut_off moving; /* its guest: a copy, as the guest may leave the list meanwhile */
+    struct isolation *isolation;
 };
 
 /* A pass over this host's guests, which makes the list anew. */
@@ -73,13 +74,6 @@ free_uplinks(struct uplinks *uplinks)
     free_list(uplinks->cut_off);
     json_decref(uplinks->moved);
     free(uplinks);
-}
-
-/* Whether the guests of 'zone' are set to stay where they are. */
-static bool
-zone_stays(const struct agent *agent, const char *zone)
-{
-    return *zone && json_flag(settings_get(agent->settings, SECTION, zone), "stay");
 }
 
 static void
@@ -121,14 +115,6 @@ on_migrated(void *data, const struct rpc_answer *answer)
     end_move(uplinks);
 }
 
-/* Whether 'name' is a standby of several zones, which its first guest binds to one of them. */
-static bool
-would_latch(struct agent *agent, const char *name)
-{
-    const char *zones[ROSTER_ZONES_MAX + 1];
-    return zones_served(agent, name, zones) > 1;
-}
-
 static void
 on_planned(void *data, json_t *moves)
 {
@@ -141,9 +127,8 @@ on_planned(void *data, json_t *moves)
     struct agent *agent = uplinks->guests->agent;
     const struct cut_off *guest = &uplinks->moving;
     const char *to = json_str(json_array_get(moves, 0), "to");
-    bool is_early = clock_now_ms() - guest->since_ms < LATCH_AFTER_MS;
     if (!uplinks_has_link(inventory_table_host(agent->known, to), guest->volume, guest->bridge) ||
-        (is_early && would_latch(agent, to))) {
+        uplinks_spares_standby(agent, to, clock_now_ms() - guest->since_ms)) {
         end_move(uplinks);
         return;
     }
@@ -190,7 +175,7 @@ may_move(const struct agent *agent, const struct inventory_table *table,
          const struct cut_off *guest)
 {
     return !was_moved_lately(table, guest->key) && clock_now_ms() >= guest->due_ms &&
-           !zone_stays(agent, guest->zone);
+           !uplinks_zone_stays(agent, guest->zone);
 }
 
 static void
@@ -261,6 +246,7 @@ on_tick(void *self, const struct inventory_table *table)
     guest_host_each(uplinks->guests->host, reattach, zones_links(uplinks->guests->agent));
     survey_guests(uplinks);
     forget_settled_moves(uplinks);
+    isolation_tick(uplinks->isolation);
     if (uplinks->busy || uplinks->guests->shutting_down)
         return;
 
@@ -303,7 +289,7 @@ on_set(struct rpc_request *request, json_t *args, void *data)
     if (!zones_check_name(agent, request, zone))
         return;
     if (!mode) {
-        answer_mode(request, zone, zone_stays(agent, zone));
+        answer_mode(request, zone, uplinks_zone_stays(agent, zone));
         return;
     }
 
@@ -313,7 +299,8 @@ on_set(struct rpc_request *request, json_t *args, void *data)
         return;
     }
 
-    int error = settings_set(agent->settings, SECTION, zone, json_pack("{s:b}", "stay", stays));
+    int error = settings_set(agent->settings, UPLINKS_SECTION, zone,
+                             json_pack("{s:b}", "stay", stays));
     if (error)
         rpc_request_error(request, error, "nothing was changed: %s", settings_strerror(error));
     else
@@ -335,6 +322,12 @@ open_part(struct agent *agent, void **ret_self)
         return -ENOMEM;
 
     *uplinks = (struct uplinks){ .guests = agent->guests, .moved = json_object() };
+    error = isolation_open(agent->guests, &uplinks->isolation);
+    if (error) {
+        free_uplinks(uplinks);
+        return error;
+    }
+
     *ret_self = uplinks;
     return 0;
 }
@@ -344,6 +337,7 @@ close_part(void *self)
 {
     struct uplinks *uplinks = self;
 
+    isolation_close(uplinks->isolation);
     uplinks->guests = NULL;
     if (!uplinks->busy)
         free_uplinks(uplinks);

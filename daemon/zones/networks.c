@@ -98,6 +98,27 @@ zones_is_cut_off(struct agent *agent, const char *zone, const struct guest_conf 
     return false;
 }
 
+struct uplink_count
+zones_count_uplinks(struct agent *agent, const char *zone, const struct guest_conf *conf)
+{
+    const struct zones *zones = agent->zones;
+    struct uplink_count count = {};
+
+    for (unsigned n = 0; zones && zones->links && n < GUEST_NICS_MAX; n++) {
+        char why[ZONES_WHY_SIZE];
+        struct tap_port port;
+        if (!conf->nics[n].present ||
+            zones_find_network(agent, zone, conf->nics[n].network, &port, why, sizeof why))
+            continue;
+
+        if (is_bridge_down(zones, port.bridge))
+            count.down++;
+        else if (json_flag(zones->uplinks, port.bridge))
+            count.up++;
+    }
+    return count;
+}
+
 /* --- addresses -------------------------------------------------------------------------------- */
 
 static json_t *

@@ -2,11 +2,27 @@
 #include "daemon/zones/uplinks.h"
 
 #include "base/json_member.h"
+#include "daemon/settings/settings.h"
 #include "daemon/state/view.h"
 #include "daemon/zones/zones.h"
 #include "hypervisor/guest.h"
 
 #include <stdio.h>
+
+#define LATCH_AFTER_MS 90000
+
+bool
+uplinks_zone_stays(const struct agent *agent, const char *zone)
+{
+    return *zone && json_flag(settings_get(agent->settings, UPLINKS_SECTION, zone), "stay");
+}
+
+bool
+uplinks_spares_standby(struct agent *agent, const char *host, uint64_t cut_off_ms)
+{
+    const char *zones[ROSTER_ZONES_MAX + 1];
+    return cut_off_ms < LATCH_AFTER_MS && zones_served(agent, host, zones) > 1;
+}
 
 bool
 uplinks_has_link(const struct inventory_host *host, const char *volume, const char *bridge)

@@ -9,7 +9,15 @@
 #include "daemon/agent.h"
 #include "hypervisor/conf/guest_conf.h"
 
+#define UPLINKS_SECTION "uplinks" /* settings: { ZONE: { stay: true } } */
+
 struct inventory_host;
+
+/* Whether the guests of 'zone' are set to stay on a host that has lost their uplink. */
+bool uplinks_zone_stays(const struct agent *agent, const char *zone);
+/* Whether a guest that has been without its uplink for so long must not go to 'host' yet.  That is
+ * a standby of several zones, which its first guest binds to one of them. */
+bool uplinks_spares_standby(struct agent *agent, const char *host, uint64_t cut_off_ms);
 
 /* Whether 'host' (may be NULL) could take a guest of 'volume' that needs the uplink of 'bridge'. */
 bool uplinks_has_link(const struct inventory_host *host, const char *volume, const char *bridge);

@@ -81,6 +81,12 @@ const char *zones_address(struct agent *agent, const char *host, const char *zon
  */
 bool zones_is_cut_off(struct agent *agent, const char *zone, const struct guest_conf *conf,
                       struct tap_port *ret_port);
+/* A guest's NICs, by the uplinks of their bridges on this host.  An internal network has none. */
+struct uplink_count {
+    unsigned up, down;
+};
+struct uplink_count zones_count_uplinks(struct agent *agent, const char *zone,
+                                        const struct guest_conf *conf);
 /* Returns a recent links_list(), borrowed; or NULL. */
 json_t *zones_links(const struct agent *agent);
 

@@ -266,6 +266,11 @@ attach_step(struct change *change, void *arg)
     guest->switching = true;
     guest->stopped_us = guest->resumed_us = 0;
 
+    /* Only botellad itself can give this argument, for a guest that is to come back by itself.  It
+     * is saved, as the next botellad may have to complete the suspension. */
+    const char *by = rpc_args_text(change->op.args, "stopped_by");
+    snprintf(guest->suspended_by, sizeof guest->suspended_by, "%s", by ? by : "");
+
     int error = guest_save(guest);
     if (!error)
         error = guest_transfer_attach(guest, fds[0], on_done, change);
@@ -330,10 +335,9 @@ stop_step(struct change *change, void *arg)
     if (!change_guest(change) && guest->machine.wanted == GUEST_WANT_RUNNING)
         return op_fail(&change->op, BOT_ERUNNING, "its QEMU has crashed, and was restarted");
 
-    /* Only botellad itself can give this argument, for a guest that is to come back by itself. */
-    const char *by = rpc_args_text(change->op.args, "stopped_by");
-    int error = guest_wish_by(guest, GUEST_EV_STOP, by ? by : "botella suspend", on_stopped, change,
-                              change->op.why, sizeof change->op.why);
+    const char *by = *guest->suspended_by ? guest->suspended_by : "botella suspend";
+    int error = guest_wish_by(guest, GUEST_EV_STOP, by, on_stopped, change, change->op.why,
+                              sizeof change->op.why);
     return error ? error : CHANGE_LATER;
 }
 
