@@ -441,7 +441,7 @@ const struct api_verb api_sites_verbs[] = {
         .params = { SITE_ARG, YES_SWITCH },
         .result = OBJECT(
             KEY("hosts", "the hosts that may run them now", ARRAY(STRING)),
-            OPT("incomplete", "set if a host does not respond, or none has that pairing", &shape_failure),
+            OPT("incomplete", "set if a host is unreachable or none is paired", &shape_failure),
             INCLUDE(shape_merged)),
     },
     {
