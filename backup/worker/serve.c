@@ -240,7 +240,12 @@ run_background(void *arg)
         return NULL;
 
     for (;;) {
-        server->source_changed = false;
+        /* An attempt with the former source may have failed after the change. */
+        if (server->source_changed) {
+            note_outcome(server, 0, NULL);
+            server->source_changed = false;
+        }
+
         int error = 0;
         if (!backup_overlay_is_complete(server->disk.overlay))
             error = fetch_rest(server, &why);
@@ -268,7 +273,6 @@ follow_source(struct server *server, json_t **source)
     json_t *now = unfinished_source(&server->disk);
     if (now && !json_equal(now, *source)) {
         server->source_changed = true;
-        note_outcome(server, 0, NULL);
         json_decref(*source);
         *source = json_incref(now);
     }
