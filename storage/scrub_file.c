@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #define RUN_BLOCKS ((unsigned)(SCRUB_RUN_BYTES / SUMS_BLOCK_BYTES))
+#define READS_PER_S 512
 #define RANGES_TOLD_MAX 1000
 #define STALLS_MAX 8 /* snapshots of a file that vanish before anything of them is read */
 #define PROGRESS_MS 500
@@ -44,6 +45,29 @@ open_base(const struct guest_sums *base)
     return guest_sums_open_file(base, O_RDONLY | O_DIRECT);
 }
 
+/* A guest's request can wait for a whole read, so a slow scrub makes small ones. */
+static size_t
+read_size(const struct scrub *scrub)
+{
+    uint64_t blocks = (scrub->order.rate_mib << 20) / READS_PER_S / SUMS_BLOCK_BYTES;
+    return (size_t)MAX_OF(blocks, UINT64_C(1)) * SUMS_BLOCK_BYTES;
+}
+
+/* Reads 'size' bytes into the buffer at 'at'; zeros after the end of the file. */
+static int
+read_part(struct scrub *scrub, const struct file *file, int fd, size_t at, size_t size)
+{
+    uint64_t offset = file->offset + at;
+    ssize_t got = pread(fd, scrub->buffer + at, size, (off_t)offset);
+    if (got < 0)
+        return errno == ESTALE ? -ENOENT : -errno;
+    if ((size_t)got < size && offset + (uint64_t)got < file->base.size)
+        return -EIO;
+
+    memset(scrub->buffer + at + got, 0, size - (size_t)got);
+    return 0;
+}
+
 static int
 read_once(struct scrub *scrub, const struct file *file, size_t size)
 {
@@ -51,14 +75,11 @@ read_once(struct scrub *scrub, const struct file *file, size_t size)
     if (fd < 0)
         return fd;
 
-    ssize_t got = pread(fd, scrub->buffer, size, (off_t)file->offset);
-    if (got < 0)
-        return errno == ESTALE ? -ENOENT : -errno;
-    if ((size_t)got < size && file->offset + (uint64_t)got < file->base.size)
-        return -EIO;
-
-    memset(scrub->buffer + got, 0, size - (size_t)got);
-    return 0;
+    size_t step = read_size(scrub);
+    int error = 0;
+    for (size_t at = 0; !error && at < size; at += step)
+        error = read_part(scrub, file, fd, at, MIN_OF(step, size - at));
+    return error;
 }
 
 /* Whether the snapshot may have data in the next 'size' bytes. */
