@@ -36,7 +36,7 @@
     " 'updates.show': {'result': {'hosts': [{'host': 'h1', 'report': {"                            \
     "     'packaged': true, 'offered': true, 'refreshed_ms': 5}}]}},"                              \
     " 'site.list': {'result': {'sites': [{'site': 'west', 'witness': {'state': 'ok'}}]}},"         \
-    " 'otp.show': {'result': {'required': true}}}"
+    " 'otp.show': {'result': {'required': true, 'by_invitation': true}}}"
 
 static json_t *
 parse(const char *quoted)
@@ -154,6 +154,8 @@ each_fault_opens_its_row(void **state)
         { "grant.list result grants 0 group", "'token:ci'", "logins", "no user" },
         { "grant.list result grants 0 scope", "'zone'", "logins", "no user" },
         { "otp.show result required", "false", "logins", "password alone" },
+        { "otp.show result by_invitation", "false", "logins", "set up a second factor" },
+        { "grant.list result grants 0 sign_on", "'name'", "logins", "whoever signs on" },
         { "hosts 0 result firewall", "false", "firewall", "h1" },
     };
     (void)state;
